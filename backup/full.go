@@ -38,21 +38,24 @@ type fullBackup struct {
 	resumes int
 	// exported says that the files cover all partitions.
 	exported bool
+	// standalone prevents resuming, because the caller expects a single folder.
+	standalone bool
 }
 
 func (s *saver) newFullBackup() *fullBackup { return &fullBackup{saver: s, backup: s.newBackup(nil)} }
 
-// saveFull takes a full backup. Unless it is standalone, it may continue the work of an earlier process, and leaves
-// its own for a later one.
+// saveFull takes a full backup. Unless it is standalone, it resumes after interruptions, also those of an earlier
+// process.
 func (s *saver) saveFull(ctx context.Context, known []*Backup, standalone bool) (*Backup, error) {
 	job := s.adopt(ctx, known)
 	for attempt := 1; ; attempt++ {
+		job.standalone = standalone
 		b, err := job.run(ctx)
 		if err == nil {
 			s.removeStopped(ctx, known)
 			return b, nil
 		}
-		if !standalone && job.survives(ctx, err) {
+		if job.survives(ctx, err) {
 			job.stop(ctx)
 			return nil, fmt.Errorf("back up: %w; the next backup resumes this one", err)
 		}
@@ -181,7 +184,7 @@ func (j *fullBackup) exportRest(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			resumable := j.lastKey != "" || more && resume.Supported
+			resumable := j.lastKey != "" || more && resume.Supported && !j.standalone
 			if resumable && len(j.backup.Files) > files {
 				at, _ := w.lines.place() // Without a key, the backup cannot be resumed from here.
 				j.lastKey = at.key

@@ -330,8 +330,20 @@ func TestBackupGivesUpWithoutProgress(t *testing.T) {
 	t.Parallel()
 	f := newFlaky(t)
 	f.breaks.Store(100)
-	if _, err := f.saver.saveFull(t.Context(), nil, true); err == nil {
+	if _, err := f.save(t.Context()); err == nil {
 		t.Error("it succeeded without a complete export")
+	}
+	if !f.wantFolders(1)[0].Unfinished() {
+		t.Error("the backup is not listed as unfinished")
+	}
+}
+
+func TestStandaloneBackupIsNeverSplit(t *testing.T) {
+	t.Parallel()
+	f := newFlaky(t)
+	f.breaks.Store(1)
+	if b, err := f.saver.saveFull(t.Context(), nil, true); err == nil {
+		t.Errorf("the interrupted backup succeeded, and depends on %q", b.After)
 	}
 	f.wantFolders(0)
 }

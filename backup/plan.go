@@ -27,6 +27,8 @@ const (
 	maxLinks    = 64
 )
 
+func (b *Backup) duration() time.Duration { return b.Ended.Sub(b.Began) }
+
 // baseAfter returns the base of the backup that follows previous, or nil if that must be a full one.
 func baseAfter(previous *Backup, ring *client.Ring, now time.Time) *Backup {
 	if previous == nil || previous.Cluster != ring.Cluster || previous.Partitions != ring.Partitions {
@@ -38,7 +40,7 @@ func baseAfter(previous *Backup, ring *client.Ring, now time.Time) *Backup {
 	if len(chain) <= maxChanges && age < wholeEvery {
 		return previous
 	}
-	took := whole.Ended.Sub(whole.Began)
+	took := whole.duration()
 	resting := took >= slowWhole && age/restPerWhole < took
 	if !resting || age >= maxChainAge || len(chain) >= maxLinks {
 		return nil

@@ -31,7 +31,7 @@ func (b *Backup) Prune(ctx context.Context, keep time.Duration) (removed []strin
 	if len(old) == 0 {
 		return nil, nil
 	}
-	if err := verifyChecksums(ctx, replacing(latest(own), old), allFiles); err != nil {
+	if err := verifyReplacement(ctx, own, old); err != nil {
 		return nil, fmt.Errorf("kept the old backups because the newest failed verification: %w", err)
 	}
 	for _, b := range slices.Backward(old) { // incrementals before their bases
@@ -43,10 +43,37 @@ func (b *Backup) Prune(ctx context.Context, keep time.Duration) (removed []strin
 	return removed, nil
 }
 
-// replacing returns the links of the newest chain that must be intact before old backups are removed. A large chain
+// verifyReplacement returns an error unless an intact backup replaces the old ones. A long chain loses a branch after
+// most backups, which must not cause a read of the whole newest chain each time.
+func verifyReplacement(ctx context.Context, all, old []*Backup) error {
+	newest := latest(all)
+	next := successorInChain(all, old)
+	inEarlierLargeChain := next != nil && next.root() != newest.root() && sizeOf(newest.chain()) > smallChain
+	if inEarlierLargeChain && verifyChecksums(ctx, replacing(next, old), allFiles) == nil {
+		return nil
+	}
+	return verifyChecksums(ctx, replacing(newest, old), allFiles)
+}
+
+// successorInChain returns the first backup after the old ones that has the same full backup as all of them, or nil.
+func successorInChain(all, old []*Backup) *Backup {
+	last := old[len(old)-1]
+	inOtherChain := func(b *Backup) bool { return b.root() != last.root() }
+	if slices.ContainsFunc(old, inOtherChain) {
+		return nil
+	}
+	for _, b := range all {
+		if b.Name > last.Name && !inOtherChain(b) {
+			return b
+		}
+	}
+	return nil
+}
+
+// replacing returns the links of a newer chain that must be intact before old backups are removed. A large chain
 // omits the links that all of them depend on, because they could not make up for damage there.
-func replacing(newest *Backup, old []*Backup) []*Backup {
-	chain := newest.chain()
+func replacing(newer *Backup, old []*Backup) []*Backup {
+	chain := newer.chain()
 	if sizeOf(chain) <= smallChain {
 		return chain
 	}

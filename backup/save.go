@@ -34,7 +34,7 @@ const (
 // Save reads a chain of up to 32 MiB entirely. Of a larger one in a target from [Open], it checks the
 // sizes of all files, and each file's checksum once in 24 hours.
 //
-// A large full backup resumes after an interruption; unless whole is set, also in a later call. The
+// Unless whole is set, a large full backup resumes after an interruption, also in a later call. The
 // result is then the incremental backup that completes it: see [Backup.Resumed].
 func Save(ctx context.Context, db *client.Client, to Target, whole bool) (*Backup, error) {
 	s, err := newSaver(ctx, db, to)
@@ -57,9 +57,11 @@ type saver struct {
 	to   Target
 	ring *client.Ring
 
-	// The rest differs only in tests.
-	fileSize   int
+	// smallChain is the size up to which a chain is read entirely.
 	smallChain int64
+
+	// The rest differs only in tests.
+	fileSize int
 	// checkpointFiles is the least number of files between two checkpoints.
 	checkpointFiles int
 	// An interrupted backup is tried after each pause, until it has made no progress for patience.
@@ -190,7 +192,12 @@ func (s *saver) newBackup(base *Backup) *Backup {
 }
 
 func (s *saver) newWriter(b *Backup, records io.Reader) *writer {
-	return &writer{backup: b, lines: newExportLines(records, b.Partitions), fileSize: s.fileSize}
+	w := &writer{backup: b, lines: newExportLines(records, b.Partitions), fileSize: s.fileSize}
+	if b.after != nil && b.root().duration() >= slowWhole {
+		w.fileSize = min(w.fileSize, fileSize/longChainDivisor)
+		w.window = window / longChainDivisor
+	}
+	return w
 }
 
 // exportChanges writes an incremental backup, except for its manifest.

@@ -22,6 +22,8 @@ const (
 	fileSize = 8 << 20
 	// window is how far back zstd looks. A restore needs that much memory for each backup of a chain.
 	window = 1 << 20
+	// longChainDivisor reduces both in a chain that may reach maxLinks, so that its restore needs no more memory.
+	longChainDivisor = 4
 	// writtenAtOnce limits the files that are in memory while they are written.
 	writtenAtOnce = 2
 	// reportEvery is how often the position of an export is reported within a file.
@@ -33,6 +35,7 @@ type writer struct {
 	backup   *Backup
 	lines    *exportLines
 	fileSize int
+	window   int // 0 means the default
 	// resumes counts the earlier exports of the backup. Each has its own file names, because a write that was given
 	// up can still arrive.
 	resumes int
@@ -41,7 +44,7 @@ type writer struct {
 // write stores at least count files, or the rest of the export, and stops at the end of a record. It adds them to
 // the backup only if it succeeds.
 func (w *writer) write(ctx context.Context, count int) (more bool, err error) {
-	compressor, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window))
+	compressor, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(cmp.Or(w.window, window)))
 	if err != nil {
 		return false, err
 	}

@@ -9,6 +9,8 @@ import (
 	"math"
 	"strings"
 	"testing"
+
+	"github.com/klauspost/compress/zstd"
 )
 
 // writeFiles stores lines as the data files of a backup.
@@ -46,5 +48,29 @@ func TestExportLinesContinueAfterAnyKey(t *testing.T) {
 		if !errors.Is(err, io.EOF) || rest.String() != strings.Join(lines[i+1:], "") {
 			t.Errorf("after line %d: %.40q, %v", i, rest.String(), err)
 		}
+	}
+}
+
+func TestLongChainNeedsNoMoreMemoryThanAShortOne(t *testing.T) {
+	t.Parallel()
+	line := `{"key":"k","value":"` + strings.Repeat("v", 1000) + `"}` + "\n"
+	s := &saver{fileSize: fileSize}
+	// A reader holds one file, which may not compress, and two windows.
+	memoryOfLink := func(base *Backup) int64 {
+		b := &Backup{Name: "b", Manifest: Manifest{Partitions: 1}, target: dir(t.TempDir()), after: base}
+		_, err := s.newWriter(b, strings.NewReader(strings.Repeat(line, fileSize/len(line)))).write(t.Context(), 1)
+		must(t, err)
+		data, err := b.readFile(t.Context(), &b.Files[0])
+		must(t, err)
+		var header zstd.Header
+		must(t, header.Decode(data))
+		return b.Records()*int64(len(line)) + 2*int64(header.WindowSize)
+	}
+	slow := &Backup{}
+	slow.Ended = slow.Began.Add(slowWhole)
+	long := maxLinks * memoryOfLink(&Backup{after: slow})
+	short := maxChanges * memoryOfLink(&Backup{})
+	if long > short {
+		t.Errorf("the longest chain needs %d bytes, and an ordinary one %d", long, short)
 	}
 }

@@ -48,9 +48,6 @@ before it started, in all databases. See also thunderdb backups and thunderdb re
 			if err != nil {
 				return err
 			}
-			if whole && b.After != "" {
-				cmd.PrintErrf("warning: the full backup %s was interrupted and resumed; keep it together with %s\n", b.After, b.Name)
-			}
 			if b.Fallback != "" {
 				cmd.PrintErrln("warning: took a full backup because", b.Fallback)
 			}
