@@ -62,6 +62,7 @@ type engine struct {
 	checkpoints checkpoints
 	// estimated says that the counts could not be read when the engine was opened.
 	estimated bool
+	recountMu sync.Mutex // held while the counts are corrected; taken before the locks of keys
 
 	lineage lineage
 	sums    *sums.Book

@@ -34,8 +34,7 @@ func (c control) CoveredSince() (since uint64, ok bool) {
 		return 0, false
 	}
 	covered := e.periods.current.Load()
-	built := e.sums.Built(e.partitions - 1) // The build ends with this partition.
-	return kv.Reading(covered.floor), built && covered.floor <= millisOf(math.MaxUint64)
+	return kv.Reading(covered.floor), e.sums.AnyBuilt() && covered.floor <= millisOf(math.MaxUint64)
 }
 
 // ScanSince implements [changes.Index].

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -61,19 +62,44 @@ func (e *engine) reindex(ctx context.Context, partition int) error {
 	})
 }
 
-// countFromSummaries sets the counts to the sum of the summaries, which must all be built. Clients go on writing,
+// verifyCounts corrects the counts if they differ from the summaries. It does nothing until all are built.
+func (e *engine) verifyCounts() error {
+	if sum, built := e.sumOfSummaries(); !built || sum == e.ledger.load() {
+		return nil
+	}
+	if err := e.countFromSummaries(); !errors.Is(err, summary.ErrNotBuilt) {
+		return err
+	}
+	return nil
+}
+
+// sumOfSummaries is exact while all keys are locked. It returns false unless all summaries are built.
+func (e *engine) sumOfSummaries() (counts, bool) {
+	var sum counts
+	for partition := range e.partitions {
+		held, built := e.sums.Summary(partition)
+		if !built {
+			return counts{}, false
+		}
+		sum.add(counts{entries: held.Entries, keys: held.Keys(), bytes: held.Bytes})
+	}
+	return sum, true
+}
+
+// countFromSummaries sets the counts to the sum of the summaries, or returns [summary.ErrNotBuilt]. Clients go on writing,
 // because the correction is a difference.
 func (e *engine) countFromSummaries() error {
-	var sum counts
+	e.recountMu.Lock()
+	defer e.recountMu.Unlock()
 	unlock := e.lockAll()
 	snapshot := e.db.NewSnapshot()
 	inMemory := e.ledger.load()
-	for partition := range e.partitions {
-		held, _ := e.sums.Summary(partition)
-		sum.add(counts{entries: held.Entries, keys: held.Keys(), bytes: held.Bytes})
-	}
+	sum, built := e.sumOfSummaries()
 	unlock()
 	defer snapshot.Close()
+	if !built {
+		return summary.ErrNotBuilt
+	}
 	saved, err := e.readCounts(snapshot)
 	if err != nil {
 		return err

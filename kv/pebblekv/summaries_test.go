@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -363,4 +364,50 @@ func TestClaimsAndHashesWithFieldTTLsAreTimed(t *testing.T) {
 			t.Errorf("isTimed is %t for content type %q", !want, e.ContentType)
 		}
 	}
+}
+
+func TestVerificationCorrectsTheCounts(t *testing.T) {
+	t.Parallel()
+	cfg := crashConfig(vfs.NewMem())
+	s := mustOpen(t, cfg)
+	altered := wideEntry(1, 10)
+	setBehindTheStore(t, s.now.Load().engine.db, cfg.partitions, altered)
+	must(t, summary.Of(s).Verify(t.Context(), kv.Partition(altered.Key, cfg.partitions)))
+	count(t, s)
+	must(t, s.Close())
+
+	// The build finds no wrong summary, so the counts wait for the end of a pass.
+	writeWithOtherCode(t, cfg, wideEntry(2, 10))
+	s = mustOpen(t, cfg)
+	awaitSummaries(t, s)
+	must(t, s.now.Load().engine.verifyStep(t.Context(), nil))
+	count(t, s)
+	must(t, s.Close())
+
+	s = mustOpen(t, cfg)
+	defer s.Close()
+	count(t, s)
+}
+
+func TestPartialBuildOffersTheIndexAndKeepsTheCounts(t *testing.T) {
+	t.Parallel()
+	cfg := crashConfig(vfs.NewMem())
+	cfg.pace.verifyRest = time.Hour
+	s := mustOpen(t, cfg)
+	defer s.Close()
+	must(t, s.Apply(t.Context(), entriesOf(50, func(i int) kv.Entry { return wideEntry(i, 10) }), nil))
+	e := s.now.Load().engine
+	e.builder.turn <- struct{}{} // This blocks the background build.
+	must(t, e.resetDerived(e.deleteDerived))
+	if _, ok := (control{s}).CoveredSince(); ok {
+		t.Error("the index is offered before any partition is built")
+	}
+	must(t, summary.Of(s).Verify(t.Context(), 1))
+	if _, ok := (control{s}).CoveredSince(); !ok {
+		t.Error("the index of a built partition is not offered")
+	}
+	if err := e.countFromSummaries(); !errors.Is(err, summary.ErrNotBuilt) {
+		t.Errorf("counting from some of the summaries returns %v", err)
+	}
+	count(t, s)
 }

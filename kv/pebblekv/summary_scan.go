@@ -43,6 +43,9 @@ func (e *engine) summarize(ctx context.Context, first, end int, pause func(bytes
 		e.cached.clear()
 		e.notifyUnknown(wrong)
 	}
+	if len(wrong) > 0 && err == nil {
+		err = e.verifyCounts()
+	}
 	return next, err
 }
 

@@ -158,8 +158,12 @@ func (e *engine) verifyStep(ctx context.Context, pause func(bytes int64)) error 
 	if err := cmp.Or(ctx.Err(), e.admitUpkeep()); err != nil {
 		return err
 	}
+	position := max(next, first+1) % e.partitions
+	if position == 0 { // The counts may have been wrong before the build, or a crash may have prevented their correction.
+		failed = cmp.Or(failed, e.verifyCounts())
+	}
 	var record sums.Record
-	record.SetPosition(max(next, first+1) % e.partitions)
+	record.SetPosition(position)
 	return cmp.Or(failed, e.sums.Write(&record))
 }
 

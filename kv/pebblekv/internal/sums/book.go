@@ -99,6 +99,13 @@ func (b *Book) Built(partition int) bool {
 	return built
 }
 
+// AnyBuilt reports whether at least one partition has a summary.
+func (b *Book) AnyBuilt() bool {
+	b.lockState()
+	defer b.mu.Unlock()
+	return b.state.complete || len(b.state.summaries) > 0
+}
+
 // Complete reports whether the book began with an empty store, so that all partitions are built.
 func (b *Book) Complete() bool {
 	b.lockState()
