@@ -213,7 +213,7 @@ func (e *engine) planReclaim(ctx context.Context) (reclaimPlan, error) {
 	}
 	tables := slices.Concat(levels...)
 	return reclaimPlan{
-		probes: probesOf(tables),
+		probes: probesOf(withoutDerived(tables)),
 		steps:  e.reclaimSteps(tables, uint64(e.room.reserved()/stepShare)),
 		upper:  slices.Concat(levels[:len(levels)-1]...),
 	}, nil

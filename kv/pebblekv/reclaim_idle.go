@@ -159,7 +159,7 @@ func (r *idleReclaim) pass(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	large := len(plan.steps) > sampleSteps || r.engine.tableBytes() > maxUnsampled
+	large := len(plan.steps) > sampleSteps || r.engine.scanBytes() > maxUnsampled
 	if r.backlog == sampleBacklog && large {
 		found, err := r.sample(ctx, plan)
 		if err != nil || !found {

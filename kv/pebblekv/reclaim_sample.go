@@ -1,7 +1,9 @@
 package pebblekv
 
 import (
+	"bytes"
 	"context"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -36,9 +38,21 @@ func (r *idleReclaim) sample(ctx context.Context, plan reclaimPlan) (bool, error
 		shares += float64(found.garbage()) / float64(max(1, found.read))
 	}
 	// The garbage may not be compressed as the entries are.
-	stored := e.ledger.load()
-	compression := max(1, float64(sizing.Uncompressed(stored.entries, stored.bytes))/float64(max(1, e.tableBytes())))
+	compression := max(1, float64(e.scanBytes())/float64(max(1, e.tableBytes())))
 	return shares/sampleSteps*compression >= 1.0/rangeGarbageShare, nil
+}
+
+// scanBytes returns about how much a pass over the whole store reads, before compression.
+func (e *engine) scanBytes() int64 {
+	stored := e.ledger.load()
+	return max(e.tableBytes(), sizing.Uncompressed(stored.entries, stored.bytes))
+}
+
+// withoutDerived omits the tables of derived records. Any writes leave garbage there, so it says nothing about the entries.
+func withoutDerived(tables []pebble.SSTableInfo) []pebble.SSTableInfo {
+	return slices.DeleteFunc(slices.Clone(tables), func(t pebble.SSTableInfo) bool {
+		return bytes.Compare(t.Smallest.UserKey, derivedKeys.Start) >= 0
+	})
 }
 
 // probesOf chooses the ranges of sampleSteps tables, with a probability that is proportional to their size.
