@@ -109,6 +109,7 @@ func (ls *Lister) unsortedPage(ctx context.Context, s *topology.State, l *listin
 		if at = got.next; l.order != peer.ByHash {
 			at = at.seek(l.ranges)
 		}
+		before := size
 		for _, e := range got.entries {
 			if !l.shows(&e, now) {
 				continue
@@ -121,6 +122,9 @@ func (ls *Lister) unsortedPage(ctx context.Context, s *topology.State, l *listin
 			size += len(e.Key) + len(e.Value) + replica.EntryOverhead
 		}
 		got.release()
+		if added := size - before; l.Values && size+added > l.Bytes {
+			break // The values of another round would not fit, and the next page would read them again.
+		}
 	}
 	page.Complete = at.compare(end) >= 0
 	if !page.Complete {
