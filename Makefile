@@ -26,7 +26,7 @@ RACE = CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" $(GOTEST) -race -cpu 1 
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release release-binaries test test-full sim sim-cover cross race race-sim race-units race-build e2e heavy soak check check-stages vuln workflows fmt lint api apidiff docs chart bench bench-build bench-headlines bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build release release-binaries test test-full sim sim-cover cross race race-sim race-units race-build e2e heavy soak check check-stages vuln workflows fmt lint api apidiff docs chart bench bench-build bench-headlines bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share bench-upkeep bench-trial scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -264,6 +264,14 @@ bench-cache: servers build # the cache hit rate beside Redis: about a minute, on
 
 bench-keyspace: bench-build # listing, DBSIZE and FLUSHALL at 1M and 10M keys, into docs/design/benchmarks.md: about five minutes, on Linux
 	cd bench && $(GO) run . keyspace --docs ../docs
+
+bench-upkeep: $(if $(ARGS),build,bench-build) # restarts, repair, backups and SCAN at two sizes, into docs/design/benchmarks.md unless ARGS is set: about 25 minutes, on Linux, as root
+	cd bench && $(GO) run . upkeep $(or $(ARGS),--docs ../docs)
+
+# It resumes in bin/trial. Delete that to start over.
+bench-trial: $(if $(ARGS),build,bench-build) # three nodes with 10 GB each, from an upgrade of RELEASE to a restore, likewise: about 90 minutes and 60 GB of disk
+	cp "$$(.ci/release-binary $(RELEASE))" bin/thunderdb-release
+	cd bench && $(GO) run . trial --before ../bin/thunderdb-release $(or $(ARGS),--docs ../docs)
 
 bench-share: $(if $(ARGS),build,bench-build) # the busiest node's share of the CPU on 3, 6 and 9 nodes, into docs/design/performance.md unless ARGS is set: about ten minutes, on Linux
 	cd bench && $(GO) run . share $(or $(ARGS),--docs ../docs)
