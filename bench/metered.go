@@ -38,7 +38,7 @@ type expense struct {
 	CPU         float64
 	Entries     float64 // read from the store, cached or not, except for Paced
 	Paced       float64 // read at a limited rate, as by the scrub
-	Syscalls    float64 // read from files and sockets, as the kernel counts it
+	Syscalls    float64 // returned by read(2) and its variants
 	Commands    float64 // the part of Syscalls that commands have read
 	DiskRead    float64
 	DiskWritten float64
@@ -262,23 +262,13 @@ func (m *metered) cli(ctx context.Context, args ...string) error {
 	cmd := exec.CommandContext(ctx, m.program, slices.Concat(args, []string{"--addr", m.addr(0, httpPort)})...)
 	cmd.Stdout = log.Writer()
 	cmd.Stderr = log.Writer()
-	self, err := procfs.Self()
-	if err != nil {
+	if err := cmd.Start(); err != nil {
 		return err
 	}
-	before, err := self.IO()
-	if err != nil {
-		return err
-	}
-	if err := cmd.Run(); err != nil {
+	io, ioErr := finalIO(cmd.Process.Pid)
+	if err := errors.Join(cmd.Wait(), ioErr); err != nil {
 		return fmt.Errorf("thunderdb %s: %w", args[0], err)
 	}
-	after, err := self.IO() // The kernel adds the counters of a child that has exited.
-	m.exited.add(expense{
-		CPU:      finalCPU(cmd),
-		Syscalls: float64(after.RChar - before.RChar),
-		Commands: float64(after.RChar - before.RChar),
-		DiskRead: float64(after.ReadBytes - before.ReadBytes),
-	}, 1)
-	return err
+	m.exited.add(expense{CPU: finalCPU(cmd), Syscalls: float64(io.RChar), Commands: float64(io.RChar), DiskRead: float64(io.ReadBytes)}, 1)
+	return nil
 }

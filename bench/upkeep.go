@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -47,6 +48,10 @@ func upkeepCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 			{data: small, size: *smallKeys}, {data: small, size: 10 * *smallKeys},
 			{data: large, size: *largeKeys}, {data: large, size: 10 * *largeKeys},
 		}
+		busy := new(sync.Mutex)
+		for _, u := range stores {
+			u.busy = busy
+		}
 		// The clusters run at the same time, because they mostly wait, and no figure is a duration.
 		if err := parallel(len(stores), func(i int) error { return stores[i].run(ctx, *dir, *program, rows) }); err != nil {
 			return err
@@ -61,6 +66,8 @@ func upkeepCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 // upkeep is one cluster of the benchmark. Its measurements are in upkeep_rows.go.
 type upkeep struct {
 	*kept
+	// busy is shared by the clusters. A short measurement that had to wait for the CPU would include more background work.
+	busy    *sync.Mutex
 	data    records
 	size    int       // in keys
 	results []expense // by row

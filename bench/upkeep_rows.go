@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"syscall"
 	"time"
 
@@ -48,10 +47,9 @@ func (u *upkeep) change(ctx context.Context) ([]string, error) {
 }
 
 func (u *upkeep) incrementalBackup(ctx context.Context) (expense, error) {
-	if err := os.RemoveAll(u.backupDir()); err != nil {
-		return expense{}, err
-	}
-	if _, err := u.backUp(ctx, false); err != nil {
+	u.busy.Lock()
+	defer u.busy.Unlock()
+	if err := u.cli(ctx, "backup", u.backupDir()); err != nil {
 		return expense{}, err
 	}
 	if _, err := u.change(ctx); err != nil {
@@ -62,14 +60,20 @@ func (u *upkeep) incrementalBackup(ctx context.Context) (expense, error) {
 		count, err = u.backUp(ctx, true)
 		return err
 	})
-	if err == nil && (count < changedKeys || count > changedKeys+u.Light) {
-		err = fmt.Errorf("the backup has %d records, for %d changes and %d light writes", count, changedKeys, u.Light)
+	if err != nil {
+		return used, err
 	}
-	return used, err
+	if count < changedKeys || count > changedKeys+u.Light {
+		return used, fmt.Errorf("the backup has %d records, for %d changes and %d light writes", count, changedKeys, u.Light)
+	}
+	// The changes can be a tenth of a smaller store. Its next start reclaims their garbage, which would flatter a ratio.
+	return used, u.restart(ctx, absentNode, syscall.SIGTERM)
 }
 
 // scan uses the default page size of Redis.
 func (u *upkeep) scan(ctx context.Context) (expense, error) {
+	u.busy.Lock()
+	defer u.busy.Unlock()
 	listed := map[string]bool{}
 	used, err := u.measureUnderWrites(ctx, func() error {
 		return u.withRESP(func(conn *respClient) error {
