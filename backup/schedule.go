@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/progress"
@@ -235,19 +236,19 @@ func (s *Schedule) saveIfDue(ctx context.Context) (b *Backup, taken bool, err er
 func (s *Schedule) pruneBesideBackups(ctx context.Context, after *Backup) (newest *Backup, err error) {
 	pruning, finished := context.WithCancel(new(progress.Tracker).Attach(ctx)) // It must not hide their progress.
 	defer finished()
-	result := make(chan error, 1)
-	go func() {
+	var pruner errgroup.Group
+	pruner.Go(func() error {
 		defer finished()
-		result <- s.prune(pruning, after)
-	}()
+		return s.prune(pruning, after)
+	})
 	for newest = after; sleep.For(pruning, max(s.waitAfter(newest), min(s.Every, retryAfter))); {
 		if newest, _, err = s.saveIfDue(ctx); err != nil {
 			finished()
-			<-result
+			_ = pruner.Wait() // It was cancelled, and follows the next backup again.
 			return nil, err
 		}
 	}
-	return newest, <-result
+	return newest, pruner.Wait()
 }
 
 func (s *Schedule) prune(ctx context.Context, after *Backup) error {

@@ -21,7 +21,7 @@ import (
 
 // derivedSpan returns the keys of the derived records. It leaves no gap after the last partition; see [extent].
 func (c *config) derivedSpan() pebble.KeyRange {
-	return pebble.KeyRange{Start: appendPartitionEnd(nil, c.partitions-1), End: derivedKeys.End}
+	return pebble.KeyRange{Start: partitionEnd(c.partitions - 1), End: derivedKeys.End}
 }
 
 var (

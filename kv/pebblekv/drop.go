@@ -119,7 +119,7 @@ func (e *engine) deleteRanges(partitions []int) error {
 		if !ok || expiring > 0 {
 			continue
 		}
-		if err := w.batch.DeleteRange(appendEntryKey(nil, p, nil), appendPartitionEnd(nil, p), nil); err != nil {
+		if err := w.batch.DeleteRange(appendEntryKey(nil, p, nil), partitionEnd(p), nil); err != nil {
 			return e.mapError("delete a partition", err)
 		}
 		if err := w.dropSummary(p); err != nil {

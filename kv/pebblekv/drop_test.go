@@ -66,7 +66,7 @@ func (s *idleStore) checkRecords(written []kv.Entry) int {
 			scanned.Add(e, false)
 			stored[string(e.Key)] = e.Version
 			if !e.Deleted && e.Expires != 0 {
-				wantIndex = append(wantIndex, string(appendExpiryKey(nil, e.Expires, p, e.Key)))
+				wantIndex = append(wantIndex, string(expiryKey(e.Expires, p, e.Key)))
 			}
 			return true
 		}))

@@ -74,12 +74,12 @@ func (s *sweeper) end(key []byte) {
 func stageExpiry(batch *pebble.Batch, partition int, old *head, now *kv.Entry) (added []byte, err error) {
 	indexed := func(e *kv.Entry) bool { return e != nil && !e.Deleted && e.Expires != 0 }
 	if old != nil && indexed(&old.Entry) && (!indexed(now) || old.Expires != now.Expires) {
-		if err := batch.Delete(appendExpiryKey(nil, old.Expires, partition, old.Key), nil); err != nil {
+		if err := batch.Delete(expiryKey(old.Expires, partition, old.Key), nil); err != nil {
 			return nil, err
 		}
 	}
 	if indexed(now) {
-		added = appendExpiryKey(nil, now.Expires, partition, now.Key)
+		added = expiryKey(now.Expires, partition, now.Key)
 		size := binary.AppendUvarint(nil, uint64(len(now.Key)+len(now.Value)))
 		return added, batch.Set(added, size, nil)
 	}

@@ -26,7 +26,7 @@ var (
 )
 
 func partitionSpan(partition int) pebble.KeyRange {
-	span := pebble.KeyRange{Start: appendEntryKey(nil, partition, nil), End: appendPartitionEnd(nil, partition)}
+	span := pebble.KeyRange{Start: appendEntryKey(nil, partition, nil), End: partitionEnd(partition)}
 	if partition == 0 {
 		span.Start = expirySpan.End
 	}

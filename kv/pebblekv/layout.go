@@ -49,9 +49,9 @@ func appendExpiryTime(dst []byte, expires int64) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(expires)^1<<63)
 }
 
-// appendExpiryKey appends the index's key of an entry.
-func appendExpiryKey(dst []byte, expires int64, partition int, key []byte) []byte {
-	dst = appendExpiryTime(dst, expires)
+// expiryKey returns an entry's key in the expiry index.
+func expiryKey(expires int64, partition int, key []byte) []byte {
+	dst := appendExpiryTime(make([]byte, 0, expiryHeader+len(key)), expires)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(partition))
 	return append(dst, key...)
 }
@@ -67,11 +67,10 @@ func parseExpiryKey(data []byte) (expires int64, partition int, key []byte, err 
 	return expires, partition, data[expiryHeader:], nil
 }
 
-// appendPartitionEnd appends the bound behind all keys of a partition.
-func appendPartitionEnd(dst []byte, partition int) []byte {
-	dst = append(dst, prefixEntries)
+// partitionEnd returns the exclusive upper bound of a partition's keys.
+func partitionEnd(partition int) []byte {
 	// One more than the largest partition there may be is below 1<<32.
-	return binary.BigEndian.AppendUint32(dst, uint32(partition)+1)
+	return binary.BigEndian.AppendUint32([]byte{prefixEntries}, uint32(partition)+1)
 }
 
 func metaKey(name string) []byte { return append([]byte{prefixMeta}, name...) }

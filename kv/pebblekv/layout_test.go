@@ -10,8 +10,8 @@ func TestLayout(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ got, want []byte }{
 		"entry":         {appendEntryKey(nil, 0x0102, []byte("k")), []byte("\x04\x00\x00\x01\x02k")},
-		"partition end": {appendPartitionEnd(nil, 0x01ff), []byte("\x04\x00\x00\x02\x00")},
-		"expiry":        {appendExpiryKey(nil, 5, 1, []byte("k")), []byte("\x03\x80\x00\x00\x00\x00\x00\x00\x05\x00\x00\x00\x01k")},
+		"partition end": {partitionEnd(0x01ff), []byte("\x04\x00\x00\x02\x00")},
+		"expiry":        {expiryKey(5, 1, []byte("k")), []byte("\x03\x80\x00\x00\x00\x00\x00\x00\x05\x00\x00\x00\x01k")},
 		"early expiry":  {appendExpiryTime(nil, -1), []byte("\x03\x7f\xff\xff\xff\xff\xff\xff\xff")},
 		"metadata":      {metaKey("id"), []byte("\x02id")},
 		"counts":        {countsKey, []byte("\x01")},

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -21,9 +22,9 @@ const (
 )
 
 // keepMergingTables merges small tables until the engine is closed.
-func (e *engine) keepMergingTables() {
+func (e *engine) keepMergingTables(pause time.Duration) {
 	merger := tableMerger{engine: e}
-	task.New(e.stopping, e.log, task.Spec{Name: "merging of small tables"}).Run(task.Schedule{Pause: e.pace.reclaimCheck}, merger.step)
+	task.New(e.stopping, e.log, task.Spec{Name: "merging of small tables"}).Run(task.Schedule{Pause: pause}, merger.step)
 }
 
 // tableMerger merges the small tables of an engine. Only one goroutine may use it.

@@ -114,7 +114,7 @@ func (e *engine) startReclaimer() {
 		return
 	}
 	e.garbage.urgent = make(chan struct{}, 1)
-	e.background.Go(e.keepMergingTables)
+	e.background.Go(func() { e.keepMergingTables(e.pace.reclaimCheck) })
 	idle := newIdleReclaim(e, time.Now)
 	dropped := newDroppedReclaim(idle)
 	urgent := recurring{task: task.New(e.stopping, e.log, reclaimTask)}

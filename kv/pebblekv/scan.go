@@ -58,7 +58,7 @@ type scanCursor struct {
 
 // newScanCursor returns the cursor of a range of a partition's entries. An empty end means the end of the partition.
 func newScanCursor(partition int, from, end []byte) scanCursor {
-	cursor := scanCursor{partition: partition, next: appendEntryKey(nil, partition, from), upper: appendPartitionEnd(nil, partition)}
+	cursor := scanCursor{partition: partition, next: appendEntryKey(nil, partition, from), upper: partitionEnd(partition)}
 	if len(end) > 0 {
 		cursor.upper = appendEntryKey(cursor.upper[:0], partition, end)
 	}

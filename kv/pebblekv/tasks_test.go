@@ -167,6 +167,40 @@ func TestEveryTaskReportsAnUnknownError(t *testing.T) {
 	}
 }
 
+func TestTableMergerReportsAnUnknownError(t *testing.T) {
+	t.Parallel()
+	if testing.Short() || raceEnabled {
+		t.Skip("only a store with many tables merges them")
+	}
+	const (
+		name      = "merging of small tables"
+		batch     = 4
+		valueSize = 4000
+	)
+	cfg := small("/store", vfs.NewMem())
+	cfg.memTable = 64 << 10
+	cfg.cache = 1
+	cfg.partitions = 1
+	cfg.noSync = true
+	cfg.pace.reclaimCheck = time.Hour
+	disk := failDisk(&cfg)
+	s := mustOpen(t, cfg)
+	defer s.Close()
+	e := s.now.Load().engine
+	for written := 0; int64(written)*valueSize < largeStore*cfg.memTable*11/10; written += batch {
+		entries := entriesOf(batch, func(i int) kv.Entry { return wideEntry(1e6+written+i, valueSize) })
+		must(t, s.Apply(t.Context(), entries, nil))
+	}
+	must(t, e.flushMemTables(t.Context()))
+	awaitTrue(t, "the compactions", func() bool { return e.db.Metrics().Compact.NumInProgress == 0 })
+
+	disk.fail(errUnknown, ".sst", errorfs.OpFileReadAt)
+	e.background.Go(func() { e.keepMergingTables(10 * time.Millisecond) })
+	awaitTrue(t, "the failure", func() bool { return isFailing(s, name) })
+	disk.heal()
+	awaitTrue(t, "its end", func() bool { return !isFailing(s, name) })
+}
+
 func TestRecurringFailureEndsAfterAQuietPeriod(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
