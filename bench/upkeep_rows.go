@@ -162,7 +162,8 @@ func (u *upkeep) loseHints(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if hints > 0 {
+	const ownWrites = 10 // A node that becomes the transaction executor writes a few keys.
+	if hints > ownWrites {
 		return fmt.Errorf("%.0f hints have survived", hints)
 	}
 	return u.awaitQuiet(ctx)
