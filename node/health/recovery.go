@@ -105,6 +105,11 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 			english.PluralWord(len(names), "store", ""), list(names)),
 		Advice: remedy.Advise("Run %v to continue from them. It deletes nothing, but writes that no store has stay lost.", remedy.Recover()),
 	}
+	v := View{State: s, Pool: view, Stats: stats}
+	if full := v.fullRepairers(); len(full) > 0 { // A recovery waits for all repairs.
+		p.Advice = remedy.Advise("%v. If this problem remains, run %v to continue from the remaining keys. "+
+			"It deletes nothing, but writes that no store has stay lost.", remedy.MoreSpace(full...), remedy.Recover())
+	}
 	if s == nil && missesSeed(view) {
 		start := remedy.Manual(remedy.StartSeeds, "First check that the nodes in --join are running, because they may have the data.")
 		p.Advice = start.Then(remedy.Advise("If this problem remains, run %v to continue from the remaining keys. "+
@@ -116,7 +121,6 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 		p.Advice = start.Then(remedy.LastResort("run %v to continue without %v. That loses the data that no other member holds.",
 			remedy.ForceRecover(), list(down)))
 	}
-	v := View{State: s, Pool: view, Stats: stats}
 	p = v.deferredToMismatches(p)
 	if s == nil {
 		return render([]Problem{p}, stats) // it explains why there is no ring

@@ -171,3 +171,15 @@ func TestAdviceAsksForSpaceOnALeavingMemberThatRefusesHints(t *testing.T) {
 		}
 	})
 }
+
+// The recovery of a lost store also waits for the repair of another member, which needs space.
+func TestAdviceForLostStoresAsksForTheSpaceOfARepair(t *testing.T) {
+	withOperator(t, 4, Options{Replicas: 4}, func(o *operator) {
+		fillStore(kv.ErrFull)(o, "n2")
+		o.c.damage("n2", []int{1}, nil)()
+		o.wipe("n3")
+		o.wipe("n4")
+		o.pass(time.Minute)
+		o.repairKeepingAllKeys()
+	})
+}
