@@ -319,3 +319,19 @@ func TestScanForLeftoversContinuesAfterAHandover(t *testing.T) {
 		c.awaitNoPages()
 	})
 }
+
+// A deletion that reached one replica hides a segment from a scan, and a later round can discard that deletion.
+// The executor then resigns without knowing of any leftover.
+func TestStraySegmentIsRemovedAfterACleanHandover(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		executor, others := c.someExecutor()
+		c.Pass(time.Minute)
+		const firstSegmentOfFirstEpoch = "txn/log/\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01"
+		stray := kv.Entry{Key: namespace.Internal.Key([]byte(firstSegmentOfFirstEpoch)), Value: make([]byte, 9), ContentType: claim.Internal}
+		must(t, c.process(executor).Substrate.DoAll(t.Context(), []kv.Op{{Verb: kv.Put, Entry: stray}})[0].Err)
+		c.Stop(executor)
+		c.accept(others[0], "MSETNX", "first", "1", "second", "2")
+		c.awaitNoPages()
+	})
+}

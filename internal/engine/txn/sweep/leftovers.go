@@ -93,7 +93,13 @@ func (l *Leftovers) doubtedKeys() [][]byte {
 func (s *Sweeper) RemoveLeftovers(ctx context.Context) {
 	var scans sync.WaitGroup
 	defer scans.Wait()
-	scans.Go(func() { repeatScan(ctx, &s.Leftovers.scans, s.scanLeftovers) })
+	scans.Go(func() {
+		// A clean handover has ended the predecessor's repeated scans. Segments are few, so look for them once more.
+		if s.Leftovers.scans.Load() == 0 {
+			s.removeSegments(ctx)
+		}
+		repeatScan(ctx, &s.Leftovers.scans, s.scanLeftovers)
+	})
 	// The scan of pages can take days, and must not delay the release of claims.
 	scans.Go(func() { repeatScan(ctx, &s.Leftovers.pageScans, s.removePages) })
 	reclaiming := task.New(ctx, nil, task.Spec{Name: "releasing keys of failed transactions", Impact: task.Warns})
