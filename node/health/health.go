@@ -248,6 +248,9 @@ func (v *View) Settled() bool {
 	return true
 }
 
+// connectTime is how long a node that has just started may take to connect to the others.
+const connectTime = 5 * time.Second
+
 // Outside is that a node has been waiting for a cluster for a while, and why. See
 // [topology.Keeper.Unfounded]. If none of the nodes that it sees answers it, silent is their
 // names.
@@ -259,7 +262,7 @@ func Outside(node string, since time.Duration, unfounded error, silent []string)
 	if why := (*topology.Unfounded)(nil); errors.As(unfounded, &why) {
 		p.What += ": " + why.Why
 		p.Advice = remedy.Manual(cmp.Or(why.Action, remedy.CorrectSeeds), why.Do+".")
-	} else if len(silent) > 0 {
+	} else if len(silent) > 0 && since >= connectTime {
 		p.What += fmt.Sprintf(": %s %s not answer it", list(silent), english.PluralWord(len(silent), "does", "do"))
 		p.Advice = reach(node, silent[0])
 	} else if since < stallAfter {

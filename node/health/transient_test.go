@@ -74,3 +74,10 @@ func TestHintsForAFullStoreAreNotTransient(t *testing.T) {
 		t.Errorf("got %+v", problems)
 	}
 }
+
+func TestNodeThatHasJustStartedDoesNotBlameTheNetwork(t *testing.T) {
+	t.Parallel()
+	if p := Outside("s1", time.Second, nil, []string{"s2"}); !p.Transient || p.Do != "" {
+		t.Errorf("got %+v, want a transient problem", p)
+	}
+}
