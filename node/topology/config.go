@@ -129,7 +129,7 @@ type Config struct {
 	// Replace names members that are down. This node takes their places as soon as it joins.
 	Replace []string
 	// Stopping reports whether this node is shutting down. Dial connects to a peer address, to tell a process
-	// that has exited from one that cannot be reached. Both serve [Keeper.RequestExit], and may be nil.
+	// that has exited from one that cannot be reached. Both may be nil.
 	Stopping func() bool
 	Dial     func(ctx context.Context, addr string) (net.Conn, error)
 	// Tick is how often a keeper retries unfinished work. 0 means 250 ms.

@@ -2,7 +2,6 @@ package topology
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -17,7 +16,7 @@ import (
 )
 
 // A node whose store ends with its process may exit before it has drained only after a vote of the ring's members.
-// Package internal/model/exitmodel has a counterexample for each of rules 1 to 5.
+// Package internal/model/exitmodel has a counterexample for each of rules 1 to 5, 7 and 8.
 //
 //  1. The node marks itself as exiting before it asks, and a marked node never answers that it stays. So of two
 //     nodes, at least one sees the other. The mark is removed if the vote fails.
@@ -30,8 +29,10 @@ import (
 //  5. A marked node acknowledges no version. So reads never move to one that its vote did not cover.
 //  6. If no node keeps running, the cluster is stopping and all may exit. That must be known of a majority: a node
 //     in a network partition hears no other either.
-//  7. A node that waits to join follows rules 1, 3 and 4, so that it is not admitted as it exits. The ring might
-//     have no majority without it.
+//  7. A proposer asks the nodes that its version admits, because the ring might have no majority without them. A node
+//     that waits to join refuses once it is marked or shutting down, whatever its store.
+//  8. If such a node leaves, or loses its store by exiting, it first withdraws under rules 1 and 3. A proposal that it
+//     has already answered may admit it. It then drains like any member.
 //
 // The vote is not a ring version, because a node that keeps its place must leave the ring settled, and older
 // releases take part too. A node that does not keep its place is then removed by an ordinary version.
@@ -46,7 +47,9 @@ type exitVoter struct {
 	keeper *Keeper
 	// exiting is the mark of rule 1.
 	exiting atomic.Bool
-	// stopping holds the storage IDs of the members that have said that they are shutting down.
+	// withdrawing has capacity 1, and is full during a withdrawal. A shutdown can overlap a leave.
+	withdrawing chan struct{}
+	// stopping holds the storage IDs of the nodes that have said that they are shutting down and will lose their stores.
 	stopping sync.Map
 }
 
@@ -59,10 +62,10 @@ func (k *Keeper) RequestExit(ctx context.Context) error { return k.exits.request
 func (k *Keeper) Needed() error { return k.exits.poll(context.Background()).objection() }
 
 func (e *exitVoter) request(ctx context.Context) error {
-	if e.exiting.Load() {
+	if e.withdraw(ctx) {
 		return nil
 	}
-	if !e.isMember() && e.withdraw(ctx) {
+	if e.exiting.Load() { // An earlier call has succeeded.
 		return nil
 	}
 	// A vote that cannot pass must not disturb those of other nodes, so a poll without the mark comes first.
@@ -91,41 +94,6 @@ func (e *exitVoter) isMember() bool {
 	return s != nil && s.Overtaken == "" && s.countsOn(e.keeper.cfg.Storage)
 }
 
-// withdraw applies rule 7. It returns false if this node has been admitted first. The node has no data, so it does not
-// wait for long.
-func (e *exitVoter) withdraw(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
-	defer cancel()
-	k := e.keeper
-	e.exiting.Store(true)
-	for {
-		s := k.State()
-		if e.isMember() {
-			e.exiting.Store(false)
-			return false
-		}
-		if s == nil || s.hardState.wasMember() || ctx.Err() != nil {
-			return true
-		}
-		votes := exitTally{state: s, voters: e.askAll(ctx, k.pool.View(), s.Ring.Members())}
-		name, changing := votes.changingRing()
-		if !changing {
-			return true
-		}
-		sleep.For(ctx, k.cfg.tick())
-		k.complain("cannot find out whether this node has been admitted", k.Refresh(ctx, name))
-	}
-}
-
-// answerExchange fails once this node has withdrawn, because only a node that answers is admitted.
-func (e *exitVoter) answerExchange(ctx context.Context, in *Knowledge) (Knowledge, error) {
-	out, err := e.keeper.answerUnlessHeld(ctx, in)
-	if e.exiting.Load() && !e.keeper.hardState().wasMember() {
-		return Knowledge{}, errors.New("it is shutting down")
-	}
-	return out, err
-}
-
 // requestRemoval asks a member to remove this node. The exit is safe without that, so a failure is only logged.
 func (e *exitVoter) requestRemoval(ctx context.Context, proposer string) {
 	k := e.keeper
@@ -148,22 +116,26 @@ func (e *exitVoter) answerRemoval(ctx context.Context, in *Knowledge) (refusal, 
 	return refuse(e.keeper.carryOut(ctx, planner.Exit{Storage: in.Storage})), nil
 }
 
-// checkProposal applies rule 4. The caller holds Keeper.proposing.
+// checkProposal applies rules 4 and 7. The caller holds Keeper.proposing.
 func (e *exitVoter) checkProposal(ctx context.Context, record *ring.Record) error {
 	if record.Cancels != 0 {
 		return nil // It returns to a live version, and a veto must be able to pass.
 	}
+	if err := e.checkStopping(ctx, record); err != nil {
+		return err
+	}
+	return e.confirmJoiners(ctx, record) // This comes last, to leave the least time for a crash.
+}
+
+// checkStopping applies rule 4.
+func (e *exitVoter) checkStopping(ctx context.Context, record *ring.Record) error {
 	k := e.keeper
 	view := k.pool.View()
 	suspects := slices.DeleteFunc(slices.Clone(record.Members), func(m ring.Member) bool { return !e.isStopping(m.Storage) })
 	lost := map[uint64]bool{}
 	var lostNames []string
 	for _, v := range e.askAll(ctx, view, suspects) {
-		switch {
-		case v.keepsStore():
-		case k.State().Member(v.member.Storage) == nil:
-			return fmt.Errorf("%w: %s is shutting down instead of joining", ErrBusy, v.member.Name)
-		default:
+		if !v.keepsStore() {
 			lost[v.member.Storage] = true
 			lostNames = append(lostNames, v.member.Name)
 		}

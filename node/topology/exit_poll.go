@@ -20,7 +20,7 @@ import (
 const probeTimeout = 3 * time.Second
 
 type exitQuestion struct {
-	// Stopping is the storage ID of the caller if it is shutting down, and otherwise 0.
+	// Stopping is the storage ID of the caller if it is shutting down and will lose its store, and otherwise 0.
 	Stopping uint64 `json:"stopping,string"`
 }
 
@@ -126,7 +126,8 @@ func (e *exitVoter) askAll(ctx context.Context, view *membership.View, nodes []r
 func (e *exitVoter) askOne(ctx context.Context, m ring.Member, stores func() forecast.Stores) (exitVote, error) {
 	k := e.keeper
 	var in exitQuestion
-	if e.shuttingDown() {
+	self, _ := k.pool.View().Find(k.cfg.Name)
+	if e.shuttingDown() && !self.Lasts {
 		in.Stopping = k.cfg.Storage
 	}
 	if m.Storage == k.cfg.Storage {

@@ -26,8 +26,10 @@ func (w *world) expectExit(name string, want error) {
 
 func TestOnlyOneOfSimultaneousExitsIsGranted(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.change = func(c *Config) { c.Stopping = func() bool { return c.Name != "n1" } }
+		var stopping atomic.Bool
+		w.change = func(c *Config) { c.Stopping = func() bool { return c.Name != "n1" && stopping.Load() } }
 		w.founded("n1", "n2", "n3", "n4")
+		stopping.Store(true)
 		w.withoutQuestion(askRemoval)
 		var granted atomic.Int32
 		var callers sync.WaitGroup

@@ -72,6 +72,7 @@ func New(cfg Config, meta kv.Metadata, pool Pool, asker Asker, clock *kv.Clock, 
 		markLeft:  sync.OnceFunc(func() { close(left) }),
 	}
 	k.exits.keeper = k
+	k.exits.withdrawing = make(chan struct{}, 1)
 	return k
 }
 

@@ -28,9 +28,14 @@ func (k *Keeper) Leave(ctx context.Context) error {
 		if s.Self >= 0 && removedFrom == s.Cluster() {
 			return k.stay(errLeaveCancelled, nil)
 		}
+		removed, _ := s.hardState.removed(k.cfg.Storage)
+		waitsToJoin := !removed && !s.hardState.wasMember() && s.Member(k.cfg.Storage) == nil
+		if waitsToJoin && !k.exits.withdraw(ctx) {
+			continue // It has been admitted meanwhile, and has to drain.
+		}
 		if s.Self < 0 { // on its way out, unless all others are lost: then it is a member again
 			removedFrom = s.Cluster()
-			if removed, _ := s.hardState.removed(k.cfg.Storage); !removed {
+			if !removed {
 				k.markLeft() // it never was one, or the ring has changed again since
 			}
 			k.Behind()

@@ -18,9 +18,6 @@ import (
 // regroupTime is how long gossip may take to meet the members of a new generation again.
 const regroupTime = 30 * time.Second
 
-// replyLifetime is how long the reply of a joining node shows that it is running.
-const replyLifetime = time.Second
-
 // planningRings returns the ring versions as the planner takes them.
 func (s *State) planningRings(build func(ring.Record) (*ring.Ring, error)) planner.Rings {
 	rings := planner.Rings{Live: s.Live, Read: s.Read, Awaited: s.awaited(), Build: build}
@@ -47,17 +44,9 @@ func (k *Keeper) plan(ctx context.Context, s *State, view *membership.View, inte
 	nodes := k.nodes(s, view)
 	nodes.Replies = map[uint64]planner.Reply{}
 	var stores forecast.Stores
-	began := time.Now()
-	askedAgain := false
 	for {
 		p, err := planner.Plan(rings, nodes, stores, intent)
 		missing, incomplete := errors.AsType[*planner.MissingInput](err)
-		if err == nil && !askedAgain && time.Since(began) > replyLifetime {
-			// A joining node may have stopped during the wait for a silent one. The ring may have no majority without it.
-			maps.DeleteFunc(nodes.Replies, func(_ uint64, r planner.Reply) bool { return r.Err == nil })
-			askedAgain = true
-			continue
-		}
 		if !incomplete {
 			for _, o := range p.Omissions {
 				k.complain(o.What, o.Why)

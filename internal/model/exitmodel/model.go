@@ -24,6 +24,8 @@ const (
 	IgnoreNewerRing  Flaw = "a vote passes although a member knows a newer ring"
 	ProposeUnchecked Flaw = "a proposer does not ask the nodes that have called a vote"
 	AckWhileExiting  Flaw = "a node that has called a vote acknowledges a newer ring"
+	AdmitUnchecked   Flaw = "a proposer does not ask the nodes that it admits"
+	SkipWithdrawal   Flaw = "a node that waits to join exits without asking the members"
 )
 
 const (
@@ -60,7 +62,7 @@ func (r Ring) intactWith(nodes Set) bool {
 
 // Config describes a cluster.
 type Config struct {
-	// Old is the first ring. Node 0 proposes Next, unless it is nil. It has no new members.
+	// Old is the first ring. Node 0 proposes Next, unless it is nil. Its new members wait to join.
 	Old, Next Ring
 	// Stopping are the nodes that want to exit, and Crashed those that have lost their data unnoticed.
 	Stopping, Crashed Set
@@ -69,6 +71,8 @@ type Config struct {
 	Lossy Set
 	Flaw  Flaw
 }
+
+func (c Config) joining() Set { return c.Next.members() &^ c.Old.members() }
 
 type phase uint8
 
@@ -164,20 +168,25 @@ func (c Config) violation(s *state) error {
 // stop emits the steps of a node that wants to exit.
 func (c Config) stop(s state, i int, emit emitter) {
 	n := &s.nodes[i]
+	unasked := c.Old.members() &^ n.asked
 	switch {
+	case n.phase == running && c.Flaw == SkipWithdrawal && (c.joining() &^ s.knows).has(i):
+		n.phase = exited
+		emit(&s, step{Node: i, Does: "exits"})
 	case n.phase == running:
 		*n = node{phase: voting, asked: only(i), coversNext: s.knows.has(i)}
 		emit(&s, step{Node: i, Does: "calls a vote"})
-	case n.phase == voting && n.asked != c.Old.members():
+	case n.phase == voting && unasked != 0:
 		for voter := range maxNodes {
-			if (c.Old.members() &^ n.asked).has(voter) {
+			if unasked.has(voter) {
 				c.ask(s, i, voter, emit)
 			}
 		}
 	case n.phase == voting:
 		passes := c.Old.intactWith(n.staying) && (!n.coversNext || c.Next.intactWith(n.staying))
+		hasWithdrawn := c.joining().has(i) && !n.coversNext
 		*n = node{}
-		if passes {
+		if passes || hasWithdrawn {
 			n.phase = granted
 		}
 		emit(&s, step{Node: i, Does: "counts the votes"})
@@ -236,7 +245,10 @@ func (c Config) propose(s state, emit emitter) {
 	case s.change == idle:
 		s.change = proposing
 		if c.Flaw != ProposeUnchecked {
-			s.unchecked = s.callers
+			s.unchecked = s.callers &^ c.joining()
+		}
+		if c.Flaw != AdmitUnchecked {
+			s.unchecked |= c.joining()
 		}
 		emit(&s, step{Does: "begins a proposal"})
 	case s.change == proposing && s.unchecked != 0:
@@ -253,7 +265,7 @@ func (c Config) propose(s state, emit emitter) {
 		}
 	case s.change == proposing:
 		s.change = idle
-		if c.Next.intactWith(^s.absent) {
+		if s.absent&c.joining() == 0 && c.Next.intactWith(^s.absent) {
 			s.change = decided
 			s.knows |= only(proposer)
 		}

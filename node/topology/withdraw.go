@@ -1,0 +1,69 @@
+package topology
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// This file keeps a node that waits to join from being admitted as it exits: rules 7 and 8 of exit.go.
+
+// confirmJoiners applies rule 7. The replies that the record was planned with are not enough, because planning can
+// wait for silent nodes. The caller holds Keeper.proposing.
+func (e *exitVoter) confirmJoiners(ctx context.Context, record *ring.Record) error {
+	s := e.keeper.State()
+	joining := slices.DeleteFunc(slices.Clone(record.Members), func(m ring.Member) bool { return s.Member(m.Storage) != nil })
+	replies := e.keeper.askJoiners(ctx, s, joining)
+	for _, m := range joining {
+		if reply := replies[m.Storage]; reply.Err != nil || reply.Storage != m.Storage {
+			return fmt.Errorf("%w: %s was about to join, but is shutting down or does not answer", ErrBusy, m.Name)
+		}
+	}
+	return nil
+}
+
+// answerExchange fails if this node is shutting down before it has joined, because only a node that answers is admitted.
+func (e *exitVoter) answerExchange(ctx context.Context, in *Knowledge) (Knowledge, error) {
+	out, err := e.keeper.answerUnlessHeld(ctx, in)
+	if e.shuttingDown() && !e.keeper.hardState().wasMember() {
+		return Knowledge{}, errors.New("it is shutting down")
+	}
+	return out, err
+}
+
+// withdraw applies rule 8, and reports whether this node may exit without a vote. That is false for a member, which
+// includes a node that is admitted during the call. It waits at most for the duration of one proposal.
+func (e *exitVoter) withdraw(ctx context.Context) bool {
+	e.withdrawing <- struct{}{}
+	defer func() { <-e.withdrawing }()
+	if e.isMember() {
+		return false
+	}
+	if e.exiting.Swap(true) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	k := e.keeper
+	for {
+		s := k.State()
+		if e.isMember() {
+			e.exiting.Store(false)
+			return false
+		}
+		if s == nil || s.hardState.wasMember() || ctx.Err() != nil {
+			return true
+		}
+		votes := exitTally{state: s, voters: e.askAll(ctx, k.pool.View(), s.Ring.Members())}
+		name, changing := votes.changingRing()
+		if !changing {
+			return true
+		}
+		sleep.For(ctx, k.cfg.tick())
+		k.complain("cannot find out whether this node has been admitted", k.Refresh(ctx, name))
+	}
+}
