@@ -244,26 +244,17 @@ func (v *View) needingAbsentSources() *ring.Member {
 	return nil
 }
 
-// adviseLost is the advice for partitions with too few copies. A recovery refuses to run while a member is down,
-// and cannot complete on a full store.
+// adviseLost is the advice for partitions with too few copies.
 func (v *View) adviseLost(obstacles []string) remedy.Advice {
-	const prepare = "%v, and then run %v to continue with what is left of these keys. Do not empty any store."
-	if full := v.fullRepairers(); len(full) > 0 {
-		return remedy.Advise(prepare, remedy.MoreSpace(full...), remedy.Recover())
-	}
 	var stopped []string
 	for _, m := range v.away() {
 		if isDown(v.Pool, m.Name) && !slices.Contains(stopped, m.Name) {
 			stopped = append(stopped, m.Name)
 		}
 	}
-	if len(stopped) > 0 {
-		start := remedy.Advise(prepare, remedy.Start(stopped...), remedy.Recover())
-		return start.Then(remedy.LastResort("run %v to continue without %v. That can lose more writes.", remedy.ForceRecover(), list(stopped)))
-	}
-	run := remedy.Advise("Run %v to continue with what is left of these keys. "+
-		"It touches no others and deletes nothing, but writes that only the damaged blocks held stay lost.", remedy.Recover())
-	if len(obstacles) == 0 {
+	run := v.adviseRecovery(stopped, "continue with what is left of these keys. "+
+		"It touches no others and deletes nothing, but writes that only the damaged blocks held stay lost.")
+	if len(obstacles) == 0 && len(stopped) == 0 {
 		return remedy.Advise("%v Then restore a backup if you have one.", run)
 	}
 	return remedy.Advise("Do not empty any store. %v", run)

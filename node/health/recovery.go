@@ -7,7 +7,6 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
-	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -99,27 +98,12 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 	slices.Sort(names)
 	slices.Sort(down)
 	names, down = slices.Compact(names), slices.Compact(down)
+	v := View{State: s, Pool: view, Stats: stats}
 	p := Problem{
 		Kind: problemkind.DataLoss, State: state,
 		What: fmt.Sprintf("the %s of %s lost data that no healthy majority can rebuild; the remaining keys are kept",
 			english.PluralWord(len(names), "store", ""), list(names)),
-		Advice: remedy.Advise("Run %v to continue from them. It deletes nothing, but writes that no store has stay lost.", remedy.Recover()),
-	}
-	v := View{State: s, Pool: view, Stats: stats}
-	if full := v.fullRepairers(); len(full) > 0 { // A recovery waits for all repairs.
-		p.Advice = remedy.Advise("%v. If this problem remains, run %v to continue from the remaining keys. "+
-			"It deletes nothing, but writes that no store has stay lost.", remedy.MoreSpace(full...), remedy.Recover())
-	}
-	if s == nil && missesSeed(view) {
-		start := remedy.Manual(remedy.StartSeeds, "First check that the nodes in --join are running, because they may have the data.")
-		p.Advice = start.Then(remedy.Advise("If this problem remains, run %v to continue from the remaining keys. "+
-			"It deletes nothing, but writes that no store has stay lost.", remedy.Recover()))
-	}
-	if len(down) > 0 {
-		start := remedy.Advise("%v. If this problem remains, run %v to continue from the remaining keys. Recent writes may then be missing.",
-			remedy.Start(down...), remedy.Recover())
-		p.Advice = start.Then(remedy.LastResort("run %v to continue without %v. That loses the data that no other member holds.",
-			remedy.ForceRecover(), list(down)))
+		Advice: v.adviseRecovery(down, "continue from the remaining keys. It deletes nothing, but writes that no store has stay lost."),
 	}
 	p = v.deferredToMismatches(p)
 	if s == nil {
