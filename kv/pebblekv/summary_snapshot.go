@@ -17,7 +17,7 @@ var _ summary.Snapshotter = summaries{}
 func (s summaries) Snapshot(ctx context.Context, partitions []int, use func(summary.Snapshot) error) error {
 	return s.store.readOnce(ctx, func(e *engine) error {
 		taken := summarySnapshot{engine: e, summaries: make(map[int]summary.Summary, len(partitions))}
-		e.sums.Paused(func() {
+		err := e.sums.PausedContext(ctx, func() {
 			taken.entries = e.db.NewSnapshot()
 			for _, p := range partitions {
 				if held, built := e.sums.Summary(p); built && e.gate.Check(ctx, p) == nil {
@@ -25,6 +25,9 @@ func (s summaries) Snapshot(ctx context.Context, partitions []int, use func(summ
 				}
 			}
 		})
+		if err != nil {
+			return err
+		}
 		defer taken.entries.Close()
 		if err := e.trusted(); err != nil {
 			return err

@@ -8,6 +8,7 @@
 package sums
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"sync"
@@ -38,7 +39,8 @@ type Book struct {
 	saving sync.Mutex // guards first; held while whole summaries are written or discarded
 	first  uint64     // No record has a lower sequence number.
 
-	writers sync.RWMutex // held for reading from Begin to End
+	pausing chan struct{} // full while a goroutine of PausedContext waits for writers
+	writers sync.RWMutex  // held for reading from Begin to End
 	next    atomic.Uint64
 
 	mu      sync.Mutex // guards what follows; see lockState
@@ -49,7 +51,7 @@ type Book struct {
 // New returns a book in which no partition is built. Its journal has the keys with a prefix, and must be empty
 // unless Load follows. commit must durably apply a batch that has no entries.
 func New(db *pebble.DB, prefix byte, commit func(*pebble.Batch) error) *Book {
-	return &Book{db: db, prefix: prefix, commit: commit, long: make(chan struct{}, 1), state: newState()}
+	return &Book{db: db, prefix: prefix, commit: commit, long: make(chan struct{}, 1), pausing: make(chan struct{}, 1), state: newState()}
 }
 
 func (b *Book) appendKey(dst []byte, sequence uint64) []byte {
@@ -186,6 +188,34 @@ func (b *Book) Paused(do func()) {
 	b.writers.Lock()
 	defer b.writers.Unlock()
 	do()
+}
+
+// PausedContext is [Book.Paused], but returns the error of ctx without calling do if ctx is done first. A batch can
+// take arbitrarily long on a hung disk. At most one goroutine then keeps waiting for it.
+func (b *Book) PausedContext(ctx context.Context, do func()) error {
+	select {
+	case b.pausing <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	locked := make(chan struct{})
+	go func() {
+		b.writers.Lock()
+		<-b.pausing
+		select {
+		case locked <- struct{}{}: // The caller unlocks.
+		case <-ctx.Done():
+			b.writers.Unlock()
+		}
+	}()
+	select {
+	case <-locked:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer b.writers.Unlock()
+	do()
+	return nil
 }
 
 // Discard forgets all summaries, voids the scans in progress, and calls remove to delete the journal.

@@ -1,10 +1,12 @@
 package sums
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -142,4 +144,28 @@ func FuzzReplay(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestPauseBehindAHungBatchEndsWithItsContext(t *testing.T) {
+	t.Parallel()
+	b := newBook(t)
+	batch := b.db.NewBatch()
+	defer batch.Close()
+	var r Record
+	r.Add(0, insertion(1))
+	must(t, b.Begin(batch, &r))
+	for range 2 { // The second call waits behind the goroutine of the first.
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		err := b.PausedContext(ctx, func() { t.Error("a cancelled pause has run") })
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want the context's error", err)
+		}
+	}
+	b.End(&r, false)
+	ran := false
+	must(t, b.PausedContext(t.Context(), func() { ran = true }))
+	if !ran {
+		t.Error("the pause after the batch has not run")
+	}
 }
