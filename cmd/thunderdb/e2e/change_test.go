@@ -74,26 +74,28 @@ func TestTwoJoinAtOnce(t *testing.T) {
 func TestJoinerDiesHalfWay(t *testing.T) {
 	t.Parallel()
 	rnd := seeded(t)
-	nodes := durable(t, 4)
-	for _, n := range nodes {
-		n.args = append(n.args, "--transfer-rate", "100KiB") // so that there is a half-way
-	}
-	for _, n := range nodes[:3] {
-		n.start()
-	}
-	awaitMembers(t, nodes[:3], 3)
+	nodes := startDurable(t, 4)
 	bulk(t, nodes[0], 5000)
 	l := startTraffic(t, rnd, false, nodes[:3]...)
-	nodes[3].start()
-	for _, victim := range []*node{nodes[3], nodes[rnd.IntN(3)]} {
-		awaitMoving(t, nodes[3])
-		if victim != nodes[3] {
-			l.of(victim).shaking.Store(true)
-		}
-		victim.kill()
-		l.more(100)
-		victim.start()
-	}
+
+	// At this rate, nearly all data is left after the first kill, however late that comes.
+	joiner := nodes[3]
+	flags := joiner.args
+	joiner.args = slices.Concat(flags, []string{"--transfer-rate", "1KiB"})
+	joiner.start()
+	awaitMoving(t, joiner)
+	joiner.kill()
+	l.more(100)
+
+	joiner.args = slices.Concat(flags, []string{"--transfer-rate", "50KiB"})
+	joiner.start()
+	awaitMoving(t, joiner)
+	source := nodes[rnd.IntN(3)]
+	l.of(source).shaking.Store(true)
+	source.kill()
+	l.more(100)
+	source.start()
+
 	awaitMembers(t, nodes, 4)
 	thrice(t, nodes, 5000)
 	l.add(nodes[3])
