@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -58,6 +59,19 @@ func TestOnlyReportedTestsPass(t *testing.T) {
 		if err := p.verdict(); (err == nil) != c.passes {
 			t.Errorf("%s: the verdict is %v", name, err)
 		}
+	}
+}
+
+func TestFailuresAreRepeatedWithoutLogs(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	p := &report{out: &out, results: []result{
+		{test: test{name: "TestA"}, output: []byte("    a_test.go:1: fine\n--- PASS: TestA (1s)")},
+		{test: test{name: "TestB"}, output: []byte("    b_test.go:2: timed out\n        [DEBUG] log\n--- FAIL: TestB (1s)")},
+	}}
+	p.repeatFailures()
+	if want := "the last messages of TestB:\n    b_test.go:2: timed out\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
 	}
 }
 

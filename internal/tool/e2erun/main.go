@@ -66,6 +66,7 @@ func runSuite(ctx context.Context, o options, out io.Writer) error {
 	results := &report{out: out, planned: len(tests)}
 	s := scheduler{cpus: runtime.GOMAXPROCS(0), spareCPUs: new(cpuMeter).spare, run: runInProcess}
 	s.runAll(ctx, tests, results.add)
+	results.repeatFailures()
 	if o.times != "" {
 		if err := results.appendTimes(o.times); err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 )
 
@@ -44,6 +45,24 @@ func (p *report) add(r result) {
 	}
 	fmt.Fprintf(p.out, "[%d/%d] %-4s %s %.1f s, %.1f s of CPU\n",
 		len(p.results), p.planned, r.outcome(), r.test, r.wall.Seconds(), (r.user + r.system).Seconds())
+}
+
+// messageStart matches the first line of a test's message, and cuts it if it is long.
+var messageStart = regexp.MustCompile(`(?m)^ +\w+\.go:\d+: .{0,500}`)
+
+// repeatFailures prints the last messages of each failed test again, without the nodes' logs that bury them.
+func (p *report) repeatFailures() {
+	const maxMessages = 20
+	for _, r := range p.results {
+		if r.outcome() != failed {
+			continue
+		}
+		fmt.Fprintf(p.out, "the last messages of %s:\n", r.test)
+		messages := messageStart.FindAll(r.output, -1)
+		for _, message := range messages[max(0, len(messages)-maxMessages):] {
+			fmt.Fprintf(p.out, "%s\n", message)
+		}
+	}
 }
 
 // appendTimes adds a line for each test to a file.
