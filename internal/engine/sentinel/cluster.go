@@ -59,7 +59,9 @@ func (s *Sentinel) ClusterView() ClusterView {
 	defer s.mu.Unlock()
 	now := time.Now()
 	v := ClusterView{Self: s.self}
-	if s.majorityAt.IsZero() || s.wasPaused(now) || s.awaitsFirstBeats(now) {
+	// majorityAt is only updated with the heartbeats, and the other nodes may have timed out since then.
+	hasMajority := !s.majorityAt.IsZero() && s.hearsMajority(now.Add(-s.timeout()))
+	if !hasMajority || s.wasPaused(now) || s.awaitsFirstBeats(now) {
 		return v
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.beats)) {

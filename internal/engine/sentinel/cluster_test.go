@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,6 +46,32 @@ func TestFirstNodeKeepsServingWhenOthersJoin(t *testing.T) {
 		}
 		if servesAfter(2 * s.timeout()) {
 			t.Error("it still serves although they never answer")
+		}
+	})
+}
+
+// A view in which only this node serves would divide the slots again.
+func TestClusterViewEndsWithTheMajority(t *testing.T) {
+	t.Parallel()
+	simulate(t, 3, func(c *cluster) {
+		for name, s := range c.nodes {
+			s.mu.Lock()
+			s.cfg.Cluster.Main = name + ":7000"
+			s.mu.Unlock()
+		}
+		observer := c.nodes["n0"]
+		observer.ClusterView()
+		time.Sleep(5 * time.Second)
+		if nodes := observer.ClusterView().Nodes; len(nodes) != 3 {
+			c.t.Fatalf("the view has %+v", nodes)
+		}
+		c.isolate("n0")
+		otherServes := func(n ClusterNode) bool { return n.Name != "n0" && n.Serving }
+		for range 200 {
+			time.Sleep(interval / 20)
+			if nodes := observer.ClusterView().Nodes; len(nodes) > 0 && !slices.ContainsFunc(nodes, otherServes) {
+				c.t.Fatalf("without a majority, the view has %+v", nodes)
+			}
 		}
 	})
 }
