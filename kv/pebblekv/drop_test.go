@@ -126,14 +126,14 @@ func TestDropSurvivesPowerCutAtEverySync(t *testing.T) {
 	var mu sync.Mutex // guards crashes and rnd
 	var crashes []*vfs.MemFS
 	rnd := rand.New(rand.NewPCG(1, 2))
-	s := openIdle(t, dropConfig(errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	s := openIdle(t, dropConfig(injectInto(mem, func(op errorfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if dropping.Load() && isSync(op) {
 			crashes = append(crashes, mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: len(crashes) % 3 * 50, RNG: rnd}))
 		}
 		return nil
-	}))))
+	})))
 	entries := entriesToDrop()
 	s.fill(entries)
 	dropping.Store(true)

@@ -30,12 +30,12 @@ type failingDisk struct {
 
 func failDisk(cfg *config) *failingDisk {
 	disk := new(failingDisk)
-	cfg.fs = errorfs.Wrap(cfg.fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	cfg.fs = injectInto(cfg.fs, func(op errorfs.Op) error {
 		if rule := disk.rule.Load(); rule != nil {
 			return (*rule)(op)
 		}
 		return nil
-	}))
+	})
 	return disk
 }
 
