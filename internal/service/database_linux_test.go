@@ -1,12 +1,11 @@
 package service
 
 import (
+	"io"
 	"net"
 	"testing"
-	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
-	"github.com/thunderdb/thunderdb/internal/base/socket"
 )
 
 func TestSizeAnswersAHalfClosedConnection(t *testing.T) {
@@ -35,8 +34,8 @@ func TestSizeAnswersAHalfClosedConnection(t *testing.T) {
 	}
 
 	_ = client.(*net.TCPConn).CloseWrite()
-	for !socket.Of(s.usage.room.Conn.Conn).GivenUp() {
-		time.Sleep(10 * time.Millisecond)
+	if _, err := io.ReadAll(s.usage.room.Conn.Conn); err != nil { // This waits until the FIN has arrived.
+		t.Fatal(err)
 	}
 	if size, err := s.Size(); err != nil || size != pages*PageKeys {
 		t.Errorf("after a half-close: got %d, %v", size, err)

@@ -84,5 +84,5 @@ func (s *Session) countListed(interrupt func(listed int64) bool) (size int64, er
 
 func (s *Session) clientHasHungUp() bool {
 	conn := s.usage.room.Conn
-	return conn != nil && socket.Of(conn.Conn).GivenUp()
+	return conn != nil && socket.Of(conn.Conn).HungUp
 }

@@ -20,6 +20,7 @@ import (
 type uncounted struct {
 	*fakeNode
 	page             []node.Listed
+	pageTime         time.Duration
 	pages, completed atomic.Int64
 	counted          atomic.Bool
 }
@@ -35,7 +36,7 @@ func (n *uncounted) List(_ context.Context, req node.ListRequest) (node.Page, er
 	if err != nil {
 		left = int(n.pages.Load())
 	}
-	time.Sleep(time.Millisecond)
+	time.Sleep(n.pageTime)
 	if left == 1 {
 		n.completed.Add(1)
 	}
@@ -56,6 +57,7 @@ func TestClientsThatHaveHungUpShareListings(t *testing.T) {
 	for countsArrive, wantListings := range map[bool]int64{false: 2, true: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newUncounted(1000)
+			n.pageTime = time.Millisecond
 			service := newService(n, budget.New(1<<30))
 			var clients sync.WaitGroup
 			for range 10 {
