@@ -61,7 +61,8 @@ func trialCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 		if min(largeKeys, t.overwritten()) < changedKeys {
 			return errors.New("want at least --gb 0.05 and --small-keys 5000")
 		}
-		if t.kept, err = openKept(*dir, largeKeys); err != nil {
+		t.kept, err = openKept(*dir, largeKeys)
+		if err != nil {
 			return err
 		}
 		if err := t.runSteps(ctx, steps); err != nil {

@@ -75,7 +75,8 @@ type upkeep struct {
 
 func (u *upkeep) run(ctx context.Context, dir, program string, rows []upkeepRow) (err error) {
 	name := fmt.Sprint(u.data.prefix, "-", u.size)
-	if u.kept, err = openKept(filepath.Join(dir, name), u.size); err != nil {
+	u.kept, err = openKept(filepath.Join(dir, name), u.size)
+	if err != nil {
 		return err
 	}
 	if u.Loaded < u.size {

@@ -15,7 +15,8 @@ func (c *conn) readKeys(s command.Selection) ([][]byte, keyscan.Cursor, error) {
 		return c.holdForCommand(bytes)
 	}
 	pager := keyscan.Pager{List: c.session.List, Ring: c.s.node.Ring, Bookmarks: c.s.service.Bookmarks}
-	keys, span, err := command.Lister{Pager: pager, Previous: &c.scanned, Reserve: reserve}.Read(c.ctx, s)
+	lister := command.Lister{Pager: pager, Previous: &c.scanned, Reserve: reserve}
+	keys, span, err := lister.Read(c.ctx, s)
 	if err != nil {
 		return nil, keyscan.Cursor{}, command.Rejection(err)
 	}

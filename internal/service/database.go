@@ -29,7 +29,8 @@ func (s *Session) Size() (int64, error) {
 	if err := s.Grant.CheckListing(nil); err != nil {
 		return 0, err
 	}
-	if size, known, err := s.countedSize(); known || err != nil {
+	size, known, err := s.countedSize()
+	if known || err != nil {
 		return size, err
 	}
 	return s.recount(s.clientHasHungUp)

@@ -21,7 +21,8 @@ func (w *work) reading(do func() error) error {
 // key that is new, which most are, that would read a block of a table.
 func (w *work) find() (data []byte, found bool, err error) {
 	if w.before == nil {
-		if w.before, err = w.db.NewIter(&pebble.IterOptions{UseL6Filters: true, UpperBound: entryKeys.End}); err != nil {
+		w.before, err = w.db.NewIter(&pebble.IterOptions{UseL6Filters: true, UpperBound: entryKeys.End})
+		if err != nil {
 			return nil, false, err
 		}
 	}

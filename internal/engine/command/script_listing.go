@@ -74,7 +74,8 @@ func (h *host) fetch(s Selection) (*listing, error) {
 			return tx.Use(work.Listings, all.bytes+size)
 		}
 		pager := keyscan.Pager{List: list, Ring: cluster.Ring, Bookmarks: h.engine.cluster.Bookmarks}
-		l.keys, l.span, err = Lister{Pager: pager, Previous: &all.scanned, Reserve: reserve}.Read(ctx, s)
+		lister := Lister{Pager: pager, Previous: &all.scanned, Reserve: reserve}
+		l.keys, l.span, err = lister.Read(ctx, s)
 		slices.SortFunc(l.keys, bytes.Compare)
 		return err
 	}); err != nil {
