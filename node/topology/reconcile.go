@@ -6,28 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
-
-// rankDelay is how much longer each member waits than the one before it, by name, before it
-// proposes a record.
-const rankDelay = 500 * time.Millisecond
-
-// contention counts this node's proposals that other proposals have interrupted.
-type contention struct {
-	version uint64 // of the ring that the proposals were to replace
-	losses  int
-}
-
-// rankDelay returns the delay per rank for the next proposal. It doubles with each loss, so that it
-// soon exceeds the duration of a vote. Otherwise members with slow stores or links would
-// interrupt each other forever.
-func (c contention) rankDelay() time.Duration {
-	return sleep.Backoff{First: rankDelay, Max: changeTimeout}.Delay(c.losses)
-}
 
 // reconcile proposes the next version if the ring differs from what it should be. It waits a
 // tick for more nodes, so that those that come together join together.
@@ -43,14 +25,12 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 	if d.wanted.IsZero() {
 		d.wanted = time.Now()
 	}
-	if d.contention.version != s.Version() {
-		d.contention = contention{version: s.Version()}
-	}
+	d.contention.follow(s)
 	wait := d.cfg.tick()
 	nodes := d.nodes(s, view)
 	for _, m := range s.Ring.Members()[:s.Self] {
 		if wait <= time.Since(d.wanted) && nodes.IsUp(m) {
-			wait += d.contention.rankDelay()
+			wait += d.contention.delay()
 		}
 	}
 	if time.Since(d.wanted) < wait {

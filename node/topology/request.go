@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/planner"
@@ -157,27 +155,32 @@ var errNothing = errors.New("nothing to change")
 // proposeUntil proposes the record that build returns. If another record is decided first, it
 // begins again.
 func (k *Keeper) proposeUntil(ctx context.Context, build func(*State) (ring.Record, error)) error {
-	var err error
-	for range attempts {
+	var rivals contention
+	for attempt := 1; ; attempt++ {
 		s := k.State()
 		if s == nil {
 			return ErrNoRing
 		}
-		record, berr := build(s)
-		if errors.Is(berr, errNothing) {
+		record, err := build(s)
+		if errors.Is(err, errNothing) {
 			return nil
 		}
-		if berr != nil {
-			return berr
-		}
-		if err = k.propose(ctx, s, record); !errors.Is(err, errOvertaken) {
+		if err != nil {
 			return err
 		}
-		if !sleep.For(ctx, rand.N(rankDelay)) {
-			return ctx.Err()
+		err = k.propose(ctx, s, record)
+		if !errors.Is(err, errOvertaken) {
+			return err
+		}
+		if attempt == attempts {
+			return fmt.Errorf("%w: %w", ErrBusy, err)
+		}
+		rivals.follow(s)
+		rivals.losses++
+		if err := k.giveWay(ctx, &rivals); err != nil {
+			return err
 		}
 	}
-	return fmt.Errorf("%w: %w", ErrBusy, err)
 }
 
 // refusals are the names under which errors travel between nodes.

@@ -3,7 +3,9 @@ package topology
 import (
 	"errors"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 )
 
 // Who has to wait for a change that is under way is told for whom that waits.
@@ -20,5 +22,25 @@ func TestLeaveIsToldWhomItWaitsFor(t *testing.T) {
 		if err := w.places["n1"].keeper.MayLeave(); !errors.Is(err, ErrBlocked) || !strings.Contains(err.Error(), "thunderdb forget n3") {
 			t.Error(err)
 		}
+	})
+}
+
+func TestConcurrentRequestsSucceedIfVotesAreSlow(t *testing.T) {
+	inWorld(t, func(w *world) {
+		names := []string{"n1", "n2", "n3", "n4"}
+		w.founded(names...)
+		delays := map[string]time.Duration{askPrepare: 100 * time.Millisecond, askAccept: 2 * time.Second}
+		w.breaks(func(_, _, question string) (time.Duration, bool) { return delays[question], false })
+		began := time.Now()
+		var requests sync.WaitGroup
+		for _, name := range names {
+			requests.Go(func() {
+				if err := w.places[name].keeper.SetReplicas(w.t.Context(), 4); err != nil {
+					w.t.Errorf("at %s, after %v: %v", name, time.Since(began), err)
+				}
+			})
+			w.pass(300 * time.Millisecond)
+		}
+		requests.Wait()
 	})
 }
