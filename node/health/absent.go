@@ -244,7 +244,7 @@ func (v *View) advise(p Problem, away ...*ring.Member) Problem {
 func (v *View) adviceFor(m *ring.Member) remedy.Advice {
 	switch v.lapseOf(m) {
 	case gone:
-		return v.revive(m)
+		return v.revive(m, remedy.StartIt(m.Name))
 	case silent:
 		if v.isRefused(m.Name) {
 			return remedy.Manual(remedy.ResolveOther, "Upgrade "+m.Name+" first.")
@@ -264,9 +264,9 @@ func (v *View) adviceFor(m *ring.Member) remedy.Advice {
 	return remedy.Advice{}
 }
 
-// revive says what to do about a member that is down.
-func (v *View) revive(m *ring.Member) remedy.Advice {
-	start := remedy.StartIt(m.Name)
+// revive says what to do about a member that is down. start is the remedy that starts it, which must name the member
+// if the problem is about another node.
+func (v *View) revive(m *ring.Member, start remedy.Remedy) remedy.Advice {
 	if damaged := v.needingAbsentSources(); damaged != nil {
 		keep := remedy.Advise("%v. Do not remove or replace it before %v has repaired its damaged partitions.", start, damaged.Name)
 		return keep.Then(recoverWithoutSources())

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
 // Many rules apply only in rare states, so this test reads their source.
@@ -73,5 +75,20 @@ func TestProblemOfACallerKeepsItsSentences(t *testing.T) {
 	got := SpaceFirst([]Problem{{State: Down, Do: "Call us."}}, map[string]Stats{"s2": {Unwritable: true}})
 	if want := "Call us. Give the store of s2 more space first: it cannot save a topology change."; got[0].Do != want {
 		t.Errorf("got %q, want %q", got[0].Do, want)
+	}
+}
+
+func TestSpaceComesFirstUnlessItIsAlreadyAdvised(t *testing.T) {
+	t.Parallel()
+	const first = " Give the store of s2 more space first: it cannot save a topology change."
+	stats := map[string]Stats{"s2": {Unwritable: true}}
+	for want, advised := range map[string]remedy.Remedy{
+		"Start s1." + first:                remedy.Start("s1"),
+		"Give the store of s2 more space.": remedy.MoreSpace("s2"),
+	} {
+		problems := render([]Problem{{State: Down, Node: "s2", Advice: remedy.Advise("%v.", advised)}}, stats)
+		if got := SpaceFirst(problems, stats)[0].Do; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

@@ -200,7 +200,7 @@ func (v *View) adviseWaiting(p Problem, awaited []string) Problem {
 		return p
 	}
 	if m := v.memberDown(stopped); m != nil && v.needingAbsentSources() == nil {
-		p.Advice = v.revive(m) // Its removal also ends the wait, and loses nothing.
+		p.Advice = v.revive(m, remedy.Start(m.Name)) // Its removal also ends the wait, and loses nothing.
 		return p
 	}
 	start := remedy.Advise("%v; the repair then needs no action. Do not empty the store of %v or of any other member.", remedy.Start(stopped...), p.Node)

@@ -42,8 +42,8 @@ func SpaceFirst(problems []Problem, stats map[string]Stats) []Problem {
 		return problems
 	}
 	headline := &problems[0]
-	isAboutFullNode := slices.Contains(full, headline.Node) && !headline.advice().IsZero()
-	if headline.Kind == problemkind.StoresFull || isAboutFullNode {
+	asksForSpace := slices.ContainsFunc(full, func(name string) bool { return headline.advice().Has(remedy.AddSpace, name) })
+	if headline.Kind == problemkind.StoresFull || asksForSpace {
 		return problems
 	}
 	space := remedy.Advise("%v first: it cannot save a topology change.", remedy.MoreSpace(full[0]))
