@@ -220,10 +220,11 @@ func advisesSpaceFor(problem health.Problem, nodes []string) bool {
 	return problem.Warning == "" && slices.ContainsFunc(nodes, func(name string) bool { return problem.Advice.Has(remedy.AddSpace, name) })
 }
 
-// fullNonMembers returns the running nodes that have a full store and are not in the newest ring.
+// fullNonMembers returns the running nodes that have a full store and are not in the newest ring. That includes a
+// removed node that is restarting to join again.
 func (o *operator) fullNonMembers() []string {
 	var names []string
-	for _, name := range o.c.Live() {
+	for _, name := range slices.Sorted(maps.Keys(o.running)) {
 		n := o.c.Node(name)
 		r := cmp.Or(n.NextRing(), n.Ring())
 		isMember := r != nil && r.Index(name) >= 0
