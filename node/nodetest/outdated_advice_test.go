@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -23,23 +24,9 @@ func TestRepairDoesNotBlameAMemberThatHasReturned(t *testing.T) {
 
 		c.Restart("n3")
 		c.life("n1").store.saveDelay.Store(int64(2 * time.Second)) // The next attempt takes a while.
-		sawRepair := false
-		for end := time.Now().Add(25 * time.Second); time.Now().Before(end); c.Pass(200 * time.Millisecond) {
-			st, err := c.Node("n2").Status(t.Context())
-			must(t, err)
-			at := slices.IndexFunc(st.Problems, func(p health.Problem) bool { return p.Kind == problemkind.Damage })
-			if at < 0 {
-				break
-			}
-			sawRepair = sawRepair || st.Problems[at].Transient
-			if st.Problems[at].Advice.Has(remedy.Unblock) {
-				t.Fatalf("status reports %+v", st.Problems[at])
-			}
-		}
-		if !sawRepair {
+		if !slices.ContainsFunc(awaitUnblockedRepair(t, c), func(p health.Problem) bool { return p.Transient }) {
 			t.Error("status has never reported the repair as in progress")
 		}
-		awaitRepaired(c, "n1")
 	})
 }
 
@@ -98,4 +85,79 @@ func TestLaggingNodeAdvisesNoCommandForAFormerMember(t *testing.T) {
 			o.wantNoCommandAbout("n5", "n4")
 		})
 	})
+}
+
+// A removed member stays in the old ring until the rebalance has ended.
+func TestRepairDoesNotBlameAMemberThatWasRemoved(t *testing.T) {
+	t.Parallel()
+	opts := withDamage
+	opts.Nodes = []string{"n1", "n2", "n3", "n4", "n5", "n6"}
+	opts.Replicas = 5 // The repair has enough sources without n5.
+	Bubble(t, func(t *testing.T) {
+		c := New(t, opts)
+		fillPartitions(t, c)
+		c.Kill("n5")
+		c.damage("n1", []int{0, 1, 2, 3, 4, 5, 6, 7}, nil)()
+		c.Pass(time.Minute)
+
+		c.life("n1").store.saveDelay.Store(int64(2 * time.Second)) // The next attempt takes a while.
+		removed := make(chan error, 1)
+		go func() { removed <- c.Forget(t.Context(), "n1", "n5", false) }()
+		if !slices.ContainsFunc(awaitUnblockedRepair(t, c), func(p health.Problem) bool { return strings.Contains(p.What, "is copying") }) {
+			t.Error("status has never reported the repair as in progress")
+		}
+		must(t, <-removed)
+	})
+}
+
+func TestRebalanceDoesNotBlameASourceThatHasReturned(t *testing.T) {
+	t.Parallel()
+	scenario(t, Options{Replicas: 1, TransferRate: 10_000}, func(t *testing.T, c *Cluster) {
+		for i := range 400 {
+			must(t, c.Put("n1", fmt.Sprint(i), strings.Repeat("v", 10_000), ""))
+		}
+		reason := func() string {
+			st, err := c.Node("n2").Status(t.Context())
+			must(t, err)
+			if st.Change == nil {
+				t.Fatal("no rebalance is in progress")
+			}
+			return st.Change.Reasons["n4"]
+		}
+		c.Start("n4")
+		c.Pass(5 * time.Second)
+		c.Kill("n3")
+		c.Await("the failed copy", func() error {
+			if why := reason(); !strings.Contains(why, "n3 is down") {
+				return fmt.Errorf("the reason is %q", why)
+			}
+			return nil
+		})
+
+		c.Restart("n3")
+		c.Pass(5 * time.Second)
+		if why := reason(); why != "" {
+			t.Errorf("the rebalance is reported as blocked: %s", why)
+		}
+		c.AwaitSettled()
+	})
+}
+
+// awaitUnblockedRepair checks that status does not report the repair of n1 as blocked, and returns its reports of the damage.
+func awaitUnblockedRepair(t *testing.T, c *Cluster) (reported []health.Problem) {
+	t.Helper()
+	for end := time.Now().Add(25 * time.Second); time.Now().Before(end); c.Pass(200 * time.Millisecond) {
+		st, err := c.Node("n2").Status(t.Context())
+		must(t, err)
+		at := slices.IndexFunc(st.Problems, func(p health.Problem) bool { return p.Kind == problemkind.Damage })
+		if at < 0 {
+			break
+		}
+		reported = append(reported, st.Problems[at])
+		if st.Problems[at].Advice.Has(remedy.Unblock) {
+			t.Fatalf("status reports %+v", st.Problems[at])
+		}
+	}
+	awaitRepaired(c, "n1")
+	return reported
 }

@@ -3,11 +3,16 @@ package topology
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
+	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/base/task"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -16,9 +21,13 @@ func (k *Keeper) keepSyncing(ctx context.Context) {
 	asked := func(s *State) bool { return s.hardState.toSync() > 0 }
 	spec := task.Spec{Name: "copying partitions", Impact: task.HasOwnRule} // See Hindrance.
 	k.retry(ctx, spec, "cannot copy partitions for the rebalance yet", asked, func(ctx context.Context, s *State) error {
-		err := k.sync(ctx, s)
-		k.syncing.Store(&syncResult{version: s.Version(), err: err})
-		return err
+		downBefore := k.downMembers(s)
+		result := syncResult{version: s.Version(), err: k.sync(ctx, s)}
+		if isOutage(result.err) {
+			result.down = slices.Concat(downBefore, k.downMembers(s))
+		}
+		k.syncing.Store(&result)
+		return result.err
 	})
 }
 
@@ -26,12 +35,31 @@ func (k *Keeper) keepSyncing(ctx context.Context) {
 type syncResult struct {
 	version uint64
 	err     error
+	down    []ring.Member // These members were down, which may have caused err.
+}
+
+// isOutage reports whether an attempt has failed because of an unavailable member, and not also for lack of space.
+func isOutage(err error) bool {
+	return errors.Is(err, peer.ErrUnavailable) && !errors.Is(err, kv.ErrFull) && !errors.Is(err, headroom.ErrForClients)
+}
+
+// downMembers returns the members of the live rings that are down, possibly more than once.
+func (k *Keeper) downMembers(s *State) (members []ring.Member) {
+	for _, r := range s.Live {
+		members = append(members, r.Members()...)
+	}
+	return slices.DeleteFunc(members, k.isUp)
+}
+
+func (k *Keeper) isUp(m ring.Member) bool {
+	return planner.Nodes{Storage: k.cfg.Storage, View: k.pool.View()}.IsUp(m)
 }
 
 // Hindrance returns the error that keeps this node from doing its part in a change of the
-// ring, nil if none does.
+// ring, nil if none does. A new ring version or the return of a member outdates the error, because the next attempt
+// may take long to succeed.
 func (k *Keeper) Hindrance() error {
-	if last := k.syncing.Load(); last != nil && last.version == k.hardState().hi() {
+	if last := k.syncing.Load(); last != nil && last.version == k.hardState().hi() && !slices.ContainsFunc(last.down, k.isUp) {
 		return last.err
 	}
 	return nil

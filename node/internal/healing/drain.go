@@ -13,6 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/healplan"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -52,35 +53,43 @@ func (h *Healer) Register(server *peer.Server) {
 	member.Call[struct{}, struct{}]{Question: repairedQuestion, Serve: wake}.Register(server)
 }
 
-// drain is step 1. It fills a.answers, and returns the errors of the members that are missing there.
-func (a *attempt) drain(ctx context.Context, partitions []int) error {
-	members := []*ring.Member{a.s.Member(a.Self.ID)}
+// otherReplicas returns the other members that hold any of the partitions under a live ring, each once.
+func (h *Healer) otherReplicas(s *topology.State, partitions []int) (members []*ring.Member) {
 	for _, p := range partitions {
-		for _, m := range healplan.Of(a.s, a.Self.ID, p).Others {
+		for _, m := range healplan.Of(s, h.Self.ID, p).Others {
 			if !slices.ContainsFunc(members, func(known *ring.Member) bool { return known.Storage == m.Storage }) {
 				members = append(members, m)
 			}
 		}
 	}
-	a.noteAbsent(members)
+	return members
+}
+
+// drain is step 1. It fills a.answers, and returns the errors of the members that are missing there. Removed members
+// come last, because status shows only the first error, and the repair may not need them.
+func (a *attempt) drain(ctx context.Context, partitions []int) error {
+	a.noteAbsent(a.s, partitions)
+	members := append([]*ring.Member{a.s.Member(a.Self.ID)}, a.otherReplicas(a.s, partitions)...)
 	call := a.drainCall()
 	opts := ask.Options[*ring.Member]{Timeout: timelimit.Of(drainTimeout)}
 	replies := ask.All(ctx, members, opts, func(ctx context.Context, m *ring.Member) (drainAnswer, error) {
 		return call.Ask(ctx, a.Self, m, struct{}{})
 	})
 	a.answers = map[uint64]drainAnswer{}
-	var errs []error
+	var errs, removedErrs []error
 	for _, r := range replies {
 		switch {
 		case r.Err == nil:
 			a.answers[r.Member.Storage] = r.Answer
 		case isRejection(r.Err):
 			a.answers[r.Member.Storage] = drainAnswer{olderRelease: true}
+		case a.s.Forgotten(r.Member.Storage):
+			removedErrs = append(removedErrs, r.Err)
 		default:
 			errs = append(errs, r.Err)
 		}
 	}
-	return errors.Join(errs...)
+	return errors.Join(slices.Concat(errs, removedErrs)...)
 }
 
 // isRejection reports whether a member was reached, but does not know the question.

@@ -52,11 +52,12 @@ type Healer struct {
 
 	closed closure // Only Run uses it.
 
-	mu         sync.Mutex     // guards what follows
-	accepted   []int          // These partitions await a recovery, or are in one.
-	hindrance  error          // It is why the last attempt has left partitions closed.
-	progressed time.Time      // It is zero while no partition is closed.
-	absent     []*ring.Member // The last attempt needed these members, which were down.
+	mu         sync.Mutex // guards what follows
+	accepted   []int      // These partitions await a recovery, or are in one.
+	hindrance  error      // It is why the last attempt has left partitions closed.
+	progressed time.Time  // It is zero while no partition is closed.
+	attempted  []int      // The last attempt was for these partitions.
+	absent     []absence  // These replicas of them were down.
 }
 
 // Run repairs partitions until ctx ends.
