@@ -55,7 +55,8 @@ type Spreader interface {
 	// Spread copies a key's newest entry to all replicas. It restamps the entry only if floors keep
 	// it from a majority and no newer write is in progress. Unless urgent is set, all replicas must
 	// also have answered, since an absent one may complete the majority. settle reports that a GC
-	// threshold or an eviction is in the way, which takes [Coordinator.Settle].
+	// threshold or an eviction is in the way, which takes [Coordinator.Settle]. During a forced removal
+	// or a recovery, an urgent call restamps such an entry itself, because it may be the last copy.
 	Spread(ctx context.Context, key []byte, urgent bool) (settle bool, err error)
 }
 

@@ -305,7 +305,8 @@ func (c copier) unblock(ctx context.Context, s *topology.State, refused [][]byte
 		c.unblockRefill(ctx, refused)
 		return
 	}
-	c.spread(ctx, refused, true)
+	unsettled := c.spread(ctx, refused, true)
+	c.settleAll(ctx, unsettled) // Anti-entropy would settle them, but does not run during a rebalance.
 	c.settleAll(ctx, c.stranded(s, refused))
 }
 

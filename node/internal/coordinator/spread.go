@@ -38,14 +38,18 @@ func (c *Coordinator) Spread(ctx context.Context, key []byte, urgent bool) (sett
 	votes := r.snapshot(0)
 	holders = votes.in(stored)
 	allAnswered := votes.allIn(1<<stored | 1<<belowFloor)
+	needsNewVersion := votes.evicted || !votes.ballot.IsZero() // An eviction or a GC threshold is in the way.
+	mayBeLastCopy := a.s.GaveUp(a.s.Live[0]) || a.s.Merging()
 	switch {
 	case votes.in(belowFloor) != 0 && plan.Write.Reached(holders): // Replicas without a floor have completed the majority.
 		r = c.repairPastFloors(ctx, a.s, e, holders)
 		r.awaitStragglers(ctx)
 	case votes.onlyFloors() && (urgent || allAnswered):
 		return false, c.rewrite(ctx, a.s, &e, holders)
+	case needsNewVersion && urgent && mayBeLastCopy: // The quorums of Settle could miss the holders.
+		return false, c.rewrite(ctx, a.s, &e, holders)
 	}
-	return votes.evicted || !votes.ballot.IsZero(), nil
+	return needsNewVersion, nil
 }
 
 // newestOfAllReplicas asks all replicas of a key, and returns the newest entry and its holders.
@@ -79,7 +83,7 @@ func (c *Coordinator) repairPastFloors(ctx context.Context, s *topology.State, e
 	return c.runRepairRound(ctx, s, &plan, e, tag, holders)
 }
 
-// rewrite restamps an entry that floors keep from a majority, unless the key has been written since. Its
+// rewrite restamps an entry that replicas refuse as too old, unless the key has been written since. Its
 // quorums include one of the holders, so that the entry is not lost.
 func (c *Coordinator) rewrite(ctx context.Context, s *topology.State, e *kv.Entry, holders quorum.Mask) error {
 	ctx, cancel := transfer.WithTimeout(ctx, fetchPatience, c.Transport.LastTransferOfAny) // The holder may have stopped.
