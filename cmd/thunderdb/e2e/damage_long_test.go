@@ -18,8 +18,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/tool/bitrot"
 )
 
-// damageClusters is how many clusters run trials at once. They mostly wait.
-const damageClusters = 10
+// damageClusters is how many clusters run trials at once. They often wait, but more of them would starve on two CPUs.
+const damageClusters = 6
 
 // TestDamagedFilesAtLength runs DAMAGE_TRIALS trials, 1,000 by default, which go through all kinds of damage in turn.
 // NODETEST_SEED decides the rest of each cluster's choices; the content of the files also depends on timing.
