@@ -194,6 +194,12 @@ func (v *View) fullRepairers() (full []string) {
 // adviseWaiting completes the problem of a member whose repair needs others. Those that are up but do not do their
 // part have problems of their own, with the remedy.
 func (v *View) adviseWaiting(p Problem, awaited []string) Problem {
+	if v.needingAbsentSources() == nil { // A removed member matters only as a source.
+		awaited = slices.DeleteFunc(slices.Clone(awaited), v.hasDeparted)
+	}
+	if len(awaited) == 0 {
+		return p.endedBy(v.rebalance())
+	}
 	stopped := slices.DeleteFunc(slices.Clone(awaited), func(name string) bool { return !isDown(v.Pool, name) })
 	if len(stopped) == 0 {
 		p.Advice = remedy.Advise("Keep all stores until the repair has completed. %v", investigate(awaited[0]))
@@ -210,6 +216,11 @@ func (v *View) adviseWaiting(p Problem, awaited []string) Problem {
 
 func recoverWithoutSources() remedy.Advice {
 	return remedy.LastResort("if that is impossible, run %v. That can lose writes to these keys.", remedy.ForceRecover())
+}
+
+// hasDeparted reports whether a member is down, and only this node's outdated ring still has it.
+func (v *View) hasDeparted(name string) bool {
+	return slices.ContainsFunc(v.away(), func(m *ring.Member) bool { return m.Name == name && v.lapseOf(m) == departed })
 }
 
 // memberDown returns one of the named members that is down and has not been removed, or nil.

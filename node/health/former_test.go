@@ -61,3 +61,17 @@ func TestInvalidCommandsAreDetected(t *testing.T) {
 		}
 	}
 }
+
+func TestRepairAsksForAFormerMemberOnlyAsASource(t *testing.T) {
+	t.Parallel()
+	for replicas, isNeeded := range map[int]bool{3: true, 5: false} {
+		v := sightOf(t, []uint64{1, 2, 3, 4, 5}[:replicas]...)
+		v.keep(t, replicas)
+		v.kill(0, 3)
+		v.Stats["s2"] = Stats{Former: &[]uint64{3}, Damage: &Damage{Partitions: []int{0}}}
+		p := v.damages()[0]
+		if p.Advice.IsZero() == isNeeded || p.Transient == isNeeded {
+			t.Errorf("with %d replicas, status reports %+v", replicas, p)
+		}
+	}
+}
