@@ -85,6 +85,16 @@ func (p *Proposer) Run(ctx context.Context, replicas Replicas, ops []kv.Op, resu
 	b.Finish(ctx, b.accept(ctx))
 }
 
+// RunUntil is [Proposer.Run], but calls stop before each retry, with the number of retries so far. If that returns
+// true, the remaining operations fail with kv.ErrConflict.
+func (p *Proposer) RunUntil(
+	ctx context.Context, replicas Replicas, ops []kv.Op, results []kv.Result, local func(key []byte) kv.Entry, stop func(retries int) bool,
+) {
+	b := p.Begin(ctx, replicas, ops, results, local)
+	b.stop = stop
+	b.Finish(ctx, b.accept(ctx))
+}
+
 // Batch is a [Proposer.Run] in progress.
 type Batch struct {
 	*Proposer
@@ -92,6 +102,8 @@ type Batch struct {
 	need      int
 	registers []*register
 	began     time.Time // It is when the current attempt began.
+
+	stop func(retries int) bool // It is nil except in RunUntil.
 }
 
 // Begin is [Proposer.Run] up to its first accept round, for a caller that adds other writes to that round.
@@ -114,6 +126,9 @@ func (b *Batch) Finish(ctx context.Context, accepted []kv.Result) {
 	for retries := 0; ; retries++ {
 		b.record(accepted)
 		if len(b.at(toPrepare)) == 0 {
+			return
+		}
+		if b.stop != nil && b.stop(retries) {
 			return
 		}
 		busy += time.Since(b.began)

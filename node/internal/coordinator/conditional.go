@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
@@ -166,6 +167,14 @@ var _ caspaxos.Replicas = acceptors{}
 // hasUsualQuorums reports whether a round needs an intact majority of every live ring, as those of clients do.
 func (a acceptors) hasUsualQuorums() bool { return !a.survivors && a.damaged == 0 }
 
+// If prepare rounds are slow, a restamp can lose to a steady writer for minutes. Rebalances and repairs wait for its
+// ring state meanwhile. So it yields that state between two attempts, once it has reached both of these limits.
+// A deadline would instead cancel slow attempts, such as those for large values.
+const (
+	yieldAfter   = 5 * time.Second
+	yieldRetries = 2 // Even without a competitor, an attempt may only find out which ballot to exceed.
+)
+
 // restamp gives a key's entry a new version, which ends the promises to writers that have failed.
 // It does not lock the key, because a batch that holds the lock may be the reader that needs it.
 func (a acceptors) restamp(ctx context.Context, key []byte) error {
@@ -173,10 +182,20 @@ func (a acceptors) restamp(ctx context.Context, key []byte) error {
 }
 
 // barrier gives a key's entry a new version, unless version is set and a majority holds at least that.
+// It returns errYielded if it keeps losing to other writers under a ring state that has been replaced.
 func (a acceptors) barrier(ctx context.Context, key []byte, version kv.Version) error {
 	ops := []kv.Op{{Verb: kv.Barrier, Entry: kv.Entry{Key: key, Version: version}}}
 	var results [1]kv.Result
-	a.c.proposer.Run(ctx, a, ops, results[:], noLocalCopy)
+	began := time.Now()
+	yielded := false
+	a.c.proposer.RunUntil(ctx, a, ops, results[:], noLocalCopy, func(retries int) bool {
+		isStarving := retries >= yieldRetries && time.Since(began) > yieldAfter
+		yielded = isStarving && a.c.Self.Keeper.State() != a.s
+		return yielded
+	})
+	if yielded {
+		return errYielded
+	}
 	err := results[0].Err
 	if errors.Is(err, kv.ErrConflict) {
 		return overtaken(err)

@@ -29,6 +29,8 @@ var (
 	// errPromised is an errOvertaken whose newer write has only been promised so far. A reader waits for
 	// that write, because restamping the key would make it fail.
 	errPromised = fmt.Errorf("%w that is in progress", errOvertaken)
+	// errYielded is an errOvertaken of a restamp that has stopped retrying; see yieldAfter.
+	errYielded = fmt.Errorf("%w under an outdated ring state", errOvertaken)
 )
 
 // overtaken returns errOvertaken with the text of its cause.

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -12,6 +13,15 @@ import (
 
 // Settle restamps a key, which ends the promises to writers that have failed; see [maintenance.Coordinator].
 func (c *Coordinator) Settle(ctx context.Context, key []byte) error {
+	for {
+		if err := c.admitAndSettle(ctx, key); !errors.Is(err, errYielded) || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// admitAndSettle is Settle under the current ring state.
+func (c *Coordinator) admitAndSettle(ctx context.Context, key []byte) error {
 	a, err := c.admit(ctx, 0, 0)
 	if err != nil {
 		return err
@@ -23,7 +33,7 @@ func (c *Coordinator) Settle(ctx context.Context, key []byte) error {
 	}
 	// A majority is tried first, because a removed replica may be up.
 	err = acceptors{c: c, s: a.s}.restamp(ctx, key)
-	if err == nil || ctx.Err() != nil {
+	if err == nil || errors.Is(err, errYielded) || ctx.Err() != nil {
 		return err
 	}
 	plan := c.majorityPlan(a.s, key)
