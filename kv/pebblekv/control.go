@@ -24,6 +24,7 @@ func (c control) Gate() *damage.Gate { return c.cfg.gate }
 
 // Report implements [damage.Control].
 func (c control) Report() damage.Report {
+	scrubbed := c.scrubbed.Load() // This comes first, so that the incidents include those of that pass.
 	h := c.incidents.load()
 	report := damage.Report{Found: h.Found, Missing: c.missingPath()}
 	for _, in := range h.Incidents {
@@ -38,7 +39,7 @@ func (c control) Report() damage.Report {
 	if err := c.cfg.suspects.hindrance.Load(); err != nil && len(h.tableIncidents()) > 0 {
 		report.Hindrance = (*err).Error()
 	}
-	if scrubbed := c.scrubbed.Load(); scrubbed != nil {
+	if scrubbed != nil {
 		report.Scrubbed = *scrubbed
 	}
 	return report

@@ -41,10 +41,24 @@ func (s *Store) scrub(ctx context.Context) error {
 		return err
 	}
 	rand.Shuffle(len(paths), func(i, j int) { paths[i], paths[j] = paths[j], paths[i] })
-	if s.verifyTables(ctx, paths) == nil {
+	if s.verifyTables(ctx, paths) != nil {
+		return ctx.Err()
+	}
+	if s.awaitInspections(ctx) {
 		s.scrubbed.Store(new(time.Now()))
 	}
 	return ctx.Err()
+}
+
+// awaitInspections waits until the tables that the scrub suspects have been inspected. Otherwise status could show a
+// finished pass without the damage that it has found. It returns false if the inspections fail, or ctx is done.
+func (s *Store) awaitInspections(ctx context.Context) bool {
+	for s.cfg.suspects.hasUncached() {
+		if s.cfg.suspects.hindrance.Load() != nil || !sleep.For(ctx, s.cfg.pace.roomCheck) {
+			return false
+		}
+	}
+	return true
 }
 
 // verifyTables makes the damaged tables suspects, and keeps those that it cannot read in the unverified set. It

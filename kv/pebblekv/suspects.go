@@ -61,6 +61,16 @@ func (s *suspects) list() map[string]bool {
 	return maps.Clone(s.byPath)
 }
 
+// hasUncached reports whether damage that was seen past the page cache awaits its inspection.
+func (s *suspects) hasUncached() bool {
+	for _, uncached := range s.list() {
+		if uncached {
+			return true
+		}
+	}
+	return false
+}
+
 func (s *suspects) remove(path string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
