@@ -100,7 +100,8 @@ func (o *operator) checkSlowPart(a advice, part string) bool {
 	isSlow := func(p health.Problem) bool {
 		return p.Kind == problemkind.MemberSlow && p.Advice.Has(a.Action, a.Nodes()...)
 	}
-	if !slices.ContainsFunc(a.all, isSlow) { // An outage may have borrowed the advice.
+	onProbation := a.problem.Kind == problemkind.RecentlySlow
+	if !onProbation && !slices.ContainsFunc(a.all, isSlow) { // An outage may have borrowed the advice.
 		return false
 	}
 	advised := slowPart{node: a.Nodes()[0], part: part}
@@ -141,6 +142,26 @@ func runSlowFaults(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The warning of a probation can be the headline of a cluster that has not settled yet.
+func TestOperatorFollowsTheAdviceOfAProbation(t *testing.T) {
+	t.Parallel()
+	needSlowStores(t)
+	Bubble(t, func(t *testing.T) {
+		o := newOperator(t, 3, Options{})
+		o.pass(3 * time.Second) // The nodes learn their usual round trips.
+		end := addedLatency.inject(o.c.Cluster, "n3")
+		o.pass(slowWithin)
+		end()
+		o.pass(14 * time.Second) // The probation lasts from about 9 to 19 s after the fault.
+		problems := o.status("n1").Problems
+		if len(problems) == 0 || problems[0].Kind != problemkind.RecentlySlow {
+			t.Fatalf("n1 reports %+v, want that n3 is on probation", problems)
+		}
+		o.follow("n1", problems)
+		o.mustRecover()
+	})
 }
 
 const slowNodeFault = "slow node"
