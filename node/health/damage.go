@@ -160,17 +160,21 @@ func (v *View) damages() (out []Problem) {
 	return out
 }
 
-// repairing returns the problem of a member whose sources are all there.
+// repairing returns the problem of a member whose sources are all there. It is not transient while a replica is full,
+// because the repair can make progress until it reaches a key that it must write to that replica.
 func (v *View) repairing(p Problem, d *Damage) Problem {
-	p = p.endedBy(task{node: p.Node, reported: true, idle: d.Stalled, limit: damageStallAfter})
-	if p.Transient || d.Hindrance == "" {
-		return p
-	}
-	if full := v.fullRepairers(); len(full) > 0 {
+	repair := task{node: p.Node, reported: true, idle: d.Stalled, limit: damageStallAfter}
+	failing := !repair.progressing() && d.Hindrance != ""
+	switch full := v.fullRepairers(); {
+	case len(full) > 0 && failing:
 		p.Advice = remedy.Advise("%v, and keep all stores until the repair has completed. It fails with: %v.", remedy.MoreSpace(full...), d.Hindrance)
-	} else {
+	case len(full) > 0:
+		p.Advice = remedy.Advise("%v, and keep all stores until the repair has completed. A full store can block it.", remedy.MoreSpace(full...))
+	case failing:
 		text := fmt.Sprintf("Remove what keeps the repair from completing, and keep all stores until it has: %s.", d.Hindrance)
 		p.Advice = remedy.Manual(remedy.Unblock, text, p.Node)
+	default:
+		return p.endedBy(repair)
 	}
 	return p
 }
