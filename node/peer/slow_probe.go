@@ -22,8 +22,11 @@ const (
 	timedProbeKey     = "delays"
 	// comparedPeers is how many members a node compares itself with, whatever the size of the cluster.
 	comparedPeers = 3
-	// routineProbeEvery is the interval between rounds of probes while nothing is late.
+	// routineProbeEvery is the shortest interval between rounds of probes while nothing is late.
 	routineProbeEvery = time.Second
+	// routineJitter is the most that is added to that interval. It spans the pauses that are too short for
+	// suspect.go, so that the rounds do not keep falling between periodic ones.
+	routineJitter = suspectAfter
 	// doubtFor is how long rounds follow each other within probeEvery after something was late.
 	doubtFor = 3 * time.Second
 	// knownLateSeconds is the number of late seconds after which one link alone keeps up the doubt no longer.
@@ -45,7 +48,7 @@ func (p *prober) awaitRound(ctx context.Context) bool {
 	pause := rand.N(probeEvery) // A fixed interval could keep step with the period of a CPU quota.
 	var doubt <-chan struct{}
 	if time.Since(p.doubted) > doubtFor {
-		pause += routineProbeEvery
+		pause = routineProbeEvery + rand.N(routineJitter)
 		doubt = p.d.speed.doubt
 	}
 	due := time.Now().Add(pause)
