@@ -24,6 +24,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/admin"
 	"github.com/thunderdb/thunderdb/node/internal/bulk"
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
+	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/eviction"
 	"github.com/thunderdb/thunderdb/node/internal/flush"
 	"github.com/thunderdb/thunderdb/node/internal/healing"
@@ -233,10 +234,11 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 		n.witness = recovery.NewWitness(witness.Config{Storage: n.id, Meta: meta, Logger: logger}, &n.self, store, own.Lasts)
 	}
 	n.ownCopy.Distrust()
+	distances := new(distance.Table)
 	n.peers = peer.NewDirectory(peer.ClientConfig{
 		Self: n.identity(), Clock: n.hlc, Logger: logger.Named("peer"), Dial: cfg.Dial,
 		FrameBytes: n.memory.FrameBytes(), QueueBytes: n.memory.QueueBytes(), Removed: n.self.Removed,
-	}, pool, func() {
+	}, measuredPool{pool, distances}, func() {
 		if n.ownCopy.NotePeers(&n.self) {
 			n.upkeep.Wake()
 		}
@@ -247,7 +249,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	n.keeper = topology.New(cfg.Ring, meta, pool, n.peers, n.hlc, logger.Named("topology"))
 	n.self = member.Self{
 		Name: cfg.Name, ID: n.id, Started: time.Now(), Timeout: cfg.Timeout,
-		Keeper: n.keeper, Pool: pool, Peers: n.peers, Logger: logger, Background: &n.background,
+		Keeper: n.keeper, Pool: pool, Peers: n.peers, Distances: distances, Logger: logger, Background: &n.background,
 	}
 	negotiation := upgrade.Config{Pool: pool, State: n.keeper.State, Convert: n.legacy.MoveAll, Hold: cfg.HoldFeatureLevel, Logger: logger}
 	n.levels, err = identity.NewNegotiator(ctx, meta, negotiation)
@@ -317,7 +319,7 @@ func (n *Node) openReplica(ctx context.Context, meta kv.Metadata, fixedGrace boo
 // assemble creates the components that need the replica.
 func (n *Node) assemble() {
 	self, cfg, path := &n.self, &n.cfg, requests{n}
-	n.transport = coordinator.NewTransport(n.id, n.peers, n.replica, n.stall)
+	n.transport = coordinator.NewTransport(self, n.replica, n.stall)
 	n.eviction = eviction.Controller{Self: self, Cache: evict.CacheOf(n.store), Replica: n.replica, Send: n.transport.Call}
 	n.lister = listing.Lister{
 		Self: self, Reader: path, Replica: n.replica, Store: n.store, Retention: n.retention,

@@ -45,6 +45,9 @@ func (n *Node) Attach(layer TransactionLayer) Substrate {
 			return err == nil && client.Slow()
 		})
 	}
+	if user, ok := layer.(distanceUser); ok {
+		user.MeasureDistanceWith(n.self.Distances.Usual)
+	}
 	return Substrate{n}
 }
 

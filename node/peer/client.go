@@ -15,6 +15,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/distance"
 )
 
 // laneCount is how many lanes there are.
@@ -41,6 +42,7 @@ type Client struct {
 	reports     cutOffReports
 	slow        atomic.Bool // what Slow returns
 	timing      probeTiming
+	distance    distance.Link
 
 	ctx   context.Context // ends with Close
 	stop  context.CancelFunc

@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/witness"
 )
 
@@ -92,7 +93,8 @@ type ClientConfig struct {
 	// Handshake bounds dialling and the handshake; 0 means 2 s.
 	Handshake time.Duration
 
-	cutOff *atomic.Bool // of the node's Directory, if any
+	cutOff    *atomic.Bool    // of the node's Directory, if any
+	distances *distance.Table // It is shared by the clients of a Directory.
 }
 
 // withDefaults returns cfg with its zero fields filled.

@@ -44,6 +44,7 @@ type link struct {
 func NewDirectory(cfg ClientConfig, pool Pool, changed func()) *Directory {
 	d := &Directory{cfg: cfg, pool: pool, changed: changed}
 	d.cfg.cutOff = &d.cutOff
+	d.cfg.distances = distancesOf(pool)
 	d.speed.doubt = make(chan struct{}, 1)
 	d.links.Store(&map[string]*link{})
 	return d
@@ -67,6 +68,7 @@ func (d *Directory) Run(ctx context.Context) error {
 		case <-tick.C:
 			d.setCutOff(reach.check(*d.links.Load(), time.Now()))
 			d.checkReplicaCalls(time.Now())
+			d.cfg.distances.Refresh(time.Now())
 		}
 	}
 }
@@ -92,6 +94,7 @@ func (d *Directory) follow(nodes []membership.Node) {
 		next[n.Name] = l
 	}
 	d.links.Store(&next)
+	d.publishLinks()
 	for name, was := range old {
 		if now := next[name]; now == nil || now.Client != was.Client {
 			_ = was.Close() // only joins; what waited has been failed

@@ -232,6 +232,7 @@ func (s *stream) receive() (last bool, err error) {
 	s.frame.deliver(s.rep.results)
 	if s.rep.last {
 		s.word = began // the peer counts from there, too: a large frame takes its time
+		s.measure()
 	}
 	return s.rep.last, nil
 }

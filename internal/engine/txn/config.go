@@ -134,7 +134,10 @@ type Substrate interface {
 }
 
 // attachedNode is a Substrate with the methods that one may lack.
-type attachedNode struct{ Substrate }
+type attachedNode struct {
+	Substrate
+	distance func() time.Duration // It may be nil.
+}
 
 // Ring returns nil if the node has none.
 func (n *attachedNode) Ring() *ring.Ring {

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -22,18 +24,19 @@ type Transport struct {
 	// Outstanding holds the forwarded writes, whose tickets their coordinators may ask to extend.
 	Outstanding attempt.Outstanding
 
-	id      uint64 // It is this node's storage ID.
-	peers   *peer.Directory
-	replica *replica.Replica
-	stall   *replica.StallDetector
+	id        uint64 // It is this node's storage ID.
+	peers     *peer.Directory
+	distances *distance.Table
+	replica   *replica.Replica
+	stall     *replica.StallDetector
 
 	receiving     atomic.Pointer[time.Time] // It is when a slow request last made progress, or nil.
 	delayedWrites atomic.Int32              // It counts the rounds that are sending in the order ownReplicaLast.
 }
 
-// NewTransport returns the transport of the node with a storage ID.
-func NewTransport(id uint64, peers *peer.Directory, local *replica.Replica, stall *replica.StallDetector) *Transport {
-	return &Transport{id: id, peers: peers, replica: local, stall: stall}
+// NewTransport returns a node's transport.
+func NewTransport(self *member.Self, local *replica.Replica, stall *replica.StallDetector) *Transport {
+	return &Transport{id: self.ID, peers: self.Peers, distances: self.Distances, replica: local, stall: stall}
 }
 
 // Call runs a call on a member's replica; see [peer.Client.Do]. A peer's ErrStale becomes a [member.Refused].
@@ -126,8 +129,9 @@ func (t *Transport) lags(m *ring.Member) bool {
 	return err == nil && client.Silent(time.Now()) > hedgeAfter
 }
 
-// readOrder returns the indexes in plan.Members of the replicas that a read may ask: this node first, and last
-// those that lag at the moment, are slow, or are suspected. It also returns the errors of those that are down.
+// readOrder returns the indexes in plan.Members of the replicas that a read may ask: this node, the others
+// by distance, and last those that lag at the moment, are slow, or are suspected. It also returns the errors of
+// those that are down.
 func (t *Transport) readOrder(plan *topology.ReplicaPlan, now time.Time) (order []int, down []error) {
 	order = make([]int, 0, len(plan.Members))
 	var lagging, slow, suspected []int
@@ -138,6 +142,7 @@ func (t *Transport) readOrder(plan *topology.ReplicaPlan, now time.Time) (order 
 	default:
 		order = append(order, plan.Self)
 	}
+	firstPeer := len(order)
 	for at, m := range plan.Members {
 		if at == plan.Self || !plan.Read.Of.Has(at) {
 			continue
@@ -153,7 +158,11 @@ func (t *Transport) readOrder(plan *topology.ReplicaPlan, now time.Time) (order 
 		case client.Silent(now) > hedgeAfter:
 			lagging = append(lagging, at)
 		default:
-			order = append(order, at)
+			place := len(order)
+			for place > firstPeer && t.distances.Nearer(m.Name, plan.Members[order[place-1]].Name) {
+				place--
+			}
+			order = slices.Insert(order, place, at)
 		}
 	}
 	order = append(order, lagging...)

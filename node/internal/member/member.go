@@ -15,6 +15,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/upgrade"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -33,6 +34,7 @@ type Self struct {
 	Keeper     *topology.Keeper
 	Pool       topology.Pool
 	Peers      *peer.Directory
+	Distances  *distance.Table
 	Levels     *upgrade.Negotiator
 	Logger     hclog.Logger
 	Background *sync.WaitGroup // goroutines that outlive their request
