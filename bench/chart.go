@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-const blue, lightBlue, gray, darkGray = "#2563eb", "#93c5fd", "#afafaf", "#666666"
+const blue, lightBlue, orange, gray, darkGray = "#2563eb", "#93c5fd", "#ea580c", "#afafaf", "#666666"
 
 // chart is an SVG image. Coordinates are in points from the top left corner.
 type chart struct{ strings.Builder }
@@ -72,6 +72,7 @@ type series struct {
 // curve draws one line chart of 240 by 190 points, in a cell of a grid.
 func (c *chart) curve(column, row int, title, xUnit string, xs []float64, lines ...series) {
 	const width, height = 180, 120
+	const maxDots = 20 // More would hide the line.
 	left, bottom := float64(240*column+40), float64(190*row+150)
 	c.text(left+width/2, bottom-height-12, 11, "middle", title)
 	c.text(left+width/2, bottom+27, 10, "middle", xUnit)
@@ -86,7 +87,9 @@ func (c *chart) curve(column, row int, title, xUnit string, xs []float64, lines 
 			y := bottom - s.ys[i]/top*height
 			last := max(0, i-1)
 			c.line(left+xs[last]/right*width, bottom-s.ys[last]/top*height, x, y, 1.5, s.color)
-			fmt.Fprintf(c, `<circle cx="%.1f" cy="%.1f" r="2.5" fill="%s"/>`+"\n", x, y, s.color)
+			if len(xs) <= maxDots {
+				fmt.Fprintf(c, `<circle cx="%.1f" cy="%.1f" r="2.5" fill="%s"/>`+"\n", x, y, s.color)
+			}
 		}
 	}
 }

@@ -17,10 +17,11 @@ import (
 
 // roleVariable is set in the environment of the processes that this program starts of itself.
 const (
-	roleVariable = "SCALE_ROLE"
-	roleIsolated = "isolated" // measures, in its own network namespace
-	roleHost     = "host"     // runs nodes
-	roleFiller   = "filler"   // uses up idle CPU time
+	roleVariable  = "SCALE_ROLE"
+	roleIsolated  = "isolated"  // measures, in its own network namespace
+	roleHost      = "host"      // runs nodes
+	roleFiller    = "filler"    // uses up idle CPU time
+	roleGenerator = "generator" // runs one row of burst
 )
 
 // Host runs nodes in its process. Package rpc calls its methods concurrently. The calls use pipes, so

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	burstQuota = 0.1 // each node's fraction of a CPU, unless the capacity is then too high
+
+	// These are the highest capacities, per second, that a generator can overload. Without a pool, all requests
+	// of the burst may hold a descriptor at once: 30 times the capacity.
+	maxPooledCapacity   = 4000
+	maxUnpooledCapacity = 500
+)
+
+// closedLoop is the result of clients that each wait for a reply before their next request.
+type closedLoop struct {
+	Rate      float64 // successful requests per second
+	Clients   int
+	Quota     float64 // each node's fraction of a CPU
+	QuotaUsed float64 // by the busiest node, as a fraction of Quota
+}
+
+// calibrate limits the nodes' CPU, and returns their capacity. It lowers the quota until the generator can overload them.
+func (g *generator) calibrate(ctx context.Context) (closedLoop, error) {
+	limit := float64(maxUnpooledCapacity)
+	if g.pooled {
+		limit = maxPooledCapacity
+	}
+	for quota := burstQuota; ; {
+		if err := g.cluster.limitCPU(quota); err != nil {
+			return closedLoop{}, err
+		}
+		best, err := g.bestClosedLoop(ctx, quota, limit)
+		if err != nil || best.Rate <= limit {
+			return best, err
+		}
+		quota *= 0.7 * limit / best.Rate
+	}
+}
+
+// bestClosedLoop tries more and more clients. It stops early at a rate above the limit, or if clients would time out.
+func (g *generator) bestClosedLoop(ctx context.Context, quota, limit float64) (best closedLoop, err error) {
+	warmUp, err := g.runClosedLoop(ctx, quota, 64, time.Second)
+	if err != nil || warmUp.Rate > limit {
+		return warmUp, err
+	}
+	for clients := 32; clients <= 512; clients *= 4 {
+		result, err := g.runClosedLoop(ctx, quota, clients, 4*time.Second)
+		if err != nil {
+			return best, err
+		}
+		if result.Rate > best.Rate {
+			best = result
+		}
+		nextLatency := float64(4*clients) / best.Rate
+		if best.Rate > limit || nextLatency > timeoutSeconds/2.0 {
+			break
+		}
+	}
+	return best, nil
+}
+
+func (g *generator) runClosedLoop(ctx context.Context, quota float64, clients int, length time.Duration) (closedLoop, error) {
+	before, err := g.cluster.cpuByNode()
+	if err != nil {
+		return closedLoop{}, err
+	}
+	var successes atomic.Int64
+	failures := make([]error, clients)
+	began := time.Now()
+	_, _, err = repeat(ctx, clients, length, func(i int) error {
+		failures[i] = g.send(ctx, rand.Uint64(), time.Now().Add(requestTimeout))
+		if failures[i] == nil {
+			successes.Add(1)
+		}
+		return nil
+	})
+	seconds := time.Since(began).Seconds()
+	used, cpuErr := g.cluster.cpuByNode()
+	if err := cmp.Or(err, cpuErr); err != nil {
+		return closedLoop{}, err
+	}
+	if successes.Load() == 0 {
+		return closedLoop{}, errors.Join(errors.New("no request succeeded"), failures[0])
+	}
+	for node := range used {
+		used[node] -= before[node]
+	}
+	return closedLoop{Rate: float64(successes.Load()) / seconds, Clients: clients, Quota: quota, QuotaUsed: slices.Max(used) / seconds / quota}, nil
+}
