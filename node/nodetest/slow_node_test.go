@@ -215,6 +215,20 @@ func TestNoNodeIsSlowUnderEvenOverload(t *testing.T) {
 	})
 }
 
+// n2 and n3 have never seen their link fast, so only n1 finds all its links delayed.
+func TestDelayOnAllLinksMakesNoNodeSlow(t *testing.T) {
+	t.Parallel()
+	slowNodeScenario(t, Options{Nodes: three[:2]}, func(_ *testing.T, c *txnCluster) {
+		delayed := Transit{Delay: 50 * time.Millisecond}
+		c.Network().Transit("n2", "n3", delayed)
+		c.Network().Transit("n3", "n2", delayed)
+		c.Join("n3")
+		c.Pass(3 * time.Second)
+		c.setLinks("n1", delayed)
+		c.expectSlowFor(15 * time.Second)
+	})
+}
+
 func TestDistantNodeIsNotSlow(t *testing.T) {
 	t.Parallel()
 	slowNodeScenario(t, Options{Nodes: three[:2]}, func(t *testing.T, c *txnCluster) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -39,6 +40,7 @@ type prober struct {
 	storeLatency func() time.Duration
 
 	cpu, store slowness.Series
+	usage      cpuMeter
 	compared   []*Client
 	doubted    time.Time // It is when something was last late.
 }
@@ -58,6 +60,7 @@ func (p *prober) awaitRound(ctx context.Context) bool {
 	case <-doubt:
 		p.doubted = time.Now()
 	case <-time.After(pause):
+		runtime.Gosched() // A timer skips the run queue, in which requests and replies wait.
 	}
 
 	now := time.Now()
@@ -86,6 +89,9 @@ func (p *prober) measure(now time.Time) slowness.Measurements {
 	p.store.Add(now, latency, slowness.IsLate(latency))
 	p.compared = p.d.nextMembers()
 	m := slowness.Measurements{CPU: p.cpu.Summary(now), Store: p.store.Summary(now)}
+	if m.CPU.Mean > 0 { // A simulated clock has no delay to explain, and its runs must not depend on the machine.
+		m.Usage = p.usage.measure(now)
+	}
 	for _, c := range p.compared {
 		c.timing.addTo(&m, now)
 	}
@@ -188,13 +194,14 @@ func (s *ownSpeed) probeReply() []byte {
 
 // probeTiming holds the results of one peer's timed probes. It is safe for concurrent use.
 type probeTiming struct {
-	mu       sync.Mutex // It guards the fields below.
-	inFlight bool
-	sent     time.Time
-	answered time.Time
-	reported slowness.Delays
-	baseline slowness.Baseline
-	delays   slowness.Series
+	mu         sync.Mutex // It guards the fields below.
+	inFlight   bool
+	sent       time.Time
+	answered   time.Time
+	reported   slowness.Delays
+	baseline   slowness.Baseline
+	delays     slowness.Series
+	roundTrips slowness.Series
 }
 
 // begin reports whether a probe may be sent now. If so, the caller must call end.
@@ -222,6 +229,7 @@ func (t *probeTiming) record(now time.Time, reported slowness.Delays, excused bo
 	delay := t.baseline.Delay(now, now.Sub(t.sent))
 	late = slowness.IsLate(delay) && !excused
 	t.delays.Add(now, delay, late)
+	t.roundTrips.Add(now, now.Sub(t.sent), false)
 	t.answered = now
 	t.reported = reported
 	return late
@@ -239,6 +247,7 @@ func (t *probeTiming) addTo(m *slowness.Measurements, now time.Time) {
 	defer t.mu.Unlock()
 	if now.Sub(t.answered) < slowness.Window/2 {
 		m.Links = append(m.Links, t.delays.Summary(now))
+		m.RoundTrips = append(m.RoundTrips, t.roundTrips.Summary(now).Mean)
 		m.Peers = append(m.Peers, t.reported)
 	}
 }

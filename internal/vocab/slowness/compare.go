@@ -1,6 +1,7 @@
 package slowness
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -8,15 +9,28 @@ import (
 // Measurements are what a node knows about its own delays and those of some peers.
 type Measurements struct {
 	CPU, Store Summary
+	Usage      CPUUsage
 	// Links has the delays of the round trips to each peer that answers.
 	Links []Summary
+	// RoundTrips has the mean round trip to each of them.
+	RoundTrips []time.Duration
 	// Peers has what those peers have measured of themselves.
 	Peers []Delays
 }
 
+// CPUUsage is how many CPUs a process has used on average in the last [Window], and how many it may use.
+type CPUUsage struct{ Used, Limit float64 }
+
 // Delays returns what the node reports to its peers.
 func (m *Measurements) Delays() Delays {
-	return Delays{CPU: m.CPU.Mean, Store: m.Store.Mean, Network: m.BestLink().Mean}
+	return Delays{CPU: m.CPU.Mean, Store: m.Store.Mean, Network: m.BestLink().Mean, RoundTrip: m.bestRoundTrip(), CPULimit: m.Usage.Limit}
+}
+
+func (m *Measurements) bestRoundTrip() time.Duration {
+	if len(m.RoundTrips) == 0 {
+		return 0
+	}
+	return slices.Min(m.RoundTrips)
 }
 
 // BestLink returns the delays that all links have. A slow peer spoils only its own link.
@@ -52,32 +66,58 @@ func (m *Measurements) evidence(t threshold) (_ Evidence, found bool) {
 	if len(m.Peers) == 0 {
 		return Evidence{}, false
 	}
+	saturated := m.saturated()
 	for _, c := range []struct {
-		cause  Cause
-		own    Summary
-		least  time.Duration
-		ofPeer func(Delays) time.Duration
+		cause   Cause
+		own     Summary
+		least   time.Duration
+		excused bool
+		ofPeer  func(Delays) time.Duration
 	}{
-		{CPU, m.CPU, t.mean, func(d Delays) time.Duration { return d.CPU }},
-		{Store, m.Store, t.storeMean, func(d Delays) time.Duration { return d.Store }},
+		{CPU, m.CPU, t.mean, saturated, func(d Delays) time.Duration { return d.CPU }},
+		{Store, m.Store, t.storeMean, saturated && m.Store.Mean < cpuWaitsPerWrite*m.CPU.Mean, func(d Delays) time.Duration { return d.Store }},
 		// A peer that lacks CPU answers late, although its own probes may be quick whenever it runs.
-		{Network, m.BestLink(), t.mean, func(d Delays) time.Duration { return max(d.Network, d.CPU) }},
+		{Network, m.BestLink(), t.mean, saturated || m.asNearAsPeers(), func(d Delays) time.Duration { return max(d.Network, d.CPU) }},
 	} {
-		peers := m.medianOfPeers(c.ofPeer)
+		peers := median(m.Peers, c.ofPeer)
 		sustained := c.own.LateSeconds >= t.lateSeconds && c.own.Mean >= c.least
-		if sustained && float64(c.own.Mean) >= t.ratio*float64(peers) {
+		if sustained && !c.excused && float64(c.own.Mean) >= t.ratio*float64(peers) {
 			return Evidence{Cause: c.cause, Own: c.own.Mean, Peers: peers}, true
 		}
 	}
 	return Evidence{}, false
 }
 
-// medianOfPeers returns the median of one delay, or the higher of the two in the middle.
-func (m *Measurements) medianOfPeers(delay func(Delays) time.Duration) time.Duration {
-	delays := make([]time.Duration, len(m.Peers))
-	for i, peer := range m.Peers {
-		delays[i] = delay(peer)
+const (
+	// busyShare is the share of its CPU limit above which a node is busy rather than starved. It is low because
+	// a burst may fill only part of the window, and other processes may share the machine.
+	busyShare = 0.2
+	// cpuWaitsPerWrite is about how often a durable write may have to wait for a CPU.
+	cpuWaitsPerWrite = 8
+)
+
+// saturated reports whether the node waits for a CPU because of its own work, which would saturate a peer too.
+// Moving that work would only add the cost of a failover.
+func (m *Measurements) saturated() bool {
+	waits := m.CPU.LateSeconds >= staysSlow.lateSeconds
+	busy := m.Usage.Used > busyShare*m.Usage.Limit
+	undersized := 2*m.Usage.Limit <= median(m.Peers, func(d Delays) float64 { return d.CPULimit })
+	return waits && busy && !undersized
+}
+
+// asNearAsPeers reports whether the peers' round trips take about as long as this node's. They may report no
+// delay nevertheless, if they have never seen the network faster.
+func (m *Measurements) asNearAsPeers() bool {
+	peers := median(m.Peers, func(d Delays) time.Duration { return d.RoundTrip })
+	return peers > 0 && m.bestRoundTrip()-peers < m.BestLink().Mean/2
+}
+
+// median returns the median of one figure of the peers, or the higher of the two in the middle.
+func median[T cmp.Ordered](peers []Delays, figure func(Delays) T) T {
+	figures := make([]T, len(peers))
+	for i, peer := range peers {
+		figures[i] = figure(peer)
 	}
-	slices.Sort(delays)
-	return delays[len(delays)/2]
+	slices.Sort(figures)
+	return figures[len(figures)/2]
 }

@@ -34,3 +34,39 @@ func TestEvidence(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnLoadIsNoEvidence(t *testing.T) {
+	t.Parallel()
+	late := Summary{Mean: 100 * ms, LateSeconds: 8}
+	veryLate := Summary{Mean: time.Second, LateSeconds: 8}
+	busy := CPUUsage{Used: 1.8, Limit: 2}
+	for name, test := range map[string]struct {
+		Measurements
+		want Cause
+	}{
+		"saturated":                   {Measurements{Usage: busy, CPU: late, Store: late, Links: []Summary{late}}, ""},
+		"starved by other processes":  {Measurements{Usage: CPUUsage{Used: 0.2, Limit: 2}, CPU: late}, CPU},
+		"a lower limit than its peer": {Measurements{Usage: CPUUsage{Used: 0.5, Limit: 0.5}, CPU: late}, CPU},
+		"saturated, with a slow disk": {Measurements{Usage: busy, CPU: late, Store: veryLate}, Store},
+		"busy, with a bad network":    {Measurements{Usage: busy, Links: []Summary{late}}, Network},
+	} {
+		test.Peers = []Delays{{CPU: ms, Store: ms, Network: ms, CPULimit: 2}}
+		if got, _ := test.evidence(becomesSlow); got.Cause != test.want {
+			t.Errorf("%s: got %+v, want the cause %q", name, got, test.want)
+		}
+	}
+}
+
+func TestNetworkDelayCountsOnlyIfThePeersAreFaster(t *testing.T) {
+	t.Parallel()
+	for ofPeers, want := range map[time.Duration]Cause{0: Network, 30 * ms: Network, 150 * ms: ""} {
+		m := Measurements{
+			Links:      []Summary{{Mean: 100 * ms, LateSeconds: 8}},
+			RoundTrips: []time.Duration{160 * ms},
+			Peers:      []Delays{{RoundTrip: ofPeers}},
+		}
+		if got, _ := m.evidence(becomesSlow); got.Cause != want {
+			t.Errorf("with %v on the peers: got %+v, want the cause %q", ofPeers, got, want)
+		}
+	}
+}

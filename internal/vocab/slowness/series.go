@@ -33,6 +33,7 @@ type second struct {
 
 // Summary describes a [Series].
 type Summary struct {
+	// Mean gives each second the same weight, so that nodes which probe at different rates can be compared.
 	Mean time.Duration
 	// LateSeconds counts the seconds with a late measurement. A single pause counts once, however long it is.
 	LateSeconds int
@@ -55,15 +56,13 @@ func (s *Series) Summary(now time.Time) Summary {
 	s.expire(now)
 	var out Summary
 	var sum time.Duration
-	count := 0
 	for _, second := range s.seconds {
-		sum += second.sum
-		count += second.count
+		sum += second.sum / time.Duration(second.count)
 		if second.late {
 			out.LateSeconds++
 		}
 	}
-	out.Mean = sum / time.Duration(max(count, 1))
+	out.Mean = sum / time.Duration(max(len(s.seconds), 1))
 	return out
 }
 

@@ -13,7 +13,7 @@ func TestSeriesCountsABurstOnceAndForgetsIt(t *testing.T) {
 	s.Add(began.Add(200*ms), 290*ms, true)
 	s.Add(began.Add(400*ms), 0, false)
 	s.Add(began.Add(5*time.Second), 10*ms, false)
-	if got, want := s.Summary(began.Add(Window)), (Summary{Mean: 100 * ms, LateSeconds: 1}); got != want {
+	if got, want := s.Summary(began.Add(Window)), (Summary{Mean: (130 + 10) * ms / 2, LateSeconds: 1}); got != want {
 		t.Errorf("within the window: got %+v, want %+v", got, want)
 	}
 	if got, want := s.Summary(began.Add(Window+time.Second)), (Summary{Mean: 10 * ms}); got != want {
