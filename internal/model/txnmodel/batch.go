@@ -72,7 +72,12 @@ func (m *model) stepBatch(s *state, i int) {
 	}
 	claiming := false
 	for k := range x.keys {
-		if x.phase == claimPhase && p.keys.has(k) && !x.keys[k].held {
+		needsClaim := x.phase == claimPhase && p.keys.has(k) && !x.keys[k].held
+		switch {
+		case x.keys[k].peeked && (needsClaim || m.Weakness != TrustPeeks):
+			claiming = true
+			m.confirm(*s, i, k, needsClaim)
+		case needsClaim:
 			claiming = true
 			m.claim(*s, i, k)
 		}
@@ -97,6 +102,9 @@ func (m *model) fetch(s *state, i int, op Op) (missing bool) {
 		}
 		missing = true
 		m.fetchKey(*s, i, k)
+		if !x.batch.merging {
+			m.peek(s, i, k)
+		}
 	}
 	if missing || !op.Reads.has(0) || x.keys[0].value.at(x.batch.now).Type != Tree {
 		return missing
@@ -144,6 +152,7 @@ func (m *model) claim(s state, i, k int) {
 		x.claims++
 		e.claim, e.seq = claimID{x.epoch, x.claims}, 0
 		e.version++
+		e.purged = false
 		c.entry = *e
 	default:
 		if c.drop(); x.phase != idle {

@@ -30,7 +30,9 @@ func (m *model) stepClient(s *state, c int) {
 	op, ok := m.op(s, c)
 	switch status := s.clients[c].status; {
 	case !ok || status == waiting:
-	case status == ready && op.Kind <= Incr:
+	case op.Kind == Flush:
+		m.flush(*s, c)
+	case status == ready && op.Kind <= Incr, op.Kind == Set:
 		m.plain(*s, c, op)
 	default:
 		for i := range s.executors {
@@ -64,7 +66,7 @@ func (m *model) plain(s state, c int, op Op) {
 	after, result, written := op.apply(before)
 	text := "client %d reads key %d"
 	if written != 0 {
-		*e = entry{value: after[k], version: e.version + 1, logical: e.version + 1}
+		*e = entry{value: after[k], version: e.version + 1, logical: m.plainVersion(&s, c, k)}
 		text = "client %d writes key %d"
 	}
 	m.complete(&s, c, result)

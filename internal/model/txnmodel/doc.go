@@ -20,10 +20,11 @@
 // Storage is linearizable registers, and the log is part of the head. A batch has one request,
 // expiry times are absolute, and only a commit can have an unknown outcome. An executor handles
 // frames and begins write-backs between batches, so it never releases a key that a running batch
-// uses, and never drops a result while a duplicate of its request is queued. Clock skew, tombstone
-// GC, page eviction and reuse, separate log segments and liveness are not modeled.
+// uses, and never drops a result while a duplicate of its request is queued. Clock skew, page
+// eviction and reuse, separate log segments and liveness are not modeled. Tombstone GC and flushes
+// are modeled only as far as a peek can miss them.
 //
 // Package journals, below this one, checks several journals together.
 //
-// Start with batch.go, then writeback.go, takeover.go, session.go, background.go, freeze.go and optional.go.
+// Start with batch.go, then peek.go, writeback.go, takeover.go, session.go, background.go, freeze.go and optional.go.
 package txnmodel

@@ -49,7 +49,7 @@ func (ks Keys) has(k int) bool { return ks&(1<<k) != 0 }
 // Kind is the kind of an [Op].
 type Kind uint8
 
-// Set, Get and Incr are plain operations on one key. The others always go to an executor.
+// Set, Get and Incr are plain operations on one key. The others, except Flush, always go to an executor.
 const (
 	Set     Kind = iota // stores Value blindly; the zero Value deletes
 	Get                 // only reads
@@ -59,6 +59,7 @@ const (
 	Push                // changes the tree's root, and its pages with diffs
 	Rewrite             // changes only the tree's pages, with full images
 	Sweep               // frees the tree's pages if its root is gone
+	Flush               // makes all keys Removed
 )
 
 // rewriteStep is what Rewrite adds to a page. The root counts pushes, which is the remainder.
@@ -90,6 +91,8 @@ func (op Op) apply(before values) (after, result values, written Keys) {
 			continue
 		case op.Kind == Set:
 			v = op.Value
+		case op.Kind == Flush:
+			v = Removed
 		case op.Kind == Txn:
 			v = op.Value
 			v.N += sum

@@ -18,6 +18,9 @@ type Scenario struct {
 	// make or give up only this many claims of each executor.
 	Optional uint8
 
+	// Peeks is how often executors may read a key from one replica. It excludes trees and Optional.
+	Peeks uint8
+
 	Weakness Weakness
 }
 
@@ -39,6 +42,11 @@ const (
 	NoReadOnlyEpoch       Weakness = "read without checking the epoch"
 	ClaimsExpire          Weakness = "expire a claim with its value"
 	NoExpiryCheck         Weakness = "validate without checking expiry"
+
+	TrustPeeks         Weakness = "validate a peeked key without confirming it first"
+	KeepPeeks          Weakness = "keep unconfirmed keys in the cache after an attempt"
+	IgnoreMissedPurges Weakness = "confirm a missing key despite a later purge or flush"
+	ConfirmByVersion   Weakness = "confirm a tombstone by a value of the same version"
 
 	BlindKeyWriteBack  Weakness = "write back keys unconditionally"
 	BlindPageWriteBack Weakness = "write back pages unconditionally"

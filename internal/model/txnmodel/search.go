@@ -72,6 +72,10 @@ func Check(sc Scenario) (r Report, err error) {
 func (m *model) initial() (s state) {
 	for k, v := range m.Initial {
 		s.keys[k].value = v
+		if m.Peeks > 0 && v.Type != Absent { // Its version must differ from that of a lost key.
+			s.keys[k] = entry{value: v, version: 1, logical: 1}
+			s.lagging[k] = s.keys[k]
+		}
 	}
 	s.head.epoch = 1
 	s.executors[0] = executor{phase: idle, epoch: 1}
@@ -112,6 +116,9 @@ func (m *model) expand(s *state) {
 		if w.epoch != 0 {
 			m.land(*s, slot)
 		}
+	}
+	if m.Peeks > 0 {
+		m.stepReplicas(s)
 	}
 	if s.clock < m.Ticks {
 		m.tick(*s)

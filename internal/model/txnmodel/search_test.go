@@ -29,6 +29,7 @@ func wide(op Op) Op {
 var (
 	push    = Op{Kind: Push, Reads: A, Writes: A}
 	rewrite = Op{Kind: Rewrite, Reads: A, Writes: A}
+	flush   = Op{Kind: Flush, Writes: A | B}
 	sweep   = Op{Kind: Sweep, Reads: A}
 
 	twoStrings   = values{str(1), str(2)}
@@ -54,6 +55,21 @@ var cases = []testCase{
 	{"absent keys", Scenario{Initial: values{{}, str(2)},
 		Clients: [][]Op{{read(A | B)}, {set(A, 50), del(B), set(B, 60), del(A)}},
 	}, map[Weakness]Violation{IgnoreTombstones: NotSerializable}},
+	{"peeks", Scenario{Initial: twoStrings, Peeks: 2,
+		Clients: [][]Op{{read(A | B)}, {set(A, 50)}, {set(B, 60), get(A)}},
+	}, map[Weakness]Violation{TrustPeeks: NotSerializable, KeepPeeks: NotSerializable}},
+	{"peeks of rivals", Scenario{Initial: twoStrings, Peeks: 1, Takeovers: 1, WriteBacks: 1,
+		Clients: [][]Op{{txn(A, A), txn(A, B)}, {set(A, 50)}},
+	}, nil},
+	{"peek after a purge", Scenario{Peeks: 2, WriteBacks: 1,
+		Clients: [][]Op{{txn(A|B, A)}, {set(A, 50), {Kind: Set, Writes: A, Value: Removed}}},
+	}, map[Weakness]Violation{IgnoreMissedPurges: LostWrite}},
+	{"peek after a flush", Scenario{Initial: values{{}, str(2)}, Peeks: 2, WriteBacks: 1,
+		Clients: [][]Op{{txn(A|B, A), read(A | B)}, {set(A, 50), flush}},
+	}, map[Weakness]Violation{IgnoreMissedPurges: LostWrite}},
+	{"peek after an early expiry", Scenario{Initial: expiring, Peeks: 2, Ticks: 1,
+		Clients: [][]Op{{txn(A, B)}, {get(A), get(B)}},
+	}, map[Weakness]Violation{ConfirmByVersion: NotSerializable}},
 	{"release", Scenario{Initial: twoStrings, WriteBacks: 3,
 		Clients: [][]Op{{txn(A, A), txn(A, A), txn(B, B)}, {get(A)}},
 	}, map[Weakness]Violation{ReuseReleasedClaim: LostWrite, ReadDuringRelease: LostWrite, TruncateEarly: LostWrite}},

@@ -19,9 +19,10 @@ type state struct {
 	clients   [maxClients]client
 	writes    [maxWrites]write // write-backs in flight; they outlive their executor
 	frames    [maxFrames]frame
+	lagging   [numKeys]entry // the replica that executors peek at
 
-	clock                                uint8
-	takeovers, unknown, writeBacks, sent uint8 // used so far
+	clock                                       uint8
+	takeovers, unknown, writeBacks, sent, peeks uint8 // used so far
 
 	audit audit
 }
@@ -45,6 +46,7 @@ type entry struct {
 	logical uint8 // unchanged by claims and releases
 	claim   claimID
 	seq     uint8 // of the last write-back under this claim
+	purged  bool  // the tombstone is gone
 }
 
 // claimID is unique. The zero claimID means unclaimed.
@@ -118,6 +120,7 @@ type executor struct {
 type cachedKey struct {
 	entry
 	valid, held bool
+	peeked      bool  // and not yet confirmed
 	flushing    uint8 // the seq of an unacknowledged release whose value storage may lack
 	stored      uint8 // records up to this seq need no write-back
 }

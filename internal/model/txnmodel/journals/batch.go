@@ -33,6 +33,7 @@ func (m *model) fetchKeys(s *state, i int, op Op) bool {
 		if !op.uses().has(k) || c.valid {
 			continue
 		}
+		m.peek(s, i, k)
 		foreign := e.claim.exists && e.claim.journal != x.journal
 		switch {
 		case c.leaving: // the stored claim may still have the old value

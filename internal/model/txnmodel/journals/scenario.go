@@ -14,6 +14,7 @@ type Scenario struct {
 	LateWrites uint8 // copies of write-backs that arrive at any later time
 	Expiries   uint8 // of a backup's pause
 	Releases   bool  // executors may release keys without being asked
+	Peeks      bool  // executors may read keys from one replica
 	Impatient  bool  // receivers do not wait for handoffs or tickets
 
 	Weakness Weakness
@@ -83,6 +84,7 @@ type Weakness string
 const (
 	Sound Weakness = ""
 
+	PeekAtClaims        Weakness = "use a claimed key that a peek has found"
 	AdoptForeignClaims  Weakness = "take a foreign claim for an orphan"
 	ReadForeignClaims   Weakness = "read a key under a foreign claim"
 	ClaimWithoutJournal Weakness = "compare claims without their journal"
