@@ -8,6 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/journal"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
 )
 
@@ -61,6 +62,8 @@ type attempt struct {
 	unserved []string
 	// predicted has the keys to claim once they are fetched.
 	predicted []string
+	// peeked has the keys that it has read from one replica.
+	peeked []*cache.Key
 	// extraParts counts the parts of sequences beyond the first of each.
 	extraParts int
 }
@@ -113,10 +116,19 @@ func (b *batch) complete(ctx context.Context) error {
 	}
 	b.forgetAbsent()
 	took := time.Since(b.opened)
-	e.linger.Start(int(e.submitted.Load()), took)
+	e.linger.Start(int(e.submitted.Load()), b.lingerAfter(took))
 	b.l.stats.busy.Add(int64(took))
 	b.l.stats.running.Add(int64(b.running))
 	return nil
+}
+
+// lingerAfter returns how long the next batch may wait for the origins of this one, which took some time.
+func (b *batch) lingerAfter(took time.Duration) time.Duration {
+	const busyRequests = 2 // An origin with more requests per frame will almost certainly be back.
+	if len(b.outcomes) <= busyRequests*b.e.sessions.Exchanges() {
+		return origin.Brief(took)
+	}
+	return b.l.node.Delays().ForOrigins(took)
 }
 
 // try makes one attempt. Each of its steps is at most one round trip for all requests, unless programs miss the cache.
@@ -133,7 +145,7 @@ func (b *batch) try(ctx context.Context) (succeeded bool, err error) {
 		return false, journal.ErrDeposed
 	}
 
-	// 2. Claim the keys that they write, if those are as they were read.
+	// 2. Claim the keys that they write, if those are as they were read, and confirm the peeked keys.
 	if !b.claim(ctx) || b.overdue() {
 		return false, nil
 	}

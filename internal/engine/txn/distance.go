@@ -1,6 +1,10 @@
 package txn
 
-import "time"
+import (
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
+)
 
 // MeasureDistanceWith gives the layer the usual round trip to other nodes. node.Node.Attach calls it.
 func (l *Layer) MeasureDistanceWith(usual func() time.Duration) { l.node.distance = usual }
@@ -14,4 +18,13 @@ func (n *attachedNode) Distance() time.Duration {
 		return 0
 	}
 	return n.distance()
+}
+
+// Delays returns the node's present delays.
+func (n *attachedNode) Delays() origin.Delays {
+	d := origin.Delays{Distance: n.Distance()}
+	if s, ok := n.Substrate.(interface{ WriteLatency() time.Duration }); ok {
+		d.Fsync = s.WriteLatency()
+	}
+	return d
 }

@@ -51,6 +51,8 @@ type executor struct {
 	pause       pause.State
 	// linger waits for the origins that the last batch has answered.
 	linger origin.Linger
+	// peekFrom is the first batch that may peek again.
+	peekFrom uint64
 	// lastClaim numbers the claims.
 	lastClaim uint64
 	// periods counts the periods of maintenance.

@@ -14,7 +14,9 @@ import (
 const batchReadBytes = 32 << 20
 
 // exhausted reports whether the batch has fetched all that it may for clients.
-func (b *batch) exhausted() bool { return b.readBytes > min(b.l.store.Window(), batchReadBytes) }
+func (b *batch) exhausted() bool { return b.readBytes > b.readLimit() }
+
+func (b *batch) readLimit() int { return min(b.l.store.Window(), batchReadBytes) }
 
 // fetch implements host.
 func (b *batch) fetch(tx *Tx, needed string) error {
@@ -40,13 +42,16 @@ func (b *batch) fetch(tx *Tx, needed string) error {
 func (b *batch) fetchMissed(ctx context.Context, first string, all bool) {
 	b.finishReleases(ctx, b.missed.All())
 	b.cache.Trim(b.e.cacheLimit())
+	defer b.missed.Truncate(0)
+	if b.peekMissed(ctx) {
+		return
+	}
 	b.l.store.ReadInSteps(ctx, &b.missed, first, b.failed, func(ops []kv.Op, results []kv.Result) bool {
 		for i := range results {
 			b.fetched(ops[i].Key, &results[i])
 		}
 		return all || !b.exhausted()
 	})
-	b.missed.Truncate(0)
 }
 
 // fetched adds what a read has found to the cache.

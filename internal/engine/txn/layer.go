@@ -67,6 +67,7 @@ func New(cfg Config) *Layer {
 		Memory: cfg.Memory,
 		Homes:  l.homes,
 		Limits: l.limits,
+		Delays: l.node.Delays,
 		At:     func(j claim.Journal) *origin.Origin { return l.endpoints.of(j).origin },
 	}
 	l.client.Outages = l.store.Outages

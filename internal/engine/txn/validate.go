@@ -20,19 +20,23 @@ import (
 // This file has steps 2 and 3 of a batch: claiming and validating keys.
 
 // claim reports whether the executor holds claims on all keys that need one, each stored above the version that
-// the attempt gives its key.
+// the attempt gives its key, and whether the peeked keys were current.
 func (b *batch) claim(ctx context.Context) bool {
 	b.divertIfStarving(ctx)
-	var keys []*cache.Key
+	defer b.dropUnconfirmed()
+	var keys, toConfirm []*cache.Key
 	var ops []kv.Op
 	for _, k := range b.keys {
 		if op, needed := b.claimOp(k); needed {
 			keys = append(keys, k)
 			ops = append(ops, op)
+		} else if k.Peeked {
+			toConfirm = append(toConfirm, k)
 		}
 	}
+	confirmed := b.startConfirming(ctx, toConfirm)
 	if len(ops) == 0 {
-		return true
+		return confirmed()
 	}
 	b.l.store.Before(StepClaim)
 	all := true
@@ -41,7 +45,7 @@ func (b *batch) claim(ctx context.Context) bool {
 			all = false
 		}
 	}
-	return all
+	return confirmed() && all
 }
 
 // claimOp returns the write that claims a key or renews its claim, if the attempt needs one.
@@ -69,6 +73,7 @@ func (b *batch) claimed(k *cache.Key, op *kv.Op, r *kv.Result) bool {
 		leftovers.Resolve(k.Entry.Key)
 		stored, _ := claim.Parse(&op.Entry)
 		k.Hold(stored.ID, 0)
+		b.confirm(k)
 	}
 	if r.Err != nil && !errors.Is(r.Err, kv.ErrPrecondition) {
 		leftovers.ClaimFailed(r.Err)

@@ -131,6 +131,9 @@ func (c *Cache) Check() {
 		if k.Dirty && !k.Claimed() {
 			invariant.Violated("a dirty key is claimed", "key %q with seq %d", name, k.Seq)
 		}
+		if k.Peeked {
+			invariant.Violated("no key is unconfirmed between batches", "key %q", name)
+		}
 		if k.Next != nil {
 			invariant.Violated("no slot has a pending write between batches", "key %q", name)
 		}

@@ -96,13 +96,34 @@ func (k *Key) HandOff(to claim.Journal) {
 // diverts blind writes for a while.
 func (k *Key) ClaimOp(id claim.ID, contended bool, now int64) kv.Op {
 	c := claim.Claim{ID: id, Contended: contended, Entry: k.Entry}
-	unchanged := &kv.Condition{Matches: true, Match: []kv.Version{k.Stored}, Tombstones: true}
-	if !k.Stored.Written() {
-		unchanged.Since = now + time.Hour.Milliseconds() // it matches any key without an entry
-	}
-	op := kv.Op{Verb: kv.Put, Entry: c.Stored(), If: unchanged}
+	op := kv.Op{Verb: kv.Put, Entry: c.Stored(), If: k.unchanged(now)}
 	op.Version.Time = k.Current().Version.Time + 1 // the coordinator must not reuse the time of an older ballot
 	return op
+}
+
+// unchanged returns the condition that an unclaimed key is as it was read.
+func (k *Key) unchanged(now int64) *kv.Condition {
+	c := &kv.Condition{Matches: true, Match: []kv.Version{k.Stored}, Tombstones: true}
+	hasEntry := k.Stored.Written()
+	switch {
+	case k.Peeked && hasEntry: // An expired value and its tombstone have the same version.
+		c.Tombstones = k.Entry.Deleted
+		c.NoneMatchAny = k.Entry.Deleted
+	case k.Peeked: // The replica may have missed a write and its purge or flush, which WATCH must notice.
+		c.Since = ceilMillis(k.Stored)
+	case !hasEntry:
+		c.Since = now + time.Hour.Milliseconds() // it matches any key without an entry
+	}
+	return c
+}
+
+// ceilMillis returns the first positive Unix millisecond that is not before a version.
+func ceilMillis(v kv.Version) int64 {
+	millis := v.Wall().UnixMilli()
+	if kv.Reading(millis) < v.Time {
+		millis++
+	}
+	return max(1, millis)
 }
 
 // WriteBackOp returns the write that stores a claimed key's committed state, and does with the claim what its

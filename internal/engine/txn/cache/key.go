@@ -21,6 +21,8 @@ type Key struct {
 	Uses int
 	// Pinned keeps the claim through the next write-back.
 	Pinned bool
+	// Peeked is set if the key was read from one replica, until a quorum has confirmed it. It is never set between batches.
+	Peeked bool
 	// Readahead is nil unless the key's writers have missed other keys.
 	Readahead *Readahead
 

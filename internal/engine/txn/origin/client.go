@@ -69,6 +69,8 @@ type Client struct {
 	Limits *limit.Limits
 	// Outages may be nil.
 	Outages *outage.Detector
+	// Delays may be nil. It must be cheap.
+	Delays func() Delays
 	// At returns the origin of a journal. On first use, it creates one with NewOrigin and runs it.
 	At func(claim.Journal) *Origin
 

@@ -2,7 +2,44 @@ package origin
 
 import "time"
 
-const maxLinger = 3 * time.Millisecond
+const (
+	// nearLinger is the longest wait if the nodes are near and their stores are fast.
+	nearLinger = 3 * time.Millisecond
+	// maxLinger is an origin's longest wait in any cluster.
+	maxLinger = 100 * time.Millisecond
+)
+
+// Delays is what a step of a batch waits for without using a CPU. The longer that is, the more it costs to miss a batch.
+type Delays struct {
+	// Distance is the round trip to other nodes, or 0 if they are near.
+	Distance time.Duration
+	// Fsync is the duration of a durable write.
+	Fsync time.Duration
+}
+
+func (c *Client) delays() Delays {
+	if c.Delays == nil {
+		return Delays{}
+	}
+	return c.Delays()
+}
+
+// Brief returns how long to wait for senders that may not be back, after requests that took some time.
+func Brief(took time.Duration) time.Duration { return min(took/2, nearLinger) }
+
+// ForCallers returns how long an origin waits for the callers of a frame that took some time.
+func (d Delays) ForCallers(took time.Duration) time.Duration {
+	return max(Brief(took), min(took/4, max(d.Distance, d.Fsync), maxLinger))
+}
+
+// ForOrigins returns how long an executor waits for busy origins after a batch that took some time. That covers
+// their own wait and their round trip, because they would otherwise miss every second batch.
+func (d Delays) ForOrigins(took time.Duration) time.Duration {
+	if d.Distance == 0 && d.Fsync < nearLinger {
+		return Brief(took)
+	}
+	return (d.ForCallers(took+d.Distance) + d.Distance) * 5 / 4
+}
 
 // Linger is a brief wait for senders that are expected back.
 //
@@ -14,10 +51,10 @@ type Linger struct {
 	until    time.Time
 }
 
-// Start expects a number of senders, for half the time that their last requests took.
-func (l *Linger) Start(expected int, took time.Duration) {
+// Start expects a number of senders, for at most some time.
+func (l *Linger) Start(expected int, wait time.Duration) {
 	l.expected = expected
-	l.until = time.Now().Add(min(took/2, maxLinger))
+	l.until = time.Now().Add(wait)
 }
 
 // Left returns how long to wait, given how many have arrived. It is not positive if the wait is over.

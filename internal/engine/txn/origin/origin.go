@@ -306,7 +306,7 @@ func (o *Origin) conclude(out *outgoing, began time.Time, reply *format.Reply, e
 		waiting := len(o.calls)
 		o.receive(reply)
 		answered := waiting - len(o.calls)
-		o.linger.Start(len(o.queue)+answered, time.Since(began))
+		o.linger.Start(len(o.queue)+answered, o.client.delays().ForCallers(time.Since(began)))
 	}
 }
 

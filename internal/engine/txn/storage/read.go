@@ -116,6 +116,22 @@ func (m *Misses) shuffled(first string) []string {
 	return keys
 }
 
+// OneReplica returns a Store for reads that ask only one replica, which is the node's own if possible.
+func (s *Store) OneReplica() *Store {
+	one := *s
+	one.Node = oneReplica{s.Node}
+	return &one
+}
+
+type oneReplica struct{ Node }
+
+func (n oneReplica) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
+	for i := range ops {
+		ops[i].Need = 1
+	}
+	return n.Node.DoAll(ctx, ops)
+}
+
 // Window returns how many bytes one round trip may read.
 func (s *Store) Window() int {
 	const maxWindow = 128 << 20
