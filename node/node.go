@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/filelimit"
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/base/socket"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
@@ -234,7 +235,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 		n.witness = recovery.NewWitness(witness.Config{Storage: n.id, Meta: meta, Logger: logger}, &n.self, store, own.Lasts)
 	}
 	n.ownCopy.Distrust()
-	distances := new(distance.Table)
+	distances := distance.NewTable(filelimit.Current())
 	n.peers = peer.NewDirectory(peer.ClientConfig{
 		Self: n.identity(), Clock: n.hlc, Logger: logger.Named("peer"), Dial: cfg.Dial,
 		FrameBytes: n.memory.FrameBytes(), QueueBytes: n.memory.QueueBytes(), Removed: n.self.Removed,

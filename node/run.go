@@ -13,6 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/clock"
+	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -32,7 +33,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 		Memory: n.memory, FrameBytes: n.memory.FrameBytes(), KnownHost: n.cfg.KnownHost,
 		Hangs:  func() bool { return n.stall.Stalled() != nil },
 		CutOff: n.peers.CutOff, Directory: n.peers, Receiving: n.transport.NoteReceiving,
-		Conns: func() int { return max(minConns, connsOfNode*len(n.pool.View().Nodes())) },
+		Conns: func() int { return max(minConns, connsOfNode*len(n.pool.View().Nodes())) + distance.ExtraConns },
 	}, n)
 	for question, answer := range n.keeper.Answers() {
 		server.Answer(question, answer)
@@ -110,7 +111,7 @@ func (n *Node) watchStore(ctx context.Context) error {
 	}
 }
 
-// watchStalls logs when the store stops responding, and trims the replica's log, until ctx is cancelled.
+// watchStalls logs when the store stops responding, samples its latency and trims the replica's log, until ctx is cancelled.
 func (n *Node) watchStalls(ctx context.Context) error {
 	spec := task.Spec{
 		Name: "probing the store", Impact: task.HasOwnRule,
@@ -118,6 +119,7 @@ func (n *Node) watchStalls(ctx context.Context) error {
 	}
 	task.New(ctx, n.logger, spec).Run(task.Schedule{Every: time.Second, NoBackoff: true}, func(context.Context) error {
 		n.replica.Log.Trim()
+		n.self.Distances.SampleFsync(n.stall.TypicalLatency())
 		return n.stall.Stalled()
 	})
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/base/filelimit"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
@@ -103,8 +104,8 @@ func (c *Config) plan() (memoryPlan, error) {
 	}
 	// What is left is for other nodes. So however many clients come, and however large the
 	// store is, each can open what it needs.
-	p.Connections = min(p.Connections, openFiles()/2)
-	p.OpenTables = min(4000, openFiles()/4)
+	p.Connections = min(p.Connections, filelimit.Current()/2)
+	p.OpenTables = min(4000, filelimit.Current()/4)
 	return p, p.check(c.Limits.Value, c.setting)
 }
 

@@ -231,11 +231,20 @@ func (t *session) flush(last bool) error {
 	t.said = time.Now()
 	_, err := t.w.Write(t.out)
 	t.out = beginReply(t.out)
-	if size := t.server.cfg.Memory.of(t.lane).Size(); last && size > 0 && t.held > size/8 {
+	if last && t.holdsTooMuch() {
 		t.release() // others would wait for it until the session counts as idle
 	}
 	t.at.done = last
 	return err
+}
+
+// holdsTooMuch reports whether the session must not keep its memory for the next frame.
+func (t *session) holdsTooMuch() bool {
+	if t.role == extraConn { // Together, they could hold the whole budget.
+		return t.held > 0
+	}
+	size := t.server.cfg.Memory.of(t.lane).Size()
+	return size > 0 && t.held > size/8
 }
 
 // endReply completes a reply frame with this node's state.

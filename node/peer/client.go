@@ -43,6 +43,7 @@ type Client struct {
 	slow        atomic.Bool // what Slow returns
 	timing      probeTiming
 	distance    distance.Link
+	extraConns  atomic.Int32 // It counts those of all lanes; see window.go.
 
 	ctx   context.Context // ends with Close
 	stop  context.CancelFunc

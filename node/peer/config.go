@@ -102,6 +102,9 @@ func (cfg ClientConfig) withDefaults() ClientConfig {
 	cfg.Self = cfg.Self.withDefaults()
 	cfg.Clock = clockOr(cfg.Clock)
 	cfg.Logger = loggerOr(cfg.Logger)
+	if cfg.distances == nil {
+		cfg.distances = new(distance.Table)
+	}
 	if cfg.Dial == nil {
 		cfg.Dial = socket.Dial
 	}

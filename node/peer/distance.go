@@ -23,6 +23,9 @@ func (d *Directory) publishLinks() {
 func (s *stream) measure() {
 	l := s.lane
 	roundTrip := s.heard.Sub(s.watch.asked)
+	l.mu.Lock()
+	l.window.frameTime.Add(roundTrip)
+	l.mu.Unlock()
 	answersAtOnce := l.id == ReplicaReads || l.carriesTimedProbes()
 	if answersAtOnce && !s.transferring.Load() {
 		l.c.distance.Sample(s.heard, roundTrip)

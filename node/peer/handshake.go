@@ -163,32 +163,37 @@ func (c *Client) recognize(h http.Header) error {
 }
 
 // connect dials, and makes the connection a stream of l.
-func (c *Client) connect(l *lane) (*stream, error) {
+func (c *Client) connect(l *lane, r role) (*stream, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.Handshake)
 	defer cancel()
 	conn, err := c.dial(ctx, c.addr)
 	if err != nil {
 		return nil, err
 	}
-	if err := during(ctx, conn, func() error { return c.upgrade(conn, l) }); err != nil {
+	s := &stream{lane: l, role: r, conn: conn, w: stallWriter{conn: conn, stall: c.cfg.Stall}}
+	if err := during(ctx, conn, func() error { return c.upgrade(s) }); err != nil {
 		_ = conn.Close() // never used
 		return nil, err
 	}
-	s := &stream{lane: l, conn: conn, w: stallWriter{conn: conn, stall: c.cfg.Stall}, word: time.Now()}
+	s.word = time.Now()
 	s.end = s.word.Add(maxAge - rand.N(maxAge/4)) // or all nodes would connect anew at the same time
-	s.r = bufio.NewReaderSize(s, bufferSize)
+	s.r = bufio.NewReaderSize(s, r.bufferSize())
 	s.setAlarm(s.word.Add(maxIdle))
 	return s, nil
 }
 
 // upgrade asks for a stream on a fresh connection.
-func (c *Client) upgrade(conn net.Conn, l *lane) error {
+func (c *Client) upgrade(s *stream) error {
+	l := s.lane
 	h := http.Header{"Connection": {"Upgrade"}, "Upgrade": {protocol}, headerLane: {strconv.Itoa(int(l.id))}}
 	if l.id.onlyReads() && !l.bulk {
 		h.Set(headerWithhold, "1")
 	}
+	if s.role == extraConn {
+		h.Set(headerExtra, "1")
+	}
 	c.introduce(h)
-	answer, err := c.get(conn, pathStream, h, http.StatusSwitchingProtocols)
+	answer, err := c.get(s.conn, pathStream, h, http.StatusSwitchingProtocols)
 	if err != nil {
 		return err
 	}
@@ -199,6 +204,7 @@ func (c *Client) upgrade(conn net.Conn, l *lane) error {
 		return err
 	}
 	observeHeader(answer, c.cfg.Clock) // of nobody but the node that was meant
+	s.acceptsExtra = answer.Get(headerExtra) != ""
 	return nil
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
 )
 
-// lane is one connection to a peer and what waits for it. At most one frame
-// is in flight; whatever gathers meanwhile is the next one.
+// lane is a queue of calls to a peer, and its main connection. That has at most one frame
+// in flight; whatever gathers meanwhile is the next one. window.go adds extra connections.
 //
 // While it is connected, a goroutine of its own sits in read. It takes the
 // replies, and after each it sends what has gathered. A call that finds the
@@ -37,6 +37,9 @@ type lane struct {
 	stream  *stream    // nil unless connected
 	circuit circuit
 	closed  bool
+	window  window
+	// reserved is the stream that is about to take the queued calls, or nil.
+	reserved *stream
 }
 
 // enter takes p in, and starts the goroutine where there is none. Where it
@@ -65,16 +68,39 @@ func (l *lane) enter(p *pending) (*stream, error) {
 	l.bytes += p.size
 	p.place = inQueue
 	l.queue = append(l.queue, p)
-	if s := l.stream; s != nil && !s.flight {
-		s.flight, s.watch.asked, s.watch.deadline = true, now, p.deadline.Add(answerGrace)
-		s.senders.Add(1)
-		return s, nil
+	return l.dispatch(now), nil
+}
+
+// dispatch finds a connection for the queued calls, and connects if the lane has none. The caller holds mu. If it
+// gets a stream, it must call transmit at once.
+func (l *lane) dispatch(now time.Time) *stream {
+	if len(l.queue) == 0 || l.reserved != nil {
+		return nil
 	}
 	if !l.running {
 		l.running = true
 		l.c.group.Go(l.run)
 	}
-	return nil, nil
+	s := l.stream
+	if s != nil && s.flight {
+		s = l.dueExtra(now)
+	}
+	if s == nil {
+		return nil
+	}
+	l.reserved = s
+	s.flight = true
+	s.watch.asked = now
+	s.watch.deadline = l.queue[len(l.queue)-1].deadline.Add(answerGrace)
+	s.senders.Add(1)
+	return s
+}
+
+// dispatchInBackground sends the queued calls on another goroutine, if a connection can take them. The caller holds mu.
+func (l *lane) dispatchInBackground(now time.Time) {
+	if s := l.dispatch(now); s != nil {
+		l.c.group.Go(s.transmit)
+	}
 }
 
 // admits returns the error of a call that comes now, or nil. While one call
@@ -162,7 +188,7 @@ func (l *lane) open() {
 }
 
 // next ends the frame in flight and takes from the queue what the next one may
-// carry. It returns how many bytes that is about, 0 where the lane is idle now.
+// carry. It returns how many bytes that is about, or 0 if the stream is idle now.
 func (l *lane) next(s *stream) (bytes int) {
 	now := time.Now()
 	var expired []*pending
@@ -174,6 +200,19 @@ func (l *lane) next(s *stream) (bytes int) {
 	l.open()
 	expired = l.expire(now)
 	l.settle()
+	wasReserved := l.reserved == s
+	if wasReserved {
+		l.reserved = nil
+	}
+	if s.role == mainConn || wasReserved && !s.retired || l.extraContinues(s, now) {
+		bytes = l.board(s, now)
+	}
+	l.dispatchInBackground(now)
+	return bytes
+}
+
+// board moves calls from the queue into the empty frame of s, and returns their size. The caller holds mu.
+func (l *lane) board(s *stream, now time.Time) (bytes int) {
 	n := 0
 	for n < len(l.queue) && n < maxFrameOps && bytes < l.c.cfg.FrameBytes {
 		p := l.queue[n]
@@ -185,6 +224,7 @@ func (l *lane) next(s *stream) (bytes int) {
 	l.queue = slices.Delete(l.queue, 0, n)
 	if n > 0 {
 		s.takeOff(now)
+		l.window.lastSent = now
 		s.transferring.Store(bytes >= transfer.Large)
 	}
 	return bytes
@@ -217,7 +257,7 @@ func (l *lane) requeue(f *frame) {
 // only too old, what waits goes by the next one.
 func (l *lane) run() {
 	for {
-		s, err := l.c.connect(l)
+		s, err := l.c.connect(l, mainConn)
 		if err != nil {
 			l.ended(nil, err)
 			return
@@ -262,37 +302,56 @@ func (l *lane) attach(s *stream) error {
 // nobody sends. A connection that ended while nothing was asked of it does
 // not open the circuit: the peer may be back already.
 func (l *lane) ended(s *stream, err error) {
-	bye := errors.Is(err, errGoodbye)
-	err = l.c.failure(err)
-	fresh := &unsent{err} // of calls that nothing was sent of
+	now := time.Now()
 	l.mu.Lock()
 	failed := slices.Concat(l.queue, l.door)
+	for _, p := range l.queue {
+		l.bytes -= p.size
+	}
 	if s != nil {
-		for _, part := range s.frame.parts {
-			if part.p == nil {
-				continue
-			}
-			if bye && part.answered == 0 {
-				part.p.sent -= part.n // the peer has not looked at it
-			}
-			failed = append(failed, part.p)
-		}
+		failed = append(failed, l.abort(&s.frame, err)...)
 	}
 	if s == nil || s.flight || len(failed) > 0 {
-		l.circuit.failed(time.Now(), fresh, rand.Float64())
-		l.c.failed.Store(l.c.age(time.Now()))
+		l.circuit.failed(now, &unsent{l.c.failure(err)}, rand.Float64())
+		l.c.failed.Store(l.c.age(now))
 	}
-	l.queue, l.door, l.bytes, l.running = nil, nil, 0, false
+	l.window.pause(now)
+	l.queue = nil
+	l.door = nil
+	l.running = false
 	l.settle()
 	l.mu.Unlock()
-	for _, p := range failed {
+	l.fail(failed, err)
+}
+
+// abort returns the unfinished calls of a frame whose connection has closed with err. The caller holds mu.
+func (l *lane) abort(f *frame, err error) (unfinished []*pending) {
+	l.bytes -= f.finished
+	for _, part := range f.parts {
+		if part.p == nil {
+			continue
+		}
+		if errors.Is(err, errGoodbye) && part.answered == 0 {
+			part.p.sent -= part.n // the peer has not looked at it
+		}
+		l.bytes -= part.p.size
+		unfinished = append(unfinished, part.p)
+	}
+	return unfinished
+}
+
+// fail completes calls with the error that has closed their connection.
+func (l *lane) fail(calls []*pending, cause error) {
+	err := l.c.failure(cause)
+	notSent := &unsent{err}
+	for _, p := range calls {
 		if p.sent == 0 {
-			p.end(fresh)
+			p.end(notSent)
 		} else {
 			p.end(err)
 		}
 	}
-	l.c.log.Debug("stream ended", "lane", l.id, "failed", len(failed), "error", err)
+	l.c.log.Debug("stream ended", "lane", l.id, "failed", len(calls), "error", err)
 }
 
 // close refuses further calls and ends the connection. The goroutine fails
@@ -301,6 +360,7 @@ func (l *lane) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true
+	l.window.close()
 	if l.stream != nil {
 		_ = l.stream.conn.Close()
 	}

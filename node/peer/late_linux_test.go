@@ -42,7 +42,7 @@ func TestWhatIsGivenUpIsNotServed(t *testing.T) {
 		t.Error("it is served")
 	}}, nil))
 	c := dialled(t, ClientConfig{}, l.Addr().String())
-	s, err := c.connect(c.lanes.all()[Writes])
+	s, err := c.connect(c.lanes.all()[Writes], mainConn)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,6 +38,7 @@ var errLate = NotSent(fmt.Errorf("%w: the call came after its deadline", ErrUnav
 type session struct {
 	server    *Server
 	lane      Lane
+	role      role
 	peer      string // the name of the caller
 	meant     uint64 // the storage identity that it asks; 0 is any
 	level     uint32 // the feature level that it supports
@@ -101,7 +102,10 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 		end:       time.Now().Add(2 * maxAge), // a node reconnects before that
 		at:        progress{done: true},
 	}
-	t.r = bufio.NewReaderSize(&t.from, bufferSize)
+	if r.Header.Get(headerExtra) != "" {
+		t.role = extraConn
+	}
+	t.r = bufio.NewReaderSize(&t.from, t.role.bufferSize())
 	t.from = stallReader{Conn: conn, expect: s.expect, stall: s.cfg.Stall}
 	log := s.cfg.Logger.With("peer", t.peer, "addr", conn.RemoteAddr(), "lane", lane)
 	log.Debug("stream opened")
@@ -172,6 +176,9 @@ func (t *session) welcome(h http.Header) error {
 	head.WriteString("HTTP/1.1 101 Switching Protocols\r\n")
 	h.Set("Connection", "Upgrade")
 	h.Set("Upgrade", protocol)
+	if t.server.acceptsExtra() {
+		h.Set(headerExtra, "1")
+	}
 	_ = h.Write(head) // a strings.Builder
 	head.WriteString("\r\n")
 	t.said = time.Now()

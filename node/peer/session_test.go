@@ -58,7 +58,7 @@ func TestMerge(t *testing.T) {
 func rawStream(t *testing.T, p *pipes, lane Lane) *stream {
 	t.Helper()
 	c := dialled(t, ClientConfig{Dial: p.dial}, "server:1")
-	s, err := c.connect(c.lanes.all()[lane])
+	s, err := c.connect(c.lanes.all()[lane], mainConn)
 	if err != nil {
 		t.Fatal(err)
 	}

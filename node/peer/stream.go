@@ -39,6 +39,7 @@ var (
 // stream is a connection of a lane, after the handshake.
 type stream struct {
 	lane  *lane
+	role  role
 	conn  net.Conn
 	r     *bufio.Reader
 	w     stallWriter
@@ -52,10 +53,12 @@ type stream struct {
 	end     time.Time // when the connection is too old
 	// transferring is set while the frame in flight or its reply is large.
 	transferring atomic.Bool
+	acceptsExtra bool // The peer accepts extra connections.
 
 	// Guarded by the lane's mu.
-	flight bool
-	watch  watch
+	flight  bool
+	retired bool // This extra connection takes no more frames.
+	watch   watch
 }
 
 // frame is what is sent and answered at one time.
@@ -291,7 +294,9 @@ func (s *stream) Read(p []byte) (int, error) {
 		n, err := s.conn.Read(p)
 		if n > 0 {
 			s.heard = time.Now()
-			s.lane.heard.Store(s.lane.c.age(s.heard))
+			if s.speaksForLane() {
+				s.lane.heard.Store(s.lane.c.age(s.heard))
+			}
 			if s.transferring.Load() {
 				s.lane.c.noteTransfer(s.heard)
 			}
@@ -315,11 +320,16 @@ func (s *stream) rung(now time.Time) error {
 	if !s.flight { // for a while, as a rule: let go of what the last frames took
 		s.in, s.rep, s.frame = nil, reply{}, frame{}
 		end := s.word.Add(maxIdle)
-		if now.Before(end) {
+		if now.Before(end) && !s.retired {
 			s.setAlarm(end)
 			return nil
 		}
-		s.lane.stream, s.lane.running = nil, false // the next call connects anew
+		if s.role == extraConn {
+			s.retired = true
+			return errIdle
+		}
+		s.lane.stream = nil
+		s.lane.running = false // The next call reconnects.
 		return errIdle
 	}
 	silent := s.watch.asked

@@ -68,7 +68,7 @@ type Coordinator struct {
 func New(cfg Config, parts Parts) *Coordinator {
 	c := &Coordinator{Parts: parts, locks: newKeyLocks()}
 	background := parts.Self.Background
-	c.groups = groupQueue{run: c.runCall, background: background}
+	c.groups = groupQueue{run: c.runCall, background: background, distances: parts.Self.Distances}
 	c.largeGroups = groupQueue{run: c.runCall, background: background}
 	c.aloneGroups = groupQueue{run: c.runCall, background: background, eager: true}
 	c.evaluator = evaluator{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/timeout"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -19,7 +20,8 @@ import (
 //
 //  1. If no group is running, a call runs at once, on its caller's goroutine. It never waits for more calls.
 //  2. The calls that arrive meanwhile wait in a queue. They start together when the newest group has ended,
-//     or has run for groupPatience. An eager queue omits this rule.
+//     or has run for groupPatience. An eager queue omits this rule. So does one whose groups mostly wait for the
+//     network or a disk, up to maxOverlappingGroups; their rounds then share frames instead.
 //  3. A call also waits until no running group has one of its keys, and no earlier call waits for one. So the
 //     writes of a busy key gather however long a round takes, and a stuck key does not delay the others.
 //  4. A group has copies of its writes, and the earliest of their deadlines. So a caller may leave, and no
@@ -34,6 +36,10 @@ const (
 	maxGroupBytes = 256 << 10
 	// groupPatience is how long calls wait for a group that has none of their keys.
 	groupPatience = 50 * time.Millisecond
+	// maxOverlappingGroups is the number of running groups from which calls gather, however distant the replicas are.
+	maxOverlappingGroups = 24
+	// groupRounds is how many rounds a group usually takes at most: prepare and accept.
+	groupRounds = 2
 	// minTimeToGroup is how far away a call's deadline must be for it to wait in the queue.
 	minTimeToGroup = 4 * groupPatience
 )
@@ -44,15 +50,18 @@ type groupQueue struct {
 	run        func(context.Context, *peer.Call, []forwardedOps)
 	background *sync.WaitGroup // It counts the groups' goroutines.
 	// eager makes calls wait only for their own keys. It is for a single replica, whose store shares its fsyncs anyway.
-	eager  bool
-	unused sync.Pool // It has values of *queuedCall.
+	eager     bool
+	distances *distance.Table // If it is nil, distance does not affect rule 2.
+	unused    sync.Pool       // It has values of *queuedCall.
 
 	mu      sync.Mutex    // It guards the fields below, and the group of each queued call.
 	waiting []*queuedCall // These are in the order of their arrival.
 	busy    stripeSet     // It has the locks of the running groups.
 	newest  *group        // It is the group that started last, or nil once that has ended.
-	timer   *time.Timer   // It looks at the queue again. It is nil until a call has waited.
-	ticking bool          // It says that timer is set.
+	running int           // It counts the running groups.
+	took    distance.BatchTime
+	timer   *time.Timer // It looks at the queue again. It is nil until a call has waited.
+	ticking bool        // It says that timer is set.
 }
 
 // queuedCall is a call whose caller waits in groupQueue.do.
@@ -113,7 +122,10 @@ func (q *groupQueue) do(ctx context.Context, call *peer.Call) {
 		return
 	}
 	q.waiting = append(q.waiting, qc)
-	due := q.startDue(now)
+	var due []*group
+	if !q.ticking || !q.busy.hasAny(qc.stripes) { // Otherwise, each call of a busy key would search the queue in vain.
+		due = q.startDue(now)
+	}
 	q.mu.Unlock()
 	q.launch(due)
 	q.await(qc)
@@ -163,13 +175,19 @@ func (q *groupQueue) leave(qc *queuedCall) {
 
 // mayStart applies rule 2. The caller holds mu.
 func (q *groupQueue) mayStart(now time.Time) bool {
-	return q.eager || q.newest == nil || now.Sub(q.newest.started) >= groupPatience
+	return q.eager || q.newest == nil || now.Sub(q.newest.started) >= groupPatience || q.overlaps()
+}
+
+// overlaps reports whether one more group should run while the others wait for their replicas. The caller holds mu.
+func (q *groupQueue) overlaps() bool {
+	return q.distances != nil && q.running < maxOverlappingGroups && q.took.FavorsOverlap(q.distances.UsualWriteWait(), groupRounds)
 }
 
 // start records that a group is running. The caller holds mu.
 func (q *groupQueue) start(g *group) {
 	q.busy.addSet(&g.stripes)
 	q.newest = g
+	q.running++
 }
 
 // startDue starts the groups that need wait no longer, and returns them. The caller holds mu, and must run them.
@@ -269,6 +287,8 @@ func (q *groupQueue) end(g *group) []*group {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.busy.removeSet(&g.stripes)
+	q.running--
+	q.took.Add(now.Sub(g.started))
 	if q.newest == g {
 		q.newest = nil
 	}

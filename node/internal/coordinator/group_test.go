@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -228,5 +229,27 @@ func TestEagerQueueDelaysOnlyTheWritesOfABusyKey(t *testing.T) {
 		h.want("a", "b")
 		h.finish("a")
 		h.want("aa", "b")
+	})
+}
+
+func TestGroupsOverlapOnlyWhileTheyMostlyWait(t *testing.T) {
+	t.Parallel()
+	withGroups(t, func(h *heldGroups) {
+		h.distances = new(distance.Table)
+		for range 10 {
+			h.distances.SampleFsync(5 * time.Millisecond)
+		}
+		h.put("a")
+		h.put("a")
+		h.put("a")
+		h.put("b")
+		h.want("a", "b")
+		time.Sleep(time.Second) // The fsyncs do not explain this.
+		h.finish("a")
+		h.put("c")
+		h.put("d")
+		h.want("aa", "b")
+		h.finish("aa")
+		h.want("b", "cd")
 	})
 }

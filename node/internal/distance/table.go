@@ -10,8 +10,14 @@ import (
 type Table struct {
 	links  atomic.Pointer[map[string]*Link]
 	usual  atomic.Int64
+	fsyncs fsyncs
 	uneven atomic.Bool // It says that some peer is clearly nearer than another.
+
+	lacksFiles bool // The process cannot spare file descriptors for ExtraConns.
 }
+
+// NewTable returns an empty table for a process with a limit on open files.
+func NewTable(fileLimit int) *Table { return &Table{lacksFiles: fileLimit < minFileLimit} }
 
 // SetLinks replaces the links with those of the peers that are up, by name. The table keeps the map.
 func (t *Table) SetLinks(links map[string]*Link) { t.links.Store(&links) }
@@ -48,11 +54,13 @@ func (t *Table) Refresh(now time.Time) {
 
 // Usual returns the round trip within which half of the peers can be reached, or 0 if that is below [Distant].
 func (t *Table) Usual() time.Duration {
-	if usual := time.Duration(t.usual.Load()); usual >= Distant {
+	if usual := t.median(); usual >= Distant {
 		return usual
 	}
 	return 0
 }
+
+func (t *Table) median() time.Duration { return time.Duration(t.usual.Load()) }
 
 // Nearer reports whether peer a is clearly nearer than peer b. Small differences do not count, so that equally
 // good peers share the load. A peer of unknown distance counts as near, so that it gets measured.

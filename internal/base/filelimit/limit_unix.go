@@ -1,11 +1,11 @@
 //go:build unix
 
-package server
+package filelimit
 
 import "golang.org/x/sys/unix"
 
-// openFiles returns how many files and connections this process may have open.
-func openFiles() int {
+// Current returns how many files and connections this process may have open.
+func Current() int {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return 1 << 10 // the least that is usual

@@ -1,0 +1,2 @@
+// Package filelimit reports the process's limit on open files.
+package filelimit
