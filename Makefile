@@ -26,7 +26,7 @@ RACE = CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" $(GOTEST) -race -cpu 1 
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release release-binaries test test-full sim sim-cover cross race race-sim race-units race-build e2e heavy soak check check-stages vuln workflows fmt lint api apidiff docs chart bench bench-build bench-headlines bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share bench-upkeep bench-trial scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build release release-binaries test test-full sim sim-cover cross race race-sim race-units race-build e2e heavy soak check check-stages vuln workflows fmt lint api apidiff docs chart bench bench-build bench-headlines bench-burst bench-roundtrips bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share bench-upkeep bench-trial scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -239,17 +239,27 @@ bench-build: # bin/thunderdb from a clean copy of HEAD, so that results which ar
 	rm -rf bin/head
 
 # Each part saves its own results, and the others go on if it fails. To repeat one, set PARTS, and do not commit in between.
-PARTS = traffic scaleout peers:--tables=requests peers:--tables=ratios peers:--tables=transactions pairs disk:--beyond=memory
-bench-headlines: servers bench-build # all that the README and the sizing guide quote, from one binary: about 35 minutes, on Linux, as root
+PARTS = scaleout peers:--tables=requests peers:--tables=ratios peers:--tables=transactions pairs disk:--beyond=memory
+bench-headlines: servers bench-build # all that the README and the sizing guide quote, from one binary: about 28 minutes, on Linux, as root
 	@.ci/install unpack etcd:etcd-server
 	@cd bench && failed= && for part in $(PARTS); do \
 		echo "$$(date +%T) $$part"; $(GO) run . $$(echo $$part | tr : ' ') --docs ../docs || failed="$$failed $$part"; \
 	done; [ -z "$$failed" ] || { echo "to repeat the failed parts, run: make $@ PARTS='$${failed# }'"; exit 1; }
 	$(MAKE) docs
 
-bench-peers: servers bench-build # the other tables beside Redis, etcd, Memcached and Olric, into docs/design/benchmarks.md: about 15 minutes, on Linux
+bench-peers: servers bench-build # the other tables beside Redis, etcd, Memcached and Olric, into docs/design/benchmarks.md: about 20 minutes, on Linux
 	@.ci/install unpack etcd:etcd-server
 	cd bench && $(GO) run . peers --tables commands,sustained,watch,memory,latency --docs ../docs
+	cd bench && $(GO) run . traffic --docs ../docs
+
+bench-roundtrips: $(if $(ARGS),build,bench-build) # serial round trips and fsyncs beside etcd, into docs/design/benchmarks.md unless ARGS is set: about three minutes, on Linux
+	@.ci/install unpack etcd:etcd-server
+	@.ci/install install strace:strace
+	cd bench && $(GO) run . roundtrips $(or $(ARGS),--docs ../docs)
+
+bench-burst: servers $(if $(ARGS),build,bench-build) # overload beside etcd and Redis, likewise: about four minutes, on Linux, as root
+	@.ci/install unpack etcd:etcd-server
+	cd bench && $(GO) run . burst $(or $(ARGS),--repeat --docs ../docs)
 
 bench-disk: bench-build # disk stores with more data than cache, into docs/design/benchmarks.md: about four minutes, on Linux
 	cd bench && $(GO) run . disk --beyond cache --docs ../docs

@@ -9,6 +9,7 @@ import (
 	"log"
 	"os"
 	"regexp"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -39,13 +40,14 @@ func connectionMode(pooled bool) string {
 
 func burstRows(program string) (rows []burstRow) {
 	ours := thunderdb(program, "RF=3", 3, 3)
+	redis := redisServer("one node", "--protected-mode", "no") // Clients have other loopback addresses than 127.0.0.1.
 	for _, row := range []burstRow{
 		{name: "ThunderDB MSET", system: ours, sender: overTCP(clientPort, exchangeMSET)},
 		{name: "ThunderDB script", system: ours, sender: overTCP(clientPort, exchangeScript)},
 		{name: "ThunderDB SET", system: ours, sender: overTCP(clientPort, exchangeSET)},
 		{name: "ThunderDB HTTP PUT", system: ours, sender: overTCP(httpPort, exchangePUT)},
 		{name: "etcd Put", system: etcd(), sender: etcdSender},
-		{name: "Redis SET", system: redisServer("one node"), sender: overTCP(clientPort, exchangeSET)},
+		{name: "Redis SET", system: redis, sender: overTCP(clientPort, exchangeSET)},
 	} {
 		for _, row.pooled = range []bool{true, false} {
 			rows = append(rows, row)
@@ -60,6 +62,7 @@ func burstCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	program, docs := programFlag(flags), docsFlag(flags)
 	only := flags.String("only", "", "a `regexp` that selects rows, such as \"MSET, per request\"")
 	atOnce := flags.Int("parallel", 4, "rows that run at once")
+	repeats := flags.Bool("repeat", false, "if a row's generator was the limit, measure it once more, alone")
 	return func(ctx context.Context, r *report) error {
 		rows := burstRows(*program)
 		if os.Getenv(roleVariable) == roleGenerator {
@@ -83,6 +86,9 @@ func burstCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 		r.section = " of burst"
 		return isolated(ctx, func() error {
 			results, err := measureBursts(ctx, rows, *atOnce)
+			if err == nil && *repeats {
+				err = repeatInvalid(ctx, rows, results)
+			}
 			if err != nil {
 				return err
 			}
@@ -97,21 +103,31 @@ func burstCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 // measureBursts staggers the rows, so that their bursts do not coincide.
 func measureBursts(ctx context.Context, rows []burstRow, atOnce int) ([]burstResult, error) {
 	results := make([]burstResult, len(rows))
-	group, ctx := errgroup.WithContext(ctx)
+	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(atOnce)
 	for i, row := range rows {
 		if i > 0 {
-			_ = launch.Sleep(ctx, burstSeconds*time.Second) // runGenerator returns the same error.
+			_ = launch.Sleep(groupCtx, burstSeconds*time.Second) // runGenerator returns the same error.
 		}
 		group.Go(func() (err error) {
-			if results[i], err = runGenerator(ctx, row); err != nil {
-				return fmt.Errorf("%s: %w", row.title(), err)
-			}
-			log.Printf("%s: capacity %.0f/s; share by second %.1f", row.title(), results[i].Capacity.Rate, results[i].shares())
-			return nil
+			results[i], err = runGenerator(groupCtx, row)
+			return err
 		})
 	}
 	return results, group.Wait()
+}
+
+// repeatInvalid measures rows again, one at a time, if their generator was the limit.
+func repeatInvalid(ctx context.Context, rows []burstRow, results []burstResult) (err error) {
+	for i, row := range rows {
+		if invalid := results[i].checkGenerator(); invalid != nil {
+			log.Printf("repeating %s: %v", row.title(), invalid)
+			if results[i], err = runGenerator(ctx, row); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // runGenerator measures a row in another process.
@@ -123,7 +139,11 @@ func runGenerator(ctx context.Context, row burstRow) (result burstResult, err er
 	if err == nil {
 		err = json.Unmarshal(output, &result)
 	}
-	return result, err
+	if err != nil {
+		return result, fmt.Errorf("%s: %w", row.title(), err)
+	}
+	log.Printf("%s: capacity %.0f/s; share by second %.1f", row.title(), result.Capacity.Rate, result.shares())
+	return result, nil
 }
 
 // serveBurstRow measures the row that the standard input names, and prints the result as JSON.
@@ -136,6 +156,7 @@ func serveBurstRow(ctx context.Context, rows []burstRow) error {
 	if i < 0 {
 		return fmt.Errorf("unknown row %q", title)
 	}
+	debug.SetGCPercent(400) // Each collection scans the stacks of thousands of clients.
 	row := rows[i]
 	return row.system.run(ctx, func(c *cluster) error {
 		send, err := row.sender(c, row.pooled)

@@ -41,7 +41,7 @@ func (g *generator) calibrate(ctx context.Context) (closedLoop, error) {
 		if err != nil || best.Rate <= limit {
 			return best, err
 		}
-		quota *= 0.7 * limit / best.Rate
+		quota *= max(0.5, 0.8*limit/best.Rate) // A larger step overshoots, because idle nodes need CPU time too.
 	}
 }
 
@@ -60,7 +60,7 @@ func (g *generator) bestClosedLoop(ctx context.Context, quota, limit float64) (b
 			best = result
 		}
 		nextLatency := float64(4*clients) / best.Rate
-		if best.Rate > limit || nextLatency > timeoutSeconds/2.0 {
+		if best.Rate > limit || nextLatency > 0.75*timeoutSeconds {
 			break
 		}
 	}

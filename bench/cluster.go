@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,6 +28,7 @@ type cluster struct {
 	memory    []launch.MemoryGroup          // by process, if the memory is limited
 	ring      *thunder.Ring                 // cached by atOwner
 	etcd      map[int][]*etcdv3.Client      // by node; see dialEtcd
+	proxies   []net.Listener                // by node, if the links have a delay
 }
 
 // run starts a cluster, calls use once all nodes serve, and then removes the cluster.
@@ -86,6 +88,11 @@ func (c *cluster) start(ctx context.Context) error {
 }
 
 func (c *cluster) addNode() error {
+	if c.links.near > 0 {
+		if err := c.startProxy(len(c.processes)); err != nil {
+			return err
+		}
+	}
 	cmd, err := c.startProcess(len(c.processes))
 	if err != nil {
 		return err
@@ -127,6 +134,7 @@ func (c *cluster) kill() {
 		closeAll(clients)
 	}
 	launch.Kill(c.processes...)
+	closeAll(c.proxies)
 	for _, group := range c.groups {
 		_ = group.Remove()
 	}
@@ -193,13 +201,22 @@ func (c *cluster) cpuDuring(do func() error) (float64, error) {
 // awaitIdle waits until the nodes use under a tenth of a core per three of them, so that compactions and
 // checkpoints do not slow the next measurement.
 func (c *cluster) awaitIdle(ctx context.Context) error {
-	const window = 700 * time.Millisecond // longer than the period of write-backs
-	return launch.Await(ctx, 0, 3*time.Minute, func() error {
-		cpu, err := c.cpuDuring(func() error { return launch.Sleep(ctx, window) })
-		if cpu > window.Seconds()*float64(max(3, len(c.processes)))/30 {
+	const (
+		step  = 100 * time.Millisecond
+		steps = 7 // This sliding window is longer than the period of write-backs.
+	)
+	allowed := steps * step.Seconds() * float64(max(3, len(c.processes))) / 30
+	var readings samples
+	return launch.Await(ctx, step, 3*time.Minute, func() error {
+		cpu, _, err := c.usage()
+		if err != nil {
+			return err
+		}
+		readings = append(readings, cpu)
+		if first := len(readings) - 1 - steps; first < 0 || cpu-readings[first] > allowed {
 			return fmt.Errorf("%s is still busy", c.name)
 		}
-		return err
+		return nil
 	})
 }
 

@@ -1,6 +1,6 @@
 // Command bench measures ThunderDB, and regenerates the figures in its documentation. It needs Linux.
 //
-//	go run . peers|traffic|scaleout|pairs|disk|release|scale|share|keyspace|cache|upkeep|trial|burst [flags]
+//	go run . peers|traffic|scaleout|pairs|disk|release|scale|share|keyspace|cache|upkeep|trial|burst|roundtrips [flags]
 //
 // Each subcommand is in the files of its name. They share the systems (systems.go), their processes
 // (cluster.go), clients (clients.go) and load (load.go), and the output (report.go).
@@ -24,10 +24,10 @@ func main() {
 		"peers": peersCommand, "traffic": trafficCommand, "scaleout": scaleoutCommand,
 		"pairs": pairsCommand, "disk": diskCommand, "release": releaseCommand,
 		"scale": scaleCommand, "share": shareCommand, "keyspace": keyspaceCommand, "cache": cacheCommand,
-		"upkeep": upkeepCommand, "trial": trialCommand, "burst": burstCommand,
+		"upkeep": upkeepCommand, "trial": trialCommand, "burst": burstCommand, "roundtrips": roundtripsCommand,
 	}
 	if len(os.Args) < 2 || subcommands[os.Args[1]] == nil {
-		log.Fatal("usage: bench peers|traffic|scaleout|pairs|disk|release|scale|share|keyspace|cache|upkeep|trial|burst [flags]")
+		log.Fatal("usage: bench peers|traffic|scaleout|pairs|disk|release|scale|share|keyspace|cache|upkeep|trial|burst|roundtrips [flags]")
 	}
 	flags := pflag.NewFlagSet(os.Args[1], pflag.ExitOnError)
 	run := subcommands[os.Args[1]](flags)

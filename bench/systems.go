@@ -22,6 +22,7 @@ const (
 	httpPort   = 4102
 	peerPort   = 4103
 	gossipPort = 4104
+	proxyPort  = 4105
 )
 
 // system is a program with its settings.
@@ -39,6 +40,7 @@ type system struct {
 	sidecars      int
 	startInterval time.Duration // between the starts of its processes
 	prefix        []string      // a command that runs the program
+	links         links         // the delays between its nodes
 
 	args func(c *cluster, node int) ([]string, error)
 	dial dialer
@@ -87,6 +89,9 @@ func thunderdb(program, name string, nodes, replicas int, flags ...string) *syst
 			args := []string{
 				"serve", "--name", fmt.Sprint("n", i), "--replicas", strconv.Itoa(replicas), "--redis", c.addr(i, clientPort),
 				"--http", c.addr(i, httpPort), "--peer", c.addr(i, peerPort), "--gossip", c.addr(i, gossipPort),
+			}
+			if c.links.near > 0 {
+				args = append(args, "--peer-advertise", c.peerAddr(i))
 			}
 			if i > 0 {
 				args = append(args, "--join", c.addr(0, gossipPort))
@@ -215,7 +220,7 @@ func etcd() *system {
 		args: func(c *cluster, i int) ([]string, error) {
 			var members []string
 			for m := range max(c.nodes, i+1) {
-				members = append(members, fmt.Sprintf("n%d=%s", m, url(c, m, peerPort)))
+				members = append(members, fmt.Sprintf("n%d=http://%s", m, c.peerAddr(m)))
 			}
 			state := "new"
 			if i >= c.nodes {
@@ -224,7 +229,7 @@ func etcd() *system {
 			return []string{
 				"--name", fmt.Sprint("n", i), "--data-dir", c.path("data", i),
 				"--listen-client-urls", url(c, i, clientPort), "--advertise-client-urls", url(c, i, clientPort),
-				"--listen-peer-urls", url(c, i, peerPort), "--initial-advertise-peer-urls", url(c, i, peerPort),
+				"--listen-peer-urls", url(c, i, peerPort), "--initial-advertise-peer-urls", "http://" + c.peerAddr(i),
 				"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", state,
 			}, nil
 		},
