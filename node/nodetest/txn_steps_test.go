@@ -133,7 +133,7 @@ func (s trappedSubstrate) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
 		}
 	}
 	if len(matching) < 2 {
-		return s.Substrate.DoAll(ctx, ops)
+		return s.p.c.stalePeek.Load().replace(ops, s.Substrate.DoAll(ctx, ops))
 	}
 	half := matching[len(matching)/2]
 	results := s.Substrate.DoAll(ctx, ops[:half])

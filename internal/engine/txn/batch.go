@@ -116,7 +116,9 @@ func (b *batch) complete(ctx context.Context) error {
 	}
 	b.forgetAbsent()
 	took := time.Since(b.opened)
-	e.linger.Start(int(e.submitted.Load()), b.lingerAfter(took))
+	if len(b.outcomes) > 0 { // A periodic recheck must not end the wait for the origins of the batch before it.
+		e.linger.Start(int(e.submitted.Load()), b.lingerAfter(took))
+	}
 	b.l.stats.busy.Add(int64(took))
 	b.l.stats.running.Add(int64(b.running))
 	return nil

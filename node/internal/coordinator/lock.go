@@ -6,13 +6,12 @@ import (
 	"math/bits"
 	"sync"
 
-	"github.com/cespare/xxhash/v2"
-
+	"github.com/thunderdb/thunderdb/internal/vocab/stripe"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
 // stripes is the number of locks that a node's keys share.
-const stripes = 4096
+const stripes = stripe.Count
 
 // keyLocks serializes the writes of a key on this coordinator, so that what a write has read stays valid
 // until it is applied. A holder may wait for replicas, so a wait for a lock ends with its context.
@@ -29,8 +28,7 @@ func newKeyLocks() *keyLocks {
 	return l
 }
 
-// stripeOf uses the upper bits of a key's hash, because the lower ones choose its partition.
-func stripeOf(key []byte) uint16 { return uint16(xxhash.Sum64(key) >> 32 % stripes) }
+func stripeOf(key []byte) uint16 { return stripe.Of(key) }
 
 // stripeSet has one bit for each stripe.
 type stripeSet [stripes / 64]uint64

@@ -17,10 +17,13 @@ const (
 	segmentsAtOnce = 16
 	// maxSkipped bounds the search for consecutive segments that are available.
 	maxSkipped = 4096
+	// maxSkippedForSpeed bounds the search for a segment that this node coordinates.
+	maxSkippedForSpeed = 16
 )
 
 // NewSpan returns segments for some bytes. Segments are never reused, because a failed write may still arrive.
-// During an outage it skips the numbers whose keys have no quorum, unless the span is too long for that.
+// During an outage it skips the numbers whose keys have no quorum, unless the span is too long for that. It prefers a
+// single segment whose write needs no hop to a distant coordinator.
 func (j *Journal) NewSpan(bytes int) format.Span {
 	s := format.Span{
 		Epoch: j.Epoch,
@@ -29,7 +32,11 @@ func (j *Journal) NewSpan(bytes int) format.Span {
 		Bytes: bytes,
 	}
 	view := j.store.Outages.Suspected()
-	for skipped := 0; skipped < maxSkipped && !available(view, s); skipped++ {
+	for skipped := 0; skipped < maxSkipped; skipped++ {
+		isSlow := s.Count == 1 && skipped < maxSkippedForSpeed && j.store.HasAvoidableHop(s.Key(0))
+		if available(view, s) && !isSlow {
+			break
+		}
 		j.lastSegment++
 		s.First = j.number.Mark(j.lastSegment + 1)
 	}

@@ -65,9 +65,9 @@ func (l *Linger) Left(arrived int) time.Duration {
 	return time.Until(l.until)
 }
 
-// gather waits until the expected calls are queued.
-func (o *Origin) gather() {
-	wait := o.startGathering()
+// gather waits until the expected calls are queued. It assumes that at least some have arrived.
+func (o *Origin) gather(atLeast int) {
+	wait := o.startGathering(atLeast)
 	if wait <= 0 {
 		return
 	}
@@ -77,10 +77,10 @@ func (o *Origin) gather() {
 	}
 }
 
-func (o *Origin) startGathering() time.Duration {
+func (o *Origin) startGathering(atLeast int) time.Duration {
 	o.client.mu.Lock()
 	defer o.client.mu.Unlock()
-	wait := o.linger.Left(len(o.queue))
+	wait := o.linger.Left(max(atLeast, len(o.queue)))
 	o.gathering = wait > 0
 	if o.gathering {
 		select {

@@ -142,6 +142,9 @@ func (o *Origin) Run(ctx context.Context) {
 			}
 			tick.Reset(format.Heartbeat)
 		}
+		if due {
+			o.gather(1) // An empty frame would make the expected calls miss their batch.
+		}
 		for ctx.Err() == nil && o.exchange(ctx, due) {
 			due = false
 		}
@@ -180,7 +183,7 @@ type outgoing struct {
 
 // exchange sends a frame if there is a reason to, and reports whether it has.
 func (o *Origin) exchange(ctx context.Context, heartbeatDue bool) bool {
-	o.gather()
+	o.gather(0)
 	out := o.prepare(heartbeatDue)
 	if out.frame == nil {
 		return false

@@ -63,9 +63,17 @@ func (s *Store) Do(ctx context.Context, op kv.Op) kv.Result { return s.DoAll(ctx
 
 // DoAll performs any number of operations, and repeats those that fail for a passing reason.
 func (s *Store) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
+	if len(ops) > ChunkOps && s.distant() != nil && areSmall(ops) {
+		return s.doByStripe(ctx, ops)
+	}
+	return s.doChunks(ctx, ops, concurrency)
+}
+
+// doChunks performs operations with a number of chunks in flight.
+func (s *Store) doChunks(ctx context.Context, ops []kv.Op, inFlight int) []kv.Result {
 	results := make([]kv.Result, len(ops))
 	var running sync.WaitGroup
-	slots := make(chan struct{}, concurrency)
+	slots := make(chan struct{}, inFlight)
 	for next := 0; next < len(ops); {
 		from := next
 		to := from + chunkLen(ops[from:])
