@@ -161,6 +161,7 @@ func (c *conn) receive(req request) {
 	switch {
 	case c.overflow.active:
 		c.overflow.discarded++
+	case !c.takeTurn(&req):
 	case c.mayStartSequence(&req):
 		c.runPipeline(req)
 	default:

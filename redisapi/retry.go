@@ -29,6 +29,7 @@ type exchange struct {
 	commands       int
 	received, sent int   // bytes
 	watchFailed    bool  // a WATCH in it is not in effect
+	admitted       bool  // its first command on keys has had its turn
 	drained        bool  // all complete commands have run
 	retryable      []int // offsets of retryable errors in the output buffer
 
@@ -52,6 +53,7 @@ func (c *conn) catchUp() bool {
 	x := &c.exchange
 	received := x.received
 	c.runBatch()
+	c.session.EndTurn()
 	if c.overflow.active && c.overflow.discarded == 0 { // before the replies prompt a new pipeline
 		c.overflow.active = c.inputWaits()
 	}

@@ -92,7 +92,7 @@ func addrOf(l net.Listener) netip.AddrPort {
 
 // listenAt opens the listener that a field of Listen names.
 func (c *Config) listenAt(field, addr string) (net.Listener, error) {
-	l, err := net.Listen("tcp", addr)
+	l, err := socket.Listen(addr)
 	if err != nil {
 		return nil, c.listenFault(field, addr, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/base/overload"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
@@ -41,12 +42,17 @@ type Process struct {
 	pool  Pool
 
 	http       *httpapi.Server
+	gate       *overload.Gate
 	fields     *fieldexpiry.Sweeper
 	largeKeys  *largekeys.Tracker
 	isSlowPeer func(name string) bool
 	// startup is closed when requests need not wait any longer. It is nil if they never wait; see holdRequests.
 	startup chan struct{}
 }
+
+// queuedPerConnection bounds the overload queue by the connection limit of one protocol. That limit alone does not,
+// because a Redis connection that exceeds it still finishes its commands.
+const queuedPerConnection = 4
 
 // StoreError is the error of [New] if the node cannot use its store.
 type StoreError struct{ Err error }
@@ -62,6 +68,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool Pool) (*Process, 
 		return nil, err
 	}
 	p := &Process{cfg: cfg, store: store, pool: pool}
+	p.gate = overload.New(queuedPerConnection*cmp.Or(cfg.Redis.Connections, 1<<16), p.hasMemberDown)
 	engines, err := p.newNodeAndEngines(ctx)
 	if err != nil {
 		return nil, err
@@ -70,6 +77,11 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool Pool) (*Process, 
 		return nil, err
 	}
 	return p, nil
+}
+
+func (p *Process) hasMemberDown() bool {
+	r := p.Substrate.Ring()
+	return r != nil && len(p.Substrate.Members()) < len(r.Members())
 }
 
 // newNodeAndEngines creates the node and what runs on top of it. The transaction layer comes before the node, because
@@ -133,6 +145,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 		Scripts:       service.NewScripts(n, bus),
 		Sizes:         p.newSizes(valueLimit),
 		Ledger:        watches.Memory,
+		Gate:          p.gate,
 		Startup:       p.startup,
 
 		PerKeyCommands: p.cfg.PerKeyCommands,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/base/overload"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
@@ -126,8 +127,21 @@ func (s *Session) measure(replies []node.Reply) (bytes int) {
 	return max(bytes, min(bytes+encoding, size/2))
 }
 
-// call sends operations to the node. The results are valid until the next call.
-func (s *Session) call(ops []kv.Op, writes bool) (replies []node.Reply) {
+// call sends operations to the node once the gate admits them. The results are valid until the next call.
+func (s *Session) call(ops []kv.Op, writes bool) []node.Reply {
+	kind := overload.Read
+	if writes {
+		kind = overload.Write
+	}
+	if err := s.admit(kind); err != nil {
+		return failed(ops, err)
+	}
+	replies := s.callAdmitted(ops, writes)
+	s.endCall(allServed(replies))
+	return replies
+}
+
+func (s *Session) callAdmitted(ops []kv.Op, writes bool) (replies []node.Reply) {
 	for i := 0; s.Needs != (Needs{}) && i < len(ops); i++ {
 		if ops[i].Need = s.Needs.Read; ops[i].Verb.IsWrite() {
 			ops[i].Need = s.Needs.Write
@@ -205,8 +219,14 @@ func (s *Session) sendTransaction(req txn.Request) (txn.Answer, error) {
 		if s.memoryCameTooLate(timeout) {
 			return txn.Answer{}, ErrMemory
 		}
+		if req.Waiter != nil {
+			s.EndTurn()
+		} else if err := s.admit(overload.Transaction); err != nil {
+			return txn.Answer{}, err
+		}
 		ctx := httpconn.NewTimeout(s.ctx, s.Arrival, timeout)
 		answer, err := s.Transactions.DoInParts(ctx, req)
+		s.endCall(served(err))
 		if req.Waiter == nil {
 			s.end(ctx)
 		} else {

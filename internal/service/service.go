@@ -6,6 +6,7 @@
 //     serve Redis commands; conditional.go and watch.go serve POST /v1/txn and watches.
 //   - route.go decides where a command, MULTI or script runs, and atomic.go makes MGET, MSET and DEL atomic.
 //   - perform.go and results.go call the node, and memory.go accounts for what it returns.
+//   - admission.go makes those calls wait under overload.
 //   - observe.go reports requests to package top.
 //   - compat.go has the fallbacks for older feature levels, and for nodes that lack optional methods.
 //
@@ -22,6 +23,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/base/overload"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/engine/keyscan"
@@ -60,6 +62,8 @@ type Engines struct {
 	Sizes   *Sizes
 	// Ledger accounts for the subscriptions, tracked keys and unsent events of all of the node's clients.
 	Ledger *clientmem.Ledger
+	// Gate bounds the work in progress for all network clients of the node.
+	Gate *overload.Gate
 	// Startup is closed when requests need not wait any longer; see [Service.AwaitStartup].
 	Startup <-chan struct{}
 	// PerKeyCommands replaces the route AllKeys with PerKey.
@@ -129,6 +133,9 @@ func New(cfg Config, n Node) *Service {
 	}
 	if s.Ledger == nil {
 		s.Ledger = clientmem.NewLedger(s.pool)
+	}
+	if s.Gate == nil {
+		s.Gate = overload.New(defaultQueue, s.Isolated)
 	}
 	if s.InFlight == nil {
 		s.InFlight = new(atomic.Int64)

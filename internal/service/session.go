@@ -37,6 +37,8 @@ type Session struct {
 	watches watches
 	request observed
 	trace   *trace // set during Command
+
+	admission admission
 }
 
 // Client describes a session's client. The front end may change it between calls.
@@ -101,6 +103,7 @@ func (s *Session) Close() {
 	if !s.request.began.IsZero() {
 		s.End(time.Since(s.request.began))
 	}
+	s.EndTurn()
 	s.Unwatch()
 	s.Release()
 	if s.usage.batch != nil {

@@ -15,10 +15,15 @@ type State struct {
 	// HungUp says that the other end sends no more: it has closed the connection, or
 	// its sending half.
 	HungUp bool
+	// ClosedAtOnce is set if it is known to have done so right after its last bytes.
+	ClosedAtOnce bool
 }
 
-// Of returns the state of a connection. It is a system call.
+// Of returns the state of a connection. It is a system call. A simulated connection may have a method SocketState instead.
 func Of(c net.Conn) State {
+	if simulated, ok := c.(interface{ SocketState() State }); ok {
+		return simulated.SocketState()
+	}
 	if tcp := TCP(c); tcp != nil {
 		return ofTCP(tcp)
 	}

@@ -11,6 +11,12 @@ import (
 // in Linux's net/tcp_states.h.
 const established = 1
 
+// closeWait is TCP_CLOSE_WAIT: the other end has sent a FIN, which the kernel also counts as an acknowledgment.
+const closeWait = 8
+
+// atOnceMillis is the longest gap between the last bytes and the FIN for State.ClosedAtOnce.
+const atOnceMillis = 50
+
 func ofTCP(c *net.TCPConn) State {
 	raw, err := c.SyscallConn()
 	if err != nil {
@@ -26,6 +32,8 @@ func ofTCP(c *net.TCPConn) State {
 	s := State{
 		Waited: time.Duration(info.Last_data_recv) * time.Millisecond,
 		HungUp: info.State != established,
+
+		ClosedAtOnce: info.State == closeWait && info.Last_data_recv <= info.Last_ack_recv+atOnceMillis,
 	}
 	if s.Waited >= time.Second {
 		if several, err := c.MultipathTCP(); several || err != nil {

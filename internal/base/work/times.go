@@ -51,6 +51,16 @@ func (h *Holder) spend(t Times, remote time.Duration) {
 	w.used.Store(true)
 }
 
+// Spent returns what was spent since the last TakeTimes. h may be nil.
+func (h *Holder) Spent() Times {
+	if h == nil || !h.stopwatch.used.Load() {
+		return Times{}
+	}
+	h.stopwatch.mu.Lock()
+	defer h.stopwatch.mu.Unlock()
+	return h.stopwatch.times
+}
+
 // TakeTimes returns and resets what was spent, and how much of the running time was at the executor. h may be nil.
 func (h *Holder) TakeTimes() (t Times, atExecutor time.Duration) {
 	if h == nil || !h.stopwatch.used.Load() {

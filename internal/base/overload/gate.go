@@ -1,0 +1,126 @@
+// Package overload bounds the work that a node has in progress for its clients, and decides which waiting request
+// runs next. docs/design/overload.md gives the reasons.
+//
+//   - limit.go derives the bound from the latency of successful calls. There is none until they are slow.
+//   - queue.go orders the requests that wait, and drops those whose clients have left.
+//   - lane.go joins the two for one kind of request.
+package overload
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/socket"
+)
+
+// The reasons for which [Gate.Wait] refuses a request.
+var (
+	ErrAbandoned = errors.New("the client disconnected while its request was queued")
+	ErrExpired   = errors.New("the request was queued for most of its timeout")
+	ErrFull      = errors.New("too many requests are queued")
+)
+
+// Kind is a class of requests with its own bound, so that a saturated disk or executor delays only its users.
+type Kind uint8
+
+// The kinds.
+const (
+	Read Kind = iota
+	Write
+	Transaction
+	Script
+	kinds
+)
+
+// Gate admits the requests of one node. It is safe for concurrent use.
+type Gate struct {
+	lanes    [kinds]lane
+	capacity int64
+	waiting  atomic.Int64
+}
+
+// New returns a gate that refuses new requests while capacity requests are waiting. outage reports whether a
+// member is down, and must not block.
+func New(capacity int, outage func() bool) *Gate {
+	g := &Gate{capacity: int64(capacity)}
+	for i := range g.lanes {
+		g.lanes[i].outage = outage
+	}
+	return g
+}
+
+// Request describes a call that has to wait.
+type Request struct {
+	Kind Kind
+	// Client returns the state of the client's connection. It is called from any goroutine, and must not block.
+	Client func() socket.State
+	// Deadline ends the wait, unless it is zero.
+	Deadline time.Time
+	// Required is set if the call must not be refused, for example because it continues a pipeline. It is admitted
+	// at its deadline at the latest.
+	Required bool
+	// Pipelined is set if more commands follow. A disconnect is then no proof that the client has given up.
+	Pipelined bool
+}
+
+// Ticket is the permission for one call. The zero Ticket holds nothing.
+type Ticket struct {
+	lane *lane
+	// began is zero unless the call is measured, and running counts the calls then in progress, including this one.
+	began   time.Time
+	running int
+	// Paused is set if the process did not run for a while during the wait.
+	Paused bool
+}
+
+// Held reports whether the ticket has yet to be released.
+func (t *Ticket) Held() bool { return t.lane != nil }
+
+// Release ends the call, if the ticket is held. measure is false if the call's duration says nothing about the
+// load, as after a failure.
+func (t *Ticket) Release(measure bool) {
+	if t.Held() {
+		t.lane.leave(t, measure)
+		t.lane = nil
+	}
+}
+
+// TryEnter returns a ticket, or the zero Ticket if the call has to wait.
+func (g *Gate) TryEnter(kind Kind) Ticket { return g.lanes[kind].tryEnter() }
+
+// Wait blocks until the request may run. Its error is one of this package, or that of ctx.
+func (g *Gate) Wait(ctx context.Context, req Request) (Ticket, error) {
+	waiting := g.waiting.Add(1)
+	defer g.waiting.Add(-1)
+	l := &g.lanes[req.Kind]
+	if waiting > g.capacity && !req.Required {
+		l.countRefusal()
+		return Ticket{}, ErrFull
+	}
+	return l.wait(ctx, req)
+}
+
+// Stats describes a gate.
+type Stats struct {
+	// Overloaded is set once requests have been queued behind slow, successful calls for a second.
+	Overloaded bool
+	// Running and Waiting count calls. Limit is the sum of the bounds in effect, or 0 if there are none.
+	Running, Waiting, Limit int
+	// Wait is the age of the oldest waiting call.
+	Wait time.Duration
+
+	// These are totals. Delayed counts the calls that were queued, and Waited is the time that they spent there.
+	Admitted, Delayed, Refused, Abandoned uint64
+	Waited                                time.Duration
+}
+
+// Stats returns the gate's current state and totals.
+func (g *Gate) Stats() Stats {
+	var stats Stats
+	for i := range g.lanes {
+		g.lanes[i].addStats(&stats)
+	}
+	return stats
+}

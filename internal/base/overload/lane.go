@@ -1,0 +1,262 @@
+package overload
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// sweepInterval is how often waiters are reviewed.
+	sweepInterval = 100 * time.Millisecond
+	// pauseThreshold is the gap between sweeps that shows that the process was paused.
+	pauseThreshold = 2 * time.Second
+	// A lane without a bound measures one call in sparseStride, if that leaves enough samples.
+	sparseStride = 32
+	// Overload is reported after reportAfter, and until reportFor after its end.
+	reportAfter = time.Second
+	reportFor   = 2 * time.Second
+)
+
+// lane admits one kind of request. Without a bound, a call that is not measured only increments two counters.
+type lane struct {
+	outage func() bool
+
+	entered, left atomic.Uint64
+	// bounded is set while limiter.limit is not 0. Only then can there be waiters.
+	bounded atomic.Bool
+	// sparse is set while there are so many calls that only some are measured.
+	sparse atomic.Bool
+
+	mu      sync.Mutex // guards what follows
+	limiter limiter
+	queue   queue
+	totals  Stats
+	// sweptAt is when the next sweep was scheduled, or zero if none is.
+	sweptAt time.Time
+	// pausedAt is when the last pause of the process was noticed.
+	pausedAt time.Time
+	// congestedFrom and congestedAt are the first and last time, in the latest period, that waiters were held up by slow calls.
+	congestedFrom, congestedAt time.Time
+}
+
+func (l *lane) running() int {
+	left := l.left.Load() // It is read first, so that the result is never negative.
+	return int(l.entered.Load() - left)
+}
+
+func (l *lane) tryEnter() Ticket {
+	if !l.bounded.Load() {
+		return l.enter()
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.queue.len() > 0 {
+		return Ticket{}
+	}
+	if time.Since(l.limiter.slowAt) >= calm {
+		l.limiter.limit = 0
+		l.bounded.Store(false)
+	}
+	if !l.hasSpace() {
+		return Ticket{}
+	}
+	return l.enter()
+}
+
+func (l *lane) hasSpace() bool { return l.limiter.limit == 0 || l.running() < l.limiter.limit }
+
+func (l *lane) enter() Ticket {
+	if l.entered.Add(1)%sparseStride != 0 && l.sparse.Load() {
+		return Ticket{lane: l}
+	}
+	return Ticket{lane: l, began: time.Now(), running: l.running()}
+}
+
+func (l *lane) leave(t *Ticket, measure bool) {
+	l.left.Add(1)
+	measure = measure && !t.began.IsZero()
+	if !measure && !l.bounded.Load() {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	l.queue.departures.fade(now)
+	if measure {
+		l.observe(now, t)
+	}
+	l.dispatch(now)
+}
+
+func (l *lane) observe(now time.Time, call *Ticket) {
+	density, ended := l.limiter.observe(now, call, l.running(), l.queue.departures.patience())
+	if !ended {
+		return
+	}
+	if l.sparse.Load() {
+		density *= sparseStride
+	}
+	l.bounded.Store(l.limiter.limit > 0)
+	l.sparse.Store(l.limiter.limit == 0 && density >= minSamples*sparseStride)
+	if l.queue.len() > 0 && l.limiter.slowAt.Equal(now) {
+		if now.Sub(l.congestedAt) >= reportFor {
+			l.congestedFrom = now
+		}
+		l.congestedAt = now
+	}
+}
+
+func (l *lane) wait(ctx context.Context, req Request) (Ticket, error) {
+	w := l.enqueue(req)
+	var expired <-chan time.Time
+	if !req.Deadline.IsZero() {
+		timer := time.NewTimer(time.Until(req.Deadline))
+		defer timer.Stop()
+		expired = timer.C
+	}
+	select {
+	case <-w.done:
+	case <-expired:
+		l.interrupt(w, ErrExpired)
+	case <-ctx.Done():
+		l.interrupt(w, ctx.Err())
+	}
+	return w.ticket, w.err
+}
+
+func (l *lane) enqueue(req Request) *waiter {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	w := &waiter{Request: req, since: now, seenAt: now, done: make(chan struct{})}
+	l.totals.Delayed++
+	l.queue.add(w)
+	l.dispatch(now)
+	if l.sweptAt.IsZero() {
+		l.scheduleSweep(now)
+	}
+	return w
+}
+
+// interrupt ends a wait before its turn, unless it has just ended.
+func (l *lane) interrupt(w *waiter, cause error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	l.notePause(now)
+	switch {
+	case w.in == nil:
+	case w.Required:
+		l.finish(now, w, nil)
+	default:
+		if w.presence != departed && now.Sub(w.since) >= briefWait {
+			l.queue.departures.add(now.Sub(w.since))
+		}
+		l.finish(now, w, cause)
+	}
+}
+
+// dispatch admits waiters while there is space.
+func (l *lane) dispatch(now time.Time) {
+	l.notePause(now)
+	for l.queue.len() > 0 && l.hasSpace() {
+		w := l.queue.next(now, l.limiter.last.latency)
+		wasDeferred := w.in == &l.queue.deferred
+		if now.Sub(w.since) >= briefWait {
+			l.queue.poll(now, w)
+		}
+		switch {
+		case l.queue.review(now, w):
+			l.finish(now, w, ErrAbandoned)
+		case wasDeferred || w.in != &l.queue.deferred:
+			l.finish(now, w, nil)
+		}
+	}
+}
+
+// finish admits a waiter, or refuses it with err.
+func (l *lane) finish(now time.Time, w *waiter, err error) {
+	switch {
+	case err == nil:
+		l.queue.departures.served++
+		w.ticket = l.enter()
+		w.ticket.Paused = l.pausedAt.After(w.since)
+	case errors.Is(err, ErrAbandoned):
+		l.totals.Abandoned++
+	default:
+		l.totals.Refused++
+	}
+	l.totals.Waited += now.Sub(w.since)
+	w.err = err
+	w.moveTo(nil)
+	close(w.done)
+}
+
+func (l *lane) notePause(now time.Time) {
+	if !l.sweptAt.IsZero() && now.Sub(l.sweptAt) >= pauseThreshold {
+		l.pausedAt = now
+	}
+}
+
+func (l *lane) scheduleSweep(now time.Time) {
+	l.sweptAt = time.Time{}
+	if l.queue.len() > 0 {
+		l.sweptAt = now
+		time.AfterFunc(sweepInterval, l.sweep)
+	}
+}
+
+// sweep looks for clients that have left, and for stuck calls. It polls a connection less often as its wait grows.
+func (l *lane) sweep() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	l.queue.departures.fade(now)
+	for _, waiters := range l.queue.lists() {
+		for e := waiters.Front(); e != nil; {
+			w := waiterOf(e)
+			e = e.Next()
+			if now.Sub(w.seenAt) >= max(briefWait, now.Sub(w.since)/3) {
+				l.queue.poll(now, w)
+			}
+			if l.queue.review(now, w) {
+				l.finish(now, w, ErrAbandoned)
+			}
+		}
+	}
+	if l.queue.len() > 0 && l.limiter.stalled(now, l.running()) {
+		l.limiter.probe(now, l.running(), l.outage())
+	}
+	l.dispatch(now)
+	l.scheduleSweep(now)
+}
+
+func (l *lane) countRefusal() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.totals.Refused++
+}
+
+func (l *lane) addStats(s *Stats) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.congestedAt.Sub(l.congestedFrom) >= reportAfter && time.Since(l.congestedAt) < reportFor {
+		s.Overloaded = true
+	}
+	if w := l.queue.oldest(); w != nil {
+		s.Wait = max(s.Wait, time.Since(w.since))
+	}
+	if l.queue.len() > 0 || time.Since(l.limiter.slowAt) < calm {
+		s.Limit += l.limiter.limit
+	}
+	s.Running += l.running()
+	s.Waiting += l.queue.len()
+	s.Admitted += l.entered.Load()
+	s.Delayed += l.totals.Delayed
+	s.Refused += l.totals.Refused
+	s.Abandoned += l.totals.Abandoned
+	s.Waited += l.totals.Waited
+}

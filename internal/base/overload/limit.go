@@ -1,0 +1,147 @@
+package overload
+
+import (
+	"math"
+	"time"
+)
+
+// The bound follows Little's law: if calls take a time L with n in progress, n*T/L of them take the target time T.
+// Only successful calls are measured. Calls that are stuck in an outage raise n but not L, so they raise the bound.
+
+const (
+	// minLimit is added to every bound. It also makes nodes that share a bottleneck converge on equal shares.
+	minLimit = 8
+	// maxDelay is how long admitted calls may queue inside the cluster.
+	maxDelay = 500 * time.Millisecond
+	// slowDelay is the queueing from which there is a bound. It is lower, because measurements lag.
+	slowDelay = 150 * time.Millisecond
+	// A window of measurements has at least this duration and this many samples.
+	minWindow  = 100 * time.Millisecond
+	minSamples = 4
+	// silence is the least time without a success after which the calls in progress count as stalled.
+	silence = 500 * time.Millisecond
+	// calm is how long a bound stays in effect after it was last needed.
+	calm = 5 * time.Second
+)
+
+// load is the mean latency of some calls, and the mean number of calls in progress at their start.
+type load struct {
+	latency time.Duration
+	running float64
+}
+
+// window sums up measurements.
+type window struct {
+	began   time.Time
+	samples int
+	sum     load
+	// earliest is the first start of a call, and peak the most calls in progress at a start or end.
+	earliest time.Time
+	peak     int
+}
+
+func (w *window) mean() load {
+	return load{latency: max(1, w.sum.latency/time.Duration(w.samples)), running: w.sum.running / float64(w.samples)}
+}
+
+// limiter computes the bound of one lane. It is not safe for concurrent use.
+type limiter struct {
+	// limit is 0 while there is no bound.
+	limit  int
+	window window
+	// last is the load of the previous window.
+	last load
+	// base estimates the latency without queueing. It is 0 before the first window ends.
+	base time.Duration
+	// reference is an earlier load in the current series of slow windows, or zero.
+	reference   load
+	referenceAt time.Time
+	// slowAt is when a window's latency last showed queueing.
+	slowAt time.Time
+	// progressAt is the time of the last success or probe.
+	progressAt time.Time
+}
+
+// observe records a successful call. If that ends a window, it returns the window's samples per minWindow. patience
+// is how long clients wait before they leave, or 0 if they stay.
+func (l *limiter) observe(now time.Time, call *Ticket, running int, patience time.Duration) (density int, ended bool) {
+	l.progressAt = now
+	w := &l.window
+	w.samples++
+	w.sum.latency += now.Sub(call.began)
+	w.sum.running += float64(call.running)
+	w.peak = max(w.peak, call.running, running)
+	if w.samples == 1 || call.began.Before(w.earliest) {
+		w.earliest = call.began
+	}
+	elapsed := now.Sub(w.began)
+	if w.samples < minSamples || elapsed < minWindow {
+		return 0, false
+	}
+	density = int(time.Duration(w.samples) * minWindow / elapsed)
+	l.last = w.mean()
+	l.learnBase(w, patience)
+	l.adjust(now, w, patience)
+	l.window = window{began: now}
+	return density, true
+}
+
+// learnBase updates base from the last window.
+func (l *limiter) learnBase(w *window, patience time.Duration) {
+	// The latency has another cause than load, such as distance, if halving the load has not changed it.
+	halved := w.earliest.After(l.referenceAt) && l.last.running <= l.reference.running/2
+	unchanged := (l.last.latency - l.reference.latency).Abs() <= l.reference.latency/5
+	switch {
+	case l.base == 0:
+		l.base = l.last.latency
+	case l.last.latency < l.base:
+		l.base = (l.base + l.last.latency) / 2
+	case w.peak <= 2*minLimit:
+		l.base += (l.last.latency - l.base) / 8
+	case halved && unchanged && patience == 0:
+		l.base = l.last.latency
+	}
+	if halved {
+		l.reference = load{}
+	}
+}
+
+// adjust sets the bound from the last window.
+func (l *limiter) adjust(now time.Time, w *window, patience time.Duration) {
+	target := 2*l.base + maxDelay
+	if patience > 0 {
+		target = max(min(patience/3, 2*target), l.base+l.base/4)
+	}
+	ratio := float64(target) / float64(l.last.latency)
+	wanted := minLimit + int(math.Ceil(l.last.running*min(ratio, 2)))
+	slow := l.last.latency > min(l.base+slowDelay, target/2)
+	switch {
+	case slow && w.peak > minLimit:
+		l.slowAt = now
+		l.limit = max(wanted, min(l.limit, w.peak)*3/4) // One hiccup must not cut the throughput.
+	case l.limit > 0:
+		l.limit = max(l.limit, wanted)
+	}
+	switch {
+	case ratio >= 1:
+		l.reference = load{}
+	case l.last.running > l.reference.running:
+		l.reference = l.last
+		l.referenceAt = now
+	}
+}
+
+// stalled reports whether the bound is reached, and no call has succeeded for a while.
+func (l *limiter) stalled(now time.Time, running int) bool {
+	return running >= l.limit && now.Sub(l.progressAt) >= min(max(silence, 2*l.last.latency), 4*silence)
+}
+
+// probe lets a few calls pass stalled ones. If they succeed quickly, that raises the bound. During an outage, the
+// stalled calls are probably stuck and not queued, so the bound doubles.
+func (l *limiter) probe(now time.Time, running int, outage bool) {
+	l.progressAt = now
+	l.limit = running + minSamples
+	if outage {
+		l.limit += running
+	}
+}

@@ -1,0 +1,207 @@
+package overload
+
+import (
+	"container/list"
+	"time"
+)
+
+// The order of the queue:
+//
+//  1. While clients stay, the oldest request runs first, and none is dropped.
+//  2. While many leave, requests whose clients will probably leave before the reply are passed over. If more leave
+//     than are served, the newest runs first.
+//  3. Every other turn then belongs to required calls, and to clients that have outwaited those that leave.
+//  4. A client that closed its connection right after sending has not left: it never meant to wait.
+//  5. Under rule 2, a request is dropped if its client clearly waited for the reply and then left. In doubtful cases
+//     it runs when nothing else waits, but not later than maxDeferral.
+
+const (
+	// A client may have waited for its reply if it was still connected briefWait after its last byte, and clearly
+	// did after clearWait.
+	briefWait = 50 * time.Millisecond
+	clearWait = 500 * time.Millisecond
+	// maxDeferral is the default request timeout, after which clients expect no write to start.
+	maxDeferral = 10 * time.Second
+
+	// Rule 2 needs minDepartures recent departures, and one for every servedPerDeparture calls served.
+	minDepartures      = 4
+	servedPerDeparture = 20
+	// halfLife is how quickly departures are forgotten.
+	halfLife = time.Second
+)
+
+// presence is what is known about a waiter's client.
+type presence uint8
+
+const (
+	connected presence = iota
+	closedAtOnce
+	departed
+)
+
+// waiter is a queued request.
+type waiter struct {
+	Request
+	since time.Time
+	// in is the list that holds element, or nil after the wait.
+	in      *list.List
+	element *list.Element
+
+	presence presence
+	// seenAt is when the client was last seen connected, and stayed is how long after its last byte that was.
+	seenAt time.Time
+	stayed time.Duration
+
+	// done is closed when ticket or err is set.
+	done   chan struct{}
+	ticket Ticket
+	err    error
+}
+
+// moveTo appends the waiter to a list, or only removes it from its own if to is nil.
+func (w *waiter) moveTo(to *list.List) {
+	if w.in != nil {
+		w.in.Remove(w.element)
+	}
+	w.in = to
+	if to != nil {
+		w.element = to.PushBack(w)
+	}
+}
+
+func waiterOf(e *list.Element) *waiter {
+	if e == nil {
+		return nil
+	}
+	return e.Value.(*waiter)
+}
+
+// departures compares the recent numbers of clients that have left the queue and that were served from it.
+type departures struct {
+	left, served float64
+	// meanWait is a moving average of the time after which they left.
+	meanWait time.Duration
+	halvedAt time.Time
+}
+
+func (d *departures) add(waited time.Duration) {
+	d.left++
+	d.meanWait += time.Duration(float64(waited-d.meanWait) / d.left)
+}
+
+func (d *departures) fade(now time.Time) {
+	halvings := min(now.Sub(d.halvedAt)/halfLife, 30)
+	if halvings > 0 {
+		d.left /= float64(int(1) << halvings)
+		d.served /= float64(int(1) << halvings)
+		d.halvedAt = now
+	}
+}
+
+// patience returns how long clients wait before they leave, or 0 if few do.
+func (d *departures) patience() time.Duration {
+	if d.left < minDepartures || d.left*servedPerDeparture < d.served {
+		return 0
+	}
+	return d.meanWait
+}
+
+// queue holds the waiters of one lane. It is not safe for concurrent use.
+type queue struct {
+	// A waiter starts in fresh, or in preferred if it is required. Rule 2 moves it to overdue, rule 3 to preferred,
+	// and rule 5 to deferred.
+	fresh, overdue, preferred, deferred list.List
+
+	preferredTurn bool
+	departures    departures
+}
+
+func (q *queue) lists() [4]*list.List {
+	return [...]*list.List{&q.deferred, &q.preferred, &q.overdue, &q.fresh}
+}
+
+func (q *queue) len() int {
+	return q.fresh.Len() + q.overdue.Len() + q.preferred.Len() + q.deferred.Len()
+}
+
+func (q *queue) add(w *waiter) {
+	if w.Required {
+		w.moveTo(&q.preferred)
+	} else {
+		w.moveTo(&q.fresh)
+	}
+}
+
+// oldest returns the next waiter under rule 1, or nil if the queue is empty.
+func (q *queue) oldest() *waiter {
+	var oldest *waiter
+	for _, l := range [...]*list.List{&q.preferred, &q.overdue, &q.fresh} {
+		if w := waiterOf(l.Front()); w != nil && (oldest == nil || w.since.Before(oldest.since)) {
+			oldest = w
+		}
+	}
+	if oldest == nil {
+		return waiterOf(q.deferred.Front())
+	}
+	return oldest
+}
+
+// next returns the waiter whose turn it is, in a queue that is not empty. latency is how long its call will take.
+func (q *queue) next(now time.Time, latency time.Duration) *waiter {
+	patience := q.departures.patience()
+	if patience == 0 {
+		return q.oldest()
+	}
+	cutoff := min(patience*3/4, patience-2*latency)
+	if q.departures.left > q.departures.served {
+		cutoff = 0
+	}
+	for q.fresh.Len() > 0 && now.Sub(waiterOf(q.fresh.Front()).since) >= cutoff {
+		waiterOf(q.fresh.Front()).moveTo(&q.overdue)
+	}
+	q.preferredTurn = !q.preferredTurn
+	switch {
+	case q.preferred.Len() > 0 && (q.preferredTurn || q.fresh.Len()+q.overdue.Len() == 0):
+		return waiterOf(q.preferred.Front())
+	case q.fresh.Len() > 0:
+		return waiterOf(q.fresh.Front())
+	case q.overdue.Len() > 0:
+		return waiterOf(q.overdue.Back())
+	}
+	return waiterOf(q.deferred.Front())
+}
+
+// poll updates a waiter's presence. It costs a system call.
+func (q *queue) poll(now time.Time, w *waiter) {
+	if w.Required || w.presence != connected {
+		return
+	}
+	switch state := w.Client(); {
+	case !state.HungUp:
+		w.seenAt = now
+		w.stayed = state.Waited
+	case w.stayed < briefWait:
+		w.presence = closedAtOnce
+	default:
+		w.presence = departed
+		q.departures.add(w.seenAt.Sub(w.since) + now.Sub(w.seenAt)/2)
+	}
+}
+
+// review applies rules 3 and 5 to a waiter, and reports whether to drop it.
+func (q *queue) review(now time.Time, w *waiter) (drop bool) {
+	patience := q.departures.patience()
+	age := now.Sub(w.since)
+	switch {
+	case w.in == &q.deferred:
+		return age >= maxDeferral
+	case patience == 0:
+	case w.presence == departed && w.stayed >= clearWait && !w.Pipelined:
+		return true
+	case w.presence == departed:
+		w.moveTo(&q.deferred)
+	case w.in == &q.overdue && (w.presence == closedAtOnce || age > patience+patience/2):
+		w.moveTo(&q.preferred)
+	}
+	return false
+}

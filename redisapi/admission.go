@@ -1,0 +1,73 @@
+package redisapi
+
+import (
+	"errors"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/overload"
+	"github.com/thunderdb/thunderdb/internal/base/socket"
+	"github.com/thunderdb/thunderdb/internal/service"
+)
+
+// Under overload, the first command on keys of an exchange waits for its turn before it is planned, so that a
+// request whose client leaves has cost little. Only that command can be refused. The connection then closes, so
+// nothing runs after a gap.
+
+// takeTurn reports whether a request may run. Otherwise the connection is closing.
+func (c *conn) takeTurn(req *request) bool {
+	if c.exchange.admitted || req.err != nil || c.in.Unauthenticated {
+		return true
+	}
+	kind, gated := c.kindOf(req)
+	if !gated {
+		return true
+	}
+	c.exchange.admitted = true
+	if c.session.TryTurn(kind) {
+		return true
+	}
+	err := c.awaitTurn(kind, req)
+	if err == nil {
+		return true
+	}
+	if errors.Is(err, overload.ErrFull) {
+		c.s.stats.rejected.Add(1)
+		c.evicted.Store(true)
+		c.StopReading()
+	}
+	c.quit.Store(true)
+	return false
+}
+
+// kindOf returns the kind of a request, and false if it needs no turn.
+func (c *conn) kindOf(req *request) (kind overload.Kind, gated bool) {
+	switch r := req.row; {
+	case c.tx.queuing():
+		return overload.Transaction, r.Name == "exec"
+	case r.data != nil:
+		return c.session.KindOf(&service.Job{Data: r.data, Args: req.args, MayBlock: true})
+	case r.script != nil:
+		return overload.Script, true
+	default:
+		return overload.Transaction, r.Name == "multi" && c.in.Buffered() > 0 // Its EXEC may be read ahead.
+	}
+}
+
+func (c *conn) awaitTurn(kind overload.Kind, req *request) error {
+	required := c.repliesOff || c.skipReply || c.session.Unrepeatable || len(c.batch.calls) > 0
+	c.progress()
+	if c.timing.expired && !required {
+		switch state := socket.Of(c.Conn.Conn); {
+		case state.ClosedAtOnce && state.Waited < c.s.service.Timeout: // The overload explains its age.
+			c.timing.expired = false
+		case state.GivenUp():
+			return overload.ErrAbandoned
+		}
+	}
+	pipelined := c.in.Buffered() > 0 && (req.row.Name != "multi" || c.exchange.received >= unsplitBytes)
+	paused, err := c.session.AwaitTurn(overload.Request{Kind: kind, Required: required, Pipelined: pipelined})
+	if !paused {
+		c.timing.served = time.Now()
+	}
+	return err
+}
