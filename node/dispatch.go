@@ -47,6 +47,31 @@ func (d *dispatch) run(ctx context.Context, todo []int) {
 	}
 }
 
+// start performs new operations at the given indexes, without a coordinator if they are reads that can be direct.
+func (d *dispatch) start(ctx context.Context, todo []int) {
+	if d.savesRoundTrip(todo) {
+		todo = d.n.coordinator.ReadDirectly(ctx, &peer.Call{Ops: d.ops, Results: d.results, Room: d.room}, todo)
+	}
+	d.run(ctx, todo)
+}
+
+// savesRoundTrip reports whether operations are quorum reads of which some would go to a distant coordinator. A single
+// read goes there anyway, because a coordinator asks another replica if one is late.
+func (d *dispatch) savesRoundTrip(todo []int) bool {
+	if len(todo) < 2 || d.n.self.Distances.Usual() == 0 || d.s.Read.Copies() < 2 {
+		return false
+	}
+	forwards := false
+	for _, i := range todo {
+		op := &d.ops[i]
+		if op.Verb != kv.Get || op.Need != 0 {
+			return false
+		}
+		forwards = forwards || !slices.Contains(d.s.Ring.Replicas(d.s.Ring.Partition(op.Key)), d.s.Self)
+	}
+	return forwards && d.n.router.ownRank() == fit
+}
+
 // assign divides operations among coordinators, indexed like the members of the ring that is read.
 // An operation that has failed at all its replicas keeps its error.
 func (d *dispatch) assign(todo []int) [][]int {

@@ -35,8 +35,8 @@ const (
 	tried      // it has failed this operation
 )
 
-// coordinatorOf chooses a partition's coordinator, as an index into the members of s.Read: this node if
-// here is set and it is a replica that is not slow, and otherwise the first of the best rank.
+// coordinatorOf chooses a partition's coordinator, as an index into the members of s.Read: the first replica of
+// the best rank. If here is set, it prefers this node unless that is slow, and then a fit replica that is nearer.
 // It returns -1 if all were tried.
 func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(at int) rank) int {
 	replicas, members := s.Read.Replicas(p), s.Read.Members()
@@ -60,7 +60,33 @@ func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(
 			break
 		}
 	}
+	if here && lowest == fit {
+		for _, at := range replicas {
+			if r.self.Distances.LikelyNearer(members[at].Name, members[best].Name) && rankOf(at) == fit {
+				best = at
+			}
+		}
+	}
 	return best
+}
+
+// isMirrored reports whether every member stores every key, is fit and has space, and no rebalance is in progress.
+// Whichever members fail next, all keys then keep or lose their quorum together.
+func (r *router) isMirrored() bool {
+	s, err := r.self.State()
+	if err != nil || len(s.Live) > 1 || r.space.AnyLow() {
+		return false
+	}
+	members := s.Ring.Members()
+	if len(members) > s.Ring.Copies() {
+		return false
+	}
+	for i := range members {
+		if r.rankOf(&members[i]) != fit {
+			return false
+		}
+	}
+	return true
 }
 
 // rankOf returns fit, slow or unfit.

@@ -48,7 +48,15 @@ func (n *Node) Attach(layer TransactionLayer) Substrate {
 	if user, ok := layer.(distanceUser); ok {
 		user.MeasureDistanceWith(n.self.Distances.Usual)
 	}
+	if user, ok := layer.(shortcutUser); ok {
+		user.AllowShortcutsWhile(func() bool { return n.eviction.Cache == nil && n.router.isMirrored() })
+	}
 	return Substrate{n}
+}
+
+// shortcutUser is a layer that runs plain commands at an executor while that cannot make them less available.
+type shortcutUser interface {
+	AllowShortcutsWhile(allowed func() bool)
 }
 
 // slowPeerUser is a layer that avoids waiting for slow nodes.
@@ -174,7 +182,7 @@ func (s Substrate) send(ctx context.Context, name string, call peer.Call, messag
 // runWave dispatches operations, and lets the layer, if any, complete them before the next wave.
 func (d *dispatch) runWave(ctx context.Context, wave []int, layer TransactionLayer) {
 	if layer == nil {
-		d.run(ctx, wave)
+		d.start(ctx, wave)
 		return
 	}
 	plain := wave
@@ -188,6 +196,6 @@ func (d *dispatch) runWave(ctx context.Context, wave []int, layer TransactionLay
 			return true
 		})
 	}
-	d.run(ctx, plain)
+	d.start(ctx, plain)
 	layer.Complete(ctx, d.ops, d.results, wave)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
+	"github.com/thunderdb/thunderdb/node/internal/purged"
 	"github.com/thunderdb/thunderdb/node/quorum"
 )
 
@@ -34,6 +35,7 @@ func Obsolete(held, by *quorum.Answer, passed int64) bool {
 // readMarked is Read for another replica or a coordinator: results have marks and eviction floors.
 func (r *Replica) readMarked(ctx context.Context, ops []kv.Op, results []kv.Result, room int) {
 	before := r.marks.changes.Load()
+	asked := r.askedThresholds(ops)
 	r.Read(ctx, ops, results, room)
 	for i := range ops {
 		for since := before; !r.addMark(&ops[i], &results[i], since); {
@@ -41,7 +43,31 @@ func (r *Replica) readMarked(ctx context.Context, ops []kv.Op, results []kv.Resu
 			r.Read(ctx, ops[i:i+1], results[i:i+1], 0)
 		}
 	}
+	for i, below := range asked {
+		if below == r.removedBelow(ops[i].Key) { // Otherwise it may not describe what was read.
+			purged.Report(&results[i].Entry, below)
+		}
+	}
 	r.finishCacheReads(ops, results)
+}
+
+// askedThresholds returns removedBelow for the reads that ask for it, and 0 for the others. It returns nil if none does.
+func (r *Replica) askedThresholds(ops []kv.Op) (asked []uint64) {
+	for i := range ops {
+		if !purged.Asked(&ops[i]) {
+			continue
+		}
+		if asked == nil {
+			asked = make([]uint64, len(ops))
+		}
+		asked[i] = r.removedBelow(ops[i].Key)
+	}
+	return asked
+}
+
+// removedBelow returns the Version.Time below which a key's writes may have been purged or evicted. It is never 0.
+func (r *Replica) removedBelow(key []byte) uint64 {
+	return max(r.PurgedBelow(key), r.Floor(key).Time+1)
 }
 
 // addMark adds its mark to the result of a read: the active one if the key is missing, else the

@@ -71,9 +71,21 @@ func (c *Coordinator) readResult(op *kv.Op, e kv.Entry, receipt kv.Receipt, err 
 	case err != nil:
 		return kv.Result{Receipt: receipt, Err: err}
 	case c.evaluator.mayBePurged(op, &e):
-		removedBelow := max(c.evaluator.purgedBelow(op.Key), e.Version.Time) // e may be the tombstone of a flush.
-		e = kv.Entry{Key: op.Key, Version: kv.Version{Time: removedBelow}, Deleted: true}
-		return kv.Result{Entry: e, Receipt: receipt, Err: kv.ErrNotFound}
+		return purgedResult(op, &e, receipt, c.evaluator.purgedBelow(op.Key))
+	}
+	return c.entryResult(op, e, receipt)
+}
+
+// purgedResult returns the result for a missing key whose writes below a Version.Time may have been purged.
+func purgedResult(op *kv.Op, e *kv.Entry, receipt kv.Receipt, purgedBelow uint64) kv.Result {
+	removedBelow := max(purgedBelow, e.Version.Time) // e may be the tombstone of a flush.
+	tombstone := kv.Entry{Key: op.Key, Version: kv.Version{Time: removedBelow}, Deleted: true}
+	return kv.Result{Entry: tombstone, Receipt: receipt, Err: kv.ErrNotFound}
+}
+
+// entryResult returns the result for a key's newest entry, which is zero if it has none.
+func (c *Coordinator) entryResult(op *kv.Op, e kv.Entry, receipt kv.Receipt) kv.Result {
+	switch {
 	case opkind.SeesTombstones(op) && e.Expired(c.Clock.Now()):
 		e.Deleted = true
 		e.Value = nil

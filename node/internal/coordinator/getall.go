@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/eviction"
+	"github.com/thunderdb/thunderdb/node/internal/purged"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -83,6 +84,7 @@ type batchRead struct {
 	plans     []topology.ReplicaPlan // A plan has no members if its key must be read individually.
 	answers   [][]quorum.Answer
 	postponed map[int]bool // These operations' values did not fit into a replica's reply.
+	direct    bool         // See direct.go.
 }
 
 func (c *Coordinator) newBatchRead(s *topology.State, ops []kv.Op) *batchRead {
@@ -101,10 +103,18 @@ func (b *batchRead) hasQuorum(i int) bool {
 	return b.plans[i].Members != nil && len(b.answers[i]) >= b.plans[i].Read.Need
 }
 
-// askReplicas calls the replicas concurrently, and records their answers.
+// askReplicas gets the answers that arrive in time, and discards the obsolete entries among them.
 func (b *batchRead) askReplicas(ctx context.Context, maxValueBytes int) {
 	ctx, cancel := context.WithTimeout(ctx, batchReadPatience)
 	defer cancel()
+	b.collectAnswers(ctx, maxValueBytes)
+	for i := range b.ops {
+		b.c.discardObsolete(b.ops[i].Key, b.answers[i])
+	}
+}
+
+// collectAnswers calls the replicas concurrently, and records their answers.
+func (b *batchRead) collectAnswers(ctx context.Context, maxValueBytes int) {
 	calls := b.callsByReplica()
 	var asking sync.WaitGroup
 	ask := func(mc *MemberCall) {
@@ -136,9 +146,6 @@ func (b *batchRead) askReplicas(ctx context.Context, maxValueBytes int) {
 			mc.Free()
 		}
 	}
-	for i := range b.ops {
-		b.c.discardObsolete(b.ops[i].Key, b.answers[i])
-	}
 }
 
 // record adds the results of one replica's call to the answers.
@@ -165,13 +172,21 @@ func (b *batchRead) callsByReplica() (calls []*MemberCall) {
 		if err != nil || len(order) < plan.Read.Need {
 			continue
 		}
+		chosen := order[:plan.Read.Need]
+		if b.direct && b.c.anyImpaired(&plan, chosen) {
+			continue
+		}
+		condition := replicaCondition(op)
+		if b.direct && purged.Asked(op) {
+			condition = askingThreshold
+		}
 		b.plans[i] = plan
 		b.answers[i] = make([]quorum.Answer, 0, plan.Read.Need)
 		key := bytes.Clone(op.Key) // A late call may outlive the caller's bytes.
-		for rank, at := range order[:plan.Read.Need] {
+		for rank, at := range chosen {
 			read := opkind.NewRead(key, opkind.WantsValue(op) && rank == 0)
 			read.Version = b.c.Replica.Floor(key)
-			read.If = replicaCondition(op)
+			read.If = condition
 			callOf(&calls, plan.Members[at]).add(i, at, &read)
 		}
 	}

@@ -1,0 +1,99 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/eviction"
+	"github.com/thunderdb/thunderdb/node/internal/purged"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+// A direct read asks the replicas of keys that this node need not store. That saves the round trip to a coordinator.
+//
+//  1. It changes nothing, and uses no state of the local replica. So it decides a key only if a majority agrees on
+//     its entry. The other keys are left to their coordinators.
+//  2. The version of a key without an entry is the GC threshold that this whole majority reports. Package
+//     readmodel checks this rule. Replicas of earlier releases report none.
+//  3. It leaves evicted keys to a coordinator, which has to adopt their eviction floors.
+
+// askingThreshold marks the reads for which a replica reports its GC threshold.
+var askingThreshold = &kv.Condition{Tombstones: true, Since: 1}
+
+// ReadDirectly tries to run the Gets at the given indexes, at the default consistency. It returns the indexes of
+// those that still have no result, including all that follow them on the same key.
+func (c *Coordinator) ReadDirectly(ctx context.Context, call *peer.Call, indexes []int) (undecided []int) {
+	s := c.Self.Keeper.Acquire()
+	defer s.Release()
+	isSettledMember := s.Confirmed && s.Self >= 0 && len(s.Live) == 1
+	if !isSettledMember || c.Eviction.Cache != nil || !c.Self.Levels.Enabled(feature.Transactions) {
+		return indexes
+	}
+	ops := make([]kv.Op, len(indexes))
+	for i, index := range indexes {
+		ops[i] = call.Ops[index]
+	}
+	b := c.newBatchRead(s, ops)
+	b.direct = true
+	ctx, cancel := transfer.WithTimeout(ctx, batchReadPatience, c.Transport.LastTransferOfAny)
+	defer cancel()
+	b.collectAnswers(ctx, call.Room)
+
+	now := c.Clock.Now()
+	undecidedKeys := map[string]bool{}
+	for i, index := range indexes {
+		result, decided := b.directResult(i, now)
+		if decided && !undecidedKeys[string(ops[i].Key)] {
+			call.Results[index] = result
+			continue
+		}
+		undecidedKeys[string(ops[i].Key)] = true
+		undecided = append(undecided, index)
+	}
+	return undecided
+}
+
+// directResult returns an operation's result if the rules allow that.
+func (b *batchRead) directResult(i int, now int64) (_ kv.Result, decided bool) {
+	op := &b.ops[i]
+	answers := b.answers[i]
+	if b.postponed[i] {
+		return kv.Result{Err: peer.ErrLater}, true
+	}
+	if !b.hasQuorum(i) || slices.ContainsFunc(answers, eviction.IsFloor) {
+		return kv.Result{}, false
+	}
+	purgedBelow := takeCommonThreshold(answers)
+	e, receipt, agreed := b.agreedEntry(i, now)
+	needsThreshold := purged.Asked(op) && !e.Version.Written()
+	switch {
+	case !agreed, needsThreshold && purgedBelow == 0:
+		return kv.Result{}, false
+	case needsThreshold && purgedBelow > kv.Reading(op.If.Since):
+		return purgedResult(op, &e, receipt, purgedBelow), true
+	}
+	return b.c.entryResult(op, e, receipt), true
+}
+
+// takeCommonThreshold removes the reported thresholds from the answers. It returns 0 unless they are all equal.
+func takeCommonThreshold(answers []quorum.Answer) uint64 {
+	common := purged.Take(&answers[0].Entry)
+	for i := 1; i < len(answers); i++ {
+		if purged.Take(&answers[i].Entry) != common {
+			common = 0
+		}
+	}
+	return common
+}
+
+// anyImpaired reports whether one of a plan's chosen replicas is suspected or slow. A coordinator may have better links.
+func (c *Coordinator) anyImpaired(plan *topology.ReplicaPlan, chosen []int) bool {
+	return slices.ContainsFunc(chosen, func(at int) bool {
+		return c.Transport.suspects(plan.Members[at]) || c.Self.Slow(plan.Members[at])
+	})
+}
