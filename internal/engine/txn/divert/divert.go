@@ -21,6 +21,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // hintMillis is how long a key's operations skip its replicas after they have needed the executor.
@@ -35,6 +36,8 @@ type Node interface {
 	Enabled(wait bool) error
 	// Evicting returns the store, or nil unless that may evict at the moment.
 	Evicting() evict.Cache
+	// Ring returns nil if the node has none.
+	Ring() *ring.Ring
 }
 
 // Config describes a Diverter. txn.Config explains the last four fields.
@@ -70,7 +73,7 @@ func (d *Diverter) Expects(op *kv.Op) bool {
 	if d.outgrowsEntry(op) {
 		return true
 	}
-	if d.hints.Empty(d.cfg.Node.Now) {
+	if d.hints.Empty(d.cfg.Node.Now) || d.mayBeStale(op) {
 		return false
 	}
 	if op.Verb == kv.Put {
@@ -121,6 +124,8 @@ type keyOps struct {
 	request origin.Request
 	call    *origin.Call
 	err     error
+	// staleAt, unless it is zero, is when the operations stop waiting; see stale.go.
+	staleAt time.Time
 }
 
 // Complete replaces those results, among the ones with the given indexes, that need the executor.
@@ -206,6 +211,9 @@ func (d *Diverter) send(ctx context.Context, ops []kv.Op, results []kv.Result, d
 	for _, k := range diverted {
 		k.err = disabled
 		if disabled == nil && len(k.indexes) > 0 {
+			if d.claimsSuffice(ops, results, k) {
+				k.staleAt = time.Now().Add(timelimit.Of(staleAfter))
+			}
 			k.request = newRequest(ops, k.indexes)
 			k.call, k.err = d.cfg.Client.For(k.request.Group).Start(ctx, &k.request)
 		}
@@ -236,12 +244,22 @@ func newRequest(ops []kv.Op, indexes []int) origin.Request {
 
 // collect waits for a request, and replaces the results of its operations.
 func (d *Diverter) collect(ctx context.Context, ops []kv.Op, results []kv.Result, k *keyOps) {
+	mayBeStale := !k.staleAt.IsZero()
+	if mayBeStale {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, k.staleAt)
+		defer cancel()
+	}
 	var answer format.Answer
 	if k.call != nil {
 		answer, k.err = k.call.Wait(ctx, nil)
 		if origin.AwaitEviction(ctx, k.err, 0) {
 			answer, k.err = d.cfg.Client.DoInParts(ctx, k.request)
 		}
+	}
+	if mayBeStale && k.err != nil {
+		d.answerFromClaims(results, k)
+		return
 	}
 	decoder := answer.Decode()
 	stays := decoder.Bool()
