@@ -157,12 +157,18 @@ func (c *conn) runBatch() {
 	for i := range b.calls {
 		c.s.count(b.calls[i].row, took, b.calls[i].err)
 	}
+	b.reset()
+	c.rest()
+}
+
+// reset empties the batch.
+func (b *batch) reset() {
 	clear(b.calls)
 	clear(b.ops)
-	if *b = (batch{calls: b.calls[:0], ops: b.ops[:0]}); cap(b.ops) > 2*maxOps {
+	*b = batch{calls: b.calls[:0], ops: b.ops[:0]}
+	if cap(b.ops) > 2*maxOps {
 		b.ops = nil
 	}
-	c.rest()
 }
 
 // performBatch answers each command as soon as its results are complete.

@@ -85,7 +85,15 @@ const sequenceBytes = 4 << 20
 // The other jobs have changed nothing, and the next of them may need its own route. An error
 // reply means that any of the jobs may have run.
 func (s *Session) RunSequence(jobs [][]Call) (replies [][]resp.Value, err error) {
-	var parts []command.Job
+	answers, err := s.sendSequence(command.Sequence(s.partsOf(jobs)))
+	if err != nil {
+		return nil, err
+	}
+	return s.finishSequence(jobs, answers)
+}
+
+// partsOf returns as many of the first jobs as fit into a sequence.
+func (s *Session) partsOf(jobs [][]Call) (parts []command.Job) {
 	for size := 0; len(parts) < len(jobs) && size < sequenceBytes; {
 		calls := jobs[len(parts)]
 		steps := make([]command.Step, len(calls))
@@ -98,15 +106,27 @@ func (s *Session) RunSequence(jobs [][]Call) (replies [][]resp.Value, err error)
 		s.noteSteps(steps)
 		parts = append(parts, command.Job{Grant: s.Grant, Slots: s.jobSlots(), Seed: rand.Uint32(), Steps: steps})
 	}
-	answer, err := s.transactJoined(command.Sequence(parts))
+	return parts
+}
+
+// sendSequence returns the answers of the parts that have run, or an error reply if that is unknown.
+func (s *Session) sendSequence(req txn.Request) ([][]byte, error) {
+	wasUnrepeatable := s.Unrepeatable
+	answer, err := s.transactJoined(req)
 	switch {
 	case err != nil && command.MayHaveCommitted(err):
 		return nil, command.WriteFailure(err)
-	case err != nil:
+	case err != nil, len(answer) == 0:
+		s.Unrepeatable = wasUnrepeatable
 		return nil, nil
 	}
+	return txn.Answers(answer), nil
+}
+
+// finishSequence publishes the messages in the answers of the first jobs, and returns their replies.
+func (s *Session) finishSequence(jobs [][]Call, answers [][]byte) (replies [][]resp.Value, _ error) {
 	var messages []kv.Op
-	for i, part := range txn.Answers(answer) {
+	for i, part := range answers {
 		done, err := command.DecodeAnswer(part, len(jobs[i]))
 		if err != nil {
 			return nil, command.WriteFailure(errors.New(err.Error()))

@@ -42,6 +42,7 @@ var searchWorkloads = map[string]func(*search) workload{
 	"import":              (*search).startImport,
 	"cached lists":        (*search).startCachedLists,
 	"wide transactions":   (*search).startWideTransactions,
+	"pipelines":           (*search).startPipelines,
 }
 
 // repeat starts a client that calls step with a random running node, again and again.

@@ -33,6 +33,7 @@ type Layer struct {
 	systemPrograms map[string]Program
 	endpoints      endpoints
 	stats          counters
+	shortcuts      shortcuts
 	logged         logthrottle.Throttle
 
 	store    *storage.Store

@@ -54,6 +54,8 @@ func (l *Layer) Spare(ctx context.Context, g Group) bool {
 		// answeredFor is how long a reply shows that the executor is there.
 		answeredFor  = time.Second
 		probeTimeout = 200 * time.Millisecond
+		// probeRoundTrips allows for a new session at a distant executor.
+		probeRoundTrips = 4
 	)
 	o := l.client.For(g)
 	load := o.Load()
@@ -63,7 +65,7 @@ func (l *Layer) Spare(ctx context.Context, g Group) bool {
 	if time.Since(load.Exchanged) < answeredFor {
 		return !load.Failed
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout+probeRoundTrips*l.node.Distance())
 	defer cancel()
 	_, err := o.Do(ctx, Sequence("", nil))
 	return err == nil
