@@ -108,6 +108,9 @@ func startCompatCluster(b *compatBuild) *compatCluster {
 		if column.heap != "" {
 			n.inside = []string{"env", "GOMEMLIMIT=" + column.heap}
 		}
+		if column.distant {
+			c.delayPeers(n)
+		}
 		n.start()
 	}
 	t.Cleanup(c.stop)

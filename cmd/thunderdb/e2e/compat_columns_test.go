@@ -22,6 +22,7 @@ type compatColumn struct {
 	store           func(testing.TB) []string
 	heap            string
 	victims         []int
+	distant         bool // Such a column has only the rows with pipelineRow.
 
 	// The functions in prepare establish the condition and verify it. The events happen at each row's "then".
 	prepare, events compatActions
@@ -41,7 +42,8 @@ type compatColumn struct {
 type compatActions []func(*compatCluster)
 
 func compatColumns() []*compatColumn {
-	return slices.Concat(healthyColumns(), outageColumns(), crashColumns(), scarcityColumns(), busyColumns())
+	near := slices.Concat(healthyColumns(), outageColumns(), crashColumns(), scarcityColumns(), busyColumns())
+	return slices.Concat(near, distantColumns(near))
 }
 
 func healthyColumns() []*compatColumn {
@@ -126,6 +128,9 @@ func busyColumns() []*compatColumn {
 
 func (c *compatColumn) rows() []*compatRow {
 	shared := rowsWhere(compatRows(), func(r *compatRow) bool { return (c.only == 0 || r.is(c.only)) && !r.is(c.except) })
+	if c.distant {
+		shared = rowsWhere(shared, func(r *compatRow) bool { return r.is(pipelineRow) })
+	}
 	return slices.Concat(c.own, shared)
 }
 

@@ -32,6 +32,7 @@ const (
 	flushRow                          // It flushes a database.
 	crashRow                          // Its steps after "then" assert what must be readable after a crash.
 	fullRow                           // Its steps after "then" need no free space.
+	pipelineRow                       // It also runs between distant nodes.
 )
 
 func newRow(name string, traits rowTraits, steps ...string) *compatRow {
@@ -48,7 +49,7 @@ func (r *compatRow) since(level feature.Level) *compatRow {
 func (r *compatRow) is(traits rowTraits) bool { return r.traits&traits != 0 }
 
 func compatRows() []*compatRow {
-	return slices.Concat(oneKeyRows(), multiKeyRows(), transactionRows(), messageRows(), httpRows(), cliRows(), eventRows(), wideRows())
+	return slices.Concat(oneKeyRows(), multiKeyRows(), pipelineRows(), transactionRows(), messageRows(), httpRows(), cliRows(), eventRows(), wideRows())
 }
 
 func oneKeyRows() []*compatRow {

@@ -1,0 +1,160 @@
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// This file has the columns whose nodes are far enough apart for short pipelines to run at an executor.
+
+const (
+	compatRoundTrip = 6 * time.Millisecond
+	// mixedPipeline has mixedPipelineLength commands. No release sends so few to an executor.
+	mixedPipeline       = `<4|INCR $n# | GET $s# | HSET $h# f # | SET $s# new | DEL $d#>`
+	mixedPipelineLength = 20
+)
+
+func pipelineRows() []*compatRow {
+	const (
+		traits  = smallRow | pipelineRow
+		written = `<4|GET $n# | GET $s#> => ^("1" "new" ?)+$`
+	)
+	return []*compatRow{
+		newRow("mixed pipeline", traits, `SET $d1 v`, mixedPipeline, mixedPipeline, `other MGET $n0 $s1 $d1 $none ; other INCR $n3`),
+		newRow("mixed pipeline lasts", traits|crashRow, mixedPipeline, `then`, written),
+		newRow("mixed pipeline with errors", traits, `SET $n1 x ; SET $h2 x`, mixedPipeline+` | SET $a 1 NO | GET @2000 | INCR $a => WRONGTYPE`),
+		newRow("mixed pipeline in RESP3", traits, `HELLO 3 ~ "proto" :3`, mixedPipeline+` | HGETALL $h1 | ZINCRBY $z 1.5 m | MGET $n0 $none`),
+		newRow("mixed pipeline and HTTP", traits, mixedPipeline, `http GET /v1/kv/$s0 ; http PUT /v1/kv/$s1?w=1 If-Match:* v ; http DELETE /v1/kv/$s2`),
+		newRow("mixed pipeline and WATCH", traits, `WATCH $s0 ; other `+mixedPipeline, `MULTI | INCR $n0 | EXEC ; WATCH $s0 ; MULTI | INCR $n0 | EXEC`),
+		newRow("mixed pipeline on busy keys", traits, `<5|SET $w# v | GET $w# | INCR $n# | EXISTS $w#>`),
+		newRow("mixed pipeline on large values", traits, `SET $s2 @200000 ; SET $d0 @200000`, mixedPipeline, written),
+		newRow("mixed pipeline needs no space", traits|fullRow, `<6|SET $k# @9000> ; then ; <6|DEL $k# | SET $x# @1000 | STRLEN $x#>`),
+		newRow("mixed pipeline and tracking", traits|anyKeyRow|aloneRow, `HELLO 3 ~ "proto" :3 ; CLIENT TRACKING ON ; MGET $n0 $s3`,
+			`other `+mixedPipeline, `sorted receive $n0 $s3 ~ $P\w+`),
+	}
+}
+
+// distantColumns repeats some columns between distant nodes.
+func distantColumns(near []*compatColumn) []*compatColumn {
+	repeated := []string{
+		"first down", "crash", "crash of all disk nodes", "crash with one replica", "two of six down with the journal",
+		"eviction", "full", "slow node", "writers", "export",
+	}
+	columns := []*compatColumn{
+		{name: "healthy", baseline: true, inCI: pipelineRow},
+		{name: "per key", flags: []string{"--redis-per-key"}},
+	}
+	for _, column := range near {
+		if slices.Contains(repeated, column.name) {
+			copied := *column
+			copied.own = nil
+			copied.inCI = 0
+			columns = append(columns, &copied)
+		}
+	}
+	for _, column := range columns {
+		allowsShortcuts := column.nodes == 0 && column.replicas == 0 && column.name != "eviction" && column.name != "per key"
+		check := takesNoShortcuts
+		if allowsShortcuts {
+			check = takesShortcuts
+		}
+		column.name = "distant " + column.name
+		column.distant = true
+		column.prepare = slices.Concat(compatActions{check}, column.prepare)
+	}
+	return columns
+}
+
+// takesShortcuts waits until this build runs a mixed pipeline at an executor, through both of the clients' nodes.
+func takesShortcuts(c *compatCluster) {
+	if c.build.release != nil {
+		return
+	}
+	for _, script := range []string{mixedPipeline, "other " + mixedPipeline} {
+		awaitEvery(c.t, statusInterval, compatPatience, func() error {
+			if ran := c.executorRequestsOf(script); ran < mixedPipelineLength {
+				return fmt.Errorf("executors ran %d of %d commands", ran, mixedPipelineLength)
+			}
+			return nil
+		})
+	}
+}
+
+// takesNoShortcuts checks that pipelines stay with the coordinators, while their reads measure the distances.
+func takesNoShortcuts(c *compatCluster) {
+	for range 10 {
+		if ran := c.executorRequestsOf(mixedPipeline); ran >= mixedPipelineLength {
+			c.t.Fatalf("executors ran %d requests", ran)
+		}
+	}
+}
+
+var executorRequests = regexp.MustCompile(`(?m)^thunderdb_txn_requests_total\S* (\d+)`)
+
+// executorRequestsOf runs a script, and returns how many requests the executors have run meanwhile.
+func (c *compatCluster) executorRequestsOf(script string) int {
+	total := func() (sum int) {
+		for _, n := range c.nodes {
+			awaitEvery(c.t, statusInterval, compatPatience, func() error {
+				match := executorRequests.FindStringSubmatch(send(http.MethodGet, n.url("/metrics"), "").body)
+				if match == nil {
+					return fmt.Errorf("%s does not report its requests", n.name)
+				}
+				count, err := strconv.Atoi(match[1])
+				sum += count
+				return err
+			})
+		}
+		return sum
+	}
+	before := total()
+	c.require(script)
+	return total() - before
+}
+
+// delayPeers makes the other nodes reach a node, which has not started yet, through a proxy that adds compatRoundTrip.
+func (c *compatCluster) delayPeers(n *node) {
+	listener, err := net.Listen("tcp", n.ip+":0")
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() { listener.Close() })
+	n.args = append(n.args, "--peer-advertise", listener.Addr().String())
+	go func() {
+		for from, err := listener.Accept(); err == nil; from, err = listener.Accept() {
+			to, err := net.Dial("tcp", n.ip+":7947")
+			if err != nil {
+				from.Close()
+				continue
+			}
+			go copyDelayed(to, from)
+			go copyDelayed(from, to)
+		}
+	}()
+}
+
+// copyDelayed forwards each read half a round trip later, and closes to once from has ended.
+func copyDelayed(to, from net.Conn) {
+	type packet struct {
+		data []byte
+		due  time.Time
+	}
+	packets := make(chan packet, 256)
+	go func() {
+		defer close(packets)
+		buffer := make([]byte, 32<<10)
+		for n, err := from.Read(buffer); err == nil; n, err = from.Read(buffer) {
+			packets <- packet{slices.Clone(buffer[:n]), time.Now().Add(compatRoundTrip / 2)}
+		}
+	}()
+	for p := range packets {
+		time.Sleep(time.Until(p.due))
+		to.Write(p.data) // After an error, the opposite direction closes from.
+	}
+	to.Close()
+}
