@@ -81,7 +81,7 @@ func drawPlan(seed uint64) searchPlan {
 		Grace:       oneOf(dice, 2*time.Second, 4*time.Second),
 		OutageGrace: 4 * time.Second,
 		Patience:    rescanTime,
-		Transit:     &Transit{Delay: oneOf(dice, 200*time.Microsecond, ms, 8*ms), Jitter: oneOf(dice, ms/2, 4*ms)},
+		Transit:     &Transit{Delay: oneOf(dice, 50*time.Microsecond, ms, 8*ms), Jitter: oneOf(dice, ms/2, 4*ms)},
 		syncTime:    oneOf(dice, 0, 0, ms, 10*ms),
 		retain:      oneOf(dice, 0, brief),
 	}

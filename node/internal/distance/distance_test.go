@@ -106,15 +106,19 @@ func TestOnlyConsistentlySlowFsyncsMakeWritesWait(t *testing.T) {
 	t.Parallel()
 	var table Table
 	l := &linkAt(loopback).Link
-	for range len(table.fsyncs.recent) {
+	for range minFsyncSamples {
 		table.SampleFsync(5 * ms)
 	}
 	if table.WriteWait(l) != 5*ms+loopback || table.ReadWait(l) != 0 {
 		t.Errorf("writes wait for %v, and reads for %v", table.WriteWait(l), table.ReadWait(l))
 	}
 	table.SampleFsync(ms / 4)
-	table.SampleFsync(5 * ms)
-	if got := table.WriteWait(l); got != 0 {
-		t.Errorf("after a quick fsync, writes wait for %v", got)
+	for periods, want := range []time.Duration{0, 5*ms + loopback} {
+		for range fsyncPeriod {
+			table.SampleFsync(5 * ms)
+		}
+		if got := table.WriteWait(l); got != want {
+			t.Errorf("%d periods after a quick fsync, writes wait for %v, want %v", periods+1, got, want)
+		}
 	}
 }

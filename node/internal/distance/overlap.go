@@ -1,7 +1,7 @@
 package distance
 
 import (
-	"slices"
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -49,21 +49,37 @@ func wait(distance, fsync time.Duration) time.Duration {
 // SampleFsync records how long a small durable write has taken. It should be called about once a second.
 func (t *Table) SampleFsync(took time.Duration) { t.fsyncs.add(took) }
 
-// fsyncs holds the durations of the last durable writes. It is safe for concurrent use.
+const (
+	// fsyncPeriod is for how many samples a quick fsync is remembered at least. Load delays every fsync for minutes at
+	// a time, and a disk seldom changes its speed.
+	fsyncPeriod     = 1800
+	minFsyncSamples = 4
+)
+
+// fsyncs tracks the shortest recent durable write. It is safe for concurrent use.
 type fsyncs struct {
 	least atomic.Int64
 
-	mu     sync.Mutex // It guards the fields below.
-	recent [8]time.Duration
-	next   int
+	mu                sync.Mutex // It guards the fields below.
+	count             int
+	current, previous time.Duration // These are the shortest samples of two periods.
 }
 
 func (f *fsyncs) add(took time.Duration) {
+	if took <= 0 { // The store has not been measured.
+		return
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.recent[f.next] = took
-	f.next = (f.next + 1) % len(f.recent)
-	f.least.Store(int64(slices.Min(f.recent[:])))
+	if f.count%fsyncPeriod == 0 {
+		f.previous = cmp.Or(f.current, took)
+		f.current = took
+	}
+	f.count++
+	f.current = min(f.current, took)
+	if f.count >= minFsyncSamples {
+		f.least.Store(int64(min(f.current, f.previous)))
+	}
 }
 
 // shortest returns 0 until there are enough samples.
