@@ -72,6 +72,7 @@ func TestSearch(t *testing.T) {
 		}
 
 		s.event("the cluster is OK")
+		s.countDistance()
 		s.operator.addSpace(s.Live()) // a full store that has missed no write is no problem yet
 		s.awaitPromisesEnded(lastWrite)
 		s.awaitAgreement()
