@@ -200,7 +200,7 @@ type Member struct {
 // The states of a cluster.
 const (
 	StateOK       = "ok"       // all keys are available and fully replicated
-	StateDegraded = "degraded" // replicas are missing, a member is slow, or no further failure is tolerated
+	StateDegraded = "degraded" // replicas are missing, a member is slow or overloaded, or no further failure is tolerated
 	StateDown     = "down"     // some keys cannot be read, or cannot be written
 )
 

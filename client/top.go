@@ -21,7 +21,7 @@ type Top struct {
 
 // Finding is a likely cause of slowness.
 type Finding struct {
-	Kind string `json:"kind"` // "slow_node", "missing", "executor", "memory", "store", "slow_command", "hot_key" or "large_key"
+	Kind string `json:"kind"` // "slow_node", "missing", "overload", "executor", "memory", "store", "slow_command", "hot_key" or "large_key"
 	Text string `json:"text"` // one sentence, which may quote keys and client names
 }
 

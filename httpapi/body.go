@@ -88,7 +88,7 @@ func (s *Server) readBody(r *http.Request, b *body, what string, limit int) erro
 	if r.ContentLength != 0 { // else it was there before
 		b.arrived = true
 		if !s.enter() {
-			return errTooMany
+			return s.turnAway()
 		}
 	}
 	return nil

@@ -18,6 +18,7 @@ import (
 
 // clusterStatus serves GET /v1/cluster.
 func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
+	s.service.AwaitStartup(r.Context()) // Other urgent routes do not wait for it.
 	ctx := s.deadline(r)
 	defer ctx.End()
 	// The executors are located concurrently, so that a silent member does not delay the request twice.

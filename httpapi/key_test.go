@@ -297,7 +297,7 @@ func TestOverload(t *testing.T) {
 	if w := ask(s, "DELETE", "/v1/kv/k", "a body that nobody reads"); w.Code != http.StatusTooManyRequests {
 		t.Errorf("DELETE with a body: %d", w.Code)
 	}
-	for _, target := range []string{"/livez", "/readyz", "/startupz", "/metrics"} {
+	for _, target := range []string{"/livez", "/readyz", "/startupz", "/metrics", "/v1/cluster", "/ping"} {
 		if w := ask(s, "GET", target, ""); w.Code != http.StatusOK {
 			t.Errorf("%s: %d", target, w.Code)
 		}
@@ -308,6 +308,9 @@ func TestOverload(t *testing.T) {
 		if !strings.Contains(metrics, line+"\n") {
 			t.Errorf("no line %s", line)
 		}
+	}
+	if got := s.service.Top.TurnedAway.Load(); got != 4 {
+		t.Errorf("top has counted %d refusals, want 4", got)
 	}
 	close(leave)
 	if code := <-first; code != http.StatusNotFound {

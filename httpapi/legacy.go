@@ -205,7 +205,8 @@ func (s *Server) legacyBatch(w http.ResponseWriter, r *http.Request) error {
 }
 
 // legacyPing serves GET /ping.
-func (s *Server) legacyPing(w http.ResponseWriter, _ *http.Request) error {
+func (s *Server) legacyPing(w http.ResponseWriter, r *http.Request) error {
+	s.service.AwaitStartup(r.Context())
 	return s.writeAs(w, valueJSON, []byte(`{"service":"node","status":"OK"}`))
 }
 

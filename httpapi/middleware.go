@@ -72,7 +72,7 @@ func (s *Server) serve(w *response, r *http.Request) error {
 	if r.ContentLength == 0 || !hasBody(r.Method) { // else see readBody
 		defer s.leave()
 		if !s.enter() && !w.route.urgent {
-			return errTooMany
+			return s.turnAway()
 		}
 	}
 	if r, err = withQueryKey(w, r); err != nil {
@@ -149,6 +149,12 @@ func (s *Server) authorize(to *route, r *http.Request) (*auth.Grant, error) {
 func (s *Server) enter() bool { return s.inFlight.Add(1) <= int64(s.limits.InFlight) }
 
 func (s *Server) leave() { s.inFlight.Add(-1) }
+
+// turnAway counts a request for which there is no place, and returns its error.
+func (s *Server) turnAway() error {
+	s.service.Top.TurnedAway.Add(1)
+	return errTooMany
+}
 
 // errTooMany is answered when the limit of requests in flight is reached.
 var errTooMany = validate.Errorf(client.ErrOverloaded, "too many requests in flight")

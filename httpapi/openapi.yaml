@@ -1171,7 +1171,7 @@ components:
             type: object
             required: [kind, text]
             properties:
-              kind: {enum: [slow_node, missing, store, slow_command, executor, memory, hot_key, large_key]}
+              kind: {enum: [slow_node, missing, store, overload, slow_command, executor, memory, hot_key, large_key]}
               text: {type: string}
         nodes:
           type: array

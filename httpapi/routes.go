@@ -103,7 +103,7 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: "/v1/export", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.export))}, judges: true},
 		{path: watchPath, methods: methods{http.MethodGet: read(auth.Read, s.watchKeys)}, judges: true, databases: true},
 		{path: "/v1/explain/{key}", methods: get(auth.Read, s.explain), databases: true},
-		{path: "/v1/cluster", methods: get(auth.Metrics, s.clusterStatus)},
+		{path: "/v1/cluster", methods: get(auth.Metrics, s.clusterStatus), urgent: true},
 		{path: "/v1/cluster/leave", methods: post(auth.Admin, s.leaveCluster, ignoreSpaceParam)},
 		{path: "/v1/cluster/recover", methods: post(auth.Admin, s.recoverCluster, "force")},
 		{path: "/v1/cluster/forget/{name}", methods: post(auth.Admin, s.forgetMember, "force", ignoreSpaceParam)},
@@ -132,7 +132,7 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: "/delete/{key}", methods: methods{http.MethodDelete: write(auth.Write, s.legacyDelete, "r", "w", "consistency")}},
 		{path: "/batch", methods: post(auth.Write, s.legacyBatch, "r", "w", "consistency"), judges: true},
 		{path: "/snapshot", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.legacySnapshot))}},
-		{path: "/ping", methods: probe(s.legacyPing)},
+		{path: "/ping", methods: probe(s.legacyPing), urgent: true},
 
 		{path: noRoute},
 	}

@@ -25,7 +25,7 @@ func (i *instance) registerMetrics(registry *prometheus.Registry) {
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		holdings(n), evictions(n), readiness(n), upkeep(n.Upkeep), condition(n.Status), networkMetrics(n),
 		transactionMetrics(local.Transactions.Stats), workMetrics(local.Transactions.Memory().Stats), watchMetrics(local.Watches.Stats),
-		certificateExpiry(i.tls), sizeMetrics(local), storeLatency(i.process.Substrate.WriteLatency),
+		certificateExpiry(i.tls), sizeMetrics(local), overloadMetrics(local), storeLatency(i.process.Substrate.WriteLatency),
 	)
 	if i.Metrics != nil {
 		registry.MustRegister(i.Metrics)

@@ -33,8 +33,8 @@ func newStatusCommand() *cobra.Command {
   DEGRADED  all keys are available, but something is wrong    exit code 4
   DOWN      some keys cannot be read or written               exit code 5
 
-DEGRADED means, for example, that replicas are missing, a member is slow, or a change
-does not fit.
+DEGRADED means, for example, that replicas are missing, a member is slow, the cluster is
+overloaded, or a change does not fit.
 
 The exit code is 6 if no node answers. With -o json, status prints the response of
 /v1/cluster.
@@ -46,15 +46,15 @@ import, memory, network, size, slow, store, task, topology, version and zone.
 With --wait, it returns once the state is OK and no rebalance or repair is pending. Run
 it before you restart, replace or remove the next node. It also waits for a new --weight
 or --zone to take effect. To change several nodes in one rebalance, add --allow-pending
-for all but the last. If slow members are the only problem, --wait prints a warning and
-exits with 0, because all keys are fully replicated.`,
+for all but the last. If slow members or overload are the only problems, --wait prints a
+warning and exits with 0, because all keys are fully replicated.`,
 		Example: `  thunderdb status
   thunderdb status -o json | jq .problems
   systemctl restart thunderdb && thunderdb status --wait --timeout 10m`,
 		Args: cobra.NoArgs,
 	}
 	asJSON := addOutput(cmd)
-	wait := cmd.Flags().Bool("wait", false, "wait until the state is OK, apart from slow members, and no rebalance or repair is pending")
+	wait := cmd.Flags().Bool("wait", false, "wait until the state is OK, apart from slow members and overload, and no rebalance or repair is pending")
 	allowPending := cmd.Flags().Bool("allow-pending", false, "with --wait, do not wait for a new --weight or --zone whose rebalance has not started")
 	var timeout time.Duration
 	cmd.Flags().Var((*duration)(&timeout), "timeout", "time limit for --wait; on timeout, exit with the state's code, or 4 if it is OK but still rebalancing (default: no limit)")
@@ -86,7 +86,7 @@ exits with 0, because all keys are fully replicated.`,
 				err = writeStatus(cmd.OutOrStdout(), &seen.state, time.Now())
 			}
 			if *wait && seen.well() {
-				warnOfSlowMembers(cmd.ErrOrStderr(), &seen.state)
+				warnOfSlowness(cmd.ErrOrStderr(), &seen.state)
 			}
 			if code := seen.exit(*wait); err == nil && code != exitDone {
 				err = exitCode(code)
@@ -143,10 +143,13 @@ func (l *look) well() bool {
 	return clusterstate.OKOrSlow(&l.state) && l.state.Settled && len(l.state.Pending) == 0
 }
 
-// warnOfSlowMembers explains why a wait has succeeded although the state is not OK.
-func warnOfSlowMembers(w io.Writer, state *client.Cluster) {
+// warnOfSlowness explains why a wait has succeeded although the state is not OK.
+func warnOfSlowness(w io.Writer, state *client.Cluster) {
 	for _, p := range state.Problems {
-		if p.Kind == problemkind.MemberSlow {
+		switch p.Kind {
+		case problemkind.Overloaded:
+			_, _ = fmt.Fprintln(w, "warning: all keys are fully replicated, but the cluster is overloaded; stopping a member adds to the load of the others")
+		case problemkind.MemberSlow:
 			_, _ = fmt.Fprintf(w, "warning: all keys are fully replicated, but %s is slow; requests may wait for it while another member is stopped\n", p.Node)
 		}
 	}
@@ -198,7 +201,7 @@ func waitsFor(seen *look, err error) client.Fault {
 		return client.Fault{Kind: unanswered, What: "no node answers"}
 	}
 	for _, p := range seen.state.Problems {
-		if p.Warning == "" && p.Kind != problemkind.MemberSlow {
+		if p.Warning == "" && !clusterstate.AffectsOnlySpeed(p) {
 			return p
 		}
 	}

@@ -11,10 +11,11 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
 
-func TestWaitAcceptsSlowMembersButNoOtherProblem(t *testing.T) {
+func TestWaitAcceptsSlowMembersAndOverloadButNoOtherProblem(t *testing.T) {
 	t.Parallel()
 	const wait = "status --wait --timeout 1ms"
 	slow := client.Fault{State: client.StateDegraded, Node: "n3", What: "n3 lags", Kind: problemkind.MemberSlow}
+	overload := client.Fault{State: client.StateDegraded, What: "requests queue", Kind: problemkind.Overloaded}
 	other := client.Fault{State: client.StateDegraded, Node: "n2", What: "the clock of n2 is slow"}
 	warning := client.Fault{State: client.StateOK, Warning: "backup", What: "backups fail"}
 	for name, test := range map[string]struct {
@@ -25,6 +26,7 @@ func TestWaitAcceptsSlowMembersButNoOtherProblem(t *testing.T) {
 		stderr   string
 	}{
 		"only slow":       {wait, []client.Fault{slow, warning}, true, exitDone, "warning: all keys are fully replicated, but n3 is slow"},
+		"only overloaded": {wait, []client.Fault{overload}, true, exitDone, "warning: all keys are fully replicated, but the cluster is overloaded"},
 		"without --wait":  {"status", []client.Fault{slow}, true, exitDegraded, ""},
 		"another problem": {wait, []client.Fault{slow, other}, true, exitDegraded, "waiting: the clock of n2"},
 		"rebalancing":     {wait, []client.Fault{slow}, false, exitDegraded, "waiting: a rebalance"},

@@ -103,6 +103,15 @@ groups:
           summary: The node {{ $labels.instance }} is much slower than its peers.
           description: Other members do its work. Run `thunderdb status` to see whether its CPU, store or network is the cause.
 
+      # The average also catches repeated bursts, but not a single one.
+      - alert: ThunderDBOverloaded
+        expr: max by (job) (avg_over_time(thunderdb_overloaded[10m])) > 0.25
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} gets more requests than it can serve."
+          description: "`thunderdb status` names the nodes, and `thunderdb top` the commands and clients. Reduce the load, or add capacity."
+
       # Most repairs take seconds, so this fires only for one that is blocked or very large.
       - alert: ThunderDBDamageNotRepaired
         expr: thunderdb_store_damaged_ratio * ignoring (file) group_right () (thunderdb_store_damage_open == 1)

@@ -18,6 +18,7 @@ tests:
       - {series: 'thunderdb_clock_skew_seconds{job="thunderdb", instance="a"}', values: 0.02x240}
       - {series: 'thunderdb_foreign_seeds{job="thunderdb", instance="a"}', values: 0x240}
       - {series: 'thunderdb_network_faults{job="thunderdb", instance="a"}', values: 0x237 1x2}
+      - {series: 'thunderdb_overloaded{job="thunderdb", instance="a"}', values: 0x234 1 0x4}
       - {series: 'thunderdb_slow{job="thunderdb", instance="a"}', values: 0x240}
       - {series: 'thunderdb_store_hanging_seconds{job="thunderdb", instance="a"}', values: 0x240}
       - {series: 'thunderdb_store_free_bytes{job="thunderdb", instance="a"}', values: 25e9-1e6x240}
@@ -39,6 +40,7 @@ tests:
 
       - {series: 'thunderdb_under_replicated_partitions{job="copies", instance="a"}', values: 12x240}
       - {series: 'thunderdb_last_comparison_timestamp_seconds{job="compared", instance="a"}', values: 60x240}
+      - {series: 'thunderdb_overloaded{job="overload", instance="a"}', values: 1x240}
       - {series: 'thunderdb_slow{job="slow-node", instance="a"}', values: 1x240}
       - {series: 'thunderdb_store_hanging_seconds{job="hangs", instance="a"}', values: 0+60x240}
       - {series: 'thunderdb_backup_last_timestamp_seconds{job="backup", instance="a"}', values: 60x240}
@@ -87,6 +89,7 @@ tests:
           - {labels: '{job="down", alertname="ThunderDBMemberDown"}', value: 1}
           - {labels: '{job="copies", alertname="ThunderDBCopiesMissing"}', value: 1}
           - {labels: '{job="compared", alertname="ThunderDBNotCompared"}', value: 1}
+          - {labels: '{job="overload", alertname="ThunderDBOverloaded"}', value: 1}
           - {labels: '{job="slow-node", alertname="ThunderDBSlowNode"}', value: 1}
           - {labels: '{job="hangs", alertname="ThunderDBStoreHangs"}', value: 1}
           - {labels: '{job="backup", alertname="ThunderDBBackupOld"}', value: 1}

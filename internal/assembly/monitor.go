@@ -24,6 +24,7 @@ func (p *Process) newMonitor(transactions *txn.Layer) *top.Monitor {
 	m := top.New(p.cfg.Node.Name, p.cfg.Logger.Named("top"))
 	m.Sources = top.Sources{
 		Transactions:  transactions.Stats,
+		Admission:     p.gate.Stats,
 		WriteLatency:  p.Substrate.WriteLatency,
 		Slowness:      p.Substrate.Slowness,
 		Largest:       p.largeKeys.Largest,

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/backlog"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
@@ -31,6 +32,8 @@ type Load struct {
 	MemoryWaiters float64 `json:"memory_waiters,omitempty"`
 	// MemoryCommands has those of its commands that waited longest for memory, here or at the executor, in seconds per second.
 	MemoryCommands map[string]float64 `json:"memory_commands,omitempty"`
+	// Overload is nil unless the node cannot keep up with its clients. It is for the packages of this module.
+	Overload *backlog.Report `json:"overload,omitempty"`
 }
 
 // Loads holds the Load of each node that has reported one.

@@ -42,6 +42,9 @@ func findings(t *client.Top, reports []*report, holders []holder) []client.Findi
 			add("store", "the disk or store of %s is slow: a write takes %s", n.Name, rounded(n.StoreWriteMillis))
 		}
 	}
+	if overloaded := overloadedNodes(reports); len(overloaded) > 0 {
+		add("overload", "%s", overloaded.Describe())
+	}
 	for i := range t.SlowCommands {
 		switch c := &t.SlowCommands[i]; {
 		case c.Phases.Running >= slowRunMillis:

@@ -2,7 +2,7 @@
 // five to ten seconds of its own clients' requests. A query merges those of all nodes.
 //
 //   - request.go records requests, slowlog.go keeps the slow ones, and tally.go bounds the summaries.
-//   - memory.go names the holders of memory that requests lack.
+//   - memory.go names the holders of memory that requests lack, and overload.go decides whether the node is overloaded.
 //   - report.go describes one node, cluster.go merges the nodes, and findings.go draws conclusions.
 package top
 
@@ -18,6 +18,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/overload"
 	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
@@ -34,6 +35,7 @@ const (
 // Sources are what a Monitor asks about its node. Any of them may be nil.
 type Sources struct {
 	Transactions  func() txn.Stats
+	Admission     func() overload.Stats
 	MemoryWaiters func() int // for the work pool
 	Clients       func() int
 	WriteLatency  func() time.Duration
@@ -51,6 +53,8 @@ type Monitor struct {
 	SlowLog SlowLog
 	// MemoryWaits counts the requests that wait for their front end's memory.
 	MemoryWaits atomic.Int64
+	// TurnedAway counts the requests that a front end has refused before the gate, because too many were in flight.
+	TurnedAway atomic.Uint64
 
 	name      string
 	peers     peers // It is nil without Attach.
@@ -60,6 +64,8 @@ type Monitor struct {
 	shortages shortages
 	asking    chan struct{} // a semaphore
 	stride    atomic.Uint32 // one in this many keys is sampled; a power of two
+
+	loggedOverload logthrottle.Throttle // Slow requests could use up logged.
 
 	mu                sync.Mutex // guards what follows
 	current, previous period
@@ -87,6 +93,8 @@ type reading struct {
 	cpu           time.Duration
 	transactions  txn.Stats
 	memoryWaiters int
+	gate          overload.Stats
+	turnedAway    uint64
 }
 
 // New returns the monitor of the node with this name.
@@ -119,12 +127,17 @@ func (m *Monitor) Run(ctx context.Context) error {
 			m.readings = m.readings[len(m.readings)-periodSeconds-1:]
 		}
 		m.mu.Unlock()
+		m.logOverload()
 	}
 }
 
 func (m *Monitor) read() reading {
 	user, system, _ := process.CPUTime()
 	r := reading{at: time.Now(), cpu: time.Duration(user + system), memoryWaiters: int(m.MemoryWaits.Load())}
+	r.turnedAway = m.TurnedAway.Load()
+	if m.Admission != nil {
+		r.gate = m.Admission()
+	}
 	if m.Transactions != nil {
 		r.transactions = m.Transactions()
 	}

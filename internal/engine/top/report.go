@@ -148,6 +148,7 @@ func (m *Monitor) Load() *health.Load {
 			flying[r.kind().label()] += int64(age)
 		}
 	})
+	load.Overload = m.Overload()
 	load.Unfinished = heaviest(flying, named)
 	for _, command := range heaviest(executor, named) {
 		load.ExecutorCommands[command] = time.Duration(executor[command]).Seconds() / seconds

@@ -29,6 +29,7 @@ const (
 	NoCluster           = "no_cluster"
 	OtherCluster        = "other_cluster"
 	Outage              = "outage"
+	Overloaded          = "overloaded"
 	Rebalance           = "rebalance"
 	RebalanceBlocked    = "rebalance_blocked"
 	RebalanceFull       = "rebalance_full"
