@@ -56,13 +56,8 @@ func (c *conn) kindOf(req *request) (kind overload.Kind, gated bool) {
 func (c *conn) awaitTurn(kind overload.Kind, req *request) error {
 	required := c.repliesOff || c.skipReply || c.session.Unrepeatable || len(c.batch.calls) > 0
 	c.progress()
-	if c.timing.expired && !required {
-		switch state := socket.Of(c.Conn.Conn); {
-		case state.ClosedAtOnce && state.Waited < c.s.service.Timeout: // The overload explains its age.
-			c.timing.expired = false
-		case state.GivenUp():
-			return overload.ErrAbandoned
-		}
+	if c.timing.expired && !required && socket.Of(c.Conn.Conn).HungUp {
+		return overload.ErrAbandoned // Its writes would fail anyway.
 	}
 	pipelined := c.in.Buffered() > 0 && (req.row.Name != "multi" || c.exchange.received >= unsplitBytes)
 	paused, err := c.session.AwaitTurn(overload.Request{Kind: kind, Required: required, Pipelined: pipelined})

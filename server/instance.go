@@ -186,15 +186,16 @@ func (i *instance) open(ctx context.Context) error {
 
 // run runs the process, and directs the calls of local to it. See [assembly.Process.Run].
 func (i *instance) run(ctx context.Context, local *Client) error {
-	listeners := assembly.Listeners{Peer: i.peers(), HTTP: i.tls.Clients(i.http)}
+	pace := i.process.Service.Gate.Pace
+	listeners := assembly.Listeners{Peer: i.peers(), HTTP: i.tls.Clients(pace(i.http))}
 	if i.redis != nil {
-		listeners.Redis = i.tls.Clients(i.redis)
+		listeners.Redis = i.tls.Clients(pace(i.redis))
 	}
 	if i.sentinel != nil {
 		listeners.Sentinel = i.tls.Clients(i.sentinel)
 	}
 	if i.cluster != nil {
-		listeners.RedisCluster = i.tls.Clients(i.cluster)
+		listeners.RedisCluster = i.tls.Clients(pace(i.cluster))
 		listeners.RedisStandby = i.tls.Clients(i.standby)
 	}
 	return i.process.Run(ctx, listeners,

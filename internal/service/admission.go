@@ -61,11 +61,12 @@ func (s *Session) TryTurn(kind overload.Kind) bool {
 	return s.admission.ticket.Held()
 }
 
-// AwaitTurn waits after TryTurn has failed, and reports whether the process was paused meanwhile. It sets req.Client.
-// Its errors are those of [overload.Gate.Wait].
+// AwaitTurn waits after TryTurn has failed, and reports whether the process was paused meanwhile. It adds
+// the connection to req. Its errors are those of [overload.Gate.Wait].
 func (s *Session) AwaitTurn(req overload.Request) (paused bool, err error) {
-	conn := s.usage.room.Conn.Conn
-	req.Client = func() socket.State { return socket.Of(conn) }
+	conn := s.usage.room.Conn
+	req.NewConnection = conn.Age(time.Now()) < time.Second
+	req.Client = func() socket.State { return socket.Of(conn.Conn) }
 	s.admission.ticket, err = s.Gate.Wait(s.ctx, req)
 	return s.admission.ticket.Paused, err
 }

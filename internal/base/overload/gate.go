@@ -4,6 +4,7 @@
 //   - limit.go derives the bound from the latency of successful calls. There is none until they are slow.
 //   - queue.go orders the requests that wait, and drops those whose clients have left.
 //   - lane.go joins the two for one kind of request.
+//   - listener.go keeps new connections from using up the CPU.
 package overload
 
 import (
@@ -63,6 +64,8 @@ type Request struct {
 	Required bool
 	// Pipelined is set if more commands follow. A disconnect is then no proof that the client has given up.
 	Pipelined bool
+	// NewConnection is set if the client has only just connected.
+	NewConnection bool
 }
 
 // Ticket is the permission for one call. The zero Ticket holds nothing.
@@ -100,6 +103,29 @@ func (g *Gate) Wait(ctx context.Context, req Request) (Ticket, error) {
 		return Ticket{}, ErrFull
 	}
 	return l.wait(ctx, req)
+}
+
+// Congested reports whether calls have been slow under load in the last few seconds.
+func (g *Gate) Congested() bool { return g.anyLane((*lane).congested) }
+
+// crowded reports whether more connections would only make a queue longer.
+func (g *Gate) crowded() bool { return g.anyLane((*lane).crowded) }
+
+// anyLane tests the lanes that have a bound, with their mutex held.
+func (g *Gate) anyLane(test func(*lane) bool) bool {
+	for i := range g.lanes {
+		l := &g.lanes[i]
+		if !l.bounded.Load() {
+			continue
+		}
+		l.mu.Lock()
+		found := test(l)
+		l.mu.Unlock()
+		if found {
+			return true
+		}
+	}
+	return false
 }
 
 // Stats describes a gate.

@@ -56,7 +56,7 @@ func (l *lane) tryEnter() Ticket {
 	if l.queue.len() > 0 {
 		return Ticket{}
 	}
-	if time.Since(l.limiter.slowAt) >= calm {
+	if !l.congested() {
 		l.limiter.limit = 0
 		l.bounded.Store(false)
 	}
@@ -64,6 +64,17 @@ func (l *lane) tryEnter() Ticket {
 		return Ticket{}
 	}
 	return l.enter()
+}
+
+func (l *lane) congested() bool { return l.queue.len() > 0 || time.Since(l.limiter.slowAt) < calm }
+
+// crowded counts established connections only while clients leave, so that patient ones cannot lock out the others.
+func (l *lane) crowded() bool {
+	waiting := l.queue.newConnections
+	if l.queue.departures.patience() > 0 {
+		waiting = l.queue.len() - l.queue.deferred.Len()
+	}
+	return waiting > l.limiter.limit/2
 }
 
 func (l *lane) hasSpace() bool { return l.limiter.limit == 0 || l.running() < l.limiter.limit }
@@ -164,14 +175,17 @@ func (l *lane) dispatch(now time.Time) {
 	l.notePause(now)
 	for l.queue.len() > 0 && l.hasSpace() {
 		w := l.queue.next(now, l.limiter.last.latency)
-		wasDeferred := w.in == &l.queue.deferred
-		if now.Sub(w.since) >= briefWait {
+		from := w.in
+		if from == &l.queue.deferred && l.running() > l.limiter.limit/4 {
+			return // It would slow down the clients that wait.
+		}
+		if w.NewConnection || now.Sub(w.since) >= briefWait {
 			l.queue.poll(now, w)
 		}
 		switch {
 		case l.queue.review(now, w):
 			l.finish(now, w, ErrAbandoned)
-		case wasDeferred || w.in != &l.queue.deferred:
+		case w.in == from:
 			l.finish(now, w, nil)
 		}
 	}
@@ -191,7 +205,7 @@ func (l *lane) finish(now time.Time, w *waiter, err error) {
 	}
 	l.totals.Waited += now.Sub(w.since)
 	w.err = err
-	w.moveTo(nil)
+	l.queue.remove(w)
 	close(w.done)
 }
 
@@ -249,7 +263,7 @@ func (l *lane) addStats(s *Stats) {
 	if w := l.queue.oldest(); w != nil {
 		s.Wait = max(s.Wait, time.Since(w.since))
 	}
-	if l.queue.len() > 0 || time.Since(l.limiter.slowAt) < calm {
+	if l.congested() {
 		s.Limit += l.limiter.limit
 	}
 	s.Running += l.running()

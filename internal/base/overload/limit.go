@@ -10,7 +10,9 @@ import (
 
 const (
 	// minLimit is added to every bound. It also makes nodes that share a bottleneck converge on equal shares.
-	minLimit = 8
+	minLimit = 4
+	// fewCalls is how many calls in progress are not taken for a queue.
+	fewCalls = 8
 	// maxDelay is how long admitted calls may queue inside the cluster.
 	maxDelay = 500 * time.Millisecond
 	// slowDelay is the queueing from which there is a bound. It is lower, because measurements lag.
@@ -18,6 +20,8 @@ const (
 	// A window of measurements has at least this duration and this many samples.
 	minWindow  = 100 * time.Millisecond
 	minSamples = 4
+	// slowWindow is its duration while calls are slow, and therefore end in irregular batches.
+	slowWindow = 400 * time.Millisecond
 	// silence is the least time without a success after which the calls in progress count as stalled.
 	silence = 500 * time.Millisecond
 	// calm is how long a bound stays in effect after it was last needed.
@@ -75,7 +79,11 @@ func (l *limiter) observe(now time.Time, call *Ticket, running int, patience tim
 		w.earliest = call.began
 	}
 	elapsed := now.Sub(w.began)
-	if w.samples < minSamples || elapsed < minWindow {
+	length := minWindow
+	if now.Sub(l.slowAt) < 2*slowWindow {
+		length = slowWindow
+	}
+	if w.samples < minSamples || elapsed < length {
 		return 0, false
 	}
 	density = int(time.Duration(w.samples) * minWindow / elapsed)
@@ -96,7 +104,7 @@ func (l *limiter) learnBase(w *window, patience time.Duration) {
 		l.base = l.last.latency
 	case l.last.latency < l.base:
 		l.base = (l.base + l.last.latency) / 2
-	case w.peak <= 2*minLimit:
+	case w.peak <= fewCalls:
 		l.base += (l.last.latency - l.base) / 8
 	case halved && unchanged && patience == 0:
 		l.base = l.last.latency
@@ -110,15 +118,15 @@ func (l *limiter) learnBase(w *window, patience time.Duration) {
 func (l *limiter) adjust(now time.Time, w *window, patience time.Duration) {
 	target := 2*l.base + maxDelay
 	if patience > 0 {
-		target = max(min(patience/3, 2*target), l.base+l.base/4)
+		target = max(min(patience/2, target), l.base+maxDelay/2)
 	}
 	ratio := float64(target) / float64(l.last.latency)
 	wanted := minLimit + int(math.Ceil(l.last.running*min(ratio, 2)))
 	slow := l.last.latency > min(l.base+slowDelay, target/2)
 	switch {
-	case slow && w.peak > minLimit:
+	case slow && w.peak > fewCalls:
 		l.slowAt = now
-		l.limit = max(wanted, min(l.limit, w.peak)*3/4) // One hiccup must not cut the throughput.
+		l.limit = max(wanted, min(l.limit, w.peak)*2/3) // One hiccup must not cut the throughput.
 	case l.limit > 0:
 		l.limit = max(l.limit, wanted)
 	}
@@ -137,11 +145,11 @@ func (l *limiter) stalled(now time.Time, running int) bool {
 }
 
 // probe lets a few calls pass stalled ones. If they succeed quickly, that raises the bound. During an outage, the
-// stalled calls are probably stuck and not queued, so the bound doubles.
+// stalled calls are probably stuck and not queued, so the bound quadruples.
 func (l *limiter) probe(now time.Time, running int, outage bool) {
 	l.progressAt = now
 	l.limit = running + minSamples
 	if outage {
-		l.limit += running
+		l.limit += 3 * running
 	}
 }

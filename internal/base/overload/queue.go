@@ -10,8 +10,8 @@ import (
 //  1. While clients stay, the oldest request runs first, and none is dropped.
 //  2. While many leave, requests whose clients will probably leave before the reply are passed over. If more leave
 //     than are served, the newest runs first.
-//  3. Every other turn then belongs to required calls, and to clients that have outwaited those that leave.
-//  4. A client that closed its connection right after sending has not left: it never meant to wait.
+//  3. Every other turn then belongs to required calls, and one in patientTurn to clients that have outwaited those that leave.
+//  4. A client that closed its connection right after sending has not left: it never meant to wait. It counts as patient.
 //  5. Under rule 2, a request is dropped if its client clearly waited for the reply and then left. In doubtful cases
 //     it runs when nothing else waits, but not later than maxDeferral.
 
@@ -26,6 +26,7 @@ const (
 	// Rule 2 needs minDepartures recent departures, and one for every servedPerDeparture calls served.
 	minDepartures      = 4
 	servedPerDeparture = 20
+	patientTurn        = 8
 	// halfLife is how quickly departures are forgotten.
 	halfLife = time.Second
 )
@@ -79,14 +80,16 @@ func waiterOf(e *list.Element) *waiter {
 // departures compares the recent numbers of clients that have left the queue and that were served from it.
 type departures struct {
 	left, served float64
-	// meanWait is a moving average of the time after which they left.
-	meanWait time.Duration
-	halvedAt time.Time
+	// meanWait is a moving average of the time after which they left, and weight the sum of those times. Short waits
+	// count less, because those clients have often spent most of their timeout on connecting.
+	meanWait, weight time.Duration
+	halvedAt         time.Time
 }
 
 func (d *departures) add(waited time.Duration) {
 	d.left++
-	d.meanWait += time.Duration(float64(waited-d.meanWait) / d.left)
+	d.weight += waited
+	d.meanWait += time.Duration(float64(waited-d.meanWait) * float64(waited) / float64(max(1, d.weight)))
 }
 
 func (d *departures) fade(now time.Time) {
@@ -94,6 +97,7 @@ func (d *departures) fade(now time.Time) {
 	if halvings > 0 {
 		d.left /= float64(int(1) << halvings)
 		d.served /= float64(int(1) << halvings)
+		d.weight >>= halvings
 		d.halvedAt = now
 	}
 }
@@ -108,25 +112,36 @@ func (d *departures) patience() time.Duration {
 
 // queue holds the waiters of one lane. It is not safe for concurrent use.
 type queue struct {
-	// A waiter starts in fresh, or in preferred if it is required. Rule 2 moves it to overdue, rule 3 to preferred,
+	// A waiter starts in fresh, or in required. Rule 2 moves it to overdue, rule 3 to patient,
 	// and rule 5 to deferred.
-	fresh, overdue, preferred, deferred list.List
+	fresh, required, overdue, patient, deferred list.List
 
-	preferredTurn bool
-	departures    departures
+	newConnections int
+	turn           int
+	departures     departures
 }
 
-func (q *queue) lists() [4]*list.List {
-	return [...]*list.List{&q.deferred, &q.preferred, &q.overdue, &q.fresh}
+func (q *queue) lists() [5]*list.List {
+	return [...]*list.List{&q.deferred, &q.required, &q.patient, &q.overdue, &q.fresh}
 }
 
 func (q *queue) len() int {
-	return q.fresh.Len() + q.overdue.Len() + q.preferred.Len() + q.deferred.Len()
+	return q.fresh.Len() + q.overdue.Len() + q.required.Len() + q.patient.Len() + q.deferred.Len()
+}
+
+func (q *queue) remove(w *waiter) {
+	if w.NewConnection {
+		q.newConnections--
+	}
+	w.moveTo(nil)
 }
 
 func (q *queue) add(w *waiter) {
+	if w.NewConnection {
+		q.newConnections++
+	}
 	if w.Required {
-		w.moveTo(&q.preferred)
+		w.moveTo(&q.required)
 	} else {
 		w.moveTo(&q.fresh)
 	}
@@ -135,7 +150,7 @@ func (q *queue) add(w *waiter) {
 // oldest returns the next waiter under rule 1, or nil if the queue is empty.
 func (q *queue) oldest() *waiter {
 	var oldest *waiter
-	for _, l := range [...]*list.List{&q.preferred, &q.overdue, &q.fresh} {
+	for _, l := range [...]*list.List{&q.required, &q.patient, &q.overdue, &q.fresh} {
 		if w := waiterOf(l.Front()); w != nil && (oldest == nil || w.since.Before(oldest.since)) {
 			oldest = w
 		}
@@ -159,16 +174,18 @@ func (q *queue) next(now time.Time, latency time.Duration) *waiter {
 	for q.fresh.Len() > 0 && now.Sub(waiterOf(q.fresh.Front()).since) >= cutoff {
 		waiterOf(q.fresh.Front()).moveTo(&q.overdue)
 	}
-	q.preferredTurn = !q.preferredTurn
+	q.turn = (q.turn + 1) % patientTurn
 	switch {
-	case q.preferred.Len() > 0 && (q.preferredTurn || q.fresh.Len()+q.overdue.Len() == 0):
-		return waiterOf(q.preferred.Front())
+	case q.turn%2 == 1 && q.required.Len() > 0:
+		return waiterOf(q.required.Front())
+	case q.turn == 0 && q.patient.Len() > 0:
+		return waiterOf(q.patient.Front())
 	case q.fresh.Len() > 0:
 		return waiterOf(q.fresh.Front())
 	case q.overdue.Len() > 0:
 		return waiterOf(q.overdue.Back())
 	}
-	return waiterOf(q.deferred.Front())
+	return q.oldest()
 }
 
 // poll updates a waiter's presence. It costs a system call.
@@ -180,10 +197,11 @@ func (q *queue) poll(now time.Time, w *waiter) {
 	case !state.HungUp:
 		w.seenAt = now
 		w.stayed = state.Waited
-	case w.stayed < briefWait:
+	case max(w.stayed, state.Stayed) < briefWait:
 		w.presence = closedAtOnce
 	default:
 		w.presence = departed
+		w.stayed = max(w.stayed, state.Stayed)
 		q.departures.add(w.seenAt.Sub(w.since) + now.Sub(w.seenAt)/2)
 	}
 }
@@ -195,13 +213,13 @@ func (q *queue) review(now time.Time, w *waiter) (drop bool) {
 	switch {
 	case w.in == &q.deferred:
 		return age >= maxDeferral
-	case patience == 0:
+	case patience == 0, w.Required:
 	case w.presence == departed && w.stayed >= clearWait && !w.Pipelined:
 		return true
 	case w.presence == departed:
 		w.moveTo(&q.deferred)
-	case w.in == &q.overdue && (w.presence == closedAtOnce || age > patience+patience/2):
-		w.moveTo(&q.preferred)
+	case w.in != &q.patient && (w.presence == closedAtOnce || age > max(2*patience, time.Second)):
+		w.moveTo(&q.patient)
 	}
 	return false
 }

@@ -30,3 +30,22 @@ func enableKeepAlive(_, _ string, c syscall.RawConn) error {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_KEEPCNT, keepAliveProbes)
 	})
 }
+
+// SetBacklog sets how many connections may wait to be accepted, up to the system's limit. It drops none that do.
+func (l DirectListener) SetBacklog(n int) {
+	if raw, err := l.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = unix.Listen(int(fd), n) }) // Accept reports a closed listener.
+	}
+}
+
+// Backlog returns how many connections wait to be accepted, or 0 if that is unknown.
+func (l DirectListener) Backlog() (n int) {
+	if raw, err := l.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+				n = int(info.Unacked)
+			}
+		})
+	}
+	return n
+}

@@ -17,6 +17,8 @@ type State struct {
 	HungUp bool
 	// ClosedAtOnce is set if it is known to have done so right after its last bytes.
 	ClosedAtOnce bool
+	// Stayed is how long after its last bytes it hung up, or 0 if that is unknown.
+	Stayed time.Duration
 }
 
 // Of returns the state of a connection. It is a system call. A simulated connection may have a method SocketState instead.

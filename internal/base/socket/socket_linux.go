@@ -35,6 +35,10 @@ func ofTCP(c *net.TCPConn) State {
 
 		ClosedAtOnce: info.State == closeWait && info.Last_data_recv <= info.Last_ack_recv+atOnceMillis,
 	}
+	unanswered := info.Last_data_sent >= info.Last_data_recv // Otherwise a later packet may have acknowledged a reply.
+	if info.State == closeWait && !s.ClosedAtOnce && unanswered && s.Waited < keepAliveSeconds*time.Second {
+		s.Stayed = time.Duration(info.Last_data_recv-info.Last_ack_recv) * time.Millisecond
+	}
 	if s.Waited >= time.Second {
 		if several, err := c.MultipathTCP(); several || err != nil {
 			return State{} // this is about one path, and the bytes may have come by another

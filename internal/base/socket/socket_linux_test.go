@@ -40,13 +40,16 @@ func TestState(t *testing.T) {
 			}
 		}
 	}
-	await("bytes wait", func(s State) bool { return s.Waited >= 50*time.Millisecond && !s.HungUp })
+	await("bytes wait", func(s State) bool { return s.Waited >= 100*time.Millisecond && !s.HungUp })
 	if s := Of(to); s.Waited > time.Since(begin)+time.Second {
 		t.Errorf("they have waited for %v, after %v", s.Waited, time.Since(begin))
 	}
 	from.Close()
 	await("the other end has hung up", func(s State) bool { return s.HungUp })
 	await("it has given up", State.GivenUp)
+	if s := Of(to); s.ClosedAtOnce || s.Stayed == 0 {
+		t.Errorf("after a wait and a close: %+v", s)
+	}
 	if s := Of(nil); s != (State{}) {
 		t.Errorf("of none: %+v", s)
 	}
