@@ -109,7 +109,7 @@ type tripSide struct {
 }
 
 // measureTrips measures single clients on all clusters at once, because they need little CPU time.
-// With many clients, the clusters take turns.
+// With many clients, the clusters take turns and are then stopped, so the busiest has the machine to itself.
 func measureTrips(ctx context.Context, sides []*tripSide, clusters []*cluster, delay time.Duration) error {
 	log.Print("measuring one client")
 	err := parallel(len(sides), func(i int) (err error) {
@@ -123,11 +123,12 @@ func measureTrips(ctx context.Context, sides []*tripSide, clusters []*cluster, d
 	if err != nil {
 		return err
 	}
-	for _, s := range sides {
+	for i, s := range slices.Backward(sides) {
 		log.Printf("measuring %d clients: %s", connections, s.system.name)
 		if s.loaded, err = s.measure(ctx, connections, 12); err != nil {
 			return err
 		}
+		clusters[i].kill()
 	}
 	return nil
 }

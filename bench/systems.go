@@ -226,8 +226,9 @@ func etcd() *system {
 			if i >= c.nodes {
 				state = "existing"
 			}
+			electionTimeout := max(time.Second, 10*c.links.far) // This is the default, or ten round trips.
 			return []string{
-				"--name", fmt.Sprint("n", i), "--data-dir", c.path("data", i),
+				"--name", fmt.Sprint("n", i), "--data-dir", c.path("data", i), "--election-timeout", fmt.Sprint(electionTimeout.Milliseconds()),
 				"--listen-client-urls", url(c, i, clientPort), "--advertise-client-urls", url(c, i, clientPort),
 				"--listen-peer-urls", url(c, i, peerPort), "--initial-advertise-peer-urls", "http://" + c.peerAddr(i),
 				"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", state,
