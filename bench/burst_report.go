@@ -112,9 +112,9 @@ func burstChart(rows []burstRow, results []burstResult) string {
 	}
 	bottom := 190*((len(names)+columns-1)/columns) + 12
 	y := float64(bottom)
-	c.text(20, y, 10, "start", "Requests per second, as a share of capacity:")
-	c.legend(240, y, gray, "offered")
-	c.legend(315, y, colors[true], "successful, pooled connections")
-	c.legend(495, y, colors[false], "successful, one connection per request")
+	c.text(20, y, 10, "start", "Requests/s, as a share of capacity:")
+	c.legend(210, y, gray, "offered")
+	c.legend(290, y, colors[true], "successful, pooled connections")
+	c.legend(480, y, colors[false], "successful, one connection per request")
 	return c.svg(240*columns, bottom+13)
 }
