@@ -38,6 +38,7 @@ type options struct {
 	failures int
 	timeline bool
 	cover    string
+	build    string
 }
 
 func main() {
@@ -51,6 +52,7 @@ func main() {
 	flag.IntVar(&o.failures, "failures", 10, "stop after this many failures")
 	flag.BoolVar(&o.timeline, "timeline", false, "print the faults, client operations and logs of the runs")
 	flag.StringVar(&o.cover, "cover", "", "write the statements that no run reaches to this `file`")
+	flag.StringVar(&o.build, "build", "", "only build the test binaries, into this existing `directory`")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	err := simulate(ctx, o, os.Stdout)
@@ -90,6 +92,10 @@ func simulate(ctx context.Context, o options, out io.Writer) error {
 		return err
 	}
 	fmt.Fprintln(out, "building the simulations with the deterministic runtime of", tc.Version)
+	if o.build != "" {
+		_, err := tc.build(ctx, o.build, false)
+		return err
+	}
 	programs, err := tc.build(ctx, dir, o.cover != "")
 	if err != nil {
 		return err
