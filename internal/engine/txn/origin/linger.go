@@ -7,6 +7,8 @@ const (
 	nearLinger = 3 * time.Millisecond
 	// maxLinger is an origin's longest wait in any cluster.
 	maxLinger = 100 * time.Millisecond
+	// slowFsync is the fsync from which a batch mostly waits for the stores.
+	slowFsync = time.Millisecond
 )
 
 // Delays is what a step of a batch waits for without using a CPU. The longer that is, the more it costs to miss a batch.
@@ -35,7 +37,7 @@ func (d Delays) ForCallers(took time.Duration) time.Duration {
 // ForOrigins returns how long an executor waits for busy origins after a batch that took some time. That covers
 // their own wait and their round trip, because they would otherwise miss every second batch.
 func (d Delays) ForOrigins(took time.Duration) time.Duration {
-	if d.Distance == 0 && d.Fsync < nearLinger {
+	if d.Distance == 0 && d.Fsync < slowFsync {
 		return Brief(took)
 	}
 	return (d.ForCallers(took+d.Distance) + d.Distance) * 5 / 4
