@@ -154,6 +154,7 @@ func (m *model) claim(s state, i, k int) {
 		e.version++
 		e.purged = false
 		c.entry = *e
+		c.peeked = false
 	default:
 		if c.drop(); x.phase != idle {
 			m.begin(&s, i, x.batch)

@@ -116,8 +116,13 @@ func TestDoctoredTracesAreRejected(t *testing.T) {
 	change := func(i int, edit func(*call)) func([]call) []call {
 		return func(t []call) []call { edit(&t[i]); return t }
 	}
+	peekAt := func(i int) func([]call) []call { return change(i, func(c *call) { c.kind = keyPeek }) }
+	if _, err := replay(sequential(peekAt(fetch)(slices.Clone(valid)))); err != nil {
+		t.Errorf("a peek that a claim confirms: %v", err)
+	}
 	for name, doctor := range map[string]func([]call) []call{
 		"no fetch":                           without(fetch),
+		"a peek that is only validated":      peekAt(epochCheck - 2),
 		"no claim":                           without(firstClaim),
 		"no validation":                      without(validation),
 		"a reply without a commit":           without(commit),

@@ -22,6 +22,9 @@ var (
 	headKey  = namespace.Internal.Key([]byte(claim.HeadName))
 )
 
+// errUnconfirmed leaves a peek open, because its entry may reach a quorum later or never.
+var errUnconfirmed = errors.New("only one replica has answered")
+
 // recorder collects the calls of one run. It is safe for concurrent use.
 type recorder struct {
 	clock atomic.Int64 // orders the beginnings and ends of calls
@@ -115,6 +118,10 @@ func (n *recordedNode) record(c call, op *kv.Op, r *kv.Result) {
 		}
 	case c.key < 0:
 		panic("the executor uses the key " + string(op.Key) + ", which the model does not have")
+	case op.Verb == kv.Get && op.Need == 1:
+		c.kind = keyPeek
+		err = errUnconfirmed
+		c.value, c.claim = parseResult(r)
 	case op.Verb == kv.Get:
 		c.kind, err = keyRead, nil
 		c.value, c.claim = parseResult(r)

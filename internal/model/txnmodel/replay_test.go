@@ -10,8 +10,8 @@ import (
 )
 
 // A trace is valid if the model has an execution that accounts for all its calls, in an order that
-// their times allow. Only model.expand changes the model's storage, caches and clients. This file
-// says which call each of its steps needs as evidence:
+// their times allow. Only model.expand changes the model's storage, caches and clients, except that
+// peeks come from the trace. This file says which call each step needs as evidence:
 //
 //   - A step that reads or writes storage, or answers a client, needs a call with the same outcome.
 //   - A step within an executor's memory needs none, and neither does a crash.
@@ -134,6 +134,12 @@ func (r *replayer) moves(p *position, open []int) []move {
 			unchanged = append(unchanged, next)
 		}
 		for slot, x := range p.executors {
+			if p.mayUsePeek(&x, c) {
+				next := move{*p, "peek"}
+				next.done[i] = true
+				next.executors[slot].keys[c.key] = cachedKey{entry: p.keys[c.key], valid: true, peeked: true, stored: x.keys[c.key].stored}
+				observed = append(observed, next)
+			}
 			if c.kind == fenceWrite && !c.refused && x.phase != down { // a crash makes room for the successor
 				next := move{*p, "crash"}
 				next.executors[slot] = executor{}
@@ -142,6 +148,18 @@ func (r *replayer) moves(p *position, open []int) []move {
 		}
 	}
 	return slices.Concat(observed, internal, unchanged)
+}
+
+// mayUsePeek reports whether a call is a peek that an executor can cache and confirm at p. A wrong peek needs no step.
+func (p *position) mayUsePeek(x *executor, c *call) bool {
+	if c.kind != keyPeek || c.epoch != uint64(x.epoch) || c.claim != (claim.ID{}) {
+		return false
+	}
+	cached := x.keys[c.key]
+	stored := p.keys[c.key]
+	isCurrent := c.value == stored.value && !stored.claim.exists()
+	mayRead := x.phase == idle || x.phase == executing
+	return isCurrent && mayRead && !cached.valid && cached.flushing == 0
 }
 
 // freeWriteSlots lifts the bound on write-backs, which then only limits those in flight.
@@ -192,7 +210,7 @@ func (r *replayer) evidence(p *position, next *state, st step, open []int) (need
 	case "executor %d takes the request of client %d":
 		return nil, slices.Contains(open, r.requests[st.b][p.clients[st.b].op])
 	case "executor %d fetches key %d", "executor %d validates key %d", "executor %d fails to validate key %d",
-		"executor %d finds a newer claim on key %d and steps down":
+		"executor %d finds a newer claim on key %d and steps down", "executor %d confirms its peek at key %d":
 		return byExecutor(keyRead, func(c *call) bool { return c.key == k && p.changesNothing(c) }), false
 	case "executor %d confirms epoch %d", "executor %d reads epoch %d and steps down":
 		return byExecutor(headRead, p.changesNothing), false
@@ -225,7 +243,8 @@ func (r *replayer) evidence(p *position, next *state, st step, open []int) (need
 		return func(c *call) bool {
 			return w.matches(c) && (c.end == never || c.refused == lost) && (c.claim != p.claimOn(c.key)) == lost
 		}, false
-	case "executor %d evicts key %d", "executor %d forgets key %d", "executor %d truncates seq %d":
+	case "executor %d evicts key %d", "executor %d forgets key %d", "executor %d truncates seq %d",
+		"executor %d finds that its peek at key %d was wrong":
 		return nil, true
 	}
 	panic(fmt.Sprintf("the replay has no rule for the step %q", st.text))

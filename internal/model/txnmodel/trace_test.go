@@ -35,6 +35,7 @@ type callKind string
 const (
 	request     callKind = "request"
 	keyRead     callKind = "read"
+	keyPeek     callKind = "peek"
 	headRead    callKind = "read of the head" // or a commit without changes, which also checks the epoch
 	claimWrite  callKind = "claim"
 	keyWrite    callKind = "write-back"
@@ -50,7 +51,7 @@ func (c call) String() string {
 	switch c.kind {
 	case request:
 		text = fmt.Sprintf("request of client %d: %+v returns %v", c.client, c.op, c.result)
-	case keyRead, claimWrite, keyWrite:
+	case keyPeek, keyRead, claimWrite, keyWrite:
 		text += fmt.Sprintf(": key %d, value %v, claim %v", c.key, c.value, c.claim)
 	case headRead, fenceWrite:
 		text += fmt.Sprint(": epoch ", c.head)
