@@ -47,7 +47,7 @@ type Gate struct {
 func New(capacity int, outage func() bool) *Gate {
 	g := &Gate{capacity: int64(capacity)}
 	for i := range g.lanes {
-		g.lanes[i].outage = outage
+		g.lanes[i].limiter.outage = outage
 	}
 	return g
 }

@@ -22,8 +22,6 @@ const (
 
 // lane admits one kind of request. Without a bound, a call that is not measured only increments two counters.
 type lane struct {
-	outage func() bool
-
 	entered, left atomic.Uint64
 	// bounded is set while limiter.limit is not 0. Only then can there be waiters.
 	bounded atomic.Bool
@@ -242,7 +240,7 @@ func (l *lane) sweep() {
 		}
 	}
 	if l.queue.len() > 0 && l.limiter.stalled(now, l.running()) {
-		l.limiter.probe(now, l.running(), l.outage())
+		l.limiter.probe(now, l.running())
 	}
 	l.dispatch(now)
 	l.scheduleSweep(now)

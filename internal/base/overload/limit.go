@@ -1,12 +1,14 @@
 package overload
 
 import (
+	"cmp"
 	"math"
 	"time"
 )
 
 // The bound follows Little's law: if calls take a time L with n in progress, n*T/L of them take the target time T.
 // Only successful calls are measured. Calls that are stuck in an outage raise n but not L, so they raise the bound.
+// So would calls in a long queue that others bypass. Without an outage, the measured throughput therefore caps it too.
 
 const (
 	// minLimit is added to every bound. It also makes nodes that share a bottleneck converge on equal shares.
@@ -48,8 +50,14 @@ func (w *window) mean() load {
 	return load{latency: max(1, w.sum.latency/time.Duration(w.samples)), running: w.sum.running / float64(w.samples)}
 }
 
+// rate returns the samples per second, not counting any idle time before the first call.
+func (w *window) rate(now time.Time) float64 {
+	return float64(w.samples) / max(minWindow, min(now.Sub(w.began), now.Sub(w.earliest))).Seconds()
+}
+
 // limiter computes the bound of one lane. It is not safe for concurrent use.
 type limiter struct {
+	outage func() bool
 	// limit is 0 while there is no bound.
 	limit  int
 	window window
@@ -122,11 +130,17 @@ func (l *limiter) adjust(now time.Time, w *window, patience time.Duration) {
 	}
 	ratio := float64(target) / float64(l.last.latency)
 	wanted := minLimit + int(math.Ceil(l.last.running*min(ratio, 2)))
-	slow := l.last.latency > min(l.base+slowDelay, target/2)
-	switch {
-	case slow && w.peak > fewCalls:
+	slow := l.last.latency > min(l.base+slowDelay, target/2) && w.peak > fewCalls
+	if slow {
 		l.slowAt = now
-		l.limit = max(wanted, min(l.limit, w.peak)*2/3) // One hiccup must not cut the throughput.
+	}
+	if now.Sub(l.slowAt) < calm/2 && !l.outage() {
+		const headroom = 1.5
+		wanted = min(wanted, minLimit+int(headroom*w.rate(now)*target.Seconds()))
+	}
+	switch {
+	case slow:
+		l.limit = max(wanted, min(cmp.Or(l.limit, w.peak), w.peak)*2/3) // One hiccup must not cut the throughput.
 	case l.limit > 0:
 		l.limit = max(l.limit, wanted)
 	}
@@ -146,10 +160,10 @@ func (l *limiter) stalled(now time.Time, running int) bool {
 
 // probe lets a few calls pass stalled ones. If they succeed quickly, that raises the bound. During an outage, the
 // stalled calls are probably stuck and not queued, so the bound quadruples.
-func (l *limiter) probe(now time.Time, running int, outage bool) {
+func (l *limiter) probe(now time.Time, running int) {
 	l.progressAt = now
 	l.limit = running + minSamples
-	if outage {
+	if l.outage() {
 		l.limit += 3 * running
 	}
 }
