@@ -95,7 +95,7 @@ func (s *Session) admit(kind overload.Kind) error {
 }
 
 // awaitWithinTimeout waits in a session with a Limit, whose client relies on no write starting after the deadline.
-// It leaves the call a tenth of the timeout.
+// It leaves the call at least a tenth of the timeout.
 func (s *Session) awaitWithinTimeout(kind overload.Kind) error {
 	from := s.Arrival
 	if from.IsZero() {

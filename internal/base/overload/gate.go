@@ -57,7 +57,7 @@ type Request struct {
 	Kind Kind
 	// Client returns the state of the client's connection. It is called from any goroutine, and must not block.
 	Client func() socket.State
-	// Deadline ends the wait, unless it is zero.
+	// Deadline ends the wait, unless it is zero. While calls are slow, the wait ends a little earlier.
 	Deadline time.Time
 	// Required is set if the call must not be refused, for example because it continues a pipeline. It is admitted
 	// at its deadline at the latest.

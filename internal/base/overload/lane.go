@@ -121,8 +121,8 @@ func (l *lane) observe(now time.Time, call *Ticket) {
 func (l *lane) wait(ctx context.Context, req Request) (Ticket, error) {
 	w := l.enqueue(req)
 	var expired <-chan time.Time
-	if !req.Deadline.IsZero() {
-		timer := time.NewTimer(time.Until(req.Deadline))
+	if !w.Deadline.IsZero() {
+		timer := time.NewTimer(time.Until(w.Deadline))
 		defer timer.Stop()
 		expired = timer.C
 	}
@@ -141,6 +141,9 @@ func (l *lane) enqueue(req Request) *waiter {
 	defer l.mu.Unlock()
 	now := time.Now()
 	w := &waiter{Request: req, since: now, seenAt: now, done: make(chan struct{})}
+	if !w.Deadline.IsZero() {
+		w.Deadline = w.Deadline.Add(-min(2*l.limiter.last.latency, w.Deadline.Sub(now)/4))
+	}
 	l.totals.Delayed++
 	l.queue.add(w)
 	l.dispatch(now)
