@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // compatColumn is a condition under which rows run. Its zero value is three healthy memory nodes with three replicas.
@@ -22,7 +23,8 @@ type compatColumn struct {
 	store           func(testing.TB) []string
 	heap            string
 	victims         []int
-	distant         bool // Such a column has only the rows with pipelineRow.
+	distant         bool          // Such a column has only the rows with pipelineRow.
+	level           feature.Level // Releases below it lack the flags.
 
 	// The functions in prepare establish the condition and verify it. The events happen at each row's "then".
 	prepare, events compatActions

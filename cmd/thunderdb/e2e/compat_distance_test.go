@@ -47,7 +47,7 @@ func distantColumns(near []*compatColumn) []*compatColumn {
 	}
 	columns := []*compatColumn{
 		{name: "healthy", baseline: true, inCI: pipelineRow},
-		{name: "per key", flags: []string{"--redis-per-key"}},
+		{name: "per key", flags: []string{"--redis-per-key"}, level: 3},
 	}
 	for _, column := range near {
 		if slices.Contains(repeated, column.name) {

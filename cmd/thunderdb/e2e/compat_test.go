@@ -43,6 +43,9 @@ func compareWithReleases(t *testing.T, column *compatColumn, rows []*compatRow) 
 	results := rowResults{}
 	compared := 0
 	for _, r := range releases[len(releases)-2:] {
+		if !r.has(column.level) {
+			continue
+		}
 		earlier := &compatBuild{t: t, column: column, program: r.program(t), release: r}
 		c := &releaseComparison{t: t, earlier: earlier, current: current, got: results}
 		compared += c.run(rows)
