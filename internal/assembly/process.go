@@ -68,7 +68,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool Pool) (*Process, 
 		return nil, err
 	}
 	p := &Process{cfg: cfg, store: store, pool: pool}
-	p.gate = overload.New(queuedPerConnection*cmp.Or(cfg.Redis.Connections, 1<<16), p.hasMemberDown)
+	p.gate = overload.New(queuedPerConnection*cmp.Or(cfg.Redis.Connections, 1<<16), p.mayLackQuorum)
 	engines, err := p.newNodeAndEngines(ctx)
 	if err != nil {
 		return nil, err
@@ -79,9 +79,14 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool Pool) (*Process, 
 	return p, nil
 }
 
-func (p *Process) hasMemberDown() bool {
+// mayLackQuorum reports whether as many members are down as half of the replicas of a key.
+func (p *Process) mayLackQuorum() bool {
 	r := p.Substrate.Ring()
-	return r != nil && len(p.Substrate.Members()) < len(r.Members())
+	if r == nil {
+		return false
+	}
+	down := len(r.Members()) - len(p.Substrate.Members())
+	return 2*down >= min(r.Copies(), len(r.Members()))
 }
 
 // newNodeAndEngines creates the node and what runs on top of it. The transaction layer comes before the node, because

@@ -42,8 +42,8 @@ type Gate struct {
 	waiting  atomic.Int64
 }
 
-// New returns a gate that refuses new requests while capacity requests are waiting. outage reports whether a
-// member is down, and must not block.
+// New returns a gate that refuses new requests while capacity requests are waiting. outage reports whether
+// some keys may have no quorum, and must not block.
 func New(capacity int, outage func() bool) *Gate {
 	g := &Gate{capacity: int64(capacity)}
 	for i := range g.lanes {

@@ -234,7 +234,7 @@ func (l *lane) sweep() {
 		for e := waiters.Front(); e != nil; {
 			w := waiterOf(e)
 			e = e.Next()
-			if now.Sub(w.seenAt) >= max(briefWait, now.Sub(w.since)/3) {
+			if now.Sub(w.seenAt) >= max(sweepInterval, now.Sub(w.since)/3) {
 				l.queue.poll(now, w)
 			}
 			if l.queue.review(now, w) {

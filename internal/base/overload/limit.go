@@ -108,8 +108,8 @@ func (l *limiter) learnBase(w *window, patience time.Duration) {
 	halved := w.earliest.After(l.referenceAt) && l.last.running <= l.reference.running/2
 	unchanged := (l.last.latency - l.reference.latency).Abs() <= l.reference.latency/5
 	switch {
-	case l.base == 0:
-		l.base = l.last.latency
+	case l.base == 0: // The first calls may be part of a burst already.
+		l.base = min(l.last.latency, slowDelay)
 	case l.last.latency < l.base:
 		l.base = (l.base + l.last.latency) / 2
 	case w.peak <= fewCalls:

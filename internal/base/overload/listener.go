@@ -11,12 +11,13 @@ import (
 
 // A new connection costs more CPU time than a small request, and clients reconnect after each timeout. That alone can
 // saturate a node. So while its CPU is saturated and enough new connections are queued already, a listener accepts
-// more only at a low rate. It also shortens the kernel's backlog, which would otherwise fill up with clients that
-// have left. The kernel ignores the excess attempts to connect, and the clients' kernels repeat them.
+// more only at a limited rate. If it falls a second behind, it also shortens the kernel's backlog, which would otherwise
+// fill up with clients that have left. The kernel ignores further attempts to connect, and clients repeat them.
 
 const (
-	// acceptsPerCPU is that rate, per second.
-	acceptsPerCPU = 500
+	// acceptsPerCPU is that rate, per second. With a short backlog, it is shortAcceptsPerCPU.
+	acceptsPerCPU      = 2000
+	shortAcceptsPerCPU = 500
 	// saturation is the fraction of its CPU limit from which a process counts as saturated.
 	saturation = 0.7
 	// paceStep is how long a listener sleeps before it checks again.
@@ -94,15 +95,18 @@ func (p *pacer) wait() {
 			p.allowance--
 			return
 		}
-		first := p.shortAt.IsZero()
-		p.shortAt = time.Now()
-		if first {
-			p.kernel.SetBacklog(p.shortBacklog())
-		}
+		began := time.Now()
 		time.Sleep(paceStep)
-		p.allowance += acceptsPerCPU * p.current.cpuLimit * min(time.Since(p.shortAt), pacePeriod).Seconds()
+		p.allowance += p.rate() * min(time.Since(began), pacePeriod).Seconds()
 		p.measure()
 	}
+}
+
+func (p *pacer) rate() float64 {
+	if p.shortAt.IsZero() {
+		return acceptsPerCPU * p.current.cpuLimit
+	}
+	return shortAcceptsPerCPU * p.current.cpuLimit
 }
 
 func (p *pacer) saturated() bool {
@@ -121,7 +125,11 @@ func (p *pacer) measure() {
 	next := period{began: time.Now(), cpuTime: p.cpuTime()}
 	p.cpusUsed = float64(next.cpuTime-p.current.cpuTime) / float64(elapsed)
 	p.acceptRate = float64(p.current.accepted) / elapsed.Seconds()
-	fallenBehind := p.kernel.Backlog() >= p.shortBacklog()
+	tolerated := max(minBacklog, int(p.acceptRate))
+	if !p.shortAt.IsZero() {
+		tolerated = p.shortBacklog() / 2
+	}
+	fallenBehind := p.kernel.Backlog() >= tolerated
 	p.current = next
 	if fallenBehind && p.congested() && p.saturated() {
 		p.shortAt = next.began

@@ -23,7 +23,7 @@ func TestPacer(t *testing.T) {
 		"busy":              {cpus: 1, backlog: 4096},
 		"remote bottleneck": {cpus: 0.3, congested: true, crowded: true},
 		"fallen behind":     {cpus: 1, backlog: 4096, congested: true, wantsShort: true},
-		"crowded":           {cpus: 1, congested: true, crowded: true, wantPaced: true, wantsShort: true},
+		"crowded":           {cpus: 1, congested: true, crowded: true, wantPaced: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
@@ -36,9 +36,9 @@ func TestPacer(t *testing.T) {
 				kernel:    kernel,
 			}
 			accept := func() (paced, short bool) {
-				for range 4000 {
+				for range 16000 {
 					p.wait()
-					time.Sleep(time.Millisecond)
+					time.Sleep(time.Millisecond / 4)
 				}
 				return p.acceptRate <= acceptsPerCPU, kernel.limit < math.MaxInt32
 			}

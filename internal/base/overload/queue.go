@@ -18,7 +18,7 @@ import (
 const (
 	// A client may have waited for its reply if it was still connected briefWait after its last byte, and clearly
 	// did after clearWait.
-	briefWait = 50 * time.Millisecond
+	briefWait = 200 * time.Millisecond
 	clearWait = 500 * time.Millisecond
 	// maxDeferral is the default request timeout, after which clients expect no write to start.
 	maxDeferral = 10 * time.Second

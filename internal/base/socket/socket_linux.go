@@ -15,7 +15,7 @@ const established = 1
 const closeWait = 8
 
 // atOnceMillis is the longest gap between the last bytes and the FIN for State.ClosedAtOnce.
-const atOnceMillis = 50
+const atOnceMillis = 200
 
 func ofTCP(c *net.TCPConn) State {
 	raw, err := c.SyscallConn()

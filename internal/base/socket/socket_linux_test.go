@@ -40,7 +40,7 @@ func TestState(t *testing.T) {
 			}
 		}
 	}
-	await("bytes wait", func(s State) bool { return s.Waited >= 100*time.Millisecond && !s.HungUp })
+	await("bytes wait", func(s State) bool { return s.Waited >= 250*time.Millisecond && !s.HungUp })
 	if s := Of(to); s.Waited > time.Since(begin)+time.Second {
 		t.Errorf("they have waited for %v, after %v", s.Waited, time.Since(begin))
 	}
