@@ -114,7 +114,7 @@ heavy: tools # heavy clients on small nodes, and counters through failures, one 
 	$(GOTEST) -count 1 -run '$(RUN_ALONE)' $(E2E)
 
 # Each part is sized for less than an hour on two CPUs. SOAK_TIME (3m) is how long a fault is repeated.
-SOAK_E2E = soak-damage soak-faults soak-topology soak-upgrades soak-rollbacks soak-releases soak-churn soak-outage soak-queues soak-clients soak-data soak-heavy soak-compose
+SOAK_E2E = soak-damage soak-faults soak-topology soak-upgrades soak-rollbacks soak-releases soak-churn soak-outage soak-queues soak-clients soak-data soak-heavy soak-burst soak-compose
 SOAK_PARTS = soak-search soak-replay soak-race soak-race-sim soak-sizes $(SOAK_E2E) thousand cross
 .PHONY: $(SOAK_PARTS)
 
@@ -164,6 +164,7 @@ soak-queues: SOAK_TESTS = JobQueuesAtLength
 soak-clients: SOAK_TESTS = (SentinelFailover|WatchMirror|BankBackups)AtLength
 soak-data: SOAK_TESTS = (LargeList|RoundTrip)AtLength
 soak-compose: SOAK_TESTS = ContainersAtLength
+soak-burst: SOAK_TESTS = BurstAtLength
 soak-heavy: SOAK_TESTS = $(HEAVY)
 $(SOAK_E2E): tools # the long end-to-end tests, under full load
 	E2E_FULL_LOAD=1 $(GOTEST) $(SOAK_LIMIT) -tags long -parallel $(SOAK_PARALLEL) -run '$(SOAK_TESTS)' -v $(E2E)

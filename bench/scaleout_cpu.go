@@ -3,50 +3,21 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"runtime"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/tool/launch"
 )
 
-// cpuGroup is the directory of a cgroup that limits the CPU time of its processes.
-type cpuGroup string
-
 // newCPUGroup creates a cgroup whose processes may use a fraction of one CPU.
-func newCPUGroup(fraction float64) (cpuGroup, error) {
-	const quota = 1000 // This is the kernel's minimum, in microseconds. It gives the shortest pauses.
-	period := int(quota / fraction)
-	parent := "/sys/fs/cgroup/cpu"
-	settings := map[string]string{"cpu.cfs_period_us": strconv.Itoa(period), "cpu.cfs_quota_us": strconv.Itoa(quota)}
-	if _, err := os.Stat("/sys/fs/cgroup/cgroup.controllers"); err == nil { // Only cgroup v2 has this file.
-		parent = "/sys/fs/cgroup"
-		settings = map[string]string{"cpu.max": fmt.Sprint(quota, " ", period)}
-	}
-	const needs = "a CPU quota needs root and the cpu controller of cgroup v1 or v2"
-	dir, err := os.MkdirTemp(parent, "thunderdb-bench-")
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", needs, err)
-	}
-	g := cpuGroup(dir)
-	for file, value := range settings {
-		if err := g.write(file, value); err != nil {
-			return "", errors.Join(fmt.Errorf("%s: %w", needs, err), g.Remove())
-		}
-	}
-	return g, nil
+func newCPUGroup(fraction float64) (launch.CPUGroup, error) {
+	const quota = time.Millisecond // This is the kernel's minimum. It gives the shortest pauses.
+	return launch.NewCPUGroup(quota, time.Duration(float64(quota)/fraction))
 }
-
-func (g cpuGroup) write(file, value string) error {
-	return os.WriteFile(filepath.Join(string(g), file), []byte(value), 0o600)
-}
-
-// Remove removes the group, whose processes must have exited.
-func (g cpuGroup) Remove() error { return os.Remove(string(g)) }
 
 // limitCPU gives each node a fraction of one CPU.
 func (c *cluster) limitCPU(fraction float64) error {
@@ -57,7 +28,7 @@ func (c *cluster) limitCPU(fraction float64) error {
 		}
 		c.groups = append(c.groups, g)
 		for _, pid := range c.processesOf(node) {
-			if err := g.write("cgroup.procs", strconv.Itoa(pid)); err != nil {
+			if err := g.Add(pid); err != nil {
 				return err
 			}
 		}

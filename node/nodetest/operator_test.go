@@ -302,6 +302,13 @@ var remedies = []struct {
 		o.wipe(a.Nodes()[0])
 		return true
 	}},
+	{remedy.ReduceLoad, func(o *operator, a advice) bool {
+		if a.problem.Kind != problemkind.Overloaded {
+			return false
+		}
+		o.pass(5 * time.Second) // The report outlasts the load.
+		return true
+	}},
 	{remedy.Wait, func(o *operator, _ advice) bool {
 		o.pass(replaceAfter)
 		return true

@@ -1,0 +1,84 @@
+package bursttest
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+)
+
+const (
+	probeTimeout = 5 * time.Second
+	// clearsWithin is how long after the last request status may still report overload.
+	clearsWithin = 10 * time.Second
+)
+
+// get fetches a path on a new connection, and fails the test unless that succeeds. It decodes the body into doc, unless that is nil.
+func (r *trial) get(node int, path string, doc any) {
+	c := http.Client{Timeout: probeTimeout, Transport: &http.Transport{
+		DisableKeepAlives: true,
+		DialContext:       func(context.Context, string, string) (net.Conn, error) { return r.HTTP(node) },
+	}}
+	response, err := c.Get("http://localhost" + path)
+	if err != nil {
+		r.t.Errorf("node %d: %v", node, err)
+		return
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err == nil && doc != nil {
+		err = json.Unmarshal(body, doc)
+	}
+	if err != nil || response.StatusCode != http.StatusOK {
+		r.t.Errorf("%s of node %d: %s, %s, %v", path, node, response.Status, body, err)
+	}
+}
+
+// overloaded reports whether the status of the last node shows overload. Any other fault fails the test.
+func (r *trial) overloaded() (found bool) {
+	var status client.Cluster
+	r.get(r.Nodes-1, "/v1/cluster", &status)
+	for _, p := range status.Problems {
+		switch {
+		case p.Kind == problemkind.Overloaded:
+			found = status.State == client.StateDegraded
+		case p.State != client.StateOK, p.Kind == problemkind.RecentlySlow:
+			r.t.Errorf("status says: %s", p.What)
+		}
+	}
+	return found
+}
+
+// watch acts as a load balancer and an operator during the burst and the recovery.
+func (r *trial) watch() {
+	var inStatus, inTop bool
+	for began := time.Now(); time.Since(began) < burstLength+recovery; time.Sleep(time.Second) {
+		for node := range r.Nodes {
+			r.get(node, "/readyz", nil)
+		}
+		if r.overloaded() && !inTop {
+			inStatus = true
+			var top client.Top
+			r.get(0, "/v1/top", &top)
+			inTop = slices.ContainsFunc(top.Findings, func(f client.Finding) bool { return f.Kind == "overload" })
+		}
+	}
+	if !inTop {
+		r.t.Errorf("top did not report the overload; status did: %t", inStatus)
+	}
+}
+
+func (r *trial) awaitOK() {
+	for began := time.Now(); r.overloaded(); time.Sleep(time.Second) {
+		if time.Since(began) > clearsWithin {
+			r.t.Errorf("status still reports overload %v after the last request", clearsWithin)
+			return
+		}
+	}
+}
