@@ -14,8 +14,9 @@ type cpuMeter struct {
 }
 
 type cpuReading struct {
-	at   time.Time
-	used time.Duration
+	at    time.Time
+	used  time.Duration
+	limit float64
 }
 
 // measure returns the usage in the window that ends now. It asks the system at most once a second.
@@ -24,7 +25,7 @@ func (m *cpuMeter) measure(now time.Time) slowness.CPUUsage {
 		return m.usage
 	}
 	user, system, _ := process.CPUTime() // If it is unknown, the node never counts as busy.
-	latest := cpuReading{at: now, used: time.Duration(user + system)}
+	latest := cpuReading{at: now, used: time.Duration(user + system), limit: process.CPULimit()}
 	m.readings = append(m.readings, latest)
 	for now.Sub(m.readings[0].at) > slowness.Window {
 		m.readings = m.readings[1:]
@@ -32,7 +33,10 @@ func (m *cpuMeter) measure(now time.Time) slowness.CPUUsage {
 	first := m.readings[0]
 	m.usage = slowness.CPUUsage{
 		Used:  (latest.used - first.used).Seconds() / max(1, now.Sub(first.at).Seconds()),
-		Limit: process.CPULimit(), // A quota can change while the process runs.
+		Limit: latest.limit,
+	}
+	for _, r := range m.readings { // If a quota has just been raised, the window's delays are those of the old one.
+		m.usage.Limit = min(m.usage.Limit, r.limit)
 	}
 	return m.usage
 }
