@@ -54,9 +54,13 @@ func newPacedCluster(t *testing.T, perEntry time.Duration) bursttest.Cluster {
 	c.AwaitSettled()
 	c.Pass(10 * time.Second) // The owners come to trust their own replicas.
 	return bursttest.Cluster{
-		Nodes:     len(three),
-		Redis:     func(node int) (net.Conn, error) { return c.process(three[node]).redis.connectAsSocket() },
-		HTTP:      func(node int) (net.Conn, error) { return c.process(three[node]).http.connectAsSocket() },
+		Nodes: len(three),
+		Redis: func(node int, _ time.Duration) (net.Conn, error) {
+			return c.process(three[node]).redis.connectAsSocket()
+		},
+		HTTP: func(node int, _ time.Duration) (net.Conn, error) {
+			return c.process(three[node]).http.connectAsSocket()
+		},
 		Takeovers: c.takeovers,
 	}
 }

@@ -25,11 +25,14 @@ func TestBurstAtLength(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := startWithLittleCPU(t, test.onDisk)
-			dialer := net.Dialer{Timeout: 5 * time.Second}
 			cluster := bursttest.Cluster{
-				Nodes:     len(nodes),
-				Redis:     func(i int) (net.Conn, error) { return dialer.Dial("tcp", nodes[i].ip+":6379") },
-				HTTP:      func(i int) (net.Conn, error) { return dialer.Dial("tcp", strings.TrimPrefix(nodes[i].base, "http://")) },
+				Nodes: len(nodes),
+				Redis: func(i int, timeout time.Duration) (net.Conn, error) {
+					return net.DialTimeout("tcp", nodes[i].ip+":6379", timeout)
+				},
+				HTTP: func(i int, timeout time.Duration) (net.Conn, error) {
+					return net.DialTimeout("tcp", strings.TrimPrefix(nodes[i].base, "http://"), timeout)
+				},
 				Takeovers: func() int64 { return timesLogged(nodes, "is now the transaction executor") },
 			}
 			bursttest.Run(t, cluster, bursttest.Burst{Keys: test.keys, Through: test.through, Timeout: 3 * time.Second})

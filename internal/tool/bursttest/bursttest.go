@@ -22,10 +22,13 @@ const (
 	patience = 2 * time.Minute
 )
 
-// Cluster connects to nodes, which are numbered from 0.
+// Dial connects to a node. Nodes are numbered from 0.
+type Dial func(node int, timeout time.Duration) (net.Conn, error)
+
+// Cluster is the cluster under test.
 type Cluster struct {
 	Nodes       int
-	Redis, HTTP func(node int) (net.Conn, error)
+	Redis, HTTP Dial
 	// Takeovers returns how often any node has become an executor.
 	Takeovers func() int64
 }

@@ -52,13 +52,14 @@ func (r *trial) command(id int64) string {
 }
 
 // exchange sends a request on a new connection, and returns the first lines of the reply.
-func exchange(dial func(int) (net.Conn, error), node int, request string, lines int, timeout time.Duration) (string, error) {
-	conn, err := dial(node)
+func exchange(dial Dial, node int, request string, lines int, timeout time.Duration) (string, error) {
+	deadline := time.Now().Add(timeout)
+	conn, err := dial(node, timeout)
 	if err != nil {
 		return "", err
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
+	if err := conn.SetDeadline(deadline); err != nil {
 		return "", err
 	}
 	// A simulated connection has no buffer, so the replies must be read meanwhile. A failure shows in them.
@@ -126,7 +127,7 @@ func (r *trial) writePipeline() error {
 
 func (r *trial) writeAndClose() error {
 	id := r.lastID.Add(1)
-	conn, err := r.Redis(r.nodeOf(id))
+	conn, err := r.Redis(r.nodeOf(id), patience)
 	if err != nil {
 		return err
 	}

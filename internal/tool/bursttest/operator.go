@@ -23,7 +23,7 @@ const (
 func (r *trial) get(node int, path string, doc any) {
 	c := http.Client{Timeout: probeTimeout, Transport: &http.Transport{
 		DisableKeepAlives: true,
-		DialContext:       func(context.Context, string, string) (net.Conn, error) { return r.HTTP(node) },
+		DialContext:       func(context.Context, string, string) (net.Conn, error) { return r.HTTP(node, probeTimeout) },
 	}}
 	response, err := c.Get("http://localhost" + path)
 	if err != nil {
