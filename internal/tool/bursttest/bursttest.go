@@ -4,6 +4,7 @@ package bursttest
 
 import (
 	"net"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -57,9 +58,10 @@ type Result struct {
 type trial struct {
 	Cluster
 	Burst
-	t       *testing.T
-	clients sync.WaitGroup
-	lastID  atomic.Int64
+	t        *testing.T
+	operator []*http.Client // by node
+	clients  sync.WaitGroup
+	lastID   atomic.Int64
 
 	mu       sync.Mutex // It guards outcomes.
 	outcomes map[outcome][]int64
@@ -75,6 +77,7 @@ func Run(t *testing.T, c Cluster, b Burst) Result {
 	t.Helper()
 	r := &trial{Cluster: c, Burst: b, t: t, outcomes: map[outcome][]int64{}}
 	result := Result{Capacity: r.calibrate()}
+	r.connectOperator()
 	if r.overloaded() {
 		t.Errorf("%d clients that wait for their replies count as overload", calibrationClients)
 	}

@@ -19,13 +19,23 @@ const (
 	clearsWithin = 10 * time.Second
 )
 
-// get fetches a path on a new connection, and fails the test unless that succeeds. It decodes the body into doc, unless that is nil.
+// connectOperator gives each node an HTTP client. It keeps its connection if the burst is on the same port, where new
+// connections may have to wait.
+func (r *trial) connectOperator() {
+	for node := range r.Nodes {
+		c := &http.Client{Timeout: probeTimeout, Transport: &http.Transport{
+			DisableKeepAlives: r.Keys > 0,
+			DialContext:       func(context.Context, string, string) (net.Conn, error) { return r.HTTP(node, probeTimeout) },
+		}}
+		r.t.Cleanup(c.CloseIdleConnections)
+		r.operator = append(r.operator, c)
+		r.get(node, "/readyz", nil)
+	}
+}
+
+// get fetches a path, and fails the test unless that succeeds. It decodes the body into doc, unless that is nil.
 func (r *trial) get(node int, path string, doc any) {
-	c := http.Client{Timeout: probeTimeout, Transport: &http.Transport{
-		DisableKeepAlives: true,
-		DialContext:       func(context.Context, string, string) (net.Conn, error) { return r.HTTP(node, probeTimeout) },
-	}}
-	response, err := c.Get("http://localhost" + path)
+	response, err := r.operator[node].Get("http://localhost" + path)
 	if err != nil {
 		r.t.Errorf("node %d: %v", node, err)
 		return
