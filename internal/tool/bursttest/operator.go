@@ -58,6 +58,7 @@ func (r *trial) overloaded() (found bool) {
 		switch {
 		case p.Kind == problemkind.Overloaded:
 			found = status.State == client.StateDegraded
+		case p.Kind == problemkind.HintedHandoff: // A quorum does not wait for the third replica, which may catch up from hints.
 		case p.State != client.StateOK, p.Kind == problemkind.RecentlySlow:
 			r.t.Errorf("status says: %s", p.What)
 		}
