@@ -53,7 +53,7 @@ func (tx *Tx) Perform(op *kv.Op) kv.Result {
 	switch {
 	case op.Verb == kv.Get:
 		return tx.read(op, old)
-	case op.If != nil && !op.If.Holds(old, tx.Now()):
+	case op.If != nil && !tx.Holds(op.Key, op.If):
 		return kv.Result{Entry: described(old), Err: kv.ErrPrecondition}
 	case op.Verb == kv.Put:
 		tx.Set(op.Key, op.Entry)

@@ -240,7 +240,15 @@ func (tx *Tx) Get(key []byte) *kv.Entry {
 }
 
 // Holds reports whether a condition is true of a key.
-func (tx *Tx) Holds(key []byte, c *kv.Condition) bool { return c.Holds(tx.Entry(key), tx.w.now) }
+func (tx *Tx) Holds(key []byte, c *kv.Condition) bool {
+	k := tx.key(key)
+	tx.noteVersionRead(k)
+	holds := c.Holds(tx.visible(k), tx.w.now)
+	if holds && k != nil && c.Tombstones {
+		k.WatchedSince = earliest(k.WatchedSince, max(1, c.Since))
+	}
+	return holds
+}
 
 // Expired returns the expiry that a Set of a key would have to report, or 0; see kv.Result.Expired.
 func (tx *Tx) Expired(key []byte) int64 { return opkind.Unreported(tx.visible(tx.key(key)), tx.w.now) }

@@ -96,13 +96,13 @@ func (k *Key) HandOff(to claim.Journal) {
 // diverts blind writes for a while.
 func (k *Key) ClaimOp(id claim.ID, contended bool, now int64) kv.Op {
 	c := claim.Claim{ID: id, Contended: contended, Entry: k.Entry}
-	op := kv.Op{Verb: kv.Put, Entry: c.Stored(), If: k.unchanged(now)}
+	op := kv.Op{Verb: kv.Put, Entry: c.Stored(), If: k.unchanged(contended, now)}
 	op.Version.Time = k.Current().Version.Time + 1 // the coordinator must not reuse the time of an older ballot
 	return op
 }
 
 // unchanged returns the condition that an unclaimed key is as it was read.
-func (k *Key) unchanged(now int64) *kv.Condition {
+func (k *Key) unchanged(contended bool, now int64) *kv.Condition {
 	c := &kv.Condition{Matches: true, Match: []kv.Version{k.Stored}, Tombstones: true}
 	hasEntry := k.Stored.Written()
 	switch {
@@ -111,6 +111,10 @@ func (k *Key) unchanged(now int64) *kv.Condition {
 		c.NoneMatchAny = k.Entry.Deleted
 	case k.Peeked: // The replica may have missed a write and its purge or flush, which WATCH must notice.
 		c.Since = ceilMillis(k.Stored)
+	case !hasEntry && k.WatchedSince != 0 && !contended:
+		// The cache may have missed them too. A contended key is exempt, because its claim would otherwise keep
+		// failing while its coordinator has a higher GC threshold than this node.
+		c.Since = max(k.WatchedSince, ceilMillis(k.Stored))
 	case !hasEntry:
 		c.Since = now + time.Hour.Milliseconds() // it matches any key without an entry
 	}

@@ -23,6 +23,8 @@ type Key struct {
 	Pinned bool
 	// Peeked is set if the key was read from one replica, until a quorum has confirmed it. It is never set between batches.
 	Peeked bool
+	// WatchedSince is the earliest kv.Condition.Since of the watches that have found the key unchanged, or 0.
+	WatchedSince int64
 	// Readahead is nil unless the key's writers have missed other keys.
 	Readahead *Readahead
 
