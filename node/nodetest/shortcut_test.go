@@ -262,6 +262,24 @@ func TestShortcutWritesATombstoneForAMissingKey(t *testing.T) {
 	})
 }
 
+func TestMultiThatDeletesAMissingKeyAbortsNoWatch(t *testing.T) {
+	t.Parallel()
+	distantRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		_, others := c.startShortcuts()
+		watcher := c.dial(others[1])
+		defer watcher.close()
+		for key, length := range map[string]int{"alone": 0, "shortcut": 3} {
+			watcher.pipeline([]string{"WATCH", key})
+			commands, want := shortPipeline(key)
+			commands = append(commands[:length], []string{"MULTI"}, []string{"DEL", key}, []string{"GET", "other"}, []string{"EXEC"})
+			c.expectPipeline(others[0], commands, append(want[:length], "OK", "QUEUED", "QUEUED", "[0 nil]"))
+			if got := watcher.multi([]string{"INCR", key}); got != "[1]" {
+				t.Errorf("%s: EXEC returned %s", key, got)
+			}
+		}
+	})
+}
+
 func TestReadFromOneReplicaNeedsNoExecutor(t *testing.T) {
 	t.Parallel()
 	distantRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {

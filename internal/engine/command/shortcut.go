@@ -39,13 +39,18 @@ func (e *Engine) runShortcut(tx *txn.Tx, args [][]byte) ([]byte, error) {
 		return nil, err
 	}
 	var lookups Lookups
+	isMulti := len(j.Steps) > 1
 	for _, step := range j.Steps {
 		row, err := e.commands.Find(step.Args)
 		if err != nil || row.data == nil || row.data.Authorize(j.Grant, step.DB, step.Args) != nil {
 			return nil, errNoShortcut
 		}
+		access := row.data.Access
+		if isMulti && access == Remove { // A MULTI writes no tombstone for a missing key, which would abort its watchers.
+			access = Modify
+		}
 		for key := range row.Keys.Of(step.Args) {
-			if len(key) == 0 || len(key) > MaxKey || !prepareShortcut(tx, row.data.Access, step.DB.Key(key), &lookups) {
+			if len(key) == 0 || len(key) > MaxKey || !prepareShortcut(tx, access, step.DB.Key(key), &lookups) {
 				return nil, errNoShortcut
 			}
 		}
@@ -55,7 +60,7 @@ func (e *Engine) runShortcut(tx *txn.Tx, args [][]byte) ([]byte, error) {
 		return nil, err
 	}
 	replies, err := out.join()
-	if len(j.Steps) > 1 { // The lookups of a MULTI do not count.
+	if isMulti { // The lookups of a MULTI do not count.
 		lookups = Lookups{}
 	}
 	var answer txn.Encoder
