@@ -21,6 +21,7 @@ func TestClusterServesThroughABurst(t *testing.T) {
 		bursttest.Burst
 		refusals bool
 	}{
+		"SET":                 {Burst: bursttest.Burst{Keys: 1, Through: all, Timeout: 3 * time.Second}},
 		"MSET at one node":    {Burst: bursttest.Burst{Keys: 2, Through: all[1:2], Timeout: 3 * time.Second}},
 		"PUT":                 {Burst: bursttest.Burst{Through: all, Timeout: 3 * time.Second}},
 		"PUT without timeout": {Burst: bursttest.Burst{Through: all, Timeout: time.Minute}, refusals: true},

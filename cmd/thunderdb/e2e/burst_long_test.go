@@ -19,8 +19,9 @@ func TestBurstAtLength(t *testing.T) {
 		keys    int
 		through []int
 	}{
-		"MSET in memory":          {keys: 40, through: []int{0, 1, 2}},
-		"PUT on disk at one node": {onDisk: true, through: []int{2}},
+		"MSET in memory":           {keys: 40, through: []int{0, 1, 2}},
+		"MSET on disk at one node": {onDisk: true, keys: 40, through: []int{1}},
+		"PUT on disk at one node":  {onDisk: true, through: []int{2}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := startWithLittleCPU(t, test.onDisk)

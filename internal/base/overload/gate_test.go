@@ -118,6 +118,17 @@ func TestBurst(t *testing.T) {
 	}
 }
 
+func TestBurstIsBoundedBeforeItsFirstReply(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.distance.Store(int64(4 * time.Second))
+		w.offer(capacity, 3*time.Second, forever)
+		if s := w.gate.Stats(); s.Running > capacity {
+			t.Errorf("more than the first second's calls were admitted: %+v", s)
+		}
+		w.distance.Store(0)
+	})
+}
+
 func TestOnlyAbandonedRequestsAreDropped(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.offer(3*capacity, 4*time.Second, time.Second)

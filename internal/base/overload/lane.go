@@ -47,7 +47,7 @@ func (l *lane) running() int {
 
 func (l *lane) tryEnter() Ticket {
 	if !l.bounded.Load() {
-		return l.enter()
+		return l.enterUnbounded()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -62,6 +62,17 @@ func (l *lane) tryEnter() Ticket {
 		return Ticket{}
 	}
 	return l.enter()
+}
+
+func (l *lane) enterUnbounded() Ticket {
+	ticket := l.enter()
+	if ticket.running >= manyCalls { // Only measured calls have this count.
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.limiter.checkPileUp(ticket.began, ticket.running, l.left.Load())
+		l.bounded.Store(l.limiter.limit > 0)
+	}
+	return ticket
 }
 
 func (l *lane) congested() bool { return l.queue.len() > 0 || time.Since(l.limiter.slowAt) < calm }
@@ -101,7 +112,7 @@ func (l *lane) leave(t *Ticket, measure bool) {
 }
 
 func (l *lane) observe(now time.Time, call *Ticket) {
-	density, ended := l.limiter.observe(now, call, l.running(), l.queue.departures.patience())
+	density, ended := l.limiter.observe(now, call, l.running(), l.queue.departures.allowedLatency())
 	if !ended {
 		return
 	}
@@ -111,7 +122,7 @@ func (l *lane) observe(now time.Time, call *Ticket) {
 	l.bounded.Store(l.limiter.limit > 0)
 	l.sparse.Store(l.limiter.limit == 0 && density >= minSamples*sparseStride)
 	if l.queue.len() > 0 && l.limiter.slowAt.Equal(now) {
-		if now.Sub(l.congestedAt) >= reportFor {
+		if now.Sub(l.congestedAt) >= reportFor+l.limiter.last.latency {
 			l.congestedFrom = now
 		}
 		l.congestedAt = now
@@ -224,7 +235,7 @@ func (l *lane) scheduleSweep(now time.Time) {
 	}
 }
 
-// sweep looks for clients that have left, and for stuck calls. It polls a connection less often as its wait grows.
+// sweep looks for clients that have left, and for stuck calls.
 func (l *lane) sweep() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -234,7 +245,7 @@ func (l *lane) sweep() {
 		for e := waiters.Front(); e != nil; {
 			w := waiterOf(e)
 			e = e.Next()
-			if now.Sub(w.seenAt) >= max(sweepInterval, now.Sub(w.since)/3) {
+			if l.queue.pollIsDue(now, w) {
 				l.queue.poll(now, w)
 			}
 			if l.queue.review(now, w) {
@@ -255,10 +266,18 @@ func (l *lane) countRefusal() {
 	l.totals.Refused++
 }
 
+// reportedFor returns how long overload is reported after its last sign. Slow calls give a sign only when they end.
+func (l *lane) reportedFor() time.Duration {
+	if l.queue.len() == 0 {
+		return reportFor
+	}
+	return reportFor + l.limiter.last.latency
+}
+
 func (l *lane) addStats(s *Stats) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.congestedAt.Sub(l.congestedFrom) >= reportAfter && time.Since(l.congestedAt) < reportFor {
+	if l.congestedAt.Sub(l.congestedFrom) >= reportAfter && time.Since(l.congestedAt) < l.reportedFor() {
 		s.Overloaded = true
 	}
 	if w := l.queue.oldest(); w != nil {

@@ -15,8 +15,13 @@ const (
 	minLimit = 4
 	// fewCalls is how many calls in progress are not taken for a queue.
 	fewCalls = 8
-	// maxDelay is how long admitted calls may queue inside the cluster.
-	maxDelay = 500 * time.Millisecond
+	// manyCalls is how many calls in progress start a bound if none of them ends.
+	manyCalls = 32
+	// usualDelay is how long admitted calls may queue inside the cluster while clients stay. While they leave, it
+	// follows their patience, between minDelay and maxDelay.
+	usualDelay = 500 * time.Millisecond
+	minDelay   = 250 * time.Millisecond
+	maxDelay   = 2 * time.Second
 	// slowDelay is the queueing from which there is a bound. It is lower, because measurements lag.
 	slowDelay = 150 * time.Millisecond
 	// A window of measurements has at least this duration and this many samples.
@@ -72,11 +77,31 @@ type limiter struct {
 	slowAt time.Time
 	// progressAt is the time of the last success or probe.
 	progressAt time.Time
+	// pileUp is when many calls were first seen in progress since the last one ended.
+	pileUp struct {
+		since time.Time
+		ended uint64
+	}
 }
 
-// observe records a successful call. If that ends a window, it returns the window's samples per minWindow. patience
-// is how long clients wait before they leave, or 0 if they stay.
-func (l *limiter) observe(now time.Time, call *Ticket, running int, patience time.Duration) (density int, ended bool) {
+// checkPileUp starts a bound if many calls are in progress and none ends. Without it, a sudden burst could be admitted
+// whole before its first slow reply. ended counts all calls that have ended.
+func (l *limiter) checkPileUp(now time.Time, running int, ended uint64) {
+	if l.pileUp.since.IsZero() || l.pileUp.ended != ended {
+		l.pileUp.since = now
+		l.pileUp.ended = ended
+	}
+	if l.limit > 0 || now.Sub(l.pileUp.since) < 2*l.base+minDelay || l.outage() {
+		return
+	}
+	l.limit = running + fewCalls
+	l.slowAt = now
+	l.progressAt = now
+}
+
+// observe records a successful call. If that ends a window, it returns the window's samples per minWindow. allowed
+// is how long a call may take so that its client stays, or 0 if clients stay anyway.
+func (l *limiter) observe(now time.Time, call *Ticket, running int, allowed time.Duration) (density int, ended bool) {
 	l.progressAt = now
 	w := &l.window
 	w.samples++
@@ -96,14 +121,14 @@ func (l *limiter) observe(now time.Time, call *Ticket, running int, patience tim
 	}
 	density = int(time.Duration(w.samples) * minWindow / elapsed)
 	l.last = w.mean()
-	l.learnBase(w, patience)
-	l.adjust(now, w, patience)
+	l.learnBase(w, allowed)
+	l.adjust(now, w, allowed)
 	l.window = window{began: now}
 	return density, true
 }
 
 // learnBase updates base from the last window.
-func (l *limiter) learnBase(w *window, patience time.Duration) {
+func (l *limiter) learnBase(w *window, allowed time.Duration) {
 	// The latency has another cause than load, such as distance, if halving the load has not changed it.
 	halved := w.earliest.After(l.referenceAt) && l.last.running <= l.reference.running/2
 	unchanged := (l.last.latency - l.reference.latency).Abs() <= l.reference.latency/5
@@ -114,7 +139,7 @@ func (l *limiter) learnBase(w *window, patience time.Duration) {
 		l.base = (l.base + l.last.latency) / 2
 	case w.peak <= fewCalls:
 		l.base += (l.last.latency - l.base) / 8
-	case halved && unchanged && patience == 0:
+	case halved && unchanged && allowed == 0:
 		l.base = l.last.latency
 	}
 	if halved {
@@ -123,10 +148,10 @@ func (l *limiter) learnBase(w *window, patience time.Duration) {
 }
 
 // adjust sets the bound from the last window.
-func (l *limiter) adjust(now time.Time, w *window, patience time.Duration) {
-	target := 2*l.base + maxDelay
-	if patience > 0 {
-		target = max(min(patience/2, target), l.base+maxDelay/2)
+func (l *limiter) adjust(now time.Time, w *window, allowed time.Duration) {
+	target := 2*l.base + usualDelay
+	if allowed > 0 {
+		target = l.base + min(max(allowed-l.base, minDelay), maxDelay)
 	}
 	ratio := float64(target) / float64(l.last.latency)
 	wanted := minLimit + int(math.Ceil(l.last.running*min(ratio, 2)))

@@ -27,6 +27,9 @@ const (
 	minDepartures      = 4
 	servedPerDeparture = 20
 	patientTurn        = 8
+	// Beyond shortQueue waiters, only one in sampleStride is polled often.
+	shortQueue   = 64
+	sampleStride = 8
 	// halfLife is how quickly departures are forgotten.
 	halfLife = time.Second
 )
@@ -49,6 +52,8 @@ type waiter struct {
 	element *list.Element
 
 	presence presence
+	// sampled is set if the connection is polled often enough to time the client's departure.
+	sampled bool
 	// seenAt is when the client was last seen connected, and stayed is how long after its last byte that was.
 	seenAt time.Time
 	stayed time.Duration
@@ -110,6 +115,18 @@ func (d *departures) patience() time.Duration {
 	return d.meanWait
 }
 
+// flooded reports whether more clients leave than are served.
+func (d *departures) flooded() bool { return d.left > d.served }
+
+// allowedLatency returns the part of the clients' patience that a call may use, or 0 if few leave. More is better for
+// the throughput, because batches are then larger. In a flood the newest request runs first, so it has hardly waited.
+func (d *departures) allowedLatency() time.Duration {
+	if d.flooded() {
+		return d.patience() / 2
+	}
+	return d.patience() / 3
+}
+
 // queue holds the waiters of one lane. It is not safe for concurrent use.
 type queue struct {
 	// A waiter starts in fresh, or in required. Rule 2 moves it to overdue, rule 3 to patient,
@@ -117,6 +134,7 @@ type queue struct {
 	fresh, required, overdue, patient, deferred list.List
 
 	newConnections int
+	added          int
 	turn           int
 	departures     departures
 }
@@ -137,6 +155,8 @@ func (q *queue) remove(w *waiter) {
 }
 
 func (q *queue) add(w *waiter) {
+	q.added++
+	w.sampled = q.len() < shortQueue || q.added%sampleStride == 0
 	if w.NewConnection {
 		q.newConnections++
 	}
@@ -168,7 +188,7 @@ func (q *queue) next(now time.Time, latency time.Duration) *waiter {
 		return q.oldest()
 	}
 	cutoff := min(patience*3/4, patience-2*latency)
-	if q.departures.left > q.departures.served {
+	if q.departures.flooded() {
 		cutoff = 0
 	}
 	for q.fresh.Len() > 0 && now.Sub(waiterOf(q.fresh.Front()).since) >= cutoff {
@@ -188,6 +208,16 @@ func (q *queue) next(now time.Time, latency time.Duration) *waiter {
 	return q.oldest()
 }
 
+// pollIsDue spaces the polls of a connection further as its wait grows. Unless it is sampled, it is not polled between
+// clearWait and the time at which clients usually leave.
+func (q *queue) pollIsDue(now time.Time, w *waiter) bool {
+	age := now.Sub(w.since)
+	if patience := q.departures.patience(); !w.sampled && patience > 2*clearWait && age < patience*9/8 {
+		return age >= clearWait && w.seenAt.Sub(w.since) < clearWait
+	}
+	return now.Sub(w.seenAt) >= max(sweepInterval, age/3)
+}
+
 // poll updates a waiter's presence. It costs a system call.
 func (q *queue) poll(now time.Time, w *waiter) {
 	if w.Required || w.presence != connected {
@@ -202,7 +232,11 @@ func (q *queue) poll(now time.Time, w *waiter) {
 	default:
 		w.presence = departed
 		w.stayed = max(w.stayed, state.Stayed)
-		q.departures.add(w.seenAt.Sub(w.since) + now.Sub(w.seenAt)/2)
+		if uncertainty := now.Sub(w.seenAt); w.sampled || q.departures.patience() == 0 {
+			q.departures.add(now.Sub(w.since) - uncertainty/2)
+		} else {
+			q.departures.left++
+		}
 	}
 }
 
