@@ -143,6 +143,7 @@ func (l *lane) leave(p *pending) (why error, left bool) {
 	}
 	l.open()
 	l.settle()
+	l.dispatchInBackground(time.Now()) // Calls that waited behind p may have entered the queue.
 	if sent {
 		why = nil
 	}

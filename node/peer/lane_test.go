@@ -57,6 +57,7 @@ func TestLeavingMakesRoom(t *testing.T) {
 	defer c.Close()
 	l := c.lanes.all()[Reads]
 	first := waitingIn(l, 60, 40)[0]
+	l.running = true
 	late := &pending{size: 60, place: atDoor}
 	l.door = append(l.door, late)
 	if why, left := l.leave(first); why == nil || !left {

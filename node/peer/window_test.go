@@ -280,3 +280,31 @@ func TestExtraConnectionsDoNotHideASilentMainConnection(t *testing.T) {
 		}
 	})
 }
+
+func TestCallBehindACancelledOneUsesTheIdleMainConnection(t *testing.T) {
+	withDistantPeer(t, currentRelease(), func(t *testing.T, p *distantPeer) {
+		const queueBytes = 4 << 10
+		p.cfg.QueueBytes = queueBytes
+		p.onServe = func(call *Call) {
+			if string(call.Ops[0].Key) == "on an extra connection" {
+				time.Sleep(20 * windowTestTrip)
+			}
+		}
+		var callers sync.WaitGroup
+		defer callers.Wait()
+		start := func(ctx context.Context, op kv.Op) {
+			callers.Go(func() { _ = p.Do(ctx, callOf(Writes, op)) })
+			synctest.Wait()
+		}
+		start(t.Context(), put("on the main connection", ""))
+		start(t.Context(), put("on an extra connection", ""))
+		brief, cancel := context.WithTimeout(t.Context(), 2*windowTestTrip)
+		defer cancel()
+		start(brief, put("too large for the queue", string(make([]byte, queueBytes))))
+
+		began := time.Now()
+		if err := p.Do(t.Context(), callOf(Writes, put("k", ""))); err != nil || time.Since(began) > 3*windowTestTrip {
+			t.Errorf("the call took %v: %v", time.Since(began), err)
+		}
+	})
+}
