@@ -122,3 +122,24 @@ func TestOnlyConsistentlySlowFsyncsMakeWritesWait(t *testing.T) {
 		}
 	}
 }
+
+func TestPeerWithErraticRoundTripsIsNotPreferred(t *testing.T) {
+	t.Parallel()
+	near := linkAt(2 * ms)
+	var erratic Link
+	for _, roundTrip := range []time.Duration{20 * ms, 80 * ms, 45 * ms, 200 * ms} {
+		erratic.Sample(near.now, roundTrip)
+	}
+	var table Table
+	table.SetLinks(map[string]*Link{"near": &near.Link, "erratic": &erratic})
+	table.Refresh(near.now)
+	if table.Nearer("erratic", "near") || !table.Nearer("near", "erratic") {
+		t.Error("reads do not prefer the near peer")
+	}
+
+	near.probe(forgetAfter, time.Second, always(2*ms))
+	table.Refresh(near.now)
+	if !table.Nearer("erratic", "near") {
+		t.Error("the erratic peer is never tried again")
+	}
+}

@@ -4,6 +4,7 @@
 package distance
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,9 @@ const (
 // Link estimates the distance to one peer. The zero value is ready to use. It is safe for concurrent use.
 type Link struct {
 	distance atomic.Int64 // It is in nanoseconds, and 0 while unknown. It is written under mu.
+	// tentative is the shortest recent round trip, even if it is not common. It ranks a peer of unknown distance,
+	// which would otherwise attract all reads for as long as its round trips are erratic. It is written under mu.
+	tentative atomic.Int64
 
 	mu      sync.Mutex // It guards the fields below.
 	sampled time.Time  // It is when Sample was last called.
@@ -52,6 +56,9 @@ func (s *samples) shortestIsCommon() bool {
 // Distance returns the link's round trip without load, or 0 if it is unknown.
 func (l *Link) Distance() time.Duration { return time.Duration(l.distance.Load()) }
 
+// rank returns the round trip by which the peer is compared with others, or 0 if it has too few samples.
+func (l *Link) rank() time.Duration { return cmp.Or(l.Distance(), time.Duration(l.tentative.Load())) }
+
 // Sample records the round trip of a request that waits for no fsync and no third node.
 func (l *Link) Sample(now time.Time, roundTrip time.Duration) {
 	if !l.mu.TryLock() { // A busy link has samples to spare.
@@ -64,6 +71,9 @@ func (l *Link) Sample(now time.Time, roundTrip time.Duration) {
 	s.count++
 	if isSimilar(roundTrip, s.shortest) {
 		s.similar++
+	}
+	if l.Distance() == 0 && s.count >= minSimilar {
+		l.tentative.Store(int64(s.shortest))
 	}
 
 	periodEnded := now.Sub(s.began) >= period && s.count >= minSimilar
@@ -105,8 +115,9 @@ func (l *Link) bound(now time.Time, roundTrip time.Duration) {
 func (l *Link) expire(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.Distance() != 0 && now.Sub(l.sampled) >= forgetAfter {
+	if l.rank() != 0 && now.Sub(l.sampled) >= forgetAfter {
 		l.distance.Store(0)
+		l.tentative.Store(0)
 		l.current = samples{}
 	}
 }

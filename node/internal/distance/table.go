@@ -63,14 +63,14 @@ func (t *Table) Usual() time.Duration {
 func (t *Table) median() time.Duration { return time.Duration(t.usual.Load()) }
 
 // Nearer reports whether peer a is clearly nearer than peer b. Small differences do not count, so that equally
-// good peers share the load. A peer of unknown distance counts as near, so that it gets measured.
+// good peers share the load. A peer with too few samples counts as near, so that it gets measured.
 func (t *Table) Nearer(a, b string) bool {
 	return t.uneven.Load() && isClearlyNearer(t.of(a), t.of(b))
 }
 
 func (t *Table) of(name string) time.Duration {
 	if l := t.all()[name]; l != nil {
-		return l.Distance()
+		return l.rank()
 	}
 	return 0
 }
