@@ -101,8 +101,9 @@ const (
 func (m *Measurements) saturated() bool {
 	waits := m.CPU.LateSeconds >= staysSlow.lateSeconds
 	busy := m.Usage.Used > busyShare*m.Usage.Limit
-	undersized := 2*m.Usage.Limit <= median(m.Peers, func(d Delays) float64 { return d.CPULimit })
-	return waits && busy && !undersized
+	peerLimit := median(m.Peers, func(d Delays) float64 { return d.CPULimit })
+	mayBeUndersized := peerLimit == 0 || 2*m.Usage.Limit <= peerLimit // Earlier releases report no limit.
+	return waits && busy && !mayBeUndersized
 }
 
 // asNearAsPeers reports whether the peers' round trips take about as long as this node's. They may report no
