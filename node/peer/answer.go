@@ -39,13 +39,15 @@ func (t *session) answer(ctx context.Context, sent time.Time) error {
 		}
 		calls = rest
 	}
-	return t.flush(true)
+	err := t.flush(true)
+	t.previousFrame = t.said.Sub(sent)
+	return err
 }
 
 // next takes from the front of calls what is served at once, and returns the rest.
 func (t *session) next(calls []wireCall) (c wireCall, rest []wireCall) {
 	ops := t.req.ops
-	c, rest = merge(calls, kindOf(&ops[calls[0].lo]).atOnce())
+	c, rest = merge(calls, kindOf(&ops[calls[0].lo]).atOnce(), t.previousFrame)
 	if n := servedTogether(ops[c.lo:c.hi]); n < c.hi-c.lo {
 		rest = backTo(c, n, calls, rest)
 		c.hi = c.lo + n
@@ -129,7 +131,8 @@ func served(results []kv.Result) int {
 // merge takes from the front of calls what is served at once, at most limit
 // operations: a part of a call, or neighbours of the same ring versions, under
 // the earliest of their deadlines, which are about the same. It returns the rest.
-func merge(calls []wireCall, limit int) (wireCall, []wireCall) {
+// previousFrame is how long the calls may have gathered at their sender.
+func merge(calls []wireCall, limit int, previousFrame time.Duration) (wireCall, []wireCall) {
 	c := calls[0]
 	if c.hi-c.lo > limit {
 		c.hi = c.lo + limit
@@ -144,7 +147,7 @@ func merge(calls []wireCall, limit int) (wireCall, []wireCall) {
 		longest = max(longest, next.left)
 		sameRings := next.ring == c.ring && next.read == c.read
 		limitsValues := next.room != 0 || c.room != 0
-		if !sameRings || limitsValues || next.hi-c.lo > limit || !timeout.MayShare(shortest, longest) {
+		if !sameRings || limitsValues || next.hi-c.lo > limit || !timeout.MayShareAfter(previousFrame, shortest, longest) {
 			break
 		}
 		c.hi = next.hi

@@ -52,10 +52,12 @@ type session struct {
 	in, out []byte
 	req     request
 	results []kv.Result
-	said    time.Time // before the last word went out: see request
-	held    int64     // of the memory that there is for others
-	need    int64     // of it by the frame that is served
-	large   bool      // see enlarge
+	// previousFrame is the time from the sending of the previous frame to its answer.
+	previousFrame time.Duration
+	said          time.Time // before the last word went out: see request
+	held          int64     // of the memory that there is for others
+	need          int64     // of it by the frame that is served
+	large         bool      // see enlarge
 
 	mu sync.Mutex // guards all below, and the order of frames
 	w  stallWriter

@@ -45,7 +45,7 @@ func TestMerge(t *testing.T) {
 		var got []wireCall
 		for calls := tc.calls; len(calls) > 0; {
 			var c wireCall
-			c, calls = merge(calls, 4)
+			c, calls = merge(calls, 4, 0)
 			got = append(got, c)
 		}
 		if !reflect.DeepEqual(got, tc.want) {

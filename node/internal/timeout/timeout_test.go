@@ -21,3 +21,20 @@ func TestMayShare(t *testing.T) {
 		}
 	}
 }
+
+func TestMayShareAfter(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		wait, shortest time.Duration
+		want           bool
+	}{
+		{0, 7 * time.Second, true},
+		{time.Second, 6 * time.Second, true},
+		{time.Second, 6*time.Second - 1, false},
+		{time.Minute, 4*time.Second - 1, false},
+	} {
+		if got := MayShareAfter(c.wait, c.shortest, 8*time.Second); got != c.want {
+			t.Errorf("MayShareAfter(%v, %v, 8s) is %t, want %t", c.wait, c.shortest, got, c.want)
+		}
+	}
+}
