@@ -171,7 +171,7 @@ func (d *dispatch) review(ctx context.Context, parts [][]int) (again []int) {
 		}
 	}
 	if expired {
-		d.tickets.expiries++
+		d.tickets.noteExpiry(d.n)
 	}
 	if refusal != nil {
 		_ = d.n.self.LearnFrom(ctx, refusal) // if that node has gone, the next try goes around it

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -206,6 +207,9 @@ type Node struct {
 	background sync.WaitGroup // goroutines that outlive their request
 	calling    sync.WaitGroup // the connections to other nodes, which hangUp closes
 	hangUp     func()         // set by Run
+
+	// ticketExpired is when a write of this node last came too late for its ticket, or nil.
+	ticketExpired atomic.Pointer[time.Time]
 }
 
 // New returns a node that resumes from the state in its store. Run starts it. The error is

@@ -23,6 +23,9 @@ const (
 	// ticketReadings is the window while the hybrid clock is ahead of the wall clock, as after a
 	// restart. Then it advances only by one for each write.
 	ticketReadings = 1 << 20
+	// longWindowsFor is how long after an expiry all of a node's tickets have the longest window. Under overload, each
+	// write would otherwise pass through the queues several times.
+	longWindowsFor = 10 * time.Second
 )
 
 // tickets issues the tickets of one dispatch; see package attempt.
@@ -50,7 +53,7 @@ func (t *tickets) issue(n *Node, s *topology.State, ops []kv.Op, which []int) {
 			t.issued = time.Now()
 			now := n.clock.Now()
 			ticket.Floor = kv.Reading(now - skew.WriteLag.Milliseconds())
-			ticket.Limit = n.ticketLimit(now, len(which), t.expiries)
+			ticket.Limit = n.ticketLimit(now, len(which), t.doublings(n))
 			tags = make([]byte, 0, len(which)*attempt.TicketSize)
 		}
 		ticket.ID = rand.Uint64()
@@ -59,10 +62,27 @@ func (t *tickets) issue(n *Node, s *topology.State, ops []kv.Op, which []int) {
 	}
 }
 
+// noteExpiry records that some of the last tickets have expired. Only an expiry that took time is a sign of load; a
+// quick one comes from a clock that is ahead.
+func (t *tickets) noteExpiry(n *Node) {
+	t.expiries++
+	if now := time.Now(); now.Sub(t.issued) >= ticketWindow {
+		n.ticketExpired.Store(&now)
+	}
+}
+
+// doublings returns how often the window of the tickets that are being issued is doubled.
+func (t *tickets) doublings(n *Node) int {
+	if last := n.ticketExpired.Load(); last != nil && t.issued.Sub(*last) < longWindowsFor {
+		return maxTickets - 1
+	}
+	return t.expiries
+}
+
 // ticketLimit returns the limit for a number of tickets whose window starts at a Unix millisecond.
-func (n *Node) ticketLimit(start int64, count, expiries int) uint64 {
-	window := min((ticketWindow+time.Duration(count)*ticketWindowPerOp)<<expiries, attempt.MaxWindow)
-	return max(kv.Reading(start+window.Milliseconds()), n.hlc.Last()+ticketReadings<<expiries)
+func (n *Node) ticketLimit(start int64, count, doublings int) uint64 {
+	window := min((ticketWindow+time.Duration(count)*ticketWindowPerOp)<<doublings, attempt.MaxWindow)
+	return max(kv.Reading(start+window.Milliseconds()), n.hlc.Last()+ticketReadings<<doublings)
 }
 
 // ticketExtensions returns the control call that grants a new window. The window starts at the
