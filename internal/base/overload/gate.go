@@ -48,7 +48,10 @@ func New(capacity int, outage func() bool) *Gate {
 	g := &Gate{capacity: int64(capacity)}
 	for i := range g.lanes {
 		g.lanes[i].limiter.outage = outage
+		g.lanes[i].limiter.maxDelay = usualDelay
 	}
+	g.lanes[Transaction].limiter.maxDelay = maxBatchDelay
+	g.lanes[Script].limiter.maxDelay = maxBatchDelay
 	return g
 }
 

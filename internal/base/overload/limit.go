@@ -18,10 +18,12 @@ const (
 	// manyCalls is how many calls in progress start a bound if none of them ends.
 	manyCalls = 32
 	// usualDelay is how long admitted calls may queue inside the cluster while clients stay. While they leave, it
-	// follows their patience, between minDelay and maxDelay.
+	// follows their patience, between minDelay and the limiter's maxDelay.
 	usualDelay = 500 * time.Millisecond
 	minDelay   = 250 * time.Millisecond
-	maxDelay   = 2 * time.Second
+	// maxBatchDelay is the maxDelay of calls that share an executor's batches, and so take about equally long. Plain calls
+	// do not: one that is forwarded to the busiest node can take several times the mean.
+	maxBatchDelay = 2 * time.Second
 	// slowDelay is the queueing from which there is a bound. It is lower, because measurements lag.
 	slowDelay = 150 * time.Millisecond
 	// A window of measurements has at least this duration and this many samples.
@@ -62,12 +64,15 @@ func (w *window) rate(now time.Time) float64 {
 
 // limiter computes the bound of one lane. It is not safe for concurrent use.
 type limiter struct {
-	outage func() bool
+	outage   func() bool
+	maxDelay time.Duration
 	// limit is 0 while there is no bound.
 	limit  int
 	window window
 	// last is the load of the previous window.
 	last load
+	// peakRate is the most successes per second in recent windows. It fades slowly, so that a pause does not erase it.
+	peakRate float64
 	// base estimates the latency without queueing. It is 0 before the first window ends.
 	base time.Duration
 	// reference is an earlier load in the current series of slow windows, or zero.
@@ -121,6 +126,7 @@ func (l *limiter) observe(now time.Time, call *Ticket, running int, allowed time
 	}
 	density = int(time.Duration(w.samples) * minWindow / elapsed)
 	l.last = w.mean()
+	l.peakRate = max(w.rate(now), l.peakRate*3/4)
 	l.learnBase(w, allowed)
 	l.adjust(now, w, allowed)
 	l.window = window{began: now}
@@ -151,7 +157,7 @@ func (l *limiter) learnBase(w *window, allowed time.Duration) {
 func (l *limiter) adjust(now time.Time, w *window, allowed time.Duration) {
 	target := 2*l.base + usualDelay
 	if allowed > 0 {
-		target = l.base + min(max(allowed-l.base, minDelay), maxDelay)
+		target = l.base + min(max(allowed-l.base, minDelay), l.maxDelay)
 	}
 	ratio := float64(target) / float64(l.last.latency)
 	wanted := minLimit + int(math.Ceil(l.last.running*min(ratio, 2)))
@@ -161,7 +167,7 @@ func (l *limiter) adjust(now time.Time, w *window, allowed time.Duration) {
 	}
 	if now.Sub(l.slowAt) < calm/2 && !l.outage() {
 		const headroom = 1.5
-		wanted = min(wanted, minLimit+int(headroom*w.rate(now)*target.Seconds()))
+		wanted = min(wanted, minLimit+int(headroom*l.peakRate*target.Seconds()))
 	}
 	switch {
 	case slow:
