@@ -18,6 +18,7 @@ import (
 	"runtime/metrics"
 	"time"
 
+	self "github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
@@ -26,6 +27,8 @@ const (
 	// quietBytes is what a quiet process allocates in quietTime at most.
 	quietBytes = 16 << 20
 	quietTime  = 10 * time.Second
+	// quietCPU is the most of its CPU limit that it uses. With a low limit, even an overloaded process allocates little.
+	quietCPU = 0.5
 )
 
 // Limit has the garbage collector keep to so many bytes; 0 is no limit.
@@ -40,12 +43,19 @@ func Run(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	process{readHeap, debug.SetGCPercent, debug.FreeOSMemory, pauseHugePages}.tune(ctx)
+	process{readHeap, cpuTime, self.CPULimit, debug.SetGCPercent, debug.FreeOSMemory, pauseHugePages}.tune(ctx)
+}
+
+func cpuTime() time.Duration {
+	user, system, _ := self.CPUTime() // If it is unknown, only allocations count.
+	return time.Duration(user + system)
 }
 
 // process is what is tuned. Tests have one of their own.
 type process struct {
 	read           func() heap
+	cpuTime        func() time.Duration
+	cpuLimit       func() float64
 	setGCPercent   func(int) int
 	freeOSMemory   func()
 	pauseHugePages func() (resume func())
@@ -54,6 +64,7 @@ type process struct {
 func (p process) tune(ctx context.Context) {
 	var resume func() // of huge pages; nil while the process is busy
 	before, since := p.read(), time.Now()
+	cpuBefore := p.cpuTime()
 	for range sleep.Ticks(ctx, time.Second) {
 		now := p.read()
 		p.setGCPercent(now.percent())
@@ -65,6 +76,8 @@ func (p process) tune(ctx context.Context) {
 			resume = nil
 		case time.Since(since) < quietTime:
 			continue
+		case (p.cpuTime() - cpuBefore).Seconds() > quietCPU*p.cpuLimit()*time.Since(since).Seconds():
+			// Releasing memory now would stall requests.
 		case resume == nil:
 			resume = p.pauseHugePages()
 			fallthrough
@@ -72,6 +85,7 @@ func (p process) tune(ctx context.Context) {
 			p.freeOSMemory()
 		}
 		before, since = now, time.Now()
+		cpuBefore = p.cpuTime()
 	}
 }
 

@@ -37,7 +37,7 @@ func TestHeapHeadroom(t *testing.T) {
 func TestTune(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		ctx, stop := context.WithTimeout(t.Context(), 70500*time.Millisecond)
+		ctx, stop := context.WithTimeout(t.Context(), 90500*time.Millisecond)
 		defer stop()
 		began, h, percent := time.Now(), heap{live: 8 * mib}, 100
 		second := func() int { return int(time.Since(began).Seconds()) }
@@ -48,7 +48,7 @@ func TestTune(t *testing.T) {
 				switch s := second(); {
 				case s <= 15: // a load
 					h.allocated, h.held = h.allocated+100*mib, 40*mib
-				case s == 40: // a little garbage
+				case s == 40, s == 75, s == 76: // a little garbage
 					h.allocated, h.held = h.allocated+2*mib, h.held+2*mib
 				case s == 50: // a load that leaves none
 					h = heap{live: 64 * mib, held: 64 * mib, allocated: h.allocated + 56*mib}
@@ -61,10 +61,13 @@ func TestTune(t *testing.T) {
 				}
 				return was
 			},
+			// It uses its whole quota from second 70 to 80.
+			cpuTime:        func() time.Duration { return time.Duration(min(max(second()-70, 0), 10)) * time.Second / 10 },
+			cpuLimit:       func() float64 { return 0.1 },
 			freeOSMemory:   func() { note("free"); h.held = h.live },
 			pauseHugePages: func() func() { note("pause"); return func() { note("resume") } },
 		}.tune(ctx)
-		want := []string{"1 GOGC=400", "25 pause", "25 free", "45 free", "50 GOGC=50", "50 resume", "60 pause", "60 free"}
+		want := []string{"1 GOGC=400", "25 pause", "25 free", "45 free", "50 GOGC=50", "50 resume", "60 pause", "60 free", "90 free"}
 		if !slices.Equal(did, want) {
 			t.Errorf("by second, it did\n%q, want\n%q", did, want)
 		}
