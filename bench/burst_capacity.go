@@ -16,7 +16,7 @@ const (
 	// These are the highest capacities, per second, that a generator can overload. Without a pool, all requests
 	// of the burst may hold a descriptor at once: 30 times the capacity.
 	maxPooledCapacity   = 4000
-	maxUnpooledCapacity = 500
+	maxUnpooledCapacity = 600
 )
 
 // closedLoop is the result of clients that each wait for a reply before their next request.
@@ -41,7 +41,7 @@ func (g *generator) calibrate(ctx context.Context) (closedLoop, error) {
 		if err != nil || best.Rate <= limit {
 			return best, err
 		}
-		quota *= max(0.5, 0.8*limit/best.Rate) // A larger step overshoots, because idle nodes need CPU time too.
+		quota *= max(0.5, 0.9*limit/best.Rate) // A larger step overshoots, because idle nodes need CPU time too.
 	}
 }
 
