@@ -4,12 +4,13 @@
 //   - limit.go derives the bound from the latency of successful calls. There is none until they are slow.
 //   - queue.go orders the requests that wait, and drops those whose clients have left.
 //   - lane.go joins the two for one kind of request.
-//   - listener.go keeps new connections from using up the CPU.
+//   - listener.go and pending.go keep new connections from using up the CPU.
 package overload
 
 import (
 	"context"
 	"errors"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -40,6 +41,11 @@ type Gate struct {
 	lanes    [kinds]lane
 	capacity int64
 	waiting  atomic.Int64
+	// pending counts the connections in the queues of all listeners, and dropped those that were closed there.
+	pending atomic.Int64
+	dropped atomic.Uint64
+	// floodedAt is when one of those queues was last flooded, in Unix nanoseconds.
+	floodedAt atomic.Int64
 }
 
 // New returns a gate that refuses new requests while capacity requests are waiting. outage reports whether
@@ -109,33 +115,53 @@ func (g *Gate) Wait(ctx context.Context, req Request) (Ticket, error) {
 }
 
 // Congested reports whether calls have been slow under load in the last few seconds.
-func (g *Gate) Congested() bool { return g.anyLane((*lane).congested) }
+func (g *Gate) Congested() bool {
+	for range g.congestedLanes {
+		return true
+	}
+	return g.pending.Load() > 0
+}
 
-// crowded reports whether more connections would only make a queue longer.
-func (g *Gate) crowded() bool { return g.anyLane((*lane).crowded) }
+// vacancies returns how many new connections may be opened before they only make a queue longer.
+func (g *Gate) vacancies() int {
+	least := math.MaxInt
+	for l := range g.congestedLanes {
+		least = min(least, l.vacancies())
+	}
+	return least
+}
 
-// anyLane tests the lanes that have a bound, with their mutex held.
-func (g *Gate) anyLane(test func(*lane) bool) bool {
+// countDropped records a pending connection whose client left after some time. Its kind of request is unknown.
+func (g *Gate) countDropped(stayed time.Duration) {
+	g.pending.Add(-1)
+	g.dropped.Add(1)
+	for l := range g.congestedLanes {
+		l.queue.departures.add(stayed)
+	}
+}
+
+// congestedLanes yields each congested lane with its mutex held.
+func (g *Gate) congestedLanes(yield func(*lane) bool) {
 	for i := range g.lanes {
 		l := &g.lanes[i]
 		if !l.bounded.Load() {
 			continue
 		}
 		l.mu.Lock()
-		found := test(l)
+		more := !l.congested() || yield(l)
 		l.mu.Unlock()
-		if found {
-			return true
+		if !more {
+			return
 		}
 	}
-	return false
 }
 
 // Stats describes a gate.
 type Stats struct {
 	// Overloaded is set once requests have been queued behind slow, successful calls for a second.
 	Overloaded bool
-	// Running and Waiting count calls. Limit is the sum of the bounds in effect, or 0 if there are none.
+	// Running counts calls, and Waiting also pending connections.
+	// Limit is the sum of the bounds in effect, or 0 if there are none.
 	Running, Waiting, Limit int
 	// Wait is the age of the oldest waiting call.
 	Wait time.Duration
@@ -147,7 +173,8 @@ type Stats struct {
 
 // Stats returns the gate's current state and totals.
 func (g *Gate) Stats() Stats {
-	var stats Stats
+	stats := Stats{Waiting: int(g.pending.Load()), Abandoned: g.dropped.Load()}
+	stats.Overloaded = time.Since(time.Unix(0, g.floodedAt.Load())).Abs() < reportFor
 	for i := range g.lanes {
 		g.lanes[i].addStats(&stats)
 	}

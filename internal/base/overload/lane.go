@@ -77,13 +77,14 @@ func (l *lane) enterUnbounded() Ticket {
 
 func (l *lane) congested() bool { return l.queue.len() > 0 || time.Since(l.limiter.slowAt) < calm }
 
-// crowded counts established connections only while clients leave, so that patient ones cannot lock out the others.
-func (l *lane) crowded() bool {
-	waiting := l.queue.newConnections
-	if l.queue.departures.patience() > 0 {
-		waiting = l.queue.len() - l.queue.deferred.Len()
+// vacancies returns how many more new connections the lane can use. Waiters on established connections count only
+// while clients leave, so that patient ones cannot lock out the others.
+func (l *lane) vacancies() int {
+	waiting := l.queue.len() - l.queue.deferred.Len() - l.queue.patient.Len()
+	if l.queue.departures.patience() == 0 {
+		waiting = min(waiting, l.queue.newConnections)
 	}
-	return waiting > l.limiter.limit/2
+	return max(0, l.limiter.limit-l.running()) + l.limiter.limit/4 + 1 - waiting
 }
 
 func (l *lane) hasSpace() bool { return l.limiter.limit == 0 || l.running() < l.limiter.limit }

@@ -3,42 +3,176 @@ package overload
 import (
 	"math"
 	"net"
+	"runtime"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/filelimit"
 	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/internal/base/socket"
 )
 
 // A new connection costs more CPU time than a small request, and clients reconnect after each timeout. That alone can
-// saturate a node. So while its CPU is saturated and enough new connections are queued already, a listener accepts
-// more only at a limited rate. If it falls a second behind, it also shortens the kernel's backlog, which would otherwise
-// fill up with clients that have left. The kernel ignores further attempts to connect, and clients repeat them.
+// saturate a node, and the kernel's backlog then fills up with clients that have left. So an overloaded listener moves
+// its backlog to a pendingQueue, and opens those connections only as fast as the gate admits their requests.
 
 const (
-	// acceptsPerCPU is that rate, per second. With a short backlog, it is shortAcceptsPerCPU.
-	acceptsPerCPU      = 2000
-	shortAcceptsPerCPU = 500
-	// saturation is the fraction of its CPU limit from which a process counts as saturated.
-	saturation = 0.7
-	// paceStep is how long a listener sleeps before it checks again.
+	// These are per second and CPU. acceptsPerCPU limits the connections that enter the queue. opensPerCPU leave it
+	// even while the gate is crowded, since they may not need the gate, and probesPerCPU may skip it.
+	acceptsPerCPU = 25_000
+	opensPerCPU   = 100
+	probesPerCPU  = 500
+	// maxBatch is how many connections a listener opens before it yields, so that their requests reach the gate.
+	maxBatch = 256
+	// The queues together hold at most maxQueued connections, and one in descriptorShare of the file descriptors.
+	maxQueued       = 1 << 14
+	descriptorShare = 8
+	// Connections are queued from when the process uses the fraction saturated of its CPU limit, until it uses less than relaxed.
+	saturated = 0.7
+	relaxed   = 0.4
+	// paceStep is how often a listener with a queue empties the backlog.
 	paceStep = 20 * time.Millisecond
-	// pacePeriod is how often it measures its rate and the CPU. The short backlog holds half a period's connections.
+	// pacePeriod is how often it measures the CPU. The backlog holds what it may accept in that time.
 	pacePeriod = 500 * time.Millisecond
-	minBacklog = 16
-	// restoreAfter is how long the backlog stays short after that was last needed.
-	restoreAfter = 3 * time.Second
+	// longBacklog is the length from which it has fallen behind.
+	longBacklog = 16
 )
 
-// Pace returns a listener that slows down under overload, or l itself unless that is a [socket.DirectListener]. Only
-// one goroutine may call its Accept.
+// Pace returns a listener that queues connections under overload, or l itself unless that is a [socket.DirectListener].
+// One goroutine must call Accept until it fails.
 func (g *Gate) Pace(l net.Listener) net.Listener {
 	tcp, ok := l.(socket.DirectListener)
 	if !ok {
 		return l
 	}
-	return &pacedListener{Listener: l, pacer: pacer{
-		crowded: g.crowded, congested: g.Congested, cpuTime: cpuTime, cpuLimit: process.CPULimit, kernel: tcp,
-	}}
+	return &pacedListener{
+		kernelListener: tcp, queue: pendingQueue{gate: g, capacity: min(maxQueued, filelimit.Current()/descriptorShare)},
+		vacancies: g.vacancies, congested: g.Congested, cpu: cpuMeter{readTime: cpuTime, readLimit: process.CPULimit},
+	}
+}
+
+// kernelListener is a [socket.DirectListener].
+type kernelListener interface {
+	net.Listener
+	AcceptPending(limit int) ([]socket.Pending, error)
+	Backlog() int
+	SetBacklog(int)
+}
+
+type pacedListener struct {
+	kernelListener
+	vacancies func() int
+	congested func() bool
+	cpu       cpuMeter
+	queue     pendingQueue
+
+	queueing bool
+	// filledAt is when the backlog was last moved to the queue.
+	filledAt       time.Time
+	accepts, opens allowance
+	// batch is how many connections may be opened before the gate is asked again.
+	batch int
+}
+
+// Accept implements net.Listener.
+func (l *pacedListener) Accept() (net.Conn, error) {
+	for l.needsQueue() {
+		if err := l.fill(); err != nil {
+			l.queue.close()
+			return nil, err
+		}
+		next := l.next()
+		if next == nil {
+			l.batch = 0
+			time.Sleep(paceStep)
+			continue
+		}
+		if c, err := next.Open(); err == nil { // The failure of one connection must not stop the server.
+			return c, nil
+		}
+	}
+	if l.queueing {
+		l.queueing = false
+		l.batch = 0
+		l.SetBacklog(math.MaxInt32)
+	}
+	return l.kernelListener.Accept()
+}
+
+func (l *pacedListener) needsQueue() bool {
+	l.cpu.measure()
+	if l.queue.len() > 0 {
+		return true
+	}
+	return l.congested() && l.cpu.load() >= saturated && (l.vacancies() <= 0 || l.Backlog() >= longBacklog)
+}
+
+// fill moves the backlog to the queue, if that is due.
+func (l *pacedListener) fill() error {
+	elapsed := time.Since(l.filledAt)
+	if elapsed < paceStep && l.queue.len() > 0 {
+		return nil
+	}
+	cpus := l.cpu.limit()
+	if !l.queueing {
+		l.queueing = true
+		l.SetBacklog(int(acceptsPerCPU * cpus * pacePeriod.Seconds()))
+	}
+	l.filledAt = time.Now()
+	l.accepts.refill(acceptsPerCPU*cpus, elapsed)
+	l.opens.refill(opensPerCPU*cpus, elapsed)
+	l.queue.probes.refill(probesPerCPU*cpus, elapsed)
+	accepted, err := l.AcceptPending(min(int(l.accepts), l.queue.space()))
+	l.accepts -= allowance(len(accepted))
+	l.queue.update(accepted)
+	return err
+}
+
+// next returns the connection to open now, or nil.
+func (l *pacedListener) next() socket.Pending {
+	if c := l.queue.takeDue(); c != nil {
+		return c
+	}
+	if l.batch <= 0 {
+		runtime.Gosched()
+		l.batch = maxBatch
+		if l.cpu.load() >= relaxed {
+			l.batch = min(maxBatch, l.vacancies())
+		}
+	}
+	if !l.opens.take() && l.batch <= 0 {
+		return nil
+	}
+	l.batch--
+	return l.queue.take()
+}
+
+// allowance is a token bucket that holds the tokens of one pacePeriod.
+type allowance float64
+
+func (a *allowance) refill(perSecond float64, elapsed time.Duration) {
+	*a = allowance(min(float64(*a)+perSecond*elapsed.Seconds(), 1+perSecond*pacePeriod.Seconds()))
+}
+
+func (a *allowance) take() bool {
+	if *a < 1 {
+		return false
+	}
+	*a--
+	return true
+}
+
+// cpuMeter compares the process's CPU usage with its limit.
+type cpuMeter struct {
+	readTime  func() time.Duration
+	readLimit func() float64
+
+	measuredAt time.Time
+	total      time.Duration
+	// used is the number of CPUs that were busy in the period before measuredAt.
+	used float64
+
+	lastLimit float64
+	limitAt   time.Time
 }
 
 func cpuTime() time.Duration {
@@ -46,104 +180,27 @@ func cpuTime() time.Duration {
 	return time.Duration(user + system)
 }
 
-type pacedListener struct {
-	net.Listener
-	pacer pacer
-}
-
-// Accept implements net.Listener.
-func (l *pacedListener) Accept() (net.Conn, error) {
-	l.pacer.wait()
-	return l.Listener.Accept()
-}
-
-// backlog is the kernel's queue of connections.
-type backlog interface {
-	Backlog() int
-	SetBacklog(int)
-}
-
-// pacer decides when a listener accepts its next connection.
-type pacer struct {
-	crowded, congested func() bool
-	cpuTime            func() time.Duration
-	cpuLimit           func() float64
-	kernel             backlog
-
-	current period
-	// cpusUsed and acceptRate are those of the previous period.
-	cpusUsed, acceptRate float64
-	// allowance is the number of connections to accept before the next sleep.
-	allowance float64
-	// shortAt is when a short backlog was last needed, or zero if it is not short.
-	shortAt time.Time
-}
-
-// period is an interval of measurement.
-type period struct {
-	began    time.Time
-	cpuTime  time.Duration // at its start
-	cpuLimit float64       // 0 until it is needed
-	accepted int
-}
-
-func (p *pacer) wait() {
-	p.measure()
-	p.current.accepted++
-	for p.crowded() && p.saturated() {
-		if p.allowance >= 1 {
-			p.allowance--
-			return
-		}
-		began := time.Now()
-		time.Sleep(paceStep)
-		p.allowance += p.rate() * min(time.Since(began), pacePeriod).Seconds()
-		p.measure()
-	}
-}
-
-func (p *pacer) rate() float64 {
-	if p.shortAt.IsZero() {
-		return acceptsPerCPU * p.current.cpuLimit
-	}
-	return shortAcceptsPerCPU * p.current.cpuLimit
-}
-
-func (p *pacer) saturated() bool {
-	if p.current.cpuLimit == 0 {
-		p.current.cpuLimit = p.cpuLimit()
-	}
-	return p.cpusUsed >= saturation*p.current.cpuLimit
-}
-
 // measure starts the next period if it is due.
-func (p *pacer) measure() {
-	elapsed := time.Since(p.current.began)
+func (m *cpuMeter) measure() {
+	elapsed := time.Since(m.measuredAt)
 	if elapsed < pacePeriod {
 		return
 	}
-	next := period{began: time.Now(), cpuTime: p.cpuTime()}
-	p.cpusUsed = float64(next.cpuTime-p.current.cpuTime) / float64(elapsed)
-	p.acceptRate = float64(p.current.accepted) / elapsed.Seconds()
-	tolerated := max(minBacklog, int(p.acceptRate))
-	if !p.shortAt.IsZero() {
-		tolerated = p.shortBacklog() / 2
-	}
-	fallenBehind := p.kernel.Backlog() >= tolerated
-	p.current = next
-	if fallenBehind && p.congested() && p.saturated() {
-		p.shortAt = next.began
-	}
-	switch {
-	case p.shortAt.IsZero():
-	case time.Since(p.shortAt) < restoreAfter:
-		p.kernel.SetBacklog(p.shortBacklog())
-	default:
-		p.shortAt = time.Time{}
-		p.kernel.SetBacklog(math.MaxInt32)
-	}
+	total := m.readTime()
+	m.used = float64(total-m.total) / float64(elapsed)
+	m.total = total
+	m.measuredAt = time.Now()
 }
 
-func (p *pacer) shortBacklog() int {
-	return max(minBacklog, int(p.acceptRate*pacePeriod.Seconds()/2))
+// limit is cached, because it comes from several files.
+func (m *cpuMeter) limit() float64 {
+	const maxAge = 5 * time.Second
+	if m.measuredAt.Sub(m.limitAt) >= maxAge {
+		m.lastLimit = m.readLimit()
+		m.limitAt = m.measuredAt
+	}
+	return m.lastLimit
 }
+
+// load returns the usage as a fraction of the limit.
+func (m *cpuMeter) load() float64 { return m.used / m.limit() }

@@ -2,54 +2,203 @@ package overload
 
 import (
 	"math"
+	"net"
+	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/socket"
 )
 
-type fakeBacklog struct{ length, limit int }
+// caller is a connection whose client sends its input at once, and stays for some time.
+type caller struct {
+	net.Conn
+	input string
+	stays time.Duration
+	sent  time.Time
 
-func (b *fakeBacklog) Backlog() int     { return b.length }
-func (b *fakeBacklog) SetBacklog(n int) { b.limit = n }
+	opened, closed bool
+	waited         time.Duration
+}
 
-func TestPacer(t *testing.T) {
+type pendingCaller struct{ *caller }
+
+func (c pendingCaller) Peek(buffer []byte) []byte { return buffer[:copy(buffer, c.input)] }
+func (c pendingCaller) Open() (net.Conn, error)   { return c.caller, nil }
+func (c pendingCaller) Close()                    { c.closed = true }
+
+func (c pendingCaller) State() socket.State {
+	if waited := time.Since(c.sent); waited < c.stays {
+		return socket.State{Waited: waited}
+	}
+	return socket.State{Waited: time.Since(c.sent), HungUp: true, Stayed: c.stays}
+}
+
+// port is the kernel's side of a listener.
+type port struct {
+	net.Listener
+	backlog chan *caller
+	closed  chan struct{}
+	limit   int
+}
+
+func (p *port) Backlog() int     { return len(p.backlog) }
+func (p *port) SetBacklog(n int) { p.limit = n }
+
+func (p *port) Accept() (net.Conn, error) {
+	select {
+	case c := <-p.backlog:
+		return c, nil
+	case <-p.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (p *port) AcceptPending(limit int) (accepted []socket.Pending, err error) {
+	select {
+	case <-p.closed:
+		return nil, net.ErrClosed
+	default:
+	}
+	for range min(limit, len(p.backlog)) {
+		accepted = append(accepted, pendingCaller{<-p.backlog})
+	}
+	return accepted, nil
+}
+
+func (p *port) dial(input string, stays time.Duration) *caller {
+	c := &caller{input: input, stays: stays, sent: time.Now()}
+	p.backlog <- c
+	return c
+}
+
+func (p *port) offer(rate, seconds int, stays time.Duration) (callers []*caller) {
+	for range rate * seconds {
+		callers = append(callers, p.dial("SET k v", stays))
+		time.Sleep(time.Second / time.Duration(rate))
+	}
+	return callers
+}
+
+const testQueue = 3000
+
+// listen runs a scenario against a congested node that uses some share of its CPU, and then closes the listener.
+func listen(t *testing.T, cpuUsed float64, scenario func(*port, *Gate)) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		cpus                  float64
-		backlog               int
-		congested, crowded    bool
-		wantPaced, wantsShort bool
-	}{
-		"busy":              {cpus: 1, backlog: 4096},
-		"remote bottleneck": {cpus: 0.3, congested: true, crowded: true},
-		"fallen behind":     {cpus: 1, backlog: 4096, congested: true, wantsShort: true},
-		"crowded":           {cpus: 1, congested: true, crowded: true, wantPaced: true},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			began := time.Now()
-			kernel := &fakeBacklog{length: c.backlog, limit: math.MaxInt32}
-			p := pacer{
-				crowded:   func() bool { return c.crowded },
-				congested: func() bool { return c.congested },
-				cpuTime:   func() time.Duration { return time.Duration(c.cpus * float64(time.Since(began))) },
-				cpuLimit:  func() float64 { return 1 },
-				kernel:    kernel,
-			}
-			accept := func() (paced, short bool) {
-				for range 16000 {
-					p.wait()
-					time.Sleep(time.Millisecond / 4)
-				}
-				return p.acceptRate <= acceptsPerCPU, kernel.limit < math.MaxInt32
-			}
-			if paced, short := accept(); paced != c.wantPaced || short != c.wantsShort {
-				t.Errorf("%s: %.0f connections per second, backlog %d", name, p.acceptRate, kernel.limit)
-			}
-			c.congested = false
-			c.crowded = false
-			if paced, short := accept(); paced || short {
-				t.Errorf("%s, afterwards: %.0f connections per second, backlog %d", name, p.acceptRate, kernel.limit)
+	synctest.Test(t, func(t *testing.T) {
+		const cost = time.Second / capacity
+		began, freeAt := time.Now(), time.Now()
+		gate := New(1, nil)
+		p := &port{backlog: make(chan *caller, 1<<14), closed: make(chan struct{})}
+		l := &pacedListener{
+			kernelListener: p, queue: pendingQueue{gate: gate, capacity: testQueue},
+			congested: func() bool { return true },
+			vacancies: func() int { return 20 - int(max(0, time.Until(freeAt))/cost) },
+			cpu: cpuMeter{
+				readTime:  func() time.Duration { return time.Duration(cpuUsed * float64(time.Since(began))) },
+				readLimit: func() float64 { return 1 },
+			},
+		}
+		var server sync.WaitGroup
+		server.Go(func() {
+			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+				c := conn.(*caller)
+				c.opened = true
+				c.waited = time.Since(c.sent)
+				freeAt = time.Now().Add(max(0, time.Until(freeAt)) + cost)
 			}
 		})
+		p.offer(10, 1, forever)
+		scenario(p, gate)
+		close(p.closed)
+		server.Wait()
+		if n := gate.Stats().Waiting; n != 0 {
+			t.Errorf("%d connections are pending after Close", n)
+		}
+	})
+}
+
+func TestReconnectStorm(t *testing.T) {
+	const timeout = 3 * time.Second
+	var storm, after, probes, kept []*caller
+	var during Stats
+	var kernel *port
+	listen(t, 1, func(p *port, g *Gate) {
+		kernel = p
+		storm = p.offer(3*capacity, 4, timeout)
+		probes = []*caller{p.dial("GET /readyz HTTP/1.1", timeout), p.dial("*1\r\n$4\r\nPING\r\n", timeout)}
+		kept = []*caller{p.dial("SET k v", 0), p.dial("CLIENT REPLY OFF\r\nSET k v", time.Second), p.dial("SET k v", forever), p.dial("", forever)}
+		for range 100 { // These are newer.
+			p.dial("SET k v", timeout)
+		}
+		storm = append(storm, p.offer(3*capacity, 6, timeout)...)
+		during = g.Stats()
+		p.offer(capacity/2, 4, timeout)
+		after = p.offer(capacity/2, 1, timeout)
+	})
+	var inTime, late int
+	for _, c := range storm {
+		switch {
+		case c.opened == c.closed:
+			t.Fatalf("not either opened or closed: %+v", c)
+		case c.opened && c.waited < timeout:
+			inTime++
+		case c.opened:
+			late++
+		}
+	}
+	if inTime < 9*capacity || late > capacity/2 {
+		t.Errorf("%d connections were opened in time, and %d too late", inTime, late)
+	}
+	if !during.Overloaded || during.Abandoned == 0 {
+		t.Errorf("during the storm: %+v", during)
+	}
+	expectOpened(t, probes, 2*paceStep)
+	expectOpened(t, kept, maxPending+2*paceStep)
+	expectOpened(t, after, 0)
+	if kernel.limit != math.MaxInt32 {
+		t.Errorf("the backlog is still limited to %d", kernel.limit)
+	}
+}
+
+func expectOpened(t *testing.T, callers []*caller, within time.Duration) {
+	t.Helper()
+	if i := slices.IndexFunc(callers, func(c *caller) bool { return !c.opened || c.waited > within }); i >= 0 {
+		t.Errorf("connection %d was not opened within %v: %+v", i, within, callers[i])
+	}
+}
+
+func TestStandingQueueOfConnectionsStaysInOrder(t *testing.T) {
+	var callers []*caller
+	listen(t, 1, func(p *port, _ *Gate) {
+		p.offer(3*capacity, 1, forever)
+		p.offer(capacity, 6, forever)
+		callers = append(callers, p.dial("SET k v", time.Second))
+		callers = append(callers, p.offer(capacity, 6, forever)...)
+		time.Sleep(maxPending)
+	})
+	expectOpened(t, callers, 2500*time.Millisecond)
+}
+
+func TestConnectionsDoNotWaitWithSpareCPU(t *testing.T) {
+	var callers []*caller
+	listen(t, 0.3, func(p *port, _ *Gate) { callers = p.offer(3*capacity, 2, forever) })
+	expectOpened(t, callers, 0)
+}
+
+func TestPendingConnectionsAreBoundedAndClosed(t *testing.T) {
+	var callers []*caller
+	var pending int
+	listen(t, 1, func(p *port, g *Gate) {
+		callers = p.offer(testQueue, 2, forever)
+		pending = g.Stats().Waiting
+	})
+	if pending < testQueue/2 || pending > testQueue {
+		t.Errorf("%d connections were pending", pending)
+	}
+	if slices.ContainsFunc(callers[:testQueue], func(c *caller) bool { return c.opened == c.closed }) {
+		t.Error("a connection was not either opened or closed")
 	}
 }

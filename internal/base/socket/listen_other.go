@@ -12,3 +12,6 @@ func (DirectListener) SetBacklog(int) {}
 
 // Backlog returns 0 on this system.
 func (DirectListener) Backlog() int { return 0 }
+
+// AcceptPending accepts nothing on this system.
+func (DirectListener) AcceptPending(int) ([]Pending, error) { return nil, nil }

@@ -2,7 +2,9 @@ package socket
 
 import (
 	"net"
+	"syscall"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -22,11 +24,23 @@ func ofTCP(c *net.TCPConn) State {
 	if err != nil {
 		return State{}
 	}
-	var info *unix.TCPInfo
-	failed := raw.Control(func(fd uintptr) {
-		info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-	})
-	if failed != nil || err != nil {
+	var s State
+	_ = raw.Control(func(fd uintptr) { s = ofDescriptor(fd) }) // A closed connection has the zero State.
+	if s.Waited >= time.Second {
+		if several, err := c.MultipathTCP(); several || err != nil {
+			return State{} // this is about one path, and the bytes may have come by another
+		}
+	}
+	return s
+}
+
+// ofDescriptor bypasses Go's scheduler, as [Direct] does.
+func ofDescriptor(fd uintptr) State {
+	var info unix.TCPInfo
+	size := uint32(unix.SizeofTCPInfo)
+	_, _, errno := syscall.RawSyscall6(unix.SYS_GETSOCKOPT, fd, unix.IPPROTO_TCP, unix.TCP_INFO,
+		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
+	if errno != 0 {
 		return State{}
 	}
 	s := State{
@@ -38,11 +52,6 @@ func ofTCP(c *net.TCPConn) State {
 	unanswered := info.Last_data_sent >= info.Last_data_recv // Otherwise a later packet may have acknowledged a reply.
 	if info.State == closeWait && !s.ClosedAtOnce && unanswered && s.Waited < keepAliveSeconds*time.Second {
 		s.Stayed = time.Duration(info.Last_data_recv-info.Last_ack_recv) * time.Millisecond
-	}
-	if s.Waited >= time.Second {
-		if several, err := c.MultipathTCP(); several || err != nil {
-			return State{} // this is about one path, and the bytes may have come by another
-		}
 	}
 	return s
 }

@@ -1,0 +1,211 @@
+package overload
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/socket"
+)
+
+const (
+	// longPending is the wait from which a queue of connections may count as flooded.
+	longPending = time.Second
+	// maxPending is the longest wait. It exceeds the usual client timeouts, and leaves part of the request timeout.
+	maxPending = 5500 * time.Millisecond
+	// minReviews is how many more connections an update may review than it adds. Closing all at once would delay the others.
+	minReviews = 16
+	// peekBytes is how much input is examined before a connection is dropped.
+	peekBytes = 16 << 10
+	// kernelTick is the coarsest resolution of the times in a socket.State.
+	kernelTick = 10 * time.Millisecond
+)
+
+// probePrefixes start the requests of health checks and monitoring.
+var probePrefixes = []string{
+	"GET /livez", "GET /readyz", "GET /startupz", "GET /ping", "HEAD /livez", "HEAD /readyz", "HEAD /startupz", "HEAD /ping",
+	"GET /metrics", "GET /v1/cluster", "GET /v1/top", "GET /v1/slowlog",
+	"PING", "ping", "*1\r\n$4\r\nPING", "*1\r\n$4\r\nping",
+}
+
+func isProbe(input []byte) bool {
+	return slices.ContainsFunc(probePrefixes, func(prefix string) bool { return bytes.HasPrefix(input, []byte(prefix)) })
+}
+
+// expectsReply is false if the input may contain CLIENT REPLY.
+func expectsReply(input []byte) bool {
+	return len(input) < peekBytes && !bytes.Contains(bytes.ToLower(input), []byte("reply"))
+}
+
+type pendingConn struct {
+	socket.Pending
+	since time.Time
+	// expectsReply describes the input at that time.
+	expectsReply bool
+}
+
+// pendingQueue holds the connections that one listener has accepted but not opened. The oldest goes first, unless
+// the queue is flooded. Then the newest does, and those whose clients have timed out are closed unread.
+// It is not safe for concurrent use.
+type pendingQueue struct {
+	gate     *Gate
+	capacity int
+	probes   allowance
+
+	// silent connections had sent nothing when they were accepted, and are examined once more.
+	silent []socket.Pending
+	// waiting is sorted by age, oldest first.
+	waiting []pendingConn
+	// due connections are opened even while the gate is crowded.
+	due []socket.Pending
+
+	flooded bool
+	// patience follows the longest time that recent clients stayed before they left. It is 0 before any has.
+	patience time.Duration
+	// These count recent connections, and are halved each second.
+	arrived, opened, left int
+	halvedAt              time.Time
+
+	buffer [peekBytes]byte
+}
+
+func (q *pendingQueue) len() int { return len(q.silent) + len(q.waiting) + len(q.due) }
+
+// space returns how many connections may be added. It is positive, so that one listener cannot block another.
+func (q *pendingQueue) space() int { return max(1, q.capacity-int(q.gate.pending.Load())) }
+
+// update adds connections, and reviews the oldest ones.
+func (q *pendingQueue) update(accepted []socket.Pending) {
+	now := time.Now()
+	q.gate.pending.Add(int64(len(accepted)))
+	for _, c := range q.silent {
+		q.add(now, c, c.Peek(q.buffer[:]))
+	}
+	q.silent = nil
+	for _, c := range accepted {
+		if head := c.Peek(q.buffer[:]); len(head) > 0 {
+			q.add(now, c, head)
+		} else {
+			q.silent = append(q.silent, c)
+		}
+	}
+	q.detectFlood(now)
+	q.reviewOldest(now, minReviews+len(accepted))
+}
+
+func (q *pendingQueue) add(now time.Time, c socket.Pending, head []byte) {
+	q.arrived++
+	if isProbe(head) && q.probes.take() {
+		q.due = append(q.due, c)
+	} else {
+		q.waiting = append(q.waiting, pendingConn{Pending: c, since: now, expectsReply: expectsReply(head)})
+	}
+}
+
+// detectFlood sets flooded. A fixed number of patient clients is no flood: they arrive as fast as they are served.
+func (q *pendingQueue) detectFlood(now time.Time) {
+	if halvings := now.Sub(q.halvedAt) / time.Second; halvings > 0 {
+		q.arrived >>= halvings
+		q.opened >>= halvings
+		q.left >>= halvings
+		q.halvedAt = now
+	}
+	if q.left == 0 {
+		q.patience = 0
+	}
+	long := len(q.waiting) > 0 && now.Sub(q.waiting[0].since) >= longPending
+	growing := q.arrived > q.opened*3/2
+	leaving := q.left > q.opened/4
+	q.flooded = long && (growing || leaving)
+	if q.flooded {
+		q.gate.floodedAt.Store(now.UnixNano())
+	}
+}
+
+// reviewOldest ends the wait of connections that have reached maxPending, and of up to limit that have hung up or
+// have outwaited the others.
+func (q *pendingQueue) reviewOldest(now time.Time, limit int) {
+	for ; len(q.waiting) > 0; limit-- {
+		c := q.waiting[0]
+		state := c.State()
+		waited := max(now.Sub(c.since), state.Waited)
+		patient := q.flooded && q.left >= minDepartures && waited >= q.patience+longPending/2
+		endsEarly := limit > 0 && (state.GivenUp() || patient)
+		if waited < maxPending && !endsEarly {
+			return
+		}
+		q.waiting = q.waiting[1:]
+		if !q.dropIfAbandoned(c, state) {
+			q.due = append(q.due, c.Pending)
+		}
+	}
+}
+
+// dropIfAbandoned closes a connection during a flood, if its client clearly waited for a reply and then left.
+func (q *pendingQueue) dropIfAbandoned(c pendingConn, state socket.State) (dropped bool) {
+	if !state.GivenUp() || state.Stayed < clearWait {
+		return false
+	}
+	q.left++
+	q.patience = max(state.Stayed, q.patience-q.patience/256)
+	if mayHaveSentMore := state.Waited <= time.Since(c.since)+kernelTick; mayHaveSentMore {
+		c.expectsReply = expectsReply(c.Peek(q.buffer[:]))
+	}
+	if !q.flooded || !c.expectsReply {
+		return false
+	}
+	c.Close()
+	q.gate.countDropped(state.Stayed)
+	return true
+}
+
+// takeDue removes a connection that must not wait. It returns nil if there is none.
+func (q *pendingQueue) takeDue() socket.Pending {
+	if len(q.due) == 0 {
+		return nil
+	}
+	c := q.due[0]
+	q.due = q.due[1:]
+	q.countOpened()
+	return c
+}
+
+// take removes the waiting connection whose turn it is. It returns nil if there is none.
+func (q *pendingQueue) take() socket.Pending {
+	for len(q.waiting) > 0 {
+		c := q.pop()
+		if time.Since(c.since) < longPending || !q.dropIfAbandoned(c, c.State()) {
+			q.countOpened()
+			return c.Pending
+		}
+	}
+	return nil
+}
+
+func (q *pendingQueue) pop() (c pendingConn) {
+	if last := len(q.waiting) - 1; q.flooded {
+		c = q.waiting[last]
+		q.waiting = q.waiting[:last]
+	} else {
+		c = q.waiting[0]
+		q.waiting = q.waiting[1:]
+	}
+	return c
+}
+
+func (q *pendingQueue) countOpened() {
+	q.opened++
+	q.gate.pending.Add(-1)
+}
+
+// close closes all connections, as the kernel does with the backlog of a closed listener.
+func (q *pendingQueue) close() {
+	q.gate.pending.Add(-int64(q.len()))
+	for _, c := range slices.Concat(q.silent, q.due) {
+		c.Close()
+	}
+	for _, c := range q.waiting {
+		c.Close()
+	}
+	q.silent, q.waiting, q.due = nil, nil, nil
+}

@@ -1,0 +1,49 @@
+package socket
+
+import (
+	"errors"
+	"io"
+	"net"
+	"testing"
+	"time"
+)
+
+func TestPendingKeepsInputAfterDisconnect(t *testing.T) {
+	t.Parallel()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	inner, err := Listen("127.0.0.1:0")
+	check(err)
+	l := DirectListener{inner.(*net.TCPListener)}
+	for name, linger := range map[string]int{"close": -1, "reset": 0} {
+		client, err := net.Dial("tcp", l.Addr().String())
+		check(err)
+		_, err = io.WriteString(client, name)
+		check(errors.Join(err, client.(*net.TCPConn).SetLinger(linger), client.Close()))
+		var pending []Pending
+		for limit := time.Now().Add(time.Minute); len(pending) == 0 || !pending[0].State().HungUp; time.Sleep(time.Millisecond) {
+			more, err := l.AcceptPending(2)
+			check(err)
+			pending = append(pending, more...)
+			if time.Now().After(limit) {
+				t.Fatalf("%s: no disconnect among %d connections", name, len(pending))
+			}
+		}
+		peeked := pending[0].Peek(make([]byte, 16))
+		c, err := pending[0].Open()
+		check(err)
+		read, _ := io.ReadAll(c) // A reset is an error.
+		if string(peeked) != name || string(read) != name || c.RemoteAddr() == nil || !Of(c).HungUp {
+			t.Errorf("%s: peeked %q and read %q from %v, %+v", name, peeked, read, c.RemoteAddr(), Of(c))
+		}
+		check(c.Close())
+	}
+	check(l.Close())
+	if _, err := l.AcceptPending(1); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("after Close: %v", err)
+	}
+}
