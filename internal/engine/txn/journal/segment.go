@@ -32,7 +32,7 @@ func (j *Journal) NewSpan(bytes int) format.Span {
 		Bytes: bytes,
 	}
 	view := j.store.Outages.Suspected()
-	for skipped := 0; skipped < maxSkipped; skipped++ {
+	for skipped := range maxSkipped {
 		isSlow := s.Count == 1 && skipped < maxSkippedForSpeed && j.store.HasAvoidableHop(s.Key(0))
 		if available(view, s) && !isSlow {
 			break
