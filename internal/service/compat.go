@@ -125,18 +125,26 @@ func (s *Session) Unbundle(calls []Call, usesKeys bool) error {
 // checks that a missing key is still missing.
 func lacksTombstones(r *node.Reply) bool { return errors.Is(r.Err, feature.ErrDisabled) }
 
-func (s *Service) nodeFlushes() bool {
-	return s.optional.databases != nil && s.CheckFeature(feature.Flush, "a flush") == nil
+// nodeFlushes reports whether the node can flush a database. It fails while the cluster's feature level is unknown.
+func (s *Service) nodeFlushes() (bool, error) {
+	if s.optional.databases == nil {
+		return false, nil
+	}
+	err := s.CheckFeature(feature.Flush, "a flush")
+	if errors.Is(err, feature.ErrDisabled) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // flushByPages is Flush without transactions.
-func (s *Session) flushByPages(req node.ListRequest) error {
-	for fast := s.nodeFlushes(); ; {
+func (s *Session) flushByPages(req node.ListRequest, nodeFlushes bool) error {
+	for {
 		page, err := s.List(req)
 		switch {
 		case err != nil:
 			err = command.Rejection(err)
-		case fast && !page.Complete:
+		case nodeFlushes && !page.Complete:
 			return s.flushNode(req.DB)
 		default:
 			ops := deletesOf(&page)

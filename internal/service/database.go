@@ -68,12 +68,16 @@ func (s *Session) Flush(db int) error {
 
 func (s *Session) flush(db int) error {
 	req := node.ListRequest{DB: db, Limit: PageKeys}
-	if !s.nodeFlushes() || s.Transactions == nil {
-		return s.flushByPages(req)
+	nodeFlushes, err := s.nodeFlushes()
+	if err != nil {
+		return command.Rejection(err)
+	}
+	if !nodeFlushes || s.Transactions == nil {
+		return s.flushByPages(req, nodeFlushes)
 	}
 	var cleared bool
 	var listErr error
-	err := s.write(func(ctx context.Context) (err error) {
+	err = s.write(func(ctx context.Context) (err error) {
 		cleared, err = s.Transactions.Clear(ctx, func() (page node.Page) {
 			if page, listErr = s.List(req); listErr != nil {
 				return node.Page{}

@@ -27,6 +27,13 @@ func TestNodeThatDoesNotKnowTheFeatureLevelIsNotReady(t *testing.T) {
 				t.Errorf("%q: %s", args, reply)
 			}
 		}
+		conn := c.dial("n4")
+		defer conn.close()
+		for _, args := range [][]string{{"FLUSHDB"}, {"KEYS", "*"}, {"SCAN", "0"}, {"RANDOMKEY"}, {"DBSIZE"}} {
+			if reply := conn.pipeline([]string{"SELECT", "1"}, args)[1]; !failed(reply) {
+				t.Errorf("%q in database 1, which an older release takes to be empty: %s", args, reply)
+			}
+		}
 		c.Start("n1")
 		c.Start("n3")
 		c.Await("transactions on n4", c.process("n4").layer.Enabled)

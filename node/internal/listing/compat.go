@@ -3,6 +3,7 @@ package listing
 import (
 	"bytes"
 	"context"
+	"errors"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
@@ -17,7 +18,11 @@ func (ls *Lister) newListing(req Request, internal bool) (l listing, err error) 
 	if err := ls.AwaitUpgrade(); err != nil {
 		return l, err
 	}
-	l = listing{Request: req, ranged: ls.Self.Levels.Enabled(feature.KeyRanges)}
+	err = ls.Self.CheckLevel(feature.KeyRanges, "listing keys")
+	if err != nil && !errors.Is(err, feature.ErrDisabled) {
+		return l, err // The level is unknown, so other databases may have keys.
+	}
+	l = listing{Request: req, ranged: err == nil}
 	if l.raw = !l.ranged; l.ranged { // namespaces have the same level
 		l.order = req.Order
 	}
