@@ -23,7 +23,11 @@ const (
 	minDelay   = 250 * time.Millisecond
 	// maxBatchDelay is the maxDelay of calls that share an executor's batches, and so take about equally long. Plain calls
 	// do not: one that is forwarded to the busiest node can take several times the mean.
-	maxBatchDelay = 2 * time.Second
+	maxBatchDelay = 750 * time.Millisecond
+	// One window raises the bound by at most usualGrowth. While clients leave it is carefulGrowth, because an overshoot
+	// then wastes all the calls in progress.
+	usualGrowth   = 2.0
+	carefulGrowth = 1.2
 	// slowDelay is the queueing from which there is a bound. It is lower, because measurements lag.
 	slowDelay = 150 * time.Millisecond
 	// A window of measurements has at least this duration and this many samples.
@@ -156,11 +160,13 @@ func (l *limiter) learnBase(w *window, allowed time.Duration) {
 // adjust sets the bound from the last window.
 func (l *limiter) adjust(now time.Time, w *window, allowed time.Duration) {
 	target := 2*l.base + usualDelay
+	growth := usualGrowth
 	if allowed > 0 {
+		growth = carefulGrowth
 		target = l.base + min(max(allowed-l.base, minDelay), l.maxDelay)
 	}
 	ratio := float64(target) / float64(l.last.latency)
-	wanted := minLimit + int(math.Ceil(l.last.running*min(ratio, 2)))
+	wanted := minLimit + int(math.Ceil(l.last.running*min(ratio, growth)))
 	slow := l.last.latency > min(l.base+slowDelay, target/2) && w.peak > fewCalls
 	if slow {
 		l.slowAt = now
