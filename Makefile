@@ -258,7 +258,7 @@ bench-roundtrips: $(if $(ARGS),build,bench-build) # serial round trips and fsync
 	@.ci/install install strace:strace
 	cd bench && $(GO) run . roundtrips $(or $(ARGS),--docs ../docs)
 
-bench-burst: servers $(if $(ARGS),build,bench-build) # overload beside etcd and Redis, likewise: about four minutes, on Linux, as root
+bench-burst: servers $(if $(ARGS),build,bench-build) # overload beside etcd and Redis, likewise: about five minutes, on Linux, as root
 	@.ci/install unpack etcd:etcd-server
 	cd bench && $(GO) run . burst $(or $(ARGS),--repeat --docs ../docs)
 

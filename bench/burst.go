@@ -61,7 +61,7 @@ func burstRows(program string) (rows []burstRow) {
 func burstCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	program, docs := programFlag(flags), docsFlag(flags)
 	only := flags.String("only", "", "a `regexp` that selects rows, such as \"MSET, per request\"")
-	atOnce := flags.Int("parallel", 4, "rows that run at once")
+	atOnce := flags.Int("parallel", 3, "rows that run at once")
 	repeats := flags.Bool("repeat", false, "if a row's generator was the limit, measure it once more, alone")
 	return func(ctx context.Context, r *report) error {
 		rows := burstRows(*program)
