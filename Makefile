@@ -77,7 +77,7 @@ AT_SIZE = TestTransactionRepliesAreLimitedOnlyByMemory
 RACE_PACKAGES = ./client ./httpapi ./redisapi ./server ./internal/assembly ./membership ./kv/memorykv ./internal/service ./internal/budget
 RACE_PACKAGES += $(addprefix ./node/,. antientropy clock hints internal/... maintenance peer replica topology)
 RACE_PACKAGES += $(addprefix ./internal/engine/,fieldexpiry largekeys notify roster sentinel slots top txn/... watch)
-RACE_PACKAGES += $(addprefix ./internal/base/,ask clientmem connlimit gate httpconn simnet sizegate socket tlsconn transfer work)
+RACE_PACKAGES += $(addprefix ./internal/base/,ask clientmem connlimit gate httpconn overload simnet sizegate socket tlsconn transfer work)
 # This test measures the heap of one request at a time.
 HEAP_CHARGES = TestLargeRequestsAreCharged
 RACE_TESTS = -skip '$(SIZE_LIMITS)|$(AT_SIZE)|$(HEAP_CHARGES)' $(RACE_PACKAGES)

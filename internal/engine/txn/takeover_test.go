@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"sync"
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
@@ -16,6 +17,7 @@ import (
 // mapStore is a Substrate that stores values in a map. It refuses the writes of one key.
 type mapStore struct {
 	Substrate
+	mu      sync.Mutex // It serializes DoAll, because the chunks of a batch run concurrently.
 	values  map[string][]byte
 	refused string
 }
@@ -24,6 +26,8 @@ func (*mapStore) Name() string { return "n1" }
 func (*mapStore) Now() int64   { return 0 }
 
 func (s *mapStore) DoAll(_ context.Context, ops []kv.Op) []kv.Result {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	results := make([]kv.Result, len(ops))
 	for i, op := range ops {
 		name := string(op.Key)
