@@ -18,8 +18,8 @@ const (
 	writeTrips       = 2
 	updateTrips      = 3
 	transactionTrips = 6
-	// shortcutTrips is the sum from which a shortcut is worthwhile. It costs as much as one transaction, and more CPU time.
-	shortcutTrips = 10
+	// shortcutTrips is the sum from which a shortcut is worthwhile. It takes eight round trips, and more CPU time.
+	shortcutTrips = 12
 )
 
 const (

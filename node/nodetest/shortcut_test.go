@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 )
 
@@ -285,8 +286,7 @@ func TestReadFromOneReplicaNeedsNoExecutor(t *testing.T) {
 	distantRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
 		executor, others := c.startShortcuts()
 		must(t, c.Put(others[0], "claimed", "old", "all"))
-		commands, want := shortPipeline("k")
-		c.expectPipeline(others[0], append(commands, []string{"SET", "claimed", "new"}), append(want, "OK"))
+		c.expect("OK", others[0], "MSET", "claimed", "new", "other", "new")
 		if got, err := c.Get(others[0], "claimed", "one"); got != "new" {
 			t.Errorf("with the executor: got %q, %v", got, err)
 		}
@@ -297,6 +297,62 @@ func TestReadFromOneReplicaNeedsNoExecutor(t *testing.T) {
 		}
 		if got, err := c.Get(others[0], "claimed", "quorum"); err == nil {
 			t.Errorf("a quorum read got %q", got)
+		}
+	})
+}
+
+// expectWritesAtLastNode kills all nodes but a key's owner, and writes the key there with W=1.
+func (c *txnCluster) expectWritesAtLastNode(key string) {
+	c.t.Helper()
+	owner := c.majorityOf([]byte(key))[0]
+	for _, name := range c.others(owner) {
+		c.Kill(name)
+	}
+	must(c.t, c.Put(owner, key, "alone", "one"))
+	if got, err := c.Get(owner, key, "one"); got != "alone" {
+		c.t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestKeysOfAShortcutNeedNoMajorityAfterItsReply(t *testing.T) {
+	t.Parallel()
+	for _, key := range []string{"warm0", "warm1s", "warm2s"} {
+		distantRounds(t, key, Options{}, func(_ *testing.T, c *txnCluster) {
+			c.startShortcuts()
+			c.expectWritesAtLastNode(key)
+		})
+	}
+}
+
+func TestMinorityWritesTurnShortcutsOffAtAllNodes(t *testing.T) {
+	t.Parallel()
+	distantRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		_, others := c.startShortcuts()
+		for _, consistency := range []string{"all", "quorum", "one"} {
+			must(t, c.Put(others[1], "other", "v", consistency))
+			c.Pass(5 * time.Second)
+			for _, through := range others {
+				if _, atExecutor := c.runShortPipeline(through, consistency+through); atExecutor == (consistency == "one") {
+					t.Errorf("after a write to %s, %s takes a shortcut: %t", consistency, through, atExecutor)
+				}
+			}
+		}
+	})
+}
+
+func TestShortcutKeepsTheClaimsOfOtherTransactions(t *testing.T) {
+	t.Parallel()
+	distantRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		executor, others := c.startShortcuts()
+		for range 2 { // The keys then outlast the next write-back.
+			c.expect("OK", others[0], "MSET", "k0", "0", "other", "0")
+		}
+		c.runShortPipeline(others[0], "k")
+		c.Pass(zoneRoundTrip)
+		for key, want := range map[string]bool{"k0": true, "k1": false} {
+			if e, err := c.Store(executor).Get(t.Context(), []byte(key), nil); err != nil || claim.Is(&e) != want {
+				t.Errorf("%s: got %+v, %v; want a claim: %t", key, e, err, want)
+			}
 		}
 	})
 }

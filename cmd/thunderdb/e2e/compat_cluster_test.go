@@ -168,11 +168,15 @@ func (c *compatCluster) replicasOf(key []byte) (replicas []*node) {
 	return replicas
 }
 
-// availableKey adds a suffix to name, so that the key keeps its quorum without the victims.
+// availableKey adds a suffix to name, so that the key keeps its quorum without the victims. If only one node
+// is left, that owns the key instead.
 func (c *compatCluster) availableKey(name string) string {
 	for suffix := 100; ; suffix++ {
 		key := name + "__" + strconv.Itoa(suffix)
 		replicas := c.replicasOf([]byte(key))
+		if len(c.others) == 1 && replicas[0] == c.others[0] {
+			return key
+		}
 		total := len(replicas)
 		left := slices.DeleteFunc(replicas, func(n *node) bool { return slices.Contains(c.victims, n) })
 		if 2*len(left) > total {

@@ -29,7 +29,7 @@ func pipelineRows() []*compatRow {
 		newRow("mixed pipeline lasts", traits|crashRow, mixedPipeline, `then`, written),
 		newRow("mixed pipeline with errors", traits, `SET $n1 x ; SET $h2 x`, mixedPipeline+` | SET $a 1 NO | GET @2000 | INCR $a => WRONGTYPE`),
 		newRow("mixed pipeline in RESP3", traits, `HELLO 3 ~ "proto" :3`, mixedPipeline+` | HGETALL $h1 | ZINCRBY $z 1.5 m | MGET $n0 $none`),
-		newRow("mixed pipeline and HTTP", traits, mixedPipeline, `http GET /v1/kv/$s0 ; http PUT /v1/kv/$s1?w=1 If-Match:* v ; http DELETE /v1/kv/$s2`),
+		newRow("mixed pipeline and HTTP", traits, mixedPipeline, `http GET /v1/kv/$s0 ; http PUT /v1/kv/$s1 If-Match:* v ; http DELETE /v1/kv/$s2`),
 		newRow("mixed pipeline and WATCH", traits, `WATCH $s0 ; other `+mixedPipeline, `MULTI | INCR $n0 | EXEC ; WATCH $s0 ; MULTI | INCR $n0 | EXEC`),
 		newRow("mixed pipeline on busy keys", traits, `<5|SET $w# v | GET $w# | INCR $n# | EXISTS $w#>`),
 		newRow("mixed pipeline on large values", traits, `SET $s2 @200000 ; SET $d0 @200000`, mixedPipeline, written),
@@ -48,6 +48,11 @@ func distantColumns(near []*compatColumn) []*compatColumn {
 	columns := []*compatColumn{
 		{name: "healthy", baseline: true, inCI: pipelineRow},
 		{name: "per key", flags: []string{"--redis-per-key"}, level: 3},
+		{
+			name: "majority lost", victims: []int{0, 1}, events: compatActions{killVictims}, only: minorityRow, inCI: minorityRow,
+			baseline: true, own: []*compatRow{newRow("mixed pipeline and one replica", minorityRow, mixedPipeline, `then`,
+				`<4;http PUT /v1/kv/$s#?w=1 alone> ; <4;http GET /v1/kv/$s#?r=1>`)},
+		},
 	}
 	for _, column := range near {
 		if slices.Contains(repeated, column.name) {

@@ -33,6 +33,7 @@ const (
 	crashRow                          // Its steps after "then" assert what must be readable after a crash.
 	fullRow                           // Its steps after "then" need no free space.
 	pipelineRow                       // It also runs between distant nodes.
+	minorityRow                       // Its steps after "then" need only one replica.
 )
 
 func newRow(name string, traits rowTraits, steps ...string) *compatRow {

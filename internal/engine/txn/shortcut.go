@@ -4,6 +4,11 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/quorum"
 )
 
 // A shortcut is a sequence that only saves round trips between distant nodes. Its commands could run without an
@@ -13,24 +18,45 @@ import (
 //  2. The executor has just answered, and this node has few requests in progress; see [Layer.Spare].
 //  3. A shortcut is withdrawn if no executor has received it by the time its commands could have run separately.
 //  4. After one that was refused, incomplete or as slow as that, the node takes none for a while.
+//  5. The executor releases a shortcut's keys before it replies; see writethrough.go.
+//  6. No client of any node has lately written with W below a majority. A write of a claimed key needs a majority.
 
 const (
 	minShortcutPatience = 50 * time.Millisecond
 	// The pause of rule 4 is shortcutPauseFactor times as long as the time that was lost, up to maxShortcutPause.
 	shortcutPauseFactor = 20
 	maxShortcutPause    = 2 * time.Second
+	// A node announces minority writes at most once per minorityNoticeEvery, and each notice starts a minorityPause.
+	minorityNoticeEvery = 5 * time.Second
+	minorityPause       = 25 * time.Hour // It covers daily jobs.
 )
 
-// shortcuts is what a node knows about rules 1 and 4.
+// shortcuts is what a node knows about rules 1, 4 and 6.
 type shortcuts struct {
 	allowed     func() bool
 	pausedUntil atomic.Pointer[time.Time]
+	// minorityWrite holds a value while a write has yet to be announced.
+	minorityWrite chan struct{}
+}
+
+// pause starts a pause, unless a longer one is in effect.
+func (s *shortcuts) pause(length time.Duration) {
+	until := time.Now().Add(length)
+	for {
+		current := s.pausedUntil.Load()
+		if current != nil && current.After(until) {
+			return
+		}
+		if s.pausedUntil.CompareAndSwap(current, &until) {
+			return
+		}
+	}
 }
 
 // AllowShortcutsWhile gives the layer the check for rule 1. node.Node.Attach calls it.
 func (l *Layer) AllowShortcutsWhile(allowed func() bool) { l.shortcuts.allowed = allowed }
 
-// TakesShortcuts reports whether the nodes are distant, and rules 1 and 4 allow a shortcut. l may be nil.
+// TakesShortcuts reports whether the nodes are distant, and rules 1, 4 and 6 allow a shortcut. l may be nil.
 func (l *Layer) TakesShortcuts() bool {
 	if !l.Distant() || l.cfg.Lossy || l.shortcuts.allowed == nil {
 		return false
@@ -62,8 +88,38 @@ func (l *Layer) ShortcutPatience(roundTrips int) time.Duration {
 
 // PauseShortcuts applies rule 4 after a shortcut has lost some time.
 func (l *Layer) PauseShortcuts(lost time.Duration) {
-	until := time.Now().Add(min(shortcutPauseFactor*lost, maxShortcutPause))
-	if earlier := l.shortcuts.pausedUntil.Load(); earlier == nil || earlier.Before(until) {
-		l.shortcuts.pausedUntil.Store(&until)
+	l.shortcuts.pause(min(shortcutPauseFactor*lost, maxShortcutPause))
+}
+
+// noteConsistency applies rule 6 to a client's operation.
+func (l *Layer) noteConsistency(op *kv.Op) {
+	if op.Need <= 0 || !op.Verb.IsWrite() {
+		return
+	}
+	r := l.node.Ring()
+	if r == nil || op.Need >= quorum.Majority(r.Copies()) {
+		return
+	}
+	if len(r.Members()) > r.Copies() { // Rule 1 already forbids shortcuts.
+		return
+	}
+	select {
+	case l.shortcuts.minorityWrite <- struct{}{}:
+	default:
+	}
+}
+
+// announceMinorityWrites sends the notices of rule 6 to all members, until ctx ends.
+func (l *Layer) announceMinorityWrites(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-l.shortcuts.minorityWrite:
+		}
+		if l.RunsSequences() {
+			l.members.AskAll(ctx, []byte{format.MinorityWriteMessage})
+		}
+		sleep.For(ctx, minorityNoticeEvery)
 	}
 }

@@ -12,6 +12,8 @@ import (
 // With one or two replicas, one failed node can take a journal down while keys on other nodes survive. Its claims would
 // block those keys, and its loss would undo their last commits. So in such a cluster, a batch stores and releases its
 // keys before it replies. A large collection is left out, because its pages depend on the journal anyway.
+//
+// In any cluster, a batch does the same with the keys that it has claimed for a shortcut.
 
 // maxWriteThroughKeys is the most keys that a transaction may write and still have them stored before its reply,
 // because other requests wait meanwhile. It covers every atomic MSET and DEL.
@@ -36,14 +38,28 @@ func (b *batch) freesScarceSpace() bool {
 	return slices.ContainsFunc(b.outcomes, func(o outcome) bool { return o.request.Owner().Program == format.MultiKeyProgram })
 }
 
-// writeThrough stores and releases the keys that an applied attempt has written, or has claimed after a conflict.
+// ReleaseBeforeReply keeps the run's batch from leaving a new claim on a key.
+func (tx *Tx) ReleaseBeforeReply(key []byte) {
+	b, inBatch := tx.host.(*batch)
+	if k := tx.key(key); !inBatch || k == nil || k.Claimed() {
+		return
+	}
+	if b.toRelease == nil {
+		b.toRelease = map[string]bool{}
+	}
+	b.toRelease[string(key)] = true
+}
+
+// writeThrough stores and releases the keys of an applied attempt that must not wait for a write-back.
 func (b *batch) writeThrough(ctx context.Context) {
-	if b.l.store.Outages.MinFailures() != 1 && !b.freesScarceSpace() {
+	releasesAll := b.l.store.Outages.MinFailures() == 1 || b.freesScarceSpace()
+	if !releasesAll && len(b.toRelease) == 0 {
 		return
 	}
 	var keys []*cache.Key
 	for _, k := range b.keys {
-		due := k.WriteThrough == b.cache.Attempt || b.contended[string(k.Entry.Key)]
+		neededClaim := k.WriteThrough == b.cache.Attempt || b.contended[string(k.Entry.Key)]
+		due := releasesAll && neededClaim || b.toRelease[string(k.Entry.Key)]
 		if due && collection.TreeOf(&k.Entry) == 0 {
 			keys = append(keys, k)
 		}
