@@ -40,7 +40,7 @@ func (s *Server) timeLimit(r *http.Request) (from time.Time, timeout time.Durati
 		timeout = min(timeout, asked)
 	}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
-		from = httpconn.Of(r).ArrivalUnderLoad(timeout/100, s.service.Gate.Congested)
+		from = httpconn.Of(r).ArrivalUnderLoad(timeout/100, s.service.Gate.ExplainsDelay)
 	}
 	return from, timeout
 }

@@ -58,7 +58,7 @@ func (c *conn) checkAge() {
 	if c.repliesOff { // closing the connection is then no sign of giving up
 		c.session.Arrival = time.Now().Add(-socket.Of(c.Conn.Conn).Waited)
 	} else {
-		c.session.Arrival = c.ArrivalUnderLoad(c.s.service.Timeout/100, c.s.service.Gate.Congested)
+		c.session.Arrival = c.ArrivalUnderLoad(c.s.service.Timeout/100, c.s.service.Gate.ExplainsDelay)
 	}
 	t.expired = time.Since(c.session.Arrival) >= c.s.service.Timeout
 }

@@ -53,14 +53,16 @@ func newPacedCluster(t *testing.T, perEntry time.Duration) bursttest.Cluster {
 	}
 	c.AwaitSettled()
 	c.Pass(10 * time.Second) // The owners come to trust their own replicas.
+	dialHTTP := func(node int, _ time.Duration) (net.Conn, error) {
+		return c.process(three[node]).http.connectAsSocket()
+	}
 	return bursttest.Cluster{
 		Nodes: len(three),
 		Redis: func(node int, _ time.Duration) (net.Conn, error) {
 			return c.process(three[node]).redis.connectAsSocket()
 		},
-		HTTP: func(node int, _ time.Duration) (net.Conn, error) {
-			return c.process(three[node]).http.connectAsSocket()
-		},
+		HTTP:      dialHTTP,
+		OtherHost: dialHTTP,
 		Takeovers: c.takeovers,
 	}
 }

@@ -128,12 +128,11 @@ func Arrival(r *http.Request, slack time.Duration) time.Time { return Of(r).Arri
 // Arrival returns when the last bytes came, or up to slack before, which may spare a system call;
 // a time long ago where the client has given up what it asked for.
 func (c *Conn) Arrival(slack time.Duration) time.Time {
-	return c.ArrivalUnderLoad(slack, func() bool { return false })
+	return c.ArrivalUnderLoad(slack, func(socket.State) bool { return false })
 }
 
-// ArrivalUnderLoad is like Arrival. But if congested explains the delay, a client that closed its connection right
-// after sending has not given up.
-func (c *Conn) ArrivalUnderLoad(slack time.Duration, congested func() bool) time.Time {
+// ArrivalUnderLoad is like Arrival. But if overload explains the delay, a client that has hung up may not have given up.
+func (c *Conn) ArrivalUnderLoad(slack time.Duration, explainsDelay func(socket.State) bool) time.Time {
 	now := time.Now()
 	if c == nil {
 		return now
@@ -142,7 +141,7 @@ func (c *Conn) ArrivalUnderLoad(slack time.Duration, congested func() bool) time
 		return before // what was read last had not come by then
 	}
 	state := socket.Of(c.Conn)
-	if state.GivenUp() && (!state.ClosedAtOnce || !congested()) {
+	if state.GivenUp() && !explainsDelay(state) {
 		return now.Add(-24 * time.Hour)
 	}
 	return now.Add(-state.Waited)

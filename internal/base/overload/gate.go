@@ -2,9 +2,9 @@
 // runs next. docs/design/overload.md gives the reasons.
 //
 //   - limit.go derives the bound from the latency of successful calls. There is none until they are slow.
-//   - queue.go orders the requests that wait, and drops those whose clients have left.
+//   - queue.go orders the requests that wait, and drops those whose clients have timed out. departures.go recognizes those.
 //   - lane.go joins the two for one kind of request.
-//   - listener.go and pending.go keep new connections from using up the CPU.
+//   - listener.go and pending.go keep new connections from using up the CPU. probe.go and throttle.go let health checks through.
 package overload
 
 import (
@@ -44,9 +44,13 @@ type Gate struct {
 	// pending counts the connections in the queues of all listeners, and dropped those that were closed there.
 	pending atomic.Int64
 	dropped atomic.Uint64
-	// floodedAt is when one of those queues was last flooded, in Unix nanoseconds.
-	floodedAt atomic.Int64
+	// queueing is the latest period in which a listener had a queue and the process was not paused. It may be nil.
+	queueing atomic.Pointer[period]
+	// delayedAt is when one of those queues last had a long wait or an active throttle, in Unix nanoseconds.
+	delayedAt atomic.Int64
 }
+
+type period struct{ from, to time.Time }
 
 // New returns a gate that refuses new requests while capacity requests are waiting. outage reports whether
 // some keys may have no quorum, and must not block.
@@ -122,6 +126,29 @@ func (g *Gate) Congested() bool {
 	return g.pending.Load() > 0
 }
 
+// ExplainsDelay reports whether the input of a client that has hung up is still unread because of overload, so that
+// the gate decides whether it runs. After a pause of the process, it must not.
+func (g *Gate) ExplainsDelay(client socket.State) bool {
+	if client.ClosedAtOnce && g.Congested() {
+		return true
+	}
+	p := g.queueing.Load()
+	if p == nil || client.Stayed == 0 || time.Since(p.to) >= pauseThreshold {
+		return false
+	}
+	sinceHangUp := client.Waited - client.Stayed
+	return sinceHangUp <= time.Since(p.from)
+}
+
+// noteQueueing records that a listener has a queue.
+func (g *Gate) noteQueueing(now time.Time) {
+	next := &period{from: now, to: now}
+	if p := g.queueing.Load(); p != nil && now.Sub(p.to) < pauseThreshold {
+		next.from = p.from
+	}
+	g.queueing.Store(next)
+}
+
 // vacancies returns how many new connections may be opened before they only make a queue longer.
 func (g *Gate) vacancies() int {
 	least := math.MaxInt
@@ -137,6 +164,7 @@ func (g *Gate) countDropped(stayed time.Duration) {
 	g.dropped.Add(1)
 	for l := range g.congestedLanes {
 		l.queue.departures.add(stayed)
+		l.queue.departures.measure(stayed)
 	}
 }
 
@@ -160,6 +188,8 @@ func (g *Gate) congestedLanes(yield func(*lane) bool) {
 type Stats struct {
 	// Overloaded is set once requests have been queued behind slow, successful calls for a second.
 	Overloaded bool
+	// DelaysConnections is set while new connections wait for a second or more, in a queue or for TCP to try again.
+	DelaysConnections bool
 	// Running counts calls, and Waiting also pending connections.
 	// Limit is the sum of the bounds in effect, or 0 if there are none.
 	Running, Waiting, Limit int
@@ -174,7 +204,9 @@ type Stats struct {
 // Stats returns the gate's current state and totals.
 func (g *Gate) Stats() Stats {
 	stats := Stats{Waiting: int(g.pending.Load()), Abandoned: g.dropped.Load()}
-	stats.Overloaded = time.Since(time.Unix(0, g.floodedAt.Load())).Abs() < reportFor
+	sinceDelay := time.Since(time.Unix(0, g.delayedAt.Load())).Abs()
+	stats.Overloaded = sinceDelay < reportFor
+	stats.DelaysConnections = sinceDelay < time.Second
 	for i := range g.lanes {
 		g.lanes[i].addStats(&stats)
 	}

@@ -252,3 +252,20 @@ func BenchmarkWithoutOverload(b *testing.B) {
 		ticket.Release(true)
 	}
 }
+
+func TestWriteBeforeALateCloseRunsWhileOthersTimeOut(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		const timeout = 3 * time.Second
+		w.offer(3*capacity, 6*time.Second, timeout)
+		for _, stays := range []time.Duration{300 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second} {
+			for i := range 4 {
+				w.clients.Go(func() {
+					if took, err := w.call(Request{Pipelined: i%2 == 0}, stays); err != nil || took > stays+2*time.Second {
+						t.Errorf("closed after %v: %v after %v", stays, err, took)
+					}
+				})
+			}
+		}
+		w.offer(3*capacity, 12*time.Second, timeout)
+	})
+}

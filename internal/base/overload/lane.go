@@ -176,8 +176,10 @@ func (l *lane) interrupt(w *waiter, cause error) {
 	case w.Required:
 		l.finish(now, w, nil)
 	default:
-		if w.presence != departed && now.Sub(w.since) >= briefWait {
-			l.queue.departures.add(now.Sub(w.since))
+		counted := w.presence == closedLater || w.presence == timedOut
+		if waited := now.Sub(w.since); !counted && waited >= briefWait {
+			l.queue.departures.add(waited)
+			l.queue.departures.measure(waited)
 		}
 		l.finish(now, w, cause)
 	}

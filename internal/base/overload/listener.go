@@ -3,6 +3,7 @@ package overload
 import (
 	"math"
 	"net"
+	"net/netip"
 	"runtime"
 	"time"
 
@@ -17,10 +18,12 @@ import (
 
 const (
 	// These are per second and CPU. acceptsPerCPU limits the connections that enter the queue. opensPerCPU leave it
-	// even while the gate is crowded, since they may not need the gate, and probesPerCPU may skip it.
+	// even while the gate is crowded, since they may not need the gate, and probesPerCPU may skip it. So may
+	// quietPerCPU from quiet sources, whose TLS handshakes cost more.
 	acceptsPerCPU = 25_000
 	opensPerCPU   = 100
 	probesPerCPU  = 500
+	quietPerCPU   = 200
 	// maxBatch is how many connections a listener opens before it yields, so that their requests reach the gate.
 	maxBatch = 256
 	// The queues together hold at most maxQueued connections, and one in descriptorShare of the file descriptors.
@@ -44,8 +47,9 @@ func (g *Gate) Pace(l net.Listener) net.Listener {
 	if !ok {
 		return l
 	}
+	capacity := min(maxQueued, filelimit.Current()/descriptorShare)
 	return &pacedListener{
-		kernelListener: tcp, queue: pendingQueue{gate: g, capacity: min(maxQueued, filelimit.Current()/descriptorShare)},
+		kernelListener: tcp, queue: pendingQueue{gate: g, capacity: capacity, sources: sources{}},
 		vacancies: g.vacancies, congested: g.Congested, cpu: cpuMeter{readTime: cpuTime, readLimit: process.CPULimit},
 	}
 }
@@ -56,6 +60,7 @@ type kernelListener interface {
 	AcceptPending(limit int) ([]socket.Pending, error)
 	Backlog() int
 	SetBacklog(int)
+	Throttle(hosts []netip.Addr, share float64) error
 }
 
 type pacedListener struct {
@@ -100,7 +105,7 @@ func (l *pacedListener) Accept() (net.Conn, error) {
 
 func (l *pacedListener) needsQueue() bool {
 	l.cpu.measure()
-	if l.queue.len() > 0 {
+	if l.queue.len() > 0 || l.queue.throttle.active() {
 		return true
 	}
 	return l.congested() && l.cpu.load() >= saturated && (l.vacancies() <= 0 || l.Backlog() >= longBacklog)
@@ -121,10 +126,26 @@ func (l *pacedListener) fill() error {
 	l.accepts.refill(acceptsPerCPU*cpus, elapsed)
 	l.opens.refill(opensPerCPU*cpus, elapsed)
 	l.queue.probes.refill(probesPerCPU*cpus, elapsed)
+	l.queue.quiet.refill(quietPerCPU*cpus, elapsed)
 	accepted, err := l.AcceptPending(min(int(l.accepts), l.queue.space()))
 	l.accepts -= allowance(len(accepted))
 	l.queue.update(accepted)
+	if l.filledAt.Sub(l.queue.throttle.last.at) >= throttleStep {
+		l.adjustThrottle(acceptsPerCPU * cpus)
+	}
 	return err
+}
+
+func (l *pacedListener) adjustThrottle(maxRate float64) {
+	t := &l.queue.throttle
+	wasActive := t.active()
+	t.adjust(intake{at: l.filledAt, queued: l.queue.len(), backlog: l.Backlog(), spare: l.queue.spare(), maxRate: maxRate})
+	if t.active() && l.Throttle(l.queue.sources.busyHosts(), t.share()) != nil {
+		t.ignored = 0 // The kernel allows no filter, so only its backlog limits the storm.
+	}
+	if wasActive && !t.active() {
+		_ = l.Throttle(nil, 1) // It fails only if the listener is closed.
+	}
 }
 
 // next returns the connection to open now, or nil.

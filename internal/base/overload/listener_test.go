@@ -1,8 +1,11 @@
 package overload
 
 import (
+	"errors"
+	"fmt"
 	"math"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"testing"
@@ -15,6 +18,7 @@ import (
 // caller is a connection whose client sends its input at once, and stays for some time.
 type caller struct {
 	net.Conn
+	host  netip.Addr
 	input string
 	stays time.Duration
 	sent  time.Time
@@ -28,6 +32,7 @@ type pendingCaller struct{ *caller }
 func (c pendingCaller) Peek(buffer []byte) []byte { return buffer[:copy(buffer, c.input)] }
 func (c pendingCaller) Open() (net.Conn, error)   { return c.caller, nil }
 func (c pendingCaller) Close()                    { c.closed = true }
+func (c pendingCaller) Host() netip.Addr          { return c.host }
 
 func (c pendingCaller) State() socket.State {
 	if waited := time.Since(c.sent); waited < c.stays {
@@ -42,6 +47,38 @@ type port struct {
 	backlog chan *caller
 	closed  chan struct{}
 	limit   int
+	// offered is the input of the callers from offer.
+	offered string
+
+	mu            sync.Mutex // It guards what follows.
+	noFilters     bool
+	throttled     []netip.Addr
+	share, credit float64
+}
+
+func (p *port) Throttle(hosts []netip.Addr, share float64) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.noFilters {
+		return errors.ErrUnsupported
+	}
+	p.throttled = hosts
+	p.share = share
+	return nil
+}
+
+func (p *port) admits(host netip.Addr) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !slices.Contains(p.throttled, host) {
+		return true
+	}
+	p.credit += p.share
+	if p.credit < 1 {
+		return false
+	}
+	p.credit--
+	return true
 }
 
 func (p *port) Backlog() int     { return len(p.backlog) }
@@ -69,14 +106,20 @@ func (p *port) AcceptPending(limit int) (accepted []socket.Pending, err error) {
 }
 
 func (p *port) dial(input string, stays time.Duration) *caller {
-	c := &caller{input: input, stays: stays, sent: time.Now()}
-	p.backlog <- c
+	return p.dialFrom("192.0.2.1", input, stays)
+}
+
+func (p *port) dialFrom(host, input string, stays time.Duration) *caller {
+	c := &caller{host: netip.MustParseAddr(host), input: input, stays: stays, sent: time.Now()}
+	if p.admits(c.host) {
+		p.backlog <- c
+	}
 	return c
 }
 
 func (p *port) offer(rate, seconds int, stays time.Duration) (callers []*caller) {
 	for range rate * seconds {
-		callers = append(callers, p.dial("SET k v", stays))
+		callers = append(callers, p.dial(p.offered, stays))
 		time.Sleep(time.Second / time.Duration(rate))
 	}
 	return callers
@@ -91,9 +134,9 @@ func listen(t *testing.T, cpuUsed float64, scenario func(*port, *Gate)) {
 		const cost = time.Second / capacity
 		began, freeAt := time.Now(), time.Now()
 		gate := New(1, nil)
-		p := &port{backlog: make(chan *caller, 1<<14), closed: make(chan struct{})}
+		p := &port{backlog: make(chan *caller, 1<<14), closed: make(chan struct{}), offered: "SET k v"}
 		l := &pacedListener{
-			kernelListener: p, queue: pendingQueue{gate: gate, capacity: testQueue},
+			kernelListener: p, queue: pendingQueue{gate: gate, capacity: testQueue, sources: sources{}},
 			congested: func() bool { return true },
 			vacancies: func() int { return 20 - int(max(0, time.Until(freeAt))/cost) },
 			cpu: cpuMeter{
@@ -130,6 +173,7 @@ func TestReconnectStorm(t *testing.T) {
 		storm = p.offer(3*capacity, 4, timeout)
 		probes = []*caller{p.dial("GET /readyz HTTP/1.1", timeout), p.dial("*1\r\n$4\r\nPING\r\n", timeout)}
 		kept = []*caller{p.dial("SET k v", 0), p.dial("CLIENT REPLY OFF\r\nSET k v", time.Second), p.dial("SET k v", forever), p.dial("", forever)}
+		kept = append(kept, p.dial("SET k v", time.Second), p.dial("SET k v", 2*time.Second))
 		for range 100 { // These are newer.
 			p.dial("SET k v", timeout)
 		}
@@ -172,9 +216,12 @@ func expectOpened(t *testing.T, callers []*caller, within time.Duration) {
 
 func TestStandingQueueOfConnectionsStaysInOrder(t *testing.T) {
 	var callers []*caller
-	listen(t, 1, func(p *port, _ *Gate) {
+	listen(t, 1, func(p *port, g *Gate) {
 		p.offer(3*capacity, 1, forever)
 		p.offer(capacity, 6, forever)
+		if !g.Stats().DelaysConnections {
+			t.Error("the queue is not reported")
+		}
 		callers = append(callers, p.dial("SET k v", time.Second))
 		callers = append(callers, p.offer(capacity, 6, forever)...)
 		time.Sleep(maxPending)
@@ -192,6 +239,9 @@ func TestPendingConnectionsAreBoundedAndClosed(t *testing.T) {
 	var callers []*caller
 	var pending int
 	listen(t, 1, func(p *port, g *Gate) {
+		p.mu.Lock()
+		p.noFilters = true
+		p.mu.Unlock()
 		callers = p.offer(testQueue, 2, forever)
 		pending = g.Stats().Waiting
 	})
@@ -201,4 +251,69 @@ func TestPendingConnectionsAreBoundedAndClosed(t *testing.T) {
 	if slices.ContainsFunc(callers[:testQueue], func(c *caller) bool { return c.opened == c.closed }) {
 		t.Error("a connection was not either opened or closed")
 	}
+}
+
+const hello, otherHello = "\x16\x03\x01\x05\x00", "\x16\x03\x01\x02\x00"
+
+func TestHealthChecksWithTLSSkipTheQueue(t *testing.T) {
+	const timeout = 3 * time.Second
+	var checks []*caller
+	listen(t, 1, func(p *port, _ *Gate) {
+		p.offered = hello
+		for range 8 {
+			checks = append(checks, p.dial(otherHello, timeout), p.dialFrom("192.0.2.2", hello, timeout))
+			p.offer(3*capacity, 1, timeout)
+		}
+	})
+	expectOpened(t, checks, 2*paceStep)
+}
+
+func TestQuietHostsConnectInAStormThatExceedsTheQueue(t *testing.T) {
+	t.Parallel()
+	const timeout, seconds = 3 * time.Second, 10
+	for _, hosts := range []int{1, 50} {
+		t.Run(fmt.Sprint(hosts, " hosts"), func(t *testing.T) {
+			var storm, checks, after []*caller
+			listen(t, 1, func(p *port, _ *Gate) {
+				for range seconds {
+					checks = append(checks, p.dialFrom("198.51.100.1", hello, timeout))
+					for i := range testQueue {
+						storm = append(storm, p.dialFrom(fmt.Sprint("192.0.2.", 1+i%hosts), hello, timeout))
+						time.Sleep(time.Second / testQueue)
+					}
+				}
+				time.Sleep(maxPending)
+				after = p.offer(capacity/2, 1, timeout)
+			})
+			expectOpened(t, checks, 2*paceStep)
+			expectOpened(t, after, 0)
+			inTime := slices.DeleteFunc(storm, func(c *caller) bool { return !c.opened || c.waited >= timeout })
+			if len(inTime) < seconds*capacity*9/10 {
+				t.Errorf("only %d connections were opened in time", len(inTime))
+			}
+		})
+	}
+}
+
+func TestQueueExplainsADelayButAPauseDoesNot(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := New(1, nil)
+		client := socket.State{Waited: 2 * time.Second, HungUp: true, Stayed: time.Second}
+		expect := func(when string, want bool) {
+			if g.ExplainsDelay(client) != want {
+				t.Errorf("%s: want %t", when, want)
+			}
+		}
+		expect("without a queue", false)
+		for range 100 {
+			g.noteQueueing(time.Now())
+			time.Sleep(paceStep)
+		}
+		expect("with a queue", true)
+		time.Sleep(pauseThreshold)
+		expect("after a pause", false)
+		g.noteQueueing(time.Now())
+		expect("once the listener has resumed", false)
+	})
 }

@@ -21,19 +21,12 @@ const (
 	kernelTick = 10 * time.Millisecond
 )
 
-// probePrefixes start the requests of health checks and monitoring.
-var probePrefixes = []string{
-	"GET /livez", "GET /readyz", "GET /startupz", "GET /ping", "HEAD /livez", "HEAD /readyz", "HEAD /startupz", "HEAD /ping",
-	"GET /metrics", "GET /v1/cluster", "GET /v1/top", "GET /v1/slowlog",
-	"PING", "ping", "*1\r\n$4\r\nPING", "*1\r\n$4\r\nping",
-}
-
-func isProbe(input []byte) bool {
-	return slices.ContainsFunc(probePrefixes, func(prefix string) bool { return bytes.HasPrefix(input, []byte(prefix)) })
-}
-
 // expectsReply is false if the input may contain CLIENT REPLY.
 func expectsReply(input []byte) bool {
+	firstLine, _, _ := bytes.Cut(input, []byte("\r\n"))
+	if helloSize(input) > 0 || bytes.HasSuffix(firstLine, []byte(" HTTP/1.1")) {
+		return true
+	}
 	return len(input) < peekBytes && !bytes.Contains(bytes.ToLower(input), []byte("reply"))
 }
 
@@ -45,38 +38,50 @@ type pendingConn struct {
 }
 
 // pendingQueue holds the connections that one listener has accepted but not opened. The oldest goes first, unless
-// the queue is flooded. Then the newest does, and those whose clients have timed out are closed unread.
+// the queue is flooded. Then the newest does. Those whose clients have timed out are closed unread.
 // It is not safe for concurrent use.
 type pendingQueue struct {
 	gate     *Gate
 	capacity int
-	probes   allowance
+	// probes and quiet limit the connections that skip the queue; see probe.go.
+	probes, quiet allowance
+	sources       sources
+	throttle      throttle
 
 	// silent connections had sent nothing when they were accepted, and are examined once more.
 	silent []socket.Pending
 	// waiting is sorted by age, oldest first.
 	waiting []pendingConn
-	// due connections are opened even while the gate is crowded.
-	due []socket.Pending
+	// urgent connections, and then the due ones, are opened even while the gate is crowded.
+	urgent, due []socket.Pending
 
 	flooded bool
-	// patience follows the longest time that recent clients stayed before they left. It is 0 before any has.
+	// patience follows the longest time that recent clients stayed before they left. It is 0 if few do.
 	patience time.Duration
-	// These count recent connections, and are halved each second.
-	arrived, opened, left int
-	halvedAt              time.Time
+	// departures counts an opened connection as served. arrived fades with it.
+	departures departures
+	arrived    int
 
 	buffer [peekBytes]byte
 }
 
-func (q *pendingQueue) len() int { return len(q.silent) + len(q.waiting) + len(q.due) }
+func (q *pendingQueue) len() int { return len(q.silent) + len(q.waiting) + len(q.urgent) + len(q.due) }
 
 // space returns how many connections may be added. It is positive, so that one listener cannot block another.
 func (q *pendingQueue) space() int { return max(1, q.capacity-int(q.gate.pending.Load())) }
 
+// spare returns how much the busy hosts may still add.
+func (q *pendingQueue) spare() float64 {
+	capacity := float64(q.capacity)
+	return max(capacity*(1-headroom)-float64(q.gate.pending.Load()), capacity*ownShare-float64(q.len()))
+}
+
 // update adds connections, and reviews the oldest ones.
 func (q *pendingQueue) update(accepted []socket.Pending) {
 	now := time.Now()
+	q.gate.noteQueueing(now)
+	q.fade(now)
+	q.throttle.accepted += len(accepted)
 	q.gate.pending.Add(int64(len(accepted)))
 	for _, c := range q.silent {
 		q.add(now, c, c.Peek(q.buffer[:]))
@@ -95,30 +100,32 @@ func (q *pendingQueue) update(accepted []socket.Pending) {
 
 func (q *pendingQueue) add(now time.Time, c socket.Pending, head []byte) {
 	q.arrived++
-	if isProbe(head) && q.probes.take() {
-		q.due = append(q.due, c)
+	isQuiet := q.sources.add(source{host: c.Host(), helloSize: helloSize(head)}, q.throttle.share())
+	if IsProbe(head) && q.probes.take() || isQuiet && q.quiet.take() {
+		q.urgent = append(q.urgent, c)
 	} else {
 		q.waiting = append(q.waiting, pendingConn{Pending: c, since: now, expectsReply: expectsReply(head)})
 	}
 }
 
-// detectFlood sets flooded. A fixed number of patient clients is no flood: they arrive as fast as they are served.
-func (q *pendingQueue) detectFlood(now time.Time) {
-	if halvings := now.Sub(q.halvedAt) / time.Second; halvings > 0 {
+func (q *pendingQueue) fade(now time.Time) {
+	if halvings := q.departures.fade(now); halvings > 0 {
 		q.arrived >>= halvings
-		q.opened >>= halvings
-		q.left >>= halvings
-		q.halvedAt = now
+		q.sources.halve(halvings)
 	}
-	if q.left == 0 {
+	if q.departures.left < 1 {
 		q.patience = 0
 	}
+}
+
+// detectFlood sets flooded. A fixed number of patient clients is no flood: they arrive as fast as they are served.
+func (q *pendingQueue) detectFlood(now time.Time) {
 	long := len(q.waiting) > 0 && now.Sub(q.waiting[0].since) >= longPending
-	growing := q.arrived > q.opened*3/2
-	leaving := q.left > q.opened/4
+	growing := float64(q.arrived) > q.departures.served*3/2
+	leaving := q.departures.left >= 1 && q.departures.left > q.departures.served/4
 	q.flooded = long && (growing || leaving)
-	if q.flooded {
-		q.gate.floodedAt.Store(now.UnixNano())
+	if long || q.throttle.active() {
+		q.gate.delayedAt.Store(now.UnixNano())
 	}
 }
 
@@ -129,7 +136,7 @@ func (q *pendingQueue) reviewOldest(now time.Time, limit int) {
 		c := q.waiting[0]
 		state := c.State()
 		waited := max(now.Sub(c.since), state.Waited)
-		patient := q.flooded && q.left >= minDepartures && waited >= q.patience+longPending/2
+		patient := q.flooded && q.patience > 0 && waited >= q.patience+longPending/2
 		endsEarly := limit > 0 && (state.GivenUp() || patient)
 		if waited < maxPending && !endsEarly {
 			return
@@ -141,17 +148,20 @@ func (q *pendingQueue) reviewOldest(now time.Time, limit int) {
 	}
 }
 
-// dropIfAbandoned closes a connection during a flood, if its client clearly waited for a reply and then left.
+// dropIfAbandoned closes a connection if its client has timed out.
 func (q *pendingQueue) dropIfAbandoned(c pendingConn, state socket.State) (dropped bool) {
 	if !state.GivenUp() || state.Stayed < clearWait {
 		return false
 	}
-	q.left++
+	q.departures.add(state.Stayed)
+	if !q.departures.isTimeout(state.Stayed) {
+		return false
+	}
 	q.patience = max(state.Stayed, q.patience-q.patience/256)
 	if mayHaveSentMore := state.Waited <= time.Since(c.since)+kernelTick; mayHaveSentMore {
 		c.expectsReply = expectsReply(c.Peek(q.buffer[:]))
 	}
-	if !q.flooded || !c.expectsReply {
+	if !c.expectsReply {
 		return false
 	}
 	c.Close()
@@ -161,11 +171,15 @@ func (q *pendingQueue) dropIfAbandoned(c pendingConn, state socket.State) (dropp
 
 // takeDue removes a connection that must not wait. It returns nil if there is none.
 func (q *pendingQueue) takeDue() socket.Pending {
-	if len(q.due) == 0 {
+	from := &q.urgent
+	if len(*from) == 0 {
+		from = &q.due
+	}
+	if len(*from) == 0 {
 		return nil
 	}
-	c := q.due[0]
-	q.due = q.due[1:]
+	c := (*from)[0]
+	*from = (*from)[1:]
 	q.countOpened()
 	return c
 }
@@ -194,18 +208,21 @@ func (q *pendingQueue) pop() (c pendingConn) {
 }
 
 func (q *pendingQueue) countOpened() {
-	q.opened++
+	q.departures.served++
 	q.gate.pending.Add(-1)
 }
 
 // close closes all connections, as the kernel does with the backlog of a closed listener.
 func (q *pendingQueue) close() {
 	q.gate.pending.Add(-int64(q.len()))
-	for _, c := range slices.Concat(q.silent, q.due) {
+	for _, c := range slices.Concat(q.silent, q.urgent, q.due) {
 		c.Close()
 	}
 	for _, c := range q.waiting {
 		c.Close()
 	}
-	q.silent, q.waiting, q.due = nil, nil, nil
+	q.silent = nil
+	q.waiting = nil
+	q.urgent = nil
+	q.due = nil
 }

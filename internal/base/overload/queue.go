@@ -12,7 +12,9 @@ import (
 //     than are served, the newest runs first.
 //  3. Every other turn then belongs to required calls, and one in patientTurn to clients that have outwaited those that leave.
 //  4. A client that closed its connection right after sending has not left: it never meant to wait. It counts as patient.
-//  5. Under rule 2, a request is dropped if its client clearly waited for the reply and then left. In doubtful cases
+//  5. A client that closed later has timed out only if many others leave after about the same time. Otherwise its
+//     request runs with the required calls, so that it is not much later than anything that the client sends next.
+//  6. Under rule 2, the request of a client that has timed out is dropped. After a very short timeout, or in a pipeline,
 //     it runs when nothing else waits, but not later than maxDeferral.
 
 const (
@@ -23,15 +25,10 @@ const (
 	// maxDeferral is the default request timeout, after which clients expect no write to start.
 	maxDeferral = 10 * time.Second
 
-	// Rule 2 needs minDepartures recent departures, and one for every servedPerDeparture calls served.
-	minDepartures      = 4
-	servedPerDeparture = 20
-	patientTurn        = 8
+	patientTurn = 8
 	// Beyond shortQueue waiters, only one in sampleStride is polled often.
 	shortQueue   = 64
 	sampleStride = 8
-	// halfLife is how quickly departures are forgotten.
-	halfLife = time.Second
 )
 
 // presence is what is known about a waiter's client.
@@ -40,7 +37,8 @@ type presence uint8
 const (
 	connected presence = iota
 	closedAtOnce
-	departed
+	closedLater
+	timedOut
 )
 
 // waiter is a queued request.
@@ -82,55 +80,10 @@ func waiterOf(e *list.Element) *waiter {
 	return e.Value.(*waiter)
 }
 
-// departures compares the recent numbers of clients that have left the queue and that were served from it.
-type departures struct {
-	left, served float64
-	// meanWait is a moving average of the time after which they left, and weight the sum of those times. Short waits
-	// count less, because those clients have often spent most of their timeout on connecting.
-	meanWait, weight time.Duration
-	halvedAt         time.Time
-}
-
-func (d *departures) add(waited time.Duration) {
-	d.left++
-	d.weight += waited
-	d.meanWait += time.Duration(float64(waited-d.meanWait) * float64(waited) / float64(max(1, d.weight)))
-}
-
-func (d *departures) fade(now time.Time) {
-	halvings := min(now.Sub(d.halvedAt)/halfLife, 30)
-	if halvings > 0 {
-		d.left /= float64(int(1) << halvings)
-		d.served /= float64(int(1) << halvings)
-		d.weight >>= halvings
-		d.halvedAt = now
-	}
-}
-
-// patience returns how long clients wait before they leave, or 0 if few do.
-func (d *departures) patience() time.Duration {
-	if d.left < minDepartures || d.left*servedPerDeparture < d.served {
-		return 0
-	}
-	return d.meanWait
-}
-
-// flooded reports whether more clients leave than are served.
-func (d *departures) flooded() bool { return d.left > d.served }
-
-// allowedLatency returns the part of the clients' patience that a call may use, or 0 if few leave. More is better for
-// the throughput, because batches are then larger. In a flood the newest request runs first, so it has hardly waited.
-func (d *departures) allowedLatency() time.Duration {
-	if d.flooded() {
-		return d.patience() / 2
-	}
-	return d.patience() / 3
-}
-
 // queue holds the waiters of one lane. It is not safe for concurrent use.
 type queue struct {
 	// A waiter starts in fresh, or in required. Rule 2 moves it to overdue, rule 3 to patient,
-	// and rule 5 to deferred.
+	// rule 5 to required, and rule 6 to deferred.
 	fresh, required, overdue, patient, deferred list.List
 
 	newConnections int
@@ -208,12 +161,12 @@ func (q *queue) next(now time.Time, latency time.Duration) *waiter {
 	return q.oldest()
 }
 
-// pollIsDue spaces the polls of a connection further as its wait grows. Unless it is sampled, it is not polled between
-// clearWait and the time at which clients usually leave.
+// pollIsDue spaces the polls of a connection further as its wait grows. Unless it is sampled, it is polled only once
+// per class of stay until the time at which clients usually leave.
 func (q *queue) pollIsDue(now time.Time, w *waiter) bool {
 	age := now.Sub(w.since)
 	if patience := q.departures.patience(); !w.sampled && patience > 2*clearWait && age < patience*9/8 {
-		return age >= clearWait && w.seenAt.Sub(w.since) < clearWait
+		return classOf(age) > classOf(w.seenAt.Sub(w.since))
 	}
 	return now.Sub(w.seenAt) >= max(sweepInterval, age/3)
 }
@@ -230,27 +183,31 @@ func (q *queue) poll(now time.Time, w *waiter) {
 	case max(w.stayed, state.Stayed) < briefWait:
 		w.presence = closedAtOnce
 	default:
-		w.presence = departed
 		w.stayed = max(w.stayed, state.Stayed)
 		if uncertainty := now.Sub(w.seenAt); w.sampled || q.departures.patience() == 0 {
-			q.departures.add(now.Sub(w.since) - uncertainty/2)
-		} else {
-			q.departures.left++
+			q.departures.measure(now.Sub(w.since) - uncertainty/2)
+		}
+		q.departures.add(w.stayed)
+		w.presence = closedLater
+		if q.departures.isTimeout(w.stayed) {
+			w.presence = timedOut
 		}
 	}
 }
 
-// review applies rules 3 and 5 to a waiter, and reports whether to drop it.
+// review applies rules 3 to 6 to a waiter, and reports whether to drop it.
 func (q *queue) review(now time.Time, w *waiter) (drop bool) {
 	patience := q.departures.patience()
 	age := now.Sub(w.since)
 	switch {
 	case w.in == &q.deferred:
 		return age >= maxDeferral
-	case patience == 0, w.Required:
-	case w.presence == departed && w.stayed >= clearWait && !w.Pipelined:
+	case patience == 0, w.in == &q.required:
+	case w.presence == closedLater:
+		w.moveTo(&q.required)
+	case w.presence == timedOut && w.stayed >= clearWait && !w.Pipelined:
 		return true
-	case w.presence == departed:
+	case w.presence == timedOut:
 		w.moveTo(&q.deferred)
 	case w.in != &q.patient && (w.presence == closedAtOnce || age > max(2*patience, time.Second)):
 		w.moveTo(&q.patient)

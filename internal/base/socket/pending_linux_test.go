@@ -24,17 +24,9 @@ func TestPendingKeepsInputAfterDisconnect(t *testing.T) {
 		check(err)
 		_, err = io.WriteString(client, name)
 		check(errors.Join(err, client.(*net.TCPConn).SetLinger(linger), client.Close()))
-		var pending []Pending
-		for limit := time.Now().Add(time.Minute); len(pending) == 0 || !pending[0].State().HungUp; time.Sleep(time.Millisecond) {
-			more, err := l.AcceptPending(2)
-			check(err)
-			pending = append(pending, more...)
-			if time.Now().After(limit) {
-				t.Fatalf("%s: no disconnect among %d connections", name, len(pending))
-			}
-		}
-		peeked := pending[0].Peek(make([]byte, 16))
-		c, err := pending[0].Open()
+		pending := awaitPending(t, l, func(c Pending) bool { return c.State().HungUp })
+		peeked := pending.Peek(make([]byte, 16))
+		c, err := pending.Open()
 		check(err)
 		read, _ := io.ReadAll(c) // A reset is an error.
 		if string(peeked) != name || string(read) != name || c.RemoteAddr() == nil || !Of(c).HungUp {
@@ -46,4 +38,18 @@ func TestPendingKeepsInputAfterDisconnect(t *testing.T) {
 	if _, err := l.AcceptPending(1); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("after Close: %v", err)
 	}
+}
+
+// awaitPending accepts a connection, and polls it until it is ready.
+func awaitPending(t *testing.T, l DirectListener, ready func(Pending) bool) Pending {
+	t.Helper()
+	var pending []Pending
+	for limit := time.Now().Add(time.Minute); len(pending) == 0 || !ready(pending[0]); time.Sleep(time.Millisecond) {
+		more, err := l.AcceptPending(2)
+		pending = append(pending, more...)
+		if err != nil || time.Now().After(limit) {
+			t.Fatalf("none of %d connections is ready: %v", len(pending), err)
+		}
+	}
+	return pending[0]
 }

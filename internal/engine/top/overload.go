@@ -20,7 +20,7 @@ func (r *reading) shed() uint64 { return r.gate.Refused + r.gate.Abandoned + r.t
 
 // fellBehind reports whether clients have suffered from the load since the previous reading.
 func (r *reading) fellBehind(previous *reading) bool {
-	if r.turnedAway > previous.turnedAway {
+	if r.turnedAway > previous.turnedAway || r.gate.DelaysConnections {
 		return true
 	}
 	suffered := r.gate.Wait >= timelimit.Of(longQueueWait) || r.shed() > previous.shed()

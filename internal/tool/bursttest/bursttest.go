@@ -30,6 +30,10 @@ type Dial func(node int, timeout time.Duration) (net.Conn, error)
 type Cluster struct {
 	Nodes       int
 	Redis, HTTP Dial
+	// OtherHost is like HTTP, from a host that takes no part in the burst.
+	OtherHost Dial
+	// Token authenticates HTTP requests, unless it is empty. Connections from Redis must need none.
+	Token string
 	// Takeovers returns how often any node has become an executor.
 	Takeovers func() int64
 }
@@ -146,8 +150,10 @@ func (r *trial) offer(rate float64, d time.Duration, failures *atomic.Int64) {
 
 // startBystanders starts the clients that must see no error, at several points of the burst.
 func (r *trial) startBystanders() {
+	closeAtOnce := func() error { return r.writeAndClose(0) }
+	closeLater := func() error { return r.writeAndClose(time.Second) }
 	for delay := 2 * time.Second; delay < burstLength; delay += 3 * time.Second {
-		for _, run := range []func() error{r.writePatiently, r.writePipeline, r.writeAndClose} {
+		for _, run := range []func() error{r.writePatiently, r.writePipeline, closeAtOnce, closeLater} {
 			r.clients.Go(func() {
 				time.Sleep(delay)
 				if err := run(); err != nil {

@@ -50,6 +50,18 @@ func (r *trial) command(id int64) string {
 	return strings.Join(args, " ") + "\r\n"
 }
 
+// request returns a write in the burst's protocol, and how to connect for it.
+func (r *trial) request(id int64, dialHTTP Dial) (Dial, string) {
+	if r.Keys > 0 {
+		return r.Redis, r.command(id)
+	}
+	header := "Host: localhost\r\nContent-Length: 1\r\n"
+	if r.Token != "" {
+		header += "Authorization: Bearer " + r.Token + "\r\n"
+	}
+	return dialHTTP, "PUT /v1/kv/" + keyOf(id, 0) + " HTTP/1.1\r\n" + header + "\r\nv"
+}
+
 // exchange sends a request on a new connection, and returns the first lines of the reply.
 func exchange(dial Dial, node int, request string, lines int, timeout time.Duration) (string, error) {
 	deadline := time.Now().Add(timeout)
@@ -78,12 +90,7 @@ func exchange(dial Dial, node int, request string, lines int, timeout time.Durat
 // write makes one attempt, and records its outcome.
 func (r *trial) write(timeout time.Duration) outcome {
 	id := r.lastID.Add(1)
-	dial := r.Redis
-	request := r.command(id)
-	if r.Keys == 0 {
-		dial = r.HTTP
-		request = "PUT /v1/kv/" + keyOf(id, 0) + " HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nv"
-	}
+	dial, request := r.request(id, r.HTTP)
 	reply, _ := exchange(dial, r.nodeOf(id), request, 1, timeout)
 	o := outcomeOf(reply)
 	r.record(o, id)
@@ -124,15 +131,18 @@ func (r *trial) writePipeline() error {
 	return nil
 }
 
-func (r *trial) writeAndClose() error {
+// writeAndClose never reads its reply, and closes after a delay, as `nc -q` does.
+func (r *trial) writeAndClose(delay time.Duration) error {
 	id := r.lastID.Add(1)
-	conn, err := r.Redis(r.nodeOf(id), patience)
+	dial, request := r.request(id, r.OtherHost)
+	conn, err := dial(r.nodeOf(id), patience)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	r.record(unread, id)
-	_, err = io.WriteString(conn, r.command(id))
+	_, err = io.WriteString(conn, request)
+	time.Sleep(delay)
 	return err
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -19,13 +20,12 @@ const (
 	clearsWithin = 10 * time.Second
 )
 
-// connectOperator gives each node an HTTP client. It keeps its connection if the burst is on the same port, where new
-// connections may have to wait.
+// connectOperator gives each node an HTTP client. Like a load balancer, it connects for each request.
 func (r *trial) connectOperator() {
 	for node := range r.Nodes {
 		c := &http.Client{Timeout: probeTimeout, Transport: &http.Transport{
-			DisableKeepAlives: r.Keys > 0,
-			DialContext:       func(context.Context, string, string) (net.Conn, error) { return r.HTTP(node, probeTimeout) },
+			DisableKeepAlives: true,
+			DialContext:       func(context.Context, string, string) (net.Conn, error) { return r.OtherHost(node, probeTimeout) },
 		}}
 		r.t.Cleanup(c.CloseIdleConnections)
 		r.operator = append(r.operator, c)
@@ -35,7 +35,11 @@ func (r *trial) connectOperator() {
 
 // get fetches a path, and fails the test unless that succeeds. It decodes the body into doc, unless that is nil.
 func (r *trial) get(node int, path string, doc any) {
-	response, err := r.operator[node].Get("http://localhost" + path)
+	request := &http.Request{URL: &url.URL{Scheme: "http", Host: "localhost", Path: path}, Header: http.Header{}}
+	if r.Token != "" {
+		request.Header.Set("Authorization", "Bearer "+r.Token)
+	}
+	response, err := r.operator[node].Do(request)
 	if err != nil {
 		r.t.Errorf("node %d: %v", node, err)
 		return
