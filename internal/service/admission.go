@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/connlimit"
 	"github.com/thunderdb/thunderdb/internal/base/overload"
 	"github.com/thunderdb/thunderdb/internal/base/socket"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
@@ -66,6 +67,7 @@ func (s *Session) TryTurn(kind overload.Kind) bool {
 func (s *Session) AwaitTurn(req overload.Request) (paused bool, err error) {
 	conn := s.usage.room.Conn
 	req.NewConnection = conn.Age(time.Now()) < time.Second
+	req.Host = connlimit.Host(conn)
 	req.Client = func() socket.State { return socket.Of(conn.Conn) }
 	s.admission.ticket, err = s.Gate.Wait(s.ctx, req)
 	return s.admission.ticket.Paused, err

@@ -340,7 +340,7 @@ func TestMinorityWritesTurnShortcutsOffAtAllNodes(t *testing.T) {
 	})
 }
 
-func TestShortcutKeepsTheClaimsOfOtherTransactions(t *testing.T) {
+func TestShortcutNeitherEndsNorProlongsTheClaimsOfOtherTransactions(t *testing.T) {
 	t.Parallel()
 	distantRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
 		executor, others := c.startShortcuts()
@@ -354,5 +354,11 @@ func TestShortcutKeepsTheClaimsOfOtherTransactions(t *testing.T) {
 				t.Errorf("%s: got %+v, %v; want a claim: %t", key, e, err, want)
 			}
 		}
+		commands, _ := shortPipeline("k")
+		for range 20 {
+			c.pipeline(others[0], commands...)
+			c.Pass(100 * time.Millisecond)
+		}
+		c.expectWritesAtLastNode("k0")
 	})
 }

@@ -1,6 +1,7 @@
 package overload
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 )
@@ -18,6 +19,9 @@ var stayLimits = [...]time.Duration{
 	350 * time.Millisecond, 700 * time.Millisecond, 1400 * time.Millisecond, 2500 * time.Millisecond, 4 * time.Second, 7 * time.Second,
 }
 
+// rareHosts is the class for hosts of which few clients have left, after any time.
+const rareHosts = len(stayLimits) + 1
+
 func classOf(stayed time.Duration) int {
 	class, _ := slices.BinarySearch(stayLimits[:], stayed)
 	return class
@@ -26,18 +30,23 @@ func classOf(stayed time.Duration) int {
 // departures compares the recent numbers of clients that have left the queue and that were served from it.
 type departures struct {
 	left, served float64
-	// byStay divides left by how long the clients stayed after their last byte.
-	byStay [len(stayLimits) + 1]float64
+	byClass      [rareHosts + 1]float64
+	byHost       counts[netip.Addr]
 	// meanWait is a moving average of the time after which they left, and weight the sum of those times. Short waits
 	// count less, because those clients have often spent most of their timeout on connecting.
 	meanWait, weight time.Duration
 	halvedAt         time.Time
 }
 
-// add counts a departure.
-func (d *departures) add(stayed time.Duration) {
+// add counts a client that has disconnected some time after its last byte, and returns its class.
+func (d *departures) add(host netip.Addr, stayed time.Duration) (class int) {
+	class = classOf(stayed)
+	if d.byHost.add(host, 1) < minDepartures {
+		class = rareHosts
+	}
 	d.left++
-	d.byStay[classOf(stayed)]++
+	d.byClass[class]++
+	return class
 }
 
 // measure adds the wait of a client that has left to the average.
@@ -55,9 +64,10 @@ func (d *departures) fade(now time.Time) (halvings int) {
 	divisor := float64(int(1) << halvings)
 	d.left /= divisor
 	d.served /= divisor
-	for class := range d.byStay {
-		d.byStay[class] /= divisor
+	for class := range d.byClass {
+		d.byClass[class] /= divisor
 	}
+	d.byHost.halve(halvings)
 	d.weight >>= halvings
 	d.halvedAt = now
 	return halvings
@@ -67,11 +77,9 @@ func (d *departures) areMany(left float64) bool {
 	return left >= minDepartures && left*servedPerDeparture >= d.served
 }
 
-// isTimeout reports whether many clients leave after about the same time. A single disconnect cannot tell a client
-// that has given up from one that needs no reply.
-func (d *departures) isTimeout(stayed time.Duration) bool {
-	return d.areMany(d.byStay[classOf(stayed)])
-}
+// isTimeout reports whether many clients of a class leave. A single disconnect cannot tell a client that has given up
+// from one that needs no reply.
+func (d *departures) isTimeout(class int) bool { return d.areMany(d.byClass[class]) }
 
 // patience returns how long clients wait before they leave, or 0 if few do.
 func (d *departures) patience() time.Duration {

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -68,6 +69,8 @@ func New(capacity int, outage func() bool) *Gate {
 // Request describes a call that has to wait.
 type Request struct {
 	Kind Kind
+	// Host is the client's address.
+	Host netip.Addr
 	// Client returns the state of the client's connection. It is called from any goroutine, and must not block.
 	Client func() socket.State
 	// Deadline ends the wait, unless it is zero. While calls are slow, the wait ends a little earlier.
@@ -159,11 +162,11 @@ func (g *Gate) vacancies() int {
 }
 
 // countDropped records a pending connection whose client left after some time. Its kind of request is unknown.
-func (g *Gate) countDropped(stayed time.Duration) {
+func (g *Gate) countDropped(host netip.Addr, stayed time.Duration) {
 	g.pending.Add(-1)
 	g.dropped.Add(1)
 	for l := range g.congestedLanes {
-		l.queue.departures.add(stayed)
+		l.queue.departures.add(host, stayed)
 		l.queue.departures.measure(stayed)
 	}
 }

@@ -176,9 +176,8 @@ func (l *lane) interrupt(w *waiter, cause error) {
 	case w.Required:
 		l.finish(now, w, nil)
 	default:
-		counted := w.presence == closedLater || w.presence == timedOut
-		if waited := now.Sub(w.since); !counted && waited >= briefWait {
-			l.queue.departures.add(waited)
+		if waited := now.Sub(w.since); w.presence != departed && waited >= briefWait {
+			l.queue.departures.left++
 			l.queue.departures.measure(waited)
 		}
 		l.finish(now, w, cause)

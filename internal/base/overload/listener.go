@@ -5,7 +5,10 @@ import (
 	"net"
 	"net/netip"
 	"runtime"
+	"sync"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/filelimit"
 	"github.com/thunderdb/thunderdb/internal/base/process"
@@ -19,7 +22,7 @@ import (
 const (
 	// These are per second and CPU. acceptsPerCPU limits the connections that enter the queue. opensPerCPU leave it
 	// even while the gate is crowded, since they may not need the gate, and probesPerCPU may skip it. So may
-	// quietPerCPU from quiet sources, whose TLS handshakes cost more.
+	// quietPerCPU TLS handshakes of quiet sources.
 	acceptsPerCPU = 25_000
 	opensPerCPU   = 100
 	probesPerCPU  = 500
@@ -42,14 +45,14 @@ const (
 
 // Pace returns a listener that queues connections under overload, or l itself unless that is a [socket.DirectListener].
 // One goroutine must call Accept until it fails.
-func (g *Gate) Pace(l net.Listener) net.Listener {
+func (g *Gate) Pace(l net.Listener, logger hclog.Logger) net.Listener {
 	tcp, ok := l.(socket.DirectListener)
 	if !ok {
 		return l
 	}
 	capacity := min(maxQueued, filelimit.Current()/descriptorShare)
 	return &pacedListener{
-		kernelListener: tcp, queue: pendingQueue{gate: g, capacity: capacity, sources: sources{}},
+		kernelListener: tcp, logger: logger, queue: pendingQueue{gate: g, capacity: capacity},
 		vacancies: g.vacancies, congested: g.Congested, cpu: cpuMeter{readTime: cpuTime, readLimit: process.CPULimit},
 	}
 }
@@ -69,6 +72,8 @@ type pacedListener struct {
 	congested func() bool
 	cpu       cpuMeter
 	queue     pendingQueue
+	logger    hclog.Logger
+	warned    sync.Once
 
 	queueing bool
 	// filledAt is when the backlog was last moved to the queue.
@@ -140,8 +145,14 @@ func (l *pacedListener) adjustThrottle(maxRate float64) {
 	t := &l.queue.throttle
 	wasActive := t.active()
 	t.adjust(intake{at: l.filledAt, queued: l.queue.len(), backlog: l.Backlog(), spare: l.queue.spare(), maxRate: maxRate})
-	if t.active() && l.Throttle(l.queue.sources.busyHosts(), t.share()) != nil {
-		t.ignored = 0 // The kernel allows no filter, so only its backlog limits the storm.
+	if t.active() {
+		if err := l.Throttle(t.chooseBusy(), t.share()); err != nil {
+			t.ignored = 0
+			l.warned.Do(func() {
+				l.logger.Warn("cannot throttle the hosts that flood this node with connections, so health checks may time out; "+
+					"make clients reuse their connections, or grant CAP_NET_ADMIN if the kernel requires it", "error", err)
+			})
+		}
 	}
 	if wasActive && !t.active() {
 		_ = l.Throttle(nil, 1) // It fails only if the listener is closed.

@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/thunderdb/thunderdb/internal/base/socket"
 )
 
@@ -136,7 +138,7 @@ func listen(t *testing.T, cpuUsed float64, scenario func(*port, *Gate)) {
 		gate := New(1, nil)
 		p := &port{backlog: make(chan *caller, 1<<14), closed: make(chan struct{}), offered: "SET k v"}
 		l := &pacedListener{
-			kernelListener: p, queue: pendingQueue{gate: gate, capacity: testQueue, sources: sources{}},
+			kernelListener: p, queue: pendingQueue{gate: gate, capacity: testQueue}, logger: hclog.NewNullLogger(),
 			congested: func() bool { return true },
 			vacancies: func() int { return 20 - int(max(0, time.Until(freeAt))/cost) },
 			cpu: cpuMeter{
@@ -173,7 +175,7 @@ func TestReconnectStorm(t *testing.T) {
 		storm = p.offer(3*capacity, 4, timeout)
 		probes = []*caller{p.dial("GET /readyz HTTP/1.1", timeout), p.dial("*1\r\n$4\r\nPING\r\n", timeout)}
 		kept = []*caller{p.dial("SET k v", 0), p.dial("CLIENT REPLY OFF\r\nSET k v", time.Second), p.dial("SET k v", forever), p.dial("", forever)}
-		kept = append(kept, p.dial("SET k v", time.Second), p.dial("SET k v", 2*time.Second))
+		kept = append(kept, p.dial("SET k v", time.Second), p.dial("SET k v", 2*time.Second), p.dialFrom("192.0.2.2", "SET k v", timeout))
 		for range 100 { // These are newer.
 			p.dial("SET k v", timeout)
 		}
@@ -278,6 +280,9 @@ func TestQuietHostsConnectInAStormThatExceedsTheQueue(t *testing.T) {
 				for range seconds {
 					checks = append(checks, p.dialFrom("198.51.100.1", hello, timeout))
 					for i := range testQueue {
+						if hosts == 1 && i%(testQueue/10) == 0 { // This host is light, although it is not quiet.
+							checks = append(checks, p.dialFrom("198.51.100.2", "GET /readyz", timeout))
+						}
 						storm = append(storm, p.dialFrom(fmt.Sprint("192.0.2.", 1+i%hosts), hello, timeout))
 						time.Sleep(time.Second / testQueue)
 					}
@@ -316,4 +321,23 @@ func TestQueueExplainsADelayButAPauseDoesNot(t *testing.T) {
 		g.noteQueueing(time.Now())
 		expect("once the listener has resumed", false)
 	})
+}
+
+func TestWritesOfAQuietHostStayInOrder(t *testing.T) {
+	var writes []*caller
+	listen(t, 1, func(p *port, _ *Gate) {
+		p.offer(3*capacity, 1, forever)
+		p.offer(capacity, 6, forever)
+		for range 5 {
+			for range 6 {
+				writes = append(writes, p.dialFrom("192.0.2.2", "SET k v", 0))
+			}
+			p.offer(capacity, 1, forever)
+		}
+		time.Sleep(maxPending)
+	})
+	expectOpened(t, writes, maxPending)
+	if !slices.IsSortedFunc(writes, func(a, b *caller) int { return a.sent.Add(a.waited).Compare(b.sent.Add(b.waited)) }) {
+		t.Error("a write has overtaken an earlier one")
+	}
 }

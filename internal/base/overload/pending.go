@@ -45,7 +45,7 @@ type pendingQueue struct {
 	capacity int
 	// probes and quiet limit the connections that skip the queue; see probe.go.
 	probes, quiet allowance
-	sources       sources
+	sources       counts[source]
 	throttle      throttle
 
 	// silent connections had sent nothing when they were accepted, and are examined once more.
@@ -81,7 +81,9 @@ func (q *pendingQueue) update(accepted []socket.Pending) {
 	now := time.Now()
 	q.gate.noteQueueing(now)
 	q.fade(now)
-	q.throttle.accepted += len(accepted)
+	for _, c := range accepted {
+		q.throttle.count(c.Host())
+	}
 	q.gate.pending.Add(int64(len(accepted)))
 	for _, c := range q.silent {
 		q.add(now, c, c.Peek(q.buffer[:]))
@@ -100,8 +102,7 @@ func (q *pendingQueue) update(accepted []socket.Pending) {
 
 func (q *pendingQueue) add(now time.Time, c socket.Pending, head []byte) {
 	q.arrived++
-	isQuiet := q.sources.add(source{host: c.Host(), helloSize: helloSize(head)}, q.throttle.share())
-	if IsProbe(head) && q.probes.take() || isQuiet && q.quiet.take() {
+	if q.maySkip(c.Host(), head) {
 		q.urgent = append(q.urgent, c)
 	} else {
 		q.waiting = append(q.waiting, pendingConn{Pending: c, since: now, expectsReply: expectsReply(head)})
@@ -112,6 +113,7 @@ func (q *pendingQueue) fade(now time.Time) {
 	if halvings := q.departures.fade(now); halvings > 0 {
 		q.arrived >>= halvings
 		q.sources.halve(halvings)
+		q.throttle.attempts.halve(halvings)
 	}
 	if q.departures.left < 1 {
 		q.patience = 0
@@ -153,8 +155,8 @@ func (q *pendingQueue) dropIfAbandoned(c pendingConn, state socket.State) (dropp
 	if !state.GivenUp() || state.Stayed < clearWait {
 		return false
 	}
-	q.departures.add(state.Stayed)
-	if !q.departures.isTimeout(state.Stayed) {
+	class := q.departures.add(c.Host(), state.Stayed)
+	if !q.departures.isTimeout(class) {
 		return false
 	}
 	q.patience = max(state.Stayed, q.patience-q.patience/256)
@@ -165,7 +167,7 @@ func (q *pendingQueue) dropIfAbandoned(c pendingConn, state socket.State) (dropp
 		return false
 	}
 	c.Close()
-	q.gate.countDropped(state.Stayed)
+	q.gate.countDropped(c.Host(), state.Stayed)
 	return true
 }
 

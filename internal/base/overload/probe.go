@@ -3,13 +3,13 @@ package overload
 import (
 	"bytes"
 	"encoding/binary"
-	"maps"
 	"net/netip"
 	"slices"
 )
 
 // This file finds the connections that skip a listener's queue. Health checks and monitoring are recognized by their
-// request. TLS hides that, so any source that takes no part in the storm skips the queue too.
+// request. TLS hides that, so the handshakes of any source that takes no part in the storm skip the queue too. That
+// reorders no writes, because a client sends none before its handshake has ended.
 
 // quietConnections is the most recent connections that a quiet source has. That is about four per second.
 const quietConnections = 8
@@ -50,36 +50,12 @@ type source struct {
 	helloSize uint16
 }
 
-// sources counts the recent connections of each source.
-type sources map[source]int
-
-// add counts a connection, and reports whether its source is quiet. share is that of the throttle, whose ignored
-// attempts count too.
-func (s sources) add(from source, share float64) (quiet bool) {
-	if s[from] < quietConnections {
-		s[from]++
-		return true
+// maySkip counts a new connection, and reports whether it skips the queue. head is the start of its input.
+func (q *pendingQueue) maySkip(host netip.Addr, head []byte) bool {
+	from := source{host: host, helloSize: helloSize(head)}
+	if from.helloSize == 0 {
+		return IsProbe(head) && q.probes.take()
 	}
-	s[from] += int(1 / share)
-	return false
-}
-
-// busyHosts returns the hosts of the sources that are not quiet, starting with the busiest.
-func (s sources) busyHosts() []netip.Addr {
-	counts := map[netip.Addr]int{}
-	for from, count := range s {
-		if count > quietConnections {
-			counts[from.host] += count
-		}
-	}
-	return slices.SortedFunc(maps.Keys(counts), func(a, b netip.Addr) int { return counts[b] - counts[a] })
-}
-
-func (s sources) halve(times int) {
-	for from := range s {
-		s[from] >>= times
-		if s[from] == 0 {
-			delete(s, from)
-		}
-	}
+	recent := q.sources.add(from, q.throttle.weightOf(host))
+	return recent <= quietConnections && q.quiet.take()
 }

@@ -12,8 +12,8 @@ import (
 //     than are served, the newest runs first.
 //  3. Every other turn then belongs to required calls, and one in patientTurn to clients that have outwaited those that leave.
 //  4. A client that closed its connection right after sending has not left: it never meant to wait. It counts as patient.
-//  5. A client that closed later has timed out only if many others leave after about the same time. Otherwise its
-//     request runs with the required calls, so that it is not much later than anything that the client sends next.
+//  5. A client that closed later has timed out only if many similar ones leave. Otherwise its request runs with the
+//     required calls, but not later than maxDeferral.
 //  6. Under rule 2, the request of a client that has timed out is dropped. After a very short timeout, or in a pipeline,
 //     it runs when nothing else waits, but not later than maxDeferral.
 
@@ -37,8 +37,7 @@ type presence uint8
 const (
 	connected presence = iota
 	closedAtOnce
-	closedLater
-	timedOut
+	departed
 )
 
 // waiter is a queued request.
@@ -50,6 +49,8 @@ type waiter struct {
 	element *list.Element
 
 	presence presence
+	// class is that of its departure.
+	class int
 	// sampled is set if the connection is polled often enough to time the client's departure.
 	sampled bool
 	// seenAt is when the client was last seen connected, and stayed is how long after its last byte that was.
@@ -187,11 +188,8 @@ func (q *queue) poll(now time.Time, w *waiter) {
 		if uncertainty := now.Sub(w.seenAt); w.sampled || q.departures.patience() == 0 {
 			q.departures.measure(now.Sub(w.since) - uncertainty/2)
 		}
-		q.departures.add(w.stayed)
-		w.presence = closedLater
-		if q.departures.isTimeout(w.stayed) {
-			w.presence = timedOut
-		}
+		w.presence = departed
+		w.class = q.departures.add(w.Host, w.stayed)
 	}
 }
 
@@ -202,15 +200,24 @@ func (q *queue) review(now time.Time, w *waiter) (drop bool) {
 	switch {
 	case w.in == &q.deferred:
 		return age >= maxDeferral
-	case patience == 0, w.in == &q.required:
-	case w.presence == closedLater:
-		w.moveTo(&q.required)
-	case w.presence == timedOut && w.stayed >= clearWait && !w.Pipelined:
-		return true
-	case w.presence == timedOut:
-		w.moveTo(&q.deferred)
+	case patience == 0, w.Required:
+	case w.presence == departed:
+		return q.reviewDeparted(w, age)
 	case w.in != &q.patient && (w.presence == closedAtOnce || age > max(2*patience, time.Second)):
 		w.moveTo(&q.patient)
+	}
+	return false
+}
+
+func (q *queue) reviewDeparted(w *waiter, age time.Duration) (drop bool) {
+	timedOut := q.departures.isTimeout(w.class)
+	switch {
+	case age >= maxDeferral, timedOut && w.stayed >= clearWait && !w.Pipelined:
+		return true
+	case timedOut:
+		w.moveTo(&q.deferred)
+	case w.in != &q.required:
+		w.moveTo(&q.required)
 	}
 	return false
 }

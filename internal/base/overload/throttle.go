@@ -1,6 +1,13 @@
 package overload
 
-import "time"
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/socket"
+)
 
 // A storm can bring more connections than fit in the queue, or than the CPU can accept. A full backlog would then
 // lock out all hosts alike, including those of health checks. So the kernel is told to ignore enough of the attempts
@@ -15,6 +22,8 @@ const (
 	headroom = 0.25
 	// A listener may use the part ownShare of the queue even if the others have filled it.
 	ownShare = 1.0 / 16
+	// A host is not busy if the average host makes lightFactor times as many attempts.
+	lightFactor = 16
 )
 
 // throttle computes the share of the busy hosts' attempts to connect that a listener can take.
@@ -24,6 +33,10 @@ type throttle struct {
 	// accepted counts the connections since last.
 	accepted int
 	last     intake
+	// attempts estimates those of each host, including the ignored ones.
+	attempts counts[netip.Addr]
+	// busy has the hosts that are throttled.
+	busy map[netip.Addr]bool
 }
 
 // intake is the state of a listener at one time.
@@ -39,6 +52,38 @@ type intake struct {
 
 func (t *throttle) share() float64 { return 1 - t.ignored }
 func (t *throttle) active() bool   { return t.ignored > 0 }
+
+// weightOf returns how many attempts a connection from a host stands for.
+func (t *throttle) weightOf(host netip.Addr) int {
+	if t.busy[host] {
+		return int(1 / t.share())
+	}
+	return 1
+}
+
+// count records an accepted connection.
+func (t *throttle) count(host netip.Addr) {
+	t.accepted++
+	t.attempts.add(host, t.weightOf(host))
+}
+
+// chooseBusy selects the hosts to throttle.
+func (t *throttle) chooseBusy() []netip.Addr {
+	total := 0
+	for _, attempts := range t.attempts {
+		total += attempts
+	}
+	hosts := slices.DeleteFunc(slices.Collect(maps.Keys(t.attempts)), func(host netip.Addr) bool {
+		return t.attempts[host] <= max(quietConnections, total/len(t.attempts)/lightFactor)
+	})
+	slices.SortFunc(hosts, func(a, b netip.Addr) int { return t.attempts[b] - t.attempts[a] })
+	hosts = hosts[:min(len(hosts), socket.MaxThrottledHosts)]
+	t.busy = map[netip.Addr]bool{}
+	for _, host := range hosts {
+		t.busy[host] = true
+	}
+	return hosts
+}
 
 // adjust sets the share so that the backlog empties, and the queue reaches its allowed length, within a pacePeriod.
 func (t *throttle) adjust(now intake) {

@@ -11,12 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxFilteredHosts keeps a filter within the 20 KiB that older kernels allow.
-const maxFilteredHosts = 500
-
 // Throttle makes the kernel ignore attempts to connect from some hosts, except for a random share between 0 and 1.
-// Their TCP tries again, as it does if the backlog is full. Each call replaces the last one. It uses the first
-// 500 hosts, and does not affect established connections.
+// Their TCP tries again, as it does if the backlog is full. Each call replaces the last one. It takes up to
+// MaxThrottledHosts, and does not affect established connections. Some kernels require CAP_NET_ADMIN for it.
 func (l DirectListener) Throttle(hosts []netip.Addr, share float64) error {
 	raw, err := l.SyscallConn()
 	if err != nil {
@@ -28,7 +25,7 @@ func (l DirectListener) Throttle(hosts []netip.Addr, share float64) error {
 			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0) // It fails if there is no filter.
 			return
 		}
-		optionErr = attachFilter(int(fd), synFilter(hosts[:min(len(hosts), maxFilteredHosts)], share))
+		optionErr = attachFilter(int(fd), synFilter(hosts, share))
 	})
 	return errors.Join(err, optionErr)
 }

@@ -1,14 +1,16 @@
 package socket
 
 import (
+	"errors"
 	"io"
 	"net"
 	"net/netip"
+	"os"
 	"testing"
 	"time"
 )
 
-func TestThrottleIgnoresOnlyNewConnectionsOfItsHosts(t *testing.T) {
+func TestThrottleIgnoresOnlyItsHosts(t *testing.T) {
 	t.Parallel()
 	for _, host := range []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.IPv6Loopback()} {
 		t.Run(host.String(), func(t *testing.T) {
@@ -41,10 +43,14 @@ func TestThrottleIgnoresOnlyNewConnectionsOfItsHosts(t *testing.T) {
 			}
 
 			others := []netip.Addr{host.Next()}
-			for len(others) < 10*maxFilteredHosts {
+			for len(others) < MaxThrottledHosts {
 				others = append(others, others[len(others)-1].Next())
 			}
-			check(l.Throttle(others, 0))
+			err = l.Throttle(others, 0)
+			if errors.Is(err, os.ErrPermission) {
+				t.Skip("this kernel requires CAP_NET_ADMIN for socket filters")
+			}
+			check(err)
 			expectConnection()
 			check(l.Throttle([]netip.Addr{host}, 1))
 			expectConnection()

@@ -73,7 +73,7 @@ func (e *Engine) runShortcut(tx *txn.Tx, args [][]byte) ([]byte, error) {
 // prepareShortcut looks at a stored key before its command runs, and reports whether that may run in a shortcut.
 func prepareShortcut(tx *txn.Tx, access Access, key []byte, lookups *Lookups) bool {
 	tx.Prefetch(key)
-	tx.ReleaseBeforeReply(key)
+	tx.Borrow(key)
 	old := tx.Get(key)
 	switch {
 	case access == Read && old == nil:

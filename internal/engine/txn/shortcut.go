@@ -18,7 +18,7 @@ import (
 //  2. The executor has just answered, and this node has few requests in progress; see [Layer.Spare].
 //  3. A shortcut is withdrawn if no executor has received it by the time its commands could have run separately.
 //  4. After one that was refused, incomplete or as slow as that, the node takes none for a while.
-//  5. The executor releases a shortcut's keys before it replies; see writethrough.go.
+//  5. The executor releases the claims that it takes for a shortcut before it replies; see [Tx.Borrow].
 //  6. No client of any node has lately written with W below a majority. A write of a claimed key needs a majority.
 
 const (
@@ -26,9 +26,10 @@ const (
 	// The pause of rule 4 is shortcutPauseFactor times as long as the time that was lost, up to maxShortcutPause.
 	shortcutPauseFactor = 20
 	maxShortcutPause    = 2 * time.Second
-	// A node announces minority writes at most once per minorityNoticeEvery, and each notice starts a minorityPause.
-	minorityNoticeEvery = 5 * time.Second
-	minorityPause       = 25 * time.Hour // It covers daily jobs.
+	// For minorityMemory after a minority write, a node sends a notice once per minorityNoticeEvery. Each starts a minorityPause.
+	minorityMemory      = 25 * time.Hour // It covers daily jobs.
+	minorityNoticeEvery = 10 * time.Second
+	minorityPause       = 10 * time.Minute
 )
 
 // shortcuts is what a node knows about rules 1, 4 and 6.
@@ -117,9 +118,27 @@ func (l *Layer) announceMinorityWrites(ctx context.Context) {
 			return
 		case <-l.shortcuts.minorityWrite:
 		}
-		if l.RunsSequences() {
+		if l.Distant() {
+			l.cfg.Logger.Info("a client has written with W below a majority, so short pipelines take more round trips until such writes stop",
+				"for", minorityMemory)
+		}
+		l.repeatMinorityNotice(ctx)
+	}
+}
+
+// repeatMinorityNotice returns minorityMemory after the last write. Members may miss a notice, or restart.
+func (l *Layer) repeatMinorityNotice(ctx context.Context) {
+	for lastWrite := time.Now(); time.Since(lastWrite) < minorityMemory; {
+		if r := l.node.Ring(); l.RunsSequences() && r != nil && len(r.Members()) <= r.Copies() {
 			l.members.AskAll(ctx, []byte{format.MinorityWriteMessage})
 		}
-		sleep.For(ctx, minorityNoticeEvery)
+		if !sleep.For(ctx, minorityNoticeEvery) {
+			return
+		}
+		select {
+		case <-l.shortcuts.minorityWrite:
+			lastWrite = time.Now()
+		default:
+		}
 	}
 }

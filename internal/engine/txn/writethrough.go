@@ -38,28 +38,30 @@ func (b *batch) freesScarceSpace() bool {
 	return slices.ContainsFunc(b.outcomes, func(o outcome) bool { return o.request.Owner().Program == format.MultiKeyProgram })
 }
 
-// ReleaseBeforeReply keeps the run's batch from leaving a new claim on a key.
-func (tx *Tx) ReleaseBeforeReply(key []byte) {
+// Borrow keeps the run from tying a key to the executor. Its batch releases a new claim before it replies, and does not
+// prolong an earlier one.
+func (tx *Tx) Borrow(key []byte) {
 	b, inBatch := tx.host.(*batch)
-	if k := tx.key(key); !inBatch || k == nil || k.Claimed() {
+	k := tx.key(key)
+	if !inBatch || k == nil || b.borrowed[string(key)] {
 		return
 	}
-	if b.toRelease == nil {
-		b.toRelease = map[string]bool{}
+	if b.borrowed == nil {
+		b.borrowed = map[string]bool{}
 	}
-	b.toRelease[string(key)] = true
+	b.borrowed[string(key)] = !k.Claimed()
 }
 
 // writeThrough stores and releases the keys of an applied attempt that must not wait for a write-back.
 func (b *batch) writeThrough(ctx context.Context) {
 	releasesAll := b.l.store.Outages.MinFailures() == 1 || b.freesScarceSpace()
-	if !releasesAll && len(b.toRelease) == 0 {
+	if !releasesAll && len(b.borrowed) == 0 {
 		return
 	}
 	var keys []*cache.Key
 	for _, k := range b.keys {
 		neededClaim := k.WriteThrough == b.cache.Attempt || b.contended[string(k.Entry.Key)]
-		due := releasesAll && neededClaim || b.toRelease[string(k.Entry.Key)]
+		due := releasesAll && neededClaim || b.borrowed[string(k.Entry.Key)]
 		if due && collection.TreeOf(&k.Entry) == 0 {
 			keys = append(keys, k)
 		}
