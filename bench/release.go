@@ -26,14 +26,27 @@ func scenarios() []scenario {
 		return func(program string) *system { return thunderdb(program, "in memory", 3, replicas) }
 	}
 	usual := func() (unused, used []string) { return nil, keys(keyCount) }
+	transactions := []workload{{name: "writes, two per MULTI", do: putInMulti, clients: connections, depth: 2}}
 	return append([]scenario{
 		{"memory, RF=3", inMemory(3), usual, workloads[:2]},
 		{"memory, RF=1", inMemory(1), usual, []workload{workloads[pipelinedWrites]}},
-		{"disk", onDisk, usual, []workload{workloads[writes], workloads[singleClient]}},
+		{"disk", onDisk, usual, []workload{workloads[writes], workloads[singleClient], workloads[pipelinedWrites]}},
+		{"HTTP, disk", overHTTP, usual, workloads[:2]},
+		{"transactions, memory", inMemory(3), usual, transactions},
+		{"transactions, disk", onDisk, usual, transactions},
 	}, diskScenarios()...)
 }
 
-// release compares plain reads and writes with those of an earlier build. Both run at once and take turns.
+// putInMulti writes keys in one transaction. The client must speak the Redis protocol.
+func putInMulti(c client, _ context.Context, keys []string) error { //nolint:revive // It is an operation, like client.put.
+	var writes []args
+	for _, key := range keys {
+		writes = append(writes, args{"SET", key, valueOf(key)})
+	}
+	return c.(*respClient).pipeline(inMulti(writes)...)
+}
+
+// release compares reads, writes and transactions with those of an earlier build. Both run at once and take turns.
 // It only prints its results, because the manual describes the current build.
 type release struct {
 	*report

@@ -49,7 +49,7 @@ func distantColumns(near []*compatColumn) []*compatColumn {
 		{name: "healthy", baseline: true, inCI: pipelineRow},
 		{name: "per key", flags: []string{"--redis-per-key"}, level: 3},
 		{
-			name: "majority lost", victims: []int{0, 1}, events: compatActions{killVictims}, only: minorityRow, inCI: minorityRow,
+			name: "majority lost", victims: []int{0, 1}, events: compatActions{loseMajority}, only: minorityRow, inCI: minorityRow,
 			baseline: true, own: []*compatRow{newRow("mixed pipeline and one replica", minorityRow, mixedPipeline, `then`,
 				`<4;http PUT /v1/kv/$s#?w=1 alone> ; <4;http GET /v1/kv/$s#?r=1>`)},
 		},
@@ -73,6 +73,12 @@ func distantColumns(near []*compatColumn) []*compatColumn {
 		column.prepare = slices.Concat(compatActions{check}, column.prepare)
 	}
 	return columns
+}
+
+// loseMajority returns once the last node accepts writes with W=1, which it does not right after members have gone.
+func loseMajority(c *compatCluster) {
+	killVictims(c)
+	c.require(`http PUT /v1/kv/$a?w=1 v`)
 }
 
 // takesShortcuts waits until this build runs a mixed pipeline at an executor, through both of the clients' nodes.
