@@ -57,7 +57,7 @@ func (k *Keeper) force(ctx context.Context, name string) error {
 	// Once others have adopted the record, this node has to as well, whoever has asked
 	// for it and waits no more.
 	ctx = context.WithoutCancel(ctx)
-	err = errors.Join(each(ctx, k.reachable(view), func(ctx context.Context, name string) error { return k.tellForce(ctx, name, &in) })...)
+	err = k.spreadForce(ctx, view, &in)
 	if uerr := k.update(ctx, func(h *hardState) error { return h.merge(&in) }); uerr != nil {
 		return uerr
 	}
@@ -80,6 +80,36 @@ func (k *Keeper) gatherKnowledge(ctx context.Context) (*membership.View, error) 
 	}
 }
 
+// spreadForce tells all nodes that are up of the new generation. That includes those that gossip shows as newcomers:
+// one may have become bound to the old generation since, and could then never learn the new one.
+func (k *Keeper) spreadForce(ctx context.Context, view *membership.View, in *Knowledge) error {
+	required := k.mustLearn(view, in)
+	tell := func(ctx context.Context, n membership.Node) error {
+		switch {
+		case slices.Contains(required, n.Name):
+			return k.tellForce(ctx, n.Name, in)
+		case n.Name != k.cfg.Name && planner.Up(n):
+			ctx, cancel := context.WithTimeout(ctx, askTimeout)
+			defer cancel()
+			_ = k.ask(ctx, n.Name, askForce, in, nil) // The generation does not need this node.
+		}
+		return nil
+	}
+	return errors.Join(each(ctx, view.Nodes(), tell)...)
+}
+
+// mustLearn returns the reachable nodes, and the other nodes that are up and that the new generation admits.
+func (k *Keeper) mustLearn(view *membership.View, in *Knowledge) []string {
+	names := k.reachable(view)
+	nodes := k.nodes(k.State(), view)
+	for _, m := range in.Records[len(in.Records)-1].Members {
+		if m.Name != k.cfg.Name && nodes.IsUp(m) && !slices.Contains(names, m.Name) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
 // tellForce tells a node of the new generation. The answer may not come: a node that knows it
 // is a stranger at once.
 func (k *Keeper) tellForce(ctx context.Context, name string, in *Knowledge) error {
@@ -89,7 +119,7 @@ func (k *Keeper) tellForce(ctx context.Context, name string, in *Knowledge) erro
 			return err
 		}
 		k.pause(ctx, &failures)
-		if !slices.Contains(k.reachable(k.pool.View()), name) {
+		if !slices.Contains(k.mustLearn(k.pool.View(), in), name) {
 			return nil
 		}
 	}

@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -220,4 +221,52 @@ func TestRepeatedForceKeepsTheNodesThatHaveReturned(t *testing.T) {
 // forced returns the first record of the next generation.
 func forced(live []*ring.Ring, keep func(ring.Member) bool) (ring.Record, error) {
 	return planner.Forced(live, nextGeneration(live[len(live)-1].Cluster()), keep)
+}
+
+// A waiting node is bound to its generation once a majority has answered it, but gossip reports that later.
+func TestForceReachesAWaitingNodeDespiteStaleGossip(t *testing.T) {
+	t.Parallel()
+	for name, policy := range map[string]Leftovers{"admitted": MergeLeftovers, "quarantined": HoldLeftovers} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				w.founded("n1", "n2", "n3", "n4", "n5")
+				w.kill("n4")
+				w.kill("n5")
+				w.leftovers = policy
+				w.start("n5", false)
+				w.pass(5 * time.Second)
+				if !w.state("n5").Bound() {
+					w.t.Fatal("n5 is not bound to the first generation")
+				}
+				w.showAsNewcomer("n5")
+				if err := w.places["n1"].keeper.Forget(w.t.Context(), "n4", true); err != nil {
+					w.t.Fatal(err)
+				}
+				w.pass(5 * time.Second)
+				s := w.state("n5")
+				if generationOf(s.Cluster()).number != 2 || !s.Confirmed {
+					w.t.Fatalf("n5 is in cluster %s, overtaken by %q", s.Cluster(), s.Overtaken)
+				}
+				if want := policy == MergeLeftovers; s.holds() != want {
+					w.t.Errorf("n5 is a member: %v, want %v", s.holds(), want)
+				}
+			})
+		})
+	}
+}
+
+// showAsNewcomer makes the other nodes' gossip report that a node has no generation yet.
+func (w *world) showAsNewcomer(name string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.gossip = func(p *place) *membership.View {
+		view := p.instantView()
+		nodes := slices.Clone(view.Nodes())
+		for i, n := range nodes {
+			if n.Name == name && p.name != name {
+				nodes[i].Cluster = membership.Newcomer(n.Cluster)
+			}
+		}
+		return membership.NewView(nodes, view.Foreign()...)
+	}
 }
