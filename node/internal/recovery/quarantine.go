@@ -103,7 +103,8 @@ type quarantine struct {
 	failure   string
 }
 
-// canResume reports whether the node's former identity still has a place in the ring. s may be nil.
+// canResume reports whether the node's former identity still has a place in the ring, and its ring state is recent
+// enough. s may be nil.
 func (q *quarantine) canResume(s *topology.State) bool {
 	if q.Former == nil {
 		return false
@@ -112,7 +113,21 @@ func (q *quarantine) canResume(s *topology.State) bool {
 		return true
 	}
 	missedRing := q.Former.CopyOf != 0 && q.Former.CopyOf < s.Oldest()
-	return s.Cluster() == q.Cluster && s.Member(q.Former.Storage) != nil && !missedRing
+	return s.Cluster() == q.Cluster && s.Member(q.Former.Storage) != nil && !missedRing && !q.Former.missedProgress(s)
+}
+
+// missedProgress reports whether the cluster remembers a step of a rebalance that the member's ring state lacks. A keeper
+// that resumed from that state would stop with topology.ErrSetBack.
+func (f *formerMember) missedProgress(s *topology.State) bool {
+	var checkpoint struct {
+		Progress map[uint64]topology.Progress `json:"numbers"`
+	}
+	if err := json.Unmarshal(f.Ring, &checkpoint); err != nil {
+		return true // A keeper could not load it either.
+	}
+	saved := checkpoint.Progress[f.Storage]
+	known := s.Progress[f.Storage]
+	return known.Ack > saved.Ack || known.Sync > saved.Sync || known.Done > saved.Done
 }
 
 // Quarantined reports whether the node started on a quarantined store.

@@ -19,7 +19,8 @@ import (
 // Recovery ends quarantines without deleting entries, in one of two ways:
 //
 //   - Resume: a node that was running when its store failed knows its exact ring state. It takes
-//     its former identity again, so the ring does not change. So does an old copy that has missed no ring.
+//     its former identity again, so the ring does not change. So does an old copy that has missed no ring,
+//     and no step that its node took in a rebalance.
 //   - Merge: a node joins under its new identity and then sends its entries to their replicas.
 //     Former identities are force-removed if no vote can replace them. This is preferred if a
 //     surviving member replicates every key, because reads then never return rolled-back values.
