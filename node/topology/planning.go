@@ -15,7 +15,7 @@ import (
 
 // This file collects the inputs of package planner, which builds every record after a cluster's first.
 
-// regroupTime is how long gossip may take to meet the members of a new generation again.
+// regroupTime is how long gossip may take to meet the members of a new generation again. A refusal of planner.Forget states it.
 const regroupTime = 30 * time.Second
 
 // planningRings returns the ring versions as the planner takes them.

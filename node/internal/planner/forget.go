@@ -31,8 +31,10 @@ func (in Forget) plan(c *cluster) (Proposal, error) {
 	// A replacement starts copying at once, even if it needs another member to finish.
 	replaced := in.Replacement != 0 || len(c.assumed) > 0
 	switch {
-	case c.MayBeUp(m):
+	case c.IsUp(m):
 		return Proposal{}, fmt.Errorf("run thunderdb leave on it, or stop it and wait a few seconds: %w", ErrMemberUp)
+	case c.MayBeUp(m):
+		return Proposal{}, fmt.Errorf("a silent member counts as up for 30 seconds after a forced removal, so try again later: %w", ErrMemberUp)
 	case !replaced && !v.Removable(m.Storage):
 		missing := filter(c.members(), func(m ring.Member) bool { return !c.IsUp(m) || c.forgotten(m.Storage) })
 		return Proposal{}, fmt.Errorf("%w: acknowledged writes could be lost without %s", ErrTooFew, wording.Distinct(namesOf(missing)))

@@ -241,6 +241,15 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
+func TestForgetWhileRegroupingAdvisesARetry(t *testing.T) {
+	t.Parallel()
+	s := scene{down: "e", regrouping: true}
+	_, err := Plan(s.rings(t), s.nodes(), nil, Forget{Name: "e", Force: true})
+	if !errors.Is(err, ErrMemberUp) || !strings.Contains(err.Error(), "try again") {
+		t.Errorf("got %v, want ErrMemberUp with the advice to try again", err)
+	}
+}
+
 func TestJoinAsksForRepliesAndThenForStores(t *testing.T) {
 	t.Parallel()
 	s := scene{waiting: "fg"}
