@@ -110,6 +110,26 @@ func TestRecoverEndsOnADamagedSurvivorThatHasRestarted(t *testing.T) {
 	}
 }
 
+// A member that restarts without a majority serves no copies, so the damaged member cannot refill from it.
+func TestRecoverEndsIfTheSourceOfARepairHasRestarted(t *testing.T) {
+	t.Parallel()
+	for _, fault := range nodeFaults {
+		if !fault.destroys {
+			continue
+		}
+		t.Run(fault.name, func(t *testing.T) {
+			withOperator(t, 4, Options{Replicas: 4}, func(o *operator) {
+				fault.inject(o, "n3")
+				fault.inject(o, "n4")
+				o.c.damage("n1", []int{1}, nil)()
+				o.kill("n2", false) // It has the last copy of the partition.
+				o.start("n2")
+				o.repairKeepingAllKeys()
+			})
+		})
+	}
+}
+
 func TestQuarantinedNodeWithoutPeersAdvisesToStartItsSeeds(t *testing.T) {
 	withOperator(t, 3, Options{}, func(o *operator) {
 		o.kill("n1", false)

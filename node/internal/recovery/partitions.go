@@ -71,6 +71,22 @@ func conditionOf(m *ring.Member, reports map[string]recoverReport, partition int
 	return healplan.Intact
 }
 
+// repairNeedsMajority reports whether a member has a damaged partition, and it or another replica of that partition
+// still waits for a majority to confirm its ring. A recovery copies from every intact replica that is up, because any
+// one may have the last copy of a write.
+func repairNeedsMajority(s *topology.State, damaged *ring.Member, reports map[string]recoverReport) bool {
+	report := reports[damaged.Name]
+	if report.Storage != damaged.Storage || report.Damage == nil {
+		return false
+	}
+	isUnconfirmed := func(m *ring.Member) bool {
+		return reports[m.Name].Storage == m.Storage && reports[m.Name].Unconfirmed
+	}
+	return slices.ContainsFunc(report.Damage.Partitions, func(p int) bool {
+		return report.Unconfirmed || slices.ContainsFunc(healplan.Of(s, damaged.Storage, p).Others, isUnconfirmed)
+	})
+}
+
 // acceptAll orders the recovery of partitions.
 func (r *Manager) acceptAll(ctx context.Context, s *topology.State, partitions map[uint64][]int) error {
 	var errs []error

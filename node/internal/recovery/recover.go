@@ -46,7 +46,8 @@ type recoverReport struct {
 	Damage     *health.Damage    `json:"damage,omitempty"`
 	Recovering bool              `json:"recovering,omitempty"` // see healing.Healer.Recovering
 	Failure    string            `json:"failure,omitempty"`    // why the last order has failed
-	// Unconfirmed says that no majority has answered the node since it started. It repairs nothing until then.
+	// Unconfirmed says that no majority has answered the node since it started. Until then it repairs nothing,
+	// and no other node can copy from it.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
@@ -156,10 +157,7 @@ func assess(s *topology.State, view *membership.View, reports map[string]recover
 	if stuck := health.Irreplaceable(s, view); len(stuck) > 0 {
 		d.stuck = stuck[0]
 	}
-	repairWaits := slices.ContainsFunc(members, func(m ring.Member) bool {
-		r := reports[m.Name]
-		return r.Storage == m.Storage && r.Unconfirmed && r.Damage != nil && len(r.Damage.Partitions) > 0
-	})
+	repairWaits := slices.ContainsFunc(members, func(m ring.Member) bool { return repairNeedsMajority(s, &m, reports) })
 	if len(d.missing) > 0 {
 		d.needsRemoval = (repairWaits || d.rejoining) && !s.Intact(up)
 	} else {
