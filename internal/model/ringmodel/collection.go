@@ -19,6 +19,7 @@ type Collection struct {
 	CatchUp   bool // one replica can take over another's mark
 	Rewrite   bool // one CASPaxos round can give the key a new version
 	Loss      bool // one replica can silently lose a value that all replicas hold
+	Unanimous bool // adds a pass without marks under the old ring
 
 	Damages      uint8 // how often a replica can find its partition damaged, at any time
 	MayBeDamaged Set   // the replicas to which that can happen
@@ -57,6 +58,8 @@ const (
 	TombstonesUnchecked   // it keeps a copied tombstone that a source's threshold blocks
 	StoresWhileDamaged    // it stores and confirms writes
 	VotesNotDrained       // passes and writes still count its lost votes after it has healed
+
+	ThresholdOfOldRing // a replica that knows the new ring raises its threshold for a pass of the old one
 )
 
 // entry is what a replica holds. The zero entry is a missing key.
@@ -96,6 +99,8 @@ type collectionState struct {
 	sync    task
 	damage  damageState
 
+	unanimous unanimousState
+
 	visible                uint8 // the newest write that was acknowledged or read
 	deletes, purgeable     uint8 // sets of versions: sent, and cleared for purging
 	rewrote, lost, flushed bool
@@ -116,6 +121,7 @@ func CheckCollection(c Collection) (states int, err error) {
 			}
 			out.deliveries()
 			out.passes()
+			out.unanimousPass()
 			out.catchUp()
 			out.rebalance()
 			out.damageSteps()

@@ -106,7 +106,7 @@ func (c *collector) deliveries() {
 	}
 	for n := range (read | newest).all() {
 		r, drop := c.from.copies[n], func(s *collectionState) { s.copies[n].entry = entry{} }
-		for _, e := range offered {
+		for _, e := range c.reaching(n, offered) {
 			switch {
 			case !c.accepts(r, e), c.from.lost && e.version != rewritten:
 			case !c.abstaining().has(n), c.Weaken == StoresWhileDamaged:

@@ -66,6 +66,7 @@ func TestEachCollectionWeaknessHasACounterexample(t *testing.T) {
 		"SyncUnchecked":           {Weaken: SyncUnchecked, Replicas: A | B | C, Next: A | C | D, Passes: one},
 		"MarkBeatsEqual":          {Weaken: MarkBeatsEqual, Replicas: A | B | C, Passes: []Pass{withAll}, Loss: true},
 		"ActiveAtOnce":            {Weaken: ActiveAtOnce, Replicas: A | B | C, Passes: []Pass{withAll}, Loss: true},
+		"ThresholdOfOldRing":      {Weaken: ThresholdOfOldRing, Replicas: A | B, Next: B | C, Unanimous: true, Rewrite: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
