@@ -20,7 +20,8 @@ import (
 //
 //  1. Confirm that every replica holds each tombstone, and hence no older value.
 //  2. Have every replica save the cutoff as its GC threshold. It then rejects older values of keys
-//     that it does not hold, however long they were delayed.
+//     that it does not hold, however long they were delayed. A replica that knows a newer ring
+//     refuses, because step 1 has missed the replicas of that ring.
 //  3. Purge exactly the confirmed versions. After a partial failure, repair spreads the tombstones
 //     again, and a later pass purges them.
 

@@ -189,6 +189,9 @@ func (r *Replica) DropsTombstones() bool { return r.thresholds != nil }
 
 // RaiseThresholds raises the GC thresholds of partitions to the time of a version, for who
 // knows a ring version. Once it has returned nil, nothing is applied any more that they refuse.
+//
+// It returns peer.ErrStale if this node knows a newer ring. A replica that only the newer ring has
+// may hold a deleted value, and the caller has not checked that replica for the tombstone.
 func (r *Replica) RaiseThresholds(ctx context.Context, ring, time uint64, partitions []int) error {
 	if r.thresholds == nil {
 		return fmt.Errorf("%s: %w", r.name, errNoDropping)
@@ -203,7 +206,7 @@ func (r *Replica) RaiseThresholds(ctx context.Context, ring, time uint64, partit
 	}
 	leave := r.latch.enter() // whoever fences this replica finds it raised, or not at all
 	s := r.keeper.State()
-	if s.RefusesWrite(ring) {
+	if s.RefusesWrite(ring) || s.Version() > ring {
 		leave()
 		return Stale(r.name, s)
 	}
