@@ -20,6 +20,7 @@ type Collection struct {
 	Rewrite   bool // one CASPaxos round can give the key a new version
 	Loss      bool // one replica can silently lose a value that all replicas hold
 	Unanimous bool // adds a pass without marks under the old ring
+	Lagging   bool // runs that pass after the rebalance instead, while a coordinator still counts the old ring as live
 
 	Damages      uint8 // how often a replica can find its partition damaged, at any time
 	MayBeDamaged Set   // the replicas to which that can happen
@@ -59,7 +60,9 @@ const (
 	StoresWhileDamaged    // it stores and confirms writes
 	VotesNotDrained       // passes and writes still count its lost votes after it has healed
 
-	ThresholdOfOldRing // a replica that knows the new ring raises its threshold for a pass of the old one
+	ThresholdOfOldRing    // a replica that knows the new ring raises its threshold for a pass of the old one
+	ResendsBelowThreshold // a coordinator resends a write under the new ring although its own threshold blocks it
+	TrustsFormerReplicas  // a prepare round uses a former replica's entry although the current replicas lack the key
 )
 
 // entry is what a replica holds. The zero entry is a missing key.
@@ -117,6 +120,9 @@ func CheckCollection(c Collection) (states int, err error) {
 		Expand: func(s *collectionState, emit func(*collectionState, event)) error {
 			out := collector{Collection: &c, from: *s, emit: emit}
 			if err := out.reads(); err != nil {
+				return err
+			}
+			if err := out.laggingPrepares(); err != nil {
 				return err
 			}
 			out.deliveries()

@@ -67,6 +67,8 @@ func TestEachCollectionWeaknessHasACounterexample(t *testing.T) {
 		"MarkBeatsEqual":          {Weaken: MarkBeatsEqual, Replicas: A | B | C, Passes: []Pass{withAll}, Loss: true},
 		"ActiveAtOnce":            {Weaken: ActiveAtOnce, Replicas: A | B | C, Passes: []Pass{withAll}, Loss: true},
 		"ThresholdOfOldRing":      {Weaken: ThresholdOfOldRing, Replicas: A | B, Next: B | C, Unanimous: true, Rewrite: true},
+		"ResendsBelowThreshold":   {Weaken: ResendsBelowThreshold, Replicas: A | B, Next: B | C, Unanimous: true, Rewrite: true},
+		"TrustsFormerReplicas":    {Weaken: TrustsFormerReplicas, Replicas: A | B | C, Next: B | C | D, Unanimous: true, Lagging: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
