@@ -211,9 +211,16 @@ func (r *Replica) RaiseThresholds(ctx context.Context, ring, time uint64, partit
 		return Stale(r.name, s)
 	}
 	r.thresholds.raise(to)
+	s = r.keeper.State()
 	leave()
 	r.latch.wait() // who has looked at the old ones has applied by then
-	return r.thresholds.save(ctx)
+	if err := r.thresholds.save(ctx); err != nil {
+		return err
+	}
+	if s.Version() > ring { // A write may have been resent under that ring just before the thresholds rose.
+		return Stale(r.name, s)
+	}
+	return nil
 }
 
 // TakeThresholds makes the thresholds of partitions at least those of the replicas that this

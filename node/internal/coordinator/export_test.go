@@ -68,6 +68,6 @@ func (c *Coordinator) Resend(ctx context.Context, op kv.Op) error {
 	w.indexes = append(w.indexes, 0)
 	w.markSent()
 	var results [1]kv.Result
-	w.apply(ctx, a, results[:])
+	w.resendIfStale(ctx, a, results[:], peer.ErrStale)
 	return results[0].Err
 }

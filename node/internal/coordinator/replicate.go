@@ -119,6 +119,7 @@ func (w *batchWrite) resendIfStale(ctx context.Context, a *admittedCall, results
 		if !w.coordinatesAll(a.s) {
 			return fmt.Errorf("%s is no longer a replica: %w", w.c.Self.Name, peer.ErrUnavailable)
 		}
+		w.failBelowThreshold(results)
 		return w.try(ctx, a.s, results)
 	})
 	if err != nil {
@@ -126,6 +127,22 @@ func (w *batchWrite) resendIfStale(ctx context.Context, a *admittedCall, results
 			results[index].Err = err
 		}
 	}
+}
+
+// failBelowThreshold fails and removes the values that are older than this node's GC threshold. They may have been
+// deleted and purged since their first round, and a joining node has no threshold that would refuse them.
+func (w *batchWrite) failBelowThreshold(results []kv.Result) {
+	kept := make([]int, 0, len(w.ops))
+	for i := range w.ops {
+		op := &w.ops[i]
+		if op.Deleted || op.Version.Time >= w.c.Replica.Threshold(op.Key) {
+			kept = append(kept, i)
+			continue
+		}
+		err := fmt.Errorf("the write of %q is older than the GC threshold: %w", op.Key, peer.ErrUnavailable)
+		results[w.indexes[i]] = kv.Result{Entry: kv.Entry{Version: op.Version}, Err: err}
+	}
+	w.keepOnly(kept)
 }
 
 // complete gives the replaced writes the outcomes of their keys' entries, and makes all results fit for the clients.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
@@ -46,5 +47,29 @@ func TestResentWriteIsNeverReportedAsCertainlyFailed(t *testing.T) {
 		if !coordinator.UnknownOutcome(err) || errors.Is(err, tt.cause) || !strings.Contains(err.Error(), tt.cause.Error()) {
 			t.Errorf("%s: got %v, want an unknown outcome that mentions %q", tt.key, err, tt.cause)
 		}
+	}
+}
+
+// The value may have been deleted and purged since its first round. Like a joining node, n2 has no GC threshold.
+func TestValueBelowTheGCThresholdIsNotResent(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	n := c.start("n1", c.newStore())
+	joining := c.newStore()
+	c.start("n2", joining)
+	c.awaitRing(2)
+	late := entryAt("key", -time.Minute)
+	thresholds := map[int]uint64{n.Ring().Partition(late.Key): late.Version.Time + 1}
+	if err := n.Replica.TakeThresholds(t.Context(), thresholds); err != nil {
+		t.Fatal(err)
+	}
+	if err := n.Resend(t.Context(), kv.Op{Verb: kv.Apply, Entry: late, Need: 1}); !coordinator.UnknownOutcome(err) {
+		t.Errorf("got %v, want an unknown outcome", err)
+	}
+	if e, err := joining.Get(t.Context(), late.Key, nil); !errors.Is(err, kv.ErrNotFound) {
+		t.Errorf("n2 holds %q, want no entry: %v", e.Value, err)
+	}
+	if err := n.Resend(t.Context(), kv.Op{Verb: kv.Apply, Entry: entryAt("key", 0)}); err != nil {
+		t.Errorf("resend a value above the threshold: %v", err)
 	}
 }
