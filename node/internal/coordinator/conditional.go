@@ -223,7 +223,16 @@ func (a acceptors) Read(ctx context.Context, ops []kv.Op) []kv.Result {
 func (a acceptors) Prepare(ctx context.Context, ops []kv.Op) caspaxos.Promises {
 	a.inviteDamaged(ops)
 	r := a.runRound(ctx, ops, notNew)
-	return &promises{round: r, found: make([]preparedEntry, len(ops)), withDamaged: a.damaged != 0}
+	return &promises{round: r, found: make([]preparedEntry, len(ops)), withDamaged: a.damaged != 0, doubtsFormer: a.doubtsFormerReplicas()}
+}
+
+// doubtsFormerReplicas reports whether reads have left a live ring, and the round does not look for the last copy of a write.
+func (a acceptors) doubtsFormerReplicas() bool {
+	if a.s.Oldest() == a.s.Read.Version() {
+		return false
+	}
+	mayBeLastCopy := a.holders != 0 || a.s.GaveUp(a.s.Live[0]) || a.s.Merging()
+	return a.hasUsualQuorums() && !mayBeLastCopy
 }
 
 // Accept implements [caspaxos.Replicas].

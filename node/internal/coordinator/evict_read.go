@@ -80,7 +80,7 @@ func (p *promises) newestUnevicted(ctx context.Context, i int, answers []quorum.
 	if worthWaiting && !p.waited {
 		p.waited = true
 		p.awaitStragglers(ctx)
-		answers = p.snapshot(i).answers
+		answers = p.withoutLeftovers(i, p.snapshot(i).answers)
 		verdict = c.Eviction.Verdict(key, plan, answers)
 	}
 	if verdict == evict.Unknown && survivorsHaveAnswered(p.s, plan, answers) {

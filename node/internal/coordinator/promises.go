@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/replica"
 )
 
 // promises is a prepare round of Paxos that has been decided.
@@ -17,6 +19,8 @@ type promises struct {
 	waited bool            // It says that the replicas beyond a majority have been waited for.
 	// withDamaged says that damaged replicas were invited.
 	withDamaged bool
+	// doubtsFormer enables withoutLeftovers. The plans then have exactly one write quorum for each live ring.
+	doubtsFormer bool
 }
 
 // preparedEntry is the newest entry that a prepare round has found for a key.
@@ -46,13 +50,32 @@ func (p *promises) Result(ctx context.Context, i int) kv.Result {
 		return kv.Result{Err: notSent(err)}
 	}
 
-	p.found[i], err = p.newestUnevicted(ctx, i, votes.answers)
+	p.found[i], err = p.newestUnevicted(ctx, i, p.withoutLeftovers(i, votes.answers))
 	if err != nil {
 		return kv.Result{Err: notSent(err)}
 	}
 	p.found[i].entry.Key = key
 	plan := &p.plans[i]
 	return kv.Result{Entry: p.found[i].entry, Receipt: kv.Receipt{N: plan.N, Need: plan.Read.Need, Ring: p.s.Version()}}
+}
+
+// withoutLeftovers removes the answers of former replicas if no other answer has an entry. A node that has already
+// dropped their ring may have purged the key's tombstone without them. The remaining answers include a majority
+// of the ring that is read, which would hold any acknowledged value.
+func (p *promises) withoutLeftovers(i int, answers []quorum.Answer) []quorum.Answer {
+	if !p.doubtsFormer {
+		return answers
+	}
+	var current quorum.Mask
+	for at, live := range p.s.Live {
+		if live.Version() >= p.s.Read.Version() {
+			current |= p.plans[i].Write[at].Of
+		}
+	}
+	if slices.ContainsFunc(answers, func(a quorum.Answer) bool { return current.Has(a.Replica) && !replica.Missing(&a.Entry) }) {
+		return answers
+	}
+	return slices.DeleteFunc(answers, func(a quorum.Answer) bool { return !current.Has(a.Replica) })
 }
 
 // newestToRestamp returns the newest of the answers. That entry may get a new version, which cannot be
