@@ -130,7 +130,8 @@ func (g *Gate) Congested() bool {
 }
 
 // ExplainsDelay reports whether the input of a client that has hung up is still unread because of overload, so that
-// the gate decides whether it runs. After a pause of the process, it must not.
+// the gate decides whether it runs. A pause of the process explains nothing, unless the client closed at once and
+// the gate is congested.
 func (g *Gate) ExplainsDelay(client socket.State) bool {
 	if client.ClosedAtOnce && g.Congested() {
 		return true

@@ -13,7 +13,7 @@ import (
 //  3. Every other turn then belongs to required calls, and one in patientTurn to clients that have outwaited those that leave.
 //  4. A client that closed its connection right after sending has not left: it never meant to wait. It counts as patient.
 //  5. A client that closed later has timed out only if many similar ones leave. Otherwise its request runs with the
-//     required calls, but not later than maxDeferral.
+//     required calls. Under rule 2, it is dropped after maxDeferral.
 //  6. Under rule 2, the request of a client that has timed out is dropped. After a very short timeout, or in a pipeline,
 //     it runs when nothing else waits, but not later than maxDeferral.
 
