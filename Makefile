@@ -265,7 +265,7 @@ bench-burst: servers $(if $(ARGS),build,bench-build) # overload beside etcd and 
 bench-disk: bench-build # disk stores with more data than cache, into docs/design/benchmarks.md: about four minutes, on Linux
 	cd bench && $(GO) run . disk --beyond cache --docs ../docs
 
-RELEASE = cd2f5df3
+RELEASE = 0d888a38
 bench-release: build # plain reads and writes beside those of RELEASE: about 20 minutes, on Linux, as root
 	cp "$$(.ci/release-binary $(RELEASE))" bin/thunderdb-release
 	cd bench && $(GO) run . release --before ../bin/thunderdb-release $(ARGS)

@@ -16,7 +16,7 @@ type intendedDifference struct {
 
 var intendedDifferences = []intendedDifference{
 	{
-		row: "CLI status table", releases: []string{"d0a25a59", "cd2f5df3"}, was: "STATUS VERSION", now: "STATUS STORE VERSION",
+		row: "CLI status table", releases: []string{"cd2f5df3"}, was: "STATUS VERSION", now: "STATUS STORE VERSION",
 		reason: "status shows each member's store, so that a memory node among disk nodes is noticed",
 	},
 	{

@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -25,9 +26,12 @@ var (
 	lastWithoutLayouts = newRelease("d0a25a59", 2)
 	lastWithoutRepair  = lastWithoutLayouts // Its disk store has neither SYNCED nor DAMAGE.
 
+	summariesRelease = newRelease("0d888a38", 3) // It is the first with derived records and backup checkpoints.
+
 	// releases lists every release, oldest first.
 	releases = []*release{
 		firstRelease, rollingRelease, txnRelease, newRelease("1fd8338", 2), lastWithoutLayouts, newRelease("cd2f5df3", 3),
+		summariesRelease,
 	}
 )
 
@@ -43,6 +47,9 @@ func newRelease(commit string, level feature.Level) *release {
 		return strings.TrimSpace(string(path)), nil
 	})}
 }
+
+// releasesSince returns a release and all later ones.
+func releasesSince(first *release) []*release { return releases[slices.Index(releases, first):] }
 
 // program returns the path of the release's binary.
 func (r *release) program(t *testing.T) string {

@@ -30,8 +30,22 @@ func TestSummariesIncludeTheWritesDuringARollback(t *testing.T) {
 	}
 }
 
-// checkStoredSummaries compares the digests and counts of a stopped node's store with a scan.
-func checkStoredSummaries(t *testing.T, dir string, leastKeys int) {
+func TestReadsTheSummariesOfEachRelease(t *testing.T) {
+	t.Parallel()
+	for _, r := range releasesSince(summariesRelease) {
+		t.Run(r.commit, func(t *testing.T) {
+			t.Parallel()
+			o := stoppedOnlyCopy(t, r.program(t))
+			if rebuilt := checkStoredSummaries(t, o.dir, len(o.keys.values)); rebuilt > 0 {
+				t.Errorf("the summaries of %d partitions had to be rebuilt", rebuilt)
+			}
+		})
+	}
+}
+
+// checkStoredSummaries compares the digests and counts of a stopped node's store with a scan. It returns how many
+// partitions had none.
+func checkStoredSummaries(t *testing.T, dir string, leastKeys int) (rebuilt int) {
 	store, err := pebblekv.Open(dir, pebblekv.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -39,6 +53,9 @@ func checkStoredSummaries(t *testing.T, dir string, leastKeys int) {
 	defer store.Close()
 	keys := 0
 	for p := range kv.DefaultPartitions {
+		if _, stored := summary.Of(store).Summary(p); !stored {
+			rebuilt++
+		}
 		var want summary.Summary
 		err := store.Scan(t.Context(), p, nil, func(e *kv.Entry) bool {
 			want.Add(e, false)
@@ -56,4 +73,5 @@ func checkStoredSummaries(t *testing.T, dir string, leastKeys int) {
 	if keys < leastKeys {
 		t.Errorf("the summaries have %d keys, want at least %d", keys, leastKeys)
 	}
+	return rebuilt
 }

@@ -7,9 +7,9 @@ import (
 )
 
 // Current is the version of this source tree. It ends in -dev between releases.
-const Current = "0.7.0-dev"
+const Current = "0.8.0-dev"
 
-// numbers has the releases whose binaries report a commit instead of their number.
+// numbers has the releases whose binaries report a commit or a development version instead of their number.
 var numbers = map[string]string{
 	"87364f8abee5": "0.1.0",
 	"5c5d0bd67750": "0.2.0",
@@ -17,6 +17,8 @@ var numbers = map[string]string{
 	"1fd83381326e": "0.4.0",
 	"d0a25a59610a": "0.5.0",
 	"cd2f5df30b03": "0.6.0",
+
+	"0.7.0-dev+0d888a38bef5": "0.7.0",
 }
 
 var (
@@ -27,7 +29,7 @@ var (
 )
 
 // OfBuild returns the version of a build of this source tree. If id names a commit, that is appended to [Current], as
-// in 0.7.0-dev+0123456789ab. A tag, or any other name that was chosen for the build, is returned unchanged.
+// in 0.8.0-dev+0123456789ab. A tag, or any other name that was chosen for the build, is returned unchanged.
 func OfBuild(id string) string {
 	if placeholder.MatchString(id) {
 		return Current
@@ -42,13 +44,13 @@ func OfBuild(id string) string {
 	return Current + "+" + commit
 }
 
-// OfMember returns the version to show for the one that a node reports. If that names only a commit, it returns
-// the number of the release, or else the commit.
+// OfMember returns the version to show for the one that a node reports. That is the number of the release if the build
+// is one, and the commit if the node reports nothing else.
 func OfMember(reported string) string {
 	commit, dirty := commitOf(reported)
 	switch {
 	case commit == "":
-		return reported
+		return cmp.Or(numbers[reported], reported)
 	case dirty:
 		return commit + "+dirty"
 	}
