@@ -70,25 +70,6 @@ func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(
 	return best
 }
 
-// isMirrored reports whether every member stores every key, is fit and has space, and no rebalance is in progress.
-// Whichever members fail next, all keys then keep or lose their quorum together.
-func (r *router) isMirrored() bool {
-	s, err := r.self.State()
-	if err != nil || len(s.Live) > 1 || r.space.AnyLow() {
-		return false
-	}
-	members := s.Ring.Members()
-	if len(members) > s.Ring.Copies() {
-		return false
-	}
-	for i := range members {
-		if r.rankOf(&members[i]) != fit {
-			return false
-		}
-	}
-	return true
-}
-
 // rankOf returns fit, slow or unfit.
 func (r *router) rankOf(m *ring.Member) rank {
 	if m.Storage == r.self.ID {

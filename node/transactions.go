@@ -48,15 +48,7 @@ func (n *Node) Attach(layer TransactionLayer) Substrate {
 	if user, ok := layer.(distanceUser); ok {
 		user.MeasureDistanceWith(n.self.Distances.Usual)
 	}
-	if user, ok := layer.(shortcutUser); ok {
-		user.AllowShortcutsWhile(func() bool { return n.eviction.Cache == nil && n.router.isMirrored() })
-	}
 	return Substrate{n}
-}
-
-// shortcutUser is a layer that runs plain commands at an executor while that cannot make them less available.
-type shortcutUser interface {
-	AllowShortcutsWhile(allowed func() bool)
 }
 
 // slowPeerUser is a layer that avoids waiting for slow nodes.

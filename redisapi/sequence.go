@@ -79,16 +79,11 @@ func (c *conn) readPipeline(req request) (p pipeline, err error) {
 func (c *conn) runPipeline(first request) {
 	p, err := c.readPipeline(first)
 	for stalls := 0; len(p.jobs) > 1 && stalls < maxStalls && !c.quit.Load(); {
-		shortcut := c.shortcutOf(&p)
-		route := c.session.Route(&service.Job{Pipeline: p.jobs, Shortcut: shortcut.jobs})
-		if route == service.Shortcut {
-			c.takeShortcut(&p, shortcut)
-		}
-		if route != service.Sequence {
+		if c.session.Route(&service.Job{Pipeline: p.jobs}) != service.Sequence {
 			break
 		}
 		c.barrier()
-		if c.runSequence(&p, c.session.RunSequence) {
+		if c.runSequence(&p) {
 			stalls = 0
 		} else {
 			stalls++
@@ -114,13 +109,13 @@ func (c *conn) handleAll(requests []request) {
 }
 
 // runSequence runs and answers the first jobs of a pipeline, and reports whether there were any.
-func (c *conn) runSequence(p *pipeline, run func([][]service.Call) ([][]resp.Value, error)) bool {
+func (c *conn) runSequence(p *pipeline) bool {
 	first := p.requests[0]
 	began := c.begin(first.row.Name)
 	c.announce(first.row, first.args)
 	var replies [][]resp.Value
 	err := c.session.Guard(func() (err error) {
-		replies, err = run(p.jobs)
+		replies, err = c.session.RunSequence(p.jobs)
 		return err
 	})
 	took := c.end(began)

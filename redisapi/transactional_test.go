@@ -27,8 +27,7 @@ func newTransactional(t *testing.T, inline int) transactional {
 	return newTransactionalWith(t, txn.Config{Inline: collection.Limits{Soft: inline}}, command.Cluster{})
 }
 
-// newTransactionalWith calls each of prepare before the layer runs.
-func newTransactionalWith(t *testing.T, cfg txn.Config, cluster command.Cluster, prepare ...func(*txn.Layer)) transactional {
+func newTransactionalWith(t *testing.T, cfg txn.Config, cluster command.Cluster) transactional {
 	t.Helper()
 	f := newFake(t)
 	cfg.Programs, cfg.Changes, cfg.Shrinks, cfg.Functions = map[string]txn.Program{}, map[string]txn.Change{}, map[string]bool{}, f.functions
@@ -36,9 +35,6 @@ func newTransactionalWith(t *testing.T, cfg txn.Config, cluster command.Cluster,
 	layer := txn.New(cfg)
 	f.functions = layer.Functions()
 	layer.Attach(substrate{f})
-	for _, step := range prepare {
-		step(layer)
-	}
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { _ = layer.Run(ctx) })

@@ -30,8 +30,6 @@ const (
 	Blocking
 	// Sequence runs the jobs of a pipeline at the executor, in order and in one commit.
 	Sequence
-	// Shortcut does the same for a shorter pipeline between distant nodes, if the cluster allows it.
-	Shortcut
 	// Separate leaves each job of a pipeline to its own route.
 	Separate
 
@@ -42,7 +40,7 @@ const (
 )
 
 func (r Route) String() string {
-	return [...]string{"", "per key", "one-key MULTI", "quick script", "local script", "all keys", "executor", "blocking", "sequence", "shortcut", "separate", "stepwise", "unbundled"}[r]
+	return [...]string{"", "per key", "one-key MULTI", "quick script", "local script", "all keys", "executor", "blocking", "sequence", "separate", "stepwise", "unbundled"}[r]
 }
 
 const (
@@ -78,9 +76,6 @@ type Job struct {
 
 	// A pipeline has the atomic calls of each job: one, or those of a MULTI. None may block, and no key be watched.
 	Pipeline [][]Call
-	// Shortcut may be set if the session TakesShortcuts. It has the jobs for that route: Pipeline, and any commands
-	// before it that have yet to run.
-	Shortcut [][]Call
 
 	script *scriptRun
 }
@@ -121,9 +116,6 @@ func (s *Session) Route(j *Job) Route {
 		worthwhile := rounds >= max(sequenceRounds, len(j.Pipeline)/4) && s.Transactions.RunsSequences()
 		if worthwhile && (2*transactions >= len(j.Pipeline) || s.Transactions.Spare(s.ctx, groupOf(j.Pipeline))) {
 			return Sequence
-		}
-		if !worthwhile && s.suitsShortcut(j.Shortcut) {
-			return Shortcut
 		}
 		return Separate
 	}

@@ -7,12 +7,10 @@ import (
 	"strconv"
 	"sync"
 	"time"
-
-	"github.com/thunderdb/thunderdb/internal/base/replay"
 )
 
-// pipelineLoad sends short pipelines of plain commands, which take a shortcut if the cluster allows that. Each
-// increments a shared counter, and then sets new keys to 1 with commands that must take effect in order.
+// pipelineLoad sends short pipelines of plain commands. Each increments a shared counter, and then sets
+// new keys to 1 with commands that must take effect in order.
 type pipelineLoad struct {
 	*search
 	clients *clients
@@ -27,9 +25,6 @@ type pipelineLoad struct {
 func (s *search) startPipelines() workload {
 	l := &pipelineLoad{search: s, clients: s.newClients(nil, 2*s.plan.pace), writes: map[string]string{}}
 	l.counter = oneOf(s.operator.dice, "", "", s.hashTags[0]) + "pipelines"
-	if s.process(s.Live()[0]).layer.TakesShortcuts() {
-		replay.Count("began with shortcuts for pipelines")
-	}
 	for id := range 2 {
 		l.clients.repeat(id, l.send)
 	}

@@ -136,9 +136,6 @@ func newSearch(t *testing.T, plan searchPlan) *search {
 	}
 	s := &search{txnCluster: c, operator: o, plan: plan, destroyed: map[uint64]bool{}}
 	s.hashTags = s.spreadTags()
-	if plan.runs("pipelines") {
-		c.Pass(5 * time.Second) // The nodes learn their distances.
-	}
 	c.longEvery.Store(plan.longEvery)
 	return s
 }

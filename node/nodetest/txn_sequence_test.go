@@ -149,9 +149,9 @@ func mixedCommands(prefix string, jobs int) (commands [][]string, want []string)
 	return commands, want
 }
 
-func TestOnlyLongMixedPipelinesUseTheExecutorOfNearNodes(t *testing.T) {
+func TestOnlyLongMixedPipelinesUseTheExecutor(t *testing.T) {
 	t.Parallel()
-	txnScenario(t, Options{Transit: &Transit{Delay: 50 * time.Microsecond}}, func(t *testing.T, c *txnCluster) {
+	txnScenario(t, Options{}, func(t *testing.T, c *txnCluster) {
 		executor, others := c.someExecutor()
 		var sets [][]string
 		for _, key := range oneTo(300) {

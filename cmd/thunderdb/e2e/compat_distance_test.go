@@ -1,20 +1,16 @@
 package e2e
 
 import (
-	"fmt"
 	"net"
-	"net/http"
-	"regexp"
 	"slices"
-	"strconv"
 	"time"
 )
 
-// This file has the columns whose nodes are far enough apart for short pipelines to run at an executor.
+// This file has the columns whose nodes are as far apart as zones.
 
 const (
 	compatRoundTrip = 6 * time.Millisecond
-	// mixedPipeline has mixedPipelineLength commands. No release sends so few to an executor.
+	// mixedPipeline has mixedPipelineLength commands. Only release 0.7.0 sends so few to an executor.
 	mixedPipeline       = `<4|INCR $n# | GET $s# | HSET $h# f # | SET $s# new | DEL $d#>`
 	mixedPipelineLength = 20
 )
@@ -63,14 +59,9 @@ func distantColumns(near []*compatColumn) []*compatColumn {
 		}
 	}
 	for _, column := range columns {
-		allowsShortcuts := column.nodes == 0 && column.replicas == 0 && column.name != "eviction" && column.name != "per key"
-		check := takesNoShortcuts
-		if allowsShortcuts {
-			check = takesShortcuts
-		}
 		column.name = "distant " + column.name
 		column.distant = true
-		column.prepare = slices.Concat(compatActions{check}, column.prepare)
+		column.prepare = slices.Concat(compatActions{measureDistances}, column.prepare)
 	}
 	return columns
 }
@@ -81,51 +72,11 @@ func loseMajority(c *compatCluster) {
 	c.require(`http PUT /v1/kv/$a?w=1 v`)
 }
 
-// takesShortcuts waits until this build runs a mixed pipeline at an executor, through both of the clients' nodes.
-func takesShortcuts(c *compatCluster) {
-	if c.build.release != nil {
-		return
-	}
-	for _, script := range []string{mixedPipeline, "other " + mixedPipeline} {
-		awaitEvery(c.t, statusInterval, compatPatience, func() error {
-			if ran := c.executorRequestsOf(script); ran < mixedPipelineLength {
-				return fmt.Errorf("executors ran %d of %d commands", ran, mixedPipelineLength)
-			}
-			return nil
-		})
-	}
-}
-
-// takesNoShortcuts checks that pipelines stay with the coordinators, while their reads measure the distances.
-func takesNoShortcuts(c *compatCluster) {
+// measureDistances sends reads, from which the nodes learn that they are distant.
+func measureDistances(c *compatCluster) {
 	for range 10 {
-		if ran := c.executorRequestsOf(mixedPipeline); ran >= mixedPipelineLength {
-			c.t.Fatalf("executors ran %d requests", ran)
-		}
+		c.require(mixedPipeline)
 	}
-}
-
-var executorRequests = regexp.MustCompile(`(?m)^thunderdb_txn_requests_total\S* (\d+)`)
-
-// executorRequestsOf runs a script, and returns how many requests the executors have run meanwhile.
-func (c *compatCluster) executorRequestsOf(script string) int {
-	total := func() (sum int) {
-		for _, n := range c.nodes {
-			awaitEvery(c.t, statusInterval, compatPatience, func() error {
-				match := executorRequests.FindStringSubmatch(send(http.MethodGet, n.url("/metrics"), "").body)
-				if match == nil {
-					return fmt.Errorf("%s does not report its requests", n.name)
-				}
-				count, err := strconv.Atoi(match[1])
-				sum += count
-				return err
-			})
-		}
-		return sum
-	}
-	before := total()
-	c.require(script)
-	return total() - before
 }
 
 // delayPeers makes the other nodes reach a node, which has not started yet, through a proxy that adds compatRoundTrip.

@@ -49,7 +49,6 @@ func AddNotifying(cfg *txn.Config, bus *notify.Bus) *Cluster {
 		tx.Abort(err) // discards its writes
 		return answer, nil
 	}
-	cfg.Programs[shortcutProgram] = engine.runShortcut
 	exec := newKeyExecutor()
 	cfg.Changes[execFunction] = func(tx *txn.Tx, key []byte, args [][]byte) ([]byte, error) {
 		v := &view{tx: tx, db: namespace.Of(key), log: newEventLog(bus, 0)}
@@ -98,10 +97,6 @@ func (e *Engine) runJob(tx *txn.Tx, args [][]byte) (*answerWriter, error) {
 	if err != nil {
 		return nil, err
 	}
-	return e.runDecoded(tx, j)
-}
-
-func (e *Engine) runDecoded(tx *txn.Tx, j *Job) (*answerWriter, error) {
 	discards := discardPlan(tx, j)
 	scripts := prefetch(tx, j)
 	for _, w := range j.Watches {

@@ -90,16 +90,14 @@ func (j *Job) addGroups(groups *txn.Groups) {
 }
 
 // Sequence returns the request that runs jobs in order; see txn.Sequence.
-func Sequence(jobs []Job) txn.Request { return sequenceOf(jobProgram, jobs) }
-
-func sequenceOf(program string, jobs []Job) txn.Request {
+func Sequence(jobs []Job) txn.Request {
 	parts := make([][][]byte, len(jobs))
 	var groups txn.Groups
 	for i := range jobs {
 		parts[i] = jobs[i].encode()
 		jobs[i].addGroups(&groups)
 	}
-	req := txn.Sequence(program, parts)
+	req := txn.Sequence(jobProgram, parts)
 	req.Group = groups.Common()
 	return req
 }

@@ -80,9 +80,6 @@ func New(cfg Config) *Tracker {
 // Wait returns when the work for closed clients has stopped.
 func (t *Tracker) Wait() { t.running.Wait() }
 
-// InUse reports whether the tracker has any client.
-func (t *Tracker) InUse() bool { return t.used.Load() }
-
 // Open adds a client, which must be closed.
 func (t *Tracker) Open(to Receiver) *Client {
 	t.mu.Lock()

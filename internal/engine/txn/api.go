@@ -107,10 +107,7 @@ func (l *Layer) LocateKey(ctx context.Context, db namespace.ID, key []byte) clie
 }
 
 // Expects implements [node.TransactionLayer].
-func (l *Layer) Expects(op *kv.Op) bool {
-	l.noteConsistency(op)
-	return l.diverter.Expects(op)
-}
+func (l *Layer) Expects(op *kv.Op) bool { return l.diverter.Expects(op) }
 
 // Complete implements [node.TransactionLayer].
 func (l *Layer) Complete(ctx context.Context, ops []kv.Op, results []kv.Result, which []int) {

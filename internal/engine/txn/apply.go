@@ -77,9 +77,6 @@ func (b *batch) applyWrites() {
 			continue
 		}
 		b.cache.CommitKey(k, e.journal.Seq)
-		if _, borrowed := b.borrowed[string(k.Entry.Key)]; borrowed {
-			k.Uses--
-		}
 		if committed := b.l.cfg.Committed; committed != nil {
 			committed(&k.Entry)
 		}

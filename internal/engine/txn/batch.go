@@ -33,8 +33,6 @@ type batch struct {
 	running time.Duration
 	// contended has the keys that changed under the batch. They are claimed even for reading.
 	contended map[string]bool
-	// borrowed has the keys from [Tx.Borrow], and says whether each was unclaimed before the batch.
-	borrowed map[string]bool
 	// readBytes is the size of the values that it has fetched, and absent has the pages that it has found missing.
 	readBytes int
 	absent    []*cache.Page

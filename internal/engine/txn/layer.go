@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/work"
@@ -34,7 +33,6 @@ type Layer struct {
 	systemPrograms map[string]Program
 	endpoints      endpoints
 	stats          counters
-	shortcuts      shortcuts
 	logged         logthrottle.Throttle
 
 	store    *storage.Store
@@ -52,7 +50,6 @@ func New(cfg Config) *Layer {
 	cfg.setDefaults()
 	l := &Layer{cfg: cfg, systemPrograms: systemPrograms()}
 	l.endpoints.l = l
-	l.shortcuts.minorityWrite = make(chan struct{}, 1)
 	l.store = &storage.Store{Node: &l.node, Memory: cfg.Memory, MaxValue: cfg.MaxValue, OnStep: cfg.Step}
 	if summary.Of(cfg.Local) != nil { // Only such a store can be far larger than memory.
 		l.store.Pace = storage.NewPace()
@@ -104,10 +101,7 @@ func (l *Layer) Attach(n Substrate) { l.node.Substrate = n }
 // Run serves requests until ctx ends. This node's executors then write everything back.
 func (l *Layer) Run(ctx context.Context) error {
 	l.endpoints.start(ctx)
-	var announcer sync.WaitGroup
-	announcer.Go(func() { l.announceMinorityWrites(ctx) })
 	l.standBy(ctx)
-	announcer.Wait()
 	l.endpoints.wait()
 	return nil
 }
@@ -207,8 +201,6 @@ func (l *Layer) Receive(ctx context.Context, message []byte) ([]byte, error) {
 		answer.Bool(l.inboxes.Receive(Decode(body)))
 	case format.SnapshotsMessage:
 		answer = l.inboxes.Attach(Decode(body), l.node.Name())
-	case format.MinorityWriteMessage:
-		l.shortcuts.pause(minorityPause)
 	case format.InterruptMessage:
 		answer.Bool(l.endpoints.executors.Load() > 0 && l.cfg.Memory.Interrupt())
 	default:

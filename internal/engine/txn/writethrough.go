@@ -12,8 +12,6 @@ import (
 // With one or two replicas, one failed node can take a journal down while keys on other nodes survive. Its claims would
 // block those keys, and its loss would undo their last commits. So in such a cluster, a batch stores and releases its
 // keys before it replies. A large collection is left out, because its pages depend on the journal anyway.
-//
-// In any cluster, a batch does the same with the keys that it has claimed for a shortcut.
 
 // maxWriteThroughKeys is the most keys that a transaction may write and still have them stored before its reply,
 // because other requests wait meanwhile. It covers every atomic MSET and DEL.
@@ -38,30 +36,14 @@ func (b *batch) freesScarceSpace() bool {
 	return slices.ContainsFunc(b.outcomes, func(o outcome) bool { return o.request.Owner().Program == format.MultiKeyProgram })
 }
 
-// Borrow keeps the run from tying a key to the executor. Its batch releases a new claim before it replies, and does not
-// prolong an earlier one.
-func (tx *Tx) Borrow(key []byte) {
-	b, inBatch := tx.host.(*batch)
-	k := tx.key(key)
-	if !inBatch || k == nil || b.borrowed[string(key)] {
-		return
-	}
-	if b.borrowed == nil {
-		b.borrowed = map[string]bool{}
-	}
-	b.borrowed[string(key)] = !k.Claimed()
-}
-
-// writeThrough stores and releases the keys of an applied attempt that must not wait for a write-back.
+// writeThrough stores and releases the keys that an applied attempt has written, or has claimed after a conflict.
 func (b *batch) writeThrough(ctx context.Context) {
-	releasesAll := b.l.store.Outages.MinFailures() == 1 || b.freesScarceSpace()
-	if !releasesAll && len(b.borrowed) == 0 {
+	if b.l.store.Outages.MinFailures() != 1 && !b.freesScarceSpace() {
 		return
 	}
 	var keys []*cache.Key
 	for _, k := range b.keys {
-		neededClaim := k.WriteThrough == b.cache.Attempt || b.contended[string(k.Entry.Key)]
-		due := releasesAll && neededClaim || b.borrowed[string(k.Entry.Key)]
+		due := k.WriteThrough == b.cache.Attempt || b.contended[string(k.Entry.Key)]
 		if due && collection.TreeOf(&k.Entry) == 0 {
 			keys = append(keys, k)
 		}

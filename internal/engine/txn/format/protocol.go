@@ -41,9 +41,7 @@ const (
 	// SnapshotsMessage brings the epoch and the last write of journal 0 from a new executor. A member answers with its
 	// snapshots that can resume. Releases up to 0.6.0 refuse it, which counts as an empty answer.
 	SnapshotsMessage = 'X'
-	// MinorityWriteMessage says that a client has written with W below a majority. It has no answer. Releases up to
-	// 0.6.0 refuse it, and take no shortcuts anyway.
-	MinorityWriteMessage = 'W'
+	// 'W' is reserved: release 0.7.0 sends it, and ignores the refusal.
 )
 
 // JournalPrefix returns what precedes a message about a journal.

@@ -24,10 +24,9 @@ type Call struct {
 	deadline time.Time
 	// moves counts the moves between journals since the call last blocked.
 	moves int
-	// detour, readOnly and patience come from its Request.
+	// detour and readOnly come from its Request.
 	detour   Detour
 	readOnly bool
-	patience time.Duration
 	// sends counts the frames that may have brought the call to an executor under its present ID.
 	sends int
 	// exposed is the earliest time at which the call may have run without a report; see resend.go.
@@ -92,7 +91,6 @@ func (o *Origin) Start(ctx context.Context, req *Request) (*Call, error) {
 		client:   o.client,
 		detour:   req.Detour,
 		readOnly: req.ReadOnly,
-		patience: req.Patience,
 		events:   make(chan format.Result, 2),
 	}
 	c.deadline, _ = ctx.Deadline()
@@ -142,17 +140,12 @@ func (c *Call) Wait(ctx context.Context, caller Waiter) (format.Answer, error) {
 
 // firstEvent waits until the call ends or blocks. If that takes long, it stops the call once its caller has gone.
 func (c *Call) firstEvent(ctx context.Context, caller Waiter) format.Result {
-	var slow, impatient <-chan time.Time
+	var slow <-chan time.Time
 	var gone <-chan struct{}
 	if caller != nil {
 		timer := time.NewTimer(format.SlowAfter)
 		defer timer.Stop()
 		slow = timer.C
-	}
-	if c.patience > 0 {
-		ticker := time.NewTicker(c.patience) // A frame in flight may still turn out not to have arrived.
-		defer ticker.Stop()
-		impatient = ticker.C
 	}
 	for {
 		select {
@@ -160,23 +153,12 @@ func (c *Call) firstEvent(ctx context.Context, caller Waiter) format.Result {
 			return r
 		case <-ctx.Done():
 			return c.abandon(ctx.Err())
-		case <-impatient:
-			c.failIfUnsent()
 		case <-slow:
 			gone = caller.Gone()
 		case <-gone:
 			c.stop()
 			gone = nil
 		}
-	}
-}
-
-// failIfUnsent ends the call unless an executor may have received it.
-func (c *Call) failIfUnsent() {
-	c.client.mu.Lock()
-	defer c.client.mu.Unlock()
-	if o := c.origin; o.calls[c.request.ID] == c && c.sends == 0 {
-		o.fail(c, context.DeadlineExceeded)
 	}
 }
 

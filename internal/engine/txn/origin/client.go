@@ -36,8 +36,6 @@ type Request struct {
 	Detour Detour
 	// ReadOnly lets it take the detour even if an executor may have received it.
 	ReadOnly bool
-	// Patience, unless it is 0, is the time after which the request fails if no executor can have received it.
-	Patience time.Duration
 }
 
 // Timeout returns how long the request may take, not counting the time for which it is blocked.

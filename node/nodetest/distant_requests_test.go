@@ -1,0 +1,89 @@
+package nodetest
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/vocab/skew"
+)
+
+const zoneRoundTrip = 2 * time.Millisecond
+
+// distantRounds runs a scenario once the nodes know that they are zoneRoundTrip apart.
+func distantRounds(t *testing.T, name string, opts Options, run func(t *testing.T, c *txnCluster)) {
+	t.Helper()
+	opts.Transit = &Transit{Delay: zoneRoundTrip / 2}
+	opts.Timeout = skew.Timeout
+	txnRounds(t, name, opts, func(t *testing.T, c *txnCluster) {
+		c.Pass(10 * time.Second)
+		run(t, c)
+	})
+}
+
+// shortPipeline returns 20 commands on new keys, and their replies.
+func shortPipeline(prefix string) (commands [][]string, want []string) {
+	for i := range 4 {
+		key := fmt.Sprint(prefix, i)
+		commands = append(commands, []string{"INCR", key}, []string{"GET", key + "s"}, []string{"HSET", key + "h", "f", "v"},
+			[]string{"SET", key + "s", "v"}, []string{"GET", key})
+		want = append(want, "1", "nil", "1", "OK", "1")
+	}
+	return commands, want
+}
+
+func TestShortPipelineBetweenZonesNeedsNoExecutor(t *testing.T) {
+	t.Parallel()
+	distantRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		_, others := c.someExecutor()
+		requests := func(s txn.Stats) int64 { return s.Requests }
+		before := c.total(requests)
+		commands, want := shortPipeline("k")
+		if got := c.pipeline(others[0], commands...); !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		if ran := c.total(requests) - before; ran != 0 {
+			t.Errorf("executors ran %d requests", ran)
+		}
+	})
+}
+
+func TestMultiThatDeletesAMissingKeyAbortsNoWatch(t *testing.T) {
+	t.Parallel()
+	distantRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		_, others := c.someExecutor()
+		watcher := c.dial(others[1])
+		defer watcher.close()
+		deleter := c.dial(others[0])
+		defer deleter.close()
+		watcher.pipeline([]string{"WATCH", "missing"})
+		if got := deleter.multi([]string{"DEL", "missing"}, []string{"GET", "other"}); got != "[0 nil]" {
+			t.Errorf("the deletion returned %s", got)
+		}
+		if got := watcher.multi([]string{"INCR", "missing"}); got != "[1]" {
+			t.Errorf("the watcher's EXEC returned %s", got)
+		}
+	})
+}
+
+func TestReadFromOneReplicaNeedsNoExecutor(t *testing.T) {
+	t.Parallel()
+	distantRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		executor, others := c.someExecutor()
+		must(t, c.Put(others[0], "claimed", "old", "all"))
+		c.expect("OK", others[0], "MSET", "claimed", "new", "other", "new")
+		if got, err := c.Get(others[0], "claimed", "one"); got != "new" {
+			t.Errorf("with the executor: got %q, %v", got, err)
+		}
+		c.Kill(executor)
+		c.Kill(others[1])
+		if got, err := c.Get(others[0], "claimed", "one"); got != "old" && got != "new" {
+			t.Errorf("without a majority: got %q, %v", got, err)
+		}
+		if got, err := c.Get(others[0], "claimed", "quorum"); err == nil {
+			t.Errorf("a quorum read got %q", got)
+		}
+	})
+}
