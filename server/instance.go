@@ -186,7 +186,7 @@ func (i *instance) open(ctx context.Context) error {
 
 // run runs the process, and directs the calls of local to it. See [assembly.Process.Run].
 func (i *instance) run(ctx context.Context, local *Client) error {
-	pace := func(l net.Listener) net.Listener { return i.process.Service.Gate.Pace(l, i.Logger) }
+	pace := i.process.Service.Gate.Pace
 	listeners := assembly.Listeners{Peer: i.peers(), HTTP: i.tls.Clients(pace(i.http))}
 	if i.redis != nil {
 		listeners.Redis = i.tls.Clients(pace(i.redis))

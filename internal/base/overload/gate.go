@@ -4,7 +4,7 @@
 //   - limit.go derives the bound from the latency of successful calls. There is none until they are slow.
 //   - queue.go orders the requests that wait, and drops those whose clients have timed out. departures.go recognizes those.
 //   - lane.go joins the two for one kind of request.
-//   - listener.go and pending.go keep new connections from using up the CPU. probe.go and throttle.go let health checks through.
+//   - listener.go and pending.go keep new connections from using up the CPU. probe.go lets health checks through.
 package overload
 
 import (
@@ -47,7 +47,7 @@ type Gate struct {
 	dropped atomic.Uint64
 	// queueing is the latest period in which a listener had a queue and the process was not paused. It may be nil.
 	queueing atomic.Pointer[period]
-	// delayedAt is when one of those queues last had a long wait or an active throttle, in Unix nanoseconds.
+	// delayedAt is when one of those queues last had a long wait, in Unix nanoseconds.
 	delayedAt atomic.Int64
 }
 

@@ -3,12 +3,8 @@ package overload
 import (
 	"math"
 	"net"
-	"net/netip"
 	"runtime"
-	"sync"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/filelimit"
 	"github.com/thunderdb/thunderdb/internal/base/process"
@@ -45,14 +41,14 @@ const (
 
 // Pace returns a listener that queues connections under overload, or l itself unless that is a [socket.DirectListener].
 // One goroutine must call Accept until it fails.
-func (g *Gate) Pace(l net.Listener, logger hclog.Logger) net.Listener {
+func (g *Gate) Pace(l net.Listener) net.Listener {
 	tcp, ok := l.(socket.DirectListener)
 	if !ok {
 		return l
 	}
 	capacity := min(maxQueued, filelimit.Current()/descriptorShare)
 	return &pacedListener{
-		kernelListener: tcp, logger: logger, queue: pendingQueue{gate: g, capacity: capacity},
+		kernelListener: tcp, queue: pendingQueue{gate: g, capacity: capacity},
 		vacancies: g.vacancies, congested: g.Congested, cpu: cpuMeter{readTime: cpuTime, readLimit: process.CPULimit},
 	}
 }
@@ -63,7 +59,6 @@ type kernelListener interface {
 	AcceptPending(limit int) ([]socket.Pending, error)
 	Backlog() int
 	SetBacklog(int)
-	Throttle(hosts []netip.Addr, share float64) error
 }
 
 type pacedListener struct {
@@ -72,8 +67,6 @@ type pacedListener struct {
 	congested func() bool
 	cpu       cpuMeter
 	queue     pendingQueue
-	logger    hclog.Logger
-	warned    sync.Once
 
 	queueing bool
 	// filledAt is when the backlog was last moved to the queue.
@@ -110,7 +103,7 @@ func (l *pacedListener) Accept() (net.Conn, error) {
 
 func (l *pacedListener) needsQueue() bool {
 	l.cpu.measure()
-	if l.queue.len() > 0 || l.queue.throttle.active() {
+	if l.queue.len() > 0 {
 		return true
 	}
 	return l.congested() && l.cpu.load() >= saturated && (l.vacancies() <= 0 || l.Backlog() >= longBacklog)
@@ -135,28 +128,7 @@ func (l *pacedListener) fill() error {
 	accepted, err := l.AcceptPending(min(int(l.accepts), l.queue.space()))
 	l.accepts -= allowance(len(accepted))
 	l.queue.update(accepted)
-	if l.filledAt.Sub(l.queue.throttle.last.at) >= throttleStep {
-		l.adjustThrottle(acceptsPerCPU * cpus)
-	}
 	return err
-}
-
-func (l *pacedListener) adjustThrottle(maxRate float64) {
-	t := &l.queue.throttle
-	wasActive := t.active()
-	t.adjust(intake{at: l.filledAt, queued: l.queue.len(), backlog: l.Backlog(), spare: l.queue.spare(), maxRate: maxRate})
-	if t.active() {
-		if err := l.Throttle(t.chooseBusy(), t.share()); err != nil {
-			t.ignored = 0
-			l.warned.Do(func() {
-				l.logger.Warn("cannot throttle the hosts that flood this node with connections, so health checks may time out; "+
-					"make clients reuse their connections, or grant CAP_NET_ADMIN if the kernel requires it", "error", err)
-			})
-		}
-	}
-	if wasActive && !t.active() {
-		_ = l.Throttle(nil, 1) // It fails only if the listener is closed.
-	}
 }
 
 // next returns the connection to open now, or nil.

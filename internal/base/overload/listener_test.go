@@ -1,8 +1,6 @@
 package overload
 
 import (
-	"errors"
-	"fmt"
 	"math"
 	"net"
 	"net/netip"
@@ -11,8 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/socket"
 )
@@ -51,36 +47,6 @@ type port struct {
 	limit   int
 	// offered is the input of the callers from offer.
 	offered string
-
-	mu            sync.Mutex // It guards what follows.
-	noFilters     bool
-	throttled     []netip.Addr
-	share, credit float64
-}
-
-func (p *port) Throttle(hosts []netip.Addr, share float64) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.noFilters {
-		return errors.ErrUnsupported
-	}
-	p.throttled = hosts
-	p.share = share
-	return nil
-}
-
-func (p *port) admits(host netip.Addr) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !slices.Contains(p.throttled, host) {
-		return true
-	}
-	p.credit += p.share
-	if p.credit < 1 {
-		return false
-	}
-	p.credit--
-	return true
 }
 
 func (p *port) Backlog() int     { return len(p.backlog) }
@@ -113,9 +79,7 @@ func (p *port) dial(input string, stays time.Duration) *caller {
 
 func (p *port) dialFrom(host, input string, stays time.Duration) *caller {
 	c := &caller{host: netip.MustParseAddr(host), input: input, stays: stays, sent: time.Now()}
-	if p.admits(c.host) {
-		p.backlog <- c
-	}
+	p.backlog <- c
 	return c
 }
 
@@ -138,7 +102,7 @@ func listen(t *testing.T, cpuUsed float64, scenario func(*port, *Gate)) {
 		gate := New(1, nil)
 		p := &port{backlog: make(chan *caller, 1<<14), closed: make(chan struct{}), offered: "SET k v"}
 		l := &pacedListener{
-			kernelListener: p, queue: pendingQueue{gate: gate, capacity: testQueue}, logger: hclog.NewNullLogger(),
+			kernelListener: p, queue: pendingQueue{gate: gate, capacity: testQueue},
 			congested: func() bool { return true },
 			vacancies: func() int { return 20 - int(max(0, time.Until(freeAt))/cost) },
 			cpu: cpuMeter{
@@ -241,9 +205,6 @@ func TestPendingConnectionsAreBoundedAndClosed(t *testing.T) {
 	var callers []*caller
 	var pending int
 	listen(t, 1, func(p *port, g *Gate) {
-		p.mu.Lock()
-		p.noFilters = true
-		p.mu.Unlock()
 		callers = p.offer(testQueue, 2, forever)
 		pending = g.Stats().Waiting
 	})
@@ -268,36 +229,6 @@ func TestHealthChecksWithTLSSkipTheQueue(t *testing.T) {
 		}
 	})
 	expectOpened(t, checks, 2*paceStep)
-}
-
-func TestQuietHostsConnectInAStormThatExceedsTheQueue(t *testing.T) {
-	t.Parallel()
-	const timeout, seconds = 3 * time.Second, 10
-	for _, hosts := range []int{1, 50} {
-		t.Run(fmt.Sprint(hosts, " hosts"), func(t *testing.T) {
-			var storm, checks, after []*caller
-			listen(t, 1, func(p *port, _ *Gate) {
-				for range seconds {
-					checks = append(checks, p.dialFrom("198.51.100.1", hello, timeout))
-					for i := range testQueue {
-						if hosts == 1 && i%(testQueue/10) == 0 { // This host is light, although it is not quiet.
-							checks = append(checks, p.dialFrom("198.51.100.2", "GET /readyz", timeout))
-						}
-						storm = append(storm, p.dialFrom(fmt.Sprint("192.0.2.", 1+i%hosts), hello, timeout))
-						time.Sleep(time.Second / testQueue)
-					}
-				}
-				time.Sleep(maxPending)
-				after = p.offer(capacity/2, 1, timeout)
-			})
-			expectOpened(t, checks, 2*paceStep)
-			expectOpened(t, after, 0)
-			inTime := slices.DeleteFunc(storm, func(c *caller) bool { return !c.opened || c.waited >= timeout })
-			if len(inTime) < seconds*capacity*9/10 {
-				t.Errorf("only %d connections were opened in time", len(inTime))
-			}
-		})
-	}
 }
 
 func TestQueueExplainsADelayButAPauseDoesNot(t *testing.T) {

@@ -46,7 +46,6 @@ type pendingQueue struct {
 	// probes and quiet limit the connections that skip the queue; see probe.go.
 	probes, quiet allowance
 	sources       counts[source]
-	throttle      throttle
 
 	// silent connections had sent nothing when they were accepted, and are examined once more.
 	silent []socket.Pending
@@ -70,20 +69,11 @@ func (q *pendingQueue) len() int { return len(q.silent) + len(q.waiting) + len(q
 // space returns how many connections may be added. It is positive, so that one listener cannot block another.
 func (q *pendingQueue) space() int { return max(1, q.capacity-int(q.gate.pending.Load())) }
 
-// spare returns how much the busy hosts may still add.
-func (q *pendingQueue) spare() float64 {
-	capacity := float64(q.capacity)
-	return max(capacity*(1-headroom)-float64(q.gate.pending.Load()), capacity*ownShare-float64(q.len()))
-}
-
 // update adds connections, and reviews the oldest ones.
 func (q *pendingQueue) update(accepted []socket.Pending) {
 	now := time.Now()
 	q.gate.noteQueueing(now)
 	q.fade(now)
-	for _, c := range accepted {
-		q.throttle.count(c.Host())
-	}
 	q.gate.pending.Add(int64(len(accepted)))
 	for _, c := range q.silent {
 		q.add(now, c, c.Peek(q.buffer[:]))
@@ -113,7 +103,6 @@ func (q *pendingQueue) fade(now time.Time) {
 	if halvings := q.departures.fade(now); halvings > 0 {
 		q.arrived >>= halvings
 		q.sources.halve(halvings)
-		q.throttle.attempts.halve(halvings)
 	}
 	if q.departures.left < 1 {
 		q.patience = 0
@@ -126,7 +115,7 @@ func (q *pendingQueue) detectFlood(now time.Time) {
 	growing := float64(q.arrived) > q.departures.served*3/2
 	leaving := q.departures.left >= 1 && q.departures.left > q.departures.served/4
 	q.flooded = long && (growing || leaving)
-	if long || q.throttle.active() {
+	if long {
 		q.gate.delayedAt.Store(now.UnixNano())
 	}
 }

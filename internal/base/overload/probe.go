@@ -56,6 +56,6 @@ func (q *pendingQueue) maySkip(host netip.Addr, head []byte) bool {
 	if from.helloSize == 0 {
 		return IsProbe(head) && q.probes.take()
 	}
-	recent := q.sources.add(from, q.throttle.weightOf(host))
+	recent := q.sources.add(from, 1)
 	return recent <= quietConnections && q.quiet.take()
 }

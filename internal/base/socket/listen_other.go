@@ -2,11 +2,7 @@
 
 package socket
 
-import (
-	"errors"
-	"net"
-	"net/netip"
-)
+import "net"
 
 // Listen listens on a TCP address.
 func Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
@@ -19,6 +15,3 @@ func (DirectListener) Backlog() int { return 0 }
 
 // AcceptPending accepts nothing on this system.
 func (DirectListener) AcceptPending(int) ([]Pending, error) { return nil, nil }
-
-// Throttle is not supported on this system.
-func (DirectListener) Throttle([]netip.Addr, float64) error { return errors.ErrUnsupported }

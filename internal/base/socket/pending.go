@@ -17,6 +17,3 @@ type Pending interface {
 	Open() (net.Conn, error)
 	Close()
 }
-
-// MaxThrottledHosts keeps a filter of [DirectListener.Throttle] and its replacement within the 20 KiB that older kernels allow.
-const MaxThrottledHosts = 250
