@@ -10,8 +10,8 @@ import (
 )
 
 // Under overload, the first command on keys of an exchange waits for its turn before it is planned, so that a
-// request whose client leaves has cost little. Only that command can be refused. The connection then closes, so
-// nothing runs after a gap.
+// request whose client leaves has cost little. Only that command can be refused, and a later one is dropped only if
+// nothing has been written. The connection then closes, so nothing runs after a gap.
 
 // takeTurn reports whether a request may run. Otherwise the connection is closing.
 func (c *conn) takeTurn(req *request) bool {
@@ -26,7 +26,7 @@ func (c *conn) takeTurn(req *request) bool {
 	if c.session.TryTurn(kind) {
 		return true
 	}
-	err := c.awaitTurn(kind, req)
+	err := c.awaitTurn(kind)
 	if err == nil {
 		return true
 	}
@@ -53,14 +53,16 @@ func (c *conn) kindOf(req *request) (kind overload.Kind, gated bool) {
 	}
 }
 
-func (c *conn) awaitTurn(kind overload.Kind, req *request) error {
+// wantsNoReply reports whether CLIENT REPLY has turned off the reply to the current command.
+func (c *conn) wantsNoReply() bool { return c.repliesOff || c.skipReply || c.out.Mute }
+
+func (c *conn) awaitTurn(kind overload.Kind) error {
 	required := c.repliesOff || c.skipReply || c.session.Unrepeatable || len(c.batch.calls) > 0
 	c.progress()
 	if c.timing.expired && !required && socket.Of(c.Conn.Conn).HungUp {
 		return overload.ErrAbandoned // Its writes would fail anyway.
 	}
-	pipelined := c.in.Buffered() > 0 && (req.row.Name != "multi" || c.exchange.received >= unsplitBytes)
-	paused, err := c.session.AwaitTurn(overload.Request{Kind: kind, Required: required, Pipelined: pipelined})
+	paused, err := c.session.AwaitTurn(overload.Request{Kind: kind, Required: required})
 	if !paused {
 		c.timing.served = time.Now()
 	}

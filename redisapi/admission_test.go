@@ -110,3 +110,58 @@ func TestRequestsUnderOverload(t *testing.T) {
 		})
 	}
 }
+
+// stalledWriter answers reads, and holds all writes until resume is closed.
+type stalledWriter struct {
+	*fake
+	resume chan struct{}
+}
+
+func (n stalledWriter) Do(ctx context.Context, op *kv.Op, dst []byte) node.Reply {
+	if op.Verb.IsWrite() {
+		<-n.resume
+	}
+	return n.fake.Do(ctx, op, dst)
+}
+
+func TestPipelineIsDroppedAfterItsReads(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		input   string
+		stays   time.Duration
+		applied bool
+	}{
+		"timed out":      {input: "GET a\r\nSET k v\r\nECHO later\r\nPUBLISH channel later\r\n", stays: time.Second},
+		"then a message": {input: "GET a\r\nSET k v\r\nPUBLISH channel later\r\n", stays: time.Second},
+		"closed at once": {input: "GET a\r\nSET k v\r\n", applied: true},
+		"replies off":    {input: "GET a\r\nCLIENT REPLY OFF\r\nSET k v\r\nCLIENT REPLY ON\r\n", stays: time.Second, applied: true},
+		"reply skipped":  {input: "GET a\r\nCLIENT REPLY SKIP\r\nSET k v\r\n", stays: time.Second, applied: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				n := stalledWriter{fake: newFake(t), resume: make(chan struct{})}
+				s := New(Config{}, n, hclog.NewNullLogger())
+				for range 100 { // These keep their places in the queue, ahead of the pipeline.
+					go converse(s, "CLIENT REPLY OFF\r\nSET other v\r\n", 0)
+					time.Sleep(10 * time.Millisecond)
+				}
+				replies := make(chan string, 1)
+				go func() { replies <- converse(s, c.input, c.stays) }()
+				for range 200 {
+					go converse(s, "SET other v\r\n", 500*time.Millisecond)
+					time.Sleep(10 * time.Millisecond)
+				}
+				close(n.resume)
+				time.Sleep(time.Minute)
+				reply := n.Do(t.Context(), &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte("k")}}, nil)
+				if errors.Is(reply.Err, kv.ErrNotFound) == c.applied {
+					t.Errorf("read the key: %v, want applied = %v", reply.Err, c.applied)
+				}
+				if got := <-replies; !c.applied && !strings.HasSuffix(got, "nothing was changed\r\n") {
+					t.Errorf("the dropped command is not the last one answered: %q", got)
+				}
+			})
+		})
+	}
+}

@@ -144,6 +144,10 @@ func (c *conn) runBatch() {
 	if len(b.calls) == 0 {
 		return
 	}
+	if c.session.Dropped() {
+		b.reset()
+		return
+	}
 	began := c.begin(b.calls[len(b.calls)-1].row.Name)
 	if i := slices.IndexFunc(b.calls, func(c call) bool { return c.ops > 0 }); i >= 0 {
 		c.announce(b.calls[i].row, b.calls[i].args)

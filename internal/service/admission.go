@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/connlimit"
 	"github.com/thunderdb/thunderdb/internal/base/overload"
 	"github.com/thunderdb/thunderdb/internal/base/socket"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
@@ -18,6 +17,7 @@ import (
 //
 // A request can only be refused before its first call. For a session with a Limit, that call decides. A Redis
 // connection asks with TryTurn and AwaitTurn before it plans its first command, and its calls are never refused.
+// If its client leaves, a request can be dropped until it has written something.
 
 // defaultQueue is the capacity of a gate that the node does not supply.
 const defaultQueue = 1 << 16
@@ -30,6 +30,8 @@ type admission struct {
 	begun bool
 	// refusal fails all further calls, so that a batch has no gaps.
 	refusal error
+	// dropped is set once the gate has dropped a call because the client had left.
+	dropped bool
 }
 
 // overloadError is the error of a request that the gate has refused.
@@ -67,11 +69,17 @@ func (s *Session) TryTurn(kind overload.Kind) bool {
 func (s *Session) AwaitTurn(req overload.Request) (paused bool, err error) {
 	conn := s.usage.room.Conn
 	req.NewConnection = conn.Age(time.Now()) < time.Second
-	req.Host = connlimit.Host(conn)
+	req.MustRun = s.Unrepeatable || s.RepliesOff != nil && s.RepliesOff()
 	req.Client = func() socket.State { return socket.Of(conn.Conn) }
 	s.admission.ticket, err = s.Gate.Wait(s.ctx, req)
+	if errors.Is(err, overload.ErrAbandoned) {
+		s.admission.dropped = true
+	}
 	return s.admission.ticket.Paused, err
 }
+
+// Dropped reports whether the gate has dropped a call because the client had left. No later command may run then.
+func (s *Session) Dropped() bool { return s.admission.dropped }
 
 // EndTurn releases a turn that no call has used.
 func (s *Session) EndTurn() { s.admission.ticket.Release(false) }
@@ -90,7 +98,7 @@ func (s *Session) admit(kind overload.Kind) error {
 	case s.oneShot:
 		a.refusal = s.awaitWithinTimeout(kind)
 	default:
-		s.awaitOutsideTimeout(kind)
+		a.refusal = s.awaitOutsideTimeout(kind)
 	}
 	a.begun = true
 	return a.refusal
@@ -111,15 +119,18 @@ func (s *Session) awaitWithinTimeout(kind overload.Kind) error {
 }
 
 // awaitOutsideTimeout waits for as long as it takes. That counts against the call's timeout only if the process was paused.
-func (s *Session) awaitOutsideTimeout(kind overload.Kind) {
+func (s *Session) awaitOutsideTimeout(kind overload.Kind) error {
 	began := time.Now()
-	paused, _ := s.AwaitTurn(overload.Request{Kind: kind, Required: true}) // A required call is never refused.
+	paused, err := s.AwaitTurn(overload.Request{Kind: kind, Required: true})
 	switch {
+	case err != nil:
+		return overloadError{err}
 	case paused && s.Arrival.IsZero():
 		s.Arrival = began
 	case !paused && !s.Arrival.IsZero():
 		s.Arrival = s.Arrival.Add(time.Since(began))
 	}
+	return nil
 }
 
 // endCall releases a call's ticket. Long scripts and waits for memory are not measured: package work limits those,

@@ -27,6 +27,8 @@ type Session struct {
 	Client
 	// Unrepeatable is set once a write may have been applied. Only the front end clears it.
 	Unrepeatable bool
+	// RepliesOff, unless it is nil, reports whether the client has asked for no reply to its current command.
+	RepliesOff func() bool
 
 	ctx     context.Context // of all calls to the node
 	timeout time.Duration

@@ -30,7 +30,7 @@ func TestClusterServesThroughABurst(t *testing.T) {
 			t.Parallel()
 			needSlowStores(t)
 			Bubble(t, func(t *testing.T) {
-				got := bursttest.Run(t, newPacedCluster(t, 8*time.Millisecond/time.Duration(max(1, test.Keys))), test.Burst)
+				got := bursttest.Run(t, newPacedCluster(t, 8*time.Millisecond/time.Duration(max(1, test.Keys))).ports, test.Burst)
 				if got.Goodput < 0.7 {
 					t.Errorf("%.2f of the capacity succeeded during the burst", got.Goodput)
 				}
@@ -42,12 +42,33 @@ func TestClusterServesThroughABurst(t *testing.T) {
 	}
 }
 
+// pacedCluster is a cluster on pacedStores.
+type pacedCluster struct {
+	*txnCluster
+	ports  bursttest.Cluster
+	stores []*pacedStore
+}
+
+// stallWrites makes all stores hold their writes for some time from now.
+func (c *pacedCluster) stallWrites(length time.Duration) {
+	for _, s := range c.stores {
+		s.queue.Lock()
+		s.busyUntil = time.Now().Add(length)
+		s.queue.Unlock()
+	}
+}
+
 // newPacedCluster starts three nodes whose stores take perEntry for each entry that they write.
-func newPacedCluster(t *testing.T, perEntry time.Duration) bursttest.Cluster {
+func newPacedCluster(t *testing.T, perEntry time.Duration) *pacedCluster {
 	t.Helper()
-	c := newCheckedCluster(t, Options{Timeout: skew.Timeout, Partitions: 16, Transit: &Transit{Delay: 200 * time.Microsecond}})
+	c := new(pacedCluster)
+	c.txnCluster = newCheckedCluster(t, Options{Timeout: skew.Timeout, Partitions: 16, Transit: &Transit{Delay: 200 * time.Microsecond}})
 	c.realSizes = true
-	c.wrapStore = func(s *store) kv.Store { return &pacedStore{store: s, perEntry: perEntry} }
+	c.wrapStore = func(s *store) kv.Store {
+		paced := &pacedStore{store: s, perEntry: perEntry}
+		c.stores = append(c.stores, paced)
+		return paced
+	}
 	for _, name := range three {
 		c.Start(name)
 	}
@@ -56,7 +77,7 @@ func newPacedCluster(t *testing.T, perEntry time.Duration) bursttest.Cluster {
 	dialHTTP := func(node int, _ time.Duration) (net.Conn, error) {
 		return c.process(three[node]).http.connectAsSocket()
 	}
-	return bursttest.Cluster{
+	c.ports = bursttest.Cluster{
 		Nodes: len(three),
 		Redis: func(node int, _ time.Duration) (net.Conn, error) {
 			return c.process(three[node]).redis.connectAsSocket()
@@ -65,6 +86,7 @@ func newPacedCluster(t *testing.T, perEntry time.Duration) bursttest.Cluster {
 		OtherHost: dialHTTP,
 		Takeovers: c.takeovers,
 	}
+	return c
 }
 
 // pacedStore writes one entry at a time. It gives a cluster a capacity, although computing takes no simulated time.

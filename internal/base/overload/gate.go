@@ -2,7 +2,7 @@
 // runs next. docs/design/overload.md gives the reasons.
 //
 //   - limit.go derives the bound from the latency of successful calls. There is none until they are slow.
-//   - queue.go orders the requests that wait, and drops those whose clients have timed out. departures.go recognizes those.
+//   - queue.go orders the requests that wait, and drops those whose clients have left. departures.go counts those.
 //   - lane.go joins the two for one kind of request.
 //   - listener.go and pending.go keep new connections from using up the CPU. probe.go lets health checks through.
 package overload
@@ -11,7 +11,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -47,7 +46,7 @@ type Gate struct {
 	dropped atomic.Uint64
 	// queueing is the latest period in which a listener had a queue and the process was not paused. It may be nil.
 	queueing atomic.Pointer[period]
-	// delayedAt is when one of those queues last had a long wait, in Unix nanoseconds.
+	// delayedAt is when one of those queues last had a long wait or was flooded, in Unix nanoseconds.
 	delayedAt atomic.Int64
 }
 
@@ -69,17 +68,15 @@ func New(capacity int, outage func() bool) *Gate {
 // Request describes a call that has to wait.
 type Request struct {
 	Kind Kind
-	// Host is the client's address.
-	Host netip.Addr
 	// Client returns the state of the client's connection. It is called from any goroutine, and must not block.
 	Client func() socket.State
 	// Deadline ends the wait, unless it is zero. While calls are slow, the wait ends a little earlier.
 	Deadline time.Time
-	// Required is set if the call must not be refused, for example because it continues a pipeline. It is admitted
-	// at its deadline at the latest.
+	// Required is set if the call must not be refused while its client waits, for example because it continues a
+	// pipeline. It is admitted at its deadline at the latest.
 	Required bool
-	// Pipelined is set if more commands follow. A disconnect is then no proof that the client has given up.
-	Pipelined bool
+	// MustRun is set if the call is not dropped when its client leaves.
+	MustRun bool
 	// NewConnection is set if the client has only just connected.
 	NewConnection bool
 }
@@ -163,11 +160,11 @@ func (g *Gate) vacancies() int {
 }
 
 // countDropped records a pending connection whose client left after some time. Its kind of request is unknown.
-func (g *Gate) countDropped(host netip.Addr, stayed time.Duration) {
+func (g *Gate) countDropped(stayed time.Duration) {
 	g.pending.Add(-1)
 	g.dropped.Add(1)
 	for l := range g.congestedLanes {
-		l.queue.departures.add(host, stayed)
+		l.queue.departures.left++
 		l.queue.departures.measure(stayed)
 	}
 }
@@ -192,7 +189,7 @@ func (g *Gate) congestedLanes(yield func(*lane) bool) {
 type Stats struct {
 	// Overloaded is set once requests have been queued behind slow, successful calls for a second.
 	Overloaded bool
-	// DelaysConnections is set while new connections wait for a second or more, in a queue or for TCP to try again.
+	// DelaysConnections is set while new connections wait for a second or more, or until many of their clients leave.
 	DelaysConnections bool
 	// Running counts calls, and Waiting also pending connections.
 	// Limit is the sum of the bounds in effect, or 0 if there are none.

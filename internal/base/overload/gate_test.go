@@ -135,7 +135,7 @@ func TestOnlyAbandonedRequestsAreDropped(t *testing.T) {
 		for name, c := range map[string]struct {
 			Request
 			stays time.Duration
-		}{"patient": {stays: forever}, "closed at once": {}, "required": {Request{Required: true}, time.Second}} {
+		}{"patient": {stays: forever}, "closed at once": {}, "required": {Request{Required: true, MustRun: true}, time.Second}} {
 			for range 10 {
 				w.clients.Go(func() {
 					if took, err := w.call(c.Request, c.stays); err != nil || took > 4*time.Second {
@@ -151,12 +151,45 @@ func TestOnlyAbandonedRequestsAreDropped(t *testing.T) {
 	})
 }
 
-func TestDoubtfulRequestsRunLast(t *testing.T) {
+// clientTimeouts are those with which the rule for clients that have left is tested.
+var clientTimeouts = []time.Duration{300 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second}
+
+func TestNoCallStartsAfterItsTimeoutWhileClientsGiveUp(t *testing.T) {
+	t.Parallel()
+	for _, others := range clientTimeouts {
+		t.Run(others.String(), func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.offer(3*capacity, 5*time.Second, others)
+				for _, timeout := range clientTimeouts {
+					w.clients.Go(func() {
+						sent := time.Now()
+						ticket, err := w.enter(Request{}, timeout)
+						ticket.Release(false)
+						if waited := time.Since(sent); err == nil && waited > timeout {
+							t.Errorf("a call with a timeout of %v started after %v", timeout, waited)
+						}
+					})
+				}
+				synctest.Wait()
+				for range 100 { // These are newer, so they go first.
+					w.clients.Go(func() { w.call(Request{}, others) })
+				}
+				w.offer(3*capacity, 3*time.Second, others)
+			})
+		})
+	}
+}
+
+func TestClientThatLeftBeforeItWasReadIsDroppedDespiteSpace(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		w.offer(3*capacity, 3*time.Second, 400*time.Millisecond)
+		w.offer(3*capacity, 4*time.Second, time.Second)
 		w.clients.Wait()
-		if n := w.gate.Stats().Abandoned; n != 0 {
-			t.Errorf("%d requests were dropped", n)
+		if ticket := w.gate.TryEnter(Read); ticket.Held() {
+			t.Fatal("a call was admitted without a look at its client")
+		}
+		left := func() socket.State { return socket.State{Waited: time.Second, HungUp: true, Stayed: time.Second} }
+		if _, err := w.gate.Wait(t.Context(), Request{Client: left, NewConnection: true}); !errors.Is(err, ErrAbandoned) {
+			t.Errorf("got %v, want %v", err, ErrAbandoned)
 		}
 	})
 }
@@ -251,21 +284,4 @@ func BenchmarkWithoutOverload(b *testing.B) {
 		ticket := g.TryEnter(Read)
 		ticket.Release(true)
 	}
-}
-
-func TestWriteBeforeALateCloseRunsWhileOthersTimeOut(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
-		const timeout = 3 * time.Second
-		w.offer(3*capacity, 6*time.Second, timeout)
-		for _, stays := range []time.Duration{300 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second} {
-			for i := range 4 {
-				w.clients.Go(func() {
-					if took, err := w.call(Request{Pipelined: i%2 == 0}, stays); err != nil || took > stays+2*time.Second {
-						t.Errorf("closed after %v: %v after %v", stays, err, took)
-					}
-				})
-			}
-		}
-		w.offer(3*capacity, 12*time.Second, timeout)
-	})
 }

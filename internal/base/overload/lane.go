@@ -57,8 +57,10 @@ func (l *lane) tryEnter() Ticket {
 	if !l.congested() {
 		l.limiter.limit = 0
 		l.bounded.Store(false)
+		return l.enter()
 	}
-	if !l.hasSpace() {
+	// While clients give up, every call passes through the queue, because its client may have left before it was read.
+	if !l.hasSpace() || l.queue.departures.areMany() {
 		return Ticket{}
 	}
 	return l.enter()
@@ -80,7 +82,7 @@ func (l *lane) congested() bool { return l.queue.len() > 0 || time.Since(l.limit
 // vacancies returns how many more new connections the lane can use. Waiters on established connections count only
 // while clients leave, so that patient ones cannot lock out the others.
 func (l *lane) vacancies() int {
-	waiting := l.queue.len() - l.queue.deferred.Len() - l.queue.patient.Len()
+	waiting := l.queue.len() - l.queue.patient.Len()
 	if l.queue.departures.patience() == 0 {
 		waiting = min(waiting, l.queue.newConnections)
 	}
@@ -157,6 +159,7 @@ func (l *lane) enqueue(req Request) *waiter {
 		w.Deadline = w.Deadline.Add(-min(2*l.limiter.last.latency, w.Deadline.Sub(now)/4))
 	}
 	l.totals.Delayed++
+	l.queue.departures.fade(now)
 	l.queue.add(w)
 	l.dispatch(now)
 	if l.sweptAt.IsZero() {
@@ -190,9 +193,6 @@ func (l *lane) dispatch(now time.Time) {
 	for l.queue.len() > 0 && l.hasSpace() {
 		w := l.queue.next(now, l.limiter.last.latency)
 		from := w.in
-		if from == &l.queue.deferred && l.running() > l.limiter.limit/4 {
-			return // It would slow down the clients that wait.
-		}
 		if w.NewConnection || now.Sub(w.since) >= briefWait {
 			l.queue.poll(now, w)
 		}

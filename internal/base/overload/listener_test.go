@@ -139,7 +139,6 @@ func TestReconnectStorm(t *testing.T) {
 		storm = p.offer(3*capacity, 4, timeout)
 		probes = []*caller{p.dial("GET /readyz HTTP/1.1", timeout), p.dial("*1\r\n$4\r\nPING\r\n", timeout)}
 		kept = []*caller{p.dial("SET k v", 0), p.dial("CLIENT REPLY OFF\r\nSET k v", time.Second), p.dial("SET k v", forever), p.dial("", forever)}
-		kept = append(kept, p.dial("SET k v", time.Second), p.dial("SET k v", 2*time.Second), p.dialFrom("192.0.2.2", "SET k v", timeout))
 		for range 100 { // These are newer.
 			p.dial("SET k v", timeout)
 		}
@@ -170,6 +169,32 @@ func TestReconnectStorm(t *testing.T) {
 	expectOpened(t, after, 0)
 	if kernel.limit != math.MaxInt32 {
 		t.Errorf("the backlog is still limited to %d", kernel.limit)
+	}
+}
+
+func TestConnectionsThatTimedOutAreClosedUnread(t *testing.T) {
+	t.Parallel()
+	for _, timeout := range clientTimeouts {
+		t.Run(timeout.String(), func(t *testing.T) {
+			var callers []*caller
+			listen(t, 1, func(p *port, _ *Gate) {
+				p.offer(3*capacity, 4, timeout)
+				for _, own := range clientTimeouts {
+					callers = append(callers, p.dialFrom("192.0.2.2", "SET k v", own))
+				}
+				callers = append(callers, p.offer(3*capacity, 2, timeout)...)
+				time.Sleep(maxPending)
+			})
+			for _, c := range callers {
+				if c.opened && c.waited > c.stays {
+					t.Fatalf("a connection with a timeout of %v was opened after %v", c.stays, c.waited)
+				}
+			}
+			early := slices.DeleteFunc(callers, func(c *caller) bool { return !c.opened || c.waited > c.stays/2 })
+			if len(early) < 2*capacity*8/10 {
+				t.Errorf("only %d connections were opened with time left for their requests", len(early))
+			}
+		})
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// longPending is the wait from which a queue of connections may count as flooded.
+	// longPending is the wait from which a growing queue of connections counts as flooded.
 	longPending = time.Second
 	// maxPending is the longest wait. It exceeds the usual client timeouts, and leaves part of the request timeout.
 	maxPending = 5500 * time.Millisecond
@@ -38,14 +38,14 @@ type pendingConn struct {
 }
 
 // pendingQueue holds the connections that one listener has accepted but not opened. The oldest goes first, unless
-// the queue is flooded. Then the newest does. Those whose clients have timed out are closed unread.
+// the queue is flooded. Then the newest does. While many clients leave, their connections are closed unread.
 // It is not safe for concurrent use.
 type pendingQueue struct {
 	gate     *Gate
 	capacity int
 	// probes and quiet limit the connections that skip the queue; see probe.go.
 	probes, quiet allowance
-	sources       counts[source]
+	sources       map[source]int
 
 	// silent connections had sent nothing when they were accepted, and are examined once more.
 	silent []socket.Pending
@@ -102,7 +102,7 @@ func (q *pendingQueue) add(now time.Time, c socket.Pending, head []byte) {
 func (q *pendingQueue) fade(now time.Time) {
 	if halvings := q.departures.fade(now); halvings > 0 {
 		q.arrived >>= halvings
-		q.sources.halve(halvings)
+		q.fadeSources(halvings)
 	}
 	if q.departures.left < 1 {
 		q.patience = 0
@@ -113,9 +113,9 @@ func (q *pendingQueue) fade(now time.Time) {
 func (q *pendingQueue) detectFlood(now time.Time) {
 	long := len(q.waiting) > 0 && now.Sub(q.waiting[0].since) >= longPending
 	growing := float64(q.arrived) > q.departures.served*3/2
-	leaving := q.departures.left >= 1 && q.departures.left > q.departures.served/4
-	q.flooded = long && (growing || leaving)
-	if long {
+	leaving := q.departures.areMany() && q.departures.left > q.departures.served/4
+	q.flooded = leaving || long && growing
+	if long || q.flooded {
 		q.gate.delayedAt.Store(now.UnixNano())
 	}
 }
@@ -128,7 +128,7 @@ func (q *pendingQueue) reviewOldest(now time.Time, limit int) {
 		state := c.State()
 		waited := max(now.Sub(c.since), state.Waited)
 		patient := q.flooded && q.patience > 0 && waited >= q.patience+longPending/2
-		endsEarly := limit > 0 && (state.GivenUp() || patient)
+		endsEarly := limit > 0 && (hasLeft(state) || state.GivenUp() || patient)
 		if waited < maxPending && !endsEarly {
 			return
 		}
@@ -139,13 +139,16 @@ func (q *pendingQueue) reviewOldest(now time.Time, limit int) {
 	}
 }
 
-// dropIfAbandoned closes a connection if its client has timed out.
+// hasLeft reports whether a client is known to have waited for a reply, and then disconnected.
+func hasLeft(client socket.State) bool { return client.HungUp && client.Stayed >= briefWait }
+
+// dropIfAbandoned applies rules 4 and 5 of queue.go to a connection.
 func (q *pendingQueue) dropIfAbandoned(c pendingConn, state socket.State) (dropped bool) {
-	if !state.GivenUp() || state.Stayed < clearWait {
+	if !hasLeft(state) {
 		return false
 	}
-	class := q.departures.add(c.Host(), state.Stayed)
-	if !q.departures.isTimeout(class) {
+	q.departures.left++
+	if !q.departures.areMany() {
 		return false
 	}
 	q.patience = max(state.Stayed, q.patience-q.patience/256)
@@ -156,7 +159,7 @@ func (q *pendingQueue) dropIfAbandoned(c pendingConn, state socket.State) (dropp
 		return false
 	}
 	c.Close()
-	q.gate.countDropped(c.Host(), state.Stayed)
+	q.gate.countDropped(state.Stayed)
 	return true
 }
 
@@ -179,7 +182,7 @@ func (q *pendingQueue) takeDue() socket.Pending {
 func (q *pendingQueue) take() socket.Pending {
 	for len(q.waiting) > 0 {
 		c := q.pop()
-		if time.Since(c.since) < longPending || !q.dropIfAbandoned(c, c.State()) {
+		if !q.dropIfAbandoned(c, c.State()) {
 			q.countOpened()
 			return c.Pending
 		}

@@ -56,6 +56,19 @@ func (q *pendingQueue) maySkip(host netip.Addr, head []byte) bool {
 	if from.helloSize == 0 {
 		return IsProbe(head) && q.probes.take()
 	}
-	recent := q.sources.add(from, 1)
-	return recent <= quietConnections && q.quiet.take()
+	if q.sources == nil {
+		q.sources = map[source]int{}
+	}
+	q.sources[from]++
+	return q.sources[from] <= quietConnections && q.quiet.take()
+}
+
+// fadeSources halves the count of each source several times.
+func (q *pendingQueue) fadeSources(halvings int) {
+	for from := range q.sources {
+		q.sources[from] >>= halvings
+		if q.sources[from] == 0 {
+			delete(q.sources, from)
+		}
+	}
 }

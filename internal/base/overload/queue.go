@@ -11,19 +11,12 @@ import (
 //  2. While many leave, requests whose clients will probably leave before the reply are passed over. If more leave
 //     than are served, the newest runs first.
 //  3. Every other turn then belongs to required calls, and one in patientTurn to clients that have outwaited those that leave.
-//  4. A client that closed its connection right after sending has not left: it never meant to wait. It counts as patient.
-//  5. A client that closed later has timed out only if many similar ones leave. Otherwise its request runs with the
-//     required calls. Under rule 2, it is dropped after maxDeferral.
-//  6. Under rule 2, the request of a client that has timed out is dropped. After a very short timeout, or in a pipeline,
-//     it runs when nothing else waits, but not later than maxDeferral.
+//  4. While many leave, a request whose client has left is dropped, unless it must run.
+//  5. A client that closed its connection right after sending has not left: it never meant to wait. It counts as patient.
 
 const (
-	// A client may have waited for its reply if it was still connected briefWait after its last byte, and clearly
-	// did after clearWait.
+	// A client has waited for its reply if it was still connected briefWait after its last byte.
 	briefWait = 200 * time.Millisecond
-	clearWait = 500 * time.Millisecond
-	// maxDeferral is the default request timeout, after which clients expect no write to start.
-	maxDeferral = 10 * time.Second
 
 	patientTurn = 8
 	// Beyond shortQueue waiters, only one in sampleStride is polled often.
@@ -49,8 +42,6 @@ type waiter struct {
 	element *list.Element
 
 	presence presence
-	// class is that of its departure.
-	class int
 	// sampled is set if the connection is polled often enough to time the client's departure.
 	sampled bool
 	// seenAt is when the client was last seen connected, and stayed is how long after its last byte that was.
@@ -83,9 +74,8 @@ func waiterOf(e *list.Element) *waiter {
 
 // queue holds the waiters of one lane. It is not safe for concurrent use.
 type queue struct {
-	// A waiter starts in fresh, or in required. Rule 2 moves it to overdue, rule 3 to patient,
-	// rule 5 to required, and rule 6 to deferred.
-	fresh, required, overdue, patient, deferred list.List
+	// A waiter starts in fresh, or in required. Rule 2 moves it to overdue, and rules 3 and 5 to patient.
+	fresh, required, overdue, patient list.List
 
 	newConnections int
 	added          int
@@ -93,12 +83,12 @@ type queue struct {
 	departures     departures
 }
 
-func (q *queue) lists() [5]*list.List {
-	return [...]*list.List{&q.deferred, &q.required, &q.patient, &q.overdue, &q.fresh}
+func (q *queue) lists() [4]*list.List {
+	return [...]*list.List{&q.required, &q.patient, &q.overdue, &q.fresh}
 }
 
 func (q *queue) len() int {
-	return q.fresh.Len() + q.overdue.Len() + q.required.Len() + q.patient.Len() + q.deferred.Len()
+	return q.fresh.Len() + q.overdue.Len() + q.required.Len() + q.patient.Len()
 }
 
 func (q *queue) remove(w *waiter) {
@@ -124,13 +114,10 @@ func (q *queue) add(w *waiter) {
 // oldest returns the next waiter under rule 1, or nil if the queue is empty.
 func (q *queue) oldest() *waiter {
 	var oldest *waiter
-	for _, l := range [...]*list.List{&q.required, &q.patient, &q.overdue, &q.fresh} {
+	for _, l := range q.lists() {
 		if w := waiterOf(l.Front()); w != nil && (oldest == nil || w.since.Before(oldest.since)) {
 			oldest = w
 		}
-	}
-	if oldest == nil {
-		return waiterOf(q.deferred.Front())
 	}
 	return oldest
 }
@@ -163,18 +150,18 @@ func (q *queue) next(now time.Time, latency time.Duration) *waiter {
 }
 
 // pollIsDue spaces the polls of a connection further as its wait grows. Unless it is sampled, it is polled only once
-// per class of stay until the time at which clients usually leave.
+// before the time at which clients usually leave, to tell a timeout from a close right after sending.
 func (q *queue) pollIsDue(now time.Time, w *waiter) bool {
 	age := now.Sub(w.since)
-	if patience := q.departures.patience(); !w.sampled && patience > 2*clearWait && age < patience*9/8 {
-		return classOf(age) > classOf(w.seenAt.Sub(w.since))
+	if !w.sampled && age < q.departures.patience()*9/8 {
+		return age >= briefWait && w.stayed < briefWait
 	}
 	return now.Sub(w.seenAt) >= max(sweepInterval, age/3)
 }
 
 // poll updates a waiter's presence. It costs a system call.
 func (q *queue) poll(now time.Time, w *waiter) {
-	if w.Required || w.presence != connected {
+	if w.MustRun || w.presence != connected {
 		return
 	}
 	switch state := w.Client(); {
@@ -184,40 +171,26 @@ func (q *queue) poll(now time.Time, w *waiter) {
 	case max(w.stayed, state.Stayed) < briefWait:
 		w.presence = closedAtOnce
 	default:
-		w.stayed = max(w.stayed, state.Stayed)
 		if uncertainty := now.Sub(w.seenAt); w.sampled || q.departures.patience() == 0 {
 			q.departures.measure(now.Sub(w.since) - uncertainty/2)
 		}
 		w.presence = departed
-		w.class = q.departures.add(w.Host, w.stayed)
+		q.departures.left++
 	}
 }
 
-// review applies rules 3 to 6 to a waiter, and reports whether to drop it.
+// review applies rules 3 to 5 to a waiter, and reports whether to drop it.
 func (q *queue) review(now time.Time, w *waiter) (drop bool) {
 	patience := q.departures.patience()
-	age := now.Sub(w.since)
-	switch {
-	case w.in == &q.deferred:
-		return age >= maxDeferral
-	case patience == 0, w.Required:
-	case w.presence == departed:
-		return q.reviewDeparted(w, age)
-	case w.in != &q.patient && (w.presence == closedAtOnce || age > max(2*patience, time.Second)):
-		w.moveTo(&q.patient)
+	if patience == 0 {
+		return false
 	}
-	return false
-}
-
-func (q *queue) reviewDeparted(w *waiter, age time.Duration) (drop bool) {
-	timedOut := q.departures.isTimeout(w.class)
-	switch {
-	case age >= maxDeferral, timedOut && w.stayed >= clearWait && !w.Pipelined:
+	if w.presence == departed {
 		return true
-	case timedOut:
-		w.moveTo(&q.deferred)
-	case w.in != &q.required:
-		w.moveTo(&q.required)
+	}
+	isPatient := w.presence == closedAtOnce || now.Sub(w.since) > max(2*patience, time.Second)
+	if isPatient && !w.Required && w.in != &q.patient {
+		w.moveTo(&q.patient)
 	}
 	return false
 }

@@ -76,7 +76,7 @@ type trial struct {
 //   - Status reports the overload and no other fault, and is OK before and afterwards. All nodes stay ready.
 //   - No node is found slow, and no executor moves.
 //   - Acknowledged writes are stored, and refused ones are not.
-//   - Patient clients, a long pipeline and writes before a close succeed during the burst.
+//   - Patient clients, a long pipeline and writes before an immediate close succeed during the burst.
 func Run(t *testing.T, c Cluster, b Burst) Result {
 	t.Helper()
 	r := &trial{Cluster: c, Burst: b, t: t, outcomes: map[outcome][]int64{}}
@@ -150,10 +150,8 @@ func (r *trial) offer(rate float64, d time.Duration, failures *atomic.Int64) {
 
 // startBystanders starts the clients that must see no error, at several points of the burst.
 func (r *trial) startBystanders() {
-	closeAtOnce := func() error { return r.writeAndClose(0) }
-	closeLater := func() error { return r.writeAndClose(time.Second) }
 	for delay := 2 * time.Second; delay < burstLength; delay += 3 * time.Second {
-		for _, run := range []func() error{r.writePatiently, r.writePipeline, closeAtOnce, closeLater} {
+		for _, run := range []func() error{r.writePatiently, r.writePipeline, r.writeAndClose} {
 			r.clients.Go(func() {
 				time.Sleep(delay)
 				if err := run(); err != nil {

@@ -51,7 +51,7 @@ func (r *trial) command(id int64) string {
 }
 
 // request returns a write in the burst's protocol, and how to connect for it.
-func (r *trial) request(id int64, dialHTTP Dial) (Dial, string) {
+func (r *trial) request(id int64) (Dial, string) {
 	if r.Keys > 0 {
 		return r.Redis, r.command(id)
 	}
@@ -59,7 +59,7 @@ func (r *trial) request(id int64, dialHTTP Dial) (Dial, string) {
 	if r.Token != "" {
 		header += "Authorization: Bearer " + r.Token + "\r\n"
 	}
-	return dialHTTP, "PUT /v1/kv/" + keyOf(id, 0) + " HTTP/1.1\r\n" + header + "\r\nv"
+	return r.HTTP, "PUT /v1/kv/" + keyOf(id, 0) + " HTTP/1.1\r\n" + header + "\r\nv"
 }
 
 // exchange sends a request on a new connection, and returns the first lines of the reply.
@@ -90,7 +90,7 @@ func exchange(dial Dial, node int, request string, lines int, timeout time.Durat
 // write makes one attempt, and records its outcome.
 func (r *trial) write(timeout time.Duration) outcome {
 	id := r.lastID.Add(1)
-	dial, request := r.request(id, r.HTTP)
+	dial, request := r.request(id)
 	reply, _ := exchange(dial, r.nodeOf(id), request, 1, timeout)
 	o := outcomeOf(reply)
 	r.record(o, id)
@@ -131,10 +131,10 @@ func (r *trial) writePipeline() error {
 	return nil
 }
 
-// writeAndClose never reads its reply, and closes after a delay, as `nc -q` does.
-func (r *trial) writeAndClose(delay time.Duration) error {
+// writeAndClose closes its connection right after sending.
+func (r *trial) writeAndClose() error {
 	id := r.lastID.Add(1)
-	dial, request := r.request(id, r.OtherHost)
+	dial, request := r.request(id)
 	conn, err := dial(r.nodeOf(id), patience)
 	if err != nil {
 		return err
@@ -142,7 +142,6 @@ func (r *trial) writeAndClose(delay time.Duration) error {
 	defer conn.Close()
 	r.record(unread, id)
 	_, err = io.WriteString(conn, request)
-	time.Sleep(delay)
 	return err
 }
 
