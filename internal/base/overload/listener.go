@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/filelimit"
-	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/internal/base/socket"
 )
 
@@ -28,7 +27,8 @@ const (
 	// The queues together hold at most maxQueued connections, and one in descriptorShare of the file descriptors.
 	maxQueued       = 1 << 14
 	descriptorShare = 8
-	// Connections are queued from when the process uses the fraction saturated of its CPU limit, until it uses less than relaxed.
+	// Connections are queued from when the process uses the fraction saturated of the CPU time that it can get, until
+	// it uses less than relaxed.
 	saturated = 0.7
 	relaxed   = 0.4
 	// paceStep is how often a listener with a queue empties the backlog.
@@ -49,7 +49,7 @@ func (g *Gate) Pace(l net.Listener) net.Listener {
 	capacity := min(maxQueued, filelimit.Current()/descriptorShare)
 	return &pacedListener{
 		kernelListener: tcp, queue: pendingQueue{gate: g, capacity: capacity},
-		vacancies: g.vacancies, congested: g.Congested, cpu: cpuMeter{readTime: cpuTime, readLimit: process.CPULimit},
+		vacancies: g.vacancies, congested: g.Congested, cpu: newCPUMeter(),
 	}
 }
 
@@ -164,47 +164,3 @@ func (a *allowance) take() bool {
 	*a--
 	return true
 }
-
-// cpuMeter compares the process's CPU usage with its limit.
-type cpuMeter struct {
-	readTime  func() time.Duration
-	readLimit func() float64
-
-	measuredAt time.Time
-	total      time.Duration
-	// used is the number of CPUs that were busy in the period before measuredAt.
-	used float64
-
-	lastLimit float64
-	limitAt   time.Time
-}
-
-func cpuTime() time.Duration {
-	user, system, _ := process.CPUTime() // If it is unknown, the process never counts as saturated.
-	return time.Duration(user + system)
-}
-
-// measure starts the next period if it is due.
-func (m *cpuMeter) measure() {
-	elapsed := time.Since(m.measuredAt)
-	if elapsed < pacePeriod {
-		return
-	}
-	total := m.readTime()
-	m.used = float64(total-m.total) / float64(elapsed)
-	m.total = total
-	m.measuredAt = time.Now()
-}
-
-// limit is cached, because it comes from several files.
-func (m *cpuMeter) limit() float64 {
-	const maxAge = 5 * time.Second
-	if m.measuredAt.Sub(m.limitAt) >= maxAge {
-		m.lastLimit = m.readLimit()
-		m.limitAt = m.measuredAt
-	}
-	return m.lastLimit
-}
-
-// load returns the usage as a fraction of the limit.
-func (m *cpuMeter) load() float64 { return m.used / m.limit() }

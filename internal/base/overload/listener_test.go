@@ -93,8 +93,11 @@ func (p *port) offer(rate, seconds int, stays time.Duration) (callers []*caller)
 
 const testQueue = 3000
 
-// listen runs a scenario against a congested node that uses some share of its CPU, and then closes the listener.
-func listen(t *testing.T, cpuUsed float64, scenario func(*port, *Gate)) {
+// cpuShares says how much of its only CPU a node uses, and how much other processes do.
+type cpuShares struct{ own, others float64 }
+
+// listen runs a scenario against a congested node, and then closes the listener.
+func listen(t *testing.T, cpu cpuShares, scenario func(*port, *Gate)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const cost = time.Second / capacity
@@ -106,7 +109,10 @@ func listen(t *testing.T, cpuUsed float64, scenario func(*port, *Gate)) {
 			congested: func() bool { return true },
 			vacancies: func() int { return 20 - int(max(0, time.Until(freeAt))/cost) },
 			cpu: cpuMeter{
-				readTime:  func() time.Duration { return time.Duration(cpuUsed * float64(time.Since(began))) },
+				readTime: func() time.Duration { return time.Duration(cpu.own * float64(time.Since(began))) },
+				readSpare: func() (time.Duration, bool) {
+					return time.Duration((1 - cpu.own - cpu.others) * float64(time.Since(began))), true
+				},
 				readLimit: func() float64 { return 1 },
 			},
 		}
@@ -134,7 +140,7 @@ func TestReconnectStorm(t *testing.T) {
 	var storm, after, probes, kept []*caller
 	var during Stats
 	var kernel *port
-	listen(t, 1, func(p *port, g *Gate) {
+	listen(t, cpuShares{own: 1}, func(p *port, g *Gate) {
 		kernel = p
 		storm = p.offer(3*capacity, 4, timeout)
 		probes = []*caller{p.dial("GET /readyz HTTP/1.1", timeout), p.dial("*1\r\n$4\r\nPING\r\n", timeout)}
@@ -177,7 +183,7 @@ func TestConnectionsThatTimedOutAreClosedUnread(t *testing.T) {
 	for _, timeout := range clientTimeouts {
 		t.Run(timeout.String(), func(t *testing.T) {
 			var callers []*caller
-			listen(t, 1, func(p *port, _ *Gate) {
+			listen(t, cpuShares{own: 1}, func(p *port, _ *Gate) {
 				p.offer(3*capacity, 4, timeout)
 				for _, own := range clientTimeouts {
 					callers = append(callers, p.dialFrom("192.0.2.2", "SET k v", own))
@@ -207,7 +213,7 @@ func expectOpened(t *testing.T, callers []*caller, within time.Duration) {
 
 func TestStandingQueueOfConnectionsStaysInOrder(t *testing.T) {
 	var callers []*caller
-	listen(t, 1, func(p *port, g *Gate) {
+	listen(t, cpuShares{own: 1}, func(p *port, g *Gate) {
 		p.offer(3*capacity, 1, forever)
 		p.offer(capacity, 6, forever)
 		if !g.Stats().DelaysConnections {
@@ -220,16 +226,31 @@ func TestStandingQueueOfConnectionsStaysInOrder(t *testing.T) {
 	expectOpened(t, callers, 2500*time.Millisecond)
 }
 
-func TestConnectionsDoNotWaitWithSpareCPU(t *testing.T) {
-	var callers []*caller
-	listen(t, 0.3, func(p *port, _ *Gate) { callers = p.offer(3*capacity, 2, forever) })
-	expectOpened(t, callers, 0)
+func TestConnectionsWaitOnlyIfTheNodeLacksCPUTime(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		cpu   cpuShares
+		waits bool
+	}{
+		"spare CPU":                   {cpu: cpuShares{own: 0.3}},
+		"spare CPU beside others":     {cpu: cpuShares{own: 0.2, others: 0.5}},
+		"idle on a busy machine":      {cpu: cpuShares{own: 0.03, others: 0.97}},
+		"three nodes and the clients": {cpu: cpuShares{own: 0.2, others: 0.78}, waits: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var callers []*caller
+			listen(t, test.cpu, func(p *port, _ *Gate) { callers = p.offer(3*capacity, 2, forever) })
+			if waited := slices.ContainsFunc(callers, func(c *caller) bool { return !c.opened || c.waited > 0 }); waited != test.waits {
+				t.Errorf("connections waited: %t, want %t", waited, test.waits)
+			}
+		})
+	}
 }
 
 func TestPendingConnectionsAreBoundedAndClosed(t *testing.T) {
 	var callers []*caller
 	var pending int
-	listen(t, 1, func(p *port, g *Gate) {
+	listen(t, cpuShares{own: 1}, func(p *port, g *Gate) {
 		callers = p.offer(testQueue, 2, forever)
 		pending = g.Stats().Waiting
 	})
@@ -246,7 +267,7 @@ const hello, otherHello = "\x16\x03\x01\x05\x00", "\x16\x03\x01\x02\x00"
 func TestHealthChecksWithTLSSkipTheQueue(t *testing.T) {
 	const timeout = 3 * time.Second
 	var checks []*caller
-	listen(t, 1, func(p *port, _ *Gate) {
+	listen(t, cpuShares{own: 1}, func(p *port, _ *Gate) {
 		p.offered = hello
 		for range 8 {
 			checks = append(checks, p.dial(otherHello, timeout), p.dialFrom("192.0.2.2", hello, timeout))
@@ -281,7 +302,7 @@ func TestQueueExplainsADelayButAPauseDoesNot(t *testing.T) {
 
 func TestWritesOfAQuietHostStayInOrder(t *testing.T) {
 	var writes []*caller
-	listen(t, 1, func(p *port, _ *Gate) {
+	listen(t, cpuShares{own: 1}, func(p *port, _ *Gate) {
 		p.offer(3*capacity, 1, forever)
 		p.offer(capacity, 6, forever)
 		for range 5 {
