@@ -1,6 +1,10 @@
 package overload
 
-import "time"
+import (
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/socket"
+)
 
 const (
 	// Many clients leave if there are minDepartures recent departures, and one for every servedPerDeparture calls served.
@@ -9,6 +13,15 @@ const (
 	// halfLife is how quickly departures are forgotten.
 	halfLife = time.Second
 )
+
+// stayOf returns how long after its last byte a client disconnected, or 0 if it has not or that is unknown.
+// Clients reset a connection to withdraw a request, so a reset counts as having just happened.
+func stayOf(client socket.State) time.Duration {
+	if client.Aborted {
+		return client.Waited
+	}
+	return client.Stayed
+}
 
 // departures compares the recent numbers of clients that have left the queue and that were served from it.
 type departures struct {

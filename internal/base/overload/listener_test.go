@@ -20,6 +20,8 @@ type caller struct {
 	input string
 	stays time.Duration
 	sent  time.Time
+	// resets is set if it disconnects with a reset.
+	resets bool
 
 	opened, closed bool
 	waited         time.Duration
@@ -36,6 +38,9 @@ func (c pendingCaller) State() socket.State {
 	if waited := time.Since(c.sent); waited < c.stays {
 		return socket.State{Waited: waited}
 	}
+	if c.resets {
+		return socket.State{Waited: time.Since(c.sent), HungUp: true, Aborted: true}
+	}
 	return socket.State{Waited: time.Since(c.sent), HungUp: true, Stayed: c.stays}
 }
 
@@ -47,6 +52,8 @@ type port struct {
 	limit   int
 	// offered is the input of the callers from offer.
 	offered string
+	// resets applies to new callers.
+	resets bool
 }
 
 func (p *port) Backlog() int     { return len(p.backlog) }
@@ -78,7 +85,7 @@ func (p *port) dial(input string, stays time.Duration) *caller {
 }
 
 func (p *port) dialFrom(host, input string, stays time.Duration) *caller {
-	c := &caller{host: netip.MustParseAddr(host), input: input, stays: stays, sent: time.Now()}
+	c := &caller{host: netip.MustParseAddr(host), input: input, stays: stays, sent: time.Now(), resets: p.resets}
 	p.backlog <- c
 	return c
 }
@@ -188,7 +195,9 @@ func TestConnectionsThatTimedOutAreClosedUnread(t *testing.T) {
 				for _, own := range clientTimeouts {
 					callers = append(callers, p.dialFrom("192.0.2.2", "SET k v", own))
 				}
-				callers = append(callers, p.offer(3*capacity, 2, timeout)...)
+				callers = append(callers, p.offer(3*capacity, 1, timeout)...)
+				p.resets = true
+				callers = append(callers, p.offer(3*capacity, 1, timeout)...)
 				time.Sleep(maxPending)
 			})
 			for _, c := range callers {

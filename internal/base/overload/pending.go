@@ -128,7 +128,7 @@ func (q *pendingQueue) reviewOldest(now time.Time, limit int) {
 		state := c.State()
 		waited := max(now.Sub(c.since), state.Waited)
 		patient := q.flooded && q.patience > 0 && waited >= q.patience+longPending/2
-		endsEarly := limit > 0 && (hasLeft(state) || state.GivenUp() || patient)
+		endsEarly := limit > 0 && (stayOf(state) >= briefWait || state.GivenUp() || patient)
 		if waited < maxPending && !endsEarly {
 			return
 		}
@@ -139,19 +139,17 @@ func (q *pendingQueue) reviewOldest(now time.Time, limit int) {
 	}
 }
 
-// hasLeft reports whether a client is known to have waited for a reply, and then disconnected.
-func hasLeft(client socket.State) bool { return client.HungUp && client.Stayed >= briefWait }
-
 // dropIfAbandoned applies rules 4 and 5 of queue.go to a connection.
 func (q *pendingQueue) dropIfAbandoned(c pendingConn, state socket.State) (dropped bool) {
-	if !hasLeft(state) {
+	stayed := stayOf(state)
+	if stayed < briefWait {
 		return false
 	}
 	q.departures.left++
 	if !q.departures.areMany() {
 		return false
 	}
-	q.patience = max(state.Stayed, q.patience-q.patience/256)
+	q.patience = max(stayed, q.patience-q.patience/256)
 	if mayHaveSentMore := state.Waited <= time.Since(c.since)+kernelTick; mayHaveSentMore {
 		c.expectsReply = expectsReply(c.Peek(q.buffer[:]))
 	}
@@ -159,7 +157,7 @@ func (q *pendingQueue) dropIfAbandoned(c pendingConn, state socket.State) (dropp
 		return false
 	}
 	c.Close()
-	q.gate.countDropped(state.Stayed)
+	q.gate.countDropped(stayed)
 	return true
 }
 

@@ -168,7 +168,7 @@ func (q *queue) poll(now time.Time, w *waiter) {
 	case !state.HungUp:
 		w.seenAt = now
 		w.stayed = state.Waited
-	case max(w.stayed, state.Stayed) < briefWait:
+	case max(w.stayed, stayOf(state)) < briefWait:
 		w.presence = closedAtOnce
 	default:
 		if uncertainty := now.Sub(w.seenAt); w.sampled || q.departures.patience() == 0 {

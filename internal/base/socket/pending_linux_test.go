@@ -25,6 +25,9 @@ func TestPendingKeepsInputAfterDisconnect(t *testing.T) {
 		_, err = io.WriteString(client, name)
 		check(errors.Join(err, client.(*net.TCPConn).SetLinger(linger), client.Close()))
 		pending := awaitPending(t, l, func(c Pending) bool { return c.State().HungUp })
+		if state := pending.State(); state.Aborted != (name == "reset") {
+			t.Errorf("%s: %+v", name, state)
+		}
 		peeked := pending.Peek(make([]byte, 16))
 		c, err := pending.Open()
 		check(err)

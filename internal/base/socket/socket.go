@@ -19,6 +19,8 @@ type State struct {
 	ClosedAtOnce bool
 	// Stayed is how long after its last bytes it hung up, or 0 if that is unknown.
 	Stayed time.Duration
+	// Aborted is set if it has reset a connection on which this end has sent nothing. The time of that is unknown.
+	Aborted bool
 }
 
 // Of returns the state of a connection. It is a system call. A simulated connection may have a method SocketState instead.

@@ -13,6 +13,9 @@ import (
 // in Linux's net/tcp_states.h.
 const established = 1
 
+// closed is TCP_CLOSE, which follows a reset.
+const closed = 7
+
 // closeWait is TCP_CLOSE_WAIT: the other end has sent a FIN, which the kernel also counts as an acknowledgment.
 const closeWait = 8
 
@@ -48,6 +51,7 @@ func ofDescriptor(fd uintptr) State {
 		HungUp: info.State != established,
 
 		ClosedAtOnce: info.State == closeWait && info.Last_data_recv <= info.Last_ack_recv+atOnceMillis,
+		Aborted:      info.State == closed && info.Data_segs_out == 0,
 	}
 	unanswered := info.Last_data_sent >= info.Last_data_recv // Otherwise a later packet may have acknowledged a reply.
 	if info.State == closeWait && !s.ClosedAtOnce && unanswered && s.Waited < keepAliveSeconds*time.Second {
