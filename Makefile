@@ -22,11 +22,12 @@ GOTEST = $(GO) test $(TEST_FLAGS)
 # static binary; to compile the one in C takes a minute. Without GORACE, each package's tests
 # sleep for a second before they exit.
 RACE = CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" $(GOTEST) -race -cpu 1 -tags assertions,pebblegozstd
+RACE_BUILD = CGO_ENABLED=1 $(GO) build -race -tags assertions,pebblegozstd
 
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release release-binaries test test-full sim sim-cover cross race race-sim race-units race-build e2e heavy soak check check-stages vuln workflows fmt lint api apidiff docs chart bench bench-build bench-headlines bench-burst bench-roundtrips bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share bench-upkeep bench-trial scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build release release-binaries test test-full sim sim-quick sim-cover cross race race-quick race-sim race-units race-build race-quick-build e2e e2e-quick heavy soak check check-all check-stages vuln workflows fmt lint api apidiff docs chart bench bench-build bench-headlines bench-burst bench-roundtrips bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share bench-upkeep bench-trial scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -61,6 +62,9 @@ SIM_SEEDS = -seed '$(call given,SEED)' -seeds $(or $(call given,SEEDS),$(1))
 sim: # all simulations, 300 seeds of TestSearch and 100 of TestFormationSearch, on a deterministic runtime
 	@$(SIM) -search 100 -test $(call quoted,$(call given,TEST)) $(call SIM_SEEDS,1) $(if $(call given,TIMELINE),-timeline)
 
+sim-quick: # the same with a quarter of the searches' seeds
+	@$(SIM) -search 25
+
 sim-cover: # lists the statements of transactions, the coordinator, replicas and topology that the search never reaches
 	@mkdir -p bin
 	$(SIM) -test TestSearch $(call SIM_SEEDS,1000) -cover bin/unreached.txt
@@ -92,15 +96,32 @@ race-units: servers
 	$(RACE) -short $(RACE_TESTS)
 
 race-build: # compiles the packages for race, and runs no test
-	CGO_ENABLED=1 $(GO) build -race -tags assertions,pebblegozstd $(RACE_PACKAGES) ./node/nodetest
+	$(RACE_BUILD) $(RACE_PACKAGES) ./node/nodetest
+
+QUICK_RACE_PACKAGES = ./node/peer ./node/internal/coordinator ./node/replica ./internal/service ./internal/engine/txn/...
+race-quick: # the quick tests of the request path under the race detector
+	$(RACE) -short $(QUICK_RACE_PACKAGES)
+
+race-quick-build:
+	$(RACE_BUILD) $(QUICK_RACE_PACKAGES)
 
 # These take longest, so they start first.
-E2E_FIRST = TestCompose TestPartition TestRealNetworks TestRollingUpgradeLosesNoWrite TestConsole TestMarksOfEachReleaseKeepKeysDeleted
-E2E_FIRST += TestOpensTheStoresOfEachRelease TestSentinelFailover TestClusterClientsSurviveARollingRestart TestFirstClusterSurvivesRestarts
+E2E_FIRST = TestCompose TestOpensTheStoresOfEachRelease TestPartition TestRealNetworks TestRollingUpgradeFromOlderReleases TestSameAsRelease
+E2E_FIRST += TestConsole TestMarksOfEachReleaseKeepKeysDeleted TestSentinelFailover TestClusterClientsSurviveARollingRestart
+E2E_FIRST += TestFirstClusterSurvivesRestarts
+E2E_RUN = $(GO) run ./internal/tool/e2erun -first '$(E2E_FIRST)' -times '$(CHECK_TIMES)'
 # TEST is a regular expression. With the tag long, a network stays cut for longer than gossip remembers.
 e2e: tools release-binaries # real processes, the image and the compose file
-	$(GO) run ./internal/tool/e2erun -run $(call quoted,$(call given,TEST)) -skip '$(RUN_ALONE)' \
-		-long '^Test(Partition|Compose)$$' -first '$(E2E_FIRST)' -times '$(CHECK_TIMES)'
+	$(E2E_RUN) -run $(call quoted,$(call given,TEST)) -skip '$(RUN_ALONE)' -long '^Test(Partition|Compose)$$'
+
+# These take the most CPU time. Simulations or cheaper tests cover the same subjects.
+E2E_EXTRA = RollingUpgradeFromOlderReleases|RealNetworks|FirstClusterSurvivesRestarts|JoinRelievesFullCluster|JoinerDiesHalfWay
+E2E_EXTRA := $(E2E_EXTRA)|ClusterClientsSurviveARollingRestart
+# One test remains for each of the console, chaos, import --follow, nginx and job queues.
+E2E_EXTRA := $(E2E_EXTRA)|Console.+|DemoChaos.+|TheChaosPage|Follow.+|ASecondFollower.+|HeldTTLs.+|StoppingWithoutTheSource.+
+E2E_EXTRA := $(E2E_EXTRA)|Nginx(Console|Export.+|Import.+)|DjangoChannels.+
+e2e-quick: tools release-binaries # the same without E2E_EXTRA
+	$(E2E_RUN) -skip '$(RUN_ALONE)|^Test($(E2E_EXTRA))$$' -long '^TestCompose$$'
 
 # A test would build them itself, but the compiler could then starve other tests.
 release-binaries: # builds the releases in the changelog, unless they are cached or missing from a shallow clone
@@ -174,12 +195,14 @@ thousand: # simulates the topology of 1,000 nodes, of which 1 % are always down:
 
 # Tests that depend on real time run one stage after the other. Work that cannot fail by being slow
 # uses the CPU that they leave, and prints its output last.
-CHECK_TIMED = test-full deploycheck e2e heavy race
-CHECK_UNTIMED = apidiff race-build lint workflows sim
+check: export CHECK_TIMED = test deploycheck e2e-quick race-quick
+check: export CHECK_UNTIMED = apidiff race-quick-build lint workflows sim-quick
+check-all: export CHECK_TIMED = test-full deploycheck e2e heavy race
+check-all: export CHECK_UNTIMED = apidiff race-build lint workflows sim
 SUBMAKE = $(MAKE) --no-print-directory -j1
 
-check: export CHECK_TIMES = $(CURDIR)/bin/check.times
-check: # what CI runs; it ends with the time of each stage and of the slowest tests
+check check-all: export CHECK_TIMES = $(CURDIR)/bin/check.times
+check check-all: # what a change and a release must pass; they end with the time of each stage and of the slowest tests
 	@mkdir -p bin && : >"$$CHECK_TIMES"
 	@.ci/timed stage total $(SUBMAKE) check-stages
 	@.ci/timed report

@@ -11,7 +11,7 @@ permissions:
   contents: read
 
 jobs:
-  # Together, these jobs run the stages of make check, and the chart's tests.
+  # Together, these jobs run the stages of make check-all, and the chart's tests.
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 45

@@ -54,7 +54,16 @@ func mentions(output string, texts ...string) error {
 
 func TestRollingUpgradeLosesNoWrite(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases[1:] {
+	checkRollingUpgrades(t, releases[len(releases)-1:])
+}
+
+func TestRollingUpgradeFromOlderReleases(t *testing.T) {
+	t.Parallel()
+	checkRollingUpgrades(t, releases[1:len(releases)-1])
+}
+
+func checkRollingUpgrades(t *testing.T, from []*release) {
+	for _, r := range from {
 		for _, store := range upgradeStores(r) {
 			t.Run(r.commit+"/"+store.name, func(t *testing.T) {
 				t.Parallel()
