@@ -99,7 +99,7 @@ race-build: # compiles the packages for race, and runs no test
 	$(RACE_BUILD) $(RACE_PACKAGES) ./node/nodetest
 
 QUICK_RACE_PACKAGES = ./node/peer ./node/internal/coordinator ./node/replica ./internal/service ./internal/engine/txn/...
-race-quick: # the quick tests of the request path under the race detector
+race-quick: # the quick tests of replication and transactions under the race detector
 	$(RACE) -short $(QUICK_RACE_PACKAGES)
 
 race-quick-build:

@@ -57,7 +57,8 @@ func (c *conn) kindOf(req *request) (kind overload.Kind, gated bool) {
 func (c *conn) wantsNoReply() bool { return c.repliesOff || c.skipReply || c.out.Mute }
 
 func (c *conn) awaitTurn(kind overload.Kind) error {
-	required := c.repliesOff || c.skipReply || c.session.Unrepeatable || len(c.batch.calls) > 0
+	c.out.Mute = c.repliesOff // It may still be set for the previous reply.
+	required := c.wantsNoReply() || c.session.Unrepeatable || len(c.batch.calls) > 0
 	c.progress()
 	if c.timing.expired && !required && socket.Of(c.Conn.Conn).HungUp {
 		return overload.ErrAbandoned // Its writes would fail anyway.

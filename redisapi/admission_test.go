@@ -133,6 +133,7 @@ func TestPipelineIsDroppedAfterItsReads(t *testing.T) {
 	}{
 		"timed out":      {input: "GET a\r\nSET k v\r\nECHO later\r\nPUBLISH channel later\r\n", stays: time.Second},
 		"then a message": {input: "GET a\r\nSET k v\r\nPUBLISH channel later\r\n", stays: time.Second},
+		"earlier skip":   {input: "CLIENT REPLY SKIP\r\nPING\r\nSET k v\r\n", stays: time.Second},
 		"closed at once": {input: "GET a\r\nSET k v\r\n", applied: true},
 		"replies off":    {input: "GET a\r\nCLIENT REPLY OFF\r\nSET k v\r\nCLIENT REPLY ON\r\n", stays: time.Second, applied: true},
 		"reply skipped":  {input: "GET a\r\nCLIENT REPLY SKIP\r\nSET k v\r\n", stays: time.Second, applied: true},
@@ -158,7 +159,7 @@ func TestPipelineIsDroppedAfterItsReads(t *testing.T) {
 				if errors.Is(reply.Err, kv.ErrNotFound) == c.applied {
 					t.Errorf("read the key: %v, want applied = %v", reply.Err, c.applied)
 				}
-				if got := <-replies; !c.applied && !strings.HasSuffix(got, "nothing was changed\r\n") {
+				if got := <-replies; !c.applied && got != "" && !strings.HasSuffix(got, "nothing was changed\r\n") {
 					t.Errorf("the dropped command is not the last one answered: %q", got)
 				}
 			})

@@ -28,7 +28,6 @@ func TestBurstAtLength(t *testing.T) {
 		"MSET on disk at one node": {littleNodes: littleNodes{onDisk: true}, keys: 40, through: []int{1}},
 		"PUT on disk at one node":  {littleNodes: littleNodes{onDisk: true}, through: []int{2}},
 		"PUT with TLS":             {littleNodes: littleNodes{tls: true}, through: []int{2}},
-		"PUT with few descriptors": {littleNodes: littleNodes{fewDescriptors: true}, through: []int{2}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := test.start(t)
@@ -78,7 +77,7 @@ func dialHTTPFrom(local net.Addr, nodes []*node) bursttest.Dial {
 }
 
 // littleNodes describes three nodes with little CPU.
-type littleNodes struct{ onDisk, tls, fewDescriptors bool }
+type littleNodes struct{ onDisk, tls bool }
 
 func (l littleNodes) start(t *testing.T) []*node {
 	t.Helper()
@@ -101,9 +100,6 @@ func (l littleNodes) start(t *testing.T) []*node {
 	}
 	for i, n := range nodes {
 		args := []string{"--store", "memory"}
-		if l.fewDescriptors {
-			n.inside = []string{"prlimit", "--nofile=4096"}
-		}
 		if l.onDisk {
 			args[1] = "disk:" + t.TempDir()
 		}

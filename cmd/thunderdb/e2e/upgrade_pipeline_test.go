@@ -37,7 +37,9 @@ func TestExecutorDeclinesTheShortPipelinesOfAnOlderNode(t *testing.T) {
 	c.require("other MULTI | GET $a | GET $b | EXEC") // An upgraded node is now the executor.
 	older.start()
 	awaitMembers(t, c.nodes, len(c.nodes))
-	awaitExecutorRequests(1, 2) // These are the declined pipeline, and perhaps a probe before it.
+	for range 3 { // One result alone could be a probe that has timed out.
+		awaitExecutorRequests(1, 2) // These are the declined pipeline, and perhaps a probe before it.
+	}
 }
 
 var executorRequests = regexp.MustCompile(`(?m)^thunderdb_txn_requests_total\S* (\d+)`)

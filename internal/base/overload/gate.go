@@ -189,7 +189,7 @@ func (g *Gate) congestedLanes(yield func(*lane) bool) {
 type Stats struct {
 	// Overloaded is set once requests have been queued behind slow, successful calls for a second.
 	Overloaded bool
-	// DelaysConnections is set while new connections wait for a second or more, or until many of their clients leave.
+	// DelaysConnections is set while new connections wait for a second or more, or many clients leave while theirs wait.
 	DelaysConnections bool
 	// Running counts calls, and Waiting also pending connections.
 	// Limit is the sum of the bounds in effect, or 0 if there are none.

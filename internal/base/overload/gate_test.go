@@ -188,7 +188,7 @@ func TestClientThatLeftBeforeItWasReadIsDroppedDespiteSpace(t *testing.T) {
 			t.Fatal("a call was admitted without a look at its client")
 		}
 		left := func() socket.State { return socket.State{Waited: time.Second, HungUp: true, Stayed: time.Second} }
-		if _, err := w.gate.Wait(t.Context(), Request{Client: left, NewConnection: true}); !errors.Is(err, ErrAbandoned) {
+		if _, err := w.gate.Wait(t.Context(), Request{Client: left}); !errors.Is(err, ErrAbandoned) {
 			t.Errorf("got %v, want %v", err, ErrAbandoned)
 		}
 	})

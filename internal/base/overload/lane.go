@@ -193,7 +193,7 @@ func (l *lane) dispatch(now time.Time) {
 	for l.queue.len() > 0 && l.hasSpace() {
 		w := l.queue.next(now, l.limiter.last.latency)
 		from := w.in
-		if w.NewConnection || now.Sub(w.since) >= briefWait {
+		if w.NewConnection || now.Sub(w.since) >= briefWait || l.queue.departures.areMany() {
 			l.queue.poll(now, w)
 		}
 		switch {
