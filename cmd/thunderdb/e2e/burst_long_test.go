@@ -21,12 +21,13 @@ import (
 func TestBurstAtLength(t *testing.T) {
 	for name, test := range map[string]struct {
 		littleNodes
-		keys    int
-		through []int
+		keys            int
+		through         []int
+		exceedsListener bool
 	}{
 		"MSET in memory":           {keys: 40, through: []int{0, 1, 2}},
 		"MSET on disk at one node": {littleNodes: littleNodes{onDisk: true}, keys: 40, through: []int{1}},
-		"PUT on disk at one node":  {littleNodes: littleNodes{onDisk: true}, through: []int{2}},
+		"PUT on disk at one node":  {littleNodes: littleNodes{onDisk: true}, through: []int{2}, exceedsListener: true},
 		"PUT with TLS":             {littleNodes: littleNodes{tls: true}, through: []int{2}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -39,7 +40,9 @@ func TestBurstAtLength(t *testing.T) {
 				OtherHost: dialHTTPFrom(&net.TCPAddr{IP: net.ParseIP(nodes[0].ip)}, nodes),
 				Takeovers: func() int64 { return timesLogged(nodes, "is now the transaction executor") },
 			}
-			bursttest.Run(t, cluster, bursttest.Burst{Keys: test.keys, Through: test.through, Timeout: 3 * time.Second})
+			bursttest.Run(t, cluster, bursttest.Burst{
+				Keys: test.keys, Through: test.through, Timeout: 3 * time.Second, ExceedsListener: test.exceedsListener,
+			})
 			if timesLogged(nodes, "this node is overloaded") == 0 {
 				t.Error("no node has logged the overload")
 			}

@@ -46,6 +46,9 @@ type Burst struct {
 	Through []int
 	// Timeout is how long a client waits before it disconnects and tries again.
 	Timeout time.Duration
+	// ExceedsListener is set if the clients connect faster than a node can accept. Health checks are then guaranteed
+	// only on established connections.
+	ExceedsListener bool
 }
 
 // Result has the figures that depend on the machine's speed or on the scenario. The caller checks them.

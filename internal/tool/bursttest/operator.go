@@ -20,11 +20,12 @@ const (
 	clearsWithin = 10 * time.Second
 )
 
-// connectOperator gives each node an HTTP client. Like a load balancer, it connects for each request.
+// connectOperator gives each node an HTTP client. Like a load balancer, it connects for each request, unless
+// the burst exceeds the listener.
 func (r *trial) connectOperator() {
 	for node := range r.Nodes {
 		c := &http.Client{Timeout: probeTimeout, Transport: &http.Transport{
-			DisableKeepAlives: true,
+			DisableKeepAlives: !r.ExceedsListener,
 			DialContext:       func(context.Context, string, string) (net.Conn, error) { return r.OtherHost(node, probeTimeout) },
 		}}
 		r.t.Cleanup(c.CloseIdleConnections)
