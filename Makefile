@@ -114,9 +114,10 @@ E2E_RUN = $(GO) run ./internal/tool/e2erun -first '$(E2E_FIRST)' -times '$(CHECK
 e2e: tools release-binaries # real processes, the image and the compose file
 	$(E2E_RUN) -run $(call quoted,$(call given,TEST)) -skip '$(RUN_ALONE)' -long '^Test(Partition|Compose)$$'
 
-# These take the most CPU time. Simulations or cheaper tests cover the same subjects.
+# These take much CPU time, and are left to check-all.
 E2E_EXTRA = RollingUpgradeFromOlderReleases|RealNetworks|FirstClusterSurvivesRestarts|JoinRelievesFullCluster|JoinerDiesHalfWay
-E2E_EXTRA := $(E2E_EXTRA)|ClusterClientsSurviveARollingRestart
+E2E_EXTRA := $(E2E_EXTRA)|ClusterClientsSurviveARollingRestart|SentinelFailover|MemoryIsBounded|CancelledJoinKeepsAllWrites
+E2E_EXTRA := $(E2E_EXTRA)|TwoJoinAtOnce|JoinUnderLoad|WatchMirrorEqualsExport|ChangeToTLS|Release|RecoverReadsFilesThatWereSetAside.+
 # One test remains for each of the console, chaos, import --follow, nginx and job queues.
 E2E_EXTRA := $(E2E_EXTRA)|Console.+|DemoChaos.+|TheChaosPage|Follow.+|ASecondFollower.+|HeldTTLs.+|StoppingWithoutTheSource.+
 E2E_EXTRA := $(E2E_EXTRA)|Nginx(Console|Export.+|Import.+)|DjangoChannels.+
