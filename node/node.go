@@ -354,6 +354,7 @@ func (n *Node) assemble() {
 			_, stats.Evicted = n.eviction.Stats()
 			stats.Network = n.links.Report()
 			stats.Rollback = n.witness.Report()
+			stats.Backfilling = n.recovery.Backfilling()
 			stats.Damage = n.healer.Report()
 			if stats.Quarantine = n.recovery.State(); cfg.Process != nil {
 				stats.Process = cfg.Process()
@@ -371,6 +372,7 @@ func (n *Node) assemble() {
 		Self: self, Control: damage.Of(n.store), Replica: n.replica, Upkeep: n.upkeep, MissedWrites: n.ownCopy.Distrust,
 	}
 	n.recovery.Replica = n.replica
+	n.recovery.Upkeep = n.upkeep
 	n.recovery.Healer = &n.healer
 	n.recovery.Witness = n.witness
 }

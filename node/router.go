@@ -91,8 +91,9 @@ func (r *router) rankOf(m *ring.Member) rank {
 }
 
 func (r *router) ownRank() rank {
+	s := r.self.Keeper.State()
 	switch {
-	case !r.self.Keeper.State().Confirmed, r.barred() != nil:
+	case !s.Confirmed, s.Backfilling(), r.barred() != nil:
 		return unfit
 	case r.self.Peers.Slowness() != nil:
 		return slow

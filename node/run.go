@@ -65,7 +65,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	for _, run := range []func(context.Context) error{
 		n.keeper.Run, n.watchStore, n.watchStalls, n.upkeep.Run, n.admin.Run, n.healer.Run, n.logMixedStores,
 		n.recovery.Run, n.seeder.Run, n.levels.Run, n.eviction.Run, n.flusher.Run, n.monitor.Run, n.space.Run, n.links.Run,
-		n.recovery.RunWitness, n.recovery.WatchRollback,
+		n.recovery.RunWitness, n.recovery.WatchRollback, n.recovery.RunBackfill,
 		func(ctx context.Context) error {
 			return n.peers.WatchSpeed(ctx, n.stall.TypicalLatency, n.ownCopy.Distrust)
 		},

@@ -182,6 +182,10 @@ func (v *View) outage(away []*ring.Member, unserved int) Problem {
 	}
 	slices.Sort(stopped)
 	stopped = slices.Compact(stopped)
+	if slices.ContainsFunc(away, func(m *ring.Member) bool { return v.Stats[m.Name].Backfilling }) {
+		p.Advice = startOrForceRecovery(stopped)
+		return p
+	}
 	start := remedy.Advise("%v. No data is lost if %v, so look for the disks or volumes. If %v, %v is in a network partition: ask another node with --addr.",
 		remedy.Start(stopped...),
 		english.PluralWord(len(stopped), "it returns with its store", "they return with their stores"),

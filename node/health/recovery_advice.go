@@ -12,9 +12,7 @@ func (v *View) adviseRecovery(down []string, outcome string) remedy.Advice {
 	}
 	switch {
 	case len(down) > 0:
-		force := remedy.LastResort("run %v to continue without %v. That loses the data that no other member holds.",
-			remedy.ForceRecover(), list(down))
-		first = first.Then(remedy.Advise("%v.", remedy.Start(down...))).Then(force)
+		first = first.Then(startOrForceRecovery(down))
 	case v.State == nil && missesSeed(v.Pool):
 		const check = "First check that the nodes in --join are running, because they may have the data."
 		first = first.Then(remedy.Manual(remedy.StartSeeds, check))
@@ -23,4 +21,11 @@ func (v *View) adviseRecovery(down []string, outcome string) remedy.Advice {
 		return remedy.Advise("Run %v to %v", remedy.Recover(), outcome)
 	}
 	return first.Then(remedy.Advise("If this problem remains, run %v to %v", remedy.Recover(), outcome))
+}
+
+// startOrForceRecovery is the advice for members that are down and may have newer data than the others.
+func startOrForceRecovery(down []string) remedy.Advice {
+	force := remedy.LastResort("run %v to continue without %v. That loses the data that no other member holds.",
+		remedy.ForceRecover(), list(down))
+	return remedy.Advise("%v.", remedy.Start(down...)).Then(force)
 }

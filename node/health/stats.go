@@ -53,6 +53,8 @@ type Stats struct {
 	Quarantine Quarantine `json:"quarantine,omitempty"`
 	// Rollback is nil unless its store was once found to be an old copy.
 	Rollback *witness.Report `json:"rollback,omitempty"`
+	// Backfilling says that it has resumed on a rolled-back store, and needs all other replicas before it serves.
+	Backfilling bool `json:"backfilling,omitempty"`
 	// Damage is nil if its store detects no damage.
 	Damage *Damage `json:"damage,omitempty"`
 	// Unchecked says that hints are lost which this node kept, and that it has not

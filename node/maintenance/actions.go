@@ -30,6 +30,8 @@ const (
 	forHandoff
 	// forMerge spreads the entries of a recovered store, which must reach every replica.
 	forMerge
+	// forBackfill pulls into a rolled-back store that does not vote yet. The merge that follows deals with refused entries.
+	forBackfill
 
 	anySync       = forRebalance | forRefill | forCatchUp
 	anyCollection = forCollectionPull | forCollectionPush
@@ -111,6 +113,8 @@ var rules = [...]struct {
 
 	{forHandoff, belowFloor, always, skip},
 	{forHandoff, refused, old, skip},
+
+	{forBackfill, refused, always, skip},
 
 	// The source follows any other eviction in its next anti-entropy round.
 	{anyPurpose, evicted, always, skip},

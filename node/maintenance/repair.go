@@ -38,7 +38,9 @@ func (m *Maintenance) repair(ctx context.Context) error {
 	return group.Wait()
 }
 
-func repairable(s *topology.State) bool { return s != nil && s.Confirmed && s.Settled() }
+func repairable(s *topology.State) bool {
+	return s != nil && s.Confirmed && s.Settled() && !s.Backfilling()
+}
 
 // Partitions implements antientropy.Work.
 func (m *Maintenance) Partitions() []int {

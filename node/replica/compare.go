@@ -257,7 +257,7 @@ func (r *Replica) answerDigests(ctx context.Context, raw json.RawMessage) (any, 
 	if err := r.decode(digestQuestion, raw, &in, &in.Partitions); err != nil {
 		return nil, err
 	}
-	s, err := r.beginScan(ctx, in.Ring, in.Read, in.Compare)
+	s, err := r.beginScan(ctx, in.Ring, in.Read, in.Compare, bystander)
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,7 @@ func (r *Replica) Count(ctx context.Context, req CountRequest) (CountAnswer, err
 	if r.census == nil {
 		return CountAnswer{}, kv.ErrNoScan
 	}
-	s, err := r.beginScan(ctx, req.Ring, req.Read, 0)
+	s, err := r.beginScan(ctx, req.Ring, req.Read, 0, voter)
 	if err != nil {
 		return CountAnswer{}, err
 	}
@@ -91,7 +91,7 @@ func (r *Replica) answerSlotCount(ctx context.Context, raw json.RawMessage) (any
 	if r.census == nil {
 		return nil, kv.ErrNoScan
 	}
-	s, err := r.beginScan(ctx, req.Ring, req.Read, 0)
+	s, err := r.beginScan(ctx, req.Ring, req.Read, 0, voter)
 	if err != nil {
 		return nil, err
 	}

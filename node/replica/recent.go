@@ -51,7 +51,7 @@ func (r *Replica) answerRecent(ctx context.Context, raw json.RawMessage) (any, e
 		return nil, fmt.Errorf("read %s: %w", recentQuestion, err)
 	}
 	if in.Turn == nil { // A turn reads nothing, and must be released even if the ring has changed.
-		s, err := r.beginScan(ctx, in.Ring, in.Read, in.Compare)
+		s, err := r.beginScan(ctx, in.Ring, in.Read, in.Compare, bystander)
 		if err != nil {
 			return nil, err
 		}

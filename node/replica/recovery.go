@@ -66,11 +66,30 @@ func (r *Replica) MarkRecovered(ctx context.Context) error {
 }
 
 // RecoveryTarget returns a member's replica as the target of recovered entries, which may be the last copy. They are
-// exempt from its GC thresholds and promise floors.
+// exempt from its GC thresholds and promise floors. It can also be read during its backfill.
 func (r *Replica) RecoveryTarget(peers *peer.Directory, s *topology.State, m *ring.Member) *Remote {
 	target := NewRemote(peers, s, m)
 	if r.enabled(feature.RecoveredEntries) {
 		target.tag = []byte(attempt.Recovered)
 	}
 	return target
+}
+
+// role says whether a caller counts this replica's answer toward a quorum.
+type role uint8
+
+const (
+	voter role = iota
+	bystander
+)
+
+// roleIn returns bystander for the reads of a [Replica.RecoveryTarget]. Before those are tagged, any read may be one.
+func (r *Replica) roleIn(call *peer.Call) role {
+	if call.Lane != peer.ReplicaReads || len(call.Ops) == 0 {
+		return voter
+	}
+	if string(call.Ops[0].Tag) == attempt.Recovered || !r.enabled(feature.RecoveredEntries) {
+		return bystander
+	}
+	return voter
 }

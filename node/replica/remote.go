@@ -23,7 +23,7 @@ type Remote struct {
 	state   *topology.State
 	peers   *peer.Directory
 	compare uint64         // the ring version that this is a comparison for; 0: it is in force
-	tag     []byte         // of every write
+	tag     []byte         // It is sent with every write. A recovery also sends it with reads.
 	marks   map[int]uint64 // as in digestAnswer, by partition
 	// Thresholds are those of the partitions whose digests were asked for; nil where nobody
 	// wants to know.
@@ -133,7 +133,7 @@ func (r *Remote) do(ctx context.Context, lane peer.Lane, ops []kv.Op) []kv.Resul
 		call.Room = pageBytes
 		call.Bulk = len(ops) > 0 && opkind.WantsValue(&ops[0])
 	}
-	if lane == peer.ReplicaWrites && r.tag != nil {
+	if r.tag != nil && (lane == peer.ReplicaWrites || string(r.tag) == attempt.Recovered) {
 		for i := range ops {
 			ops[i].Tag = r.tag
 		}

@@ -39,6 +39,7 @@ import (
 //     and none that may have been deleted and forgotten before it came; see [thresholds].
 //  3. The digests follow what is applied.
 //  4. It casts no vote on a damaged partition; see damage.go.
+//  5. It casts no vote while it is [topology.State.Backfilling].
 //
 // It knows nothing of quorums.
 type Replica struct {
@@ -186,7 +187,7 @@ func (r *Replica) Serve(ctx context.Context, call *peer.Call) {
 		kv.FailAll(call.Results, fmt.Errorf("%s: %w", r.name, err))
 		return
 	}
-	if err := r.AwaitRing(ctx, call.Ring, call.Read); err != nil {
+	if err := r.await(ctx, call.Ring, call.Read, r.roleIn(call)); err != nil {
 		kv.FailAll(call.Results, err)
 		return
 	}
@@ -236,7 +237,14 @@ func Stale(name string, s *topology.State) error {
 // AwaitRing returns once this node knows the ring versions that a sender knows, and
 // may serve under them.
 func (r *Replica) AwaitRing(ctx context.Context, ring, read uint64) error {
+	return r.await(ctx, ring, read, voter)
+}
+
+func (r *Replica) await(ctx context.Context, ring, read uint64, as role) error {
 	s := r.keeper.State()
+	if s != nil && s.Backfilling() && as == voter {
+		return fmt.Errorf("%s is copying newer data after a rollback: %w", r.name, peer.ErrUnavailable)
+	}
 	if knows(s, ring, read) {
 		return nil
 	}
@@ -261,8 +269,11 @@ func knows(s *topology.State, ring, read uint64) bool {
 // returns is released: nothing is deleted meanwhile that is no longer this
 // node's. For a comparison under a ring version that is not in force yet (0: it
 // is none) it fences this replica first.
-func (r *Replica) beginScan(ctx context.Context, ring, read, compare uint64) (*topology.State, error) {
-	if err := r.AwaitRing(ctx, max(ring, compare), read); err != nil {
+func (r *Replica) beginScan(ctx context.Context, ring, read, compare uint64, as role) (*topology.State, error) {
+	if compare > 0 { // A rebalance relies on a quorum of sources.
+		as = voter
+	}
+	if err := r.await(ctx, max(ring, compare), read, as); err != nil {
 		return nil, err
 	}
 	if compare > 0 {

@@ -19,7 +19,11 @@ import (
 // tombstones and expired entries included. Its errors are peer.ErrStale for
 // whoever does not know the newest ring, kv.ErrNoScan, and the store's.
 func (r *Replica) Scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage, error) {
-	s, err := r.beginScan(ctx, req.Ring, req.Read, req.Compare)
+	as := bystander
+	if isListing := len(req.Ranges) > 0 || req.Until > req.Partition+1; isListing {
+		as = voter
+	}
+	s, err := r.beginScan(ctx, req.Ring, req.Read, req.Compare, as)
 	if err != nil {
 		return peer.ScanPage{}, err
 	}

@@ -25,6 +25,9 @@ type hardState struct {
 	// Merge says that the store has recovered entries that other replicas may lack. They are sent
 	// there during the next cleanup, and no partition in Clean is emptied before that.
 	Merge bool `json:"merge,omitempty"`
+	// Backfill says that the store was rolled back, and has yet to copy the newer entries of the other replicas.
+	// Earlier releases ignore it.
+	Backfill bool `json:"backfill,omitempty"`
 	// Veto is the cancellation that this node has proposed as the next version, or nil; see veto.go.
 	Veto *ring.Record `json:"veto,omitempty"`
 }
@@ -72,7 +75,7 @@ func (h *hardState) equal(o *hardState) bool {
 // be saved: those who have made it tell it again.
 func (h *hardState) sameButOthers(o *hardState) bool {
 	return h.sameVersions(o) && h.Read == o.Read && h.Fence == o.Fence && h.Vote == o.Vote &&
-		h.own() == o.own() && slices.Equal(h.Clean, o.Clean) && h.Merge == o.Merge && h.Veto == o.Veto
+		h.own() == o.own() && slices.Equal(h.Clean, o.Clean) && h.Merge == o.Merge && h.Backfill == o.Backfill && h.Veto == o.Veto
 }
 
 // sameVersions reports whether the same versions are live.

@@ -84,6 +84,18 @@ func allPartitions(n int) []int {
 // other replicas.
 func (s *State) Merging() bool { return s.hardState.Merge }
 
+// Backfilling reports whether this node has resumed from a [State.Checkpoint], and must copy the newer entries of the
+// other replicas before it counts toward a quorum.
+func (s *State) Backfilling() bool { return s.hardState.Backfill }
+
+// EndBackfill records durably that this node has copied those entries.
+func (k *Keeper) EndBackfill(ctx context.Context) error {
+	return k.update(ctx, func(h *hardState) error {
+		h.Backfill = false
+		return nil
+	})
+}
+
 // Intact reports whether the members for which healthy holds are a majority, and between them
 // have every acknowledged write.
 func (s *State) Intact(healthy func(*ring.Member) bool) bool {
@@ -102,7 +114,9 @@ func (s *State) Intact(healthy func(*ring.Member) bool) bool {
 func (s *State) Checkpoint() (json.RawMessage, error) {
 	h := s.hardState.clone()
 	// The store may be from before a rebalance, and hold partitions that have moved since.
-	h.Merge, h.Clean = true, cleanAfter(h, s.Live, allPartitions(s.Ring.Partitions()))
+	h.Clean = cleanAfter(h, s.Live, allPartitions(s.Ring.Partitions()))
+	h.Merge = true
+	h.Backfill = !s.Settled() || s.Ring.Copies() > 1
 	return h.encode()
 }
 

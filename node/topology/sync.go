@@ -118,7 +118,8 @@ func (k *Keeper) CleanAgain(ctx context.Context, partitions []int) error {
 
 // toClean reports whether there are such partitions, and they may be deleted.
 func (s *State) toClean() bool {
-	return s.Settled() && s.Confirmed && s.Self >= 0 && (len(s.hardState.Clean) > 0 || s.Merging())
+	serves := s.Confirmed && s.Self >= 0 && !s.Backfilling()
+	return s.Settled() && serves && (len(s.hardState.Clean) > 0 || s.Merging())
 }
 
 // clean deletes them. It looks at the state again when nobody else deletes.

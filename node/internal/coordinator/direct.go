@@ -30,7 +30,7 @@ var askingThreshold = &kv.Condition{Tombstones: true, Since: 1}
 func (c *Coordinator) ReadDirectly(ctx context.Context, call *peer.Call, indexes []int) (undecided []int) {
 	s := c.Self.Keeper.Acquire()
 	defer s.Release()
-	isSettledMember := s.Confirmed && s.Self >= 0 && len(s.Live) == 1
+	isSettledMember := s.Confirmed && !s.Backfilling() && s.Self >= 0 && len(s.Live) == 1
 	if !isSettledMember || c.Eviction.Cache != nil || !c.Self.Levels.Enabled(feature.Transactions) {
 		return indexes
 	}

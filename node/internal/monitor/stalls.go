@@ -37,6 +37,7 @@ type topologyPosition struct {
 	newest, read, oldest uint64 // ring versions
 	waitingFor, peersUp  int
 	coming, moved, pages int64
+	backfilled           time.Time
 }
 
 // stallTimers holds the timers of a node's background tasks.
@@ -66,6 +67,9 @@ func (m *Monitor) stalls() *health.Stalls {
 		at.newest = s.Version()
 		at.read = s.Read.Version()
 		at.oldest = s.Oldest()
+	}
+	if s != nil && s.Backfilling() {
+		at.backfilled = m.Upkeep.LastRefill()
 	}
 	rebalancing := s != nil && !s.Settled()
 	if rebalancing {

@@ -33,6 +33,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/monitor"
 	"github.com/thunderdb/thunderdb/node/internal/seed"
 	"github.com/thunderdb/thunderdb/node/internal/witness"
+	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -79,7 +80,8 @@ type Manager struct {
 	Store      kv.Store
 	Partitions int
 	Stall      *replica.StallDetector
-	Replica    *replica.Replica // not needed for Load
+	Replica    *replica.Replica         // not needed for Load
+	Upkeep     *maintenance.Maintenance // not needed for Load
 	Seeds      *seed.Log
 	Stats      *monitor.Monitor
 	Healer     *healing.Healer  // not needed for Load
@@ -88,6 +90,10 @@ type Manager struct {
 	quarantine *quarantine // nil unless the node started on a quarantined store
 	// beforeReset is what the first attempt of Handoff has read from an old copy, or nil.
 	beforeReset replicaState
+	// skipped names the members that an operator has told the backfill to do without, or is nil.
+	skipped atomic.Pointer[[]string]
+	// unheard has the storage IDs of the members that had not answered when the node began to serve, or is nil.
+	unheard atomic.Pointer[[]uint64]
 }
 
 // quarantine is the state of a node that started on a quarantined store.

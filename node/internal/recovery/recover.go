@@ -20,10 +20,10 @@ import (
 //
 //   - Resume: a node that was running when its store failed knows its exact ring state. It takes
 //     its former identity again, so the ring does not change. So does an old copy that has missed no ring,
-//     and no step that its node took in a rebalance.
+//     and no step that its node took in a rebalance. It votes after a backfill.
 //   - Merge: a node joins under its new identity and then sends its entries to their replicas.
 //     Former identities are force-removed if no vote can replace them. This is preferred if a
-//     surviving member replicates every key, because reads then never return rolled-back values.
+//     surviving member replicates every key, because that member then serves all reads meanwhile.
 
 // recoverQuestion takes a recoverOrder and returns a recoverReport.
 const recoverQuestion = "recover"
@@ -49,10 +49,16 @@ type recoverReport struct {
 	// Unconfirmed says that no majority has answered the node since it started. Until then it repairs nothing,
 	// and no other node can copy from it.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	Backfilling bool `json:"backfilling,omitempty"`
 }
 
 func recovering(step string) error {
 	return validate.Errorf(topology.ErrBusy, "recovery in progress: %s", step)
+}
+
+func missingMembers(names []string) error {
+	return validate.Errorf(topology.ErrBlocked, "unavailable members may have newer data: start %s, "+
+		"or as a last resort run `thunderdb recover --force`, which loses the data that only they hold", strings.Join(names, ", "))
 }
 
 // Recover takes the next step of a recovery; see node.Node.Recover.
@@ -81,6 +87,11 @@ func (r *Manager) Recover(ctx context.Context, force bool) error {
 	switch {
 	case d.unstable:
 		return recovering("waiting for the nodes to check their stores")
+	case d.backfilling && len(d.missing) > 0 && !force:
+		return missingMembers(d.missing)
+	case d.backfilling && !d.held && d.stuck == "" && !d.needsRemoval:
+		r.skipSources(ctx, s, reports, d.missing)
+		return recovering("copying the newest data to the rolled-back stores")
 	case len(partitions) == 0 && repairing != nil && !d.needsRemoval:
 		return repairing
 	case len(partitions) == 0 && !d.held && d.stuck == "" && !d.needsRemoval:
@@ -90,8 +101,7 @@ func (r *Manager) Recover(ctx context.Context, force bool) error {
 		_, err = r.Self.State()
 		return err
 	case len(d.missing) > 0 && !force:
-		return validate.Errorf(topology.ErrBlocked, "unavailable members may have newer data: start %s, "+
-			"or as a last resort run `thunderdb recover --force`, which loses the data that only they hold", strings.Join(d.missing, ", "))
+		return missingMembers(d.missing)
 	case self.Cluster == "" && len(view.Foreign()) > 0 && !force:
 		return validate.Errorf(topology.ErrBlocked, "%s has lost the addresses of its peers: restart it with --join, "+
 			"or as a last resort run `thunderdb recover --force`, which starts a separate cluster without their data", r.Self.Name)
@@ -126,6 +136,8 @@ type situation struct {
 	missing   []string     // members that are down or cannot reach their store
 	// needsRemoval says that a node cannot rejoin or recover its partitions, because too many members are missing or empty.
 	needsRemoval bool
+	// backfilling says that a node has resumed, and does not vote yet.
+	backfilling bool
 }
 
 // assess evaluates the reports of the nodes that are up. s may be nil.
@@ -139,6 +151,7 @@ func assess(s *topology.State, view *membership.View, reports map[string]recover
 			!slices.Equal(r.Sees, sees) || !slices.Contains(sees, r.Storage)
 		d.held = d.held || r.Quarantine == health.Held
 		d.rejoining = d.rejoining || r.Quarantine == health.Rejoining
+		d.backfilling = d.backfilling || r.Backfilling
 		expected = append(expected, r.Former...)
 	}
 	slices.Sort(expected)
@@ -189,6 +202,7 @@ func (r *Manager) Register(server *peer.Server) {
 	serve := func(_ context.Context, order recoverOrder) (recoverReport, error) { return r.obey(order), nil }
 	member.Call[recoverOrder, recoverReport]{Question: recoverQuestion, Serve: serve}.Register(server)
 	r.acceptCall().Register(server)
+	r.skipCall().Register(server)
 }
 
 // obey carries out an order, and reports this node's state before it.
@@ -198,6 +212,7 @@ func (r *Manager) obey(order recoverOrder) recoverReport {
 		Damage: r.Healer.Report(), Recovering: r.Healer.Recovering(),
 	}
 	s := r.Self.Keeper.State()
+	report.Backfilling = r.Backfilling()
 	report.Unconfirmed = s == nil || !s.Confirmed
 	if report.Quarantine == "" {
 		return report

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/witness"
-	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -22,8 +20,6 @@ import (
 const (
 	// serverSyncDelay covers a storage server that syncs in the background, as Redis does with appendfsync everysec.
 	serverSyncDelay = 3 * time.Second
-	// startCheckTimeout is how long a starting node waits for members that gossip takes to be up.
-	startCheckTimeout = time.Second
 	// lastSaveTimeout is how long a stopping node tries to save the positions of its peers.
 	lastSaveTimeout = time.Second
 )
@@ -75,17 +71,11 @@ func replicated(s *topology.State) bool {
 	return s == nil || slices.ContainsFunc(s.Live, func(r *ring.Ring) bool { return r.Record().Replicas > 1 })
 }
 
-// DetectRollback loads the witness, and makes a restarted member call all others that are up before it serves. Any call
-// exchanges the witnesses' notes, so that an old copy on either side is found before a third node counts both votes.
+// DetectRollback loads the witness, and makes a restarted member check its store before it serves; see start.go.
 func (r *Manager) DetectRollback(ctx context.Context) error {
 	saved := r.Self.Keeper.State()
 	if saved != nil && saved.Self >= 0 && saved.Ring.Copies() > 1 {
-		r.Self.Keeper.BeforeServing(func(ctx context.Context) error {
-			ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
-			defer cancel()
-			answers, _, _ := member.AskAll[replica.Purges](ctx, r.Self, replica.PurgesQuestion, struct{}{}) // No answer is no evidence.
-			return cmp.Or(r.rolledBack(), r.checkPurges(saved, answers))
-		})
+		r.Self.Keeper.BeforeServing(func(ctx context.Context) error { return r.checkStart(ctx, saved) })
 	}
 	if r.Witness == nil {
 		return nil

@@ -66,6 +66,7 @@ type Witness struct {
 	announced position            // It is durable.
 	checked   map[uint64]position // It has the last position that each peer has quoted.
 	firsthand map[uint64]bool     // This process has learned the positions of these peers.
+	vouched   bool                // See Vouched.
 }
 
 // New returns a witness. Call Load before anything else.
@@ -109,6 +110,7 @@ func (w *Witness) Receive(name string, from uint64, text string) error {
 	}
 	if w.record.History.contains(n.yours) {
 		w.checked[from] = n.yours
+		w.vouched = w.vouched || n.firsthand && n.yours.run != w.run
 	} else {
 		w.noteRollback(name, n)
 	}
@@ -120,6 +122,14 @@ func (w *Witness) KnownTo(peer uint64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.checked[peer] != position{}
+}
+
+// Vouched reports whether a peer has kept running since it saw an earlier process of this node, and has found no
+// rollback. The cluster was then not restored as a whole.
+func (w *Witness) Vouched() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.vouched
 }
 
 // Found is closed when a rollback has stopped the node.
