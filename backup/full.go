@@ -85,7 +85,7 @@ func (j *fullBackup) run(ctx context.Context) (*Backup, error) {
 	for failures := 0; ; {
 		files := len(j.backup.Files)
 		b, err := j.attempt(ctx)
-		if err == nil || !j.survives(ctx, err) || isDenied(err) {
+		if err == nil || !j.survives(ctx, err) || isDenied(err) || errors.Is(err, client.ErrRefused) {
 			return b, err
 		}
 		if failures == 0 || len(j.backup.Files) > files {

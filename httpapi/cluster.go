@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/unreadable"
 	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
@@ -40,6 +42,9 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 	first, executors := locate()
 	doc.Executor, doc.ExecutorState, doc.Executors = first.Node, first.State, executors
 	for i, p := range status.Problems {
+		if p.Kind == problemkind.UnreadableKeys && grantOf(w).CheckListing(nil) != nil {
+			p.What = unreadable.Unnamed
+		}
 		doc.Problems[i] = client.Fault{Kind: p.Kind, State: string(p.State), Node: p.Node, What: p.What, Do: p.Do, Transient: p.Transient, Warning: p.Warning}
 	}
 	doc.Problems = append(doc.Problems, importWarnings()...)

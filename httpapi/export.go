@@ -1,10 +1,12 @@
 package httpapi
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -16,6 +18,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/service/records"
 	"github.com/thunderdb/thunderdb/internal/vocab/exportresume"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/unreadable"
 	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -77,14 +81,17 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 		x.heartbeat = s.heartbeat(w, x.stream)
 	}
 	switch err = x.run(r, req); {
+	case len(x.damaged.Keys) > 0:
+		err = kv.Refusal(fmt.Sprintf("%v. %s", &x.damaged, unreadable.Advice))
 	case err == nil && marked:
 		_, err = x.stream.out.WriteString(`{"done":true}` + "\n")
 	case errors.Is(err, txn.ErrSnapshotLost):
 		s.logger.Warn("export failed", "error", err)
 		err = validate.Errorf(client.ErrSnapshotLost, "%s", strings.TrimPrefix(err.Error(), txn.ErrSnapshotLost.Error()+": "))
-		if x.begun && marked && r.Header.Get(headerErrorMarker) == "true" {
-			err = json.NewEncoder(x.stream.out).Encode(map[string]client.Problem{"error": s.problem(r, asFailure(err))})
-		}
+	}
+	isExplained := errors.Is(err, client.ErrSnapshotLost) || len(x.damaged.Keys) > 0
+	if isExplained && x.begun && marked && r.Header.Get(headerErrorMarker) == "true" {
+		err = json.NewEncoder(x.stream.out).Encode(map[string]client.Problem{"error": s.problem(r, asFailure(err))})
 	}
 	if err != nil {
 		return err
@@ -118,6 +125,8 @@ type exporter struct {
 	versions  bool
 	heartbeat func() error
 	begun     bool // the response may have started
+	// damaged has the keys that cannot be read. After the first, the export writes nothing, and only looks for others.
+	damaged unreadable.Report
 }
 
 func (x *exporter) run(r *http.Request, req node.ListRequest) error {
@@ -185,6 +194,10 @@ func (x *exporter) entry(ctx context.Context, shot *txn.Snapshot, e *node.Listed
 		if err != nil {
 			return err
 		}
+		if len(x.damaged.Keys) > 0 {
+			x.begun = true
+			return x.heartbeat()
+		}
 		if part > 1 || more {
 			line = records.AppendPart(line, part, more)
 		}
@@ -200,10 +213,14 @@ func (x *exporter) entry(ctx context.Context, shot *txn.Snapshot, e *node.Listed
 			return write(&part, number, more)
 		})
 	}
-	if errors.Is(err, collection.ErrInvalid) || errors.Is(err, kv.ErrRefused) {
-		x.server.logger.Error("export stopped at a value that cannot be decoded; delete or overwrite it", "key", string(e.Key), "error", err)
+	isDamaged := errors.Is(err, collection.ErrInvalid) || errors.Is(err, kv.ErrRefused)
+	if !isDamaged || len(x.damaged.Keys) == unreadable.MaxKeys {
+		return err
 	}
-	return err
+	key := bytes.Clone(namespace.ID(e.DB).Key(e.Key))
+	x.damaged.Keys = append(x.damaged.Keys, key)
+	x.session.Transactions.NoteUnreadable(key, &e.Entry)
+	return nil
 }
 
 // parseSince returns from when on an export has all changes, in Unix milliseconds, and 0 where it

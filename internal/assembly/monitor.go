@@ -15,6 +15,7 @@ func (p *Process) health() health.Process {
 	}
 	state.SizeRefusals, state.LastSizeRefusal = p.Service.Sizes.Refusals()
 	state.MaxValue = p.Service.MaxValue()
+	state.Unreadable = p.Service.Transactions.Unreadable()
 	state.Load = p.Service.Top.Load()
 	return state
 }

@@ -84,7 +84,7 @@ func (v *View) Problems() []Problem {
 		(*View).overtaken, (*View).skewedClocks, (*View).damages, (*View).rejectedJoins, (*View).absences, (*View).fullStores,
 		(*View).stuckRebalance, (*View).lacks, (*View).slowMembers,
 		(*View).tooFew, (*View).catchingUp, (*View).missed, (*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered, (*View).versions,
-		(*View).overloaded,
+		(*View).unreadableKeys, (*View).overloaded,
 	} {
 		out = append(out, find(v)...)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
+	"github.com/thunderdb/thunderdb/internal/vocab/unreadable"
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
 )
 
@@ -29,6 +30,8 @@ type Process struct {
 	MaxValue int `json:"max_value,omitempty"`
 	// Load is nil for an earlier release.
 	Load *Load `json:"load,omitempty"`
+	// Unreadable lists the damaged keys that the node has met, or is nil.
+	Unreadable *unreadable.Report `json:"unreadable,omitempty"`
 	// Deployment is how the node is run, or "" if that is unknown.
 	Deployment Deployment `json:"deployment,omitempty"`
 	// Console is the node's --console-advertise as host:port or :port, or "".

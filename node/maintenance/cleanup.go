@@ -40,6 +40,7 @@ func (m *Maintenance) Clean(ctx context.Context, s *topology.State, partitions [
 		m.Wake() // there is now space for the entries that this node refused
 	}
 	if s.Merging() && full == nil {
+		m.Wake() // Earlier rounds of repair fail while another replica is backfilling.
 		return m.Replica.MarkRecovered(ctx)
 	}
 	return full

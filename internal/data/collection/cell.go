@@ -257,5 +257,5 @@ func (b *btree) withName(c *cell, name []byte) Element {
 }
 
 func (t *tree) inconsistent() {
-	Abort(invalid("tree %d is damaged: an element's score or expiry time is missing or invalid", t.id))
+	t.abortDamaged(invalid("tree %d is damaged: an element's score or expiry time is missing or invalid", t.id))
 }

@@ -172,7 +172,7 @@ func (c *Collection) Scan(from uint64, count int) (elements iter.Seq[Element], n
 	if count < end-first {
 		next = b.at(first+count-1).rank + 1
 		if end = b.search(probe{kind: beforeRank, rank: next}); next <= from || end < first+count {
-			Abort(invalid("tree %d is damaged: its elements are out of order", c.tree.id))
+			c.tree.abortDamaged(invalid("tree %d is damaged: its elements are out of order", c.tree.id))
 		}
 	}
 	if end == b.root.count {

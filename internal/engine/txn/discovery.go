@@ -113,6 +113,7 @@ func (l *Layer) standBy(ctx context.Context) {
 	recovery := task.New(ctx, nil, task.Spec{Name: "recovering transaction journals"})
 	for sleep.For(ctx, standByEvery) {
 		recovery.Report(l.checkJournals(ctx))
+		l.recheckUnreadable(ctx)
 	}
 }
 

@@ -34,6 +34,7 @@ type Layer struct {
 	endpoints      endpoints
 	stats          counters
 	logged         logthrottle.Throttle
+	unreadable     unreadableKeys
 
 	store    *storage.Store
 	members  *message.Sender

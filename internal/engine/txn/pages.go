@@ -105,7 +105,7 @@ func (p txPages) Page(tree collection.TreeID, id collection.PageID) ([]byte, err
 		return nil, p.tx.err
 	}
 	if e.Deleted {
-		p.tx.Abort(errDamaged)
+		p.abortDamaged(tree)
 		return nil, p.tx.err
 	}
 	return e.Value, nil
@@ -151,7 +151,7 @@ func (p txPages) header(tree collection.TreeID) (format.TreeHeader, error) {
 	}
 	h, err := format.DecodeTreeHeader(data)
 	if err != nil {
-		p.tx.Abort(errDamaged)
+		p.abortDamaged(tree)
 	}
 	return h, p.tx.err
 }
@@ -181,7 +181,7 @@ func (p txPages) NewPage(tree collection.TreeID) (collection.PageID, error) {
 func (p txPages) nextFree(tree collection.TreeID, id collection.PageID) collection.PageID {
 	data, err := p.Page(tree, id)
 	if err != nil || len(data) != format.FreePageBytes {
-		p.tx.Abort(errDamaged)
+		p.abortDamaged(tree)
 		return id
 	}
 	return collection.PageID(binary.BigEndian.Uint32(data))

@@ -43,6 +43,7 @@ const (
 	TaskFailing         = "task_failing"
 	TokenMismatch       = "token_mismatch"
 	TooFewMembers       = "too_few_members"
+	UnreadableKeys      = "unreadable_keys"
 	UnverifiedReplicas  = "unverified_replicas"
 )
 

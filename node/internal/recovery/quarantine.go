@@ -92,7 +92,7 @@ type Manager struct {
 	beforeReset replicaState
 	// skipped names the members that an operator has told the backfill to do without, or is nil.
 	skipped atomic.Pointer[[]string]
-	// unheard has the storage IDs of the members that had not answered when the node began to serve, or is nil.
+	// unheard has the storage IDs of the members that have not answered the check at the start, or is nil.
 	unheard atomic.Pointer[[]uint64]
 }
 
