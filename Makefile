@@ -108,7 +108,7 @@ race-quick-build:
 # These take longest, so they start first.
 E2E_FIRST = TestCompose TestOpensTheStoresOfEachRelease TestPartition TestRealNetworks TestRollingUpgradeFromOlderReleases TestSameAsRelease
 E2E_FIRST += TestConsole TestMarksOfEachReleaseKeepKeysDeleted TestSentinelFailover TestClusterClientsSurviveARollingRestart
-E2E_FIRST += TestFirstClusterSurvivesRestarts
+E2E_FIRST += TestFirstClusterSurvivesRestarts TestDrill
 E2E_RUN = $(GO) run ./internal/tool/e2erun -first '$(E2E_FIRST)' -times '$(CHECK_TIMES)'
 # TEST is a regular expression. With the tag long, a network stays cut for longer than gossip remembers.
 e2e: tools release-binaries # real processes, the image and the compose file
@@ -136,7 +136,7 @@ heavy: tools # heavy clients on small nodes, and counters through failures, one 
 	$(GOTEST) -count 1 -run '$(RUN_ALONE)' $(E2E)
 
 # Each part is sized for less than an hour on two CPUs. SOAK_TIME (3m) is how long a fault is repeated.
-SOAK_E2E = soak-damage soak-faults soak-topology soak-upgrades soak-rollbacks soak-releases soak-churn soak-outage soak-queues soak-clients soak-data soak-heavy soak-burst soak-compose
+SOAK_E2E = soak-drill soak-damage soak-faults soak-topology soak-upgrades soak-rollbacks soak-releases soak-churn soak-outage soak-queues soak-clients soak-data soak-heavy soak-burst soak-compose
 SOAK_PARTS = soak-search soak-replay soak-race soak-race-sim soak-sizes $(SOAK_E2E) thousand cross
 .PHONY: $(SOAK_PARTS)
 
@@ -173,7 +173,8 @@ soak-sizes: servers # large backups, full disks and large requests
 	TEST_SCALE=large $(GOTEST) $(SOAK_LIMIT) ./redisapi ./kv/pebblekv
 
 SOAK_PARALLEL = 1
-soak-releases: SOAK_PARALLEL = 3
+soak-releases soak-drill: SOAK_PARALLEL = 3
+soak-drill: SOAK_TESTS = DrillAtLength
 soak-damage: SOAK_TESTS = DamagedFilesAtLength
 soak-faults: SOAK_TESTS = Kill|Paused|Hang|RollingRestart|Partition|PacketsLost|CountsExactly
 soak-topology: SOAK_TESTS = JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|ThreeProcesses
