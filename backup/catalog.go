@@ -48,7 +48,7 @@ type Backup struct {
 	Invalid int64 `json:"invalid,omitempty"`
 
 	// Fallback is set by Save if it took a full backup because the previous chain failed
-	// verification or its tombstones were purged, and gives the reason.
+	// verification or the cluster cannot list the changes since then, and gives the reason.
 	Fallback string `json:"-"`
 
 	irregular  atomic.Value // *irregular, once Check has succeeded

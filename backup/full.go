@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/exportresume"
+	"github.com/thunderdb/thunderdb/internal/vocab/receipt"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -133,7 +134,7 @@ func (s *saver) checkResumable(ctx context.Context, b *Backup) error {
 	if err := s.checkCluster(ctx); err != nil {
 		return err
 	}
-	err := s.probe(ctx, b)
+	err := s.checkBase(ctx, b)
 	if errors.Is(err, client.ErrSince) {
 		return fmt.Errorf("%w: %w", errNotResumable, err)
 	}
@@ -168,33 +169,54 @@ func (j *fullBackup) exportRest(ctx context.Context) error {
 	defer j.startStep(ctx, stepFull)()
 	var resume exportresume.Exchange
 	var skipThrough *record
+	proof := continuing(nil)
 	if j.lastKey != "" {
 		j.resumes++
+		proof = continuing(j.backup)
 		resume.From = &exportresume.Point{Partition: j.partition(), Began: j.backup.Began}
 		skipThrough = &record{partition: j.partition(), key: j.lastKey}
 	}
-	return j.export(exportresume.With(ctx, &resume), j.backup, func(records io.Reader) error {
+	exportCtx := receipt.With(exportresume.With(ctx, &resume), proof)
+	return j.export(exportCtx, j.backup, func(records io.Reader) error {
 		w := j.newWriter(j.backup, records)
 		w.resumes = j.resumes
 		w.lines.skipThrough = skipThrough
-		for {
-			// A checkpoint lists all files, so checkpoints become rarer as the backup grows.
-			files := len(j.backup.Files)
-			more, err := w.write(ctx, max(j.checkpointFiles, files/100))
-			if err != nil {
-				return err
-			}
-			resumable := j.lastKey != "" || more && resume.Supported && !j.standalone
-			if resumable && len(j.backup.Files) > files {
-				at, _ := w.lines.place() // Without a key, the backup cannot be resumed from here.
-				j.lastKey = at.key
-				err = j.saveCheckpoint(ctx, false)
-			}
-			if err != nil || !more {
-				return err
-			}
-		}
+		return j.writeFiles(ctx, w, proof.Ticket, resume.Supported && !j.standalone)
 	})
+}
+
+// writeFiles stores the records of one export. If it fails, the backup's files end at lastKey.
+func (j *fullBackup) writeFiles(ctx context.Context, w *writer, ticket string, mayResume bool) error {
+	kept := len(j.backup.Files)
+	defer func() { j.backup.Files = j.backup.Files[:kept] }()
+	for {
+		// A checkpoint lists all files, so checkpoints become rarer as the backup grows.
+		more, err := w.write(ctx, max(j.checkpointFiles, len(j.backup.Files)/100))
+		if err != nil {
+			return err
+		}
+		resumable := j.lastKey != "" || more && mayResume
+		if more && !resumable {
+			continue
+		}
+		// A backup in one piece needs no receipt, so it succeeds while the stores reject writes.
+		switch err := j.saveReceipt(ctx, j.backup, ticket); {
+		case err != nil && more:
+			continue // The previous checkpoint stays usable.
+		case err != nil && j.resumes > 0:
+			return err
+		}
+		grown := len(j.backup.Files) > kept
+		kept = len(j.backup.Files)
+		if resumable && grown {
+			at, _ := w.lines.place() // Without a key, the backup cannot be resumed from here.
+			j.lastKey = at.key
+			err = j.saveCheckpoint(ctx, false)
+		}
+		if err != nil || !more {
+			return err
+		}
+	}
 }
 
 // reconcile takes the incremental backup that makes a resumed one consistent, and publishes both.

@@ -23,6 +23,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/vocab/exportresume"
+	"github.com/thunderdb/thunderdb/internal/vocab/receipt"
 )
 
 const flakyKeys = 200
@@ -60,6 +61,8 @@ type flaky struct {
 	afterBreak func()
 	// old makes the node behave like a release that cannot resume.
 	old atomic.Bool
+	// unwritable makes the node refuse to save receipts.
+	unwritable atomic.Bool
 	// sent counts the lines of full exports that have passed.
 	sent atomic.Int64
 }
@@ -80,6 +83,10 @@ func newFlaky(t *testing.T) *flaky {
 		r.SetURL(&url.URL{Scheme: "http", Host: status.Members[0].HTTP})
 		if f.old.Load() {
 			r.Out.Header.Del(exportresume.Header)
+			r.Out.Header.Del(receipt.Header)
+		}
+		if f.unwritable.Load() && strings.HasPrefix(r.In.Header.Get(receipt.Header), string(receipt.Save)) {
+			r.Out.Header.Set(receipt.Header, "invalid")
 		}
 	}})
 	t.Cleanup(srv.Close)

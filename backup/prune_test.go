@@ -82,6 +82,8 @@ func TestScheduleEndsAChainThatRetentionFoundDamaged(t *testing.T) {
 	large.Files = []File{{Name: fileName(1), Bytes: smallChain + 1, SHA256: fmt.Sprintf("%012x", dueLater)}}
 	must(t, large.put(t.Context(), fileName(1), make([]byte, smallChain+1)))
 	backdate(t, at, large, time.Hour)
+	saving := &saver{db: db}
+	must(t, saving.saveReceipt(t.Context(), large, ticketOf(t, saving, large)))
 	s := &Schedule{
 		Target: at, Every: time.Minute, Keep: time.Hour,
 		Connect: func() (*client.Client, error) { return db, nil }, Logger: hclog.NewNullLogger(),

@@ -16,6 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/vocab/receipt"
 )
 
 // These are the steps that are reported as progress.
@@ -28,7 +29,7 @@ const (
 )
 
 // Save backs up a cluster. The backup is incremental if the cluster has a recent chain at the
-// target in which no damage is found. Otherwise, or if whole is set, it is a full
+// target in which no damage is found, and has not been rolled back since. Otherwise, or if whole is set, it is a full
 // backup. Unless whole is set, Save refuses a target that holds only other clusters' backups.
 //
 // Save reads a chain of up to 32 MiB entirely. Of a larger one in a target from [Open], it checks the
@@ -91,8 +92,8 @@ func (s *saver) saveNext(ctx context.Context, known []*Backup) (*Backup, error) 
 		case errors.Is(err, errChainDamaged):
 			fallback = err.Error()
 		// If tombstones were purged during the export, the node could only break the stream, so it is asked again.
-		case errors.Is(err, client.ErrSince), errors.Is(s.probe(ctx, base), client.ErrSince):
-			fallback = "tombstones since the previous one may have been purged (they are kept for up to 4 hours, space permitting)"
+		case errors.Is(err, client.ErrSince), errors.Is(s.checkBase(ctx, base), client.ErrSince):
+			fallback = s.explainRefusal(ctx, base)
 		default:
 			return nil, fmt.Errorf("back up: %w", err)
 		}
@@ -205,12 +206,14 @@ func (s *saver) exportChanges(ctx context.Context, base *Backup) (*Backup, error
 	for attempt := 1; ; attempt++ {
 		b := s.newBackup(base)
 		finish := progress.Of(ctx).Start(stepChanges, 0, int64(b.Partitions))
-		err := s.export(ctx, b, func(records io.Reader) error {
+		proof := continuing(base)
+		err := s.export(receipt.With(ctx, proof), b, func(records io.Reader) error {
 			_, err := s.newWriter(b, records).write(ctx, math.MaxInt)
 			return err
 		})
 		finish()
 		if err == nil {
+			_ = s.saveReceipt(ctx, b, proof.Ticket) // Without it, the next backup is full.
 			return b, nil
 		}
 		b.discard(ctx)

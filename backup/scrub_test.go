@@ -70,6 +70,7 @@ func TestLargeChainIsCheckedInRotation(t *testing.T) {
 			f.saver.checkpointFiles = flakyKeys
 			first := f.mustSave()
 			backdate(t, f.at.dir, first, 3*time.Hour)
+			must(t, f.saver.saveReceipt(t.Context(), first, ticketOf(t, f.saver, first)))
 			due := dueBetween(first.Began, time.Now())
 			dueSoon := dueBetween(first.Began, time.Now().Add(time.Hour))
 			i := slices.IndexFunc(first.Files, func(f File) bool { return due(&f) == c.due && dueSoon(&f) == c.due })

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/exportresume"
+	"github.com/thunderdb/thunderdb/internal/vocab/receipt"
 )
 
 // RawKey returns the key, which may hold any bytes.
@@ -103,6 +104,10 @@ func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.H
 	if resume.From != nil {
 		r.header.Set(exportresume.Header, resume.From.String())
 	}
+	proof := receipt.Of(ctx)
+	if proof.Request.Action != "" {
+		r.header.Set(receipt.Header, proof.Request.String())
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
@@ -110,6 +115,7 @@ func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.H
 	err := c.send(ctx, r, func(resp *http.Response) error {
 		stall.Stop()
 		resume.Supported = resp.Header.Get(exportresume.Header) == "true"
+		proof.Ticket = resp.Header.Get(receipt.Header)
 		body := bufio.NewReaderSize(watchedReader{resp.Body, stall, stallTimeout}, 64<<10)
 		records := &exportReader{body: body, marked: resp.Header.Get(headerEndMarker) != ""}
 		if err := use(resp.Header, records); err != nil || errors.Is(records.err, io.EOF) {

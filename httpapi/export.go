@@ -71,6 +71,9 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 		w.Header()[exportresume.Header] = valueTrue
 	}
 	w.Header()[headerBegan] = []string{began.UTC().Format(expiresFormat)}
+	if done, err := s.serveReceipt(w, r, session); done || err != nil {
+		return err
+	}
 	marked := r.Header.Get(headerEnd) == "true"
 	if marked {
 		w.Header()[headerEnd] = valueTrue

@@ -338,6 +338,13 @@ paths:
           in: header
           description: 'With the end marker, end an export that loses its snapshot with the line `{"error":PROBLEM}`'
           schema: {type: boolean}
+        - name: ThunderDB-Receipt
+          in: header
+          description: >-
+            Used by backups to detect a rollback of the cluster. `start 0` asks for a ticket. `save ID TICKET` exports nothing, and stores
+            a receipt for the records received so far, under a hexadecimal 64-bit ID. `continue ID` is like `start`, but gets 410
+            unless the cluster has that receipt
+          schema: {type: string}
         - name: ThunderDB-Resume
           in: header
           description: >-
@@ -353,6 +360,7 @@ paths:
           description: One record per line, with each transaction entirely or not at all. The connection is aborted if the export fails
           headers:
             ThunderDB-End-Marker: {description: Confirms that an end marker will be sent, schema: {type: string}}
+            ThunderDB-Receipt: {description: The ticket of this export, schema: {type: string}}
             ThunderDB-Resume: {description: Confirms that the request header is supported for this export, schema: {type: string}}
             ThunderDB-Began: {required: true, schema: {type: string, format: date-time}}
           content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/Record"}}}

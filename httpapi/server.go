@@ -27,6 +27,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 	"github.com/thunderdb/thunderdb/internal/base/connlimit"
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/engine/lineage"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 )
@@ -39,6 +40,7 @@ type Server struct {
 	now      func() time.Time
 	node     Node // for the cluster's routes, and bulk loads
 	service  *service.Service
+	receipts *lineage.Receipts
 
 	name     string
 	accepts  func(token string) bool // Config.Accepts
@@ -82,6 +84,7 @@ func New(cfg Config, n Node, logger hclog.Logger, registry *prometheus.Registry)
 		},
 		Memory: s.memory, InFlight: &s.inFlight, Timeout: s.timeouts.Request, Now: cfg.Now, Logger: logger,
 	}, n)
+	s.receipts = lineage.New(n, cfg.Now)
 	s.service.ReportHolders(s.holders())
 	s.head = appendLine(s.head, "Cache-Control", "no-cache")
 	s.head = appendLine(s.head, headerNosniff, "nosniff")

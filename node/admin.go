@@ -57,7 +57,15 @@ func (n *Node) Forget(ctx context.Context, name string, force bool) error {
 // data for an automatic rebuild. It deletes nothing. It returns nil if there is nothing left to
 // do, ErrBusy if it has to be called again, and ErrBlocked if members are unavailable, because
 // they may have newer data. With force it continues without them.
-func (n *Node) Recover(ctx context.Context, force bool) error { return n.recovery.Recover(ctx, force) }
+func (n *Node) Recover(ctx context.Context, force bool) error {
+	if err := n.recovery.Recover(ctx, force); err != nil {
+		return err
+	}
+	if err := n.announceRecovery(ctx); err != nil { // Full stores must not make the recovery fail.
+		n.logger.Warn("cannot record the recovery for backups: take a backup before you replace a disk", "error", err)
+	}
+	return nil
+}
 
 // Handoff returns a function that prepares the reopened store for the node that succeeds this
 // one. cause is what Run returned: ErrLostStore, ErrSetBack, ErrForsaken or ErrResume. The

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/changes"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/bulk"
 	"github.com/thunderdb/thunderdb/node/replica"
 )
 
@@ -86,9 +86,9 @@ func (s WatchSubstrate) History() (cluster string, inCursors bool) {
 // Evicts reports whether the node has an eviction policy.
 func (s WatchSubstrate) Evicts() bool { return s.eviction.Cache != nil }
 
-// LastBackdated returns about when a load last kept old versions, in Unix milliseconds, or 0.
+// LastBackdated returns about when a load last kept old versions or a recovery ended, in Unix milliseconds, or 0.
 func (s WatchSubstrate) LastBackdated(ctx context.Context) (int64, error) {
-	reply := s.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: bulk.BackdatedKey()}}, nil)
+	reply := s.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: changes.BackdatedKey()}}, nil)
 	if errors.Is(reply.Err, kv.ErrNotFound) {
 		return 0, nil
 	}

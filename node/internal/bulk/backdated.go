@@ -1,19 +1,17 @@
 package bulk
 
 import (
+	"context"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/changes"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A load that keeps old versions is invisible to listings of changes. So it first writes an internal
-// key, whose version tells watches that they cannot catch up by such a listing.
-
-// BackdatedKey returns that key.
-func BackdatedKey() []byte { return namespace.Internal.Key([]byte("watch/backdated")) }
+// A load that keeps old versions is invisible to listings of changes. So it writes [changes.BackdatedKey] before
+// its records, and again after them for a backup that has begun meanwhile.
 
 // announcement is a load's last attempt to write the key.
 type announcement struct {
@@ -28,8 +26,22 @@ func (l *Load) mayBackdate(v kv.Version) bool {
 		return true
 	}
 	if b := &l.announcement; time.Since(b.at) >= skew.AnnounceEvery {
-		b.stored = l.loader.writer.DoAll(l.ctx, []kv.Op{{Verb: kv.Put, Entry: kv.Entry{Key: BackdatedKey()}}})[0].Err == nil
+		b.stored = l.announce(l.ctx)
 		b.floor, b.at = max(b.floor, l.loader.writer.PromiseFloor(l.ctx)), time.Now()
 	}
 	return l.announcement.stored && v.Time >= l.announcement.floor
+}
+
+// announceEnd follows the last record, even if the load was cancelled.
+func (l *Load) announceEnd() {
+	if l.announcement.at.IsZero() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(l.ctx), l.loader.self.Timeout)
+	defer cancel()
+	l.announce(ctx)
+}
+
+func (l *Load) announce(ctx context.Context) (stored bool) {
+	return l.loader.writer.DoAll(ctx, []kv.Op{{Verb: kv.Put, Entry: kv.Entry{Key: changes.BackdatedKey()}}})[0].Err == nil
 }

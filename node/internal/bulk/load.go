@@ -204,6 +204,7 @@ func (l *Load) Close() error {
 	l.mu.Unlock()
 	l.stop() // not earlier, or slow last windows would look like a pause
 	l.workers.Wait()
+	l.announceEnd()
 	l.loader.windows.Release(l.sizes.windows)
 	l.sizes.windows = 0
 	if err := l.ctx.Err(); err != nil {

@@ -1,0 +1,57 @@
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/vocab/receipt"
+)
+
+// A backup leaves a receipt in the cluster for the files that it has. An export builds on those files only if the
+// cluster still has that receipt; see package lineage.
+
+// receiptID identifies the backup with its present files. It is derived, because a manifest admits no new member.
+func (b *Backup) receiptID() uint64 {
+	sum := sha256.New()
+	fmt.Fprintln(sum, b.Began.UnixMilli(), b.After)
+	for _, f := range b.Files {
+		fmt.Fprintln(sum, f.SHA256)
+	}
+	return binary.BigEndian.Uint64(sum.Sum(nil))
+}
+
+// continuing returns the exchange for an export that builds on the files of base, which may be nil.
+func continuing(base *Backup) *receipt.Exchange {
+	if base == nil {
+		return &receipt.Exchange{Request: receipt.Request{Action: receipt.Start}}
+	}
+	return &receipt.Exchange{Request: receipt.Request{Action: receipt.Continue, ID: base.receiptID()}}
+}
+
+// saveReceipt saves the receipt for a backup's files, of which the last came from the export with the ticket.
+func (s *saver) saveReceipt(ctx context.Context, b *Backup, ticket string) error {
+	if ticket == "" { // The node runs 0.7.0 or earlier.
+		return nil
+	}
+	save := receipt.Request{Action: receipt.Save, ID: b.receiptID(), Ticket: ticket}
+	return s.probe(receipt.With(ctx, &receipt.Exchange{Request: save}), b)
+}
+
+// checkBase returns client.ErrSince if no export can build on a backup's files.
+func (s *saver) checkBase(ctx context.Context, base *Backup) error {
+	return s.probe(receipt.With(ctx, continuing(base)), base)
+}
+
+// explainRefusal returns the [Backup.Fallback] for a base that the cluster has refused.
+func (s *saver) explainRefusal(ctx context.Context, base *Backup) string {
+	if errors.Is(s.probe(ctx, base), client.ErrSince) {
+		return "tombstones since the previous one may have been purged (they are kept for up to 4 hours, space permitting), " +
+			"or the cluster was flushed or recovered"
+	}
+	return "the cluster cannot confirm that its data continues from the previous one, " +
+		"as after a return to snapshots, a restore with --keep-versions, or an upgrade from 0.7.0 or earlier"
+}
