@@ -61,27 +61,31 @@ func (n *node) tables() map[string]int64 {
 	return sizes
 }
 
-// damageValue flips a bit of one key's value in each table that has it, because some tables may be obsolete.
+// damageValue flips a bit of one key's value.
 func (n *node) damageValue(keys *acknowledgedKeys) {
 	for _, key := range slices.Sorted(maps.Keys(keys.values)) {
-		damaged := false
-		for path := range n.tables() {
-			data := []byte(read(n.t, path))
-			at := bytes.Index(data, []byte(keys.values[key]))
-			if at < 0 {
-				continue
-			}
-			data[at] ^= 1
-			if err := os.WriteFile(path, data, 0o600); err != nil {
-				n.t.Fatal(err)
-			}
-			damaged = true
-		}
-		if damaged {
+		if n.damageText([]byte(keys.values[key])) {
 			return
 		}
 	}
 	n.t.Fatalf("no table of %s has an uncompressed value", n.name)
+}
+
+// damageText flips a bit of a text in each table that has it, because some tables may be obsolete.
+func (n *node) damageText(text []byte) (damaged bool) {
+	for path := range n.tables() {
+		data := []byte(read(n.t, path))
+		at := bytes.Index(data, text)
+		if at < 0 {
+			continue
+		}
+		data[at] ^= 1
+		if err := os.WriteFile(path, data, 0o600); err != nil {
+			n.t.Fatal(err)
+		}
+		damaged = true
+	}
+	return damaged
 }
 
 // missingKeys fails the test for a wrong value or an error, and returns how many keys are gone.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/tool/bitrot"
 	"github.com/thunderdb/thunderdb/internal/tool/launch"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
@@ -40,7 +39,7 @@ func procedures() []procedure {
 		{name: "stop the whole cluster", run: (*drill).stopAndStart, incremental: true},
 		{name: "stop a memory cluster", prepare: (*drill).useMemory, run: (*drill).stopMemoryCluster},
 		{name: "move from memory to disk", prepare: (*drill).useMemory, run: (*drill).moveToDisk},
-		{name: "upgrade and roll back", prepare: (*drill).useLastRelease, run: (*drill).upgradeAndRollBack},
+		{name: "upgrade and roll back", prepare: (*drill).useLastRelease, run: (*drill).upgradeAndRollBack, warning: problemkind.LevelHeld},
 
 		{name: "recover emptied nodes", run: (*drill).recoverEmptied},
 		{name: "force the removal of lost nodes", run: (*drill).forceRemoval, quick: true},
@@ -189,22 +188,26 @@ func (d *drill) forceRemoval() {
 }
 
 func (d *drill) recoverDamaged() {
+	marker := make([]byte, 64<<10) // It cannot be compressed, so the tables contain it as it is.
+	_, _ = rand.NewChaCha8([32]byte{}).Read(marker)
+	c := d.members[0].redis(0)
+	defer c.Close()
+	doRedis(d.t, c, "SET", clientPrefix+"marker", marker)
 	d.stop(d.members...)
 	d.start(d.members...) // Opening writes the log into tables.
 	d.awaitOK()
 	d.stopTogether()
-	random := rand.New(rand.NewPCG(1, 2))
-	for _, m := range d.members[1:] {
-		if _, err := bitrot.Inflict(m.disk, random, bitrot.Kind{File: bitrot.Table, Fault: bitrot.Cut}); err != nil {
-			d.t.Fatal(err)
+	damaged := 0
+	for _, m := range d.members {
+		m.dir = m.disk
+		if damaged < 2 && m.damageText(marker[1000:1100]) {
+			damaged++
 		}
 	}
 	d.start(d.members...)
 	d.awaitStatus("DOWN", "thunderdb recover")
 	d.open("recover.md", "When too few copies are left")
 	d.typed("thunderdb recover")
-	d.clients.mayLoseSince(time.Time{})
-	d.restoreLostKeys()
 }
 
 // snapshot copies the stores of some nodes at one instant. They may be running.
