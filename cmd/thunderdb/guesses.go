@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -60,10 +61,11 @@ func misplacedFlagAdvice(cmd *cobra.Command, name string) string {
 	var uses []string
 	for _, other := range cmd.Root().Commands() {
 		isCandidate := !cmd.HasParent() || cmd.Name() == "demo" && other.Name() == "serve"
-		if !isCandidate || other.Hidden || other.Flags().Lookup(name) == nil {
+		flag := flagKnownAs(other, name)
+		if !isCandidate || other.Hidden || flag == "" {
 			continue
 		}
-		use := other.CommandPath() + " --" + name
+		use := other.CommandPath() + " --" + flag
 		if other.Name() == "serve" { // Other servers start without a command.
 			return "did you mean " + use + "?"
 		}
@@ -73,6 +75,13 @@ func misplacedFlagAdvice(cmd *cobra.Command, name string) string {
 		return ""
 	}
 	return "did you mean " + english.WordSeries(uses, "or") + "?"
+}
+
+// warnOfSeedVariable reports a THUNDERDB_SEED that holds an address. strayEnv accepts the name, because chaos has --seed.
+func warnOfSeedVariable(cmd *cobra.Command) {
+	if cmd.Flag("join") != nil && strings.Trim(os.Getenv(envPrefix+"SEED"), "-0123456789") != "" {
+		cmd.PrintErrln("thunderdb: ignoring THUNDERDB_SEED; did you mean THUNDERDB_JOIN?")
+	}
 }
 
 // checkSeedsAreNotURLs rejects a URL in --join. It asks the node at the URL for the right address, without

@@ -169,14 +169,22 @@ const suggestFor = "suggest-for"
 
 // meantFlag asks whether the user meant the long flag that has this name or is suggested for it, or
 // gives other advice. It returns "" if there is none.
-func meantFlag(cmd *cobra.Command, name string) (question string) {
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Name == name || slices.Contains(f.Annotations[suggestFor], "--"+name) {
-			question = ": did you mean --" + f.Name + "?"
-		}
-	})
-	if advice := cmp.Or(addressFlagAdvice(cmd, name), misplacedFlagAdvice(cmd, name)); question == "" && advice != "" {
+func meantFlag(cmd *cobra.Command, name string) string {
+	if flag := flagKnownAs(cmd, name); flag != "" {
+		return ": did you mean --" + flag + "?"
+	}
+	if advice := cmp.Or(addressFlagAdvice(cmd, name), misplacedFlagAdvice(cmd, name)); advice != "" {
 		return ": " + advice
 	}
-	return question
+	return ""
+}
+
+// flagKnownAs returns the flag of cmd that has this name or is suggested for it, or "".
+func flagKnownAs(cmd *cobra.Command, name string) (flag string) {
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Name == name || slices.Contains(f.Annotations[suggestFor], "--"+name) {
+			flag = f.Name
+		}
+	})
+	return flag
 }

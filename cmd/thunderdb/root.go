@@ -35,6 +35,7 @@ control characters are shown as escapes; output to a pipe or file is unchanged.
 			for _, name := range strayEnv(cmd.Root(), os.Environ()) {
 				cmd.PrintErrf("thunderdb: ignoring unknown environment variable %s; check its spelling\n", name)
 			}
+			warnOfSeedVariable(cmd)
 			warnOfToken(cmd)
 			return bindEnv(cmd)
 		},
