@@ -55,7 +55,7 @@ func (in *input) inspect(name, format string) error {
 			return err
 		}
 		return looksLike(name, "JSON", "use --format ndjson")
-	case isCSVHeader(string(line)):
+	case ingest.IsTableHeader(string(line)):
 		return looksLike(name, "CSV", "use --format csv")
 	}
 	var read bytes.Buffer
@@ -118,14 +118,4 @@ func (in *input) readJSON(name, format string, head []byte) error {
 
 func looksLike(name, kind, advice string) error {
 	return usageError{fmt.Errorf("%s looks like %s; %s, or pass --format text to import the lines as they are", name, kind, advice)}
-}
-
-// isCSVHeader reports whether a file's first line is certainly that of a table.
-func isCSVHeader(line string) bool {
-	line = strings.Join(strings.Fields(strings.ReplaceAll(strings.ToLower(line), "\t", ";")), "")
-	switch strings.ReplaceAll(line, `"`, "") {
-	case "key,value", "key;value", "value,key", "value;key", "sep=,", "sep=;":
-		return true
-	}
-	return false
 }

@@ -99,6 +99,17 @@ var kinds = []Kind{
 // DetectKind returns the kind of the input, or nil if it is text. If certain is false, it could be either.
 // name is the file's, or "". It consumes no line, and leaves read errors for the next read to report.
 func (l *Lines) DetectKind(name string) (kind *Kind, certain bool) {
+	kind, best := l.detectByLines(name)
+	if best < likely {
+		if table := l.detectTable(); table > best {
+			return &tableKind, table >= likely
+		}
+	}
+	return kind, best >= likely
+}
+
+// detectByLines returns the most likely of kinds, or nil.
+func (l *Lines) detectByLines(name string) (*Kind, verdict) {
 	l.hold()
 	defer l.rewind(l.number)
 	candidates := make([]*evidence, len(kinds))
@@ -122,14 +133,15 @@ func (l *Lines) DetectKind(name string) (kind *Kind, certain bool) {
 	}
 	best := slices.MaxFunc(candidates, func(a, b *evidence) int { return cmp.Compare(a.verdict(), b.verdict()) })
 	if best.verdict() == unlikely {
-		return nil, false
+		return nil, unlikely
 	}
-	return best.kind, best.verdict() >= likely
+	return best.kind, best.verdict()
 }
 
 // Doubt is the warning for input that is read as text although it could be of this kind.
 func (k *Kind) Doubt() string {
-	return "the input could be " + k.Name + ", but is read as text: the first space of each line ends the key"
+	return "the input could be " + k.Name + ", but is read as text: the first space of each line ends the key; if that is wrong, " +
+		k.Advice + "; otherwise --format text or ?verbatim=true silences this warning"
 }
 
 // suggestedBy reports whether a file name has one of the kind's extensions, as in app.yaml or .env.local.

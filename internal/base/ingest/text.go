@@ -24,7 +24,7 @@ const (
 	eitherSeparator
 )
 
-const tableAdvice = "if the input is a tab-separated table, import it as one: name it .tsv, pass --delimiter tab, or send it as text/csv"
+const tableAdvice = "if the input is a tab-separated table, import it as one: name it .tsv, pass --format csv --delimiter tab, or send it as text/csv"
 
 var errNoSeparator = BadLine(errors.New("no space or tab between key and value"))
 

@@ -1,0 +1,138 @@
+package ingest
+
+import (
+	"encoding/csv"
+	"regexp"
+	"strings"
+)
+
+// A table is told from text by its first rows:
+//
+//   - It is refused if all rows are delimited and one is not valid as text, or if most are not. Such a row has
+//     no space, or its key would contain the quote of a field.
+//   - Otherwise, delimited rows are read as text with a warning.
+//   - Delimiters are common in values. They count only if the rows have the same number of them and the first
+//     words are not all typical keys. They never make detection wait for more input.
+
+var tableKind = Kind{Name: "CSV", Advice: "use --format csv (or a .csv name, or the Content-Type text/csv)"}
+
+var (
+	// openField matches a line that ends within a quoted field.
+	openField = regexp.MustCompile(`(^|[,;|])"([^"]|"")*$`)
+	// typicalText matches a line with a key such as user:1 or app.port, or with a value in brackets.
+	typicalText = regexp.MustCompile(`^\S*(\pL([\d:/_]|[.-]\d|\.\pL)| [\[{(])`)
+)
+
+// IsTableHeader reports whether a line names the columns key and value, or declares a delimiter.
+func IsTableHeader(line string) bool {
+	line = strings.Join(strings.Fields(strings.ReplaceAll(strings.ToLower(line), "\t", ";")), "")
+	switch strings.ReplaceAll(line, `"`, "") {
+	case "key,value", "key;value", "value,key", "value;key", "sep=,", "sep=;":
+		return true
+	}
+	return false
+}
+
+// detectTable returns how likely the input is a table. It consumes no line.
+func (l *Lines) detectTable() verdict {
+	rows := l.firstRows()
+	best := unlikely
+	if len(rows) > 0 && IsTableHeader(rows[0]) {
+		best = possible
+	}
+	for _, delimiter := range delimiters {
+		best = max(best, tableVerdict(rows, delimiter))
+	}
+	return best
+}
+
+// firstRows returns a sample without blank lines and comments. The lines of a quoted field are joined.
+func (l *Lines) firstRows() (rows []string) {
+	l.hold()
+	defer l.rewind(l.number)
+	var row strings.Builder
+	quoted := false
+	wait := true
+	for len(rows) < sampleRows && l.held < sampleBytes && (wait || l.Ready()) {
+		piece, ends, err := l.piece()
+		if err != nil || !ends {
+			break
+		}
+		line := sampleText(piece)
+		oddQuotes := strings.Count(line, `"`)%2 == 1
+		switch {
+		case quoted:
+			quoted = !oddQuotes
+		case Blank([]byte(line)), strings.HasPrefix(line, "# "):
+			continue
+		default:
+			quoted = oddQuotes && openField.MatchString(line)
+			wait = strings.ContainsAny(textKey(line), delimiters)
+		}
+		row.WriteString(line)
+		if !quoted {
+			rows = append(rows, row.String())
+			row.Reset()
+		}
+	}
+	if quoted {
+		rows = append(rows, row.String())
+	}
+	return rows
+}
+
+// textKey returns a line up to its first space or tab.
+func textKey(line string) string {
+	if end := strings.IndexAny(line, " \t"); end >= 0 {
+		return line[:end]
+	}
+	return line
+}
+
+// tableVerdict returns how likely the rows are a table with this delimiter.
+func tableVerdict(rows []string, delimiter rune) verdict {
+	var delimited, notText, width int
+	var inKey, inValue bool
+	for _, row := range rows {
+		key := textKey(row)
+		columns := countColumns(row, delimiter)
+		keyIsQuoted := strings.Count(key, `"`)%2 == 1 || delimiter != '\t' && strings.Contains(key, `"`)
+		switch {
+		case columns > 1 && (key == row || keyIsQuoted):
+			notText++
+		case strings.Contains(row, "\t"): // Text has its own warnings about tabs.
+			continue
+		case strings.ContainsRune(key, delimiter):
+			inKey = true
+		case columns > 1 && (width == 0 || width == columns):
+			isSentence := len(rows) == 1 && strings.Contains(row, string(delimiter)+" ")
+			inValue = inValue || !isSentence && !typicalText.MatchString(row)
+		default:
+			continue
+		}
+		delimited++
+		width = columns
+	}
+	switch {
+	case notText > 0 && delimited == len(rows), 2*notText > len(rows):
+		return likely
+	case (notText > 0 || inKey) && 2*delimited > len(rows), inValue && 4*delimited >= 3*len(rows):
+		return possible
+	}
+	return unlikely
+}
+
+// countColumns returns the number of fields in a row, or 0 if its quotes are not those of CSV.
+func countColumns(row string, delimiter rune) int {
+	if !strings.ContainsRune(row, delimiter) {
+		return 1
+	}
+	r := csv.NewReader(strings.NewReader(row))
+	r.Comma = delimiter
+	r.TrimLeadingSpace = true
+	fields, err := r.Read()
+	if err != nil {
+		return 0
+	}
+	return len(fields)
+}

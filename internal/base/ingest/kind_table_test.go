@@ -1,0 +1,74 @@
+package ingest
+
+import (
+	"io"
+	"strings"
+	"testing"
+)
+
+func TestTableIsNotSilentlyReadAsText(t *testing.T) {
+	t.Parallel()
+	for want, inputs := range map[string][]string{
+		"refusal": {
+			`"Ada Lovelace","1815"`,
+			"\ufeff\"Ada Lovelace\"; \"1815\"\r\n",
+			"\"Ada Lovelace\"\t\"1815\"\n",
+			"user:1,\"Lovelace, Ada\"\n",
+			"id,name\n1,Ada Lovelace\n",
+			"# people\nname|born\n\nAda Lovelace|1815\n",
+			"sep=;\nAda Lovelace;1,5\n",
+			"Ada Lovelace,1815\nPlato,-428\n",
+			"1,\"one line\nand another\"\n2,b c\n",
+			"All people\n\"Ada Lovelace\",1815\n\"Alan Kay\",1940\n",
+		},
+		"warning": {
+			"user:1,Ada Lovelace\nuser:2,Alan Turing\n",
+			"user:1, Ada\n",
+			"u1,{\"name\":\"Ada L\"}\n",
+			"Ada Lovelace,1815\n",
+			"Ada Lovelace, London\nAlan Kay, Springfield\n",
+			"2024-01-01 10:00;5\n",
+			"All people\nname,born\nAda Lovelace,1815\n",
+			"All people\nAda Lovelace,1815\nAlan Kay,1940\nAlan Turing,1912\n",
+			"52.5,13.4 Berlin\n48.9,2.4 Paris\n",
+			"Key\tValue\na\t1\n",
+		},
+		"text": {
+			"greeting hello, world\n",
+			"tags a,b\nname Ada\n",
+			"user:1 Lovelace,Ada\nuser:2 Kay,Alan\n",
+			"a [1,2]\nb [3,4]\n",
+			"a {\"x\":1,\"y\":2}\n",
+			"a \"x\",\"y\"\n",
+			"\"a\" 1\n",
+			"Paris,France\t1\nRome,Italy\t2\n",
+			"a 1\nb,2\nc 3\n",
+		},
+	} {
+		for _, input := range inputs {
+			got := "text"
+			switch kind, certain := NewLines(strings.NewReader(input), nil, 1<<20).DetectKind(""); {
+			case certain && kind.Name == "CSV":
+				got = "refusal"
+			case kind != nil && strings.Contains(kind.Doubt(), "--format csv"):
+				got = "warning"
+			case kind != nil:
+				got = kind.Name
+			}
+			if got != want {
+				t.Errorf("%q: got %s, want %s", input, got, want)
+			}
+		}
+	}
+}
+
+func TestDetectionWaitsOnlyAfterADelimiterInAKey(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]bool{"sensor 1,2\n": false, "sensor 1,\"2\n": false, "1,Ada Lovelace\n": true} {
+		rest := strings.NewReader("2,Plato\n")
+		NewLines(io.MultiReader(strings.NewReader(line), rest), nil, 1<<20).DetectKind("")
+		if waited := rest.Len() == 0; waited != want {
+			t.Errorf("%q: waited for the next line: %t", line, waited)
+		}
+	}
+}
