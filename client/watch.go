@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/charset"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
@@ -160,6 +161,7 @@ func readEvents(r *bufio.Reader, emit func(Event) bool) error {
 			if err := json.Unmarshal(value, &e); err != nil {
 				return fmt.Errorf("%w: %w", errBadEvent, err)
 			}
+			e.Elements = charset.FromASCII(e.Elements)
 		case len(line) == 0 && e.Kind != "":
 			if !emit(e) {
 				return nil

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/thunderdb/thunderdb/internal/base/charset"
 	"github.com/thunderdb/thunderdb/internal/engine/watch"
 )
 
@@ -31,5 +32,5 @@ func (s *Server) failEventSource(w http.ResponseWriter, r *http.Request, err err
 		event += "id: " + cursor.String() + "\n"
 	}
 	w.Header().Set("Content-Type", eventStreamType)
-	s.write(w, []byte(event+"data: "+string(data)+"\n\n"))
+	s.write(w, []byte(event+"data: "+string(charset.AppendASCII(nil, data))+"\n\n"))
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/charset"
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
 	"github.com/thunderdb/thunderdb/internal/engine/watch"
 	"github.com/thunderdb/thunderdb/internal/service"
@@ -144,7 +145,7 @@ func (st *eventStream) run(ctx context.Context, r *http.Request) error {
 			return err
 		}
 		problem, failed := json.Marshal(st.server.problem(r, asFailure(err)))
-		_, err = fmt.Fprintf(st, "event: error\ndata: %s\n\n", problem)
+		_, err = fmt.Fprintf(st, "event: error\ndata: %s\n\n", charset.AppendASCII(nil, problem))
 		return errors.Join(failed, err)
 	}
 }

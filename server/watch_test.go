@@ -71,6 +71,8 @@ func TestWatchEvents(t *testing.T) {
 		one("delete w/a deleted")
 		wantReply(t, db, 1, []string{"HSET", "w/h", "f", "v"})
 		all(`put w/h hash{"f":"v"}`)
+		wantReply(t, db, 1, []string{"HSET", "w/ë", "ë", "😀"})
+		all(`put w/ë hash{"ë":"😀"}`)
 	})
 }
 

@@ -4,9 +4,12 @@ import (
 	"bufio"
 	"encoding/base64"
 	"encoding/json"
+	"iter"
 	"slices"
 	"sync"
+	"unicode/utf8"
 
+	"github.com/thunderdb/thunderdb/internal/base/charset"
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
@@ -39,7 +42,8 @@ func (c *Change) encodingBytes() int {
 	return 3 * len(c.Value)
 }
 
-// WriteJSON writes the Document on one line. It is safe for concurrent use.
+// WriteJSON writes the Document on one line of ASCII, because some clients decode an event stream as Latin-1.
+// It is safe for concurrent use.
 func (c *Change) WriteJSON(w *bufio.Writer) error {
 	e := &c.encoding
 	e.once.Do(func() {
@@ -50,20 +54,23 @@ func (c *Change) WriteJSON(w *bufio.Writer) error {
 		return e.err
 	}
 	if !c.isLargeString() {
-		_, err := w.Write(e.json)
-		return err
-	}
-	name, encode := `,"value_b64":"`, base64.StdEncoding.AppendEncode
-	if e.isText {
-		name, encode = `,"value":"`, appendEscaped
+		return writeASCII(w, e.json)
 	}
 	// A bufio.Writer keeps its first error, and returns it from all later writes.
-	_, _ = w.Write(e.json[:len(e.json)-len("}")])
+	_ = writeASCII(w, e.json[:len(e.json)-len("}")])
+	name := `,"value_b64":"`
+	encode := base64.StdEncoding.AppendEncode
+	pieces := slices.Chunk(c.Value, encodePiece)
+	if e.isText {
+		name = `,"value":"`
+		encode = appendEscaped
+		pieces = textPieces(c.Value)
+	}
 	_, _ = w.WriteString(name)
 	var encoded []byte
-	for piece := range slices.Chunk(c.Value, encodePiece) {
+	for piece := range pieces {
 		encoded = encode(encoded[:0], piece)
-		if _, err := w.Write(encoded); err != nil {
+		if err := writeASCII(w, encoded); err != nil {
 			return err
 		}
 	}
@@ -71,7 +78,33 @@ func (c *Change) WriteJSON(w *bufio.Writer) error {
 	return err
 }
 
-// appendEscaped appends text as in a JSON string, without the quotes. The text may end within a character.
+// writeASCII escapes JSON as it writes it, because the result can be three times as large.
+func writeASCII(w *bufio.Writer, doc []byte) error {
+	for piece := range textPieces(doc) {
+		if _, err := w.Write(charset.AppendASCII(w.AvailableBuffer(), piece)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// textPieces divides UTF-8 between characters, into pieces of about encodePiece bytes.
+func textPieces(text []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for rest := text; len(rest) > 0; {
+			end := min(encodePiece, len(rest))
+			for end < len(rest) && !utf8.RuneStart(rest[end]) {
+				end++
+			}
+			if !yield(rest[:end]) {
+				return
+			}
+			rest = rest[end:]
+		}
+	}
+}
+
+// appendEscaped appends text as in a JSON string, without the quotes.
 func appendEscaped(dst, text []byte) []byte {
 	start := len(dst)
 	dst = jsonvalue.AppendText(dst, text)
