@@ -65,6 +65,8 @@ type Node interface {
 type Hub struct {
 	// Memory is charged for the events that wait for watchers. It may be replaced before the first watch.
 	Memory *clientmem.Ledger
+	// NoScan says that the store cannot list its keys. It may be set before the first watch.
+	NoScan bool
 
 	node    Node
 	source  source

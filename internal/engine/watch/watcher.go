@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/changes"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 const (
@@ -40,6 +41,14 @@ type Options struct {
 
 	tap      Tap
 	follower Follower
+}
+
+// needsListing reports whether the watch cannot start without listing its keys.
+func (o *Options) needsListing() bool {
+	if o.tap != nil || o.follower != nil {
+		return false
+	}
+	return o.Prefix && (o.Resume || !o.SkipScan)
 }
 
 // NewOptions validates the options of a client.
@@ -112,6 +121,9 @@ func (h *Hub) Watch(ctx context.Context, opts Options) (*Watcher, error) {
 	}
 	if err := h.node.Enabled(); err != nil {
 		return nil, err
+	}
+	if h.NoScan && opts.needsListing() { // After a first event, clients would take the error for a reason to reconnect.
+		return nil, fmt.Errorf("%w: watch a single key, or only future changes with scan=false in the HTTP API", kv.ErrNoScan)
 	}
 	w := &Watcher{Options: opts, wake: make(chan struct{}, 1), timer: time.NewTimer(Heartbeat), changes: map[string]queued{}}
 	h.mu.Lock()

@@ -3,6 +3,7 @@ package watch
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -196,6 +197,25 @@ func TestBackupHintsShareAPoll(t *testing.T) {
 			r, err := n.hub.source.serve(t.Context(), &request{Node: "other"})
 			if waited := time.Since(began); err != nil || len(r.Hints) != len(step.keys) || waited != step.wait {
 				t.Errorf("%q: %d hints after %v, %v; want all after %v", step.keys, len(r.Hints), waited, err, step.wait)
+			}
+		}
+	})
+}
+
+func TestWatchThatNeedsAnImpossibleListingDoesNotStart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := newSingle(t)
+		n.hub.NoScan = true
+		prefix := Scope{Prefix: true}
+		for opts, want := range map[Options]error{
+			{Scope: prefix}: kv.ErrNoScan,
+			{Scope: prefix, Resume: true, SkipScan: true}: kv.ErrNoScan,
+			{Scope: prefix, SkipScan: true}:               nil,
+			{Scope: Scope{Key: "k"}, Resume: true}:        nil,
+		} {
+			if _, err := n.hub.Watch(t.Context(), opts); !errors.Is(err, want) {
+				t.Errorf("%+v: got %v, want %v", opts, err, want)
 			}
 		}
 	})
