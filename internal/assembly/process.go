@@ -95,6 +95,8 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 	logger := p.cfg.Logger
 	valueLimit := p.valueLimit()
 	watches := watch.New()
+	_, scans := p.store.(kv.Scanner)
+	watches.NoScan = !scans
 	bus := notify.NewBus(logger.Named("notify"))
 	bus.Summaries = summary.Of(p.store)
 	transactions, commands := p.newTransactions(watches, bus, valueLimit)
