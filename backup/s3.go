@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"maps"
 	"net/http"
-	"net/url"
 	"os"
 	"path"
 	"slices"
@@ -26,10 +26,11 @@ import (
 
 // s3 is a bucket as a Target, or what begins with a prefix in it.
 type s3 struct {
-	client *minio.Client
-	bucket string
-	prefix string        // "" or with a slash at its end
-	stall  time.Duration // stallTimeout, except in tests
+	client   *minio.Client
+	endpoint s3Endpoint
+	bucket   string
+	prefix   string        // "" or with a slash at its end
+	stall    time.Duration // stallTimeout, except in tests
 }
 
 // openS3 returns the target that BUCKET/PREFIX names. Where it is, and who asks, comes from the
@@ -39,18 +40,13 @@ func openS3(text string) (Target, error) {
 	if bucket == "" {
 		return nil, errors.New("the target has no bucket: want s3://BUCKET/PREFIX")
 	}
-	endpoint := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com")
-	at, err := url.Parse(endpoint)
-	if err != nil || at.Host == "" || at.Scheme != "http" && at.Scheme != "https" {
-		return nil, fmt.Errorf("AWS_ENDPOINT_URL %q: want a URL such as http://10.0.0.1:9000", endpoint)
-	}
-	transport, err := minio.DefaultTransport(at.Scheme == "https")
+	endpoint, err := s3EndpointFromEnv()
 	if err != nil {
-		return nil, fmt.Errorf("s3://%s: %w", text, err)
+		return nil, err
 	}
-	client, err := minio.New(at.Host, &minio.Options{
-		Transport: progressTransport{transport},
-		Secure:    at.Scheme == "https",
+	client, err := minio.New(endpoint.url.Host, &minio.Options{
+		Transport: progressTransport{endpoint.transport},
+		Secure:    endpoint.secure(),
 		Region:    cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
 		Creds: credentials.NewChainCredentials([]credentials.Provider{
 			&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, &credentials.IAM{},
@@ -62,7 +58,7 @@ func openS3(text string) (Target, error) {
 	if prefix = strings.Trim(prefix, "/"); prefix != "" {
 		prefix += "/"
 	}
-	return &s3{client, bucket, prefix, timelimit.Of(stallTimeout)}, nil
+	return &s3{client, endpoint, bucket, prefix, timelimit.Of(stallTimeout)}, nil
 }
 
 // List implements Target.
@@ -153,15 +149,33 @@ type outageError struct{ error }
 
 func (e outageError) Unwrap() error { return e.error }
 
+// FromS3 lets the command line tell these network and TLS errors from those of a node.
+func (outageError) FromS3() {}
+
+// statusClientClosed is the answer of nginx and MinIO to a request that they consider abandoned.
+const statusClientClosed = 499
+
 func isOutage(err error) bool {
-	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
-		return response.StatusCode >= http.StatusInternalServerError && response.StatusCode != http.StatusInsufficientStorage
+	response, ok := errors.AsType[minio.ErrorResponse](err)
+	if !ok {
+		return !errors.Is(err, fs.ErrNotExist)
 	}
-	return !errors.Is(err, fs.ErrNotExist)
+	switch response.Code { // Their statuses vary, and a failed copy can even have 200.
+	case "SlowDown", "SlowDownRead", "SlowDownWrite", "Throttling", "ThrottlingException", "TooManyRequests", "RequestLimitExceeded", "RequestThrottled",
+		"InternalError", "ServiceUnavailable", "OperationAborted", "ConditionalRequestConflict",
+		"RequestError", "RequestTimeout", "RequestTimeTooSkewed", "IncompleteBody", "BadDigest",
+		"ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired":
+		return true
+	}
+	switch response.StatusCode {
+	case http.StatusRequestTimeout, http.StatusTooManyRequests, statusClientClosed:
+		return true
+	}
+	return response.StatusCode >= http.StatusInternalServerError && response.StatusCode != http.StatusInsufficientStorage
 }
 
-// s3Attempts is how often an operation is tried if it stalls or its connection breaks. The S3
-// client already retries error responses that are temporary.
+// s3Attempts is how often an operation is tried during an outage. Within each attempt, the S3 client
+// retries most temporary errors for a few seconds.
 const s3Attempts = 3
 
 // do runs an idempotent operation on the named object, with a stall timeout and retries.
@@ -170,12 +184,13 @@ func (s *s3) do(ctx context.Context, name string, op func(context.Context) error
 		if err = withStallTimeout(ctx, s.stall, op); err == nil {
 			return nil
 		}
-		if _, refused := errors.AsType[minio.ErrorResponse](err); refused || errors.Is(err, fs.ErrNotExist) || ctx.Err() != nil {
+		_, badCertificate := errors.AsType[*tls.CertificateVerificationError](err)
+		if !isOutage(err) || badCertificate || ctx.Err() != nil {
 			break
 		}
 	}
 	if isOutage(err) {
 		err = outageError{err}
 	}
-	return fmt.Errorf("s3://%s: %w", path.Join(s.bucket, s.prefix, name), err)
+	return fmt.Errorf("s3://%s: %w", path.Join(s.bucket, s.prefix, name), s.endpoint.explain(err))
 }

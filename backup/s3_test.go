@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -70,6 +71,23 @@ func TestOnlyTemporaryS3ErrorsKeepABackup(t *testing.T) {
 		job := fullBackup{backup: &Backup{Name: "a", target: serveSizes(t, nil, status)}, lastKey: "k"}
 		if err := job.backup.put(t.Context(), "1", nil); err == nil || job.survives(t.Context(), err) != want {
 			t.Errorf("status %d: %v; want the backup kept: %t", status, err, want)
+		}
+	}
+}
+
+func TestTransientS3AnswersAreRetriedAndKeepABackup(t *testing.T) {
+	t.Parallel()
+	for code, status := range map[string]int{
+		"TooManyRequests": 429, "": 408, "ClientDisconnected": 499, "RequestTimeout": 400, "Throttling": 400,
+		"ExpiredToken": 400, "RequestLimitExceeded": 403, "OperationAborted": 409, "InternalError": 200,
+	} {
+		attempts := 0
+		err := (&s3{stall: time.Hour}).do(t.Context(), "a", func(context.Context) error {
+			attempts++
+			return minio.ErrorResponse{StatusCode: status, Code: code}
+		})
+		if _, outage := errors.AsType[outageError](err); !outage || attempts != s3Attempts {
+			t.Errorf("%d %s: %d attempts; taken for an outage: %t", status, code, attempts, outage)
 		}
 	}
 }

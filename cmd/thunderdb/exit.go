@@ -89,7 +89,10 @@ func markFailures(cmd *cobra.Command) {
 
 // advice returns what to do about an error, "" where that is not known.
 func advice(err error) string {
+	var s3 interface{ FromS3() }
 	switch {
+	case errors.As(err, &s3): // The advice below is about nodes.
+		return ""
 	case errors.Is(err, client.ErrUnauthorized):
 		return "pass the token with --token @FILE or THUNDERDB_TOKEN"
 	case oserr.ConnectionRefused(err) && !errors.Is(err, errNoAnswer):

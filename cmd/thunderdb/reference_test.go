@@ -46,9 +46,10 @@ A flag overrides its variable, and an empty variable is ignored. Durations look 
 // otherVariables are read by libraries, the Go runtime and the S3 client.
 var otherVariables = [][2]string{
 	{"AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN AWS_PROFILE AWS_SHARED_CREDENTIALS_FILE", "S3 credentials for [backups](../operate/backup.md)"},
-	{"AWS_REGION AWS_DEFAULT_REGION AWS_ENDPOINT_URL_S3 AWS_ENDPOINT_URL", "S3 region and endpoint"},
+	{"AWS_REGION AWS_DEFAULT_REGION AWS_ENDPOINT_URL_S3 AWS_ENDPOINT_URL", "S3 region and endpoint; a path in the URL is ignored"},
+	{"AWS_CA_BUNDLE", "PEM file with further CA certificates to trust for S3"},
 	{"GOMEMLIMIT GOGC", "override a node's heap limit and garbage collector tuning"},
-	{"HTTP_PROXY HTTPS_PROXY NO_PROXY", "proxy for commands and S3"},
+	{"HTTP_PROXY HTTPS_PROXY NO_PROXY", "proxy for commands and S3; not used between nodes, or by health for a node on the same machine"},
 	{"KUBERNETES_SERVICE_HOST", "set by Kubernetes; used to detect the deployment"},
 	{"NO_COLOR", "disables colored output"},
 	{"NOTIFY_SOCKET", "set by systemd to receive readiness notifications"},

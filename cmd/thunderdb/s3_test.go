@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"crypto/md5"
 	"encoding/base64"
+	"encoding/pem"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,10 +31,17 @@ type fakeS3 struct {
 	asked   int
 }
 
-// scriptS3 starts an S3 server without TLS, for all commands that follow.
-func scriptS3(ts *testscript.TestScript, _ bool, _ []string) {
-	srv := httptest.NewServer(&fakeS3{objects: map[string][]byte{}})
+// scriptS3 starts an S3 server for all commands that follow. Given a file name, it uses TLS and saves its certificate there.
+func scriptS3(ts *testscript.TestScript, _ bool, args []string) {
+	srv := httptest.NewUnstartedServer(&fakeS3{objects: map[string][]byte{}})
 	ts.Defer(srv.Close)
+	if len(args) == 0 {
+		srv.Start()
+	} else {
+		srv.StartTLS()
+		certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw})
+		ts.Check(os.WriteFile(ts.MkAbs(args[0]), certificate, 0o600))
+	}
 	ts.Setenv("AWS_ENDPOINT_URL", srv.URL)
 	ts.Setenv("AWS_ACCESS_KEY_ID", "who")
 	ts.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
@@ -54,7 +63,11 @@ func (f *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case query.Has("list-type"):
 		f.list(w, strings.Trim(name, "/")+"/", query.Get("prefix"))
 	case r.Method == http.MethodPut:
-		data, err := unchunk(r.Body)
+		read := unchunk
+		if r.TLS != nil { // Clients sign chunks only without TLS.
+			read = io.ReadAll
+		}
+		data, err := read(r.Body)
 		if err != nil {
 			s3Refuses(w, http.StatusBadRequest, "IncompleteBody")
 			return
