@@ -1,17 +1,16 @@
 package client
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/nodehttp"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
@@ -118,39 +117,14 @@ func (c *Client) Close() {
 // httpClient returns base, or where it is nil one that suits many small
 // requests to few nodes, so that it does not follow redirects.
 func httpClient(base *http.Client, byTLS *tls.Config) *http.Client {
-	var h http.Client
-	if base != nil {
-		h = *base
-	} else {
-		h.Transport = &http.Transport{
-			Proxy:                 http.ProxyFromEnvironment,
-			DialContext:           dial,
-			TLSClientConfig:       byTLS,
-			TLSHandshakeTimeout:   timelimit.Of(3 * time.Second),
-			MaxIdleConnsPerHost:   256,
-			IdleConnTimeout:       30 * time.Second, // below what a node allows
-			DisableCompression:    true,
-			ForceAttemptHTTP2:     false,    // Import needs HTTP/1.1 full duplex
-			WriteBufferSize:       64 << 10, // a whole chunk of an Import in one piece
-			ReadBufferSize:        16 << 10,
-			ResponseHeaderTimeout: 0, // Timeout covers it, and an Import may be long
-		}
+	if base == nil {
+		base = nodehttp.Client(byTLS, http.ProxyFromEnvironment)
 	}
+	h := *base
 	if h.CheckRedirect == nil {
 		h.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
 	return &h
-}
-
-// dial connects to a node, so that closing the connection drops what it still has to send. Otherwise,
-// if the network is cut, the system goes on trying to send a write that was given up, and the node may
-// carry it out minutes later.
-func dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: timelimit.Of(3 * time.Second)}).DialContext(ctx, network, addr)
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // it fails if the connection has ended
-	}
-	return conn, err
 }
 
 var errAddr = errors.New("expected host:port or a URL such as https://host:port/path")

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/nodehttp"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/tool/added"
@@ -30,6 +31,7 @@ func clientPerAddr(cmd *cobra.Command) (clients []*client.Client, err error) {
 	if err != nil {
 		return nil, err
 	}
+	opts.HTTP = nodehttp.Direct(opts.TLS)
 	for _, addr := range addrs {
 		c, err := opts.New(addr)
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/certs"
+	"github.com/thunderdb/thunderdb/internal/base/nodehttp"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -103,5 +104,6 @@ func connectOwn(s *server.Server, cfg *server.Config) (*client.Client, error) {
 	if opts.TLS != nil {
 		opts.TLS.ServerName = certs.NodeName // wherever it listens
 	}
+	opts.HTTP = nodehttp.Direct(opts.TLS)
 	return opts.New(s.HTTPAddr())
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/nodehttp"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
@@ -103,7 +104,7 @@ func checkSeedsAreNotURLs(ctx context.Context, seeds []string) error {
 
 // gossipAddrAt returns the gossip address of a live member of the cluster at a URL, or "" if it learns none.
 func gossipAddrAt(ctx context.Context, u *url.URL) string {
-	c, err := client.Options{Tries: 1}.New(u.Scheme + "://" + u.Host)
+	c, err := client.Options{Tries: 1, HTTP: nodehttp.Direct(nil)}.New(u.Scheme + "://" + u.Host)
 	if err != nil {
 		return ""
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/nodehttp"
 )
 
 func newRootCommand() *cobra.Command {
@@ -91,6 +92,9 @@ func newClusterClient(cmd *cobra.Command, opts client.Options) (*client.Client, 
 	}
 	if opts, err = withSecrets(cmd, opts); err != nil {
 		return nil, err
+	}
+	if cmd.Name() == "health" { // It runs in the node's environment, whose proxy is meant for S3.
+		opts.HTTP = nodehttp.Client(opts.TLS, nodehttp.ProxyUnlessLocal)
 	}
 	c, err := opts.New(addrs...)
 	if err != nil {

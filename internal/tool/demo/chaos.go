@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"runtime/debug"
 	"strings"
@@ -12,15 +13,18 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/nodehttp"
 	"github.com/thunderdb/thunderdb/internal/tool/chaos"
 	"github.com/thunderdb/thunderdb/server"
 )
 
 // chaosDemo is demo --chaos: nodes that a person hurts, while clients write to them.
 type chaosDemo struct {
-	fleet *fleet
-	load  *chaos.Workload
-	out   *desk
+	direct *http.Client // It connects to the nodes.
+	fleet  *fleet
+	load   *chaos.Workload
+	out    *desk
 }
 
 // The writes of demo --chaos. They leave a small machine time for a person.
@@ -39,7 +43,7 @@ func RunChaos(ctx context.Context, cfg server.Config, nodes int, stdin io.Reader
 	defer os.RemoveAll(dir)
 	out := &desk{in: stdin, out: stdout}
 	cfg.Limits.Memory = min(server.HeapLimit(), debug.SetMemoryLimit(-1)) / int64(nodes+1)
-	d := &chaosDemo{out: out}
+	d := &chaosDemo{out: out, direct: nodehttp.Direct(nil)}
 	if d.fleet, err = newFleet(cfg, nodes, dir, out.say); err != nil {
 		return nil, err
 	}
@@ -50,6 +54,7 @@ func RunChaos(ctx context.Context, cfg server.Config, nodes int, stdin io.Reader
 	}
 	d.load, err = chaos.New(chaos.Config{
 		Addrs: addrs, Prefix: "demo/", Keys: demoKeys, Writers: demoWriters, Rate: demoRate, Seed: rand.Uint64(), Bank: true,
+		Client: client.Options{HTTP: d.direct},
 	})
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/nodehttp"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/tool/bitrot"
 	"github.com/thunderdb/thunderdb/internal/tool/clusterstate"
@@ -187,7 +188,7 @@ func (n *node) cluster(ctx context.Context) (*client.Cluster, error) {
 	if state := n.status(); state != nodeUp {
 		return nil, fmt.Errorf("%s is %s", n.cfg.Name, state)
 	}
-	c, err := client.Options{Timeout: 5 * time.Second}.New(n.cfg.Listen.HTTP)
+	c, err := client.Options{Timeout: 5 * time.Second, HTTP: nodehttp.Direct(nil)}.New(n.cfg.Listen.HTTP)
 	if err != nil {
 		return nil, err
 	}

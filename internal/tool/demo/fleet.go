@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/nodehttp"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/tool/launch"
 	"github.com/thunderdb/thunderdb/server"
@@ -166,7 +167,7 @@ func (f *fleet) launch(n *node) error {
 
 // awaitReady notes when a node that starts, or goes on, is ready.
 func (f *fleet) awaitReady(n *node) {
-	c, err := client.Options{Timeout: time.Second}.New(n.cfg.Listen.HTTP)
+	c, err := client.Options{Timeout: time.Second, HTTP: nodehttp.Direct(nil)}.New(n.cfg.Listen.HTTP)
 	if err != nil {
 		return // its configuration was checked
 	}

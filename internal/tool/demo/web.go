@@ -102,6 +102,7 @@ func (d *chaosDemo) pass(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	proxy := httputil.ReverseProxy{
+		Transport:     d.direct.Transport,
 		FlushInterval: -1, // at once
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host, r.Out.Host = "http", d.fleet.nodes[i].cfg.Listen.HTTP, ""
