@@ -112,7 +112,7 @@ func (f *Follower) finishedImports(ctx context.Context, masters []migrate.Server
 func (t *target) hasKeys(ctx context.Context, db int) (bool, error) {
 	found := errors.New("found a key")
 	err := t.list(ctx, db, func(keys []client.KeyInfo) error {
-		if len(keys) > 0 {
+		if slices.ContainsFunc(keys, func(k client.KeyInfo) bool { return isUserData(db, k) }) {
 			return found
 		}
 		return nil

@@ -112,8 +112,8 @@ func (t *target) eachClientWrite(ctx context.Context, visit func(map[key]time.Ti
 			if err != nil {
 				return err
 			}
-			if k := (key{db, info.RawKey()}); at.After(since) && !k.reserved() {
-				newer[k] = at
+			if at.After(since) && isUserData(db, info) {
+				newer[key{db, info.RawKey()}] = at
 			}
 		}
 		if len(newer) < maxRemembered {

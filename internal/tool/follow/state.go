@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/thunderdb/thunderdb/backup"
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/tool/migrate"
 	"github.com/thunderdb/thunderdb/internal/vocab/importstate"
@@ -34,6 +35,15 @@ const (
 
 func (k key) reserved() bool {
 	return k.db == 0 && (k.name == stateKey || strings.HasPrefix(k.name, manifestPrefix))
+}
+
+// isBackupLease reports whether a key is the lease of scheduled backups, which nodes write and which always expires.
+func (k key) isBackupLease(expires bool) bool { return expires && k == key{0, backup.LeaseKey} }
+
+// isUserData reports whether a listed key was written by a client or copied from the source.
+func isUserData(db int, info client.KeyInfo) bool {
+	k := key{db, info.RawKey()}
+	return !k.reserved() && !k.isBackupLease(info.Expires != nil)
 }
 
 // state holds the fields of stateKey. It is empty if no import is in progress.

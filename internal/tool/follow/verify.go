@@ -157,6 +157,9 @@ func (v *verifier) awaitImport(ctx context.Context) error {
 }
 
 func (v *verifier) observe(pass int, k key, d digest) error {
+	if k.isBackupLease(d.Expires != 0) { // The source may be a ThunderDB cluster too.
+		return nil
+	}
 	b := v.buckets[maphash.String(v.seed, k.name)%uint64(len(v.buckets))]
 	return b.encoder.Encode(observation{pass, k.db, k.name, d})
 }
