@@ -173,7 +173,7 @@ func (i *instance) open(ctx context.Context) error {
 		return err
 	}
 	cfg := i.processConfig()
-	i.process, err = assembly.New(ctx, cfg, i.store, i.pool)
+	i.process, err = assembly.New(ctx, cfg, i.store, i.checkedPool())
 	if failed, ok := errors.AsType[*assembly.StoreError](err); ok {
 		return i.Store.fault(failed.Err, i.setting)
 	}

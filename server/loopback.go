@@ -7,17 +7,23 @@ import (
 )
 
 // checkLoopback returns an error if the node is to join other machines with an address that only
-// this machine can reach. A listener's own advertise setting turns the check off, for tunnels.
+// this machine can reach. If a seed is on this machine, loopbackPool decides later.
 func (c *Config) checkLoopback(at bound, announced announcement, n *network) error {
 	seed, ok := n.onlyRemoteSeed(at.gossip.Port())
-	if !ok {
+	fault, remedy := c.loopbackFault(at, announced, n)
+	if !ok || fault == "" {
 		return nil
 	}
+	return fmt.Errorf("%s, but the seed %s is on another machine, which could not reach this node: %s", fault, seed, remedy)
+}
+
+// loopbackFault says which setting makes the node announce loopback, or returns "". A listener's own advertise setting
+// turns the check off, for tunnels.
+func (c *Config) loopbackFault(at bound, announced announcement, n *network) (fault, remedy string) {
 	peerHost, _, _ := net.SplitHostPort(announced.peer)
 	peerIP, _ := n.resolve(peerHost) // it has just resolved
 	checkGossip := c.Listen.GossipAdvertise == ""
 	checkPeer := c.Listen.PeerAdvertise == ""
-	var fault, remedy string
 	switch {
 	case checkGossip && at.gossip.Addr().IsLoopback() && at.peer.Addr().IsLoopback():
 		fault = fmt.Sprintf("%s %s and %s %s are on loopback", c.setting("Listen.Gossip"), c.Listen.Gossip, c.setting("Listen.Peer"), c.Listen.Peer)
@@ -29,10 +35,8 @@ func (c *Config) checkLoopback(at bound, announced announcement, n *network) err
 	case checkGossip && announced.gossip.Addr().IsLoopback(), checkPeer && peerIP.IsLoopback():
 		fault = fmt.Sprintf("%s %s is a loopback address", c.setting("Listen.Advertise"), c.Listen.Advertise)
 		remedy = "set it to this machine's IP address, or omit it"
-	default:
-		return nil
 	}
-	return fmt.Errorf("%s, but the seed %s is on another machine, which could not reach this node: %s", fault, seed, remedy)
+	return fault, remedy
 }
 
 func (c *Config) boundToLoopback(field, given string, at netip.AddrPort) (fault, remedy string) {

@@ -65,6 +65,9 @@ func (k *Keeper) learn(ctx context.Context, in *Knowledge) error {
 	if in.Lacks {
 		return errLacks
 	}
+	if err := k.checkJoin(ctx, in); err != nil {
+		return err
+	}
 	k.clock.Observe(in.Clock)
 	if err := k.update(ctx, func(h *hardState) error { return h.merge(in) }); err != nil {
 		return err

@@ -36,6 +36,7 @@ func TestRealNetworks(t *testing.T) {
 		{"the first node guesses wrong", firstNodeGuessesWrong},
 		{"host names resolve to loopback", hostNamesOnLoopback},
 		{"the peer port is on loopback", peerPortOnLoopback},
+		{"a node on loopback beside a member", loopbackBesideAMember},
 		{"NAT", behindNAT},
 		{"wrong seeds", wrongSeeds},
 		{"a new host name", newHostName},
@@ -171,6 +172,20 @@ func peerPortOnLoopback(t *testing.T) {
 	h3.await("THUNDERDB_TOKEN="+token+" thunderdb status", func(out string) bool {
 		return strings.HasPrefix(out, "OK") && strings.Count(out, " alive ") == 3
 	})
+}
+
+func loopbackBesideAMember(t *testing.T) {
+	s := formedSite(t)
+	beside := *s.hosts[0]
+	loopback := []string{"--http", "127.0.0.1:9080", "--gossip", "127.0.0.1:9946", "--peer", "127.0.0.1:9947"}
+	for _, seeds := range []string{allSeeds, "127.0.0.1"} {
+		beside.serve(append(loopback, "--name", "test", "--join", seeds)...)
+		beside.awaitFailure("are on loopback, but the member h2 at 10.77.0.2:7946 is on another machine", "unset --join", "another --name")
+		s.awaitOK()
+	}
+	beside.serve(append(loopback, "--name", "separate")...)
+	beside.awaitText("thunderdb status --addr 127.0.0.1:9080", "OK", "separate")
+	s.awaitOK()
 }
 
 func addressChanges(t *testing.T) {

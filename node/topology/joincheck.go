@@ -1,0 +1,43 @@
+package topology
+
+import (
+	"context"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// joinChecker is a Pool that can tell if this node is unfit for a cluster.
+type joinChecker interface {
+	// CheckJoin returns why the node must not join these members, or the error of ctx. It is called concurrently.
+	CheckJoin(ctx context.Context, members []ring.Member) error
+}
+
+// checkJoin stops a node that is unfit for the ring that it is told of, unless it has been admitted already. Members
+// admit a node only after it has accepted their ring, so this also protects those of earlier releases.
+func (k *Keeper) checkJoin(ctx context.Context, in *Knowledge) error {
+	checker, checks := k.pool.(joinChecker)
+	known := k.hardState()
+	if !checks || known.wasMember() {
+		return nil
+	}
+	records := in.Records
+	if len(records) == 0 {
+		records = known.Records
+	}
+	if len(records) == 0 {
+		return nil
+	}
+	members := records[len(records)-1].Members
+	if slices.ContainsFunc(members, func(m ring.Member) bool { return m.Storage == k.cfg.Storage }) {
+		return nil
+	}
+	err := checker.CheckJoin(ctx, members)
+	if err != nil && ctx.Err() == nil {
+		select {
+		case k.fatal <- err:
+		default:
+		}
+	}
+	return err
+}
