@@ -87,7 +87,7 @@ const (
 	// Overwrite stores all values as new writes.
 	Overwrite
 	// KeepVersions is Missing, but values keep their versions: see [client.KeepVersions]. The next
-	// backup of the cluster has to be a whole one.
+	// backup of the cluster is then a full one.
 	KeepVersions
 )
 

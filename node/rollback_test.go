@@ -107,6 +107,23 @@ func TestRecoveryKeepsFlushesAndEndsIncrementalExports(t *testing.T) {
 	c.noError(err)
 }
 
+func TestOnlyARealRecoveryIsAnnounced(t *testing.T) {
+	t.Parallel()
+	c := newReplicated(t, 3, 3)
+	c.awaitSupportedLevel()
+	n := c.node("n1")
+	for _, recovered := range []bool{false, true} {
+		if recovered {
+			c.noError(n.replica.MarkRecovered(t.Context()))
+		}
+		c.await(func() bool { return n.Recover(t.Context(), false) == nil })
+		at, err := WatchSubstrate{n}.LastBackdated(t.Context())
+		if err != nil || (at != 0) != recovered {
+			t.Errorf("recovered: %t, but announced at %d: %v", recovered, at, err)
+		}
+	}
+}
+
 func TestRecoveryRecordsOfNewerFormatAreRejected(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"quarantine", "seeds", "recovered"} {
