@@ -2,6 +2,7 @@ package redisapi
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // eviction returns maxmemory_policy and evicted_keys.
@@ -102,7 +104,11 @@ func configSet(c *conn, args [][]byte) error {
 		changes[target] = n
 	}
 	if events != nil {
-		if err := c.s.notifier.set(c.ctx, *events); err != nil {
+		err := c.s.notifier.set(c.ctx, *events)
+		if errors.Is(err, node.ErrNotReady) {
+			return command.Rejection(err)
+		}
+		if err != nil {
 			return resp.Error(fmt.Sprintf("ERR CONFIG SET failed: '%s': %v", notifySetting, err))
 		}
 	}

@@ -2,6 +2,7 @@ package redisapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,7 +63,7 @@ func (n *notifier) setting(ctx context.Context) notify.Flags {
 // set stores the flags for all nodes.
 func (n *notifier) set(ctx context.Context, flags notify.Flags) error {
 	if n.hub == nil {
-		return errors.New("this node does not serve watches")
+		return cmp.Or(n.s.node.Serves(), errors.New("this node does not serve watches"))
 	}
 	if err := n.s.service.CheckFeature(feature.Watch, notifySetting); err != nil {
 		return err

@@ -72,9 +72,12 @@ func TestWhileOpening(t *testing.T) {
 		}
 		theirs := redistest.NewClient(&redis.Options{Addr: listeners[1].Addr().String()})
 		defer theirs.Close()
-		for _, got := range []error{theirs.Ping(t.Context()).Err(), theirs.Get(t.Context(), "k").Err(), theirs.Incr(t.Context(), "k").Err()} {
-			if got == nil || !strings.HasPrefix(got.Error(), "LOADING ") {
-				t.Errorf("a Redis client is answered %v", got)
+		for _, args := range [][]any{
+			{"ping"}, {"get", "k"}, {"incr", "k"}, {"geoadd", "g", 1, 1, "a"}, {"hexpire", "h", 5, "fields", 1, "a"},
+			{"config", "set", "notify-keyspace-events", "KEA"},
+		} {
+			if got := theirs.Do(t.Context(), args...).Err(); got == nil || !strings.HasPrefix(got.Error(), "LOADING ") {
+				t.Errorf("%v is answered %v", args, got)
 			}
 		}
 		return nil

@@ -6,6 +6,7 @@ import (
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -68,6 +69,9 @@ func (u unavailable) Name() string           { return u.name }
 func (u unavailable) HTTPAddr(string) string { return "" }
 
 func (u unavailable) Load(context.Context, func(node.Failure)) httpapi.Load { return noLoad{u.err} }
+
+// CheckFeature fails because the cluster's feature level is unknown. Clients must not be told that it is too low.
+func (u unavailable) CheckFeature(feature.Level, string) error { return u.err }
 
 // Engines has a transaction layer that is not ready. Without one, clients would be told that the cluster
 // does not support transactions, and would not try another node.
