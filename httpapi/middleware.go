@@ -25,7 +25,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	defer s.finish(to, r, now)
 	conn.AddHeader(w, s.head)
-	if conn.Age(now) > s.timeouts.Age {
+	if conn.Age(now) > s.timeouts.Age || s.stopping.Err() != nil {
 		w.Header()["Connection"] = []string{"close"}
 	}
 	err := s.serve(to, r)

@@ -58,8 +58,8 @@ type Server struct {
 	conns    connlimit.Conns
 	memory   *clientmem.Memory
 
-	stopping    context.Context // done once the server drains
-	stopWatches context.CancelFunc
+	stopping   context.Context // done once the server drains
+	beginDrain context.CancelFunc
 }
 
 // New returns a server of n. It registers its metrics with registry, which is for one
@@ -74,7 +74,7 @@ func New(cfg Config, n Node, logger hclog.Logger, registry *prometheus.Registry)
 		node: n, name: n.Name(), accepts: cfg.Accepts, clients: (*auth.Clients)(cfg.Clients), known: cfg.KnownHost, logger: logger,
 		demands: demands(), console: console.Handler(), memory: clientmem.New(cfg.Memory, cfg.Timeouts.Request),
 	}
-	s.stopping, s.stopWatches = context.WithCancel(context.Background())
+	s.stopping, s.beginDrain = context.WithCancel(context.Background())
 	s.service = service.New(service.Config{
 		Limits: service.Limits{
 			Key: s.limits.Key, Value: s.limits.Value, Keys: s.limits.BatchOps,
@@ -101,6 +101,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	defer stop()
 	var connections sync.WaitGroup // their goroutines, which run the handlers, and relieve
 	server := s.httpServer(requests, &connections)
+	l = &onceClosed{Listener: l, close: sync.OnceValue(l.Close)}
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(s.listener(l)) }()
 	connections.Go(func() {
@@ -111,15 +112,23 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	case err = <-served:
 		err = fmt.Errorf("serve http: %w", errors.Join(err, server.Close()))
 	case <-ctx.Done():
-		err = s.drain(ctx, server)
-		if shut := <-served; !errors.Is(shut, http.ErrServerClosed) {
-			err = errors.Join(err, shut)
-		}
+		// The listener closes first, or a client that is told to reconnect could end up in its backlog.
+		err = l.Close()
+		<-served
+		err = errors.Join(err, s.drain(ctx, server))
 	}
 	stop()
 	connections.Wait()
 	return err
 }
+
+// onceClosed is a listener that both Serve and net/http may close.
+type onceClosed struct {
+	net.Listener
+	close func() error
+}
+
+func (l *onceClosed) Close() error { return l.close() }
 
 // listener returns l as httpServer needs it.
 func (s *Server) listener(l net.Listener) net.Listener {
@@ -154,11 +163,13 @@ func (s *Server) httpServer(ctx context.Context, connections *sync.WaitGroup) *h
 	}
 }
 
-// drain stops a server in an orderly way.
+// drain stops a server gracefully. Each busy connection gets one more response, with Connection: close.
+// Shutdown alone would drop the requests that are on their way.
 func (s *Server) drain(ctx context.Context, server *http.Server) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeouts.Drain)
 	defer cancel()
-	s.stopWatches()
+	s.beginDrain()
+	s.conns.AwaitQuiet(ctx, func(c net.Conn, t time.Time) bool { return c.(*httpconn.Conn).ActiveSince(t) })
 	s.conns.CloseUnused(func(c net.Conn) bool { return c.(*httpconn.Conn).Unused() })
 	err := server.Shutdown(ctx)
 	if err == nil {

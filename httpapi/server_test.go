@@ -328,6 +328,33 @@ func TestDrain(t *testing.T) {
 	}
 }
 
+func TestDrainAnswersBusyKeepAliveConnections(t *testing.T) {
+	t.Parallel()
+	f := newFake(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := f.serve(t, Config{})
+		l := &connListener{conns: make(chan net.Conn), closed: make(chan struct{})}
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		served := make(chan error, 1)
+		go func() { served <- s.Serve(ctx, l) }()
+		server, client := net.Pipe()
+		l.conns <- addressed{server, 1}
+		for _, last := range []bool{false, true} {
+			_, _ = io.WriteString(client, "GET /livez HTTP/1.1\r\nHost: n\r\n\r\n")
+			resp, err := http.ReadResponse(bufio.NewReader(client), nil)
+			if err != nil || resp.Close != last {
+				t.Fatalf("got %+v, %v; want Connection: close to be %v", resp, err, last)
+			}
+			stop()
+			time.Sleep(300 * time.Millisecond)
+		}
+		if err := <-served; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // A client that never ends what it sends does not make the end of a server a failure, but
 // for a load, of which a part is stored.
 func TestDrainWithUnfinishedBody(t *testing.T) {

@@ -58,7 +58,11 @@ func (c *conn) catchUp() bool {
 		c.overflow.active = c.inputWaits()
 	}
 	x.drained = true
-	c.out.Flush()
+	if c.hasLastReplies() {
+		c.sendLastReplies()
+	} else {
+		c.out.Flush()
+	}
 	x.drained = false
 	if x.received != received || c.overflow.discarded > 0 {
 		return false

@@ -119,6 +119,8 @@ type Server struct {
 	shardMap    *shardmap.Tracker // nil without cluster ports
 	stats       stats
 
+	draining atomic.Bool // see drain.go
+
 	conns  connlimit.Conns
 	byID   sync.Map // of *conn
 	idBase int64
@@ -169,8 +171,8 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	return s
 }
 
-// Serve answers the connections of l until ctx ends. Then it closes l, answers what it has read
-// by then, for Config.Drain at most, and closes the connections. It returns when all are closed.
+// Serve answers the connections of l until ctx ends. Then it closes l, answers the commands of busy
+// connections, for Config.Drain at most, and closes the connections. It returns when all are closed.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	return s.ServeWithSentinel(ctx, l, nil)
 }
@@ -210,16 +212,13 @@ func (s *Server) ServeAll(ctx context.Context, l Listeners) error {
 		beside.Go(func() { s.shardMap.Run(commands) })
 	}
 	err := s.acceptAll(ctx, commands, byPort, &connections)
-	for c := range s.conns.All() {
-		c.(*conn).finish()
-		c.(*conn).stopWaiting(errHangUp)
-	}
 	late := time.AfterFunc(s.cfg.Drain, func() {
 		stop()
 		for c := range s.conns.All() {
 			c.(*conn).Cut()
 		}
 	})
+	s.drain(commands)
 	connections.Wait()
 	s.tracker.Wait()
 	late.Stop()

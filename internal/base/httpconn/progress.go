@@ -47,6 +47,12 @@ func (c *Conn) WaitsSince() (nanoseconds int64, waits bool) {
 	return c.stillSince(), c.reads.Load() > 0 || c.writes.Load() > 0 || c.queued.Load()
 }
 
+// ActiveSince reports whether a request is waiting or being served, or the client has made progress after t.
+func (c *Conn) ActiveSince(t time.Time) bool {
+	since, waits := c.WaitsSince()
+	return !waits || since > t.UnixNano() || socket.Unread(c.Conn) > 0
+}
+
 // Unused reports whether no request has come yet.
 func (c *Conn) Unused() bool { return !c.used.Load() }
 
