@@ -11,6 +11,7 @@ import (
 
 // A store that starts at a new address rejoins its cluster, because machines and pods change addresses. A copy of a
 // store does the same, and cannot be told apart while the original is stopped. So the pool reports every such move.
+// Package links decides whether that is a warning.
 
 // moveNotice is how long a move is reported.
 const moveNotice = time.Hour
@@ -53,8 +54,8 @@ func (p *Pool) noteMove(former netip.AddrPort) {
 		move.From = former.Addr().String()
 	}
 	p.move.Store(&recordedMove{Move: move, at: time.Now(), cluster: own.Cluster})
-	p.log.Warn("this node's store has moved to a new address, and rejoins its cluster from there",
-		"name", p.cfg.Name, "old_addr", move.From, "addr", move.To, "cluster", own.Cluster, "advice", netdiag.MoveAdvice)
+	p.log.Info("rejoining the cluster from a new address",
+		"name", p.cfg.Name, "old_addr", move.From, "addr", move.To, "cluster", own.Cluster)
 }
 
 // hasMoved reports whether a node runs with the same store as before, but at another address.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/identity"
 )
@@ -38,3 +39,8 @@ func (n *Node) NetworkFaults() (links, foreignSeeds int) {
 // LastTransfer returns when a large value last made progress between this node and another, or the zero
 // time. That shows that the other node is running, even if the transfer delays all other traffic.
 func (n *Node) LastTransfer(name string) time.Time { return n.transport.LastTransfer(name) }
+
+// expectsMove reports whether the node's deployment gives it a new address when it restarts.
+func (n *Node) expectsMove() bool {
+	return n.cfg.Process != nil && remedy.Deployment(n.cfg.Process().Deployment).ChangesAddresses()
+}

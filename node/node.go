@@ -339,7 +339,7 @@ func (n *Node) assemble() {
 		HLC: n.hlc, Now: n.Now, Stalled: n.stall.Stalled, MaxGrace: cfg.TombstoneGrace,
 	}
 	n.links = links.New(links.Config{
-		Pool: n.pool, Logger: n.logger.Named("network"),
+		Pool: n.pool, Logger: n.logger.Named("network"), ExpectsMove: n.expectsMove,
 		Client: peer.ClientConfig{Self: n.identity(), Clock: n.hlc, Dial: cfg.Dial},
 	})
 	n.space = space.New(space.Config{

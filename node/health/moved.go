@@ -11,7 +11,7 @@ import (
 )
 
 // moves returns one warning for all stores that have recently rejoined from a new address. It leaves the state OK,
-// because pods get a new address at every restart.
+// because most moves are intended.
 func (v *View) moves() []Problem {
 	var moved []string
 	for _, name := range slices.Sorted(maps.Keys(v.Stats)) {

@@ -34,6 +34,9 @@ func (d Deployment) RestartsAfterExit(node string) bool {
 	return d == ComposeMachines || d == Kubernetes
 }
 
+// ChangesAddresses reports whether a node normally gets a new IP address when it restarts.
+func (d Deployment) ChangesAddresses() bool { return d == Compose || d == Kubernetes }
+
 // howToStart returns the words that follow "start NODES".
 func (d Deployment) howToStart(nodes []string) string {
 	switch d {

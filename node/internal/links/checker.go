@@ -42,13 +42,16 @@ type Config struct {
 	// Client is how to connect to peers. Its Self names this node.
 	Client peer.ClientConfig
 	Logger hclog.Logger
+	// ExpectsMove reports whether a new address is normal for this node. It is called only after a move.
+	ExpectsMove func() bool
 }
 
 // Checker checks the links from one node to the others. It is safe for concurrent use.
 type Checker struct {
-	cfg    Config
-	name   string
-	logged logthrottle.Throttle
+	cfg        Config
+	name       string
+	logged     logthrottle.Throttle
+	loggedMove sync.Once
 
 	mu       sync.Mutex // guards what follows
 	links    map[string]*link
@@ -151,7 +154,10 @@ func (c *Checker) Contact() (reached bool, answered time.Time) {
 // Report returns what this node has found wrong with the network, or nil if nothing is.
 func (c *Checker) Report() *netdiag.Report {
 	view := c.cfg.Pool.View()
-	report := &netdiag.Report{Faults: c.faults(view, time.Now()), Splits: view.Network().Splits, Move: view.Network().Move}
+	report := &netdiag.Report{Faults: c.faults(view, time.Now()), Splits: view.Network().Splits}
+	if move := view.Network().Move; move != (netdiag.Move{}) && !c.cfg.ExpectsMove() {
+		report.Move = move
+	}
 	report.Faults = report.Faults[:min(len(report.Faults), maxFaults)]
 	report.Mismatches = view.Network().Mismatches
 	self, _ := view.Find(c.name)
@@ -197,6 +203,12 @@ func (c *Checker) log() {
 		if c.logged.Allow(string(d.Kind) + " " + d.Node) {
 			c.cfg.Logger.Warn("network fault", "reason", d.What, "advice", d.Do)
 		}
+	}
+	if move := report.Move; move != (netdiag.Move{}) {
+		c.loggedMove.Do(func() {
+			c.cfg.Logger.Warn("this node's store has moved to a new address, and rejoins its cluster from there",
+				"name", c.name, "old_addr", move.From, "addr", move.To, "advice", netdiag.MoveAdvice)
+		})
 	}
 	for _, seed := range report.OtherClusters() {
 		if c.logged.Allow("cluster " + seed.Cluster) {
