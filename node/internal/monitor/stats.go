@@ -59,9 +59,10 @@ type Monitor struct {
 	timers      stallTimers
 	tasks       taskState
 
-	rounds singleflight.Group // Concurrent calls of All share a round.
-	asked  time.Time          // Only a round uses asked and byNode.
-	byNode map[string]health.Stats
+	rounds  singleflight.Group // Concurrent calls of All share a round.
+	asked   time.Time          // Only a round uses asked, askedIn and byNode.
+	askedIn situation
+	byNode  map[string]health.Stats
 
 	mu       sync.Mutex      // guards progress
 	progress health.Progress // the last that was reported
@@ -192,7 +193,8 @@ func (m *Monitor) All(ctx context.Context) map[string]health.Stats {
 }
 
 func (m *Monitor) askAll(ctx context.Context) map[string]health.Stats {
-	if m.byNode != nil && time.Since(m.asked) < statsAge && !m.hasLostReporter() {
+	current := m.situation()
+	if m.byNode != nil && time.Since(m.asked) < statsAge && current.equal(m.askedIn) {
 		return m.byNode
 	}
 	// The result is cached for other callers, so this one cannot cancel it.
@@ -216,16 +218,36 @@ func (m *Monitor) askAll(ctx context.Context) map[string]health.Stats {
 			all[name] = st
 		}
 	}
-	m.asked, m.byNode = time.Now(), all
+	m.asked = time.Now()
+	m.askedIn = current
+	m.byNode = all
 	return all
 }
 
-// hasLostReporter reports whether a node has gone down since the cached round. If it has left, only newer reports say so.
-func (m *Monitor) hasLostReporter() bool {
-	return slices.ContainsFunc(m.Self.Pool.View().Nodes(), func(n membership.Node) bool {
-		_, reported := m.byNode[n.Name]
-		return reported && n.Status == membership.Down
-	})
+// situation is what cached reports depend on. Outdated ones would show a node that has just come up as
+// silent, one that has left as down, and one that has just joined as not serving.
+type situation struct {
+	running []uint64 // It holds the boots of the nodes that are not down.
+	ring    uint64
+	serves  bool
+}
+
+func (s situation) equal(o situation) bool {
+	return slices.Equal(s.running, o.running) && s.ring == o.ring && s.serves == o.serves
+}
+
+func (m *Monitor) situation() situation {
+	var current situation
+	if s := m.Self.Keeper.State(); s != nil {
+		current.ring = s.Version()
+		current.serves = m.Self.Idle() == nil
+	}
+	for _, n := range m.Self.Pool.View().Nodes() {
+		if n.Status != membership.Down {
+			current.running = append(current.running, n.Boot)
+		}
+	}
+	return current
 }
 
 // measureClocks returns the clock offsets of the nodes that answer in time, including this one.
