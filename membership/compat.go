@@ -4,8 +4,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-msgpack/v2/codec"
-
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
@@ -32,24 +30,8 @@ func (p *Pool) overhear(theirs *stamp, body []byte) {
 
 // callInState returns a call to self if body is a push/pull that lists it. boot identifies the sender.
 func callInState(body []byte, boot uint64, self knownPeer) (callMessage, bool) {
-	if len(body) == 0 || body[0] != pushPullMsg || checkPushPull(body[1:]) != nil {
-		return callMessage{}, false
-	}
-	decoder := codec.NewDecoderBytes(body[1:], new(codec.MsgpackHandle))
-	var header struct{ Nodes int }
-	if err := decoder.Decode(&header); err != nil {
-		return callMessage{}, false
-	}
 	var message callMessage
-	for range header.Nodes {
-		var state struct { // The fields are memberlist's.
-			Name       string
-			Addr, Meta []byte
-			Port       uint16
-		}
-		if err := decoder.Decode(&state); err != nil {
-			return callMessage{}, false
-		}
+	for _, state := range listedNodes(body) {
 		listed := knownPeer{Name: state.Name, Gossip: hostPort(state.Addr, state.Port)}
 		if listed == self {
 			message.To = listed

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
+	"github.com/hashicorp/memberlist"
 	"golang.org/x/time/rate"
 )
 
@@ -59,10 +60,11 @@ var errOdd = errors.New("malformed gossip message")
 // inspector looks at messages. It is safe for concurrent use.
 type inspector struct {
 	errands *rate.Limiter
+	goodbye func(name string) // is called for a node that has announced its shutdown
 }
 
-func newInspector() *inspector {
-	return &inspector{errands: rate.NewLimiter(maxErrands, maxErrands)}
+func newInspector(goodbye func(name string)) *inspector {
+	return &inspector{errands: rate.NewLimiter(maxErrands, maxErrands), goodbye: goodbye}
 }
 
 // packet returns an error for a packet that memberlist is not to get.
@@ -97,7 +99,10 @@ func (i *inspector) news(body []byte) error {
 		return fmt.Errorf("empty: %w", errOdd)
 	}
 	switch body[0] {
-	case pingMsg, ackMsg, nackMsg, suspectMsg, aliveMsg, deadMsg:
+	case pingMsg, ackMsg, nackMsg, suspectMsg, aliveMsg:
+		return nil
+	case deadMsg:
+		i.goodbyeInNews(body)
 		return nil
 	case indirectPingMsg:
 		if i.errands.Allow() {
@@ -114,6 +119,7 @@ func (i *inspector) message(body []byte) error {
 	case len(body) == 0:
 		return fmt.Errorf("empty: %w", errOdd)
 	case body[0] == pushPullMsg:
+		i.goodbyesInState(body)
 		return checkPushPull(body[1:])
 	case body[0] != pingMsg && body[0] != ackMsg && body[0] != errorMsg:
 		return fmt.Errorf("message of type %d on a stream: %w", body[0], errOdd)
@@ -140,4 +146,31 @@ func checkPushPull(body []byte) error {
 			claims.Nodes, claims.UserStateLen, rest, errOdd)
 	}
 	return nil
+}
+
+// listedNode is a node in a push/pull. The fields are memberlist's.
+type listedNode struct {
+	Name       string
+	Addr, Meta []byte
+	Port       uint16
+	State      memberlist.NodeStateType
+}
+
+// listedNodes returns the nodes of a valid push/pull, and nil for any other message.
+func listedNodes(body []byte) []listedNode {
+	if len(body) == 0 || body[0] != pushPullMsg || checkPushPull(body[1:]) != nil {
+		return nil
+	}
+	decoder := codec.NewDecoderBytes(body[1:], new(codec.MsgpackHandle))
+	var header struct{ Nodes int }
+	if err := decoder.Decode(&header); err != nil {
+		return nil
+	}
+	nodes := make([]listedNode, header.Nodes)
+	for i := range nodes {
+		if err := decoder.Decode(&nodes[i]); err != nil {
+			return nil
+		}
+	}
+	return nodes
 }

@@ -76,7 +76,7 @@ func TestWhatMemberlistDoesNotGet(t *testing.T) {
 		{"compressed behind a checksum", true, []byte{crcMsg, 0, 0, 0, 0, compressMsg}, false},
 		{"nothing", true, nil, false},
 	} {
-		i := newInspector()
+		i := newInspector(func(string) {})
 		look := i.message
 		if c.packet {
 			look = i.packet
@@ -91,7 +91,7 @@ func TestWhatMemberlistDoesNotGet(t *testing.T) {
 // What a stranger asks this node to do for it costs a goroutine each time.
 func TestErrandsAreFew(t *testing.T) {
 	t.Parallel()
-	i := newInspector()
+	i := newInspector(func(string) {})
 	done := 0
 	for range 1000 * maxErrands {
 		if i.packet([]byte{indirectPingMsg, 0}) == nil {
@@ -233,7 +233,7 @@ func FuzzMessages(f *testing.F) {
 	f.Add([]byte("\x07\x01\x00\x02\x00\x00"))
 	f.Add([]byte("\x06\x83\xa5Nodes\x01\xacUserStateLen\x00\xa4Join\xc3" + strings.Repeat("x", minState)))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		i := newInspector()
+		i := newInspector(func(string) {})
 		if err := i.packet(body); err != nil && !errors.Is(err, errOdd) {
 			t.Errorf("packet: %v", err)
 		}

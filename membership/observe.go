@@ -17,6 +17,7 @@ func (p *Pool) observe(nodes []Node, cluster string) netdiag.Gossip {
 	out.NoUDP, out.OneWay = p.table.packetFaults(&p.cfg.Timing)
 	out.Splits = p.splits.current(nodes, time.Now().Add(-p.cfg.Timing.Dead))
 	out.Move = p.recentMove(cluster, time.Now())
+	out.Starting = p.isStarting()
 	relevant := map[string]bool{}
 	present := map[string]bool{}
 	for _, n := range nodes {

@@ -36,6 +36,7 @@ type Pool struct {
 	sightings sightings
 	awaited   *awaitedNodes
 	move      atomic.Pointer[recordedMove] // is nil unless the store has moved
+	began     atomic.Pointer[time.Time]    // is nil until Run
 
 	// These are the state of calls; see call.go.
 	first        firstNodes
@@ -113,6 +114,7 @@ func New(cfg Config) (*Pool, error) {
 		drop:     p.drop,
 		heard:    p.table.hear,
 		received: p.table.receive,
+		goodbye:  p.table.noteGoodbye,
 
 		incompatible: p.sight,
 		called:       p.called,
@@ -190,10 +192,11 @@ func (p *Pool) publish() {
 
 func (p *Pool) publishLocked() {
 	facts := p.self.Load().facts
-	nodes := p.table.snapshot(time.Now(), rules{
+	nodes, stopped := p.table.snapshot(time.Now(), rules{
 		cluster: facts.Cluster,
 		grace:   p.cfg.Timing.Probe - p.cfg.Timing.ProbeTimeout,
 		keep:    p.cfg.Timing.Dead,
+		probe:   p.cfg.Timing.Probe,
 	})
 	p.first.update(nodes, p.table.resolvedSeeds())
 	p.awaited.update(facts.Member, nodes, time.Now())
@@ -207,6 +210,7 @@ func (p *Pool) publishLocked() {
 	next := NewView(nodes, others...).WithSeeds(p.table.found())
 	next.incompatible = p.sightings.current(time.Now(), nodes)
 	next.network = p.observe(nodes, facts.Cluster)
+	next.network.Stopped = stopped
 	next.network.Mismatches = p.mismatches(next.incompatible)
 	next.findings = p.collectFindings(time.Now())
 	p.mirrorEvidence(next)
@@ -222,16 +226,17 @@ func (p *Pool) publishLocked() {
 	}
 }
 
-// logChanges says who came and went. That a member of the ring is down is for somebody to
-// look after, unless it is back soon.
+// logChanges says which nodes came and went. Only the failure of a member is a warning.
 func (p *Pool) logChanges(old, next *View) {
 	for _, n := range next.nodes {
 		switch was, known := old.Find(n.Name); {
 		case n.Name == p.cfg.Name:
-		case n.Status == Down && known && was.Status == Down:
-		case n.Status == Down && n.Member:
+		case next.hasFailed(&n) && !old.hasFailed(&was):
 			p.log.Warn("node down: its replicas are unavailable; restart it, or follow the advice of thunderdb status if it is permanently lost",
 				"node", n.Name, "addr", n.Gossip)
+		case n.Status == Down && was.Status == Down:
+		case slices.Contains(next.network.Stopped, n.Name):
+			p.log.Info("node stopped", "node", n.Name, "addr", n.Gossip)
 		case n.Status == Down:
 			p.log.Info("node down", "node", n.Name, "addr", n.Gossip)
 		case known && hasMoved(&was, &n):
@@ -243,7 +248,8 @@ func (p *Pool) logChanges(old, next *View) {
 		}
 	}
 	for _, n := range old.nodes {
-		if _, known := next.Find(n.Name); !known {
+		// A node without a cluster drops out of the view when this one finds its cluster, and usually follows it.
+		if _, known := next.Find(n.Name); !known && n.Cluster != "" {
 			p.log.Info("node gone", "node", n.Name, "addr", n.Gossip)
 		}
 	}
@@ -257,9 +263,11 @@ func (p *Pool) refuse(cluster, addr string, dialed bool) {
 	}
 	at := caller(addr, dialed)
 	switch {
-	case !p.met.Allow("foreign " + cluster + at):
-	case p.unnamed.pending():
+	case p.seeks() && p.isStarting(), p.unnamed.pending():
 		// The cluster may turn out to be this node's own.
+	case SameCluster(cluster, p.self.Load().facts.Cluster):
+		// The node has joined it since the message arrived.
+	case !p.met.Allow("foreign " + cluster + at):
 	case p.seeks():
 		p.log.Info("ignoring another cluster that expects one of its members at this address",
 			"addr", p.Addr(), "other_cluster", cluster, "other_addr", at)
@@ -311,6 +319,7 @@ func (p *Pool) Run(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
 	}
+	p.began.Store(new(time.Now()))
 	stored := p.recall()
 	p.net.start()
 	ml, err := memberlist.Create(p.memberlistConfig())

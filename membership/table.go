@@ -42,6 +42,8 @@ type record struct {
 	// suspected is when this node or another was last known to suspect it; see refute.go.
 	suspected time.Time
 	packets   packets
+	// goodbye is when the node last announced its shutdown; see restart.go.
+	goodbye time.Time
 }
 
 func newTable() *table {
@@ -188,18 +190,19 @@ type rules struct {
 	cluster string        // nodes of others are left out
 	grace   time.Duration // how old a doubt must be to make a suspect
 	keep    time.Duration // how long a node stays that is down and was not in the ring
+	probe   time.Duration // Timing.Probe
 }
 
 // snapshot returns the nodes with their status, in no order, and drops those
-// for good that are gone or foreign.
-func (t *table) snapshot(now time.Time, by rules) []Node {
+// for good that are gone or foreign. stopped is netdiag.Gossip.Stopped.
+func (t *table) snapshot(now time.Time, by rules) (out []Node, stopped []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.nodes, func(_ string, r *record) bool {
 		gone := !r.up && !t.stays(r) && now.Sub(r.since) > by.keep
 		return gone || !SameCluster(by.cluster, r.node.Cluster)
 	})
-	out := make([]Node, 0, len(t.nodes)+1)
+	out = make([]Node, 0, len(t.nodes)+1)
 	clear(t.byBoot)
 	for _, r := range t.nodes {
 		t.byBoot[r.node.Boot] = r
@@ -214,8 +217,12 @@ func (t *table) snapshot(now time.Time, by rules) []Node {
 			n.Status = n.status()
 		}
 		out = append(out, n)
+		if r.stoppedGracefully(now, by.probe) {
+			stopped = append(stopped, n.Name)
+		}
 	}
-	return out
+	slices.Sort(stopped)
+	return out, stopped
 }
 
 // addresses returns the last gossip addresses of all nodes that are known and not

@@ -61,6 +61,7 @@ type gate struct {
 	drop     func(addr string, dialed bool, why error) // what came from there is not for memberlist
 	heard    func(name string)                         // a sign of life of a node that was dialed by name
 	received func(boot uint64, now time.Time)          // a UDP packet from a node of this cluster
+	goodbye  func(name string)                         // a node has announced its shutdown
 
 	offersItself func() bool // see Pool.offersItself
 
@@ -120,7 +121,7 @@ func listen(cfg *Config, log hclog.Logger, gate gate) (*transport, error) {
 		streams: make(chan net.Conn),
 		closed:  make(chan struct{}),
 
-		inspector: newInspector(),
+		inspector: newInspector(gate.goodbye),
 	}
 	t.ctx, t.hangUp = context.WithCancel(context.Background())
 	t.tcp, t.udp, err = network.Bind(netip.AddrPortFrom(bound, uint16(port)))

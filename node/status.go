@@ -198,7 +198,10 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 
 // outside is Status for a node that has no ring.
 func (n *Node) outside(view *membership.View, held map[string]health.Stats) Status {
-	out := Status{State: health.Down, Foreign: view.Foreign()}
+	out := Status{State: health.Down}
+	if !view.Network().Starting { // Until then, a cluster that has contacted this node is probably its own.
+		out.Foreign = view.Foreign()
+	}
 	v := health.View{Self: n.cfg.Name, Pool: view, Stats: held, Now: time.Now()}
 	var silent []string
 	answered := false

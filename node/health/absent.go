@@ -153,6 +153,9 @@ func (v *View) absences() []Problem {
 
 // outage is that some partitions are not served.
 func (v *View) outage(away []*ring.Member, unserved int) Problem {
+	if v.isConnecting() {
+		return v.connecting()
+	}
 	share := shareOfKeys(unserved, v.State.Ring.Partitions()) + " are unavailable"
 	members := v.State.Ring.Members()
 	there := 0
@@ -182,6 +185,10 @@ func (v *View) outage(away []*ring.Member, unserved int) Problem {
 	}
 	slices.Sort(stopped)
 	stopped = slices.Compact(stopped)
+	if slices.ContainsFunc(lost, v.mayBeRestarting) { // A forced removal would include that member.
+		p.Advice = awaitRestart(remedy.Start(stopped...))
+		return p
+	}
 	start := remedy.Advise("%v. No data is lost if %v, so look for the disks or volumes. If %v, %v is in a network partition: ask another node with --addr.",
 		remedy.Start(stopped...),
 		english.PluralWord(len(stopped), "it returns with its store", "they return with their stores"),
@@ -271,16 +278,22 @@ func (v *View) revive(m *ring.Member, start remedy.Remedy) remedy.Advice {
 		keep := remedy.Advise("%v. Do not remove or replace it before %v has repaired its damaged partitions.", start, damaged.Name)
 		return keep.Then(recoverWithoutSources())
 	}
-	if !v.State.Intact(UpIn(v.Pool)) {
+	// The replacement of a member is automatic if a new node waits for it, so the advice has to mention that.
+	isAwaited := v.Queue != nil && len(v.Queue.New) > 0 && slices.Contains(v.Queue.Down, m.Name) && len(v.rejectedJoins()) == 0
+	intact := v.State.Intact(UpIn(v.Pool))
+	if isAwaited && intact && v.Queue.Why == nil {
+		wait := remedy.Manual(remedy.Wait, "wait")
+		return remedy.Advise("%v, or %v: %v it in %v.", start, wait, replaces(v.Queue.New), inWords(v.Queue.Ends.Sub(v.Now)))
+	}
+	if v.mayBeRestarting(m.Name) {
+		return awaitRestart(start)
+	}
+	if !intact {
 		return remedy.Advise("%v.", start).Then(v.forceAdvice(m.Name))
 	}
 	forget := remedy.Forget(m.Name)
-	if q := v.Queue; q != nil && len(q.New) > 0 && slices.Contains(q.Down, m.Name) && len(v.rejectedJoins()) == 0 {
-		if q.Why == nil {
-			wait := remedy.Manual(remedy.Wait, "wait")
-			return remedy.Advise("%v, or %v: %v it in %v.", start, wait, replaces(q.New), inWords(q.Ends.Sub(v.Now)))
-		}
-		return remedy.Advise("%v, or if it is permanently lost, run %v: %v cannot join until then.", start, forget, list(q.New))
+	if isAwaited {
+		return remedy.Advise("%v, or if it is permanently lost, run %v: %v cannot join until then.", start, forget, list(v.Queue.New))
 	}
 	joining := v.joining()
 	if slices.Contains(joining, m.Name) {

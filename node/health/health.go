@@ -166,10 +166,13 @@ func (v *View) tooFew() []Problem {
 			Kind: problemkind.TooFewMembers, State: Degraded,
 			What: fmt.Sprintf("the cluster %s only %s for a replication factor of %d", verb, english.Plural(members, "member", ""), wanted),
 		}
-		if members+joining >= wanted {
+		if members+joining >= wanted || v.isForming(wanted) {
 			return []Problem{p.endedBy(v.rebalance())}
 		}
 		p.Advice = remedy.Advise("%v. To stay at this size, run %v.", add, remedy.SetReplicas(members))
+		if v.hasRecentShutdown() { // A memory node leaves the ring whenever it restarts.
+			p.Advice = awaitRestart(add)
+		}
 		return []Problem{p}
 	}
 	return []Problem{{

@@ -18,6 +18,10 @@ type Gossip struct {
 	Splits []Split
 	// Move is zero unless this node's store has recently moved.
 	Move Move
+	// Starting says that this node has started so recently that the nodes it has not met may be starting too.
+	Starting bool
+	// Stopped names the nodes that have shut down gracefully, so recently that they may be restarting.
+	Stopped []string
 
 	// The remaining fields are deprecated in favor of bootstrap.Evidence. They exist only for programs that
 	// read them through package membership.
@@ -43,5 +47,6 @@ func (g *Gossip) Equal(o *Gossip) bool {
 	return slices.Equal(g.Seeds, o.Seeds) && slices.Equal(g.NoUDP, o.NoUDP) &&
 		slices.Equal(g.OneWay, o.OneWay) && slices.Equal(g.Failed, o.Failed) && slices.Equal(g.Mismatches, o.Mismatches) &&
 		slices.Equal(g.Splits, o.Splits) && g.Move == o.Move && g.AwaitsCall == o.AwaitsCall && g.Caller == o.Caller &&
+		g.Starting == o.Starting && slices.Equal(g.Stopped, o.Stopped) &&
 		slices.Equal(g.SilentCandidates, o.SilentCandidates) && slices.Equal(g.Unconfirmed, o.Unconfirmed)
 }
