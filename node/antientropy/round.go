@@ -18,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // The policy of the repairer, of which a round is:
@@ -382,7 +383,9 @@ func (r *Repairer) complain(ctx context.Context, message string, err error, fact
 	if ctx.Err() != nil {
 		return // it is the end that makes it fail
 	}
-	if errors.Is(err, kv.ErrFull) || errors.Is(err, damage.ErrPartition) { // The affected node reports it.
+	// The affected node reports a full or damaged store. An unreachable one may only be stopping, and gossip and
+	// the link checks report it otherwise.
+	if errors.Is(err, kv.ErrFull) || errors.Is(err, damage.ErrPartition) || errors.Is(err, peer.ErrUnavailable) {
 		r.logger.Debug(message, append(facts, "error", err)...)
 		return
 	}

@@ -23,6 +23,8 @@ func (d *Directory) CutOff() bool { return d.cutOff.Load() }
 func (d *Directory) setCutOff(cutOff bool) {
 	switch log := loggerOr(d.cfg.Logger); {
 	case d.cutOff.Swap(cutOff) == cutOff:
+	case cutOff && len(d.pool.View().Network().Stopped) > 0: // The whole cluster may be shutting down.
+		log.Info("a majority of the members has stopped or is unreachable")
 	case cutOff:
 		log.Warn("cannot reach the peer ports of a majority of the members")
 	default:

@@ -76,7 +76,9 @@ func (a *Admin) drain(ctx context.Context, request leaveRequest) {
 	if request.ignoreSpace {
 		ctx = topology.IgnoreSpace(ctx)
 	}
-	if err := a.self.Keeper.Leave(ctx); err != nil && ctx.Err() == nil {
+	err := a.self.Keeper.Leave(ctx)
+	stopsLast := errors.Is(err, topology.ErrLastMember) && a.self.Stopping.Load() // The shutdown logs that.
+	if err != nil && ctx.Err() == nil && !stopsLast {
 		a.self.Logger.Warn("cannot leave the cluster; this node remains a member", "error", err)
 	}
 }
