@@ -26,11 +26,17 @@ func TestCompose(t *testing.T) {
 	c := newCompose(t)
 	c.checkImage()
 	c.checkMachines()
+	checkQuiet := watchQuiet(t, c.node(0), c.node(1), c.node(2))
 	c.start()
 	c.awaitHealthy("thunder1", "thunder2", "thunder3")
 	c.checkConsoleLinks()
 
+	stopWhileBusy(t, func() { c.run("restart", "thunder1") }, busyClient{"127.0.0.1:" + c.ports[0], exchangeHTTP})
+	c.awaitAlive(3)
+
 	// All of it goes away but the volumes.
+	c.run("stop")
+	logs := c.run("logs", "thunder1", "thunder2", "thunder3")
 	c.run("down")
 	c.run("up", "-d")
 	c.awaitAlive(3)
@@ -55,6 +61,7 @@ func TestCompose(t *testing.T) {
 			t.Errorf("get %s: %+v", key, r)
 		}
 	}
+	checkQuiet(logs + "\n" + c.run("logs", "thunder1", "thunder2", "thunder3"))
 	c.checkAddedNodesReturn(fourth)
 	c.checkAddedCanFail()
 	c.checkPlainService()
@@ -182,8 +189,11 @@ func (c *compose) checkPlainService() {
 	if r := send(http.MethodGet, c.url(3, "key-1"), ""); r.status != http.StatusUnauthorized {
 		c.t.Errorf("get through thunder4 without the token: %+v", r)
 	}
+	earlier := c.run("logs", "thunder1")
+	checkQuiet := watchQuiet(c.t, c.node(0), c.node(3))
 	c.remove("thunder4")
 	c.awaitAlive(5)
+	checkQuiet(strings.TrimPrefix(c.run("logs", "thunder1"), earlier))
 	c.checkKeys()
 }
 

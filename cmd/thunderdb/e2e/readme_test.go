@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -24,26 +25,48 @@ func TestReadmeCommandsRunAsWritten(t *testing.T) {
 	if first := regexp.MustCompile("(?m)^(```|    ).*\n.*").FindString(page); first != "```sh\ngo run ./cmd/thunderdb demo" {
 		t.Fatalf("the README's first command is %q, want one that needs only Go", first)
 	}
-	term := terminal{t, newNodes(t, 1)[0].ip}
-	started, typed := 0, 0
+	first := newNodes(t, 1)[0]
+	term := terminal{t, first.ip}
+	fourth := &node{t: t, base: "http://" + term.ip + ":8083"}
+	checkQuiet := watchQuiet(t, first, fourth)
+	var started []startedCommand
+	typed := 0
 	for _, block := range fencedBlock.FindAllStringSubmatch(page, -1) {
 		if block[1] == "sh" {
-			term.startNodes(block[2])
-			started++
+			started = append(started, term.startNodes(block[2]))
 		}
 		for _, step := range tour(block[0]) {
 			term.check(step)
 			typed++
 		}
 	}
-	if started < 2 || typed < 3 {
-		t.Errorf("the README starts %d programs and has %d further commands", started, typed)
+	if len(started) < 2 || typed < 3 {
+		t.Fatalf("the README starts %d programs and has %d further commands", len(started), typed)
 	}
 	term.check(step{
 		command: "go run ./cmd/thunderdb status --wait --addr 127.0.0.1:8083",
 		want:    regexp.MustCompile(`(?s)^OK: .*n1 alive 127.0.0.1:8080 .*n2 alive 127.0.0.1:8081 .*n3 alive 127.0.0.1:8082 `),
 	})
-	awaitMembers(t, []*node{{t: t, base: "http://" + term.ip + ":8083"}}, 4)
+	awaitMembers(t, []*node{first, fourth}, 4)
+
+	// The fourth node gets Ctrl-C, starts again, and leaves.
+	stopWhileBusy(t, started[1].interrupt, busyClient{term.ip + ":8083", exchangeHTTP})
+	started = append(started, term.startNodes(started[1].line))
+	awaitMembers(t, []*node{first, fourth}, 4)
+	fourth.succeed("leave")
+	awaitMembers(t, []*node{first}, 3)
+	var logs strings.Builder
+	for _, command := range started {
+		logs.WriteString(read(t, command.log))
+	}
+	checkQuiet(logs.String())
+}
+
+// startedCommand is a command that runs nodes.
+type startedCommand struct {
+	line      string
+	log       string // It is the file with the output.
+	interrupt func() // It presses Ctrl-C, and waits for the exit.
 }
 
 // terminal runs commands in the repository's root, with its own address in place of 127.0.0.1.
@@ -73,7 +96,7 @@ func (term terminal) redisFor(line string) string {
 }
 
 // startNodes runs a command until the test ends, and waits until it reports that its nodes are up.
-func (term terminal) startNodes(line string) {
+func (term terminal) startNodes(line string) startedCommand {
 	t := term.t
 	t.Helper()
 	shell, log := term.command(line), filepath.Join(t.TempDir(), "log")
@@ -83,8 +106,10 @@ func (term terminal) startNodes(line string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		killGroup(shell.Process)
-		shell.Wait()
+		if shell.ProcessState == nil {
+			killGroup(shell.Process)
+			shell.Wait()
+		}
 	})
 	up := regexp.MustCompile(`3 nodes are up| ready: `)
 	await(t, 5*time.Minute, func() error {
@@ -93,6 +118,13 @@ func (term terminal) startNodes(line string) {
 		}
 		return nil
 	})
+	interrupt := func() {
+		if err := signalPID(-shell.Process.Pid, syscall.SIGINT); err != nil {
+			t.Fatal(err)
+		}
+		shell.Wait()
+	}
+	return startedCommand{line: line, log: log, interrupt: interrupt}
 }
 
 // check runs a step and compares its output with the README's.
