@@ -27,12 +27,15 @@ type checkpoint struct {
 	LastKey []byte `json:"last_key"`
 	Resumes int    `json:"resumes"`
 	Stopped bool   `json:"stopped"`
+	// HasReceipt is false in the checkpoints of 0.7.0.
+	HasReceipt bool `json:"has_receipt"`
 
 	folder string
 }
 
 func (j *fullBackup) saveCheckpoint(ctx context.Context, stopped bool) error {
-	text, err := json.Marshal(checkpoint{Manifest: j.backup.Manifest, LastKey: []byte(j.lastKey), Resumes: j.resumes, Stopped: stopped})
+	c := checkpoint{Manifest: j.backup.Manifest, LastKey: []byte(j.lastKey), Resumes: j.resumes, Stopped: stopped, HasReceipt: true}
+	text, err := json.Marshal(c)
 	if err != nil {
 		return err
 	}
@@ -93,6 +96,9 @@ func (s *saver) adopt(ctx context.Context, known []*Backup) *fullBackup {
 		return s.newFullBackup()
 	}
 	earlier := &Backup{Name: c.folder, Manifest: c.Manifest, target: s.to}
+	if !c.HasReceipt {
+		s.vouchFor(ctx, earlier)
+	}
 	if err := s.checkResumable(ctx, earlier); err != nil {
 		if errors.Is(err, errNotResumable) {
 			s.removeStopped(ctx, known)

@@ -41,6 +41,14 @@ func (s *saver) saveReceipt(ctx context.Context, b *Backup, ticket string) error
 	return s.probe(receipt.With(ctx, &receipt.Exchange{Request: save}), b)
 }
 
+// vouchFor saves a receipt for a checkpoint of 0.7.0, so that it resumes under the checks of that release.
+func (s *saver) vouchFor(ctx context.Context, b *Backup) {
+	proof := continuing(nil)
+	if s.probe(receipt.With(ctx, proof), b) == nil {
+		_ = s.saveReceipt(ctx, b, proof.Ticket) // Without it, the backup starts again.
+	}
+}
+
 // checkBase returns client.ErrSince if no export can build on a backup's files.
 func (s *saver) checkBase(ctx context.Context, base *Backup) error {
 	return s.probe(receipt.With(ctx, continuing(base)), base)

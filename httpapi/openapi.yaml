@@ -336,7 +336,7 @@ paths:
           schema: {type: boolean}
         - name: ThunderDB-Error-Marker
           in: header
-          description: 'With the end marker, end an export that loses its snapshot with the line `{"error":PROBLEM}`'
+          description: 'With the end marker, end an export that loses its snapshot or meets an unreadable key with the line `{"error":PROBLEM}`'
           schema: {type: boolean}
         - name: ThunderDB-Receipt
           in: header

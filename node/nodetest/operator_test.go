@@ -302,6 +302,7 @@ var remedies = []struct {
 		o.wipe(a.Nodes()[0])
 		return true
 	}},
+	{remedy.DeleteKeys, (*operator).deleteUnreadable},
 	{remedy.ReduceLoad, func(o *operator, a advice) bool {
 		if a.problem.Kind != problemkind.Overloaded {
 			return false
@@ -346,6 +347,21 @@ func (o *operator) startStopped(names []string) bool {
 		o.start(name)
 	}
 	return len(names) > 0
+}
+
+// deleteUnreadable deletes the damaged keys. Only a loss of data can cause them.
+func (o *operator) deleteUnreadable(a advice) bool {
+	if a.problem.Kind != problemkind.UnreadableKeys || !o.forced {
+		return false
+	}
+	for _, name := range o.c.Live() {
+		if report := o.c.process(name).layer.Unreadable(); report != nil {
+			for _, key := range report.Keys {
+				o.c.Node(name).Do(o.t.Context(), &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: key}}, nil) // Status shows a failure.
+			}
+		}
+	}
+	return true
 }
 
 func (o *operator) addSpace(names []string) bool {
