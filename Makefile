@@ -173,7 +173,8 @@ soak-sizes: servers # large backups, full disks and large requests
 	TEST_SCALE=large $(GOTEST) $(SOAK_LIMIT) ./redisapi ./kv/pebblekv
 
 SOAK_PARALLEL = 1
-soak-releases soak-drill: SOAK_PARALLEL = 3
+soak-releases: SOAK_PARALLEL = 3
+soak-drill: SOAK_PARALLEL = 2
 soak-drill: SOAK_TESTS = DrillAtLength
 soak-damage: SOAK_TESTS = DamagedFilesAtLength
 soak-faults: SOAK_TESTS = Kill|Paused|Hang|RollingRestart|Partition|PacketsLost|CountsExactly

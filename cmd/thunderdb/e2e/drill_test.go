@@ -248,7 +248,7 @@ func (d *drill) checkNextBackup(live dataset, incremental bool) {
 	checkDataset(d.t, "the restored backup", readDataset(d.t, target), live)
 }
 
-var quotedKey = regexp.MustCompile(`"[^"]+"`)
+var quotedKey = regexp.MustCompile(`"[^" ]+"`)
 
 // restoreLostKeys does what the manual says after a loss of data. Each key may then have any of its earlier states.
 func (d *drill) restoreLostKeys() {
@@ -260,7 +260,6 @@ func (d *drill) restoreLostKeys() {
 		if !strings.Contains(out, "damaged and cannot be read") {
 			d.t.Fatalf("the export fails without naming a key: %s", out)
 		}
-		d.t.Log(out)
 		keys := quotedKey.FindAllString(out, -1)
 		d.awaitStatus("DEGRADED", keys[0], "Delete or overwrite")
 		for _, key := range keys {
