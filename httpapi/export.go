@@ -92,9 +92,14 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 		s.logger.Warn("export failed", "error", err)
 		err = validate.Errorf(client.ErrSnapshotLost, "%s", strings.TrimPrefix(err.Error(), txn.ErrSnapshotLost.Error()+": "))
 	}
-	isExplained := errors.Is(err, client.ErrSnapshotLost) || len(x.damaged.Keys) > 0
-	if isExplained && x.begun && marked && r.Header.Get(headerErrorMarker) == "true" {
-		err = json.NewEncoder(x.stream.out).Encode(map[string]client.Problem{"error": s.problem(r, asFailure(err))})
+	isDamaged := len(x.damaged.Keys) > 0
+	isExplained := isDamaged || x.begun && errors.Is(err, client.ErrSnapshotLost)
+	if isExplained && marked && r.Header.Get(headerErrorMarker) == "true" {
+		problem := s.problem(r, asFailure(err))
+		if isDamaged {
+			problem.Title = "the export is incomplete"
+		}
+		err = json.NewEncoder(x.stream.out).Encode(map[string]client.Problem{"error": problem})
 	}
 	if err != nil {
 		return err
