@@ -13,6 +13,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/vocab/changes"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
@@ -185,4 +186,9 @@ func (s *search) awaitStraysOffered() {
 		return nil
 	})
 	s.operator.acted = s.operator.acted.Add(time.Since(began))
+}
+
+// recordsRecovery reports whether an entry is the one by which `recover` ends the chains of backups.
+func (s *search) recordsRecovery(e *kv.Entry) bool {
+	return s.operator.forced && bytes.Equal(e.Key, changes.BackdatedKey())
 }

@@ -257,7 +257,7 @@ func (s *search) awaitEmptyStores() {
 		s.operator.handleExits() // a node that has left keeps its entries, and may exit just after the cluster is OK
 		var errs []error
 		for _, name := range s.Live() {
-			left := slices.DeleteFunc(s.entries(name), func(e kv.Entry) bool { return permanent(&e) || s.mayBeOrphaned(&e) })
+			left := slices.DeleteFunc(s.entries(name), func(e kv.Entry) bool { return permanent(&e) || s.recordsRecovery(&e) || s.mayBeOrphaned(&e) })
 			if len(left) > 0 {
 				e := left[0]
 				errs = append(errs, fmt.Errorf("%s has %d entries, such as %q (%q, version %v, deleted=%t)", name, len(left), e.Key, e.ContentType, e.Version, e.Deleted))
