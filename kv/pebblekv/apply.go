@@ -62,22 +62,24 @@ type work struct {
 	purpose purpose         // of its values
 	caller  context.Context // It says whether the call belongs to a repair.
 
-	places []place
-	locks  []uint32         // the stripes of a piece, sorted
-	key    []byte           // of the database, for the entry at hand
-	header []byte           // its encoding up to the value
-	record []byte           // one of its records in the change index
-	row    [maxRow]byte     // what the cache has of it
-	old    head             // the entry that it replaces
-	before *pebble.Iterator // while reading, once it is needed
-	batch  *pebble.Batch
-	sent   bool      // the batch was, for it was not empty
-	bulk   bool      // see bulkKeys
-	ahead  bool      // the cache has a part of the batch, which is not committed yet
-	began  time.Time // of the batch
-	delta  counts
-	// changed has the change records, which go at the end of batch. A memtable takes keys faster in order.
-	changed pebble.Batch
+	places  []place
+	locks   []uint32         // the stripes of a piece, sorted
+	key     []byte           // of the database, for the entry at hand
+	header  []byte           // its encoding up to the value
+	record  []byte           // one of its records in the change index
+	row     [maxRow]byte     // what the cache has of it
+	old     head             // the entry that it replaces
+	before  *pebble.Iterator // while reading, once it is needed
+	batch   *pebble.Batch
+	sent    bool      // the batch was, for it was not empty
+	bulk    bool      // see bulkKeys
+	loading bool      // see load.go
+	ahead   bool      // the cache has a part of the batch, which is not committed yet
+	began   time.Time // of the batch
+	delta   counts
+	// These have the records of the expiry index, the changes and the lists. They go at the end of batch, because a
+	// memtable takes keys faster in order.
+	expiries, changed, listed pebble.Batch
 	// soonest is the first key that the piece adds to the index of expiries.
 	soonest []byte
 	full    error // the first refusal for want of room
@@ -106,6 +108,7 @@ func (w *work) release() {
 	w.engine, w.entries, w.done, w.purged, w.full, w.unread = nil, nil, nil, nil, nil, nil
 	w.old = head{}
 	w.caller = nil
+	w.loading = false
 	works.Put(w)
 }
 
@@ -324,6 +327,7 @@ func (w *work) stage(partition int, old *head, now *kv.Entry) error {
 	switch {
 	case now == nil:
 		w.cached.remove(old.Key)
+	case w.loading && old == nil: // The preload caches it later.
 	case w.bulk:
 		w.ahead = true
 		w.cached.put(now, nil, &w.row)
@@ -333,7 +337,7 @@ func (w *work) stage(partition int, old *head, now *kv.Entry) error {
 	}
 	w.delta.replace(old, now)
 	w.notify(partition, old, now)
-	added, err := stageExpiry(w.batch, partition, old, now)
+	added, err := stageExpiry(&w.expiries, partition, old, now)
 	if err != nil {
 		return w.mapError("write an expiry", err)
 	}

@@ -61,7 +61,13 @@ func (w *work) unlock() {
 func (w *work) begin(keys int) {
 	w.bulk, w.began = keys >= bulkKeys, time.Now()
 	w.batch, w.delta, w.soonest = w.db.NewBatch(), counts{}, nil
-	w.changed.Reset()
+	for _, records := range w.indexBatches() {
+		records.Reset()
+	}
+}
+
+func (w *work) indexBatches() [3]*pebble.Batch {
+	return [...]*pebble.Batch{&w.expiries, &w.changed, &w.listed}
 }
 
 // closeBatch ends a batch, committed or not, before its keys are unlocked.
@@ -88,8 +94,10 @@ func (w *work) commit(sync bool) error {
 
 // send lets Pebble show the batch, and write it to its log.
 func (w *work) send(sync bool) error {
-	if err := w.batch.Apply(&w.changed, nil); err != nil {
-		return w.mapError("write the change index", err)
+	for _, records := range w.indexBatches() {
+		if err := w.batch.Apply(records, nil); err != nil {
+			return w.mapError("write the indexes", err)
+		}
 	}
 	if w.delta != (counts{}) {
 		if err := w.batch.Merge(countsKey, w.delta.encode(), nil); err != nil {

@@ -48,11 +48,13 @@ type engine struct {
 	backoff    compactionBackoff
 	undeleted  *pathSet
 
-	seed    maphash.Seed
-	stripes []stripe
-	views   atomic.Uint64 // the number of the latest [view]
-	memory  *cacheMemory
-	cached  entryCache
+	seed     maphash.Seed
+	stripes  []stripe
+	views    atomic.Uint64 // the number of the latest [view]
+	memory   *cacheMemory
+	cached   entryCache
+	loads    loadDetector
+	uncached chan struct{} // It signals that a load has left new keys out of the cache.
 	// Pebble holds a large value in a block while it is read, and in a batch while it is written. These
 	// gates bound both. Only largeReads records sizes. A writer enters largeWrites before it locks its keys.
 	largeReads, largeWrites *sizegate.Gate
@@ -181,9 +183,11 @@ func (e *engine) startCache() {
 	e.cached = e.memory.newEntryCache(e.headHashMask)
 	e.limitHeads()
 	e.background.Go(e.keepHeadsLimited)
+	e.uncached = make(chan struct{}, 1)
 	if e.worthPreloading() {
 		e.background.Go(e.preload)
 	}
+	e.background.Go(e.preloadAfterLoads)
 }
 
 // openDB opens the database itself. Pebble panics on some of what it cannot

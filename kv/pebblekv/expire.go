@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"math"
+	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -235,7 +236,9 @@ func (e *engine) sweepKeys(due [][]byte, now int64, sync bool) (int, error) {
 }
 
 func (w *work) sweepEach(due [][]byte, now int64) (swept int, err error) {
-	for _, d := range due {
+	const timeBytes = expiryHeader - partitionSize
+	byKey := func(a, b []byte) int { return bytes.Compare(a[timeBytes:], b[timeBytes:]) }
+	for _, d := range slices.SortedFunc(slices.Values(due), byKey) { // A memtable takes keys faster in order.
 		did, err := w.sweepKey(d, now)
 		if err != nil {
 			return 0, err

@@ -38,6 +38,10 @@ func (s *Store) getCached(key, dst []byte, withValue bool) (kv.Entry, bool) {
 		return kv.Entry{}, false
 	}
 	defer e.users.leave()
+	return e.getCached(key, dst, withValue)
+}
+
+func (e *engine) getCached(key, dst []byte, withValue bool) (kv.Entry, bool) {
 	parts := &e.stripes[e.stripe(key)].parts
 	if !parts.TryAcquire(1) {
 		return kv.Entry{}, false

@@ -81,6 +81,7 @@ func (gs *groups) end(g *group) {
 
 // applyPiece applies the entries at the places, in a group where they are few.
 func (w *work) applyPiece(places []place) error {
+	w.detectLoad(len(places))
 	bytes := int64(0)
 	for _, p := range places {
 		bytes += sizeOf(w.entry(p))

@@ -14,7 +14,7 @@ import (
 //
 //	7                         the floor
 //	7 start                   the limit of a period; see index_periods.go
-//	8 start partition key     a change; its value is the version's time minus start
+//	8 start partition key     a change; its value is at least the version's time minus start
 //	9 partition 0 dead key    a tombstone
 //	9 partition 1 key         a volatile entry
 //
@@ -26,10 +26,14 @@ import (
 //  3. Each entry whose version is at or above the floor has a change record. The floor is raised, earlier in the log,
 //     before an entry is left out or a period is dropped. The clock only chooses when that happens.
 //  4. A record may outlive its entry, so readers look up the entry. That saves a deletion for each overwrite.
+//  5. The time in a change record is rounded up, so that the record also serves the key's next versions.
 const (
 	prefixPeriods = 7
 	prefixChanges = 8
 	prefixLists   = 9
+
+	// changeResolution is the unit of rule 5, about half a minute.
+	changeResolution = 1 << 15
 
 	timeSize   = 8
 	listHeader = 1 + partitionSize + 1
@@ -113,18 +117,32 @@ func (w *work) stageIndex(partition int, old *head, now *kv.Entry) error {
 		return nil
 	}
 	millis := millisOf(now.Version.Time)
-	if was != nil && millisOf(was.Version.Time) == millis { // The record would be the same.
-		return nil
-	}
 	p, err := w.periods.periodOf(millis)
 	if p == nil {
 		return err
 	}
+	if was != nil && w.periods.sharesRecord(p, millisOf(was.Version.Time), millis) {
+		return nil
+	}
 	w.record = appendChangeKey(w.record[:0], p.start, partition, now.Key)
 	keySize := len(w.record)
-	w.record = binary.AppendUvarint(w.record, uint64(millis-p.start))
+	w.record = binary.AppendUvarint(w.record, uint64(recordedTime(millis)-p.start))
 	p.written.Add(int64(len(w.record)))
 	return w.changed.Set(w.record[:keySize], w.record[keySize:], nil)
+}
+
+// recordedTime returns the latest time that the change record of a version serves.
+func recordedTime(millis int64) int64 {
+	return roundDown(millis, changeResolution) + changeResolution - 1
+}
+
+// sharesRecord reports whether the record of a key's earlier version also serves its next one, which is in period p.
+func (t *periodTable) sharesRecord(p *period, earlier, next int64) bool {
+	if earlier == next {
+		return true
+	}
+	hasRecord := earlier >= max(p.start, t.current.Load().floor) && earlier < next
+	return hasRecord && p.rounded && recordedTime(earlier) >= next
 }
 
 func (w *work) stageListed(list entryList, partition int, was, now *kv.Entry) error {
@@ -135,7 +153,7 @@ func (w *work) stageListed(list entryList, partition int, was, now *kv.Entry) er
 	}
 	if leaves {
 		w.record = list.appendRecord(w.record[:0], partition, was)
-		if err := w.batch.Delete(w.record, nil); err != nil {
+		if err := w.listed.Delete(w.record, nil); err != nil {
 			return err
 		}
 	}
@@ -143,7 +161,7 @@ func (w *work) stageListed(list entryList, partition int, was, now *kv.Entry) er
 		return nil
 	}
 	w.record = list.appendRecord(w.record[:0], partition, now)
-	return w.batch.Set(w.record, nil, nil)
+	return w.listed.Set(w.record, nil, nil)
 }
 
 // dropIndexes adds the deletion of a partition's lists to a batch that removes all its entries. Its change records

@@ -48,7 +48,7 @@ func (w *work) backfillPiece(places []place) error {
 	if err := w.stagePiece(places, (*work).backfillKey); err != nil {
 		return err
 	}
-	if err := cmp.Or(w.writable(), w.room.admit(forJoin, int64(w.batch.Len()+w.changed.Len()), w.began)); err != nil {
+	if err := cmp.Or(w.writable(), w.room.admit(forJoin, int64(w.listed.Len()+w.changed.Len()), w.began)); err != nil {
 		return err
 	}
 	return w.commit(false)

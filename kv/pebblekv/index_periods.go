@@ -31,6 +31,8 @@ type period struct {
 	start   int64
 	limit   atomic.Int64 // It only grows.
 	written atomic.Int64 // It counts the bytes of records.
+	// rounded says that this engine has begun the period. An older one may have the exact times of 0.7.0.
+	rounded bool
 }
 
 // coverage says what the index holds. It is replaced as a whole.
@@ -151,7 +153,7 @@ func (t *periodTable) admit(millis int64) error {
 		c.floor = limit
 		return t.saveFloor(&c)
 	}
-	p := &period{start: max(earliest, roundDown(c.floor, periodStep))}
+	p := &period{start: max(earliest, roundDown(c.floor, periodStep)), rounded: true}
 	if at > 0 {
 		p.start = max(p.start, c.periods[at-1].limit.Load())
 	}

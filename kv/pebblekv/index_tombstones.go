@@ -54,7 +54,7 @@ func (s *tombstoneScan) advance(ctx context.Context, e *engine) error {
 			return e.indexError(errBadIndexRecord)
 		}
 		stored = appendEntryKey(stored[:0], s.partition, position[timeSize:])
-		err := e.withEntry(ctx, s.partition, stored, func(entry *kv.Entry) {
+		err := e.withHead(ctx, s.partition, stored, func(entry *kv.Entry) {
 			current := entry.Deleted && changes.DeadSince(entry) == parseTime(position)
 			if current && !s.visit(entry) {
 				s.declined = slices.Clone(position)
@@ -76,5 +76,15 @@ func (s *tombstoneScan) advance(ctx context.Context, e *engine) error {
 		return err
 	}
 	s.done = true
+	return nil
+}
+
+// withHead is like withEntry, but prefers the cache, and may omit the value.
+func (e *engine) withHead(ctx context.Context, partition int, stored []byte, use func(*kv.Entry)) error {
+	entry, found := e.getCached(stored[entryHeader:], nil, false)
+	if !found {
+		return e.withEntry(ctx, partition, stored, use)
+	}
+	use(&entry)
 	return nil
 }

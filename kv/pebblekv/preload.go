@@ -17,18 +17,37 @@ const (
 	preloadKeys = 1024
 	// preloadRest is how many times as long the preload rests as it works.
 	preloadRest = 3
+	// preloadDelay is how long a load must pause before the preload starts.
+	preloadDelay = time.Second
 )
 
-// worthPreloading reports whether the table of heads should be filled after opening.
+// worthPreloading reports whether the table of heads should be filled after opening or after a load.
 func (e *engine) worthPreloading() bool {
 	stored := e.ledger.load()
 	return stored.entries > 0 && stored.bytes+stored.entries*overhead <= preloadFactor*e.cache
 }
 
+// preloadAfterLoads runs the preload after each load, until the engine stops.
+func (e *engine) preloadAfterLoads() {
+	var due <-chan time.Time
+	for {
+		select {
+		case <-e.uncached:
+			due = time.After(preloadDelay)
+		case <-due:
+			if e.worthPreloading() {
+				e.preload()
+			}
+		case <-e.stopping.Done():
+			return
+		}
+	}
+}
+
 // preload fills the free space in the table of heads, so that the first use of a key need not read it. It
-// stops at an error, which the next request for that entry gets too.
+// stops at an error, which the next request for that entry gets too, and when a load begins.
 func (e *engine) preload() {
-	for from := []byte{prefixEntries}; from != nil && e.stopping.Err() == nil; {
+	for from := []byte{prefixEntries}; from != nil && e.stopping.Err() == nil && len(e.uncached) == 0; {
 		began := time.Now()
 		view, err := e.viewFrom(from)
 		if err != nil {
