@@ -27,7 +27,7 @@ RACE_BUILD = CGO_ENABLED=1 $(GO) build -race -tags assertions,pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release release-binaries test test-full sim sim-quick sim-cover cross race race-quick race-sim race-units race-build race-quick-build e2e e2e-quick heavy soak check check-all check-stages vuln workflows fmt lint api apidiff docs chart bench bench-build bench-headlines bench-burst bench-roundtrips bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share bench-upkeep bench-trial scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build release release-binaries test test-full sim sim-quick sim-cover cross race race-quick race-sim race-units race-build race-quick-build e2e e2e-quick heavy soak check check-all check-stages vuln workflows fmt lint api apidiff docs chart bench bench-build bench-etcd bench-headlines bench-burst bench-roundtrips bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share bench-upkeep bench-trial scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -264,27 +264,26 @@ bench-build: # bin/thunderdb from a clean copy of HEAD, so that results which ar
 	cd bin/head && $(GO) build -ldflags='-s -w' -o ../thunderdb ./cmd/thunderdb
 	rm -rf bin/head
 
+bench-etcd: # bin/etcd, at the version in bench/go.mod
+	cd bench && $(GO) build -ldflags='-s -w' -o ../bin/etcd go.etcd.io/etcd/server/v3
+
 # Each part saves its own results, and the others go on if it fails. To repeat one, set PARTS, and do not commit in between.
-PARTS = scaleout peers:--tables=requests peers:--tables=ratios peers:--tables=transactions pairs disk:--beyond=memory
-bench-headlines: servers bench-build # all that the README and the sizing guide quote, from one binary: about 28 minutes, on Linux, as root
-	@.ci/install unpack etcd:etcd-server
+PARTS = scaleout peers:--tables=requests peers:--tables=ratios peers:--tables=etcd peers:--tables=transactions pairs disk:--beyond=memory
+bench-headlines: servers bench-build bench-etcd # all that the README and the sizing guide quote, from one binary: about 28 minutes, on Linux, as root
 	@cd bench && failed= && for part in $(PARTS); do \
 		echo "$$(date +%T) $$part"; $(GO) run . $$(echo $$part | tr : ' ') --docs ../docs || failed="$$failed $$part"; \
 	done; [ -z "$$failed" ] || { echo "to repeat the failed parts, run: make $@ PARTS='$${failed# }'"; exit 1; }
 	$(MAKE) docs
 
-bench-peers: servers bench-build # the other tables beside Redis, etcd, Memcached and Olric, into docs/design/benchmarks.md: about 20 minutes, on Linux
-	@.ci/install unpack etcd:etcd-server
+bench-peers: servers bench-build bench-etcd # the other tables beside Redis, etcd, Memcached and Olric, into docs/design/benchmarks.md: about 20 minutes, on Linux
 	cd bench && $(GO) run . peers --tables commands,sustained,watch,memory,latency --docs ../docs
 	cd bench && $(GO) run . traffic --docs ../docs
 
-bench-roundtrips: $(if $(ARGS),build,bench-build) # serial round trips and fsyncs beside etcd, into docs/design/benchmarks.md unless ARGS is set: about three minutes, on Linux
-	@.ci/install unpack etcd:etcd-server
+bench-roundtrips: $(if $(ARGS),build,bench-build) bench-etcd # serial round trips and fsyncs beside etcd, into docs/design/benchmarks.md unless ARGS is set: about three minutes, on Linux
 	@.ci/install install strace:strace
 	cd bench && $(GO) run . roundtrips $(or $(ARGS),--docs ../docs)
 
-bench-burst: servers $(if $(ARGS),build,bench-build) # overload beside etcd and Redis, likewise: about five minutes, on Linux, as root
-	@.ci/install unpack etcd:etcd-server
+bench-burst: servers $(if $(ARGS),build,bench-build) bench-etcd # overload beside etcd and Redis, likewise: about five minutes, on Linux, as root
 	cd bench && $(GO) run . burst $(or $(ARGS),--repeat --docs ../docs)
 
 bench-disk: bench-build # disk stores with more data than cache, into docs/design/benchmarks.md: about four minutes, on Linux

@@ -24,12 +24,12 @@ type peers struct {
 
 func peersCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	var p peers
-	all := []string{"requests", "ratios", "commands", "transactions", "sustained", "watch", "memory", "latency"}
-	measure := []func(context.Context) error{p.requests, p.ratios, p.commands, p.transactions, p.sustained, p.watches, p.memory, p.latency}
+	all := []string{"requests", "ratios", "etcd", "commands", "transactions", "sustained", "watch", "memory", "latency"}
+	measure := []func(context.Context) error{p.requests, p.ratios, p.etcdRatios, p.commands, p.transactions, p.sustained, p.watches, p.memory, p.latency}
 	program, docs := programFlag(flags), docsFlag(flags)
 	tables := flags.StringSlice("tables", all, "the tables to measure")
-	only := flags.String("only", "", "a `regexp` that selects systems, or \"system: row\" in ratios, commands, transactions and sustained")
-	flags.StringVar(&p.before, "before", "", "an earlier `binary` to compare with, in requests, ratios and watch")
+	only := flags.String("only", "", "a `regexp` that selects systems, or \"system: row\" in ratios, etcd, commands, transactions and sustained")
+	flags.StringVar(&p.before, "before", "", "an earlier `binary` to compare with, in requests, ratios, etcd and watch")
 	flags.IntVar(&p.rounds, "rounds", 3, "measurements per figure")
 	flags.DurationVar(&p.length, "time", 2*time.Second, "the length of one measurement")
 	return func(ctx context.Context, r *report) (err error) {

@@ -73,7 +73,7 @@ func (p *peers) rateTable(ctx context.Context, title string, rows []rateRow, pre
 // overRESP measures do on random keys, with clients of the first nodes, or of all if nodes is 0.
 func overRESP(nodes int, do func(conn *respClient, key string) error) measurement {
 	return func(ctx context.Context, c *cluster, length time.Duration) (rate float64, err error) {
-		if c.program == "etcd" {
+		if c.program == etcdProgram {
 			return 0, nil
 		}
 		err = withConnections(c, commandClients, cmp.Or(nodes, c.nodes), connectRESP, func(all []*respClient) error {

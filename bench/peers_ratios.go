@@ -21,20 +21,32 @@ func comparisons(program string) []comparison {
 		_, err := to.(*respClient).Do("SET", "large"+keys[0], value[rand.IntN(1000):]) // neighboring values differ
 		return err
 	}, commandClients, 1, false}
-	oneNode := func(c *cluster, _ int) (client, error) { return dialHTTP(c, 0) }
 	return []comparison{
 		{thunderdb(program, "RF=1", 3, 1), redisCluster(3, 1), keyCount, workloads[:4]},
 		{ownerRouted(program), redisCluster(3, 1), keyCount, workloads[:2]},
-		{overHTTP(program).variant(", one node", oneNode), etcd(), len(commandKeys), workloads[:2]},
 		{overHTTP(program).variant(", owner-routed", atOwner(dialHTTP)), etcd(), len(commandKeys), workloads[:2]},
 		{onDisk(program), syncedRedis(), 2000, []workload{largeWrites}},
 	}
 }
 
-// ratios measures ThunderDB against one peer at a time, or against its earlier build. Both run at
-// once and take turns, so each ratio is of two consecutive measurements.
 func (p *peers) ratios(ctx context.Context) error {
-	p.table("Side by side", "", "workload", "peer", "ratio")
+	return p.sideBySide(ctx, "Side by side", comparisons)
+}
+
+// etcdRatios is the comparison that the README quotes. It has its own table, so that a short run can update it.
+func (p *peers) etcdRatios(ctx context.Context) error {
+	oneNode := func(c *cluster, _ int) (client, error) { return dialHTTP(c, 0) }
+	return p.sideBySide(ctx, "Side by side with etcd", func(program string) []comparison {
+		return []comparison{
+			{overHTTP(program).variant(", one node", oneNode), etcd(), len(commandKeys), workloads[:2]},
+		}
+	})
+}
+
+// sideBySide measures ThunderDB against one peer at a time, or against its earlier build. Both run at
+// once and take turns, so each ratio is of two consecutive measurements.
+func (p *peers) sideBySide(ctx context.Context, title string, comparisons func(program string) []comparison) error {
+	p.table(title, "", "workload", "peer", "ratio")
 	for i, pair := range comparisons(p.program) {
 		pair.workloads = slices.DeleteFunc(slices.Clone(pair.workloads), func(w workload) bool {
 			return !p.only.MatchString(pair.ours.name + ": " + w.name)

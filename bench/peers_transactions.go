@@ -97,7 +97,7 @@ func rescore(set string, members int) measurement {
 // grow creates a list, a hash or a sorted set, unless it exists.
 func (c *cluster) grow(ctx context.Context, command, key string, elements int) error {
 	const atOnce = 10_000
-	if c.program == "etcd" || elements == 0 {
+	if c.program == etcdProgram || elements == 0 {
 		return nil
 	}
 	return c.withRESP(func(conn *respClient) error {
@@ -137,7 +137,7 @@ func conditionalWrites(keys []string) measurement {
 						`{"op":"put","key":"`+a+`","value":"`+valueOf(a)+`"},{"op":"put","key":"t`+b+`","value":"`+valueOf(b)+`"}]}`)
 				})
 			})
-		case c.program == "etcd":
+		case c.program == etcdProgram:
 			err = withConnections(c, etcdConnections, 1, leader, func(all []*etcdv3.Client) error {
 				return run(func(i int, a, b string) error {
 					_, err := all[i%len(all)].Txn(ctx).If(etcdv3.Compare(etcdv3.Version(a), "!=", -1)).
@@ -155,7 +155,7 @@ func conditionalWrites(keys []string) measurement {
 func runJobs(backlog bool) measurement {
 	const jobs = 10_000
 	return func(ctx context.Context, c *cluster, _ time.Duration) (float64, error) {
-		if c.program == "etcd" {
+		if c.program == etcdProgram {
 			return 0, nil
 		}
 		options := asynq.RedisClientOpt{Addr: c.addr(0, clientPort), PoolSize: 2 * commandClients}

@@ -20,7 +20,10 @@ func (s samples) quantile(q float64) float64 {
 	return slices.Sorted(slices.Values(s))[min(len(s)-1, int(q*float64(len(s))))]
 }
 
-func (s samples) median() float64 { return s.quantile(0.5) }
+func (s samples) median() float64 {
+	sorted := slices.Sorted(slices.Values(s))
+	return (sorted[(len(s)-1)/2] + sorted[len(s)/2]) / 2
+}
 
 func (s samples) sum() (total float64) {
 	for _, v := range s {
@@ -99,9 +102,18 @@ func (r *report) save(docs, page string) error {
 	for name, svg := range r.images {
 		err = errors.Join(err, os.WriteFile(filepath.Join(docs, "images", name), []byte(svg), 0o644))
 	}
-	text := fmt.Sprintf("\n%s\n\nMeasured on %s at commit %.8s: %d cores of %s, Linux, %s.\n\n",
-		strings.TrimSpace(r.text.String()), time.Now().Format(time.DateOnly), r.commit, runtime.NumCPU(), cpuModel(), runtime.Version())
+	text := fmt.Sprintf("\n%s\n\nMeasured on %s at commit %.8s: %d cores of %s, Linux, %s%s.\n\n",
+		strings.TrimSpace(r.text.String()), time.Now().Format(time.DateOnly), r.commit, runtime.NumCPU(), cpuModel(), runtime.Version(), r.etcdVersion())
 	return errors.Join(err, os.WriteFile(path, []byte(before+begin+text+end+after), 0o644))
+}
+
+// etcdVersion returns the last item of the footer, or "" if the results do not mention etcd.
+func (r *report) etcdVersion() string {
+	peer := etcd()
+	if !strings.Contains(r.text.String(), "etcd") || len(installed(peer)) == 0 {
+		return ""
+	}
+	return ", etcd " + peer.version
 }
 
 // cpuModel returns the architecture if the kernel reports no model.

@@ -213,10 +213,13 @@ func olric(replicas int) *system {
 	}
 }
 
+// etcdProgram is built by `make bench-etcd`, at the version in go.mod. An etcd on the PATH may be much older.
+const etcdProgram = "../bin/etcd"
+
 func etcd() *system {
 	url := func(c *cluster, i, port int) string { return "http://" + c.addr(i, port) }
 	return &system{
-		name: "etcd, RF=3, disk", program: "etcd", nodes: 3, compacts: true, dial: dialEtcd,
+		name: "etcd, RF=3, disk", program: etcdProgram, nodes: 3, compacts: true, dial: dialEtcd,
 		args: func(c *cluster, i int) ([]string, error) {
 			var members []string
 			for m := range max(c.nodes, i+1) {
@@ -232,6 +235,7 @@ func etcd() *system {
 				"--listen-client-urls", url(c, i, clientPort), "--advertise-client-urls", url(c, i, clientPort),
 				"--listen-peer-urls", url(c, i, peerPort), "--initial-advertise-peer-urls", "http://" + c.peerAddr(i),
 				"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", state,
+				"--listen-metrics-urls", url(c, i, httpPort),
 			}, nil
 		},
 		form: leadByLast,

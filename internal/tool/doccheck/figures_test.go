@@ -46,11 +46,17 @@ func readResults(t *testing.T) *results {
 
 var measuredAt = regexp.MustCompile(`Measured on \S+ at commit (\w+)`)
 
+// section returns the text that one part of the benchmarks wrote.
+func (r *results) section(part string) string {
+	_, text, _ := strings.Cut(r.pages, fmt.Sprintf("<!-- a run of %s writes from here -->", part))
+	text, _, _ = strings.Cut(text, endMarker)
+	return text
+}
+
 // table returns the first table after a heading, which may be empty, among the results of one part of the benchmarks.
 func (r *results) table(part, heading string) table {
 	r.t.Helper()
-	_, text, _ := strings.Cut(r.pages, fmt.Sprintf("<!-- a run of %s writes from here -->", part))
-	text, _, _ = strings.Cut(text, endMarker)
+	text := r.section(part)
 	match := measuredAt.FindStringSubmatch(text)
 	if match == nil {
 		r.t.Fatalf("the manual has no results of %s with a commit; run make bench-headlines", part)

@@ -3,6 +3,7 @@ package doccheck
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -14,10 +15,23 @@ func TestReadmeHeadlinesMatchBenchmarks(t *testing.T) {
 	checkGenerated(t, "README.md", headlines(readResults(t)))
 }
 
+var etcdVersion = regexp.MustCompile(`etcd \d+\.\d+\.\d+`)
+
+func TestComparisonsWithEtcdNameItsVersion(t *testing.T) {
+	t.Parallel()
+	r := readResults(t)
+	for _, match := range regexp.MustCompile(`<!-- a run of (.+) writes from here -->`).FindAllStringSubmatch(r.pages, -1) {
+		text := r.section(match[1])
+		if strings.Contains(text, "etcd") && !etcdVersion.MatchString(text) {
+			t.Errorf("the results of %s do not name etcd's version", match[1])
+		}
+	}
+}
+
 // headlines returns the README's summary of the benchmarks.
 func headlines(r *results) string {
 	plain := r.table("requests", "### Throughput")
-	ratios := r.table("ratios", "")
+	ratios := readResults(r.t).table("etcd", "") // It is complete in itself, so it may be of another commit.
 	scaleout := r.table("scaleout", "")
 	executor := r.table("transactions", "")
 	pairs := r.table("pairs", "")
@@ -28,7 +42,7 @@ func headlines(r *results) string {
 		{"Reads per second", thousands(plain.at(diskRow, "reads"))},
 		{"Writes per second, each synced to disk", thousands(plain.at(diskRow, "writes"))},
 		{"Transactions on two keys per second", thousands(executor.at("MULTI on two random keys", diskRow))},
-		{"Over HTTP, compared with etcd", fmt.Sprintf("reads are %.2f times as fast, and writes %.2f times",
+		{"Over HTTP, compared with " + etcdVersion.FindString(r.section("etcd")), fmt.Sprintf("reads are %.2f times as fast, and writes %.2f times",
 			ratios.at(overHTTP+" | reads", "ratio"), ratios.at(overHTTP+" | writes", "ratio"))},
 		{"A job queue (asynq), compared with one Redis that syncs to disk",
 			fmt.Sprintf("%.0f%% of its speed", 100*pairs.at("asynq drains a backlog", "ratio"))},
