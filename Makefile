@@ -290,9 +290,14 @@ bench-disk: bench-build # disk stores with more data than cache, into docs/desig
 	cd bench && $(GO) run . disk --beyond cache --docs ../docs
 
 RELEASE = 0d888a38
-bench-release: build # plain reads and writes beside those of RELEASE: about 20 minutes, on Linux, as root
-	cp "$$(.ci/release-binary $(RELEASE))" bin/thunderdb-release
-	cd bench && $(GO) run . release --before ../bin/thunderdb-release $(ARGS)
+# Each row of bench-release shows the best of these. A further one adds about 80 seconds.
+BEST_RELEASES = 0.5.0 0.6.0
+bench-release: $(if $(ARGS),build,bench-build) bench-etcd # everyday work beside BEST_RELEASES and etcd, into docs/design/benchmarks.md unless ARGS is set: about seven minutes, on Linux
+	@for version in $(BEST_RELEASES); do \
+		commit=$$(sed -n "s/^## $$version .*commit \([0-9a-f]*\))$$/\1/p" CHANGELOG.md); \
+		[ -n "$$commit" ] || { echo "CHANGELOG.md has no release $$version"; exit 1; }; \
+		binary=$$(.ci/release-binary $$commit) && ln -sf "$$binary" bin/thunderdb-$$version || exit; done
+	cd bench && $(GO) run . release $(BEST_RELEASES:%=--before ../bin/thunderdb-%) $(or $(ARGS),--docs ../docs)
 
 bench-cache: servers build # the cache hit rate beside Redis: about a minute, on Linux
 	cd bench && $(GO) run . cache $(ARGS)

@@ -196,8 +196,9 @@ const longFactor = 5
 
 // throughput is the results of several runs of a workload.
 type throughput struct {
-	rates  samples // thousands of requests per second
-	micros samples // CPU time of all nodes per request
+	rates    samples // thousands of requests per second
+	micros   samples // CPU time of all nodes per request
+	requests float64 // in all runs
 }
 
 // saturate runs a workload as fast as possible, and adds the result to t.
@@ -226,6 +227,7 @@ func (c *cluster) saturate(ctx context.Context, shares [][]string, w workload, l
 			return fmt.Errorf("%s: %w", w.name, err)
 		}
 		t.rates, t.micros = append(t.rates, rate*depth/1000), append(t.micros, cpu*1e6/calls/depth)
+		t.requests += calls * depth
 		return nil
 	})
 }

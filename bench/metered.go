@@ -32,7 +32,7 @@ func cappedNodes(program string) *system {
 	return s
 }
 
-// expense is what processes have used. Times are in seconds, and the rest is in bytes.
+// expense is what processes have used. Times are in seconds, and sizes are in bytes.
 type expense struct {
 	Seconds     float64
 	CPU         float64
@@ -42,6 +42,8 @@ type expense struct {
 	Commands    float64 // the part of Syscalls that commands have read
 	DiskRead    float64
 	DiskWritten float64
+	Allocations float64
+	Wakeups     float64 // voluntary context switches
 	Peak        float64 // the resident memory of the largest process
 }
 
@@ -55,6 +57,8 @@ func (e *expense) add(other expense, factor float64) {
 	e.Commands += factor * other.Commands
 	e.DiskRead += factor * other.DiskRead
 	e.DiskWritten += factor * other.DiskWritten
+	e.Allocations += factor * other.Allocations
+	e.Wakeups += factor * other.Wakeups
 	e.Peak = max(e.Peak, other.Peak)
 }
 
@@ -66,7 +70,7 @@ func (e expense) String() string {
 		e.Seconds, e.CPU, e.Peak/mib, e.Entries/1e6, e.Paced/1e6, e.Commands/1e6, e.Syscalls/1e6)
 }
 
-// metered is a ThunderDB cluster whose expense is counted across restarts of its nodes.
+// metered is a cluster whose expense is counted across restarts of its nodes. An etcd cluster can only be measured.
 type metered struct {
 	*cluster
 	exited expense // of stopped nodes and finished commands
@@ -131,6 +135,7 @@ func (m *metered) expenseOf(ctx context.Context, node int) (expense, error) {
 	cpu, cpuErr := cpuTime(process.PID)
 	io, ioErr := process.IO()
 	status, statusErr := process.NewStatus()
+	wakeups, wakeupsErr := wakeupsOf(process.PID)
 	return expense{
 		CPU:         cpu.Seconds(),
 		Entries:     metrics[entryBytesMetric],
@@ -138,8 +143,24 @@ func (m *metered) expenseOf(ctx context.Context, node int) (expense, error) {
 		Syscalls:    float64(io.RChar),
 		DiskRead:    float64(io.ReadBytes),
 		DiskWritten: float64(io.WriteBytes),
+		Allocations: metrics["go_memstats_mallocs_total"],
+		Wakeups:     wakeups,
 		Peak:        float64(status.VmHWM),
-	}, errors.Join(metricsErr, cpuErr, ioErr, statusErr)
+	}, errors.Join(metricsErr, cpuErr, ioErr, statusErr, wakeupsErr)
+}
+
+// wakeupsOf returns the voluntary context switches of a process's threads. Go's threads rarely exit.
+func wakeupsOf(pid int) (sum float64, _ error) {
+	threads, err := procfs.AllThreads(pid)
+	if err != nil {
+		return 0, err
+	}
+	for _, thread := range threads {
+		if status, err := thread.NewStatus(); err == nil { // Otherwise the thread has exited.
+			sum += float64(status.VoluntaryCtxtSwitches)
+		}
+	}
+	return sum, nil
 }
 
 // withClient calls use with an HTTP client of one node.

@@ -1,55 +1,25 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"log"
+	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 )
 
-// scenario is a cluster, its data and the workloads to measure on it.
-type scenario struct {
-	name      string
-	system    func(program string) *system
-	keys      func() (unused, used []string)
-	workloads []workload
-}
-
-func scenarios() []scenario {
-	inMemory := func(replicas int) func(string) *system {
-		return func(program string) *system { return thunderdb(program, "in memory", 3, replicas) }
-	}
-	usual := func() (unused, used []string) { return nil, keys(keyCount) }
-	transactions := []workload{{name: "writes, two per MULTI", do: putInMulti, clients: connections, depth: 2}}
-	return append([]scenario{
-		{"memory, RF=3", inMemory(3), usual, workloads[:2]},
-		{"memory, RF=1", inMemory(1), usual, []workload{workloads[pipelinedWrites]}},
-		{"disk", onDisk, usual, []workload{workloads[writes], workloads[singleClient], workloads[pipelinedWrites]}},
-		{"HTTP, disk", overHTTP, usual, workloads[:2]},
-		{"transactions, memory", inMemory(3), usual, transactions},
-		{"transactions, disk", onDisk, usual, transactions},
-	}, diskScenarios()...)
-}
-
-// putInMulti writes keys in one transaction. The client must speak the Redis protocol.
-func putInMulti(c client, _ context.Context, keys []string) error { //nolint:revive // It is an operation, like client.put.
-	var writes []args
-	for _, key := range keys {
-		writes = append(writes, args{"SET", key, valueOf(key)})
-	}
-	return c.(*respClient).pipeline(inMulti(writes)...)
-}
-
-// release compares reads, writes and transactions with those of an earlier build. Both run at once and take turns.
-// It only prints its results, because the manual describes the current build.
+// release compares a build with earlier ones, and with etcd. All run at once and take turns.
+// These sides always have the same order: this build, the earlier builds, and then etcd if the row has it.
 type release struct {
 	*report
+	builds []string  // These are the paths of the binaries.
+	peers  []*system // This is etcd, if it has been built.
+	only   *regexp.Regexp
 	rounds int
 	length time.Duration // of one measurement
 }
@@ -57,68 +27,86 @@ type release struct {
 func releaseCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	var r release
 	program := programFlag(flags)
-	before := flags.String("before", "", "the earlier `binary` (required)")
-	only := flags.String("only", "", "a `regexp` that selects rows, as \"scenario: workload\"")
-	flags.IntVar(&r.rounds, "rounds", 3, "measurements per figure")
-	flags.DurationVar(&r.length, "time", 3*time.Second, "the length of one measurement; writes on disk take five times as long")
-	return func(ctx context.Context, out *report) error {
-		chosen, err := regexp.Compile(*only)
+	docs := docsFlag(flags)
+	before := flags.StringArray("before", nil, "an earlier `binary` (required); if repeated, each row shows the best")
+	only := flags.String("only", "^(HTTP|import|expiry|idle)", "a `regexp` that selects rows, as \"scenario: workload\"; \".\" selects all")
+	flags.IntVar(&r.rounds, "rounds", 5, "measurements per figure; import has half as many, and expiry and idle have one")
+	flags.DurationVar(&r.length, "time", 2*time.Second, "the length of one measurement of requests; Redis writes on disk take five times as long")
+	return func(ctx context.Context, out *report) (err error) {
+		r.only, err = regexp.Compile(*only)
 		switch {
 		case err != nil:
 			return fmt.Errorf("--only: %w", err)
-		case *before == "":
+		case len(*before) == 0:
 			return errors.New("--before is required")
 		case r.rounds < 1 || r.length <= 0:
 			return errors.New("--rounds and --time must be above 0")
+		case *docs != "" && slices.ContainsFunc([]string{"only", "rounds", "time"}, flags.Changed):
+			return errors.New("--docs needs a full run, without --only, --rounds or --time")
+		}
+		r.builds = append([]string{*program}, *before...)
+		r.peers = installed(etcd())
+		if *docs != "" && len(r.peers) == 0 {
+			return errors.New("--docs needs etcd; run make bench-etcd")
 		}
 		r.report = out
-		r.table("", "", "workload", "thousands/s", "release", "ratio", "CPU per request (µs)", "CPU ratio")
-		for _, s := range scenarios() {
-			s.workloads = slices.DeleteFunc(slices.Clone(s.workloads), func(w workload) bool { return !chosen.MatchString(s.name + ": " + w.name) })
-			if len(s.workloads) == 0 {
-				continue
-			}
-			builds := []*system{s.system(*program), s.system(*before).variant(", before", nil)}
-			if err := runAll(ctx, builds, func(sides []*cluster) error { return r.compare(ctx, s, sides) }); err != nil {
-				return fmt.Errorf("%s: %w", s.name, err)
-			}
+		r.section = " of release"
+		if err := r.measure(ctx); err != nil {
+			return err
 		}
-		return nil
+		if r.text.Len() == 0 {
+			return errors.New("--only matches no row")
+		}
+		return r.save(*docs, "design/benchmarks.md")
 	}
 }
 
-func (r *release) compare(ctx context.Context, s scenario, sides []*cluster) error {
-	unused, used := s.keys()
-	shares := slices.Repeat([][]string{used}, sides[0].nodes)
-	if err := loadAndWarm(ctx, sides, unused, shares, r.length); err != nil {
-		return err
+func (r *release) measure(ctx context.Context) error {
+	if err := r.requests(ctx, httpScenario(), r.peers...); err != nil {
+		return fmt.Errorf("HTTP: %w", err)
 	}
-	for _, w := range s.workloads {
-		results, err := takeTurns(ctx, sides, [2][][]string{shares, shares}, w, r.rounds, r.length)
-		if err != nil {
-			return err
-		}
-		now, before := results[0], results[1]
-		rates := fmt.Sprintf("%.1f | %.1f", now.rates.median(), before.rates.median())
-		cpu := fmt.Sprintf("%.1f | %.2f", now.micros.median(), now.micros.over(before.micros).median())
-		r.row(s.name, w.name, rates, now.rates.over(before.rates).ratio(), cpu)
+	if err := r.imports(ctx); err != nil {
+		return fmt.Errorf("import: %w", err)
 	}
-	for _, c := range sides {
-		_, resident, err := c.usage()
-		if err != nil {
-			return err
+	if err := r.expiry(ctx); err != nil {
+		return fmt.Errorf("expiry: %w", err)
+	}
+	if err := r.idle(ctx); err != nil {
+		return fmt.Errorf("idle: %w", err)
+	}
+	for _, s := range furtherScenarios() {
+		if err := r.requests(ctx, s); err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
 		}
-		log.Printf("%s: the largest node has %d MiB resident", c.name, resident>>20)
 	}
 	return nil
 }
 
-// loadAndWarm loads one or two clusters at once, with the keys in use last, and then warms their caches.
-func loadAndWarm(ctx context.Context, sides []*cluster, unused []string, shares [][]string, length time.Duration) error {
-	all := slices.Concat(unused, shares[0])
-	if err := parallel(len(sides), func(i int) error { return cmp.Or(sides[i].fill(ctx, all), sides[i].awaitIdle(ctx)) }); err != nil {
-		return err
+// selects reports whether --only matches any of the rows.
+func (r *release) selects(rows ...releaseRow) bool {
+	return slices.ContainsFunc(rows, func(row releaseRow) bool { return r.only.MatchString(row.name) })
+}
+
+// withSides starts a cluster of each build and each peer for use.
+func (r *release) withSides(ctx context.Context, setup func(program string) *system, peers []*system, use func([]*metered) error) error {
+	systems := each(r.builds, func(program string) *system { return setup(program).variant(", "+buildName(program), nil) })
+	return runAll(ctx, append(systems, peers...), func(clusters []*cluster) error {
+		return use(each(clusters, func(c *cluster) *metered { return &metered{cluster: c} }))
+	})
+}
+
+// buildName uses the file's name, because older releases that are built from source do not know their version.
+func buildName(program string) string {
+	return strings.TrimPrefix(filepath.Base(program), "thunderdb-")
+}
+
+// turnOrder reverses every second round, so that a drift in the machine's speed favors no side.
+func turnOrder(round, sides int) (order []int) {
+	for i := range sides {
+		order = append(order, i)
 	}
-	_, err := takeTurns(ctx, sides, [2][][]string{shares, shares}, workloads[pipelinedReads], 2, length)
-	return err
+	if round%2 == 1 {
+		slices.Reverse(order)
+	}
+	return order
 }
