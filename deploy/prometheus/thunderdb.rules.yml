@@ -130,13 +130,13 @@ groups:
           summary: "{{ $labels.instance }} found a damaged file, {{ $labels.file }}, which affected {{ $value | humanizePercentage }} of the keys."
           description: Check its disk. `thunderdb status` says whether the damage is repaired. If it recurs, replace the disk while the state is OK.
 
-      # A scrub reads 8 MiB/s and then rests nine times as long, so one completes every 10 s per 8 MiB.
-      # This allows twice that for the store's largest size in a week, plus an hour.
+      # A scrub reads 8 MiB/s and then rests nine times as long, which takes 10 s per 8 MiB.
+      # This allows twice that for the store's largest size in a week, plus the 8 hours between passes and one more.
       - alert: ThunderDBScrubOverdue
         expr: |
           time() - (thunderdb_store_last_scrub_timestamp_seconds > 0
               or process_start_time_seconds and thunderdb_store_last_scrub_timestamp_seconds)
-            > 3600 + 2 * 10 * max_over_time(thunderdb_store_bytes[1w]) / (8 * 2^20)
+            > 9 * 3600 + 2 * 10 * max_over_time(thunderdb_store_bytes[1w]) / (8 * 2^20)
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -209,27 +209,29 @@ tests:
               description: Check its disk. `thunderdb status` says whether the damage is repaired. If it recurs, replace the disk while the state is OK.
       - {alertname: ThunderDBDamageFound, eval_time: 24h10m, exp_alerts: []}
 
-  # Scrubs. A store of 8 GiB completes one every 2.8 hours, and is overdue after 6.7.
+  # Scrubs. A store of 8 GiB completes one every 8 hours, and is overdue after 14.7.
   - interval: 5m
     input_series:
-      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="large", instance="a"}', values: 7200x96}
-      - {series: 'thunderdb_store_bytes{job="large", instance="a"}', values: 8589934592x96}
-      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="shrunk", instance="a"}', values: 7200x96}
-      - {series: 'thunderdb_store_bytes{job="shrunk", instance="a"}', values: 8589934592x24 1e6x71}
-      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="restarted", instance="a"}', values: 0x96}
-      - {series: 'process_start_time_seconds{job="restarted", instance="a"}', values: 0x11 3600x11 7200x11 10800x11 14400x11 18000x11 21600x11 25200x12}
-      - {series: 'thunderdb_store_bytes{job="restarted", instance="a"}', values: 1073741824x96}
-      - {series: 'process_start_time_seconds{job="memory", instance="a"}', values: 0x96}
-      - {series: 'thunderdb_store_bytes{job="memory", instance="a"}', values: 1e6x96}
+      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="small", instance="a"}', values: 5x96 28805x95}
+      - {series: 'thunderdb_store_bytes{job="small", instance="a"}', values: 1e6x192}
+      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="large", instance="a"}', values: 7200x192}
+      - {series: 'thunderdb_store_bytes{job="large", instance="a"}', values: 8589934592x192}
+      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="shrunk", instance="a"}', values: 7200x192}
+      - {series: 'thunderdb_store_bytes{job="shrunk", instance="a"}', values: 8589934592x24 1e6x167}
+      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="restarted", instance="a"}', values: 0x192}
+      - {series: 'process_start_time_seconds{job="restarted", instance="a"}', values: 0x11 3600x11 7200x11 10800x11 14400x11 18000x11 21600x11 25200x11 28800x96}
+      - {series: 'thunderdb_store_bytes{job="restarted", instance="a"}', values: 1073741824x192}
+      - {series: 'process_start_time_seconds{job="memory", instance="a"}', values: 0x192}
+      - {series: 'thunderdb_store_bytes{job="memory", instance="a"}', values: 1e6x192}
 
-      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="stopped", instance="a"}', values: 60x96}
-      - {series: 'thunderdb_store_bytes{job="stopped", instance="a"}', values: 8589934592x96}
-      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="never", instance="a"}', values: 0x96}
-      - {series: 'process_start_time_seconds{job="never", instance="a"}', values: 0x96}
-      - {series: 'thunderdb_store_bytes{job="never", instance="a"}', values: 1e6x96}
+      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="stopped", instance="a"}', values: 60x192}
+      - {series: 'thunderdb_store_bytes{job="stopped", instance="a"}', values: 8589934592x192}
+      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="never", instance="a"}', values: 0x192}
+      - {series: 'process_start_time_seconds{job="never", instance="a"}', values: 0x192}
+      - {series: 'thunderdb_store_bytes{job="never", instance="a"}', values: 1e6x192}
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertname="ThunderDBScrubOverdue", alertstate="firing"})
-        eval_time: 8h
+        eval_time: 16h
         exp_samples:
           - {labels: '{job="stopped"}', value: 1}
           - {labels: '{job="never"}', value: 1}

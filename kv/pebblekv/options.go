@@ -102,6 +102,7 @@ type pace struct {
 	reclaimCheck          time.Duration // between two checks whether an idle store has space to free
 	placementCheck        time.Duration // between two checks that the files are still at their paths
 	verifyRest            time.Duration // at least, between two steps of the verification of summaries
+	verifyPeriod          time.Duration // at least, for a pass of that verification after the first
 }
 
 // retries returns the pauses between the failed attempts of a background task.
@@ -112,7 +113,7 @@ func (p pace) retries() sleep.Backoff {
 var usualPace = pace{
 	firstRetry: 10 * time.Millisecond, lastRetry: 2 * time.Second, roomCheck: 100 * time.Millisecond,
 	shortPause: 100 * time.Millisecond, readPatience: 2 * time.Second, reclaimCheck: 5 * time.Second,
-	placementCheck: 250 * time.Millisecond, verifyRest: 10 * time.Second,
+	placementCheck: 250 * time.Millisecond, verifyRest: 10 * time.Second, verifyPeriod: scrubPeriod,
 }
 
 // config fills in what the options leave out.

@@ -14,24 +14,9 @@ import (
 
 // The scrub verifies the checksums of all tables, so that damage is repaired before another replica fails. It reads
 // past the block cache and the page cache, and decompresses no data.
-const (
-	// scrubRate is the bytes per second that a pass reads.
-	scrubRate = 8 << 20
-	// scrubRest is how many times as long the scrub rests as a pass has taken, but at least minScrubRest.
-	scrubRest    = 9
-	minScrubRest = 30 * time.Second
-	// firstScrub is how long after opening the first pass begins.
-	firstScrub = 5 * time.Second
-)
 
-// keepScrubbing runs passes until ctx ends. keepReverifying retries and reports the tables that a pass cannot read.
-func (s *Store) keepScrubbing(ctx context.Context) {
-	for rest := firstScrub; sleep.For(ctx, rest); {
-		began := time.Now()
-		_ = s.scrub(ctx) // It fails only while the store is being reopened or closed.
-		rest = max(minScrubRest, scrubRest*time.Since(began))
-	}
-}
+// scrubRate is the bytes per second that a pass reads.
+const scrubRate = 8 << 20
 
 // scrub verifies the tables that exist when it begins. It takes them in random order, so that a node that restarts
 // often does not verify the same ones each time.

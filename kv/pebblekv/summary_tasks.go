@@ -15,7 +15,8 @@ import (
 //
 //  1. The build reads the partitions that have none. It rests for as long as it works.
 //  2. The verification rereads all partitions in turn, to find entries that changed without a batch of this store. It
-//     has the scrub's rate and rests, and saves its position.
+//     has the scrub's rate and rests, and saves its position. Once it has reached the last partition, it spreads each
+//     further pass over the scrub's period.
 //  3. The compaction keeps the journal short.
 
 // firstVerification is how many times pace.verifyRest the verification waits after opening.
@@ -139,7 +140,9 @@ func (e *engine) keepVerifying() {
 	t := task.New(ctx, e.log, task.Spec{
 		Name: "verification of summaries", Warning: "cannot verify the summaries of the store", Impact: task.Warns,
 	})
+	var perPartition time.Duration // It is 0 during the first pass, which corrects what a crash has left.
 	for rest := firstVerification * e.pace.verifyRest; sleep.For(ctx, rest); {
+		first := e.sums.Position()
 		var paused time.Duration
 		err := e.verifyStep(ctx, func(bytes int64) {
 			pause := time.Duration(bytes) * time.Second / scrubRate
@@ -148,6 +151,14 @@ func (e *engine) keepVerifying() {
 		})
 		t.Report(unexplained(err))
 		rest = max(e.pace.verifyRest, scrubRest*paused)
+		if err != nil {
+			continue
+		}
+		end := cmp.Or(e.sums.Position(), e.partitions)
+		if end == e.partitions {
+			perPartition = e.pace.verifyPeriod / time.Duration(e.partitions)
+		}
+		rest = max(rest, time.Duration(end-first)*perPartition)
 	}
 }
 

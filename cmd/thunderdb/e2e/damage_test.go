@@ -214,6 +214,9 @@ func (c *damagedCluster) awaitScrub(n *node, wasRunning bool) {
 		after = time.Now()
 	}
 	awaitEvery(c.t, time.Second, 3*time.Minute, func() error {
+		if wasRunning { // Damage to an obsolete or new table starts no scrub.
+			bitrot.RequestScrub(n.dir)
+		}
 		st, err := n.status()
 		if err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // databaseName is the directory within a store that holds Pebble's files.
@@ -42,6 +43,15 @@ func (t FileType) matches(name string) bool {
 func Has(dir string, t FileType) bool {
 	names, _ := newestFirst(filepath.Join(dir, databaseName), t) // A store that cannot be listed has none.
 	return len(names) > 0
+}
+
+// RequestScrub updates the modification times of the tables in dir, so that a running store soon verifies them all.
+func RequestScrub(dir string) {
+	dir = filepath.Join(dir, databaseName)
+	names, _ := newestFirst(dir, Table) // A store that cannot be listed has none.
+	for _, name := range names {
+		_ = os.Chtimes(filepath.Join(dir, name), time.Time{}, time.Now()) // The store may have deleted it.
+	}
 }
 
 // pick returns the path and content of a file that has a byte other than zero.

@@ -149,6 +149,9 @@ func (f *fleet) awaitRepair(n *node, o *outstanding) {
 		if !sleep.For(f.open, damagePoll) {
 			return
 		}
+		if o.scrubsLeft > 0 { // Damage to an obsolete or new table starts no scrub.
+			bitrot.RequestScrub(n.dir)
+		}
 		var err error
 		report, err = f.healthyReport(n)
 		looks++
