@@ -354,7 +354,7 @@ func (p *Pool) Run(ctx context.Context) error {
 // follow publishes views and announces this node's words, until ctx ends.
 func (p *Pool) follow(ctx context.Context, ml *memberlist.Memberlist) {
 	// Suspicion and forgetting come with time alone.
-	tick := time.NewTicker(p.cfg.Timing.Probe)
+	tick := time.NewTimer(sleep.Aligned(p.cfg.Timing.Probe))
 	defer tick.Stop()
 	for {
 		select {
@@ -363,6 +363,7 @@ func (p *Pool) follow(ctx context.Context, ml *memberlist.Memberlist) {
 		case <-p.announced:
 		case <-p.changed:
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(p.cfg.Timing.Probe))
 		}
 		// Compared on every pass: memberlist silently drops an update that races with its
 		// refutation of a rumor, which is common just after a restart.

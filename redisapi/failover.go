@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
@@ -49,7 +50,7 @@ func (s *Server) shedClients(ctx context.Context) {
 		return
 	}
 	o := outage{graceUntil: s.started.Add(startPatience)}
-	tick := time.NewTicker(outagePoll)
+	tick := time.NewTimer(sleep.Aligned(outagePoll))
 	defer tick.Stop()
 	for {
 		if o.lasts(time.Now(), s.service.Isolated(), s.node.Serves() == nil) {
@@ -62,6 +63,7 @@ func (s *Server) shedClients(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(outagePoll))
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
 	keywatch "github.com/thunderdb/thunderdb/internal/engine/watch"
@@ -103,13 +104,14 @@ func (n *notifier) run(ctx context.Context) {
 		return
 	}
 	defer n.running.Wait()
-	tick := time.NewTicker(notifyRefresh)
+	tick := time.NewTimer(sleep.Aligned(notifyRefresh))
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(notifyRefresh))
 			n.update(ctx)
 		case done := <-n.syncs:
 			n.update(ctx)

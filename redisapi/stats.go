@@ -16,6 +16,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"github.com/thunderdb/thunderdb/internal/base/process"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/node"
@@ -85,7 +86,7 @@ func configResetStat(c *conn, _ [][]byte) error {
 
 // sampleRate updates stats.perSecond and stats.peak until ctx is done.
 func (s *Server) sampleRate(ctx context.Context) {
-	tick := time.NewTicker(time.Second)
+	tick := time.NewTimer(sleep.Aligned(time.Second))
 	defer tick.Stop()
 	for {
 		before, began := s.processed(), time.Now()
@@ -93,6 +94,7 @@ func (s *Server) sampleRate(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(time.Second))
 			s.memoryUsage()
 			s.stats.perSecond.Store(int64(math.Round(float64(max(s.processed(), before)-before) / time.Since(began).Seconds())))
 		}

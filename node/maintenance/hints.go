@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
@@ -101,7 +102,7 @@ func (m *Maintenance) Unchecked() bool {
 
 // replayHints gives members what they have missed, until ctx ends.
 func (m *Maintenance) replayHints(ctx context.Context) error {
-	tick := time.NewTicker(hintsEvery)
+	tick := time.NewTimer(sleep.Aligned(hintsEvery))
 	defer tick.Stop()
 	full := map[uint64]time.Time{}
 	for {
@@ -110,6 +111,7 @@ func (m *Maintenance) replayHints(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(hintsEvery))
 		case <-m.woken:
 			clear(full) // a member may have space again
 		}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -56,7 +57,7 @@ func (d *Directory) Run(ctx context.Context) error {
 	defer stop()
 	defer d.follow(nil)
 	reach := reachability{removed: d.cfg.Removed, members: map[*Client]*observed{}}
-	tick := time.NewTicker(probeEvery)
+	tick := time.NewTimer(sleep.Aligned(probeEvery))
 	defer tick.Stop()
 	d.follow(d.pool.View().Nodes())
 	for {
@@ -66,6 +67,7 @@ func (d *Directory) Run(ctx context.Context) error {
 		case <-changed:
 			d.follow(d.pool.View().Nodes())
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(probeEvery))
 			d.setCutOff(reach.check(*d.links.Load(), time.Now()))
 			d.checkReplicaCalls(time.Now())
 			d.cfg.distances.Refresh(time.Now())

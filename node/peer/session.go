@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/socket"
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/kv"
@@ -276,7 +277,7 @@ func (t *session) refuse(err error) error {
 
 // beats looks after the first goroutine until over is closed.
 func (t *session) beats(over <-chan struct{}) {
-	ticker := time.NewTicker(t.server.cfg.Stall / 4)
+	ticker := time.NewTimer(sleep.Aligned(t.server.cfg.Stall / 4))
 	defer ticker.Stop()
 	var seen progress
 	for {
@@ -284,6 +285,7 @@ func (t *session) beats(over <-chan struct{}) {
 		case <-over:
 			return
 		case <-ticker.C:
+			ticker.Reset(sleep.Aligned(t.server.cfg.Stall / 4))
 			seen = t.beat(seen)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/ringmath"
@@ -19,7 +20,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	k.announce()
 	changed, stop := k.pool.Watch()
 	defer stop()
-	ticks := time.NewTicker(k.cfg.tick())
+	ticks := time.NewTimer(sleep.Aligned(k.cfg.tick()))
 	defer ticks.Stop()
 	ctx, cancel := context.WithCancel(ctx)
 	d := &driver{Keeper: k, began: time.Now(), contacts: contacts{}, talked: make(chan talkResult, maxTalks)}
@@ -51,6 +52,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		case <-changed:
 		case <-k.poke:
 		case <-ticks.C:
+			ticks.Reset(sleep.Aligned(k.cfg.tick()))
 		}
 	}
 }

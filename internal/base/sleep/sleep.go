@@ -25,16 +25,17 @@ func BeforeRetry(ctx context.Context, d time.Duration) bool {
 	return For(ctx, d)
 }
 
-// Ticks yields the ticks of a [time.Ticker] until ctx is done.
+// Ticks yields the time once in each interval until ctx is done. The ticks are [Aligned], so the first may come early.
 func Ticks(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
 	return func(yield func(time.Time) bool) {
-		ticker := time.NewTicker(interval)
-		defer ticker.Stop()
+		timer := time.NewTimer(Aligned(interval))
+		defer timer.Stop()
 		for {
 			select {
 			case <-ctx.Done():
 				return
-			case now := <-ticker.C:
+			case now := <-timer.C:
+				timer.Reset(Aligned(interval))
 				if !yield(now) {
 					return
 				}

@@ -20,7 +20,7 @@ const RestFactor = 4
 
 // Schedule says when a task runs.
 type Schedule struct {
-	// Every is the time from the start of a successful attempt to the start of the next.
+	// Every is the time from the start of a successful attempt to the start of the next. It is [sleep.Aligned].
 	Every time.Duration
 	// Pause is like Every, but counts from the end of the attempt. If both are 0, the task waits for Wake.
 	Pause time.Duration
@@ -39,6 +39,7 @@ func (t *Task) Run(schedule Schedule, step func(context.Context) error) {
 	failures := 0
 	for t.life.Err() == nil {
 		began := time.Now()
+		due := began.Add(sleep.Aligned(schedule.Every))
 		err := step(t.life)
 		t.Report(err)
 		if err == nil || errors.Is(err, ErrSkipped) {
@@ -49,19 +50,20 @@ func (t *Task) Run(schedule Schedule, step func(context.Context) error) {
 		select {
 		case <-t.life.Done():
 		case <-schedule.Wake:
-		case <-schedule.next(began, failures):
+		case <-schedule.next(began, due, failures):
 		}
 	}
 }
 
-// next returns a channel that receives when the next attempt is due, or nil if only Wake starts it.
-func (s Schedule) next(began time.Time, failures int) <-chan time.Time {
+// next returns a channel that receives when the next attempt is due, or nil if only Wake starts it. due is
+// the time that Every gives.
+func (s Schedule) next(began, due time.Time, failures int) <-chan time.Time {
 	switch {
 	case failures > 0 && !s.NoBackoff:
 		rest := min(RestFactor*time.Since(began), s.interval())
 		return time.After(max(s.backoff().Delay(failures-1), rest))
 	case s.interval() > 0:
-		return time.After(max(s.Pause, s.Every-time.Since(began)))
+		return time.After(max(sleep.Aligned(s.Pause), time.Until(due)))
 	}
 	return nil
 }

@@ -138,3 +138,24 @@ func TestWarningsAreThrottled(t *testing.T) {
 		})
 	}
 }
+
+func TestRegularAttemptsAreAligned(t *testing.T) {
+	t.Parallel()
+	for _, schedule := range []Schedule{{Every: time.Second}, {Pause: time.Second}} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
+			defer cancel()
+			time.Sleep(30 * time.Millisecond)
+			var got []int64
+			New(ctx, nil, Spec{Name: "test"}).Run(schedule, func(context.Context) error {
+				got = append(got, time.Since(began).Milliseconds())
+				time.Sleep(time.Millisecond)
+				return nil
+			})
+			if want := []int64{30, 1000, 2000}; !slices.Equal(got, want) {
+				t.Errorf("%+v: attempts began at %v ms, want %v", schedule, got, want)
+			}
+		})
+	}
+}

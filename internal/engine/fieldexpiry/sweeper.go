@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
@@ -159,7 +160,7 @@ func (s *Sweeper) Run(ctx context.Context) error {
 				more = true
 			}
 		}
-		wait = tick
+		wait = sleep.Aligned(tick)
 		if more {
 			wait = min(tick, time.Millisecond+time.Since(began)/2) // leaves time to clients
 		}

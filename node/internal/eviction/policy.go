@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
@@ -62,7 +63,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	}
 	changed, stop := c.Self.Pool.Watch()
 	defer stop()
-	tick := time.NewTicker(time.Second) // for ring changes that gossip does not show
+	tick := time.NewTimer(sleep.Aligned(time.Second)) // for ring changes that gossip does not show
 	defer tick.Stop()
 	for logged := ""; ; {
 		stricter := c.stricterMembers(c.Self.Pool.View(), c.Cache.Policy())
@@ -76,6 +77,7 @@ func (c *Controller) Run(ctx context.Context) error {
 			return nil
 		case <-changed:
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(time.Second))
 		}
 	}
 }

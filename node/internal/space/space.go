@@ -175,7 +175,7 @@ func (t *Tracker) Run(ctx context.Context) error {
 			caughtUp = time.Now()
 		}
 		last = now
-		if !sleep.For(ctx, checkEvery) {
+		if !sleep.For(ctx, sleep.Aligned(checkEvery)) {
 			return nil
 		}
 	}

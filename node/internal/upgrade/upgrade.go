@@ -25,6 +25,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/membership"
@@ -156,7 +157,7 @@ func (n *Negotiator) await(level feature.Level) bool {
 func (n *Negotiator) Run(ctx context.Context) error {
 	changed, stop := n.cfg.Pool.Watch()
 	defer stop()
-	tick := time.NewTicker(time.Second) // for failed saves, and ring changes that gossip does not show
+	tick := time.NewTimer(sleep.Aligned(time.Second)) // for failed saves, and ring changes that gossip does not show
 	defer tick.Stop()
 	raising := task.New(ctx, n.cfg.Logger, task.Spec{Name: "raising the feature level", Warning: "cannot raise the feature level; retrying"})
 	for {
@@ -179,6 +180,7 @@ func (n *Negotiator) Run(ctx context.Context) error {
 			return nil
 		case <-changed:
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(time.Second))
 		}
 	}
 }

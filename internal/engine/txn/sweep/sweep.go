@@ -108,7 +108,7 @@ func (s *Sweeper) Sweep(ctx context.Context) {
 	}
 	suspected := suspects{}
 	var unpolled []collection.TreeID
-	tick := time.NewTicker(pollEvery)
+	tick := time.NewTimer(sleep.Aligned(pollEvery))
 	defer tick.Stop()
 	for {
 		select {
@@ -117,6 +117,7 @@ func (s *Sweeper) Sweep(ctx context.Context) {
 		case need := <-s.cfg.Space.Short():
 			s.makeSpace(ctx, need)
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(pollEvery))
 			if len(unpolled) == 0 {
 				unpolled = s.Trees.all()
 			}
