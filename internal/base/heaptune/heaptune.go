@@ -65,9 +65,13 @@ func (p process) tune(ctx context.Context) {
 	var resume func() // of huge pages; nil while the process is busy
 	before, since := p.read(), time.Now()
 	cpuBefore := p.cpuTime()
+	percent := 0
 	for range sleep.Ticks(ctx, time.Second) {
 		now := p.read()
-		p.setGCPercent(now.percent())
+		if now.percent() != percent { // Setting it stops the world.
+			percent = now.percent()
+			p.setGCPercent(percent)
+		}
 		switch {
 		case now.allocated-before.allocated > quietBytes:
 			if resume != nil {

@@ -56,9 +56,9 @@ func TestTune(t *testing.T) {
 				return h
 			},
 			setGCPercent: func(to int) (was int) {
-				if was, percent = percent, to; was != to {
-					note(fmt.Sprint("GOGC=", to))
-				}
+				note(fmt.Sprint("GOGC=", to))
+				was = percent
+				percent = to
 				return was
 			},
 			// It uses its whole quota from second 70 to 80.
