@@ -203,6 +203,8 @@ func (j *fullBackup) writeFiles(ctx context.Context, w *writer, ticket string, m
 		switch err := j.saveReceipt(ctx, j.backup, ticket); {
 		case err != nil && more:
 			continue // The previous checkpoint stays usable.
+		case errors.Is(err, client.ErrFull) && j.resumes > 0:
+			return fmt.Errorf("%w: %w", errNotResumable, err)
 		case err != nil && j.resumes > 0:
 			return err
 		}

@@ -83,16 +83,18 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 		w.Header()[headerEnd] = valueTrue
 		x.heartbeat = s.heartbeat(w, x.stream)
 	}
-	switch err = x.run(r, req); {
-	case len(x.damaged.Keys) > 0:
-		err = kv.Refusal(fmt.Sprintf("%v. %s", &x.damaged, unreadable.Advice))
+	err = x.run(r, req)
+	// An intact collection can look damaged if the snapshot has not lasted.
+	isDamaged := len(x.damaged) > 0 && (err == nil || isDamage(err))
+	switch {
+	case isDamaged:
+		err = x.reportDamage()
 	case err == nil && marked:
 		_, err = x.stream.out.WriteString(`{"done":true}` + "\n")
 	case errors.Is(err, txn.ErrSnapshotLost):
 		s.logger.Warn("export failed", "error", err)
 		err = validate.Errorf(client.ErrSnapshotLost, "%s", strings.TrimPrefix(err.Error(), txn.ErrSnapshotLost.Error()+": "))
 	}
-	isDamaged := len(x.damaged.Keys) > 0
 	isExplained := isDamaged || x.begun && errors.Is(err, client.ErrSnapshotLost)
 	if isExplained && marked && r.Header.Get(headerErrorMarker) == "true" {
 		problem := s.problem(r, asFailure(err))
@@ -134,7 +136,7 @@ type exporter struct {
 	heartbeat func() error
 	begun     bool // the response may have started
 	// damaged has the keys that cannot be read. After the first, the export writes nothing, and only looks for others.
-	damaged unreadable.Report
+	damaged []kv.Entry
 }
 
 func (x *exporter) run(r *http.Request, req node.ListRequest) error {
@@ -202,7 +204,7 @@ func (x *exporter) entry(ctx context.Context, shot *txn.Snapshot, e *node.Listed
 		if err != nil {
 			return err
 		}
-		if len(x.damaged.Keys) > 0 {
+		if len(x.damaged) > 0 {
 			x.begun = true
 			return x.heartbeat()
 		}
@@ -221,14 +223,33 @@ func (x *exporter) entry(ctx context.Context, shot *txn.Snapshot, e *node.Listed
 			return write(&part, number, more)
 		})
 	}
-	isDamaged := errors.Is(err, collection.ErrInvalid) || errors.Is(err, kv.ErrRefused)
-	if !isDamaged || len(x.damaged.Keys) == unreadable.MaxKeys {
+	if !isDamage(err) {
 		return err
 	}
-	key := bytes.Clone(namespace.ID(e.DB).Key(e.Key))
-	x.damaged.Keys = append(x.damaged.Keys, key)
-	x.session.Transactions.NoteUnreadable(key, &e.Entry)
+	if len(x.damaged) < unreadable.MaxKeys {
+		found := e.Entry
+		found.Key = bytes.Clone(namespace.ID(e.DB).Key(e.Key))
+		found.Value = bytes.Clone(e.Value)
+		x.damaged = append(x.damaged, found)
+	}
+	if shot.Frozen() { // It then checks whether the collection has changed.
+		return err
+	}
 	return nil
+}
+
+func isDamage(err error) bool {
+	return errors.Is(err, collection.ErrInvalid) || errors.Is(err, kv.ErrRefused)
+}
+
+// reportDamage makes status name the damaged keys, and returns the export's error.
+func (x *exporter) reportDamage() error {
+	var report unreadable.Report
+	for i := range x.damaged {
+		x.session.Transactions.NoteUnreadable(&x.damaged[i])
+		report.Keys = append(report.Keys, x.damaged[i].Key)
+	}
+	return kv.Refusal(fmt.Sprintf("%v. %s", &report, unreadable.Advice))
 }
 
 // parseSince returns from when on an export has all changes, in Unix milliseconds, and 0 where it

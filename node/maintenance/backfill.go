@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
@@ -47,7 +48,9 @@ func (m *Maintenance) Backfill(ctx context.Context, s *topology.State, shared ma
 // copyNewer copies the newer entries and the flushes of a source. It returns the source's marks from before the copy.
 func (m *Maintenance) copyNewer(ctx context.Context, source *replica.Remote, partitions []int) (map[int]uint64, error) {
 	local := m.newTarget(forBackfill, m.Replica.Refilling(false, passPromiseFloor), nil)
-	copied, err := m.pullIntact(ctx, local, source, slices.DeleteFunc(slices.Clone(partitions), m.Replica.IsDamaged))
+	intact := slices.DeleteFunc(slices.Clone(partitions), m.Replica.IsDamaged)
+	copied, err := m.pullIntact(headroom.Allow(ctx), local, source, intact)
+	err = errors.Join(err, m.Replica.TakeFlushes(ctx, source.Flushed)) // A flush can free the space for another attempt.
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +58,7 @@ func (m *Maintenance) copyNewer(ctx context.Context, source *replica.Remote, par
 	for _, p := range copied {
 		marks[p] = source.ActiveMark(p)
 	}
-	return marks, m.Replica.TakeFlushes(ctx, source.Flushed)
+	return marks, nil
 }
 
 // passPromiseFloor exempts entries from the promise floor. Unlike [replica.TagRecovered], it leaves the GC threshold in
@@ -77,7 +80,10 @@ func (m *Maintenance) applyMarks(ctx context.Context, s *topology.State, source 
 	if err != nil {
 		return err
 	}
-	maps.DeleteFunc(marks, func(p int, _ uint64) bool { return !slices.Contains(compared, p) })
+	maps.DeleteFunc(marks, func(p int, _ uint64) bool {
+		mayLackEntries := local.Threshold(p) > m.Replica.Mark(p) // The snapshot is from the middle of a collection pass.
+		return mayLackEntries || !slices.Contains(compared, p)
+	})
 	if err := m.Replica.TakeThresholds(ctx, marks); err != nil {
 		return err
 	}

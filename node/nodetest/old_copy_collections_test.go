@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node/health"
 )
@@ -179,5 +181,20 @@ func TestResumedCopiesContinueByForceWithoutTheNewestSnapshot(t *testing.T) {
 		for _, list := range u.lists {
 			u.c.expect("60", "n2", "LLEN", list)
 		}
+	})
+}
+
+func TestRecoverNamesAStoreThatCannotHoldTheNewerData(t *testing.T) {
+	withUnevenSnapshots(t, func(u *unevenSnapshots) {
+		u.loseNewestWhileOthersResume()
+		u.c.FailStore("n1", kv.ErrFull)
+		u.start("n3")
+		u.pass(10 * time.Second)
+		if err := u.run("n3", []string{"recover"}); !strings.Contains(fmt.Sprint(err), "give n1 more space") {
+			u.t.Fatalf("recover ends with %v", err)
+		}
+		u.c.FailStore("n1", nil)
+		u.pass(witnessDelay)
+		u.expectNewestLists()
 	})
 }

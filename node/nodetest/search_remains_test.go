@@ -151,8 +151,8 @@ func hasPush(ops []porcupine.Operation, list string, n int) bool {
 }
 
 // mayBeOrphaned reports whether the only reference to an entry may have been lost, so that nothing deletes it. That
-// is the index for a script, and the journal's head for a segment. The parts of an import that was undone
-// expire only after the search has ended.
+// is the index for a script, and the journal's head for a segment, which also returns if its deletion is lost.
+// The parts of an import that was undone expire only after the search has ended.
 func (s *search) mayBeOrphaned(e *kv.Entry) bool {
 	if e.Deleted {
 		return false
@@ -165,7 +165,7 @@ func (s *search) mayBeOrphaned(e *kv.Entry) bool {
 		return e.Expires != 0 && s.mayHaveLostTransactions()
 	}
 	_, number, isSegment := format.SplitSegmentKey(e.Key)
-	return isSegment && s.mayHaveLost(string(format.HeadKey(claim.Marked(number))))
+	return isSegment && (s.mayHaveLost(string(format.HeadKey(claim.Marked(number)))) || s.mayHaveLost(string(e.Key)))
 }
 
 // awaitStraysOffered waits until former replicas have handed over their entries of the partitions that may have

@@ -34,10 +34,11 @@ func valueIDOf(e *kv.Entry) valueID {
 }
 
 // NoteUnreadable reports that the value of a stored key is damaged. l may be nil.
-func (l *Layer) NoteUnreadable(key []byte, e *kv.Entry) {
+func (l *Layer) NoteUnreadable(e *kv.Entry) {
 	if l == nil {
 		return
 	}
+	key := e.Key
 	u := &l.unreadable
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -100,12 +101,15 @@ func (p txPages) NoteDamage(tree collection.TreeID) {
 	}
 	for _, k := range p.tx.w.cache.Keys {
 		if collection.TreeOf(&k.Entry) == tree {
-			p.tx.w.l.NoteUnreadable(k.Entry.Key, &k.Entry)
+			p.tx.w.l.NoteUnreadable(&k.Entry)
 		}
 	}
 }
 
 func (p txPages) abortDamaged(tree collection.TreeID) {
-	p.NoteDamage(tree)
+	g, inBackground := p.tx.host.(*background)
+	if isRetried := inBackground && !g.sawDamage; !isRetried {
+		p.NoteDamage(tree)
+	}
 	p.tx.Abort(errDamaged)
 }

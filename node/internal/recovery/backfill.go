@@ -2,12 +2,14 @@ package recovery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -19,9 +21,10 @@ import (
 //
 //  1. It copies the newer entries from all other replicas, and then applies and takes over their higher marks.
 //  2. Until then it coordinates nothing, and answers only comparisons and the reads of other backfills.
-//  3. It waits for a replica that is down, until that is removed or an operator runs `recover --force`.
+//  3. It waits for a replica that is down, until that is removed or an operator runs `recover --force`. That also
+//     ends a backfill that does not fit.
 
-// skipQuestion takes the names of the members that a backfill need not wait for.
+// skipQuestion takes the names of the members that a backfill need not wait for. A node's own name ends its backfill.
 const skipQuestion = "skip-sources"
 
 func (r *Manager) skipCall() member.Call[[]string, struct{}] {
@@ -49,6 +52,12 @@ func (r *Manager) Backfilling() bool {
 	return s != nil && s.Confirmed && s.Backfilling()
 }
 
+// isResuming reports whether this node has just restarted under its former identity, and is about to backfill.
+func (r *Manager) isResuming() bool {
+	s := r.Self.Keeper.State()
+	return s != nil && !s.Confirmed && s.Backfilling() && time.Since(r.Self.Started) < quarantineDelay+coldStartWait
+}
+
 // RunBackfill returns when the store needs no backfill any more, or ctx ends.
 func (r *Manager) RunBackfill(ctx context.Context) error {
 	if s := r.Self.Keeper.State(); s == nil || !s.Backfilling() {
@@ -60,8 +69,9 @@ func (r *Manager) RunBackfill(ctx context.Context) error {
 		if err == nil {
 			err = r.backfill(ctx, s)
 		}
+		r.backfillLacksSpace.Store(errors.Is(err, kv.ErrFull))
 		if err == nil {
-			r.Self.Logger.Info("the store has the newest data of the other replicas, and serves again")
+			r.Self.Logger.Info("the rolled-back store serves again")
 			break
 		}
 		isLate := time.Since(r.Self.Started) > 2*quarantineDelay
@@ -75,6 +85,9 @@ func (r *Manager) RunBackfill(ctx context.Context) error {
 func (r *Manager) backfill(ctx context.Context, s *topology.State) error {
 	up := health.UpIn(r.Self.Pool.View())
 	skipped := r.skipped.Load()
+	if skipped != nil && slices.Contains(*skipped, r.Self.Name) {
+		return r.Self.Keeper.EndBackfill(ctx)
+	}
 	shared := map[uint64][]int{}
 	for _, m := range member.Active(s) {
 		if m.Storage == r.Self.ID || skipped != nil && slices.Contains(*skipped, m.Name) {

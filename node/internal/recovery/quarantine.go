@@ -91,7 +91,8 @@ type Manager struct {
 	// beforeReset is what the first attempt of Handoff has read from an old copy, or nil.
 	beforeReset replicaState
 	// skipped names the members that an operator has told the backfill to do without, or is nil.
-	skipped atomic.Pointer[[]string]
+	skipped            atomic.Pointer[[]string]
+	backfillLacksSpace atomic.Bool
 	// unheard has the storage IDs of the members that have not answered the check at the start, or is nil.
 	unheard atomic.Pointer[[]uint64]
 }

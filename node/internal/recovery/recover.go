@@ -50,6 +50,8 @@ type recoverReport struct {
 	// and no other node can copy from it.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	Backfilling bool `json:"backfilling,omitempty"`
+	// Full says that its backfill does not fit.
+	Full bool `json:"full,omitempty"`
 }
 
 func recovering(step string) error {
@@ -89,12 +91,15 @@ func (r *Manager) Recover(ctx context.Context, force bool) error {
 		return recovering("waiting for the nodes to check their stores")
 	case d.backfilling && len(d.missing) > 0 && !force:
 		return missingMembers(d.missing)
-	case d.backfilling && !d.held && d.stuck == "" && !d.needsRemoval:
-		r.skipSources(ctx, s, reports, d.missing)
+	case len(d.full) > 0 && !force:
+		return validate.Errorf(topology.ErrBlocked, "the newer data does not fit: give %s more space, "+
+			"or as a last resort run `thunderdb recover --force`, after which old values can replace newer ones", strings.Join(d.full, ", "))
+	case d.backfilling && !d.needsStep():
+		r.skipSources(ctx, s, reports, slices.Concat(d.missing, d.full))
 		return recovering("copying the newest data to the rolled-back stores")
 	case len(partitions) == 0 && repairing != nil && !d.needsRemoval:
 		return repairing
-	case len(partitions) == 0 && !d.held && d.stuck == "" && !d.needsRemoval:
+	case len(partitions) == 0 && !d.needsStep():
 		if d.rejoining {
 			return recovering("waiting for the nodes to join")
 		}
@@ -138,14 +143,21 @@ type situation struct {
 	needsRemoval bool
 	// backfilling says that a node has resumed, and does not vote yet.
 	backfilling bool
+	full        []string // The backfills of these nodes do not fit.
 }
+
+// needsStep reports whether a node waits for an order or for a forced removal.
+func (d *situation) needsStep() bool { return d.held || d.stuck != "" || d.needsRemoval }
 
 // assess evaluates the reports of the nodes that are up. s may be nil.
 func assess(s *topology.State, view *membership.View, reports map[string]recoverReport) situation {
 	d := situation{order: orderResume}
 	expected := member.Names(s)
 	sees := upStorages(view)
-	for _, r := range reports {
+	for name, r := range reports {
+		if r.Full {
+			d.full = append(d.full, name)
+		}
 		// A forced removal based on stale gossip would take healthy members with it.
 		d.unstable = d.unstable || r.Restarting || r.Quarantine == health.Checking ||
 			!slices.Equal(r.Sees, sees) || !slices.Contains(sees, r.Storage)
@@ -154,6 +166,7 @@ func assess(s *topology.State, view *membership.View, reports map[string]recover
 		d.backfilling = d.backfilling || r.Backfilling
 		expected = append(expected, r.Former...)
 	}
+	slices.Sort(d.full)
 	slices.Sort(expected)
 	d.missing = slices.DeleteFunc(slices.Compact(expected), func(name string) bool {
 		seen, known := view.Find(name)
@@ -213,6 +226,8 @@ func (r *Manager) obey(order recoverOrder) recoverReport {
 	}
 	s := r.Self.Keeper.State()
 	report.Backfilling = r.Backfilling()
+	report.Full = r.backfillLacksSpace.Load()
+	report.Restarting = r.isResuming()
 	report.Unconfirmed = s == nil || !s.Confirmed
 	if report.Quarantine == "" {
 		return report
