@@ -136,7 +136,8 @@ type exporter struct {
 	heartbeat func() error
 	begun     bool // the response may have started
 	// damaged has the keys that cannot be read. After the first, the export writes nothing, and only looks for others.
-	damaged []kv.Entry
+	damaged     []kv.Entry
+	firstDamage error
 }
 
 func (x *exporter) run(r *http.Request, req node.ListRequest) error {
@@ -226,6 +227,7 @@ func (x *exporter) entry(ctx context.Context, shot *txn.Snapshot, e *node.Listed
 	if !isDamage(err) {
 		return err
 	}
+	x.firstDamage = cmp.Or(x.firstDamage, err)
 	if len(x.damaged) < unreadable.MaxKeys {
 		found := e.Entry
 		found.Key = bytes.Clone(namespace.ID(e.DB).Key(e.Key))
@@ -249,7 +251,7 @@ func (x *exporter) reportDamage() error {
 		x.session.Transactions.NoteUnreadable(&x.damaged[i])
 		report.Keys = append(report.Keys, x.damaged[i].Key)
 	}
-	return kv.Refusal(fmt.Sprintf("%v. %s", &report, unreadable.Advice))
+	return fmt.Errorf("%v. %s The first error: %w", &report, unreadable.Advice, x.firstDamage)
 }
 
 // parseSince returns from when on an export has all changes, in Unix milliseconds, and 0 where it

@@ -117,7 +117,9 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	case <-ctx.Done():
 		// The listener closes first, or a client that is told to reconnect could end up in its backlog.
 		err = l.Close()
-		<-served
+		if ended := <-served; !errors.Is(ended, net.ErrClosed) {
+			s.logger.Debug("the listener has ended", "error", ended)
+		}
 		err = errors.Join(err, s.drain(ctx, server))
 	}
 	stop()
