@@ -185,7 +185,7 @@ func (e *engine) startCache() {
 	e.background.Go(e.keepHeadsLimited)
 	e.uncached = make(chan struct{}, 1)
 	if e.worthPreloading() {
-		e.background.Go(e.preload)
+		e.background.Go(func() { e.preload(preloadRest) })
 	}
 	e.background.Go(e.preloadAfterLoads)
 }

@@ -15,10 +15,11 @@ const (
 	preloadFactor = 4
 	// preloadKeys is how many entries are read from one view of the database.
 	preloadKeys = 1024
-	// preloadRest is how many times as long the preload rests as it works.
+	// preloadRest is how many times as long the preload rests as it works, after opening. After a load it does not
+	// rest, because it does what the load has put off.
 	preloadRest = 3
 	// preloadDelay is how long a load must pause before the preload starts.
-	preloadDelay = time.Second
+	preloadDelay = 300 * time.Millisecond
 )
 
 // worthPreloading reports whether the table of heads should be filled after opening or after a load.
@@ -36,7 +37,7 @@ func (e *engine) preloadAfterLoads() {
 			due = time.After(preloadDelay)
 		case <-due:
 			if e.worthPreloading() {
-				e.preload()
+				e.preload(0)
 			}
 		case <-e.stopping.Done():
 			return
@@ -46,7 +47,7 @@ func (e *engine) preloadAfterLoads() {
 
 // preload fills the free space in the table of heads, so that the first use of a key need not read it. It
 // stops at an error, which the next request for that entry gets too, and when a load begins.
-func (e *engine) preload() {
+func (e *engine) preload(rest int) {
 	for from := []byte{prefixEntries}; from != nil && e.stopping.Err() == nil && len(e.uncached) == 0; {
 		began := time.Now()
 		view, err := e.viewFrom(from)
@@ -54,7 +55,7 @@ func (e *engine) preload() {
 			return
 		}
 		from = e.preloadView(view)
-		sleep.For(e.stopping, preloadRest*time.Since(began))
+		sleep.For(e.stopping, time.Duration(rest)*time.Since(began))
 	}
 }
 
