@@ -91,4 +91,12 @@ func TestStatusAndBackupsNameUnreadableKeys(t *testing.T) {
 	awaitUnreadable(t, owner, "")
 	_, err = backup.Save(ctx, owner, target, false)
 	must(err)
+
+	must(redisClient.RPush(ctx, "intact", "newer than the stub").Err())
+	outdated := kv.Entry{Key: []byte("intact"), ContentType: stub.ContentType, Value: stub.Value}
+	must(s.first.process.Substrate.DoAll(ctx, []kv.Op{{Verb: kv.Put, Entry: outdated}})[0].Err)
+	if redisClient.LRange(ctx, "intact", 0, -1).Err() == nil {
+		t.Fatal("the list is readable through an outdated stub")
+	}
+	awaitUnreadable(t, owner, `the key "intact" is damaged`)
 }

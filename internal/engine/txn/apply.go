@@ -103,6 +103,7 @@ func (b *batch) applyOutcome(o *outcome, index int, unasked pushes) {
 }
 
 func (b *batch) applyResult(o *outcome) format.Result {
+	b.l.NoteUnreadable(o.damaged)
 	j := b.e.journal
 	if !o.wrote {
 		return b.e.sessions.Finish(o.request, o.result, 0)

@@ -274,6 +274,9 @@ func (g *background) attempt() error {
 		// A full store may purge the pages of a deleted tree without a commit, so a missing page gets a second try.
 		g.sawDamage = true
 		return errConflict
+	case errors.Is(tx.err, errDamaged):
+		g.e.l.NoteUnreadable(tx.damaged)
+		return tx.err
 	case tx.err != nil:
 		return tx.err
 	}

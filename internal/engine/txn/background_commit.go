@@ -122,6 +122,9 @@ func (g *background) commit(run *Tx, answer Answer) error {
 		if m != nil {
 			g.merge(tx, m)
 		}
+		if tx.err == nil {
+			tx.damaged = run.damaged
+		}
 		return tx.Return(answer)
 	}}
 	if plan.keepCPU {

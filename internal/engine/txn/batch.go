@@ -10,6 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/txn/journal"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 const (
@@ -80,6 +81,7 @@ type outcome struct {
 	handoff *handoff
 	// writtenBytes is the size of the keys and pages that it wrote.
 	writtenBytes int
+	damaged      *kv.Entry // See Tx.
 }
 
 // runBatch runs the requests that have arrived, and answers their frames. After an error the executor must stop.

@@ -70,6 +70,7 @@ func (b *batch) carryOut(ctx context.Context, r *session.Request, ev *evaluation
 	case actCommit, actBlock:
 		o := outcome{request: r, result: ev.result, wrote: ev.tx.wrote(), block: ev.tx.block, handoff: ev.tx.scope.handoff}
 		o.writtenBytes = ev.tx.used.written
+		o.damaged = ev.tx.damaged
 		b.include(ev, r)
 		b.addOutcome(o)
 	case actMove:
@@ -107,7 +108,11 @@ func (b *batch) addOutcome(o outcome) {
 func (b *batch) addFailure(r *session.Request, ev *evaluation, err error) {
 	result := format.Result{ID: r.ID, Lease: ev.result.Lease}
 	result.Status, result.Data = format.EncodeError(err)
-	b.addOutcome(outcome{request: r, result: result, cause: err})
+	o := outcome{request: r, result: result, cause: err}
+	if errors.Is(err, errDamaged) {
+		o.damaged = ev.tx.damaged
+	}
+	b.addOutcome(o)
 }
 
 // evaluate calls a request's program, checks its limits, and takes the memory for its result. With guessNone, the

@@ -87,6 +87,8 @@ type Tx struct {
 	// id is unique among the runs on the workspace's cache.
 	id    uint64
 	scope scope
+	// damaged is a large collection that the run could not read, or nil.
+	damaged *kv.Entry
 	// err is set once the run cannot commit, and block once the program has blocked.
 	err   error
 	block *Block

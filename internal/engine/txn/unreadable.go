@@ -33,9 +33,9 @@ func valueIDOf(e *kv.Entry) valueID {
 	return valueID{version: e.Version}
 }
 
-// NoteUnreadable reports that the value of a stored key is damaged. l may be nil.
+// NoteUnreadable reports that the value of a stored key is damaged. It does nothing if l or e is nil.
 func (l *Layer) NoteUnreadable(e *kv.Entry) {
-	if l == nil {
+	if l == nil || e == nil {
 		return
 	}
 	key := e.Key
@@ -94,22 +94,20 @@ func (l *Layer) recheckUnreadable(ctx context.Context) {
 
 var _ collection.DamageObserver = txPages{}
 
-// NoteDamage reports the key of a damaged tree, unless the run may have seen incomplete data.
+// NoteDamage remembers the key of a damaged tree. It is reported only with the run's result, because a run that is
+// repeated may have combined an outdated stub with newer pages. Exports report their own findings.
 func (p txPages) NoteDamage(tree collection.TreeID) {
-	if p.tx.err != nil || p.tx.guesses.made {
+	if p.tx.err != nil || p.tx.scope.system {
 		return
 	}
 	for _, k := range p.tx.w.cache.Keys {
 		if collection.TreeOf(&k.Entry) == tree {
-			p.tx.w.l.NoteUnreadable(&k.Entry)
+			p.tx.damaged = new(k.Entry)
 		}
 	}
 }
 
 func (p txPages) abortDamaged(tree collection.TreeID) {
-	g, inBackground := p.tx.host.(*background)
-	if isRetried := inBackground && !g.sawDamage; !isRetried {
-		p.NoteDamage(tree)
-	}
+	p.NoteDamage(tree)
 	p.tx.Abort(errDamaged)
 }
