@@ -251,8 +251,12 @@ func (d *drill) rebuildOldCopy() {
 
 // expectNewest is for a recovery after which only one store is current. Among three, that has all keys.
 func (d *drill) expectNewest() {
-	if len(d.members) > 3 {
-		d.restoreLostKeys()
+	if len(d.members) == 3 {
+		return
+	}
+	d.restoreLostKeys()
+	for _, large := range []string{"hash300", "set300", "sorted300", "stream300", "'{'"} {
+		d.typed("thunderdb restore /mnt/backups --overwrite --prefix KEY", "KEY", large)
 	}
 }
 
