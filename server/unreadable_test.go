@@ -94,7 +94,7 @@ func TestStatusAndBackupsNameUnreadableKeys(t *testing.T) {
 
 	must(redisClient.RPush(ctx, "intact", "newer than the stub").Err())
 	outdated := kv.Entry{Key: []byte("intact"), ContentType: stub.ContentType, Value: stub.Value}
-	must(s.first.process.Substrate.DoAll(ctx, []kv.Op{{Verb: kv.Put, Entry: outdated}})[0].Err)
+	must(n.Do(ctx, &kv.Op{Verb: kv.Put, Entry: outdated}, nil).Err)
 	if redisClient.LRange(ctx, "intact", 0, -1).Err() == nil {
 		t.Fatal("the list is readable through an outdated stub")
 	}
