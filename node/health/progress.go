@@ -200,6 +200,7 @@ func (v *View) newcomers() []Problem {
 	var out []Problem
 	for _, name := range v.candidates() {
 		p := Problem{Kind: problemkind.JoinPending, State: OK, Node: name, What: name + " is up and about to join"}
+		seen, _ := v.Pool.Find(name)
 		st, answered := v.Stats[name]
 		switch {
 		case v.rejection(topology.RejectedJoin, name) != nil:
@@ -208,6 +209,9 @@ func (v *View) newcomers() []Problem {
 			continue
 		case v.Queue != nil && slices.Contains(v.Queue.New, name):
 			p.What = fmt.Sprintf("%s is waiting to join while %s %s down", name, list(v.Queue.Down), english.PluralWord(len(v.Queue.Down), "is", "are"))
+		case !answered && v.State.Forgotten(seen.Storage):
+			p.What = fmt.Sprintf("%s was removed and does not answer %s; it may be restarting to rejoin", name, v.Self)
+			p.Advice = remedy.Manual(remedy.Wait, "Wait a few seconds first.").Then(reach(v.Self, name))
 		case !answered:
 			p.What = fmt.Sprintf("%s is up but does not answer %s, so it cannot join", name, v.Self)
 			p.Advice = reach(v.Self, name)
