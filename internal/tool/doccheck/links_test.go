@@ -18,6 +18,7 @@ var (
 	codeSpan    = regexp.MustCompile("`[^`]*`")
 	link        = regexp.MustCompile(`\]\(([^):\s]+)\)`) // a colon would make it external
 	heading     = regexp.MustCompile(`(?m)^#+ (.*)`)
+	namedAnchor = regexp.MustCompile(`(?m)^<a name="([^"]+)"></a>$`)
 	punctuation = regexp.MustCompile(`[^\pL\pN _-]`)
 )
 
@@ -93,10 +94,14 @@ func exists(tree fs.FS, file, anchor string) bool {
 	return err == nil && anchors(string(text))[anchor]
 }
 
-// anchors returns the fragment names that GitHub gives to a page's headings.
+// anchors returns the fragment names that GitHub gives to a page's headings, and those that the page declares.
 func anchors(page string) map[string]bool {
 	found := map[string]bool{}
-	for _, match := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(page, ""), -1) {
+	prose := codeBlock.ReplaceAllString(page, "")
+	for _, match := range namedAnchor.FindAllStringSubmatch(prose, -1) {
+		found[match[1]] = true
+	}
+	for _, match := range heading.FindAllStringSubmatch(prose, -1) {
 		slug := strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(match[1]), ""), " ", "-")
 		anchor := slug
 		for i := 1; found[anchor]; i++ {
