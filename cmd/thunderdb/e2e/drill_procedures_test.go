@@ -39,7 +39,8 @@ func procedures() []procedure {
 		{name: "stop the whole cluster", run: (*drill).stopAndStart, incremental: true},
 		{name: "stop a memory cluster", prepare: (*drill).useMemory, run: (*drill).stopMemoryCluster},
 		{name: "move from memory to disk", prepare: (*drill).useMemory, run: (*drill).moveToDisk},
-		{name: "upgrade and roll back", prepare: (*drill).useLastRelease, run: (*drill).upgradeAndRollBack, warning: problemkind.LevelHeld},
+		{name: "upgrade and roll back", prepare: (*drill).useLastRelease, run: (*drill).upgradeAndRollBack},
+		{name: "hold the level, upgrade and roll back", prepare: (*drill).useLastRelease, run: (*drill).upgradeWithHold, warning: problemkind.LevelHeld},
 
 		{name: "recover emptied nodes", run: (*drill).recoverEmptied},
 		{name: "force the removal of lost nodes", run: (*drill).forceRemoval, quick: true},
@@ -145,11 +146,17 @@ func (d *drill) useLastRelease() {
 	}
 }
 
+func (d *drill) upgradeWithHold() {
+	for _, m := range d.members {
+		m.set("HOLD_FEATURE_LEVEL", "true")
+	}
+	d.upgradeAndRollBack()
+}
+
 func (d *drill) upgradeAndRollBack() {
 	d.open("upgrade.md", "Upgrade")
 	for _, program := range []string{binary, d.members[0].program} {
 		for _, m := range d.members {
-			m.set("HOLD_FEATURE_LEVEL", "true")
 			m.restartAs(program)
 			d.typed("thunderdb status --wait")
 		}
