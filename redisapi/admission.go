@@ -23,7 +23,7 @@ func (c *conn) takeTurn(req *request) bool {
 		return true
 	}
 	c.exchange.admitted = true
-	if c.session.TryTurn(kind) {
+	if c.session.Admission.TryTurn(kind) {
 		return true
 	}
 	err := c.awaitTurn(kind)
@@ -63,7 +63,7 @@ func (c *conn) awaitTurn(kind overload.Kind) error {
 	if c.timing.expired && !required && socket.Of(c.Conn.Conn).HungUp {
 		return overload.ErrAbandoned // Its writes would fail anyway.
 	}
-	paused, err := c.session.AwaitTurn(overload.Request{Kind: kind, Required: required})
+	paused, err := c.session.Admission.AwaitTurn(overload.Request{Kind: kind, Required: required})
 	if !paused {
 		c.timing.served = time.Now()
 	}

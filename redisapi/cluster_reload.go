@@ -111,7 +111,7 @@ func firstSlot(r *row, args [][]byte) (slot int, hasKey bool) {
 // mayRedirect reports whether a command has the same effect if the client repeats it on another connection.
 // In a pipeline, that holds only for the last; retry.go explains how it is recognized.
 func (c *conn) mayRedirect(r *row) bool {
-	inTransaction := c.tx.queuing() || c.session.Watching() || r.flags&notQueued != 0
+	inTransaction := c.tx.queuing() || c.session.Watched.Any() || r.flags&notQueued != 0
 	mayBlock := r.data != nil && r.data.Timeout != nil // the repetition would lack its longer read timeout
 	stateful := c.session.DB != 0 || c.repliesOff || c.skipReply
 	if inTransaction || mayBlock || stateful {

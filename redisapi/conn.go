@@ -71,7 +71,7 @@ func (s *Server) newConn(ctx context.Context, from *httpconn.Conn) *conn {
 	c.tracking.c = c
 	c.session = s.service.Open(ctx, &c.room, nil)
 	c.session.AfterCall = c.afterCall
-	c.session.RepliesOff = c.wantsNoReply
+	c.session.Admission.RepliesOff = c.wantsNoReply
 	c.admit("")
 	now := time.Now()
 	c.about = about{id: s.idBase + s.lastID.Add(1), since: now, active: now}
@@ -89,7 +89,7 @@ func (c *conn) finish() {
 func (c *conn) serve() {
 	defer c.cleanUp()
 	c.s.service.AwaitStartup(c.ctx)
-	for !c.quit.Load() && !c.session.Dropped() && c.ctx.Err() == nil {
+	for !c.quit.Load() && !c.session.Admission.Dropped() && c.ctx.Err() == nil {
 		c.rejectDiscarded()
 		args, err := c.in.Next()
 		switch {
@@ -107,7 +107,7 @@ func (c *conn) serve() {
 }
 
 func (c *conn) cleanUp() {
-	c.session.Unwatch()
+	c.session.Watched.Clear()
 	if p := recover(); p != nil {
 		c.session.LogPanic(p)
 	}
@@ -213,7 +213,7 @@ func (c *conn) dispatch(r *row, args [][]byte) {
 
 // runAlone runs a command that cannot be batched.
 func (c *conn) runAlone(r *row, args [][]byte) {
-	if c.session.Dropped() {
+	if c.session.Admission.Dropped() {
 		return
 	}
 	began := c.begin(r.Name)

@@ -39,7 +39,7 @@ func (c *conn) hasLastReplies() bool {
 	if !c.s.draining.Load() || c.out.Buffered() == 0 {
 		return false
 	}
-	inTransaction := c.tx.queuing() || c.session.Watching()
+	inTransaction := c.tx.queuing() || c.session.Watched.Any()
 	return !inTransaction && !c.inputWaits()
 }
 

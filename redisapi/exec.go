@@ -27,7 +27,7 @@ func (tx *transaction) exec() error {
 	c := tx.c
 	q := tx.queue
 	defer tx.end()
-	if c.session.Watching() {
+	if c.session.Watched.Any() {
 		c.session.Unrepeatable = true // a resent transaction would run without its WATCH
 	}
 	switch {

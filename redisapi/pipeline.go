@@ -144,7 +144,7 @@ func (c *conn) runBatch() {
 	if len(b.calls) == 0 {
 		return
 	}
-	if c.session.Dropped() {
+	if c.session.Admission.Dropped() {
 		b.reset()
 		return
 	}

@@ -53,7 +53,7 @@ func (c *conn) catchUp() bool {
 	x := &c.exchange
 	received := x.received
 	c.runBatch()
-	c.session.EndTurn()
+	c.session.Admission.EndTurn()
 	if c.overflow.active && c.overflow.discarded == 0 { // before the replies prompt a new pipeline
 		c.overflow.active = c.inputWaits()
 	}

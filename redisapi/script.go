@@ -9,7 +9,7 @@ import (
 func scriptRows() (rows []*row) {
 	for _, cmd := range service.ScriptCommands() {
 		r := &row{Spec: cmd.Spec, run: func(c *conn, args [][]byte) error {
-			reply, err := c.session.RunScript(cmd, args)
+			reply, err := c.session.Scripting.Run(cmd, args)
 			if err == nil {
 				c.out.Value(reply)
 			}

@@ -61,7 +61,7 @@ func (n *hookedListing) want(t *testing.T, want, name string, args ...string) {
 	for _, arg := range args {
 		line = append(line, []byte(arg))
 	}
-	reply, err := session.RunScript(all[slices.IndexFunc(all, func(c *service.ScriptCommand) bool { return c.Name == name })], line)
+	reply, err := session.Scripting.Run(all[slices.IndexFunc(all, func(c *service.ScriptCommand) bool { return c.Name == name })], line)
 	if got := strings.ReplaceAll(fmt.Sprint(string(reply.Append(nil)), err), "\r\n", " "); !strings.Contains(got, want) {
 		t.Errorf("%s %q: got %q, want %q", name, args, got, want)
 	}

@@ -20,7 +20,7 @@ func TestAnAbortedLongScriptCanBeRetried(t *testing.T) {
 			slowLua + "return redis.call('incr', KEYS[1])": false,
 		} {
 			session := n.server.service.Open(t.Context(), new(clientmem.Room), auth.Cluster)
-			_, err := session.RunScript(eval, [][]byte{[]byte("eval"), []byte(source), []byte("1"), []byte("k")})
+			_, err := session.Scripting.Run(eval, [][]byte{[]byte("eval"), []byte(source), []byte("1"), []byte("k")})
 			if (err != nil) != aborts || session.Unrepeatable == aborts {
 				t.Errorf("%s: the error is %v, and Unrepeatable is %t", source, err, session.Unrepeatable)
 			}

@@ -35,7 +35,7 @@ func (c *conn) mayStartSequence(req *request) bool {
 		return false
 	}
 	alone := r.script != nil || r.Name == "multi" || r.data != nil && (len(batch) > 0 || r.data.Transactional(req.args))
-	return alone && !c.in.Unauthenticated && !c.subs.listens() && !c.session.Watching() && !c.exchange.watchFailed && !c.tracking.active.mayTrack()
+	return alone && !c.in.Unauthenticated && !c.subs.listens() && !c.session.Watched.Any() && !c.exchange.watchFailed && !c.tracking.active.mayTrack()
 }
 
 // readPipeline reads the buffered requests up to the first that cannot be part of a job. An error ends the connection.

@@ -93,7 +93,7 @@ func (tx *transaction) begin() {
 
 // watch makes the next EXEC conditional on the keys being unchanged.
 func (tx *transaction) watch(keys [][]byte) error {
-	err := tx.c.session.Watch(keys)
+	err := tx.c.session.Watched.Add(keys)
 	if err != nil {
 		tx.c.exchange.watchFailed = true // An EXEC that was already sent must not run unguarded.
 	}
@@ -102,7 +102,7 @@ func (tx *transaction) watch(keys [][]byte) error {
 
 // unwatch forgets the watched keys, and any WATCH that failed.
 func (tx *transaction) unwatch() {
-	tx.c.session.Unwatch()
+	tx.c.session.Watched.Clear()
 	tx.c.exchange.watchFailed = false
 }
 

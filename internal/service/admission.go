@@ -7,7 +7,6 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/overload"
 	"github.com/thunderdb/thunderdb/internal/base/socket"
-	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -22,8 +21,12 @@ import (
 // defaultQueue is the capacity of a gate that the node does not supply.
 const defaultQueue = 1 << 16
 
-// admission is a session's state at the gate.
-type admission struct {
+// Admission takes a session's calls through the gate.
+type Admission struct {
+	// RepliesOff, unless it is nil, reports whether the client has asked for no reply to its current command.
+	RepliesOff func() bool
+
+	session *Session
 	// ticket is for the current call, or for the next one after TryTurn or AwaitTurn.
 	ticket overload.Ticket
 	// begun is set by the first call.
@@ -43,102 +46,87 @@ func (e overloadError) Unwrap() []error {
 	return []error{client.ErrOverloaded, resp.Error("TRYAGAIN " + e.Error())}
 }
 
-// KindOf returns the kind of a command on keys, and false if it bypasses the gate.
-func (s *Session) KindOf(j *Job) (kind overload.Kind, gated bool) {
-	switch route := s.Route(j); {
-	case route == Blocking:
-		return 0, false
-	case route != Executor && j.Data.Access == command.Read:
-		return overload.Read, true
-	case route == PerKey:
-		return overload.Write, true
-	}
-	return overload.Transaction, true
-}
-
 // TryTurn admits the session's next call if that needs no wait. If no call follows, the caller must call EndTurn.
-func (s *Session) TryTurn(kind overload.Kind) bool {
-	if !s.admission.ticket.Held() {
-		s.admission.ticket = s.Gate.TryEnter(kind)
+func (a *Admission) TryTurn(kind overload.Kind) bool {
+	if !a.ticket.Held() {
+		a.ticket = a.session.Gate.TryEnter(kind)
 	}
-	return s.admission.ticket.Held()
+	return a.ticket.Held()
 }
 
 // AwaitTurn waits after TryTurn has failed, and reports whether the process was paused meanwhile. It adds
 // the connection to req. Its errors are those of [overload.Gate.Wait].
-func (s *Session) AwaitTurn(req overload.Request) (paused bool, err error) {
-	conn := s.usage.room.Conn
+func (a *Admission) AwaitTurn(req overload.Request) (paused bool, err error) {
+	conn := a.session.room.Conn
 	req.NewConnection = conn.Age(time.Now()) < time.Second
-	req.MustRun = s.Unrepeatable || s.RepliesOff != nil && s.RepliesOff()
+	req.MustRun = a.session.Unrepeatable || a.RepliesOff != nil && a.RepliesOff()
 	req.Client = func() socket.State { return socket.Of(conn.Conn) }
-	s.admission.ticket, err = s.Gate.Wait(s.ctx, req)
+	a.ticket, err = a.session.Gate.Wait(a.session.ctx, req)
 	if errors.Is(err, overload.ErrAbandoned) {
-		s.admission.dropped = true
+		a.dropped = true
 	}
-	return s.admission.ticket.Paused, err
+	return a.ticket.Paused, err
 }
 
 // Dropped reports whether the gate has dropped a call because the client had left. No later command may run then.
-func (s *Session) Dropped() bool { return s.admission.dropped }
+func (a *Admission) Dropped() bool { return a.dropped }
 
 // EndTurn releases a turn that no call has used.
-func (s *Session) EndTurn() { s.admission.ticket.Release(false) }
+func (a *Admission) EndTurn() { a.ticket.Release(false) }
 
 // admit waits until the session may call the node. If it returns nil, endCall must follow.
-func (s *Session) admit(kind overload.Kind) error {
-	a := &s.admission
-	if a.refusal != nil || s.usage.room.Conn == nil {
+func (a *Admission) admit(kind overload.Kind) error {
+	if a.refusal != nil || a.session.room.Conn == nil {
 		return a.refusal
 	}
-	if s.trace != nil && s.trace.script {
+	if a.session.trace != nil && a.session.trace.script {
 		kind = overload.Script
 	}
 	switch {
-	case s.TryTurn(kind):
-	case s.oneShot:
-		a.refusal = s.awaitWithinTimeout(kind)
+	case a.TryTurn(kind):
+	case a.session.oneShot:
+		a.refusal = a.awaitWithinTimeout(kind)
 	default:
-		a.refusal = s.awaitOutsideTimeout(kind)
+		a.refusal = a.awaitOutsideTimeout(kind)
 	}
 	a.begun = true
 	return a.refusal
 }
 
 // awaitWithinTimeout waits in a session with a Limit, whose client relies on no write starting after the deadline.
-// It leaves the call at least a tenth of the timeout.
-func (s *Session) awaitWithinTimeout(kind overload.Kind) error {
-	from := s.Arrival
+func (a *Admission) awaitWithinTimeout(kind overload.Kind) error {
+	from := a.session.Arrival
 	if from.IsZero() {
 		from = time.Now()
 	}
-	req := overload.Request{Kind: kind, Required: s.admission.begun, Deadline: from.Add(s.timeout - s.timeout/10)}
-	if _, err := s.AwaitTurn(req); err != nil {
+	req := overload.Request{Kind: kind, Required: a.begun, Deadline: lastStart(from, a.session.timeout)}
+	if _, err := a.AwaitTurn(req); err != nil {
 		return overloadError{err}
 	}
 	return nil
 }
 
 // awaitOutsideTimeout waits for as long as it takes. That counts against the call's timeout only if the process was paused.
-func (s *Session) awaitOutsideTimeout(kind overload.Kind) error {
+func (a *Admission) awaitOutsideTimeout(kind overload.Kind) error {
 	began := time.Now()
-	paused, err := s.AwaitTurn(overload.Request{Kind: kind, Required: true})
+	paused, err := a.AwaitTurn(overload.Request{Kind: kind, Required: true})
 	switch {
 	case err != nil:
 		return overloadError{err}
-	case paused && s.Arrival.IsZero():
-		s.Arrival = began
-	case !paused && !s.Arrival.IsZero():
-		s.Arrival = s.Arrival.Add(time.Since(began))
+	case paused && a.session.Arrival.IsZero():
+		a.session.Arrival = began
+	case !paused && !a.session.Arrival.IsZero():
+		a.session.Arrival = a.session.Arrival.Add(time.Since(began))
 	}
 	return nil
 }
 
 // endCall releases a call's ticket. Long scripts and waits for memory are not measured: package work limits those,
 // and lets other requests pass them.
-func (s *Session) endCall(succeeded bool) {
+func (a *Admission) endCall(succeeded bool) {
 	const long = 200 * time.Millisecond
-	spent := s.usage.results.Spent()
-	s.admission.ticket.Release(succeeded && spent.Running+spent.Memory < long)
+	spent := a.session.work.holder.Spent()
+	a.ticket.Release(succeeded && spent.Running+spent.Memory < long)
 }
 
 // served reports whether a call with this error has run to its end, so that its duration reflects the load.

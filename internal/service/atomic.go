@@ -176,7 +176,7 @@ func (r *AtomicResults) attempt(ops []kv.Op) ([]node.Reply, error) {
 	}
 	writes := ops[0].Verb.IsWrite()
 	if writes {
-		s.noteOps(ops)
+		s.request.noteOps(ops)
 		s.Notifications.Prepare(ops)
 	} else {
 		replies := r.readStored(ops)

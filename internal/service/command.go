@@ -67,13 +67,13 @@ func (s *Session) Command(dst []byte, args [][]byte) (doc []byte, wrote bool, er
 		wrote, err = s.flushCommand(row, args[1:])
 		return append(dst, `"OK"`...), wrote, err
 	}
-	s.limitReply()
+	s.work.limitReply()
 	t := &trace{script: row.script != nil}
 	s.trace = t
 	defer func() { s.trace = nil }()
 	var reply resp.Value
 	if t.script {
-		reply, err = s.RunScript(row.script, args)
+		reply, err = s.Scripting.Run(row.script, args)
 		err = t.classifyScript(err)
 	} else {
 		job := Job{Data: row.data, Args: args}
@@ -92,7 +92,7 @@ func (s *Session) Command(dst []byte, args [][]byte) (doc []byte, wrote bool, er
 		return nil, false, fmt.Errorf("%w: the reply has %d bytes, the limit is %d", client.ErrTooLarge, size, s.Reply)
 	}
 	const copies = 3 // in RESP3, and in JSON while that grows
-	if err := s.reserve(copies * reply.Size()); err != nil && !t.wrote {
+	if err := s.work.reserve(copies * reply.Size()); err != nil && !t.wrote {
 		return nil, false, err
 	}
 	resp3 := reply.AppendAs(make([]byte, 0, reply.Size()), true)

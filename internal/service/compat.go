@@ -103,17 +103,22 @@ func (s *Session) Unbundle(calls []Call, usesKeys bool) error {
 	switch {
 	case slices.ContainsFunc(calls, func(c Call) bool { return c.Script != nil }):
 		return command.Rejection(s.Transactions.Enabled())
-	case s.Watching() && usesKeys:
+	case s.Watched.Any() && usesKeys:
 		return errCrossSlot
 	}
+	return s.Watched.check()
+}
+
+// check reads the keys again, and returns kv.ErrPrecondition if one has changed.
+func (w *WatchSet) check() error {
 	var keys [][]byte
-	for key := range s.watches.keys {
+	for key := range w.keys {
 		keys = append(keys, []byte(key))
 	}
-	states, err := s.observe(keys, &kv.Condition{Tombstones: true, Since: s.watches.since})
+	states, err := w.observe(keys, &kv.Condition{Tombstones: true, Since: w.since})
 	for i, now := range states {
-		was := s.watches.keys[string(keys[i])]
-		purged := was.tombstone && now.tombstone && !now.version.Written() && now.version.Time < kv.Reading(s.watches.since)
+		was := w.keys[string(keys[i])]
+		purged := was.tombstone && now.tombstone && !now.version.Written() && now.version.Time < kv.Reading(w.since)
 		if now != was && !purged {
 			return kv.ErrPrecondition
 		}

@@ -40,7 +40,7 @@ func TestWatchFallsBackToVersionsAtLevel0(t *testing.T) {
 	t.Parallel()
 	n := newFakeNode(0)
 	s := open(t, n)
-	if err := s.Watch(arguments("a", "b")); err != nil {
+	if err := s.Watched.Add(arguments("a", "b")); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Unbundle(nil, false); err != nil {

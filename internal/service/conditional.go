@@ -19,10 +19,10 @@ func (s *Session) Txn(doc []byte) (result []byte, writes bool, err error) {
 	}
 	request.DB = s.DB
 	for key := range request.Keys() {
-		s.noteKey(s.DB, key)
-		s.sample(s.DB.Key(key))
+		s.request.noteKey(s.DB, key)
+		s.request.sample(s.DB.Key(key))
 	}
-	s.limitReply()
+	s.work.limitReply()
 	answer, err := request.Run(s.transactJoined)
 	if err != nil {
 		return nil, request.Writes, err
@@ -32,7 +32,7 @@ func (s *Session) Txn(doc []byte) (result []byte, writes bool, err error) {
 		s.Notifications.Report(ops, func(i int) *kv.Result { return &results[i] })
 	}
 	// The reply of a write cannot be refused any more.
-	if err := s.reserve(s.Copies * answer.Size()); err != nil && !request.Writes {
+	if err := s.work.reserve(s.Copies * answer.Size()); err != nil && !request.Writes {
 		return nil, false, err
 	}
 	result, err = answer.JSON()

@@ -28,13 +28,13 @@ func TestSizeAnswersAHalfClosedConnection(t *testing.T) {
 
 	const pages = 100
 	s := open(t, newUncounted(pages))
-	s.usage.room.Conn = conn.(*httpconn.Conn)
+	s.room.Conn = conn.(*httpconn.Conn)
 	if size, err := s.Size(); err != nil || size != pages*PageKeys {
 		t.Errorf("with a client: got %d, %v", size, err)
 	}
 
 	_ = client.(*net.TCPConn).CloseWrite()
-	if _, err := io.ReadAll(s.usage.room.Conn.Conn); err != nil { // This waits until the FIN has arrived.
+	if _, err := io.ReadAll(s.room.Conn.Conn); err != nil { // This waits until the FIN has arrived.
 		t.Fatal(err)
 	}
 	if size, err := s.Size(); err != nil || size != pages*PageKeys {

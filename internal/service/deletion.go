@@ -36,7 +36,7 @@ func NewRangeDeletion(s *Session, req *node.ListRequest) *MassDeletion {
 
 func newMassDeletion(s *Session, name string, level hclog.Level, db int) *MassDeletion {
 	client := "embedded"
-	if conn := s.usage.room.Conn; conn != nil {
+	if conn := s.room.Conn; conn != nil {
 		client = conn.RemoteAddr().String()
 	}
 	var database any = db

@@ -53,18 +53,19 @@ func (s *Session) list(source PageSource, req node.ListRequest, sizes bool) (nod
 		return node.Page{}, err
 	}
 	req.Bytes = min(pageBytes, max(clientmem.Small, int(s.Memory.Size()/32)))
-	_ = s.holdValues(0, false) // releasing cannot fail
+	s.reads.dropValues()
 	for {
 		page, err := s.readPage(source, req, sizes)
 		size := 0
 		for i := range page.Entries {
 			size += len(page.Entries[i].Key) + len(page.Entries[i].Value) + listedBytes
 		}
-		if err != nil || size <= clientmem.Small || s.tryHold(max(s.usage.held, PageCopies*size)) {
+		if err != nil || size <= clientmem.Small || s.reads.tryHoldRoom(max(s.Held(), PageCopies*size)) {
 			return page, err
 		}
 		// The page is dropped, and read again once there is memory.
-		if err := cmp.Or(s.Hold(0), s.Hold(PageCopies*size)); err != nil {
+		s.reads.dropValues()
+		if err := s.Hold(PageCopies * size); err != nil {
 			return node.Page{}, err
 		}
 	}
@@ -76,10 +77,10 @@ func (s *Session) readPage(source PageSource, req node.ListRequest, sizes bool) 
 	if !req.Values && req.Limit > 0 {
 		most = min(most, req.Limit*(s.Key+listedBytes))
 	}
-	if err := s.beginReading(int64(PageCopies * most)); err != nil {
+	if err := s.reads.reserveUnsized(int64(PageCopies * most)); err != nil {
 		return node.Page{}, err
 	}
-	defer s.endReading()
+	defer s.reads.release()
 	ctx := s.begin(false)
 	defer s.end(ctx)
 	page, err := source(ctx, req)

@@ -3,7 +3,6 @@ package service
 import (
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/top"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
@@ -14,19 +13,26 @@ import (
 // This file tells package top about the session's requests. The front end names a request with Begin, and the
 // session adds its first key and script.
 
-// observed is the current request.
-type observed struct {
+// observedRequest reports a session's current request, and samples of its keys, to a monitor.
+type observedRequest struct {
 	top.Request
-	began  time.Time // set if Close ends it
-	called bool      // it has called the node
-	flight top.Flight
+	monitor *top.Monitor
+	began   time.Time // It is set if Session.Close ends the request.
+	called  bool      // The request has called the node.
+	flight  top.Flight
 }
+
+// depart lists the request as in progress until arrive.
+func (r *observedRequest) depart() { r.monitor.Depart(&r.flight, &r.Request) }
+
+func (r *observedRequest) arrive() { r.monitor.Arrive(&r.flight) }
 
 // Begin starts a request. The caller fills in the result, and calls End unless it calls Timed.
 func (s *Session) Begin() *top.Request {
 	r := &s.request.Request
-	if r.DB = s.DB; s.usage.room.Conn != nil {
-		r.Conn = s.usage.room.Conn
+	r.DB = s.DB
+	if s.room.Conn != nil {
+		r.Conn = s.room.Conn
 	}
 	return r
 }
@@ -34,54 +40,48 @@ func (s *Session) Begin() *top.Request {
 // Timed starts a request that ends with the session. method is empty except for HTTP.
 func (s *Session) Timed(method, name string) {
 	r := s.Begin()
-	r.Method, r.Name, s.request.began = method, name, time.Now()
+	r.Method = method
+	r.Name = name
+	s.request.began = time.Now()
 }
 
 // End ends a request that took this long, not counting the time for which it was blocked.
 func (s *Session) End(took time.Duration) {
 	cost := top.Cost{Took: took, Called: s.request.called}
-	if cost.Times, cost.AtExecutor = s.usage.results.TakeTimes(); s.request.Name != "" {
+	cost.Times, cost.AtExecutor = s.work.holder.TakeTimes()
+	if s.request.Name != "" {
 		s.Top.Record(&s.request.Request, &cost)
 	}
-	s.request.Request, s.request.called = top.Request{}, false
+	s.request.Request = top.Request{}
+	s.request.called = false
 }
 
-// waitsForMemory starts a wait for memory, during which the request does not count as in flight.
-func (s *Session) waitsForMemory() (over func()) {
-	began := time.Now()
-	s.InFlight.Add(-1)
-	s.Top.MemoryWaits.Add(1)
-	return func() {
-		s.InFlight.Add(1)
-		s.Top.MemoryWaits.Add(-1)
-		s.results().Spend(work.Times{Memory: time.Since(began)})
-	}
-}
-
-func (s *Session) noteKey(db namespace.ID, key []byte) {
-	if s.request.Key == nil && db != namespace.Internal {
-		s.request.DB, s.request.Key = db, key
+func (r *observedRequest) noteKey(db namespace.ID, key []byte) {
+	if r.Key == nil && db != namespace.Internal {
+		r.DB = db
+		r.Key = key
 	}
 }
 
 // noteOps samples the keys of operations.
-func (s *Session) noteOps(ops []kv.Op) {
-	if s.request.Key == nil {
-		s.noteKey(namespace.Split(ops[0].Key))
+func (r *observedRequest) noteOps(ops []kv.Op) {
+	if r.Key == nil {
+		r.noteKey(namespace.Split(ops[0].Key))
 	}
-	for i, step := s.Top.Stride(); i < len(ops); i += step {
+	for i, step := r.monitor.Stride(); i < len(ops); i += step {
 		if db, key := namespace.Split(ops[i].Key); db != namespace.Internal {
-			s.Top.Sample(db, key, step)
+			r.monitor.Sample(db, key, step)
 		}
 	}
 }
 
 // noteSteps samples the keys that the steps of a job declare.
-func (s *Session) noteSteps(steps []command.Step) {
-	first, stride := s.Top.Stride()
+func (r *observedRequest) noteSteps(steps []command.Step) {
+	first, stride := r.monitor.Stride()
 	for i := range steps {
-		step, sampled := &steps[i], i%stride == first
-		if !sampled && s.request.Key != nil {
+		step := &steps[i]
+		sampled := i%stride == first
+		if !sampled && r.Key != nil {
 			continue
 		}
 		keys := command.Keys{CountAt: 1} // of a script
@@ -96,10 +96,11 @@ func (s *Session) noteSteps(steps []command.Step) {
 		}
 		n := 0
 		for key := range keys.Of(step.Args) {
-			if s.noteKey(step.DB, key); !sampled || n == maxSampledKeys {
+			r.noteKey(step.DB, key)
+			if !sampled || n == maxSampledKeys {
 				break
 			}
-			s.Top.Sample(step.DB, key, stride)
+			r.monitor.Sample(step.DB, key, stride)
 			n++
 		}
 	}
@@ -120,9 +121,9 @@ func (w flyingWaiter) Expired() <-chan struct{} {
 }
 
 // sample counts one operation on a stored key.
-func (s *Session) sample(stored []byte) {
-	if first, step := s.Top.Stride(); first == 0 {
+func (r *observedRequest) sample(stored []byte) {
+	if first, step := r.monitor.Stride(); first == 0 {
 		db, key := namespace.Split(stored)
-		s.Top.Sample(db, key, step)
+		r.monitor.Sample(db, key, step)
 	}
 }

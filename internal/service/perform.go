@@ -18,8 +18,6 @@ import (
 const (
 	// maxCallOps limits the operations in one call to the node.
 	maxCallOps = 10_000
-	// firstReads is how many values are read at once before their size is known, and maxReads afterwards.
-	firstReads, maxReads = 16, 256
 	// ReusedBytes is the size up to which a session reads values into a buffer that it reuses.
 	ReusedBytes = 64 << 10
 	// maxMessages is how many messages are published together.
@@ -28,11 +26,9 @@ const (
 
 // fetch is what a session keeps between calls to the node.
 type fetch struct {
-	value   []byte        // an empty buffer for the next value
-	op      [1]kv.Op      // a single operation
-	single  [1]node.Reply // its result
-	largest int           // of the last values, or 0 if they were small
-	reads   int           // how many values to read at once
+	value  []byte        // an empty buffer for the next value
+	op     [1]kv.Op      // a single operation
+	single [1]node.Reply // its result
 	// separate is set while each operation has its own reply, so that a read can fail alone.
 	separate bool
 	// quiet is set while reads are not a client's, so that they cause no keymiss events.
@@ -43,49 +39,39 @@ type fetch struct {
 
 // perform runs operations, and returns how many bytes the session holds for their values, beside the
 // held bytes of earlier ones.
-//
-// The size of a value is known only once it is read. If there is no memory for it then, and nothing was
-// written, it is dropped and read again when there is.
 func (s *Session) perform(ops []kv.Op, held int) (replies []node.Reply, bytes int) {
-	reading, writes := 0, false
-	for i := range ops {
-		if command.ReturnsData(&ops[i]) {
-			reading++
-		}
-		writes = writes || ops[i].Verb.IsWrite()
-	}
-	// A session that has just read large values waits for its own memory, and so delays no other.
-	expected := reading * s.fetch.largest
-	err := s.holdValues(held+expected, true)
-	defer s.endReading()
-	if err == nil && expected == 0 {
-		err = s.beginReading(int64(reading) * s.Memory.Largest.Load())
-	}
-	if err == nil && writes && s.memoryCameTooLate(s.timeout) {
-		err = ErrMemory
-	}
-	if err != nil {
+	need := s.reads.estimate(ops, held)
+	if err := s.reads.reserve(need); err != nil {
 		return failed(ops, err), 0
 	}
-	replies = s.call(ops, writes)
-	if bytes = s.measure(replies); bytes+expected == 0 || s.holdValues(held+bytes, false) == nil {
+	defer s.reads.release()
+
+	replies = s.call(ops, need.writes)
+	bytes = s.reads.measure(replies)
+	if s.reads.settle(need, bytes) {
 		return replies, bytes
 	}
-	if writes {
+
+	// The values are larger than expected, and there is no memory for them now.
+	if need.writes {
 		return replies, s.keepWritten(ops, replies, bytes)
 	}
 	clear(replies)
-	s.endReading()
-	if err = s.holdValues(held+bytes, true); err == nil && expected == 0 {
-		err = s.beginReading(int64(reading) * s.Memory.Largest.Load())
+	need.expected = bytes
+	return s.readAgain(ops, need)
+}
+
+// readAgain replaces the reservation of reads whose values were dropped, and repeats them.
+func (s *Session) readAgain(ops []kv.Op, need demand) (replies []node.Reply, bytes int) {
+	s.reads.release()
+	if err := s.reads.reserve(need); err != nil {
+		return failed(ops, err), 0
 	}
-	if err == nil {
-		replies = s.call(ops, false)
-		s.endReading() // it must not be held while waiting for memory
-		bytes = s.measure(replies)
-		err = s.holdValues(held+bytes, true)
-	}
-	if err != nil {
+	replies = s.call(ops, false)
+	s.reads.release()
+
+	bytes = s.reads.measure(replies)
+	if err := s.reads.keep(need.earlier + bytes); err != nil { // The values may have grown meanwhile.
 		return failed(ops, err), 0
 	}
 	return replies, bytes
@@ -94,7 +80,7 @@ func (s *Session) perform(ops []kv.Op, held int) (replies []node.Reply, bytes in
 // keepWritten handles replies that got no memory but cannot be read again, because some are of writes.
 func (s *Session) keepWritten(ops []kv.Op, replies []node.Reply, bytes int) (held int) {
 	if !s.fetch.separate {
-		s.results().Keep(s.pool.Force(bytes))
+		s.work.results().Keep(s.pool.Force(bytes))
 		return bytes
 	}
 	for i := range replies {
@@ -105,76 +91,59 @@ func (s *Session) keepWritten(ops []kv.Op, replies []node.Reply, bytes int) (hel
 	return 0
 }
 
-// measure returns the memory that replies need, and adapts how many values are read at once.
-func (s *Session) measure(replies []node.Reply) (bytes int) {
-	largest, encoding, size := 0, 0, int(s.Memory.Size())
-	for i := range replies {
-		n := len(replies[i].Entry.Value)
-		if bytes, largest = bytes+n, max(largest, n); s.Copies > 0 {
-			encoding = max(encoding, s.encodingBytes(&replies[i].Entry))
-		}
-	}
-	s.fetch.reads = min(maxReads, 4*s.fetch.reads, max(1, size/8/max(1, largest)))
-	switch s.fetch.largest = 0; {
-	case largest <= clientmem.Small && (s.Copies == 0 || bytes+encoding <= clientmem.Small):
-		return 0
-	case s.usage.results != nil && bytes <= s.usage.results.Bytes(): // they came from the executor, with leases
-		bytes = 0
-	case largest > clientmem.Small:
-		s.fetch.largest = min(largest, s.Value)
-		s.Memory.Largest.Saw(s.fetch.largest)
-	}
-	return max(bytes, min(bytes+encoding, size/2))
-}
-
 // call sends operations to the node once the gate admits them. The results are valid until the next call.
 func (s *Session) call(ops []kv.Op, writes bool) []node.Reply {
 	kind := overload.Read
 	if writes {
 		kind = overload.Write
 	}
-	if err := s.admit(kind); err != nil {
+	if err := s.Admission.admit(kind); err != nil {
 		return failed(ops, err)
 	}
 	replies := s.callAdmitted(ops, writes)
-	s.endCall(allServed(replies))
+	s.Admission.endCall(allServed(replies))
 	return replies
 }
 
 func (s *Session) callAdmitted(ops []kv.Op, writes bool) (replies []node.Reply) {
-	for i := 0; s.Needs != (Needs{}) && i < len(ops); i++ {
-		if ops[i].Need = s.Needs.Read; ops[i].Verb.IsWrite() {
-			ops[i].Need = s.Needs.Write
-		}
-	}
-	s.noteOps(ops)
+	s.Needs.apply(ops)
+	s.request.noteOps(ops)
 	if s.fetch.stored {
 		ctx := s.begin(false)
 		defer s.end(ctx)
 		return s.Transactions.ReadStored(ctx, ops)
 	}
 	s.Notifications.Prepare(ops)
-	ctx, f := s.begin(writes), &s.fetch
+	ctx := s.begin(writes)
 	err := s.Guard(func() error {
-		if len(ops) > 1 {
-			replies = s.node.DoAll(ctx, ops)
-			return nil
-		}
-		f.single[0], replies = s.node.Do(ctx, &ops[0], f.value), f.single[:]
-		if n := len(f.single[0].Entry.Value); n > cap(f.value) && n <= s.reused() {
-			f.value = make([]byte, 0, min(s.reused(), 2*n)) // so that the next one fits
-		}
+		replies = s.callNode(ctx, ops)
 		return nil
 	})
-	if s.end(ctx); err != nil {
+	s.end(ctx)
+	if err != nil {
 		replies = failed(ops, err)
 	}
 	s.report(ops, replies)
 	for i := range replies {
 		txn.Inlined(&ops[i], &replies[i].Result, s.Now)
-		s.Unrepeatable = s.Unrepeatable || writes && command.MayHaveWritten(&ops[i], &replies[i])
+		if writes && !s.Unrepeatable {
+			s.Unrepeatable = command.MayHaveWritten(&ops[i], &replies[i])
+		}
 	}
 	return replies
+}
+
+// callNode passes operations to the node. A single one uses the session's buffers, and so allocates nothing.
+func (s *Session) callNode(ctx context.Context, ops []kv.Op) []node.Reply {
+	if len(ops) > 1 {
+		return s.node.DoAll(ctx, ops)
+	}
+	f := &s.fetch
+	f.single[0] = s.node.Do(ctx, &ops[0], f.value)
+	if n := len(f.single[0].Entry.Value); n > cap(f.value) && n <= s.reused() {
+		f.value = make([]byte, 0, min(s.reused(), 2*n)) // The next value of this size will fit.
+	}
+	return f.single[:]
 }
 
 // reused returns the largest buffer that the session keeps. An idle connection should cost little.
@@ -203,37 +172,39 @@ func (s *Session) transact(req txn.Request) (txn.Answer, error) {
 
 // sendTransaction sends a request to the executor. One on many keys gets more time, unless the session has a deadline.
 func (s *Session) sendTransaction(req txn.Request) (txn.Answer, error) {
-	s.results() // the answer stays accounted for until Release
+	s.work.results() // the answer stays accounted for until Release
 	_, limited := s.ctx.Deadline()
-	req.Extensible, s.request.called = !limited && !s.oneShot, true
+	req.Extensible = !limited && !s.oneShot
+	s.request.called = true
 	if req.Waiter != nil {
 		req.Waiter = flyingWaiter{req.Waiter, &s.request.flight}
 	}
-	s.Top.Depart(&s.request.flight, &s.request.Request)
-	defer s.Top.Arrive(&s.request.flight)
+	s.request.depart()
+	defer s.request.arrive()
 	for {
 		timeout := s.timeout
 		if !s.oneShot {
 			timeout += req.Timeout() - new(txn.Request).Timeout()
 		}
-		if s.memoryCameTooLate(timeout) {
+		if s.reads.cameTooLate(timeout) {
 			return txn.Answer{}, ErrMemory
 		}
 		if req.Waiter != nil {
-			s.EndTurn()
-		} else if err := s.admit(overload.Transaction); err != nil {
+			s.Admission.EndTurn()
+		} else if err := s.Admission.admit(overload.Transaction); err != nil {
 			return txn.Answer{}, err
 		}
 		ctx := httpconn.NewTimeout(s.ctx, s.Arrival, timeout)
 		answer, err := s.Transactions.DoInParts(ctx, req)
-		s.endCall(served(err))
+		s.Admission.endCall(served(err))
 		if req.Waiter == nil {
 			s.end(ctx)
 		} else {
 			ctx.End()
 		}
 		if keys, again := errors.AsType[txn.NeedsTimeError](err); again {
-			req.Extensible, req.Keys = int(keys) > req.Keys, max(req.Keys, int(keys))
+			req.Extensible = int(keys) > req.Keys
+			req.Keys = max(req.Keys, int(keys))
 			continue
 		}
 		return answer, err
@@ -254,8 +225,10 @@ func (s *Session) Publish(messages []kv.Op) (receivers []int) {
 		return nil
 	}
 	ctx := s.ctx
-	if s.Unrepeatable = true; s.trace != nil { // its context may end with the client
-		s.trace.wrote, ctx = true, context.WithoutCancel(ctx)
+	s.Unrepeatable = true
+	if s.trace != nil { // its context may end with the client
+		s.trace.wrote = true
+		ctx = context.WithoutCancel(ctx)
 	}
 	if s.optional.publisher == nil {
 		return make([]int, len(messages))

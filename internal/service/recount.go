@@ -33,7 +33,7 @@ func (s *Session) recount(hungUp func() bool) (int64, error) {
 	if !errors.Is(err, errInterrupted) {
 		return size, err
 	}
-	_ = s.holdValues(0, false) // Releasing the last page cannot fail.
+	s.reads.dropValues()
 	select {
 	case s.recounts.turn <- struct{}{}:
 		defer func() { <-s.recounts.turn }()
@@ -83,6 +83,6 @@ func (s *Session) countListed(interrupt func(listed int64) bool) (size int64, er
 }
 
 func (s *Session) clientHasHungUp() bool {
-	conn := s.usage.room.Conn
+	conn := s.room.Conn
 	return conn != nil && socket.Of(conn.Conn).HungUp
 }

@@ -34,15 +34,19 @@ func (r *Results) Next(n int) ([]kv.Op, []node.Reply) {
 	s := r.s
 	if r.taken > 0 {
 		clear(r.replies[:r.taken])
-		if r.ops, r.replies = r.ops[r.taken:], r.replies[r.taken:]; len(r.replies) == 0 {
-			r.held, r.leases = 0, 0
+		r.ops = r.ops[r.taken:]
+		r.replies = r.replies[r.taken:]
+		if len(r.replies) == 0 {
+			r.held = 0
+			r.leases = 0
 		}
-		s.results().Truncate(r.leases)
+		s.work.results().Truncate(r.leases)
 	}
 	for n > len(r.replies) {
 		more, size := s.performPart(r.unsent, r.held)
 		more = failRest(r.withinLimit(more), r.unsent[:n-len(r.replies)])
-		if r.unsent = r.unsent[len(more):]; len(more) < n {
+		r.unsent = r.unsent[len(more):]
+		if len(more) < n {
 			s.fetch.value = nil // it may hold one of the values
 		}
 		if len(r.replies) == 0 && len(more) >= n {
@@ -53,7 +57,8 @@ func (r *Results) Next(n int) ([]kv.Op, []node.Reply) {
 		}
 		r.held += size
 	}
-	r.taken, r.leases = n, s.results().Len()
+	r.taken = n
+	r.leases = s.work.results().Len()
 	s.repeat(r.ops, r.replies[:n], r.held)
 	return r.ops[:n], r.replies[:n]
 }
@@ -81,10 +86,11 @@ func (s *Session) performAll(ops []kv.Op) []node.Reply {
 	}
 	results := s.Start(ops)
 	if ops[0].Verb != kv.Get && ops[0].Verb != kv.Update {
-		results.held = s.usage.held // the values that were read for these writes
+		results.held = s.Held() // the values that were read for these writes
 	}
 	_, replies := results.Next(len(ops))
-	if s.fetch.value = nil; len(ops) == 1 {
+	s.fetch.value = nil
+	if len(ops) == 1 {
 		replies = slices.Clone(replies)
 	}
 	s.trace.operations(ops, replies)
@@ -93,17 +99,12 @@ func (s *Session) performAll(ops []kv.Op) []node.Reply {
 
 // partSize returns how many of ops are performed at once.
 func (s *Session) partSize(ops []kv.Op) int {
-	if s.fetch.reads == 0 {
-		s.fetch.reads = firstReads
-	}
-	n, most := 0, s.fetch.reads
-	if largest := s.Memory.Largest.Load(); largest > 0 {
-		most = min(most, max(1, int(s.Reading.Size()/largest)))
-	}
+	most := s.reads.maxValues()
 	// Reads beside a write cannot be repeated, so they must fit however large they are.
 	if s.fetch.separate && slices.ContainsFunc(ops[:min(len(ops), most)], func(op kv.Op) bool { return op.Verb.IsWrite() }) {
 		most = min(most, max(1, int(s.Memory.Size()/2)/s.Value))
 	}
+	n := 0
 	for i := range ops {
 		if command.ReturnsData(&ops[i]) {
 			n++
@@ -120,8 +121,9 @@ var errUndone = errors.New("the operation must run alone")
 // performPart performs the first part of ops. If it has several of one kind, those that need much time or
 // memory at the executor are left undone, for repeat. They could otherwise wait for each other's memory.
 func (s *Session) performPart(ops []kv.Op, held int) (replies []node.Reply, bytes int) {
-	part, h := ops[:s.partSize(ops)], s.results()
-	h.Brief = len(part) > 1 && !slices.ContainsFunc(part, func(op kv.Op) bool { return op.Verb != part[0].Verb || !command.ReturnsData(&op) })
+	part := ops[:s.partSize(ops)]
+	h := s.work.results()
+	h.Brief = len(part) > 1 && allReturnData(part, part[0].Verb)
 	// Many clients can start to read large values before the first of them has seen one.
 	if h.Brief && part[0].Verb == kv.Get {
 		if capacity := s.pool.Capacity(); len(part)*s.Value > capacity/16 {
@@ -134,13 +136,25 @@ func (s *Session) performPart(ops []kv.Op, held int) (replies []node.Reply, byte
 		case err == nil, err == kv.ErrNotFound: //nolint:errorlint // fast path
 		case i > 0 && errors.Is(err, peer.ErrLater):
 			clear(replies[i:])
-			replies, s.fetch.reads = replies[:i], min(s.fetch.reads, 2*i)
+			replies = replies[:i]
+			s.reads.atOnce = min(s.reads.atOnce, 2*i)
 		case errors.Is(err, work.ErrBusy), errors.Is(err, peer.ErrLater):
 			replies[i].Err = errUndone
 		}
 	}
-	h.Brief, h.MaxRead = false, 0
+	h.Brief = false
+	h.MaxRead = 0
 	return replies, bytes
+}
+
+// allReturnData reports whether all operations have a verb, and return data.
+func allReturnData(ops []kv.Op, verb kv.Verb) bool {
+	for i := range ops {
+		if ops[i].Verb != verb || !command.ReturnsData(&ops[i]) {
+			return false
+		}
+	}
+	return true
 }
 
 // repeat runs the operations of one command that performPart has left undone.
@@ -154,7 +168,9 @@ func (s *Session) repeat(ops []kv.Op, replies []node.Reply, held int) {
 		default:
 			s.fetch.value = nil // it may hold another reply's value
 			alone, _ := s.perform(ops[i:i+1], held)
-			replies[i], s.fetch.value, refused = alone[0], nil, memoryRefusal(alone)
+			replies[i] = alone[0]
+			s.fetch.value = nil
+			refused = memoryRefusal(alone)
 			clear(alone)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/overload"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 )
@@ -129,6 +130,19 @@ func (s *Session) Route(j *Job) Route {
 	return Executor
 }
 
+// KindOf returns the kind of a command on keys, and false if it bypasses the gate.
+func (s *Session) KindOf(j *Job) (kind overload.Kind, gated bool) {
+	switch route := s.Route(j); {
+	case route == Blocking:
+		return 0, false
+	case route != Executor && j.Data.Access == command.Read:
+		return overload.Read, true
+	case route == PerKey:
+		return overload.Write, true
+	}
+	return overload.Transaction, true
+}
+
 // BlockTime returns how long a command may wait, where 0 means forever, and whether it may wait at all.
 func (s *Session) BlockTime(j *Job) (wait time.Duration, blocks bool) {
 	if j.Data.Timeout == nil || !j.MayBlock {
@@ -153,7 +167,7 @@ func (s *Session) onlyKey(calls []Call) (stored []byte) {
 	if len(calls) > 0 {
 		stored = s.DB.Key(key)
 	}
-	for watched := range s.watches.keys {
+	for watched := range s.Watched.keys {
 		if watched != string(stored) {
 			return nil
 		}

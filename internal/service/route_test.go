@@ -62,7 +62,7 @@ func TestRouteOfMulti(t *testing.T) {
 			job.Multi = append(job.Multi, callOf(line))
 		}
 		for s, want := range map[*Session]Route{open(t, withExecutor{newFakeNode(1)}): test.current, open(t, newFakeNode(0)): test.old} {
-			if err := s.Watch(arguments(strings.Fields(test.watch)...)); err != nil {
+			if err := s.Watched.Add(arguments(strings.Fields(test.watch)...)); err != nil {
 				t.Fatal(err)
 			}
 			if got := s.Route(&job); got != want {
@@ -110,7 +110,7 @@ func TestScriptThatDeclaresSeveralKeysGoesToTheExecutor(t *testing.T) {
 	s := open(t, withExecutor{newFakeNode(1)})
 	for keys, want := range map[string]Route{"0": LocalScript, "1 a": QuickScript, "2 a a": QuickScript, "2 a b": Executor} {
 		step := command.Step{Kind: command.StepScript, Args: arguments(append([]string{"return 1"}, strings.Fields(keys)...)...)}
-		if got := s.Route(&Job{script: s.newScriptRun(step, new(script.Program))}); got != want {
+		if got := s.Route(&Job{script: s.Scripting.newRun(step, new(script.Program))}); got != want {
 			t.Errorf("%s: got %v, want %v", keys, got, want)
 		}
 	}

@@ -34,7 +34,7 @@ func (s *Session) Plan(plan *command.Plan, cmd *command.Command, args [][]byte, 
 func (s *Session) Fold(plan *command.Plan, cmd *command.Command, args [][]byte, previous *kv.Op) bool {
 	folded := s.Notifications.Wanted() == 0 && s.planner.Fold(plan, cmd, args, previous)
 	if folded {
-		s.sample(previous.Key)
+		s.request.sample(previous.Key)
 	}
 	return folded
 }
@@ -92,9 +92,10 @@ func (s *Session) runPlanned(route Route, j *Job) (resp.Value, error) {
 // execute runs a job on about that many keys at the executor. Its error is an error reply,
 // txn.ErrUnblocked, or kv.ErrPrecondition if a watched key has changed.
 func (s *Session) execute(job *command.Job, keys int, waiter txn.Waiter) (command.Outcome, error) {
-	s.noteSteps(job.Steps)
+	s.request.noteSteps(job.Steps)
 	req := job.Request()
-	req.Keys, req.Waiter = keys, waiter
+	req.Keys = keys
+	req.Waiter = waiter
 	answer, err := s.transact(req)
 	switch {
 	case err == nil:

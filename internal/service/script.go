@@ -28,10 +28,10 @@ type ScriptCommand struct {
 	Evaluates, ReadOnly bool
 
 	bySHA bool
-	run   func(*Session, [][]byte) (resp.Value, error)
+	run   func(*Scripting, [][]byte) (resp.Value, error)
 }
 
-// ScriptCommands returns the commands that RunScript runs.
+// ScriptCommands returns the commands that Scripting runs.
 func ScriptCommands() []*ScriptCommand {
 	eval := func(name, summary string) *ScriptCommand {
 		return &ScriptCommand{
@@ -44,11 +44,11 @@ func ScriptCommands() []*ScriptCommand {
 		eval("eval_ro", "Runs a read-only Lua script."),
 		eval("evalsha", "Runs a loaded script atomically."),
 		eval("evalsha_ro", "Runs a loaded read-only script."),
-		{Spec: command.Spec{Name: "script|load", Arity: 3, Summary: "Loads a script for all nodes."}, run: (*Session).scriptLoad},
-		{Spec: command.Spec{Name: "script|exists", Arity: -3, Summary: "Reports which scripts are loaded."}, run: (*Session).scriptExists},
-		{Spec: command.Spec{Name: "script|show", Arity: 3, Summary: "Returns a script's source."}, run: (*Session).scriptShow},
-		{Spec: command.Spec{Name: "script|flush", Arity: -2, Summary: "Removes all scripts from the cluster."}, run: (*Session).scriptFlush},
-		{Spec: command.Spec{Name: "script|kill", Arity: 2, Summary: "Aborts the long-running scripts on this node, or else those at the executor."}, run: (*Session).scriptKill},
+		{Spec: command.Spec{Name: "script|load", Arity: 3, Summary: "Loads a script for all nodes."}, run: (*Scripting).load},
+		{Spec: command.Spec{Name: "script|exists", Arity: -3, Summary: "Reports which scripts are loaded."}, run: (*Scripting).exists},
+		{Spec: command.Spec{Name: "script|show", Arity: 3, Summary: "Returns a script's source."}, run: (*Scripting).show},
+		{Spec: command.Spec{Name: "script|flush", Arity: -2, Summary: "Removes all scripts from the cluster."}, run: (*Scripting).flush},
+		{Spec: command.Spec{Name: "script|kill", Arity: 2, Summary: "Aborts the long-running scripts on this node, or else those at the executor."}, run: (*Scripting).kill},
 	}
 }
 
@@ -68,99 +68,113 @@ func NewScripts(n Node, bus *notify.Bus) *Scripts {
 	return s
 }
 
-// Perform implements scriptstore.Cluster. It checks no permissions.
-func (s *Session) Perform(ops ...kv.Op) ([]node.Reply, error) {
+// Scripting runs a session's scripting commands, with its client's permissions.
+type Scripting struct {
+	session *Session
+	engine  *command.Engine
+	store   *scriptstore.Store
+	cluster scriptCluster
+}
+
+// scriptCluster implements scriptstore.Cluster for a session.
+type scriptCluster struct{ session *Session }
+
+// Perform checks no permissions, and causes no keymiss events.
+func (c scriptCluster) Perform(ops ...kv.Op) ([]node.Reply, error) {
+	s := c.session
 	s.fetch.quiet = true
 	defer func() { s.fetch.quiet = false }()
 	replies := s.performAll(ops)
 	return replies, command.Failure(ops, replies)
 }
 
-func (s *Session) admitScripts() error {
-	if err := cmp.Or(s.Grant.Check(auth.Read), s.CheckFeature(feature.Scripts, "Lua scripting")); err != nil {
+func (sc *Scripting) admit() error {
+	if err := cmp.Or(sc.session.Grant.Check(auth.Read), sc.session.CheckFeature(feature.Scripts, "Lua scripting")); err != nil {
 		return command.Rejection(err)
 	}
 	return nil
 }
 
-// RunScript runs a scripting command whose arity has been checked. A script may have written before it failed.
-func (s *Session) RunScript(cmd *ScriptCommand, args [][]byte) (resp.Value, error) {
-	if err := s.admitScripts(); err != nil {
+// Run runs a scripting command whose arity has been checked. A script may have written before it failed.
+func (sc *Scripting) Run(cmd *ScriptCommand, args [][]byte) (resp.Value, error) {
+	if err := sc.admit(); err != nil {
 		return resp.Value{}, err
 	}
 	if !cmd.Evaluates {
-		return cmd.run(s, args)
+		return cmd.run(sc, args)
 	}
-	only, program, err := s.scriptStep(cmd, args)
+	only, program, err := sc.step(cmd, args)
 	if err != nil {
 		return resp.Value{}, err
 	}
-	done, err := s.newScriptRun(only, program).complete()
+	done, err := sc.newRun(only, program).complete()
 	if err != nil {
 		return resp.Value{}, err
 	}
-	s.conclude(&done)
+	sc.session.conclude(&done)
 	return done.Replies[0], done.Replies[0].EncodedErr()
 }
 
-// scriptStep returns the step for an EVAL or one of its variants.
-func (s *Session) scriptStep(cmd *ScriptCommand, args [][]byte) (command.Step, *script.Program, error) {
+// step returns the step for an EVAL or one of its variants.
+func (sc *Scripting) step(cmd *ScriptCommand, args [][]byte) (command.Step, *script.Program, error) {
 	keys, _, err := command.SplitScriptArgs(args[2:])
-	if err = cmp.Or(s.admitScripts(), err); err != nil {
+	if err = cmp.Or(sc.admit(), err); err != nil {
 		return command.Step{}, nil, err
 	}
 	for _, key := range keys {
-		if err := s.Grant.CheckKey(key); err != nil {
+		if err := sc.session.Grant.CheckKey(key); err != nil {
 			return command.Step{}, nil, command.Rejection(err)
 		}
 	}
 	source := args[1]
 	if cmd.bySHA {
-		if source, err = s.Scripts.store.LookUp(s, strings.ToLower(string(args[1]))); err != nil {
+		if source, err = sc.store.LookUp(sc.cluster, strings.ToLower(string(args[1]))); err != nil {
 			return command.Step{}, nil, err
 		}
 	}
-	program, err := s.Scripts.engine.Compile(source)
+	program, err := sc.engine.Compile(source)
 	if err != nil {
 		return command.Step{}, nil, err
 	}
-	if !cmd.bySHA && s.mayStoreScript(program) {
-		wasUnrepeatable := s.Unrepeatable
-		s.Scripts.store.Offer(s, program)
-		s.Unrepeatable = wasUnrepeatable // storing a script twice does no harm
+	if !cmd.bySHA && sc.mayStore(program) {
+		wasUnrepeatable := sc.session.Unrepeatable
+		sc.store.Offer(sc.cluster, program)
+		sc.session.Unrepeatable = wasUnrepeatable // storing a script twice does no harm
 	}
-	if s.request.Script = cmp.Or(s.request.Script, program.SHA); len(keys) > 0 {
-		s.noteKey(s.DB, keys[0])
+	sc.session.request.Script = cmp.Or(sc.session.request.Script, program.SHA)
+	if len(keys) > 0 {
+		sc.session.request.noteKey(sc.session.DB, keys[0])
 	}
-	only := command.Step{Kind: command.StepScript, DB: s.DB, Args: append([][]byte{program.Source}, args[2:]...)}
+	only := command.Step{Kind: command.StepScript, DB: sc.session.DB, Args: append([][]byte{program.Source}, args[2:]...)}
 	if cmd.ReadOnly || program.NoWrites {
 		only.Kind = command.StepReadOnlyScript
 	}
 	return only, program, nil
 }
 
-func (s *Session) scriptLoad(args [][]byte) (resp.Value, error) {
-	program, err := s.Scripts.engine.Compile(args[2])
+func (sc *Scripting) load(args [][]byte) (resp.Value, error) {
+	program, err := sc.engine.Compile(args[2])
 	if err != nil {
 		return resp.Value{}, err
 	}
-	if !s.mayStoreScript(program) {
-		if _, err = s.Scripts.store.Fetch(s, program.SHA); errors.Is(err, scriptstore.ErrNoScript) {
+	if !sc.mayStore(program) {
+		_, err = sc.store.Fetch(sc.cluster, program.SHA)
+		if errors.Is(err, scriptstore.ErrNoScript) {
 			err = resp.Error("NOPERM loading a script larger than 16 KiB requires the write permission; run it with EVAL_RO instead")
 		}
 		return resp.String(program.SHA), err
 	}
 	class := scriptstore.Loaded
-	if s.Grant.Check(auth.Write) != nil { // a reader must not displace the scripts of writers
+	if sc.session.Grant.Check(auth.Write) != nil { // a reader must not displace the scripts of writers
 		class = scriptstore.Evaluated
 	}
-	return resp.String(program.SHA), s.Scripts.store.Save(s, program, class)
+	return resp.String(program.SHA), sc.store.Save(sc.cluster, program, class)
 }
 
-func (s *Session) scriptExists(args [][]byte) (resp.Value, error) {
+func (sc *Scripting) exists(args [][]byte) (resp.Value, error) {
 	var found []resp.Value
 	for _, sha := range args[2:] {
-		_, err := s.Scripts.store.Fetch(s, strings.ToLower(string(sha)))
+		_, err := sc.store.Fetch(sc.cluster, strings.ToLower(string(sha)))
 		if err != nil && !errors.Is(err, scriptstore.ErrNoScript) {
 			return resp.Value{}, err
 		}
@@ -169,41 +183,41 @@ func (s *Session) scriptExists(args [][]byte) (resp.Value, error) {
 	return resp.Array(found...), nil
 }
 
-func (s *Session) scriptShow(args [][]byte) (resp.Value, error) {
-	if err := s.Grant.CheckAllKeys(); err != nil {
+func (sc *Scripting) show(args [][]byte) (resp.Value, error) {
+	if err := sc.session.Grant.CheckAllKeys(); err != nil {
 		return resp.Value{}, command.Rejection(err)
 	}
-	source, err := s.Scripts.store.Fetch(s, strings.ToLower(string(args[2])))
+	source, err := sc.store.Fetch(sc.cluster, strings.ToLower(string(args[2])))
 	return resp.Bulk(source), err
 }
 
-// mayStoreScript reports whether the client may add a script to the replicated store.
-func (s *Session) mayStoreScript(p *script.Program) bool {
+// mayStore reports whether the client may add a script to the replicated store.
+func (sc *Scripting) mayStore(p *script.Program) bool {
 	const maxReaderSource = 16 << 10
-	return len(p.Source) <= maxReaderSource || s.Grant.Check(auth.Write) == nil
+	return len(p.Source) <= maxReaderSource || sc.session.Grant.Check(auth.Write) == nil
 }
 
-// checkManagesScripts returns an error reply unless the client may affect the scripts of other clients.
-func (s *Session) checkManagesScripts() error {
-	if err := cmp.Or(s.Grant.Check(auth.Write), s.Grant.CheckAllKeys()); err != nil {
+// checkManages returns an error reply unless the client may affect the scripts of other clients.
+func (sc *Scripting) checkManages() error {
+	if err := cmp.Or(sc.session.Grant.Check(auth.Write), sc.session.Grant.CheckAllKeys()); err != nil {
 		return command.Rejection(err)
 	}
 	return nil
 }
 
-func (s *Session) scriptFlush(args [][]byte) (resp.Value, error) {
+func (sc *Scripting) flush(args [][]byte) (resp.Value, error) {
 	if len(args) > 3 || len(args) == 3 && !slices.Contains([]string{"sync", "async"}, strings.ToLower(string(args[2]))) {
 		return resp.Value{}, resp.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 	}
-	if err := s.checkManagesScripts(); err != nil {
+	if err := sc.checkManages(); err != nil {
 		return resp.Value{}, err
 	}
-	return resp.OK(), s.Scripts.store.Flush(s)
+	return resp.OK(), sc.store.Flush(sc.cluster)
 }
 
-func (s *Session) scriptKill(_ [][]byte) (resp.Value, error) {
-	err := s.checkManagesScripts()
-	if err == nil && !s.pool.Interrupt() && !s.Transactions.Interrupt(context.Background()) {
+func (sc *Scripting) kill(_ [][]byte) (resp.Value, error) {
+	err := sc.checkManages()
+	if err == nil && !sc.session.pool.Interrupt() && !sc.session.Transactions.Interrupt(context.Background()) {
 		err = resp.Error("NOTBUSY No scripts in execution right now.")
 	}
 	return resp.OK(), err

@@ -46,7 +46,8 @@ type scriptRun struct {
 	needsExecutor             bool
 }
 
-func (s *Session) newScriptRun(only command.Step, program *script.Program) *scriptRun {
+func (sc *Scripting) newRun(only command.Step, program *script.Program) *scriptRun {
+	s := sc.session
 	keys, _, _ := command.SplitScriptArgs(only.Args[1:])
 	r := &scriptRun{
 		s: s, job: command.Job{Grant: s.Grant, Seed: rand.Uint32(), Traced: s.Traced != nil, Steps: []command.Step{only}, Roster: s.Roster}, keys: len(keys),
@@ -104,7 +105,7 @@ func (r *scriptRun) keep(lease *work.Lease, done *command.Outcome) {
 		return
 	}
 	lease.Set(done.Size())
-	r.s.results().Keep(lease)
+	r.s.work.results().Keep(lease)
 }
 
 // attemptMeter gives a quick run at the client's node a little memory, if that is free.
@@ -137,10 +138,10 @@ func (r *scriptRun) runLong() (done command.Outcome, err error) {
 	if at := r.s.Deadline(); !at.IsZero() { // leaves time for the commit
 		allowed = min(allowed, time.Until(at)-min(time.Until(at)/5, 2*time.Second))
 	}
-	ctx, cancel := context.WithTimeout(work.WithHolder(context.Background(), r.s.results()), allowed)
+	ctx, cancel := context.WithTimeout(work.WithHolder(context.Background(), r.s.work.results()), allowed)
 	defer cancel()
-	r.s.Top.Depart(&r.s.request.flight, &r.s.request.Request)
-	defer r.s.Top.Arrive(&r.s.request.flight)
+	r.s.request.depart()
+	defer r.s.request.arrive()
 	lease, err := r.s.pool.Run(ctx, 0, func(t *work.Task) (err error) {
 		r.task = t
 		defer func() { r.task = nil }()
@@ -198,7 +199,7 @@ func (r *scriptRun) runLocally(budget script.Budget, limit time.Duration) (comma
 	began := time.Now()
 	budget.Deadline = began.Add(timelimit.Of(limit))
 	next, answer, err := r.s.Scripts.engine.RunOnKey(&r.job, old, now, &budget)
-	if r.s.results().Spend(work.Times{Running: time.Since(began)}); err != nil {
+	if r.s.work.results().Spend(work.Times{Running: time.Since(began)}); err != nil {
 		return command.Outcome{}, err
 	}
 	done, err := command.DecodeAnswer(answer, 1)
@@ -218,9 +219,9 @@ func (r *scriptRun) runLocally(budget script.Budget, limit time.Duration) (comma
 // perform gives up the task's CPU meanwhile, because the operation may wait for another task.
 func (r *scriptRun) perform(op kv.Op) (replies []node.Reply, err error) {
 	if r.task == nil {
-		return r.s.Perform(op)
+		return r.s.Scripting.cluster.Perform(op)
 	}
-	_ = r.task.Idle(func() { replies, err = r.s.Perform(op) }) // the task's next Yield fails too
+	_ = r.task.Idle(func() { replies, err = r.s.Scripting.cluster.Perform(op) }) // the task's next Yield fails too
 	return replies, err
 }
 

@@ -103,7 +103,7 @@ func (s *Session) partsOf(jobs [][]Call) (parts []command.Job) {
 				size += len(arg)
 			}
 		}
-		s.noteSteps(steps)
+		s.request.noteSteps(steps)
 		parts = append(parts, command.Job{Grant: s.Grant, Slots: s.jobSlots(), Seed: rand.Uint32(), Steps: steps})
 	}
 	return parts

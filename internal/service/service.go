@@ -2,10 +2,10 @@
 // parse a request, call a [Session], and encode its result. The service validates, checks permissions and
 // limits, accounts for memory, and routes. docs/design/requests.md follows a request through it.
 //
-//   - keys.go, list.go and collection.go serve plain keys; command.go, script.go and multi.go
+//   - keys.go, list.go and collection.go serve plain keys; command.go, script.go, multi.go and watch_set.go
 //     serve Redis commands; conditional.go and watch.go serve POST /v1/txn and watches.
 //   - route.go decides where a command, MULTI or script runs, and atomic.go makes MGET, MSET and DEL atomic.
-//   - perform.go and results.go call the node, and memory.go accounts for what it returns.
+//   - perform.go and results.go call the node, and read_memory.go and memory.go account for what it returns.
 //   - admission.go makes those calls wait under overload.
 //   - observe.go reports requests to package top.
 //   - compat.go has the fallbacks for older feature levels, and for nodes that lack optional methods.

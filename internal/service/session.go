@@ -27,20 +27,21 @@ type Session struct {
 	Client
 	// Unrepeatable is set once a write may have been applied. Only the front end clears it.
 	Unrepeatable bool
-	// RepliesOff, unless it is nil, reports whether the client has asked for no reply to its current command.
-	RepliesOff func() bool
+
+	Admission Admission
+	Scripting Scripting
+	Watched   WatchSet
 
 	ctx     context.Context // of all calls to the node
 	timeout time.Duration
 	oneShot bool // see Limit
 	planner *command.Planner
-	usage   usage
+	room    *clientmem.Room
+	reads   readMemory
+	work    workMemory
 	fetch   fetch
-	watches watches
-	request observed
+	request observedRequest
 	trace   *trace // set during Command
-
-	admission admission
 }
 
 // Client describes a session's client. The front end may change it between calls.
@@ -64,6 +65,20 @@ type Client struct {
 // Needs is the kv.Op.Need of a client's reads and writes.
 type Needs struct{ Read, Write int }
 
+// apply sets the Need of operations, unless the client uses the defaults.
+func (n Needs) apply(ops []kv.Op) {
+	if n == (Needs{}) {
+		return
+	}
+	for i := range ops {
+		if ops[i].Verb.IsWrite() {
+			ops[i].Need = n.Write
+		} else {
+			ops[i].Need = n.Read
+		}
+	}
+}
+
 // NeedOf returns the kv.Op.Need of a consistency level, and false for an unknown level.
 func NeedOf(level client.Consistency) (need int, known bool) {
 	switch level {
@@ -82,14 +97,20 @@ func (s *Service) Open(ctx context.Context, room *clientmem.Room, grant *auth.Gr
 	if session == nil {
 		session = &Session{Service: s}
 		session.planner = command.NewPlanner(s.Now, session.reserveForHandler)
+		session.reset()
 	}
-	session.Grant, session.ctx, session.timeout, session.usage.room = grant, ctx, s.Timeout, room
+	session.Grant = grant
+	session.ctx = ctx
+	session.timeout = s.Timeout
+	session.room = room
 	return session
 }
 
 // Limit makes this a session of one request, whose writes all end within timeout of its arrival.
 func (s *Session) Limit(arrival time.Time, timeout time.Duration) {
-	s.Arrival, s.timeout, s.oneShot = arrival, timeout, true
+	s.Arrival = arrival
+	s.timeout = timeout
+	s.oneShot = true
 }
 
 // Deadline returns the time after which no write of a session with a Limit starts, and otherwise zero.
@@ -100,25 +121,50 @@ func (s *Session) Deadline() time.Time {
 	return s.Arrival.Add(s.timeout)
 }
 
+// lastStart returns when a waiting request has only a tenth of its timeout left. If it started later, it would
+// probably fail as though the cluster were down, or have an unknown outcome.
+func lastStart(arrival time.Time, timeout time.Duration) time.Time {
+	return arrival.Add(timeout - timeout/10)
+}
+
 // Close releases all that the session holds. Neither it nor its results may be used afterwards.
 func (s *Session) Close() {
 	if !s.request.began.IsZero() {
 		s.End(time.Since(s.request.began))
 	}
-	s.EndTurn()
-	s.Unwatch()
+	s.Admission.EndTurn()
+	s.Watched.Clear()
 	s.Release()
-	if s.usage.batch != nil {
-		s.usage.batch.Release()
+	if s.work.batch != nil {
+		s.work.batch.Release()
 	}
-	*s = Session{Service: s.Service, planner: s.planner, fetch: fetch{value: s.fetch.value}}
+	s.reset()
 	s.sessions.Put(s)
+}
+
+// reset prepares the session for a new client. It keeps only the planner and the buffer for values.
+func (s *Session) reset() {
+	service := s.Service
+	planner := s.planner
+	buffer := s.fetch.value
+	*s = Session{}
+	s.Service = service
+	s.planner = planner
+	s.fetch.value = buffer
+
+	s.Admission.session = s
+	s.Scripting = Scripting{session: s, engine: s.Scripts.engine, store: &s.Scripts.store, cluster: scriptCluster{s}}
+	s.Watched.session = s
+	s.reads.session = s
+	s.work.session = s
+	s.request.monitor = s.Top
 }
 
 // begin returns the context of one call to the node, for end.
 func (s *Session) begin(writes bool) *httpconn.Timeout {
 	var from time.Time
-	if s.request.called = true; writes {
+	s.request.called = true
+	if writes {
 		from = s.Arrival
 	}
 	return httpconn.NewTimeout(s.ctx, from, s.timeout)
@@ -126,13 +172,15 @@ func (s *Session) begin(writes bool) *httpconn.Timeout {
 
 // conclude passes on what a job has returned besides its replies.
 func (s *Session) conclude(done *command.Outcome) {
-	if s.Publish(done.Messages); s.Traced != nil && done.Replies != nil {
+	s.Publish(done.Messages)
+	if s.Traced != nil && done.Replies != nil {
 		s.Traced(done.Uses)
 	}
 }
 
 func (s *Session) end(ctx *httpconn.Timeout) {
-	if ctx.End(); s.AfterCall != nil {
+	ctx.End()
+	if s.AfterCall != nil {
 		s.AfterCall(ctx)
 	}
 }
@@ -154,7 +202,7 @@ func (s *Session) Guard(f func() error) (err error) {
 // LogPanic logs a recovered panic with its stack.
 func (s *Session) LogPanic(p any) {
 	var from net.Addr
-	if conn := s.usage.room.Conn; conn != nil {
+	if conn := s.room.Conn; conn != nil {
 		from = conn.RemoteAddr()
 	}
 	s.Logger.Error("request panicked", "client", from, "panic", p, "stack", string(debug.Stack()))

@@ -116,12 +116,12 @@ func TestReusedSessionKeepsNothingOfItsLastClient(t *testing.T) {
 	service := newService(newFakeNode(1), budget.New(1<<30))
 	for range 10 {
 		s := service.Open(t.Context(), new(clientmem.Room), auth.Anonymous)
-		if s.DB != 0 || s.Needs != (Needs{}) || s.Copies != 0 || s.Unrepeatable || s.Watching() || !s.Deadline().IsZero() {
+		if s.DB != 0 || s.Needs != (Needs{}) || s.Copies != 0 || s.Unrepeatable || s.Watched.Any() || !s.Deadline().IsZero() {
 			t.Fatalf("got %+v", s)
 		}
 		s.DB, s.Needs, s.Copies = 3, Needs{1, 1}, 2
 		s.Limit(time.Now(), time.Minute)
-		if _, _, err := s.Command(nil, arguments("SET", "a", "1")); errors.Join(err, s.Watch(arguments("a"))) != nil {
+		if _, _, err := s.Command(nil, arguments("SET", "a", "1")); errors.Join(err, s.Watched.Add(arguments("a"))) != nil {
 			t.Fatal(err)
 		}
 		s.Close()
