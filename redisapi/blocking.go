@@ -70,7 +70,7 @@ func (w *waiter) Gone() <-chan struct{} {
 	w.expire = sync.OnceFunc(func() { close(w.expired) })
 	c.subs.yield()
 	w.reading.Go(func() {
-		for c.grow(c.s.maxPipeline()) {
+		for c.backlog.grow(c.s.maxPipeline()) {
 			if c.in.More(c) == nil {
 				continue
 			}

@@ -3,7 +3,6 @@ package redisapi
 import (
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/hashslot"
@@ -17,15 +16,6 @@ const (
 	errNoCluster = resp.Error("ERR This instance has cluster support disabled")
 	errNoSlots   = resp.Error("CLUSTERDOWN this node reaches no majority, or no node advertises a Redis address")
 )
-
-// clusterState is the state of a connection in cluster mode.
-type clusterState struct {
-	readOnly   bool      // The client has sent READONLY.
-	informed   time.Time // The client last got a map or errResharded at this time.
-	reload     reloadPrompt
-	loop       redirectLoop
-	fetchedMap atomic.Bool // This is set only on a shared port; see cluster_clients.go.
-}
 
 func clusterRows() []*row {
 	rows := []*row{
@@ -89,13 +79,13 @@ func withMap(write func(*conn, topology)) func(*conn, [][]byte) error {
 		}
 		fetch := c.topology
 		if c.s.sharesPort() {
-			fetch = c.registerClusterClient
+			fetch = c.app.register
 		}
 		t := fetch()
 		if len(t.shards) == 0 {
 			return errNoSlots
 		}
-		c.cluster.informed = time.Now()
+		c.shard.informed = time.Now()
 		write(c, t)
 		return nil
 	}

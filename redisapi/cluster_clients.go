@@ -3,6 +3,7 @@ package redisapi
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -49,47 +50,53 @@ func sharedTopology(m slots.Map) topology {
 	return t
 }
 
-// registerClusterClient returns the map for the connection's application, which then counts as a cluster client.
-func (c *conn) registerClusterClient() topology {
-	m := c.s.slots.MapFor(c.ctx, c.application())
+// application identifies the program behind a connection to a shared port.
+type application struct {
+	c          *conn
+	fetchedMap atomic.Bool // It has fetched the slots on this connection.
+}
+
+// register returns the map for the connection's application, which then counts as a cluster client.
+func (a *application) register() topology {
+	m := a.c.s.slots.MapFor(a.c.ctx, a.id())
 	if len(m.Masters) > 0 {
-		c.cluster.fetchedMap.Store(true)
+		a.fetchedMap.Store(true)
 	}
 	return sharedTopology(m)
 }
 
-// application returns an ID that is the same on all nodes. Any goroutine may call it.
-func (c *conn) application() uint64 {
-	host, _ := splitAddr(c.RemoteAddr().String())
-	c.mu.Lock()
-	defer c.mu.Unlock()
+// id returns an ID that is the same on all nodes. Any goroutine may call it.
+func (a *application) id() uint64 {
+	host, _ := splitAddr(a.c.RemoteAddr().String())
+	a.c.mu.Lock()
+	defer a.c.mu.Unlock()
 	tokenName := ""
-	if c.grant != nil {
-		tokenName = c.grant.Client
+	if a.c.grant != nil {
+		tokenName = a.c.grant.Client
 	}
-	return xxhash.Sum64String(strings.Join([]string{host, tokenName, c.about.lib, c.about.version}, "\n"))
+	return xxhash.Sum64String(strings.Join([]string{host, tokenName, a.c.about.lib, a.c.about.version}, "\n"))
 }
 
 func (s *Server) connectedApplications() (ids []uint64) {
-	for _, c := range s.clientsWhere((*conn).keepsApplicationKnown) {
-		ids = append(ids, c.application())
+	for _, c := range s.clientsWhere(func(c *conn) bool { return c.app.staysKnown() }) {
+		ids = append(ids, c.app.id())
 	}
 	return ids
 }
 
-// keepsApplicationKnown is false for most connections without a library name. Otherwise they would remain
-// cluster clients forever after one CLUSTER NODES from redis-cli on their host.
-func (c *conn) keepsApplicationKnown() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.about.lib != "" || c.cluster.fetchedMap.Load()
+// staysKnown reports whether this connection keeps its application registered. Most without a library name do
+// not. Otherwise they would remain cluster clients forever after one CLUSTER NODES from redis-cli on their host.
+func (a *application) staysKnown() bool {
+	a.c.mu.Lock()
+	defer a.c.mu.Unlock()
+	return a.c.about.lib != "" || a.fetchedMap.Load()
 }
 
 // listedElsewhere reports whether the client adds this node's keys to those of a master that returns them all.
-func (c *conn) listedElsewhere(pattern string) bool {
-	if !c.s.sharesPort() || c.tx.replaying {
+func (a *application) listedElsewhere(pattern string) bool {
+	if !a.c.s.sharesPort() || a.c.tx.replaying {
 		return false
 	}
-	permitted := c.grant.CheckListing(glob.Prefix([]byte(pattern))) == nil
-	return permitted && c.s.slots.ListedElsewhere(c.ctx, c.application(), pattern)
+	permitted := a.c.grant.CheckListing(glob.Prefix([]byte(pattern))) == nil
+	return permitted && a.c.s.slots.ListedElsewhere(a.c.ctx, a.id(), pattern)
 }

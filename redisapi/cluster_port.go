@@ -13,8 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
-// Each cluster port acts as one server of a Redis Cluster; see package shardmap. This file limits its listings,
-// counts and events to its shard.
+// Each cluster port acts as one server of a Redis Cluster; see package shardmap.
 
 const (
 	errMapsDiffer = resp.Error("TRYAGAIN the masters do not agree on the hash slots yet")
@@ -47,12 +46,18 @@ func (s *Server) newShardMap() *shardmap.Tracker {
 	return shardmap.New(shardmap.Config{View: view, Report: s.sentinel.ReportCluster})
 }
 
+// shardView limits a connection's listings, counts and events to the shard of its cluster port.
+type shardView struct {
+	c        *conn
+	informed time.Time // The client last got a map or errResharded at this time.
+}
+
 // awaitMap returns a map that has shards, or an error reply.
-func (c *conn) awaitMap() (*shardmap.Map, error) {
-	if err := c.s.loading(); err != nil {
+func (v *shardView) awaitMap() (*shardmap.Map, error) {
+	if err := v.c.s.loading(); err != nil {
 		return nil, err
 	}
-	m := c.s.shardMap.Await(c.ctx)
+	m := v.c.s.shardMap.Await(v.c.ctx)
 	if len(m.Shards) == 0 {
 		return nil, errNoSlots
 	}
@@ -61,71 +66,71 @@ func (c *conn) awaitMap() (*shardmap.Map, error) {
 
 // lastSlots returns the last known slots of the connection's port. They are zero before the first map, and on
 // other ports. Any goroutine may call it.
-func (c *conn) lastSlots() hashslot.Range {
-	if !c.port.isCluster() {
+func (v *shardView) lastSlots() hashslot.Range {
+	if !v.c.port.isCluster() {
 		return hashslot.Range{}
 	}
-	return c.s.shardMap.Current().Slots[c.port.inShard()]
+	return v.c.s.shardMap.Current().Slots[v.c.port.inShard()]
 }
 
 // agreedSlots returns the slots of a cluster port, for a command that clients send to all masters. It returns
 // an error reply if the masters' answers might leave out some slots.
-func (c *conn) agreedSlots() (hashslot.Range, error) {
-	m, err := c.awaitMap()
+func (v *shardView) agreedSlots() (hashslot.Range, error) {
+	m, err := v.awaitMap()
 	switch {
 	case err != nil:
 		return hashslot.Range{}, err
 	case !m.Agreed():
 		return hashslot.Range{}, errMapsDiffer
-	case m.Resharded.After(c.about.since) && m.Resharded.After(c.cluster.informed):
-		c.cluster.informed = time.Now()
+	case m.Resharded.After(v.c.about.since) && m.Resharded.After(v.informed):
+		v.informed = time.Now()
 		return hashslot.Range{}, errResharded
 	}
-	return m.Slots[c.port.inShard()], nil
+	return m.Slots[v.c.port.inShard()], nil
 }
 
 // scope returns the keys that the connection's listings cover.
-func (c *conn) scope() (command.Scope, error) {
-	if !c.port.isCluster() {
+func (v *shardView) scope() (command.Scope, error) {
+	if !v.c.port.isCluster() {
 		return command.Scope{}, nil
 	}
-	slots, err := c.agreedSlots()
-	return command.NewScope(slots, c.s.node.Ring()), err
+	slots, err := v.agreedSlots()
+	return command.NewScope(slots, v.c.s.node.Ring()), err
 }
 
 // master returns the master of the connection's port, and false if that is not a replica.
-func (c *conn) master() (master shardmap.Endpoint, isReplica bool) {
-	if !c.port.isCluster() {
+func (v *shardView) master() (master shardmap.Endpoint, isReplica bool) {
+	if !v.c.port.isCluster() {
 		return shardmap.Endpoint{}, false
 	}
-	return c.s.shardMap.Current().MasterOf(c.port.inShard())
+	return v.c.s.shardMap.Current().MasterOf(v.c.port.inShard())
 }
 
-// shardSize is DBSIZE on a cluster port.
-func (c *conn) shardSize() error {
-	slots, err := c.agreedSlots()
+// size is DBSIZE on a cluster port.
+func (v *shardView) size() error {
+	slots, err := v.agreedSlots()
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, c.s.service.Timeout)
+	ctx, cancel := context.WithTimeout(v.c.ctx, v.c.s.service.Timeout)
 	defer cancel()
-	count, err := c.session.CountSlots(ctx, slots)
+	count, err := v.c.session.CountSlots(ctx, slots)
 	if err != nil {
 		return command.Rejection(err)
 	}
-	c.out.Int(count.Keys)
+	v.c.out.Int(count.Keys)
 	return nil
 }
 
-// shardKeyspace is INFO keyspace on a cluster port. It estimates if it cannot count in time.
-func (c *conn) shardKeyspace(ctx context.Context) []string {
-	slots := c.lastSlots()
+// keyspace is INFO keyspace on a cluster port. It estimates if it cannot count in time.
+func (v *shardView) keyspace(ctx context.Context) []string {
+	slots := v.lastSlots()
 	if slots.IsZero() {
 		return nil
 	}
-	count, err := c.session.CountSlots(ctx, slots)
+	count, err := v.c.session.CountSlots(ctx, slots)
 	if err != nil {
-		count.Keys = slots.Share(c.keysAbout())
+		count.Keys = slots.Share(v.c.keysAbout())
 		count.Expiring = 0
 	}
 	if count.Keys == 0 {
@@ -134,19 +139,19 @@ func (c *conn) shardKeyspace(ctx context.Context) []string {
 	return []string{keyspaceLine(0, count)}
 }
 
-// flushShard is FLUSHDB and FLUSHALL on a cluster port.
-func (c *conn) flushShard() error {
-	slots, err := c.agreedSlots()
+// flush is FLUSHDB and FLUSHALL on a cluster port.
+func (v *shardView) flush() error {
+	slots, err := v.agreedSlots()
 	if err != nil {
 		return err
 	}
-	if !c.s.shardMap.Current().AcceptsWrites(c.port.inShard()) {
+	if !v.c.s.shardMap.Current().AcceptsWrites(v.c.port.inShard()) {
 		return errReadOnly
 	}
-	if err := c.session.FlushSlots(slots); err != nil {
+	if err := v.c.session.FlushSlots(slots); err != nil {
 		return err
 	}
-	c.out.OK()
+	v.c.out.OK()
 	return nil
 }
 
@@ -158,11 +163,11 @@ func replicaInfo(master shardmap.Endpoint) []string {
 
 // pubsubRoster returns the subscribers that PUBSUB reports. Each counts on one cluster port: on the standby
 // port if it is connected there, and otherwise on the main port of its node.
-func (c *conn) pubsubRoster() *roster.Roster {
-	if !c.port.isCluster() {
-		return c.s.service.Roster
+func (v *shardView) pubsubRoster() *roster.Roster {
+	if !v.c.port.isCluster() {
+		return v.c.s.service.Roster
 	}
 	r := roster.New()
-	r.Local = localClients{s: c.s, counts: func(who *subscriber) bool { return who.c.port.inShard() == c.port.inShard() }}
+	r.Local = localClients{s: v.c.s, counts: func(who *subscriber) bool { return who.c.port.inShard() == v.c.port.inShard() }}
 	return r
 }

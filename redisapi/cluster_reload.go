@@ -50,52 +50,52 @@ func (p *reloadPrompt) due(expected bool, lostMaster time.Time) bool {
 }
 
 func asking(c *conn, _ [][]byte) error {
-	c.cluster.reload.asking = true
+	c.router.reload.asking = true
 	c.out.OK()
 	return nil
 }
 
 // reloadRedirect returns the ASK that replaces a valid command, or nil. Earlier commands must have been
 // dispatched, so it is not for those that are read ahead.
-func (c *conn) reloadRedirect(r *row, args [][]byte) error {
-	if !strings.HasPrefix(c.about.lib, "go-redis") {
+func (sr *slotRouter) reloadRedirect(r *row, args [][]byte) error {
+	if !strings.HasPrefix(sr.c.about.lib, "go-redis") {
 		return nil
 	}
 	slot, hasKey := firstSlot(r, args)
 	switch {
-	case hasKey && c.port.isCluster():
-		return c.promptOnClusterPort(r, slot)
-	case hasKey && c.s.sharesPort():
-		return c.promptOnSharedPort(r, slot)
+	case hasKey && sr.c.port.isCluster():
+		return sr.promptOnClusterPort(r, slot)
+	case hasKey && sr.c.s.sharesPort():
+		return sr.promptOnSharedPort(r, slot)
 	}
 	return nil
 }
 
-func (c *conn) promptOnClusterPort(r *row, slot int) error {
-	m := c.s.shardMap.Current()
-	if !c.cluster.reload.due(true, m.Changed) || len(m.Shards) == 0 {
+func (sr *slotRouter) promptOnClusterPort(r *row, slot int) error {
+	m := sr.c.s.shardMap.Current()
+	if !sr.reload.due(true, m.Changed) || len(m.Shards) == 0 {
 		return nil
 	}
 	master := m.ShardOf(slot).Master
-	isMaster := master.Node == m.Self && master.Port == c.port.inShard()
-	if !isMaster || !c.mayRedirect(r) {
+	isMaster := master.Node == m.Self && master.Port == sr.c.port.inShard()
+	if !isMaster || !sr.mayRedirect(r) {
 		return nil
 	}
-	c.cluster.reload.last = time.Now()
+	sr.reload.last = time.Now()
 	return resp.Error(fmt.Sprintf("ASK %d %s", slot, master.Addr))
 }
 
-func (c *conn) promptOnSharedPort(r *row, slot int) error {
-	t := c.s.slots.Topology()
-	if !c.cluster.reload.due(c.s.slots.Expects(slot), t.LostMaster) {
+func (sr *slotRouter) promptOnSharedPort(r *row, slot int) error {
+	t := sr.c.s.slots.Topology()
+	if !sr.reload.due(sr.c.s.slots.Expects(slot), t.LostMaster) {
 		return nil
 	}
 	own, isMaster := t.Own()
-	if !isMaster || !c.mayRedirect(r) {
+	if !isMaster || !sr.mayRedirect(r) {
 		return nil
 	}
-	c.cluster.reload.last = time.Now()
-	if !c.s.slots.Knows(c.application()) {
+	sr.reload.last = time.Now()
+	if !sr.c.s.slots.Knows(sr.c.app.id()) {
 		return nil
 	}
 	return resp.Error(fmt.Sprintf("ASK %d %s", slot, own.Addr))
@@ -110,12 +110,12 @@ func firstSlot(r *row, args [][]byte) (slot int, hasKey bool) {
 
 // mayRedirect reports whether a command has the same effect if the client repeats it on another connection.
 // In a pipeline, that holds only for the last; retry.go explains how it is recognized.
-func (c *conn) mayRedirect(r *row) bool {
-	inTransaction := c.tx.queuing() || c.session.Watched.Any() || r.flags&notQueued != 0
+func (sr *slotRouter) mayRedirect(r *row) bool {
+	inTransaction := sr.c.tx.queuing() || sr.c.session.Watched.Any() || r.flags&notQueued != 0
 	mayBlock := r.data != nil && r.data.Timeout != nil // the repetition would lack its longer read timeout
-	stateful := c.session.DB != 0 || c.repliesOff || c.skipReply
+	stateful := sr.c.session.DB != 0 || sr.c.repliesOff || sr.c.skipReply
 	if inTransaction || mayBlock || stateful {
 		return false
 	}
-	return (c.exchange.commands == 1 || c.exchange.received < unsplitBytes) && !c.inputWaits()
+	return (sr.c.exchange.commands == 1 || sr.c.exchange.received < unsplitBytes) && !sr.c.inputWaits()
 }

@@ -9,12 +9,18 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
-// This file decides whether a cluster port runs a command, redirects it or rejects it.
-
 const (
 	errCrossSlot = resp.Error("CROSSSLOT Keys in request don't hash to the same slot")
 	errReadOnly  = resp.Error("READONLY You can't write against a read only replica.")
 )
+
+// slotRouter decides which commands of a Redis Cluster client are redirected or rejected because of their hash slots.
+type slotRouter struct {
+	c        *conn
+	readOnly bool // The client has sent READONLY.
+	loop     redirectLoop
+	reload   reloadPrompt
+}
 
 // keySlot finds the common slot of some commands.
 type keySlot struct {
@@ -43,7 +49,7 @@ func (k *keySlot) add(r *row, args [][]byte) {
 }
 
 // route returns the error that replaces a valid command on a cluster port, or nil.
-func (c *conn) route(r *row, args [][]byte) error {
+func (sr *slotRouter) route(r *row, args [][]byte) error {
 	switch {
 	case strings.HasPrefix(r.Name, "sentinel|"):
 		return resp.Error("ERR SENTINEL is not available on a port for Redis Cluster clients")
@@ -55,19 +61,19 @@ func (c *conn) route(r *row, args [][]byte) error {
 	if keys.crossed {
 		return errCrossSlot
 	}
-	m := c.s.shardMap.Current()
+	m := sr.c.s.shardMap.Current()
 	if keys.hasKey && len(m.Shards) > 0 {
-		if shard := m.ShardOf(keys.slot); shard.Confirmed && !c.serves(m, shard, r) {
-			host, port := endpoint(c.redirectTarget(shard, keys.slot))
+		if shard := m.ShardOf(keys.slot); shard.Confirmed && !sr.serves(m, shard, r) {
+			host, port := endpoint(sr.redirectTarget(shard, keys.slot))
 			return resp.Error(fmt.Sprintf("MOVED %d %s:%d", keys.slot, host, port))
 		}
 	}
-	c.cluster.loop = redirectLoop{}
+	sr.loop = redirectLoop{}
 	switch {
 	case r.data != nil:
 		return r.data.CheckInCluster(args)
 	case r.script != nil:
-		return c.limitScripts()
+		return sr.limitScripts()
 	}
 	return nil
 }
@@ -80,12 +86,12 @@ type redirectLoop struct{ slot, repeats int }
 
 // redirectTarget returns the address for MOVED, which is normally the master's. phpredis never reconnects to a master
 // that has failed, and keeps asking another instead. It recovers when it is sent to a replica.
-func (c *conn) redirectTarget(shard *shardmap.Shard, slot int) string {
-	loop := &c.cluster.loop
+func (sr *slotRouter) redirectTarget(shard *shardmap.Shard, slot int) string {
+	loop := &sr.loop
 	if loop.slot != slot {
 		*loop = redirectLoop{slot: slot}
 	}
-	if c.exchange.commands == 1 { // The rest of a pipeline was sent before the client knew.
+	if sr.c.exchange.commands == 1 { // The rest of a pipeline was sent before the client knew.
 		loop.repeats++
 	}
 	hasReplica := len(shard.Replicas) > 0 && shard.Replicas[0].Serving
@@ -97,28 +103,28 @@ func (c *conn) redirectTarget(shard *shardmap.Shard, slot int) string {
 }
 
 // serves reports whether the connection's port is the right one for a command on a shard.
-func (c *conn) serves(m *shardmap.Map, shard *shardmap.Shard, r *row) bool {
-	if shard.Slots != m.Slots[c.port.inShard()] {
+func (sr *slotRouter) serves(m *shardmap.Map, shard *shardmap.Shard, r *row) bool {
+	if shard.Slots != m.Slots[sr.c.port.inShard()] {
 		return false
 	}
-	replicaRead := c.cluster.readOnly && r.flags&write == 0
-	return m.AcceptsWrites(c.port.inShard()) || replicaRead || r.Name == "ssubscribe"
+	replicaRead := sr.readOnly && r.flags&write == 0
+	return m.AcceptsWrites(sr.c.port.inShard()) || replicaRead || r.Name == "ssubscribe"
 }
 
 // limitScripts makes the session's scripts list only the port's slots.
-func (c *conn) limitScripts() error {
-	if c.lastSlots().IsZero() {
-		if _, err := c.awaitMap(); err != nil {
+func (sr *slotRouter) limitScripts() error {
+	if sr.c.shard.lastSlots().IsZero() {
+		if _, err := sr.c.shard.awaitMap(); err != nil {
 			return err
 		}
 	}
-	c.session.Slots = c.lastSlots()
+	sr.c.session.Slots = sr.c.shard.lastSlots()
 	return nil
 }
 
 // queueCrossesSlots reports whether the port rejects a transaction because of its keys.
-func (c *conn) queueCrossesSlots(q *commandQueue) bool {
-	if !c.port.isCluster() {
+func (sr *slotRouter) queueCrossesSlots(q *commandQueue) bool {
+	if !sr.c.port.isCluster() {
 		return false
 	}
 	var keys keySlot
@@ -129,8 +135,8 @@ func (c *conn) queueCrossesSlots(q *commandQueue) bool {
 }
 
 // requestsCrossSlots reports the same for a transaction that was read ahead.
-func (c *conn) requestsCrossSlots(requests []request) bool {
-	if !c.port.isCluster() {
+func (sr *slotRouter) requestsCrossSlots(requests []request) bool {
+	if !sr.c.port.isCluster() {
 		return false
 	}
 	var keys keySlot
@@ -143,7 +149,7 @@ func (c *conn) requestsCrossSlots(requests []request) bool {
 // setReadOnly returns READONLY or READWRITE.
 func setReadOnly(readOnly bool) func(*conn, [][]byte) error {
 	return func(c *conn, _ [][]byte) error {
-		c.cluster.readOnly = readOnly
+		c.router.readOnly = readOnly
 		c.out.OK()
 		return nil
 	}

@@ -28,11 +28,15 @@ type conn struct {
 
 	batch    batch
 	exchange exchange
-	overflow overflow
+	backlog  backlog
 	timing   timing
 	usage
 
-	cluster   clusterState
+	// These serve Redis Cluster clients.
+	router slotRouter
+	shard  shardView
+	app    application
+
 	tx        transaction
 	subs      subscriptions
 	tracking  keyTracking
@@ -62,13 +66,25 @@ type about struct {
 	subscriptions      [kinds]int
 }
 
-func (s *Server) newConn(ctx context.Context, from *httpconn.Conn) *conn {
-	c := &conn{Conn: from, s: s, ctx: ctx, in: resp.NewReader(s.limits, small)}
-	c.room.Conn = from
-	c.out.Send = c.send
+// detachedConn returns a connection that has no socket and no session yet.
+func (s *Server) detachedConn(ctx context.Context) *conn {
+	c := &conn{s: s, ctx: ctx}
+	c.backlog.c = c
+	c.router.c = c
+	c.shard.c = c
+	c.app.c = c
 	c.tx.c = c
 	c.subs.c = c
 	c.tracking.c = c
+	return c
+}
+
+func (s *Server) newConn(ctx context.Context, from *httpconn.Conn) *conn {
+	c := s.detachedConn(ctx)
+	c.Conn = from
+	c.in = resp.NewReader(s.limits, small)
+	c.room.Conn = from
+	c.out.Send = c.send
 	c.session = s.service.Open(ctx, &c.room, nil)
 	c.session.AfterCall = c.afterCall
 	c.session.Admission.RepliesOff = c.wantsNoReply
@@ -90,7 +106,7 @@ func (c *conn) serve() {
 	defer c.cleanUp()
 	c.s.service.AwaitStartup(c.ctx)
 	for !c.quit.Load() && !c.session.Admission.Dropped() && c.ctx.Err() == nil {
-		c.rejectDiscarded()
+		c.backlog.rejectDiscarded()
 		args, err := c.in.Next()
 		switch {
 		case len(args) > 0 || resp.Skipped(err):
@@ -147,7 +163,7 @@ func (c *conn) parse(args [][]byte, err error) request {
 		req.row, req.err = c.findCommand(args)
 	}
 	if req.err == nil && c.port.isCluster() && !c.in.Unauthenticated {
-		req.err = c.route(req.row, args)
+		req.err = c.router.route(req.row, args)
 	}
 	if req.err == nil && req.row.data != nil && !c.in.Unauthenticated {
 		req.err = c.s.service.Admit(req.row.data, args)
@@ -157,11 +173,11 @@ func (c *conn) parse(args [][]byte, err error) request {
 
 func (c *conn) receive(req request) {
 	if c.inClusterMode() && req.err == nil {
-		req.err = c.reloadRedirect(req.row, req.args)
+		req.err = c.router.reloadRedirect(req.row, req.args)
 	}
 	switch {
-	case c.overflow.active:
-		c.overflow.discarded++
+	case c.backlog.overflowed:
+		c.backlog.discarded++
 	case !c.takeTurn(&req):
 	case c.mayStartSequence(&req):
 		c.runPipeline(req)

@@ -45,9 +45,9 @@ func (c *conn) db() int { return int(c.session.DB) }
 
 func dbSize(c *conn, _ [][]byte) error {
 	if c.port.isCluster() {
-		return c.shardSize()
+		return c.shard.size()
 	}
-	if c.listedElsewhere("*") {
+	if c.app.listedElsewhere("*") {
 		c.out.Int(0)
 		return nil
 	}
@@ -66,7 +66,7 @@ func infoKeyspace(c *conn) (lines []string) {
 	ctx, cancel := context.WithTimeout(c.ctx, timelimit.Of(infoPatience))
 	defer cancel()
 	if c.port.isCluster() {
-		return c.shardKeyspace(ctx)
+		return c.shard.keyspace(ctx)
 	}
 	counts, _ := c.s.service.Counts(ctx) // INFO must also work without a quorum
 	if counts == nil {
@@ -110,7 +110,7 @@ func (c *conn) flush(db int, args [][]byte) error {
 		return command.ErrSyntax
 	}
 	if c.port.isCluster() {
-		return c.flushShard()
+		return c.shard.flush()
 	}
 	if cmp.Or(c.grant.Check(auth.Write), c.grant.CheckAllKeys(), c.grant.CheckMassDeletion()) == nil {
 		c.s.tracker.Flush() // spares this node's clients a message for each key

@@ -35,7 +35,7 @@ func (tx *transaction) exec() error {
 		return q.aborted
 	case c.exchange.watchFailed:
 		return errExecAbort
-	case c.queueCrossesSlots(q):
+	case c.router.queueCrossesSlots(q):
 		return errCrossSlot
 	}
 	tx.queue = nil

@@ -208,7 +208,7 @@ func (n *notifier) publish(e notify.Event) {
 // hearsOf selects the subscribers that may read a key, on a port that has the key.
 func hearsOf(db namespace.ID, key []byte) func(*subscriber) bool {
 	return func(who *subscriber) bool {
-		if who.c.port.isCluster() && (db != 0 || !who.c.lastSlots().HasKey(key)) {
+		if who.c.port.isCluster() && (db != 0 || !who.c.shard.lastSlots().HasKey(key)) {
 			return false
 		}
 		grant := who.grant()

@@ -77,7 +77,7 @@ func unsubscribe(k kind) func(*conn, [][]byte) error {
 
 // pubsub runs the subcommands of PUBSUB.
 func pubsub(c *conn, args [][]byte) error {
-	reply, err := command.PubSub(c.ctx, c.pubsubRoster(), c.grant, args, c.holdForCommand)
+	reply, err := command.PubSub(c.ctx, c.shard.pubsubRoster(), c.grant, args, c.holdForCommand)
 	if err == nil {
 		c.out.Value(reply)
 	}

@@ -54,8 +54,8 @@ func (c *conn) catchUp() bool {
 	received := x.received
 	c.runBatch()
 	c.session.Admission.EndTurn()
-	if c.overflow.active && c.overflow.discarded == 0 { // before the replies prompt a new pipeline
-		c.overflow.active = c.inputWaits()
+	if c.backlog.overflowed && c.backlog.discarded == 0 { // before the replies prompt a new pipeline
+		c.backlog.overflowed = c.inputWaits()
 	}
 	x.drained = true
 	if c.hasLastReplies() {
@@ -64,7 +64,7 @@ func (c *conn) catchUp() bool {
 		c.out.Flush()
 	}
 	x.drained = false
-	if x.received != received || c.overflow.discarded > 0 {
+	if x.received != received || c.backlog.discarded > 0 {
 		return false
 	}
 	if c.in.Buffered() == 0 {

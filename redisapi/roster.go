@@ -52,7 +52,9 @@ func (l localClients) List(q *roster.Query, add func(string)) {
 
 // Info describes the node to a script, which has no connection.
 func (l localClients) Info(ctx context.Context, grant *auth.Grant, sections [][]byte) string {
-	return infoText(&conn{s: l.s, ctx: ctx, grant: grant}, sections)
+	c := l.s.detachedConn(ctx)
+	c.grant = grant
+	return infoText(c, sections)
 }
 
 // countEverywhere sends a query with one result to all nodes, and returns the sum.

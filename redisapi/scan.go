@@ -24,7 +24,7 @@ func (c *conn) readKeys(s command.Selection) ([][]byte, keyscan.Cursor, error) {
 }
 
 func (c *conn) listKeys(s command.Selection) error {
-	if s.First.IsZero() && c.listedElsewhere(s.Pattern) { // Any node continues a scan.
+	if s.First.IsZero() && c.app.listedElsewhere(s.Pattern) { // Any node continues a scan.
 		c.out.Value(s.Reply(nil, keyscan.Cursor{}))
 		return nil
 	}
@@ -36,7 +36,7 @@ func (c *conn) listKeys(s command.Selection) error {
 }
 
 func scan(c *conn, args [][]byte) error {
-	scope, err := c.scope()
+	scope, err := c.shard.scope()
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func scan(c *conn, args [][]byte) error {
 
 // keysLike is KEYS pattern.
 func keysLike(c *conn, args [][]byte) error {
-	scope, err := c.scope()
+	scope, err := c.shard.scope()
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func keysLike(c *conn, args [][]byte) error {
 }
 
 func randomKey(c *conn, _ [][]byte) error {
-	scope, err := c.scope()
+	scope, err := c.shard.scope()
 	if err != nil {
 		return err
 	}

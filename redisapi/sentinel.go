@@ -200,7 +200,7 @@ func (c *conn) reportsMaster() bool {
 }
 
 func role(c *conn, _ [][]byte) error {
-	if master, isReplica := c.master(); isReplica {
+	if master, isReplica := c.shard.master(); isReplica {
 		host, port := endpoint(master.Addr)
 		c.out.Value(resp.Array(resp.String("slave"), resp.String(host), resp.Int(port), resp.String("connected"), resp.Int(0)))
 		return nil
@@ -222,7 +222,7 @@ func role(c *conn, _ [][]byte) error {
 }
 
 func infoReplication(c *conn) []string {
-	if master, isReplica := c.master(); isReplica {
+	if master, isReplica := c.shard.master(); isReplica {
 		return replicaInfo(master)
 	}
 	if c.reportsMaster() {

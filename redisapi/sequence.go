@@ -55,7 +55,7 @@ func (c *conn) readPipeline(req request) (p pipeline, err error) {
 		switch {
 		case r.data != nil && !queued && c.session.Route(&service.Job{Data: r.data, Args: req.args, MayBlock: true}) == service.Blocking:
 			return p, nil
-		case r.Name == "exec" && c.requestsCrossSlots(p.requests[start:]):
+		case r.Name == "exec" && c.router.requestsCrossSlots(p.requests[start:]):
 			return p, nil
 		case call.Atomic():
 			calls = append(calls, call)

@@ -147,7 +147,7 @@ func hello(c *conn, args [][]byte) error {
 		c.out.String(c.serverMode())
 	}
 	c.out.String("role")
-	if _, isReplica := c.master(); isReplica {
+	if _, isReplica := c.shard.master(); isReplica {
 		c.out.String("replica")
 	} else {
 		c.out.String("master")
@@ -174,7 +174,7 @@ func reset(c *conn, _ [][]byte) error {
 	c.admit("")
 	c.tx.end()
 	c.use(0)
-	c.cluster.readOnly = false
+	c.router.readOnly = false
 	c.out.RESP3, c.repliesOff, c.out.Mute = false, false, false
 	c.subs.reset()
 	c.mu.Lock()
