@@ -11,10 +11,12 @@ import (
 // may have gone by that. Then what follows is no request of the proxy's (RFC 9112, section 6.1),
 // so nothing may, nor where it is not known whether there are two.
 func checkFraming(w http.ResponseWriter, r *http.Request) error {
-	ignored, fault := "Content-Length", "Content-Length conflicts with Transfer-Encoding; send only one"
+	ignored := "Content-Length"
+	fault := "Content-Length conflicts with Transfer-Encoding; send only one"
 	switch {
 	case !r.ProtoAtLeast(1, 1):
-		ignored, fault = "Transfer-Encoding", "HTTP/1.0 has no Transfer-Encoding: send a Content-Length"
+		ignored = "Transfer-Encoding"
+		fault = "HTTP/1.0 has no Transfer-Encoding: send a Content-Length"
 	case len(r.TransferEncoding) == 0:
 		return nil
 	}

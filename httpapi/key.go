@@ -42,7 +42,8 @@ func (s *Server) free(x *exchange) {
 	if x.session != nil {
 		x.session.Close()
 	}
-	if s.release(&x.body); cap(x.body.bytes) > maxKept {
+	s.release(&x.body)
+	if cap(x.body.bytes) > maxKept {
 		x.body.bytes = nil
 	}
 	*x = exchange{key: x.key[:0], body: body{bytes: x.body.bytes[:0]}, header: x.header[:0]}
@@ -55,7 +56,8 @@ func (s *Server) onKey(verb kv.Verb, serve func(http.ResponseWriter, *http.Reque
 		x := exchanges.Get().(*exchange)
 		defer s.free(x)
 		x.key = append(x.key, r.URL.Path[len(keyPrefix):]...)
-		x.op.Verb, x.op.Key = verb, x.key
+		x.op.Verb = verb
+		x.op.Key = x.key
 		err := s.readKeyRequest(r, x)
 		if err == nil {
 			err = serve(w, r, x)
@@ -193,7 +195,10 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 // sessionOf opens the session of an exchange.
 func (s *Server) sessionOf(w http.ResponseWriter, r *http.Request, x *exchange) *service.Session {
 	x.session = s.open(w, r, &x.body.room)
-	if x.session.DB, x.session.Needs, x.session.Copies = x.db, x.needs, 1; x.selects { // the value is cloned
+	x.session.DB = x.db
+	x.session.Needs = x.needs
+	x.session.Copies = 1
+	if x.selects { // The value is cloned.
 		x.session.Copies = 2
 	}
 	return x.session

@@ -100,7 +100,8 @@ func (e *endpoint) histogram() prometheus.Observer {
 }
 
 func (e *endpoint) counter(status int) prometheus.Counter {
-	class, rest := status/100, status%100
+	class := status / 100
+	rest := status % 100
 	if class > 5 || rest >= codesPerClass {
 		return e.metrics.requests.WithLabelValues(e.route, e.method, strconv.Itoa(status))
 	}

@@ -19,7 +19,9 @@ import (
 // ServeHTTP answers one request. What concerns all of them is done here and in serve,
 // in the order in which it stands there.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	to, now, conn := &response{ResponseWriter: w, route: s.route(r)}, time.Now(), httpconn.Of(r)
+	to := &response{ResponseWriter: w, route: s.route(r)}
+	now := time.Now()
+	conn := httpconn.Of(r)
 	if to.route.prefix == keyPrefix {
 		conn.SkipWatch()
 	}
@@ -70,8 +72,9 @@ func (s *Server) serve(w *response, r *http.Request) error {
 		return err
 	}
 	if r.ContentLength == 0 || !hasBody(r.Method) { // else see readBody
+		admitted := s.enter()
 		defer s.leave()
-		if !s.enter() && !w.route.urgent {
+		if !admitted && !w.route.urgent {
 			return s.turnAway()
 		}
 	}

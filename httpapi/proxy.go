@@ -39,7 +39,8 @@ func withQueryKey(w *response, r *http.Request) (*http.Request, error) {
 	w.Header()[headerQueryKey] = valueTrue
 	key, err := alike("key is given twice", query["key"])
 	r = r.Clone(r.Context())
-	r.URL.Path, r.URL.RawPath = w.route.prefix+key, ""
+	r.URL.Path = w.route.prefix + key
+	r.URL.RawPath = ""
 	return r, err
 }
 

@@ -40,7 +40,8 @@ func (b *backlog) drainSocket() {
 	for socket.Unread(b.c.Conn.Conn) > 0 && b.grow(min(socketBytes, b.c.s.maxPipeline())) {
 		_ = b.c.SetReadDeadline(time.Now().Add(readPatience)) // a TLS record may be incomplete
 		err := b.c.in.More(b.c)
-		if _ = b.c.SetReadDeadline(time.Time{}); err != nil {
+		_ = b.c.SetReadDeadline(time.Time{})
+		if err != nil {
 			return
 		}
 	}

@@ -109,7 +109,7 @@ func firstSlot(r *row, args [][]byte) (slot int, hasKey bool) {
 }
 
 // mayRedirect reports whether a command has the same effect if the client repeats it on another connection.
-// In a pipeline, that holds only for the last; retry.go explains how it is recognized.
+// In a pipeline, that holds only for the last.
 func (sr *slotRouter) mayRedirect(r *row) bool {
 	inTransaction := sr.c.tx.queuing() || sr.c.session.Watched.Any() || r.flags&notQueued != 0
 	mayBlock := r.data != nil && r.data.Timeout != nil // the repetition would lack its longer read timeout
@@ -117,5 +117,5 @@ func (sr *slotRouter) mayRedirect(r *row) bool {
 	if inTransaction || mayBlock || stateful {
 		return false
 	}
-	return (sr.c.exchange.commands == 1 || sr.c.exchange.received < unsplitBytes) && !sr.c.inputWaits()
+	return sr.c.pipelineIsComplete()
 }

@@ -114,8 +114,10 @@ func (c *conn) serve() {
 			c.receive(c.parse(args, err))
 		case err != nil:
 			c.closeWith(err)
-		case c.catchUp() && c.fill() != nil:
-			return
+		case c.catchUp():
+			if err := c.fill(); err != nil {
+				return
+			}
 		}
 	}
 	c.runBatch()
@@ -175,20 +177,26 @@ func (c *conn) receive(req request) {
 	if c.inClusterMode() && req.err == nil {
 		req.err = c.router.reloadRedirect(req.row, req.args)
 	}
-	switch {
-	case c.backlog.overflowed:
+	if c.backlog.overflowed {
 		c.backlog.discarded++
-	case !c.takeTurn(&req):
-	case c.mayStartSequence(&req):
+		return
+	}
+	if !c.takeTurn(&req) {
+		return
+	}
+	if c.mayStartSequence(&req) {
 		c.runPipeline(req)
-	default:
+	} else {
 		c.handle(&req)
 	}
 }
 
 func (c *conn) handle(req *request) {
-	r, args, err := req.row, req.args, req.err
-	rejectedWatch := err != nil && c.port.isCluster() && r != nil && r.Name == "watch"
+	r := req.row
+	args := req.args
+	err := req.err
+	isWatch := r != nil && r.Name == "watch"
+	rejectedWatch := isWatch && err != nil && c.port.isCluster()
 	if (req.skipped || rejectedWatch) && !c.tx.queuing() {
 		c.exchange.watchFailed = true // The request may have been a WATCH.
 	}
@@ -258,7 +266,10 @@ func (c *conn) runAlone(r *row, args [][]byte) {
 }
 
 // beginReply applies CLIENT REPLY to the next reply.
-func (c *conn) beginReply() { c.out.Mute, c.skipReply = c.repliesOff || c.skipReply, false }
+func (c *conn) beginReply() {
+	c.out.Mute = c.repliesOff || c.skipReply
+	c.skipReply = false
+}
 
 // isBrowser reports whether a line starts like HTTP or TLS. A web page must not be able to smuggle
 // commands in a request body or a TLS session ticket.

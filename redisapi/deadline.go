@@ -25,7 +25,8 @@ type timing struct {
 func (c *conn) begin(name string) time.Time {
 	now := c.progress()
 	c.mu.Lock()
-	c.about.last, c.about.active = name, now
+	c.about.last = name
+	c.about.active = now
 	c.mu.Unlock()
 	c.tracking.trackPending()
 	return now
@@ -33,8 +34,10 @@ func (c *conn) begin(name string) time.Time {
 
 // progress records that the connection is being served, and returns the time.
 func (c *conn) progress() time.Time {
-	now, t := time.Now(), &c.timing
-	if c.session.Arrival = (time.Time{}); t.expired || now.Sub(t.served) >= stallThreshold {
+	now := time.Now()
+	t := &c.timing
+	c.session.Arrival = time.Time{}
+	if t.expired || now.Sub(t.served) >= stallThreshold {
 		c.checkAge()
 	}
 	t.served = now
@@ -45,7 +48,8 @@ func (c *conn) progress() time.Time {
 func (c *conn) end(began time.Time) time.Duration {
 	took := time.Since(began)
 	c.timing.served = began.Add(took)
-	took, c.timing.blocked = max(0, took-c.timing.blocked), 0
+	took = max(0, took-c.timing.blocked)
+	c.timing.blocked = 0
 	c.timing.silence += took
 	if !c.tx.replaying {
 		c.session.End(took)

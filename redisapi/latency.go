@@ -30,7 +30,8 @@ type latencyMonitor struct {
 type latencySample struct{ second, millis int64 }
 
 func (m *latencyMonitor) observe(took time.Duration) {
-	threshold, millis := m.threshold.Load(), took.Milliseconds()
+	threshold := m.threshold.Load()
+	millis := took.Milliseconds()
 	if threshold == 0 || millis < threshold {
 		return
 	}

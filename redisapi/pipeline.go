@@ -62,13 +62,15 @@ type batch struct {
 
 // admit reports whether a call, whose operations were just appended, may join the batch.
 func (b *batch) admit(next *call, strict bool) bool {
-	its, message := next.class(), next.row.data == nil
+	its := next.class()
+	message := next.row.data == nil
 	var key []byte
 	if next.ops == 1 && !message {
 		key = b.ops[len(b.ops)-1].Key
 	}
 	if next.ops == len(b.ops) {
-		b.class, b.key = its, key
+		b.class = its
+		b.key = key
 		return true
 	}
 	sameKey := key != nil && bytes.Equal(key, b.key)
@@ -88,33 +90,39 @@ func (b *batch) admit(next *call, strict bool) bool {
 func (c *conn) enqueue(r *row, args [][]byte, route service.Route) {
 	b := &c.batch
 	b.calls = append(b.calls, call{})
-	next, before := &b.calls[len(b.calls)-1], len(b.ops)
+	next := &b.calls[len(b.calls)-1]
+	before := len(b.ops)
 	next.row = r
 	next.args = args
 	next.route = route
 	next.err = c.session.Guard(func() error { return c.plan(next) })
 	next.ops = len(b.ops) - before
 	if next.err == nil && !b.admit(next, c.s.cfg.StrictOrder) {
-		*next, b.calls, b.ops = call{}, b.calls[:len(b.calls)-1], slices.Delete(b.ops, before, len(b.ops))
+		*next = call{}
+		b.calls = b.calls[:len(b.calls)-1]
+		b.ops = slices.Delete(b.ops, before, len(b.ops))
 		c.barrier()
 		c.enqueue(r, args, route) // plan again, because a time to live counts from now
 		return
 	}
-	if next.err != nil || before > 0 && b.key != nil && c.session.Fold(&next.plan, r.data, args, &b.ops[before-1]) {
-		b.ops, next.ops = slices.Delete(b.ops, before, len(b.ops)), 0
+	followsSameKey := next.err == nil && before > 0 && b.key != nil
+	folded := followsSameKey && c.session.Fold(&next.plan, r.data, args, &b.ops[before-1])
+	if next.err != nil || folded {
+		b.ops = slices.Delete(b.ops, before, len(b.ops))
+		next.ops = 0
 	}
 	c.runIfFull()
 }
 
 // plan appends a call's operations to the batch.
-func (c *conn) plan(next *call) (err error) {
+func (c *conn) plan(next *call) error {
 	if next.row.data == nil {
 		return c.planPublish(next.row, next.args)
 	}
-	if err = c.weigh(next.args); err == nil {
-		err = c.session.Plan(&next.plan, next.row.data, next.args, &c.batch.ops)
+	if err := c.weigh(next.args); err != nil {
+		return err
 	}
-	return err
+	return c.session.Plan(&next.plan, next.row.data, next.args, &c.batch.ops)
 }
 
 // reject answers a request with an error, after the replies to earlier ones.
@@ -194,7 +202,8 @@ func (c *conn) performBatch() {
 		if call.plan.Folded {
 			call.err = lastErr
 		}
-		if c.answer(call, ops, replies); call.ops > 0 {
+		c.answer(call, ops, replies)
+		if call.ops > 0 {
 			lastErr = call.err
 		}
 	}
@@ -233,7 +242,8 @@ func (c *conn) answer(call *call, ops []kv.Op, replies []node.Reply) {
 
 // respond writes a command's reply, or err if that is set.
 func (c *conn) respond(reply resp.Value, err error) {
-	if c.beginReply(); err != nil {
+	c.beginReply()
+	if err != nil {
 		c.fail(err)
 	} else {
 		c.out.Value(reply)

@@ -71,12 +71,19 @@ func (c *conn) catchUp() bool {
 		if c.session.Unrepeatable {
 			x.lastWrite = c.timing.served
 		}
-		*x, c.session.Unrepeatable = exchange{lastWrite: x.lastWrite}, false
+		*x = exchange{lastWrite: x.lastWrite}
+		c.session.Unrepeatable = false
 	}
 	return true
 }
 
 func (c *conn) inputWaits() bool { return c.in.Buffered() > 0 || socket.Unread(c.Conn.Conn) > 0 }
+
+// pipelineIsComplete reports whether the client's whole pipeline has been parsed, by the rule at the top of this file.
+func (c *conn) pipelineIsComplete() bool {
+	unsplit := c.exchange.commands == 1 || c.exchange.received < unsplitBytes
+	return unsplit && !c.inputWaits()
+}
 
 // withSafeErrors returns the output buffer with retryable errors only where a retry is safe.
 func (c *conn) withSafeErrors(out []byte) []byte {
@@ -84,7 +91,7 @@ func (c *conn) withSafeErrors(out []byte) []byte {
 	if len(x.retryable) == 0 {
 		return out
 	}
-	complete := x.drained && (x.commands == 1 || x.received < unsplitBytes) && !c.inputWaits()
+	complete := x.drained && c.pipelineIsComplete()
 	var safe []byte
 	from := 0
 	for _, at := range x.retryable {
@@ -98,7 +105,8 @@ func (c *conn) withSafeErrors(out []byte) []byte {
 			// CLUSTERDOWN only makes clients resend if it is the first reply.
 			code = "-CLUSTERDOWN"
 		}
-		safe, from = append(append(safe, out[from:at]...), code...), end
+		safe = append(append(safe, out[from:at]...), code...)
+		from = end
 	}
 	x.retryable = nil
 	return append(safe, out[from:]...)

@@ -30,12 +30,17 @@ func (c *conn) mayStartSequence(req *request) bool {
 	if c.in.Buffered() == 0 || c.tx.queuing() || req.err != nil {
 		return false
 	}
-	r, batch := req.row, c.batch.calls
+	r := req.row
+	batch := c.batch.calls
 	if len(batch) > 0 && batch[len(batch)-1].row == r {
 		return false
 	}
 	alone := r.script != nil || r.Name == "multi" || r.data != nil && (len(batch) > 0 || r.data.Transactional(req.args))
-	return alone && !c.in.Unauthenticated && !c.subs.listens() && !c.session.Watched.Any() && !c.exchange.watchFailed && !c.tracking.active.mayTrack()
+	if !alone || c.in.Unauthenticated || c.subs.listens() {
+		return false
+	}
+	watches := c.session.Watched.Any() || c.exchange.watchFailed
+	return !watches && !c.tracking.active.mayTrack()
 }
 
 // readPipeline reads the buffered requests up to the first that cannot be part of a job. An error ends the connection.
@@ -50,7 +55,8 @@ func (c *conn) readPipeline(req request) (p pipeline, err error) {
 		if req.err != nil || len(req.args) > maxOps || size > maxPipelinedBytes || len(p.requests) > maxPipelined {
 			return p, nil
 		}
-		r, queued := req.row, len(p.requests) > start+1
+		r := req.row
+		queued := len(p.requests) > start+1
 		call := service.Call{Data: r.data, Script: r.script, DB: c.session.DB, Args: req.args}
 		switch {
 		case r.data != nil && !queued && c.session.Route(&service.Job{Data: r.data, Args: req.args, MayBlock: true}) == service.Blocking:
@@ -64,8 +70,10 @@ func (c *conn) readPipeline(req request) (p pipeline, err error) {
 			return p, nil
 		}
 		if r.Name == "exec" || call.Atomic() && !queued {
-			p.jobs, p.lengths = append(p.jobs, calls), append(p.lengths, len(p.requests)-start)
-			calls, start = calls[len(calls):], len(p.requests)
+			p.jobs = append(p.jobs, calls)
+			p.lengths = append(p.lengths, len(p.requests)-start)
+			calls = calls[len(calls):]
+			start = len(p.requests)
 		}
 		args, err := c.in.Next()
 		if len(args) == 0 && !resp.Skipped(err) {
@@ -90,7 +98,8 @@ func (c *conn) runPipeline(first request) {
 			c.handleAll(p.take())
 		}
 	}
-	if c.handleAll(p.requests); err != nil {
+	c.handleAll(p.requests)
+	if err != nil {
 		c.closeWith(err)
 	}
 }

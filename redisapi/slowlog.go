@@ -14,7 +14,10 @@ import (
 func (c *conn) announce(r *row, args [][]byte) {
 	if !c.tx.replaying {
 		req := c.session.Begin()
-		req.Name, req.Args, req.Secret, req.ClientName = r.Name, args, r.flags&secret != 0, c.about.name
+		req.Name = r.Name
+		req.Args = args
+		req.Secret = r.flags&secret != 0
+		req.ClientName = c.about.name
 	}
 }
 

@@ -38,9 +38,10 @@ func (c *conn) fill() error {
 	}
 	if size != c.in.Size() {
 		c.idleSince.Store(0) // it may wait for memory
-		if err := c.resize(size); err != nil && c.in.Skip(err) {
-			return nil
-		} else if err != nil {
+		if err := c.resize(size); err != nil {
+			if c.in.Skip(err) {
+				return nil
+			}
 			c.closeWith(err)
 			return err
 		}

@@ -47,7 +47,8 @@ func (c *Client) serve(ctx context.Context, n *node.Node, s *service.Service) er
 func (c *Client) set(n *node.Node, s *service.Service) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.node, c.service = n, s
+	c.node = n
+	c.service = s
 }
 
 var errNotRunning = fmt.Errorf("%w: the node is not running", node.ErrNotReady)
@@ -173,7 +174,8 @@ func (c *Client) do(ctx context.Context, op *kv.Op, opts []client.Option) (reply
 			return err
 		}
 		if op.Verb == kv.Get {
-			selector, op.If = op.If, nil
+			selector = op.If
+			op.If = nil
 		}
 		reply = *s.Do(op)
 		reply.Entry.Value = detached(reply.Entry.Value)

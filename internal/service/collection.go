@@ -102,14 +102,17 @@ func (s *Session) PutCollection(importing context.Context, op kv.Op, t collectio
 		return s.refuse(err)
 	}
 	value, large, err := s.ParseCollection(t, doc, func(bytes int) error { return s.Hold(s.Held() + bytes) })
-	switch op.Value, op.ContentType = value, t.ContentType(); {
+	op.Value = value
+	op.ContentType = t.ContentType()
+	switch {
 	case err != nil:
 		return s.refuse(err)
 	case !large:
 		collection.SetKeyExpiry(&op.Entry, op.Expires)
 		return s.do(&op)
 	}
-	in, reply := s.StartImport(s.DB.Key(op.Key), t, op.If, "", 0, false), new(node.Reply)
+	in := s.StartImport(s.DB.Key(op.Key), t, op.If, "", 0, false)
+	reply := new(node.Reply)
 	if reply.Err = s.AddElements(importing, in, t, doc); reply.Err == nil {
 		reply.Result = in.Commit(importing, op.Expires)
 	}

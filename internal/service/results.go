@@ -147,7 +147,7 @@ func (s *Session) performPart(ops []kv.Op, held int) (replies []node.Reply, byte
 	return replies, bytes
 }
 
-// allReturnData reports whether all operations have a verb, and return data.
+// allReturnData reports whether all operations have the given verb and return data.
 func allReturnData(ops []kv.Op, verb kv.Verb) bool {
 	for i := range ops {
 		if ops[i].Verb != verb || !command.ReturnsData(&ops[i]) {

@@ -25,10 +25,13 @@ func (s *Session) countRounds(jobs [][]Call) (rounds, transactions int) {
 	var batch *command.Command // consecutive calls of one command share a round, and so do reads
 	batchIsAtomic := false
 	for _, calls := range jobs {
-		first, previous := &calls[0], batch
-		switch batch = nil; {
+		first := &calls[0]
+		previous := batch
+		batch = nil
+		switch {
 		case len(calls) > 1 && s.onlyKey(calls) == nil, first.Data != nil && first.Data.Transactional(first.Args), first.declaresSeveral():
-			rounds, transactions = rounds+transactionRounds, transactions+1
+			rounds += transactionRounds
+			transactions++
 		case len(calls) > 1, first.Script != nil:
 			rounds += updateRounds
 		default:

@@ -48,7 +48,9 @@ type Plan struct {
 // caller must drop them. The call must not be Transactional.
 func (p *Planner) Plan(plan *Plan, g *auth.Grant, cmd *Command, args [][]byte, ops *[]kv.Op) error {
 	before := len(*ops)
-	plan.Access, plan.run, plan.typed = cmd.Access, cmd.Run, cmd.typed
+	plan.Access = cmd.Access
+	plan.run = cmd.Run
+	plan.typed = cmd.typed
 	switch cmd.Access {
 	case Read:
 		if cmd.typed || cmd.Keys == subKey || cmd.Name == "dump" { // one read, however often the key is named
@@ -69,9 +71,13 @@ func (p *Planner) Plan(plan *Plan, g *auth.Grant, cmd *Command, args [][]byte, o
 		}
 	case Overwrite:
 		r := &p.recorder
-		r.environment, r.ops, r.read = p.env, ops, false
-		if plan.Reply = cmd.Run(r, args); r.read {
-			*plan, *ops = Plan{Access: Modify}, append((*ops)[:before], cmd.update(args))
+		r.environment = p.env
+		r.ops = ops
+		r.read = false
+		plan.Reply = cmd.Run(r, args)
+		if r.read {
+			*plan = Plan{Access: Modify}
+			*ops = append((*ops)[:before], cmd.update(args))
 		}
 	case Modify:
 		*ops = append(*ops, cmd.update(args))
@@ -102,7 +108,8 @@ func (c *Command) Operations(args [][]byte) int {
 func addOp(ops *[]kv.Op, verb kv.Verb, key []byte) *kv.Op {
 	*ops = append(*ops, kv.Op{})
 	op := &(*ops)[len(*ops)-1]
-	op.Verb, op.Key = verb, key
+	op.Verb = verb
+	op.Key = key
 	return op
 }
 
@@ -119,7 +126,9 @@ func (p *Planner) Fold(plan *Plan, cmd *Command, args [][]byte, previous *kv.Op)
 	if ks.entry == nil {
 		return false
 	}
-	previous.Expires, plan.Reply, plan.Folded = ks.entry.Expires, reply, true
+	previous.Expires = ks.entry.Expires
+	plan.Reply = reply
+	plan.Folded = true
 	return true
 }
 
@@ -136,9 +145,13 @@ func (p *Planner) Finish(plan *Plan, args [][]byte, ops []kv.Op, replies []node.
 	case plan.Access == Modify, len(replies) == 1 && replies[0].Computed:
 		plan.Reply = resp.Encoded(replies[0].Entry.Value)
 	default:
-		s.environment, s.ops, s.replies, s.next = p.env, ops, replies, 0
+		s.environment = p.env
+		s.ops = ops
+		s.replies = replies
+		s.next = 0
 		plan.Reply = plan.run(s, args)
-		s.ops, s.replies = nil, nil
+		s.ops = nil
+		s.replies = nil
 	}
 	return plan.Reply.Err()
 }
@@ -177,7 +190,9 @@ func (r *recorder) Get([]byte) *kv.Entry {
 
 func (r *recorder) Set(key []byte, e kv.Entry) {
 	op := addOp(r.ops, kv.Put, key)
-	op.Value, op.ContentType, op.Expires = e.Value, e.ContentType, e.Expires
+	op.Value = e.Value
+	op.ContentType = e.ContentType
+	op.Expires = e.Expires
 	opkind.MakeBlind(op)
 }
 
@@ -195,8 +210,10 @@ type snapshot struct {
 // and a key that is named twice gets each of its results in turn.
 func (s *snapshot) Get(key []byte) *kv.Entry {
 	for range s.ops {
-		op, r := &s.ops[s.next], &s.replies[s.next]
-		if s.next++; s.next == len(s.ops) {
+		op := &s.ops[s.next]
+		r := &s.replies[s.next]
+		s.next++
+		if s.next == len(s.ops) {
 			s.next = 0
 		}
 		switch {

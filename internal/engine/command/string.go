@@ -121,9 +121,23 @@ func parseSet(command string, args [][]byte, now int64) (o setOptions, err error
 	return o, nil
 }
 
+// permits reports whether a key's entry, which is nil if it is missing, meets the condition of a SET.
+func (o *setOptions) permits(old *kv.Entry) bool {
+	switch o.when {
+	case "NX":
+		return old == nil
+	case "XX":
+		return old != nil
+	case "IFEQ":
+		return old != nil && bytes.Equal(old.Value, o.equals)
+	}
+	return true
+}
+
 // set reads the key only if an option requires it, so that a plain SET is a plain write.
 func set(ks Keyspace, args [][]byte) resp.Value {
-	key, next := args[1], kv.Entry{Value: args[2]}
+	key := args[1]
+	next := kv.Entry{Value: args[2]}
 	if len(args) == 3 {
 		ks.Set(key, next)
 		return resp.OK()
@@ -139,14 +153,17 @@ func set(ks Keyspace, args [][]byte) resp.Value {
 	if (o.get || o.when == "IFEQ") && notString(old) {
 		return resp.Fail(errWrongType)
 	}
-	applied, skipped := resp.OK(), resp.Null()
+	applied := resp.OK()
+	skipped := resp.Null()
 	if o.get {
-		applied, skipped = bulkOrNull(old), bulkOrNull(old)
+		applied = bulkOrNull(old)
+		skipped = bulkOrNull(old)
 	}
-	if o.when == "NX" && old != nil || o.when == "XX" && old == nil || o.when == "IFEQ" && (old == nil || !bytes.Equal(old.Value, o.equals)) {
+	if !o.permits(old) {
 		return skipped
 	}
-	if next.Expires = o.expires; o.expiry == "KEEPTTL" && old != nil {
+	next.Expires = o.expires
+	if o.expiry == "KEEPTTL" && old != nil {
 		next.Expires = collection.KeyExpiry(old)
 	}
 	ks.Set(key, next)

@@ -82,7 +82,8 @@ func (b *Bus) addOperation(l *Log, op *kv.Op, r *kv.Result) {
 	if r.Expired != 0 {
 		l.Add(Expiry(op.Key, r.Expired))
 	}
-	class, name := String, "set"
+	class := String
+	name := "set"
 	switch t := collection.TypeOf(op.ContentType); {
 	case op.Verb == kv.Delete:
 		if r.Existed {
@@ -90,7 +91,8 @@ func (b *Bus) addOperation(l *Log, op *kv.Op, r *kv.Result) {
 		}
 		return
 	case op.Verb == kv.Put && t != collection.String:
-		class, name = Generic, "restore"
+		class = Generic
+		name = "restore"
 		defer add(ClassOf(t), Change)
 	case op.Verb == kv.Put:
 	case op.Change.Func == "add":
@@ -107,7 +109,8 @@ func (b *Bus) addOperation(l *Log, op *kv.Op, r *kv.Result) {
 	if !r.Existed && opkind.Of(op) != opkind.Blind {
 		add(New, "new")
 	}
-	if add(class, name); op.Expires != 0 && class == String {
+	add(class, name)
+	if op.Expires != 0 && class == String {
 		add(Generic, "expire")
 	}
 	if op.Expires != 0 && op.Expires < b.since.Load() { // too long ago for the reaper

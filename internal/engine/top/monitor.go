@@ -159,7 +159,8 @@ func (m *Monitor) Sample(db namespace.ID, key []byte, step int) {
 	defer m.mu.Unlock()
 	m.current.ops += step
 	m.current.keys.add(keyName{db, string(key)}, len(key), int64(step))
-	m.samples, m.sampled = m.samples+1, m.sampled+step
+	m.samples++
+	m.sampled += step
 	if m.samples%(2*samplesPerSecond) == 0 { // a burst
 		m.stride.Store(min(4*m.stride.Load(), 1<<20))
 	}

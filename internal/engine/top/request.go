@@ -140,8 +140,10 @@ func (m *Monitor) Record(r *Request, c *Cost) {
 	// Many requests wait behind one that runs for long, and must not displace it.
 	sum := m.current.slow.add(name, len(r.Key), int64(c.Took+100*t.Running))
 	sum.count++
-	if sum.times.Add(t); c.Took > sum.longest {
-		sum.longest, sum.caller = c.Took, m.caller(r)
+	sum.times.Add(t)
+	if c.Took > sum.longest {
+		sum.longest = c.Took
+		sum.caller = m.caller(r)
 	}
 }
 
