@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/outage"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
-	"github.com/thunderdb/thunderdb/internal/engine/txn/writeback"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -42,12 +40,13 @@ func (l *Layer) FindObstacle(ctx context.Context, ops []kv.Op, err error) Obstac
 	} else {
 		view = l.store.Outages.Probe(ctx)
 	}
+	_, journalRefused := errors.AsType[format.JournalFault](err)
 	switch {
 	case !view.Partial():
 		return NoObstacle
 	case slices.ContainsFunc(ops, func(op kv.Op) bool { return !view.Available(op.Key) }):
 		return KeyDown
-	case journalRefused(err):
+	case journalRefused:
 		return JournalDown
 	}
 	return NoObstacle
@@ -61,29 +60,16 @@ func (l *Layer) CountPerKey(condition string) {
 	}
 }
 
-// Only the text of an executor's error reaches the origin. These prefixes are the same in 0.6.0.
-const (
-	segmentFailed  = "write the transaction journal:"
-	writeBackStuck = writeback.ErrorPrefix
-)
-
-// journalRefused reports whether a request was refused because a journal cannot store a segment, cannot be truncated,
-// or is down.
-func journalRefused(err error) bool {
-	causes := []string{segmentFailed, writeBackStuck, origin.ErrJournalDown.Error()}
-	return slices.ContainsFunc(causes, func(cause string) bool { return strings.HasPrefix(err.Error(), cause) })
-}
-
 // SegmentFailed reports whether a request has changed nothing because a segment of the journal could not be stored.
 // Another try uses other segments, which may be on other nodes.
 func SegmentFailed(err error) bool {
-	return errors.Is(err, peer.ErrNotSent) && strings.HasPrefix(err.Error(), segmentFailed)
+	return errors.Is(err, peer.ErrNotSent) && errors.Is(err, format.ErrSegmentWrite)
 }
 
 // checkHolder fails a plain command instead of letting it wait for a handoff from a journal that is down.
 func (b *batch) checkHolder(r *session.Request, item *foreignItem) error {
 	if r.Owner().Program == format.MultiKeyProgram && b.l.client.At(item.holder).Down() {
-		return origin.ErrJournalDown
+		return format.ErrJournalDown
 	}
 	return nil
 }

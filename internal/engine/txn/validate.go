@@ -276,5 +276,5 @@ func (b *batch) failWriters(err error) {
 }
 
 func journalFailure(err error) error {
-	return format.NotApplied(fmt.Errorf("%s %w", segmentFailed, err))
+	return format.NotApplied(fmt.Errorf("%w: %w", format.ErrSegmentWrite, err))
 }

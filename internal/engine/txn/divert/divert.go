@@ -151,7 +151,7 @@ func (d *Diverter) Complete(ctx context.Context, ops []kv.Op, results []kv.Resul
 // withJournalDown returns the indexes of the operations that have not run because their journal is down.
 func withJournalDown(diverted []*keyOps) (indexes []int) {
 	for _, k := range diverted {
-		if errors.Is(k.err, origin.ErrJournalDown) {
+		if errors.Is(k.err, format.ErrJournalDown) {
 			indexes = append(indexes, k.indexes...)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
@@ -44,17 +45,32 @@ var (
 	ErrUnblocked = errors.New("the request stopped waiting")
 	// ErrStopped is the cause of the failures on a node that shuts down.
 	ErrStopped = errors.New("the node is shutting down")
-	// ErrEvicting refuses a request until a cache has made space. Origins recognize it by its text.
+	// ErrEvicting refuses a request until a cache has made space. DecodeError recognizes it by its text.
 	ErrEvicting = Classify("store full: collections are being evicted", kv.ErrFull)
+	// ErrJournalDown is returned for a request that has changed nothing, because a journal that it needs is down.
+	ErrJournalDown = ErrNoQuorum.notApplied(string(ErrNoQuorum))
 	// ErrSpans moves a request to journal 0, where it stays.
 	ErrSpans error = MovedError{Spans: true}
 
 	errNotApplied = peer.NotSent(peer.ErrUnavailable)
 )
 
-// IsEvicting reports whether err is ErrEvicting, even if it has come from another node.
-func IsEvicting(err error) bool {
-	return errors.Is(err, kv.ErrFull) && err.Error() == ErrEvicting.Error()
+// JournalFault is why a journal has refused a request, which has changed nothing. An executor sends it as the start
+// of an error's text, and DecodeError restores the type. Released nodes use the same texts, so they must not change.
+type JournalFault string
+
+// The faults of a journal.
+const (
+	ErrSegmentWrite JournalFault = "write the transaction journal"
+	ErrWriteBack    JournalFault = "write back committed transactions"
+	ErrNoQuorum     JournalFault = "the transaction journal has no quorum"
+)
+
+func (f JournalFault) Error() string { return string(f) }
+
+// notApplied returns an error with a text that matches the fault, and says that nothing was changed.
+func (f JournalFault) notApplied(text string) error {
+	return Classify(text, errors.Join(errNotApplied, f))
 }
 
 // NeedsTimeError is returned for a request that uses far more keys than it said. It has changed nothing, and
@@ -154,6 +170,16 @@ func DecodeError(s Status, data []byte) error {
 		return kv.ErrNotFound
 	case statusNeedsTime:
 		return NeedsTimeError(Decode(data).Int())
+	case statusFull:
+		if string(data) == ErrEvicting.Error() {
+			return ErrEvicting
+		}
+	case statusUnavailable:
+		start, _, _ := strings.Cut(string(data), ":")
+		switch fault := JournalFault(start); fault {
+		case ErrSegmentWrite, ErrWriteBack, ErrNoQuorum:
+			return fault.notApplied(string(data))
+		}
 	}
 	for _, f := range failures {
 		if f.status == s {

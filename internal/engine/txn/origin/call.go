@@ -3,6 +3,7 @@ package origin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -68,7 +69,7 @@ func (o *Origin) doInParts(ctx context.Context, req Request) (format.Answer, err
 // AwaitEviction reports, after a pause, whether a request that has failed with err should be repeated because a
 // cache is making space for it. tries counts the earlier repetitions.
 func AwaitEviction(ctx context.Context, err error, tries int) bool {
-	if !format.IsEvicting(err) {
+	if !errors.Is(err, format.ErrEvicting) {
 		return false
 	}
 	if deadline, limited := ctx.Deadline(); limited && time.Until(deadline) <= time.Second {

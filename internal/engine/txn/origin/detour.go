@@ -2,7 +2,6 @@ package origin
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -25,18 +24,15 @@ import (
 // needs the journal's segments and the keys of its last commits, and the origin does not know those.
 const stalledAfter = 2 * time.Second
 
-// ErrJournalDown is returned for a request that has changed nothing, because a journal that it needs is down.
-var ErrJournalDown = format.NotApplied(errors.New("the transaction journal has no quorum"))
-
 // Detour says what a request does while its journal is down.
 type Detour uint8
 
 const (
 	// Wait waits until the deadline. A request that can block has no other choice.
 	Wait Detour = iota
-	// Fail returns ErrJournalDown.
+	// Fail returns format.ErrJournalDown.
 	Fail
-	// Substitute tries another journal once, and otherwise returns ErrJournalDown.
+	// Substitute tries another journal once, and otherwise returns format.ErrJournalDown.
 	Substitute
 )
 
@@ -132,8 +128,8 @@ func (c *Client) substitute(view *outage.View) *Origin {
 	return nil
 }
 
-// DownError is ErrJournalDown with the outage that has caused it.
+// DownError is format.ErrJournalDown with the outage that has caused it.
 type DownError struct{ View outage.View }
 
-func (*DownError) Error() string { return ErrJournalDown.Error() }
-func (*DownError) Unwrap() error { return ErrJournalDown }
+func (*DownError) Error() string { return format.ErrJournalDown.Error() }
+func (*DownError) Unwrap() error { return format.ErrJournalDown }

@@ -11,9 +11,6 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// ErrorPrefix begins the error of a failed write-back. Other nodes recognize it, so it must not change.
-const ErrorPrefix = "write back committed transactions:"
-
 // pagesAtOnce keeps the steps small, because a commit waits behind whatever its replicas are writing.
 const pagesAtOnce = 64
 
@@ -154,7 +151,7 @@ func (wb *WriteBack) run(ctx context.Context, store *storage.Store) {
 	}
 	if err != nil {
 		wb.skipUpTo(len(wb.ops), err)
-		wb.err = fmt.Errorf("%s %w", ErrorPrefix, err)
+		wb.err = fmt.Errorf("%w: %w", format.ErrWriteBack, err)
 	}
 }
 
