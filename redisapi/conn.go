@@ -28,11 +28,15 @@ type conn struct {
 
 	batch    batch
 	exchange exchange
-	overflow overflow
+	backlog  backlog
 	timing   timing
 	usage
 
-	cluster   clusterState
+	// These serve Redis Cluster clients.
+	router slotRouter
+	shard  shardView
+	app    application
+
 	tx        transaction
 	subs      subscriptions
 	tracking  keyTracking
@@ -62,16 +66,28 @@ type about struct {
 	subscriptions      [kinds]int
 }
 
-func (s *Server) newConn(ctx context.Context, from *httpconn.Conn) *conn {
-	c := &conn{Conn: from, s: s, ctx: ctx, in: resp.NewReader(s.limits, small)}
-	c.room.Conn = from
-	c.out.Send = c.send
+// detachedConn returns a connection that has no socket and no session yet.
+func (s *Server) detachedConn(ctx context.Context) *conn {
+	c := &conn{s: s, ctx: ctx}
+	c.backlog.c = c
+	c.router.c = c
+	c.shard.c = c
+	c.app.c = c
 	c.tx.c = c
 	c.subs.c = c
 	c.tracking.c = c
+	return c
+}
+
+func (s *Server) newConn(ctx context.Context, from *httpconn.Conn) *conn {
+	c := s.detachedConn(ctx)
+	c.Conn = from
+	c.in = resp.NewReader(s.limits, small)
+	c.room.Conn = from
+	c.out.Send = c.send
 	c.session = s.service.Open(ctx, &c.room, nil)
 	c.session.AfterCall = c.afterCall
-	c.session.RepliesOff = c.wantsNoReply
+	c.session.Admission.RepliesOff = c.wantsNoReply
 	c.admit("")
 	now := time.Now()
 	c.about = about{id: s.idBase + s.lastID.Add(1), since: now, active: now}
@@ -89,8 +105,8 @@ func (c *conn) finish() {
 func (c *conn) serve() {
 	defer c.cleanUp()
 	c.s.service.AwaitStartup(c.ctx)
-	for !c.quit.Load() && !c.session.Dropped() && c.ctx.Err() == nil {
-		c.rejectDiscarded()
+	for !c.quit.Load() && !c.session.Admission.Dropped() && c.ctx.Err() == nil {
+		c.backlog.rejectDiscarded()
 		args, err := c.in.Next()
 		switch {
 		case len(args) > 0 || resp.Skipped(err):
@@ -98,8 +114,10 @@ func (c *conn) serve() {
 			c.receive(c.parse(args, err))
 		case err != nil:
 			c.closeWith(err)
-		case c.catchUp() && c.fill() != nil:
-			return
+		case c.catchUp():
+			if err := c.fill(); err != nil {
+				return
+			}
 		}
 	}
 	c.runBatch()
@@ -107,7 +125,7 @@ func (c *conn) serve() {
 }
 
 func (c *conn) cleanUp() {
-	c.session.Unwatch()
+	c.session.Watched.Clear()
 	if p := recover(); p != nil {
 		c.session.LogPanic(p)
 	}
@@ -147,7 +165,7 @@ func (c *conn) parse(args [][]byte, err error) request {
 		req.row, req.err = c.findCommand(args)
 	}
 	if req.err == nil && c.port.isCluster() && !c.in.Unauthenticated {
-		req.err = c.route(req.row, args)
+		req.err = c.router.route(req.row, args)
 	}
 	if req.err == nil && req.row.data != nil && !c.in.Unauthenticated {
 		req.err = c.s.service.Admit(req.row.data, args)
@@ -157,22 +175,28 @@ func (c *conn) parse(args [][]byte, err error) request {
 
 func (c *conn) receive(req request) {
 	if c.inClusterMode() && req.err == nil {
-		req.err = c.reloadRedirect(req.row, req.args)
+		req.err = c.router.reloadRedirect(req.row, req.args)
 	}
-	switch {
-	case c.overflow.active:
-		c.overflow.discarded++
-	case !c.takeTurn(&req):
-	case c.mayStartSequence(&req):
+	if c.backlog.overflowed {
+		c.backlog.discarded++
+		return
+	}
+	if !c.takeTurn(&req) {
+		return
+	}
+	if c.mayStartSequence(&req) {
 		c.runPipeline(req)
-	default:
+	} else {
 		c.handle(&req)
 	}
 }
 
 func (c *conn) handle(req *request) {
-	r, args, err := req.row, req.args, req.err
-	rejectedWatch := err != nil && c.port.isCluster() && r != nil && r.Name == "watch"
+	r := req.row
+	args := req.args
+	err := req.err
+	isWatch := r != nil && r.Name == "watch"
+	rejectedWatch := isWatch && err != nil && c.port.isCluster()
 	if (req.skipped || rejectedWatch) && !c.tx.queuing() {
 		c.exchange.watchFailed = true // The request may have been a WATCH.
 	}
@@ -213,7 +237,7 @@ func (c *conn) dispatch(r *row, args [][]byte) {
 
 // runAlone runs a command that cannot be batched.
 func (c *conn) runAlone(r *row, args [][]byte) {
-	if c.session.Dropped() {
+	if c.session.Admission.Dropped() {
 		return
 	}
 	began := c.begin(r.Name)
@@ -242,7 +266,10 @@ func (c *conn) runAlone(r *row, args [][]byte) {
 }
 
 // beginReply applies CLIENT REPLY to the next reply.
-func (c *conn) beginReply() { c.out.Mute, c.skipReply = c.repliesOff || c.skipReply, false }
+func (c *conn) beginReply() {
+	c.out.Mute = c.repliesOff || c.skipReply
+	c.skipReply = false
+}
 
 // isBrowser reports whether a line starts like HTTP or TLS. A web page must not be able to smuggle
 // commands in a request body or a TLS session ticket.

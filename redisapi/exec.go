@@ -27,7 +27,7 @@ func (tx *transaction) exec() error {
 	c := tx.c
 	q := tx.queue
 	defer tx.end()
-	if c.session.Watching() {
+	if c.session.Watched.Any() {
 		c.session.Unrepeatable = true // a resent transaction would run without its WATCH
 	}
 	switch {
@@ -35,7 +35,7 @@ func (tx *transaction) exec() error {
 		return q.aborted
 	case c.exchange.watchFailed:
 		return errExecAbort
-	case c.queueCrossesSlots(q):
+	case c.router.queueCrossesSlots(q):
 		return errCrossSlot
 	}
 	tx.queue = nil
