@@ -1,6 +1,8 @@
 // Package console is the page that a node shows to people: files for a browser, and how they are
 // served. It knows nothing of the node. What the page shows it asks the API for, at the address
 // that it came from.
+//
+// The page uses plain ES modules, so that building it needs no second toolchain.
 package console
 
 import (

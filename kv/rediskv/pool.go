@@ -17,6 +17,9 @@ import (
 
 // conn is a connection to a server. redigo bounds reads by a call's own deadline, but
 // not writes: for that the socket is kept.
+//
+// The store uses redigo because it compiles much faster than go-redis. It follows Cluster redirects itself, because it
+// needs them inside pipelines.
 type conn struct {
 	redis.ConnWithTimeout
 	socket net.Conn

@@ -11,6 +11,8 @@ import (
 )
 
 // This file keeps a node that waits to join from being admitted as it exits: rules 7 and 8 of exit.go.
+//
+// A persistent node that shuts down after it has answered a proposal is a stopped member, and must be started again.
 
 // confirmJoiners applies rule 7. The replies that the record was planned with are not enough, because planning can
 // wait for silent nodes. The caller holds Keeper.proposing.

@@ -10,6 +10,11 @@ import (
 // watch each one, and another to take over if it lasts 20 µs.
 //
 // It returns c itself unless that is a TCP connection on Linux.
+//
+// The scheduler does not see these calls, so preemption in an otherwise idle process can lag by 250 ms.
+//
+// After each reply, a connection still makes one read that finds nothing, because Go's poller requires that before it
+// waits. Avoiding that read would take a coroutine per connection, and save at most 3% of the CPU time.
 func Direct(c net.Conn) net.Conn {
 	if tcp, ok := c.(*net.TCPConn); ok {
 		return direct(tcp)

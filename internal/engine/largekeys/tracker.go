@@ -3,6 +3,8 @@
 // Candidates come from two sources: the recent writes of large values, and a paced scan of the store that
 // runs only while somebody asks. Their sizes are hints. Each key is read again before it is reported, so
 // deletions, expiry, eviction and flushes need no bookkeeping.
+//
+// Memcached cannot be scanned, so there it finds only the keys that were recently written.
 package largekeys
 
 import (

@@ -41,6 +41,9 @@ var commonSteps = []string{
 	"executor %d takes over with epoch %d", "executor %d writes back and releases logged key %d",
 }
 
+// A trace has two keys, three clients, one transaction at a time and at most four commits that write. Pages, expiry,
+// background runs, blocked requests, visible versions and the routing of plain operations are not replayed. The cache,
+// the journal's records and retries are checked only by their effects.
 func TestExecutorsFollowTheModel(t *testing.T) {
 	t.Parallel()
 	var used sync.Map

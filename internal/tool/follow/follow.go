@@ -1,6 +1,11 @@
 // Package follow keeps a cluster up to date with a running Redis server or Redis Cluster, and compares the two.
 // It applies each write of the source exactly once and in its shard's order, and deletes only keys that
 // came from the source. docs/design/migration.md explains how.
+//
+// A source that is itself a replica forwards its master's stream unchanged. So the first database comes from the
+// snapshot's repl-stream-db, and the end of the stream from INFO of the master at the top of the chain.
+//
+// A checkpoint can lie between any two commands, but not inside a divided command or a flush.
 package follow
 
 import (

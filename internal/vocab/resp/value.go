@@ -1,5 +1,7 @@
 // Package resp reads requests and writes replies in the Redis protocol, RESP2 and RESP3. It knows
 // no commands and opens no connections.
+//
+// It does not use redcon, which buffers unauthenticated requests without limit, and lacks RESP3 and graceful shutdown.
 package resp
 
 import (

@@ -183,6 +183,7 @@ func (a acceptors) restamp(ctx context.Context, key []byte) error {
 
 // barrier gives a key's entry a new version, unless version is set and a majority holds at least that.
 // It returns errYielded if it keeps losing to other writers under a ring state that has been replaced.
+// Rebalances and repairs wait until no operation uses that state.
 func (a acceptors) barrier(ctx context.Context, key []byte, version kv.Version) error {
 	ops := []kv.Op{{Verb: kv.Barrier, Entry: kv.Entry{Key: key, Version: version}}}
 	var results [1]kv.Result

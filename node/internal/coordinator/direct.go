@@ -21,6 +21,8 @@ import (
 //  2. The version of a key without an entry is the GC threshold that this whole majority reports. Package
 //     readmodel checks this rule. Replicas of earlier releases report none.
 //  3. It leaves evicted keys to a coordinator, which has to adopt their eviction floors.
+//
+// Nodes make no direct reads during a rebalance, or if they have an eviction policy.
 
 // askingThreshold marks the reads for which a replica reports its GC threshold.
 var askingThreshold = &kv.Condition{Tombstones: true, Since: 1}

@@ -29,6 +29,8 @@ import (
 //  5. A call whose deadline is near runs by itself.
 //
 // The queue only decides what runs together. The keys' locks (lock.go) keep writes apart.
+//
+// There is no batching timer, which would slow a single client without raising throughput.
 const (
 	// maxGroupOps limits the operations of a group, so that they are one run.
 	maxGroupOps = maxLockedKeys

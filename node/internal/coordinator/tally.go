@@ -210,6 +210,9 @@ func (t *tally) count(at int, result *kv.Result) (_ verdict, hints quorum.Mask) 
 }
 
 // hintsAfter applies rule 4 after a replica has answered a write, with err if it has failed.
+//
+// A replica gets no hint if the key's next prepare round has overtaken the entry, because that round normally writes
+// a newer one. Otherwise read repair or anti-entropy delivers the entry.
 func (t *tally) hintsAfter(at int, err error) (hints quorum.Mask) {
 	isOwn := at == t.plan.Self
 	switch t.states[at] {

@@ -11,4 +11,7 @@
 // The proof depends neither on clocks nor on the index: an incomplete list leaves unequal remainders. Concurrent writes
 // do not disturb it, because they are recent. window.go chooses the time for each attempt. A bucket that stays unproven
 // must be walked, and replicas take turns at that (turns.go).
+//
+// A walk is also needed if a difference is older than the change index, if the lists exceed 16,384 keys or 1 MiB, or if
+// a replica has no disk store or runs 0.6.0 or earlier.
 package recent

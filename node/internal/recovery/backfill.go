@@ -23,6 +23,8 @@ import (
 //  2. Until then it coordinates nothing, and answers only comparisons and the reads of other backfills.
 //  3. It waits for a replica that is down, until that is removed or an operator runs `recover --force`. That also
 //     ends a backfill that does not fit.
+//
+// Merging under new identities cannot replace a backfill, because it needs a survivor that has every key.
 
 // skipQuestion takes the names of the members that a backfill need not wait for. A node's own name ends its backfill.
 const skipQuestion = "skip-sources"

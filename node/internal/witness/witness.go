@@ -13,6 +13,8 @@
 // cluster, and would stop all members when it returns, although its own store is about to be emptied.
 //
 // Package recovery decides how a node continues after a rollback.
+//
+// Earlier releases ignore the positions, both on the wire and in the store, so no feature level is needed.
 package witness
 
 import (
