@@ -1,9 +1,11 @@
 // Command apilist prints the exported names of the module in the current directory, one per line.
-// The output is committed as .ci/api.txt, so that a new name shows in review.
+// The output is committed as .ci/api.txt, so that a new name shows in review. The command fails if a name exposes
+// a type of an internal package, unless that is listed in pinned.txt.
 package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"go/importer"
 	"go/token"
@@ -15,31 +17,38 @@ import (
 )
 
 func main() {
-	if err := run(context.Background(), ".", os.Stdout); err != nil {
+	if err := run(context.Background(), ".", strings.Fields(pinnedTypes), os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, "apilist:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, dir string, out io.Writer) error {
+func run(ctx context.Context, dir string, pinned []string, out io.Writer) error {
 	libraries, err := compilePublic(ctx, dir)
 	if err != nil {
 		return err
 	}
 	var lines []string
+	var leaks []error
 	for _, lib := range libraries {
 		open := func(string) (io.ReadCloser, error) { return os.Open(lib.exportFile) }
 		pkg, err := importer.ForCompiler(token.NewFileSet(), "gc", open).Import(lib.path)
 		if err != nil {
 			return fmt.Errorf("read package %s: %w", lib.path, err)
 		}
-		for _, name := range exportedNames(pkg) {
-			lines = append(lines, strings.TrimPrefix(lib.path, lib.module+"/")+"."+name)
+		for name, t := range exportedNames(pkg) {
+			line := strings.TrimPrefix(lib.path, lib.module+"/") + "." + name
+			lines = append(lines, line)
+			for _, exposed := range internalTypes(lib.module, t) {
+				if !slices.Contains(pinned, exposed) {
+					leaks = append(leaks, fmt.Errorf("%s exposes the internal type %s", line, exposed))
+				}
+			}
 		}
 	}
 	slices.Sort(lines)
 	_, err = fmt.Fprintln(out, strings.Join(lines, "\n"))
-	return err
+	return errors.Join(append(leaks, err)...)
 }
 
 // library is a compiled package.

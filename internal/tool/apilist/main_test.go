@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"strings"
 	"testing"
@@ -41,23 +42,51 @@ lib.Reader
 lib.Reader.Read
 `
 
-func TestListsOnlyNamesThatOtherModulesCanUse(t *testing.T) {
-	t.Parallel()
+func moduleWith(t *testing.T, library string) string {
+	t.Helper()
 	dir := t.TempDir()
 	err := os.CopyFS(dir, fstest.MapFS{
 		"go.mod":                    {Data: []byte("module example.test/m\n")},
-		"lib/lib.go":                {Data: []byte(librarySource)},
+		"lib/lib.go":                {Data: []byte(library)},
 		"internal/hidden/hidden.go": {Data: []byte("package hidden\ntype Config struct{ Size int }\n")},
 		"cmd/main.go":               {Data: []byte("package main\nconst Name = 1\nfunc main() {}\n")},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+	return dir
+}
+
+func TestListsOnlyNamesThatOtherModulesCanUse(t *testing.T) {
+	t.Parallel()
+	dir := moduleWith(t, librarySource)
 	var out strings.Builder
-	if err := run(t.Context(), dir, &out); err != nil {
+	if err := run(t.Context(), dir, []string{"internal/hidden.Config"}, &out); err != nil {
 		t.Fatal(err)
 	}
 	if out.String() != wantNames {
 		t.Errorf("got:\n%swant:\n%s", &out, wantNames)
+	}
+}
+
+func TestRefusesInternalTypesInExportedSignatures(t *testing.T) {
+	t.Parallel()
+	dir := moduleWith(t, librarySource+`
+func New(...hidden.Config) {}
+type Hook func() *hidden.Config
+type Options struct{ All []hidden.Config }
+type Opaque struct{ config hidden.Config }
+`)
+	err := run(t.Context(), dir, nil, io.Discard)
+	if err == nil {
+		t.Fatal("no name was refused")
+	}
+	for _, name := range []string{"Alias", "New", "Hook", "Options.All"} {
+		if !strings.Contains(err.Error(), "lib."+name+" exposes the internal type internal/hidden.Config") {
+			t.Errorf("%s is missing from: %v", name, err)
+		}
+	}
+	if strings.Contains(err.Error(), "Opaque") {
+		t.Errorf("an unexported field was refused: %v", err)
 	}
 }

@@ -2,31 +2,30 @@ package main
 
 import (
 	"go/types"
-	"maps"
 	"slices"
 )
 
-// exportedNames returns the package's exported declarations, and the exported fields and methods
+// exportedNames returns the types of the package's exported declarations, and of the exported fields and methods
 // of its types as Type.Name. That includes those which an alias or an embedded field exposes.
-func exportedNames(pkg *types.Package) []string {
-	names := map[string]bool{}
+func exportedNames(pkg *types.Package) map[string]types.Type {
+	names := map[string]types.Type{}
 	for _, name := range pkg.Scope().Names() {
 		object := pkg.Scope().Lookup(name)
 		if !object.Exported() {
 			continue
 		}
-		names[name] = true
+		names[name] = object.Type()
 		if _, isType := object.(*types.TypeName); !isType {
 			continue
 		}
 		members := slices.Concat(methods(object.Type()), fields(object.Type(), map[*types.Struct]bool{}))
 		for _, member := range members {
 			if member.Exported() {
-				names[name+"."+member.Name()] = true
+				names[name+"."+member.Name()] = member.Type()
 			}
 		}
 	}
-	return slices.Collect(maps.Keys(names))
+	return names
 }
 
 func methods(t types.Type) []types.Object {
