@@ -159,7 +159,7 @@ type Member struct {
 	Keys       int64  `json:"keys"`           // live keys, counted at most 2 s ago
 	Bytes      int64  `json:"bytes"`
 	Version    string `json:"version"` // software version
-	// Store is memory, disk, redis or memcached. It is persistent if a member of an earlier release says only that
+	// Store is memory, disk, redis, memcached or custom. It is persistent if a member of an earlier release says only that
 	// it is not memory. It is "" if unknown, as for a member that has been down since the asked node started.
 	Store string `json:"store,omitempty"`
 	// Console is where browsers reach the member, as host:port or :port. It is "" if the member has no

@@ -1065,7 +1065,7 @@ components:
         keys: {type: integer, description: Live keys stored}
         bytes: {type: integer}
         version: {type: string, description: Software version}
-        store: {type: string, description: "memory, disk, redis or memcached; persistent if an earlier release says only that it is not memory; absent if unknown"}
+        store: {type: string, description: "memory, disk, redis, memcached or custom; persistent if an earlier release says only that it is not memory; absent if unknown"}
         console: {type: string, description: "Its --console-advertise, as host:port or :port"}
         trouble: {type: string, description: Why it cannot use its store}
         lacks: {type: string, description: Why it is missing data}

@@ -58,7 +58,7 @@ func (a *awaitedNodes) update(member bool, others []Node, now time.Time) {
 		running[n.Name] = n.Status != Down && n.Status != Suspect
 		switch {
 		case n.Founding || isAdmitted(n.Cluster):
-			a.nodes[n.Name] = awaitedNode{Name: n.Name, Boot: n.Boot, Durable: n.Lasts}
+			a.nodes[n.Name] = awaitedNode{Name: n.Name, Boot: n.Boot, Durable: n.mayPersist()}
 		case n.Cluster == "" && n.Boot > a.nodes[n.Name].Boot:
 			delete(a.nodes, n.Name)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
+	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
 )
 
 // awaits waits until the node awaits exactly these nodes.
@@ -22,6 +23,7 @@ func TestSilentCandidateIsAwaited(t *testing.T) {
 		atFirst, forEver []string
 	}{
 		"durable store": {NodeMeta{Founding: true, Lasts: true}, []string{"a"}, []string{"a"}},
+		"custom store":  {NodeMeta{Founding: true, Store: uint8(storekind.Custom)}, []string{"a"}, []string{"a"}},
 		"memory store":  {NodeMeta{Founding: true}, []string{"a"}, nil},
 		"no candidate":  {NodeMeta{Lasts: true}, nil, nil},
 	} {

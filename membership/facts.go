@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/thunderdb/thunderdb/internal/base/wire"
+	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
 )
 
 // ErrTooLong is returned for facts that do not fit into a gossip message.
@@ -65,6 +66,9 @@ type NodeMeta struct {
 	// members call it by its name and gossip address. Earlier releases leave it false.
 	Seedless bool
 }
+
+// mayPersist reports whether the node can return with its data after its process has exited.
+func (f *NodeMeta) mayPersist() bool { return storekind.Kind(f.Store).MayPersist(f.Lasts) }
 
 // Levels are a node's feature levels, with Enabled <= Required <= Supported. All are 0 for
 // release 5c5d0bd.

@@ -46,7 +46,7 @@ func (p *Pool) noteMove(former netip.AddrPort) {
 	current := p.net.advertise
 	samePort := former.Port() == 0 || former.Port() == current.Port()
 	moved := former.IsValid() && (former.Addr() != current.Addr() || !samePort)
-	if !moved || !own.Lasts || !isAdmitted(own.Cluster) {
+	if !moved || !own.mayPersist() || !isAdmitted(own.Cluster) {
 		return
 	}
 	move := netdiag.Move{From: former.String(), To: current.String()}
@@ -60,7 +60,7 @@ func (p *Pool) noteMove(former netip.AddrPort) {
 
 // hasMoved reports whether a node runs with the same store as before, but at another address.
 func hasMoved(before, now *Node) bool {
-	return now.Lasts && now.Storage != 0 && now.Storage == before.Storage && now.Gossip != before.Gossip
+	return now.mayPersist() && now.Storage != 0 && now.Storage == before.Storage && now.Gossip != before.Gossip
 }
 
 // duplicateError returns the ErrDuplicateName of a node that yields its name to a rival.

@@ -19,6 +19,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/changes"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
+	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/clock"
@@ -236,7 +237,8 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	}
 	if cfg.Quarantine {
 		own, _ := pool.View().Find(cfg.Name)
-		n.witness = recovery.NewWitness(witness.Config{Storage: n.id, Meta: meta, Logger: logger}, &n.self, store, own.Lasts)
+		mayPersist := storekind.Kind(own.Store).MayPersist(own.Lasts)
+		n.witness = recovery.NewWitness(witness.Config{Storage: n.id, Meta: meta, Logger: logger}, &n.self, store, mayPersist)
 	}
 	n.ownCopy.Distrust()
 	distances := distance.NewTable(filelimit.Current())

@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -22,7 +24,7 @@ import (
 // free loopback ports.
 type Config struct {
 	// Name identifies the node and must be unique in the cluster. The default is the name in the
-	// disk store, if a node has used that before, and otherwise the host name. A joining node with the
+	// disk or custom store, if a node has used that before, and otherwise the host name. A joining node with the
 	// memory or disk store adds a suffix if another node has the host name.
 	Name string
 	// Token is the cluster token. It authenticates nodes and fully privileged clients, and
@@ -62,6 +64,18 @@ type Config struct {
 	Limits  Limits
 
 	Sentinel Sentinel
+
+	// OpenStore opens a custom store, in place of Store.URL. The store must also implement [kv.Metadata],
+	// [kv.Purger] and [kv.Scanner], with [kv.DefaultPartitions] partitions. Unless it reports through
+	// [kv.Durable] that it survives a crash, the node drains it before shutting down. See docs/use/own-store.md.
+	//
+	// [Server.Run] calls OpenStore when it starts, and closes every store that it gets. It closes the store and
+	// calls OpenStore again when the node has to rejoin its cluster. Open the same data each time: if the node
+	// needs an empty store, it deletes the entries itself. The store must keep working after the context is
+	// canceled, because the node uses it during shutdown.
+	//
+	// An error stops the node. The exception is a node that is recovering, which retries.
+	OpenStore func(context.Context) (kv.Store, error) `json:"-"`
 
 	// Metrics is an optional collector of additional metrics for GET /metrics.
 	Metrics prometheus.Collector
@@ -158,7 +172,7 @@ type Cluster struct {
 // Store selects and configures the storage backend. See docs/reference/stores.md.
 type Store struct {
 	// URL is memory, disk:DIR, redis://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...][/DB] or
-	// memcached://HOST:PORT[,HOST:PORT...]. The default is memory.
+	// memcached://HOST:PORT[,HOST:PORT...]. The default is memory. It must be empty with Config.OpenStore.
 	URL string
 	// NoSync makes the disk store acknowledge writes without fsync. A process or machine crash
 	// then loses the latest writes.
@@ -175,7 +189,8 @@ type Store struct {
 	// Eviction makes a full memory store evict keys instead: allkeys-lru, allkeys-lfu, volatile-lru
 	// or volatile-ttl. The default is noeviction. Use the same policy on all members.
 	Eviction string
-	// Discard makes a node with the memory store shut down without draining. See [Server.Run].
+	// Discard makes a node with the memory store, or a custom one that is not durable, shut down without
+	// draining. See [Server.Run].
 	Discard bool
 }
 
@@ -216,7 +231,9 @@ func (c Config) withDefaults() (Config, error) {
 		*addr = cmp.Or(*addr, "127.0.0.1:0")
 	}
 	c.Cluster.Join = trimAll(c.Cluster.Join)
-	c.Store.URL = cmp.Or(c.Store.URL, storeMemory)
+	if c.OpenStore == nil {
+		c.Store.URL = cmp.Or(c.Store.URL, storeMemory)
+	}
 	c.Cluster.Weight = cmp.Or(c.Cluster.Weight, 1)
 	c.Cluster.ForgetAfter = cmp.Or(c.Cluster.ForgetAfter, time.Hour)
 	c.Cluster.ReplaceAfter = cmp.Or(c.Cluster.ReplaceAfter, time.Minute) // longer than a restart takes
@@ -255,6 +272,9 @@ func (c *Config) check() error {
 	}
 	if err := c.TLS.check(c.Token, c.setting); err != nil {
 		return err
+	}
+	if c.OpenStore != nil && c.Store.URL != "" {
+		return fmt.Errorf("%s and %s both select a store: set only one", c.setting("OpenStore"), c.setting("Store.URL"))
 	}
 	if err := c.Store.check(c.setting); err != nil {
 		return err

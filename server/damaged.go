@@ -14,10 +14,9 @@ var errOnlyCopy = errors.New("acknowledged writes may be missing, and no other n
 // openOrSetAside opens the store. If a disk store cannot be trusted, and other nodes can rebuild it, it sets its files
 // aside. The node then starts in quarantine.
 func (i *instance) openOrSetAside(ctx context.Context) (nodeStore, error) {
-	logger := i.Logger.Named("store")
-	store, err := i.Store.open(ctx, i.Name, &i.memory, logger, i.setting)
+	store, err := i.openBackend(ctx, &i.Store)
 	var loss *damage.LossError
-	if !errors.As(err, &loss) {
+	if i.Store.kind() != storeDisk || !errors.As(err, &loss) {
 		return store, err
 	}
 	// An earlier release has not recorded whether there are replicas. A wrong guess costs nothing: the quarantine
@@ -30,5 +29,5 @@ func (i *instance) openOrSetAside(ctx context.Context) (nodeStore, error) {
 	}
 	settingAside := i.Store
 	settingAside.Salvage = true
-	return settingAside.open(ctx, i.Name, &i.memory, logger, i.setting)
+	return i.openBackend(ctx, &settingAside)
 }

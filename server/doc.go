@@ -24,6 +24,7 @@
 //	}
 //
 // Non-loopback addresses require a Token. Add [TLS] to encrypt client and replication traffic.
+// To keep the data in a storage engine of your own, set Config.OpenStore.
 //
 // # Reading and writing
 //

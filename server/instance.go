@@ -145,11 +145,11 @@ func (i *instance) fixedGossipAddr() netip.AddrPort {
 	return own
 }
 
-// facts returns what this node says of itself by gossip.
+// facts returns what this node says of itself by gossip, as far as that is known before the store is open.
 func (i *instance) facts() membership.NodeMeta {
 	return membership.NodeMeta{
 		Boot: i.boot, HTTP: i.announced.http, Peer: i.announced.peer, Store: uint8(i.Store.announcedKind()),
-		Lasts: i.Store.outlives(), Weight: i.Cluster.Weight, Zone: i.Cluster.Zone, Software: Version(), ValueMiB: uint8(i.ownValue() / mib),
+		Weight: i.Cluster.Weight, Zone: i.Cluster.Zone, Software: Version(), ValueMiB: uint8(i.ownValue() / mib),
 	}
 }
 
@@ -165,6 +165,10 @@ func (i *instance) identify(ctx context.Context, addr string) (string, uint64, e
 func (i *instance) open(ctx context.Context) error {
 	err := i.whileOpening(ctx, func() error { return i.openStore(ctx) })
 	if err != nil {
+		return err
+	}
+	// The pool is not running yet, so no other node sees the metadata without this.
+	if err := i.pool.Update(func(own *membership.NodeMeta) { own.Lasts = i.storeIsPersistent() }); err != nil {
 		return err
 	}
 	i.savePortSet()

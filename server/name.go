@@ -10,7 +10,7 @@ import (
 // This file chooses a name for a joining node that was given none, if the host name is taken.
 
 // mayChooseName reports whether the node may use another name than the host name. In a Redis or
-// Memcached store, the name selects the data, so it is never chosen there.
+// Memcached store, the name selects the data, so it is never chosen there. A custom store may do the same.
 func (s *start) mayChooseName() bool {
 	ownsStore := s.Store.kind() == storeMemory || s.Store.kind() == storeDisk
 	return s.defaultName && !s.nameChosen && ownsStore && len(s.join.Seeds) > 0

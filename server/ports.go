@@ -119,7 +119,7 @@ const portsFile = "PORTS"
 // known to be new.
 func (s *Store) formerPortSet() (number int, used bool) {
 	if s.kind() != storeDisk {
-		return 0, s.outlives()
+		return 0, s.kind() != storeMemory
 	}
 	// Opening the store reports an unreadable directory, and the number is only a preference.
 	files, _ := os.ReadDir(s.dir())

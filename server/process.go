@@ -58,7 +58,7 @@ func (i *instance) processConfig() assembly.Config {
 		},
 		Value:           assembly.ValueLimit{Max: i.ownValue(), Automatic: i.Limits.Value == 0},
 		ExpiryBytes:     int(i.memory.Requests / 32),
-		DrainOnShutdown: !i.Store.outlives() && !i.Store.Discard,
+		DrainOnShutdown: !i.storeIsPersistent() && !i.Store.Discard,
 		PerKeyCommands:  i.RedisPerKey,
 		Metrics:         prometheus.NewRegistry(),
 		Logger:          i.Logger,

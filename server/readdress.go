@@ -100,11 +100,11 @@ func (i *instance) watchAddress(ctx context.Context) error {
 			continue
 		}
 		err := i.addressLost(n)
-		if i.Store.outlives() || i.process.Node.RequestExit(ctx) == nil {
+		if i.storeIsPersistent() || i.process.Node.RequestExit(ctx) == nil {
 			return err
 		}
 		if complaints.Allow("") {
-			i.Logger.Error("restore this node's address: its memory store has data that the other nodes lack", "error", err)
+			i.Logger.Error("restore this node's address: its store is not persistent, and has data that the other nodes lack", "error", err)
 		}
 	}
 	return nil

@@ -138,8 +138,9 @@ func (s *Server) AwaitReady(ctx context.Context) error {
 // is decommissioned, or a fatal error occurs. It returns once all its goroutines have exited, with
 // nil only if ctx was canceled or the node was decommissioned.
 //
-// A node with the memory store drains its data to the other members before it shuts down. It
-// gives up after 15 seconds, unless too few other nodes hold the data. Store.Discard skips this.
+// A node with the memory store, or with a custom one that is not [kv.Durable], drains its data to the
+// other members before it shuts down. It gives up after 15 seconds, unless too few other nodes hold
+// the data. Store.Discard skips this.
 //
 // If the node was removed from the cluster while it was down, or its store has lost data, it
 // tries to rejoin as a new member. See docs/operate/recover.md.

@@ -14,7 +14,7 @@ import (
 // comes first, because it is often the only writable one.
 func (i *instance) spillDirs() []*spill.Dir {
 	var dirs []*spill.Dir
-	if store, ok := i.store.(*pebblekv.Store); ok {
+	if store, ok := i.store.(*pebblekv.Store); ok && i.Store.kind() == storeDisk {
 		dirs = append(dirs, spill.NewDir(i.Store.dir(), func() int64 {
 			free, _ := store.Room()
 			return free

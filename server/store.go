@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/evict"
@@ -31,9 +30,15 @@ const (
 	storeMemcached = "memcached://"
 )
 
+// storeCustom is the kind of a store from Config.OpenStore. Once the defaults are filled, only that has no URL.
+const storeCustom = "Config.OpenStore"
+
 // kind returns which kind of store is asked for, "" where there is none such.
 func (s *Store) kind() string {
-	if s.URL == storeMemory {
+	switch s.URL {
+	case "":
+		return storeCustom
+	case storeMemory:
 		return storeMemory
 	}
 	for _, kind := range []string{storeDisk, storeRedis, storeRedisTLS, storeMemcached} {
@@ -55,6 +60,8 @@ func (s *Store) announcedKind() storekind.Kind {
 		return storekind.Redis
 	case storeMemcached:
 		return storekind.Memcached
+	case storeCustom:
+		return storekind.Custom
 	}
 	return storekind.Unknown
 }
@@ -63,7 +70,7 @@ func (s *Store) announcedKind() storekind.Kind {
 func (s *Store) check(setting settingNames) error {
 	var err error
 	switch s.kind() {
-	case storeMemory:
+	case storeMemory, storeCustom:
 	case storeDisk:
 		if s.dir() == "" {
 			err = errors.New("specify a directory, as in disk:/var/lib/thunderdb")
@@ -132,8 +139,10 @@ type nodeStore interface {
 	kv.Metadata
 }
 
-// open opens the store of the node called name, which is to keep to a plan.
-func (s *Store) open(ctx context.Context, name string, memory *memoryPlan, logger hclog.Logger, setting settingNames) (nodeStore, error) {
+// openBackend opens the store that s selects, within the node's memory plan.
+func (i *instance) openBackend(ctx context.Context, s *Store) (nodeStore, error) {
+	logger := i.Logger.Named("store")
+	memory := &i.memory
 	var store nodeStore
 	var err error
 	var wait waiting
@@ -151,12 +160,14 @@ func (s *Store) open(ctx context.Context, name string, memory *memoryPlan, logge
 			SetAside: s.Salvage, Logger: logger,
 		})
 	case storeRedis, storeRedisTLS:
-		store, err = rediskv.Open(ctx, s.URL, rediskv.Options{Namespace: name, Waits: wait.note, Logger: logger})
+		store, err = rediskv.Open(ctx, s.URL, rediskv.Options{Namespace: i.Name, Waits: wait.note, Logger: logger})
 	case storeMemcached:
-		store, err = memcachekv.Open(ctx, s.URL, memcachekv.Options{Namespace: name, Waits: wait.note, Logger: logger})
+		store, err = memcachekv.Open(ctx, s.URL, memcachekv.Options{Namespace: i.Name, Waits: wait.note, Logger: logger})
+	case storeCustom:
+		store, err = openCustom(ctx, i.OpenStore)
 	}
 	if err != nil {
-		return nil, s.fault(err, setting)
+		return nil, s.fault(err, i.setting)
 	}
 	return store, nil
 }
@@ -173,17 +184,29 @@ func (s *Store) hintDir() string {
 	return filepath.Join(s.dir(), "hints")
 }
 
-// outlives reports whether what the store holds is there when its node's
-// process is not.
-func (s *Store) outlives() bool { return s.kind() != storeMemory }
+// storeIsPersistent reports whether the store's data is known to outlive the process. A custom store has to say so
+// itself, which it can do only once it is open.
+func (i *instance) storeIsPersistent() bool {
+	if i.Store.kind() == storeCustom {
+		store, ok := i.store.(kv.Durable)
+		return ok && store.Durable()
+	}
+	return i.Store.kind() != storeMemory
+}
 
 // fault returns an error that names the store as it was asked for.
 func (s *Store) fault(err error, setting settingNames) error {
+	if s.kind() == storeCustom {
+		return fmt.Errorf("%s: %w", s.shown(), err)
+	}
 	return fmt.Errorf("%s %s: %w", setting("Store.URL"), s.shown(), err)
 }
 
 // shown returns what was asked for without a password.
 func (s *Store) shown() string {
+	if s.kind() == storeCustom {
+		return storeCustom
+	}
 	at := strings.LastIndex(s.URL, "@")
 	if at < 0 || s.kind() == storeDisk {
 		return s.URL

@@ -61,12 +61,12 @@ func (p *Process) drainBeforeShutdown(ctx context.Context) {
 	drain(ctx, p.Node, p.cfg.Logger)
 }
 
-// outlastSplit blocks while the node has keys and knows of a split, or until ctx is canceled.
+// outlastSplit blocks while the node may have keys and knows of a split, or until ctx is canceled.
 func (p *Process) outlastSplit(ctx context.Context) {
 	var logged time.Time
 	for {
 		splits := p.pool.View().Network().Splits
-		if len(splits) == 0 || p.Node.Stats().Keys == 0 {
+		if len(splits) == 0 || p.hasNoKeys() {
 			return
 		}
 		if time.Since(logged) >= reminderEvery {
@@ -80,10 +80,16 @@ func (p *Process) outlastSplit(ctx context.Context) {
 	}
 }
 
+// hasNoKeys reports whether the store is known to have no keys. One that cannot count them always reports 0.
+func (p *Process) hasNoKeys() bool {
+	_, counts := p.store.(kv.Counter)
+	return counts && p.Node.Stats().Keys == 0
+}
+
 // drain makes a node leave, and logs the outcome.
 func drain(ctx context.Context, n drainable, logger hclog.Logger) {
 	held := n.Stats()
-	logger.Info("draining before shutdown, because the memory store is not persistent", "keys", held.Keys, "bytes", held.Bytes)
+	logger.Info("draining before shutdown, because the store is not durable", "keys", held.Keys, "bytes", held.Bytes)
 	err := leave(ctx, n, logger)
 	switch {
 	case err == nil:

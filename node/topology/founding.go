@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
+	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -81,7 +82,7 @@ func (k *Keeper) bootstrapSelf(self *membership.Node, view *membership.View) boo
 		Expect:      k.cfg.Expect,
 		Replicas:    k.cfg.Replicas,
 		Listen:      k.cfg.FoundingWait,
-		Durable:     self.Lasts,
+		Durable:     storekind.Kind(self.Store).MayPersist(self.Lasts),
 		Quarantined: k.Leftovers() == HoldLeftovers,
 		Recovering:  k.Leftovers() == MergeLeftovers,
 	}

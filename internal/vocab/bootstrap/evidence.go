@@ -19,7 +19,7 @@ type Self struct {
 	// Listen is how long the node must be a candidate.
 	Listen time.Duration
 
-	// Durable says that the node's store outlives its process.
+	// Durable says that the node's store may outlive its process.
 	Durable bool
 	// Quarantined says that the store has lost data, and waits for its cluster or an operator.
 	Quarantined bool
@@ -123,7 +123,7 @@ type Call struct {
 // Missing is an unreachable node that was a candidate, or a member of a cluster that this node was joining.
 type Missing struct {
 	Name string
-	// Durable says that the node's store outlives its process.
+	// Durable says that the node's store may outlive its process.
 	Durable bool
 	// Overdue says that it has been unreachable for longer than a restart usually takes.
 	Overdue bool

@@ -13,7 +13,14 @@ const (
 	Disk
 	Redis
 	Memcached
+	// Custom is a store that an embedding program supplies. Releases up to 0.7.0 take it for Persistent if it is
+	// durable, and otherwise for Memory.
+	Custom
 )
+
+// MayPersist reports whether a store can outlive its process, given whether its node guarantees that. A custom store
+// can do so without the guarantee. Use the guarantee to rely on a store's data, and MayPersist to guard against its return.
+func (k Kind) MayPersist(guaranteed bool) bool { return guaranteed || k == Custom }
 
 // String returns the name that status shows. It is "" for Unknown, and for a kind of a later release.
 func (k Kind) String() string {
@@ -28,11 +35,13 @@ func (k Kind) String() string {
 		return "redis"
 	case Memcached:
 		return "memcached"
+	case Custom:
+		return "custom"
 	}
 	return ""
 }
 
-// Flag returns the flag that gives a new node such a store. For Unknown and Persistent, it selects the disk store.
+// Flag returns the flag that gives a new node such a store. For a kind without a flag, it selects the disk store.
 func (k Kind) Flag() string {
 	switch k {
 	case Memory:

@@ -31,13 +31,14 @@ func Check(r *ring.Ring, view *membership.View) []Warning {
 func membersInMemory(r *ring.Ring, view *membership.View) (w Warning, mixed bool) {
 	var inMemory, persistent, unknown []string
 	for _, m := range r.Members() {
-		switch StoreOf(view, m.Name) {
-		case storekind.Memory:
-			inMemory = append(inMemory, m.Name)
-		case storekind.Unknown:
-			unknown = append(unknown, m.Name)
-		default:
+		seen, _ := view.Find(m.Name)
+		switch {
+		case seen.Lasts:
 			persistent = append(persistent, m.Name)
+		case StoreOf(view, m.Name) == storekind.Memory:
+			inMemory = append(inMemory, m.Name)
+		default: // The member has not been seen, or has a custom store that may or may not be persistent.
+			unknown = append(unknown, m.Name)
 		}
 	}
 	if len(inMemory) == 0 || len(persistent) == 0 {
