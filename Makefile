@@ -5,6 +5,7 @@ LINT = github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 ACTIONLINT = github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 GOVULNCHECK = golang.org/x/vuln/cmd/govulncheck@v1.11.0
 E2E = ./cmd/thunderdb/e2e
+EXAMPLE = examples/boltstore
 UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest)$$')
 # The model checks and the tests of the stores' test suite are left to test-full.
 QUICK_UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest|kvtest|internal/model/.*)$$')
@@ -27,7 +28,7 @@ RACE_BUILD = CGO_ENABLED=1 $(GO) build -race -tags assertions,pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release release-binaries test test-full sim sim-quick sim-cover cross race race-quick race-sim race-units race-build race-quick-build e2e e2e-quick heavy soak check check-all check-stages vuln workflows fmt lint api apidiff docs chart bench bench-build bench-etcd bench-headlines bench-burst bench-roundtrips bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share bench-upkeep bench-trial scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build release release-binaries test test-full sim sim-quick sim-cover cross race race-quick race-sim race-units race-build race-quick-build e2e e2e-quick heavy soak check check-all check-stages vuln workflows fmt lint api apidiff docs chart example bench bench-build bench-etcd bench-headlines bench-burst bench-roundtrips bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share bench-upkeep bench-trial scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -68,6 +69,9 @@ sim-quick: # the same with a quarter of the searches' seeds
 sim-cover: # lists the statements of transactions, the coordinator, replicas and topology that the search never reaches
 	@mkdir -p bin
 	$(SIM) -test TestSearch $(call SIM_SEEDS,1000) -cover bin/unreached.txt
+
+example: # the custom store of docs/use/own-store.md: a separate module, so that it can use only public names
+	cd $(EXAMPLE) && $(GOTEST) -tags assertions .
 
 deploycheck: # the alert rules and dashboard with promtool, and the systemd unit with systemd-analyze
 	@.ci/install unpack promtool:prometheus
@@ -198,9 +202,9 @@ thousand: # simulates the topology of 1,000 nodes, of which 1 % are always down:
 
 # Tests that depend on real time run one stage after the other. Work that cannot fail by being slow
 # uses the CPU that they leave, and prints its output last.
-check: export CHECK_TIMED = test deploycheck e2e-quick race-quick
+check: export CHECK_TIMED = test example deploycheck e2e-quick race-quick
 check: export CHECK_UNTIMED = apidiff race-quick-build lint workflows sim-quick
-check-all: export CHECK_TIMED = test-full deploycheck e2e heavy race
+check-all: export CHECK_TIMED = test-full example deploycheck e2e heavy race
 check-all: export CHECK_UNTIMED = apidiff race-build lint workflows sim
 SUBMAKE = $(MAKE) --no-print-directory -j1
 
@@ -224,11 +228,13 @@ check-stages: stage-fmt stage-build stage-tools
 fmt:
 	@files=$$(gofmt -l .); [ -z "$$files" ] || { echo "run gofmt -w on: $$files"; exit 1; }
 	$(GO) mod tidy -diff
+	cd $(EXAMPLE) && $(GO) mod tidy -diff
 
 lint:
 	$(GO) vet -tags long ./...
 	$(GO) run $(LINT) run --build-tags long ./...
 	cd bench && $(GO) run $(LINT) run ./... # a separate module; this also compiles and vets it
+	cd $(EXAMPLE) && $(GO) run $(LINT) run ./...
 
 workflows: # lints the hosted workflows
 	$(GO) run $(ACTIONLINT) -shellcheck= -pyflakes= .github/workflows/*.yml

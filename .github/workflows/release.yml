@@ -20,7 +20,7 @@ jobs:
       matrix:
         targets:
           - fmt build lint workflows apidiff
-          - test-full deploycheck
+          - test-full example deploycheck
           - e2e heavy
           - race
           - sim
