@@ -112,7 +112,7 @@ func (p *Process) Exit(err error) Exit {
 	if r := p.Node.Ring(); r != nil {
 		exit.Cluster = r.Cluster()
 	} else if errors.Is(err, membership.ErrDuplicateName) { // Counting may wait for the store, and no other reason needs it.
-		exit.Unused = p.Node.Stats().Keys == 0
+		exit.Unused = p.hasNoKeys()
 	}
 	for _, n := range view.Nodes() {
 		if n.Name != p.Node.Name() && n.Gossip != "" {

@@ -50,6 +50,7 @@ type exitVoter struct {
 	// withdrawing has capacity 1, and is full during a withdrawal. A shutdown can overlap a leave.
 	withdrawing chan struct{}
 	// stopping holds the storage IDs of the nodes that have said that they are shutting down and will lose their stores.
+	// Each value is the Boot of that process.
 	stopping sync.Map
 }
 

@@ -47,7 +47,7 @@ func (e *exitVoter) answerVote(_ context.Context, in *exitQuestion) (exitVote, e
 	k := e.keeper
 	// The order matters. A proposal either sees the caller, or is reported as running, or has raised the version.
 	if in.Stopping != 0 {
-		e.stopping.Store(in.Stopping, true)
+		e.noteStopping(in.Stopping)
 	}
 	idle := k.proposing.TryAcquire(1)
 	if idle {
@@ -63,6 +63,24 @@ func (e *exitVoter) answerVote(_ context.Context, in *exitQuestion) (exitVote, e
 		Exiting:   e.exiting.Load(),
 		Damaged:   k.damaged != nil && slices.ContainsFunc(allPartitions(k.cfg.Partitions), k.damaged),
 	}, nil
+}
+
+// noteStopping records that the node with a storage ID is shutting down.
+func (e *exitVoter) noteStopping(storage uint64) {
+	var boot uint64
+	for _, n := range e.keeper.pool.View().Nodes() {
+		if n.Storage == storage {
+			boot = n.Boot
+		}
+	}
+	e.stopping.Store(storage, boot)
+}
+
+// hasReturned reports whether a later process has opened a store whose node was shutting down. That can happen to a
+// custom store that does not declare itself durable.
+func (e *exitVoter) hasReturned(storage uint64, seen membership.Node) bool {
+	boot, found := e.stopping.Load(storage)
+	return found && seen.Storage == storage && seen.Boot > boot.(uint64)
 }
 
 // poll asks the members of all live versions, and the nodes that are about to join.
@@ -98,7 +116,7 @@ func (e *exitVoter) askAll(ctx context.Context, view *membership.View, nodes []r
 		v := voter{member: m, self: m.Storage == e.keeper.cfg.Storage, persistent: seen.Storage == m.Storage && seen.Lasts}
 		vote, err := e.askOne(ctx, m, stores)
 		switch {
-		case err != nil && e.isStopping(m.Storage):
+		case err != nil && e.isStopping(m.Storage) && !e.hasReturned(m.Storage, seen):
 			v.presence = ended
 		case err != nil && planner.Up(seen):
 			v.presence = silent
@@ -112,7 +130,7 @@ func (e *exitVoter) askAll(ctx context.Context, view *membership.View, nodes []r
 			v.vote = vote
 		}
 		if v.vote.Stopping && !v.persistent { // A persistent store may return under the same ID.
-			e.stopping.Store(m.Storage, true)
+			e.noteStopping(m.Storage)
 		}
 		return v, nil
 	})

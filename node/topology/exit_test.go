@@ -131,3 +131,24 @@ func TestExitsLeaveAMajorityOfFourReplicas(t *testing.T) {
 		w.expectExit("n4", ErrTooFew)
 	})
 }
+
+// A custom store can keep its data without declaring that it is durable.
+func TestEarlierShutdownsOfReturnedStoresDoNotPermitAnExit(t *testing.T) {
+	inWorld(t, func(w *world) {
+		var stopping atomic.Bool
+		w.change = func(c *Config) { c.Stopping = stopping.Load }
+		w.founded("n1", "n2", "n3")
+		stopping.Store(true)
+		if err := w.places["n1"].keeper.Needed(); err != nil {
+			t.Fatal(err)
+		}
+		stopping.Store(false)
+		for _, name := range []string{"n2", "n3"} {
+			w.kill(name)
+			w.restart(name)
+		}
+		w.pass(time.Minute)
+		w.breaks(func(from, _, _ string) (time.Duration, bool) { return 0, from == "n1" })
+		w.expectExit("n1", ErrTooFew)
+	})
+}
