@@ -11,7 +11,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/assembly"
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
 // This file carries out the result of assembly.Decide: it passes the store, the name and the listen addresses from one
@@ -30,9 +29,10 @@ type predecessor struct {
 // restart returns the settings of the next instance, given the result of open or run. If the node stops instead, it
 // returns nil and the node's error.
 func (i *instance) restart(ctx context.Context, cause error) (*start, error) {
-	isDismissed := cause == nil && ctx.Err() == nil && i.process.JoinWasCancelled()
-	if isDismissed && remedy.Deployment(i.Deployment).RestartsAfterExit(i.Name) {
-		return nil, i.stayIdle(ctx)
+	if isOut := cause == nil && ctx.Err() == nil; isOut {
+		if reason, idles := i.reasonToIdle(); idles {
+			return nil, i.stayIdle(ctx, reason)
+		}
 	}
 	decision, err := i.decide(ctx, cause)
 	if decision == nil {

@@ -13,6 +13,8 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	estimate "github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/tool/clusterstate"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
 
 func newLeaveCommand() *cobra.Command {
@@ -27,7 +29,8 @@ interrupted, the node continues to drain. If a member that is down blocks the re
 the command fails immediately and says what to do. It is refused if the other members
 lack the space for the data.
 
-A node that is restarted joins again, so first turn off its container's restart policy.`,
+A node that is restarted joins again, so first turn off its container's restart policy.
+In a Kubernetes StatefulSet, the node stays idle instead of exiting: scale down afterwards.`,
 		Example: "  thunderdb leave --addr 10.0.0.7:8080 --dry-run\n  thunderdb leave --addr 10.0.0.7:8080",
 		Args:    cobra.ArbitraryArgs, // RunE rejects them, once it can ask the cluster.
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -47,6 +50,11 @@ A node that is restarted joins again, so first turn off its container's restart 
 				return err
 			}
 			return withClient(cmd, opts, func(c *client.Client) error {
+				// If the node does not answer, the next request reports that.
+				if state, err := c.Cluster(cmd.Context()); err == nil && clusterstate.IsIdle(state) {
+					cmd.PrintErrln("the node has already left, and is idle")
+					return nil
+				}
 				d := &departure{db: c, opts: opts, out: cmd.ErrOrStderr(), every: 300 * time.Millisecond, patience: 30 * time.Second}
 				return flags.run(cmd, c, client.TopologyChange{Leave: true}, d.run)
 			})
@@ -146,6 +154,9 @@ func (d *departure) look(ctx context.Context) (bool, error) {
 	state, err := d.db.Cluster(ctx)
 	if err != nil {
 		return d.lookElsewhere(ctx, err)
+	}
+	if clusterstate.HasProblem(state, problemkind.StoreOpening) { // It lists no members, whether or not it has drained.
+		return d.lookElsewhere(ctx, errors.New("it has restarted, and is opening its store"))
 	}
 	d.silent = time.Time{}
 	d.remember(state)

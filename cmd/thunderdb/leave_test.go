@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
 
 // clusterNode is a node that answers what it is asked of the cluster with its
@@ -268,5 +269,16 @@ func TestLeavePrintsTimeLeft(t *testing.T) {
 		"rebalancing to ring version 3: 100 B of 400 B moved (about 30 seconds left)\n"
 	if out.String() != want {
 		t.Errorf("got %q, want %q", &out, want)
+	}
+}
+
+func TestLeaveDoesNotMistakeARestartForSuccess(t *testing.T) {
+	t.Parallel()
+	member := state(nil, client.Member{Name: "n1", Status: "alive", Partitions: 9})
+	opening := client.Cluster{Problems: []client.Fault{{Kind: problemkind.StoreOpening}}}
+	n := newClusterNode(t, member, opening)
+	n.patience = time.Millisecond
+	if said, err := n.depart(t.Context(), t); err == nil || !strings.Contains(err.Error(), "may not have finished draining") {
+		t.Errorf("said %q, %v", said, err)
 	}
 }

@@ -47,7 +47,8 @@ With --wait, it returns once the state is OK and no rebalance or repair is pendi
 it before you restart, replace or remove the next node. It also waits for a new --weight
 or --zone to take effect. To change several nodes in one rebalance, add --allow-pending
 for all but the last. If slow members or overload are the only problems, --wait prints a
-warning and exits with 0, because all keys are fully replicated.`,
+warning and exits with 0, because all keys are fully replicated. It does not wait at a
+node that is idle after a leave or a cancelled join.`,
 		Example: `  thunderdb status
   thunderdb status -o json | jq .problems
   systemctl restart thunderdb && thunderdb status --wait --timeout 10m`,
@@ -176,6 +177,9 @@ func awaitWell(ctx context.Context, timeout time.Duration, w io.Writer, at func(
 		seen, err := at(ctx)
 		if err != nil && !errors.Is(err, errNoAnswer) {
 			return nil, err
+		}
+		if err == nil && clusterstate.IsIdle(&seen.state) { // Waiting would only delay the pod's preStop hook.
+			return seen, nil
 		}
 		well := err == nil && seen.well()
 		if well && before {

@@ -2,6 +2,8 @@
 package clusterstate
 
 import (
+	"slices"
+
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
@@ -25,4 +27,14 @@ func OKOrSlow(c *client.Cluster) bool {
 		slow = slow || AffectsOnlySpeed(p)
 	}
 	return slow
+}
+
+// HasProblem reports whether the status lists a problem of the given kind.
+func HasProblem(c *client.Cluster, kind string) bool {
+	return slices.ContainsFunc(c.Problems, func(p client.Fault) bool { return p.Kind == kind })
+}
+
+// IsIdle reports whether the status is from a node that is out of its cluster, and stays out until it is restarted.
+func IsIdle(c *client.Cluster) bool {
+	return HasProblem(c, problemkind.NodeLeft) || HasProblem(c, problemkind.JoinCancelled)
 }

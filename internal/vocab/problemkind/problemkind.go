@@ -27,6 +27,7 @@ const (
 	MissingData         = "missing_data"
 	NetworkFault        = "network_fault"
 	NoCluster           = "no_cluster"
+	NodeLeft            = "node_left"
 	OtherCluster        = "other_cluster"
 	Outage              = "outage"
 	Overloaded          = "overloaded"
