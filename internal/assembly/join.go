@@ -94,9 +94,18 @@ func (j *Join) bootstrapWait() time.Duration {
 	return 0
 }
 
+// expectsOthers reports whether a cluster of only this node is incomplete.
+func (j *Join) expectsOthers() bool {
+	if j.Replicas > 0 || j.Expect > 1 {
+		return true
+	}
+	// With an Expect of 1, one seed stands for the node itself, as in a StatefulSet of one pod.
+	return len(j.Seeds) > j.Expect
+}
+
 // configure sets the fields of a node's configuration that follow from j.
 func (j *Join) configure(cfg *node.Config) {
-	cfg.Others = len(j.Seeds) > 0 || j.Replicas > 0 || j.Expect > 1
+	cfg.Others = j.expectsOthers()
 	cfg.Ring.Founder = j.MayBootstrap()
 	cfg.Ring.FoundingWait = j.bootstrapWait()
 	cfg.Ring.Expect = j.Expect

@@ -36,3 +36,22 @@ func TestWaitBeforeBootstrap(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyASingleNodeExpectsNoOthers(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		join Join
+		want bool
+	}{
+		"no flags":             {Join{}, false},
+		"one pod":              {Join{Seeds: []string{"db-0"}, Expect: 1}, false},
+		"a seed":               {Join{Seeds: []string{"db-0"}}, true},
+		"one of two seeds":     {Join{Seeds: []string{"db-0", "db-1"}, Expect: 1}, true},
+		"two pods":             {Join{Seeds: []string{"db-0", "db-1"}, Expect: 2}, true},
+		"a replication factor": {Join{Expect: 1, Replicas: 3}, true},
+	} {
+		if got := test.join.expectsOthers(); got != test.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
