@@ -57,7 +57,7 @@ func investigate(name string) remedy.Advice {
 // reach is the advice for a node that gets no answer from another one.
 func reach(from, to string) remedy.Advice {
 	text := fmt.Sprintf("Check that %s is not overloaded and that %s can reach its --peer address. "+
-		"If either uses TLS, both need valid certificates from the same CA (--tls-ca).", to, from)
+		"If either uses TLS, both need valid certificates from the same CA (--tls-ca), or --tls-optional while you enable TLS.", to, from)
 	return remedy.Manual(remedy.CheckNetwork, text, to)
 }
 

@@ -116,9 +116,8 @@ func (v *View) overtaken() []Problem {
 	return []Problem{{
 		Kind: problemkind.ForceRemoved, State: Down, Node: v.Self,
 		What: fmt.Sprintf("%s was force-removed from the cluster and has stopped serving", v.Self),
-		Advice: remedy.Manual(remedy.EmptyStore,
-			"Ask another node with --addr. Keep a copy of this node's store, which may hold writes that the cluster lost. "+
-				fmt.Sprintf("To rejoin, restart this node with an empty store (%s).", v.storeFlag()), v.Self),
+		Advice: remedy.Advise("Ask another node with --addr. Keep a copy of this node's store, which may hold writes that the cluster lost. "+
+			"To rejoin, %v.", remedy.Empty(v.Self, v.storeFlag())),
 	}}
 }
 
@@ -211,7 +210,8 @@ func (v *View) lacks() []Problem {
 		slices.SortStableFunc(out, func(a, b Problem) int { return cmp.Compare(rank(a), rank(b)) })
 	}
 	othersAreWell := len(v.away()) == 0 && len(v.fullStores()) == 0 && len(v.damagedMembers()) == 0
-	if len(out) == 1 && othersAreWell && v.isValid(v.replacement(out[0].Node)) {
+	mayBeLarger := remedy.Deployment(deploymentOf(v.Stats)) != remedy.Kubernetes // A new pod gets a volume of the same size.
+	if len(out) == 1 && othersAreWell && mayBeLarger && v.isValid(v.replacement(out[0].Node)) {
 		out[0].Advice = out[0].Advice.Then(remedy.Advise("Or stop it and start a larger replacement: %v", v.replacement(out[0].Node)))
 	}
 	return out

@@ -1,8 +1,6 @@
 package health
 
 import (
-	"fmt"
-
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -20,8 +18,7 @@ func (v *View) restoreFiles(m *ring.Member) remedy.Advice {
 	undo := remedy.Manual(remedy.CheckDisk, "If it was moved or mounted over, undo that, and writes resume.", m.Name)
 	healthy := func(other *ring.Member) bool { return v.lapseOf(other) == present && len(v.closed(other)) == 0 }
 	if v.State.Intact(healthy) {
-		text := fmt.Sprintf("restart %s with an empty directory and --join; the other members rebuild it", m.Name)
-		return remedy.Advise("%v Otherwise %v.", undo, remedy.Manual(remedy.EmptyStore, text, m.Name))
+		return remedy.Advise("%v Otherwise %v; the other members rebuild it.", undo, remedy.Empty(m.Name, "--data-dir DIR --join ADDRESS"))
 	}
 	return remedy.Advise("Do not stop %v: it still serves reads, and may have the only copy. %v "+
 		"Otherwise save the data with `thunderdb export`, and import it into a new cluster.", m.Name, undo)

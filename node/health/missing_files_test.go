@@ -13,7 +13,7 @@ func TestMissingDirectoryIsEmptiedOnlyIfOthersCanRebuildIt(t *testing.T) {
 		state   State
 		advice  string
 	}{
-		{[]uint64{1, 2, 3}, []string{"s1"}, Degraded, "restart s1 with an empty directory"},
+		{[]uint64{1, 2, 3}, []string{"s1"}, Degraded, "restart s1 with an empty store"},
 		{[]uint64{1, 2, 3}, []string{"s1", "s2"}, Down, "Do not stop s1"},
 		{[]uint64{1}, []string{"s1"}, Down, "`thunderdb export`"},
 	} {

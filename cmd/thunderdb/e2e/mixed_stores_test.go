@@ -14,7 +14,7 @@ func TestAdviceOnMixedStoresKeepsKeysThroughAPowerCut(t *testing.T) {
 	first.start()
 	awaitReady(t, first)
 	bulk(t, first, 300)
-	if err := mentions(first.succeed("status"), "start 2 more nodes with --join "+seed+" --store disk:DIR"); err != nil {
+	if err := mentions(first.succeed("status"), "start 2 more nodes with --join "+seed+" --data-dir DIR"); err != nil {
 		t.Error(err)
 	}
 

@@ -24,7 +24,15 @@ func TestRenderUsesTheCommandsOfTheDeployment(t *testing.T) {
 		{Compose, Stop("thunder4"), "Stop thunder4 with `docker compose stop thunder4`"},
 		{Compose, Stop("node-1"), "Stop node-1"},
 		{ComposeMachines, Stop("a"), "Stop a with `docker compose stop` on its machine"},
-		{Kubernetes, StartIt("db-2"), "Start it (`kubectl describe pod db-2` shows what prevents that)"},
+		{
+			Kubernetes, StartIt("db-2"),
+			"Start it (after a scale-down or rollback, restore the number of pods with `kubectl scale statefulset NAME --replicas=N`; " +
+				"otherwise `kubectl describe pod db-2` shows the cause)",
+		},
+		{Kubernetes, Add(2, "--join a"), "Start 2 more nodes by scaling the StatefulSet up (replicaCount in the Helm chart)"},
+		{Kubernetes, Replace("db-2", "--data-dir DIR"), "`kubectl delete pvc/data-db-2 pod/db-2`"},
+		{Kubernetes, Empty("db-2", "--data-dir DIR"), "Give db-2 an empty store with `kubectl delete pvc/data-db-2 pod/db-2`"},
+		{Systemd, Empty("a", "--data-dir DIR"), "Restart a with an empty store (--data-dir DIR)"},
 		{Systemd, Start("a", "b"), "Start a and b with `systemctl start thunderdb` on their machines"},
 		{Systemd, ForceForget("a"), "`thunderdb forget a --force`"},
 	} {

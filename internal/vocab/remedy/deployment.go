@@ -53,7 +53,8 @@ func (d Deployment) howToStart(nodes []string) string {
 	case ComposeMachines:
 		return onMachines("docker compose up -d", nodes)
 	case Kubernetes: // It starts pods itself, unless something prevents that.
-		return fmt.Sprintf(" (%s shows what prevents that)", commandOn("kubectl describe pod", nodes))
+		return fmt.Sprintf(" (after a scale-down or rollback, restore the number of pods with `kubectl scale statefulset NAME --replicas=N`; "+
+			"otherwise %s shows the cause)", commandOn("kubectl describe pod", nodes))
 	case Systemd:
 		return onMachines("systemctl start thunderdb", nodes)
 	}
@@ -76,6 +77,11 @@ func (d Deployment) howToStop(nodes []string) string {
 		return onMachines("systemctl disable --now thunderdb", nodes)
 	}
 	return ""
+}
+
+// recreatePod returns the command that gives a pod an empty volume. The claim has the name that the Helm chart gives it.
+func recreatePod(pod string) string {
+	return fmt.Sprintf("`kubectl delete pvc/data-%s pod/%s`", pod, pod)
 }
 
 var composeService = regexp.MustCompile(`^thunder[0-9]+$`)

@@ -17,6 +17,7 @@ const (
 	StopNodes      Action = "stop nodes"
 	AddNodes       Action = "add nodes"
 	AddSpace       Action = "add space"
+	EmptyStore     Action = "empty store"
 	ForgetMember   Action = "forget"
 	ForgetByForce  Action = "forget by force"
 	ReplaceMember  Action = "replace"
@@ -37,7 +38,6 @@ const (
 	CorrectSeeds      Action = "correct seeds"
 	CorrectToken      Action = "correct token"
 	DeleteKeys        Action = "delete keys"
-	EmptyStore        Action = "empty store"
 	Investigate       Action = "investigate" // The cause is unknown, so the remedy only says where to look.
 	LowerMTU          Action = "lower MTU"
 	MergeClusters     Action = "merge clusters"
@@ -88,6 +88,13 @@ func Add(count int, flags string) Remedy { return Remedy{Action: AddNodes, Count
 
 // MoreSpace is the remedy "give the store of n1 more space".
 func MoreSpace(nodes ...string) Remedy { return on(AddSpace, nodes...) }
+
+// Empty is the remedy "restart n1 with an empty store (FLAGS)".
+func Empty(node, flags string) Remedy {
+	r := on(EmptyStore, node)
+	r.flags = flags
+	return r
+}
 
 // Forget is the command that removes a member that is down.
 func Forget(member string) Remedy { return on(ForgetMember, member) }

@@ -42,7 +42,20 @@ func (r Remedy) phrase(d Deployment) string {
 	case StopNodes:
 		return "stop " + object + d.howToStop(nodes)
 	case AddNodes:
-		return fmt.Sprintf("start %s with %s", english.Plural(r.Count, "more node", ""), r.flags)
+		more := english.Plural(r.Count, "more node", "")
+		if d == Kubernetes {
+			return "start " + more + " by scaling the StatefulSet up (replicaCount in the Helm chart)"
+		}
+		return "start " + more + " with " + r.flags
+	case EmptyStore:
+		if d == Kubernetes {
+			return "give " + object + " an empty store with " + recreatePod(r.nodes)
+		}
+		return "restart " + object + " with an empty store (" + r.flags + ")"
+	case ReplaceMember:
+		if d == Kubernetes {
+			return recreatePod(r.nodes)
+		}
 	case AddSpace:
 		return fmt.Sprintf("give the %s of %s more space", english.PluralWord(len(nodes), "store", ""), object)
 	}

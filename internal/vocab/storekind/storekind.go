@@ -42,5 +42,5 @@ func (k Kind) Flag() string {
 	case Memcached:
 		return "--store memcached://HOST:PORT"
 	}
-	return "--store disk:DIR"
+	return "--data-dir DIR"
 }

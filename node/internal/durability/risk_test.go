@@ -65,7 +65,7 @@ func TestWarnsOfMixedStores(t *testing.T) {
 		"old-disk old-memory":   "s2 uses the memory store",
 		"disk disk memory-down": "s3 uses the memory store",
 		"disk memory unknown":   "the store of s3 is unknown",
-		"memory disk-down disk": "`--store disk:DIR --join s3:7946`",
+		"memory disk-down disk": "`--data-dir DIR --join s3:7946`",
 		"redis redis memory":    "`--store redis://HOST:PORT --join s1:7946`",
 	} {
 		w, mixed := membersInMemory(clusterOf(t, 3, stores))
@@ -108,7 +108,7 @@ func TestExplainsAJoinThatWouldMixMemcached(t *testing.T) {
 	t.Parallel()
 	for stores, want := range map[string]string{
 		"memcached memory":      "Restart it with `--store memcached://HOST:PORT`.",
-		"disk memcached":        "Restart it with `--store disk:DIR`.",
+		"disk memcached":        "Restart it with `--data-dir DIR`.",
 		"memcached memcached":   "",
 		"memcached old-disk":    "", // It may use Memcached too.
 		"memcached memory-down": "",
