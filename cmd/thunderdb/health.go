@@ -24,7 +24,11 @@ To check the whole cluster before restarting a node, use thunderdb status.`,
 		Example: "  thunderdb health --addr 127.0.0.1:8080 && echo started",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withClient(cmd, client.Options{Timeout: timelimit.Of(3 * time.Second)}, func(c *client.Client) error {
+			timeout := 3 * time.Second
+			if probe.value == "live" { // A failure kills the node, which may only be short of CPU time.
+				timeout = 20 * time.Second
+			}
+			return withClient(cmd, client.Options{Timeout: timelimit.Of(timeout)}, func(c *client.Client) error {
 				switch probe.value {
 				case "ready":
 					return c.Ready(cmd.Context())

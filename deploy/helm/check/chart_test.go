@@ -21,8 +21,10 @@ import (
 
 const chart = "../thunderdb"
 
-// render returns what the chart makes of values, in YAML, or the error that helm shows.
-func render(t *testing.T, values string) (string, error) {
+const notesFile = "thunderdb/templates/NOTES.txt"
+
+// renderFiles returns the output of each template, or the error that helm shows.
+func renderFiles(t *testing.T, values string) (map[string]string, error) {
 	t.Helper()
 	c, err := loader.Load(chart)
 	if err != nil {
@@ -37,13 +39,19 @@ func render(t *testing.T, values string) (string, error) {
 	}
 	all, err := util.ToRenderValues(c, set, common.ReleaseOptions{Name: "db", Namespace: "shop", IsInstall: true}, nil)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	files, err := engine.Render(c, all)
+	return engine.Render(c, all)
+}
+
+// render returns what the chart makes of values, in YAML, or the error that helm shows.
+func render(t *testing.T, values string) (string, error) {
+	t.Helper()
+	files, err := renderFiles(t, values)
 	if err != nil {
 		return "", err
 	}
-	delete(files, "thunderdb/templates/NOTES.txt")
+	delete(files, notesFile)
 	var out []string
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		out = append(out, files[name])
@@ -230,5 +238,15 @@ func TestOptions(t *testing.T) {
 func TestMisspelt(t *testing.T) {
 	if _, err := render(t, "replicas: 5"); err == nil || !strings.Contains(err.Error(), "replicas") {
 		t.Errorf("%v", err)
+	}
+}
+
+func TestNotesWaitOnlyForWhatWillHappen(t *testing.T) {
+	const commands = "rollout status statefulset/db-thunderdb\n  kubectl -n shop exec db-thunderdb-0 -- /thunderdb status"
+	for count, want := range map[string]string{"1": commands + "\n", "2": commands + "\n", "3": commands + " --wait\n"} {
+		files, err := renderFiles(t, "replicaCount: "+count)
+		if err != nil || !strings.Contains(files[notesFile], want) {
+			t.Errorf("%s pods: %v\n%s", count, err, files[notesFile])
+		}
 	}
 }

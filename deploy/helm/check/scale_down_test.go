@@ -23,7 +23,7 @@ import (
 // installed answers the chart's lookups for a release of five pods.
 type installed struct {
 	dynamic.NamespaceableResourceInterface
-	unready string // It names a pod, or is empty.
+	left, joining []string // They hold the ordinals of the pods that are not ready.
 }
 
 func (c installed) GetClientFor(_, _ string) (dynamic.NamespaceableResourceInterface, bool, error) {
@@ -35,11 +35,17 @@ func (c installed) Namespace(string) dynamic.ResourceInterface { return c }
 func (c installed) Get(_ context.Context, name string, _ metav1.GetOptions, _ ...string) (*unstructured.Unstructured, error) {
 	text := "spec: {replicas: 5}"
 	if ordinal, isPod := strings.CutPrefix(name, "db-thunderdb-"); isPod {
+		started := !slices.Contains(c.joining, ordinal)
 		ready := "True"
-		if name == c.unready {
+		if !started || slices.Contains(c.left, ordinal) {
 			ready = "False"
 		}
-		text = fmt.Sprintf("{spec: {serviceAccountName: default}, status: {podIP: 192.0.2.%s, conditions: [{type: Ready, status: %q}]}}", ordinal, ready)
+		text = fmt.Sprintf(`
+spec: {serviceAccountName: default}
+status:
+  podIP: 192.0.2.%s
+  conditions: [{type: Ready, status: %q}]
+  containerStatuses: [{name: thunderdb, started: %t, state: {running: {startedAt: "2027-01-01T00:00:00Z"}}}]`, ordinal, ready, started)
 	}
 	object := new(unstructured.Unstructured)
 	return object, yaml.Unmarshal([]byte(text), &object.Object)
@@ -86,9 +92,19 @@ func TestScaleDownFirstChecksThatTheDataFits(t *testing.T) {
 	}
 }
 
-func TestScaleDownBySeveralNodesIsRefused(t *testing.T) {
-	if _, err := (installed{}).upgrade(t, "replicaCount: 3"); err == nil || !strings.Contains(err.Error(), "one at a time") {
-		t.Errorf("got %v", err)
+func TestUnsafeScaleDownIsRefused(t *testing.T) {
+	for name, test := range map[string]struct {
+		pods           installed
+		values, member string
+	}{
+		"several members":       {installed{}, "replicaCount: 3", "db-thunderdb-3, db-thunderdb-4"},
+		"one of the last two":   {installed{left: []string{"2", "3", "4"}}, "replicaCount: 1", "db-thunderdb-1"},
+		"restarted after leave": {installed{joining: []string{"3", "4"}}, "replicaCount: 3", "db-thunderdb-3, db-thunderdb-4"},
+	} {
+		_, err := test.pods.upgrade(t, test.values)
+		if err == nil || !strings.Contains(err.Error(), "stopping "+test.member+" can make keys unavailable") {
+			t.Errorf("%s: got %v", name, err)
+		}
 	}
 }
 
@@ -96,7 +112,8 @@ func TestOtherUpgradesRunNoCheck(t *testing.T) {
 	for values, c := range map[string]installed{
 		"replicaCount: 5": {},
 		"replicaCount: 7": {},
-		"replicaCount: 4": {unready: "db-thunderdb-4"},
+		"replicaCount: 4": {left: []string{"4"}},
+		"replicaCount: 1": {left: []string{"1", "2", "3", "4"}},
 		"{replicaCount: 3, skipScaleDownCheck: true}": {},
 	} {
 		if job, err := c.upgrade(t, values); err != nil || job.Name != "" {

@@ -60,7 +60,7 @@ extraVolumeMounts: [{name: b, mountPath: "/b #1"}]`)
 		}
 	}
 	// helm upgrade --reuse-values from chart 0.1.0 supplies no defaults for these.
-	read(t, "{backup: null, serviceAccount: null, extraEnv: null}")
+	read(t, "{backup: null, serviceAccount: null, extraEnv: null, podLabels: null, podSecurityContext: null}")
 }
 
 func TestProbesAndScrapesPresentClientCertificate(t *testing.T) {
@@ -72,7 +72,7 @@ func TestProbesAndScrapesPresentClientCertificate(t *testing.T) {
 		o := read(t, values+"\nserviceMonitor: {enabled: true}")
 		node := o.node()
 		for name, probe := range map[string]*corev1.Probe{"live": node.LivenessProbe, "ready": node.ReadinessProbe, "startup": node.StartupProbe} {
-			if probe.Exec == nil || !slices.Equal(probe.Exec.Command, []string{"/thunderdb", "health", "--probe=" + name}) {
+			if probe.Exec == nil || probe.TimeoutSeconds < 30 || !slices.Equal(probe.Exec.Command, []string{"/thunderdb", "health", "--probe=" + name}) {
 				t.Errorf("%s: %s probe is %+v", values, name, probe)
 			}
 		}
@@ -99,6 +99,42 @@ func TestFeatureLevelIsHeldOnlyOnRequest(t *testing.T) {
 	hold := corev1.EnvVar{Name: "THUNDERDB_HOLD_FEATURE_LEVEL", Value: "true"}
 	for values, want := range map[string]bool{"": false, "holdFeatureLevel: null": false, "holdFeatureLevel: true": true} {
 		if o := read(t, values); slices.Contains(o.node().Env, hold) != want {
+			t.Errorf("%q: the variables are %v", values, o.node().Env)
+		}
+	}
+}
+
+func TestLabelsAndUserApplyToAllPods(t *testing.T) {
+	const values = "{enabled: true, replicaCount: 4, podLabels: {team: shop}, podSecurityContext: {runAsUser: 1000680000, runAsGroup: 0}}"
+	job, err := installed{}.upgrade(t, values)
+	if err != nil {
+		t.Fatal(err)
+	}
+	set := read(t, values).set.Spec
+	for _, pod := range []corev1.PodTemplateSpec{set.Template, job.Spec.Template} {
+		if pod.Labels["team"] != "shop" || pod.Labels["app.kubernetes.io/instance"] != "db" {
+			t.Errorf("the labels are %v", pod.Labels)
+		}
+		if c := pod.Spec.SecurityContext; *c.RunAsUser != 1000680000 || *c.RunAsGroup != 0 || *c.FSGroup != 65532 {
+			t.Errorf("the security context is %v", c)
+		}
+	}
+	if set.Selector.MatchLabels["team"] != "" {
+		t.Error("podLabels changes the selector, which is immutable")
+	}
+	if _, err := render(t, "podLabels: {app.kubernetes.io/name: x}"); err == nil || !strings.Contains(err.Error(), "podLabels cannot set") {
+		t.Errorf("a label of the selector: %v", err)
+	}
+}
+
+func TestTemporaryFilesGoToTheDataVolumeByDefault(t *testing.T) {
+	onDataVolume := corev1.EnvVar{Name: "TMPDIR", Value: "/data"}
+	for values, want := range map[string]bool{
+		"": true,
+		"extraVolumeMounts: [{name: t, mountPath: /tmp/}]": false,
+		"extraEnv: [{name: TMPDIR, value: /scratch}]":      false,
+	} {
+		if o := read(t, values); slices.Contains(o.node().Env, onDataVolume) != want {
 			t.Errorf("%q: the variables are %v", values, o.node().Env)
 		}
 	}

@@ -1,6 +1,6 @@
-# Number of nodes. Three is the minimum that tolerates a failure.
+# Number of nodes. Three is the minimum that tolerates a failure. Before you lower it, see README.md.
 replicaCount: 3
-# Lower replicaCount without checking that the data fits on the other nodes; see README.md.
+# Lower replicaCount without checking that the other nodes can do without the pods that stop.
 skipScaleDownCheck: false
 
 image:
@@ -18,6 +18,7 @@ clients: false
 
 tls:
   # A Secret with ca.crt, tls.crt and tls.key. Without one, only gossip is encrypted.
+  # A running cluster first needs --tls-optional; see README.md.
   secret: ""
   # Require client certificates (mTLS).
   clientAuth: false
@@ -61,7 +62,7 @@ resources:
   limits: {memory: 1Gi}
 
 persistence:
-  size: 10Gi
+  size: 10Gi # to raise it later, see README.md
   storageClass: "" # the cluster's default
 
 # For the Prometheus Operator. Alert rules are in deploy/prometheus.
@@ -72,6 +73,10 @@ serviceMonitor:
   tokenKey: token # key in `secret`; prefer a token with only the `metrics` permission
   tlsSecret: "" # with mTLS, a Secret with the scraper's tls.crt and tls.key; defaults to tls.secret
 
+# Overrides fields of the pods' security context, in which runAsUser, runAsGroup and fsGroup are 65532.
+# Change fsGroup together with runAsUser, so that the new user can open existing files.
+podSecurityContext: {}
+podLabels: {}
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []

@@ -39,11 +39,42 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- range .Values.extraEnv }}{{ if eq .name "THUNDERDB_TLS_CLIENT_AUTH" }}true{{ end }}{{ end }}
 {{- end }}
 
-{{- /* Takes the context and a probe name. The kubelet has no client certificate, so mTLS needs the CLI. */ -}}
+{{- /*
+Takes the context, a probe name and the timeout of an HTTP probe. The kubelet has no client certificate, so mTLS needs
+the CLI. That shares the node's CPU limit, and can take many seconds to start.
+*/ -}}
 {{- define "thunderdb.probe" -}}
+{{- $name := index . 1 }}
 {{- if include "thunderdb.clientAuth" (first .) -}}
-exec: {command: [/thunderdb, health, --probe={{ last . }}]}
+exec: {command: [/thunderdb, health, --probe={{ $name }}]}
+timeoutSeconds: 30
 {{- else -}}
-httpGet: {path: /{{ last . }}z, port: http, scheme: {{ include "thunderdb.scheme" (first .) }}}
+httpGet: {path: /{{ $name }}z, port: http, scheme: {{ include "thunderdb.scheme" (first .) }}}
+timeoutSeconds: {{ last . }}
 {{- end }}
+{{- end }}
+
+{{- /* The defaults are not in values.yaml, which `helm upgrade --reuse-values` ignores. */ -}}
+{{- define "thunderdb.podSecurityContext" -}}
+{{- $context := dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532
+  "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- range $field, $value := .Values.podSecurityContext }}
+{{- $_ := set $context $field $value }}
+{{- end }}
+{{- toYaml $context }}
+{{- end }}
+
+{{- define "thunderdb.podLabels" -}}
+{{- range $label, $_ := include "thunderdb.selector" . | fromYaml }}
+{{- if hasKey $.Values.podLabels $label }}
+{{- fail (printf "podLabels cannot set %s, which selects the pods" $label) }}
+{{- end }}
+{{- end }}
+{{- toYaml .Values.podLabels }}
+{{- end }}
+
+{{- /* Non-empty if the values provide a directory for temporary files. */ -}}
+{{- define "thunderdb.hasTempDir" -}}
+{{- range .Values.extraVolumeMounts }}{{ if eq (clean .mountPath) "/tmp" }}true{{ end }}{{ end }}
+{{- range .Values.extraEnv }}{{ if eq .name "TMPDIR" }}true{{ end }}{{ end }}
 {{- end }}

@@ -1,21 +1,33 @@
 {{- $name := include "thunderdb.name" . }}
-{{- /* The ready pods that this upgrade would stop. lookup finds nothing in `helm template`. */}}
-{{- $stopped := list }}
+{{- /*
+The members that this upgrade would stop: pods that are ready, or are still starting or joining. A pod that has left
+has started and is not ready. lookup finds nothing in `helm template`, and `helm rollback` renders no templates.
+*/}}
+{{- $ready := list }}
+{{- $members := list }}
 {{- if and .Release.IsUpgrade (not .Values.skipScaleDownCheck) }}
 {{- $current := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int }}
 {{- range untilStep (int .Values.replicaCount) $current 1 }}
-{{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) }}
+{{- $podName := printf "%s-%d" $name . }}
+{{- $pod := lookup "v1" "Pod" $.Release.Namespace $podName }}
 {{- range dig "status" "conditions" list $pod }}
 {{- if and (eq .type "Ready") (eq .status "True") }}
-{{- $stopped = append $stopped $pod }}
+{{- $ready = append $ready $pod }}
+{{- $members = append $members $podName }}
+{{- end }}
+{{- end }}
+{{- range dig "status" "containerStatuses" list $pod }}
+{{- if and (eq .name "thunderdb") (.state).running (not .started) }}
+{{- $members = append $members $podName }}
 {{- end }}
 {{- end }}
 {{- end }}
 {{- end }}
-{{- if gt (len $stopped) 1 }}
-{{- fail "stopping several nodes can make keys unavailable: lower replicaCount by one at a time, or set skipScaleDownCheck=true" }}
+{{- $stopsOneOfTwo := and $members (eq (int .Values.replicaCount) 1) }}
+{{- if or $stopsOneOfTwo (gt (len $members) 1) }}
+{{- fail (printf "stopping %s can make keys unavailable: first run `/thunderdb leave` in each pod, one at a time, and wait until it is no longer ready; or set skipScaleDownCheck=true" (join ", " $members)) }}
 {{- end }}
-{{- if $stopped }}
+{{- if $ready }}
 # Fails the upgrade if the other members lack the space for the data of the pod that would stop.
 apiVersion: batch/v1
 kind: Job
@@ -32,21 +44,19 @@ spec:
       labels: # not those of the nodes, which the services select
         app.kubernetes.io/name: {{ .Chart.Name }}-check
         app.kubernetes.io/instance: {{ .Release.Name }}
+        {{- if .Values.podLabels }}
+        {{- include "thunderdb.podLabels" . | nindent 8 }}
+        {{- end }}
     spec:
       restartPolicy: Never
-      {{- with (first $stopped).spec.serviceAccountName }}
+      {{- with (first $ready).spec.serviceAccountName }}
       serviceAccountName: {{ quote . }} # it may provide the image pull secrets
       {{- end }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       hostAliases: # every node's certificate has this name, but not that of its pod
-        - {ip: {{ (first $stopped).status.podIP | quote }}, hostnames: [node.thunderdb.internal]}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        - {ip: {{ (first $ready).status.podIP | quote }}, hostnames: [node.thunderdb.internal]}
+      securityContext: {{- include "thunderdb.podSecurityContext" . | nindent 8 }}
       containers:
         - name: check
           image: "{{ .Values.image.repository }}:{{ include "thunderdb.tag" . }}"

@@ -13,6 +13,9 @@ spec:
   template:
     metadata:
       labels: {{- include "thunderdb.selector" . | nindent 8 }}
+        {{- if .Values.podLabels }}
+        {{- include "thunderdb.podLabels" . | nindent 8 }}
+        {{- end }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -23,13 +26,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 150 # preStop, plus up to 10 s to drain requests
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      securityContext: {{- include "thunderdb.podSecurityContext" . | nindent 8 }}
       topologySpreadConstraints:
         {{- with .Values.topologySpreadConstraints }}
         {{- toYaml . | nindent 8 }}
@@ -92,6 +89,10 @@ spec:
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - name: THUNDERDB_TOKEN
               value: "@/etc/thunderdb/secret/token"
+            {{- if not (include "thunderdb.hasTempDir" .) }}
+            - name: TMPDIR # for import and export; with an emptyDir, a plain `kubectl drain` would refuse the pod
+              value: /data
+            {{- end }}
             {{- if .Values.holdFeatureLevel }}
             - name: THUNDERDB_HOLD_FEATURE_LEVEL # not a flag, which older images would reject
               value: "true"
@@ -138,19 +139,16 @@ spec:
             - {name: redis-standby, containerPort: 17000}
             {{- end }}
           startupProbe: # do not restart a joining node while it receives its data
-            {{- include "thunderdb.probe" (list . "startup") | nindent 12 }}
+            {{- include "thunderdb.probe" (list . "startup" 5) | nindent 12 }}
             periodSeconds: 5
-            timeoutSeconds: 5
             failureThreshold: 17280 # a day
           livenessProbe:
-            {{- include "thunderdb.probe" (list . "live") | nindent 12 }}
+            {{- include "thunderdb.probe" (list . "live" 5) | nindent 12 }}
             periodSeconds: 10
-            timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            {{- include "thunderdb.probe" (list . "ready") | nindent 12 }}
+            {{- include "thunderdb.probe" (list . "ready" 3) | nindent 12 }}
             periodSeconds: 5
-            timeoutSeconds: 3
           {{- if ge (int .Values.replicaCount) 3 }}
           # A rolling update checks only the pod it has just restarted, so each pod waits for full
           # replication before it stops. New zones and weights do not delay it, so they can share a rebalance.
