@@ -259,7 +259,7 @@ docs: # regenerates docs/reference/configuration.md from the commands, and the f
 	$(GOTEST) ./internal/tool/doccheck -run 'TestReadmeHeadlines|TestSizingGuide' -update
 
 chart: # the Helm chart, as helm renders it: a module of its own, for helm needs more than ThunderDB
-	cd deploy/helm/check && $(GOTEST) .
+	cd deploy/helm/check && $(GOTEST) -count 1 .
 
 bench: servers # speed, as ratios taken in one run
 	@.ci/install install wrk:wrk

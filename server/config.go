@@ -54,7 +54,8 @@ type Config struct {
 	// Deployment says how the nodes are run, so that status can name the command that starts one:
 	// "compose" for docker-compose.yml, "compose-machines" for deploy/compose, "kubernetes" for a StatefulSet, or
 	// "systemd" for thunderdb.service. It may be empty. The first three restart a node that exits, so there a node
-	// whose join is cancelled stays idle, and [Server.Run] returns only when its context ends.
+	// whose join is cancelled stays idle, and [Server.Run] returns only when its context ends. With "kubernetes", the
+	// same holds for a node that has left.
 	Deployment string
 
 	TLS     TLS

@@ -62,7 +62,7 @@ func (v *View) heldLevel() []Problem {
 		return nil
 	}
 	self, _ := v.Pool.Find(v.Self)
-	effect := "this version has no higher level, so no feature is disabled"
+	effect := "this version has no higher level, so no feature is disabled, but SCAN on the disk store is slower"
 	if disabled := feature.Above(self.Levels.Required); len(disabled) > 0 {
 		effect = "that disables " + english.OxfordWordSeries(disabled, "and")
 	}
