@@ -116,7 +116,7 @@ func (v *View) overtaken() []Problem {
 	return []Problem{{
 		Kind: problemkind.ForceRemoved, State: Down, Node: v.Self,
 		What: fmt.Sprintf("%s was force-removed from the cluster and has stopped serving", v.Self),
-		Advice: remedy.Advise("Ask another node with --addr. Keep a copy of this node's store, which may hold writes that the cluster lost. "+
+		Advice: remedy.Advise("Ask another node with --addr. Keep a copy or snapshot of this node's store, which may hold writes that the cluster lost. "+
 			"To rejoin, %v.", remedy.Empty(v.Self, v.storeFlag())),
 	}}
 }

@@ -80,8 +80,9 @@ func (d Deployment) howToStop(nodes []string) string {
 }
 
 // recreatePod returns the command that gives a pod an empty volume. The claim has the name that the Helm chart gives it.
+// Without a namespace, a pasted command could delete a volume of another cluster.
 func recreatePod(pod string) string {
-	return fmt.Sprintf("`kubectl delete pvc/data-%s pod/%s`", pod, pod)
+	return fmt.Sprintf("`kubectl -n NAMESPACE delete pvc/data-%s pod/%s`", pod, pod)
 }
 
 var composeService = regexp.MustCompile(`^thunder[0-9]+$`)

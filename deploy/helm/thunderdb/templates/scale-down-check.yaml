@@ -25,7 +25,7 @@ has started and is not ready. lookup finds nothing in `helm template`, and `helm
 {{- end }}
 {{- $stopsOneOfTwo := and $members (eq (int .Values.replicaCount) 1) }}
 {{- if or $stopsOneOfTwo (gt (len $members) 1) }}
-{{- fail (printf "stopping %s can make keys unavailable: first run `/thunderdb leave` in each pod, one at a time, and wait until it is no longer ready; or set skipScaleDownCheck=true" (join ", " $members)) }}
+{{- fail (printf "stopping %s can make keys unavailable: first run `/thunderdb leave` in each pod, one at a time, and wait until it has succeeded and the pod is no longer ready; or set skipScaleDownCheck=true" (join ", " $members)) }}
 {{- end }}
 {{- if $ready }}
 # Fails the upgrade if the other members lack the space for the data of the pod that would stop.

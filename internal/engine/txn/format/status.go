@@ -108,6 +108,7 @@ func TooLarge(format string, args ...any) error {
 }
 
 // NotApplied returns the error for a request that could not run, and has changed nothing.
+// It keeps only the text of a JournalFault, whose type DecodeError restores at the origin.
 func NotApplied(cause error) error {
 	if errors.Is(cause, kv.ErrFull) {
 		return kv.ErrFull
