@@ -8,7 +8,7 @@ import (
 
 func TestClusterCommandsNeedClusterMode(t *testing.T) {
 	t.Parallel()
-	theirs := dialRaw(t, "unix", redisServer(t))
+	theirs := dialRaw(t, "tcp", redisServer(t))
 	ours := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 	for _, args := range [][]string{{"CLUSTER", "SLOTS"}, {"CLUSTER", "KEYSLOT", "k"}, {"READONLY"}, {"ASKING"}, {"INFO", "cluster"}} {
 		if want, got := theirs.do(t, args...), ours.do(t, args...); got != want {

@@ -9,7 +9,7 @@ import (
 // Values move between a redis-server and a node: there by RESTORE, and here by MIGRATE.
 func TestValuesMoveToAndFromRedis(t *testing.T) {
 	t.Parallel()
-	theirs := dialRaw(t, "unix", redisServer(t))
+	theirs := dialRaw(t, "tcp", redisServer(t))
 	addr := start(t, newFake(t), Config{})
 	ours := dialRaw(t, "tcp", addr)
 	host, port, err := net.SplitHostPort(addr)

@@ -34,7 +34,7 @@ func TestExecIsAtomicAcrossKeys(t *testing.T) {
 // Each line runs on ThunderDB and on Redis, and must get the same replies.
 func TestExecMatchesRedis(t *testing.T) {
 	t.Parallel()
-	theirs, ours := dialRaw(t, "unix", redisServer(t)), dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
 	for line := range strings.Lines(`MULTI;SET a 1;LPUSH a x;PING;PUBLISH c m;INCR b;EXEC
 MULTI;SET a 2;SELECT 3;SET a 3;GET a;EXEC;GET a;SELECT 0;GET a
 MULTI;SET a 4;SET b 4;FLUSHDB;SET c 5;MGET a c;EXEC

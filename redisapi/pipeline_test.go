@@ -64,7 +64,7 @@ func TestOnlyCommandsOfOneKindRunConcurrently(t *testing.T) {
 
 func TestPipelinedRepliesMatchRedis(t *testing.T) {
 	t.Parallel()
-	theirs, ours := dialRaw(t, "unix", redisServer(t)), dialRaw(t, "tcp", start(t, newFake(t), Config{}))
+	theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 	commands := strings.Split("SET @ 1;SET @ 22 EXAT 5000000000;SET @ 1 PXAT 1;GET @;EXPIRETIME @;EXPIREAT @ 6000000000;"+
 		"EXPIREAT @ 7000000000 NX;EXPIRE @ 0;EXPIRE @ x;PERSIST @;INCR @;DEL @ @;EXISTS @ b @;nosuch", ";")
 	draw := rand.New(rand.NewPCG(*drawSeed, 0))

@@ -93,7 +93,7 @@ func TestLatencyMonitorKeepsTheWorstOfRecentSeconds(t *testing.T) {
 
 func TestFunctionsAndDistantBitsAreAsInRedis(t *testing.T) {
 	t.Parallel()
-	theirs := dialRaw(t, "unix", redisServer(t))
+	theirs := dialRaw(t, "tcp", redisServer(t))
 	ours := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 	for _, line := range []string{
 		"FUNCTION LIST", "FUNCTION LIST withcode LIBRARYNAME a*", "FUNCTION LIST LIBRARYNAME", "FUNCTION LIST what",

@@ -26,10 +26,10 @@ func (r *raw) until(t *testing.T, mark string) (all string) {
 // Publishers and subscribers are told what a redis-server tells them, at the same moment.
 func TestMessagesAreThoseOfRedis(t *testing.T) {
 	t.Parallel()
-	socket := redisServer(t)
+	redisAddr := redisServer(t)
 	for _, protocol := range []string{"2", "3"} {
 		addr := start(t, newFake(t), Config{})
-		theirs := []*raw{dialRaw(t, "unix", socket), dialRaw(t, "unix", socket)}
+		theirs := []*raw{dialRaw(t, "tcp", redisAddr), dialRaw(t, "tcp", redisAddr)}
 		ours := []*raw{dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)}
 		for _, c := range slices.Concat(theirs, ours) {
 			c.do(t, "HELLO", protocol)

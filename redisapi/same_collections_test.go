@@ -158,7 +158,7 @@ func normalize(name, reply string) string {
 
 // compareCollections sends the same commands to a redis-server and to ours.
 func compareCollections(t *testing.T, protocol uint64, oneKey bool, ours func(args []string) string) {
-	theirs := dialRaw(t, "unix", redisServer(t))
+	theirs := dialRaw(t, "tcp", redisServer(t))
 	theirs.do(t, "HELLO", fmt.Sprint(protocol))
 	draw := rand.New(rand.NewPCG(*drawSeed, uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
 	for i := range draws(4_000) {
@@ -227,7 +227,7 @@ func TestHandlersMatchRedisAcrossKeys(t *testing.T) {
 
 func TestHyperLogLogMatchesRedis(t *testing.T) {
 	t.Parallel()
-	theirs, ours := dialRaw(t, "unix", redisServer(t)), dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
 	copyTo := func(to, from *raw) {
 		_, value, _ := strings.Cut(from.do(t, "GET", "k"), "\r\n")
 		to.do(t, "SET", "copy", strings.TrimSuffix(value, "\r\n"))

@@ -84,9 +84,9 @@ type observed struct{ client, subscriber *raw }
 
 // observeBoth returns ThunderDB and Redis.
 func observeBoth(t *testing.T, inline int, flags string) (ours, theirs observed) {
-	addr, socket := startNotifying(t, inline, flags), redisServer(t)
+	addr, redisAddr := startNotifying(t, inline, flags), redisServer(t)
 	ours = observed{dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)}
-	theirs = observed{dialRaw(t, "unix", socket), dialRaw(t, "unix", socket)}
+	theirs = observed{dialRaw(t, "tcp", redisAddr), dialRaw(t, "tcp", redisAddr)}
 	theirs.client.do(t, "CONFIG", "SET", "notify-keyspace-events", flags)
 	for _, o := range []observed{ours, theirs} {
 		o.subscriber.do(t, "PSUBSCRIBE", "*")

@@ -113,7 +113,7 @@ func createConsumer(t *testing.T, redis *raw, args []string) {
 }
 
 func compareStreams(t *testing.T, protocol string, keys []string, ours func(args ...string) string) {
-	theirs := dialRaw(t, "unix", redisServer(t))
+	theirs := dialRaw(t, "tcp", redisServer(t))
 	theirs.do(t, "HELLO", protocol)
 	theirs.do(t, "SET", "text", "v")
 	ours("SET", "text", "v")
@@ -178,7 +178,7 @@ func TestStreamsMatchRedis(t *testing.T) {
 func TestBlockingPopsMatchRedisInMulti(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []string{"2", "3"} {
-		theirs, ours := dialRaw(t, "unix", redisServer(t)), runHandlers(mapKeyspace{}, protocol == "3")
+		theirs, ours := dialRaw(t, "tcp", redisServer(t)), runHandlers(mapKeyspace{}, protocol == "3")
 		theirs.do(t, "HELLO", protocol)
 		draw := rand.New(rand.NewPCG(*drawSeed, 0))
 		for i := range draws(1_000) {
@@ -195,7 +195,7 @@ func TestBlockingPopsMatchRedisInMulti(t *testing.T) {
 
 func TestStreamsInScriptsAndIntrospectionMatchRedis(t *testing.T) {
 	t.Parallel()
-	theirs, ours := dialRaw(t, "unix", redisServer(t)), dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	theirs, ours := dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
 	for line := range strings.Lines(`XADD x 1 f v
 		EVAL return(redis.call('XREAD','STREAMS',KEYS[1],0)) 1 x
 		EVAL redis.setresp(3);return(redis.call('XREAD','STREAMS',KEYS[1],0).map[KEYS[1]]) 1 x

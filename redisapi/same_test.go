@@ -7,9 +7,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,39 +14,13 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/testscale"
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 )
 
-// redisServer starts a redis-server at a socket, which ends with the test.
-func redisServer(t *testing.T) (socket string) {
+// redisServer starts a redis-server for the test, and returns its address.
+func redisServer(t *testing.T) string {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skip("no redis-server (Debian's package redis-server)")
-	}
-	dir, err := os.MkdirTemp("", "redisapi") // t.TempDir may be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	socket = filepath.Join(dir, "s")
-	server := exec.CommandContext(t.Context(), path, "--port", "0", "--unixsocket", socket, "--save", "", "--dir", dir, "--logfile", "log")
-	if err := server.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = server.Wait() })
-	for limit := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
-		c, err := net.Dial("unix", socket)
-		if err == nil {
-			_ = c.Close()
-			return socket
-		}
-		if time.Now().After(limit) {
-			t.Fatal(err)
-		}
-	}
+	return testserver.Redis().Start(t).Addr
 }
 
 // raw is a connection that shows replies as they stand on the wire.
@@ -140,13 +111,13 @@ func alike(got, want, command string, lag time.Duration) bool {
 // Whatever one sends, the reply is that of a redis-server.
 func TestRepliesAreThoseOfRedis(t *testing.T) {
 	t.Parallel()
-	socket := redisServer(t)
+	redisAddr := redisServer(t)
 	addr := start(t, newTransactional(t, 0), Config{})
 	seed := *drawSeed
 	draw := rand.New(rand.NewPCG(seed, 0))
 	var lag time.Duration
 	for _, protocol := range []string{"2", "3"} {
-		theirs, ours := dialRaw(t, "unix", socket), dialRaw(t, "tcp", addr)
+		theirs, ours := dialRaw(t, "tcp", redisAddr), dialRaw(t, "tcp", addr)
 		theirs.do(t, "HELLO", protocol)
 		ours.do(t, "HELLO", protocol)
 		wrong, loose := 0, false // whether a transaction has such a command as stricter is about
@@ -183,12 +154,12 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 // Who watches a key notices the changes that a redis-server notices.
 func TestWatchNoticesWhatRedisDoes(t *testing.T) {
 	t.Parallel()
-	socket := redisServer(t)
+	redisAddr := redisServer(t)
 	addr := start(t, newTransactional(t, 0), Config{})
 	seed := *drawSeed
 	draw := rand.New(rand.NewPCG(seed, 0))
-	watchers := []*raw{dialRaw(t, "unix", socket), dialRaw(t, "tcp", addr)}
-	changers := []*raw{dialRaw(t, "unix", socket), dialRaw(t, "tcp", addr)}
+	watchers := []*raw{dialRaw(t, "tcp", redisAddr), dialRaw(t, "tcp", addr)}
+	changers := []*raw{dialRaw(t, "tcp", redisAddr), dialRaw(t, "tcp", addr)}
 	sameDB := true
 	for range draws(5_000) {
 		args := drawCommand(draw)

@@ -70,7 +70,7 @@ func TestScan(t *testing.T) {
 // A pattern means what it means to a redis-server, and none takes long.
 func TestPatterns(t *testing.T) {
 	t.Parallel()
-	theirs := dialRaw(t, "unix", redisServer(t))
+	theirs := dialRaw(t, "tcp", redisServer(t))
 	seed := rand.Uint64()
 	draw := rand.New(rand.NewPCG(seed, 0))
 	text := func(letters string, most int) string {

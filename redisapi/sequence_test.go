@@ -34,7 +34,7 @@ func TestPipelinedJobsMatchRedis(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []string{"2", "3"} {
 		n := newTransactional(t, 0)
-		conns := [...]*raw{dialRaw(t, "unix", redisServer(t)), dialRaw(t, "tcp", start(t, n, Config{}))}
+		conns := [...]*raw{dialRaw(t, "tcp", redisServer(t)), dialRaw(t, "tcp", start(t, n, Config{}))}
 		lines := randomPipeline(rand.New(rand.NewPCG(1, uint64(protocol[0]))), 1500)
 		for _, c := range conns {
 			c.do(t, "HELLO", protocol)

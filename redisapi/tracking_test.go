@@ -14,7 +14,7 @@ import (
 
 func TestTrackingOptionsAreThoseOfRedis(t *testing.T) {
 	t.Parallel()
-	socket, addr := redisServer(t), start(t, newTransactional(t, 0), Config{})
+	redisAddr, addr := redisServer(t), start(t, newTransactional(t, 0), Config{})
 	for _, session := range []string{
 		"GETREDIR;CACHING YES;TRACKING maybe;TRACKING ON what;TRACKING ON PREFIX;TRACKING ON PREFIX a;TRACKING OFF",
 		"TRACKING ON REDIRECT x;TRACKING ON REDIRECT 0;TRACKING ON OPTIN OPTOUT;TRACKING ON BCAST OPTIN",
@@ -24,7 +24,7 @@ func TestTrackingOptionsAreThoseOfRedis(t *testing.T) {
 		"TRACKING ON BCAST;TRACKING ON BCAST;TRACKING ON;TRACKING ON BCAST PREFIX a",
 		"TRACKING ON BCAST PREFIX foo PREFIX f;TRACKING ON BCAST PREFIX foo PREFIX bar;TRACKING ON BCAST PREFIX ba;TRACKING ON BCAST PREFIX c",
 	} {
-		theirs, ours := dialRaw(t, "unix", socket), dialRaw(t, "tcp", addr)
+		theirs, ours := dialRaw(t, "tcp", redisAddr), dialRaw(t, "tcp", addr)
 		for line := range strings.SplitSeq(strings.ReplaceAll(session+";", ";", ";TRACKINGINFO;")+"GETREDIR", ";") {
 			args := strings.Fields("CLIENT " + line)
 			if want, got := theirs.do(t, args...), ours.do(t, args...); got != want {

@@ -24,7 +24,7 @@ var layers = []struct {
 	{"cluster", []string{"membership", "ring"}},
 	{"data", []string{"internal/data", "kv/kvtest", "kv/memcachekv", "kv/memorykv", "kv/pebblekv", "kv/rediskv"}},
 	{"vocabulary", []string{"kv", "client", "internal/vocab", "internal/evict"}},
-	{"utilities", []string{"console", "internal/base", "internal/budget", "internal/model"}},
+	{"utilities", []string{"console", "internal/base", "internal/budget", "internal/model", "internal/testkit"}},
 }
 
 // layerOf returns the index in layers of a package's longest listed directory, or -1.

@@ -4,73 +4,29 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
-	"os"
 	"os/exec"
 	"testing"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 )
 
 // redisServer is a redis-server that keeps nothing on disk by itself.
 type redisServer struct {
-	t    *testing.T
-	addr string
-	args []string
-	cmd  *exec.Cmd
+	*testserver.Server
+	t *testing.T
 }
 
 func startRedis(t *testing.T) *redisServer {
 	t.Helper()
-	if _, err := exec.LookPath("redis-server"); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skip("no redis-server (Debian's package redis-server)")
-	}
-	// Below the ports that connections and nodes are given, so that none of them
-	// has it while the server is restarted.
-	var l net.Listener
-	for l == nil && t.Context().Err() == nil {
-		l, _ = net.Listen("tcp", fmt.Sprint("127.0.0.1:", 12_000+rand.IntN(20_000)))
-	}
-	s := &redisServer{t: t, addr: l.Addr().String()}
-	_, port, _ := net.SplitHostPort(s.addr)
-	s.args = []string{"--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir(), "--save", "", "--logfile", "log"}
-	l.Close()
-	s.start()
-	t.Cleanup(s.kill)
-	return s
-}
-
-func (s *redisServer) start() {
-	s.cmd = exec.Command("redis-server", s.args...)
-	if err := s.cmd.Start(); err != nil {
-		s.t.Fatal(err)
-	}
-	err := poll(s.t.Context(), func() (bool, error) {
-		c, err := net.Dial("tcp", s.addr)
-		if err != nil {
-			return false, nil
-		}
-		return true, c.Close()
-	})
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-func (s *redisServer) kill() {
-	_ = s.cmd.Process.Kill()
-	_ = s.cmd.Wait()
+	return &redisServer{testserver.Redis().Start(t), t}
 }
 
 // command does to the server what a test wants to have done to it.
 func (s *redisServer) command(args ...string) string {
 	s.t.Helper()
-	out, err := exec.Command("redis-cli", append([]string{"-h", "127.0.0.1", "-p", s.args[3]}, args...)...).CombinedOutput()
+	out, err := exec.Command("redis-cli", append([]string{"-h", "127.0.0.1", "-p", s.Port}, args...)...).CombinedOutput()
 	if err != nil {
 		s.t.Fatalf("%v: %v: %s", args, err, out)
 	}
@@ -107,13 +63,12 @@ func TestLostStoreAlone(t *testing.T) {
 	t.Parallel()
 	redis := startRedis(t)
 	p := start(t, "serve", "--name", "alone", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0",
-		"--store", "redis://"+redis.addr)
+		"--store", "redis://"+redis.Addr)
 	db := connect(t, p.await(p.stderr, `serving: .*http=(\S+)`)[0])
 	ready(t, db)
 	lose := func() {
 		t.Helper()
-		redis.kill()
-		redis.start()
+		redis.Restart(t)
 		p.await(p.stderr, `the store has lost data: `)
 		p.await(p.stderr, `serving: `)
 		ready(t, db)
@@ -155,7 +110,7 @@ func TestLostStoreOfAMember(t *testing.T) {
 		return state.Members[0].Gossip
 	}()
 	start(t, append(args, "--name", "third", "--join", gossip)...)
-	second := start(t, append(args, "--name", "second", "--join", gossip, "--store", "redis://"+redis.addr)...)
+	second := start(t, append(args, "--name", "second", "--join", gossip, "--store", "redis://"+redis.Addr)...)
 	other := connect(t, second.await(second.stderr, `serving: .*http=(\S+)`)[0])
 	members := func() {
 		t.Helper()
@@ -177,8 +132,7 @@ func TestLostStoreOfAMember(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		redis.kill()
-		redis.start()
+		redis.Restart(t)
 		second.await(second.stderr, `the store has lost data: `)
 		second.await(second.stderr, `serving: `)
 		members()

@@ -59,8 +59,7 @@ func (s lossScenario) run(t *testing.T) {
 	if s.flush {
 		redis.command("FLUSHALL")
 	} else {
-		redis.kill()
-		redis.start()
+		redis.Restart(t)
 	}
 	for _, n := range nodes[:s.affected] {
 		n.await(n.stderr, "run `thunderdb recover`")
@@ -89,7 +88,7 @@ func (s lossScenario) names() (affected []string) {
 func (s lossScenario) start(t *testing.T, redis *redisServer) (nodes []*servedNode) {
 	t.Helper()
 	for i := range s.nodes {
-		flags := []string{"--replicas", fmt.Sprint(s.replicas), "--store", "redis://" + redis.addr}
+		flags := []string{"--replicas", fmt.Sprint(s.replicas), "--store", "redis://" + redis.Addr}
 		if i >= s.affected {
 			flags[3] = "disk:" + t.TempDir()
 		}

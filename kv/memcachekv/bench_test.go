@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -52,10 +53,10 @@ func stats(b *testing.B, addr, command string) map[string]int64 {
 }
 
 // filled returns a store that holds keys, in a server of its own.
-func filled(b *testing.B, keys []string) (*Store, *memcached) {
+func filled(b *testing.B, keys []string) (*Store, *testserver.Server) {
 	b.Helper()
 	mc := startMemcached(b, "-m", "1024")
-	st := open(b, Options{}, mc.addr)
+	st := open(b, Options{}, mc.Addr)
 	for i := 0; i < len(keys); i += benchBatch {
 		put(b, st, benchEntries(keys[i:i+benchBatch], 1)...)
 	}
@@ -77,14 +78,14 @@ func BenchmarkMemory(b *testing.B) {
 	for b.Loop() {
 		_, mc := filled(b, keys)
 		plain := startMemcached(b, "-m", "1024")
-		client := dialed(b, plain.addr)
+		client := dialed(b, plain.Addr)
 		for _, key := range keys {
 			if err := client.put(key, []byte(key), 0, 0); err != nil {
 				b.Fatal(err)
 			}
 		}
 		for name, command := range map[string]string{"bytes": "stats", "total_malloced": "stats slabs"} {
-			ours, set := stats(b, mc.addr, command)[name], stats(b, plain.addr, command)[name]
+			ours, set := stats(b, mc.Addr, command)[name], stats(b, plain.Addr, command)[name]
 			b.ReportMetric(float64(ours)/benchRecords, name+"/record")
 			b.ReportMetric(float64(set)/benchRecords, name+"/plain")
 			b.ReportMetric(float64(ours)/float64(set), name+"-ratio")
@@ -99,7 +100,7 @@ func BenchmarkStore(b *testing.B) {
 	st, mc := filled(b, keys)
 	plain := make(chan *conn, maxConns)
 	for range maxConns {
-		plain <- dialed(b, mc.addr)
+		plain <- dialed(b, mc.Addr)
 	}
 	with := func(fn func(c *conn) error) error {
 		c := <-plain

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -115,8 +116,8 @@ func (o *owner) run(t *testing.T, group *sync.WaitGroup, done <-chan struct{}) {
 // TestRestart kills servers under load and starts them again.
 func TestRestart(t *testing.T) {
 	t.Parallel()
-	servers := []*memcached{startMemcached(t), startMemcached(t), startMemcached(t)}
-	st := open(t, Options{}, servers[0].addr, servers[1].addr, servers[2].addr)
+	servers := []*testserver.Server{startMemcached(t), startMemcached(t), startMemcached(t)}
+	st := open(t, Options{}, servers[0].Addr, servers[1].Addr, servers[2].Addr)
 	if err := st.SaveMeta(context.Background(), "id", []byte("me")); err != nil {
 		t.Fatal(err)
 	}
@@ -148,9 +149,9 @@ func TestRestart(t *testing.T) {
 		if err := still.round(i + 1); err != nil || still.hits.Load() != 30 {
 			t.Errorf("%v, %d are read", err, still.hits.Load())
 		}
-		mc.kill()
+		mc.Kill()
 		eventually(t, "calls fail", rises(func(o *owner) int64 { return o.failures.Load() }))
-		mc.start(t)
+		mc.Restart(t)
 		eventually(t, "all goes on", rises(func(o *owner) int64 { return o.writes.Load() + o.hits.Load() }))
 		for k := range still.keys {
 			if e := still.entry(k, i+1); st.server(e.Key).index == i {
@@ -187,8 +188,8 @@ func TestRestart(t *testing.T) {
 // the rest goes on, key by key.
 func TestDown(t *testing.T) {
 	t.Parallel()
-	servers := []*memcached{startMemcached(t), startMemcached(t)}
-	st := open(t, Options{}, servers[0].addr, servers[1].addr)
+	servers := []*testserver.Server{startMemcached(t), startMemcached(t)}
+	st := open(t, Options{}, servers[0].Addr, servers[1].Addr)
 	ctx := context.Background()
 	var keys [][]byte
 	var entries []kv.Entry
@@ -197,7 +198,7 @@ func TestDown(t *testing.T) {
 		keys = append(keys, entries[i].Key)
 	}
 	put(t, st, entries...)
-	servers[1].kill()
+	servers[1].Kill()
 
 	found, errs := make([]kv.Entry, len(keys)), make([]error, len(keys))
 	st.GetBatch(ctx, keys, found, errs)
@@ -210,7 +211,7 @@ func TestDown(t *testing.T) {
 				t.Errorf("GetBatch of %s: %.20q, %v", key, found[i].Value, errs[i])
 			}
 		case 1:
-			if !errors.Is(errs[i], kv.ErrUnavailable) || errors.Is(errs[i], kv.ErrNotFound) || !strings.Contains(errs[i].Error(), servers[1].addr) {
+			if !errors.Is(errs[i], kv.ErrUnavailable) || errors.Is(errs[i], kv.ErrNotFound) || !strings.Contains(errs[i].Error(), servers[1].Addr) {
 				t.Errorf("GetBatch of %s, whose server is down: %v", key, errs[i])
 			}
 		}
@@ -224,7 +225,7 @@ func TestDown(t *testing.T) {
 		}
 	}
 	done := make([]kv.Applied, len(keys))
-	if err := st.Apply(ctx, newer, done); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), servers[1].addr) {
+	if err := st.Apply(ctx, newer, done); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), servers[1].Addr) {
 		t.Errorf("Apply: %v", err)
 	}
 	for i, key := range keys {
@@ -246,12 +247,12 @@ func TestDown(t *testing.T) {
 func TestHung(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t)
-	st := open(t, Options{}, mc.addr)
+	st := open(t, Options{}, mc.Addr)
 	put(t, st, entry("k", 1))
-	patient := open(t, Options{Timeout: time.Hour}, mc.addr)
+	patient := open(t, Options{Timeout: time.Hour}, mc.Addr)
 	patient.watching() // which would wait as well
 	setTimeout(st, 600*time.Millisecond)
-	mc.pause(t)
+	pause(t, mc)
 	calls := map[string]func(ctx context.Context) error{
 		"Get": func(ctx context.Context) error {
 			_, err := st.Get(ctx, []byte("k"), nil)
@@ -274,7 +275,7 @@ func TestHung(t *testing.T) {
 	var group sync.WaitGroup
 	for name, call := range calls {
 		group.Go(func() {
-			if err := call(context.Background()); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), mc.addr) {
+			if err := call(context.Background()); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), mc.Addr) {
 				t.Errorf("%s of a server that hangs: %v", name, err)
 			}
 		})
@@ -298,7 +299,7 @@ func TestHung(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Error("Get does not end with its context")
 	}
-	if err := mc.cmd.Process.Signal(sigCont); err != nil {
+	if err := mc.Process.Signal(sigCont); err != nil {
 		t.Fatal(err)
 	}
 	setTimeout(st, time.Hour)
@@ -314,9 +315,9 @@ func TestHung(t *testing.T) {
 func TestCloseWaits(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t)
-	st := open(t, Options{}, mc.addr)
+	st := open(t, Options{}, mc.Addr)
 	setTimeout(st, 300*time.Millisecond)
-	mc.pause(t)
+	pause(t, mc)
 	var group sync.WaitGroup
 	var timedOut atomic.Bool // before a slow test has seen the call wait
 	group.Go(func() {
@@ -338,7 +339,7 @@ func TestCloseWaits(t *testing.T) {
 func TestManyConnections(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t)
-	st := open(t, Options{}, mc.addr)
+	st := open(t, Options{}, mc.Addr)
 	var opened func(n int) error
 	opened = func(n int) error {
 		if n == 0 {
@@ -350,8 +351,8 @@ func TestManyConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	st.watching() // which would find out
-	mc.kill()
-	mc.start(t)
+	mc.Kill()
+	mc.Restart(t)
 	expectNone(t, st, "k")
 }
 
@@ -378,7 +379,7 @@ func TestNoRedial(t *testing.T) {
 // known, and held says nothing.
 func TestCut(t *testing.T) {
 	t.Parallel()
-	r := newRelay(t, startMemcached(t).addr)
+	r := newRelay(t, startMemcached(t).Addr)
 	st := open(t, Options{}, r.Addr().String())
 	put(t, st, entry("k1", 1))
 	cut := func(data []byte) bool { return bytes.Contains(data, []byte(cutHere+"=")) }
@@ -399,13 +400,13 @@ func TestCut(t *testing.T) {
 func TestFlush(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t)
-	st := open(t, Options{}, mc.addr)
+	st := open(t, Options{}, mc.Addr)
 	mark := st.servers[0].mark.Load()
 	put(t, st, entry("k", 1))
 	if err := st.SaveMeta(context.Background(), "id", []byte("me")); err != nil {
 		t.Fatal(err)
 	}
-	c := dialed(t, mc.addr)
+	c := dialed(t, mc.Addr)
 	c.send("flush_all\r\n")
 	if line, err := c.readLine(); string(line) != "OK" {
 		t.Fatalf("flush_all: %q, %v", line, err)
@@ -414,7 +415,7 @@ func TestFlush(t *testing.T) {
 	eventually(t, "the server has a new mark", func() bool { return *st.servers[0].mark.Load() != *mark })
 	put(t, st, entry("k", 2))
 	st.Close()
-	st = open(t, Options{Namespace: st.opts.Namespace}, mc.addr)
+	st = open(t, Options{Namespace: st.opts.Namespace}, mc.Addr)
 	expect(t, st, entry("k", 2))
 	if data, err := st.LoadMeta(context.Background(), "id"); string(data) != "me" {
 		t.Errorf("metadata are %q, %v", data, err)
@@ -425,8 +426,8 @@ func TestFlush(t *testing.T) {
 // the metadata where that was the first server, and without them otherwise.
 func TestLostWhileClosed(t *testing.T) {
 	t.Parallel()
-	servers := []*memcached{startMemcached(t), startMemcached(t)}
-	st := open(t, Options{}, servers[0].addr, servers[1].addr)
+	servers := []*testserver.Server{startMemcached(t), startMemcached(t)}
+	st := open(t, Options{}, servers[0].Addr, servers[1].Addr)
 	fill := func() {
 		for i := range 50 {
 			put(t, st, entry(fmt.Sprint("k", i), 1))
@@ -438,8 +439,8 @@ func TestLostWhileClosed(t *testing.T) {
 	for flushed := range servers {
 		fill()
 		st.Close()
-		servers[flushed].kill()
-		servers[flushed].start(t)
+		servers[flushed].Kill()
+		servers[flushed].Restart(t)
 		st = open(t, Options{Namespace: st.opts.Namespace}, st.addrs...)
 		for i := range 50 {
 			e := entry(fmt.Sprint("k", i), 1)
@@ -535,8 +536,8 @@ func TestOldServerReturns(t *testing.T) {
 	t.Parallel()
 	home, old, other := startMemcached(t), startMemcached(t), startMemcached(t)
 	for _, closed := range []bool{false, true} {
-		r := newRelay(t, old.addr)
-		st := open(t, Options{}, home.addr, r.Addr().String())
+		r := newRelay(t, old.Addr)
+		st := open(t, Options{}, home.Addr, r.Addr().String())
 		key := "k"
 		for i := 0; st.server([]byte(key)).index != 1; i++ {
 			key = fmt.Sprint("k", i)
@@ -551,13 +552,13 @@ func TestOldServerReturns(t *testing.T) {
 			}
 		}
 		put(t, st, entry(key, 1))
-		lead(other.addr)
+		lead(other.Addr)
 		expectNone(t, st, key)
 		put(t, st, entry(key, 2))
 		expect(t, st, entry(key, 2))
-		lead(old.addr)
+		lead(old.Addr)
 		expectNone(t, st, key) // and not what was written first
-		lead(other.addr)
+		lead(other.Addr)
 		expectNone(t, st, key)
 		put(t, st, entry(key, 3))
 		expect(t, st, entry(key, 3))
@@ -569,8 +570,8 @@ func TestOldServerReturns(t *testing.T) {
 func TestMarkNeedsRecord(t *testing.T) {
 	t.Parallel()
 	home, one, other := startMemcached(t), startMemcached(t), startMemcached(t)
-	r := newRelay(t, one.addr)
-	st := open(t, Options{}, home.addr, r.Addr().String())
+	r := newRelay(t, one.Addr)
+	st := open(t, Options{}, home.Addr, r.Addr().String())
 	var entries []kv.Entry
 	for i := 0; len(entries) < 4; i++ {
 		if e := entry(fmt.Sprint("k", i), 1); st.server(e.Key).index == 1 {
@@ -578,14 +579,14 @@ func TestMarkNeedsRecord(t *testing.T) {
 		}
 	}
 	put(t, st, entries...)
-	home.kill()
-	r.lead(other.addr)
+	home.Kill()
+	r.lead(other.Addr)
 	for _, e := range entries {
 		if _, err := st.Get(context.Background(), e.Key, nil); !errors.Is(err, kv.ErrUnavailable) {
 			t.Errorf("Get while the record is out of reach: %v", err)
 		}
 	}
-	home.start(t)
+	home.Restart(t)
 	for _, e := range entries {
 		expectNone(t, st, string(e.Key))
 	}

@@ -5,10 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	mathrand "math/rand/v2"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -19,20 +16,21 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
 // shared is the servers that tests use which do nothing to them.
 var shared struct {
 	mu      sync.Mutex // guards running
-	running []*memcached
+	running []*testserver.Server
 }
 
 func TestMain(m *testing.M) {
 	timelimit.Relax()
 	code := m.Run()
 	for _, mc := range shared.running {
-		mc.kill()
+		mc.Close()
 	}
 	if code == 0 {
 		if err := goleak.Find(); err != nil {
@@ -51,52 +49,33 @@ func sharedServers(t testing.TB, count int) []string {
 	var addrs []string
 	for i := range count {
 		if i == len(shared.running) {
-			mc := newMemcached(t, "-m", "2048")
-			mc.start(t)
+			program := testserver.Memcached("-m", "2048")
+			program.Need(t)
+			mc, err := program.StartShared()
+			if err != nil {
+				t.Fatal(err)
+			}
 			shared.running = append(shared.running, mc)
 		}
-		addrs = append(addrs, shared.running[i].addr)
+		addrs = append(addrs, shared.running[i].Addr)
 	}
 	return addrs
 }
 
-// memcached is a server process, which can be started again at its address.
-type memcached struct {
-	addr string
-	args []string
-	cmd  *exec.Cmd
-
-	exited  chan struct{} // closed when cmd has
-	started bool          // once, so that addr stays
-}
-
-// newMemcached returns a server that start starts, with more arguments.
-func newMemcached(t testing.TB, args ...string) *memcached {
-	t.Helper()
-	path, err := exec.LookPath("memcached")
-	if err != nil {
-		missing(t, "memcached", "memcached")
-	}
-	return &memcached{addr: freeAddr(t), args: append([]string{path, "-u", "nobody", "-U", "0"}, args...)}
-}
-
 // startMemcached starts a server of the test's own.
-func startMemcached(t testing.TB, args ...string) *memcached {
+func startMemcached(t testing.TB, args ...string) *testserver.Server {
 	t.Helper()
-	mc := newMemcached(t, args...)
-	mc.start(t)
-	t.Cleanup(mc.kill)
-	return mc
+	return testserver.Memcached(args...).Start(t)
 }
 
 // pause stops the process, and returns when all its threads stand still.
-func (mc *memcached) pause(t testing.TB) {
+func pause(t testing.TB, mc *testserver.Server) {
 	t.Helper()
-	if err := mc.cmd.Process.Signal(sigStop); err != nil {
+	if err := mc.Process.Signal(sigStop); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the server stands still", func() bool {
-		tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", mc.cmd.Process.Pid))
+		tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", mc.Process.Pid))
 		for _, task := range tasks {
 			stat, rerr := os.ReadFile(task)
 			if _, state, _ := strings.Cut(string(stat), ") "); rerr != nil || !strings.HasPrefix(state, "T") {
@@ -107,61 +86,6 @@ func (mc *memcached) pause(t testing.TB) {
 	})
 }
 
-// missing skips a test whose server is not installed, but fails it in CI.
-func missing(t testing.TB, name, debian string) {
-	t.Helper()
-	if os.Getenv("CI") == "true" {
-		t.Fatalf("%s is not installed: apt-get install %s", name, debian)
-	}
-	t.Skipf("%s is not installed: apt-get install %s", name, debian)
-}
-
-// freeAddr returns an address that nobody listens at. It is below the ports
-// that connections are given, so that none has it while a server is restarted.
-func freeAddr(t testing.TB) string {
-	t.Helper()
-	for range 100 {
-		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 12_000+mathrand.IntN(20_000)))
-		if err == nil {
-			defer l.Close()
-			return l.Addr().String()
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
-}
-
-// start starts the process, and waits until it answers. A new one goes to
-// another address where somebody else was faster to listen at its own.
-func (mc *memcached) start(t testing.TB) {
-	t.Helper()
-	for range 5 {
-		host, port, _ := net.SplitHostPort(mc.addr)
-		mc.cmd = exec.Command(mc.args[0], append(mc.args[1:], "-l", host, "-p", port)...)
-		if err := mc.cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-		exited := make(chan struct{})
-		go func(cmd *exec.Cmd) {
-			_ = cmd.Wait()
-			cancel()
-			close(exited)
-		}(mc.cmd)
-		mc.exited = exited
-		_, err := probed(ctx, mc.addr)
-		if ctx.Err() == nil && (err == nil || errors.Is(err, errNotMemcached)) {
-			mc.started = true
-			return
-		}
-		mc.kill()
-		if !mc.started {
-			mc.addr = freeAddr(t)
-		}
-	}
-	t.Fatalf("memcached %q does not start", mc.args)
-}
-
 // probed returns what a server says of itself, as soon as it answers.
 func probed(ctx context.Context, addr string) (settings, error) {
 	opts := Options{Timeout: 2 * time.Minute, Waits: func(error) {}}
@@ -169,15 +93,6 @@ func probed(ctx context.Context, addr string) (settings, error) {
 	defer srv.close()
 	err := srv.probe(ctx)
 	return srv.settings, err
-}
-
-// kill ends the process as kill -9 does, and waits for it.
-func (mc *memcached) kill() {
-	if mc.cmd != nil {
-		_ = mc.cmd.Process.Kill()
-		<-mc.exited
-		mc.cmd = nil
-	}
 }
 
 // dialed returns a connection of the test's own.

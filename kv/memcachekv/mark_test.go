@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -94,9 +95,9 @@ func TestForgetUnderLoad(t *testing.T) {
 // forgets as soon as it answers, for nobody knows what it was told.
 func TestForgetDown(t *testing.T) {
 	t.Parallel()
-	servers := []*memcached{startMemcached(t), startMemcached(t)}
-	r := newRelay(t, servers[1].addr)
-	st := open(t, Options{}, servers[0].addr, r.Addr().String())
+	servers := []*testserver.Server{startMemcached(t), startMemcached(t)}
+	r := newRelay(t, servers[1].Addr)
+	st := open(t, Options{}, servers[0].Addr, r.Addr().String())
 	var entries []kv.Entry
 	for i := range 50 {
 		entries = append(entries, entry(fmt.Sprint("k", i), 1))
@@ -106,7 +107,7 @@ func TestForgetDown(t *testing.T) {
 	if err := st.Truncate(context.Background()); !errors.Is(err, kv.ErrUnavailable) {
 		t.Errorf("Forget: %v", err)
 	}
-	r.lead(servers[1].addr)
+	r.lead(servers[1].Addr)
 	eventually(t, "the server has forgotten", func() bool { return !st.servers[1].spent.Load() })
 	if err := st.Truncate(context.Background()); err != nil {
 		t.Error(err)

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 )
 
 // openFails fails the test unless a store cannot be opened, for what its error
@@ -53,7 +54,7 @@ func openTimesOut(t *testing.T, opts Options, addrs []string, wants ...string) {
 
 func TestUnreachable(t *testing.T) {
 	t.Parallel()
-	addr := freeAddr(t)
+	addr := "127.0.0.1:" + testserver.UnusedPort(t)
 	openTimesOut(t, Options{}, []string{addr}, addr, "refused")
 	up := sharedServers(t, 1)[0]
 	ns := unique()
@@ -84,19 +85,8 @@ func TestNotMemcached(t *testing.T) {
 	})
 	t.Run("Redis", func(t *testing.T) {
 		t.Parallel()
-		path, err := exec.LookPath("redis-server")
-		if err != nil {
-			missing(t, "redis-server", "redis-server")
-		}
-		addr := freeAddr(t)
-		_, port, _ := net.SplitHostPort(addr)
-		cmd := exec.Command(path, "--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir())
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		defer cmd.Wait()
-		defer cmd.Process.Kill()
-		openFails(t, Options{}, []string{addr}, addr, "unsupported Memcached", "-ERR") // it waits for it to start
+		addr := testserver.Redis().Start(t).Addr
+		openFails(t, Options{}, []string{addr}, addr, "unsupported Memcached", "-ERR")
 	})
 }
 
@@ -119,7 +109,7 @@ func TestUnsuitable(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			mc := startMemcached(t, c.args...)
-			openFails(t, Options{}, []string{mc.addr}, mc.addr, c.want)
+			openFails(t, Options{}, []string{mc.Addr}, mc.Addr, c.want)
 		})
 	}
 }
@@ -143,7 +133,7 @@ func TestSettings(t *testing.T) {
 		{[]string{"-M", "-I", "2m"}, settings{maxItem: 2 << 20, evicts: false}},
 	} {
 		mc := startMemcached(t, c.args...)
-		got, err := probed(context.Background(), mc.addr)
+		got, err := probed(context.Background(), mc.Addr)
 		if err != nil || got != c.want {
 			t.Errorf("the settings of memcached %v are %+v, %v, want %+v", c.args, got, err, c.want)
 		}
@@ -158,9 +148,9 @@ func TestLog(t *testing.T) {
 		addrs []string
 		want  string
 	}{
-		{[]string{evicts.addr}, `evicts=yes`},
-		{[]string{full.addr}, `evicts="no (-M)`},
-		{[]string{evicts.addr, full.addr}, `evicts="by ` + evicts.addr + `"`},
+		{[]string{evicts.Addr}, `evicts=yes`},
+		{[]string{full.Addr}, `evicts="no (-M)`},
+		{[]string{evicts.Addr, full.Addr}, `evicts="by ` + evicts.Addr + `"`},
 	} {
 		var log bytes.Buffer
 		open(t, Options{Logger: hclog.New(&hclog.LoggerOptions{Output: &log})}, c.addrs...).Close()

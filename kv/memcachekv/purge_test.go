@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -17,7 +18,7 @@ func refOf(e kv.Entry) kv.Ref { return kv.Ref{Key: e.Key, Version: e.Version} }
 func TestPurgeFull(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t, "-M", "-m", "8")
-	st := open(t, Options{}, mc.addr)
+	st := open(t, Options{}, mc.Addr)
 	ctx := context.Background()
 	wide := func(i int) kv.Entry {
 		e := entry(fmt.Sprint("k", i), 1)
@@ -58,8 +59,8 @@ func TestPurgeFull(t *testing.T) {
 // is.
 func TestPurgeDown(t *testing.T) {
 	t.Parallel()
-	servers := []*memcached{startMemcached(t), startMemcached(t)}
-	st := open(t, Options{}, servers[0].addr, servers[1].addr)
+	servers := []*testserver.Server{startMemcached(t), startMemcached(t)}
+	st := open(t, Options{}, servers[0].Addr, servers[1].Addr)
 	var entries []kv.Entry
 	var refs []kv.Ref
 	for i := range 300 {
@@ -67,9 +68,9 @@ func TestPurgeDown(t *testing.T) {
 		refs = append(refs, refOf(entries[i]))
 	}
 	put(t, st, entries...)
-	servers[1].kill()
+	servers[1].Kill()
 	purged := make([]bool, len(refs))
-	if err := st.Purge(context.Background(), refs, purged); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), servers[1].addr) {
+	if err := st.Purge(context.Background(), refs, purged); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), servers[1].Addr) {
 		t.Errorf("Purge: %v", err)
 	}
 	for i := range refs {

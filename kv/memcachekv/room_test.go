@@ -18,7 +18,7 @@ import (
 func TestEviction(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t, "-m", "4")
-	st := open(t, Options{Timeout: 2 * time.Minute}, mc.addr)
+	st := open(t, Options{Timeout: 2 * time.Minute}, mc.Addr)
 	if err := st.SaveMeta(context.Background(), "id", []byte("me")); err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestEviction(t *testing.T) {
 		t.Errorf("%d hits and %d misses, want some of both", hits, misses)
 	}
 	st.Close()
-	st = open(t, Options{Namespace: st.opts.Namespace}, mc.addr)
+	st = open(t, Options{Namespace: st.opts.Namespace}, mc.Addr)
 	if data, err := st.LoadMeta(context.Background(), "id"); string(data) != "me" {
 		t.Errorf("metadata are %q, %v after evictions", data, err)
 	}
@@ -58,7 +58,7 @@ func TestEviction(t *testing.T) {
 func TestFull(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t, "-M", "-m", "8")
-	st := open(t, Options{}, mc.addr)
+	st := open(t, Options{}, mc.Addr)
 	ctx := context.Background()
 	large := func(i, n int) kv.Entry {
 		e := entry(fmt.Sprint("k", i), n)
@@ -70,7 +70,7 @@ func TestFull(t *testing.T) {
 		done := make([]kv.Applied, 1)
 		err := st.Apply(ctx, []kv.Entry{large(count, 1)}, done)
 		if errors.Is(err, kv.ErrFull) {
-			if done[0] != (kv.Applied{}) || !strings.Contains(err.Error(), mc.addr) {
+			if done[0] != (kv.Applied{}) || !strings.Contains(err.Error(), mc.Addr) {
 				t.Errorf("done is %v after %v", done[0], err)
 			}
 			break
@@ -128,7 +128,7 @@ func TestFull(t *testing.T) {
 		}
 	}
 	st.Close()
-	st = open(t, Options{Namespace: st.opts.Namespace, Waits: neverWaits(t)}, mc.addr) // it was given up
+	st = open(t, Options{Namespace: st.opts.Namespace, Waits: neverWaits(t)}, mc.Addr) // it was given up
 	if data, err := st.LoadMeta(ctx, "id"); string(data) != "me 49" {
 		t.Errorf("metadata are %q, %v", data, err)
 	}
@@ -140,7 +140,7 @@ func TestMaxValue(t *testing.T) {
 	t.Parallel()
 	for size, want := range map[string]int{"512k": 512<<10 - itemOverhead, "1m": 1<<20 - itemOverhead, "2m": 1<<20 - itemOverhead} {
 		mc := startMemcached(t, "-I", size, "-m", "256")
-		st := open(t, Options{}, mc.addr, sharedServers(t, 1)[0])
+		st := open(t, Options{}, mc.Addr, sharedServers(t, 1)[0])
 		if st.MaxValue() != want {
 			t.Errorf("the largest value is %d bytes with -I %s, want %d", st.MaxValue(), size, want)
 		}

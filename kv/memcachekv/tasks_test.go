@@ -11,12 +11,12 @@ func TestUnreachableServerIsAFailingTask(t *testing.T) {
 	t.Parallel()
 	second := startMemcached(t)
 	ctx, set := task.Collect(t.Context())
-	store, err := Open(ctx, urlOf(sharedServers(t, 1)[0], second.addr), Options{Namespace: unique()})
+	store, err := Open(ctx, urlOf(sharedServers(t, 1)[0], second.Addr), Options{Namespace: unique()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	second.kill()
+	second.Kill()
 	eventually(t, "a failed renewal", func() bool {
 		got := set.TaskFailures()
 		return len(got) == 1 && got[0].Task == "renewing the lease in Memcached"

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -290,7 +291,7 @@ func TestGroups(t *testing.T) {
 	if len(s.layout.groups) != clusterGroups {
 		t.Fatalf("%d groups", len(s.layout.groups))
 	}
-	member := (&server{addr: s.target.hosts[0]}).client()
+	member := (&server{&testserver.Server{Addr: s.target.hosts[0]}}).client()
 	defer member.Close()
 	for g := range s.layout.groups {
 		names := append(s.layout.books(g), s.layout.hash(g), s.layout.hash(g+clusterGroups))

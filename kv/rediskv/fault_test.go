@@ -16,6 +16,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -133,22 +134,20 @@ func TestCrash(t *testing.T) {
 	l := startLoad(t, s, 200*time.Millisecond)
 	for range 3 {
 		l.more(t)
-		server.kill()
+		server.Kill()
 		l.fails(t)
-		if _, err := s.Get(context.Background(), []byte("w0"), nil); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), server.addr) {
+		if _, err := s.Get(context.Background(), []byte("w0"), nil); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), server.Addr) {
 			t.Errorf("Get while the server is down: %v", err)
 		}
 		if st, _ := s.count(context.Background(), 0); st.Entries != 0 {
 			t.Errorf("count while the server is down: %+v", st)
 		}
-		if err := server.start(); err != nil {
-			t.Fatal(err)
-		}
+		server.Restart(t)
 	}
 	l.more(t)
 	l.stop(t)
 	want := s.Stats(0)
-	server.kill()
+	server.Kill()
 	if got := s.Stats(0); got != want || got.Entries == 0 {
 		t.Errorf("Stats while the server is down are %+v, not the last %+v", got, want)
 	}
@@ -241,7 +240,7 @@ func TestSilent(t *testing.T) {
 	if !errors.Is(errs[3*getWindow-1], errs[getWindow]) { // each question has an error of its own
 		t.Error("GetBatch goes on asking a server that does not answer")
 	}
-	server.kill() // or Close would wait for an answer
+	server.Kill() // or Close would wait for an answer
 }
 
 // TestStatsSilent: counts do not wait for a server that does not answer.
@@ -259,7 +258,7 @@ func TestStatsSilent(t *testing.T) {
 	if got := s.Stats(0); got != want { // it hangs where nothing bounds it
 		t.Errorf("Stats of a server that does not answer are %+v, not the last %+v", got, want)
 	}
-	server.kill() // or Close would wait for an answer
+	server.Kill() // or Close would wait for an answer
 }
 
 // TestScanEmptied: a scan under which the server loses its entries fails, and
@@ -292,10 +291,7 @@ func TestUnready(t *testing.T) {
 	server := newServer(t)
 	s := open(t, server.url(), Options{})
 	put(t, s, kv.Entry{Key: []byte("k"), Version: at(1)})
-	port, err := freePort()
-	if err != nil {
-		t.Fatal(err)
-	}
+	port := testserver.UnusedPort(t)
 	server.command(t, "REPLICAOF", "127.0.0.1", port) // READONLY from now on
 	if err := s.Apply(context.Background(), []kv.Entry{{Key: []byte("k"), Version: at(2)}}, nil); !errors.Is(err, kv.ErrUnavailable) {
 		t.Errorf("Apply to a replica: %v", err)
@@ -311,27 +307,25 @@ func TestClusterMoves(t *testing.T) {
 		t.Skip("it moves slots of a Redis Cluster under load")
 	}
 	t.Parallel()
-	needRedis(t)
+	testserver.Redis().Need(t)
 	nodes, err := startCluster("--appendonly", "yes", "--appendfsync", "always", "--cluster-require-full-coverage", "no",
 		"--cluster-node-timeout", "2000")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, node := range nodes {
-		t.Cleanup(node.end)
+		t.Cleanup(node.Kill)
 	}
-	s := open(t, nodes[0].url()+","+nodes[1].addr, Options{})
+	s := open(t, nodes[0].url()+","+nodes[1].Addr, Options{})
 	l := startLoad(t, s, 200*time.Millisecond)
 	l.more(t)
 	for _, group := range s.layout.groups[:12] { // of the first third, which the first node has
 		moveSlot(t, hashslot.Of(group), nodes[0], nodes[1])
 	}
 	l.more(t)
-	nodes[1].kill()
+	nodes[1].Kill()
 	l.fails(t)
-	if err := nodes[1].start(); err != nil {
-		t.Fatal(err)
-	}
+	nodes[1].Restart(t)
 	l.more(t)
 	l.stop(t)
 	var errs [2]error
@@ -347,7 +341,7 @@ func moveSlot(t *testing.T, slot int, from, to *server) {
 	fromID, toID := from.command(t, "CLUSTER", "MYID").Val(), to.command(t, "CLUSTER", "MYID").Val()
 	to.command(t, "CLUSTER", "SETSLOT", slot, "IMPORTING", fromID)
 	from.command(t, "CLUSTER", "SETSLOT", slot, "MIGRATING", toID)
-	host, port, _ := strings.Cut(to.addr, ":")
+	host, port, _ := strings.Cut(to.Addr, ":")
 	for {
 		keys, err := from.command(t, "CLUSTER", "GETKEYSINSLOT", slot, 100).Slice()
 		if err != nil {

@@ -117,11 +117,9 @@ func TestRestartedEmpty(t *testing.T) {
 	s := open(t, server.url(), Options{lease: time.Hour})
 	l := startLoad(t, s, 200*time.Millisecond)
 	l.more(t)
-	server.kill()
+	server.Kill()
 	l.fails(t)
-	if err := server.start(); err != nil {
-		t.Fatal(err)
-	}
+	server.Restart(t)
 	until(t, "a read reaches the server", func() bool {
 		_, err := s.Get(context.Background(), []byte("w0"), nil)
 		if err == nil || !errors.Is(err, kv.ErrUnavailable) {
@@ -148,10 +146,8 @@ func TestSetBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		put(t, s, kv.Entry{Key: []byte("k"), Version: at(5)})
-		server.kill()
-		if err := server.start(); err != nil {
-			t.Fatal(err)
-		}
+		server.Kill()
+		server.Restart(t)
 		if err := everyCall(s)[first](); !errors.Is(err, kv.ErrLost) {
 			t.Errorf("%s of a server that was set back: %v", first, err)
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -95,10 +96,7 @@ func listen(t *testing.T, answer string) string {
 
 func TestOpenNoServer(t *testing.T) {
 	t.Parallel()
-	port, err := freePort()
-	if err != nil {
-		t.Fatal(err)
-	}
+	port := testserver.UnusedPort(t)
 	addr := net.JoinHostPort("127.0.0.1", port)
 	timesOut(t, "redis://u:secret@"+addr, Options{}, addr, "refused")
 	timesOut(t, "redis://u:secret@"+addr+","+addr, Options{}, addr, "refused")
@@ -116,7 +114,7 @@ func TestOpenNotRedis(t *testing.T) {
 		refused(t, "redis://:secret@"+addr+","+addr, Options{}, addr, "does not speak the Redis protocol")
 	}
 	s := commonServer(t)
-	refused(t, "rediss://"+s.addr, Options{Patience: 100 * time.Millisecond}, s.addr)
+	refused(t, "rediss://"+s.Addr, Options{Patience: 100 * time.Millisecond}, s.Addr)
 }
 
 func TestOpenOptions(t *testing.T) {
@@ -141,12 +139,12 @@ func TestOpenPassword(t *testing.T) {
 	s.command(t, "ACL", "SETUSER", "app", "on", ">secret", "+@all", "~*")
 	s.command(t, "ACL", "SETUSER", "reader", "on", ">secret", "+@read", "+info", "~*")
 	s.command(t, "ACL", "SETUSER", "modest", "on", ">secret", "+@all", "-info", "-config", "~thunderdb:*")
-	open(t, "redis://app:secret@"+s.addr, Options{})
-	open(t, "redis://modest:secret@"+s.addr, Options{})
-	refused(t, "redis://app:secrets@"+s.addr, Options{}, "access denied", "WRONGPASS", s.addr)
-	refused(t, "redis://reader:secret@"+s.addr, Options{}, "NOPERM", s.addr)
+	open(t, "redis://app:secret@"+s.Addr, Options{})
+	open(t, "redis://modest:secret@"+s.Addr, Options{})
+	refused(t, "redis://app:secrets@"+s.Addr, Options{}, "access denied", "WRONGPASS", s.Addr)
+	refused(t, "redis://reader:secret@"+s.Addr, Options{}, "NOPERM", s.Addr)
 	s.command(t, "ACL", "SETUSER", "default", "off")
-	refused(t, s.url(), Options{}, "access denied", "NOAUTH", s.addr)
+	refused(t, s.url(), Options{}, "access denied", "NOAUTH", s.Addr)
 }
 
 func TestOpenMode(t *testing.T) {
@@ -154,7 +152,7 @@ func TestOpenMode(t *testing.T) {
 	alone, cluster := commonServer(t), commonCluster(t)
 	one, _, _ := strings.Cut(cluster, ",")
 	refused(t, one, Options{}, "part of a Redis Cluster")
-	refused(t, alone.url()+","+alone.addr, Options{}, "not run in Cluster mode", alone.addr)
+	refused(t, alone.url()+","+alone.Addr, Options{}, "not run in Cluster mode", alone.Addr)
 }
 
 func TestOpenVersion(t *testing.T) {

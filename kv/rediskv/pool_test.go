@@ -40,7 +40,7 @@ func TestWriteEnds(t *testing.T) {
 func TestIdleClosed(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
-	c := client{alone: newPool(server.addr, dialer(&target{}, "n", func() {}))}
+	c := client{alone: newPool(server.Addr, dialer(&target{}, "n", func() {}))}
 	defer c.close()
 	var conns []redis.Conn
 	for range 10 {
@@ -79,7 +79,7 @@ func TestNameMoves(t *testing.T) {
 func TestLogin(t *testing.T) {
 	t.Parallel()
 	server := commonServer(t)
-	s := open(t, "redis://:secret@"+server.addr+"/3", Options{})
+	s := open(t, "redis://:secret@"+server.Addr+"/3", Options{})
 	if n := server.command(t, "EXISTS", s.layout.root+"format").Val(); n != int64(0) {
 		t.Error("the store is in database 0")
 	}

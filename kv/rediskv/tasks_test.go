@@ -16,7 +16,7 @@ func TestUnreachableServerIsAFailingTask(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	server.kill()
+	server.Kill()
 	until(t, "the renewal fails", func() bool {
 		got := set.TaskFailures()
 		return len(got) == 1 && got[0].Task == "renewing the lease in Redis"

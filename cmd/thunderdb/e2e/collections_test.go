@@ -66,39 +66,3 @@ func TestCollectionsOnEveryStore(t *testing.T) {
 		})
 	}
 }
-
-// BenchmarkHashMemory compares the resident memory of a memory node and of Redis: empty, right after
-// loading 100,000 hashes of ten fields, and once idle.
-func BenchmarkHashMemory(b *testing.B) {
-	const idle = 25 * time.Second // by then a node has returned its garbage to the system
-	load := func(c *redis.Client) {
-		pipe := c.Pipeline()
-		for i := range 100_000 {
-			var fields []string
-			for f := range 10 {
-				fields = append(fields, fmt.Sprint("field", f), fmt.Sprintf("value-%08d-%d", i, f))
-			}
-			if pipe.HSet(b.Context(), fmt.Sprint("user:", i), fields); pipe.Len() == 100 {
-				if _, err := pipe.Exec(b.Context()); err != nil {
-					b.Fatal(err)
-				}
-			}
-		}
-	}
-	for b.Loop() {
-		n, server := newNodes(b, 1)[0], startServer(b, redisServer())
-		ours, theirs := startForCollections(b, n), redis.NewClient(&redis.Options{Addr: server.addr})
-		measure := func(when string) {
-			b.ReportMetric(float64(residentMemory(n.cmd.Process.Pid))/(1<<20), when+"-MiB")
-			b.ReportMetric(float64(residentMemory(server.pid))/(1<<20), when+"-redis-MiB")
-		}
-		time.Sleep(idle)
-		measure("empty")
-		load(theirs)
-		load(ours)
-		measure("loaded")
-		time.Sleep(idle)
-		measure("idle")
-		theirs.Close()
-	}
-}

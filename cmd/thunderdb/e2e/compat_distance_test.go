@@ -1,9 +1,10 @@
 package e2e
 
 import (
-	"net"
 	"slices"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/testkit/delayproxy"
 )
 
 // This file has the columns whose nodes are as far apart as zones.
@@ -81,42 +82,10 @@ func measureDistances(c *compatCluster) {
 
 // delayPeers makes the other nodes reach a node, which has not started yet, through a proxy that adds compatRoundTrip.
 func (c *compatCluster) delayPeers(n *node) {
-	listener, err := net.Listen("tcp", n.ip+":0")
+	listener, err := delayproxy.Start(n.ip+":0", n.ip+":7947", compatRoundTrip)
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	c.t.Cleanup(func() { listener.Close() })
 	n.args = append(n.args, "--peer-advertise", listener.Addr().String())
-	go func() {
-		for from, err := listener.Accept(); err == nil; from, err = listener.Accept() {
-			to, err := net.Dial("tcp", n.ip+":7947")
-			if err != nil {
-				from.Close()
-				continue
-			}
-			go copyDelayed(to, from)
-			go copyDelayed(from, to)
-		}
-	}()
-}
-
-// copyDelayed forwards each read half a round trip later, and closes to once from has ended.
-func copyDelayed(to, from net.Conn) {
-	type packet struct {
-		data []byte
-		due  time.Time
-	}
-	packets := make(chan packet, 256)
-	go func() {
-		defer close(packets)
-		buffer := make([]byte, 32<<10)
-		for n, err := from.Read(buffer); err == nil; n, err = from.Read(buffer) {
-			packets <- packet{slices.Clone(buffer[:n]), time.Now().Add(compatRoundTrip / 2)}
-		}
-	}()
-	for p := range packets {
-		time.Sleep(time.Until(p.due))
-		to.Write(p.data) // After an error, the opposite direction closes from.
-	}
-	to.Close()
 }

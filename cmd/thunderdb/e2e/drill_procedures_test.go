@@ -3,7 +3,6 @@ package e2e
 import (
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -13,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/tool/launch"
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
 
@@ -282,22 +281,16 @@ func (d *drill) recoverOldCopies() {
 }
 
 func (d *drill) useRedis() {
-	need(d.t, "redis-server")
 	for _, m := range d.members {
-		m.set("STORE", "redis://"+m.ip+":6380")
-		d.startRedis(m)
+		m.server = testserver.Redis("--dir", m.disk).Start(d.t)
+		m.set("STORE", "redis://"+m.server.Addr)
 	}
-}
-
-func (d *drill) startRedis(m *machine) {
-	m.server = exec.Command("redis-server", "--bind", m.ip, "--port", "6380", "--dir", m.disk, "--save", "", "--protected-mode", "no")
-	startUntilCleanup(d.t, m.server)
 }
 
 func (d *drill) recoverRedis() {
 	save := func(machines ...*machine) {
 		for _, m := range machines {
-			c := redis.NewClient(&redis.Options{Addr: m.ip + ":6380"})
+			c := redis.NewClient(&redis.Options{Addr: m.server.Addr})
 			doRedis(d.t, c, "SAVE")
 			c.Close()
 		}
@@ -308,11 +301,11 @@ func (d *drill) recoverRedis() {
 	save(d.members[0])
 	d.clients.runFor(witnessedAge)
 	for _, m := range d.members {
-		launch.Kill(m.server)
+		m.server.Kill()
 	}
 	d.clients.mayLoseSince(began)
 	for _, m := range d.members {
-		d.startRedis(m)
+		m.server.Restart(d.t)
 	}
 	d.awaitStatus("DOWN", "Run `thunderdb recover`")
 	d.open("recover.md", "A rolled-back store")

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 )
 
 // What one of three nodes keeps its entries in hangs: every request is served, that node
@@ -12,10 +14,10 @@ import (
 func TestHangingServer(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 3)
-	var hung *server
+	var hung *testserver.Server
 	for i, n := range nodes {
-		s := startServer(t, redisServer())
-		n.args = append(n.args, "--store", "redis://"+s.addr)
+		s := testserver.Redis().Start(t)
+		n.args = append(n.args, "--store", "redis://"+s.Addr)
 		if i == 0 {
 			hung = s
 		} else {
@@ -24,7 +26,7 @@ func TestHangingServer(t *testing.T) {
 		n.start()
 	}
 	awaitMembers(t, nodes, 3)
-	if err := signalPID(hung.pid, sigStop); err != nil {
+	if err := signalPID(hung.Process.Pid, sigStop); err != nil {
 		t.Fatal(err)
 	}
 	round := func(status int) {
@@ -44,7 +46,7 @@ func TestHangingServer(t *testing.T) {
 	})
 	expect(t, 503, http.MethodGet, nodes[0].url("/readyz"), "")
 	round(204)
-	if err := signalPID(hung.pid, sigCont); err != nil {
+	if err := signalPID(hung.Process.Pid, sigCont); err != nil {
 		t.Fatal(err)
 	}
 	awaitMembers(t, nodes, 3)

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 )
 
 // machine is one of those that docs/operate/change-the-cluster.md is about, with the settings of deploy/systemd.
@@ -22,7 +24,7 @@ type machine struct {
 	*node
 	settings string // the file
 	disk     string
-	server   *exec.Cmd // It is the Redis server of its store, or nil.
+	server   *testserver.Server // It is the Redis server of its store, or nil.
 }
 
 // newMachines returns machines whose nodes are not started.

@@ -25,10 +25,6 @@ func run(m *testing.M) int {
 	if library := os.Getenv(sentinelClientVar); library != "" {
 		runSentinelClient(library)
 	}
-	if addr := os.Getenv(muxAddress); addr != "" {
-		fmt.Fprintln(os.Stderr, serveBareMux(addr))
-		return 1
-	}
 	// go-redis logs every failed dial to a killed node, which would bury the failures of tests.
 	logging.Disable()
 	if built := os.Getenv(programVar); built != "" {

@@ -12,26 +12,24 @@ import (
 	"time"
 
 	redigo "github.com/gomodule/redigo/redis"
+
+	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
 )
 
 // realRedis is a redis-server with a connection.
 type realRedis struct {
-	*server
-	t    testing.TB
-	conn redigo.Conn
-	dir  string
+	addr, port string
+	t          testing.TB
+	conn       redigo.Conn
+	dir        string
 }
 
 // startRedis starts a redis-server that loads any dump.rdb in dir.
 func startRedis(t testing.TB, dir string, flags ...string) *realRedis {
 	t.Helper()
-	kind := redisServer()
-	args := kind.args
-	kind.args = func(port, _ string) []string {
-		return append(args(port, dir), append(flags, "--enable-debug-command", "yes", "--sanitize-dump-payload", "yes")...)
-	}
-	s := startServer(t, kind)
-	return &realRedis{s, t, dialRedis(t, s.addr), dir}
+	flags = append(flags, "--dir", dir, "--enable-debug-command", "yes", "--sanitize-dump-payload", "yes")
+	s := testserver.Redis(flags...).Start(t)
+	return &realRedis{addr: s.Addr, port: s.Port, t: t, conn: dialRedis(t, s.Addr), dir: dir}
 }
 
 func dialRedis(t testing.TB, addr string) redigo.Conn {

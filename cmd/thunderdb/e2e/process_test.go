@@ -72,9 +72,7 @@ func newNode(t testing.TB, name, ip string) *node {
 	n.args = []string{
 		"serve", "--name", name,
 		"--http", ip + ":8080", "--gossip", ip + ":7946", "--peer", ip + ":7947",
-	}
-	if _, timed := t.(*testing.B); !timed {
-		n.args = append(n.args, "--log-level", "debug")
+		"--log-level", "debug",
 	}
 	t.Cleanup(func() {
 		n.kill()

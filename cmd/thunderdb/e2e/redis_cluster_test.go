@@ -15,14 +15,10 @@ import (
 
 const clusterPatience = 3 * time.Minute
 
+// A node is killed while clients write, and another node is added.
 func TestRedisClusterFailover(t *testing.T) {
 	t.Parallel()
-	runRedisClusterFailover(t, 0)
-}
-
-// runRedisClusterFailover kills a node while clients write, and adds another node. For each library,
-// it returns the longest pause of any writer, or the time from the kill to the last error if that is longer.
-func runRedisClusterFailover(t testing.TB, victim int) map[string]time.Duration {
+	const victim = 0
 	needPython(t, "redis")
 	nodes := newNodes(t, 4)
 	survivor := nodes[(victim+1)%3]
@@ -62,14 +58,11 @@ func runRedisClusterFailover(t testing.TB, victim int) map[string]time.Duration 
 	stop()
 	writing.Wait()
 
-	pauses := map[string]time.Duration{}
 	for _, load := range loads {
 		await(t, clusterPatience, load.verify)
-		pauses[load.name] = max(load.longestPause, load.failedAt.Sub(killed))
 		t.Logf("%s: %d writes were acknowledged; the longest pause was %.1f s; the last error came %.1f s after the kill",
 			load.name, len(load.acknowledged), load.longestPause.Seconds(), max(0, load.failedAt.Sub(killed)).Seconds())
 	}
-	return pauses
 }
 
 func awaitClusterMasters(t testing.TB, asked *node, masters int) {

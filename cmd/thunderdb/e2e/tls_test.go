@@ -51,6 +51,13 @@ func read(t testing.TB, file string) string {
 	return string(text)
 }
 
+func write(t testing.TB, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // clientOf returns how a client with the certificate in a directory speaks to nodes that have
 // theirs from some CAs.
 func clientOf(t testing.TB, dir string, cas ...string) client.Options {

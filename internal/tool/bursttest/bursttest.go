@@ -9,16 +9,15 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/testkit/burst"
 )
 
 const (
 	calibration        = 4 * time.Second
 	calibrationClients = 24
-	burstLength        = 10 * time.Second
-	recovery           = 5 * time.Second
-	// These loads are multiples of the capacity.
-	burstLoad, normalLoad = 3, 0.4
-	attempts              = 4
+	burstLength        = burst.Seconds * time.Second
+	recoverySeconds    = 5
 	// patience is the timeout of the clients that simply wait.
 	patience = 2 * time.Minute
 )
@@ -58,7 +57,7 @@ type Result struct {
 	// Refused counts the attempts that were refused.
 	Refused int
 	// LateFailures counts the attempts that failed although their request began 5 s or more after the burst.
-	LateFailures int64
+	LateFailures int
 }
 
 // trial is one call of Run.
@@ -83,21 +82,20 @@ type trial struct {
 func Run(t *testing.T, c Cluster, b Burst) Result {
 	t.Helper()
 	r := &trial{Cluster: c, Burst: b, t: t, outcomes: map[outcome][]int64{}}
-	result := Result{Capacity: r.calibrate()}
+	writers := burst.Clients{Attempt: r.write, Timeout: b.Timeout}
+	result := Result{Capacity: r.calibrate(writers)}
 	r.connectOperator()
 	if r.overloaded() {
 		t.Errorf("%d clients that wait for their replies count as overload", calibrationClients)
 	}
 	takeovers := r.Takeovers()
 
-	var failures, lateFailures atomic.Int64
 	r.clients.Go(r.watch)
 	r.startBystanders()
-	before := len(r.idsOf(acknowledged))
-	r.offer(burstLoad*result.Capacity, burstLength, &failures)
-	result.Goodput = float64(len(r.idsOf(acknowledged))-before) / burstLength.Seconds() / result.Capacity
-	r.offer(normalLoad*result.Capacity, recovery, &failures)
-	r.offer(normalLoad*result.Capacity, recovery, &lateFailures)
+	generator := burst.NewGenerator(writers)
+	generator.Offer(t.Context(), burst.PeakLoad*result.Capacity, burst.Seconds)
+	generator.Offer(t.Context(), burst.NormalLoad*result.Capacity, 2*recoverySeconds)
+	seconds := generator.Wait().Seconds
 	r.clients.Wait()
 
 	r.awaitOK()
@@ -108,47 +106,23 @@ func Run(t *testing.T, c Cluster, b Burst) Result {
 	r.checkStored(unread, true)
 	r.checkStored(refused, false)
 	result.Refused = len(r.idsOf(refused))
-	result.LateFailures = lateFailures.Load()
-	t.Logf("%+v; %d earlier attempts failed", result, failures.Load())
+	result.Goodput = float64(burst.Sum(seconds[:burst.Seconds]).Completed) / burst.Seconds / result.Capacity
+	result.LateFailures = burst.Sum(seconds[burst.Seconds+recoverySeconds:]).FailedAttempts
+	t.Logf("%+v; %d attempts failed in all", result, burst.Sum(seconds).FailedAttempts)
 	return result
 }
 
 // calibrate returns the requests per second of clients that wait for each reply.
-func (r *trial) calibrate() float64 {
+func (r *trial) calibrate(writers burst.Clients) float64 {
 	// Any kind of write may need the executor later.
 	if _, err := exchange(r.Redis, 0, "MSETNX first 1 second 2\r\n", 1, patience); err != nil {
 		r.t.Fatalf("start the executor: %v", err)
 	}
-	began := time.Now()
-	for range calibrationClients {
-		r.clients.Go(func() {
-			for time.Since(began) < calibration {
-				if got := r.write(patience); got != acknowledged {
-					r.t.Errorf("before the burst, a write was %s", got)
-					return
-				}
-			}
-		})
+	rate, err := writers.ClosedLoop(r.t.Context(), calibrationClients, calibration, patience)
+	if err != nil {
+		r.t.Errorf("before the burst: %v", err)
 	}
-	r.clients.Wait()
-	return float64(len(r.idsOf(acknowledged))) / time.Since(began).Seconds()
-}
-
-// offer starts requests at a fixed rate, and counts their failed attempts.
-func (r *trial) offer(rate float64, d time.Duration, failures *atomic.Int64) {
-	began := time.Now()
-	count := time.Duration(rate * d.Seconds())
-	for i := range count {
-		r.clients.Go(func() {
-			for range attempts {
-				if r.write(r.Timeout) == acknowledged {
-					return
-				}
-				failures.Add(1)
-			}
-		})
-		time.Sleep(time.Until(began.Add(d * (i + 1) / count)))
-	}
+	return rate
 }
 
 // startBystanders starts the clients that must see no error, at several points of the burst.

@@ -2,6 +2,7 @@ package bursttest
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -88,13 +89,16 @@ func exchange(dial Dial, node int, request string, lines int, timeout time.Durat
 }
 
 // write makes one attempt, and records its outcome.
-func (r *trial) write(timeout time.Duration) outcome {
+func (r *trial) write(_ context.Context, _ uint64, timeout time.Duration) error {
 	id := r.lastID.Add(1)
 	dial, request := r.request(id)
 	reply, _ := exchange(dial, r.nodeOf(id), request, 1, timeout)
 	o := outcomeOf(reply)
 	r.record(o, id)
-	return o
+	if o != acknowledged {
+		return fmt.Errorf("a write was %s", o)
+	}
+	return nil
 }
 
 func outcomeOf(reply string) outcome {

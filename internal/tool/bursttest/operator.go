@@ -74,7 +74,7 @@ func (r *trial) overloaded() (found bool) {
 // watch acts as a load balancer and an operator during the burst and the recovery.
 func (r *trial) watch() {
 	var inStatus, inTop bool
-	for began := time.Now(); time.Since(began) < burstLength+recovery; time.Sleep(time.Second) {
+	for began := time.Now(); time.Since(began) < burstLength+recoverySeconds*time.Second; time.Sleep(time.Second) {
 		for node := range r.Nodes {
 			r.get(node, "/readyz", nil)
 		}
