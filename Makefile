@@ -28,11 +28,24 @@ RACE_BUILD = CGO_ENABLED=1 $(GO) build -race -tags assertions,pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release release-binaries test test-full sim sim-quick sim-cover cross race race-quick race-sim race-units race-build race-quick-build e2e e2e-quick heavy soak check check-all check-stages vuln workflows fmt lint api apidiff docs chart example bench bench-build bench-etcd bench-headlines bench-burst bench-roundtrips bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share bench-upkeep bench-trial scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build help release release-binaries test test-full sim sim-quick sim-cover cross race race-quick race-sim race-units race-build race-quick-build e2e e2e-quick heavy soak check check-all check-stages vuln workflows fmt lint api apidiff docs chart example bench bench-build bench-etcd bench-headlines bench-release bench-upkeep thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
 	.ci/licenses >bin/LICENSES
+
+help:
+	@echo 'make build      builds bin/thunderdb'
+	@echo 'make test       runs the quick unit tests and some simulations'
+	@echo 'make sim        runs all simulations; TEST=regexp and SEED=number repeat one'
+	@echo 'make e2e        tests real processes; TEST=regexp selects tests'
+	@echo 'make lint       runs go vet and golangci-lint'
+	@echo 'make check      runs what every change must pass'
+	@echo 'make check-all  runs what a release must pass'
+	@echo 'make docs       regenerates the configuration reference and the quoted figures'
+	@echo 'make api        regenerates the list of exported names'
+	@echo 'make bench      runs the microbenchmarks, or with NAME=name one from docs/design/benchmarks.md'
+	@echo 'The Makefile describes the other targets.'
 
 PLATFORMS = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 release: # an archive for each of PLATFORMS in dist/, and their checksums
@@ -261,10 +274,22 @@ docs: # regenerates docs/reference/configuration.md from the commands, and the f
 chart: # the Helm chart, as helm renders it: a module of its own, for helm needs more than ThunderDB
 	cd deploy/helm/check && $(GOTEST) -count 1 .
 
-bench: servers # speed, as ratios taken in one run
-	@.ci/install install wrk:wrk
+# The trial upgrades from this release. It resumes in bin/trial; delete that to start over.
+RELEASE = 0d888a38
+BENCH_FLAGS_trial = --before "$$(cd .. && .ci/release-binary $(RELEASE))"
+BENCH_FLAGS_burst = --repeat
+BENCH_WITH_ETCD = burst etcd latency roundtrips transactions
+# These only print their results. The others write them into the manual, unless ARGS is set.
+BENCH_PRINTED = cache follow multikey slownode
+BENCH_DOCS = $(if $(ARGS)$(filter $(BENCH_PRINTED),$(NAME)),,--docs ../docs)
+ifeq ($(call given,NAME),)
+bench: servers # the microbenchmarks
 	$(GO) test -run '^$$' -bench . -benchtime 1s -timeout 30m ./kv/... ./ring ./node/... ./httpapi
-	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 30m $(E2E)
+else
+bench: servers $(if $(BENCH_DOCS),bench-build,build) $(if $(filter $(BENCH_WITH_ETCD),$(NAME)),bench-etcd) # one of docs/design/benchmarks.md
+	@$(if $(filter roundtrips,$(NAME)),.ci/install install strace:strace)
+	cd bench && $(GO) run . $(NAME) $(BENCH_FLAGS_$(NAME)) $(BENCH_DOCS) $(ARGS)
+endif
 
 bench-build: # bin/thunderdb from a clean copy of HEAD, so that results which are not yet committed do not change the binary
 	rm -rf bin/head && git clone --quiet --shared -c advice.detachedHead=false . bin/head
@@ -275,28 +300,14 @@ bench-etcd: # bin/etcd, at the version in bench/go.mod
 	cd bench && $(GO) build -ldflags='-s -w' -o ../bin/etcd go.etcd.io/etcd/server/v3
 
 # Each part saves its own results, and the others go on if it fails. To repeat one, set PARTS, and do not commit in between.
-PARTS = scaleout peers:--tables=requests peers:--tables=ratios peers:--tables=etcd peers:--tables=transactions pairs disk:--beyond=memory
-bench-headlines: servers bench-build bench-etcd # all that the README and the sizing guide quote, from one binary: about 28 minutes, on Linux, as root
+PARTS = requests etcd transactions roundtrips queue memory scaleout disk
+bench-headlines: servers bench-build bench-etcd # all that the README and the sizing guide quote, from one binary: about 15 minutes, on Linux, as root
+	@.ci/install install strace:strace
 	@cd bench && failed= && for part in $(PARTS); do \
-		echo "$$(date +%T) $$part"; $(GO) run . $$(echo $$part | tr : ' ') --docs ../docs || failed="$$failed $$part"; \
+		echo "$$(date +%T) $$part"; $(GO) run . $$part --docs ../docs || failed="$$failed $$part"; \
 	done; [ -z "$$failed" ] || { echo "to repeat the failed parts, run: make $@ PARTS='$${failed# }'"; exit 1; }
 	$(MAKE) docs
 
-bench-peers: servers bench-build bench-etcd # the other tables beside Redis, etcd, Memcached and Olric, into docs/design/benchmarks.md: about 20 minutes, on Linux
-	cd bench && $(GO) run . peers --tables commands,sustained,watch,memory,latency --docs ../docs
-	cd bench && $(GO) run . traffic --docs ../docs
-
-bench-roundtrips: $(if $(ARGS),build,bench-build) bench-etcd # serial round trips and fsyncs beside etcd, into docs/design/benchmarks.md unless ARGS is set: about three minutes, on Linux
-	@.ci/install install strace:strace
-	cd bench && $(GO) run . roundtrips $(or $(ARGS),--docs ../docs)
-
-bench-burst: servers $(if $(ARGS),build,bench-build) bench-etcd # overload beside etcd and Redis, likewise: about five minutes, on Linux, as root
-	cd bench && $(GO) run . burst $(or $(ARGS),--repeat --docs ../docs)
-
-bench-disk: bench-build # disk stores with more data than cache, into docs/design/benchmarks.md: about four minutes, on Linux
-	cd bench && $(GO) run . disk --beyond cache --docs ../docs
-
-RELEASE = 0d888a38
 # Each row of bench-release shows the best of these. A further one adds about 80 seconds.
 BEST_RELEASES = 0.5.0 0.6.0
 bench-release: $(if $(ARGS),build,bench-build) bench-etcd # everyday work beside BEST_RELEASES and etcd, into docs/design/benchmarks.md unless ARGS is set: about seven minutes, on Linux
@@ -306,25 +317,8 @@ bench-release: $(if $(ARGS),build,bench-build) bench-etcd # everyday work beside
 		binary=$$(.ci/release-binary $$commit) && ln -sf "$$binary" bin/thunderdb-$$version || exit; done
 	cd bench && $(GO) run . release $(BEST_RELEASES:%=--before ../bin/thunderdb-%) $(or $(ARGS),--docs ../docs)
 
-bench-cache: servers build # the cache hit rate beside Redis: about a minute, on Linux
-	cd bench && $(GO) run . cache $(ARGS)
-
-bench-keyspace: bench-build # listing, DBSIZE and FLUSHALL at 1M and 10M keys, into docs/design/benchmarks.md: about five minutes, on Linux
-	cd bench && $(GO) run . keyspace --docs ../docs
-
 bench-upkeep: $(if $(ARGS),build,bench-build) # restarts, repair, backups and SCAN at two sizes, into docs/design/benchmarks.md unless ARGS is set: about 25 minutes, on Linux, as root
 	cd bench && $(GO) run . upkeep $(or $(ARGS),--docs ../docs)
-
-# It resumes in bin/trial. Delete that to start over.
-bench-trial: $(if $(ARGS),build,bench-build) # three nodes with 10 GB each, from an upgrade of RELEASE to a restore, likewise: about 90 minutes and 60 GB of disk
-	cp "$$(.ci/release-binary $(RELEASE))" bin/thunderdb-release
-	cd bench && $(GO) run . trial --before ../bin/thunderdb-release $(or $(ARGS),--docs ../docs)
-
-bench-share: $(if $(ARGS),build,bench-build) # the busiest node's share of the CPU on 3, 6 and 9 nodes, into docs/design/performance.md unless ARGS is set: about ten minutes, on Linux
-	cd bench && $(GO) run . share $(or $(ARGS),--docs ../docs)
-
-scale: # 5 to 100 nodes on this machine, into docs/design/scale.md: about five minutes, on Linux
-	cd bench && $(GO) run . scale --docs ../docs
 
 ringmodel: # the full model check of ring changes, promises and damaged replicas: about ten minutes
 	$(GOTEST) -count 1 -tags long -v ./internal/model/ringmodel

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/thunderdb/thunderdb/internal/testkit/burst"
 	"github.com/thunderdb/thunderdb/internal/tool/launch"
 )
 
@@ -83,7 +84,6 @@ func burstCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 		if len(rows) == 0 {
 			return errors.New("--only matches no row of an installed system")
 		}
-		r.section = " of burst"
 		return isolated(ctx, func() error {
 			results, err := measureBursts(ctx, rows, *atOnce)
 			if err == nil && *repeats {
@@ -107,7 +107,7 @@ func measureBursts(ctx context.Context, rows []burstRow, atOnce int) ([]burstRes
 	group.SetLimit(atOnce)
 	for i, row := range rows {
 		if i > 0 {
-			_ = launch.Sleep(groupCtx, burstSeconds*time.Second) // runGenerator returns the same error.
+			_ = launch.Sleep(groupCtx, burst.Seconds*time.Second) // runGenerator returns the same error.
 		}
 		group.Go(func() (err error) {
 			results[i], err = runGenerator(groupCtx, row)
@@ -142,7 +142,7 @@ func runGenerator(ctx context.Context, row burstRow) (result burstResult, err er
 	if err != nil {
 		return result, fmt.Errorf("%s: %w", row.title(), err)
 	}
-	log.Printf("%s: capacity %.0f/s; share by second %.1f", row.title(), result.Capacity.Rate, result.shares())
+	log.Printf("%s: capacity %+v; share by second %.1f", row.title(), result.Capacity, result.shares())
 	return result, nil
 }
 
@@ -163,12 +163,12 @@ func serveBurstRow(ctx context.Context, rows []burstRow) error {
 		if err != nil {
 			return err
 		}
-		g := &generator{cluster: c, send: send, pooled: row.pooled}
-		capacity, err := g.calibrate(ctx)
+		b := &burstRun{cluster: c, send: send, pooled: row.pooled}
+		capacity, err := b.calibrate(ctx)
 		if err != nil {
 			return fmt.Errorf("measure the capacity: %w", err)
 		}
-		result, err := g.burst(ctx, capacity)
+		result, err := b.measure(ctx, capacity)
 		if err != nil {
 			return err
 		}

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
-	"sync/atomic"
 	"time"
 )
 
@@ -28,16 +26,16 @@ type closedLoop struct {
 }
 
 // calibrate limits the nodes' CPU, and returns their capacity. It lowers the quota until the generator can overload them.
-func (g *generator) calibrate(ctx context.Context) (closedLoop, error) {
+func (b *burstRun) calibrate(ctx context.Context) (closedLoop, error) {
 	limit := float64(maxUnpooledCapacity)
-	if g.pooled {
+	if b.pooled {
 		limit = maxPooledCapacity
 	}
 	for quota := burstQuota; ; {
-		if err := g.cluster.limitCPU(quota); err != nil {
+		if err := b.cluster.limitCPU(quota); err != nil {
 			return closedLoop{}, err
 		}
-		best, err := g.bestClosedLoop(ctx, quota, limit)
+		best, err := b.bestClosedLoop(ctx, quota, limit)
 		if err != nil || best.Rate <= limit {
 			return best, err
 		}
@@ -46,13 +44,13 @@ func (g *generator) calibrate(ctx context.Context) (closedLoop, error) {
 }
 
 // bestClosedLoop tries more and more clients. It stops early at a rate above the limit, or if clients would time out.
-func (g *generator) bestClosedLoop(ctx context.Context, quota, limit float64) (best closedLoop, err error) {
-	warmUp, err := g.runClosedLoop(ctx, quota, 64, time.Second)
+func (b *burstRun) bestClosedLoop(ctx context.Context, quota, limit float64) (best closedLoop, err error) {
+	warmUp, err := b.runClosedLoop(ctx, quota, 64, time.Second)
 	if err != nil || warmUp.Rate > limit {
 		return warmUp, err
 	}
 	for clients := 32; clients <= 512; clients *= 4 {
-		result, err := g.runClosedLoop(ctx, quota, clients, 4*time.Second)
+		result, err := b.runClosedLoop(ctx, quota, clients, 4*time.Second)
 		if err != nil {
 			return best, err
 		}
@@ -67,31 +65,23 @@ func (g *generator) bestClosedLoop(ctx context.Context, quota, limit float64) (b
 	return best, nil
 }
 
-func (g *generator) runClosedLoop(ctx context.Context, quota float64, clients int, length time.Duration) (closedLoop, error) {
-	before, err := g.cluster.cpuByNode()
+func (b *burstRun) runClosedLoop(ctx context.Context, quota float64, clients int, length time.Duration) (closedLoop, error) {
+	before, err := b.cluster.cpuByNode()
 	if err != nil {
 		return closedLoop{}, err
 	}
-	var successes atomic.Int64
-	failures := make([]error, clients)
 	began := time.Now()
-	_, _, err = repeat(ctx, clients, length, func(i int) error {
-		failures[i] = g.send(ctx, rand.Uint64(), time.Now().Add(requestTimeout))
-		if failures[i] == nil {
-			successes.Add(1)
-		}
-		return nil
-	})
+	rate, failure := b.clients().ClosedLoop(ctx, clients, length, requestTimeout)
 	seconds := time.Since(began).Seconds()
-	used, cpuErr := g.cluster.cpuByNode()
-	if err := cmp.Or(err, cpuErr); err != nil {
+	used, cpuErr := b.cluster.cpuByNode()
+	if err := cmp.Or(ctx.Err(), cpuErr); err != nil {
 		return closedLoop{}, err
 	}
-	if successes.Load() == 0 {
-		return closedLoop{}, errors.Join(errors.New("no request succeeded"), failures[0])
+	if rate == 0 {
+		return closedLoop{}, errors.Join(errors.New("no request succeeded"), failure)
 	}
 	for node := range used {
 		used[node] -= before[node]
 	}
-	return closedLoop{Rate: float64(successes.Load()) / seconds, Clients: clients, Quota: quota, QuotaUsed: slices.Max(used) / seconds / quota}, nil
+	return closedLoop{Rate: rate, Clients: clients, Quota: quota, QuotaUsed: slices.Max(used) / seconds / quota}, nil
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/testkit/burst"
 )
 
 // A generator was not the limit if it stayed within these.
@@ -16,14 +18,14 @@ const (
 
 // shares returns the successful requests of each second, as a share of the capacity.
 func (r *burstResult) shares() samples {
-	return each(r.Seconds[:], func(s burstSecond) float64 { return s.Completed / r.Capacity.Rate })
+	return each(r.Seconds, func(s burst.Second) float64 { return float64(s.Completed) / r.Capacity.Rate })
 }
 
-// recovery formats the seconds after the burst from which 99 % of each second's new requests are good.
-func (r *burstResult) recovery(good func(burstSecond) float64) string {
+// recovery formats the seconds after the burst from which 99 % of each second's new requests succeed within one timeout.
+func (r *burstResult) recovery() string {
 	seconds := 0
 	for i, s := range r.Seconds[burstEnd:][:recoverySeconds] {
-		if good(s) < 0.99*s.Due {
+		if float64(s.Prompt) < 0.99*float64(s.Due) {
 			seconds = i + 1
 		}
 	}
@@ -36,16 +38,8 @@ func (r *burstResult) recovery(good func(burstSecond) float64) string {
 
 // offered returns the requests that started during the burst, as a share of those that were planned.
 func (r *burstResult) offered() float64 {
-	var started, due float64
-	for _, s := range r.Seconds[burstStart:burstEnd] {
-		started += s.Started
-		due += s.Due
-	}
-	return started / due
-}
-
-func (r *burstResult) generatorCPU() float64 {
-	return slices.Max(each(r.Seconds[:], func(s burstSecond) float64 { return s.CPU }))
+	peak := burst.Sum(r.Seconds[burstStart:burstEnd])
+	return float64(peak.Started) / float64(peak.Due)
 }
 
 // checkGenerator returns an error if the generator may have limited the result.
@@ -57,8 +51,8 @@ func (r *burstResult) checkGenerator() error {
 		return fmt.Errorf("the generator offered only %.1f %% of the burst", 100*r.offered())
 	case r.Lag > maxLag:
 		return fmt.Errorf("the generator was %v late", r.Lag.Round(time.Millisecond))
-	case r.generatorCPU() > maxGeneratorCPU:
-		return fmt.Errorf("the generator used %.2f cores", r.generatorCPU())
+	case r.CPU > maxGeneratorCPU:
+		return fmt.Errorf("the generator used %.2f cores", r.CPU)
 	}
 	return nil
 }
@@ -67,21 +61,10 @@ func (r *burstResult) checkGenerator() error {
 func reportBursts(r *report, rows []burstRow, results []burstResult) (err error) {
 	r.printf("![Successful requests per second through a burst](../images/burst.svg)\n\n")
 	r.images["burst.svg"] = burstChart(rows, results)
-	r.table("", "", "capacity (requests/s)", "share during the burst", "seconds until no failures", "seconds until normal")
+	r.table("", "", "share during the burst", "seconds until normal")
 	for i, result := range results {
-		r.row(rows[i].title(),
-			fmt.Sprintf("%.0f | %.2f", result.Capacity.Rate, result.shares()[burstStart:burstEnd].sum()/burstSeconds),
-			result.recovery(func(s burstSecond) float64 { return s.Succeeded }),
-			result.recovery(func(s burstSecond) float64 { return s.Prompt }))
-	}
-	r.printf("\n")
-	r.table("", "load generator", "node's quota (cores)", "clients at capacity", "quota used at capacity",
-		"offered of planned", "lag, p99 (ms)", "peak CPU (cores)", "most in progress", "out of ports or descriptors")
-	for i, result := range results {
-		r.row(rows[i].title(),
-			fmt.Sprintf("%.3f | %d | %.0f %%", result.Capacity.Quota, result.Capacity.Clients, 100*result.Capacity.QuotaUsed),
-			fmt.Sprintf("%.1f %% | %d | %.2f", 100*result.offered(), result.Lag.Milliseconds(), result.generatorCPU()),
-			fmt.Sprintf("%d | %d", result.InProgress, result.Exhausted))
+		share := result.shares()[burstStart:burstEnd].sum() / burst.Seconds
+		r.row(rows[i].title(), fmt.Sprintf("%.2f", share), result.recovery())
 		if invalid := result.checkGenerator(); invalid != nil {
 			err = errors.Join(err, fmt.Errorf("%s is invalid: %w", rows[i].title(), invalid))
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-const blue, lightBlue, orange, gray, darkGray = "#2563eb", "#93c5fd", "#ea580c", "#afafaf", "#666666"
+const blue, orange, gray = "#2563eb", "#ea580c", "#afafaf"
 
 // chart is an SVG image. Coordinates are in points from the top left corner.
 type chart struct{ strings.Builder }
@@ -40,27 +40,6 @@ func axis(values []float64, tick func(at float64, label string)) (top float64) {
 		tick(i/steps, fmt.Sprint(float32(i*step)))
 	}
 	return steps * step
-}
-
-// barChart draws a horizontal bar for each name. Those of ThunderDB are highlighted.
-func barChart(unit string, names []string, values []float64) string {
-	const left, width, pitch = 180, 340, 19
-	var c chart
-	bottom := float64(10 + pitch*len(names))
-	top := axis(values, func(at float64, label string) {
-		c.line(left+at*width, 10, left+at*width, bottom, 0.5, gray)
-		c.text(left+at*width, bottom+12, 10, "middle", label)
-	})
-	for i, name := range names {
-		y, color := float64(20+pitch*i), gray
-		if strings.HasPrefix(name, "ThunderDB") {
-			color = blue
-		}
-		c.text(left-8, y+3, 10, "end", name)
-		c.line(left, y, left+values[i]/top*width, y, 13, color)
-	}
-	c.text(left+width/2, bottom+30, 12, "middle", unit)
-	return c.svg(540, int(bottom)+40)
 }
 
 // series is one line of a chart.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/bradfitz/gomemcache/memcache"
 	"github.com/gomodule/redigo/redis"
 	"github.com/valyala/fasthttp"
 	etcdv3 "go.etcd.io/etcd/client/v3"
@@ -50,13 +49,11 @@ type args []any
 type respClient struct {
 	redis.Conn
 	anyKey
-	system      *system
-	write, read args // the commands, up to the key
 }
 
 func connectRESP(c *cluster, node int) (*respClient, error) {
 	conn, err := redis.Dial("tcp", c.addr(node, clientPort), redis.DialReadTimeout(requestTimeout))
-	return &respClient{Conn: conn, system: c.system, write: args{"SET"}, read: args{"GET"}}, err
+	return &respClient{Conn: conn}, err
 }
 
 // withRESP connects to the first node for use.
@@ -65,12 +62,6 @@ func (c *cluster) withRESP(use func(*respClient) error) error {
 }
 
 func dialRedis(c *cluster, node int) (client, error) { return connectRESP(c, node) }
-
-func dialOlric(c *cluster, node int) (client, error) {
-	to, err := connectRESP(c, node)
-	to.write, to.read = args{"DM.PUT", "m"}, args{"DM.GET", "m"}
-	return to, err
-}
 
 // pipeline sends commands after any that are buffered, and returns the first error.
 func (c *respClient) pipeline(commands ...args) error {
@@ -88,14 +79,14 @@ func (c *respClient) pipeline(commands ...args) error {
 
 func (c *respClient) put(_ context.Context, keys []string) error {
 	for _, key := range keys {
-		_ = c.Send(c.write[0].(string), append(c.write[1:], key, valueOf(key))...) // pipeline returns its error
+		_ = c.Send("SET", key, valueOf(key)) // pipeline returns its error
 	}
 	return c.pipeline()
 }
 
 func (c *respClient) get(_ context.Context, keys []string) error {
 	for _, key := range keys {
-		_ = c.Send(c.read[0].(string), append(c.read[1:], key)...) // Do returns its error
+		_ = c.Send("GET", key) // Do returns its error
 	}
 	values, err := redis.ByteSlices(c.Do(""))
 	for i, value := range values {
@@ -178,37 +169,14 @@ func (c *httpClient) begin(method, path, body string) {
 	c.request.SetBodyString(body)
 }
 
-// expect sends the request. It is an error if the response has none of the statuses.
-func (c *httpClient) expect(statuses ...int) error {
+// expect sends the request. It is an error if the response has another status.
+func (c *httpClient) expect(status int) error {
 	err := c.host.Do(&c.request, &c.response)
-	if err == nil && !slices.Contains(statuses, c.response.StatusCode()) {
-		return fmt.Errorf("%s %s: got the status %d, want one of %v: %s",
-			c.request.Header.Method(), c.request.URI().Path(), c.response.StatusCode(), statuses, c.response.Body())
+	if err == nil && c.response.StatusCode() != status {
+		return fmt.Errorf("%s %s: got the status %d, want %d: %s",
+			c.request.Header.Method(), c.request.URI().Path(), c.response.StatusCode(), status, c.response.Body())
 	}
 	return err
-}
-
-type memcachedClient struct {
-	*memcache.Client
-	anyKey
-}
-
-func dialMemcached(c *cluster, node int) (client, error) {
-	to := memcache.New(c.addr(node, clientPort))
-	to.Timeout = requestTimeout
-	return memcachedClient{Client: to}, nil
-}
-
-func (c memcachedClient) put(_ context.Context, keys []string) error {
-	return c.Set(&memcache.Item{Key: keys[0], Value: []byte(valueOf(keys[0]))})
-}
-
-func (c memcachedClient) get(_ context.Context, keys []string) error {
-	item, err := c.Get(keys[0])
-	if err != nil {
-		return err
-	}
-	return check(keys[0], item.Value, nil)
 }
 
 // etcdClient speaks gRPC. Its reads are linearizable.

@@ -67,11 +67,10 @@ func runAll(ctx context.Context, systems []*system, use func([]*cluster) error) 
 }
 
 func (c *cluster) start(ctx context.Context) error {
-	for range c.nodes * (1 + c.sidecars) {
+	for range c.nodes {
 		if err := c.addNode(); err != nil {
 			return err
 		}
-		time.Sleep(c.startInterval)
 	}
 	if c.form != nil {
 		if err := await(ctx, func() error { return c.form(ctx, c) }); err != nil {
@@ -88,7 +87,7 @@ func (c *cluster) start(ctx context.Context) error {
 }
 
 func (c *cluster) addNode() error {
-	if c.links.near > 0 {
+	if c.roundTrip > 0 {
 		if err := c.startProxy(len(c.processes)); err != nil {
 			return err
 		}
@@ -162,25 +161,15 @@ func (c *cluster) usage() (cpu float64, resident int, err error) {
 	return cpu, resident, nil
 }
 
-// processesOf returns the IDs of a node's process and its sidecars.
-func (c *cluster) processesOf(node int) (pids []int) {
-	for i := node; i < len(c.processes); i += c.nodes {
-		pids = append(pids, c.processes[i].Process.Pid)
-	}
-	return pids
-}
-
 // cpuByNode returns the CPU seconds that each node has used.
 func (c *cluster) cpuByNode() (samples, error) {
 	seconds := make(samples, c.nodes)
 	for node := range seconds {
-		for _, pid := range c.processesOf(node) {
-			used, err := cpuTime(pid)
-			if err != nil {
-				return nil, fmt.Errorf("read the CPU time of node %d: %w", node, err)
-			}
-			seconds[node] += used.Seconds()
+		used, err := cpuTime(c.processes[node].Process.Pid)
+		if err != nil {
+			return nil, fmt.Errorf("read the CPU time of node %d: %w", node, err)
 		}
+		seconds[node] = used.Seconds()
 	}
 	return seconds, nil
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -27,4 +28,11 @@ func allowedCPUs() (cpus []int, err error) {
 		}
 	}
 	return cpus, nil
+}
+
+// suspend stops a process for some time, unless it has exited.
+func suspend(p *os.Process, d time.Duration) {
+	_ = p.Signal(unix.SIGSTOP)
+	time.Sleep(d)
+	_ = p.Signal(unix.SIGCONT)
 }

@@ -4,6 +4,7 @@ package main
 
 import (
 	"errors"
+	"os"
 	"time"
 )
 
@@ -12,3 +13,6 @@ var errNeedsLinux = errors.New("measuring CPU time needs Linux")
 func cpuTime(int) (time.Duration, error) { return 0, errNeedsLinux }
 
 func allowedCPUs() ([]int, error) { return nil, errNeedsLinux }
+
+// suspend needs Linux. Elsewhere, slownode fails because no node becomes slow.
+func suspend(*os.Process, time.Duration) {}

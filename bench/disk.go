@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -20,26 +19,30 @@ func diskScenarios() []scenario {
 	smallCache := func(program string) *system {
 		return thunderdb(program, "small cache", 3, 3, "--store", "disk:DIR", "--disk-cache", "192MiB")
 	}
+	aThirdUsed := func() (unused, used []string) {
+		all := keys(3 * million)
+		return all[million:], all[:million]
+	}
+	return []scenario{
+		{"disk, 3M keys", smallCache, aThirdUsed, workloads[:4]},
+		beyondMemory(),
+	}
+}
+
+func beyondMemory() scenario {
 	smallMemory := func(program string) *system {
 		s := onDisk(program)
 		s.memoryLimit = smallNode
 		s.load = loadInStoredOrder
 		return s
 	}
-	aThirdUsed := func() (unused, used []string) {
-		all := keys(3 * million)
-		return all[million:], all[:million]
-	}
 	tenTimesMemory := func() (unused, used []string) {
 		return nil, largeValues.keys(10 * smallNode / largeValues.size)
 	}
-	return []scenario{
-		{"disk, 3M keys", smallCache, aThirdUsed, workloads[:4]},
-		{"disk, ten times the memory", smallMemory, tenTimesMemory, workloads[:2]},
-	}
+	return scenario{"disk, ten times the memory", smallMemory, tenTimesMemory, workloads[:2]}
 }
 
-// disk measures plain reads and writes on disk stores whose data exceeds their cache.
+// disk measures plain reads and writes on disk stores whose data exceeds their memory.
 type disk struct {
 	*report
 	rounds int
@@ -50,30 +53,19 @@ func diskCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	var d disk
 	program := programFlag(flags)
 	docs := docsFlag(flags)
-	names := []string{"cache", "memory"} // in the order of diskScenarios
-	chosen := flags.StringSlice("beyond", names, "the scenarios to measure, by what their data exceeds")
 	flags.IntVar(&d.rounds, "rounds", 3, "measurements per figure")
 	flags.DurationVar(&d.length, "time", 3*time.Second, "the length of one measurement; writes take five times as long")
 	return func(ctx context.Context, out *report) error {
 		if d.rounds < 1 || d.length <= 0 {
 			return errors.New("--rounds and --time must be above 0")
 		}
-		if slices.ContainsFunc(*chosen, func(name string) bool { return !slices.Contains(names, name) }) {
-			return fmt.Errorf("--beyond: want some of %v", names)
-		}
 		d.report = out
-		for _, name := range *chosen {
-			s := diskScenarios()[slices.Index(names, name)]
-			d.section = " of disk beyond " + name
-			d.table("", "", "workload", "thousands/s", "CPU per request (µs)")
-			if err := s.system(*program).run(ctx, func(c *cluster) error { return d.measure(ctx, s, c) }); err != nil {
-				return fmt.Errorf("%s: %w", s.name, err)
-			}
-			if err := d.save(*docs, "design/benchmarks.md"); err != nil {
-				return err
-			}
+		d.table("", "", "thousands/s", "CPU per request (µs)")
+		s := beyondMemory()
+		if err := s.system(*program).run(ctx, func(c *cluster) error { return d.measure(ctx, s, c) }); err != nil {
+			return err
 		}
-		return nil
+		return d.save(*docs, "design/benchmarks.md")
 	}
 }
 
@@ -88,7 +80,7 @@ func (d *disk) measure(ctx context.Context, s scenario, c *cluster) error {
 		if err != nil {
 			return err
 		}
-		d.row(s.name, w.name, results[0].rates.spread(), results[0].micros.spread())
+		d.row(w.name, results[0].rates.spread(), results[0].micros.spread())
 	}
 	return nil
 }

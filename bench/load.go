@@ -18,9 +18,12 @@ import (
 )
 
 const (
-	connections = 100
-	million     = 1_000_000
+	connections    = 100
+	commandClients = 50
+	million        = 1_000_000
 )
+
+var commandKeys = keys(20_000)
 
 // keys returns keys of 36 bytes that look like random UUIDs. They are the same in each run.
 func keys(count int) []string {
@@ -37,11 +40,7 @@ type sizeClass struct {
 	size   int
 }
 
-var (
-	recordValues = sizeClass{"1k:", 1000}
-	largeValues  = sizeClass{"4k:", 4000}
-	hugeValues   = sizeClass{"64k:", 64 << 10}
-)
+var largeValues = sizeClass{"4k:", 4000}
 
 func (s sizeClass) keys(count int) []string { return prefixed(s.prefix, keys(count)) }
 
@@ -56,12 +55,10 @@ var noise = sync.OnceValue(func() string {
 	return string(data)
 })
 
-// valueOf returns a key's value. Outside the size classes, it is the key reversed, which compression does not detect.
+// valueOf returns a key's value. Outside largeValues, it is the key reversed, which compression does not detect.
 func valueOf(key string) string {
-	for _, class := range [...]sizeClass{recordValues, largeValues, hugeValues} {
-		if strings.HasPrefix(key, class.prefix) {
-			return noise()[kv.Partition([]byte(key), len(noise())-class.size):][:class.size]
-		}
+	if strings.HasPrefix(key, largeValues.prefix) {
+		return noise()[kv.Partition([]byte(key), len(noise())-largeValues.size):][:largeValues.size]
 	}
 	value := []byte(key)
 	slices.Reverse(value)
@@ -120,12 +117,9 @@ func (c *cluster) eachClient(count, nodes int, do func(i int, to client) error) 
 }
 
 // share returns the keys that each node may be asked for.
-func (c *cluster) share(keys []string) ([][]string, error) { return c.shareBy(c.dial, keys) }
-
-// shareBy is share for other clients than the system's own.
-func (c *cluster) shareBy(dial dialer, keys []string) ([][]string, error) {
+func (c *cluster) share(keys []string) ([][]string, error) {
 	var shares [][]string
-	err := withConnections(c, c.nodes, c.nodes, dial, func(all []client) error {
+	err := withConnections(c, c.nodes, c.nodes, c.dial, func(all []client) error {
 		shares = each(all, func(to client) []string { return to.choose(keys) })
 		return nil
 	})
@@ -239,9 +233,9 @@ type side struct {
 	workload workload
 }
 
-// alternate measures one side, or two in turn.
-func alternate(ctx context.Context, sides []side, rounds int, length time.Duration) ([2]throughput, error) {
-	var results [2]throughput
+// alternate measures the sides in turn.
+func alternate(ctx context.Context, sides []side, rounds int, length time.Duration) ([]throughput, error) {
+	results := make([]throughput, len(sides))
 	for range rounds {
 		for i, s := range sides {
 			if err := cmp.Or(s.cluster.saturate(ctx, s.shares, s.workload, length, &results[i]), s.cluster.awaitIdle(ctx)); err != nil {
@@ -253,12 +247,36 @@ func alternate(ctx context.Context, sides []side, rounds int, length time.Durati
 }
 
 // takeTurns measures a workload on one cluster, or on two alternately. Each has its shares of the keys.
-func takeTurns(ctx context.Context, clusters []*cluster, shares [2][][]string, w workload, rounds int, length time.Duration) ([2]throughput, error) {
+func takeTurns(ctx context.Context, clusters []*cluster, shares [2][][]string, w workload, rounds int, length time.Duration) ([]throughput, error) {
 	sides := make([]side, len(clusters))
 	for i, c := range clusters {
 		sides[i] = side{c, shares[i], w}
 	}
 	return alternate(ctx, sides, rounds, length)
+}
+
+// ratesInTurns returns the rates of each cluster. After each turn, it waits for the work that an executor defers.
+func ratesInTurns(ctx context.Context, clusters []*cluster, rounds int, measure func(*cluster) (float64, error)) ([]samples, error) {
+	rates := make([]samples, len(clusters))
+	for range rounds {
+		for i, c := range clusters {
+			rate, err := measure(c)
+			if err := cmp.Or(err, c.awaitIdle(ctx)); err != nil {
+				return nil, fmt.Errorf("%s: %w", c.name, err)
+			}
+			rates[i] = append(rates[i], rate)
+		}
+	}
+	return rates, nil
+}
+
+// commandRate sends the pipelines that next returns through all nodes, and returns their number per second.
+func (c *cluster) commandRate(ctx context.Context, clients int, length time.Duration, next func() []args) (rate float64, err error) {
+	err = withConnections(c, clients, c.nodes, connectRESP, func(all []*respClient) error {
+		rate, _, err = repeat(ctx, clients, length, func(i int) error { return all[i].pipeline(next()...) })
+		return err
+	})
+	return rate, err
 }
 
 // connectTime is how long clients have to connect before pace's first write is due.
@@ -267,16 +285,16 @@ const connectTime = 200 * time.Millisecond
 // pace writes at a fixed rate through all nodes but the last, and returns the latencies in
 // milliseconds. They count from when a write was due, to avoid coordinated omission (Tene, "How NOT to
 // Measure Latency"). A write that fails is retried.
-func (c *cluster) pace(ctx context.Context, keys []string, rate float64, length time.Duration) (took samples, retries int64, err error) {
+func (c *cluster) pace(ctx context.Context, keys []string, rate float64, length time.Duration) (took samples, err error) {
 	took = make(samples, int(rate*length.Seconds()))
-	var next, failures atomic.Int64
+	var next atomic.Int64
 	began := time.Now().Add(connectTime)
 	err = c.eachClient(connections, c.nodes-1, func(_ int, to client) error {
 		for i := int(next.Add(1)) - 1; i < len(took) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
 			due, key := began.Add(time.Duration(float64(i)/rate*float64(time.Second))), []string{pick(keys)}
 			time.Sleep(time.Until(due))
 			for err := to.put(ctx, key); err != nil; err = to.put(ctx, key) {
-				if failures.Add(1); time.Since(due) > time.Minute || ctx.Err() != nil {
+				if time.Since(due) > time.Minute || ctx.Err() != nil {
 					return err
 				}
 			}
@@ -284,5 +302,5 @@ func (c *cluster) pace(ctx context.Context, keys []string, rate float64, length 
 		}
 		return ctx.Err()
 	})
-	return took, failures.Load(), err
+	return took, err
 }

@@ -1,16 +1,19 @@
 // Command bench measures ThunderDB, and regenerates the figures in its documentation. It needs Linux.
 //
-//	go run . peers|traffic|scaleout|pairs|disk|release|scale|share|keyspace|cache|upkeep|trial|burst|roundtrips [flags]
+//	go run . NAME [flags]
 //
-// Each subcommand is in the files of its name. They share the systems (systems.go), their processes
-// (cluster.go), clients (clients.go) and load (load.go), and the output (report.go).
+// Without a name, it lists the benchmarks, which docs/design/benchmarks.md describes.
+// They share the systems (systems.go), their processes (cluster.go),
+// clients (clients.go) and load (load.go), and the output (report.go).
 package main
 
 import (
 	"context"
 	"log"
+	"maps"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/pflag"
@@ -20,21 +23,43 @@ import (
 type subcommand func(*pflag.FlagSet) func(context.Context, *report) error
 
 func main() {
+	if os.Getenv(roleVariable) == roleMux {
+		log.Fatal(serveBareMux(os.Args[1]))
+	}
 	subcommands := map[string]subcommand{
-		"peers": peersCommand, "traffic": trafficCommand, "scaleout": scaleoutCommand,
-		"pairs": pairsCommand, "disk": diskCommand, "release": releaseCommand,
-		"scale": scaleCommand, "share": shareCommand, "keyspace": keyspaceCommand, "cache": cacheCommand,
-		"upkeep": upkeepCommand, "trial": trialCommand, "burst": burstCommand, "roundtrips": roundtripsCommand,
+		"burst":        burstCommand,
+		"cache":        cacheCommand,
+		"disk":         diskCommand,
+		"etcd":         peersCommand((*peers).besideEtcd, 3),
+		"follow":       followCommand,
+		"keyspace":     keyspaceCommand,
+		"latency":      peersCommand((*peers).latency, 3),
+		"memory":       memoryCommand,
+		"multikey":     multikeyCommand,
+		"mux":          peersCommand((*peers).besideMux, 5),
+		"queue":        queueCommand,
+		"redis":        peersCommand((*peers).besideRedis, 3),
+		"release":      releaseCommand,
+		"requests":     peersCommand((*peers).requests, 3),
+		"roundtrips":   roundtripsCommand,
+		"scale":        scaleCommand,
+		"scaleout":     scaleoutCommand,
+		"share":        shareCommand,
+		"slownode":     slowNodeCommand,
+		"traffic":      peersCommand((*peers).traffic, 3),
+		"transactions": peersCommand((*peers).transactions, 3),
+		"trial":        trialCommand,
+		"upkeep":       upkeepCommand,
 	}
 	if len(os.Args) < 2 || subcommands[os.Args[1]] == nil {
-		log.Fatal("usage: bench peers|traffic|scaleout|pairs|disk|release|scale|share|keyspace|cache|upkeep|trial|burst|roundtrips [flags]")
+		log.Fatalf("usage: bench NAME [flags], where NAME is one of %v", slices.Sorted(maps.Keys(subcommands)))
 	}
 	flags := pflag.NewFlagSet(os.Args[1], pflag.ExitOnError)
 	run := subcommands[os.Args[1]](flags)
 	if _ = flags.Parse(os.Args[2:]); flags.NArg() > 0 { // it exits after an error
 		log.Fatalf("unexpected argument %q", flags.Arg(0))
 	}
-	out := &report{images: map[string]string{}}
+	out := &report{images: map[string]string{}, section: " of " + os.Args[1]}
 	if role := os.Getenv(roleVariable); role == "" || role == roleIsolated { // The other roles write no results.
 		commit, err := measuredCommit(context.Background(), flags)
 		if err != nil {

@@ -9,17 +9,13 @@ import (
 	"github.com/mna/redisc"
 )
 
-// redisCluster has a master on each node. With more than one copy of the data, each node also runs
-// replicas of the following nodes' masters.
-func redisCluster(nodes, copies int) *system {
+// redisCluster is three masters without replicas.
+func redisCluster() *system {
 	return &system{
-		name: fmt.Sprint("Redis Cluster, RF=", copies), program: "redis-server", nodes: nodes, sidecars: copies - 1,
-		pipelines: true, dial: dialRedisCluster, load: loadByPipeline, form: formRedisCluster,
+		name: "Redis Cluster, RF=1", program: "redis-server", nodes: 3, dial: dialRedisCluster, load: loadByPipeline, form: formRedisCluster,
 		args: func(c *cluster, i int) ([]string, error) {
 			return redisArgs(c, i, "--cluster-enabled", "yes", "--cluster-config-file", c.path("nodes", i),
-				"--cluster-announce-ip", c.Host(i), "--bind-source-addr", c.Host(i), "--cluster-allow-replica-migration", "no",
-				"--dbfilename", fmt.Sprint("rdb", i), "--repl-diskless-sync-delay", "0",
-				"--protected-mode", "no"), nil // It would refuse the replicas, whose loopback addresses are not 127.0.0.1.
+				"--cluster-announce-ip", c.Host(i), "--bind-source-addr", c.Host(i)), nil
 		},
 	}
 }
@@ -38,12 +34,10 @@ func dialRedisCluster(c *cluster, node int) (client, error) {
 	}}, err
 }
 
-// formRedisCluster is called until it succeeds, so each step skips what is already done. It does not
-// use redis-cli, which chooses the places of the replicas itself.
+// formRedisCluster is called until it succeeds, so each step skips what is already done.
 func formRedisCluster(_ context.Context, c *cluster) error {
 	return withConnections(c, len(c.processes), len(c.processes), connectRESP, func(all []*respClient) error {
-		masters := all[:c.nodes]
-		for node, master := range masters {
+		for node, master := range all {
 			first, last := slotsOf(node, c.nodes)
 			if err := master.runIf("cluster_slots_assigned:0", args{"CLUSTER", "ADDSLOTSRANGE", first, last}); err != nil {
 				return err
@@ -54,23 +48,12 @@ func formRedisCluster(_ context.Context, c *cluster) error {
 				return err
 			}
 		}
-		for i := c.nodes; i < len(all); i++ {
-			node, sidecar := i%c.nodes, i/c.nodes
-			id, err := redis.String(masters[(node+sidecar)%c.nodes].Do("CLUSTER", "MYID"))
-			if err != nil {
-				return err
-			}
-			if err := all[i].runIf("role:master", args{"CLUSTER", "REPLICATE", id}); err != nil {
-				return err
-			}
-		}
 		for i, conn := range all {
 			state, err := conn.state()
 			if err != nil {
 				return err
 			}
-			replicated := i >= c.nodes || strings.Count(state, "state=online") == c.sidecars
-			if !replicated || !strings.Contains(state, "cluster_state:ok") {
+			if !strings.Contains(state, "cluster_state:ok") {
 				return fmt.Errorf("process %d is not ready:\n%s", i, state)
 			}
 		}
@@ -78,15 +61,8 @@ func formRedisCluster(_ context.Context, c *cluster) error {
 	})
 }
 
-// state returns the lines in which Redis describes its replication and its cluster.
-func (c *respClient) state() (string, error) {
-	replication, err := redis.String(c.Do("INFO", "replication"))
-	if err != nil {
-		return "", err
-	}
-	membership, err := redis.String(c.Do("CLUSTER", "INFO"))
-	return replication + membership, err
-}
+// state returns the lines in which Redis describes its cluster.
+func (c *respClient) state() (string, error) { return redis.String(c.Do("CLUSTER", "INFO")) }
 
 // runIf runs a command if the server's state has a line.
 func (c *respClient) runIf(line string, command args) error {

@@ -103,17 +103,19 @@ func (r *report) save(docs, page string) error {
 		err = errors.Join(err, os.WriteFile(filepath.Join(docs, "images", name), []byte(svg), 0o644))
 	}
 	text := fmt.Sprintf("\n%s\n\nMeasured on %s at commit %.8s: %d cores of %s, Linux, %s%s.\n\n",
-		strings.TrimSpace(r.text.String()), time.Now().Format(time.DateOnly), r.commit, runtime.NumCPU(), cpuModel(), runtime.Version(), r.etcdVersion())
+		strings.TrimSpace(r.text.String()), time.Now().Format(time.DateOnly), r.commit, runtime.NumCPU(), cpuModel(), runtime.Version(), r.peerVersions())
 	return errors.Join(err, os.WriteFile(path, []byte(before+begin+text+end+after), 0o644))
 }
 
-// etcdVersion returns the last item of the footer, or "" if the results do not mention etcd.
-func (r *report) etcdVersion() string {
-	peer := etcd()
-	if !strings.Contains(r.text.String(), "etcd") || len(installed(peer)) == 0 {
-		return ""
+// peerVersions returns the end of the footer: the versions of the other systems that the results mention.
+func (r *report) peerVersions() (versions string) {
+	for _, peer := range []*system{redisServer("one node"), etcd()} {
+		name, _, _ := strings.Cut(peer.name, ",")
+		if strings.Contains(r.text.String(), name) && len(installed(peer)) > 0 {
+			versions += ", " + name + " " + peer.version
+		}
 	}
-	return ", etcd " + peer.version
+	return versions
 }
 
 // cpuModel returns the architecture if the kernel reports no model.

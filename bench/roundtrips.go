@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	"github.com/valyala/fasthttp"
 
 	"github.com/thunderdb/thunderdb/internal/tool/launch"
 	"github.com/thunderdb/thunderdb/internal/tool/roundtrips"
@@ -21,26 +23,23 @@ import (
 // tripLayout is the delays of a cluster, and the rows that are measured on it.
 type tripLayout struct {
 	suffix    string // of the names of its rows
-	nodes     int
-	links     links
+	roundTrip time.Duration
 	prefix    []string
-	through   []int // the nodes that get requests; nil means all
 	workloads []string
 }
 
 func tripLayouts(delay time.Duration) []tripLayout {
-	even := links{near: delay}
 	return []tripLayout{
-		{nodes: 3, links: even, workloads: []string{"GET", "SET", "INCR", "MGET10", "MULTI", "MSET10", "pipeline-20"}},
-		{suffix: ", one node far away", nodes: 3, links: links{delay, 10 * delay}, through: []int{0, 2}, workloads: []string{"GET"}},
-		{suffix: ", five nodes", nodes: 5, links: even, workloads: []string{"MGET10"}},
-		{suffix: ", in fsyncs", nodes: 3, prefix: withSlowFsync(delay), workloads: []string{"SET", "MULTI"}},
+		{roundTrip: delay, workloads: []string{"GET", "SET", "INCR", "MGET10", "MULTI", "txn"}},
+		// This row takes as long as those above together, so its single client runs beside theirs.
+		{roundTrip: delay, workloads: []string{"pipeline-20"}},
+		{suffix: ", in fsyncs", prefix: withSlowFsync(delay), workloads: []string{"SET", "MULTI"}},
 	}
 }
 
 func (l tripLayout) title(workload string) string {
 	names := map[string]string{
-		"INCR": "INCR of a new key", "MGET10": "MGET of 10 keys", "MSET10": "MSET of 10 keys",
+		"INCR": "INCR of a new key", "MGET10": "MGET of 10 keys", "txn": "a conditional transaction on two new keys",
 		"MULTI": "MULTI on two new keys", "pipeline-20": "20 mixed commands in one pipeline",
 	}
 	return cmp.Or(names[workload], workload) + l.suffix
@@ -51,8 +50,7 @@ func (l tripLayout) systems(program string) []*system {
 	both := []*system{onDisk(program), etcd()}
 	for _, s := range both {
 		s.name += l.suffix
-		s.nodes = l.nodes
-		s.links = l.links
+		s.roundTrip = l.roundTrip
 		s.prefix = l.prefix
 	}
 	return both
@@ -93,7 +91,6 @@ func roundtripsCommand(flags *pflag.FlagSet) func(context.Context, *report) erro
 		if err := runAll(ctx, systems, func(clusters []*cluster) error { return measureTrips(ctx, sides, clusters, *delay) }); err != nil {
 			return err
 		}
-		r.section = " of roundtrips"
 		reportTrips(r, sides)
 		return r.save(*docs, "design/benchmarks.md")
 	}
@@ -117,7 +114,7 @@ func measureTrips(ctx context.Context, sides []*tripSide, clusters []*cluster, d
 		if err := s.setUp(ctx, clusters[i], delay); err != nil {
 			return fmt.Errorf("%s: %w", s.system.name, err)
 		}
-		s.alone, err = s.measure(ctx, 1, 22) // 18 samples remain, equally many at each of two or three nodes.
+		s.alone, err = s.measure(ctx, 1, 22) // 18 samples remain, equally many at each of the three nodes.
 		return err
 	})
 	if err != nil {
@@ -142,11 +139,31 @@ func (s *tripSide) setUp(ctx context.Context, c *cluster, delay time.Duration) e
 			return nil
 		})
 	}
-	s.workloads = map[string]roundtrips.Workload{}
+	s.workloads = map[string]roundtrips.Workload{"txn": createOverHTTP(c)}
 	for _, w := range roundtrips.Workloads() {
 		s.workloads[w.Name] = w
 	}
 	return launch.Sleep(ctx, 4*time.Second) // until the owners trust their own replicas
+}
+
+// createOverHTTP creates two keys with /v1/txn if both are absent, as etcdClient.createAll does.
+func createOverHTTP(c *cluster) roundtrips.Workload {
+	const format = `{"if":[{"key":%[1]q,"exists":false},{"key":%[2]q,"exists":false}],` +
+		`"then":[{"op":"put","key":%[1]q,"value":"1"},{"op":"put","key":%[2]q,"value":"1"}]}`
+	pool := &fasthttp.Client{ReadTimeout: requestTimeout}
+	return roundtrips.Workload{Name: "/v1/txn", Run: func(r *roundtrips.Request) error {
+		var request fasthttp.Request
+		var response fasthttp.Response
+		created := r.Keys(2)
+		request.Header.SetMethod(fasthttp.MethodPost)
+		request.SetRequestURI("http://" + c.addr(r.Node, httpPort) + "/v1/txn")
+		request.SetBodyString(fmt.Sprintf(format, created[0], created[1]))
+		err := pool.Do(&request, &response)
+		if err == nil && !bytes.Contains(response.Body(), []byte(`"succeeded":true`)) {
+			return fmt.Errorf("got the reply %s", response.Body())
+		}
+		return err
+	}}
 }
 
 func (s *tripSide) measure(ctx context.Context, clients, requests int) (map[string]roundtrips.Result, error) {
@@ -156,7 +173,7 @@ func (s *tripSide) measure(ctx context.Context, clients, requests int) (map[stri
 		if !found {
 			continue
 		}
-		result, err := s.meter.Measure(ctx, w, roundtrips.Load{Clients: clients, Each: requests, Nodes: s.layout.through})
+		result, err := s.meter.Measure(ctx, w, roundtrips.Load{Clients: clients, Each: requests})
 		if err == nil && s.system.ours() {
 			err = launch.Sleep(ctx, time.Second) // The executor writes its keys back.
 		}

@@ -23,7 +23,7 @@ func etcdWorkloads(ctx context.Context, nodes []client) map[string]roundtrips.Wo
 		"SET":    {Name: "Put", Run: on(1, etcdClient.put)},
 		"INCR":   {Name: "Txn", Run: on(1, etcdClient.createAll)},
 		"MULTI":  {Name: "Txn", Run: on(2, etcdClient.createAll)},
-		"MSET10": {Name: "Txn", Run: on(10, etcdClient.putAll)},
+		"txn":    {Name: "Txn", Run: on(2, etcdClient.createAll)},
 		"MGET10": {Name: "Txn", Prepare: on(10, etcdClient.putAll), Run: on(10, etcdClient.getAll)},
 	}
 }

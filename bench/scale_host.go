@@ -21,6 +21,7 @@ const (
 	roleIsolated  = "isolated"  // measures, in its own network namespace
 	roleHost      = "host"      // runs nodes
 	roleFiller    = "filler"    // uses up idle CPU time
+	roleMux       = "mux"       // serves a map through gorilla/mux
 	roleGenerator = "generator" // runs one row of burst
 )
 

@@ -27,10 +27,8 @@ func (c *cluster) limitCPU(fraction float64) error {
 			return err
 		}
 		c.groups = append(c.groups, g)
-		for _, pid := range c.processesOf(node) {
-			if err := g.Add(pid); err != nil {
-				return err
-			}
+		if err := g.Add(c.processes[node].Process.Pid); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -14,9 +13,9 @@ import (
 
 // shareRun holds the settings of the share subcommand.
 type shareRun struct {
-	program, baseline string
-	clients, rounds   int
-	warmUp, length    time.Duration
+	program         string
+	clients, rounds int
+	warmUp, length  time.Duration
 }
 
 // shareCommand measures how evenly workloads spread over the nodes. On a machine with few cores, that shows
@@ -28,7 +27,6 @@ func shareCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	program, docs := programFlag(flags), docsFlag(flags)
 	chosen := flags.StringSlice("workloads", names, "the workloads to run")
 	sizes := flags.IntSlice("nodes", []int{3, 6, 9}, "cluster sizes")
-	flags.StringVar(&s.baseline, "baseline", "", "another `binary`, which takes turns with the first; adds ratios to it")
 	flags.IntVar(&s.clients, "clients", 200, "connections, spread over all nodes")
 	flags.IntVar(&s.rounds, "rounds", 3, "measurements per figure")
 	flags.DurationVar(&s.warmUp, "warm-up", 2*time.Second, "the load before each measurement")
@@ -39,64 +37,42 @@ func shareCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 			return fmt.Errorf("--workloads must be among %v", names)
 		case s.clients < 1 || s.rounds < 1 || s.length <= 0 || slices.Min(*sizes) < 1:
 			return errors.New("--clients, --rounds, --time and --nodes must be above 0")
-		case *docs != "" && slices.ContainsFunc([]string{"workloads", "clients", "baseline"}, flags.Changed):
-			return errors.New("--docs needs a full run, without --workloads, --clients or --baseline")
+		case *docs != "" && slices.ContainsFunc([]string{"workloads", "clients"}, flags.Changed):
+			return errors.New("--docs needs a full run, without --workloads or --clients")
 		}
-		s.program, r.section = *program, " of share"
-		columns := []string{"Nodes", "Operations per second", "CPU per operation, all nodes (µs)", "Busiest node (µs)", "Its share", "Share × nodes"}
-		if s.baseline != "" {
-			columns = append(columns, "CPU per operation ÷ baseline", "Throughput ÷ baseline")
-		}
-		r.table("", "Workload", columns...)
+		s.program = *program
+		r.table("", "", each(*sizes, func(nodes int) string { return fmt.Sprint(nodes, " nodes") })...)
 		for _, name := range *chosen {
 			w := all[slices.Index(names, name)]
+			var cells []string
 			for _, nodes := range *sizes {
-				cells, err := s.row(ctx, w, nodes)
+				costs, err := s.costs(ctx, w, nodes)
 				if err != nil {
 					return fmt.Errorf("%s on %d nodes: %w", w.name, nodes, err)
 				}
-				r.row(w.title, cells...)
+				cells = append(cells, fmt.Sprintf("%.1f of %.1f", costs.busiest.median(), costs.total.median()))
 			}
+			r.row(w.title, cells...)
 		}
 		return r.save(*docs, "design/performance.md")
 	}
 }
 
-// row measures a workload on new clusters, and returns the medians.
-func (s *shareRun) row(ctx context.Context, w shareWorkload, nodes int) ([]string, error) {
-	systems := []*system{thunderdb(s.program, "measured", nodes, 3)}
-	if s.baseline != "" {
-		systems = append(systems, thunderdb(s.baseline, "baseline", nodes, 3))
-	}
-	costs := make([]nodeCosts, len(systems))
-	if err := runAll(ctx, systems, func(sides []*cluster) error {
-		for round := range s.rounds {
-			for turn := range sides {
-				side := (round + turn) % len(sides) // neither always goes first
-				if err := cmp.Or(s.measure(ctx, sides[side], w, &costs[side]), sides[side].awaitIdle(ctx)); err != nil {
-					return err
-				}
+// costs measures a workload on a new cluster.
+func (s *shareRun) costs(ctx context.Context, w shareWorkload, nodes int) (costs nodeCosts, err error) {
+	err = thunderdb(s.program, "RF=3", nodes, 3).run(ctx, func(c *cluster) error {
+		for range s.rounds {
+			if err := cmp.Or(s.measure(ctx, c, w, &costs), c.awaitIdle(ctx)); err != nil {
+				return err
 			}
 		}
 		return nil
-	}); err != nil {
-		return nil, err
-	}
-	own := costs[0]
-	share := own.busiest.over(own.total).median()
-	cells := []string{
-		strconv.Itoa(nodes), fmt.Sprintf("%.0f", own.rate.median()), fmt.Sprintf("%.1f", own.total.median()),
-		fmt.Sprintf("%.1f", own.busiest.median()), fmt.Sprintf("%.0f %%", 100*share), fmt.Sprintf("%.2f", share*float64(nodes)),
-	}
-	for _, base := range costs[1:] {
-		cells = append(cells, own.total.over(base.total).ratio(), own.rate.over(base.rate).ratio())
-	}
-	return cells, nil
+	})
+	return costs, err
 }
 
 // nodeCosts are the results of several runs of a workload.
 type nodeCosts struct {
-	rate           samples // operations per second
 	total, busiest samples // microseconds of CPU per operation
 }
 
@@ -111,7 +87,7 @@ func (s *shareRun) measure(ctx context.Context, c *cluster, w shareWorkload, int
 		if err != nil {
 			return err
 		}
-		rate, calls, err := repeat(ctx, s.clients, s.length, do)
+		_, calls, err := repeat(ctx, s.clients, s.length, do)
 		if err != nil {
 			return err
 		}
@@ -124,7 +100,8 @@ func (s *shareRun) measure(ctx context.Context, c *cluster, w shareWorkload, int
 			micros := (after[i] - before[i]) * 1e6 / calls
 			total, busiest = total+micros, max(busiest, micros)
 		}
-		into.rate, into.total, into.busiest = append(into.rate, rate), append(into.total, total), append(into.busiest, busiest)
+		into.total = append(into.total, total)
+		into.busiest = append(into.busiest, busiest)
 		return nil
 	})
 }

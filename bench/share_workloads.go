@@ -20,10 +20,8 @@ const heavyLoops = 5000
 func shareWorkloads() []shareWorkload {
 	plain := keys(10_000)
 	return []shareWorkload{
-		{"scripts", "short scripts, 4,000 tags", taggedScript(4000, 1, 0)},
-		{"heavy", "0.7 ms scripts, 4,000 tags", taggedScript(4000, heavyLoops, 0)},
-		{"mixed", "short scripts, 300 tags, 1 % on two", taggedScript(300, 1, 0.01)},
-		{"across", "short scripts, 300 tags, all on two", taggedScript(300, 1, 1)},
+		{"scripts", "short scripts, 4,000 tags", taggedScript(1)},
+		{"heavy", "0.7 ms scripts, 4,000 tags", taggedScript(heavyLoops)},
 		{"queues", "jobs, 300 tagged queues", queuedJob(300)},
 		{"multi", "MULTI, two untagged keys", func(conn *respClient) error {
 			for _, command := range []args{{"MULTI"}, {"INCR", "n" + pick(plain)}, {"DECR", "n" + pick(plain)}} {
@@ -47,8 +45,9 @@ func expect(want any) func(got any, err error) error {
 }
 
 // taggedScript changes two counters of a random tag, and computes a sum in a loop. A script on
-// one key would not run at an executor. A share of the scripts also changes those of another tag.
-func taggedScript(tags int, loops int64, across float64) func(*respClient) error {
+// one key would not run at an executor.
+func taggedScript(loops int64) func(*respClient) error {
+	const tags = 4000
 	script := redis.NewScript(-1, `local sum = 0
 		for i = 1, #KEYS, 2 do sum = sum + redis.call('INCR', KEYS[i]) + redis.call('DECR', KEYS[i+1]) end
 		for i = 1, tonumber(ARGV[1]) do sum = sum + i % 7 end return sum`)
@@ -58,10 +57,6 @@ func taggedScript(tags int, loops int64, across float64) func(*respClient) error
 	}
 	return func(conn *respClient) error {
 		tag := fmt.Sprintf("{t%d}:", rand.IntN(tags))
-		if rand.Float64() < across {
-			other := fmt.Sprintf("{t%d}:", rand.IntN(tags))
-			return expect(sum)(script.Do(conn, 4, tag+"up", tag+"down", other+"up", other+"down", loops))
-		}
 		return expect(sum)(script.Do(conn, 2, tag+"up", tag+"down", loops))
 	}
 }

@@ -32,15 +32,10 @@ type system struct {
 	nodes         int
 	memoryLimit   int  // of each node, in bytes, including its page cache; 0 for none
 	compacts      bool // it keeps its data on disk, and reorganizes it from time to time
-	pipelines     bool
-	fewClients    bool // it is not measured with 1,000 clients
 	staysEmpty    bool // startup is not checked with a write
 
-	// sidecars is the number of further processes of each node. Process i belongs to node i modulo nodes.
-	sidecars      int
-	startInterval time.Duration // between the starts of its processes
-	prefix        []string      // a command that runs the program
-	links         links         // the delays between its nodes
+	prefix    []string      // a command that runs the program
+	roundTrip time.Duration // A proxy adds it to the links between the nodes, unless it is 0.
 
 	args func(c *cluster, node int) ([]string, error)
 	dial dialer
@@ -51,15 +46,16 @@ type system struct {
 	form func(ctx context.Context, c *cluster) error
 	// load stores records in the fastest way, and returns how long that took.
 	load func(ctx context.Context, c *cluster, keys []string) (time.Duration, error)
-	// join adds a node. Latency is measured for the systems that have it.
+	// join adds a node.
 	join func(ctx context.Context, c *cluster) error
 }
 
 func (s *system) ours() bool { return strings.HasPrefix(s.name, "ThunderDB") }
 
-// variant returns a copy with a longer name and no latency rows, and other clients unless dial is nil.
+// variant returns a copy with a longer name, and other clients unless dial is nil.
 func (s system) variant(suffix string, dial dialer) *system {
-	if s.name, s.join = s.name+suffix, nil; dial != nil {
+	s.name += suffix
+	if dial != nil {
 		s.dial = dial
 	}
 	return &s
@@ -83,14 +79,14 @@ func installed(systems ...*system) []*system {
 // thunderdb returns ThunderDB with further flags, in which DIR stands for a directory of each node.
 func thunderdb(program, name string, nodes, replicas int, flags ...string) *system {
 	return &system{
-		name: "ThunderDB, " + name, program: program, nodes: nodes, pipelines: true, dial: dialRedis, load: importFile,
+		name: "ThunderDB, " + name, program: program, nodes: nodes, dial: dialRedis, load: importFile,
 		compacts: slices.Contains(flags, "disk:DIR"),
 		args: func(c *cluster, i int) ([]string, error) {
 			args := []string{
 				"serve", "--name", fmt.Sprint("n", i), "--replicas", strconv.Itoa(replicas), "--redis", c.addr(i, clientPort),
 				"--http", c.addr(i, httpPort), "--peer", c.addr(i, peerPort), "--gossip", c.addr(i, gossipPort),
 			}
-			if c.links.near > 0 {
+			if c.roundTrip > 0 {
 				args = append(args, "--peer-advertise", c.peerAddr(i))
 			}
 			if i > 0 {
@@ -116,7 +112,7 @@ func onDisk(program string) *system {
 
 func overHTTP(program string) *system {
 	s := onDisk(program).variant(", HTTP", dialHTTP)
-	s.pipelines, s.load = false, nil
+	s.load = nil
 	return s
 }
 
@@ -143,7 +139,7 @@ func importFile(ctx context.Context, c *cluster, keys []string) (time.Duration, 
 // redisServer returns one Redis with further flags.
 func redisServer(name string, flags ...string) *system {
 	return &system{
-		name: "Redis, " + name, program: "redis-server", nodes: 1, pipelines: true, dial: dialRedis, load: loadByPipeline,
+		name: "Redis, " + name, program: "redis-server", nodes: 1, dial: dialRedis, load: loadByPipeline,
 		args: func(c *cluster, i int) ([]string, error) { return redisArgs(c, i, flags...), nil },
 	}
 }
@@ -154,63 +150,6 @@ func redisArgs(c *cluster, i int, flags ...string) []string {
 
 func syncedRedis() *system {
 	return redisServer("one node, fsync", "--appendonly", "yes", "--appendfsync", "always")
-}
-
-// replicatedRedis is a primary with two replicas, all of which fsync every write.
-func replicatedRedis() *system {
-	return &system{
-		name: "Redis, 2 replicas, fsync, WAIT", program: "redis-server", nodes: 3,
-		dial: func(c *cluster, _ int) (client, error) { return dialRedis(c, 0) },
-		args: func(c *cluster, i int) ([]string, error) {
-			args := redisArgs(c, i, "--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync-delay", "0",
-				"--appenddirname", fmt.Sprint("aof", i), "--dbfilename", fmt.Sprint("rdb", i))
-			if i > 0 {
-				args = append(args, "--replicaof", c.Host(0), strconv.Itoa(clientPort))
-			}
-			return args, nil
-		},
-	}
-}
-
-func memcached() *system {
-	return &system{
-		name: "Memcached, one node", program: "memcached", nodes: 1, dial: dialMemcached,
-		args: func(c *cluster, i int) ([]string, error) {
-			return []string{"--listen", c.addr(i, clientPort), "--user", "nobody", "--memory-limit", "1024", "--conn-limit", "2048"}, nil
-		},
-	}
-}
-
-// olricConfig makes writes wait for a majority. Reads use one replica.
-const olricConfig = `
-server: {bindAddr: %[1]s, bindPort: %[2]d, replicaCount: %[3]d, writeQuorum: %[4]d, readQuorum: 1, replicationMode: 0, memberCountQuorum: 1}
-logging: {level: WARN, output: stderr}
-memberlist: {environment: local, bindAddr: %[1]s, bindPort: %[5]d, joinRetryInterval: 100ms, maxJoinAttempts: 20, peers: [%[6]s]}
-`
-
-func olric(replicas int) *system {
-	return &system{
-		name: fmt.Sprint("Olric, RF=", replicas), program: "olric-server", nodes: 3, pipelines: true, dial: dialOlric,
-		fewClients:    replicas > 1,           // with 1,000 it did not answer within 10 s
-		startInterval: 300 * time.Millisecond, // it exits if its seed is not its oldest node
-		args: func(c *cluster, i int) ([]string, error) {
-			seed := ""
-			if i > 0 {
-				seed = strconv.Quote(c.addr(0, gossipPort))
-			}
-			config := fmt.Appendf(nil, olricConfig, c.Host(i), clientPort, replicas, replicas/2+1, gossipPort, seed)
-			return []string{"-c", c.path("config", i)}, os.WriteFile(c.path("config", i), config, 0o600)
-		},
-		form: func(_ context.Context, c *cluster) error {
-			return c.withRESP(func(conn *respClient) error {
-				members, err := length(conn.Do("CLUSTER.MEMBERS"))
-				if err == nil && members < c.nodes {
-					err = fmt.Errorf("there are %d members", members)
-				}
-				return err
-			})
-		},
-	}
 }
 
 // etcdProgram is built by `make bench-etcd`, at the version in go.mod. An etcd on the PATH may be much older.
@@ -229,7 +168,7 @@ func etcd() *system {
 			if i >= c.nodes {
 				state = "existing"
 			}
-			electionTimeout := max(time.Second, 10*c.links.far) // This is the default, or ten round trips.
+			electionTimeout := max(time.Second, 10*c.roundTrip) // This is the default, or ten round trips.
 			return []string{
 				"--name", fmt.Sprint("n", i), "--data-dir", c.path("data", i), "--election-timeout", fmt.Sprint(electionTimeout.Milliseconds()),
 				"--listen-client-urls", url(c, i, clientPort), "--advertise-client-urls", url(c, i, clientPort),

@@ -148,11 +148,10 @@ func (t *trial) runStep(ctx context.Context, step trialStep) error {
 }
 
 func (t *trial) print(out *report, steps []trialStep) {
-	out.section = " of trial"
-	out.table("", "Step", "Time (s)", "CPU (s)", "Entries read (MB)", "Paced reads (MB)", "Disk reads (MB)", "Peak memory (MiB)", "Slowest write (s)")
+	out.table("", "Step", "Time (s)", "CPU (s)", "Peak memory (MiB)", "Slowest write (s)")
 	for _, step := range steps {
 		o := t.Steps[step.name]
-		out.row(step.name, each([]float64{o.Seconds, o.CPU, o.Entries / 1e6, o.Paced / 1e6, o.DiskRead / 1e6, o.Peak / mib, o.Slowest.Seconds()}, figure)...)
+		out.row(step.name, each([]float64{o.Seconds, o.CPU, o.Peak / mib, o.Slowest.Seconds()}, figure)...)
 	}
 	out.printf("\n")
 	for _, step := range steps {

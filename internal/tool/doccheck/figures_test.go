@@ -53,8 +53,8 @@ func (r *results) section(part string) string {
 	return text
 }
 
-// table returns the first table after a heading, which may be empty, among the results of one part of the benchmarks.
-func (r *results) table(part, heading string) table {
+// table returns the table that one part of the benchmarks wrote.
+func (r *results) table(part string) table {
 	r.t.Helper()
 	text := r.section(part)
 	match := measuredAt.FindStringSubmatch(text)
@@ -67,7 +67,6 @@ func (r *results) table(part, heading string) table {
 	if match[1] != r.commit {
 		r.t.Fatalf("%s was measured at commit %s, but other tables at %s; run make bench-headlines", part, match[1], r.commit)
 	}
-	_, text, _ = strings.Cut(text, heading)
 	_, text, _ = strings.Cut(text, "\n|")
 	text, _, _ = strings.Cut("|"+text, "\n\n")
 	return table{r.t, part, strings.Split(text, "\n")}

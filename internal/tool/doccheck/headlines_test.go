@@ -30,24 +30,37 @@ func TestComparisonsWithEtcdNameItsVersion(t *testing.T) {
 
 // headlines returns the README's summary of the benchmarks.
 func headlines(r *results) string {
-	plain := r.table("requests", "### Throughput")
-	ratios := readResults(r.t).table("etcd", "") // It is complete in itself, so it may be of another commit.
-	scaleout := r.table("scaleout", "")
-	executor := r.table("transactions", "")
-	pairs := r.table("pairs", "")
+	plain := r.table("requests")
+	transactions := r.table("transactions")
+	queue := r.table("queue")
+	scaleout := r.table("scaleout")
+	// These are complete in themselves, so they may be of other commits.
+	ratios := readResults(r.t).table("etcd")
+	trips := readResults(r.t).table("roundtrips")
+	memory := readResults(r.t).table("memory")
 
-	const overHTTP = diskRow + ", HTTP, one node"
+	const conditional = "one condition, two writes"
+	distant := "a conditional transaction on two new keys"
+	if !strings.Contains(r.section("roundtrips"), distant) {
+		distant = "MULTI on two new keys"
+	}
+	etcdOf := func(tb table) string { return etcdVersion.FindString(r.section(tb.part)) }
 	thousands := func(rate float64) string { return withCommas(math.Round(rate * 1000)) }
 	rows := [][2]string{
 		{"Reads per second", thousands(plain.at(diskRow, "reads"))},
 		{"Writes per second, each synced to disk", thousands(plain.at(diskRow, "writes"))},
-		{"Transactions on two keys per second", thousands(executor.at("MULTI on two random keys", diskRow))},
-		{"Over HTTP, compared with " + etcdVersion.FindString(r.section("etcd")), fmt.Sprintf("reads are %.2f times as fast, and writes %.2f times",
-			ratios.at(overHTTP+" | reads", "ratio"), ratios.at(overHTTP+" | writes", "ratio"))},
+		{"Over HTTP, compared with " + etcdOf(ratios), fmt.Sprintf("reads are %.2f times as fast, and writes %.2f times",
+			ratios.at("reads", "ratio to etcd"), ratios.at("writes", "ratio to etcd"))},
+		{"Conditional transactions on two keys per second", fmt.Sprintf("%s, where %s reaches %s",
+			thousands(transactions.at(conditional, "ThunderDB")), etcdOf(transactions), thousands(transactions.at(conditional, "etcd")))},
+		{"Round trips between zones for " + distant, fmt.Sprintf("%.1f, where %s needs %.1f",
+			trips.at(distant, "ThunderDB, one client"), etcdOf(trips), trips.at(distant, "etcd, one client"))},
 		{"A job queue (asynq), compared with one Redis that syncs to disk",
-			fmt.Sprintf("%.0f%% of its speed", 100*pairs.at("asynq drains a backlog", "ratio"))},
+			fmt.Sprintf("%.0f%% of its speed", 100*queue.at("jobs per second", "ratio"))},
+		{"Memory for a record of 72 bytes (one node, in memory)", fmt.Sprintf("%.0f bytes, where Redis needs %.0f",
+			memory.at("ThunderDB, one node", "bytes per record"), memory.at("Redis, one node", "bytes per record"))},
 		{"Write capacity of twelve nodes, compared with three ([estimated](docs/design/scale.md#throughput), in memory)",
-			fmt.Sprintf("%.1f times as much", scaleout.at("ThunderDB, any node: SET | 12", "growth"))},
+			fmt.Sprintf("%.1f times as much", scaleout.at("SET | 12", "growth"))},
 	}
 	var text strings.Builder
 	text.WriteString("\n| Measurement | Result |\n| --- | --- |\n")

@@ -17,9 +17,9 @@ func TestSizingGuideMatchesBenchmarks(t *testing.T) {
 func sizing(r *results) string {
 	const exampleReads, exampleWrites = 50_000, 18_000 // The guide states these.
 	const cpu = "CPU per request (µs)"
-	cached := r.table("requests", "### CPU per request")
-	uncached := r.table("disk beyond memory", "")
-	scaleout := r.table("scaleout", "")
+	cached := r.table("requests")
+	uncached := r.table("disk")
+	scaleout := r.table("scaleout")
 
 	var text strings.Builder
 	text.WriteString("\n| Nodes | Cached reads | Cached writes | Uncached reads | Uncached writes | Example: cores per node |\n")
@@ -27,13 +27,13 @@ func sizing(r *results) string {
 	for _, nodes := range []float64{3, 6, 12} {
 		// perCore scales the rate of a core among three nodes by the fraction of linear growth that this size reaches.
 		perCore := func(command string, micros float64) float64 {
-			growth := scaleout.at(fmt.Sprintf("ThunderDB, any node: %s | %g", command, nodes), "growth")
+			growth := scaleout.at(fmt.Sprintf("%s | %g", command, nodes), "growth")
 			return twoDigits(1e6 / micros * growth / (nodes / 3))
 		}
-		reads := perCore("GET", cached.at(diskRow, "reads"))
-		writes := perCore("SET", cached.at(diskRow, "writes"))
-		uncachedReads := perCore("GET", uncached.at("disk, ten times the memory | reads", cpu))
-		uncachedWrites := perCore("SET", uncached.at("disk, ten times the memory | writes", cpu))
+		reads := perCore("GET", cached.at(diskRow, "CPU per read"))
+		writes := perCore("SET", cached.at(diskRow, "CPU per write"))
+		uncachedReads := perCore("GET", uncached.at("reads", cpu))
+		uncachedWrites := perCore("SET", uncached.at("writes", cpu))
 		cores := math.Ceil(2 * (exampleReads/reads + exampleWrites/writes) / (nodes - 1))
 		fmt.Fprintf(&text, "| %g | %s | %s | %s | %s | %g |\n",
 			nodes, withCommas(reads), withCommas(writes), withCommas(uncachedReads), withCommas(uncachedWrites), cores)
