@@ -300,11 +300,13 @@ bench-etcd: # bin/etcd, at the version in bench/go.mod
 	cd bench && $(GO) build -ldflags='-s -w' -o ../bin/etcd go.etcd.io/etcd/server/v3
 
 # Each part saves its own results, and the others go on if it fails. To repeat one, set PARTS, and do not commit in between.
-PARTS = requests etcd transactions roundtrips queue memory scaleout disk
+# Parts that + joins run at once: memory waits for a minute, while disk is still loading its data.
+PARTS = requests etcd transactions roundtrips queue scaleout memory+disk
 bench-headlines: servers bench-build bench-etcd # all that the README and the sizing guide quote, from one binary: about 15 minutes, on Linux, as root
 	@.ci/install install strace:strace
 	@cd bench && failed= && for part in $(PARTS); do \
-		echo "$$(date +%T) $$part"; $(GO) run . $$part --docs ../docs || failed="$$failed $$part"; \
+		echo "$$(date +%T) $$part"; \
+		echo $$part | tr + '\n' | xargs -P 2 -I NAME $(GO) run . NAME --docs ../docs || failed="$$failed $$part"; \
 	done; [ -z "$$failed" ] || { echo "to repeat the failed parts, run: make $@ PARTS='$${failed# }'"; exit 1; }
 	$(MAKE) docs
 

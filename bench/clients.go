@@ -224,3 +224,7 @@ func (c etcdClient) get(ctx context.Context, keys []string) error {
 	}
 	return check(keys[0], found.Kvs[0].Value, nil)
 }
+
+func inMulti(commands []args) []args {
+	return slices.Concat([]args{{"MULTI"}}, commands, []args{{"EXEC"}})
+}

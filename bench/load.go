@@ -270,15 +270,6 @@ func ratesInTurns(ctx context.Context, clusters []*cluster, rounds int, measure 
 	return rates, nil
 }
 
-// commandRate sends the pipelines that next returns through all nodes, and returns their number per second.
-func (c *cluster) commandRate(ctx context.Context, clients int, length time.Duration, next func() []args) (rate float64, err error) {
-	err = withConnections(c, clients, c.nodes, connectRESP, func(all []*respClient) error {
-		rate, _, err = repeat(ctx, clients, length, func(i int) error { return all[i].pipeline(next()...) })
-		return err
-	})
-	return rate, err
-}
-
 // connectTime is how long clients have to connect before pace's first write is due.
 const connectTime = 200 * time.Millisecond
 

@@ -39,7 +39,7 @@ func compareMultikey(ctx context.Context, r *report, both []*cluster, length tim
 	for _, name := range []string{"MGET", "EXISTS", "MSET", "DEL"} {
 		for _, count := range []int{10, 100} {
 			rates, err := ratesInTurns(ctx, both, 1, func(c *cluster) (float64, error) {
-				return c.commandRate(ctx, multikeyClients, length, func() []args { return []args{onRandomKeys(name, count)} })
+				return c.commandRate(ctx, length, func() args { return onRandomKeys(name, count) })
 			})
 			if err != nil {
 				return fmt.Errorf("%s: %w", name, err)
@@ -73,4 +73,13 @@ func onRandomKeys(name string, count int) args {
 		}
 	}
 	return command
+}
+
+// commandRate sends the commands that next returns through all nodes, and returns their number per second.
+func (c *cluster) commandRate(ctx context.Context, length time.Duration, next func() args) (rate float64, err error) {
+	err = withConnections(c, multikeyClients, c.nodes, connectRESP, func(all []*respClient) error {
+		rate, _, err = repeat(ctx, multikeyClients, length, func(i int) error { return all[i].pipeline(next()) })
+		return err
+	})
+	return rate, err
 }

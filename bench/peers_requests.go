@@ -31,9 +31,7 @@ var workloads = [...]workload{
 
 // requests measures reads and writes on each system in turn.
 func (p *peers) requests(ctx context.Context) error {
-	systems := []*system{
-		redisServer("one node"), thunderdb(p.program, "one node", 1, 1), thunderdb(p.program, "RF=3", 3, 3), onDisk(p.program),
-	}
+	systems := []*system{redisServer("one node"), thunderdb(p.program, "RF=3", 3, 3), onDisk(p.program)}
 	return runAll(ctx, systems, func(clusters []*cluster) error {
 		var sides []side
 		for _, c := range clusters {

@@ -15,23 +15,21 @@ import (
 type measurement func(ctx context.Context, c *cluster, length time.Duration) (float64, error)
 
 type transactionRow struct {
-	name     string
-	clusters []*cluster
-	measure  measurement
-	rates    [2]samples // They are in thousands per second, by cluster.
+	name    string
+	measure measurement
+	rates   [2]samples // They are in thousands per second, by cluster.
 }
 
-// transactions measures transactions on two keys, beside etcd if it has their kind.
+// transactions measures conditional transactions on two keys beside etcd.
 func (p *peers) transactions(ctx context.Context) error {
 	return runAll(ctx, []*system{onDisk(p.program), etcd()}, func(both []*cluster) error {
 		rows := []*transactionRow{
-			{name: "MULTI on two random keys", clusters: both[:1], measure: transfers},
-			{name: "one condition, two writes", clusters: both, measure: conditionalWrites(commandKeys)},
-			{name: "the same among 100 keys", clusters: both, measure: conditionalWrites(commandKeys[:100])},
+			{name: "one condition, two writes", measure: conditionalWrites(commandKeys)},
+			{name: "the same among 100 keys", measure: conditionalWrites(commandKeys[:100])},
 		}
 		// The rows take turns too, so that none finds its keys just used by its own last turn.
 		for _, row := range slices.Repeat(rows, p.rounds) {
-			for i, c := range row.clusters {
+			for i, c := range both {
 				rate, err := row.measure(ctx, c, p.length)
 				if err := cmp.Or(err, c.awaitIdle(ctx)); err != nil {
 					return fmt.Errorf("%s: %s: %w", c.name, row.name, err)
@@ -45,17 +43,6 @@ func (p *peers) transactions(ctx context.Context) error {
 		}
 		return nil
 	})
-}
-
-// transfers changes two random counters in each transaction.
-func transfers(ctx context.Context, c *cluster, length time.Duration) (float64, error) {
-	return c.commandRate(ctx, commandClients, length, func() []args {
-		return inMulti([]args{{"INCR", "n" + pick(commandKeys)}, {"DECR", "n" + pick(commandKeys)}})
-	})
-}
-
-func inMulti(commands []args) []args {
-	return slices.Concat([]args{{"MULTI"}}, commands, []args{{"EXEC"}})
 }
 
 func conditionalWrites(keys []string) measurement {

@@ -30,8 +30,8 @@ type tripLayout struct {
 
 func tripLayouts(delay time.Duration) []tripLayout {
 	return []tripLayout{
-		{roundTrip: delay, workloads: []string{"GET", "SET", "INCR", "MGET10", "MULTI", "txn"}},
-		// This row takes as long as those above together, so its single client runs beside theirs.
+		{roundTrip: delay, workloads: []string{"GET", "SET", "INCR", "MGET10", "txn"}},
+		// This row takes longer than those above together, so its single client runs beside theirs.
 		{roundTrip: delay, workloads: []string{"pipeline-20"}},
 		{suffix: ", in fsyncs", prefix: withSlowFsync(delay), workloads: []string{"SET", "MULTI"}},
 	}
