@@ -34,16 +34,12 @@ func headlines(r *results) string {
 	transactions := r.table("transactions")
 	queue := r.table("queue")
 	scaleout := r.table("scaleout")
-	// These are complete in themselves, so they may be of other commits.
-	ratios := readResults(r.t).table("etcd")
-	trips := readResults(r.t).table("roundtrips")
-	memory := readResults(r.t).table("memory")
+	ratios := r.table("etcd")
+	trips := r.table("roundtrips")
+	memory := r.table("memory")
 
 	const conditional = "one condition, two writes"
-	distant := "a conditional transaction on two new keys"
-	if !strings.Contains(r.section("roundtrips"), distant) {
-		distant = "MULTI on two new keys"
-	}
+	const distant = "a conditional transaction on two new keys"
 	etcdOf := func(tb table) string { return etcdVersion.FindString(r.section(tb.part)) }
 	thousands := func(rate float64) string { return withCommas(math.Round(rate * 1000)) }
 	rows := [][2]string{
