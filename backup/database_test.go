@@ -9,7 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 func TestBackupsCarryAllDatabasesAndNoticeAFlush(t *testing.T) {
@@ -22,7 +22,7 @@ func TestBackupsCarryAllDatabasesAndNoticeAFlush(t *testing.T) {
 	}
 	_, err := from.Import(t.Context(), client.NDJSON, strings.NewReader(lines.String()), nil)
 	must(t, err)
-	db1 := redistest.NewClient(&redis.Options{Addr: addr, DB: 1})
+	db1 := testenv.NewRedisClient(&redis.Options{Addr: addr, DB: 1})
 	defer db1.Close()
 	for _, step := range []struct {
 		command []any

@@ -11,8 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/vocab/exportresume"
-	"github.com/thunderdb/thunderdb/internal/vocab/receipt"
+	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -167,16 +166,16 @@ func (j *fullBackup) startStep(ctx context.Context, name string) (finish func())
 // exportRest adds the keys after lastKey.
 func (j *fullBackup) exportRest(ctx context.Context) error {
 	defer j.startStep(ctx, stepFull)()
-	var resume exportresume.Exchange
+	var resume backupproto.ResumeExchange
 	var skipThrough *record
 	proof := continuing(nil)
 	if j.lastKey != "" {
 		j.resumes++
 		proof = continuing(j.backup)
-		resume.From = &exportresume.Point{Partition: j.partition(), Began: j.backup.Began}
+		resume.From = &backupproto.ResumePoint{Partition: j.partition(), Began: j.backup.Began}
 		skipThrough = &record{partition: j.partition(), key: j.lastKey}
 	}
-	exportCtx := receipt.With(exportresume.With(ctx, &resume), proof)
+	exportCtx := backupproto.With(backupproto.WithResume(ctx, &resume), proof)
 	return j.export(exportCtx, j.backup, func(records io.Reader) error {
 		w := j.newWriter(j.backup, records)
 		w.resumes = j.resumes

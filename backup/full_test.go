@@ -22,8 +22,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/progress"
-	"github.com/thunderdb/thunderdb/internal/vocab/exportresume"
-	"github.com/thunderdb/thunderdb/internal/vocab/receipt"
+	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 )
 
 const flakyKeys = 200
@@ -82,11 +81,11 @@ func newFlaky(t *testing.T) *flaky {
 	srv := httptest.NewServer(&httputil.ReverseProxy{ModifyResponse: f.modify, Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(&url.URL{Scheme: "http", Host: status.Members[0].HTTP})
 		if f.old.Load() {
-			r.Out.Header.Del(exportresume.Header)
-			r.Out.Header.Del(receipt.Header)
+			r.Out.Header.Del(backupproto.ResumeHeader)
+			r.Out.Header.Del(backupproto.ReceiptHeader)
 		}
-		if f.unwritable.Load() && strings.HasPrefix(r.In.Header.Get(receipt.Header), string(receipt.Save)) {
-			r.Out.Header.Set(receipt.Header, "invalid")
+		if f.unwritable.Load() && strings.HasPrefix(r.In.Header.Get(backupproto.ReceiptHeader), string(backupproto.Save)) {
+			r.Out.Header.Set(backupproto.ReceiptHeader, "invalid")
 		}
 	}})
 	t.Cleanup(srv.Close)
@@ -107,7 +106,7 @@ func (f *flaky) modify(resp *http.Response) error {
 		return nil
 	}
 	if f.old.Load() {
-		resp.Header.Del(exportresume.Header)
+		resp.Header.Del(backupproto.ResumeHeader)
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 )
 
 // The backups of a chain are sorted by partition and stored key, and are merged in one pass. Keys that

@@ -8,7 +8,7 @@ import (
 	"fmt"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/vocab/receipt"
+	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 )
 
 // A backup leaves a receipt in the cluster for the files that it has. An export builds on those files only if the
@@ -25,11 +25,11 @@ func (b *Backup) receiptID() uint64 {
 }
 
 // continuing returns the exchange for an export that builds on the files of base, which may be nil.
-func continuing(base *Backup) *receipt.Exchange {
+func continuing(base *Backup) *backupproto.Exchange {
 	if base == nil {
-		return &receipt.Exchange{Request: receipt.Request{Action: receipt.Start}}
+		return &backupproto.Exchange{Request: backupproto.ReceiptRequest{Action: backupproto.Start}}
 	}
-	return &receipt.Exchange{Request: receipt.Request{Action: receipt.Continue, ID: base.receiptID()}}
+	return &backupproto.Exchange{Request: backupproto.ReceiptRequest{Action: backupproto.Continue, ID: base.receiptID()}}
 }
 
 // saveReceipt saves the receipt for a backup's files, of which the last came from the export with the ticket.
@@ -37,21 +37,21 @@ func (s *saver) saveReceipt(ctx context.Context, b *Backup, ticket string) error
 	if ticket == "" { // The node runs 0.7.0 or earlier.
 		return nil
 	}
-	save := receipt.Request{Action: receipt.Save, ID: b.receiptID(), Ticket: ticket}
-	return s.probe(receipt.With(ctx, &receipt.Exchange{Request: save}), b)
+	save := backupproto.ReceiptRequest{Action: backupproto.Save, ID: b.receiptID(), Ticket: ticket}
+	return s.probe(backupproto.With(ctx, &backupproto.Exchange{Request: save}), b)
 }
 
 // vouchFor saves a receipt for a checkpoint of 0.7.0, so that it resumes under the checks of that release.
 func (s *saver) vouchFor(ctx context.Context, b *Backup) {
 	proof := continuing(nil)
-	if s.probe(receipt.With(ctx, proof), b) == nil {
+	if s.probe(backupproto.With(ctx, proof), b) == nil {
 		_ = s.saveReceipt(ctx, b, proof.Ticket) // Without it, the backup starts again.
 	}
 }
 
 // checkBase returns client.ErrSince if no export can build on a backup's files.
 func (s *saver) checkBase(ctx context.Context, base *Backup) error {
-	return s.probe(receipt.With(ctx, continuing(base)), base)
+	return s.probe(backupproto.With(ctx, continuing(base)), base)
 }
 
 // explainRefusal returns the [Backup.Fallback] for a base that the cluster has refused.

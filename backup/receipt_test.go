@@ -14,14 +14,14 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/vocab/receipt"
+	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 	"github.com/thunderdb/thunderdb/server"
 )
 
 func ticketOf(t *testing.T, s *saver, b *Backup) string {
 	t.Helper()
 	proof := continuing(nil)
-	must(t, s.probe(receipt.With(t.Context(), proof), b))
+	must(t, s.probe(backupproto.With(t.Context(), proof), b))
 	return proof.Ticket
 }
 

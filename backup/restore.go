@@ -10,8 +10,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/progress"
-	"github.com/thunderdb/thunderdb/internal/tool/keylog"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 )
 
 // Content is what a backup has of the keys with a prefix.
@@ -176,7 +176,7 @@ func (b *Backup) send(
 // sentKeys relates the lines of an import to their keys. It is safe for concurrent use.
 type sentKeys struct {
 	mu  sync.Mutex // guards log
-	log keylog.Log
+	log ingest.KeyLog
 }
 
 func (s *sentKeys) add(r *record) {

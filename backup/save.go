@@ -16,7 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/vocab/receipt"
+	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 )
 
 // These are the steps that are reported as progress.
@@ -207,7 +207,7 @@ func (s *saver) exportChanges(ctx context.Context, base *Backup) (*Backup, error
 		b := s.newBackup(base)
 		finish := progress.Of(ctx).Start(stepChanges, 0, int64(b.Partitions))
 		proof := continuing(base)
-		err := s.export(receipt.With(ctx, proof), b, func(records io.Reader) error {
+		err := s.export(backupproto.With(ctx, proof), b, func(records io.Reader) error {
 			_, err := s.newWriter(b, records).write(ctx, math.MaxInt)
 			return err
 		})

@@ -21,13 +21,13 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 func startWithRedisClient(t *testing.T) (*client.Client, *redis.Client) {
 	t.Helper()
 	db, addr := startNodeWithRedis(t)
-	r := redistest.NewClient(&redis.Options{Addr: addr, MaxRetries: -1})
+	r := testenv.NewRedisClient(&redis.Options{Addr: addr, MaxRetries: -1})
 	t.Cleanup(func() { r.Close() })
 	return db, r
 }

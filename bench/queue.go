@@ -11,7 +11,7 @@ import (
 	"github.com/hibiken/asynq"
 	"github.com/spf13/pflag"
 
-	"github.com/thunderdb/thunderdb/internal/tool/launch"
+	"github.com/thunderdb/thunderdb/internal/demo/launch"
 )
 
 // queueCommand compares how fast asynq drains a backlog on three disk nodes and on Redis with fsync.

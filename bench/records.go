@@ -15,7 +15,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/thunderdb/thunderdb/internal/tool/launch"
+	"github.com/thunderdb/thunderdb/internal/demo/launch"
 	"github.com/thunderdb/thunderdb/kv"
 )
 

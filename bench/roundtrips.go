@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/valyala/fasthttp"
 
-	"github.com/thunderdb/thunderdb/internal/tool/launch"
-	"github.com/thunderdb/thunderdb/internal/tool/roundtrips"
+	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/testkit/roundtrips"
 )
 
 // tripLayout is the delays of a cluster, and the rows that are measured on it.

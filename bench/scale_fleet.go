@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	thunder "github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/tool/clusterstate"
+	"github.com/thunderdb/thunderdb/internal/demo/launch"
 )
 
 // fleet is a cluster in as few processes as the limit of open files allows.
@@ -80,7 +80,7 @@ func (f *fleet) hostOf(node int) *rpc.Client { return f.hosts[node%len(f.hosts)]
 // awaitOK waits until the first node reports all nodes as healthy members.
 func (f *fleet) awaitOK(ctx context.Context) error {
 	return f.nodes[0].await(ctx, func(s *thunder.Cluster) bool {
-		return clusterstate.OKOrSlow(s) && s.Settled && len(s.Members) == len(f.nodes)
+		return launch.OKOrSlow(s) && s.Settled && len(s.Members) == len(f.nodes)
 	})
 }
 

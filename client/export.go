@@ -12,8 +12,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/exportresume"
-	"github.com/thunderdb/thunderdb/internal/vocab/receipt"
+	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 )
 
 // RawKey returns the key, which may hold any bytes.
@@ -100,13 +99,13 @@ func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.H
 	r := &request{method: http.MethodGet, path: "/v1/export", query: query.Encode(), header: http.Header{}, stream: true}
 	r.header.Set(headerEndMarker, "true")
 	r.header.Set(headerErrorMarker, "true")
-	resume := exportresume.Of(ctx)
+	resume := backupproto.ResumeOf(ctx)
 	if resume.From != nil {
-		r.header.Set(exportresume.Header, resume.From.String())
+		r.header.Set(backupproto.ResumeHeader, resume.From.String())
 	}
-	proof := receipt.Of(ctx)
+	proof := backupproto.Of(ctx)
 	if proof.Request.Action != "" {
-		r.header.Set(receipt.Header, proof.Request.String())
+		r.header.Set(backupproto.ReceiptHeader, proof.Request.String())
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -114,8 +113,8 @@ func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.H
 	defer stall.Stop()
 	err := c.send(ctx, r, func(resp *http.Response) error {
 		stall.Stop()
-		resume.Supported = resp.Header.Get(exportresume.Header) == "true"
-		proof.Ticket = resp.Header.Get(receipt.Header)
+		resume.Supported = resp.Header.Get(backupproto.ResumeHeader) == "true"
+		proof.Ticket = resp.Header.Get(backupproto.ReceiptHeader)
 		body := bufio.NewReaderSize(watchedReader{resp.Body, stall, stallTimeout}, 64<<10)
 		records := &exportReader{body: body, marked: resp.Header.Get(headerEndMarker) != ""}
 		if err := use(resp.Header, records); err != nil || errors.Is(records.err, io.EOF) {

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/thunderdb/thunderdb/internal/base/charset"
-	"github.com/thunderdb/thunderdb/internal/base/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 // CSVLayout describes [CSV] input. With the zero value, the delimiter is detected from the

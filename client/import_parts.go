@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/internal/base/charset"
-	"github.com/thunderdb/thunderdb/internal/base/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 const (

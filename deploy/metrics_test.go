@@ -17,8 +17,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/thunderdb/thunderdb/backup"
-	"github.com/thunderdb/thunderdb/internal/base/certs"
-	"github.com/thunderdb/thunderdb/internal/base/logqueue"
+	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -68,13 +68,13 @@ var (
 
 // scrape returns what a node tells that has another beside it, and has had clients of all kinds.
 func scrape(t *testing.T) string {
-	dir := certs.Dir(t.TempDir())
+	dir := tlsconn.CertDir(t.TempDir())
 	if err := errors.Join(dir.MakeCA(), dir.MakeNode("node", nil)); err != nil {
 		t.Fatal(err)
 	}
 	files := dir.Files("node")
 	ofCommand := prometheus.NewRegistry() // thunderdb serve adds these metrics.
-	ofCommand.MustRegister(new(backup.Schedule).Metrics(), logqueue.Metrics())
+	ofCommand.MustRegister(new(backup.Schedule).Metrics(), logging.QueueMetrics())
 	var nodes []*server.Server
 	for _, name := range []string{"n1", "n2"} {
 		cfg := server.Config{Name: name, Listen: server.Listen{Redis: "127.0.0.1:0"}, Metrics: ofCommand}

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"os"
 
-	"github.com/thunderdb/thunderdb/internal/base/clientmem"
-	"github.com/thunderdb/thunderdb/internal/base/httpconn"
-	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
+	"github.com/thunderdb/thunderdb/internal/network/httpconn"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
 )
 
 // usualBody is the first step of memory for a body of unknown length.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
 )
 
 // A page on the web can have a browser send requests to nodes that only the browser's machine

@@ -13,14 +13,14 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/data/collection"
-	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/service/records"
-	"github.com/thunderdb/thunderdb/internal/vocab/exportresume"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
-	"github.com/thunderdb/thunderdb/internal/vocab/unreadable"
-	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/internal/store/unreadable"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -72,7 +72,7 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 		if err := s.applyResume(r, &req); err != nil {
 			return err
 		}
-		w.Header()[exportresume.Header] = valueTrue
+		w.Header()[backupproto.ResumeHeader] = valueTrue
 	}
 	w.Header()[headerBegan] = []string{began.UTC().Format(expiresFormat)}
 	if done, err := s.serveReceipt(w, r, session); done || err != nil {
@@ -111,16 +111,16 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 
 // applyResume makes a full export continue an earlier one, if the request asks for that.
 func (s *Server) applyResume(r *http.Request, req *node.ListRequest) error {
-	text := r.Header.Get(exportresume.Header)
+	text := r.Header.Get(backupproto.ResumeHeader)
 	if text == "" {
 		return nil
 	}
-	from, err := exportresume.Parse(text)
+	from, err := backupproto.ParseResumePoint(text)
 	if err != nil {
 		return invalid("%v", err)
 	}
 	if ring := s.node.Ring(); ring != nil && from.Partition >= ring.Partitions() {
-		return invalid("%s: partition %d does not exist", exportresume.Header, from.Partition)
+		return invalid("%s: partition %d does not exist", backupproto.ResumeHeader, from.Partition)
 	}
 	req.From = from.Partition
 	req.Previous = min(req.Previous, from.Began.UnixMilli())

@@ -5,19 +5,19 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/thunderdb/thunderdb/internal/engine/lineage"
+	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/service/lineage"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/internal/vocab/receipt"
 )
 
-// serveReceipt handles an export's [receipt.Header], and reports whether that completes the request.
+// serveReceipt handles an export's [backupproto.ReceiptHeader], and reports whether that completes the request.
 func (s *Server) serveReceipt(w http.ResponseWriter, r *http.Request, session *service.Session) (done bool, err error) {
-	text := r.Header.Get(receipt.Header)
+	text := r.Header.Get(backupproto.ReceiptHeader)
 	if text == "" {
 		return false, nil
 	}
-	req, err := receipt.Parse(text)
+	req, err := backupproto.ParseReceiptRequest(text)
 	if err != nil {
 		return false, invalid("%v", err)
 	}
@@ -34,11 +34,11 @@ func (s *Server) serveReceipt(w http.ResponseWriter, r *http.Request, session *s
 	defer cancel()
 	ticket, err := s.receipts.Serve(ctx, req)
 	if errors.Is(err, lineage.ErrTicket) {
-		return false, invalid("%s: %v", receipt.Header, err)
+		return false, invalid("%s: %v", backupproto.ReceiptHeader, err)
 	}
 	if err != nil {
 		return false, err
 	}
-	w.Header()[receipt.Header] = []string{ticket}
-	return req.Action == receipt.Save, nil
+	w.Header()[backupproto.ReceiptHeader] = []string{ticket}
+	return req.Action == backupproto.Save, nil
 }

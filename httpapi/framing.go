@@ -3,7 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 )
 
 // checkFraming refuses a request with two answers to where its body ends: a Content-Length beside

@@ -3,8 +3,8 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/thunderdb/thunderdb/internal/base/httpconn"
-	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/internal/network/httpconn"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
 )
 
 // maxImportRecord limits the body of POST /v1/imports, in bytes.

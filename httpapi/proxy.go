@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 )
 
 // This file undoes what reverse proxies do to requests and responses. See docs/reference/http.md#reverse-proxies.

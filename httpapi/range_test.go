@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/auth"
 )
 
 func TestRangeDeletionChecksParametersAndPermissions(t *testing.T) {

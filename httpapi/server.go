@@ -24,12 +24,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/thunderdb/thunderdb/console"
-	"github.com/thunderdb/thunderdb/internal/base/clientmem"
-	"github.com/thunderdb/thunderdb/internal/base/connlimit"
-	"github.com/thunderdb/thunderdb/internal/base/httpconn"
-	"github.com/thunderdb/thunderdb/internal/engine/lineage"
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
+	"github.com/thunderdb/thunderdb/internal/network/httpconn"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/service/lineage"
 )
 
 // Server answers clients. It is an http.Handler, and answers from the moment
@@ -57,7 +57,7 @@ type Server struct {
 	inFlight atomic.Int64
 	loads    atomic.Int64 // bulk loads under way, which inFlight leaves out
 	watches  atomic.Int64 // open watches, which it leaves out too
-	conns    connlimit.Conns
+	conns    socket.ConnLimit
 	memory   *clientmem.Memory
 
 	stopping   context.Context // done once the server drains

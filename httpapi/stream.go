@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 // streamBuffer is how much of a streamed response is gathered, in bytes.

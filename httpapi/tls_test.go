@@ -13,15 +13,14 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/certs"
-	"github.com/thunderdb/thunderdb/internal/base/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 	"github.com/thunderdb/thunderdb/node"
 )
 
 // byTLS returns the TLS of a node.
 func byTLS(t *testing.T) *tlsconn.TLS {
 	t.Helper()
-	d := certs.Dir(t.TempDir())
+	d := tlsconn.CertDir(t.TempDir())
 	if err := d.MakeCA(); err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,7 @@ package httpapi
 import (
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/base/overload"
+	"github.com/thunderdb/thunderdb/internal/limits/overload"
 )
 
 func TestUrgentRoutesSkipTheConnectionQueue(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/store/storekind"
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
-	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
 )
 
 // awaits waits until the node awaits exactly these nodes.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/gossipnet"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
 // DefaultPort is the gossip port of a seed that is given without one.
@@ -79,7 +79,7 @@ type Config struct {
 // networkSetting keeps the embedded field of Config unexported.
 //
 //nolint:unused // See that field.
-type networkSetting = gossipnet.Setting
+type networkSetting = socket.NetworkSetting
 
 // Timing is how fast things happen. The zero values are for a local network: a
 // killed node is seen to be down 2 to 4 s later in a pool of up to four, and at

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/thunderdb/thunderdb/internal/base/wire"
-	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
+	"github.com/thunderdb/thunderdb/internal/store/storekind"
 )
 
 // ErrTooLong is returned for facts that do not fit into a gossip message.

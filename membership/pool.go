@@ -14,9 +14,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 
-	"github.com/thunderdb/thunderdb/internal/base/gossipnet"
-	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/logging"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
 )
 
@@ -30,8 +30,8 @@ type Pool struct {
 	table   *table
 	claims  claims
 	answers answers
-	logged  logthrottle.Throttle
-	met     logthrottle.Throttle // what was said of strangers
+	logged  logging.Throttle
+	met     logging.Throttle // what was said of strangers
 
 	sightings sightings
 	awaited   *awaitedNodes
@@ -71,7 +71,7 @@ func New(cfg Config) (*Pool, error) {
 		return nil, err
 	}
 	if cfg.lookup == nil {
-		cfg.lookup = gossipnet.Of(&cfg).Lookup
+		cfg.lookup = socket.NetworkOf(&cfg).Lookup
 	}
 	if cfg.Keys == nil {
 		cfg.Keys = new(Keyring)

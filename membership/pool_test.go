@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"go.uber.org/goleak"
 
-	"github.com/thunderdb/thunderdb/internal/base/gossipnet"
-	"github.com/thunderdb/thunderdb/internal/base/simnet"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -65,9 +65,9 @@ func simulate(t *testing.T, test func(*testing.T, *lab)) {
 }
 
 // network returns the network of the machine that has an IP address.
-func (l *lab) network(ip string) gossipnet.Network {
+func (l *lab) network(ip string) socket.Network {
 	if l.sim == nil {
-		return gossipnet.System{}
+		return socket.SystemNetwork{}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -132,7 +132,7 @@ func (l *lab) start(t *testing.T, name string, edit func(*Config)) *testNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	gossipnet.Set(&cfg, l.network(ip))
+	socket.SetNetwork(&cfg, l.network(ip))
 	p, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -15,11 +15,10 @@ import (
 	"github.com/hashicorp/go-sockaddr"
 	"github.com/hashicorp/memberlist"
 
-	"github.com/thunderdb/thunderdb/internal/base/connlimit"
-	"github.com/thunderdb/thunderdb/internal/base/gossipnet"
-	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/logging"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
@@ -29,9 +28,9 @@ import (
 // binds every interface when it is given a name.
 type transport struct {
 	log       hclog.Logger
-	network   gossipnet.Network
+	network   socket.Network
 	tcp       net.Listener
-	udp       gossipnet.PacketConn
+	udp       socket.PacketConn
 	advertise netip.AddrPort
 	gate      gate
 	keys      *Keyring
@@ -39,8 +38,8 @@ type transport struct {
 	lose      func(addr string, packet bool) bool // nil, but in tests
 	inspector *inspector
 	contacts  contacts
-	callers   connlimit.Conns // the connections that others have opened
-	room      *budget.Budget  // for the messages of streams
+	callers   socket.ConnLimit // the connections that others have opened
+	room      *budget.Budget   // for the messages of streams
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
@@ -102,7 +101,7 @@ func listen(cfg *Config, log hclog.Logger, gate gate) (*transport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bad port %q", service)
 	}
-	network := gossipnet.Of(cfg)
+	network := socket.NetworkOf(cfg)
 	bound := netip.IPv4Unspecified()
 	if host != "" {
 		if bound, err = resolveOne(network, host); err != nil {
@@ -138,7 +137,7 @@ func listen(cfg *Config, log hclog.Logger, gate gate) (*transport, error) {
 }
 
 // advertised returns the address that others are told.
-func advertised(network gossipnet.Network, host string, bound netip.Addr) (netip.Addr, error) {
+func advertised(network socket.Network, host string, bound netip.Addr) (netip.Addr, error) {
 	if host != "" {
 		return resolveOne(network, host)
 	}
@@ -160,7 +159,7 @@ func advertised(network gossipnet.Network, host string, bound netip.Addr) (netip
 }
 
 // resolveOne returns the IP that host is or stands for, IPv4 before IPv6.
-func resolveOne(network gossipnet.Network, host string) (netip.Addr, error) {
+func resolveOne(network socket.Network, host string) (netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	ips, err := network.Lookup(ctx, host)
@@ -188,7 +187,7 @@ func (t *transport) start() {
 func (t *transport) accept() {
 	backoff := sleep.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 	failures := 0
-	var said logthrottle.Throttle
+	var said logging.Throttle
 	for {
 		conn, err := t.tcp.Accept()
 		if err != nil {

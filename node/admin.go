@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/identity"
 	"github.com/thunderdb/thunderdb/node/internal/recovery"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -77,7 +76,7 @@ func (n *Node) Handoff(cause error) func(context.Context, kv.Store) error {
 // Reset deletes a store's entries and cluster state, and gives it a new storage ID. Use it after
 // ErrRemoved: a removed ID never rejoins.
 func Reset(ctx context.Context, store kv.Store, name string, partitions int) error {
-	return identity.Reset(ctx, store, name, partitions)
+	return recovery.ResetStore(ctx, store, name, partitions)
 }
 
 // MaxReplicas is the largest number of replicas that a cluster may be given.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/listing"
+	"github.com/thunderdb/thunderdb/node/internal/keyspace"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -79,10 +79,10 @@ const (
 // List returns a page of the cluster's live keys. Its errors are ErrBadCursor, ErrSince, kv.ErrNoScan,
 // ErrNotReady, and peer.ErrUnavailable if too few replicas answer: it never omits keys silently.
 func (n *Node) List(ctx context.Context, req ListRequest) (Page, error) {
-	return pageOf(n.lister.List(ctx, listing.Request(req)))
+	return pageOf(n.lister.List(ctx, keyspace.ListRequest(req)))
 }
 
-func pageOf(p listing.Page, err error) (Page, error) {
+func pageOf(p keyspace.Page, err error) (Page, error) {
 	page := Page{Entries: slices.Grow([]Listed(nil), len(p.Entries)), Cursor: p.Cursor, Next: p.Next, Complete: p.Complete, Position: p.Position}
 	for _, e := range p.Entries {
 		page.Entries = append(page.Entries, Listed(e))

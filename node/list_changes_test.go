@@ -14,8 +14,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
-	"github.com/thunderdb/thunderdb/internal/vocab/changes/changestest"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/kv/pebblekv"
@@ -28,12 +28,12 @@ type indexedStore struct {
 	supplied *atomic.Int64
 }
 
-func (s indexedStore) ChangeIndex() changes.Index {
-	return countingIndex{changes.Of(s.Store), s.supplied}
+func (s indexedStore) ChangeIndex() derived.Index {
+	return countingIndex{derived.IndexOf(s.Store), s.supplied}
 }
 
 type countingIndex struct {
-	changes.Index
+	derived.Index
 	supplied *atomic.Int64
 }
 
@@ -153,7 +153,7 @@ func (c *changingCluster) compare(after string) {
 			c.t.Fatalf("after %s, %+v lists\n%v\nand the stores have\n%v", after, req, got, want)
 		}
 	}
-	wantListing(ListRequest{Since: changes.OnlyVolatile, Expiring: true}, func(e *kv.Entry) bool { return e.Live(now) && e.Expires != 0 })
+	wantListing(ListRequest{Since: derived.OnlyVolatile, Expiring: true}, func(e *kv.Entry) bool { return e.Live(now) && e.Expires != 0 })
 	for _, since := range c.times {
 		changed := func(e *kv.Entry) bool { return e.Version.Time >= kv.Reading(since) }
 		if since <= now {
@@ -238,7 +238,7 @@ func TestIndexedChangesEqualTheWalk(t *testing.T) {
 			if _, err := n.List(t.Context(), ListRequest{Limit: 1, Since: c.times[0]}); !errors.Is(err, ErrSince) {
 				t.Errorf("changes across a flush: %v", err)
 			}
-			c.listAll(ListRequest{Since: changes.OnlyVolatile, Expiring: true}, 0)
+			c.listAll(ListRequest{Since: derived.OnlyVolatile, Expiring: true}, 0)
 			c.times = nil
 			c.advance(30 * time.Minute)
 			c.await(func() bool { return len(c.walk()) == 0 })
@@ -261,8 +261,8 @@ func TestScanReadsUnchangedEntriesOnlyWithoutAnIndex(t *testing.T) {
 	c := newCluster(t, 0)
 	n := c.startOver("n1", struct {
 		*memorykv.Store
-		changestest.Index
-	}{memory, changestest.Index{Scanner: memory, Coverage: func() (uint64, bool) { return 0, coveredCalls.Add(-1) >= 0 }}})
+		fakes.Index
+	}{memory, fakes.Index{Scanner: memory, Coverage: func() (uint64, bool) { return 0, coveredCalls.Add(-1) >= 0 }}})
 	c.awaitRing(1)
 	const unchanged, changed = 1000, 100
 	since := c.mustDo(n, &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte("ttl"), Expires: n.Now().UnixMilli() + time.Hour.Milliseconds()}}).Entry.Version.Time
@@ -271,7 +271,7 @@ func TestScanReadsUnchangedEntriesOnlyWithoutAnIndex(t *testing.T) {
 			since = written.Entry.Version.Time
 		}
 	}
-	for want, req := range map[int]peer.ScanRequest{changed: {Since: since}, changed + 1: {Prefix: changes.VolatileHint(since), Ranges: kv.Ranges{{}}}} {
+	for want, req := range map[int]peer.ScanRequest{changed: {Since: since}, changed + 1: {Prefix: derived.VolatileHint(since), Ranges: kv.Ranges{{}}}} {
 		req.Ring = n.keeper.State().Version()
 		req.Read = req.Ring
 		req.Until = testPartitions

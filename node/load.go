@@ -6,7 +6,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/bulk"
-	"github.com/thunderdb/thunderdb/node/internal/seed"
 )
 
 // This file is the API for bulk loads and --data. Packages bulk and seed implement them.
@@ -87,7 +86,7 @@ type SeedResult struct {
 // members, and for any other node that is loading. After an error or failed records, another call
 // loads what is missing.
 func (n *Node) LoadOnce(ctx context.Context, file Seed) (SeedResult, error) {
-	result, err := n.seeder.LoadOnce(ctx, seed.File{
+	result, err := n.seeder.LoadOnce(ctx, bulk.SeedFile{
 		ID: file.ID, Modified: file.Modified, Report: func(f bulk.Failure) { file.Report(Failure(f)) },
 		Read: func(add func(bulk.Record) error) error {
 			return file.Read(func(r Record) error { return add(bulk.Record(r)) })

@@ -6,7 +6,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/identity"
+	"github.com/thunderdb/thunderdb/node/internal/recovery"
 )
 
 // This file is what package server needs to choose the name and the address that a node announces, and
@@ -14,7 +14,7 @@ import (
 
 // StoredName returns the name of the node that has used a store, or "" for a new store.
 func StoredName(ctx context.Context, meta kv.Metadata) (string, error) {
-	return identity.Name(ctx, meta)
+	return recovery.SavedName(ctx, meta)
 }
 
 // Contact reports whether another node has confirmed that it reaches this node's peer address, and

@@ -10,16 +10,15 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/filelimit"
-	"github.com/thunderdb/thunderdb/internal/base/sizegate"
-	"github.com/thunderdb/thunderdb/internal/base/socket"
+	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/evict"
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/skew"
+	"github.com/thunderdb/thunderdb/internal/store/storekind"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/internal/vocab/skew"
-	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/clock"
@@ -28,21 +27,12 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/bulk"
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
-	"github.com/thunderdb/thunderdb/node/internal/eviction"
-	"github.com/thunderdb/thunderdb/node/internal/flush"
-	"github.com/thunderdb/thunderdb/node/internal/healing"
-	"github.com/thunderdb/thunderdb/node/internal/identity"
-	"github.com/thunderdb/thunderdb/node/internal/keycount"
-	"github.com/thunderdb/thunderdb/node/internal/legacy"
-	"github.com/thunderdb/thunderdb/node/internal/links"
-	"github.com/thunderdb/thunderdb/node/internal/listing"
+	"github.com/thunderdb/thunderdb/node/internal/keyspace"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/monitor"
 	"github.com/thunderdb/thunderdb/node/internal/recovery"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
-	"github.com/thunderdb/thunderdb/node/internal/seed"
 	"github.com/thunderdb/thunderdb/node/internal/space"
-	"github.com/thunderdb/thunderdb/node/internal/upgrade"
 	"github.com/thunderdb/thunderdb/node/internal/witness"
 	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -58,15 +48,15 @@ var (
 	// ErrFilling is returned by Ready while the node is receiving its replicas. It already runs operations.
 	ErrFilling = monitor.ErrFilling
 	// ErrBadCursor is returned for a listing cursor that no node has issued.
-	ErrBadCursor = listing.ErrBadCursor
+	ErrBadCursor = keyspace.ErrBadCursor
 	// ErrSince is returned for a listing of changes since a future time, or one whose deletions may be lost.
-	ErrSince = listing.ErrSince
+	ErrSince = keyspace.ErrSince
 	// ErrCounting is returned by Count while members are still scanning their stores, as after a restart.
-	ErrCounting = keycount.ErrCounting
+	ErrCounting = keyspace.ErrCounting
 	// ErrBadNeed is returned for an operation that needs more replicas than its key has. Nothing was applied.
 	ErrBadNeed = kv.ErrBadNeed
 	// ErrForeignStore is returned by New for a store that another node has used.
-	ErrForeignStore = identity.ErrForeignStore
+	ErrForeignStore = recovery.ErrForeignStore
 )
 
 // Config configures a node. A zero duration or count selects the default.
@@ -165,7 +155,7 @@ type Node struct {
 	pool   topology.Pool
 	peers  *peer.Directory
 	keeper *topology.Keeper
-	levels *upgrade.Negotiator
+	levels *member.Negotiator
 	hlc    *kv.Clock
 	clock  *clock.Clock
 
@@ -176,7 +166,7 @@ type Node struct {
 	replica   *replica.Replica
 	upkeep    *maintenance.Maintenance
 	retention *retention.Policy
-	eviction  eviction.Controller
+	eviction  space.Evictor
 	space     *space.Tracker
 	observers storeObserver
 
@@ -192,18 +182,18 @@ type Node struct {
 	notifier    NotificationLayer          // nil without AttachNotifications
 
 	// Everything else; see the package comment.
-	lister   listing.Lister
-	counter  keycount.Counter
-	flusher  flush.Flusher
+	lister   keyspace.Lister
+	counter  keyspace.Counter
+	flusher  keyspace.Flusher
 	loader   *bulk.Loader
-	seeds    seed.Log
-	seeder   seed.Seeder
-	legacy   legacy.Mover
+	seeds    bulk.SeedLog
+	seeder   bulk.Seeder
+	legacy   keyspace.LegacyMover
 	recovery recovery.Manager
-	healer   healing.Healer
+	healer   recovery.Healer
 	admin    *admin.Admin
 	monitor  monitor.Monitor
-	links    *links.Checker
+	links    *monitor.LinkChecker
 
 	background sync.WaitGroup // goroutines that outlive their request
 	calling    sync.WaitGroup // the connections to other nodes, which hangUp closes
@@ -229,7 +219,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	if err != nil {
 		return nil, err
 	}
-	if n.id, err = identity.Open(ctx, meta, cfg.Name); err != nil {
+	if n.id, err = recovery.OpenIdentity(ctx, meta, cfg.Name); err != nil {
 		return nil, err
 	}
 	if n.clock, err = clock.New(ctx, cfg.Name, n.hlc, meta); err != nil {
@@ -241,7 +231,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 		n.witness = recovery.NewWitness(witness.Config{Storage: n.id, Meta: meta, Logger: logger}, &n.self, store, mayPersist)
 	}
 	n.ownCopy.Distrust()
-	distances := distance.NewTable(filelimit.Current())
+	distances := distance.NewTable(process.FileLimit())
 	n.peers = peer.NewDirectory(peer.ClientConfig{
 		Self: n.identity(), Clock: n.hlc, Logger: logger.Named("peer"), Dial: cfg.Dial,
 		FrameBytes: n.memory.FrameBytes(), QueueBytes: n.memory.QueueBytes(), Removed: n.self.Removed,
@@ -258,8 +248,8 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 		Name: cfg.Name, ID: n.id, Started: time.Now(), Timeout: cfg.Timeout,
 		Keeper: n.keeper, Pool: pool, Peers: n.peers, Distances: distances, Logger: logger, Background: &n.background,
 	}
-	negotiation := upgrade.Config{Pool: pool, State: n.keeper.State, Convert: n.legacy.MoveAll, Hold: cfg.HoldFeatureLevel, Logger: logger}
-	n.levels, err = identity.NewNegotiator(ctx, meta, negotiation)
+	negotiation := member.NegotiatorConfig{Pool: pool, State: n.keeper.State, Convert: n.legacy.MoveAll, Hold: cfg.HoldFeatureLevel, Logger: logger}
+	n.levels, err = recovery.NewNegotiator(ctx, meta, negotiation)
 	if err != nil {
 		return nil, err
 	}
@@ -295,7 +285,7 @@ func (n *Node) openReplica(ctx context.Context, meta kv.Metadata, fixedGrace boo
 	}); err != nil {
 		return err
 	}
-	if index := changes.Of(n.store); index != nil {
+	if index := derived.IndexOf(n.store); index != nil {
 		index.SetReach(cfg.TombstoneGrace) // Listings of changes reach no further.
 	}
 	counter, _ := n.store.(kv.Counter)
@@ -327,20 +317,20 @@ func (n *Node) openReplica(ctx context.Context, meta kv.Metadata, fixedGrace boo
 func (n *Node) assemble() {
 	self, cfg, path := &n.self, &n.cfg, requests{n}
 	n.transport = coordinator.NewTransport(self, n.replica, n.stall)
-	n.eviction = eviction.Controller{Self: self, Cache: evict.CacheOf(n.store), Replica: n.replica, Send: n.transport.Call}
-	n.lister = listing.Lister{
+	n.eviction = space.Evictor{Self: self, Cache: evict.CacheOf(n.store), Replica: n.replica, Send: n.transport.Call}
+	n.lister = keyspace.Lister{
 		Self: self, Reader: path, Replica: n.replica, Store: n.store, Retention: n.retention,
 		Memory: n.memory.Coordinator, Now: n.clock.Now, MaxGrace: cfg.TombstoneGrace, AwaitUpgrade: n.legacy.Await,
 	}
-	n.legacy = legacy.Mover{Self: self, List: n.lister.RawKeys, Do: path.doRaw}
+	n.legacy = keyspace.LegacyMover{Self: self, List: n.lister.RawKeys, Do: path.doRaw}
 	n.counter.Self, n.counter.Question, n.counter.Serve = self, replica.CountQuestion, n.replica.Count
-	n.flusher = flush.Flusher{Self: self, Replica: n.replica, Now: n.clock.Now}
+	n.flusher = keyspace.Flusher{Self: self, Replica: n.replica, Now: n.clock.Now}
 	n.loader = bulk.NewLoader(self, path, n.store, cfg.Memory.Size()/16)
-	n.seeder = seed.Seeder{
+	n.seeder = bulk.Seeder{
 		Self: self, Log: &n.seeds, Keyspace: path, Loader: n.loader, Retention: n.retention,
 		HLC: n.hlc, Now: n.Now, Stalled: n.stall.Stalled, MaxGrace: cfg.TombstoneGrace,
 	}
-	n.links = links.New(links.Config{
+	n.links = monitor.NewLinkChecker(monitor.LinkConfig{
 		Pool: n.pool, Logger: n.logger.Named("network"), ExpectsMove: n.expectsMove,
 		Client: peer.ClientConfig{Self: n.identity(), Clock: n.hlc, Dial: cfg.Dial},
 	})
@@ -367,10 +357,10 @@ func (n *Node) assemble() {
 	n.coordinator = coordinator.New(coordinatorCfg, coordinator.Parts{
 		Self: self, HLC: n.hlc, Clock: n.clock, Store: n.store, Stall: n.stall, Replica: n.replica, OwnCopy: &n.ownCopy,
 		Transport: n.transport, Upkeep: n.upkeep, Retention: n.retention, Eviction: &n.eviction, Space: n.space,
-		LargeValues: sizegate.New(cfg.Memory.Size() / largeValueShare), ReadRepairs: &n.monitor.ReadRepairs,
+		LargeValues: budget.NewGate(cfg.Memory.Size() / largeValueShare), ReadRepairs: &n.monitor.ReadRepairs,
 	})
 	n.admin = admin.New(self, &n.monitor, &n.recovery, cfg.IgnoreSpace)
-	n.healer = healing.Healer{
+	n.healer = recovery.Healer{
 		Self: self, Control: damage.Of(n.store), Replica: n.replica, Upkeep: n.upkeep, MissedWrites: n.ownCopy.Distrust,
 	}
 	n.recovery.Replica = n.replica

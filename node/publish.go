@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -23,7 +22,7 @@ const publishTimeout = 2 * time.Second
 // A message is sent once. Whoever subscribes at a node that is not reached, or does not take it in
 // time, does not get it, and is not counted.
 func (n *Node) Publish(ctx context.Context, messages []kv.Op) []int {
-	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(publishTimeout)+transfer.Time(coordinator.BytesOf(messages)))
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(publishTimeout)+timelimit.ForTransfer(coordinator.BytesOf(messages)))
 	defer cancel()
 	others := n.peers.Clients()
 	calls := make([]peer.Call, 1+len(others))

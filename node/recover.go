@@ -3,12 +3,12 @@ package node
 import (
 	"context"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// announceRecovery writes [changes.BackdatedKey] if a member has recovered since its last write. That member refuses
+// announceRecovery writes [derived.BackdatedKey] if a member has recovered since its last write. That member refuses
 // incremental exports itself, but its disk may be replaced before the next backup.
 func (n *Node) announceRecovery(ctx context.Context) error {
 	cluster, _ := n.retention.Cluster(ctx) // Without a quorum, nothing was recovered.
@@ -19,5 +19,5 @@ func (n *Node) announceRecovery(ctx context.Context) error {
 	if err != nil || announced > cluster.Recovered+kv.MaxAhead.Milliseconds() {
 		return err
 	}
-	return n.Do(ctx, &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: changes.BackdatedKey()}}, nil).Err
+	return n.Do(ctx, &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: derived.BackdatedKey()}}, nil).Err
 }

@@ -9,8 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/pebblekv"
 	"github.com/thunderdb/thunderdb/node/maintenance"
@@ -22,7 +21,7 @@ const crowdedKeys = 8000
 // visitCountingDisk is a disk store that counts the entries that are scanned, and those that its index lists.
 type visitCountingDisk struct {
 	*pebblekv.Store
-	changes.Index
+	derived.Index
 	scanned, listed *atomic.Int64
 }
 
@@ -33,7 +32,7 @@ func countVisits(count *atomic.Int64, visit func(*kv.Entry) bool) func(*kv.Entry
 	}
 }
 
-func (d *visitCountingDisk) ChangeIndex() changes.Index {
+func (d *visitCountingDisk) ChangeIndex() derived.Index {
 	if d.Index == nil {
 		return nil
 	}
@@ -71,7 +70,7 @@ func newCrowdedCluster(t *testing.T, age time.Duration) *crowdedCluster {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = store.Close() })
-		c.disks = append(c.disks, &visitCountingDisk{Store: store, Index: changes.Of(store), scanned: &c.scanned, listed: &c.listed})
+		c.disks = append(c.disks, &visitCountingDisk{Store: store, Index: derived.IndexOf(store), scanned: &c.scanned, listed: &c.listed})
 	}
 	t.Cleanup(c.stopAll) // before the stores close
 	c.startAll()
@@ -212,7 +211,7 @@ func TestCollectionUnderWritesWalksNothing(t *testing.T) {
 			}
 		}
 		return !slices.ContainsFunc(c.disks, func(disk *visitCountingDisk) bool {
-			held, _ := summary.Of(disk).Summary(0)
+			held, _ := derived.SummariesOf(disk).Summary(0)
 			return held.Entries != crowdedKeys-200
 		})
 	})

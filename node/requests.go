@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -24,10 +24,10 @@ func (r requests) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
 	return results
 }
 
-// HasExecutor implements [listing.Reader].
+// HasExecutor implements [keyspace.Reader].
 func (r requests) HasExecutor() bool { return r.n.layer != nil }
 
-// ReadClaimed implements [listing.Reader].
+// ReadClaimed implements [keyspace.Reader].
 func (r requests) ReadClaimed(ctx context.Context, keys ...[]byte) []kv.Result {
 	ops, results, all := make([]kv.Op, len(keys)), make([]kv.Result, len(keys)), make([]int, len(keys))
 	for i, key := range keys {
@@ -37,7 +37,7 @@ func (r requests) ReadClaimed(ctx context.Context, keys ...[]byte) []kv.Result {
 	return results
 }
 
-// DoStored implements [seed.Keyspace].
+// DoStored implements [bulk.Keyspace].
 func (r requests) DoStored(ctx context.Context, ops []kv.Op) []kv.Result {
 	return Substrate(r).DoAll(ctx, ops)
 }

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
@@ -61,7 +61,7 @@ func (d *dispatch) resolve(ctx context.Context, sent []int) {
 	if len(r.open) == 0 {
 		return
 	}
-	ctx, cancel := transfer.WithTimeout(ctx, resolveTimeout, d.n.transport.LastTransferOfAny) // a barrier rewrites the value
+	ctx, cancel := timelimit.WithProgress(ctx, resolveTimeout, d.n.transport.LastTransferOfAny) // a barrier rewrites the value
 	defer cancel()
 	if unanswered { // if a majority has the write, the key needs no new version
 		r.inquire(ctx, glanceTimeout)

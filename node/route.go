@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	requestwork "github.com/thunderdb/thunderdb/internal/base/work"
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	requestwork "github.com/thunderdb/thunderdb/internal/limits/work"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/internal/retention"

@@ -3,29 +3,29 @@ package node
 import (
 	"context"
 
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/node/internal/census"
-	"github.com/thunderdb/thunderdb/node/internal/keycount"
+	"github.com/thunderdb/thunderdb/node/internal/keyspace"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 )
 
 // slotCountUser is an optional interface of a TransactionLayer, for the server's cluster ports.
 type slotCountUser interface {
 	// CountSlotsWith is called by Attach; see slotCounter.count.
-	CountSlotsWith(count func(context.Context, hashslot.Range) (KeyCount, error))
+	CountSlotsWith(count func(context.Context, keyhash.SlotRange) (KeyCount, error))
 }
 
 // slotCounter counts the keys in Redis Cluster's hash slots.
-type slotCounter struct{ cluster keycount.SlotCounter }
+type slotCounter struct{ cluster keyspace.SlotCounter }
 
 func newSlotCounter(n *Node) *slotCounter {
 	call := member.CallOf[census.SlotRequest, census.SlotCounts](census.SlotQuestion, n.replica.Answers()[census.SlotQuestion])
-	return &slotCounter{keycount.SlotCounter{Self: &n.self, Claims: requests{n}, Call: call}}
+	return &slotCounter{keyspace.SlotCounter{Self: &n.self, Claims: requests{n}, Call: call}}
 }
 
 // count returns the exact number of keys of database 0 in a range. It is meant for small databases. It fails while
 // replicas differ or too many run 0.6.0 or earlier, in which case List still works.
-func (c *slotCounter) count(ctx context.Context, slots hashslot.Range) (KeyCount, error) {
+func (c *slotCounter) count(ctx context.Context, slots keyhash.SlotRange) (KeyCount, error) {
 	size, err := c.cluster.Count(ctx, slots)
 	return KeyCount(size), err
 }

@@ -4,15 +4,15 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
+	"github.com/thunderdb/thunderdb/internal/store/storekind"
 	"github.com/thunderdb/thunderdb/node/health"
-	"github.com/thunderdb/thunderdb/node/internal/durability"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
 // storeOf returns a node's kind of store. If gossip leaves that open, the ring or the node's report may settle it.
 func storeOf(v *health.View, name string) storekind.Kind {
-	kind := durability.StoreOf(v.Pool, name)
+	kind := ringrules.StoreOf(v.Pool, name)
 	if kind != storekind.Persistent && kind != storekind.Unknown {
 		return kind
 	}
@@ -29,6 +29,6 @@ func storeOf(v *health.View, name string) storekind.Kind {
 // logMixedStores logs the warnings about stores that do not go together, until ctx is cancelled.
 func (n *Node) logMixedStores(ctx context.Context) error {
 	newest := func() *ring.Ring { return cmp.Or(n.NextRing(), n.Ring()) }
-	durability.Log(ctx, newest, n.pool.View, n.logger)
+	ringrules.LogMixedStores(ctx, newest, n.pool.View, n.logger)
 	return nil
 }

@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
+	"github.com/thunderdb/thunderdb/internal/store/storekind"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/topology"

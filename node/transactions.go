@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/listing"
+	"github.com/thunderdb/thunderdb/node/internal/keyspace"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -75,7 +75,7 @@ func (s Substrate) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
 
 // List is [Node.List] that leaves claims in place. It also lists internal keys, as database 16.
 func (s Substrate) List(ctx context.Context, req ListRequest) (Page, error) {
-	return pageOf(s.n.lister.Stored(ctx, listing.Request(req), true))
+	return pageOf(s.n.lister.Stored(ctx, keyspace.ListRequest(req), true))
 }
 
 // Peek returns what this node's own store holds for a key. It does not count as an access for eviction.

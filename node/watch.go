@@ -6,9 +6,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/replica"
 )
@@ -88,7 +88,7 @@ func (s WatchSubstrate) Evicts() bool { return s.eviction.Cache != nil }
 
 // LastBackdated returns about when a load last kept old versions or a recovery ended, in Unix milliseconds, or 0.
 func (s WatchSubstrate) LastBackdated(ctx context.Context) (int64, error) {
-	reply := s.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: changes.BackdatedKey()}}, nil)
+	reply := s.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: derived.BackdatedKey()}}, nil)
 	if errors.Is(reply.Err, kv.ErrNotFound) {
 		return 0, nil
 	}

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/overload"
-	"github.com/thunderdb/thunderdb/internal/base/socket"
+	"github.com/thunderdb/thunderdb/internal/limits/overload"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 	"github.com/thunderdb/thunderdb/internal/service"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/engine/command"
-	"github.com/thunderdb/thunderdb/internal/engine/roster"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/redis/roster"
 )
 
 // What clients say of themselves, and may know of each other.

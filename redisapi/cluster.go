@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 )
 
 // This file has the commands of Redis Cluster.
@@ -98,7 +98,7 @@ func clusterInfo(c *conn, _ [][]byte) error {
 	for _, shard := range t.shards {
 		servers += len(shard.Replicas)
 	}
-	state, assigned := "ok", hashslot.Count
+	state, assigned := "ok", keyhash.Slots
 	if masters == 0 {
 		state, assigned = "fail", 0
 	}
@@ -120,6 +120,6 @@ func clusterMyID(c *conn, _ [][]byte) error {
 }
 
 func clusterKeySlot(c *conn, args [][]byte) error {
-	c.out.Int(int64(hashslot.Of(string(args[2]))))
+	c.out.Int(int64(keyhash.Slot(string(args[2]))))
 	return nil
 }

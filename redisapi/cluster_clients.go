@@ -8,10 +8,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
-	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
-	"github.com/thunderdb/thunderdb/internal/engine/shardmap"
-	"github.com/thunderdb/thunderdb/internal/engine/slots"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 )
 
 // This file is for Config.Cluster on a node without cluster ports, where all clients share the Redis port.
@@ -23,28 +21,28 @@ import (
 func (s *Server) sharesPort() bool { return s.cfg.Cluster && s.shardMap == nil }
 
 // newSlots returns nil unless the port is shared.
-func (s *Server) newSlots() *slots.Directory {
+func (s *Server) newSlots() *discovery.SlotDirectory {
 	if !s.sharesPort() {
 		return nil
 	}
-	return slots.New(slots.Config{View: s.clusterView, Peers: s.service.Roster, Connected: s.connectedApplications})
+	return discovery.NewSlotDirectory(discovery.SlotConfig{View: s.clusterView, Peers: s.service.Roster, Connected: s.connectedApplications})
 }
 
 // clusterView is empty until the node serves. A lookup starts the heartbeats, by which a node that still
 // waits for its ring would count as isolated, and close its first connections.
-func (s *Server) clusterView(ctx context.Context) sentinel.View {
+func (s *Server) clusterView(ctx context.Context) discovery.View {
 	if s.loading() != nil {
-		return sentinel.View{}
+		return discovery.View{}
 	}
 	return s.service.Sentinel.Lookup(ctx)
 }
 
-func sharedTopology(m slots.Map) topology {
-	t := topology{myID: serverID(m.Self, shardmap.Main)}
+func sharedTopology(m discovery.SlotMap) topology {
+	t := topology{myID: serverID(m.Self, discovery.MainPort)}
 	for _, master := range m.Masters {
-		t.shards = append(t.shards, shardmap.Shard{
-			Slots:  hashslot.RangeOf(master.First, len(m.Masters)),
-			Master: shardmap.Endpoint{Node: master.Name, Addr: master.Addr, Serving: true},
+		t.shards = append(t.shards, discovery.Shard{
+			Slots:  keyhash.SlotRangeOf(master.First, len(m.Masters)),
+			Master: discovery.Endpoint{Node: master.Name, Addr: master.Addr, Serving: true},
 		})
 	}
 	return t

@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
-	"github.com/thunderdb/thunderdb/internal/engine/command"
-	"github.com/thunderdb/thunderdb/internal/engine/roster"
-	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
-	"github.com/thunderdb/thunderdb/internal/engine/shardmap"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
+	"github.com/thunderdb/thunderdb/internal/redis/roster"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 )
 
 // Each cluster port acts as one server of a Redis Cluster; see package shardmap.
@@ -25,25 +24,25 @@ const (
 func (p port) isCluster() bool { return p == clusterPort || p == standbyPort }
 
 // inShard returns the name of a cluster port in a map.
-func (p port) inShard() shardmap.Port {
+func (p port) inShard() discovery.Port {
 	if p == standbyPort {
-		return shardmap.Standby
+		return discovery.StandbyPort
 	}
-	return shardmap.Main
+	return discovery.MainPort
 }
 
 // newShardMap returns nil unless the node has cluster ports.
-func (s *Server) newShardMap() *shardmap.Tracker {
+func (s *Server) newShardMap() *discovery.ShardTracker {
 	if !s.sentinel.HasClusterPorts() {
 		return nil
 	}
-	view := func() sentinel.ClusterView {
+	view := func() discovery.ClusterView {
 		if s.loading() != nil { // Heartbeats must not start yet; see clusterView.
-			return sentinel.ClusterView{}
+			return discovery.ClusterView{}
 		}
 		return s.sentinel.ClusterView()
 	}
-	return shardmap.New(shardmap.Config{View: view, Report: s.sentinel.ReportCluster})
+	return discovery.NewShardTracker(discovery.ShardConfig{View: view, Report: s.sentinel.ReportCluster})
 }
 
 // shardView limits a connection's listings, counts and events to the shard of its cluster port.
@@ -53,7 +52,7 @@ type shardView struct {
 }
 
 // awaitMap returns a map that has shards, or an error reply.
-func (v *shardView) awaitMap() (*shardmap.Map, error) {
+func (v *shardView) awaitMap() (*discovery.ShardMap, error) {
 	if err := v.c.s.loading(); err != nil {
 		return nil, err
 	}
@@ -66,25 +65,25 @@ func (v *shardView) awaitMap() (*shardmap.Map, error) {
 
 // lastSlots returns the last known slots of the connection's port. They are zero before the first map, and on
 // other ports. Any goroutine may call it.
-func (v *shardView) lastSlots() hashslot.Range {
+func (v *shardView) lastSlots() keyhash.SlotRange {
 	if !v.c.port.isCluster() {
-		return hashslot.Range{}
+		return keyhash.SlotRange{}
 	}
 	return v.c.s.shardMap.Current().Slots[v.c.port.inShard()]
 }
 
 // agreedSlots returns the slots of a cluster port, for a command that clients send to all masters. It returns
 // an error reply if the masters' answers might leave out some slots.
-func (v *shardView) agreedSlots() (hashslot.Range, error) {
+func (v *shardView) agreedSlots() (keyhash.SlotRange, error) {
 	m, err := v.awaitMap()
 	switch {
 	case err != nil:
-		return hashslot.Range{}, err
+		return keyhash.SlotRange{}, err
 	case !m.Agreed():
-		return hashslot.Range{}, errMapsDiffer
+		return keyhash.SlotRange{}, errMapsDiffer
 	case m.Resharded.After(v.c.about.since) && m.Resharded.After(v.informed):
 		v.informed = time.Now()
-		return hashslot.Range{}, errResharded
+		return keyhash.SlotRange{}, errResharded
 	}
 	return m.Slots[v.c.port.inShard()], nil
 }
@@ -99,9 +98,9 @@ func (v *shardView) scope() (command.Scope, error) {
 }
 
 // master returns the master of the connection's port, and false if that is not a replica.
-func (v *shardView) master() (master shardmap.Endpoint, isReplica bool) {
+func (v *shardView) master() (master discovery.Endpoint, isReplica bool) {
 	if !v.c.port.isCluster() {
-		return shardmap.Endpoint{}, false
+		return discovery.Endpoint{}, false
 	}
 	return v.c.s.shardMap.Current().MasterOf(v.c.port.inShard())
 }
@@ -156,7 +155,7 @@ func (v *shardView) flush() error {
 }
 
 // replicaInfo is INFO replication on a cluster port that is a replica.
-func replicaInfo(master shardmap.Endpoint) []string {
+func replicaInfo(master discovery.Endpoint) []string {
 	host, port := endpoint(master.Addr)
 	return []string{"role:slave", "master_host:" + host, fmt.Sprint("master_port:", port), "master_link_status:up", "connected_slaves:0"}
 }

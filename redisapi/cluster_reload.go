@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 )
 
 // go-redis keeps dialing a failed master until it is redirected, or its map is a minute old. So after a
@@ -103,7 +103,7 @@ func (sr *slotRouter) promptOnSharedPort(r *row, slot int) error {
 
 func firstSlot(r *row, args [][]byte) (slot int, hasKey bool) {
 	for key := range r.Keys.Of(args) {
-		return hashslot.Of(string(key)), true
+		return keyhash.Slot(string(key)), true
 	}
 	return 0, false
 }

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
-	"github.com/thunderdb/thunderdb/internal/engine/shardmap"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 )
 
 const (
@@ -30,7 +30,7 @@ type keySlot struct {
 }
 
 func (k *keySlot) addKey(key []byte) {
-	slot := hashslot.Of(string(key))
+	slot := keyhash.Slot(string(key))
 	k.crossed = k.crossed || k.hasKey && slot != k.slot
 	k.slot = slot
 	k.hasKey = true
@@ -86,7 +86,7 @@ type redirectLoop struct{ slot, repeats int }
 
 // redirectTarget returns the address for MOVED, which is normally the master's. phpredis never reconnects to a master
 // that has failed, and keeps asking another instead. It recovers when it is sent to a replica.
-func (sr *slotRouter) redirectTarget(shard *shardmap.Shard, slot int) string {
+func (sr *slotRouter) redirectTarget(shard *discovery.Shard, slot int) string {
 	loop := &sr.loop
 	if loop.slot != slot {
 		*loop = redirectLoop{slot: slot}
@@ -103,7 +103,7 @@ func (sr *slotRouter) redirectTarget(shard *shardmap.Shard, slot int) string {
 }
 
 // serves reports whether the connection's port is the right one for a command on a shard.
-func (sr *slotRouter) serves(m *shardmap.Map, shard *shardmap.Shard, r *row) bool {
+func (sr *slotRouter) serves(m *discovery.ShardMap, shard *discovery.Shard, r *row) bool {
 	if shard.Slots != m.Slots[sr.c.port.inShard()] {
 		return false
 	}

@@ -6,27 +6,27 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/engine/shardmap"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 )
 
 // topology is a slot map as CLUSTER SLOTS, SHARDS and NODES describe it.
 type topology struct {
 	myID   string
-	shards []shardmap.Shard
+	shards []discovery.Shard
 }
 
 // serverID returns the ID that a port of a node has in a topology.
-func serverID(node string, p shardmap.Port) string {
-	if p == shardmap.Standby {
+func serverID(node string, p discovery.Port) string {
+	if p == discovery.StandbyPort {
 		return runID(node + " standby")
 	}
 	return runID(node)
 }
 
 // serversOf returns a shard's master, and then its replicas.
-func serversOf(shard *shardmap.Shard) []shardmap.Endpoint {
-	return slices.Concat([]shardmap.Endpoint{shard.Master}, shard.Replicas)
+func serversOf(shard *discovery.Shard) []discovery.Endpoint {
+	return slices.Concat([]discovery.Endpoint{shard.Master}, shard.Replicas)
 }
 
 func endpoint(addr string) (host string, port int) {
@@ -63,7 +63,7 @@ func clusterShards(c *conn, t topology) {
 	}
 }
 
-func describeServer(server shardmap.Endpoint, role string) resp.Value {
+func describeServer(server discovery.Endpoint, role string) resp.Value {
 	host, port := endpoint(server.Addr)
 	health := "online"
 	if !server.Serving {
@@ -84,7 +84,7 @@ func describeServer(server shardmap.Endpoint, role string) resp.Value {
 func clusterNodes(c *conn, t topology) {
 	var text strings.Builder
 	listsSelf := false
-	addLine := func(server shardmap.Endpoint, flags, masterID, slots string) {
+	addLine := func(server discovery.Endpoint, flags, masterID, slots string) {
 		id := serverID(server.Node, server.Port)
 		if id == t.myID {
 			flags = "myself," + flags

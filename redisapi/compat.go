@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	keywatch "github.com/thunderdb/thunderdb/internal/engine/watch"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
-	"github.com/thunderdb/thunderdb/internal/vocab/skew"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/internal/store/skew"
+	keywatch "github.com/thunderdb/thunderdb/internal/watch"
 )
 
 // execUnbundled runs a transaction as release 5c5d0bd does, while the cluster still has such members.

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/base/glob"
-	"github.com/thunderdb/thunderdb/internal/engine/command"
-	"github.com/thunderdb/thunderdb/internal/engine/notify"
-	"github.com/thunderdb/thunderdb/internal/engine/top"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/internal/top"
+	"github.com/thunderdb/thunderdb/internal/watch/notify"
 	"github.com/thunderdb/thunderdb/node"
 )
 

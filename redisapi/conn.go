@@ -8,12 +8,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/httpconn"
-	"github.com/thunderdb/thunderdb/internal/engine/keyscan"
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/network/httpconn"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/keyscan"
 	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 )
 
 // conn is a client's connection, served by one goroutine.
@@ -40,7 +40,7 @@ type conn struct {
 	tx        transaction
 	subs      subscriptions
 	tracking  keyTracking
-	discovery discovery
+	discovery sentinelState
 	scanned   keyscan.Place // It is the end of the last page of SCAN.
 
 	repliesOff, skipReply bool         // set by CLIENT REPLY

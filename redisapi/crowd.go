@@ -22,7 +22,7 @@ func (c *conn) inUse() bool {
 	return c.grant != nil && (since == 0 || time.Since(time.Unix(0, since)) < idleAfter)
 }
 
-// WaitsSince implements connlimit.Client.
+// WaitsSince implements socket.Client.
 func (c *conn) WaitsSince() (rank int64, waits bool) {
 	if rank, waits = c.Conn.WaitsSince(); c.inUse() {
 		c.mu.Lock()
@@ -32,7 +32,7 @@ func (c *conn) WaitsSince() (rank int64, waits bool) {
 	return rank, waits
 }
 
-// Evict implements connlimit.Evictable. A blocked command that is being served still gets its reply.
+// Evict implements socket.Evictable. A blocked command that is being served still gets its reply.
 func (c *conn) Evict() {
 	if !c.inUse() {
 		c.Cut()

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/socket"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
 // Each request to the node gets the full timeout, however long its command waited behind earlier

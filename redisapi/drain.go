@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/socket"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
 // RESP cannot announce that a connection will close. So a stopping server closes a busy connection together with

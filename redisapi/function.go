@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
 )
 
 // functionRows returns the subcommands of FUNCTION that make sense on a server that cannot load functions.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/auth"
 )
 
 // grantAge is how long a connection may go on after its token was taken away.

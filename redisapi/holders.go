@@ -1,9 +1,9 @@
 package redisapi
 
 import (
-	"github.com/thunderdb/thunderdb/internal/base/clientmem"
-	"github.com/thunderdb/thunderdb/internal/engine/top"
+	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/top"
 )
 
 // holders tells top which clients hold memory.

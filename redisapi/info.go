@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/engine/command"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
 )
 
 // What clients ask of the server itself before they work, or to show it to somebody.

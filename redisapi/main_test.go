@@ -10,8 +10,8 @@ import (
 	"github.com/redis/go-redis/v9"
 	"go.uber.org/goleak"
 
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 func TestMain(m *testing.M) {
@@ -57,7 +57,7 @@ func serve(t testing.TB, s *Server) string {
 // dial returns a client with default settings but for its timeouts.
 func dial(t testing.TB, addr string, protocol int) *redis.Client {
 	t.Helper()
-	c := redistest.NewClient(&redis.Options{Addr: addr, Protocol: protocol})
+	c := testenv.NewRedisClient(&redis.Options{Addr: addr, Protocol: protocol})
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }

@@ -1,7 +1,7 @@
 package redisapi
 
 import (
-	"github.com/thunderdb/thunderdb/internal/engine/tracking"
+	"github.com/thunderdb/thunderdb/internal/watch/tracking"
 	"github.com/thunderdb/thunderdb/kv"
 )
 

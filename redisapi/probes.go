@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/base/process"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 )
 
 // probeRows returns the commands that only dashboards and exporters send.

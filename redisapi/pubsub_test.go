@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 )
 
 // until returns what comes up to the reply to a PING.

@@ -3,11 +3,11 @@ package redisapi
 import (
 	"sync"
 
-	"github.com/thunderdb/thunderdb/internal/engine/command"
-	"github.com/thunderdb/thunderdb/internal/engine/roster"
-	"github.com/thunderdb/thunderdb/internal/engine/tracking"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/redis/roster"
+	"github.com/thunderdb/thunderdb/internal/watch/tracking"
 )
 
 // This file has CLIENT TRACKING's REDIRECT, whose target may be connected to any node.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/socket"
-	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
 )
 
 // Clients react to a retryable error by resending the whole pipeline, including the commands that

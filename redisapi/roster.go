@@ -3,9 +3,9 @@ package redisapi
 import (
 	"context"
 
-	"github.com/thunderdb/thunderdb/internal/engine/command"
-	"github.com/thunderdb/thunderdb/internal/engine/roster"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/redis/roster"
 )
 
 // localClients is the server as a roster.Local. The client's node has checked the arguments of a query.

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/data/collection"
-	"github.com/thunderdb/thunderdb/internal/data/collection/pagestest"
-	"github.com/thunderdb/thunderdb/internal/engine/command"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 )
 
 // streamSyntax is like collectionSyntax. $KEY is a key, $NEW an ID above most earlier ones, and $OLD
@@ -153,7 +153,7 @@ func runHandlers(ks command.Keyspace, resp3 bool) func(words ...string) string {
 // streamPages is a Keyspace that moves streams into pages.
 type streamPages struct {
 	mapKeyspace
-	pages *pagestest.Pages
+	pages *fakes.Pages
 }
 
 func (s streamPages) Pages() collection.Pages { return s.pages }
@@ -169,7 +169,7 @@ func TestStreamsMatchRedis(t *testing.T) {
 		})
 		t.Run("pages,RESP"+protocol, func(t *testing.T) {
 			t.Parallel()
-			ks := streamPages{mapKeyspace{}, pagestest.New(collection.Limits{Soft: 100, Hard: 400}, 256)}
+			ks := streamPages{mapKeyspace{}, fakes.NewPages(collection.Limits{Soft: 100, Hard: 400}, 256)}
 			compareStreams(t, protocol, append(slices.Repeat([]string{"x", "y"}, 10), "text"), runHandlers(ks, protocol == "3"))
 		})
 	}

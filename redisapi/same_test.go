@@ -13,14 +13,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/testscale"
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // redisServer starts a redis-server for the test, and returns its address.
 func redisServer(t *testing.T) string {
 	t.Helper()
-	return testserver.Redis().Start(t).Addr
+	return testenv.Redis().Start(t).Addr
 }
 
 // raw is a connection that shows replies as they stand on the wire.
@@ -94,7 +93,7 @@ func draws(most int) int {
 	if testing.Short() {
 		return most / 8
 	}
-	return testscale.Pick(most/2, most)
+	return testenv.Scale(most/2, most)
 }
 
 // alike reports whether two replies are the same. Times may differ by lag, the longest that one server has

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 )
 
 // An error after a write reaches the client as UNAVAILABLE, which it does not retry. The first attempt of a

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/engine/command"
-	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 )
 
 // A node that can name no master closes the connection, because no reply makes all clients ask the next
@@ -51,12 +51,12 @@ func (t *table) allowPublicDiscovery() {
 }
 
 // lookUp marks the connection as one to a Sentinel, and looks up the given names, or all.
-func (c *conn) lookUp(names ...string) sentinel.View {
+func (c *conn) lookUp(names ...string) discovery.View {
 	c.discovery.used.Store(true)
 	return c.s.sentinel.Lookup(c.ctx, names...)
 }
 
-func ofMaster(run func(*conn, *sentinel.View, *sentinel.Master)) func(*conn, [][]byte) error {
+func ofMaster(run func(*conn, *discovery.View, *discovery.Master)) func(*conn, [][]byte) error {
 	return func(c *conn, args [][]byte) error {
 		v := c.lookUp(string(args[2]))
 		if len(v.Masters) == 0 {
@@ -97,7 +97,7 @@ func sentinelMasters(c *conn, _ [][]byte) error {
 	return nil
 }
 
-func sentinelMaster(c *conn, v *sentinel.View, m *sentinel.Master) {
+func sentinelMaster(c *conn, v *discovery.View, m *discovery.Master) {
 	c.describeNode(v, m.Node, m.Name, "master",
 		"role-reported", "master", "config-epoch", fmt.Sprint(m.Epoch),
 		"num-slaves", "0", "num-other-sentinels", strconv.Itoa(len(c.otherSentinels(v))),
@@ -105,7 +105,7 @@ func sentinelMaster(c *conn, v *sentinel.View, m *sentinel.Master) {
 }
 
 // sentinelReplicas lists none: every node has the role master, and clients check the role of a replica.
-func sentinelReplicas(c *conn, _ *sentinel.View, _ *sentinel.Master) { c.out.Array(0) }
+func sentinelReplicas(c *conn, _ *discovery.View, _ *discovery.Master) { c.out.Array(0) }
 
 // sentinelSentinels ignores the name, because all names have the same Sentinels.
 func sentinelSentinels(c *conn, _ [][]byte) error {
@@ -123,7 +123,7 @@ func sentinelCheckQuorum(c *conn, args [][]byte) error {
 	if len(v.Masters) == 0 {
 		return resp.Error("NOQUORUM this node reaches no majority, or no node that serves Redis clients")
 	}
-	usable := slices.DeleteFunc(v.Sentinels, func(n sentinel.Node) bool { return !n.Serving })
+	usable := slices.DeleteFunc(v.Sentinels, func(n discovery.Node) bool { return !n.Serving })
 	c.out.Status(fmt.Sprintf("OK %d usable Sentinels", len(usable)))
 	return nil
 }
@@ -149,7 +149,7 @@ func sentinelFailover(c *conn, args [][]byte) error {
 }
 
 // describeNode writes the fields that all kinds of instances have, and more pairs of name and value.
-func (c *conn) describeNode(v *sentinel.View, n sentinel.Node, name, flags string, more ...string) {
+func (c *conn) describeNode(v *discovery.View, n discovery.Node, name, flags string, more ...string) {
 	if !n.Serving {
 		flags = "s_down," + flags
 	}
@@ -166,7 +166,7 @@ func (c *conn) describeNode(v *sentinel.View, n sentinel.Node, name, flags strin
 }
 
 // otherSentinels returns the other nodes that this client can use as Sentinels, with Addr set accordingly.
-func (c *conn) otherSentinels(v *sentinel.View) (others []sentinel.Node) {
+func (c *conn) otherSentinels(v *discovery.View) (others []discovery.Node) {
 	for _, n := range v.Sentinels {
 		n.Addr = c.port.addrOf(n)
 		if n.Name != v.Self && n.Addr != "" {

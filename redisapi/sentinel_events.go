@@ -8,12 +8,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/base/glob"
-	"github.com/thunderdb/thunderdb/internal/base/socket"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -24,8 +24,8 @@ const demotionPatience = 500 * time.Millisecond
 // keptFor spares the other errors of a pipeline the wait in failsOver.
 const keptFor = 200 * time.Millisecond
 
-// discovery is a connection's state for Sentinel.
-type discovery struct {
+// sentinelState is a connection's state for Sentinel.
+type sentinelState struct {
 	used            atomic.Bool // it has used the node as a Sentinel
 	sawReplica      atomic.Bool // the last role that it was told is slave
 	followsSwitches atomic.Bool // it has subscribed to auth.SwitchChannel by name
@@ -77,12 +77,12 @@ func (s *Server) RunSentinel(ctx context.Context) error {
 	return s.sentinel.Run(ctx, sentinelEvents{s})
 }
 
-// sentinelEvents implements sentinel.Listener.
+// sentinelEvents implements discovery.Listener.
 type sentinelEvents struct{ *Server }
 
 // Switched publishes the events of a failover in Redis's order and formats. All of them follow the move,
 // so a client that reacts to any with a lookup finds the new node.
-func (s sentinelEvents) Switched(sw sentinel.Switch) {
+func (s sentinelEvents) Switched(sw discovery.Switch) {
 	s.logger.Info("a Sentinel name has moved", "name", sw.Name, "from", sw.From, "to", sw.To)
 	from, to := eventAddr(sw.From), eventAddr(sw.To)
 	master := fmt.Sprintf("master %s %s", sw.Name, from)
@@ -100,8 +100,8 @@ func (s sentinelEvents) Switched(sw sentinel.Switch) {
 }
 
 // PeerChanged publishes one event for each name, as Redis does.
-func (s sentinelEvents) PeerChanged(peer sentinel.Node, change sentinel.PeerChange, masters []sentinel.Master) {
-	channel := [...]string{sentinel.Discovered: "+sentinel", sentinel.Failed: "+sdown", sentinel.Recovered: "-sdown"}[change]
+func (s sentinelEvents) PeerChanged(peer discovery.Node, change discovery.PeerChange, masters []discovery.Master) {
+	channel := [...]string{discovery.Discovered: "+sentinel", discovery.Failed: "+sdown", discovery.Recovered: "-sdown"}[change]
 	for _, p := range []port{sentinelPort, redisPort} {
 		addr := p.addrOf(peer)
 		if addr == "" {

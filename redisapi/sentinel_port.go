@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/engine/command"
-	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 )
 
 // port is the listener that accepted a connection.
@@ -28,7 +28,7 @@ const (
 
 // addrOf returns the address at which clients of this port can use a node as a Sentinel, or "". Clients of
 // the Sentinel port may reject a Redis port.
-func (p port) addrOf(n sentinel.Node) string {
+func (p port) addrOf(n discovery.Node) string {
 	if p == sentinelPort {
 		return n.SentinelAddr
 	}

@@ -3,8 +3,8 @@ package redisapi
 import (
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 // Scripts, transactions and commands of different classes cannot share a batch, so each would wait for the one

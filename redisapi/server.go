@@ -21,20 +21,18 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/base/clientmem"
-	"github.com/thunderdb/thunderdb/internal/base/connlimit"
-	"github.com/thunderdb/thunderdb/internal/base/httpconn"
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
-	"github.com/thunderdb/thunderdb/internal/engine/command"
-	"github.com/thunderdb/thunderdb/internal/engine/notify"
-	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
-	"github.com/thunderdb/thunderdb/internal/engine/shardmap"
-	"github.com/thunderdb/thunderdb/internal/engine/slots"
-	"github.com/thunderdb/thunderdb/internal/engine/tracking"
+	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
+	"github.com/thunderdb/thunderdb/internal/network/httpconn"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/internal/watch/notify"
+	"github.com/thunderdb/thunderdb/internal/watch/tracking"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
@@ -107,7 +105,7 @@ type Server struct {
 	limits   resp.Limits
 	started  time.Time
 
-	sentinel         *sentinel.Sentinel  // nil if the node has none
+	sentinel         *discovery.Sentinel // nil if the node has none
 	sentinelCommands command.Index[*row] // those of the Sentinel port
 	eventSubscribers subscribers         // they receive only this node's Sentinel events
 	reportedReplica  atomic.Bool         // a connection may have discovery.sawReplica
@@ -115,13 +113,13 @@ type Server struct {
 	subscribers subscribers
 	notifier    notifier
 	tracker     *tracking.Tracker
-	slots       *slots.Directory  // nil unless sharesPort
-	shardMap    *shardmap.Tracker // nil without cluster ports
+	slots       *discovery.SlotDirectory // nil unless sharesPort
+	shardMap    *discovery.ShardTracker  // nil without cluster ports
 	stats       stats
 
 	draining atomic.Bool // see drain.go
 
-	conns  connlimit.Conns
+	conns  socket.ConnLimit
 	byID   sync.Map // of *conn
 	idBase int64
 	lastID atomic.Int64                  // of a connection, above idBase

@@ -20,9 +20,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
 	"github.com/thunderdb/thunderdb/internal/budget"
-	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -175,7 +175,7 @@ func TestTokens(t *testing.T) {
 			}
 		}
 	}
-	right := redistest.NewClient(&redis.Options{Addr: addr, Password: testToken, PoolSize: 1})
+	right := testenv.NewRedisClient(&redis.Options{Addr: addr, Password: testToken, PoolSize: 1})
 	defer right.Close()
 	if err := right.Set(t.Context(), "a", 1, 0).Err(); err != nil {
 		t.Errorf("by HELLO: %v", err)

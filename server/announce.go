@@ -15,8 +15,8 @@ import (
 
 	"github.com/hashicorp/go-sockaddr"
 
-	"github.com/thunderdb/thunderdb/internal/base/localaddr"
-	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 	"github.com/thunderdb/thunderdb/membership"
 )
 
@@ -44,7 +44,7 @@ type announcement struct {
 	peer, http string         // host:port
 	redis      string         // host:port, or "" if there is no listener or no address for it
 	sentinel   string         // likewise
-	cluster    sentinel.ClusterAddrs
+	cluster    discovery.ClusterAddrs
 }
 
 // bound is the addresses of a node's listeners. Those of disabled listeners are zero.
@@ -52,7 +52,7 @@ type bound struct{ gossip, peer, http, redis, sentinel, cluster, standby netip.A
 
 // network is what the choice of addresses depends on, apart from the configuration.
 type network struct {
-	localaddr.Machine
+	socket.Machine
 	lookup    func(ctx context.Context, host string) ([]netip.Addr, error)
 	privateIP func() (string, error)
 	// seeds are the addresses of Cluster.Join, and others those of the other known nodes.
@@ -62,7 +62,7 @@ type network struct {
 // thisNetwork returns the network of this machine, without seeds and others. If the interfaces cannot
 // be listed, as in some sandboxes, no address but loopback counts as local.
 func thisNetwork() *network {
-	machine, _ := localaddr.This()
+	machine, _ := socket.ThisMachine()
 	return &network{Machine: machine, privateIP: sockaddr.GetPrivateIP, lookup: func(ctx context.Context, host string) ([]netip.Addr, error) {
 		return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	}}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // largeRequest is a request whose arguments, effects or reply are large. Its fields are templates: either
@@ -209,7 +209,7 @@ func numberedCopies(text string, n int) []string {
 }
 
 func (l *load) dump() string {
-	c := redistest.NewClient(&redis.Options{Addr: l.server.RedisAddr()})
+	c := testenv.NewRedisClient(&redis.Options{Addr: l.server.RedisAddr()})
 	defer c.Close()
 	payload, err := c.Dump(l.t.Context(), "source").Result()
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 )
 
@@ -82,7 +82,7 @@ func subjectOf(name string) string {
 
 // servedCommands returns the server's command table, with subcommands in place of their containers.
 func servedCommands(t *testing.T, s *Server) []string {
-	c := redistest.NewClient(&redis.Options{Addr: s.RedisAddr()})
+	c := testenv.NewRedisClient(&redis.Options{Addr: s.RedisAddr()})
 	defer c.Close()
 	all, err := c.CommandList(t.Context(), nil).Result()
 	if err != nil {

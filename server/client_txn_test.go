@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 )
 
 func mustTxn(t *testing.T, db commander, ops ...client.TxnOp) []client.BatchResult {

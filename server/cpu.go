@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/process"
-	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/limits/work"
 )
 
 // measureCPU keeps an overloaded machine from using up the time limits of a pool's scripts and transactions.

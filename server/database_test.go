@@ -11,8 +11,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/glob"
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -20,7 +20,7 @@ import (
 // against a glob pattern.
 func redisSession(t *testing.T, s *Server) (*redis.Conn, func(command, want string)) {
 	t.Helper()
-	pool := redistest.NewClient(&redis.Options{Addr: s.RedisAddr(), Protocol: 2})
+	pool := testenv.NewRedisClient(&redis.Options{Addr: s.RedisAddr(), Protocol: 2})
 	t.Cleanup(func() { _ = pool.Close() })
 	conn := pool.Conn()
 	return conn, func(command, want string) {

@@ -7,14 +7,14 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 func TestCacheTakesTenTimesItsCapacity(t *testing.T) {
 	t.Parallel()
 	const capacity, size = 4 << 20, 64 << 10
 	ctx, s := t.Context(), run(t, Config{Store: Store{MaxMemory: capacity, Eviction: "allkeys-lfu"}, Listen: Listen{Redis: "127.0.0.1:0"}})
-	c := redistest.NewClient(&redis.Options{Addr: s.RedisAddr()})
+	c := testenv.NewRedisClient(&redis.Options{Addr: s.RedisAddr()})
 	defer c.Close()
 	for i := range 10 * capacity / size {
 		if err := c.Set(ctx, fmt.Sprint(i), make([]byte, size), 0).Err(); err != nil {

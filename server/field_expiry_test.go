@@ -11,7 +11,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/backup"
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/tool/migrate"
+	"github.com/thunderdb/thunderdb/internal/migrate"
 )
 
 // Times in the year 2100, in Unix milliseconds.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/filewatch"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 )
 
 // follow has set take what the file of a setting holds whenever that changes, until ctx ends. At
@@ -15,7 +15,7 @@ import (
 func follow(
 	ctx context.Context, logger hclog.Logger, setting, file string, held []byte, set func(text []byte) (facts []any, err error),
 ) {
-	filewatch.Follow(ctx, file, held, func(text []byte, err error) error {
+	task.WatchFile(ctx, file, held, func(text []byte, err error) error {
 		var facts []any
 		if err == nil {
 			facts, err = set(text)

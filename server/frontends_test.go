@@ -18,7 +18,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // goClient is what the HTTP client and the embedded one have in common.
@@ -53,7 +53,7 @@ func frontEnds(t *testing.T, token string) []frontEnd {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { remote.Close() })
-	r := redistest.NewClient(&redis.Options{Addr: s.RedisAddr(), Password: token})
+	r := testenv.NewRedisClient(&redis.Options{Addr: s.RedisAddr(), Password: token})
 	t.Cleanup(func() { r.Close() })
 	all := []frontEnd{{name: "http", db: remote}, {name: "resp", redis: r}}
 	if token == frontEndToken {

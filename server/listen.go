@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
-	"github.com/thunderdb/thunderdb/internal/base/socket"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
 // check returns what is wrong with addresses, and takes the brackets from an IPv6 address.

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 const carefulToken = "00112233445566778899aabbccddeeff"
@@ -41,7 +41,7 @@ func runDeletionNode(t *testing.T) *deletionNode {
 		Token: ownerToken, Tokens: file, Listen: Listen{Redis: "127.0.0.1:0", RedisCluster: "127.0.0.1:0"},
 		Logger: hclog.New(&hclog.LoggerOptions{Output: &n.log, Mutex: &n.mu}),
 	})
-	owner := redistest.NewClient(&redis.Options{Addr: n.RedisClusterAddr(), Password: ownerToken})
+	owner := testenv.NewRedisClient(&redis.Options{Addr: n.RedisClusterAddr(), Password: ownerToken})
 	defer owner.Close()
 	awaitReply(t, owner.Conn(), "0", "dbsize") // The port then has its slots.
 	return n

@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/base/filelimit"
-	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 )
 
@@ -104,8 +104,8 @@ func (c *Config) plan() (memoryPlan, error) {
 	}
 	// What is left is for other nodes. So however many clients come, and however large the
 	// store is, each can open what it needs.
-	p.Connections = min(p.Connections, filelimit.Current()/2)
-	p.OpenTables = min(4000, filelimit.Current()/4)
+	p.Connections = min(p.Connections, process.FileLimit()/2)
+	p.OpenTables = min(4000, process.FileLimit()/4)
 	return p, p.check(c.Limits.Value, c.setting)
 }
 

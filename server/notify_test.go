@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 func TestEventsOfHTTPAndEmbeddedWrites(t *testing.T) {
@@ -57,7 +57,7 @@ func TestEventsOfHTTPAndEmbeddedWrites(t *testing.T) {
 func TestEventsOfHashFieldExpiry(t *testing.T) {
 	t.Parallel()
 	s := run(t, Config{NotifyKeyspaceEvents: "KA", Listen: Listen{Redis: "127.0.0.1:0"}})
-	pool := redistest.NewClient(&redis.Options{Addr: s.RedisAddr()})
+	pool := testenv.NewRedisClient(&redis.Options{Addr: s.RedisAddr()})
 	defer pool.Close()
 	sub := pool.Subscribe(t.Context(), "__keyspace@0__:h")
 	defer sub.Close()

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -70,7 +70,7 @@ func TestWhileOpening(t *testing.T) {
 				t.Errorf("%s: %d %s", path, resp.StatusCode, problem)
 			}
 		}
-		theirs := redistest.NewClient(&redis.Options{Addr: listeners[1].Addr().String()})
+		theirs := testenv.NewRedisClient(&redis.Options{Addr: listeners[1].Addr().String()})
 		defer theirs.Close()
 		for _, args := range [][]any{
 			{"ping"}, {"get", "k"}, {"incr", "k"}, {"geoadd", "g", 1, 1, "a"}, {"hexpire", "h", 5, "fields", 1, "a"},

@@ -13,7 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 const (
@@ -30,7 +30,7 @@ func runWithShop(t *testing.T) (*Server, *redis.Client) {
 		t.Fatal(err)
 	}
 	s := run(t, Config{Token: ownerToken, Tokens: file, Listen: Listen{Redis: "127.0.0.1:0"}})
-	owner := redistest.NewClient(&redis.Options{Addr: s.RedisAddr(), Password: ownerToken})
+	owner := testenv.NewRedisClient(&redis.Options{Addr: s.RedisAddr(), Password: ownerToken})
 	t.Cleanup(func() { owner.Close() })
 	return s, owner
 }
@@ -45,7 +45,7 @@ func TestPrefixTokenLearnsNoKeyCounts(t *testing.T) {
 	}
 	ask := func(token, what string) string {
 		if section, ok := strings.CutPrefix(what, "INFO "); ok {
-			c := redistest.NewClient(&redis.Options{Addr: s.RedisAddr(), Password: token})
+			c := testenv.NewRedisClient(&redis.Options{Addr: s.RedisAddr(), Password: token})
 			defer c.Close()
 			return c.Info(t.Context(), section).Val()
 		}

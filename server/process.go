@@ -5,8 +5,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/assembly"
-	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
-	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/redisapi"
@@ -50,7 +50,7 @@ func (i *instance) processConfig() assembly.Config {
 		Transactions: txn.Config{Cache: int(min(128*mib, i.memory.Requests/2)), Memory: measureCPU(i.workMemory()), SpillDirs: i.spillDirs()},
 		HTTP:         httpCfg,
 		Redis:        redisCfg,
-		Sentinel: sentinel.Config{
+		Sentinel: discovery.SentinelConfig{
 			Addr:         i.sentinelAddr(),
 			SentinelAddr: i.Sentinel.portAddr(i.bound.sentinel.Port(), i.announced.sentinel),
 			Cluster:      i.announced.cluster,

@@ -7,7 +7,7 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 )
 
 // standbyPortOffset is the default distance of the standby port. Redis Cluster has its bus port there.
@@ -50,7 +50,7 @@ func (l *Listen) checkRedisCluster(name settingNames) error {
 }
 
 // forRedisCluster returns the addresses that the slot map gives to clients.
-func (a *announcer) forRedisCluster(at bound) (addrs sentinel.ClusterAddrs, err error) {
+func (a *announcer) forRedisCluster(at bound) (addrs discovery.ClusterAddrs, err error) {
 	if !at.cluster.IsValid() {
 		return addrs, nil
 	}

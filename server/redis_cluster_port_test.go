@@ -10,11 +10,11 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/base/certs"
 	"github.com/thunderdb/thunderdb/internal/base/glob"
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
-	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // With three shards, the keys b, c and a are in the first, second and third.
@@ -36,7 +36,7 @@ func (n *sentinelNode) standbyAddr() string { return n.first.standby.Addr().Stri
 
 // dialPort returns an open connection that neither retries nor is prompted to reload its map.
 func dialPort(t *testing.T, addr string) *redis.Conn {
-	pool := redistest.NewClient(&redis.Options{Addr: addr, Protocol: 2, MaxRetries: -1, DisableIdentity: true})
+	pool := testenv.NewRedisClient(&redis.Options{Addr: addr, Protocol: 2, MaxRetries: -1, DisableIdentity: true})
 	t.Cleanup(func() { _ = pool.Close() })
 	c := pool.Conn()
 	awaitReply(t, c, "PONG", "ping")
@@ -57,7 +57,7 @@ func fillShards(t *testing.T, n *sentinelNode) (byShard [3][]string) {
 	var pairs []any
 	for i := range 300 {
 		key := fmt.Sprintf("k%03d", i)
-		shard := hashslot.RangeOf(hashslot.Of(key), 3).Index
+		shard := keyhash.SlotRangeOf(keyhash.Slot(key), 3).Index
 		byShard[shard] = append(byShard[shard], key)
 		pairs = append(pairs, key, "v")
 	}
@@ -232,7 +232,7 @@ func TestReshardingFailsOlderListings(t *testing.T) {
 
 func TestClusterPortsAloneHaveTLSTokensAndAdvertisedAddresses(t *testing.T) {
 	t.Parallel()
-	dir := certs.Dir(t.TempDir())
+	dir := tlsconn.CertDir(t.TempDir())
 	if err := errors.Join(dir.MakeCA(), dir.MakeNode("node", []string{"127.0.0.1"})); err != nil {
 		t.Fatal(err)
 	}
@@ -257,7 +257,7 @@ func TestClusterPortsAloneHaveTLSTokensAndAdvertisedAddresses(t *testing.T) {
 		t.Errorf("the standby port is advertised as %s", got)
 	}
 	for addr, want := range map[string]string{s.RedisClusterAddr(): "0", s.first.standby.Addr().String(): "MOVED 15495 localhost:1"} {
-		pool := redistest.NewClient(&redis.Options{Addr: addr, Protocol: 2, TLSConfig: &tls.Config{RootCAs: ca}})
+		pool := testenv.NewRedisClient(&redis.Options{Addr: addr, Protocol: 2, TLSConfig: &tls.Config{RootCAs: ca}})
 		t.Cleanup(func() { _ = pool.Close() })
 		c := pool.Conn()
 		awaitReply(t, c, "NOAUTH *", "exists", "a")

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // awaitClusterSize waits until each of the nodes lists as many masters.
@@ -27,7 +27,7 @@ func TestRedisClusterListingsAddUp(t *testing.T) {
 	ctx := t.Context()
 	c := redis.NewClusterClient(&redis.ClusterOptions{
 		Addrs: []string{nodes[1].RedisAddr()}, IdentitySuffix: "cluster",
-		DialTimeout: redistest.Timeout, ReadTimeout: redistest.Timeout, WriteTimeout: redistest.Timeout,
+		DialTimeout: testenv.ClientTimeout, ReadTimeout: testenv.ClientTimeout, WriteTimeout: testenv.ClientTimeout,
 	})
 	defer c.Close()
 	const keys = 100

@@ -11,9 +11,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/certs"
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // What a Redis client stores others read, and the reverse, and both change the same number.
@@ -21,7 +21,7 @@ func TestOneValueTwoDoors(t *testing.T) {
 	t.Parallel()
 	const token = "0123456789abcdef"
 	ctx, s := t.Context(), run(t, Config{Token: token, Limits: Limits{Value: 1 << 20}, Listen: Listen{Redis: "127.0.0.1:0"}})
-	theirs, ours := redistest.NewClient(&redis.Options{Addr: s.RedisAddr(), Password: token}), s.Client()
+	theirs, ours := testenv.NewRedisClient(&redis.Options{Addr: s.RedisAddr(), Password: token}), s.Client()
 	defer theirs.Close()
 	if _, err := ours.Put(ctx, "n", []byte("40"), client.ContentType("text/x-number")); err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func TestOneValueTwoDoors(t *testing.T) {
 // By TLS, clients are served as by TCP: also those that send much before they read any reply.
 func TestRedisByTLS(t *testing.T) {
 	t.Parallel()
-	dir := certs.Dir(t.TempDir())
+	dir := tlsconn.CertDir(t.TempDir())
 	if err := errors.Join(dir.MakeCA(), dir.MakeNode("node", []string{"127.0.0.1"}), dir.MakeClient("client")); err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func TestRedisByTLS(t *testing.T) {
 	for want, by := range map[string]*tls.Config{
 		"": {RootCAs: ca, Certificates: []tls.Certificate{pair}}, "certificate required": {RootCAs: ca},
 	} {
-		c := redistest.NewClient(&redis.Options{Addr: s.RedisAddr(), Password: token, TLSConfig: by})
+		c := testenv.NewRedisClient(&redis.Options{Addr: s.RedisAddr(), Password: token, TLSConfig: by})
 		_, err := c.Pipelined(t.Context(), func(p redis.Pipeliner) error {
 			for range 200 { // of which kernels buffer a half
 				p.Echo(t.Context(), strings.Repeat("x", 100_000))

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // listingLua defines functions that return keys as one sorted string.
@@ -97,7 +97,7 @@ func TestScriptListingRespectsTheTokenPrefix(t *testing.T) {
 	if err := owner.MSet(t.Context(), "shop/a", 1, "secret", 2).Err(); err != nil {
 		t.Fatal(err)
 	}
-	shop := redistest.NewClient(&redis.Options{Addr: s.RedisAddr(), Password: shopToken})
+	shop := testenv.NewRedisClient(&redis.Options{Addr: s.RedisAddr(), Password: shopToken})
 	defer shop.Close()
 	wantScript(t, shop, "[shop/a shop/a [shop/c 0]]", `return {keys('shop/*'), scan('match', 'shop/*'), redis.call('pubsub', 'numsub', 'shop/c')}`)
 	wantScript(t, shop, "# Keyspace\r\n", `return redis.call('info', 'keyspace')`)

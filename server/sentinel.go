@@ -7,7 +7,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 )
 
 // Sentinel configures how a node answers Redis Sentinel clients. See docs/reference/sentinel.md.
@@ -38,7 +38,7 @@ func (c *Sentinel) check(l *Listen, name settingNames) error {
 		return fmt.Errorf("%s %q: %w", name("Sentinel.PortAdvertise"), c.PortAdvertise, err)
 	}
 	for _, master := range c.Names {
-		if !sentinel.ValidName(master) {
+		if !discovery.ValidMasterName(master) {
 			return fmt.Errorf("%s %q: want 1 to 128 printable ASCII characters without spaces", name("Sentinel.Names"), master)
 		}
 	}

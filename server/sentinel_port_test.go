@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 func bothPorts() Listen { return Listen{Redis: "127.0.0.1:0", Sentinel: "127.0.0.1:0"} }
@@ -111,7 +111,7 @@ func TestSentinelPortListsOnlySentinelPorts(t *testing.T) {
 		nodes[0].SentinelAddr(): {nodes[1].SentinelAddr()},
 		nodes[0].RedisAddr():    {nodes[1].SentinelAddr(), nodes[2].RedisAddr()},
 	} {
-		c := redis.NewSentinelClient(redistest.Patient(&redis.Options{Addr: asked}))
+		c := redis.NewSentinelClient(testenv.Patient(&redis.Options{Addr: asked}))
 		defer c.Close()
 		var got []string
 		for _, n := range c.Sentinels(t.Context(), "app").Val() {
@@ -134,7 +134,7 @@ func TestNodeWithoutAClusterSendsSentinelClientsAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	runUntil(t, s)
-	c := redis.NewSentinelClient(redistest.Patient(&redis.Options{Addr: s.RedisAddr()}))
+	c := redis.NewSentinelClient(testenv.Patient(&redis.Options{Addr: s.RedisAddr()}))
 	defer c.Close()
 	eventually(t, func() error { return c.Process(t.Context(), redis.NewCmd(t.Context(), "SENTINEL", "MYID")) }) // the store is open
 	lookups := []string{"SENTINEL GET-MASTER-ADDR-BY-NAME app", "SENTINEL MASTER app", "SENTINEL SLAVES app"}

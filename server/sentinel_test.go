@@ -19,8 +19,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/base/certs"
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 type sentinelNode struct {
@@ -122,7 +122,7 @@ func TestSentinelCommands(t *testing.T) {
 	master, asked := nodes[0], nodes[1]
 	host, port, _ := net.SplitHostPort(master.RedisAddr())
 	for _, protocol := range []int{2, 3} {
-		c := redis.NewSentinelClient(redistest.Patient(&redis.Options{Addr: asked.RedisAddr(), Protocol: protocol}))
+		c := redis.NewSentinelClient(testenv.Patient(&redis.Options{Addr: asked.RedisAddr(), Protocol: protocol}))
 		defer c.Close()
 		got, err := c.Master(t.Context(), "app").Result()
 		for field, want := range map[string]string{"name": "app", "ip": host, "port": port, "flags": "master", "num-slaves": "0", "num-other-sentinels": "2", "quorum": "2"} {
@@ -222,7 +222,7 @@ func TestSentinelClientFailsOverByTLS(t *testing.T) {
 
 func failOverByTLS(t *testing.T, listen Listen) {
 	t.Parallel()
-	dir := certs.Dir(t.TempDir())
+	dir := tlsconn.CertDir(t.TempDir())
 	if err := errors.Join(dir.MakeCA(), dir.MakeNode("node", []string{"127.0.0.1"})); err != nil {
 		t.Fatal(err)
 	}
@@ -236,7 +236,7 @@ func failOverByTLS(t *testing.T, listen Listen) {
 	c := redis.NewFailoverClient(&redis.FailoverOptions{ // it discovers the other Sentinels
 		MasterName: "app", SentinelAddrs: []string{cmp.Or(nodes[0].SentinelAddr(), nodes[0].RedisAddr())},
 		Password: token, SentinelPassword: token, TLSConfig: &tls.Config{RootCAs: ca},
-		DialTimeout: redistest.Timeout, ReadTimeout: redistest.Timeout, WriteTimeout: redistest.Timeout,
+		DialTimeout: testenv.ClientTimeout, ReadTimeout: testenv.ClientTimeout, WriteTimeout: testenv.ClientTimeout,
 	})
 	defer c.Close()
 	if err := c.Set(t.Context(), "k", "v", 0).Err(); err != nil {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/thunderdb/thunderdb/internal/base/spill"
+	"github.com/thunderdb/thunderdb/internal/txn/spill"
 	"github.com/thunderdb/thunderdb/kv/pebblekv"
 )
 

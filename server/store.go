@@ -13,7 +13,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/evict"
-	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
+	"github.com/thunderdb/thunderdb/internal/store/storekind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memcachekv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"

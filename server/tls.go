@@ -5,8 +5,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/certs"
-	"github.com/thunderdb/thunderdb/internal/base/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 )
 
 // TLS configures TLS for clients and between nodes, and requires Config.Token. The zero value
@@ -40,7 +39,7 @@ func (t *TLS) open(logger hclog.Logger) (*tlsconn.TLS, error) {
 		return nil, nil
 	}
 	opened, err := tlsconn.New(tlsconn.Config{
-		Files: certs.Files{CA: t.CA, Cert: t.Cert, Key: t.Key}, ClientAuth: t.ClientAuth, Optional: t.Optional, Logger: logger,
+		Files: tlsconn.CertFiles{CA: t.CA, Cert: t.Cert, Key: t.Key}, ClientAuth: t.ClientAuth, Optional: t.Optional, Logger: logger,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("load the TLS files: %w", err)

@@ -14,8 +14,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 func TestDefaultValueLimitFollowsMemoryAndStore(t *testing.T) {
@@ -44,7 +44,7 @@ func TestDefaultValueLimitFollowsMemoryAndStore(t *testing.T) {
 
 func redisOf(t *testing.T, s *Server) *redis.Client {
 	t.Helper()
-	r := redistest.NewClient(&redis.Options{Addr: s.RedisAddr()})
+	r := testenv.NewRedisClient(&redis.Options{Addr: s.RedisAddr()})
 	t.Cleanup(func() { r.Close() })
 	return r
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"runtime/debug"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/release"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // module is the path of this module.
@@ -15,7 +15,7 @@ var linkedVersion string
 
 // Version returns ThunderDB's version number. Between releases it is that of the next one, followed by the commit
 // if that is known, as in 0.8.0-dev+0123456789ab. A build of a tag returns the tag.
-func Version() string { return release.OfBuild(buildID()) }
+func Version() string { return feature.ReleaseOfBuild(buildID()) }
 
 // buildID returns the version that was set at link time, or else the ThunderDB module version from
 // the program's build information. It falls back to the commit hash, and then to "".

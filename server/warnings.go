@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"math"
 
-	"github.com/thunderdb/thunderdb/internal/base/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 	"github.com/thunderdb/thunderdb/node/health"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/certs"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 )
 
 func TestWarningsReachOtherNodesAndMetrics(t *testing.T) {
@@ -25,7 +25,7 @@ func TestWarningsReachOtherNodesAndMetrics(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	dir := certs.Dir(t.TempDir())
+	dir := tlsconn.CertDir(t.TempDir())
 	check(errors.Join(dir.MakeCA(), dir.MakeNode("n1", nil), dir.MakeNode("n2", nil)))
 	ca, err := dir.Files("ca").ReadPair()
 	check(err)

@@ -15,8 +15,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 type watchable interface {
@@ -161,7 +161,7 @@ func TestWatchPermissions(t *testing.T) {
 }
 
 func expectMessages(t *testing.T, opts *redis.Options, pattern string) func(want ...string) {
-	pool := redistest.NewClient(opts)
+	pool := testenv.NewRedisClient(opts)
 	sub := pool.PSubscribe(t.Context(), pattern)
 	t.Cleanup(func() { sub.Close(); pool.Close() })
 	if _, err := sub.ReceiveTimeout(t.Context(), patience); err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/thunderdb/thunderdb/internal/tool/added"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/added"
 )
 
 func newServeAddedCommand() *cobra.Command {

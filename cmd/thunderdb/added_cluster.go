@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/nodehttp"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/added"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/tool/added"
+	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 )
 
 // resumePoll is how often the cluster is asked about a node until it has answered.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/tool/added"
-	"github.com/thunderdb/thunderdb/internal/tool/launch"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/added"
+	"github.com/thunderdb/thunderdb/internal/demo/launch"
 )
 
 // addedCluster is a seed, and a directory for the nodes that are added to it.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/tool/loadgen"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/loadgen"
 )
 
 func newBenchCommand() *cobra.Command {

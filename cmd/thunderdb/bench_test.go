@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/tool/loadgen"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/loadgen"
 	"github.com/thunderdb/thunderdb/server"
 )
 

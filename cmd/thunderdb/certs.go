@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/thunderdb/thunderdb/internal/base/certs"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 )
 
 func newCertsCommand() *cobra.Command {
@@ -31,13 +31,13 @@ to. Loopback is always included, and connections between nodes need no names. No
 share a certificate; use --out to give each its own.`,
 		Example: "  thunderdb certs node 10.0.0.1 10.0.0.2 db.example.org\n  thunderdb certs node --out n1 10.0.0.1",
 		Args:    cobra.ArbitraryArgs,
-	}, certs.Dir.MakeNode), newCertCommand(dir, &cobra.Command{
+	}, tlsconn.CertDir.MakeNode), newCertCommand(dir, &cobra.Command{
 		Use:     "client",
 		Short:   "Create a client certificate for mTLS",
 		Long:    "Client creates a client certificate, which nodes require with --tls-client-auth (mTLS).",
 		Example: "  thunderdb certs client --out alice",
 		Args:    cobra.NoArgs,
-	}, func(d certs.Dir, name string, _ []string) error { return d.MakeClient(name) }))
+	}, func(d tlsconn.CertDir, name string, _ []string) error { return d.MakeClient(name) }))
 	return cmd
 }
 
@@ -48,7 +48,7 @@ func newCACommand(dir *string) *cobra.Command {
 		Example: "  thunderdb certs ca",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d := certs.Dir(*dir)
+			d := tlsconn.CertDir(*dir)
 			if err := d.MakeCA(); err != nil {
 				return err
 			}
@@ -60,13 +60,13 @@ func newCACommand(dir *string) *cobra.Command {
 }
 
 // newCertCommand completes a command that makes a certificate.
-func newCertCommand(dir *string, cmd *cobra.Command, create func(d certs.Dir, name string, args []string) error) *cobra.Command {
+func newCertCommand(dir *string, cmd *cobra.Command, create func(d tlsconn.CertDir, name string, args []string) error) *cobra.Command {
 	out := cmd.Flags().String("out", cmd.Name(), "base name of the .crt and .key files")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *out == "" || *out == "ca" {
 			return usageError{fmt.Errorf("--out %q: want a file name other than ca", *out)}
 		}
-		d := certs.Dir(*dir)
+		d := tlsconn.CertDir(*dir)
 		if err := create(d, *out, args); err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/tool/chaos"
+	"github.com/thunderdb/thunderdb/internal/demo/chaos"
 )
 
 // trial is what thunderdb chaos was told to do.

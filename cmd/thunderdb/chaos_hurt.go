@@ -14,7 +14,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/tool/chaos"
+	"github.com/thunderdb/thunderdb/internal/demo/chaos"
 )
 
 // harm is what is done to a node, and undone, by commands in which {} is its name.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/tool/chaos"
+	"github.com/thunderdb/thunderdb/internal/demo/chaos"
 )
 
 // liar is a node that acknowledges all writes, and forgets some.

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/certs"
-	"github.com/thunderdb/thunderdb/internal/base/nodehttp"
+	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -98,11 +98,11 @@ func connectOwn(s *server.Server, cfg *server.Config) (*client.Client, error) {
 	if opts.Token, err = server.ClientToken(cfg.Token); err != nil {
 		return nil, err
 	}
-	if opts.TLS, err = clientTLS(certs.Files{CA: cfg.TLS.CA, Cert: cfg.TLS.Cert, Key: cfg.TLS.Key}); err != nil {
+	if opts.TLS, err = clientTLS(tlsconn.CertFiles{CA: cfg.TLS.CA, Cert: cfg.TLS.Cert, Key: cfg.TLS.Key}); err != nil {
 		return nil, err
 	}
 	if opts.TLS != nil {
-		opts.TLS.ServerName = certs.NodeName // wherever it listens
+		opts.TLS.ServerName = tlsconn.NodeName // wherever it listens
 	}
 	opts.HTTP = nodehttp.Direct(opts.TLS)
 	return opts.New(s.HTTPAddr())

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
-	"github.com/thunderdb/thunderdb/internal/base/heaptune"
-	"github.com/thunderdb/thunderdb/internal/tool/demo"
+	"github.com/thunderdb/thunderdb/internal/base/process"
+	"github.com/thunderdb/thunderdb/internal/demo"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -45,7 +45,7 @@ and otherwise 0.`,
 			if err := setSecrets(cmd, &cfg); err != nil {
 				return err
 			}
-			heaptune.Limit(server.HeapLimit())
+			process.LimitHeap(server.HeapLimit())
 			setLogging(cmd, &cfg, log)
 			// The nodes end one after the other, and would warn of each other.
 			context.AfterFunc(cmd.Context(), func() { cfg.Logger.SetLevel(hclog.Error) })

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/tool/migrate"
+	"github.com/thunderdb/thunderdb/internal/migrate"
 )
 
 func newExportCommand() *cobra.Command {

@@ -11,9 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/certs"
-	"github.com/thunderdb/thunderdb/internal/tool/follow"
-	"github.com/thunderdb/thunderdb/internal/tool/migrate"
+	"github.com/thunderdb/thunderdb/internal/migrate"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 )
 
 func newImportCommand() *cobra.Command {
@@ -106,14 +105,14 @@ type importer struct {
 	layout         client.CSVLayout
 	dryRun         bool
 	follow, verify bool
-	live           follow.Options
-	connect        follow.Connect
+	live           migrate.FollowOptions
+	connect        migrate.Connect
 	stdout, stderr io.Writer
 	began          time.Time
 }
 
 // source checks that the flags apply to a source, and returns the function that imports it.
-func (i *importer) source(name, format string, tls certs.Files, stdin io.Reader) (func(context.Context) error, error) {
+func (i *importer) source(name, format string, tls tlsconn.CertFiles, stdin io.Reader) (func(context.Context) error, error) {
 	hasLayout := i.layout != (client.CSVLayout{})
 	switch base, _ := splitPacking(name); {
 	case migrate.IsURL(name) && (hasLayout || format != "" && format != "rdb"):
@@ -121,7 +120,7 @@ func (i *importer) source(name, format string, tls certs.Files, stdin io.Reader)
 	case migrate.IsURL(name):
 		redis, err := parseRedisSource(name, tls)
 		return func(ctx context.Context) error { return i.fromRedis(ctx, redis) }, err
-	case tls != (certs.Files{}):
+	case tls != (tlsconn.CertFiles{}):
 		return nil, errSourceTLS
 	case !hasLayout:
 	case format == "text", formatOf(base, format) == client.NDJSON, formatOf(base, format) == formatRDB:

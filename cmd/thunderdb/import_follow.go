@@ -16,8 +16,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/tool/follow"
-	"github.com/thunderdb/thunderdb/internal/tool/migrate"
+	"github.com/thunderdb/thunderdb/internal/migrate"
 )
 
 // lagLogInterval is how often --follow prints a changed status if standard error is not a terminal.
@@ -26,7 +25,7 @@ const lagLogInterval = 2 * time.Second
 // checkLiveFlags checks that --follow and --verify apply.
 func (i *importer) checkLiveFlags(source string) error {
 	switch {
-	case !i.follow && i.live != (follow.Options{}):
+	case !i.follow && i.live != (migrate.FollowOptions{}):
 		return usageError{errors.New("--skip-unsupported and --start-over need --follow")}
 	case !i.follow && !i.verify:
 		return nil
@@ -39,7 +38,7 @@ func (i *importer) checkLiveFlags(source string) error {
 }
 
 // connector returns clients with the credentials of a command whose --addr is valid.
-func connector(cmd *cobra.Command) (follow.Connect, error) {
+func connector(cmd *cobra.Command) (migrate.Connect, error) {
 	addrs, err := cmd.Flags().GetStringSlice("addr")
 	if err != nil {
 		return nil, err
@@ -61,8 +60,8 @@ func connector(cmd *cobra.Command) (follow.Connect, error) {
 // followRedis copies a server and its writes until ctx is cancelled.
 func (i *importer) followRedis(ctx context.Context, source *migrate.Redis) error {
 	out := newLiveLine(i.stderr)
-	follower := follow.New(source, i.connect, out.say)
-	follower.Options = i.live
+	follower := migrate.NewFollower(source, i.connect, out.say)
+	follower.FollowOptions = i.live
 	ctx, restoreSignals := surviveTerminal(ctx)
 	defer restoreSignals()
 	hide := showStatus(out, func() string { return describeImport(follower.Status()) })
@@ -89,7 +88,7 @@ func (i *importer) followRedis(ctx context.Context, source *migrate.Redis) error
 }
 
 // surviveTerminal keeps a closed terminal or output pipe from killing the process while it holds TTLs.
-// SIGHUP cancels the returned context with follow.ErrHangUp, except under nohup.
+// SIGHUP cancels the returned context with migrate.ErrHangUp, except under nohup.
 func surviveTerminal(ctx context.Context) (_ context.Context, restore func()) {
 	brokenPipe := make(chan os.Signal, 1)
 	signal.Notify(brokenPipe, syscall.SIGPIPE)
@@ -102,7 +101,7 @@ func surviveTerminal(ctx context.Context) (_ context.Context, restore func()) {
 	waiting.Go(func() {
 		select {
 		case <-hangUp:
-			cancel(follow.ErrHangUp)
+			cancel(migrate.ErrHangUp)
 		case <-ctx.Done():
 		}
 	})
@@ -117,7 +116,7 @@ func surviveTerminal(ctx context.Context) (_ context.Context, restore func()) {
 // finishImport runs import --finish.
 func (i *importer) finishImport(ctx context.Context, args []string) error {
 	otherMode := i.follow || i.verify || i.dryRun
-	if len(args) > 0 || otherMode || i.live != (follow.Options{}) {
+	if len(args) > 0 || otherMode || i.live != (migrate.FollowOptions{}) {
 		return usageError{errors.New("--finish takes no source, and cannot be combined with the other flags of import")}
 	}
 	c, err := newClusterClient(i.cmd, client.Options{}) // This validates --addr.
@@ -129,7 +128,7 @@ func (i *importer) finishImport(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	found, err := follow.Finish(ctx, connect, newLiveLine(i.cmd.ErrOrStderr()).say)
+	found, err := migrate.FinishFollow(ctx, connect, newLiveLine(i.cmd.ErrOrStderr()).say)
 	if err != nil {
 		return err
 	}
@@ -163,14 +162,14 @@ func showStatus(out *liveLine, line func() string) (stop func()) {
 	}
 }
 
-func describeImport(s follow.Status) string {
+func describeImport(s migrate.FollowStatus) string {
 	backlog := humanize.IBytes(uint64(s.LagBytes))
 	switch s.Phase {
-	case follow.Connecting:
+	case migrate.Connecting:
 		return "waiting for the source or its snapshot"
-	case follow.Loading:
+	case migrate.Loading:
 		return fmt.Sprintf("loading the snapshot: %s keys stored, %s of writes waiting", humanize.Comma(s.Keys), backlog)
-	case follow.Stopping:
+	case migrate.Stopping:
 		return "restoring TTLs"
 	default:
 		if s.LagUnknown != nil {
@@ -182,7 +181,7 @@ func describeImport(s follow.Status) string {
 
 // verifyRedis compares a server with the cluster.
 func (i *importer) verifyRedis(ctx context.Context, source *migrate.Redis, c *client.Client) error {
-	totals, err := follow.Verify(ctx, source, c, func(line string) { _, _ = fmt.Fprintln(i.stderr, line) })
+	totals, err := migrate.Verify(ctx, source, c, func(line string) { _, _ = fmt.Fprintln(i.stderr, line) })
 	if err != nil {
 		return err
 	}

@@ -10,17 +10,17 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/certs"
-	"github.com/thunderdb/thunderdb/internal/data/rdb"
-	"github.com/thunderdb/thunderdb/internal/tool/migrate"
+	"github.com/thunderdb/thunderdb/internal/collection/rdb"
+	"github.com/thunderdb/thunderdb/internal/migrate"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 )
 
 // formatRDB is the format of an input that package migrate converts. No node accepts it.
 const formatRDB client.Format = "application/x-redis-rdb"
 
 // addSourceTLSFlags defines the flags for a rediss:// source.
-func addSourceTLSFlags(f *pflag.FlagSet) *certs.Files {
-	var files certs.Files
+func addSourceTLSFlags(f *pflag.FlagSet) *tlsconn.CertFiles {
+	var files tlsconn.CertFiles
 	f.StringVar(&files.CA, "source-ca", "", "`FILE` of the CA certificates of a rediss:// source (default: the system's)")
 	f.StringVar(&files.Cert, "source-cert", "", "`FILE` of a client certificate for a rediss:// source")
 	f.StringVar(&files.Key, "source-key", "", "`FILE` of the private key of --source-cert")
@@ -29,12 +29,12 @@ func addSourceTLSFlags(f *pflag.FlagSet) *certs.Files {
 
 var errSourceTLS = usageError{errors.New("--source-ca, --source-cert and --source-key apply only to a rediss:// source")}
 
-func parseRedisSource(url string, files certs.Files) (*migrate.Redis, error) {
+func parseRedisSource(url string, files tlsconn.CertFiles) (*migrate.Redis, error) {
 	source, err := migrate.ParseURL(url)
 	switch {
 	case err != nil:
 		return nil, usageError{err}
-	case source.TLS == nil && files != (certs.Files{}):
+	case source.TLS == nil && files != (tlsconn.CertFiles{}):
 		return nil, errSourceTLS
 	case (files.Cert == "") != (files.Key == ""):
 		return nil, usageError{errors.New("--source-cert and --source-key must be given together")}

@@ -16,8 +16,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/charset"
-	"github.com/thunderdb/thunderdb/internal/base/ingest"
-	"github.com/thunderdb/thunderdb/internal/data/rdb"
+	"github.com/thunderdb/thunderdb/internal/collection/rdb"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 // input is what import reads: the records of a file, unpacked.

@@ -8,8 +8,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/base/ingest"
-	"github.com/thunderdb/thunderdb/internal/data/rdb"
+	"github.com/thunderdb/thunderdb/internal/collection/rdb"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 const aofAdvice = "start redis-server with it and import the running server, or an RDB file from redis-cli --rdb"

@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	estimate "github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/tool/clusterstate"
+	"github.com/thunderdb/thunderdb/internal/demo/launch"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
 
@@ -51,7 +51,7 @@ In a Kubernetes StatefulSet, the node stays idle instead of exiting: scale down 
 			}
 			return withClient(cmd, opts, func(c *client.Client) error {
 				// If the node does not answer, the next request reports that.
-				if state, err := c.Cluster(cmd.Context()); err == nil && clusterstate.IsIdle(state) {
+				if state, err := c.Cluster(cmd.Context()); err == nil && launch.IsIdle(state) {
 					cmd.PrintErrln("the node has already left, and is idle")
 					return nil
 				}
@@ -155,7 +155,7 @@ func (d *departure) look(ctx context.Context) (bool, error) {
 	if err != nil {
 		return d.lookElsewhere(ctx, err)
 	}
-	if clusterstate.HasProblem(state, problemkind.StoreOpening) { // It lists no members, whether or not it has drained.
+	if launch.HasProblem(state, problemkind.StoreOpening) { // It lists no members, whether or not it has drained.
 		return d.lookElsewhere(ctx, errors.New("it has restarted, and is opening its store"))
 	}
 	d.silent = time.Time{}

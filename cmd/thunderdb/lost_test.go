@@ -9,18 +9,18 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // redisServer is a redis-server that keeps nothing on disk by itself.
 type redisServer struct {
-	*testserver.Server
+	*testenv.Server
 	t *testing.T
 }
 
 func startRedis(t *testing.T) *redisServer {
 	t.Helper()
-	return &redisServer{testserver.Redis().Start(t), t}
+	return &redisServer{testenv.Redis().Start(t), t}
 }
 
 // command does to the server what a test wants to have done to it.

@@ -8,7 +8,7 @@ import (
 )
 
 func main() {
-	p := newProcess(os.Stdin, os.Stdout, os.Stderr)
+	p := newInvocation(os.Stdin, os.Stdout, os.Stderr)
 	ctx, shutDown := context.WithCancel(untilSignal(p.flush))
 	p.beforeNodes = func() {
 		log.SetOutput(p.queuedErr) // Some libraries use the standard logger.

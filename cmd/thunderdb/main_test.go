@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 
 // run executes a command line in the test's process, without handling signals.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	return newProcess(stdin, stdout, stderr).run(ctx, args)
+	return newInvocation(stdin, stdout, stderr).run(ctx, args)
 }
 
 // leakFree fails when its tests leave goroutines behind.

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
-	"github.com/thunderdb/thunderdb/internal/base/logqueue"
+	"github.com/thunderdb/thunderdb/internal/base/logging"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/server"
 )
@@ -18,32 +18,32 @@ import (
 // flushTimeout is how long an exiting process waits for the readers of its queued output.
 const flushTimeout = time.Second
 
-// process connects a command to the standard streams. Most commands write to them directly. A command that
+// invocation connects a command to the standard streams. Most commands write to them directly. A command that
 // runs nodes writes through queues, because a node must not depend on the reader of its log.
-type process struct {
+type invocation struct {
 	stdin                io.Reader
 	stdout, stderr       io.Writer
-	queuedOut, queuedErr *logqueue.Queue
+	queuedOut, queuedErr *logging.Queue
 	logFlags             atomic.Pointer[logFlags] // They also apply to the messages of the process itself.
 
 	// beforeNodes is called before a command that runs nodes, to change the state of the whole program.
 	beforeNodes func()
 }
 
-// processKey is the context key of a command's process.
-type processKey struct{}
+// invocationKey is the context key of a command's process.
+type invocationKey struct{}
 
-func newProcess(stdin io.Reader, stdout, stderr io.Writer) *process {
-	p := &process{stdin: stdin, stdout: stdout, stderr: stderr, beforeNodes: func() {}}
-	p.queuedOut = logqueue.New(stdout, nil)
-	p.queuedErr = logqueue.New(stderr, p.droppedNotice)
+func newInvocation(stdin io.Reader, stdout, stderr io.Writer) *invocation {
+	p := &invocation{stdin: stdin, stdout: stdout, stderr: stderr, beforeNodes: func() {}}
+	p.queuedOut = logging.NewQueue(stdout, nil)
+	p.queuedErr = logging.NewQueue(stderr, p.droppedNotice)
 	p.logFlags.Store(newLogFlags("info"))
 	return p
 }
 
 // run executes a command line, without the program's name, and returns the exit code. It reads the
 // environment for flags that args do not set, and returns soon after ctx is done.
-func (p *process) run(ctx context.Context, args []string) int {
+func (p *invocation) run(ctx context.Context, args []string) int {
 	defer p.flush()
 	stdout, flushOut := protect(p.stdout)
 	defer flushOut()
@@ -63,22 +63,22 @@ func (p *process) run(ctx context.Context, args []string) int {
 		}
 		return prepare(cmd, args)
 	}
-	cmd, err := root.ExecuteContextC(context.WithValue(ctx, processKey{}, p))
+	cmd, err := root.ExecuteContextC(context.WithValue(ctx, invocationKey{}, p))
 	return report(root.ErrOrStderr(), cmd, err)
 }
 
 // flush waits for queued output, for at most flushTimeout. It may be called while run is in progress.
-func (p *process) flush() {
+func (p *invocation) flush() {
 	ctx, cancel := context.WithTimeout(context.Background(), timelimit.Of(flushTimeout))
 	defer cancel()
 	p.queuedOut.Flush(ctx)
 	p.queuedErr.Flush(ctx)
 }
 
-func (p *process) logger() hclog.Logger { return p.logFlags.Load().logger(p.queuedErr) }
+func (p *invocation) logger() hclog.Logger { return p.logFlags.Load().logger(p.queuedErr) }
 
 // droppedNotice returns the line that marks a gap in the log, at any --log-level.
-func (p *process) droppedNotice(lines int64) []byte {
+func (p *invocation) droppedNotice(lines int64) []byte {
 	var notice bytes.Buffer
 	logger := p.logFlags.Load().logger(&notice)
 	logger.SetLevel(hclog.Warn)
@@ -98,8 +98,8 @@ func runsNodes(cmd *cobra.Command) *cobra.Command {
 // setLogging gives the nodes of a command their logger, and the metric of dropped lines.
 func setLogging(cmd *cobra.Command, cfg *server.Config, flags *logFlags) {
 	cfg.Logger = flags.logger(cmd.ErrOrStderr())
-	if p, ok := cmd.Context().Value(processKey{}).(*process); ok {
+	if p, ok := cmd.Context().Value(invocationKey{}).(*invocation); ok {
 		p.logFlags.Store(flags)
-		cfg.Metrics = logqueue.Metrics(p.queuedOut, p.queuedErr)
+		cfg.Metrics = logging.QueueMetrics(p.queuedOut, p.queuedErr)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/nodehttp"
+	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 )
 
 func newRootCommand() *cobra.Command {

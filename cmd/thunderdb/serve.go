@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/backup"
-	"github.com/thunderdb/thunderdb/internal/base/heaptune"
+	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -58,7 +58,7 @@ and prints its URL. To create a cluster on several machines, give all nodes the 
 			if err != nil {
 				return usageError{err}
 			}
-			heaptune.Limit(server.HeapLimit())
+			process.LimitHeap(server.HeapLimit())
 			keepPrivate()
 			setLogging(cmd, cfg, o.log)
 			if originOf(cmd.Flag("addr")) == fromCommandLine {
@@ -159,7 +159,7 @@ func serve(ctx context.Context, cfg server.Config, data string, schedule *backup
 	}
 	running, stop := context.WithCancel(ctx)
 	var beside sync.WaitGroup
-	beside.Go(func() { heaptune.Run(running) })
+	beside.Go(func() { process.TuneHeap(running) })
 	beside.Go(func() {
 		if err := notifySystemd(running, s); err != nil {
 			cfg.Logger.Warn("cannot notify systemd of readiness", "error", err)

@@ -13,7 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // output takes what a program writes, a write each. What does not fit, because
@@ -145,7 +145,7 @@ func TestDemo(t *testing.T) {
 	if item, err := connect(t, addrs[1]).Get(t.Context(), "greeting"); err != nil || string(item.Value) != "good morning" {
 		t.Errorf("get = %+v, %v", item, err)
 	}
-	sentinel := redis.NewClient(redistest.Patient(&redis.Options{Addr: addrs[2]}))
+	sentinel := redis.NewClient(testenv.Patient(&redis.Options{Addr: addrs[2]}))
 	defer sentinel.Close()
 	if info := sentinel.Info(t.Context(), "server"); !strings.Contains(info.Val(), "redis_mode:sentinel") {
 		t.Errorf("the address for Sentinel clients answers %v", info)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/hangup"
+	"github.com/thunderdb/thunderdb/internal/base/process"
 )
 
 // The first SIGINT or SIGTERM asks a command to shut down, and the second kills the process. A command
@@ -58,7 +58,7 @@ func surviveBrokenPipes() {
 
 // shutDownOnHangUp catches SIGHUP, and calls shutDown if the terminal is closed before ctx is done.
 func shutDownOnHangUp(ctx context.Context, shutDown func(), logger func() hclog.Logger) {
-	terminal := hangup.Catch()
+	terminal := process.CatchHangups()
 	ignored := func() {
 		logger().Info("ignored SIGHUP; tokens and certificates are reloaded automatically, and SIGTERM stops the node")
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/tool/clusterstate"
+	"github.com/thunderdb/thunderdb/internal/demo/launch"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
 
@@ -141,7 +141,7 @@ func (l *look) exit(waited bool) int {
 
 // well reports whether all keys are fully replicated and no change is pending, so that a member may be stopped.
 func (l *look) well() bool {
-	return clusterstate.OKOrSlow(&l.state) && l.state.Settled && len(l.state.Pending) == 0
+	return launch.OKOrSlow(&l.state) && l.state.Settled && len(l.state.Pending) == 0
 }
 
 // warnOfSlowness explains why a wait has succeeded although the state is not OK.
@@ -178,7 +178,7 @@ func awaitWell(ctx context.Context, timeout time.Duration, w io.Writer, at func(
 		if err != nil && !errors.Is(err, errNoAnswer) {
 			return nil, err
 		}
-		if err == nil && clusterstate.IsIdle(&seen.state) { // Waiting would only delay the pod's preStop hook.
+		if err == nil && launch.IsIdle(&seen.state) { // Waiting would only delay the pod's preStop hook.
 			return seen, nil
 		}
 		well := err == nil && seen.well()
@@ -205,7 +205,7 @@ func waitsFor(seen *look, err error) client.Fault {
 		return client.Fault{Kind: unanswered, What: "no node answers"}
 	}
 	for _, p := range seen.state.Problems {
-		if p.Warning == "" && !clusterstate.AffectsOnlySpeed(p) {
+		if p.Warning == "" && !launch.AffectsOnlySpeed(p) {
 			return p
 		}
 	}

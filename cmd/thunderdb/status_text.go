@@ -14,7 +14,7 @@ import (
 	"github.com/fatih/color"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/vocab/release"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // writeStatus prints how a cluster is: what to do first, then who is in it, then what
@@ -121,7 +121,7 @@ func memberRows(members []client.Member, countsHidden bool) [][]string {
 		held := cmp.Or(m.Held, m.Partitions) // Earlier releases report only the partitions that a member owns.
 		rows = append(rows, []string{
 			m.Name, m.Status, dash(m.HTTP), strconv.Itoa(held), keys, bytes,
-			strconv.Itoa(m.Weight), dash(m.Zone), dash(release.OfMember(m.Version)), cmp.Or(m.Store, "unknown"),
+			strconv.Itoa(m.Weight), dash(m.Zone), dash(feature.ReleaseOfMember(m.Version)), cmp.Or(m.Store, "unknown"),
 		})
 	}
 	return rows

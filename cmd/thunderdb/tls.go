@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/certs"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -29,7 +29,7 @@ func addTLSFlags(f *pflag.FlagSet) {
 }
 
 // tlsFiles returns the files that a command was given.
-func tlsFiles(cmd *cobra.Command) (files certs.Files, err error) {
+func tlsFiles(cmd *cobra.Command) (files tlsconn.CertFiles, err error) {
 	for name, file := range map[string]*string{tlsCA: &files.CA, tlsCert: &files.Cert, tlsKey: &files.Key} {
 		if *file, err = cmd.Flags().GetString(name); err != nil {
 			return files, err
@@ -68,8 +68,8 @@ func withSecrets(cmd *cobra.Command, opts client.Options) (client.Options, error
 }
 
 // clientTLS returns how a client speaks TLS, nil if there are no files for it.
-func clientTLS(files certs.Files) (*tls.Config, error) {
-	if files == (certs.Files{}) {
+func clientTLS(files tlsconn.CertFiles) (*tls.Config, error) {
+	if files == (tlsconn.CertFiles{}) {
 		return nil, nil
 	}
 	cfg := &tls.Config{MinVersion: tls.VersionTLS13}
@@ -102,7 +102,7 @@ func tlsAdvice(err error) string {
 		return "issue a new certificate with thunderdb certs, or correct this machine's clock"
 	}
 	if host := (x509.HostnameError{}); errors.As(err, &host) {
-		if host.Host == certs.NodeName {
+		if host.Host == tlsconn.NodeName {
 			return "issue a node certificate with thunderdb certs node"
 		}
 		return "issue a certificate for this address with thunderdb certs node HOST"

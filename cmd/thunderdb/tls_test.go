@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/base/certs"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 )
 
 // What three commands make is enough for a cluster with mutual TLS, and for its clients. Whoever
@@ -99,7 +99,7 @@ func TestTLSAdvice(t *testing.T) {
 	t.Parallel()
 	for want, err := range map[string]error{
 		"a new certificate":        x509.CertificateInvalidError{Reason: x509.Expired},
-		"issue a node certificate": x509.HostnameError{Certificate: &x509.Certificate{}, Host: certs.NodeName},
+		"issue a node certificate": x509.HostnameError{Certificate: &x509.Certificate{}, Host: tlsconn.NodeName},
 		"for this address":         x509.HostnameError{Certificate: &x509.Certificate{}, Host: "10.0.0.1"},
 		"the node's CA":            x509.UnknownAuthorityError{},
 	} {

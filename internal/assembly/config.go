@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
-	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -27,7 +27,7 @@ type Config struct {
 	HTTP         httpapi.Config
 	Redis        redisapi.Config
 	// Sentinel needs only the addresses and names.
-	Sentinel sentinel.Config
+	Sentinel discovery.SentinelConfig
 
 	Value ValueLimit
 	// ExpiryBytes limits the memory of each schedule of expiring hash fields.

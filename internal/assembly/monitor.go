@@ -1,9 +1,8 @@
 package assembly
 
 import (
-	"github.com/thunderdb/thunderdb/internal/engine/largekeys"
-	"github.com/thunderdb/thunderdb/internal/engine/top"
-	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/top"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/node/health"
 )
 
@@ -30,7 +29,7 @@ func (p *Process) newMonitor(transactions *txn.Layer) *top.Monitor {
 		Slowness:      p.Substrate.Slowness,
 		Largest:       p.largeKeys.Largest,
 		Members:       p.memberNames,
-		Length:        largekeys.Lengths(p.Node),
+		Length:        top.Lengths(p.Node),
 		MemoryWaiters: func() int { return transactions.Memory().Stats().Waiting },
 	}
 	m.Attach(p.Node)

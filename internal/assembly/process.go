@@ -6,21 +6,21 @@ import (
 	"math"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/base/clientmem"
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
-	"github.com/thunderdb/thunderdb/internal/base/overload"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
-	"github.com/thunderdb/thunderdb/internal/engine/command"
-	"github.com/thunderdb/thunderdb/internal/engine/fieldexpiry"
-	"github.com/thunderdb/thunderdb/internal/engine/largekeys"
-	"github.com/thunderdb/thunderdb/internal/engine/notify"
-	"github.com/thunderdb/thunderdb/internal/engine/roster"
-	"github.com/thunderdb/thunderdb/internal/engine/watch"
+	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
+	"github.com/thunderdb/thunderdb/internal/limits/overload"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/redis/fieldexpiry"
+	"github.com/thunderdb/thunderdb/internal/redis/roster"
 	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/vocab/skew"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
-	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
+	"github.com/thunderdb/thunderdb/internal/store/skew"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
+	"github.com/thunderdb/thunderdb/internal/top"
+	"github.com/thunderdb/thunderdb/internal/watch"
+	"github.com/thunderdb/thunderdb/internal/watch/notify"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/redisapi"
@@ -32,7 +32,7 @@ type Process struct {
 	// Substrate is the transaction layer's view of the node.
 	Substrate node.Substrate
 	// CountSlots returns the exact number of keys of database 0 in a range of hash slots.
-	CountSlots func(context.Context, hashslot.Range) (node.KeyCount, error)
+	CountSlots func(context.Context, keyhash.SlotRange) (node.KeyCount, error)
 	// Service serves callers in the same program. It also gives access to the engines.
 	Service *service.Service
 	Redis   *redisapi.Server
@@ -44,7 +44,7 @@ type Process struct {
 	http       *httpapi.Server
 	gate       *overload.Gate
 	fields     *fieldexpiry.Sweeper
-	largeKeys  *largekeys.Tracker
+	largeKeys  *top.LargeKeys
 	isSlowPeer func(name string) bool
 	// startup is closed when requests need not wait any longer. It is nil if they never wait; see holdRequests.
 	startup chan struct{}
@@ -98,7 +98,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 	_, scans := p.store.(kv.Scanner)
 	watches.NoScan = !scans
 	bus := notify.NewBus(logger.Named("notify"))
-	bus.Summaries = summary.Of(p.store)
+	bus.Summaries = derived.SummariesOf(p.store)
 	transactions, commands := p.newTransactions(watches, bus, valueLimit)
 	watches.Memory = clientmem.NewLedger(transactions.Memory())
 
@@ -131,7 +131,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 	commands.Bookmarks = p.newBookmarks()
 
 	partitions := cmp.Or(nodeCfg.Ring.Partitions, kv.DefaultPartitions)
-	p.largeKeys = largekeys.New(p.Substrate, p.store, partitions)
+	p.largeKeys = top.NewLargeKeys(p.Substrate, p.store, partitions)
 	n.ObserveStore(p.largeKeys.Observe)
 	p.fields = fieldexpiry.New(n, p.Substrate, p.store, partitions, p.cfg.ExpiryBytes)
 	p.fields.Overdue = watches.FieldExpired

@@ -1,7 +1,7 @@
 package assembly
 
 import (
-	"github.com/thunderdb/thunderdb/internal/engine/keyscan"
+	"github.com/thunderdb/thunderdb/internal/redis/keyscan"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"

@@ -1,35 +1,35 @@
 package assembly
 
 import (
-	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node/health"
 )
 
 // newSentinel returns the node's part in choosing the masters for Sentinel clients.
-func (p *Process) newSentinel() *sentinel.Sentinel {
+func (p *Process) newSentinel() *discovery.Sentinel {
 	cfg := p.cfg.Sentinel
 	cfg.Name = p.cfg.Node.Name
 	cfg.Boot = p.cfg.Node.Boot
 	cfg.Members = p.sentinelMembers
 	cfg.Available = func() bool { return p.Node.Serves() == nil && !p.Node.Isolated() }
 	cfg.Slow = p.Node.Slow
-	s := sentinel.New(cfg)
+	s := discovery.NewSentinel(cfg)
 	s.Attach(p.Node)
 	return s
 }
 
-func (p *Process) sentinelMembers() []sentinel.Member {
+func (p *Process) sentinelMembers() []discovery.Member {
 	r := p.Node.Ring()
 	if r == nil {
 		return nil
 	}
 	view := p.pool.View()
 	isUp := health.UpIn(view)
-	var members []sentinel.Member
+	var members []discovery.Member
 	for _, m := range r.Members() {
 		seen, _ := view.Find(m.Name)
-		members = append(members, sentinel.Member{Name: m.Name, Up: isUp(&m), Legacy: seen.Levels.Supported < feature.Sentinel})
+		members = append(members, discovery.Member{Name: m.Name, Up: isUp(&m), Legacy: seen.Levels.Supported < feature.Sentinel})
 	}
 	return members
 }

@@ -3,9 +3,9 @@ package assembly
 import (
 	"context"
 
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
-	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -17,13 +17,13 @@ type nodeLayer struct {
 }
 
 // CountSlotsWith is called by node.Node.Attach.
-func (l nodeLayer) CountSlotsWith(count func(context.Context, hashslot.Range) (node.KeyCount, error)) {
+func (l nodeLayer) CountSlotsWith(count func(context.Context, keyhash.SlotRange) (node.KeyCount, error)) {
 	l.process.CountSlots = count
 }
 
 var _ service.SlotCounter = (*backend)(nil)
 
 // CountSlots implements service.SlotCounter.
-func (b *backend) CountSlots(ctx context.Context, slots hashslot.Range) (node.KeyCount, error) {
+func (b *backend) CountSlots(ctx context.Context, slots keyhash.SlotRange) (node.KeyCount, error) {
 	return b.process.CountSlots(ctx, slots)
 }

@@ -10,7 +10,7 @@ package evict
 import (
 	"fmt"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
 )
 
 // additive lists the writes that remove no key or element. Any other write counts as destructive, so a new

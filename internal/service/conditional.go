@@ -1,9 +1,9 @@
 package service
 
 import (
-	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
-	"github.com/thunderdb/thunderdb/internal/engine/condtxn"
-	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
+	"github.com/thunderdb/thunderdb/internal/txn/condtxn"
 	"github.com/thunderdb/thunderdb/kv"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 )
 
 func TestSizeAnswersAHalfClosedConnection(t *testing.T) {

@@ -3,8 +3,8 @@ package service
 import (
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/httpconn"
-	"github.com/thunderdb/thunderdb/internal/engine/top"
+	"github.com/thunderdb/thunderdb/internal/network/httpconn"
+	"github.com/thunderdb/thunderdb/internal/top"
 )
 
 // noticedWait is how long requests must have waited for the pool, together, to count as one shortage.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/clientmem"
-	"github.com/thunderdb/thunderdb/internal/base/work"
-	"github.com/thunderdb/thunderdb/internal/data/collection"
-	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
-	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
+	"github.com/thunderdb/thunderdb/internal/limits/work"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )

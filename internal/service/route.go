@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/overload"
-	"github.com/thunderdb/thunderdb/internal/engine/command"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/limits/overload"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 )
 
 // Route says where a job runs. docs/design/requests.md gives the reasons.

@@ -22,20 +22,20 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/clientmem"
-	"github.com/thunderdb/thunderdb/internal/base/overload"
-	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/budget"
-	"github.com/thunderdb/thunderdb/internal/engine/keyscan"
-	"github.com/thunderdb/thunderdb/internal/engine/notify"
-	"github.com/thunderdb/thunderdb/internal/engine/roster"
-	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
-	"github.com/thunderdb/thunderdb/internal/engine/top"
-	"github.com/thunderdb/thunderdb/internal/engine/txn"
-	"github.com/thunderdb/thunderdb/internal/engine/watch"
+	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
+	"github.com/thunderdb/thunderdb/internal/limits/overload"
+	"github.com/thunderdb/thunderdb/internal/limits/work"
+	"github.com/thunderdb/thunderdb/internal/redis/discovery"
+	"github.com/thunderdb/thunderdb/internal/redis/keyscan"
+	"github.com/thunderdb/thunderdb/internal/redis/roster"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
+	"github.com/thunderdb/thunderdb/internal/top"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
-	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/internal/watch"
+	"github.com/thunderdb/thunderdb/internal/watch/notify"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -53,7 +53,7 @@ type Engines struct {
 	Transactions  *txn.Layer
 	Watches       *watch.Hub
 	Notifications *notify.Bus
-	Sentinel      *sentinel.Sentinel
+	Sentinel      *discovery.Sentinel
 	Roster        *roster.Roster
 	Top           *top.Monitor
 	Bookmarks     *keyscan.Bookmarks

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/clientmem"
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
-	"github.com/thunderdb/thunderdb/internal/base/httpconn"
-	"github.com/thunderdb/thunderdb/internal/engine/command"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
+	"github.com/thunderdb/thunderdb/internal/network/httpconn"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -50,7 +50,7 @@ type Client struct {
 	DB    namespace.ID // of Redis commands
 	Needs Needs
 	// Slots limits the listings of scripts. It is zero except for a Redis Cluster client.
-	Slots hashslot.Range
+	Slots keyhash.SlotRange
 	// Copies is how often the front end holds a value while it encodes it as JSON, or 0 if it does not.
 	Copies int
 	// Arrival is when the timeout of the next write starts, or zero for the moment it is sent. A write

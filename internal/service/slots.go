@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/engine/command"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -23,12 +23,12 @@ const slotCountPatience = 500 * time.Millisecond
 
 // SlotCounter is an optional method of Node.
 type SlotCounter interface {
-	CountSlots(ctx context.Context, slots hashslot.Range) (node.KeyCount, error)
+	CountSlots(ctx context.Context, slots keyhash.SlotRange) (node.KeyCount, error)
 }
 
 // CountSlots returns the number of keys in a range. If the database has more than command.MaxRecount keys, it
 // returns the range's equal share of them. It stops between two pages if ctx has ended.
-func (s *Session) CountSlots(ctx context.Context, slots hashslot.Range) (count node.KeyCount, err error) {
+func (s *Session) CountSlots(ctx context.Context, slots keyhash.SlotRange) (count node.KeyCount, err error) {
 	if err := s.Grant.CheckListing(nil); err != nil {
 		return count, err
 	}
@@ -62,7 +62,7 @@ func (s *Session) CountSlots(ctx context.Context, slots hashslot.Range) (count n
 }
 
 // FlushSlots deletes the keys in a range, and returns an error reply. Unlike Flush, it is not atomic.
-func (s *Session) FlushSlots(slots hashslot.Range) error {
+func (s *Session) FlushSlots(slots keyhash.SlotRange) error {
 	if err := cmp.Or(s.Grant.CheckListing(nil), s.Grant.Check(auth.Write)); err != nil {
 		return command.Rejection(err)
 	}
@@ -92,7 +92,7 @@ func (s *Session) FlushSlots(slots hashslot.Range) error {
 	return err
 }
 
-func (s *Session) eachPageOfSlots(slots hashslot.Range, visit func(*node.Page) error) error {
+func (s *Session) eachPageOfSlots(slots keyhash.SlotRange, visit func(*node.Page) error) error {
 	return s.EachPage(node.ListRequest{Limit: PageKeys}, func(page *node.Page) error {
 		page.Entries = slices.DeleteFunc(page.Entries, func(e node.Listed) bool { return !slots.HasKey(e.Key) })
 		return visit(page)
@@ -100,9 +100,9 @@ func (s *Session) eachPageOfSlots(slots hashslot.Range, visit func(*node.Page) e
 }
 
 // jobSlots returns the value of command.Job.Slots. Until all members can decode it, scripts list all keys.
-func (s *Session) jobSlots() hashslot.Range {
+func (s *Session) jobSlots() keyhash.SlotRange {
 	if s.Slots.IsZero() || s.CheckFeature(feature.SlotRanges, "listing hash slots in a script") != nil {
-		return hashslot.Range{}
+		return keyhash.SlotRange{}
 	}
 	return s.Slots
 }

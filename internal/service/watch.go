@@ -5,9 +5,9 @@ import (
 	"context"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/engine/watch"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/internal/watch"
 )
 
 // CheckWatch returns an error unless a client may watch a key or, if that is empty, a prefix.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -53,7 +53,7 @@ func stats(b *testing.B, addr, command string) map[string]int64 {
 }
 
 // filled returns a store that holds keys, in a server of its own.
-func filled(b *testing.B, keys []string) (*Store, *testserver.Server) {
+func filled(b *testing.B, keys []string) (*Store, *testenv.Server) {
 	b.Helper()
 	mc := startMemcached(b, "-m", "1024")
 	st := open(b, Options{}, mc.Addr)

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -116,7 +116,7 @@ func (o *owner) run(t *testing.T, group *sync.WaitGroup, done <-chan struct{}) {
 // TestRestart kills servers under load and starts them again.
 func TestRestart(t *testing.T) {
 	t.Parallel()
-	servers := []*testserver.Server{startMemcached(t), startMemcached(t), startMemcached(t)}
+	servers := []*testenv.Server{startMemcached(t), startMemcached(t), startMemcached(t)}
 	st := open(t, Options{}, servers[0].Addr, servers[1].Addr, servers[2].Addr)
 	if err := st.SaveMeta(context.Background(), "id", []byte("me")); err != nil {
 		t.Fatal(err)
@@ -188,7 +188,7 @@ func TestRestart(t *testing.T) {
 // the rest goes on, key by key.
 func TestDown(t *testing.T) {
 	t.Parallel()
-	servers := []*testserver.Server{startMemcached(t), startMemcached(t)}
+	servers := []*testenv.Server{startMemcached(t), startMemcached(t)}
 	st := open(t, Options{}, servers[0].Addr, servers[1].Addr)
 	ctx := context.Background()
 	var keys [][]byte
@@ -426,7 +426,7 @@ func TestFlush(t *testing.T) {
 // the metadata where that was the first server, and without them otherwise.
 func TestLostWhileClosed(t *testing.T) {
 	t.Parallel()
-	servers := []*testserver.Server{startMemcached(t), startMemcached(t)}
+	servers := []*testenv.Server{startMemcached(t), startMemcached(t)}
 	st := open(t, Options{}, servers[0].Addr, servers[1].Addr)
 	fill := func() {
 		for i := range 50 {

@@ -16,14 +16,14 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
 // shared is the servers that tests use which do nothing to them.
 var shared struct {
 	mu      sync.Mutex // guards running
-	running []*testserver.Server
+	running []*testenv.Server
 }
 
 func TestMain(m *testing.M) {
@@ -49,7 +49,7 @@ func sharedServers(t testing.TB, count int) []string {
 	var addrs []string
 	for i := range count {
 		if i == len(shared.running) {
-			program := testserver.Memcached("-m", "2048")
+			program := testenv.Memcached("-m", "2048")
 			program.Need(t)
 			mc, err := program.StartShared()
 			if err != nil {
@@ -63,13 +63,13 @@ func sharedServers(t testing.TB, count int) []string {
 }
 
 // startMemcached starts a server of the test's own.
-func startMemcached(t testing.TB, args ...string) *testserver.Server {
+func startMemcached(t testing.TB, args ...string) *testenv.Server {
 	t.Helper()
-	return testserver.Memcached(args...).Start(t)
+	return testenv.Memcached(args...).Start(t)
 }
 
 // pause stops the process, and returns when all its threads stand still.
-func pause(t testing.TB, mc *testserver.Server) {
+func pause(t testing.TB, mc *testenv.Server) {
 	t.Helper()
 	if err := mc.Process.Signal(sigStop); err != nil {
 		t.Fatal(err)

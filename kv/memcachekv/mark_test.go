@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -95,7 +95,7 @@ func TestForgetUnderLoad(t *testing.T) {
 // forgets as soon as it answers, for nobody knows what it was told.
 func TestForgetDown(t *testing.T) {
 	t.Parallel()
-	servers := []*testserver.Server{startMemcached(t), startMemcached(t)}
+	servers := []*testenv.Server{startMemcached(t), startMemcached(t)}
 	r := newRelay(t, servers[1].Addr)
 	st := open(t, Options{}, servers[0].Addr, r.Addr().String())
 	var entries []kv.Entry

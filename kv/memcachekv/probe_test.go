@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // openFails fails the test unless a store cannot be opened, for what its error
@@ -54,7 +54,7 @@ func openTimesOut(t *testing.T, opts Options, addrs []string, wants ...string) {
 
 func TestUnreachable(t *testing.T) {
 	t.Parallel()
-	addr := "127.0.0.1:" + testserver.UnusedPort(t)
+	addr := "127.0.0.1:" + testenv.UnusedPort(t)
 	openTimesOut(t, Options{}, []string{addr}, addr, "refused")
 	up := sharedServers(t, 1)[0]
 	ns := unique()
@@ -85,7 +85,7 @@ func TestNotMemcached(t *testing.T) {
 	})
 	t.Run("Redis", func(t *testing.T) {
 		t.Parallel()
-		addr := testserver.Redis().Start(t).Addr
+		addr := testenv.Redis().Start(t).Addr
 		openFails(t, Options{}, []string{addr}, addr, "unsupported Memcached", "-ERR")
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -59,7 +59,7 @@ func TestPurgeFull(t *testing.T) {
 // is.
 func TestPurgeDown(t *testing.T) {
 	t.Parallel()
-	servers := []*testserver.Server{startMemcached(t), startMemcached(t)}
+	servers := []*testenv.Server{startMemcached(t), startMemcached(t)}
 	st := open(t, Options{}, servers[0].Addr, servers[1].Addr)
 	var entries []kv.Entry
 	var refs []kv.Ref

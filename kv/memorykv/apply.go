@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/thunderdb/thunderdb/internal/base/headroom"
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -31,9 +31,9 @@ func (m *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 // excess returns by how many bytes the writes under ctx may exceed the limit.
 func (m *Store) excess(ctx context.Context) int64 {
 	switch {
-	case !headroom.Allowed(ctx):
+	case !sizing.HeadroomAllowed(ctx):
 		return 0
-	case headroom.Required(ctx):
+	case sizing.WriteRequired(ctx):
 		return m.maxBytes
 	}
 	return m.maxBytes / joinShare

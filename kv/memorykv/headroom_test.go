@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/base/headroom"
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -24,7 +24,7 @@ func TestOnlyJoinsUseTheHeadroom(t *testing.T) {
 		}
 		return taken
 	}
-	capacity, join := write(t.Context(), "a", 1000), headroom.Allow(t.Context())
+	capacity, join := write(t.Context(), "a", 1000), sizing.AllowHeadroom(t.Context())
 	extra := write(join, "b", 1)
 	if n := write(t.Context(), "c", 10); n > 0 {
 		t.Errorf("a client wrote %d values into the headroom", n)

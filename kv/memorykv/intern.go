@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 )
 
 const (

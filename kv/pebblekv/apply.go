@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 
-	"github.com/thunderdb/thunderdb/internal/base/sizegate"
+	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/sums"
@@ -155,7 +155,7 @@ func (w *work) inPieces(ctx context.Context, commit func(*work, []place) error) 
 func (w *work) largeBytesOf(places []place) (bytes int) {
 	for _, p := range places {
 		e := w.entry(p)
-		bytes += max(sizegate.Weight(len(e.Value)), w.largeReads.Expected(e.Key))
+		bytes += max(budget.GateWeight(len(e.Value)), w.largeReads.Expected(e.Key))
 	}
 	return bytes
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/table"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
 // checkedFS is a file system that has a table inspected when a read of it fails, and delays compactions that keep failing.
@@ -27,22 +27,22 @@ func (fs checkedFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) 
 	case !isTable(path) || errors.Is(err, errBroken):
 		return f, err
 	case err != nil:
-		failure := &table.ReadError{Path: path, Err: err}
+		failure := &integrity.ReadError{Path: path, Err: err}
 		fs.failed(failure)
 		return nil, failure
 	}
-	f = table.Checked(f, path, fs.failed)
+	f = integrity.Checked(f, path, fs.failed)
 	if _, err := f.Stat(); err != nil { // Pebble would leave the file open.
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
 }
 
-func (fs checkedFS) failed(err *table.ReadError) {
+func (fs checkedFS) failed(err *integrity.ReadError) {
 	if fs.engine.stopping.Err() != nil { // Pauses would delay closing.
 		return
 	}
-	if table.IsDamage(err) {
+	if integrity.IsDamage(err) {
 		fs.engine.disk.noteDamage(err.Path)
 		return
 	}

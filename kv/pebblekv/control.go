@@ -8,7 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/salvage"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
 // DamageControl is how a node repairs the store. Other programs have no use for it.
@@ -94,7 +94,7 @@ func (c control) Salvage(ctx context.Context, partitions []int, apply func([]kv.
 		return err
 	}
 	for _, in := range c.incidents.load().where(affected) {
-		files := salvage.Files{FS: c.cfg.fs, Dir: c.cfg.keptDir(in.Number), Options: readerOptions(), Tables: in.Tables}
+		files := integrity.SalvageFiles{FS: c.cfg.fs, Dir: c.cfg.keptDir(in.Number), Options: readerOptions(), Tables: in.Tables}
 		if err := salvageEntries(ctx, files, common(in), apply); err != nil {
 			return err
 		}
@@ -111,7 +111,7 @@ func (c control) markSalvaged(matches func(*incident) bool) error {
 }
 
 // salvageEntries passes the newest readable entry of each key in partitions to apply.
-func salvageEntries(ctx context.Context, files salvage.Files, partitions []int, apply func([]kv.Entry) error) error {
+func salvageEntries(ctx context.Context, files integrity.SalvageFiles, partitions []int, apply func([]kv.Entry) error) error {
 	spans := make([]pebble.KeyRange, len(partitions))
 	for i, p := range partitions {
 		spans[i] = partitionSpan(p)

@@ -19,7 +19,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/table"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
 // newSparseFixture returns a closed store with more partitions than keys, like a small real one. Its keys have
@@ -369,7 +369,7 @@ func TestLargeBadBlockNeverReachesPebble(t *testing.T) {
 		}
 	}
 	_, _, err := e.db.Get(appendEntryKey(nil, kv.Partition(large.Key, d.cfg.partitions), large.Key))
-	if checked := (*table.ReadError)(nil); !errors.As(err, &checked) {
+	if checked := (*integrity.ReadError)(nil); !errors.As(err, &checked) {
 		t.Errorf("Pebble's Get returns %v", err)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/dustin/go-humanize"
 
-	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -66,9 +66,9 @@ func (w *work) purposeOf(e *kv.Entry) purpose {
 // purposeIn returns the purpose of the values that are written under ctx.
 func purposeIn(ctx context.Context) purpose {
 	switch {
-	case !headroom.Allowed(ctx):
+	case !sizing.HeadroomAllowed(ctx):
 		return forValue
-	case headroom.Required(ctx):
+	case sizing.WriteRequired(ctx):
 		return forDeletion
 	}
 	return forJoin

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/drop"
+	"github.com/thunderdb/thunderdb/internal/store/drop"
 	"github.com/thunderdb/thunderdb/kv"
 )
 

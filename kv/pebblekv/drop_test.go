@@ -15,10 +15,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/drop"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/drop"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/salvage"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
 func dropConfig(fs vfs.FS) config {
@@ -61,7 +61,7 @@ func (s *idleStore) checkRecords(written []kv.Entry) int {
 	stored := map[string]kv.Version{}
 	var wantIndex, index []string
 	for p := range s.cfg.partitions {
-		var scanned summary.Summary
+		var scanned derived.Summary
 		must(t, s.Scan(t.Context(), p, nil, func(e *kv.Entry) bool {
 			scanned.Add(e, false)
 			stored[string(e.Key)] = e.Version
@@ -262,7 +262,7 @@ func TestSalvageSkipsDroppedEntries(t *testing.T) {
 			}
 		}
 		must(t, s.Close())
-		files, err := salvage.All(cfg.fs, cfg.path(databaseName), readerOptions())
+		files, err := integrity.FindSalvageFiles(cfg.fs, cfg.path(databaseName), readerOptions())
 		must(t, err)
 		salvaged := 0
 		must(t, salvageEntries(t.Context(), files, cfg.allPartitions(), func(batch []kv.Entry) error {

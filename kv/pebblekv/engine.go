@@ -14,13 +14,12 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/base/task"
+	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/sums"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/synced"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/table"
 )
 
 // engine is one opening of the database, from then until the disk fails or the
@@ -31,7 +30,7 @@ type engine struct {
 	disk      *guard
 	placement *placement
 	handles   *handleFS
-	tracker   *synced.Tracker // It is nil if the engine is read-only.
+	tracker   *integrity.SyncTracker // It is nil if the engine is read-only.
 	room      *room
 	readOnly  bool // it was opened while the disk had no room
 	ledger    ledger
@@ -57,7 +56,7 @@ type engine struct {
 	uncached chan struct{} // It signals that a load has left new keys out of the cache.
 	// Pebble holds a large value in a block while it is read, and in a batch while it is written. These
 	// gates bound both. Only largeReads records sizes. A writer enters largeWrites before it locks its keys.
-	largeReads, largeWrites *sizegate.Gate
+	largeReads, largeWrites *budget.Gate
 
 	metaMu      sync.RWMutex // guards meta; held while metadata is being saved
 	meta        map[string][]byte
@@ -80,7 +79,7 @@ type engine struct {
 func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engine, err error) {
 	e = &engine{
 		config: cfg, room: room, readOnly: readOnly, seed: maphash.MakeSeed(), users: newUsers(),
-		groups: newGroups(), largeReads: sizegate.New(cfg.largeBytes()), largeWrites: sizegate.New(cfg.largeBytes()),
+		groups: newGroups(), largeReads: budget.NewGate(cfg.largeBytes()), largeWrites: budget.NewGate(cfg.largeBytes()),
 	}
 	e.stopping, e.stop = context.WithCancel(cfg.tasks.Context(context.Background()))
 	e.upkeep.task = task.New(e.stopping, e.log, task.Spec{Name: "flush and compaction"})
@@ -138,7 +137,7 @@ func (e *engine) openDisk(known verified) error {
 		}
 	} else {
 		path := e.path(syncedName)
-		tracker, err := synced.NewTracker(e.fs, path, synced.Record{Partitions: e.partitions, Files: known.files})
+		tracker, err := integrity.NewSyncTracker(e.fs, path, integrity.SyncRecord{Partitions: e.partitions, Files: known.files})
 		if err != nil {
 			return &fault{op: "write", path: path, err: err}
 		}
@@ -333,9 +332,9 @@ func (e *engine) mapError(op string, err error) error {
 	if ferr := e.trusted(); ferr != nil {
 		return ferr
 	}
-	var read *table.ReadError
+	var read *integrity.ReadError
 	switch {
-	case errors.As(err, &read) && table.IsDamage(read):
+	case errors.As(err, &read) && integrity.IsDamage(read):
 		return damage.Errorf("%s: file %s is damaged: %s: see thunderdb status", op, read.Path, plain(read.Err))
 	case read == nil && pebble.IsCorruptionError(err):
 		return damage.Errorf("%s: a table in %s is damaged: %s: see thunderdb status", op, e.dir, plain(err))

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/salvage"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
 // emptyDamaged removes the keys of all new incidents from the database. They are removed from every level, so that
@@ -94,14 +94,14 @@ func (c *config) makeKeptDir(dir string) error {
 
 // linkTables links the tables that overlap spans into a directory, and returns them. It starts again if a compaction
 // has replaced one meanwhile.
-func (e *engine) linkTables(ctx context.Context, dir string, spans []pebble.KeyRange) ([]salvage.Table, error) {
+func (e *engine) linkTables(ctx context.Context, dir string, spans []pebble.KeyRange) ([]integrity.SalvageTable, error) {
 	var missing []string // These files were not found in the previous attempt.
 	for ctx.Err() == nil {
 		tables, err := e.tables()
 		if err != nil {
 			return nil, err
 		}
-		var linked []salvage.Table
+		var linked []integrity.SalvageTable
 		complete := true
 		for _, t := range tables {
 			name := tableName(&t)
@@ -114,7 +114,7 @@ func (e *engine) linkTables(ctx context.Context, dir string, spans []pebble.KeyR
 				missing = append(missing, name)
 				complete = false
 			case err == nil, errors.Is(err, fs.ErrExist), oserr.UnreadableData(err):
-				linked = append(linked, salvage.Table{Name: name, Smallest: t.Smallest.UserKey, Largest: t.Largest.UserKey})
+				linked = append(linked, integrity.SalvageTable{Name: name, Smallest: t.Smallest.UserKey, Largest: t.Largest.UserKey})
 			default:
 				return nil, unavailable(err)
 			}

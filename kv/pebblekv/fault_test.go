@@ -18,7 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/testscale"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -163,7 +163,7 @@ func TestFaults(t *testing.T) {
 	none := &injector{first: 1 << 40}
 	changes := faultRun(t, none)
 	t.Logf("the workload makes %d changes", changes)
-	stride := testscale.Pick[int64](5, 1)
+	stride := testenv.Scale[int64](5, 1)
 	if testing.Short() || raceEnabled {
 		stride = 29
 	}

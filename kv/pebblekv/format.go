@@ -15,7 +15,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/synced"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
 // The directory of a store. FORMAT is written first under another name, and
@@ -122,7 +122,7 @@ func (c *config) prepare() (dirState, error) {
 // restoreFormat writes a damaged FORMAT again if SYNCED shows what it said. Otherwise it returns the refusal. A
 // FORMAT that names a later version is never replaced, because that release may have left SYNCED behind.
 func (c *config) restoreFormat(refusal error) (dirState, error) {
-	record, found := synced.Load(c.fs, c.path(syncedName))
+	record, found := integrity.LoadSyncRecord(c.fs, c.path(syncedName))
 	if !found || record.Partitions != c.partitions || errors.Is(refusal, errLaterFormat) {
 		return 0, refusal
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/salvage"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
 // The file DAMAGE records what the store has found damaged, and how far each repair is. It is outside the database
@@ -52,7 +52,7 @@ type incident struct {
 	// extent has the partitions that are still closed.
 	extent
 	// Tables lists the tables in Kept, unless the whole database is there.
-	Tables []salvage.Table `json:"tables,omitempty"`
+	Tables []integrity.SalvageTable `json:"tables,omitempty"`
 	// Salvaged says that entries were taken from Kept. It is then left to the operator.
 	Salvaged bool `json:"salvaged,omitempty"`
 	// RebuiltBy is the ID of the cluster that is rebuilding the store, for as long as Kept is retained; see retain.go.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -79,7 +79,7 @@ func (l entryList) has(e *kv.Entry) bool {
 	if l == tombstoneList {
 		return e != nil && e.Deleted
 	}
-	return e != nil && changes.Volatile(e)
+	return e != nil && derived.Volatile(e)
 }
 
 // appendStart appends the prefix of all records of a partition's list.
@@ -97,7 +97,7 @@ func (l entryList) span(partition int) pebble.KeyRange {
 func (l entryList) appendRecord(dst []byte, partition int, e *kv.Entry) []byte {
 	dst = l.appendStart(dst, partition)
 	if l == tombstoneList {
-		dst = appendTime(dst, changes.DeadSince(e))
+		dst = appendTime(dst, derived.DeadSince(e))
 	}
 	return append(dst, e.Key...)
 }

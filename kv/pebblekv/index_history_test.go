@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
-	"github.com/thunderdb/thunderdb/internal/vocab/changes/changestest"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -200,7 +200,7 @@ func (h *indexHistory) excise() {
 func (h *indexHistory) compare() {
 	for partition := range h.s.cfg.partitions {
 		since := kv.Reading(h.clock-h.offset()) + h.rnd.Uint64N(3)
-		if err := h.compareChanges(partition, since); !errors.Is(err, changes.ErrNotCovered) {
+		if err := h.compareChanges(partition, since); !errors.Is(err, derived.ErrNotCovered) {
 			must(h.t, err)
 		}
 	}
@@ -223,11 +223,11 @@ func describeInto(list *[]string, limit int) func(*kv.Entry) bool {
 }
 
 func (h *indexHistory) compareChanges(partition int, since uint64) error {
-	scan := changes.Index.ScanSince
+	scan := derived.Index.ScanSince
 	var from, end []byte
 	limit := math.MaxInt
 	if h.rnd.IntN(3) == 0 {
-		scan = changes.Index.ScanSinceOrVolatile
+		scan = derived.Index.ScanSinceOrVolatile
 	}
 	if h.rnd.IntN(3) == 0 {
 		from = h.key()
@@ -235,10 +235,10 @@ func (h *indexHistory) compareChanges(partition int, since uint64) error {
 		limit = h.rnd.IntN(100)
 	}
 	var got, want []string
-	if err := scan(changes.Of(h.s), h.t.Context(), partition, from, end, since, describeInto(&got, limit)); err != nil {
+	if err := scan(derived.IndexOf(h.s), h.t.Context(), partition, from, end, since, describeInto(&got, limit)); err != nil {
 		return err
 	}
-	must(h.t, scan(changestest.Index{Scanner: h.s}, h.t.Context(), partition, from, end, since, describeInto(&want, limit)))
+	must(h.t, scan(fakes.Index{Scanner: h.s}, h.t.Context(), partition, from, end, since, describeInto(&want, limit)))
 	if !slices.Equal(got, want) {
 		return fmt.Errorf("partition %d since %x from %q to %q:\n got %q\nwant %q", partition, since, from, end, got, want)
 	}
@@ -248,9 +248,9 @@ func (h *indexHistory) compareChanges(partition int, since uint64) error {
 
 func (h *indexHistory) compareTombstones(partition int, before int64) {
 	var got, want []string
-	_, err := changestest.Index{Scanner: h.s}.ScanTombstones(h.t.Context(), partition, nil, before, describeInto(&want, math.MaxInt))
+	_, err := fakes.Index{Scanner: h.s}.ScanTombstones(h.t.Context(), partition, nil, before, describeInto(&want, math.MaxInt))
 	for cursor := []byte{}; cursor != nil && err == nil; {
-		cursor, err = changes.Of(h.s).ScanTombstones(h.t.Context(), partition, cursor, before, describeInto(&got, 7))
+		cursor, err = derived.IndexOf(h.s).ScanTombstones(h.t.Context(), partition, cursor, before, describeInto(&got, 7))
 	}
 	if err != nil || !slices.Equal(got, want) {
 		h.t.Fatalf("tombstones of partition %d: %v\n got %q\nwant %q", partition, err, got, want)

@@ -10,11 +10,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-var _ changes.Index = control{}
+var _ derived.Index = control{}
 
 // If many entries have changed, reading them in order is faster than looking each one up. So a scan regularly tries
 // that, and continues while the lookups that it saves pay for the unchanged entries that it reads.
@@ -27,7 +27,7 @@ const (
 	maxWalkCredit = 16 * lookupCost
 )
 
-// CoveredSince implements [changes.Index].
+// CoveredSince implements [derived.Index].
 func (c control) CoveredSince() (since uint64, ok bool) {
 	e := c.now.Load().engine
 	if e == nil {
@@ -37,12 +37,12 @@ func (c control) CoveredSince() (since uint64, ok bool) {
 	return kv.Reading(covered.floor), e.sums.AnyBuilt() && covered.floor <= millisOf(math.MaxUint64)
 }
 
-// ScanSince implements [changes.Index].
+// ScanSince implements [derived.Index].
 func (c control) ScanSince(ctx context.Context, partition int, from, end []byte, since uint64, visit func(*kv.Entry) bool) error {
 	return c.scanChanges(ctx, partition, from, &changeScan{end: end, since: since, visit: visit})
 }
 
-// ScanSinceOrVolatile implements [changes.Index].
+// ScanSinceOrVolatile implements [derived.Index].
 func (c control) ScanSinceOrVolatile(ctx context.Context, partition int, from, end []byte, since uint64, visit func(*kv.Entry) bool) error {
 	return c.scanChanges(ctx, partition, from, &changeScan{end: end, since: since, volatile: true, visit: visit})
 }
@@ -73,7 +73,7 @@ type changeScan struct {
 
 // offer visits an entry if it is wanted, and reports whether it was.
 func (s *changeScan) offer(e *kv.Entry) bool {
-	wanted := e.Version.Time >= s.since || s.volatile && changes.Volatile(e)
+	wanted := e.Version.Time >= s.since || s.volatile && derived.Volatile(e)
 	if wanted {
 		s.done = !s.visit(e)
 	}
@@ -111,7 +111,7 @@ func (s *changeScan) advance(ctx context.Context, e *engine) error {
 	}
 	defer e.meter.prompt.finish(it)
 	if millisOf(s.since) < covered.floor {
-		return changes.ErrNotCovered
+		return derived.ErrNotCovered
 	}
 	taken := time.Now()
 	keys := keyMerge{it: it, waiting: s.runs(covered)}
@@ -181,7 +181,7 @@ func (e *engine) viewIndex(ctx context.Context, partition int, keys pebble.KeyRa
 	after := e.periods.current.Load()
 	err = cmp.Or(ctx.Err(), e.gate.Check(ctx, partition))
 	if !built || after.resets != before.resets {
-		err = cmp.Or(err, changes.ErrNotCovered)
+		err = cmp.Or(err, derived.ErrNotCovered)
 	}
 	if err != nil {
 		_ = it.Close() // It has read nothing.
@@ -192,7 +192,7 @@ func (e *engine) viewIndex(ctx context.Context, partition int, keys pebble.KeyRa
 
 // indexError converts a failure to read the index, which says nothing about the entries.
 func (e *engine) indexError(err error) error {
-	return cmp.Or(e.trusted(), fmt.Errorf("%w: %s", changes.ErrNotCovered, plain(err)))
+	return cmp.Or(e.trusted(), fmt.Errorf("%w: %s", derived.ErrNotCovered, plain(err)))
 }
 
 // withEntry calls use with the entry under a key of the database, if there is one. Unlike a seek, it reads no level

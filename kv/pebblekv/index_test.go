@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -54,8 +54,8 @@ func (s indexedStore) wantChanges(since time.Duration, want int) {
 	s.t.Helper()
 	got := 0
 	for p := 0; p < s.cfg.partitions && got != notCovered; p++ {
-		err := changes.Of(s.Store).ScanSince(s.t.Context(), p, nil, nil, s.reading(since), counting(&got))
-		if errors.Is(err, changes.ErrNotCovered) {
+		err := derived.IndexOf(s.Store).ScanSince(s.t.Context(), p, nil, nil, s.reading(since), counting(&got))
+		if errors.Is(err, derived.ErrNotCovered) {
 			got = notCovered
 		} else if err != nil {
 			s.t.Fatal(err)
@@ -70,7 +70,7 @@ func (s indexedStore) wantTombstones(want int) {
 	s.t.Helper()
 	got := 0
 	for p := range s.cfg.partitions {
-		if _, err := changes.Of(s.Store).ScanTombstones(s.t.Context(), p, nil, math.MaxInt64, counting(&got)); err != nil {
+		if _, err := derived.IndexOf(s.Store).ScanTombstones(s.t.Context(), p, nil, math.MaxInt64, counting(&got)); err != nil {
 			s.t.Fatal(err)
 		}
 	}
@@ -153,7 +153,7 @@ func TestIndexKeepsItsReach(t *testing.T) {
 	for hour := range 10 {
 		s.write(time.Duration(hour)*time.Hour, hour, 1, 8)
 	}
-	changes.Of(s.Store).SetReach(6 * time.Hour)
+	derived.IndexOf(s.Store).SetReach(6 * time.Hour)
 	must(t, s.e.trimIndex(t.Context(), s.start.Add(9*time.Hour)))
 	s.write(time.Hour, 100, 1, 8)
 	s.wantChanges(3*time.Hour, 7)
@@ -249,7 +249,7 @@ func TestChangesAreFoundWhileTheyAreOverwritten(t *testing.T) {
 	s.write(0, 0, 100, 8)
 	found := 0
 	for p := range s.cfg.partitions {
-		must(t, changes.Of(s.Store).ScanSince(t.Context(), p, nil, nil, s.reading(time.Duration(found)*time.Hour), func(*kv.Entry) bool {
+		must(t, derived.IndexOf(s.Store).ScanSince(t.Context(), p, nil, nil, s.reading(time.Duration(found)*time.Hour), func(*kv.Entry) bool {
 			found++
 			at := time.Duration(found) * time.Hour
 			s.write(at, 0, 100, 8)

@@ -7,11 +7,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// ScanTombstones implements [changes.Index].
+// ScanTombstones implements [derived.Index].
 func (c control) ScanTombstones(ctx context.Context, partition int, cursor []byte, before int64, visit func(*kv.Entry) bool) ([]byte, error) {
 	if err := c.cfg.checkPartition(partition); err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func (s *tombstoneScan) advance(ctx context.Context, e *engine) error {
 		}
 		stored = appendEntryKey(stored[:0], s.partition, position[timeSize:])
 		err := e.withHead(ctx, s.partition, stored, func(entry *kv.Entry) {
-			current := entry.Deleted && changes.DeadSince(entry) == parseTime(position)
+			current := entry.Deleted && derived.DeadSince(entry) == parseTime(position)
 			if current && !s.visit(entry) {
 				s.declined = slices.Clone(position)
 				s.done = true

@@ -8,7 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 )
 
 // The oldest periods of the index are dropped:
@@ -23,7 +23,7 @@ const (
 	fullDiskLead = 10 * time.Second
 )
 
-// SetReach implements [changes.Index].
+// SetReach implements [derived.Index].
 func (c control) SetReach(reach time.Duration) { c.cfg.indexReach.Store(int64(reach)) }
 
 // horizonAt returns the time before which changes need no records.
@@ -32,7 +32,7 @@ func (e *engine) horizonAt(now time.Time) int64 {
 	if err == nil && usage.TotalBytes > 0 && int64(usage.AvailBytes) < e.room.kept(forValue, usage)+minMemTable {
 		return now.Add(fullDiskLead).UnixMilli()
 	}
-	reach := cmp.Or(time.Duration(e.indexReach.Load()), changes.DefaultReach)
+	reach := cmp.Or(time.Duration(e.indexReach.Load()), derived.DefaultReach)
 	return roundDown(now.Add(-reach).UnixMilli(), longestPeriod) // Rounding makes range deletions rare.
 }
 

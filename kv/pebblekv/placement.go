@@ -13,8 +13,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/synced"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/table"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
 // Writes to an open file succeed after it has been deleted, but no restart finds them. So the store checks that its
@@ -33,12 +32,12 @@ type placement struct {
 	missing    atomic.Pointer[missingError] // It names a directory or the MANIFEST.
 	missingLog atomic.Pointer[missingError] // It stays set until the log's writes are flushed.
 
-	mu    sync.Mutex              // guards files, and changes of missing
-	files map[*anchor]synced.Kind // It has the logs and MANIFESTs that are being written.
+	mu    sync.Mutex                     // guards files, and changes of missing
+	files map[*anchor]integrity.FileKind // It has the logs and MANIFESTs that are being written.
 }
 
 func newPlacement(fileSystem vfs.FS, dirs *directories) *placement {
-	return &placement{FS: fileSystem, dirs: dirs, files: map[*anchor]synced.Kind{}}
+	return &placement{FS: fileSystem, dirs: dirs, files: map[*anchor]integrity.FileKind{}}
 }
 
 // refusal returns a *missingError if writes must fail. It makes no system call.
@@ -53,7 +52,7 @@ func (p *placement) refusal() error {
 func (p *placement) check() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	err := errors.Join(p.dirs.check(), p.checkFiles(synced.Manifest))
+	err := errors.Join(p.dirs.check(), p.checkFiles(integrity.Manifest))
 	if missing, ok := errors.AsType[*missingError](err); ok {
 		p.missing.Store(missing)
 		return nil
@@ -61,7 +60,7 @@ func (p *placement) check() error {
 	if err != nil {
 		return err
 	}
-	err = p.checkFiles(synced.Log)
+	err = p.checkFiles(integrity.Log)
 	if missing, ok := errors.AsType[*missingError](err); ok {
 		p.missingLog.Store(missing)
 		err = nil
@@ -71,7 +70,7 @@ func (p *placement) check() error {
 }
 
 // checkFiles checks the files of one kind. mu is held.
-func (p *placement) checkFiles(wanted synced.Kind) (err error) {
+func (p *placement) checkFiles(wanted integrity.FileKind) (err error) {
 	for a, kind := range p.files {
 		if kind == wanted {
 			err = errors.Join(err, a.check())
@@ -94,7 +93,7 @@ func (p *placement) deleted() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for a, kind := range p.files {
-		if kind == synced.Manifest && a.deleted() {
+		if kind == integrity.Manifest && a.deleted() {
 			return true
 		}
 	}
@@ -119,7 +118,7 @@ func (p *placement) create(path string, open func() (vfs.File, error)) (vfs.File
 		f, err = open()
 		return err
 	})
-	name, anchored := synced.ParseName(p.PathBase(path))
+	name, anchored := integrity.ParseFileName(p.PathBase(path))
 	if anchored && isMissing(err) && p.deleted() {
 		// An error would break the guard and end all reads. No further write is acknowledged.
 		return &sink{name: name.String()}, nil
@@ -141,7 +140,7 @@ func (p *placement) Create(path string, category vfs.DiskWriteCategory) (vfs.Fil
 // ReuseForWrite creates a new log if the obsolete one is missing or damaged.
 func (p *placement) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	return p.create(to, func() (vfs.File, error) {
-		if _, err := p.Stat(from); table.IsDamage(err) {
+		if _, err := p.Stat(from); integrity.IsDamage(err) {
 			return p.FS.Create(to, category)
 		}
 		return p.FS.ReuseForWrite(from, to, category)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -67,7 +67,7 @@ func (e *engine) verifyCounts() error {
 	if sum, built := e.sumOfSummaries(); !built || sum == e.ledger.load() {
 		return nil
 	}
-	if err := e.countFromSummaries(); !errors.Is(err, summary.ErrNotBuilt) {
+	if err := e.countFromSummaries(); !errors.Is(err, derived.ErrNotBuilt) {
 		return err
 	}
 	return nil
@@ -86,7 +86,7 @@ func (e *engine) sumOfSummaries() (counts, bool) {
 	return sum, true
 }
 
-// countFromSummaries sets the counts to the sum of the summaries, or returns [summary.ErrNotBuilt]. Clients go on writing,
+// countFromSummaries sets the counts to the sum of the summaries, or returns [derived.ErrNotBuilt]. Clients go on writing,
 // because the correction is a difference.
 func (e *engine) countFromSummaries() error {
 	e.recountMu.Lock()
@@ -98,7 +98,7 @@ func (e *engine) countFromSummaries() error {
 	unlock()
 	defer snapshot.Close()
 	if !built {
-		return summary.ErrNotBuilt
+		return derived.ErrNotBuilt
 	}
 	saved, err := e.readCounts(snapshot)
 	if err != nil {

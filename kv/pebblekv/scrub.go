@@ -9,7 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/table"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
 // The scrub verifies the checksums of all tables, so that damage is repaired before another replica fails. It reads
@@ -51,7 +51,7 @@ func (s *Store) awaitInspections(ctx context.Context) bool {
 func (s *Store) verifyTables(ctx context.Context, paths []string) (failed error) {
 	inspector := s.cfg.inspector(true)
 	inspector.Read = &s.cfg.meter.paced.Int64
-	inspector.Limit = table.NewLimit(scrubRate)
+	inspector.Limit = integrity.NewLimit(scrubRate)
 	var live []string // It is listed again when a table seems damaged. Many are compacted during a long pass.
 	for _, path := range paths {
 		if _, used := slices.BinarySearch(live, path); live != nil && !used {

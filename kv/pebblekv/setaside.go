@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/salvage"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
 // A database that may have lost recent writes or metadata is not opened again. With Options.SetAside, it is moved
@@ -99,8 +99,8 @@ func (c *config) moveDatabase(number int64) error {
 }
 
 // setAsideFiles returns the files of a database that was set aside. There are none if somebody has deleted them.
-func (c *config) setAsideFiles(in *incident) (salvage.Files, error) {
-	files, err := salvage.All(c.fs, c.fs.PathJoin(c.keptDir(in.Number), databaseName), readerOptions())
+func (c *config) setAsideFiles(in *incident) (integrity.SalvageFiles, error) {
+	files, err := integrity.FindSalvageFiles(c.fs, c.fs.PathJoin(c.keptDir(in.Number), databaseName), readerOptions())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return files, unavailable(err)
 	}

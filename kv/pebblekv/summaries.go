@@ -4,34 +4,34 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-var _ summary.Source = control{}
+var _ derived.SummarySource = control{}
 
-// Summaries implements [summary.Source].
-func (c control) Summaries() summary.Store { return summaries{c.Store} }
+// Summaries implements [derived.SummarySource].
+func (c control) Summaries() derived.Summaries { return summaries{c.Store} }
 
 // summaries is a store as the users of its summaries see it.
 type summaries struct{ store *Store }
 
-// Summary implements [summary.Store].
-func (s summaries) Summary(partition int) (summary.Summary, bool) {
+// Summary implements [derived.Summaries].
+func (s summaries) Summary(partition int) (derived.Summary, bool) {
 	e := s.store.now.Load().engine
 	if e == nil {
-		return summary.Summary{}, false
+		return derived.Summary{}, false
 	}
 	held, built := e.sums.Summary(partition)
 	return held, built && e.trusted() == nil
 }
 
-// Build implements [summary.Store].
+// Build implements [derived.Summaries].
 func (s summaries) Build(ctx context.Context, partition int) error {
 	return s.store.readOnce(ctx, func(e *engine) error { return e.build(ctx, partition) })
 }
 
-// Verify implements [summary.Store].
+// Verify implements [derived.Summaries].
 func (s summaries) Verify(ctx context.Context, partition int) error {
 	return s.store.readOnce(ctx, func(e *engine) error {
 		_, err := e.summarize(ctx, partition, partition+1, nil)
@@ -39,7 +39,7 @@ func (s summaries) Verify(ctx context.Context, partition int) error {
 	})
 }
 
-// Expiring implements [summary.Store].
+// Expiring implements [derived.Summaries].
 func (s summaries) Expiring(ctx context.Context, until int64, visit func(key []byte, expires int64) bool) error {
 	return s.store.readOnce(ctx, func(e *engine) error {
 		before := s.store.incidents.load().lacksExpiries()
@@ -69,15 +69,15 @@ func (s summaries) Expiring(ctx context.Context, until int64, visit func(key []b
 
 // stageSummary is stageDerived for the summaries and the index of timed entries.
 func (w *work) stageSummary(partition int, old *head, now *kv.Entry) error {
-	var before, after summary.Head
+	var before, after derived.Head
 	if old != nil {
-		before = summary.Head{Entry: &old.Entry, ValueBytes: old.size, Timed: old.timed}
+		before = derived.Head{Entry: &old.Entry, ValueBytes: old.size, Timed: old.timed}
 	}
 	if now != nil {
-		after = summary.HeadOf(now, isTimed(now))
+		after = derived.HeadOf(now, isTimed(now))
 	}
 	key := w.key[entryHeader:]
-	w.summarized.Add(partition, summary.ChangeOf(key, before, after))
+	w.summarized.Add(partition, derived.ChangeOf(key, before, after))
 	switch {
 	case after.Timed == before.Timed:
 		return nil

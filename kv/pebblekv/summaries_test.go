@@ -15,9 +15,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -26,8 +26,8 @@ import (
 func checkBuiltSummaries(t testing.TB, s *Store) (compared int) {
 	t.Helper()
 	for p := range s.cfg.partitions {
-		got, built := summary.Of(s).Summary(p)
-		var want summary.Summary
+		got, built := derived.SummariesOf(s).Summary(p)
+		var want derived.Summary
 		var gotTimed, wantTimed []string
 		scanErr := s.Scan(context.Background(), p, nil, func(e *kv.Entry) bool {
 			want.Add(e, isTimed(e))
@@ -36,7 +36,7 @@ func checkBuiltSummaries(t testing.TB, s *Store) (compared int) {
 			}
 			return true
 		})
-		timedErr := summary.Of(s).Timed(context.Background(), p, func(e *kv.Entry) bool {
+		timedErr := derived.SummariesOf(s).Timed(context.Background(), p, func(e *kv.Entry) bool {
 			gotTimed = append(gotTimed, string(e.Key))
 			return true
 		})
@@ -111,7 +111,7 @@ func variedStep(ctx context.Context, s *Store, random *rand.Rand, clock *atomic.
 	case 2:
 		return s.now.Load().engine.compactJournal()
 	case 3:
-		return summary.Of(s).Build(ctx, random.IntN(s.cfg.partitions))
+		return derived.SummariesOf(s).Build(ctx, random.IntN(s.cfg.partitions))
 	}
 	entries := make([]kv.Entry, 1+random.IntN(6))
 	for i := range entries {
@@ -184,9 +184,9 @@ func TestSummariesLoadWithoutReadingEntries(t *testing.T) {
 	}))
 	s := mustOpen(t, d.cfg)
 	defer s.Close()
-	var total summary.Summary
+	var total derived.Summary
 	for p := range d.cfg.partitions {
-		held, _ := summary.Of(s).Summary(p)
+		held, _ := derived.SummariesOf(s).Summary(p)
 		total.Merge(&held)
 	}
 	if want := int64(len(d.model.sure)); total.Keys() != want || total.Expiring() != want/4 {
@@ -232,7 +232,7 @@ func TestReadOnlyStoreUsesNoStaleSummary(t *testing.T) {
 	if built := checkBuiltSummaries(t, s); built > 0 {
 		t.Errorf("%d summaries are in use", built)
 	}
-	if err := summary.Of(s).Build(t.Context(), 0); !errors.Is(err, kv.ErrFull) {
+	if err := derived.SummariesOf(s).Build(t.Context(), 0); !errors.Is(err, kv.ErrFull) {
 		t.Errorf("Build returns %v", err)
 	}
 	q.used.Store(false)
@@ -343,7 +343,7 @@ func TestExpiringVisitsTheKeysThatAreDue(t *testing.T) {
 		must(t, put(s, kv.Entry{Key: []byte(key), Version: kv.Version{Time: 1}, Expires: expires}))
 	}
 	var got []string
-	must(t, summary.Of(s).Expiring(t.Context(), 20, func(key []byte, expires int64) bool {
+	must(t, derived.SummariesOf(s).Expiring(t.Context(), 20, func(key []byte, expires int64) bool {
 		got = append(got, fmt.Sprint(string(key), expires))
 		return true
 	}))
@@ -372,7 +372,7 @@ func TestVerificationCorrectsTheCounts(t *testing.T) {
 	s := mustOpen(t, cfg)
 	altered := wideEntry(1, 10)
 	setBehindTheStore(t, s.now.Load().engine.db, cfg.partitions, altered)
-	must(t, summary.Of(s).Verify(t.Context(), kv.Partition(altered.Key, cfg.partitions)))
+	must(t, derived.SummariesOf(s).Verify(t.Context(), kv.Partition(altered.Key, cfg.partitions)))
 	count(t, s)
 	must(t, s.Close())
 
@@ -402,11 +402,11 @@ func TestPartialBuildOffersTheIndexAndKeepsTheCounts(t *testing.T) {
 	if _, ok := (control{s}).CoveredSince(); ok {
 		t.Error("the index is offered before any partition is built")
 	}
-	must(t, summary.Of(s).Verify(t.Context(), 1))
+	must(t, derived.SummariesOf(s).Verify(t.Context(), 1))
 	if _, ok := (control{s}).CoveredSince(); !ok {
 		t.Error("the index of a built partition is not offered")
 	}
-	if err := e.countFromSummaries(); !errors.Is(err, summary.ErrNotBuilt) {
+	if err := e.countFromSummaries(); !errors.Is(err, derived.ErrNotBuilt) {
 		t.Errorf("counting from some of the summaries returns %v", err)
 	}
 	count(t, s)

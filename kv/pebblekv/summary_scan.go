@@ -7,8 +7,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/sums"
 )
@@ -77,7 +77,7 @@ type deriver func(batch *pebble.Batch, partition int, entry *kv.Entry) error
 // was correct.
 func (r *rereader) summarize(ctx context.Context, scan *sums.Scan, partition int) error {
 	expected := scan.Expected(partition)
-	var found summary.Summary
+	var found derived.Summary
 	err := r.read(ctx, partition, func(batch *pebble.Batch, _ int, entry *kv.Entry) error {
 		found.Add(entry, isTimed(entry))
 		if expected != nil {

@@ -7,16 +7,16 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-var _ summary.Snapshotter = summaries{}
+var _ derived.Snapshotter = summaries{}
 
-// Snapshot implements [summary.Snapshotter].
-func (s summaries) Snapshot(ctx context.Context, partitions []int, use func(summary.Snapshot) error) error {
+// Snapshot implements [derived.Snapshotter].
+func (s summaries) Snapshot(ctx context.Context, partitions []int, use func(derived.Snapshot) error) error {
 	return s.store.readOnce(ctx, func(e *engine) error {
-		taken := summarySnapshot{engine: e, summaries: make(map[int]summary.Summary, len(partitions))}
+		taken := summarySnapshot{engine: e, summaries: make(map[int]derived.Summary, len(partitions))}
 		err := e.sums.PausedContext(ctx, func() {
 			taken.entries = e.db.NewSnapshot()
 			for _, p := range partitions {
@@ -36,15 +36,15 @@ func (s summaries) Snapshot(ctx context.Context, partitions []int, use func(summ
 	})
 }
 
-// summarySnapshot implements [summary.Snapshot].
+// summarySnapshot implements [derived.Snapshot].
 type summarySnapshot struct {
 	engine    *engine
 	entries   *pebble.Snapshot
-	summaries map[int]summary.Summary
+	summaries map[int]derived.Summary
 	key       []byte // It is a buffer.
 }
 
-func (s *summarySnapshot) Summary(partition int) (summary.Summary, bool) {
+func (s *summarySnapshot) Summary(partition int) (derived.Summary, bool) {
 	held, ok := s.summaries[partition]
 	return held, ok
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/table"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
 // A damaged table is handled by one goroutine, in these steps:
@@ -136,7 +136,7 @@ func (s *Store) containOnce(ctx context.Context, e *engine) error {
 	var failed error
 	for path, uncached := range s.cfg.suspects.list() {
 		err := s.inspect(ctx, e, path, uncached)
-		if errors.As(err, new(*table.ReadError)) { // This table must not delay the repair of others.
+		if errors.As(err, new(*integrity.ReadError)) { // This table must not delay the repair of others.
 			s.cfg.unverified.add(path)
 		} else if err != nil {
 			failed = err
@@ -164,7 +164,7 @@ func (s *Store) inspect(ctx context.Context, e *engine, path string, uncached bo
 	tables = slices.DeleteFunc(tables, func(t pebble.SSTableInfo) bool { return e.tablePath(&t) != path })
 	damaged := e.extentOfRanges(tables, findings.Ranges)
 	if damaged.empty() && !uncached && len(tables) > 0 && s.cfg.suspects.failsRepeatedly(path) {
-		damaged = e.extentOfRanges(tables, []table.Range{{}})
+		damaged = e.extentOfRanges(tables, []integrity.Range{{}})
 	}
 	known := slices.ContainsFunc(s.incidents.load().tableIncidents(), func(in *incident) bool {
 		return in.File == path && in.contains(damaged)
@@ -183,7 +183,7 @@ func (s *Store) inspect(ctx context.Context, e *engine, path string, uncached bo
 }
 
 // extentOfRanges returns the extent of the keys in ranges that some tables use.
-func (c *config) extentOfRanges(tables []pebble.SSTableInfo, ranges []table.Range) (x extent) {
+func (c *config) extentOfRanges(tables []pebble.SSTableInfo, ranges []integrity.Range) (x extent) {
 	for _, t := range tables {
 		for _, r := range ranges {
 			x = x.union(c.extentOf(clamp(r, &t)))
@@ -193,7 +193,7 @@ func (c *config) extentOfRanges(tables []pebble.SSTableInfo, ranges []table.Rang
 }
 
 // clamp returns the part of a range that a table uses. A virtual table uses only a part of its file.
-func clamp(r table.Range, t *pebble.SSTableInfo) (first, last []byte) {
+func clamp(r integrity.Range, t *pebble.SSTableInfo) (first, last []byte) {
 	first = t.Smallest.UserKey
 	if bytes.Compare(r.First, first) > 0 {
 		first = r.First
@@ -206,7 +206,7 @@ func clamp(r table.Range, t *pebble.SSTableInfo) (first, last []byte) {
 }
 
 // findDamage verifies a table. An I/O error counts as damage only if it repeats while the disk otherwise works.
-func (c *config) findDamage(ctx context.Context, path string, uncached bool) (table.Findings, error) {
+func (c *config) findDamage(ctx context.Context, path string, uncached bool) (integrity.Findings, error) {
 	inspector := c.inspector(uncached)
 	findings, err := inspector.Inspect(ctx, path)
 	if err != nil || !oserr.UnreadableData(findings.Cause) {
@@ -214,17 +214,17 @@ func (c *config) findDamage(ctx context.Context, path string, uncached bool) (ta
 	}
 	sleep.For(ctx, c.pace.roomCheck)
 	if err := c.checkDisk(); err != nil {
-		return table.Findings{}, err
+		return integrity.Findings{}, err
 	}
 	return inspector.Inspect(ctx, path)
 }
 
-func (c *config) inspector(uncached bool) table.Inspector {
+func (c *config) inspector(uncached bool) integrity.Inspector {
 	open := func(path string) (vfs.File, error) { return c.fs.Open(path) }
 	if uncached {
-		open = func(path string) (vfs.File, error) { return table.OpenUncached(c.fs, path) }
+		open = func(path string) (vfs.File, error) { return integrity.OpenUncached(c.fs, path) }
 	}
-	return table.Inspector{Open: open, Options: readerOptions()}
+	return integrity.Inspector{Open: open, Options: readerOptions()}
 }
 
 // readerOptions returns the options for reading a table apart from its database.
@@ -240,7 +240,7 @@ func (c *config) checkDisk() error {
 	var err error
 	for _, name := range []string{formatName, syncedName} {
 		var f vfs.File
-		if f, err = table.OpenUncached(c.fs, c.path(name)); err != nil {
+		if f, err = integrity.OpenUncached(c.fs, c.path(name)); err != nil {
 			continue
 		}
 		_, err = f.ReadAt(make([]byte, 1), 0)
@@ -254,7 +254,7 @@ func (c *config) checkDisk() error {
 
 // isFileDamage reports whether an error of reading a file means that the file is damaged or missing.
 func (c *config) isFileDamage(err error) bool {
-	return table.IsDamage(err) && (!oserr.UnreadableData(err) || c.checkDisk() == nil)
+	return integrity.IsDamage(err) && (!oserr.UnreadableData(err) || c.checkDisk() == nil)
 }
 
 // tables lists the tables of all levels.

@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/table"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
 var _ task.Source = control{}
@@ -47,8 +47,8 @@ func unlessFull(err error) error {
 // unexplained is like unlessFull, but also returns nil for a damaged table.
 func unexplained(err error) error {
 	explained := pebble.IsCorruptionError(err) || errors.Is(err, damage.ErrPartition)
-	if read, ok := errors.AsType[*table.ReadError](err); ok {
-		explained = table.IsDamage(read)
+	if read, ok := errors.AsType[*integrity.ReadError](err); ok {
+		explained = integrity.IsDamage(read)
 	}
 	if explained {
 		return nil

@@ -8,9 +8,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/thunderdb/thunderdb/internal/data/collection"
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -30,7 +30,7 @@ func timedKey(partition int, key []byte) []byte {
 	return append(dst, key...)
 }
 
-// Timed implements [summary.Store].
+// Timed implements [derived.Summaries].
 func (s summaries) Timed(ctx context.Context, partition int, visit func(*kv.Entry) bool) error {
 	return s.store.readOnce(ctx, func(e *engine) error {
 		held, built := e.sums.Summary(partition)
@@ -41,7 +41,7 @@ func (s summaries) Timed(ctx context.Context, partition int, visit func(*kv.Entr
 			built = e.sums.Built(partition) // Damage may have removed the index meanwhile.
 		}
 		if !built {
-			return summary.ErrNotBuilt
+			return derived.ErrNotBuilt
 		}
 		return cmp.Or(e.gate.Check(ctx, partition), e.trusted())
 	})
@@ -67,7 +67,7 @@ func (e *engine) visitTimed(ctx context.Context, partition int, visit func(*kv.E
 		}
 	}
 	if it.Error() != nil { // The entries may still be readable by a scan.
-		return hiding(summary.ErrNotBuilt, it.Error())
+		return hiding(derived.ErrNotBuilt, it.Error())
 	}
 	return ctx.Err()
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/synced"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
 // Pebble deletes the tables that its MANIFEST does not name, and takes a bad record for the end of a file. So the
@@ -22,7 +22,7 @@ import (
 type verified struct {
 	// files has the MANIFEST and the logs that it needs. It is empty for a new database, and for one that an
 	// earlier release has used last.
-	files  []synced.File
+	files  []integrity.SyncedFile
 	logged loggedState
 	// damagedOptions is the path of Pebble's OPTIONS file if that is damaged.
 	damagedOptions string
@@ -66,13 +66,13 @@ func (c *config) verifyOnce() (verified, error) {
 	if !desc.Exists || desc.FormatMajorVersion == pebble.FormatDefault {
 		return verified{}, lost(dir, errors.New("a marker file is missing"))
 	}
-	record, _ := synced.Load(c.fs, c.path(syncedName))
+	record, _ := integrity.LoadSyncRecord(c.fs, c.path(syncedName))
 	var known verified
-	known.files, err = synced.Verify(c.fs, dir, desc.ManifestFilename, record)
+	known.files, err = integrity.VerifySynced(c.fs, dir, desc.ManifestFilename, record)
 	if err == nil {
-		err = synced.Replay(c.fs, dir, desc.ManifestFilename, known.logged.replay)
+		err = integrity.Replay(c.fs, dir, desc.ManifestFilename, known.logged.replay)
 	}
-	if bad := (*synced.FileError)(nil); errors.As(err, &bad) {
+	if bad := (*integrity.FileError)(nil); errors.As(err, &bad) {
 		return verified{}, c.lostUnlessTransient(bad.Path, bad.Err)
 	}
 	if err == nil && desc.OptionsFilename != "" {

@@ -10,8 +10,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -291,13 +291,13 @@ func TestGroups(t *testing.T) {
 	if len(s.layout.groups) != clusterGroups {
 		t.Fatalf("%d groups", len(s.layout.groups))
 	}
-	member := (&server{&testserver.Server{Addr: s.target.hosts[0]}}).client()
+	member := (&server{&testenv.Server{Addr: s.target.hosts[0]}}).client()
 	defer member.Close()
 	for g := range s.layout.groups {
 		names := append(s.layout.books(g), s.layout.hash(g), s.layout.hash(g+clusterGroups))
 		for _, name := range names {
 			slot, err := member.ClusterKeySlot(context.Background(), name).Result()
-			if err != nil || int(slot)/(slots/clusterGroups) != g || int(slot) != hashslot.Of(name) {
+			if err != nil || int(slot)/(slots/clusterGroups) != g || int(slot) != keyhash.Slot(name) {
 				t.Errorf("%s of group %d has slot %d, %v", name, g, slot, err)
 			}
 		}

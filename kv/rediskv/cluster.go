@@ -12,7 +12,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 )
 
 // Any member of a Redis Cluster says who has a slot, when it is asked for a key of that (Redis
@@ -119,7 +119,7 @@ func (c *cluster) route(commands []*command) routes {
 	defer c.mu.Unlock()
 	first := make(routes)
 	for _, one := range commands {
-		slot := hashslot.Of(one.key)
+		slot := keyhash.Slot(one.key)
 		m := c.owners[slot]
 		if m == nil || m.rank < 0 {
 			m = c.best()
@@ -148,7 +148,7 @@ func (c *cluster) redirect(last routes) routes {
 				m.dropIdle() // its name leads to another machine now
 			}
 			if !one.asking {
-				c.owners[hashslot.Of(one.key)] = m
+				c.owners[keyhash.Slot(one.key)] = m
 			}
 			next[m] = append(next[m], one)
 		}

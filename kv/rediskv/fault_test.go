@@ -15,8 +15,8 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -291,7 +291,7 @@ func TestUnready(t *testing.T) {
 	server := newServer(t)
 	s := open(t, server.url(), Options{})
 	put(t, s, kv.Entry{Key: []byte("k"), Version: at(1)})
-	port := testserver.UnusedPort(t)
+	port := testenv.UnusedPort(t)
 	server.command(t, "REPLICAOF", "127.0.0.1", port) // READONLY from now on
 	if err := s.Apply(context.Background(), []kv.Entry{{Key: []byte("k"), Version: at(2)}}, nil); !errors.Is(err, kv.ErrUnavailable) {
 		t.Errorf("Apply to a replica: %v", err)
@@ -307,7 +307,7 @@ func TestClusterMoves(t *testing.T) {
 		t.Skip("it moves slots of a Redis Cluster under load")
 	}
 	t.Parallel()
-	testserver.Redis().Need(t)
+	testenv.Redis().Need(t)
 	nodes, err := startCluster("--appendonly", "yes", "--appendfsync", "always", "--cluster-require-full-coverage", "no",
 		"--cluster-node-timeout", "2000")
 	if err != nil {
@@ -320,7 +320,7 @@ func TestClusterMoves(t *testing.T) {
 	l := startLoad(t, s, 200*time.Millisecond)
 	l.more(t)
 	for _, group := range s.layout.groups[:12] { // of the first third, which the first node has
-		moveSlot(t, hashslot.Of(group), nodes[0], nodes[1])
+		moveSlot(t, keyhash.Slot(group), nodes[0], nodes[1])
 	}
 	l.more(t)
 	nodes[1].Kill()

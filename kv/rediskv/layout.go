@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -16,7 +16,7 @@ const (
 	// Redis Cluster: many against its nodes, few against a batch's entries.
 	clusterGroups = 128
 	// slots is how many slots a Redis Cluster has.
-	slots = hashslot.Count
+	slots = keyhash.Slots
 )
 
 // layout names the keys of a namespace.
@@ -44,10 +44,10 @@ func newLayout(namespace string, partitions, groups int) *layout {
 // below to.
 func aim(tag string, from, to int) string {
 	tag += "."
-	start := hashslot.Checksum(0, tag)
+	start := keyhash.Checksum(0, tag)
 	for n := 0; ; n++ {
 		number := strconv.Itoa(n)
-		if slot := int(hashslot.Checksum(start, number)) % slots; from <= slot && slot < to {
+		if slot := int(keyhash.Checksum(start, number)) % slots; from <= slot && slot < to {
 			return tag + number
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -96,7 +96,7 @@ func listen(t *testing.T, answer string) string {
 
 func TestOpenNoServer(t *testing.T) {
 	t.Parallel()
-	port := testserver.UnusedPort(t)
+	port := testenv.UnusedPort(t)
 	addr := net.JoinHostPort("127.0.0.1", port)
 	timesOut(t, "redis://u:secret@"+addr, Options{}, addr, "refused")
 	timesOut(t, "redis://u:secret@"+addr+","+addr, Options{}, addr, "refused")

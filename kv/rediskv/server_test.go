@@ -15,10 +15,9 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 	"go.uber.org/goleak"
 
-	"github.com/thunderdb/thunderdb/internal/base/redistest"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // What tests that do it no harm share: one server, and one Cluster of three.
@@ -49,11 +48,11 @@ func TestMain(m *testing.M) {
 }
 
 // server is a redis-server on this machine.
-type server struct{ *testserver.Server }
+type server struct{ *testenv.Server }
 
 // startServer starts a server that TestMain closes.
 func startServer(args ...string) (*server, error) {
-	started, err := testserver.Redis(args...).StartShared()
+	started, err := testenv.Redis(args...).StartShared()
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +63,7 @@ func startServer(args ...string) (*server, error) {
 
 func (s *server) url() string { return "redis://" + s.Addr }
 
-func (s *server) client() *redis.Client { return redistest.NewClient(&redis.Options{Addr: s.Addr}) }
+func (s *server) client() *redis.Client { return testenv.NewRedisClient(&redis.Options{Addr: s.Addr}) }
 
 // command does to the server what a test wants to have done to it.
 func (s *server) command(t testing.TB, args ...any) *redis.Cmd {
@@ -97,7 +96,7 @@ func startCluster(args ...string) ([]*server, error) {
 	var nodes []*server
 	var addrs []string
 	for range 3 {
-		bus, release, err := testserver.ReservePort()
+		bus, release, err := testenv.ReservePort()
 		if err != nil {
 			return nil, err
 		}
@@ -132,7 +131,7 @@ func startCluster(args ...string) ([]*server, error) {
 // commonServer returns the server that tests share.
 func commonServer(t testing.TB) *server {
 	t.Helper()
-	testserver.Redis().Need(t)
+	testenv.Redis().Need(t)
 	s, err := sharedServer()
 	if err != nil {
 		t.Fatal(err)
@@ -143,7 +142,7 @@ func commonServer(t testing.TB) *server {
 // commonCluster returns the URL of the Cluster that tests share.
 func commonCluster(t testing.TB) string {
 	t.Helper()
-	testserver.Redis().Need(t)
+	testenv.Redis().Need(t)
 	nodes, err := sharedCluster()
 	if err != nil {
 		t.Fatal(err)
@@ -154,7 +153,7 @@ func commonCluster(t testing.TB) string {
 // newServer starts a server for a test that does harm to it.
 func newServer(t testing.TB, args ...string) *server {
 	t.Helper()
-	return &server{testserver.Redis(args...).Start(t)}
+	return &server{testenv.Redis(args...).Start(t)}
 }
 
 // newNamespace returns a name that no other store has, and that is unpleasant.

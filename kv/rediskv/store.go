@@ -9,8 +9,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/gate"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/internal/gate"
 )
 
 var (

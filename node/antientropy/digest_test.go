@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -116,7 +116,7 @@ func TestBucketsAreEven(t *testing.T) {
 	t.Parallel()
 	var counts [Buckets]int
 	for i := range uint64(16_000) {
-		counts[summary.BucketOf(i<<12|77)]++
+		counts[derived.BucketOf(i<<12|77)]++
 	}
 	for i, n := range counts {
 		if n < 800 || n > 1200 {

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
 	"github.com/thunderdb/thunderdb/node/internal/recent"
 )
 
@@ -109,7 +109,7 @@ func (x *exchange) compare(ctx context.Context, chunk []int) {
 		x.fail(err, chunk...)
 		return
 	}
-	heartbeat.Beat(ctx)
+	timelimit.Heartbeat(ctx)
 	var differences []*difference
 	for i, p := range chunk {
 		if ofA[i].Alike(&ofB[i]) {

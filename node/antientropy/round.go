@@ -11,12 +11,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/logging"
 	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -113,7 +113,7 @@ type Repairer struct {
 
 	turn       int // of the scrub; Run's, as are the next three fields
 	failed     failures
-	complaints logthrottle.Throttle
+	complaints logging.Throttle
 	withheld   int // errors that were not logged since the last one that was
 
 	wake     chan struct{}
@@ -247,7 +247,7 @@ func (r *Repairer) round(ctx context.Context) {
 // reports whether it could read them.
 func (r *Repairer) scrub(ctx context.Context, unreadable map[int]bool) bool {
 	store, ok := r.local.Store.(kv.Store)
-	hasSummaries := ok && summary.Of(store) != nil
+	hasSummaries := ok && derived.SummariesOf(store) != nil
 	var unknown, due []int
 	for _, p := range r.work.Partitions() {
 		switch {

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/admission"
-	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
 )
 
 // How much a stream holds at most: entries and bytes of a batch, and how many
@@ -147,7 +147,7 @@ func (s *stream) take(ctx context.Context, asked []wanted, found []kv.Entry, err
 		return
 	}
 	s.unread = 0
-	heartbeat.Beat(ctx)
+	timelimit.Heartbeat(ctx)
 	s.adjust(len(found), size)
 	if err := s.x.opts.wait(ctx, size); err != nil {
 		s.failKeys(asked, err)

@@ -11,7 +11,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -81,7 +81,7 @@ func (t *Trees) Update(partition int, key []byte, was, held kv.Version) {
 		return
 	}
 	hash := xxhash.Sum64(key)
-	t.trees[partition].sums[summary.BucketOf(hash)].Add(summary.Share(hash, held) - summary.Share(hash, was))
+	t.trees[partition].sums[derived.BucketOf(hash)].Add(derived.DigestShare(hash, held) - derived.DigestShare(hash, was))
 }
 
 // Forget says that it is not known any more what the store holds of a
@@ -175,7 +175,7 @@ func (t *tree) rebuild(ctx context.Context, now int64, scan func(visit func(*kv.
 		if endedEarly(e, now) {
 			version.Node, a.early = ^version.Node, true
 		}
-		found[summary.BucketOf(hash)] += summary.Share(hash, version)
+		found[derived.BucketOf(hash)] += derived.DigestShare(hash, version)
 		return ctx.Err() == nil && a.undisturbed()
 	})
 	if err := cmp.Or(ctx.Err(), err); err != nil {

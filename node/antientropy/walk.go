@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
 	"github.com/thunderdb/thunderdb/node/internal/recent"
 )
 
@@ -155,7 +155,7 @@ func (c *cursor) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	heartbeat.Beat(ctx)
+	timelimit.Heartbeat(ctx)
 	size := 0
 	for i := range page {
 		key := page[i].Key

@@ -12,7 +12,6 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/thunderdb/thunderdb/internal/base/wording"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
@@ -236,7 +235,7 @@ var magnitudes = []humanize.RelTimeMagnitude{
 }
 
 // list returns names in words: at most five of them.
-func list(names []string) string { return wording.List(names) }
+func list(names []string) string { return remedy.ListNames(names) }
 
 // Settled reports whether every member holds all that it is a replica of, and nobody is
 // about to come or go.

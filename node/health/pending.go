@@ -6,7 +6,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/internal/zoning"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -22,7 +22,7 @@ func (v *View) settings() (wanted, effective []ring.Member) {
 		}
 		wanted = append(wanted, m)
 	}
-	return wanted, zoning.Effective(v.State.Ring, wanted, record.Replicas)
+	return wanted, ringrules.EffectiveZones(v.State.Ring, wanted, record.Replicas)
 }
 
 // Pending returns the members that run with another weight or zone than the ring has. It omits a zone that

@@ -9,7 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 )
 
 // outOfSpace returns the members that have no space for their part of the rebalance.
@@ -42,7 +42,7 @@ func (v *View) stuckRebalance() []Problem {
 // waysOut returns the remedies for a rebalance without space that change the ring, if there are any.
 func (v *View) waysOut() remedy.Advice {
 	self, _ := v.Pool.Find(v.Self)
-	hasOrphans := ringmath.HasOrphans(v.State.Live[0], v.State.Forgotten)
+	hasOrphans := ringrules.HasOrphans(v.State.Live[0], v.State.Forgotten)
 	canChange := self.Levels.Enabled >= feature.Cancellation && !hasOrphans && len(Unwritable(v.Stats)) == 0
 	if !canChange || len(v.outOfSpace()) == 0 {
 		return remedy.Advice{}

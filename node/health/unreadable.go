@@ -1,9 +1,9 @@
 package health
 
 import (
+	"github.com/thunderdb/thunderdb/internal/store/unreadable"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
-	"github.com/thunderdb/thunderdb/internal/vocab/unreadable"
 )
 
 // unreadableKeys reports the damaged values that any node has met.

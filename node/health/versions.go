@@ -7,10 +7,9 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
-	"github.com/thunderdb/thunderdb/internal/vocab/release"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/internal/levelhold"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 )
 
 // versions reports nodes that run an incompatible version, and an unfinished rolling upgrade.
@@ -39,7 +38,7 @@ func (v *View) versions() []Problem {
 				Kind: problemkind.IncompatibleVersion, State: Degraded, Node: node.Name,
 				Advice: remedy.Manual(remedy.Upgrade, "Upgrade it; see docs/operate/upgrade.md.", node.Name),
 				What: fmt.Sprintf("%s is refused: its version (%s) supports feature level %d, and the cluster requires %d",
-					node.Name, release.OfMember(node.Software), node.Levels.Supported, self.Levels.Required),
+					node.Name, feature.ReleaseOfMember(node.Software), node.Levels.Supported, self.Levels.Required),
 			})
 		case node.Levels.Supported < self.Levels.Supported:
 			older = append(older, node.Name)
@@ -57,7 +56,7 @@ func (v *View) versions() []Problem {
 
 // heldLevel warns that an operator holds the feature level.
 func (v *View) heldLevel() []Problem {
-	holders := levelhold.Holders(v.State.Ring.Members(), v.Pool)
+	holders := ringrules.LevelHolders(v.State.Ring.Members(), v.Pool)
 	if len(holders) == 0 {
 		return nil
 	}
@@ -70,6 +69,6 @@ func (v *View) heldLevel() []Problem {
 		Kind: problemkind.LevelHeld, State: OK, Warning: "version",
 		What: fmt.Sprintf("the feature level is held at %d to allow a rollback; %s", self.Levels.Required, effect),
 		Advice: remedy.Manual(remedy.ChangeSettings,
-			fmt.Sprintf("To end the hold, %s; see docs/operate/upgrade.md.", levelhold.Remedy(holders))),
+			fmt.Sprintf("To end the hold, %s; see docs/operate/upgrade.md.", ringrules.HoldRemedy(holders))),
 	}}
 }

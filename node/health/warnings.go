@@ -9,9 +9,9 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/thunderdb/thunderdb/internal/store/unreadable"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
-	"github.com/thunderdb/thunderdb/internal/vocab/unreadable"
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
 )
 

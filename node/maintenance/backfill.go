@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
@@ -49,7 +49,7 @@ func (m *Maintenance) Backfill(ctx context.Context, s *topology.State, shared ma
 func (m *Maintenance) copyNewer(ctx context.Context, source *replica.Remote, partitions []int) (map[int]uint64, error) {
 	local := m.newTarget(forBackfill, m.Replica.Refilling(false, passPromiseFloor), nil)
 	intact := slices.DeleteFunc(slices.Clone(partitions), m.Replica.IsDamaged)
-	copied, err := m.pullIntact(headroom.Allow(ctx), local, source, intact)
+	copied, err := m.pullIntact(sizing.AllowHeadroom(ctx), local, source, intact)
 	err = errors.Join(err, m.Replica.TakeFlushes(ctx, source.Flushed)) // A flush can free the space for another attempt.
 	if err != nil {
 		return nil, err

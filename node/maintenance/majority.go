@@ -6,12 +6,12 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/thunderdb/thunderdb/internal/base/headroom"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
-	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/ring"
@@ -118,7 +118,7 @@ func (c *collection) withHeadroom(ctx context.Context, with *replica.Remote) con
 	for p, set := range c.up {
 		if c.partial && (!c.all(p, set) || !c.s.Settled()) {
 			with.UseHeadroom()
-			return headroom.Allow(ctx)
+			return sizing.AllowHeadroom(ctx)
 		}
 	}
 	return ctx
@@ -146,7 +146,7 @@ func (c *collection) purge(ctx context.Context, marked replicaSets) error {
 			if err := from.Discard(ctx, refs); err != nil {
 				return err
 			}
-			heartbeat.Beat(ctx)
+			timelimit.Heartbeat(ctx)
 		}
 		return nil
 	}

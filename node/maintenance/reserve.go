@@ -5,10 +5,10 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/allowance"
+	"github.com/thunderdb/thunderdb/node/internal/forecast"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -27,7 +27,7 @@ type clientReserve struct {
 // limit, because it evicts keys for clients.
 func (c copier) reserveForClients(s *topology.State) *clientReserve {
 	store, isBounded := c.Store.(kv.Bounded)
-	isExempt := c.refill != nil || evict.CacheOf(c.Store) != nil || allowance.Of(c.cfg.Storage, s.Read, s.Ring) != allowance.SpareClients
+	isExempt := c.refill != nil || evict.CacheOf(c.Store) != nil || forecast.AllowanceOf(c.cfg.Storage, s.Read, s.Ring) != forecast.SpareClients
 	if !isBounded || isExempt {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (c copier) reserveForClients(s *topology.State) *clientReserve {
 	if counter, ok := c.Store.(kv.Counter); ok { // Other files may take most of a disk.
 		total = min(total, free+counter.Stats(c.Clock.Now()).Resident)
 	}
-	return &clientReserve{m: c.Maintenance, s: s, store: store, reserve: headroom.ForClients(total)}
+	return &clientReserve{m: c.Maintenance, s: s, store: store, reserve: sizing.KeptForClients(total)}
 }
 
 // acquire accounts for entries until release is called. It returns kv.ErrFull if they would take reserved space.
@@ -56,7 +56,7 @@ func (r *clientReserve) acquire(entries []kv.Entry) (release func(), err error) 
 	release = func() { r.m.transfer.storing.Add(-size) }
 	if free, _ := r.store.Room(); free-storing < r.reserve {
 		release()
-		return nil, fmt.Errorf("%w: %w (%s)", kv.ErrFull, headroom.ErrForClients, humanize.IBytes(uint64(r.reserve)))
+		return nil, fmt.Errorf("%w: %w (%s)", kv.ErrFull, sizing.ErrKeptForClients, humanize.IBytes(uint64(r.reserve)))
 	}
 	return release, nil
 }

@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -15,8 +14,8 @@ const maxSweeps = 64
 
 // tombstoneIndex returns the store's index, or nil if a pass must scan. The index lacks the expired entries that are
 // not tombstones yet, so these are converted first. A store that cannot do that is scanned.
-func (c *collection) tombstoneIndex(ctx context.Context) changes.Index {
-	index := changes.Of(c.Store)
+func (c *collection) tombstoneIndex(ctx context.Context) derived.Index {
+	index := derived.IndexOf(c.Store)
 	expirer, expires := c.Store.(kv.Expirer)
 	if index == nil || !expires || c.plan.Cutoff > c.Clock.Now() {
 		return nil
@@ -58,7 +57,7 @@ func (c *collection) readIndex(ctx context.Context, p int, cursor []byte) ([]byt
 
 // mayHave reports whether a partition may have tombstones, and values with a TTL. It reads no entries.
 func (c *collection) mayHave(p int) (tombstones, expiring bool) {
-	summaries := summary.Of(c.Store)
+	summaries := derived.SummariesOf(c.Store)
 	if summaries == nil {
 		return true, true
 	}

@@ -12,11 +12,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
-	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -69,7 +69,7 @@ type collection struct {
 	plan    retention.Plan
 	partial bool // a majority of the replicas is enough
 	report  retention.Report
-	index   changes.Index // It is nil if partitions must be scanned.
+	index   derived.Index // It is nil if partitions must be scanned.
 
 	batch           map[int][]kv.Ref             // by partition
 	count, keyBytes int                          // of batch
@@ -157,11 +157,11 @@ func (c *collection) partition(ctx context.Context, p int) error {
 	if tombstones, expiring := c.mayHave(p); !tombstones && !expiring {
 		return nil
 	}
-	err := changes.ErrNotCovered
+	err := derived.ErrNotCovered
 	if c.index != nil {
 		err = c.gather(ctx, p, c.readIndex)
 	}
-	if errors.Is(err, changes.ErrNotCovered) {
+	if errors.Is(err, derived.ErrNotCovered) {
 		delete(c.batch, p) // The scan finds these again.
 		err = c.gather(ctx, p, c.scan)
 	}
@@ -264,7 +264,7 @@ func (c *collection) refs(partitions []int) (all []kv.Ref) {
 // returns its successful partitions.
 func (c *collection) each(ctx context.Context, sets replicaSets, step func(context.Context, *replica.Remote, []int) []int) replicaSets {
 	// Nothing restarts this timeout. Unlike a deadline, it does not replace the shorter limits of calls and rewrites.
-	ctx, cancel := heartbeat.WithTimeout(ctx, maxStep)
+	ctx, cancel := timelimit.WithHeartbeat(ctx, maxStep)
 	defer cancel()
 	peers, succeeded := map[uint64]*source{}, make(replicaSets, len(sets))
 	for _, p := range slices.Sorted(maps.Keys(sets)) {
@@ -280,7 +280,7 @@ func (c *collection) each(ctx context.Context, sets replicaSets, step func(conte
 	asking.SetLimit(askedAtOnce)
 	for _, with := range peers {
 		asking.Go(func() error {
-			ctx, cancel := heartbeat.WithTimeout(ctx, stepTimeout)
+			ctx, cancel := timelimit.WithHeartbeat(ctx, stepTimeout)
 			defer cancel()
 			remote := replica.NewRemote(c.Peers, c.s, with.member)
 			partitions := step(ctx, remote, with.partitions)

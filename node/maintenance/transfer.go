@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/headroom"
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
-	"github.com/thunderdb/thunderdb/node/internal/allowance"
 	"github.com/thunderdb/thunderdb/node/internal/copying"
+	"github.com/thunderdb/thunderdb/node/internal/forecast"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -117,8 +117,8 @@ func (c copier) copyAll(ctx context.Context, version uint64, tasks []topology.Ta
 		if !full && errors.Is(errors.Join(slices.Collect(maps.Values(failed))...), kv.ErrFull) {
 			full = true
 			tasks = slices.DeleteFunc(slices.Clone(tasks), func(task topology.Task) bool { return task.Optional })
-			if s := c.Ring.State(); allowance.Of(c.cfg.Storage, s.Read, s.Ring) == allowance.Headroom {
-				ctx = headroom.Allow(ctx)
+			if s := c.Ring.State(); forecast.AllowanceOf(c.cfg.Storage, s.Read, s.Ring) == forecast.Headroom {
+				ctx = sizing.AllowHeadroom(ctx)
 			}
 			clear(failed)
 		}

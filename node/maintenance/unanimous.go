@@ -8,9 +8,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -34,7 +34,7 @@ func (c *collection) confirm(ctx context.Context, sets replicaSets, enough func(
 		for refs := range slices.Chunk(c.refs(partitions), tombstonesPerCall) {
 			found := with.Versions(ctx, refs)
 			if failure(found) == nil {
-				heartbeat.Beat(ctx)
+				timelimit.Heartbeat(ctx)
 			}
 			mu.Lock()
 			for i := range found {

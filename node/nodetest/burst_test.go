@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/socket"
-	"github.com/thunderdb/thunderdb/internal/tool/bursttest"
-	"github.com/thunderdb/thunderdb/internal/vocab/skew"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/internal/store/skew"
+	"github.com/thunderdb/thunderdb/internal/testkit/burst"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -18,19 +18,19 @@ func TestClusterServesThroughABurst(t *testing.T) {
 	t.Parallel()
 	all := []int{0, 1, 2}
 	for name, test := range map[string]struct {
-		bursttest.Burst
+		burst.Scenario
 		refusals bool
 	}{
-		"SET":                 {Burst: bursttest.Burst{Keys: 1, Through: all, Timeout: 3 * time.Second}},
-		"MSET at one node":    {Burst: bursttest.Burst{Keys: 2, Through: all[1:2], Timeout: 3 * time.Second}},
-		"PUT":                 {Burst: bursttest.Burst{Through: all, Timeout: 3 * time.Second}},
-		"PUT without timeout": {Burst: bursttest.Burst{Through: all, Timeout: time.Minute}, refusals: true},
+		"SET":                 {Scenario: burst.Scenario{Keys: 1, Through: all, Timeout: 3 * time.Second}},
+		"MSET at one node":    {Scenario: burst.Scenario{Keys: 2, Through: all[1:2], Timeout: 3 * time.Second}},
+		"PUT":                 {Scenario: burst.Scenario{Through: all, Timeout: 3 * time.Second}},
+		"PUT without timeout": {Scenario: burst.Scenario{Through: all, Timeout: time.Minute}, refusals: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			needSlowStores(t)
 			Bubble(t, func(t *testing.T) {
-				got := bursttest.Run(t, newPacedCluster(t, 8*time.Millisecond/time.Duration(max(1, test.Keys))).ports, test.Burst)
+				got := burst.Run(t, newPacedCluster(t, 8*time.Millisecond/time.Duration(max(1, test.Keys))).ports, test.Scenario)
 				if got.Goodput < 0.7 {
 					t.Errorf("%.2f of the capacity succeeded during the burst", got.Goodput)
 				}
@@ -45,7 +45,7 @@ func TestClusterServesThroughABurst(t *testing.T) {
 // pacedCluster is a cluster on pacedStores.
 type pacedCluster struct {
 	*txnCluster
-	ports  bursttest.Cluster
+	ports  burst.Cluster
 	stores []*pacedStore
 }
 
@@ -77,7 +77,7 @@ func newPacedCluster(t *testing.T, perEntry time.Duration) *pacedCluster {
 	dialHTTP := func(node int, _ time.Duration) (net.Conn, error) {
 		return c.process(three[node]).http.connectAsSocket()
 	}
-	c.ports = bursttest.Cluster{
+	c.ports = burst.Cluster{
 		Nodes: len(three),
 		Redis: func(node int, _ time.Duration) (net.Conn, error) {
 			return c.process(three[node]).redis.connectAsSocket()

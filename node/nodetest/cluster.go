@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node"
@@ -132,7 +132,7 @@ type Cluster struct {
 // which prints the seed if it fails.
 func New(t testing.TB, opts Options) *Cluster {
 	t.Helper()
-	replay.SkipWhileListing(t) // only a cluster on the real clock gets here during a listing
+	simnet.SkipWhileListing(t) // only a cluster on the real clock gets here during a listing
 	if opts = opts.withDefaults(); opts.Seed == 0 {
 		opts.Seed = NextSeed(t)
 	}
@@ -263,7 +263,7 @@ func (c *Cluster) logger(name string) hclog.Logger {
 func (c *Cluster) event(format string, args ...any) { c.net.trace.Event(format, args...) }
 
 // timelineLog writes lines to the timeline.
-type timelineLog struct{ trace *replay.Trace }
+type timelineLog struct{ trace *simnet.Trace }
 
 // Write implements io.Writer.
 func (l timelineLog) Write(line []byte) (int, error) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	rediscmd "github.com/thunderdb/thunderdb/internal/engine/command"
+	rediscmd "github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/tool/bursttest"
+	"github.com/thunderdb/thunderdb/internal/testkit/burst"
 )
 
 // timedWrite is a request that sets KEY to 1, and the start of its successful reply.
@@ -23,7 +23,7 @@ var timedWrites = []timedWrite{
 }
 
 // send reports whether the write was acknowledged before its client disconnected.
-func (w timedWrite) send(c bursttest.Cluster, key string, timeout time.Duration) bool {
+func (w timedWrite) send(c burst.Cluster, key string, timeout time.Duration) bool {
 	dial := c.Redis
 	if w.name == "HTTP" {
 		dial = c.HTTP

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
-	"github.com/thunderdb/thunderdb/internal/tool/roundtrips"
+	"github.com/thunderdb/thunderdb/internal/testkit/roundtrips"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 )
 
 func TestConcurrentRequestsDoNotWaitForEachOthersRoundTrips(t *testing.T) {
@@ -65,8 +65,8 @@ func TestOvertakenWritesNeedNoRepair(t *testing.T) {
 // countDistance records whether a run of the search has exercised the paths for near or for distant nodes.
 func (s *search) countDistance() {
 	if slices.ContainsFunc(s.Live(), func(name string) bool { return s.process(name).layer.Distant() }) {
-		replay.Count("had distant nodes")
+		simnet.Count("had distant nodes")
 	} else {
-		replay.Count("had only near nodes")
+		simnet.Count("had only near nodes")
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/engine/txn"
-	"github.com/thunderdb/thunderdb/internal/vocab/skew"
+	"github.com/thunderdb/thunderdb/internal/store/skew"
+	"github.com/thunderdb/thunderdb/internal/txn"
 )
 
 const zoneRoundTrip = 2 * time.Millisecond

@@ -3,7 +3,7 @@ package nodetest
 import (
 	"context"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/drop"
+	"github.com/thunderdb/thunderdb/internal/store/drop"
 	"github.com/thunderdb/thunderdb/kv"
 )
 

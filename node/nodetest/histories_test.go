@@ -13,20 +13,20 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
 // rounds is how many seeds a test tries.
 func rounds(t *testing.T, few int) int {
 	t.Helper()
-	text := os.Getenv(replay.RoundsVariable)
+	text := os.Getenv(simnet.RoundsVariable)
 	if text == "" {
 		return few
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil {
-		t.Fatalf("%s=%q: %v", replay.RoundsVariable, text, err)
+		t.Fatalf("%s=%q: %v", simnet.RoundsVariable, text, err)
 	}
 	return n
 }
@@ -223,7 +223,7 @@ func reportHistory(t *testing.T, name string, verdict error) {
 	switch {
 	case errors.Is(verdict, errInconclusive):
 		t.Logf("the history of %s: %v", name, verdict)
-		replay.Inconclusive(t, errInconclusive.Error())
+		simnet.Inconclusive(t, errInconclusive.Error())
 	case verdict != nil:
 		t.Fatalf("the history of %s: %v", name, verdict)
 	}

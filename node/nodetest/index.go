@@ -4,22 +4,22 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
-	"github.com/thunderdb/thunderdb/internal/vocab/changes/changestest"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// ChangeIndex is called by [changes.Of].
-func (s *store) ChangeIndex() changes.Index { return s.index }
+// ChangeIndex is called by [derived.IndexOf].
+func (s *store) ChangeIndex() derived.Index { return s.index }
 
 // newIndex draws the change index of a node's process from the seed. Five in eight cover everything. It returns nil
 // for a store without an index.
-func (c *Cluster) newIndex(l *life) changes.Index {
+func (c *Cluster) newIndex(l *life) derived.Index {
 	if c.opts.Forgetful {
 		return nil
 	}
 	random := rand.New(rand.NewPCG(c.opts.Seed, l.boot))
-	index := changestest.Index{Scanner: l.store}
+	index := fakes.Index{Scanner: l.store}
 	switch random.IntN(8) {
 	case 0:
 		return nil

@@ -7,8 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
-	"github.com/thunderdb/thunderdb/internal/base/simnet"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 )
 
 // This file is the public part of package simnet. Its types are not aliases, so that
@@ -45,7 +44,7 @@ var errCrashed = simnet.ErrCrashed
 // safe for concurrent use.
 type Network struct {
 	sim   *simnet.Network
-	trace *replay.Trace
+	trace *simnet.Trace
 }
 
 // NewNetwork returns a network without faults.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
 )
@@ -141,7 +141,7 @@ func TestEachRuleIsNeededByOutageHistories(t *testing.T) {
 			t.Run(fmt.Sprint(name, rule), func(t *testing.T) {
 				t.Parallel()
 				if rounds(t, 0) == 0 && (rule == gcrule.Threshold || rule == gcrule.Inherit) {
-					t.Skipf("the race needs about ten histories; set %s", replay.RoundsVariable)
+					t.Skipf("the race needs about ten histories; set %s", simnet.RoundsVariable)
 				}
 				var wrongFate, wrongOrder bool
 				for try := 0; !wrongFate || !wrongOrder; try++ {

@@ -7,13 +7,13 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 )
 
 // The runtime's own goroutines, such as the scavenger, become runnable at moments that no seed decides.
 // They share the run queue with the simulation, and must not change its order, however long the queue is.
 func TestGoroutinesOutsideASimulationDoNotChangeItsSchedule(t *testing.T) {
-	if mode := os.Getenv(replay.ModeVariable); mode != replay.ModeList && mode != replay.ModeRun {
+	if mode := os.Getenv(simnet.ModeVariable); mode != simnet.ModeList && mode != simnet.ModeRun {
 		t.Skip("it tests the deterministic runtime; run make sim")
 	}
 	alone := scheduleOfABurst(t, false)
@@ -37,11 +37,11 @@ func scheduleOfABurst(t *testing.T, disturb bool) []uint16 {
 	}()
 
 	var order []uint16 // needs no lock, because the deterministic runtime does not preempt
-	replay.Run(t, func(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
 		if disturb {
 			wakeOutsider <- struct{}{}
 		}
-		trace := replay.NewTrace()
+		trace := simnet.NewTrace()
 		var burst sync.WaitGroup
 		for id := range uint16(goroutines) {
 			burst.Go(func() {
@@ -50,7 +50,7 @@ func scheduleOfABurst(t *testing.T, disturb bool) []uint16 {
 			})
 		}
 		burst.Wait()
-		trace.Report(t, replay.NextSeed(t))
+		trace.Report(t, simnet.NextSeed(t))
 	})
 	return order
 }

@@ -3,7 +3,7 @@ package nodetest
 import (
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -63,7 +63,7 @@ func (n *nemesis) noteDestroyed(victim string) {
 	n.destroyed[n.storageOf(victim)] = true
 	delete(n.operator.terminating, victim)
 	if len(n.destroyed) == 2 {
-		replay.Count("lost several stores")
+		simnet.Count("lost several stores")
 	}
 }
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
-	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -134,7 +134,7 @@ func (n *nemesis) inject(kind string) {
 func (n *nemesis) noteInjected(kind string) {
 	if !n.injected[kind] {
 		n.injected[kind] = true
-		replay.Count("injected: " + kind)
+		simnet.Count("injected: " + kind)
 	}
 }
 

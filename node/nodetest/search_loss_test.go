@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -141,9 +141,9 @@ func (s *search) repairCluster() {
 	case forced && !mayNeedRecovery:
 		s.t.Fatal("no store is lost and every partition has enough copies, but the cluster needed a recovery")
 	case forced && len(exposed) == 0:
-		replay.Count("needed a recovery, but allowed no loss")
+		simnet.Count("needed a recovery, but allowed no loss")
 	case forced:
-		replay.Count("allowed a loss")
+		simnet.Count("allowed a loss")
 		s.awaitStraysOffered()
 	default:
 		s.lossy = nil

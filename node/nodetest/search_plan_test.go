@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -180,12 +180,12 @@ func (p *searchPlan) drawFaults(dice *rand.Rand) {
 
 // count adds the kind of cluster to the summary of `make sim`.
 func (p *searchPlan) count() {
-	replay.Count(fmt.Sprint("began with a replication factor of ", p.options.Replicas))
+	simnet.Count(fmt.Sprint("began with a replication factor of ", p.options.Replicas))
 	if p.options.Forgetful {
-		replay.Count("had memory stores")
+		simnet.Count("had memory stores")
 	}
 	if p.runs("eviction") {
-		replay.Count("had an eviction policy")
+		simnet.Count("had an eviction policy")
 	}
 }
 

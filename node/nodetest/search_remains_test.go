@@ -12,10 +12,10 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -190,5 +190,5 @@ func (s *search) awaitStraysOffered() {
 
 // recordsRecovery reports whether an entry is the one by which `recover` ends the chains of backups.
 func (s *search) recordsRecovery(e *kv.Entry) bool {
-	return s.operator.forced && bytes.Equal(e.Key, changes.BackdatedKey())
+	return s.operator.forced && bytes.Equal(e.Key, derived.BackdatedKey())
 }

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
-	"github.com/thunderdb/thunderdb/internal/engine/txn"
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -110,7 +110,7 @@ func (s *search) speedUpSaves() {
 // the fake clock stops when another goroutine waits for it.
 func needSlowStores(t *testing.T) {
 	t.Helper()
-	if os.Getenv(replay.ModeVariable) == "" {
+	if os.Getenv(simnet.ModeVariable) == "" {
 		t.Skip("it needs the runtime of make sim")
 	}
 }

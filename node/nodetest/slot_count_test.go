@@ -4,14 +4,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/node"
 )
 
 func TestSlotCountFollowsEveryChange(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
-		slots := hashslot.RangeOf(hashslot.Of("a"), 3) // It does not contain b.
+		slots := keyhash.SlotRangeOf(keyhash.Slot("a"), 3) // It does not contain b.
 		expect := func(after string, keys, expiring int64) {
 			got, err := c.process("n1").CountSlots(t.Context(), slots)
 			if want := (node.KeyCount{Keys: keys, Expiring: expiring, Agreed: true}); err != nil || got != want {

@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 )
 
-// Snapshot implements [summary.Snapshotter].
-func (s storeSummaries) Snapshot(ctx context.Context, partitions []int, use func(summary.Snapshot) error) error {
+// Snapshot implements [derived.Snapshotter].
+func (s storeSummaries) Snapshot(ctx context.Context, partitions []int, use func(derived.Snapshot) error) error {
 	if err := s.store.alive(); err != nil {
 		return err
 	}

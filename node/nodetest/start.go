@@ -11,11 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/headroom"
-	"github.com/thunderdb/thunderdb/internal/base/replay"
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
-	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/storekind"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -95,14 +94,14 @@ func NotApplied(err error) bool {
 type store struct {
 	*memorykv.Store
 	name  string // of its node
-	trace *replay.Trace
+	trace *simnet.Trace
 	lasts bool
 	disk  *disk        // nil unless Options.damages is set
 	fail  func() error // see Cluster.FailStore
 
-	index changes.Index // It is nil if the store has none.
+	index derived.Index // It is nil if the store has none.
 
-	summaries summary.Store // nil unless Options.summaries is set
+	summaries derived.Summaries // nil unless Options.summaries is set
 
 	observer kv.Observer // It may be nil.
 
@@ -202,7 +201,7 @@ func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 	defer s.awaitSync()
 	return s.unlessDead(false, func() error {
 		err := s.fail()
-		exempt := errors.Is(err, errNoMarks) || errors.Is(err, errOnlyHeadroom) && headroom.Allowed(ctx)
+		exempt := errors.Is(err, errNoMarks) || errors.Is(err, errOnlyHeadroom) && sizing.HeadroomAllowed(ctx)
 		if err != nil && !exempt {
 			return err
 		}

@@ -5,14 +5,14 @@ import (
 	"context"
 	"math/rand/v2"
 
-	"github.com/thunderdb/thunderdb/internal/data/summarytest"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
 // storeSummaries are like the disk store's. They suffer the faults of their store.
 type storeSummaries struct {
-	*summarytest.Summaries
+	*fakes.Summaries
 	store *store
 }
 
@@ -22,7 +22,7 @@ func (c *Cluster) addSummaries(l *life) {
 	if !c.opts.summaries {
 		return
 	}
-	kept := summarytest.New(l.store.Store, c.opts.Partitions)
+	kept := fakes.NewSummaries(l.store.Store, c.opts.Partitions)
 	dice := rand.New(rand.NewPCG(c.opts.Seed, l.boot))
 	upgraded := dice.IntN(3) == 0
 	for p := range c.opts.Partitions {
@@ -33,10 +33,10 @@ func (c *Cluster) addSummaries(l *life) {
 	l.store.summaries = storeSummaries{Summaries: kept, store: l.store}
 }
 
-// Summaries implements [summary.Source].
-func (s *store) Summaries() summary.Store { return s.summaries }
+// Summaries implements [derived.SummarySource].
+func (s *store) Summaries() derived.Summaries { return s.summaries }
 
-// Build implements [summary.Store].
+// Build implements [derived.Summaries].
 func (s storeSummaries) Build(ctx context.Context, partition int) error {
 	s.store.awaitSync()
 	if err := cmp.Or(s.store.alive(), s.store.fail(), s.store.gate().Check(context.Background(), partition)); err != nil {
@@ -45,7 +45,7 @@ func (s storeSummaries) Build(ctx context.Context, partition int) error {
 	return s.Summaries.Build(ctx, partition)
 }
 
-// Timed implements [summary.Store].
+// Timed implements [derived.Summaries].
 func (s storeSummaries) Timed(ctx context.Context, partition int, visit func(*kv.Entry) bool) error {
 	if err := cmp.Or(s.store.alive(), s.store.gate().Check(ctx, partition)); err != nil {
 		return err
@@ -53,7 +53,7 @@ func (s storeSummaries) Timed(ctx context.Context, partition int, visit func(*kv
 	return s.Summaries.Timed(ctx, partition, visit)
 }
 
-// Expiring implements [summary.Store].
+// Expiring implements [derived.Summaries].
 func (s storeSummaries) Expiring(ctx context.Context, until int64, visit func(key []byte, expires int64) bool) error {
 	if err := s.store.alive(); err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/headroom"
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -110,7 +110,7 @@ func TestOverfullStoreFreesADeletedCollection(t *testing.T) {
 			c.Pass(2 * time.Second)
 			for n, refusals := 0, 0; refusals < 100; n++ {
 				e := kv.Entry{Key: fmt.Append(nil, "filler", n), Value: make([]byte, 100), Version: kv.Version{Time: kv.Reading(time.Now().UnixMilli()), Node: 1}}
-				if c.Store("n1").Apply(headroom.Allow(t.Context()), []kv.Entry{e}, make([]kv.Applied, 1)) != nil {
+				if c.Store("n1").Apply(sizing.AllowHeadroom(t.Context()), []kv.Entry{e}, make([]kv.Applied, 1)) != nil {
 					refusals++
 				}
 			}

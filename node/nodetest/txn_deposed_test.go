@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/kv"
 )
 

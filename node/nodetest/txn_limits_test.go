@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/txn"
 )
 
 // largeTransaction exceeds what release 85f0f7e allows, and fits a node with 512 MiB of work memory.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/tool/roundtrips"
+	"github.com/thunderdb/thunderdb/internal/testkit/roundtrips"
 )
 
 func TestTransactionsTakeFewRoundTrips(t *testing.T) {

@@ -6,11 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/httpconn"
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/timeout"
 )
 
 // How many operations are served before their results are sent: the values in these are held in
@@ -147,7 +146,7 @@ func merge(calls []wireCall, limit int, previousFrame time.Duration) (wireCall, 
 		longest = max(longest, next.left)
 		sameRings := next.ring == c.ring && next.read == c.read
 		limitsValues := next.room != 0 || c.room != 0
-		if !sameRings || limitsValues || next.hi-c.lo > limit || !timeout.MayShareAfter(previousFrame, shortest, longest) {
+		if !sameRings || limitsValues || next.hi-c.lo > limit || !timelimit.MayShareAfter(previousFrame, shortest, longest) {
 			break
 		}
 		c.hi = next.hi
@@ -223,7 +222,7 @@ func (t *session) fits(size int) bool {
 // flush sends the reply frame that was built and begins another. After the
 // last one the peer may ask again.
 func (t *session) flush(last bool) error {
-	if len(t.out) >= transfer.Large {
+	if len(t.out) >= timelimit.LargeTransfer {
 		uploads := &t.server.cfg.Directory.speed.uploads
 		uploads.begin()
 		defer uploads.end()

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
 )
 
 // Control calls and scans are ordinary HTTP requests, on connections of their
@@ -106,7 +105,7 @@ func (c *Client) post(ctx context.Context, path, media string, body []byte) ([]b
 	progress := &download{c: c}
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
-		ctx, cancel = transfer.WithTimeout(ctx, c.cfg.Timeout, progress.lastProgress)
+		ctx, cancel = timelimit.WithProgress(ctx, c.cfg.Timeout, progress.lastProgress)
 		defer cancel()
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -155,7 +154,7 @@ func (c *Client) exchange(ctx context.Context, path, media string, body []byte, 
 		return nil, fmt.Errorf("%s: %w", c.name, refusal(resp))
 	}
 	var from io.Reader = resp.Body
-	if resp.ContentLength >= transfer.Large {
+	if resp.ContentLength >= timelimit.LargeTransfer {
 		progress.body = resp.Body
 		from = progress
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -24,12 +24,12 @@ func (l Lane) onlyReads() bool { return l == Reads || l == ReplicaReads }
 
 // isBulk reports whether a call of some bytes takes the bulk connection.
 func isBulk(call *Call, size int) bool {
-	return call.Bulk || size >= transfer.Large && call.Lane != Transactions
+	return call.Bulk || size >= timelimit.LargeTransfer && call.Lane != Transactions
 }
 
 // withhold replaces a result that has a large value. No other result with ErrLater has Existed set.
 func withhold(r *kv.Result) {
-	if len(r.Entry.Value) >= transfer.VeryLarge {
+	if len(r.Entry.Value) >= timelimit.VeryLargeTransfer {
 		*r = kv.Result{Err: ErrLater, Existed: true}
 	}
 }
@@ -52,7 +52,7 @@ func (c *Client) timeout(call *Call) time.Duration {
 	if call.Bulk && call.Lane.onlyReads() {
 		size += c.cfg.MaxFrame
 	}
-	return c.cfg.Timeout + transfer.Time(size)
+	return c.cfg.Timeout + timelimit.ForTransfer(size)
 }
 
 // callSize returns at least the size of a call's operations on the wire.

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/connlimit"
-	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
 // maxStrangers is how many connections may be open of those who have not shown yet that
@@ -17,8 +17,8 @@ const maxStrangers = 256
 // callers are the connections that others have opened. Strangers are counted apart, so
 // that they never take the place of a node.
 type callers struct {
-	strangers, nodes connlimit.Conns
-	logged           logthrottle.Throttle
+	strangers, nodes socket.ConnLimit
+	logged           logging.Throttle
 }
 
 // caller is whoever is at the other end of a connection.
@@ -68,7 +68,7 @@ func (s *Server) tell(closed []net.Conn) {
 	if len(closed) == 0 {
 		return
 	}
-	if host := connlimit.Host(closed[0]).String(); s.callers.logged.Allow(host) {
+	if host := socket.Host(closed[0]).String(); s.callers.logged.Allow(host) {
 		s.cfg.Logger.Warn("peer connection limit reached; closed a connection of the busiest host", "from", host)
 	}
 }

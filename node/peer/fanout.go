@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // Fanout starts calls to several peers, without a goroutine or a timer for each. The zero value is ready to
@@ -35,7 +35,7 @@ func (f *Fanout) Add(c *Client, call *Call, deadline time.Time, done func(error)
 	}
 	p := c.calls.get(call, deadline)
 	p.callback, p.pool = done, &c.calls
-	p.overtime = transfer.Time(p.size)
+	p.overtime = timelimit.ForTransfer(p.size)
 	p.lane = c.lanes.of(call, p.size)
 	s, err := p.lane.enter(p)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // A frame is a length (4 bytes) and that many bytes. Which kind of frame it is
@@ -29,7 +29,7 @@ const (
 	// have come: a length is only a claim.
 	growStep = 1 << 20
 	// writeStep is how many bytes are written under one deadline, which is at least half a stall time away.
-	// That allows for transfer.MinRate.
+	// That allows for timelimit.MinTransferRate.
 	writeStep = 96 << 10
 )
 
@@ -101,7 +101,7 @@ func hasFrame(r *bufio.Reader) bool {
 	return uint64(r.Buffered()-lengthSize) >= uint64(binary.BigEndian.Uint32(head))
 }
 
-// maxArrival is how far the arrival of a frame may fall behind transfer.MinRate.
+// maxArrival is how far the arrival of a frame may fall behind timelimit.MinTransferRate.
 const maxArrival = 30 * time.Second
 
 // stallReader reads from a connection that must not stop within a frame: a read fails
@@ -137,7 +137,7 @@ func (r *stallReader) Read(p []byte) (int, error) {
 		return r.Conn.Read(p)
 	}
 	if now := time.Now(); r.until.Sub(now) < r.stall/2 {
-		r.until = earlier(now.Add(r.stall), r.last.Add(transfer.Time(int(r.received.Load()))))
+		r.until = earlier(now.Add(r.stall), r.last.Add(timelimit.ForTransfer(int(r.received.Load()))))
 		r.expect(r.Conn, r.until)
 	}
 	n, err := r.Conn.Read(p)

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // lane is a queue of calls to a peer, and its main connection. That has at most one frame
@@ -226,7 +226,7 @@ func (l *lane) board(s *stream, now time.Time) (bytes int) {
 	if n > 0 {
 		s.takeOff(now)
 		l.window.lastSent = now
-		s.transferring.Store(bytes >= transfer.Large)
+		s.transferring.Store(bytes >= timelimit.LargeTransfer)
 	}
 	return bytes
 }

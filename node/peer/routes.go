@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
 )
 
 // errEnding is what a request meets that comes while the server ends.
@@ -185,7 +184,7 @@ func (s *Server) reply(w http.ResponseWriter, v any) {
 }
 
 func (s *Server) send(w http.ResponseWriter, media string, body []byte) {
-	if len(body) >= transfer.Large {
+	if len(body) >= timelimit.LargeTransfer {
 		uploads := &s.cfg.Directory.speed.uploads
 		uploads.begin()
 		defer uploads.end()

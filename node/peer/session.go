@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/base/socket"
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -205,7 +205,7 @@ func (t *session) frame(ctx context.Context) error {
 	if err != nil {
 		return t.ending(err)
 	}
-	if size >= transfer.Large {
+	if size >= timelimit.LargeTransfer {
 		defer t.reportProgress()()
 	}
 	if err := t.take(ctx, size); err != nil {

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -199,7 +199,7 @@ func (s *stream) receive() (last bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if size >= transfer.Large {
+	if size >= timelimit.LargeTransfer {
 		s.transferring.Store(true)
 	}
 	if s.in, err = readFrame(s.r, s.in, s.lane.c.cfg.MaxFrame); err != nil {
@@ -246,7 +246,7 @@ func (s *stream) pump() error {
 	switch bytes := s.lane.next(s); {
 	case bytes == 0:
 		return nil
-	case bytes < transfer.Large:
+	case bytes < timelimit.LargeTransfer:
 		return s.send()
 	}
 	s.senders.Add(1)

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/kv"
 )
 

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/admission"
@@ -77,7 +77,7 @@ func (l *Local) Digests(ctx context.Context, partitions []int) ([]antientropy.Di
 		return nil, kv.ErrNoScan
 	}
 	ctx = l.access(ctx)
-	source := digester{store: scanner, summaries: summary.Of(l.r.store), trees: l.r.trees, now: l.r.clock.Now}
+	source := digester{store: scanner, summaries: derived.SummariesOf(l.r.store), trees: l.r.trees, now: l.r.clock.Now}
 	out, err := source.digests(ctx, partitions)
 	if err != nil {
 		return nil, err

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 )
@@ -23,7 +23,7 @@ const earlyTolerance = 5000
 // digester computes the digests of a store's partitions. It is safe for concurrent use.
 type digester struct {
 	store     kv.Scanner
-	summaries summary.Store // It is nil if the store keeps none.
+	summaries derived.Summaries // It is nil if the store keeps none.
 	trees     *antientropy.Trees
 	now       func() int64
 }
@@ -56,7 +56,7 @@ func (d *digester) stored(ctx context.Context, partition int) antientropy.Digest
 	}
 	s, built := d.summaries.Summary(partition)
 	if !built && !d.trees.Known(partition) {
-		s, built = summary.Await(ctx, d.summaries, partition)
+		s, built = derived.AwaitSummary(ctx, d.summaries, partition)
 	}
 	if !built || d.isEarly(s.LatestEnded) {
 		return antientropy.Unknown()

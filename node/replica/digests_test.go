@@ -3,7 +3,7 @@ package replica
 import (
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/data/summarytest"
+	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
@@ -17,8 +17,8 @@ func TestDigestsEqualThoseOfAScan(t *testing.T) {
 	}
 	defer memory.Close()
 	now := func() int64 { return 1000 }
-	kept := summarytest.New(memory, 1)
-	store := &summarytest.Store{Store: memory}
+	kept := fakes.NewSummaries(memory, 1)
+	store := &fakes.SummarizedStore{Store: memory}
 	d := digester{store: store, summaries: kept, trees: antientropy.NewTrees(1, now), now: now}
 	var version kv.Version
 	write := func(e kv.Entry) {
@@ -43,7 +43,7 @@ func TestDigestsEqualThoseOfAScan(t *testing.T) {
 		{name: "no change", do: func() {}, fromTrees: true},
 		{name: "its replacement", do: func() { write(kv.Entry{}) }, scans: 1, fromTrees: true},
 		{name: "the next write", do: func() { write(kv.Entry{}) }},
-		{name: "a full disk", do: func() { d.summaries = summarytest.Full{Summaries: kept} }},
+		{name: "a full disk", do: func() { d.summaries = fakes.FullSummaries{Summaries: kept} }},
 		{name: "an upgrade on it", do: func() { kept.Drop(0) }, scans: 1, fromTrees: true},
 		{name: "a deletion on it", do: func() { write(kv.Entry{Deleted: true}) }, fromTrees: true},
 		{name: "the build", do: func() { _ = kept.Build(t.Context(), 0) }},

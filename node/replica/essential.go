@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/thunderdb/thunderdb/internal/base/headroom"
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -16,8 +16,8 @@ import (
 // applyEssential offers a full store essential entries again, now with its headroom. A
 // journal's head is accepted even if those have used it up. Its caller holds latch.
 func (r *Replica) applyEssential(ctx context.Context, ops []kv.Op, results []kv.Result) {
-	r.applyRefused(ctx, headroom.Allow, func(op *kv.Op) bool { return r.essential(ctx, op) }, ops, results)
-	r.applyRefused(ctx, headroom.Require, isJournalHead, ops, results)
+	r.applyRefused(ctx, sizing.AllowHeadroom, func(op *kv.Op) bool { return r.essential(ctx, op) }, ops, results)
+	r.applyRefused(ctx, sizing.RequireWrite, isJournalHead, ops, results)
 }
 
 func isJournalHead(op *kv.Op) bool {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/census"
 	"github.com/thunderdb/thunderdb/node/peer"

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
-	"github.com/thunderdb/thunderdb/internal/vocab/skew"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
+	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )

@@ -5,9 +5,9 @@ import (
 	"errors"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
-	"github.com/thunderdb/thunderdb/node/internal/purged"
 	"github.com/thunderdb/thunderdb/node/quorum"
 )
 
@@ -45,7 +45,7 @@ func (r *Replica) readMarked(ctx context.Context, ops []kv.Op, results []kv.Resu
 	}
 	for i, below := range asked {
 		if below == r.removedBelow(ops[i].Key) { // Otherwise it may not describe what was read.
-			purged.Report(&results[i].Entry, below)
+			opkind.ReportPurgeTime(&results[i].Entry, below)
 		}
 	}
 	r.finishCacheReads(ops, results)
@@ -54,7 +54,7 @@ func (r *Replica) readMarked(ctx context.Context, ops []kv.Op, results []kv.Resu
 // askedThresholds returns removedBelow for the reads that ask for it, and 0 for the others. It returns nil if none does.
 func (r *Replica) askedThresholds(ops []kv.Op) (asked []uint64) {
 	for i := range ops {
-		if !purged.Asked(&ops[i]) {
+		if !opkind.AsksPurgeTime(&ops[i]) {
 			continue
 		}
 		if asked == nil {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/store/drop"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/internal/vocab/drop"
 	"github.com/thunderdb/thunderdb/kv"
 )
 

@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/sizegate"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -53,7 +53,7 @@ func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, ro
 			continue
 		}
 		e, err := r.getVersion(ctx, ops[i].Key, unwanted)
-		if cap(e.Value) > cap(unwanted) && cap(e.Value) < sizegate.Large { // a large one would outlast its turn
+		if cap(e.Value) > cap(unwanted) && cap(e.Value) < budget.LargeValue { // a large one would outlast its turn
 			unwanted = e.Value[:0]
 		}
 		e.Value = nil

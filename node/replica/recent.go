@@ -6,8 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/recent"
 )
@@ -28,7 +27,7 @@ func (s *side) Recent() recent.Side { return s.recent }
 
 func (r *Replica) newRecentSource() *recent.Source {
 	return recent.NewSource(recent.Config{
-		Partitions: r.partitions, Summaries: summary.Of(r.store), Index: changes.Of(r.store),
+		Partitions: r.partitions, Summaries: derived.SummariesOf(r.store), Index: derived.IndexOf(r.store),
 		Now: r.clock.Now, EarlyTolerance: earlyTolerance, Flushed: r.noteFlushed, List: r.Local(false).List,
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
-	"github.com/thunderdb/thunderdb/internal/base/sizegate"
+	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
@@ -81,7 +81,7 @@ type Replica struct {
 	levels     interface{ Enabled(level uint32) bool } // may be nil
 	Disabled   gcrule.Rule                             // only in tests
 
-	discarded *sizegate.Gate // see getVersion
+	discarded *budget.Gate // see getVersion
 }
 
 // Observer is told of changes to the store. Its methods must not block or retain their arguments.
@@ -113,7 +113,7 @@ type Config struct {
 // promised.
 func New(ctx context.Context, cfg Config) (*Replica, error) {
 	r := &Replica{
-		discarded: sizegate.New(discardedBytes),
+		discarded: budget.NewGate(discardedBytes),
 		name:      cfg.Name, partitions: cfg.Partitions, store: cfg.Store, stall: cfg.Stall, keeper: cfg.Ring, clock: cfg.Clock,
 		Lacks: Lacks{meta: cfg.Meta}, Log: attempt.NewLog(cfg.HLC.Last()), Due: retention.NewDue(cfg.Partitions),
 		flushes: new(flushes), purges: new(purgeLog), recovery: new(recovery), levels: cfg.Levels, Disabled: gcrule.Disabled(ctx),

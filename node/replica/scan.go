@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -41,7 +41,7 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 	if !ok {
 		return peer.ScanPage{}, kv.ErrNoScan
 	}
-	c := collector{req: req, filter: filterOf(&req), index: changes.Of(r.store), flushed: r.flushes.times.Load(), began: time.Now()}
+	c := collector{req: req, filter: filterOf(&req), index: derived.IndexOf(r.store), flushed: r.flushes.times.Load(), began: time.Now()}
 	if len(req.Ranges) == 0 {
 		c.req.Ranges, c.req.Order = kv.Ranges{kv.PrefixRange(req.Prefix)}, peer.ByPartition
 	}
@@ -82,9 +82,9 @@ const scanPatience = 500 * time.Millisecond
 // collector fills the answer to a scan request.
 type collector struct {
 	req      peer.ScanRequest
-	index    changes.Index // It may be nil.
+	index    derived.Index // It may be nil.
 	page     peer.ScanPage
-	filter   changes.Filter
+	filter   derived.Filter
 	examined int
 	skipped  int // These are the bytes of the values that the filter has rejected.
 	bytes    int

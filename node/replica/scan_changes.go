@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -12,11 +12,11 @@ import (
 // maxSkipped is how many bytes a page reads in vain, so that a scan past large values does not time out.
 const maxSkipped = 32 << 20
 
-func filterOf(req *peer.ScanRequest) changes.Filter {
-	if filter, ok := changes.ParseVolatileHint(req.Prefix); ok && len(req.Ranges) > 0 {
+func filterOf(req *peer.ScanRequest) derived.Filter {
+	if filter, ok := derived.ParseVolatileHint(req.Prefix); ok && len(req.Ranges) > 0 {
 		return filter
 	}
-	return changes.Filter{Since: req.Since}
+	return derived.Filter{Since: req.Since}
 }
 
 // scanRange visits, in key order, at least those entries of a key range that the request selects by time. It reads
@@ -37,7 +37,7 @@ func (c *collector) scanRange(ctx context.Context, scanner kv.Scanner, p int, fr
 		return more
 	})
 	switch {
-	case !errors.Is(err, changes.ErrNotCovered):
+	case !errors.Is(err, derived.ErrNotCovered):
 		return err
 	case !more:
 		return nil

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/base/task"
-	"github.com/thunderdb/thunderdb/internal/base/wording"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -33,7 +33,7 @@ func (k *Keeper) Cancel(ctx context.Context) (effects []string, err error) {
 		return nil, err
 	}
 	err = fmt.Errorf("%w: all members that are up have copied their data, and it is only waiting for %s",
-		ErrNotCancellable, wording.Distinct(k.Waiting(k.pool.View())))
+		ErrNotCancellable, remedy.DistinctNames(k.Waiting(k.pool.View())))
 	for _, m := range s.hardState.vetoers(nodes.IsUp) {
 		err = k.request(ctx, m.Name, changeQuestion{Cancel: s.Version()})
 		if !errors.Is(err, ErrNotCancellable) {

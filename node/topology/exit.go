@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/base/wording"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/node/internal/planner"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -148,11 +148,11 @@ func (e *exitVoter) checkStopping(ctx context.Context, record *ring.Record) erro
 	if err != nil {
 		return err
 	}
-	hasMajority := ringmath.Majority(record, func(m ring.Member) bool { return !lost[m.Storage] })
-	if hasMajority && ringmath.KeepsReadQuorums([]*ring.Ring{proposed}, func(storage uint64) bool { return lost[storage] }) {
+	hasMajority := ringrules.Majority(record, func(m ring.Member) bool { return !lost[m.Storage] })
+	if hasMajority && ringrules.KeepsReadQuorums([]*ring.Ring{proposed}, func(storage uint64) bool { return lost[storage] }) {
 		return nil
 	}
-	return fmt.Errorf("%w: waiting for %s to restart", ErrBusy, wording.Distinct(lostNames))
+	return fmt.Errorf("%w: waiting for %s to restart", ErrBusy, remedy.DistinctNames(lostNames))
 }
 
 func (e *exitVoter) isStopping(storage uint64) bool {

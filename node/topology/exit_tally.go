@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/wording"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -69,7 +69,7 @@ func (t exitTally) objection() error {
 	case t.state.Intact(func(m *ring.Member) bool { return kept[m.Storage] }) && staysAvailable(t.state.Live, kept):
 		return nil
 	case len(awaited) > 0:
-		return fmt.Errorf("%w: waiting for %s", ErrTooFew, wording.Distinct(awaited))
+		return fmt.Errorf("%w: waiting for %s", ErrTooFew, remedy.DistinctNames(awaited))
 	case !t.state.Settled():
 		return fmt.Errorf("%w: waiting for the rebalance to finish", ErrTooFew)
 	}

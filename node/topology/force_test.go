@@ -10,7 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/planner"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -82,7 +82,7 @@ func TestForced(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	for _, storage := range []uint64{1, 3, 4} {
-		if !ringmath.Forgotten(&got)(storage) {
+		if !ringrules.Forgotten(&got)(storage) {
 			t.Errorf("storage %d is not given up", storage)
 		}
 	}

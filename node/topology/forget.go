@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -33,13 +33,13 @@ func (k *Keeper) Forget(ctx context.Context, name string, force bool) error {
 // find returns the member called name of the newest live version that has one, if it is not
 // forgotten.
 func find(s *State, name string) (ring.Member, bool) {
-	return ringmath.Find(s.Live, s.Forgotten, name)
+	return ringrules.FindMember(s.Live, s.Forgotten, name)
 }
 
 // postpones reports whether the check of BeforeShrinking rejects a change, and then restarts the
 // timers. It does not apply during a rebalance, which may be waiting for the removal.
 func (d *driver) postpones(ctx context.Context, s *State, record *ring.Record) bool {
-	onlyRemoves := len(record.Members) < len(s.Ring.Members()) && len(ringmath.NewStores(s.Ring, record)) == 0
+	onlyRemoves := len(record.Members) < len(s.Ring.Members()) && len(ringrules.NewStores(s.Ring, record)) == 0
 	if d.mayShrink == nil || !s.Settled() || !onlyRemoves {
 		return false
 	}

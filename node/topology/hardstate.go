@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -196,7 +196,7 @@ func (h *hardState) record(version uint64) *ring.Record {
 
 // isMember reports whether a storage identity is a member of a live version.
 func (h *hardState) isMember(storage uint64) bool {
-	return slices.ContainsFunc(h.Records, func(r ring.Record) bool { return ringmath.HasMember(&r, storage) && !h.isCancelled(r.Version) })
+	return slices.ContainsFunc(h.Records, func(r ring.Record) bool { return ringrules.HasMember(&r, storage) && !h.isCancelled(r.Version) })
 }
 
 // takesPart reports whether this node has progress to report.
@@ -216,7 +216,7 @@ func check(records []ring.Record) error {
 		switch {
 		case r.Version == 0 || r.Cluster == "":
 			return errors.New("a ring record without a version or a cluster")
-		case ringmath.HasMember(r, 0):
+		case ringrules.HasMember(r, 0):
 			return fmt.Errorf("ring record %d has a member without a storage ID", r.Version)
 		case i == 0:
 			continue

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -54,7 +54,7 @@ func (k *Keeper) toEmpty(next *hardState, rings []*ring.Ring, gained []int) []in
 	default:
 		next.Merge, next.Clean = true, allPartitions(k.cfg.Partitions)
 	}
-	forgotten := ringmath.Forgotten(next.newest())
+	forgotten := ringrules.Forgotten(next.newest())
 	return slices.DeleteFunc(gained, func(p int) bool {
 		_, present := slices.BinarySearch(next.Clean, p)
 		return present && (next.Merge || abandoned(p, rings, forgotten))
@@ -105,8 +105,8 @@ func (s *State) Intact(healthy func(*ring.Member) bool) bool {
 			usable[m.Storage] = healthy(&m) && !s.Forgotten(m.Storage)
 		}
 	}
-	return ringmath.Majority(&ring.Record{Members: s.Ring.Members()}, func(m ring.Member) bool { return usable[m.Storage] }) &&
-		ringmath.KeepsReadQuorums(s.Live, func(storage uint64) bool { return !usable[storage] })
+	return ringrules.Majority(&ring.Record{Members: s.Ring.Members()}, func(m ring.Member) bool { return usable[m.Storage] }) &&
+		ringrules.KeepsReadQuorums(s.Live, func(storage uint64) bool { return !usable[storage] })
 }
 
 // Checkpoint encodes this node's ring state, including its votes and progress, for [Resume].

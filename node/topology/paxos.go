@@ -3,7 +3,7 @@ package topology
 import (
 	"cmp"
 
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -42,7 +42,7 @@ type vote struct {
 // votes reports whether this node is an acceptor of version v. It prepares the acceptor's
 // state.
 func (h *hardState) votes(v uint64) bool {
-	if h.hi() == 0 || v != h.hi()+1 || !ringmath.HasMember(h.newest(), h.Storage) {
+	if h.hi() == 0 || v != h.hi()+1 || !ringrules.HasMember(h.newest(), h.Storage) {
 		return false
 	}
 	if h.Vote.Version != v {
@@ -133,10 +133,10 @@ func (p *proposer) meet(b Ballot) {
 // mayAccept reports whether a majority has promised. Then the members are asked to accept
 // record.
 func (p *proposer) mayAccept() bool {
-	return ringmath.Majority(p.base, func(m ring.Member) bool { return p.promised[m.Storage] })
+	return ringrules.Majority(p.base, func(m ring.Member) bool { return p.promised[m.Storage] })
 }
 
 // decided reports whether record is decided.
 func (p *proposer) decided() bool {
-	return ringmath.Majority(p.base, func(m ring.Member) bool { return p.accepted[m.Storage] })
+	return ringrules.Majority(p.base, func(m ring.Member) bool { return p.accepted[m.Storage] })
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -161,7 +161,7 @@ func (h *hardState) advance() {
 // memberBefore reports whether this node is a member of a live version below v.
 func (h *hardState) memberBefore(v uint64) bool {
 	for older := h.lo(); older < v; older++ {
-		if ringmath.HasMember(h.record(older), h.Storage) {
+		if ringrules.HasMember(h.record(older), h.Storage) {
 			return true
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -89,7 +89,7 @@ func (k *Keeper) introduce(ctx context.Context, p *proposer) {
 	}
 	nodes := k.nodes(k.State(), k.pool.View())
 	err := errors.Join(each(ctx, p.record.Members, func(ctx context.Context, m ring.Member) error {
-		if ringmath.HasMember(p.base, m.Storage) || !nodes.IsUp(m) {
+		if ringrules.HasMember(p.base, m.Storage) || !nodes.IsUp(m) {
 			return nil
 		}
 		return k.ask(ctx, m.Name, askExchange, &told, nil)

@@ -3,7 +3,7 @@ package topology
 import (
 	"slices"
 
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -39,7 +39,7 @@ func (h *hardState) wasMember() bool { return h.own() != Progress{} }
 func (in *Knowledge) wasMember() bool { return in.Progress[in.Storage] != Progress{} }
 
 // pruned reports whether this node was removed, and the newest record does not name it any more.
-func (h *hardState) pruned() bool { return h.wasMember() && !ringmath.Mentions(h.newest(), h.Storage) }
+func (h *hardState) pruned() bool { return h.wasMember() && !ringrules.Mentions(h.newest(), h.Storage) }
 
 // givenUp reports whether records forget this node, which holds partitions, in a later
 // generation of the cluster. It must not take them over then: a forgotten node empties its
@@ -50,7 +50,7 @@ func (h *hardState) givenUp(records []ring.Record) bool {
 		return false
 	}
 	at := slices.IndexFunc(records, func(r ring.Record) bool {
-		return ringmath.Forgotten(&r)(h.Storage) || r.Version > h.hi() && !ringmath.Mentions(&r, h.Storage)
+		return ringrules.Forgotten(&r)(h.Storage) || r.Version > h.hi() && !ringrules.Mentions(&r, h.Storage)
 	})
 	return at >= 0 && records[at].Cluster != h.newest().Cluster
 }
@@ -59,5 +59,5 @@ func (h *hardState) givenUp(records []ring.Record) bool {
 // without it. That waits for all members. So its store is an old copy.
 func (h *hardState) missed(records []ring.Record) bool {
 	return h.wasMember() && records[0].Version > h.hi() &&
-		slices.ContainsFunc(records, func(r ring.Record) bool { return ringmath.HasMember(&r, h.Storage) })
+		slices.ContainsFunc(records, func(r ring.Record) bool { return ringrules.HasMember(&r, h.Storage) })
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -163,7 +163,7 @@ func (d *driver) review(ctx context.Context) error {
 	if s == nil {
 		return nil
 	}
-	confirmed := d.confirmed || ringmath.Majority(s.hardState.newest(), func(m ring.Member) bool {
+	confirmed := d.confirmed || ringrules.Majority(s.hardState.newest(), func(m ring.Member) bool {
 		knows, _ := d.heard.Load(m.Storage)
 		return m.Storage == d.cfg.Storage || knows == s.Version()
 	})

@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 func TestChangesCompleteWhileMembersAreAlwaysDown(t *testing.T) {
-	if testing.Short() && os.Getenv(replay.ModeVariable) == "" {
+	if testing.Short() && os.Getenv(simnet.ModeVariable) == "" {
 		t.Skip("it simulates many rebalances")
 	}
 	inWorld(t, func(w *world) { simulateChurn(w, 100, 128, 6*time.Second) })
@@ -99,7 +99,7 @@ type joinCost struct {
 }
 
 func measureJoin(t *testing.T, size int, level feature.Level) (cost joinCost) {
-	replay.Run(t, func(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		defer w.stopAll()
 		w.level = level

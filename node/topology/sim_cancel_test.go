@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/node/internal/planner"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -20,7 +20,7 @@ func (n *simNode) cancel() {
 		n.sim.fail("%s%d would restore the cancelled version %d", n.name, n.id, first-1)
 	}
 	s := newState(n.name, n.led, n.sim.allRingsOf(n.led), func() {})
-	if ringmath.HasOrphans(s.Live[0], s.Forgotten) {
+	if ringrules.HasOrphans(s.Live[0], s.Forgotten) {
 		return
 	}
 	keep := func(ring.Member) bool { return n.led.spansGenerations() || n.sim.rnd.IntN(2) == 0 }

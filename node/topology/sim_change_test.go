@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/node/internal/planner"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -15,7 +15,7 @@ func (n *simNode) anyChange() planner.Change {
 	s, settled := n.sim, n.led.lo() == n.led.hi()
 	newest := n.led.newest()
 	some := s.nodes[s.rnd.IntN(len(s.nodes))]
-	member := ringmath.HasMember(newest, some.id)
+	member := ringrules.HasMember(newest, some.id)
 	removed, _ := n.led.removed(some.id)
 	taken := slices.ContainsFunc(newest.Members, func(m ring.Member) bool { return m.Name == some.name })
 	switch {
@@ -65,7 +65,7 @@ func (s *sim) anyLost() bool {
 
 // propose begins to have a change decided.
 func (n *simNode) propose(what func() planner.Change) {
-	if n.led.hi() == 0 || !ringmath.HasMember(n.led.newest(), n.id) {
+	if n.led.hi() == 0 || !ringrules.HasMember(n.led.newest(), n.id) {
 		return
 	}
 	c := what()

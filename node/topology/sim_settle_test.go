@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/node/internal/planner"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -64,7 +64,7 @@ func (n *simNode) replaceLost() planner.Change {
 // force to go on then.
 func (s *sim) hopeless() bool {
 	newest := s.decided[uint64(len(s.decided))]
-	if !ringmath.Majority(newest, func(m ring.Member) bool { return !s.node(m.Storage).wiped }) {
+	if !ringrules.Majority(newest, func(m ring.Member) bool { return !s.node(m.Storage).wiped }) {
 		return true
 	}
 	for _, n := range s.nodes {

@@ -10,7 +10,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -184,7 +184,7 @@ func (s *sim) checkRecords(h *hardState) {
 // checkRemoved checks that records name all who matter, and that nobody returns whom they do not.
 func (n *simNode) checkRemoved(old, next *hardState) {
 	for m := range next.members(next.hi()) {
-		if !ringmath.Mentions(next.newest(), m.Storage) {
+		if !ringrules.Mentions(next.newest(), m.Storage) {
 			n.sim.fail("%s%d does not know what has become of %s%d", n.name, n.id, m.Name, m.Storage)
 		}
 	}

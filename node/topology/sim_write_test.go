@@ -5,7 +5,7 @@ package topology
 import (
 	"slices"
 
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -15,7 +15,7 @@ func (n *simNode) write() {
 	if n.sim.writes == simWrites || !n.led.takesPart() {
 		return
 	}
-	op := &simOp{bit: 1 << n.sim.writes, live: n.sim.ringsOf(n.led), read: n.led.Read, got: map[uint64]bool{}, gone: ringmath.Forgotten(n.led.newest())}
+	op := &simOp{bit: 1 << n.sim.writes, live: n.sim.ringsOf(n.led), read: n.led.Read, got: map[uint64]bool{}, gone: ringrules.Forgotten(n.led.newest())}
 	n.sim.writes++
 	n.ops = append(n.ops, op)
 	know := n.knowledge()
@@ -116,7 +116,7 @@ func (n *simNode) reads() *ring.Ring {
 	if read.Cluster() == n.led.newest().Cluster {
 		return read
 	}
-	return ring.Left(read, rings, ringmath.Forgotten(n.led.newest()))
+	return ring.Left(read, rings, ringrules.Forgotten(n.led.newest()))
 }
 
 // serves reports whether a node would answer a read of another.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -76,7 +76,7 @@ func newState(name string, h *hardState, rings []*ring.Ring, drained func()) *St
 		hardState: h,
 		rings:     rings,
 		awaited:   sync.OnceValue(h.awaited),
-		gone:      ringmath.Forgotten(h.newest()),
+		gone:      ringrules.Forgotten(h.newest()),
 		drained:   drained,
 		replaced:  make(chan struct{}),
 		idle:      make(chan struct{}),

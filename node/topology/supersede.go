@@ -9,7 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/planner"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -86,7 +86,7 @@ func newReminder(h *hardState) reminder {
 	if newest.Cancels == 0 || cancelled == nil {
 		return reminder{}
 	}
-	isAdmitted := func(m ring.Member) bool { return !ringmath.Mentions(cancelled, m.Storage) }
+	isAdmitted := func(m ring.Member) bool { return !ringrules.Mentions(cancelled, m.Storage) }
 	if !slices.ContainsFunc(newest.Members, isAdmitted) {
 		return reminder{} // An operator has asked for the cancellation.
 	}

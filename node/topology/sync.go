@@ -7,11 +7,11 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/base/task"
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/planner"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -40,7 +40,7 @@ type syncResult struct {
 
 // isOutage reports whether an attempt has failed because of an unavailable member, and not also for lack of space.
 func isOutage(err error) bool {
-	return errors.Is(err, peer.ErrUnavailable) && !errors.Is(err, kv.ErrFull) && !errors.Is(err, headroom.ErrForClients)
+	return errors.Is(err, peer.ErrUnavailable) && !errors.Is(err, kv.ErrFull) && !errors.Is(err, sizing.ErrKeptForClients)
 }
 
 // downMembers returns the members of the live rings that are down, possibly more than once.
@@ -152,7 +152,7 @@ func (k *Keeper) clean(ctx context.Context, _ *State) error {
 // record forgets are no sources, unless they are up: they keep their entries until one
 // version is live. They come last. damaged may be nil.
 func plan(self uint64, live []*ring.Ring, newest *ring.Record, up func(ring.Member) bool, damaged func(partition int) bool) []Task {
-	to, gone := live[len(live)-1], ringmath.Forgotten(newest)
+	to, gone := live[len(live)-1], ringrules.Forgotten(newest)
 	at := to.IndexOf(self)
 	if at < 0 {
 		return nil
@@ -196,7 +196,7 @@ func lostQuorum(p int, live []*ring.Ring, gone func(storage uint64) bool) bool {
 		for _, at := range r.Replicas(p) {
 			replicas = append(replicas, r.Members()[at])
 		}
-		return len(replicas)-countGone(replicas, gone) < ringmath.ReadQuorum(len(replicas))
+		return len(replicas)-countGone(replicas, gone) < ringrules.ReadQuorum(len(replicas))
 	})
 }
 
@@ -236,7 +236,7 @@ func optional(self uint64, p int, live []*ring.Ring, newest *ring.Record) bool {
 // group returns the other replicas of a partition under a version.
 func group(self uint64, p int, from *ring.Ring, gone func(uint64) bool, up func(ring.Member) bool) Group {
 	replicas := from.Replicas(p)
-	g := Group{Version: from.Version(), Need: ringmath.ReadQuorum(len(replicas))}
+	g := Group{Version: from.Version(), Need: ringrules.ReadQuorum(len(replicas))}
 	for _, i := range replicas {
 		switch m := from.Members()[i]; {
 		case m.Storage == self:

@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -320,7 +320,7 @@ func (k *Keeper) Load(ctx context.Context) error {
 	if err := saved.checkPartitions(k.cfg.Partitions); err != nil {
 		return fmt.Errorf("load the ring: %w", err)
 	}
-	k.filled = ringmath.HasMember(saved.record(saved.Read), k.cfg.Storage)
+	k.filled = ringrules.HasMember(saved.record(saved.Read), k.cfg.Storage)
 	k.publish(saved, rings)
 	return nil
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -43,7 +43,7 @@ func (h *hardState) live(rings []*ring.Ring) []*ring.Ring {
 // Only the member itself knows for certain. The version before the result is live.
 func (h *hardState) cancellableBy(storage uint64) (first uint64) {
 	for v := h.hi(); v > h.Read && h.record(v).Cluster == h.newest().Cluster; v-- {
-		awaitsMember := ringmath.HasMember(h.record(v), storage) && h.Progress[storage].Sync < v
+		awaitsMember := ringrules.HasMember(h.record(v), storage) && h.Progress[storage].Sync < v
 		if !awaitsMember && !h.isCancelled(v) {
 			break
 		}

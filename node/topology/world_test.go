@@ -16,7 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
@@ -32,7 +32,7 @@ const worldPartitions = 16
 // a synctest bubble, so that time passes only when everybody waits.
 type world struct {
 	t        *testing.T
-	trace    *replay.Trace
+	trace    *simnet.Trace
 	mu       sync.Mutex // guards what follows
 	places   map[string]*place
 	boots    uint64
@@ -74,7 +74,7 @@ type place struct {
 // inWorld runs a test in a bubble, and stops all its nodes after it.
 func inWorld(t *testing.T, test func(w *world)) {
 	t.Parallel()
-	replay.Run(t, func(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		defer w.stopAll()
 		test(w)
@@ -82,8 +82,8 @@ func inWorld(t *testing.T, test func(w *world)) {
 }
 
 func newWorld(t *testing.T) *world {
-	trace := replay.NewTrace()
-	t.Cleanup(func() { trace.Report(t, replay.NextSeed(t)) })
+	trace := simnet.NewTrace()
+	t.Cleanup(func() { trace.Report(t, simnet.NextSeed(t)) })
 	return &world{
 		t: t, trace: trace, places: map[string]*place{}, replicas: 3, decided: map[string]ring.Record{},
 		acked: make([]int, worldPartitions), level: feature.Supported,

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/tool/launch"
+	"github.com/thunderdb/thunderdb/internal/demo/launch"
 )
 
 const (

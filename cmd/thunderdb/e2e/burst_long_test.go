@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/tool/bursttest"
-	"github.com/thunderdb/thunderdb/internal/tool/launch"
+	"github.com/thunderdb/thunderdb/internal/demo/launch"
+	"github.com/thunderdb/thunderdb/internal/testkit/burst"
 )
 
 // The nodes have a tenth of a CPU each, so that the clients can overload them. The machine must be able to give them that.
@@ -32,7 +32,7 @@ func TestBurstAtLength(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := test.start(t)
-			cluster := bursttest.Cluster{
+			cluster := burst.Cluster{
 				Nodes:     len(nodes),
 				Token:     nodes[0].opts.Token,
 				Redis:     dialRedisWithToken(nodes),
@@ -40,7 +40,7 @@ func TestBurstAtLength(t *testing.T) {
 				OtherHost: dialHTTPFrom(&net.TCPAddr{IP: net.ParseIP(nodes[0].ip)}, nodes),
 				Takeovers: func() int64 { return timesLogged(nodes, "is now the transaction executor") },
 			}
-			bursttest.Run(t, cluster, bursttest.Burst{
+			burst.Run(t, cluster, burst.Scenario{
 				Keys: test.keys, Through: test.through, Timeout: 3 * time.Second, ExceedsListener: test.exceedsListener,
 			})
 			if timesLogged(nodes, "this node is overloaded") == 0 {
@@ -55,7 +55,7 @@ func TestBurstAtLength(t *testing.T) {
 	}
 }
 
-func dialRedisWithToken(nodes []*node) bursttest.Dial {
+func dialRedisWithToken(nodes []*node) burst.Dial {
 	return func(i int, timeout time.Duration) (net.Conn, error) {
 		conn, err := net.DialTimeout("tcp", nodes[i].ip+":6379", timeout)
 		if err != nil || nodes[i].opts.Token == "" {
@@ -68,7 +68,7 @@ func dialRedisWithToken(nodes []*node) bursttest.Dial {
 }
 
 // dialHTTPFrom connects from a local address, which may be nil. It uses TLS if a node's clients do.
-func dialHTTPFrom(local net.Addr, nodes []*node) bursttest.Dial {
+func dialHTTPFrom(local net.Addr, nodes []*node) burst.Dial {
 	return func(i int, timeout time.Duration) (net.Conn, error) {
 		dialer := &net.Dialer{LocalAddr: local, Timeout: timeout}
 		addr := nodes[i].ip + ":8080"

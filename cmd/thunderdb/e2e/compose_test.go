@@ -16,7 +16,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	version "github.com/thunderdb/thunderdb/internal/vocab/release"
+	version "github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // The image and the compose file, for real: three containers whose volumes
@@ -259,9 +259,9 @@ func (c *compose) checkImage() {
 	if len(fields) < 2 || fields[1] == "root" || strings.HasPrefix(fields[1], "0") {
 		c.t.Errorf("the image runs as %q", fields[1:])
 	}
-	want := version.OfBuild(c.output("../../../.ci/version")) + " "
+	want := version.ReleaseOfBuild(c.output("../../../.ci/version")) + " "
 	if strings.Contains(want, "+source-") { // the digest depends on what .dockerignore omits
-		want = version.Current + "+source-"
+		want = version.CurrentRelease + "+source-"
 	}
 	if got := c.docker("run", "--rm", "--network", "none", "thunderdb", "version"); !strings.HasPrefix(got, "thunderdb "+want) {
 		c.t.Errorf("the image reports %q, want version %s", got, want)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/thunderdb/thunderdb/internal/tool/bitrot"
+	"github.com/thunderdb/thunderdb/internal/demo/chaos"
 )
 
 // While another member is down, damage cannot be repaired. The console and the metrics name the file meanwhile.
@@ -29,7 +29,7 @@ func TestConsoleNamesADamagedFile(t *testing.T) {
 	awaitMembers(t, nodes, 3)
 	nodes[2].kill()
 	victim.kill()
-	done, err := bitrot.Inflict(victim.dir, rand.New(rand.NewPCG(1, 0)), bitrot.Kind{Fault: bitrot.Cut, File: bitrot.Manifest})
+	done, err := chaos.DamageFile(victim.dir, rand.New(rand.NewPCG(1, 0)), chaos.DamageKind{Fault: chaos.Cut, File: chaos.ManifestFile})
 	if err != nil {
 		t.Fatal(err)
 	}

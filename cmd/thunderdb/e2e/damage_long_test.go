@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
-	"github.com/thunderdb/thunderdb/internal/tool/bitrot"
+	"github.com/thunderdb/thunderdb/internal/demo/chaos"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 )
 
 // damageClusters is how many clusters run trials at once. They often wait, but more of them would starve on two CPUs.
@@ -28,11 +28,11 @@ func TestDamagedFilesAtLength(t *testing.T) {
 	if err != nil {
 		t.Fatalf("DAMAGE_TRIALS: %v", err)
 	}
-	seed, err := strconv.ParseUint(os.Getenv(replay.SeedVariable), 10, 64)
+	seed, err := strconv.ParseUint(os.Getenv(simnet.SeedVariable), 10, 64)
 	if err != nil {
 		seed = rand.Uint64()
 	}
-	t.Logf("%s=%d", replay.SeedVariable, seed)
+	t.Logf("%s=%d", simnet.SeedVariable, seed)
 	all := allDamageTrials()
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 
@@ -66,10 +66,10 @@ func TestDamagedFilesAtLength(t *testing.T) {
 // allDamageTrials returns each fault of each type of file at each moment. Tables come twice, because they hold nearly
 // all data.
 func allDamageTrials() (trials []damageTrial) {
-	for _, file := range []bitrot.FileType{bitrot.Table, bitrot.Table, bitrot.Log, bitrot.Manifest, bitrot.Other} {
-		for _, fault := range []bitrot.Fault{bitrot.Flip, bitrot.Zero, bitrot.Cut, bitrot.Remove} {
+	for _, file := range []chaos.FileType{chaos.TableFile, chaos.TableFile, chaos.LogFile, chaos.ManifestFile, chaos.OtherFile} {
+		for _, fault := range []chaos.FileFault{chaos.Flip, chaos.Zero, chaos.Cut, chaos.Remove} {
 			for _, moment := range []moment{afterStop, afterCrash, whileRunning} {
-				trials = append(trials, damageTrial{bitrot.Kind{File: file, Fault: fault}, moment})
+				trials = append(trials, damageTrial{chaos.DamageKind{File: file, Fault: fault}, moment})
 			}
 		}
 	}

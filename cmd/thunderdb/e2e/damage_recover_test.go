@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/tool/bitrot"
+	"github.com/thunderdb/thunderdb/internal/demo/chaos"
 )
 
 // onlyCopy is a single disk node, all of whose keys are in tables.
@@ -104,7 +104,7 @@ func (o *onlyCopy) missingKeys() (missing int) {
 func TestOnlyCopyWithADamagedManifestStopsAndIsSalvaged(t *testing.T) {
 	t.Parallel()
 	o := stoppedOnlyCopy(t, binary)
-	done, err := bitrot.Inflict(o.dir, o.random, bitrot.Kind{File: bitrot.Manifest, Fault: bitrot.Cut})
+	done, err := chaos.DamageFile(o.dir, o.random, chaos.DamageKind{File: chaos.ManifestFile, Fault: chaos.Cut})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -224,7 +224,7 @@ func TestRecoverReadsFilesThatWereSetAsideBesideDamagedPartitions(t *testing.T) 
 	c.keys.change(n1)
 	c.closePartitions(n2)
 	c.halt(n1, false)
-	c.inflict(n1, bitrot.Kind{File: bitrot.Manifest, Fault: bitrot.Cut})
+	c.inflict(n1, chaos.DamageKind{File: chaos.ManifestFile, Fault: chaos.Cut})
 	n1.start()
 	n3.start()
 	n3.awaitStatusSays("DOWN", "the store of n1 lost data", "n2 has a damaged file")

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/tool/bitrot"
+	"github.com/thunderdb/thunderdb/internal/demo/chaos"
 )
 
 // moment is when a file is damaged.
@@ -27,7 +27,7 @@ const (
 
 // damageTrial is one damaged file on a node whose writes a second node has missed.
 type damageTrial struct {
-	kind   bitrot.Kind
+	kind   chaos.DamageKind
 	moment moment
 }
 
@@ -39,9 +39,9 @@ func TestDamagedFiles(t *testing.T) {
 	t.Parallel()
 	c := newDamagedCluster(t, 1)
 	for _, trial := range []damageTrial{
-		{bitrot.Kind{File: bitrot.Table, Fault: bitrot.Flip}, afterStop},
-		{bitrot.Kind{File: bitrot.Log, Fault: bitrot.Cut}, afterCrash},
-		{bitrot.Kind{File: bitrot.Manifest, Fault: bitrot.Flip}, whileRunning},
+		{chaos.DamageKind{File: chaos.TableFile, Fault: chaos.Flip}, afterStop},
+		{chaos.DamageKind{File: chaos.LogFile, Fault: chaos.Cut}, afterCrash},
+		{chaos.DamageKind{File: chaos.ManifestFile, Fault: chaos.Flip}, whileRunning},
 	} {
 		c.runUntilNoticed(trial)
 	}
@@ -101,7 +101,7 @@ func (c *damagedCluster) run(trial damageTrial) outcome {
 
 	c.halt(behind, c.random.IntN(2) == 0)
 	c.keys.change(victim)
-	if trial.kind.File == bitrot.Table || c.random.IntN(3) == 0 { // Opening writes the log into tables.
+	if trial.kind.File == chaos.TableFile || c.random.IntN(3) == 0 { // Opening writes the log into tables.
 		c.halt(victim, c.random.IntN(2) == 0)
 		victim.start()
 		c.awaitReady(victim)
@@ -114,13 +114,13 @@ func (c *damagedCluster) run(trial damageTrial) outcome {
 	damage := c.inflict(victim, trial.kind)
 	c.t.Logf("%v: %v; %s is behind", trial, damage, behind.name)
 	// Once the victim has found a damaged table or missed a file, some of these writes would rightly lack a quorum.
-	if trial.moment == whileRunning && trial.kind.File != bitrot.Table && trial.kind.Fault != bitrot.Remove {
+	if trial.moment == whileRunning && trial.kind.File != chaos.TableFile && trial.kind.Fault != chaos.Remove {
 		c.keys.changeFew(witness)
 	}
 	c.halt(witness, true)
 	behind.start()
 	// A running node finds only the damage to its tables. It is left to do so now and then.
-	staysUp := trial.moment == whileRunning && trial.kind.File == bitrot.Table && c.random.IntN(2) == 0
+	staysUp := trial.moment == whileRunning && trial.kind.File == chaos.TableFile && c.random.IntN(2) == 0
 	if trial.moment == whileRunning && !staysUp {
 		c.awaitReady(behind)
 		c.keys.checkUnlessUnavailable(behind)
@@ -140,7 +140,7 @@ func (c *damagedCluster) run(trial damageTrial) outcome {
 	c.keys.checkUnlessUnavailable(victim)
 
 	witness.start()
-	if trial.kind.File == bitrot.Table {
+	if trial.kind.File == chaos.TableFile {
 		c.awaitScrub(victim, staysUp)
 	}
 	c.awaitOK()
@@ -169,12 +169,12 @@ func (c *damagedCluster) halt(n *node, crash bool) {
 	}
 }
 
-func (c *damagedCluster) inflict(n *node, kind bitrot.Kind) (damage bitrot.Damage) {
+func (c *damagedCluster) inflict(n *node, kind chaos.DamageKind) (damage chaos.FileDamage) {
 	await(c.t, time.Minute, func() (err error) { // A running node may delete the file first.
-		if kind.File == bitrot.Other {
-			damage, err = bitrot.InflictOnOther(n.dir, c.random, kind.Fault)
+		if kind.File == chaos.OtherFile {
+			damage, err = chaos.DamageOtherFile(n.dir, c.random, kind.Fault)
 		} else {
-			damage, err = bitrot.Inflict(n.dir, c.random, kind)
+			damage, err = chaos.DamageFile(n.dir, c.random, kind)
 		}
 		return err
 	})
@@ -215,7 +215,7 @@ func (c *damagedCluster) awaitScrub(n *node, wasRunning bool) {
 	}
 	awaitEvery(c.t, time.Second, 3*time.Minute, func() error {
 		if wasRunning { // Damage to an obsolete or new table starts no scrub.
-			bitrot.RequestScrub(n.dir)
+			chaos.RequestScrub(n.dir)
 		}
 		st, err := n.status()
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
 
@@ -282,7 +282,7 @@ func (d *drill) recoverOldCopies() {
 
 func (d *drill) useRedis() {
 	for _, m := range d.members {
-		m.server = testserver.Redis("--dir", m.disk).Start(d.t)
+		m.server = testenv.Redis("--dir", m.disk).Start(d.t)
 		m.set("STORE", "redis://"+m.server.Addr)
 	}
 }

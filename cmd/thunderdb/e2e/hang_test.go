@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // What one of three nodes keeps its entries in hangs: every request is served, that node
@@ -14,9 +14,9 @@ import (
 func TestHangingServer(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 3)
-	var hung *testserver.Server
+	var hung *testenv.Server
 	for i, n := range nodes {
-		s := testserver.Redis().Start(t)
+		s := testenv.Redis().Start(t)
 		n.args = append(n.args, "--store", "redis://"+s.Addr)
 		if i == 0 {
 			hung = s

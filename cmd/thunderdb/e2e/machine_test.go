@@ -16,7 +16,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // machine is one of those that docs/operate/change-the-cluster.md is about, with the settings of deploy/systemd.
@@ -24,7 +24,7 @@ type machine struct {
 	*node
 	settings string // the file
 	disk     string
-	server   *testserver.Server // It is the Redis server of its store, or nil.
+	server   *testenv.Server // It is the Redis server of its store, or nil.
 }
 
 // newMachines returns machines whose nodes are not started.

@@ -13,7 +13,7 @@ import (
 
 	redigo "github.com/gomodule/redigo/redis"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // realRedis is a redis-server with a connection.
@@ -28,7 +28,7 @@ type realRedis struct {
 func startRedis(t testing.TB, dir string, flags ...string) *realRedis {
 	t.Helper()
 	flags = append(flags, "--dir", dir, "--enable-debug-command", "yes", "--sanitize-dump-payload", "yes")
-	s := testserver.Redis(flags...).Start(t)
+	s := testenv.Redis(flags...).Start(t)
 	return &realRedis{addr: s.Addr, port: s.Port, t: t, conn: dialRedis(t, s.Addr), dir: dir}
 }
 

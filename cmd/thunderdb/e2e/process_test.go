@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/tool/launch"
+	"github.com/thunderdb/thunderdb/internal/demo/launch"
 )
 
 // node is a process that serves. Each has an IP of its own on loopback, and so

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	version "github.com/thunderdb/thunderdb/internal/vocab/release"
+	version "github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // Whoever gets a release gets a static program, and the names and licences of all that is in it.
@@ -64,7 +64,7 @@ func checkArchiveSource(t *testing.T, dir string) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	// Go finds no commit outside a clone.
-	if words := strings.Fields(string(out)); words[2] != version.Current && version.OfBuild(words[0]) != words[2] {
+	if words := strings.Fields(string(out)); words[2] != version.CurrentRelease && version.ReleaseOfBuild(words[0]) != words[2] {
 		t.Errorf("an image of the archive has version %s, and its program %s", words[0], words[2])
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/testserver"
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
 // backing is a store that a node may have.
@@ -24,10 +24,10 @@ func backings() []backing {
 		{"memory", func(testing.TB) []string { return nil }, false, true},
 		{"disk", func(t testing.TB) []string { return onDisk(t.TempDir()) }, true, true},
 		{"redis", func(t testing.TB) []string {
-			return []string{"--store", "redis://" + testserver.Redis().Start(t).Addr}
+			return []string{"--store", "redis://" + testenv.Redis().Start(t).Addr}
 		}, true, true},
 		{"memcached", func(t testing.TB) []string {
-			return []string{"--store", "memcached://" + testserver.Memcached("-m", "512").Start(t).Addr}
+			return []string{"--store", "memcached://" + testenv.Memcached("-m", "512").Start(t).Addr}
 		}, true, false},
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/tool/launch"
+	"github.com/thunderdb/thunderdb/internal/demo/launch"
 )
 
 // supervisedPod is a node that is started again whenever it exits, as in a StatefulSet.

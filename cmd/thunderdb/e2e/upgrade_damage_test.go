@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/tool/bitrot"
+	"github.com/thunderdb/thunderdb/internal/demo/chaos"
 )
 
 func TestReadsTheDamageRecordsOfEachRelease(t *testing.T) {
@@ -36,7 +36,7 @@ func checkTruncatedLogIsNoticed(t *testing.T, r *release) {
 	awaitMembers(t, []*node{o.node}, 1)
 	o.keys.change(o.node)
 	o.kill()
-	cut, err := bitrot.Inflict(o.dir, o.random, bitrot.Kind{File: bitrot.Log, Fault: bitrot.Cut})
+	cut, err := chaos.DamageFile(o.dir, o.random, chaos.DamageKind{File: chaos.LogFile, Fault: chaos.Cut})
 	if err != nil {
 		t.Fatal(err)
 	}

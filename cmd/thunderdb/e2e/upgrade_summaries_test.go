@@ -3,7 +3,7 @@ package e2e
 import (
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/pebblekv"
 )
@@ -53,18 +53,18 @@ func checkStoredSummaries(t *testing.T, dir string, leastKeys int) (rebuilt int)
 	defer store.Close()
 	keys := 0
 	for p := range kv.DefaultPartitions {
-		if _, stored := summary.Of(store).Summary(p); !stored {
+		if _, stored := derived.SummariesOf(store).Summary(p); !stored {
 			rebuilt++
 		}
-		var want summary.Summary
+		var want derived.Summary
 		err := store.Scan(t.Context(), p, nil, func(e *kv.Entry) bool {
 			want.Add(e, false)
 			return true
 		})
 		if err == nil {
-			err = summary.Of(store).Build(t.Context(), p)
+			err = derived.SummariesOf(store).Build(t.Context(), p)
 		}
-		got, _ := summary.Of(store).Summary(p)
+		got, _ := derived.SummariesOf(store).Summary(p)
 		if err != nil || got.Buckets != want.Buckets || got.Databases != want.Databases {
 			t.Fatalf("the summary of partition %d is\n%+v, want\n%+v: %v", p, got, want, err)
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -181,7 +181,7 @@ func (c *census) noteCreation(r *ring.Ring) {
 	if len(creator.join().Seeds) > 0 {
 		kind = "with"
 	}
-	replay.Excuse(c.w.t, fmt.Sprintf("a second cluster from a node %s seeds: %s", kind, why))
+	simnet.Excuse(c.w.t, fmt.Sprintf("a second cluster from a node %s seeds: %s", kind, why))
 }
 
 // firstMember returns the machine of a ring's first member.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/simnet"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 )
 
 type faultKind string

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/assembly"
-	"github.com/thunderdb/thunderdb/internal/base/simnet"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 )
 
 // stopTimeout is how long a supervisor waits after SIGTERM before it kills a process.

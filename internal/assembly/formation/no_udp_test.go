@@ -4,17 +4,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/membership"
 )
 
 func TestRestartedNodeRefutesSuspicionWithoutUDP(t *testing.T) {
 	t.Parallel()
-	replay.Run(t, func(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
 		p := threeNodes(firstNode, true)
 		p.nodes = p.nodes[:2]
 		p.datagramLoss = 1
-		w := newWorld(t, &p, replay.NextSeed(t))
+		w := newWorld(t, &p, simnet.NextSeed(t))
 		w.scheduleStarts()
 		w.settle()
 		for range 5 {

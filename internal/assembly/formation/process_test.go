@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/thunderdb/thunderdb/internal/assembly"
-	"github.com/thunderdb/thunderdb/internal/base/gossipnet"
-	"github.com/thunderdb/thunderdb/internal/base/simnet"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -123,7 +123,7 @@ func (p *process) assemble(ctx context.Context, join assembly.Join, s *store) (*
 		Logger:   p.logger.Named("membership"),
 	}
 	join.ConfigurePool(&poolCfg)
-	gossipnet.Set(&poolCfg, p.host)
+	socket.SetNetwork(&poolCfg, p.host)
 	pool, err := membership.New(poolCfg)
 	if err != nil {
 		return nil, err

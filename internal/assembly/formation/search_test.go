@@ -3,7 +3,7 @@ package formation
 import (
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 )
 
 // TestFormationSearch draws its plan from the seed.
@@ -14,8 +14,8 @@ func TestFormationSearch(t *testing.T) {
 
 // simulate carries out the plan for a test's seed.
 func simulate(t *testing.T, planFor func(seed uint64) plan) {
-	replay.Run(t, func(t *testing.T) {
-		seed := replay.NextSeed(t)
+	simnet.Run(t, func(t *testing.T) {
+		seed := simnet.NextSeed(t)
 		p := planFor(seed)
 		t.Logf("%+v", p)
 		w := newWorld(t, &p, seed)

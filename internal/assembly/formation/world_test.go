@@ -13,8 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
-	"github.com/thunderdb/thunderdb/internal/base/simnet"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -233,7 +232,7 @@ func (w *world) logger(alive context.Context, name string) hclog.Logger {
 }
 
 type timelineLog struct {
-	trace *replay.Trace
+	trace *simnet.Trace
 	alive context.Context
 }
 

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	engine "github.com/thunderdb/thunderdb/internal/engine/txn"
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
+	engine "github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/node/nodetest"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 )
 
 // A trace is valid if the model has an execution that accounts for all its calls, in an order that

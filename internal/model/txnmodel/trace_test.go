@@ -5,7 +5,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 )
 
 // A trace is the calls of one run, in the order in which they began. It starts with an idle executor

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 )
 
 // program is the test binary of a package.
@@ -51,7 +51,7 @@ func (tc toolchain) build(ctx context.Context, dir string, cover bool) ([]progra
 func (p program) command(ctx context.Context, pattern string, env ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, p.path, "-test.run="+pattern, "-test.parallel=1")
 	cmd.Dir = p.dir
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOMEMLIMIT=off", replay.SeedVariable+"=", replay.TimelineVariable+"=")
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOMEMLIMIT=off", simnet.SeedVariable+"=", simnet.TimelineVariable+"=")
 	cmd.Env = append(cmd.Env, env...)
 	return cmd
 }
@@ -66,20 +66,20 @@ func exactly(test string) string {
 }
 
 // list returns the simulations at or below a test's name, or all if that is empty, with their fixed seeds.
-// The other tests run meanwhile and must pass, except for those on the real clock (replay.SkipWhileListing).
+// The other tests run meanwhile and must pass, except for those on the real clock (simnet.SkipWhileListing).
 func (p program) list(ctx context.Context, test string) ([]run, error) {
 	pattern := ""
 	if test != "" {
 		pattern = exactly(test)
 	}
-	cmd := p.command(ctx, pattern, replay.ModeVariable+"="+replay.ModeList)
+	cmd := p.command(ctx, pattern, simnet.ModeVariable+"="+simnet.ModeList)
 	cmd.Args = append(cmd.Args, "-test.short")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("list the simulations of %s: %w\n%s", p.dir, err, out)
 	}
 	var runs []run
-	for _, line := range linesAfter(replay.ListPrefix, out) {
+	for _, line := range linesAfter(simnet.ListPrefix, out) {
 		number, name, _ := strings.Cut(line, " ")
 		seed, err := strconv.ParseUint(number, 10, 64)
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 )
 
 // report prints the outcomes of runs. Its methods are safe for concurrent use.
@@ -36,15 +36,15 @@ func (r *report) add(o outcome) int {
 	if o.twice {
 		r.repeated++
 	}
-	r.facts.add(linesAfter(replay.CountPrefix, o.output))
-	r.skipped.add(linesAfter(replay.ExcusedPrefix, o.output))
-	r.inconclusive.add(linesAfter(replay.InconclusivePrefix, o.output))
+	r.facts.add(linesAfter(simnet.CountPrefix, o.output))
+	r.skipped.add(linesAfter(simnet.ExcusedPrefix, o.output))
+	r.inconclusive.add(linesAfter(simnet.InconclusivePrefix, o.output))
 	if o.cpu > r.slowest.cpu {
 		r.slowest = o
 	}
 	switch {
 	case o.err != nil:
-		command := replay.Command(o.test, o.seed)
+		command := simnet.ReplayCommand(o.test, o.seed)
 		r.failed = append(r.failed, command)
 		fmt.Fprintf(r.out, "%sFAIL %s: %v\nto replay: %s\n\n", o.output, o.test, o.err, command)
 	case r.verbose:

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 )
 
 const (
@@ -57,9 +57,9 @@ func (r run) once(ctx context.Context, timeline bool) outcome {
 func (r run) inNewProcess(ctx context.Context, timeline bool, flags ...string) outcome {
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
-	env := []string{"GOGC=off", replay.ModeVariable + "=" + replay.ModeRun, replay.SeedVariable + "=" + strconv.FormatUint(r.seed, 10)}
+	env := []string{"GOGC=off", simnet.ModeVariable + "=" + simnet.ModeRun, simnet.SeedVariable + "=" + strconv.FormatUint(r.seed, 10)}
 	if timeline {
-		env = append(env, replay.TimelineVariable+"=1")
+		env = append(env, simnet.TimelineVariable+"=1")
 	}
 	cmd := r.program.command(ctx, exactly(r.test), env...)
 	cmd.Args = append(cmd.Args, flags...)
@@ -73,7 +73,7 @@ func (r run) inNewProcess(ctx context.Context, timeline bool, flags ...string) o
 
 	o := outcome{run: r}
 	o.output, o.err = cmd.CombinedOutput()
-	o.packets = strings.Join(linesAfter(replay.HashPrefix, o.output), "; ")
+	o.packets = strings.Join(linesAfter(simnet.HashPrefix, o.output), "; ")
 	if state := cmd.ProcessState; state != nil {
 		o.cpu = state.UserTime() + state.SystemTime()
 	}

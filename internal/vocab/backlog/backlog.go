@@ -11,7 +11,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/thunderdb/thunderdb/internal/base/wording"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
 // Report describes the last few seconds of an overloaded node. It is part of the peer protocol.
@@ -50,5 +50,5 @@ func (all Reports) Describe() string {
 		total.Wait = max(total.Wait, r.Wait)
 		total.Shed += r.Shed
 	}
-	return fmt.Sprintf("the cluster is overloaded at %s: %v", wording.List(all.Nodes()), total)
+	return fmt.Sprintf("the cluster is overloaded at %s: %v", remedy.ListNames(all.Nodes()), total)
 }

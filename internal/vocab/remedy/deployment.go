@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"github.com/dustin/go-humanize/english"
-
-	"github.com/thunderdb/thunderdb/internal/base/wording"
 )
 
 // Deployment is how nodes are run. Its values travel between nodes, and one of a later release counts as Unknown.
@@ -49,7 +47,7 @@ func (d Deployment) howToStart(nodes []string) string {
 		if len(others) > 0 {
 			commands = append(commands, "`docker compose restart added`")
 		}
-		return " with " + wording.List(commands)
+		return " with " + ListNames(commands)
 	case ComposeMachines:
 		return onMachines("docker compose up -d", nodes)
 	case Kubernetes: // It starts pods itself, unless something prevents that.

@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/dustin/go-humanize/english"
-
-	"github.com/thunderdb/thunderdb/internal/base/wording"
 )
 
 // Render returns the sentences of the advice, with the commands of a deployment.
@@ -32,7 +30,7 @@ func (a Advice) Render(d Deployment) string {
 // phrase returns the standard words for a remedy. They begin with an ASCII character.
 func (r Remedy) phrase(d Deployment) string {
 	nodes := r.Nodes()
-	object := wording.List(nodes)
+	object := ListNames(nodes)
 	if r.pronoun {
 		object = "it"
 	}

@@ -4,13 +4,13 @@ import (
 	"context"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A load that keeps old versions is invisible to listings of changes. So it writes [changes.BackdatedKey] before
+// A load that keeps old versions is invisible to listings of changes. So it writes [derived.BackdatedKey] before
 // its records, and again after them for a backup that has begun meanwhile.
 
 // announcement is a load's last attempt to write the key.
@@ -43,5 +43,5 @@ func (l *Load) announceEnd() {
 }
 
 func (l *Load) announce(ctx context.Context) (stored bool) {
-	return l.loader.writer.DoAll(ctx, []kv.Op{{Verb: kv.Put, Entry: kv.Entry{Key: changes.BackdatedKey()}}})[0].Err == nil
+	return l.loader.writer.DoAll(ctx, []kv.Op{{Verb: kv.Put, Entry: kv.Entry{Key: derived.BackdatedKey()}}})[0].Err == nil
 }

@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 )
@@ -103,7 +103,7 @@ func (r *register) wouldChange(cfg *Config) (changed bool) {
 // setBase records what the key holds, with its value.
 func (r *register) setBase(e kv.Entry) {
 	r.base, r.large = e, kv.Entry{}
-	if len(e.Value) >= transfer.Large {
+	if len(e.Value) >= timelimit.LargeTransfer {
 		r.large = e
 	}
 }

@@ -16,9 +16,9 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -95,8 +95,8 @@ type Census struct {
 	flushed    func(key []byte, v kv.Version) bool
 	observes   bool
 	partitions []partition
-	summaries  summary.Store // It is nil if the store keeps none.
-	unpurged   atomic.Uint32 // It is a databaseSet; see Unpurged.
+	summaries  derived.Summaries // It is nil if the store keeps none.
+	unpurged   atomic.Uint32     // It is a databaseSet; see Unpurged.
 }
 
 // New starts counting a store, which must not be written meanwhile. flushed reports which entries
@@ -108,7 +108,7 @@ func New(store kv.Scanner, partitions int, flushed func(key []byte, v kv.Version
 		observable.Observe(c)
 	}
 	if whole, ok := store.(kv.Store); ok && c.observes {
-		c.summaries = summary.Of(whole)
+		c.summaries = derived.SummariesOf(whole)
 	}
 	return c
 }
@@ -234,7 +234,7 @@ func (c *Census) Refresh(ctx context.Context) error {
 		if c.partitions[i].currentAccuracy() == exact {
 			continue
 		}
-		if _, built := summary.Await(ctx, c.summaries, i); built {
+		if _, built := derived.AwaitSummary(ctx, c.summaries, i); built {
 			continue
 		}
 		if _, _, err := c.scan(ctx, i, 0); err != nil && !errors.Is(err, damage.ErrPartition) {

@@ -9,9 +9,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/thunderdb/thunderdb/internal/base/hashslot"
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -20,9 +20,9 @@ const SlotQuestion = "count-slots"
 
 // SlotRequest asks a replica for SlotCounts. Ring and Read are the ring versions of a peer.Call.
 type SlotRequest struct {
-	Ring  uint64         `json:"ring"`
-	Read  uint64         `json:"read"`
-	Slots hashslot.Range `json:"slots"`
+	Ring  uint64            `json:"ring"`
+	Read  uint64            `json:"read"`
+	Slots keyhash.SlotRange `json:"slots"`
 }
 
 // SlotCounts describes the live keys of database 0 in a range of hash slots.
@@ -49,7 +49,7 @@ func (s *SlotCounts) Tallies(partitions int) []Tally {
 	return all
 }
 
-func (s *SlotCounts) add(partition int, index *slotIndex, slots hashslot.Range, now int64) {
+func (s *SlotCounts) add(partition int, index *slotIndex, slots keyhash.SlotRange, now int64) {
 	for _, key := range index.claimed {
 		if slots.HasKey(namespace.ClientKey(key)) {
 			s.Claimed[partition] = append(s.Claimed[partition], key)
@@ -95,7 +95,7 @@ func (c *Census) Claimed(index int) { c.update(index, func(*partition) {}) }
 
 // CountSlots counts a range at now, in Unix milliseconds. It scans only the partitions that have changed since an
 // earlier call. That takes 16 bytes for each key, so it is meant for small databases.
-func (c *Census) CountSlots(ctx context.Context, slots hashslot.Range, now int64) (SlotCounts, error) {
+func (c *Census) CountSlots(ctx context.Context, slots keyhash.SlotRange, now int64) (SlotCounts, error) {
 	indexes := make([]*slotIndex, len(c.partitions))
 	scans, ctx := errgroup.WithContext(ctx)
 	scans.SetLimit(remoteScans)
@@ -150,7 +150,7 @@ func (c *Census) scanSlots(ctx context.Context, partition int, index *slotIndex)
 		case claim.Is(e):
 			index.claimed = append(index.claimed, bytes.Clone(e.Key))
 		default:
-			slot := hashslot.Of(string(namespace.ClientKey(e.Key)))
+			slot := keyhash.Slot(string(namespace.ClientKey(e.Key)))
 			index.keys = append(index.keys, slotKey{expires: e.Expires, hash: uint32(xxhash.Sum64(e.Key) >> 32), slot: uint16(slot)})
 		}
 		return true

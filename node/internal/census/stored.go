@@ -5,8 +5,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -21,7 +21,7 @@ type databaseSet uint32
 func (s databaseSet) has(db int) bool { return s&(1<<db) != 0 }
 
 // occupied returns those of the databases in which a summary has keys.
-func (s databaseSet) occupied(stored *summary.Summary) (set databaseSet) {
+func (s databaseSet) occupied(stored *derived.Summary) (set databaseSet) {
 	for db := range namespace.Databases {
 		if s.has(db) && stored.Databases[db].Keys != 0 {
 			set |= 1 << db
@@ -37,9 +37,9 @@ func (c *Census) Unpurged(db namespace.ID) { c.unpurged.Or(1 << db) }
 func (c *Census) Purged() { c.unpurged.Store(0) }
 
 // summary returns a partition's summary without building it. The partition must not be locked.
-func (c *Census) summary(index int) (s summary.Summary, built bool) {
+func (c *Census) summary(index int) (s derived.Summary, built bool) {
 	if c.summaries == nil {
-		return summary.Summary{}, false
+		return derived.Summary{}, false
 	}
 	return c.summaries.Summary(index)
 }
@@ -59,7 +59,7 @@ func (c *Census) estimateFromSummary(index int) {
 	})
 }
 
-func talliesOf(s *summary.Summary) (tallies Tallies) {
+func talliesOf(s *derived.Summary) (tallies Tallies) {
 	for db, t := range s.Databases[:namespace.Databases] {
 		if t.Keys != 0 {
 			*tallies.at(db) = Tally{Keys: int32(t.Keys), Expiring: int32(t.Expiring), Hash: t.Hash}
@@ -117,7 +117,7 @@ func (n *count) fromSummary(ctx context.Context, index int) (Tallies, error) {
 	unpurged := databaseSet(n.unpurged.Load()) // A purge may end after the summary is read.
 	s, built := n.summary(index)
 	if !built && p.currentAccuracy() == unknown {
-		s, built = summary.Await(ctx, n.summaries, index)
+		s, built = derived.AwaitSummary(ctx, n.summaries, index)
 	}
 	if !built {
 		return n.fromTallies(ctx, index)

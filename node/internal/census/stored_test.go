@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/data/summarytest"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 )
@@ -20,8 +20,8 @@ const expiry = 1000
 type summarized struct {
 	*Census
 	t       *testing.T
-	disk    *summarytest.Store
-	kept    *summarytest.Summaries
+	disk    *fakes.SummarizedStore
+	kept    *fakes.Summaries
 	flushAt uint64 // of database 1
 }
 
@@ -32,8 +32,8 @@ func newSummarized(t *testing.T) *summarized {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = memory.Close() })
-	s := &summarized{t: t, kept: summarytest.New(memory, 1)}
-	s.disk = &summarytest.Store{Store: memory, Kept: s.kept}
+	s := &summarized{t: t, kept: fakes.NewSummaries(memory, 1)}
+	s.disk = &fakes.SummarizedStore{Store: memory, Kept: s.kept}
 	for _, db := range []namespace.ID{0, 1, namespace.Internal} {
 		for i := range 6 {
 			s.write(db, fmt.Sprint(i), 1, int64(i/4)*expiry)
@@ -82,7 +82,7 @@ func TestFullDiskWithoutSummariesIsScannedOnce(t *testing.T) {
 	t.Parallel()
 	s := newSummarized(t)
 	s.kept.Drop(0)
-	s.summaries = summarytest.Full{Summaries: s.kept}
+	s.summaries = fakes.FullSummaries{Summaries: s.kept}
 	s.expect(0, 1)
 	s.write(0, "new", 2, 0)
 	s.expect(0, 1)
@@ -113,12 +113,12 @@ func TestFlushedKeysDoNotCountAfterARestart(t *testing.T) {
 
 // changingIndex calls after when the expiry index has been read.
 type changingIndex struct {
-	summary.Store
+	derived.Summaries
 	after func() error
 }
 
 func (c changingIndex) Expiring(ctx context.Context, until int64, visit func([]byte, int64) bool) error {
-	if err := c.Store.Expiring(ctx, until, visit); err != nil {
+	if err := c.Summaries.Expiring(ctx, until, visit); err != nil {
 		return err
 	}
 	return c.after()
@@ -145,11 +145,11 @@ func TestCountIsExactIfTheExpiryIndexIsUnreliable(t *testing.T) {
 
 // unsynced shows a summary from before a write.
 type unsynced struct {
-	summary.Store
-	before summary.Summary
+	derived.Summaries
+	before derived.Summary
 }
 
-func (u unsynced) Summary(int) (summary.Summary, bool) { return u.before, true }
+func (u unsynced) Summary(int) (derived.Summary, bool) { return u.before, true }
 
 func TestCountIsExactWhileTheRemovalOfExpiredKeysIsSynced(t *testing.T) {
 	t.Parallel()

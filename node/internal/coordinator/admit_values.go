@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/thunderdb/thunderdb/internal/base/sizegate"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -57,7 +57,7 @@ func (c *Coordinator) estimateLargeBytes(ops []kv.Op) (values, arguments int) {
 	for i := 0; i < len(ops) && values < batchValueBytes; i++ {
 		values += c.LargeValues.Expected(ops[i].Key)
 		if opkind.Of(&ops[i]) == opkind.Dependent {
-			arguments += sizegate.Weight(sizeOf(&ops[i]))
+			arguments += budget.GateWeight(sizeOf(&ops[i]))
 		}
 	}
 	return values, arguments

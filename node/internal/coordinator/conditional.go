@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/sizegate"
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
 	"github.com/thunderdb/thunderdb/node/quorum"
@@ -125,7 +125,7 @@ func (c *Coordinator) localCopies(ctx context.Context, ops []kv.Op) (localCopy f
 		op := &ops[count]
 		at, isRead := index[string(op.Key)]
 		// A further small change of a value replaces the previous result, so it holds no more memory.
-		isSmallChange := sizeOf(op) < transfer.Large && !c.evaluator.mayReturnValue(op)
+		isSmallChange := sizeOf(op) < timelimit.LargeTransfer && !c.evaluator.mayReturnValue(op)
 		if isRead && at < keys && isSmallChange {
 			copied += len(found[at].Entry.Value)
 			continue
@@ -139,7 +139,7 @@ func (c *Coordinator) localCopies(ctx context.Context, ops []kv.Op) (localCopy f
 		keys = max(keys, at+1)
 		size := len(found[at].Entry.Value)
 		c.LargeValues.Record(op.Key, size)
-		largeBytes += sizegate.Weight(size)
+		largeBytes += budget.GateWeight(size)
 		held += size
 		if !answered(found[at].Err) {
 			held += unknownValueBytes

@@ -3,12 +3,11 @@ package coordinator
 import (
 	"sync/atomic"
 
-	"github.com/thunderdb/thunderdb/internal/base/sizegate"
+	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
-	"github.com/thunderdb/thunderdb/node/internal/eviction"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/internal/space"
@@ -41,10 +40,10 @@ type Parts struct {
 
 	Upkeep      *maintenance.Maintenance // It takes the hints.
 	Retention   *retention.Policy
-	Eviction    *eviction.Controller
+	Eviction    *space.Evictor
 	Space       *space.Tracker
-	LargeValues *sizegate.Gate // See admit_values.go.
-	ReadRepairs *atomic.Int64  // It counts the replicas that reads have repaired.
+	LargeValues *budget.Gate  // See admit_values.go.
+	ReadRepairs *atomic.Int64 // It counts the replicas that reads have repaired.
 }
 
 // Coordinator runs operations on the keys of which its node is a replica. It is safe for concurrent use.

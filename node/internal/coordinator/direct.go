@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/eviction"
-	"github.com/thunderdb/thunderdb/node/internal/purged"
+	"github.com/thunderdb/thunderdb/node/internal/space"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -42,7 +42,7 @@ func (c *Coordinator) ReadDirectly(ctx context.Context, call *peer.Call, indexes
 	}
 	b := c.newBatchRead(s, ops)
 	b.direct = true
-	ctx, cancel := transfer.WithTimeout(ctx, batchReadPatience, c.Transport.LastTransferOfAny)
+	ctx, cancel := timelimit.WithProgress(ctx, batchReadPatience, c.Transport.LastTransferOfAny)
 	defer cancel()
 	b.collectAnswers(ctx, call.Room)
 
@@ -67,12 +67,12 @@ func (b *batchRead) directResult(i int, now int64) (_ kv.Result, decided bool) {
 	if b.postponed[i] {
 		return kv.Result{Err: peer.ErrLater}, true
 	}
-	if !b.hasQuorum(i) || slices.ContainsFunc(answers, eviction.IsFloor) {
+	if !b.hasQuorum(i) || slices.ContainsFunc(answers, space.IsEvictionFloor) {
 		return kv.Result{}, false
 	}
 	purgedBelow := takeCommonThreshold(answers)
 	e, receipt, agreed := b.agreedEntry(i, now)
-	needsThreshold := purged.Asked(op) && !e.Version.Written()
+	needsThreshold := opkind.AsksPurgeTime(op) && !e.Version.Written()
 	switch {
 	case !agreed, needsThreshold && purgedBelow == 0:
 		return kv.Result{}, false
@@ -84,9 +84,9 @@ func (b *batchRead) directResult(i int, now int64) (_ kv.Result, decided bool) {
 
 // takeCommonThreshold removes the reported thresholds from the answers. It returns 0 unless they are all equal.
 func takeCommonThreshold(answers []quorum.Answer) uint64 {
-	common := purged.Take(&answers[0].Entry)
+	common := opkind.TakePurgeTime(&answers[0].Entry)
 	for i := 1; i < len(answers); i++ {
-		if purged.Take(&answers[i].Entry) != common {
+		if opkind.TakePurgeTime(&answers[i].Entry) != common {
 			common = 0
 		}
 	}

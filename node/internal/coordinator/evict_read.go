@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
-	"github.com/thunderdb/thunderdb/node/internal/eviction"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
+	"github.com/thunderdb/thunderdb/node/internal/space"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -34,7 +34,7 @@ func (c *Coordinator) dropEvicted(
 ) ([]quorum.Answer, error) {
 	verdict := c.Eviction.Verdict(key, plan, answers)
 	for at := 0; at < len(plan.Members) && !verdict.Final(); at++ {
-		if !plan.Read.Of.Has(at) || eviction.HasAnswered(answers, at) {
+		if !plan.Read.Of.Has(at) || space.HasAnswered(answers, at) {
 			continue
 		}
 		patience := fetchPatience
@@ -59,7 +59,7 @@ func (c *Coordinator) dropEvicted(
 	switch verdict {
 	case evict.Current:
 		c.Eviction.ShareAccess(key, plan, answers)
-		return eviction.WithoutFloors(answers), nil
+		return space.WithoutEvictionFloors(answers), nil
 	case evict.Gone:
 		return nil, nil
 	case evict.Expendable:
@@ -90,7 +90,7 @@ func (p *promises) newestUnevicted(ctx context.Context, i int, answers []quorum.
 	}
 	switch verdict {
 	case evict.Current:
-		return c.newestToRestamp(eviction.WithoutFloors(answers)), nil
+		return c.newestToRestamp(space.WithoutEvictionFloors(answers)), nil
 	case evict.Unknown:
 		return preparedEntry{}, errUnverified
 	default:
@@ -101,7 +101,7 @@ func (p *promises) newestUnevicted(ctx context.Context, i int, answers []quorum.
 // survivorsHaveAnswered reports whether each replica that a read could ask has either answered or been forgotten.
 func survivorsHaveAnswered(s *topology.State, plan *topology.ReplicaPlan, answers []quorum.Answer) bool {
 	for at, m := range plan.Members {
-		isSilent := plan.Read.Of.Has(at) && !eviction.HasAnswered(answers, at)
+		isSilent := plan.Read.Of.Has(at) && !space.HasAnswered(answers, at)
 		if isSilent && !s.Forgotten(m.Storage) {
 			return false
 		}

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
@@ -184,7 +184,7 @@ func (c *Coordinator) fetchValue(
 		if !holders.Has(at) {
 			continue
 		}
-		limited, cancel := transfer.WithTimeout(ctx, fetchPatience, func() time.Time { return c.Transport.LastTransfer(m.Name) })
+		limited, cancel := timelimit.WithProgress(ctx, fetchPatience, func() time.Time { return c.Transport.LastTransfer(m.Name) })
 		r := c.Transport.Ask(limited, s, m, opkind.NewRead(e.Key, true))
 		cancel()
 		switch {

@@ -9,10 +9,9 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/eviction"
-	"github.com/thunderdb/thunderdb/node/internal/purged"
+	"github.com/thunderdb/thunderdb/node/internal/space"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -177,7 +176,7 @@ func (b *batchRead) callsByReplica() (calls []*MemberCall) {
 			continue
 		}
 		condition := replicaCondition(op)
-		if b.direct && purged.Asked(op) {
+		if b.direct && opkind.AsksPurgeTime(op) {
 			condition = askingThreshold
 		}
 		b.plans[i] = plan
@@ -202,7 +201,7 @@ func (b *batchRead) agreedEntry(i int, now int64) (_ kv.Entry, _ kv.Receipt, agr
 	plan := &b.plans[i]
 	answers := b.answers[i]
 	receipt := kv.Receipt{N: plan.N, Need: plan.Read.Need, Answered: len(answers), Ring: b.s.Version()}
-	if slices.ContainsFunc(answers, eviction.IsFloor) {
+	if slices.ContainsFunc(answers, space.IsEvictionFloor) {
 		isGone := b.c.Eviction.Verdict(op.Key, plan, answers) == evict.Gone
 		return kv.Entry{}, receipt, isGone
 	}

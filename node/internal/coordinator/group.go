@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
-	"github.com/thunderdb/thunderdb/node/internal/timeout"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -331,7 +331,7 @@ func (g *group) accepts(qc *queuedCall) bool {
 	left := qc.deadline.Sub(g.started)
 	shortest := min(left, g.earliestDeadline.Sub(g.started))
 	longest := max(left, g.latestDeadline.Sub(g.started))
-	return sameRings && fits && timeout.MayShare(shortest, longest)
+	return sameRings && fits && timelimit.MayShare(shortest, longest)
 }
 
 // add makes a call a member of the group.

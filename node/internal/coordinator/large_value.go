@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
-	"github.com/thunderdb/thunderdb/internal/vocab/skew"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
+	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"

@@ -6,12 +6,12 @@ import (
 	"math/bits"
 	"sync"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/stripe"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
 // stripes is the number of locks that a node's keys share.
-const stripes = stripe.Count
+const stripes = keyhash.Stripes
 
 // keyLocks serializes the writes of a key on this coordinator, so that what a write has read stays valid
 // until it is applied. A holder may wait for replicas, so a wait for a lock ends with its context.
@@ -28,7 +28,7 @@ func newKeyLocks() *keyLocks {
 	return l
 }
 
-func stripeOf(key []byte) uint16 { return stripe.Of(key) }
+func stripeOf(key []byte) uint16 { return keyhash.Stripe(key) }
 
 // stripeSet has one bit for each stripe.
 type stripeSet [stripes / 64]uint64

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -138,7 +138,7 @@ func (r *round) releaseWithheld() (calls []*MemberCall, anyWithheld bool) {
 
 // delaysOwnReplica reports whether an operation calls for the order ownReplicaLast.
 func delaysOwnReplica(op *kv.Op, plan *topology.ReplicaPlan) bool {
-	if len(op.Value) < transfer.VeryLarge || opkind.IsRepair(op) || plan.Self < 0 {
+	if len(op.Value) < timelimit.VeryLargeTransfer || opkind.IsRepair(op) || plan.Self < 0 {
 		return false
 	}
 	needsOthers := !plan.Write.Reached(quorum.Mask(0).With(plan.Self))

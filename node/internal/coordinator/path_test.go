@@ -3,7 +3,7 @@ package coordinator
 import (
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 )
 
 func TestChoosePath(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"math/bits"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -34,7 +34,7 @@ func (c *Coordinator) repair(
 	if err != nil {
 		return kv.Entry{}, 0, err
 	}
-	if len(clone.Value) >= transfer.Large {
+	if len(clone.Value) >= timelimit.LargeTransfer {
 		holders, repaired = c.repairWithoutTransfer(ctx, s, plan, &clone, trace, holders)
 		if plan.Write.Reached(holders) {
 			c.ReadRepairs.Add(int64(repaired))

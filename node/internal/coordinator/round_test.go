@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
@@ -34,7 +34,7 @@ func TestWriteWaitsForSpaceInAReplicasQueue(t *testing.T) {
 	c.start("n2", gated)
 	c.awaitRing(2)
 	n := c.node("n1")
-	value := make([]byte, transfer.VeryLarge-1) // A larger one would be stored here last.
+	value := make([]byte, timelimit.VeryLargeTransfer-1) // A larger one would be stored here last.
 	memory := peer.NewMemory(nil)
 	writes := memory.QueueBytes()/len(value) + 1
 	done := make(chan error, writes)

@@ -3,8 +3,8 @@ package coordinator
 import (
 	"math"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -47,7 +47,7 @@ func runOf(f pathFacts, op *kv.Op) run {
 		r.limit = math.MaxInt
 	}
 	// The transfer of a large value would keep the promises of the dependent writes open.
-	isSmallPlainWrite := r.path == pathQuorum && f.kind.Plain() && len(op.Value) < transfer.Large
+	isSmallPlainWrite := r.path == pathQuorum && f.kind.Plain() && len(op.Value) < timelimit.LargeTransfer
 	r.isMixable = (isSmallPlainWrite || r.path == pathPaxos) && op.Need == 0 && !f.isOnlyReplica
 	return r
 }
@@ -116,7 +116,7 @@ func mayShareEntry(earlier, later *kv.Op, spaceIsLow bool) bool {
 		return true
 	}
 	takesMoreSpace := earlier.Verb == kv.Delete || len(later.Value) > len(earlier.Value)
-	mayBeRefused := spaceIsLow || len(later.Value) >= transfer.Large
+	mayBeRefused := spaceIsLow || len(later.Value) >= timelimit.LargeTransfer
 	return !takesMoreSpace || !mayBeRefused
 }
 
@@ -129,7 +129,7 @@ func groupable(ops []kv.Op) bool {
 	for i := range ops {
 		kind := opkind.Of(&ops[i])
 		size := sizeOf(&ops[i])
-		isSmallWrite := (kind.Plain() || kind == opkind.Dependent) && size < transfer.Large
+		isSmallWrite := (kind.Plain() || kind == opkind.Dependent) && size < timelimit.LargeTransfer
 		if !isSmallWrite || ops[i].Need != 0 {
 			return false
 		}

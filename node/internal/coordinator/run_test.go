@@ -3,8 +3,8 @@ package coordinator
 import (
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -24,7 +24,7 @@ func TestWhichWritesShareAnEntry(t *testing.T) {
 		"equal puts":           {putOfSize(9), putOfSize(9), true, true},
 		"a smaller put":        {putOfSize(9), putOfSize(1), true, true},
 		"a larger put":         {putOfSize(1), putOfSize(9), true, false},
-		"a large put":          {putOfSize(1), putOfSize(transfer.Large), false, false},
+		"a large put":          {putOfSize(1), putOfSize(timelimit.LargeTransfer), false, false},
 		"a put, then a delete": {putOfSize(9), remove, true, true},
 		"a delete, then a put": {remove, putOfSize(9), true, false},
 		"updates":              {update, update, true, true},
@@ -54,7 +54,7 @@ func TestWhichOperationsShareARun(t *testing.T) {
 		"a put and a delete":        {putOfSize(1), kv.Op{Verb: kv.Delete}, true, pathQuorum},
 		"a put and an update":       {putOfSize(1), update, true, pathPaxos},
 		"an update and a put":       {update, putOfSize(1), true, pathPaxos},
-		"a large put and an update": {first: putOfSize(transfer.Large), second: update},
+		"a large put and an update": {first: putOfSize(timelimit.LargeTransfer), second: update},
 		"another quorum":            {first: kv.Op{Verb: kv.Put, Need: 1}, second: update},
 		"a put and a read":          {first: putOfSize(1), second: kv.Op{Verb: kv.Get}},
 	} {

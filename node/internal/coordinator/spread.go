@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/quorum"
@@ -86,7 +86,7 @@ func (c *Coordinator) repairPastFloors(ctx context.Context, s *topology.State, e
 // rewrite restamps an entry that replicas refuse as too old, unless the key has been written since. Its
 // quorums include one of the holders, so that the entry is not lost.
 func (c *Coordinator) rewrite(ctx context.Context, s *topology.State, e *kv.Entry, holders quorum.Mask) error {
-	ctx, cancel := transfer.WithTimeout(ctx, fetchPatience, c.Transport.LastTransferOfAny) // The holder may have stopped.
+	ctx, cancel := timelimit.WithProgress(ctx, fetchPatience, c.Transport.LastTransferOfAny) // The holder may have stopped.
 	defer cancel()
 	justAbove := kv.Version{Time: e.Version.Time, Node: e.Version.Node + 1}
 	return acceptors{c: c, s: s, holders: holders}.barrier(ctx, e.Key, justAbove)

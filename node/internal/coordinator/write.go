@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
-	"github.com/thunderdb/thunderdb/internal/vocab/skew"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
+	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
-	"github.com/thunderdb/thunderdb/node/internal/eviction"
+	"github.com/thunderdb/thunderdb/node/internal/space"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -236,7 +236,7 @@ func (c *Coordinator) readNewest(ctx context.Context, s *topology.State, read *k
 
 // newestOf returns the entry that a write must exceed. An eviction floor counts as a tombstone.
 func (c *Coordinator) newestOf(answers []quorum.Answer) kv.Result {
-	held := eviction.WithoutFloors(answers)
+	held := space.WithoutEvictionFloors(answers)
 	if at, _ := quorum.Newest(held, c.Clock.Now()); at >= 0 {
 		return kv.Result{Entry: held[at].Entry}
 	}

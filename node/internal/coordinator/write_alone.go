@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/thunderdb/thunderdb/internal/base/sizegate"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/admission"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -81,7 +81,7 @@ func (c *Coordinator) writeToStore(ctx context.Context, s *topology.State, op *k
 	}
 	old, readErr := c.Store.Get(ctx, op.Key, buf)
 	c.LargeValues.Record(op.Key, len(old.Value))
-	if err := c.checkEstimate(expected, sizegate.Weight(len(old.Value))); err != nil {
+	if err := c.checkEstimate(expected, budget.GateWeight(len(old.Value))); err != nil {
 		return kv.Result{Err: err}
 	}
 	if opkind.Of(op).Conditional() {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -58,7 +58,7 @@ func TestWhichWritesAreGrouped(t *testing.T) {
 		"get":         {kv.Op{Verb: kv.Get}, 0},
 		"to all":      {kv.Op{Verb: kv.Put, Need: kv.All}, 0},
 		"conditional": {kv.Op{Verb: kv.Put, If: &kv.Condition{MatchAny: true}}, 2},
-		"large":       {kv.Op{Verb: kv.Put, Entry: kv.Entry{Value: make([]byte, transfer.Large)}}, 0},
+		"large":       {kv.Op{Verb: kv.Put, Entry: kv.Entry{Value: make([]byte, timelimit.LargeTransfer)}}, 0},
 	} {
 		grouped = 0
 		tt.op.Key, _ = keys()

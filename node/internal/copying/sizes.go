@@ -3,9 +3,9 @@ package copying
 import (
 	"context"
 
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -32,7 +32,7 @@ func sizeOf(e *kv.Entry) int64 {
 // Exact returns the sizes of those partitions for which the store has a summary.
 func Exact(store kv.Store, partitions []int) Sizes {
 	sizes := Sizes{}
-	summaries := summary.Of(store)
+	summaries := derived.SummariesOf(store)
 	if summaries == nil {
 		return sizes
 	}

@@ -19,7 +19,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/allowance"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -77,7 +76,7 @@ func New(rings Rings, stores Stores) Forecast {
 		n := &f.Nodes[i]
 		store, _ := stores.of(n.Member)
 		store.Evicts = store.Evicts || isCache
-		n.fill(&store, sharingSpace(n, f.Nodes, stores), allowance.Of(n.Storage, rings.Read, rings.Next))
+		n.fill(&store, sharingSpace(n, f.Nodes, stores), AllowanceOf(n.Storage, rings.Read, rings.Next))
 		n.Verdict = n.verdict(&store, gains(n.Member, rings.Newest, rings.Next))
 	}
 	f.Warnings = f.warnings(rings.Next)
@@ -169,7 +168,7 @@ func sharingSpace(n *Node, all []Node, stores Stores) []*Node {
 }
 
 // fill sets how full the node's store gets, and how much it may receive.
-func (n *Node) fill(store *Store, sharing []*Node, limit allowance.Allowance) {
+func (n *Node) fill(store *Store, sharing []*Node, limit Allowance) {
 	var freed int64
 	for _, other := range sharing {
 		n.Needs += other.Receives

@@ -1,9 +1,7 @@
 package forecast
 
 import (
-	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
-	"github.com/thunderdb/thunderdb/node/internal/allowance"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -96,17 +94,17 @@ func (s Stores) AllStopping() bool {
 }
 
 // available returns how much a transfer may add to the store.
-func (s *Store) available(limit allowance.Allowance) int64 {
+func (s *Store) available(limit Allowance) int64 {
 	switch limit {
-	case allowance.Headroom:
+	case Headroom:
 		return s.Free + s.Headroom
-	case allowance.WholeStore:
+	case WholeStore:
 		// A store of the same size must be able to replace a full one, despite errors in the estimate.
 		const tolerance = 20
 		return s.Free + s.Free/tolerance
 	default:
 		own := min(s.Total, s.Free+s.Data) // Other files may take most of a disk.
-		return max(0, s.Free-headroom.ForClients(own))
+		return max(0, s.Free-sizing.KeptForClients(own))
 	}
 }
 

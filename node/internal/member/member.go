@@ -16,7 +16,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
-	"github.com/thunderdb/thunderdb/node/internal/upgrade"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -35,7 +34,7 @@ type Self struct {
 	Pool       topology.Pool
 	Peers      *peer.Directory
 	Distances  *distance.Table
-	Levels     *upgrade.Negotiator
+	Levels     *Negotiator
 	Logger     hclog.Logger
 	Background *sync.WaitGroup // goroutines that outlive their request
 	Stopping   atomic.Bool
@@ -70,10 +69,10 @@ func (me *Self) Slow(m *ring.Member) bool {
 	return err == nil && client.Slow()
 }
 
-// CheckLevel is [upgrade.Negotiator.Check], but returns ErrNotReady while the cluster's level is unknown.
+// CheckLevel is [Negotiator.Check], but returns ErrNotReady while the cluster's level is unknown.
 func (me *Self) CheckLevel(level feature.Level, what string) error {
 	err := me.Levels.Check(level, what)
-	if errors.Is(err, upgrade.ErrUnsettled) {
+	if errors.Is(err, ErrLevelUnsettled) {
 		return NotReadyBecause(err)
 	}
 	return err

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/thunderdb/thunderdb/internal/base/ask"
-	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/clock"
@@ -167,7 +167,7 @@ func (m *Monitor) describeSpace(out *health.Stats) {
 	}
 	out.Full = new(full != nil)
 	hindrance := m.Self.Keeper.Hindrance()
-	out.TransferFull = errors.Is(hindrance, headroom.ErrForClients) || full != nil && errors.Is(hindrance, kv.ErrFull)
+	out.TransferFull = errors.Is(hindrance, sizing.ErrKeptForClients) || full != nil && errors.Is(hindrance, kv.ErrFull)
 	unwritable := m.Clock.Full()
 	out.Unwritable = unwritable != nil
 	switch lacking := cmp.Or(unwritable, m.Lacking()); {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -58,7 +58,7 @@ func (c *cluster) checkCancellable() error {
 	switch {
 	case c.settled():
 		return fmt.Errorf("%w: none is in progress", ErrNotCancellable)
-	case ringmath.HasOrphans(c.Live[0], c.forgotten): // They are already read from versions that are not synced.
+	case ringrules.HasOrphans(c.Live[0], c.forgotten): // They are already read from versions that are not synced.
 		return errCompletesForce
 	}
 	return c.checkLevel("cancelling a rebalance", feature.Cancellation)
@@ -102,17 +102,17 @@ func (c *cluster) cancellation(keep func(joining ring.Member) bool) (ring.Record
 // of base, without forgotten members, and the joining members that keep selects.
 func Reverted(newest *ring.Ring, base *ring.Record, keep func(joining ring.Member) bool) ring.Record {
 	cancelled := newest.Record()
-	forgotten := ringmath.Forgotten(&cancelled)
+	forgotten := ringrules.Forgotten(&cancelled)
 	r := successorOf(newest)
 	r.Cancels = base.Version + 1
 	r.Replicas = base.Replicas
 	r.Layout = base.Layout
 	r.Ungrouped = slices.Clone(base.Ungrouped)
 	r.Members = filter(base.Members, func(m ring.Member) bool { return !forgotten(m.Storage) })
-	r.Removed = slices.DeleteFunc(r.Removed, func(o ring.Removed) bool { return ringmath.HasMember(&r, o.Storage) })
+	r.Removed = slices.DeleteFunc(r.Removed, func(o ring.Removed) bool { return ringrules.HasMember(&r, o.Storage) })
 	for _, m := range cancelled.Members {
 		switch {
-		case ringmath.HasMember(base, m.Storage):
+		case ringrules.HasMember(base, m.Storage):
 		case keep(m):
 			r.Members = append(r.Members, m)
 			staysUngrouped := r.Layout == ring.Grouped && slices.Contains(cancelled.Ungrouped, m.Name)

@@ -5,8 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
-	"github.com/thunderdb/thunderdb/node/internal/zoning"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -53,11 +52,11 @@ func Next(live []*ring.Ring, c Change) (ring.Record, error) {
 	if len(r.Members) == 0 {
 		return r, fmt.Errorf("%w: all %d members would be removed", ErrLastMember, len(newest.Members()))
 	}
-	r.Members = zoning.Effective(newest, r.Members, r.Replicas)
+	r.Members = ringrules.EffectiveZones(newest, r.Members, r.Replicas)
 	SortMembers(r.Members)
 	pruneRemoved(&r, live)
 	pruneUngrouped(&r)
-	if forgets && !ringmath.KeepsReadQuorums(live, ringmath.Forgotten(&r)) {
+	if forgets && !ringrules.KeepsReadQuorums(live, ringrules.Forgotten(&r)) {
 		return r, fmt.Errorf("%w: acknowledged writes could be lost", ErrTooFew)
 	}
 	return r, nil

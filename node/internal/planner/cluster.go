@@ -4,12 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/wording"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/node/internal/churn"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
-	"github.com/thunderdb/thunderdb/node/internal/levelhold"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -31,7 +29,7 @@ type cluster struct {
 func newCluster(rings Rings, nodes Nodes) *cluster {
 	c := &cluster{Rings: rings, Nodes: nodes, newest: rings.Live[len(rings.Live)-1]}
 	c.record = c.newest.Record()
-	c.forgotten = ringmath.Forgotten(&c.record)
+	c.forgotten = ringrules.Forgotten(&c.record)
 	return c
 }
 
@@ -64,7 +62,7 @@ func (c *cluster) checkLevel(operation string, level feature.Level) error {
 	if c.levels().Enabled >= level {
 		return nil
 	}
-	return levelhold.Disabled(operation, level, levelhold.Holders(c.newest.Members(), c.View))
+	return ringrules.DisabledError(operation, level, ringrules.LevelHolders(c.newest.Members(), c.View))
 }
 
 // checkIdle returns nil if an operator's change may begin: no other is in progress, and at most 2 % of the members are
@@ -86,17 +84,17 @@ func (c *cluster) checkIdle() error {
 	}
 	switch {
 	case !c.MajorityUp(&c.record):
-		return fmt.Errorf("%w: %s; start them again", ErrNoMajority, wording.Distinct(down))
-	case !churn.Routine(len(down), len(c.newest.Members())):
-		return fmt.Errorf("%w: %s; start it again, or remove it with: thunderdb forget %s", ErrBlocked, wording.Distinct(down), down[0])
+		return fmt.Errorf("%w: %s; start them again", ErrNoMajority, remedy.DistinctNames(down))
+	case !ringrules.IsRoutineChurn(len(down), len(c.newest.Members())):
+		return fmt.Errorf("%w: %s; start it again, or remove it with: thunderdb forget %s", ErrBlocked, remedy.DistinctNames(down), down[0])
 	case len(emptied) > 0:
-		return fmt.Errorf("%w: %s restarted without its data and is being rebuilt", ErrBusy, wording.Distinct(emptied))
+		return fmt.Errorf("%w: %s restarted without its data and is being rebuilt", ErrBusy, remedy.DistinctNames(emptied))
 	case c.settled():
 		return nil
 	case len(leaving) > 0:
-		return fmt.Errorf("%w: %s is leaving", ErrBusy, wording.Distinct(leaving))
+		return fmt.Errorf("%w: %s is leaving", ErrBusy, remedy.DistinctNames(leaving))
 	}
-	return fmt.Errorf("%w: waiting for %s", ErrBusy, wording.Distinct(namesOf(c.Awaited)))
+	return fmt.Errorf("%w: waiting for %s", ErrBusy, remedy.DistinctNames(namesOf(c.Awaited)))
 }
 
 func namesOf(members []ring.Member) []string {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -55,11 +55,11 @@ func Forced(live []*ring.Ring, generation string, keep func(ring.Member) bool) (
 			}
 		}
 	}
-	forgotten := ringmath.Forgotten(&r)
+	forgotten := ringrules.Forgotten(&r)
 	for i := len(live) - 1; i >= 0 && len(r.Members) == 0; i-- {
 		r.Members = filter(live[i].Members(), func(m ring.Member) bool { return !forgotten(m.Storage) })
 	}
-	r.Removed = slices.DeleteFunc(r.Removed, func(o ring.Removed) bool { return ringmath.HasMember(&r, o.Storage) })
+	r.Removed = slices.DeleteFunc(r.Removed, func(o ring.Removed) bool { return ringrules.HasMember(&r, o.Storage) })
 	pruneUngrouped(&r)
 	if len(r.Members) == 0 {
 		return r, fmt.Errorf("%w: none is up", ErrLastMember)

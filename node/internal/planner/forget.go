@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/wording"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -23,7 +23,7 @@ type Forget struct {
 func (in Forget) NeedsGeneration(err error) bool { return in.Force && errors.Is(err, ErrTooFew) }
 
 func (in Forget) plan(c *cluster) (Proposal, error) {
-	m, found := ringmath.Find(c.Live, c.forgotten, in.Name)
+	m, found := ringrules.FindMember(c.Live, c.forgotten, in.Name)
 	if !found {
 		return Proposal{}, ErrNoMember
 	}
@@ -37,7 +37,7 @@ func (in Forget) plan(c *cluster) (Proposal, error) {
 		return Proposal{}, fmt.Errorf("a silent member counts as up for 30 seconds after a forced removal, so try again later: %w", ErrMemberUp)
 	case !replaced && !v.Removable(m.Storage):
 		missing := filter(c.members(), func(m ring.Member) bool { return !c.IsUp(m) || c.forgotten(m.Storage) })
-		return Proposal{}, fmt.Errorf("%w: acknowledged writes could be lost without %s", ErrTooFew, wording.Distinct(namesOf(missing)))
+		return Proposal{}, fmt.Errorf("%w: acknowledged writes could be lost without %s", ErrTooFew, remedy.DistinctNames(namesOf(missing)))
 	case !v.Majority():
 		return Proposal{}, ErrNoMajority
 	}

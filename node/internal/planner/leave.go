@@ -3,7 +3,7 @@ package planner
 import (
 	"fmt"
 
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -15,7 +15,7 @@ func (in Leave) plan(c *cluster) (Proposal, error) {
 	stays := func(m ring.Member) bool { return m.Storage != in.Storage }
 	if in.Storage == c.Storage && c.MayWithdraw {
 		record, err := c.cancellation(stays)
-		if err == nil && !ringmath.HasMember(&record, in.Storage) {
+		if err == nil && !ringrules.HasMember(&record, in.Storage) {
 			return Proposal{Record: record}, nil
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -66,7 +66,7 @@ func (ns Nodes) MayBeUp(m ring.Member) bool {
 }
 
 // MajorityUp reports whether enough members of a version are up to decide on the next one.
-func (ns Nodes) MajorityUp(r *ring.Record) bool { return ringmath.Majority(r, ns.IsUp) }
+func (ns Nodes) MajorityUp(r *ring.Record) bool { return ringrules.Majority(r, ns.IsUp) }
 
 func (ns Nodes) levels() membership.Levels {
 	self, _ := ns.View.Find(ns.Name)

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -99,7 +99,7 @@ func (c *cluster) withAssumptions(change Change) Change {
 		if a.Zone != nil {
 			m.Zone = *a.Zone
 		}
-		if ringmath.HasRemoved(&c.record, m.Storage) {
+		if ringrules.HasRemoved(&c.record, m.Storage) {
 			m.Storage = newStore
 		}
 		isOther := func(other ring.Member) bool { return other.Name != a.Name }

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/wording"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -42,7 +42,7 @@ func (c *cluster) allOrNothing(change Change) (Proposal, error) {
 		return Proposal{}, err
 	}
 	short := p.Shortage()
-	joining := ringmath.NewStores(c.newest, &p.Record)
+	joining := ringrules.NewStores(c.newest, &p.Record)
 	// Memory nodes of release 0.6.0 or earlier recognize the stop of the whole cluster only if all of them start to leave.
 	if short == nil || c.stores.AllStopping() || c.anyIgnoresSpace(joining) {
 		return p, nil
@@ -77,7 +77,7 @@ func (c *cluster) place(change Change) (Proposal, error) {
 		return grouped, err
 	}
 	ungrouped.Warnings = append(ungrouped.Warnings, "new members join ungrouped, because of low space on "+
-		wording.Distinct(forecast.Names(low))+"; once there is space, run: thunderdb layout grouped")
+		remedy.DistinctNames(forecast.Names(low))+"; once there is space, run: thunderdb layout grouped")
 	return ungrouped, nil
 }
 

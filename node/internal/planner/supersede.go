@@ -3,7 +3,7 @@ package planner
 import (
 	"slices"
 
-	"github.com/thunderdb/thunderdb/node/internal/zoning"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -41,7 +41,7 @@ func (in Supersede) plan(c *cluster) (Proposal, error) {
 // withRescuers returns a record with new members. They are ungrouped, so that the others need not receive their
 // partitions. The exception is a node with the name of a forgotten member, which gets exactly that member's place.
 func (c *cluster) withRescuers(record ring.Record, joining []ring.Member) ring.Record {
-	record.Members = zoning.Effective(c.newest, slices.Concat(record.Members, joining), record.Replicas)
+	record.Members = ringrules.EffectiveZones(c.newest, slices.Concat(record.Members, joining), record.Replicas)
 	SortMembers(record.Members)
 	record.Ungrouped = slices.Clone(record.Ungrouped)
 	for _, m := range joining {

@@ -4,9 +4,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/internal/churn"
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
-	"github.com/thunderdb/thunderdb/node/internal/zoning"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -37,7 +35,7 @@ func NewSurvey(live []*ring.Ring, nodes Nodes) *Survey {
 }
 
 // Routine reports whether the members that are down are too few to hold up a change.
-func (v *Survey) Routine() bool { return churn.Routine(len(v.Down), v.members) }
+func (v *Survey) Routine() bool { return ringrules.IsRoutineChurn(len(v.Down), v.members) }
 
 // Majority reports whether a majority of the newest version's members is up.
 func (v *Survey) Majority() bool { return v.Up >= quorum.Majority(v.members) }
@@ -73,7 +71,7 @@ func (c *cluster) survey() *Survey {
 
 // isCandidate reports whether a node is up and should become a member.
 func (c *cluster) isCandidate(n *membership.Node) bool {
-	if n.Storage == 0 || c.newest.IndexOf(n.Storage) >= 0 || ringmath.HasRemoved(&c.record, n.Storage) {
+	if n.Storage == 0 || c.newest.IndexOf(n.Storage) >= 0 || ringrules.HasRemoved(&c.record, n.Storage) {
 		return false
 	}
 	return Up(*n) && !n.Leaving && membership.SameCluster(n.Cluster, c.record.Cluster)
@@ -85,7 +83,7 @@ func alters(r *ring.Ring, altered []ring.Member) bool {
 	for _, m := range altered {
 		record.Members[r.Index(m.Name)] = m
 	}
-	return !slices.Equal(zoning.Effective(r, record.Members, record.Replicas), r.Members())
+	return !slices.Equal(ringrules.EffectiveZones(r, record.Members, record.Replicas), r.Members())
 }
 
 // surveyRing adds a live ring to a survey. A member counts under the newest version that has it.
@@ -111,7 +109,7 @@ func (c *cluster) surveyRing(v *Survey, r *ring.Ring, newer []*ring.Ring) {
 		}
 	}
 	for p := range r.Partitions() {
-		if !ringmath.HasReadQuorum(r, p, unusable) {
+		if !ringrules.HasReadQuorum(r, p, unusable) {
 			for _, at := range r.Replicas(p) {
 				v.needed[r.Members()[at].Storage] = true
 			}

@@ -3,7 +3,7 @@ package planner
 import (
 	"slices"
 
-	"github.com/thunderdb/thunderdb/node/internal/ringmath"
+	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -22,16 +22,16 @@ func UndoneBy(cancelled, restored *ring.Record) Undone {
 		return slices.Contains(restored.Ungrouped, m.Name) && !slices.Contains(cancelled.Ungrouped, m.Name)
 	}
 	u := Undone{
-		Joins:    filter(cancelled.Members, func(m ring.Member) bool { return !ringmath.HasMember(restored, m.Storage) }),
+		Joins:    filter(cancelled.Members, func(m ring.Member) bool { return !ringrules.HasMember(restored, m.Storage) }),
 		Replicas: restored.Replicas != cancelled.Replicas,
 		Layout:   restored.Layout != cancelled.Layout || slices.ContainsFunc(cancelled.Members, wasGrouped),
 	}
 	for _, m := range restored.Members {
 		switch {
 		case slices.Contains(cancelled.Members, m):
-		case ringmath.HasMember(cancelled, m.Storage):
+		case ringrules.HasMember(cancelled, m.Storage):
 			u.Altered = append(u.Altered, m)
-		case ringmath.HasRemoved(cancelled, m.Storage):
+		case ringrules.HasRemoved(cancelled, m.Storage):
 			u.Leaves = append(u.Leaves, m)
 		}
 	}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
 )
 
 // pilots is how many partitions search for a window before the others, which then start from the result.
@@ -79,7 +79,7 @@ func (x *explanation) attemptAll(ctx context.Context, searches []*search) (unfin
 		if err != nil {
 			return nil, err
 		}
-		heartbeat.Beat(ctx)
+		timelimit.Heartbeat(ctx)
 		for i := range outcomes {
 			again, err := x.evaluate(searches[i], &outcomes[i])
 			if err != nil {
@@ -112,7 +112,7 @@ func (x *explanation) attempt(ctx context.Context, searches []*search) (outcomes
 	for i, s := range searches {
 		partitions[i] = s.Partition
 	}
-	err = x.source.snapshots.Snapshot(ctx, partitions, func(snapshot summary.Snapshot) error {
+	err = x.source.snapshots.Snapshot(ctx, partitions, func(snapshot derived.Snapshot) error {
 		probes, own, err := x.prepare(ctx, snapshot, searches)
 		if err != nil {
 			return err
@@ -139,7 +139,7 @@ func (x *explanation) attempt(ctx context.Context, searches []*search) (outcomes
 }
 
 // prepare returns the probes of the first searches, and the local samples without their heads.
-func (x *explanation) prepare(ctx context.Context, snapshot summary.Snapshot, searches []*search) (probes []probe, own []sample, err error) {
+func (x *explanation) prepare(ctx context.Context, snapshot derived.Snapshot, searches []*search) (probes []probe, own []sample, err error) {
 	size := messageSize{began: time.Now()}
 	for _, s := range searches {
 		p := probe{Partition: s.Partition, Buckets: s.Buckets, Since: kv.Reading(max(0, x.began-s.age)), Limit: s.limit}
@@ -208,11 +208,11 @@ func equalRemainders(a, b *sample) Buckets {
 }
 
 // remainder returns the digest of the entries that are not in Heads.
-func (s *sample) remainder() [summary.Buckets]uint64 {
+func (s *sample) remainder() [derived.Buckets]uint64 {
 	rest := *s.Digest
 	for i := range s.Heads {
 		hash := xxhash.Sum64(s.Heads[i].Key)
-		rest[summary.BucketOf(hash)] -= summary.Share(hash, s.Heads[i].version())
+		rest[derived.BucketOf(hash)] -= derived.DigestShare(hash, s.Heads[i].version())
 	}
 	return rest
 }

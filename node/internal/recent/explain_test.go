@@ -8,8 +8,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/data/summarytest"
-	"github.com/thunderdb/thunderdb/internal/vocab/changes/changestest"
+	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 )
@@ -29,7 +28,7 @@ func must(t *testing.T, err error) {
 
 // testReplica counts the entries that its index lists.
 type testReplica struct {
-	changestest.Index
+	fakes.Index
 	store  *memorykv.Store
 	source *Source
 	read   int
@@ -56,9 +55,9 @@ func newTestPair(t *testing.T, partitions int) *testPair {
 		store, err := memorykv.New(memorykv.Options{Partitions: partitions})
 		must(t, err)
 		t.Cleanup(func() { must(t, store.Close()) })
-		r := &testReplica{store: store, Index: changestest.Index{Scanner: store}}
+		r := &testReplica{store: store, Index: fakes.Index{Scanner: store}}
 		r.source = NewSource(Config{
-			Partitions: partitions, Summaries: summarytest.New(store, partitions), Index: r,
+			Partitions: partitions, Summaries: fakes.NewSummaries(store, partitions), Index: r,
 			Now: func() int64 { return testNow }, Flushed: func(*kv.Entry) bool { return false },
 		})
 		return r

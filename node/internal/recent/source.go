@@ -8,8 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/changes"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -26,8 +25,8 @@ const (
 type Config struct {
 	Partitions int
 	// Summaries and Index are those of its store. Either may be nil.
-	Summaries summary.Store
-	Index     changes.Index
+	Summaries derived.Summaries
+	Index     derived.Index
 	// Now returns the time in Unix milliseconds.
 	Now func() int64
 	// EarlyTolerance is by how many milliseconds an entry may expire early without changing the digest.
@@ -41,13 +40,13 @@ type Config struct {
 // Source is the local replica's part in comparisons. It is safe for concurrent use.
 type Source struct {
 	cfg       Config
-	snapshots summary.Snapshotter
+	snapshots derived.Snapshotter
 	turns     turns
 }
 
 // NewSource returns nil unless the store has snapshots and an index.
 func NewSource(cfg Config) *Source {
-	snapshots, ok := cfg.Summaries.(summary.Snapshotter)
+	snapshots, ok := cfg.Summaries.(derived.Snapshotter)
 	if !ok || cfg.Index == nil {
 		return nil
 	}
@@ -69,7 +68,7 @@ func (s *Source) Answer(ctx context.Context, req Request) (Reply, error) {
 		return s.listBuckets(ctx, req.List)
 	}
 	var reply Reply
-	err := s.snapshots.Snapshot(ctx, partitions, func(snapshot summary.Snapshot) error {
+	err := s.snapshots.Snapshot(ctx, partitions, func(snapshot derived.Snapshot) error {
 		size := messageSize{began: time.Now()}
 		for i := range req.Probes {
 			found, err := s.sample(ctx, snapshot, &req.Probes[i])
@@ -98,7 +97,7 @@ func (s *Source) listBuckets(ctx context.Context, req *listRequest) (Reply, erro
 	return reply, err
 }
 
-func (s *Source) sample(ctx context.Context, snapshot summary.Snapshot, p *probe) (sample, error) {
+func (s *Source) sample(ctx context.Context, snapshot derived.Snapshot, p *probe) (sample, error) {
 	digest := s.digest(snapshot, p.Partition)
 	if digest == nil {
 		return sample{}, nil
@@ -114,7 +113,7 @@ func (s *Source) sample(ctx context.Context, snapshot summary.Snapshot, p *probe
 
 // digest returns a partition's digest, or nil. A summary does not distinguish a value from the tombstone that it has
 // become too early, so it proves nothing while there may be one.
-func (s *Source) digest(snapshot summary.Snapshot, partition int) *[summary.Buckets]uint64 {
+func (s *Source) digest(snapshot derived.Snapshot, partition int) *[derived.Buckets]uint64 {
 	held, ok := snapshot.Summary(partition)
 	if !ok || held.LatestEnded > s.cfg.Now()+s.cfg.EarlyTolerance {
 		return nil
@@ -139,14 +138,14 @@ func (s *Source) list(ctx context.Context, p *probe) (keys [][]byte, listed list
 		listed.Overflow = listed.Read > min(p.Limit, maxKeys) || keyBytes > maxKeyBytes
 		return !listed.Overflow
 	})
-	if err != nil && !errors.Is(err, changes.ErrNotCovered) {
+	if err != nil && !errors.Is(err, derived.ErrNotCovered) {
 		return nil, listed, fmt.Errorf("list the recent keys of partition %d: %w", p.Partition, err)
 	}
 	return keys, listed, nil
 }
 
 // lookUp returns the entries that a snapshot has for keys, sorted and without duplicates. It reorders keys.
-func (s *Source) lookUp(ctx context.Context, snapshot summary.Snapshot, keys [][]byte) ([]head, error) {
+func (s *Source) lookUp(ctx context.Context, snapshot derived.Snapshot, keys [][]byte) ([]head, error) {
 	slices.SortFunc(keys, bytes.Compare)
 	var heads []head
 	for _, key := range slices.CompactFunc(keys, bytes.Equal) {

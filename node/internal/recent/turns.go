@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // All replicas of a partition notice the same difference, and one walk usually removes it for all of them. So a replica
@@ -68,7 +68,7 @@ func (p *Pair) TakeTurn(ctx context.Context, partition int) (release func()) {
 			if err != nil || reply.Granted {
 				break
 			}
-			heartbeat.Beat(ctx) // The replica answers, and is busy with the same partition.
+			timelimit.Heartbeat(ctx) // The replica answers, and is busy with the same partition.
 		}
 	}
 	return func() {

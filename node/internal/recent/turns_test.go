@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 func TestWalksTakeTurns(t *testing.T) {
@@ -45,7 +45,7 @@ func TestWaitingForATurnIsNotAStall(t *testing.T) {
 		remote := &Source{cfg: Config{Partitions: 1}}
 		pair := NewPair(Side{Name: "a", Source: local}, Side{Name: "b", Ask: remote.Answer})
 		time.AfterFunc(turnLength/2, pair.TakeTurn(t.Context(), 0))
-		ctx, cancel := heartbeat.WithTimeout(t.Context(), turnLength/6)
+		ctx, cancel := timelimit.WithHeartbeat(t.Context(), turnLength/6)
 		defer cancel()
 		defer pair.TakeTurn(ctx, 0)()
 		if err := ctx.Err(); err != nil {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -14,11 +14,11 @@ import (
 type Buckets uint16
 
 // AllBuckets is the whole partition.
-const AllBuckets Buckets = 1<<summary.Buckets - 1
+const AllBuckets Buckets = 1<<derived.Buckets - 1
 
 // Has reports whether the bucket of a key is in the set.
 func (b Buckets) Has(key []byte) bool {
-	return b == AllBuckets || b&(1<<summary.BucketOf(xxhash.Sum64(key))) != 0
+	return b == AllBuckets || b&(1<<derived.BucketOf(xxhash.Sum64(key))) != 0
 }
 
 // Len returns the number of buckets in the set.
@@ -59,7 +59,7 @@ type probe struct {
 type sample struct {
 	listing
 	// Digest is nil if the replica has no usable summary of the partition.
-	Digest *[summary.Buckets]uint64 `json:"digest,omitempty"`
+	Digest *[derived.Buckets]uint64 `json:"digest,omitempty"`
 	// Heads is sorted by key. It is empty after an overflow.
 	Heads []head `json:"heads,omitempty"`
 }

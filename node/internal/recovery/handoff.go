@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/identity"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -17,7 +16,7 @@ import (
 func (r *Manager) Handoff(ctx context.Context, cause error, store kv.Store) error {
 	meta, ok := store.(kv.Metadata)
 	if !ok || Evicts(store) {
-		return identity.Reset(ctx, store, r.Self.Name, r.Partitions)
+		return ResetStore(ctx, store, r.Self.Name, r.Partitions)
 	}
 	record, err := r.nextQuarantine(cause)
 	if err != nil {
@@ -50,7 +49,7 @@ func (r *Manager) Handoff(ctx context.Context, cause error, store kv.Store) erro
 		return err
 	}
 	levels := r.Self.Levels.Levels() // the remaining entries may need them
-	return identity.Save(ctx, meta, identity.Identity{Node: r.Self.Name, Storage: record.Storage, Required: levels.Required, Enabled: levels.Enabled})
+	return SaveIdentity(ctx, meta, Identity{Node: r.Self.Name, Storage: record.Storage, Required: levels.Required, Enabled: levels.Enabled})
 }
 
 // noteOldCopy saves that the store is an old copy, and adds to former, which may be nil, what it needs to resume.

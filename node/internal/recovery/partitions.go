@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/node/internal/healplan"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -14,7 +14,7 @@ import (
 )
 
 // A damaged partition of which too few replicas are left is recovered alone. Its node keeps its identity, and the
-// other partitions are not touched; see healing.Healer.Accept.
+// other partitions are not touched; see Healer.Accept.
 
 // acceptQuestion takes the partitions for Accept.
 const acceptQuestion = "accept-damage"

@@ -28,10 +28,9 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/health"
-	"github.com/thunderdb/thunderdb/node/internal/healing"
+	"github.com/thunderdb/thunderdb/node/internal/bulk"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/monitor"
-	"github.com/thunderdb/thunderdb/node/internal/seed"
 	"github.com/thunderdb/thunderdb/node/internal/witness"
 	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -82,9 +81,9 @@ type Manager struct {
 	Stall      *replica.StallDetector
 	Replica    *replica.Replica         // not needed for Load
 	Upkeep     *maintenance.Maintenance // not needed for Load
-	Seeds      *seed.Log
+	Seeds      *bulk.SeedLog
 	Stats      *monitor.Monitor
-	Healer     *healing.Healer  // not needed for Load
+	Healer     *Healer          // not needed for Load
 	Witness    *witness.Witness // not needed for Load; may be nil
 
 	quarantine *quarantine // nil unless the node started on a quarantined store

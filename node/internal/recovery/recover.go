@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -44,7 +44,7 @@ type recoverReport struct {
 	Former     []string          `json:"former,omitempty"` // members of the ring that it can resume
 	Sees       []uint64          `json:"sees"`             // storage identities that are up, sorted
 	Damage     *health.Damage    `json:"damage,omitempty"`
-	Recovering bool              `json:"recovering,omitempty"` // see healing.Healer.Recovering
+	Recovering bool              `json:"recovering,omitempty"` // see Healer.Recovering
 	Failure    string            `json:"failure,omitempty"`    // why the last order has failed
 	// Unconfirmed says that no majority has answered the node since it started. Until then it repairs nothing,
 	// and no other node can copy from it.

@@ -9,7 +9,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/identity"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
@@ -24,7 +23,7 @@ func QuarantineSetAside(ctx context.Context, store kv.Store, meta kv.Metadata, n
 	if loss == nil || !loss.NeedsQuarantine() {
 		return nil
 	}
-	former, err := identity.Open(ctx, meta, name)
+	former, err := OpenIdentity(ctx, meta, name)
 	if err != nil {
 		return err
 	}
@@ -36,7 +35,7 @@ func QuarantineSetAside(ctx context.Context, store kv.Store, meta kv.Metadata, n
 		return fmt.Errorf("quarantine the store: %w", err)
 	}
 	record.Format = quarantineFormat
-	record.Storage, err = identity.Renew(ctx, meta)
+	record.Storage, err = RenewIdentity(ctx, meta)
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 )
 
 // keySize is the size of a key of the journal: its prefix and a big-endian sequence number.
@@ -89,7 +89,7 @@ func (b *Book) Load() error {
 func (b *Book) Replayed() int64 { return b.replayed }
 
 // Summary returns the summary of a partition, with the batches for which End was called.
-func (b *Book) Summary(partition int) (s summary.Summary, built bool) {
+func (b *Book) Summary(partition int) (s derived.Summary, built bool) {
 	b.lockState()
 	defer b.mu.Unlock()
 	return b.state.summary(partition)

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -36,9 +36,9 @@ func reloaded(t *testing.T, b *Book) *Book {
 	return loaded
 }
 
-func insertion(n int) summary.Change {
+func insertion(n int) derived.Change {
 	e := kv.Entry{Key: fmt.Append(nil, n), Version: kv.Version{Time: 1}, Expires: int64(n % 3), Deleted: n%5 == 0}
-	return summary.ChangeOf(e.Key, summary.Head{}, summary.HeadOf(&e, n%2 == 0))
+	return derived.ChangeOf(e.Key, derived.Head{}, derived.HeadOf(&e, n%2 == 0))
 }
 
 func TestScanAddsLaterChangesUnlessItIsVoid(t *testing.T) {
@@ -60,7 +60,7 @@ func TestScanAddsLaterChangesUnlessItIsVoid(t *testing.T) {
 			var r Record
 			test.meanwhile(b, &r)
 			must(t, b.Write(&r))
-			scan.Found(3, &summary.Summary{Entries: 10})
+			scan.Found(3, &derived.Summary{Entries: 10})
 			_, err := scan.Commit()
 			must(t, err)
 			for _, b := range []*Book{b, reloaded(t, b)} {
@@ -80,7 +80,7 @@ func TestCompactionMayStopAfterAnyBatch(t *testing.T) {
 	t.Parallel()
 	const partitions = 1000
 	b := newBook(t)
-	want := make([]summary.Summary, partitions)
+	want := make([]derived.Summary, partitions)
 	var r Record
 	r.MarkComplete()
 	r.SetPosition(7)
@@ -102,7 +102,7 @@ func TestCompactionMayStopAfterAnyBatch(t *testing.T) {
 		must(t, errors.Join(b.Begin(write, &r), commit(write), commit(batch)))
 		b.End(&r, true)
 		loaded := reloaded(t, b)
-		got := make([]summary.Summary, partitions)
+		got := make([]derived.Summary, partitions)
 		for p := range got {
 			got[p], _ = loaded.Summary(p)
 		}
@@ -131,7 +131,7 @@ func TestMalformedJournalBuildsNothing(t *testing.T) {
 
 func FuzzReplay(f *testing.F) {
 	var r Record
-	r.set(1, &summary.Summary{Entries: 1})
+	r.set(1, &derived.Summary{Entries: 1})
 	r.Add(1, insertion(5))
 	f.Add(r.data)
 	f.Fuzz(func(t *testing.T, record []byte) {

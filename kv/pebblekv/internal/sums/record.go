@@ -3,8 +3,8 @@ package sums
 import (
 	"encoding/binary"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 )
 
 // operation is the first byte of an item in a record. A partition follows it, and then its own fields. Hashes are
@@ -21,7 +21,7 @@ const (
 	opChange   operation = 0x80
 	withCounts operation = 0x40
 	withEnded  operation = 0x20
-	bucketMask operation = summary.Buckets - 1
+	bucketMask operation = derived.Buckets - 1
 )
 
 // Record is what one batch does to the summaries. The zero value is empty.
@@ -45,9 +45,9 @@ func (r *Record) MarkComplete() { r.start(opComplete, 0) }
 func (r *Record) SetPosition(partition int) { r.start(opPosition, partition) }
 
 // Add adds a change of one entry.
-func (r *Record) Add(partition int, c summary.Change) {
+func (r *Record) Add(partition int, c derived.Change) {
 	op := opChange | operation(c.Bucket)
-	if c.Counts != (summary.Counts{}) {
+	if c.Counts != (derived.Counts{}) {
 		op |= withCounts
 	}
 	if c.Ended != 0 {
@@ -69,8 +69,8 @@ func (r *Record) Add(partition int, c summary.Change) {
 	}
 }
 
-func (d *decoder) change(op operation) summary.Change {
-	c := summary.Change{Bucket: uint8(op & bucketMask)}
+func (d *decoder) change(op operation) derived.Change {
+	c := derived.Change{Bucket: uint8(op & bucketMask)}
 	c.Digest = binary.LittleEndian.Uint64(d.take(8))
 	c.Bytes = d.varint()
 	if op&withCounts != 0 {
@@ -89,7 +89,7 @@ func (d *decoder) change(op operation) summary.Change {
 }
 
 // set replaces a summary. Bit masks say which of its buckets and tallies are not zero.
-func (r *Record) set(partition int, s *summary.Summary) {
+func (r *Record) set(partition int, s *derived.Summary) {
 	r.start(opSet, partition)
 	for _, n := range [...]int64{s.Entries, s.Bytes, s.Timed, s.Claims, s.LatestEnded, used(s.Buckets[:]), used(s.Databases[:])} {
 		r.data = binary.AppendVarint(r.data, n)
@@ -100,7 +100,7 @@ func (r *Record) set(partition int, s *summary.Summary) {
 		}
 	}
 	for _, tally := range &s.Databases {
-		if tally != (summary.Tally{}) {
+		if tally != (derived.Tally{}) {
 			r.data = binary.AppendVarint(r.data, tally.Keys)
 			r.data = binary.AppendVarint(r.data, tally.Expiring)
 			r.data = binary.LittleEndian.AppendUint32(r.data, tally.Hash)
@@ -119,8 +119,8 @@ func used[T comparable](elements []T) (mask int64) {
 	return mask
 }
 
-func (d *decoder) summary() *summary.Summary {
-	s := new(summary.Summary)
+func (d *decoder) summary() *derived.Summary {
+	s := new(derived.Summary)
 	var buckets, databases int64
 	for _, n := range [...]*int64{&s.Entries, &s.Bytes, &s.Timed, &s.Claims, &s.LatestEnded, &buckets, &databases} {
 		*n = d.varint()

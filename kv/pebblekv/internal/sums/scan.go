@@ -5,7 +5,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 )
 
 // Scan replaces the summaries of consecutive partitions with what a snapshot holds, plus the changes since. Only
@@ -21,11 +21,11 @@ type Scan struct {
 
 // scanned is one partition of a scan.
 type scanned struct {
-	expected *summary.Summary // It is the summary at the time of the snapshot, or nil if that was not built.
-	found    *summary.Summary // It is nil unless it differs from expected.
+	expected *derived.Summary // It is the summary at the time of the snapshot, or nil if that was not built.
+	found    *derived.Summary // It is nil unless it differs from expected.
 
 	// Book.mu guards these.
-	since   summary.Summary
+	since   derived.Summary
 	dropped bool
 }
 
@@ -57,10 +57,10 @@ func (s *Scan) partition(partition int) *scanned {
 }
 
 // Expected returns a partition's summary at the time of the snapshot, or nil if it was not built.
-func (s *Scan) Expected(partition int) *summary.Summary { return s.partition(partition).expected }
+func (s *Scan) Expected(partition int) *derived.Summary { return s.partition(partition).expected }
 
 // Found records the summary of a partition's entries in the snapshot.
-func (s *Scan) Found(partition int, found *summary.Summary) {
+func (s *Scan) Found(partition int, found *derived.Summary) {
 	if p := s.partition(partition); p.expected == nil || *p.expected != *found {
 		p.found = found
 		s.differs = true

@@ -1,10 +1,10 @@
 package sums
 
-import "github.com/thunderdb/thunderdb/internal/vocab/summary"
+import "github.com/thunderdb/thunderdb/internal/store/derived"
 
 // state is what the records of a journal add up to.
 type state struct {
-	summaries map[int]*summary.Summary
+	summaries map[int]*derived.Summary
 	// complete says that the partitions that are not in summaries are empty. Otherwise they are not built.
 	complete     bool
 	position     int
@@ -12,13 +12,13 @@ type state struct {
 	scans        []*Scan // These are in progress.
 }
 
-func newState() state { return state{summaries: map[int]*summary.Summary{}} }
+func newState() state { return state{summaries: map[int]*derived.Summary{}} }
 
-func (s *state) summary(partition int) (summary.Summary, bool) {
+func (s *state) summary(partition int) (derived.Summary, bool) {
 	if held := s.summaries[partition]; held != nil {
 		return *held, true
 	}
-	return summary.Summary{}, s.complete
+	return derived.Summary{}, s.complete
 }
 
 // replay applies concatenated records, and reports whether they are well-formed.
@@ -45,10 +45,10 @@ func (s *state) replay(record []byte) bool {
 	return !d.failed
 }
 
-func (s *state) change(partition int, c summary.Change) {
+func (s *state) change(partition int, c derived.Change) {
 	held := s.summaries[partition]
 	if held == nil && s.complete {
-		held = new(summary.Summary)
+		held = new(derived.Summary)
 		s.summaries[partition] = held
 	}
 	if held != nil {
@@ -62,7 +62,7 @@ func (s *state) change(partition int, c summary.Change) {
 }
 
 func (s *state) drop(partition int) {
-	s.summaries[partition] = new(summary.Summary)
+	s.summaries[partition] = new(derived.Summary)
 	for _, scan := range s.scans {
 		if p := scan.partition(partition); p != nil {
 			p.dropped = true

@@ -1,6 +1,0 @@
-//go:build !linux
-
-package heaptune
-
-// pauseHugePages does nothing where the kernel makes none by itself.
-func pauseHugePages() (resume func()) { return func() {} }

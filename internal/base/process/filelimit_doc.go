@@ -1,0 +1,3 @@
+// Package filelimit reports the process's limit on open files.
+
+package process

@@ -1,4 +1,0 @@
-// Package simnet is an in-memory network with faults, for tests and simulations. It has connections,
-// datagrams and DNS. It waits only through package time and channels, so it works on the fake clock of a
-// synctest bubble. Its random decisions come from a seed, and every packet is recorded in a [replay.Trace].
-package simnet

@@ -1,0 +1,154 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/demo/chaos"
+	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
+	"github.com/thunderdb/thunderdb/server"
+)
+
+// chaosDemo is demo --chaos: nodes that a person hurts, while clients write to them.
+type chaosDemo struct {
+	direct *http.Client // It connects to the nodes.
+	fleet  *fleet
+	load   *chaos.Workload
+	out    *desk
+}
+
+// The writes of demo --chaos. They leave a small machine time for a person.
+const (
+	demoKeys    = 2000 // few, so that each is read again after some seconds
+	demoWriters = 8
+	demoRate    = 500
+)
+
+// RunChaos runs demo --chaos until ctx ends or the person has enough, and returns what was lost.
+func RunChaos(ctx context.Context, cfg server.Config, nodes int, stdin io.Reader, stdout io.Writer) (*chaos.Verdict, error) {
+	dir, err := os.MkdirTemp("", "thunderdb-demo-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	out := &desk{in: stdin, out: stdout}
+	cfg.Limits.Memory = min(server.HeapLimit(), debug.SetMemoryLimit(-1)) / int64(nodes+1)
+	d := &chaosDemo{out: out, direct: nodehttp.Direct(nil)}
+	if d.fleet, err = newFleet(cfg, nodes, dir, out.say); err != nil {
+		return nil, err
+	}
+	defer d.fleet.close()
+	var addrs []string
+	for _, n := range d.fleet.nodes {
+		addrs = append(addrs, n.cfg.Listen.HTTP)
+	}
+	d.load, err = chaos.New(chaos.Config{
+		Addrs: addrs, Prefix: "demo/", Keys: demoKeys, Writers: demoWriters, Rate: demoRate, Seed: rand.Uint64(), Bank: true,
+		Client: client.Options{HTTP: d.direct},
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer d.load.Close()
+	hangUp, err := d.serve()
+	if err != nil {
+		return nil, err
+	}
+	defer hangUp()
+	out.say("Starting %d nodes as separate processes.", nodes)
+	if err := d.fleet.start(ctx); err != nil {
+		return nil, err
+	}
+	out.say(chaosGreeting, d.fleet.page)
+	began := time.Now()
+	failed := d.play(ctx)
+	took := time.Since(began)
+	for _, name := range d.fleet.away() {
+		failed = errors.Join(failed, d.fleet.act("heal", name))
+	}
+	out.say("Reading all keys.")
+	return chaos.Judge(ctx, d.load, took, failed), nil
+}
+
+const chaosGreeting = `
+Clients are writing keys and making bank transfers.
+Inject faults and watch for lost writes or a change in the bank's total.
+In a browser: http://%s
+Or type here:
+
+  kill n2     kill the node's process
+  pause n1    suspend its process
+  cut n3      partition it from the other nodes
+  damage n1   corrupt a file of its store, which it then repairs
+  heal        undo the other faults, or those of one node: heal n2
+  quit        verify all keys and report lost writes (also Ctrl-C)
+`
+
+// play writes, and does what the person says, until that is quit or ctx ends.
+func (d *chaosDemo) play(ctx context.Context) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return d.load.Run(ctx) })
+	defer d.out.open()()
+	lines := d.out.lines()
+	tick := time.NewTicker(200 * time.Millisecond)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		select {
+		case line, more := <-lines:
+			if !more || !d.obey(line) {
+				stop()
+			}
+		case <-tick.C:
+			d.out.prompt(chaos.Score(d.load.Counts()) + " > ")
+		case <-ctx.Done():
+		}
+	}
+	return group.Wait()
+}
+
+// obey does what a line says, and reports whether to go on.
+func (d *chaosDemo) obey(line string) bool {
+	words := strings.Fields(line)
+	if len(words) == 0 {
+		return true
+	}
+	act, names := words[0], words[1:]
+	switch {
+	case act == "quit" || act == "exit":
+		return false
+	case act == "heal" && len(names) == 0:
+		names = d.fleet.away()
+	case len(names) == 0:
+		d.out.say("Type %s or heal followed by a node, as in kill n2, or quit.", strings.Join(d.fleet.acts(), ", "))
+	}
+	for _, name := range names {
+		if err := d.act(act, name); err != nil {
+			d.out.say("%v", err)
+		}
+	}
+	return true
+}
+
+// act does something to a node, and says so if that is more than is promised.
+func (d *chaosDemo) act(act, name string) error {
+	if err := d.fleet.act(act, name); err != nil || act == "heal" {
+		return err
+	}
+	d.load.Mark()
+	if notice := d.fleet.notice(); notice != "" {
+		d.out.say("%s", notice)
+	}
+	return nil
+}

@@ -1,0 +1,69 @@
+// Package nodehttp configures connections to the HTTP API of nodes, and decides which of them use the
+// environment's proxy.
+package nodehttp
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
+)
+
+// Client returns a client that suits many small requests to few nodes. Either argument may be nil.
+func Client(config *tls.Config, proxy func(*http.Request) (*url.URL, error)) *http.Client {
+	return &http.Client{Transport: &http.Transport{
+		Proxy:                 proxy,
+		DialContext:           dial,
+		TLSClientConfig:       config,
+		TLSHandshakeTimeout:   timelimit.Of(3 * time.Second),
+		MaxIdleConnsPerHost:   256,
+		IdleConnTimeout:       30 * time.Second, // below what a node allows
+		DisableCompression:    true,
+		ForceAttemptHTTP2:     false,    // An import needs HTTP/1.1 full duplex.
+		WriteBufferSize:       64 << 10, // a whole chunk of an import in one piece
+		ReadBufferSize:        16 << 10,
+		ResponseHeaderTimeout: 0, // Callers set a timeout, and an import may be long.
+	}}
+}
+
+// Direct returns a client for a node's requests to itself or to other members. These may carry the
+// cluster token, so they use no proxy.
+func Direct(config *tls.Config) *http.Client { return Client(config, nil) }
+
+// ProxyUnlessLocal is [http.ProxyFromEnvironment], but exempts every address of this machine.
+func ProxyUnlessLocal(r *http.Request) (*url.URL, error) {
+	proxy, err := http.ProxyFromEnvironment(r)
+	if proxy != nil && isLocal(r.Context(), r.URL.Hostname()) {
+		return nil, nil
+	}
+	return proxy, err
+}
+
+func isLocal(ctx context.Context, host string) bool {
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(time.Second))
+	defer cancel()
+	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // Perhaps only the proxy can resolve the name.
+	machine, _ := socket.ThisMachine()                         // After an error, it still has loopback.
+	for _, ip := range ips {
+		if machine.Has(ip.Unmap()) {
+			return true
+		}
+	}
+	return false
+}
+
+// dial connects to a node, so that closing the connection drops what it still has to send. Otherwise,
+// if the network is cut, the system goes on trying to send a write that was given up, and the node may
+// carry it out minutes later.
+func dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: timelimit.Of(3 * time.Second)}).DialContext(ctx, network, addr)
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // it fails if the connection has ended
+	}
+	return conn, err
+}

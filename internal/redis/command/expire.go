@@ -1,0 +1,149 @@
+package command
+
+import (
+	"math"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+func expireCommands() []Command {
+	return []Command{
+		define("expire", -3, oneKey, Modify, expire("expire", "EX"), "Sets a key's time to live in seconds.").foldable(),
+		define("pexpire", -3, oneKey, Modify, expire("pexpire", "PX"), "Sets a key's time to live in milliseconds.").foldable(),
+		define("expireat", -3, oneKey, Modify, expire("expireat", "EXAT"), "Sets a key's expiry time in Unix seconds.").foldable(),
+		define("pexpireat", -3, oneKey, Modify, expire("pexpireat", "PXAT"), "Sets a key's expiry time in Unix milliseconds.").foldable(),
+		define("persist", 2, oneKey, Modify, persist, "Removes a key's expiry.").foldable(),
+		define("ttl", 2, oneKey, Read, ttl(1000), "Returns a key's time to live in seconds.").foldable(),
+		define("pttl", 2, oneKey, Read, ttl(1), "Returns a key's time to live in milliseconds.").foldable(),
+		define("expiretime", 2, oneKey, Read, expireTime(1000), "Returns a key's expiry time in Unix seconds.").foldable(),
+		define("pexpiretime", 2, oneKey, Read, expireTime(1), "Returns a key's expiry time in Unix milliseconds.").foldable(),
+	}
+}
+
+// parseExpiry returns the moment that a number stands for, in Unix milliseconds. unit is EX, PX,
+// EXAT or PXAT, as SET has them. The moment may be over, but not before 1970.
+func parseExpiry(command, unit string, text []byte, now int64) (int64, error) {
+	n, err := ParseInt(text)
+	if err != nil {
+		return 0, err
+	}
+	at, ok := moment(unit, n, now)
+	if !ok || n <= 0 {
+		return 0, expiryError(command)
+	}
+	return at, nil
+}
+
+func expiryError(command string) error {
+	return resp.Error("ERR invalid expire time in '" + command + "' command")
+}
+
+// moment returns the moment that n stands for, and false where it is beyond 64 bits.
+func moment(unit string, n, now int64) (at int64, ok bool) {
+	if unit == "EX" || unit == "EXAT" {
+		if n > math.MaxInt64/1000 || n < math.MinInt64/1000 {
+			return 0, false
+		}
+		n *= 1000
+	}
+	if unit == "EX" || unit == "PX" {
+		if n > math.MaxInt64-now {
+			return 0, false
+		}
+		n += now
+	}
+	return n, true
+}
+
+// setExpiry stores e with a new expiry time, 0 for none. A time in the past deletes the key.
+func setExpiry(ks Keyspace, key []byte, e *kv.Entry, expires int64) {
+	if expires != 0 && expires <= ks.Now() {
+		ks.Delete(key)
+		return
+	}
+	next := kv.Entry{Value: e.Value, ContentType: e.ContentType}
+	collection.SetKeyExpiry(&next, expires)
+	ks.Set(key, next)
+}
+
+// expire returns the handler of a command in the EXPIRE family. unit is as for parseExpiry.
+func expire(command, unit string) Handler {
+	return func(ks Keyspace, args [][]byte) resp.Value {
+		old := ks.Get(args[1])
+		var nx, xx, gt, lt bool
+		for _, arg := range args[3:] {
+			switch strings.ToUpper(string(arg)) {
+			case "NX":
+				nx = true
+			case "XX":
+				xx = true
+			case "GT":
+				gt = true
+			case "LT":
+				lt = true
+			default:
+				return resp.Fail(resp.Error("ERR Unsupported option " + string(arg)))
+			}
+		}
+		switch {
+		case nx && (xx || gt || lt):
+			return resp.Fail(resp.Error("ERR NX and XX, GT or LT options at the same time are not compatible"))
+		case gt && lt:
+			return resp.Fail(resp.Error("ERR GT and LT options at the same time are not compatible"))
+		}
+		n, err := ParseInt(args[2])
+		if err != nil {
+			return resp.Fail(err)
+		}
+		at, ok := moment(unit, n, ks.Now())
+		if !ok {
+			return resp.Fail(expiryError(command))
+		}
+		if old == nil {
+			return resp.Int(0)
+		}
+		before := collection.KeyExpiry(old)
+		if had := before != 0; nx && had || xx && !had || gt && (!had || at <= before) || lt && had && at >= before {
+			return resp.Int(0)
+		}
+		if at <= ks.Now() {
+			ks.Delete(args[1])
+			return resp.Int(1)
+		}
+		setExpiry(ks, args[1], old, at)
+		return resp.Int(1)
+	}
+}
+
+func persist(ks Keyspace, args [][]byte) resp.Value {
+	old := ks.Get(args[1])
+	if old == nil || collection.KeyExpiry(old) == 0 {
+		return resp.Int(0)
+	}
+	setExpiry(ks, args[1], old, 0)
+	return resp.Int(1)
+}
+
+func ttl(unit int64) Handler {
+	return func(ks Keyspace, args [][]byte) resp.Value { return timeLeft(ks.Get(args[1]), ks.Now(), unit) }
+}
+
+func expireTime(unit int64) Handler {
+	return func(ks Keyspace, args [][]byte) resp.Value { return timeLeft(ks.Get(args[1]), 0, unit) }
+}
+
+// timeLeft returns the time between from and the expiry of e, rounded to unit milliseconds.
+func timeLeft(e *kv.Entry, from, unit int64) resp.Value {
+	const noKey, noExpiry = -2, -1
+	switch {
+	case e == nil:
+		return resp.Int(noKey)
+	case collection.KeyExpiry(e) == 0:
+		return resp.Int(noExpiry)
+	}
+	left := max(0, collection.KeyExpiry(e)-from)
+	return resp.Int(left/unit + left%unit*2/unit)
+}

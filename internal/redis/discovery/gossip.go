@@ -1,0 +1,116 @@
+package discovery
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/ask"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// fanout is how many members a node calls with each heartbeat.
+const fanout = 3
+
+// message is both a call and its answer. It relays all heartbeats, so one broken link fails no node.
+type message struct {
+	Beats map[string]beat    `json:"beats"`
+	Slots map[int]assignment `json:"slots,omitempty"`
+	Names map[string]int64   `json:"names,omitempty"`
+	// Transfers has the ages of the sender's state.transfers.
+	Transfers map[string]time.Duration `json:"transfers,omitempty"`
+}
+
+func (s *state) message(now time.Time) *message {
+	m := &message{Beats: map[string]beat{}, Slots: map[int]assignment{}, Names: maps.Clone(s.names), Transfers: map[string]time.Duration{}}
+	for node, b := range s.beats {
+		b.Age = now.Sub(b.heard)
+		m.Beats[node] = b
+	}
+	for node, at := range s.transfers {
+		m.Transfers[node] = now.Sub(at)
+	}
+	for slot, a := range s.slots {
+		if a.Node != "" {
+			m.Slots[slot] = a
+		}
+	}
+	return m
+}
+
+func (s *state) merge(m *message, now time.Time) {
+	for node, b := range m.Beats {
+		old := s.beats[node]
+		b.heard = now.Add(-max(0, b.Age))
+		if node != s.self && (b.Boot == old.Boot && b.Seq > old.Seq || b.Boot != old.Boot && b.heard.After(old.heard)) {
+			s.beats[node] = b
+			s.renew(node, old.heard) // a transfer may be more recent than this heartbeat
+		}
+		if kept, known := s.beats[node]; known && b.Boot == old.Boot {
+			kept.SentinelAddr = cmp.Or(old.SentinelAddr, b.SentinelAddr)
+			kept.Cluster = cmp.Or(kept.Cluster, old.Cluster, b.Cluster)
+			s.beats[node] = kept
+		}
+	}
+	for node, age := range m.Transfers {
+		s.renew(node, now.Add(-max(0, age)))
+	}
+	for slot := range s.slots {
+		a, old := m.Slots[slot], s.slots[slot]
+		if a.Epoch > old.Epoch || a.Epoch == old.Epoch && a.Node != old.Node && score(slot, a.Node) > score(slot, old.Node) {
+			s.slots[slot] = a
+		}
+		if a.isFollowed() || old.isFollowed() {
+			s.slots[slot].Passive = false
+		}
+	}
+	for name, at := range m.Names {
+		s.learn(name, at)
+	}
+	s.checkMajority(now)
+}
+
+// Attach connects the Sentinel to those of the other members. It must be called before either n or s runs.
+func (s *Sentinel) Attach(n *node.Node) { s.send = s.question().Register(n).Ask }
+
+func (s *Sentinel) question() node.Question[message, message] {
+	return node.Question[message, message]{Name: "sentinel", Serve: s.serve}
+}
+
+// serve answers another member's call.
+func (s *Sentinel) serve(_ context.Context, m *message) (*message, error) {
+	s.activate()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	s.merge(m, now)
+	s.update(now)
+	return s.message(now), nil
+}
+
+// exchange starts calls to some members.
+func (s *Sentinel) exchange(ctx context.Context, calls *sync.WaitGroup) {
+	s.mu.Lock()
+	others := slices.DeleteFunc(slices.Clone(s.members), func(m Member) bool { return m.Name == s.self || !m.Up || m.Legacy })
+	out, timeout := s.message(time.Now()), s.timeout()
+	s.mu.Unlock()
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	// Each answer is merged as it arrives, so that a silent member delays no other. A failure shows as silence.
+	call := func(ctx context.Context, m Member) (struct{}, error) {
+		in, err := s.send(ctx, m.Name, out)
+		if err != nil {
+			return struct{}{}, err
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.answered = time.Now()
+		s.merge(in, s.answered)
+		s.update(s.answered)
+		return struct{}{}, nil
+	}
+	calls.Go(func() { ask.All(ctx, others[:min(fanout, len(others))], ask.Options[Member]{Timeout: timeout}, call) })
+}

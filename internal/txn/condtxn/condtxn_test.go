@@ -1,0 +1,78 @@
+package condtxn
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+const transfer = `{"if":[{"key":"alice","at_least":30}],"then":[{"op":"add","key":"alice","by":-30},{"op":"add","key":"bob","by":30}]}`
+
+var testLimits = Limits{Key: 100, Value: 100, Steps: 100, Read: 1000}
+
+// Whatever Parse accepts, encoding/json reads the same way.
+func FuzzParse(f *testing.F) {
+	f.Add(transfer)
+	f.Add(` { "else" : [ { "value_b64" : "/w==" , "op" : "put" , "key" : "a\"\\,}" } , {"op":"append","key":"k","value":""} ] } `)
+	f.Add(`{"then":[{"op":"add","key":"k","by":{"a":[1]}}]}`)
+	f.Fuzz(func(t *testing.T, doc string) {
+		doc = strings.ToValidUTF8(doc, "?")
+		r, err := Parse([]byte(doc), testLimits, auth.Cluster)
+		if err != nil {
+			return
+		}
+		var want client.Txn
+		if err := json.Unmarshal([]byte(doc), &want); err != nil || r.steps != len(want.If)+len(want.Then)+len(want.Else) {
+			t.Fatalf("parsed %d steps, want %+v, %v", r.steps, want, err)
+		}
+		for section, ops := range map[int][]client.TxnOp{thenSection: want.Then, elseSection: want.Else} {
+			d := txn.Decode(r.sections[section])
+			for _, op := range ops {
+				got, raw := decodeStep(d), client.BatchResult{Key: op.Key, KeyB64: op.KeyB64, Value: op.Value, ValueB64: op.ValueB64}
+				if opNames[got.kind] != op.Op || string(got.key) != raw.RawKey() || op.By == nil && string(got.operand) != string(raw.RawValue()) {
+					t.Errorf("parsed %+v, want %+v", got, op)
+				}
+			}
+		}
+	})
+}
+
+func addAnswer(t testing.TB, doc string, grant *auth.Grant) []byte {
+	r, err := Parse([]byte(doc), testLimits, grant)
+	if err != nil {
+		t.Fatal(err)
+	}
+	data := make(txn.Encoder, 0, 64)
+	data.Bool(true)
+	for range 2 {
+		data.Bool(true)
+		data.Entry(&kv.Entry{Value: []byte("70")})
+	}
+	out, err := Answer{r, data}.JSON()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+func TestSumNeedsReadPermission(t *testing.T) {
+	t.Parallel()
+	for permissions, shown := range map[auth.Permission]bool{auth.Write: false, auth.Read | auth.Write: true} {
+		out := addAnswer(t, `{"then":[{"op":"add","key":"k","by":0}]}`, &auth.Grant{Permissions: permissions})
+		if strings.Contains(string(out), `"value":"70"`) != shown {
+			t.Errorf("with %v: %s", permissions.Names(), out)
+		}
+	}
+}
+
+func BenchmarkParseAndRender(b *testing.B) {
+	b.ReportAllocs()
+	for b.Loop() {
+		addAnswer(b, transfer, auth.Cluster)
+	}
+}

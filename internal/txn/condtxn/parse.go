@@ -1,0 +1,260 @@
+package condtxn
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"math/bits"
+	"slices"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
+	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// Limits bounds a transaction.
+type Limits struct {
+	Key, Value int // bytes of each
+	Steps      int // conditions and operations
+	Read       int // bytes that all gets return
+}
+
+// Parse validates a client.Txn in JSON, and checks the client's permissions for both branches. doc must
+// be UTF-8 without unpaired surrogates. Errors match client.ErrBadRequest, ErrTooLarge or ErrForbidden.
+func Parse(doc []byte, limits Limits, grant *auth.Grant) (*Request, error) {
+	p := parser{limits: limits, grant: grant}
+	p.request = &Request{maxRead: limits.Read, mayRead: grant.Check(auth.Read) == nil}
+	var err error
+	if p.scanner, err = newScanner(doc); err == nil {
+		err = p.document()
+	}
+	if err != nil {
+		return nil, validate.BadRequest(err)
+	}
+	return p.request, nil
+}
+
+type parser struct {
+	scanner
+	limits  Limits
+	grant   *auth.Grant
+	request *Request
+}
+
+func (p *parser) document() error {
+	if !p.consume('{') {
+		return errors.New(`want a JSON object with the arrays "if", "then" and "else"`)
+	}
+	var seen [sections]bool
+	for !p.consume('}') {
+		name, _ := p.text()
+		section := slices.Index(sectionNames[:], string(name))
+		switch {
+		case section < 0:
+			return fmt.Errorf("unknown field %.64q: want if, then or else", name)
+		case seen[section]:
+			return fmt.Errorf("%s is given twice", name)
+		case !p.consume('['):
+			return fmt.Errorf("%s: want a JSON array", name)
+		}
+		seen[section], p.request.sections[section] = true, make(txn.Encoder, 0, min(len(p.rest), 512))
+		for i := 0; !p.consume(']'); i++ {
+			if err := p.element(section); err != nil {
+				return fmt.Errorf("%s[%d]: %w", name, i, err)
+			}
+		}
+	}
+	if p.request.steps == 0 {
+		return errors.New("the transaction has no conditions and no operations")
+	}
+	return nil
+}
+
+func (p *parser) element(section int) error {
+	r := p.request
+	if r.steps++; r.steps > p.limits.Steps {
+		return validate.Errorf(client.ErrTooLarge, "the transaction has more conditions and operations than the limit of %d", p.limits.Steps)
+	}
+	var o object
+	err := p.object(&o)
+	if err != nil {
+		return err
+	}
+	s := step{key: o.values[keyField]}
+	if section == ifSection {
+		err = o.condition(&s)
+	} else {
+		err = o.operation(&s)
+	}
+	if err = cmp.Or(err, validate.Key(s.key, p.limits.Key)); err != nil {
+		return err
+	}
+	if o.given&(1<<valueField|1<<notValueField) != 0 && len(s.operand) > p.limits.Value {
+		return validate.Value(s.operand, p.limits.Value)
+	}
+	needs := auth.Read
+	if s.kind == opGet {
+		r.Gets++
+	} else if section != ifSection {
+		needs, r.Writes = auth.Write, true
+	}
+	s.encode(&r.sections[section])
+	return cmp.Or(p.grant.Check(needs), p.grant.CheckKey(s.key))
+}
+
+// The fields of conditions and operations. The first three also have a _b64 form.
+const (
+	keyField = iota
+	valueField
+	notValueField
+	opField
+	contentTypeField
+	ttlField
+	etagField
+	notETagField
+	existsField
+	byField
+	atLeastField
+	atMostField
+	fields
+)
+
+var fieldNames = [fields]string{
+	"key", "value", "not_value", "op", "content_type", "ttl", "etag", "not_etag", "exists", "by", "at_least", "at_most",
+}
+
+// fieldSet has a bit for each field.
+type fieldSet uint16
+
+func (s fieldSet) first() int { return bits.TrailingZeros16(uint16(s)) }
+
+// object is a condition or an operation as it was written.
+type object struct {
+	values        [fields][]byte
+	given, binary fieldSet
+}
+
+func (p *parser) object(o *object) (err error) {
+	if !p.consume('{') {
+		return errors.New("want a JSON object")
+	}
+	for !p.consume('}') {
+		name, _ := p.text()
+		base, binary := bytes.CutSuffix(name, []byte("_b64"))
+		f := slices.Index(fieldNames[:], string(base))
+		switch {
+		case f < 0, binary && f > notValueField:
+			return fmt.Errorf("unknown field %.64q", name)
+		case o.given&(1<<f) != 0 && binary != (o.binary&(1<<f) != 0):
+			return fmt.Errorf("%s and %[1]s_b64 are both given", base)
+		case o.given&(1<<f) != 0:
+			return fmt.Errorf("%s is given twice", name)
+		}
+		if o.values[f], err = p.value(f); err == nil && binary {
+			o.binary |= 1 << f
+			o.values[f], err = base64.StdEncoding.AppendDecode(nil, o.values[f])
+		}
+		if o.given |= 1 << f; err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	if o.given&(1<<keyField) == 0 {
+		return errors.New("neither key nor key_b64 is given")
+	}
+	return nil
+}
+
+func (p *parser) value(f int) ([]byte, error) {
+	if f < existsField {
+		if text, ok := p.text(); ok {
+			return text, nil
+		}
+		return nil, errors.New("want a JSON string")
+	}
+	literal := p.literal()
+	if f == existsField {
+		if string(literal) != "true" && string(literal) != "false" {
+			return nil, errors.New("want true or false")
+		}
+	} else if _, ok := parseInteger(literal); !ok {
+		return nil, errors.New("want a 64-bit integer, without quotes")
+	}
+	return literal, nil
+}
+
+// tests maps the fields of a condition to its kind.
+var tests = [fields]kind{
+	valueField: ifValue, notValueField: ifNotValue, etagField: ifETag, notETagField: ifNotETag,
+	existsField: ifExists, atLeastField: ifAtLeast, atMostField: ifAtMost,
+}
+
+func (o *object) condition(s *step) error {
+	given := o.given &^ (1 << keyField)
+	if bits.OnesCount16(uint16(given)) != 1 || tests[given.first()] == 0 {
+		return errors.New("want a key and exactly one of exists, etag, not_etag, value, not_value, at_least and at_most")
+	}
+	f := given.first()
+	switch s.kind, s.operand = tests[f], o.values[f]; f {
+	case existsField:
+		if s.operand = nil; string(o.values[f]) == "false" {
+			s.kind = ifAbsent
+		}
+	case etagField, notETagField:
+		// A mistyped ETag would make not_etag always true, so it is an error rather than a mismatch.
+		if n := len(s.operand); n > 2 && s.operand[0] == '"' && s.operand[n-1] == '"' {
+			s.operand = s.operand[1 : n-1]
+		}
+		if _, err := kv.ParseVersion(string(s.operand)); err != nil {
+			return fmt.Errorf("%s %.64q: want an ETag that a read or write has returned", fieldNames[f], o.values[f])
+		}
+	}
+	return nil
+}
+
+// operations lists the fields that each operation takes besides op and key.
+var operations = [len(opNames)]struct{ operand, optional fieldSet }{
+	opPut:    {1 << valueField, 1<<ttlField | 1<<contentTypeField},
+	opAdd:    {1 << byField, 1 << ttlField},
+	opAppend: {1 << valueField, 1 << ttlField},
+}
+
+// The content types of a put that names none, as in a batch.
+var textType, binaryType = []byte("text/plain; charset=utf-8"), []byte("application/octet-stream")
+
+func (o *object) operation(s *step) error {
+	i := slices.Index(opNames[:], string(o.values[opField]))
+	if i < int(opGet) {
+		return fmt.Errorf("op %.64q: want one of %s", o.values[opField], strings.Join(opNames[opGet:], ", "))
+	}
+	takes := operations[i]
+	if extra := o.given &^ (1<<opField | 1<<keyField | takes.operand | takes.optional); extra != 0 {
+		return fmt.Errorf("%s does not apply to %s", fieldNames[extra.first()], opNames[i])
+	}
+	if s.kind = kind(i); takes.operand != 0 {
+		if o.given&takes.operand == 0 {
+			return fmt.Errorf("%s needs the field %s", opNames[i], fieldNames[takes.operand.first()])
+		}
+		s.operand = o.values[takes.operand.first()]
+	}
+	if o.given&(1<<ttlField) != 0 {
+		ttl, err := validate.ParseTTL(string(o.values[ttlField]))
+		if err != nil {
+			return err
+		}
+		s.ttl = ttl.Milliseconds()
+	}
+	switch s.contentType = o.values[contentTypeField]; {
+	case len(s.contentType) > 0:
+		return validate.ContentType(string(s.contentType))
+	case s.kind == opPut && o.binary&(1<<valueField) != 0:
+		s.contentType = binaryType
+	case s.kind == opPut:
+		s.contentType = textType
+	}
+	return nil
+}

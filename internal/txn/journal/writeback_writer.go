@@ -1,0 +1,296 @@
+// Package writeback moves committed values from an executor's cache to their keys, so that the journal can drop
+// their records.
+//
+// Keys are written back in every period of maintenance, and released unless they are in use. Pages wait for a
+// checkpoint, because one write then covers many commits. One write-back runs at a time, beside the batches.
+
+package journal
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/txn/cache"
+	"github.com/thunderdb/thunderdb/internal/txn/format"
+	"github.com/thunderdb/thunderdb/internal/txn/session"
+	"github.com/thunderdb/thunderdb/internal/txn/storage"
+)
+
+// checkpointEvery bounds the pages that a busy executor's successor has to read.
+const checkpointEvery = 30 * time.Second
+
+// WriterConfig has the parts of the executor that a Writer works on.
+type WriterConfig struct {
+	Store    *storage.Store
+	Cache    *cache.Cache
+	Journal  *Journal
+	Sessions *session.Table
+	Space    *SpaceEstimate
+	Logger   hclog.Logger
+
+	// Now returns the node's time in Unix milliseconds.
+	Now func() int64
+	// CacheLimit returns the executor's share of the node's cache.
+	CacheLimit func() int
+	// Spawn starts a goroutine that ends before the executor does.
+	Spawn func(func())
+	// Pinned reports whether a background run needs a key to stay cached and claimed.
+	Pinned func(key string) bool
+	// PagesFreed reports whether pages were deleted since its last call.
+	PagesFreed func() bool
+	// TreeLeft is called for each tree whose handoff is stored.
+	TreeLeft func(collection.TreeID)
+}
+
+// Writer schedules an executor's write-backs. Only the executor's goroutine may use it, and not during a batch
+// unless a method only asks or makes a request.
+type Writer struct {
+	cfg      WriterConfig
+	running  bool
+	finished chan *WriteBack
+	// err is that of the last write-back.
+	err error
+	// lastWrite is the journal's LastWrite when the last write-back started.
+	lastWrite uint64
+	// checkpointed is when the last checkpoint started, and logged is the journal's Logged at that time.
+	checkpointed time.Time
+	logged       int
+	// exempt is the pressure from background runs, which wait for memory instead of holding up all requests.
+	exempt float64
+	// hurry asks for one checkpoint at once, and wanted for as many as it takes to cover a commit.
+	hurry  bool
+	wanted uint64
+	// treesLeaving is set if another journal waits for a tree that is not written back.
+	treesLeaving bool
+}
+
+// NewWriter returns a writer.
+func NewWriter(cfg WriterConfig) *Writer {
+	return &Writer{cfg: cfg, finished: make(chan *WriteBack, 1)}
+}
+
+// Finished returns the channel of the write-backs that have run. Each must be passed to Finish.
+func (w *Writer) Finished() <-chan *WriteBack { return w.finished }
+
+// Hurry sets whether a checkpoint should start at once.
+func (w *Writer) Hurry(hurry bool) { w.hurry = hurry }
+
+// Want asks for a checkpoint of the commits up to a seq.
+func (w *Writer) Want(seq uint64) { w.wanted = seq }
+
+// HurryTrees asks for the write-back of the trees that are going to other journals.
+func (w *Writer) HurryTrees() { w.treesLeaving = true }
+
+// pressure returns how much is waiting for a checkpoint, where 1 calls for one.
+func (w *Writer) pressure() float64 {
+	j := w.cfg.Journal
+	records := float64(j.Logged-w.logged) / float64(w.cfg.Space.MaxLog())
+	pages := float64(w.cfg.Cache.DirtyBytes) / (float64(w.cfg.CacheLimit()) * 2 / 3)
+	pressure := max(records, pages, w.cfg.Space.Pressure())
+	if j.PagesThrough < w.wanted {
+		return max(pressure, 1.1)
+	}
+	return pressure
+}
+
+// working reports whether a write-back is running that is likely to succeed.
+func (w *Writer) working() bool { return w.running && w.err == nil }
+
+// Behind reports whether all requests must wait for the write-back that is running.
+func (w *Writer) Behind() bool {
+	return w.working() && (w.pressure()-w.exempt > 1.5 || w.cfg.Cache.KeyBytes > w.cfg.CacheLimit()/2)
+}
+
+// Busy reports whether a large commit should wait for the write-back that is running.
+func (w *Writer) Busy() bool { return w.working() && w.pressure() > 1 }
+
+// Err returns the error of the last write-back.
+func (w *Writer) Err() error { return w.err }
+
+// Stuck returns an error if write-backs have failed for so long that the journal must not grow.
+func (w *Writer) Stuck() error {
+	if w.err != nil && w.pressure() > 4 {
+		return w.err
+	}
+	return nil
+}
+
+// Backlog is what makes requests wait.
+type Backlog struct {
+	pressure float64
+	keyBytes int
+}
+
+// Backlog returns the present backlog.
+func (w *Writer) Backlog() Backlog { return Backlog{w.pressure(), w.cfg.Cache.KeyBytes} }
+
+// ExemptSince keeps the growth of the backlog from making requests wait.
+func (w *Writer) ExemptSince(before Backlog) {
+	w.exempt += max(0, w.pressure()-before.pressure)
+	c := w.cfg.Cache
+	c.KeptBytes += c.KeyBytes - before.keyBytes
+	c.KeyBytes = before.keyBytes
+}
+
+// StartIfUrgent starts a write-back that cannot wait for the next period.
+func (w *Writer) StartIfUrgent(ctx context.Context) {
+	idle := !w.running && w.err == nil
+	if idle && (w.hurry || w.pressure() > 1 || w.cfg.Cache.KeyBytes > w.cfg.CacheLimit()/4) {
+		w.Start(ctx)
+	}
+	if w.treesLeaving && !w.running {
+		w.treesLeaving = false
+		w.start(ctx, w.planLeavingTrees())
+	}
+}
+
+// Start starts a write-back unless one is running.
+func (w *Writer) Start(ctx context.Context) {
+	if w.running {
+		return
+	}
+	wb := w.plan(w.checkpointDue(), w.unused)
+	w.lastWrite = w.cfg.Journal.LastWrite
+	w.hurry = false
+	if wb.scope == checkpoint {
+		w.checkpointed = time.Now()
+	}
+	w.start(ctx, wb)
+}
+
+func (w *Writer) checkpointDue() bool {
+	idle := w.lastWrite == w.cfg.Journal.LastWrite
+	overdue := time.Since(w.checkpointed) > checkpointEvery
+	return idle || overdue || w.hurry || w.pressure() > 1 || w.cfg.PagesFreed()
+}
+
+// unused reports whether a key's claim can be released.
+func (w *Writer) unused(k *cache.Key) bool { return k.Uses <= 1 && !w.reliedOn(k) }
+
+// reliedOn reports whether a WATCH, a blocked request or a background run needs a key's claim.
+func (w *Writer) reliedOn(k *cache.Key) bool {
+	return k.Pinned || w.cfg.Sessions.Awaited(k.Entry.Key) || w.cfg.Pinned(k.Name())
+}
+
+func (w *Writer) start(ctx context.Context, wb *WriteBack) {
+	if len(wb.ops) == 0 {
+		w.Finish(wb)
+		return
+	}
+	w.running = true
+	w.cfg.Spawn(func() {
+		wb.run(ctx, w.cfg.Store)
+		w.finished <- wb
+	})
+}
+
+func always(*cache.Key) bool { return true }
+
+// ReleaseKeys writes back and releases all keys, and waits for that. It is for a takeover, so the interval
+// between checkpoints counts from its end.
+func (w *Writer) ReleaseKeys(ctx context.Context) error {
+	err := w.runNow(ctx, w.plan(false, always))
+	w.checkpointed = time.Now()
+	return err
+}
+
+// ReleaseAll is like ReleaseKeys, and also writes back all pages.
+func (w *Writer) ReleaseAll(ctx context.Context) error { return w.runNow(ctx, w.plan(true, always)) }
+
+func (w *Writer) runNow(ctx context.Context, wb *WriteBack) error {
+	wb.run(ctx, w.cfg.Store)
+	w.Finish(wb)
+	return wb.err
+}
+
+// Empty writes back and drops the whole cache during a replay, and optionally releases the keys. It keeps the
+// headers that hand trees off, because not all their pages may be replayed yet.
+func (w *Writer) Empty(ctx context.Context, release bool) error {
+	wb := w.plan(true, func(*cache.Key) bool { return release })
+	kept := wb.headers()
+	wb.ops = wb.ops[:len(wb.ops)-len(kept)]
+	wb.leaving = 0
+	wb.run(ctx, w.cfg.Store)
+	if wb.err != nil {
+		return wb.err
+	}
+	c := w.cfg.Cache
+	*c = *cache.New()
+	for _, header := range kept {
+		c.AddPage(header.page)
+	}
+	return nil
+}
+
+// Finish applies the results of a write-back to the cache, and lets the journal drop what is no longer needed.
+func (w *Writer) Finish(wb *WriteBack) {
+	w.running = false
+	w.finishKeys(wb)
+	w.finishPages(wb)
+	if wb.scope == leavingTrees {
+		return
+	}
+	if wb.err != nil && w.err == nil {
+		w.cfg.Logger.Warn("committed transactions stay in the journal until their keys are available", "error", wb.err)
+	}
+	w.err = wb.err
+	if wb.err != nil {
+		return
+	}
+	j := w.cfg.Journal
+	j.KeysThrough = max(j.KeysThrough, w.cfg.Sessions.TruncationLimit(wb.through))
+	if wb.scope == checkpoint {
+		j.PagesThrough = j.KeysThrough
+		w.logged = wb.logged
+		w.cfg.Space.Settled = wb.grown
+	}
+	w.exempt = min(w.exempt, w.pressure())
+}
+
+func (w *Writer) finishKeys(wb *WriteBack) {
+	c := w.cfg.Cache
+	for i, written := range wb.keys {
+		k := written.key
+		r := &wb.results[i]
+		switch {
+		case r.Err != nil:
+		case written.releases, storage.ClaimLost(r):
+			c.DropKey(k)
+			c.KeptBytes = max(0, c.KeptBytes-k.Size())
+			w.cfg.Sessions.Changed(k.Entry.Key)
+		default:
+			if k.Seq == written.seq {
+				k.Dirty = false
+			}
+			k.Renew(r.Entry.Version, wb.planned)
+		}
+	}
+}
+
+func (w *Writer) finishPages(wb *WriteBack) {
+	c := w.cfg.Cache
+	for i, written := range wb.pages {
+		if wb.results[len(wb.keys)+i].Err == nil && written.page.Seq == written.seq {
+			c.PageStored(written.page)
+		}
+	}
+	left := map[collection.TreeID]bool{}
+	for _, written := range wb.headers() {
+		if !written.page.Dirty {
+			tree := format.HeaderOf(written.page.Entry.Key)
+			left[tree] = true
+			w.cfg.TreeLeft(tree)
+		}
+	}
+	if len(left) == 0 {
+		return
+	}
+	for _, p := range c.Pages {
+		if left[p.Tree()] {
+			c.DropPage(p)
+		}
+	}
+}

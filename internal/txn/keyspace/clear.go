@@ -1,0 +1,63 @@
+// Package keyspace makes operations on all keys agree with transactions: it clears a small database atomically,
+// and corrects the stores' counts for claims.
+package keyspace
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/txn/format"
+	"github.com/thunderdb/thunderdb/internal/txn/origin"
+	"github.com/thunderdb/thunderdb/internal/txn/storage"
+	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/peer"
+)
+
+const (
+	// maxClearBytes bounds the values that Clear deletes, because it reads and claims them.
+	maxClearBytes = 1 << 20
+	// clearPatience is how long Clear waits for an executor.
+	clearPatience = 2 * time.Second
+)
+
+// Clear deletes in one transaction the keys that list returns. If ok is false, it has deleted none: the page is
+// incomplete or too large, a transaction has written meanwhile, or the executor is unavailable. An error leaves
+// the outcome unknown.
+//
+// A listing is no snapshot, so it can miss a value that transactions move between keys. It is complete if none has
+// written since before it began. The executor of journal 0 checks that as it deletes the listed keys, and the
+// other journals are paused meanwhile.
+func Clear(ctx context.Context, journals *Journals, list func() node.Page) (ok bool, err error) {
+	short, cancel := context.WithTimeout(ctx, clearPatience)
+	defer cancel()
+	paused, err := journals.Pause(short, false)
+	if err != nil {
+		return false, nil
+	}
+	defer paused.End(ctx)
+	mark, err := journals.Client.Do(short, origin.Request{Program: format.ClearProgram})
+	if err != nil {
+		return false, nil
+	}
+
+	page := list()
+	args := [][]byte{mark}
+	size := 0
+	for i := range page.Entries {
+		args = append(args, storage.StoredKey(&page.Entries[i]))
+		size += page.Entries[i].Size
+	}
+
+	// The deletion must commit before the renewed pause expires.
+	deleting, stop := context.WithTimeout(ctx, format.SnapshotTimeout/2)
+	defer stop()
+	if !page.Complete || size > maxClearBytes || paused.Renew(deleting) != nil {
+		return false, nil
+	}
+	answer, err := journals.Client.Do(deleting, origin.Request{Program: format.ClearProgram, Args: args, Keys: len(page.Entries)})
+	if errors.Is(err, peer.ErrUnavailable) && !errors.Is(err, peer.ErrNotSent) {
+		return false, err
+	}
+	return format.Decode(answer).Bool(), nil
+}

@@ -1,0 +1,134 @@
+package origin
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/txn/format"
+	"github.com/thunderdb/thunderdb/internal/txn/storage"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// A journal can be down while the keys of its requests are available. An origin then follows these rules:
+//
+//  1. The journal is down if its frames fail and a partial outage explains that. The origin keeps sending frames, and
+//     the first answer ends that state.
+//  2. A call takes a detour only if it cannot have committed. Package txnmodel/journals checks this rule.
+//  3. The substitute is the lowest home that is available, so that nodes agree on it. There is none while a member
+//     runs 0.6.0, which would look for the substitute's claims at the journal that is down.
+
+// stalledAfter is how long frames fail before a journal counts as down although its head is available. A takeover also
+// needs the journal's segments and the keys of its last commits, and the origin does not know those.
+const stalledAfter = 2 * time.Second
+
+// Detour says what a request does while its journal is down.
+type Detour uint8
+
+const (
+	// Wait waits until the deadline. A request that can block has no other choice.
+	Wait Detour = iota
+	// Fail returns format.ErrJournalDown.
+	Fail
+	// Substitute tries another journal once, and otherwise returns format.ErrJournalDown.
+	Substitute
+)
+
+// Down reports whether the journal is down by rule 1.
+func (o *Origin) Down() bool { return o.down.Load() != nil }
+
+// diagnose applies rule 1 after a frame has failed, and starts the detours.
+func (o *Origin) diagnose(ctx context.Context) {
+	view := o.findOutage(ctx)
+	o.client.mu.Lock()
+	defer o.client.mu.Unlock()
+	o.down.Store(view)
+	o.queue = slices.DeleteFunc(o.queue, o.detour)
+}
+
+// findOutage returns the outage that keeps the journal down, or nil.
+func (o *Origin) findOutage(ctx context.Context) *storage.OutageView {
+	outages := o.client.Outages
+	if needed := outages.MinFailures(); needed == 0 || o.route.failures < needed {
+		return nil
+	}
+	stalled := time.Since(o.route.failingSince) > timelimit.Of(stalledAfter)
+	if !stalled && o.canRead(ctx) { // Waiting for a probe would delay an ordinary takeover.
+		return nil
+	}
+	view := outages.Probe(ctx)
+	if view.Partial() && (stalled || !view.CanStart(o.journal)) {
+		return &view
+	}
+	return nil
+}
+
+// canRead reports whether the keys that an executor needs to start can be read, through any of their replicas.
+func (o *Origin) canRead(ctx context.Context) bool {
+	const timeout = 500 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(timeout))
+	defer cancel()
+	var reads []kv.Op
+	for _, key := range storage.StartKeys(o.journal) {
+		reads = append(reads, storage.GetOp(key))
+	}
+	for _, r := range o.client.Homes.Node.DoAll(ctx, reads) { // A Store would retry.
+		if storage.ReadError(&r) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// detour moves a call to the substitute or fails it, if the journal is down and the call allows that. It reports
+// whether the call has left. The caller holds the mutex.
+func (o *Origin) detour(c *Call) (left bool) {
+	view := o.down.Load()
+	if view == nil || c.detour == Wait {
+		return false
+	}
+	mayHaveCommitted := c.sends > 0 && !c.readOnly
+	if mayHaveCommitted || o.calls[c.request.ID] != c {
+		return false
+	}
+	var next *Origin
+	if c.detour == Substitute {
+		next = o.client.substitute(view)
+	}
+	if c.sends > 0 {
+		o.abandoned = append(o.abandoned, c.request.ID)
+	}
+	if next == nil {
+		c.err = &DownError{View: *view}
+		o.end(c, format.Result{})
+		return true
+	}
+	o.endDownload(c)
+	delete(o.calls, c.request.ID)
+	c.detour = Fail
+	next.enqueue(c)
+	return true
+}
+
+// substitute applies rule 3, and returns nil if there is none. The caller holds the mutex.
+func (c *Client) substitute(view *storage.OutageView) *Origin {
+	if view.Mixed || !c.Homes.Several() {
+		return nil
+	}
+	for _, j := range c.Homes.Placement().Homes {
+		if !view.CanStart(j) {
+			continue
+		}
+		if o := c.At(j); !o.Down() && !o.closed {
+			return o
+		}
+	}
+	return nil
+}
+
+// DownError is format.ErrJournalDown with the outage that has caused it.
+type DownError struct{ View storage.OutageView }
+
+func (*DownError) Error() string { return format.ErrJournalDown.Error() }
+func (*DownError) Unwrap() error { return format.ErrJournalDown }

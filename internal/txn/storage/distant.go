@@ -1,0 +1,82 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// This file saves round trips if the nodes are far apart.
+
+// distantConcurrency replaces concurrency for small operations.
+const distantConcurrency = 8
+
+// Placed is a Node that knows its place in the cluster. Any other Node counts as near its peers.
+type Placed interface {
+	// Distant reports whether round trips to other nodes cost more than their CPU time.
+	Distant() bool
+	Name() string
+	// Ring may return nil.
+	Ring() *ring.Ring
+	// Replicas returns a key's replicas, starting with its coordinator.
+	Replicas(key []byte) []string
+}
+
+// distant returns the node if it is far from its peers, and otherwise nil.
+func (s *Store) distant() Placed {
+	if n, ok := s.Node.(Placed); ok && n.Distant() {
+		return n
+	}
+	return nil
+}
+
+// HasAvoidableHop reports whether a key has a distant coordinator, although the keys that this node coordinates have
+// the same replicas.
+func (s *Store) HasAvoidableHop(key []byte) bool {
+	n := s.distant()
+	if n == nil {
+		return false
+	}
+	if r := n.Ring(); r == nil || len(r.Members()) > r.Copies() {
+		return false
+	}
+	return slices.Index(n.Replicas(key), n.Name()) > 0
+}
+
+// areSmall reports whether operations and their results need little memory.
+func areSmall(ops []kv.Op) bool {
+	for i := range ops {
+		if ops[i].Verb == kv.Get && opkind.WantsValue(&ops[i]) {
+			return false
+		}
+	}
+	return valueBytes(ops) <= ChunkBytes
+}
+
+// doByStripe performs operations in the order of their keys' locks. Otherwise nearly all chunks would have a lock in
+// common, and would wait for each other's rounds.
+func (s *Store) doByStripe(ctx context.Context, ops []kv.Op) []kv.Result {
+	type place struct {
+		stripe uint16
+		index  int
+	}
+	order := make([]place, len(ops))
+	for i := range ops {
+		order[i] = place{keyhash.Stripe(ops[i].Key), i}
+	}
+	slices.SortFunc(order, func(a, b place) int { return cmp.Or(cmp.Compare(a.stripe, b.stripe), a.index-b.index) })
+	sorted := make([]kv.Op, len(ops))
+	for i, p := range order {
+		sorted[i] = ops[p.index]
+	}
+	results := make([]kv.Result, len(ops))
+	for i, r := range s.doChunks(ctx, sorted, distantConcurrency) {
+		results[order[i].index] = r
+	}
+	return results
+}

@@ -1,0 +1,52 @@
+package txn
+
+import (
+	"context"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/txn/cache"
+	"github.com/thunderdb/thunderdb/internal/txn/format"
+)
+
+// With one or two replicas, one failed node can take a journal down while keys on other nodes survive. Its claims would
+// block those keys, and its loss would undo their last commits. So in such a cluster, a batch stores and releases its
+// keys before it replies. A large collection is left out, because its pages depend on the journal anyway.
+
+// maxWriteThroughKeys is the most keys that a transaction may write and still have them stored before its reply,
+// because other requests wait meanwhile. It covers every atomic MSET and DEL.
+const maxWriteThroughKeys = 8192
+
+// noteWritten marks the keys of a run that has become part of the attempt.
+func (b *batch) noteWritten(tx *Tx) {
+	if len(tx.keyWrites) > maxWriteThroughKeys {
+		return
+	}
+	for _, w := range tx.keyWrites {
+		w.key.WriteThrough = b.cache.Attempt
+	}
+}
+
+// freesScarceSpace reports whether the attempt has a DEL or MSET, and frees space that the next plain write may need.
+// A claim keeps its key's old value in the stores.
+func (b *batch) freesScarceSpace() bool {
+	if b.growth >= 0 || !b.e.space.Scarce() {
+		return false
+	}
+	return slices.ContainsFunc(b.outcomes, func(o outcome) bool { return o.request.Owner().Program == format.MultiKeyProgram })
+}
+
+// writeThrough stores and releases the keys that an applied attempt has written, or has claimed after a conflict.
+func (b *batch) writeThrough(ctx context.Context) {
+	if b.l.store.Outages.MinFailures() != 1 && !b.freesScarceSpace() {
+		return
+	}
+	var keys []*cache.Key
+	for _, k := range b.keys {
+		due := k.WriteThrough == b.cache.Attempt || b.contended[string(k.Entry.Key)]
+		if due && collection.TreeOf(&k.Entry) == 0 {
+			keys = append(keys, k)
+		}
+	}
+	b.e.writer.WriteThrough(ctx, keys)
+}

@@ -1,0 +1,41 @@
+package feature
+
+import "testing"
+
+func TestEveryBuildHasANumber(t *testing.T) {
+	t.Parallel()
+	for id, want := range map[string]string{
+		"":                                   CurrentRelease,
+		"(devel)":                            CurrentRelease,
+		"v0.0.0":                             CurrentRelease,
+		"v0.0.0-00010101000000-000000000000": CurrentRelease,
+		"v0.0.0-20261231022302-0123456789ab": CurrentRelease + "+0123456789ab",
+		"v0.6.1-0.20261231022302-0123456789ab+dirty": CurrentRelease + "+0123456789ab.dirty",
+		"0123456789ab":        CurrentRelease + "+0123456789ab",
+		"source-0123456789ab": CurrentRelease + "+source-0123456789ab",
+		"v1.2.3":              "v1.2.3",
+	} {
+		got := ReleaseOfBuild(id)
+		if got != want || ReleaseOfMember(got) != want {
+			t.Errorf("%q: got %q, shown as %q, want %q", id, got, ReleaseOfMember(got), want)
+		}
+	}
+}
+
+func TestEarlierReleasesAreShownByNumber(t *testing.T) {
+	t.Parallel()
+	for reported, want := range map[string]string{
+		"v0.0.0-20261231022302-cd2f5df30b03":       "0.6.0",
+		"0.7.0-dev+0d888a38bef5":                   "0.7.0",
+		"0.7.0-dev+0d888a38bef5.dirty":             "0.7.0-dev+0d888a38bef5.dirty",
+		"d0a25a59610a":                             "0.5.0",
+		"v0.0.0-20261231022302-cd2f5df30b03+dirty": "cd2f5df30b03+dirty",
+		"v0.0.0-20261231022302-0123456789ab":       "0123456789ab",
+		"devel":                                    "devel",
+		"":                                         "",
+	} {
+		if got := ReleaseOfMember(reported); got != want {
+			t.Errorf("%q: got %q, want %q", reported, got, want)
+		}
+	}
+}

@@ -1,0 +1,18 @@
+// Package wording formats the parts of status messages that several packages write.
+
+package remedy
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize/english"
+)
+
+// ListNames joins names as in a sentence. Of more than five, it gives the first four and the number of the others.
+func ListNames(names []string) string {
+	if len(names) > 5 {
+		names = append(slices.Clone(names[:4]), fmt.Sprintf("%d others", len(names)-4))
+	}
+	return english.WordSeries(names, "and")
+}

@@ -1,0 +1,178 @@
+package bulk
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+const (
+	seedsName    = "seeds" // in the store's metadata
+	seedsFormat  = 1
+	seedsWhat    = "the list of loaded files"
+	seedQuestion = "seeds" // takes seedMarks and returns a seedAnswer
+	// seedGossip is how often a node compares its records with those of one other member.
+	seedGossip = 30 * time.Second
+)
+
+// seedMark records one load of a seed.
+type seedMark struct {
+	Started int64  `json:"started"`       // Unix milliseconds
+	Cutoff  uint64 `json:"cutoff,string"` // as kv.Version.Time: the file replaces only older entries
+	Done    bool   `json:"done,omitempty"`
+}
+
+// seedMarks is keyed by File.ID.
+type seedMarks map[string]seedMark
+
+type savedSeeds struct {
+	Format int       `json:"format"`
+	Marks  seedMarks `json:"marks"`
+}
+
+func saveSeeds(ctx context.Context, meta kv.Metadata, marks seedMarks) error {
+	return kv.SaveJSON(ctx, meta, seedsName, seedsWhat, savedSeeds{seedsFormat, marks})
+}
+
+type seedAnswer struct {
+	Marks   seedMarks `json:"marks"`
+	Saved   bool      `json:"saved"` // the marks in the question
+	Loading bool      `json:"loading,omitempty"`
+}
+
+// SeedLog is a node's copy of the cluster's records. Every node keeps one, so the records outlive
+// the nodes that loaded the files.
+type SeedLog struct {
+	meta       kv.Metadata // nil if the store has none
+	Unrecorded bool        // the store had been used, but had no log, when this node started
+	loading    atomic.Bool
+
+	saving sync.Mutex // held while marks is replaced
+	marks  atomic.Pointer[seedMarks]
+}
+
+// Open loads the log. A store that is not in use starts with an empty one, whatever it has saved
+// for an earlier cluster.
+func (l *SeedLog) Open(ctx context.Context, meta kv.Metadata, inUse bool) error {
+	l.meta = meta
+	l.marks.Store(&seedMarks{})
+	if meta == nil {
+		return nil
+	}
+	if inUse {
+		var saved savedSeeds
+		if found, err := kv.LoadJSON(ctx, meta, seedsName, seedsWhat, &saved); found || err != nil {
+			l.marks.Store(&saved.Marks)
+			return cmp.Or(feature.CheckFormat(saved.Format, seedsFormat), err)
+		}
+	}
+	l.Unrecorded = inUse
+	if err := saveSeeds(ctx, meta, seedMarks{}); !inUse {
+		return err
+	}
+	return nil // a node on a full disk must still start
+}
+
+// snapshot returns the current marks, which must not be modified.
+func (l *SeedLog) snapshot() seedMarks { return *l.marks.Load() }
+
+// Unfinished returns when the latest load that is not complete started, or 0.
+func (l *SeedLog) Unfinished() (started int64) {
+	for _, mark := range l.snapshot() {
+		if !mark.Done {
+			started = max(started, mark.Started)
+		}
+	}
+	return started
+}
+
+// merge adds marks and saves the result. The order of merges does not matter.
+func (l *SeedLog) merge(ctx context.Context, in seedMarks) error {
+	l.saving.Lock()
+	defer l.saving.Unlock()
+	next := seedMarks{}
+	maps.Copy(next, l.snapshot())
+	for id, mark := range in {
+		if own, ok := next[id]; ok {
+			mark = seedMark{min(own.Started, mark.Started), min(own.Cutoff, mark.Cutoff), own.Done || mark.Done}
+		}
+		next[id] = mark
+	}
+	if l.meta != nil && !maps.Equal(next, l.snapshot()) {
+		if err := saveSeeds(ctx, l.meta, next); err != nil {
+			return err
+		}
+	}
+	l.marks.Store(&next)
+	return nil
+}
+
+// Carry saves the log in a store that may have lost its metadata. If the store is empty, the files'
+// keys are gone too, and the log starts empty.
+func (l *SeedLog) Carry(ctx context.Context, meta kv.Metadata, empty bool) error {
+	if empty {
+		return saveSeeds(ctx, meta, seedMarks{})
+	}
+	return saveSeeds(ctx, meta, l.snapshot())
+}
+
+// Register makes a server answer the other nodes' questions about seeds.
+func (s *Seeder) Register(server *peer.Server) {
+	member.Call[seedMarks, seedAnswer]{Question: seedQuestion, Serve: s.answer}.Register(server)
+}
+
+func (s *Seeder) answer(ctx context.Context, in seedMarks) (seedAnswer, error) {
+	loading := s.Log.loading.Load() // first, so that a load that has ended shows in the marks
+	saved := s.Stalled() == nil && s.Log.merge(ctx, in) == nil
+	return seedAnswer{Marks: s.Log.snapshot(), Saved: saved, Loading: loading}, nil
+}
+
+// Run fetches the cluster's records when this node starts, and then keeps them up to date
+// until ctx ends. A later exchange makes up for one that fails.
+func (s *Seeder) Run(ctx context.Context) error {
+	if _, err := s.Self.Keeper.Wait(ctx, func(state *topology.State) bool { return state.Confirmed }); err == nil {
+		_, _ = s.shareSeeds(ctx)
+	}
+	if !sleep.For(ctx, seedGossip) {
+		return nil
+	}
+	var unsaved seedMarks
+	spec := task.Spec{Name: "saving the list of loaded files", Impact: task.Warns}
+	task.New(ctx, nil, spec).Run(task.Schedule{Pause: seedGossip}, func(ctx context.Context) error {
+		if len(unsaved) == 0 {
+			unsaved = s.exchangeMarks(ctx)
+		}
+		if len(unsaved) == 0 {
+			return nil
+		}
+		if err := s.Log.merge(ctx, unsaved); err != nil {
+			return err
+		}
+		unsaved = nil
+		return nil
+	})
+	return nil
+}
+
+// exchangeMarks returns the records of a random member, or nil if that is this node or does not answer.
+func (s *Seeder) exchangeMarks(ctx context.Context) seedMarks {
+	members := s.Self.Keeper.State().Ring.Members()
+	name := members[rand.N(len(members))].Name
+	var answer seedAnswer
+	if name == s.Self.Name || s.Self.Peers.Ask(ctx, name, seedQuestion, s.Log.snapshot(), &answer) != nil {
+		return nil
+	}
+	return answer.Marks
+}

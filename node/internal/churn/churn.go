@@ -1,6 +1,0 @@
-// Package churn tells the routine failures of a large cluster from an outage. Some members of such a
-// cluster are always down, so nothing may wait for all of them to be up at the same time.
-package churn
-
-// Routine reports whether at most 2 % of the members are down. Below 50 members, that means none.
-func Routine(down, members int) bool { return 50*down <= members }

@@ -1,0 +1,134 @@
+// Package listing pages through the cluster's keys. It scans a majority of each partition's replicas and
+// keeps the newest entry of each key. The cost of a page is bounded, so many tombstones make pages short.
+package keyspace
+
+import (
+	"context"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+const (
+	maxBytes = peer.MaxPage // of a page
+	// MaxListRounds limits the scans for one unsorted page.
+	MaxListRounds = 4
+)
+
+// Reader is the node's request path.
+type Reader interface {
+	// DoAll runs operations as a client would.
+	DoAll(ctx context.Context, ops []kv.Op) []kv.Result
+	// HasExecutor reports whether ReadClaimed may be called.
+	HasExecutor() bool
+	// ReadClaimed reads stored keys that a transaction has claimed.
+	ReadClaimed(ctx context.Context, keys ...[]byte) []kv.Result
+}
+
+// Lister lists keys. It is safe for concurrent use.
+type Lister struct {
+	Self      *member.Self
+	Reader    Reader
+	Replica   *replica.Replica
+	Store     kv.Store
+	Retention *retention.Policy
+	Memory    *budget.Budget // for the members' pages
+	Now       func() int64   // in Unix milliseconds
+	MaxGrace  time.Duration  // the longest time that tombstones are kept
+	// AwaitUpgrade returns an error while an upgrade moves keys, which a listing could miss.
+	AwaitUpgrade func() error
+}
+
+// List returns a page of keys as clients see them.
+func (ls *Lister) List(ctx context.Context, req ListRequest) (Page, error) {
+	ls.retain(ctx, &req)
+	page, err := ls.Stored(ctx, req, false)
+	if err == nil {
+		err = ls.checkDeletions(ctx, &req, &page)
+	}
+	if err == nil {
+		err = ls.resolveClaims(ctx, &req, &page)
+	}
+	return page, err
+}
+
+// Stored is List that leaves claims in place. With internal it also lists internal keys, as database 16.
+func (ls *Lister) Stored(ctx context.Context, req ListRequest, internal bool) (page Page, err error) {
+	err = ls.Self.Retry(ctx, nil, func() error {
+		page, err = ls.page(ctx, req, internal)
+		return err
+	})
+	return page, err
+}
+
+// page lists under the current ring.
+func (ls *Lister) page(ctx context.Context, req ListRequest, internal bool) (Page, error) {
+	s, err := ls.Self.State()
+	if err != nil {
+		return Page{}, err
+	}
+	if err := ls.checkAge(&req); err != nil {
+		return Page{}, err
+	}
+	if req.Bytes <= 0 || req.Bytes > maxBytes {
+		req.Bytes = maxBytes
+	}
+	l, err := ls.newListing(req, internal)
+	if err != nil || len(l.ranges) == 0 {
+		return Page{Complete: err == nil}, err
+	}
+	if req.Order == peer.ByKey {
+		return ls.sortedPage(ctx, s, l)
+	}
+	return ls.unsortedPage(ctx, s, &l)
+}
+
+func (ls *Lister) unsortedPage(ctx context.Context, s *topology.State, l *listing) (Page, error) {
+	end := place{partition: s.Ring.Partitions()}
+	at, err := l.start(end.partition)
+	if err != nil {
+		return Page{}, err
+	}
+	var page Page
+	now, size := ls.Now(), 0
+	for round := range MaxListRounds {
+		if len(page.Entries) >= l.Limit || size >= l.Bytes || at.compare(end) >= 0 {
+			break
+		}
+		// Later rounds ask for more, to get past tombstones.
+		got, err := ls.scanMembers(ctx, s, at, l, min(l.Limit-len(page.Entries), replica.ScanMax)<<(2*round))
+		if err != nil {
+			return Page{}, err
+		}
+		if at = got.next; l.order != peer.ByHash {
+			at = at.seek(l.ranges)
+		}
+		before := size
+		for _, e := range got.entries {
+			if !l.shows(&e, now) {
+				continue
+			}
+			if len(page.Entries) == l.Limit || size >= l.Bytes {
+				at = place{e.Partition, e.Key}
+				break
+			}
+			page.Entries = append(page.Entries, l.listed(&e))
+			size += len(e.Key) + len(e.Value) + replica.EntryOverhead
+		}
+		got.release()
+		if added := size - before; l.Values && size+added > l.Bytes {
+			break // The values of another round would not fit, and the next page would read them again.
+		}
+	}
+	page.Complete = at.compare(end) >= 0
+	if !page.Complete {
+		page.Cursor, page.Next, page.Position = at.cursor(), at.partition, at.position(l.order)
+	}
+	return page, nil
+}

@@ -1,0 +1,85 @@
+package keyspace
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+// Keys are sorted only within a partition. For a sorted page, each member returns its smallest keys
+// of all partitions, and a bound below which it has left none out. The page ends at the lowest bound.
+
+// sortedCursor starts the cursors of sorted listings. It is not in the alphabet of other cursors.
+const sortedCursor = "~"
+
+func (ls *Lister) sortedPage(ctx context.Context, s *topology.State, l listing) (Page, error) {
+	text, ok := strings.CutPrefix(cmp.Or(l.Cursor, sortedCursor), sortedCursor)
+	from, err := base64.RawURLEncoding.DecodeString(text)
+	if !ok || err != nil {
+		return Page{}, fmt.Errorf("%q is not from a sorted listing: %w", l.Cursor, ErrBadCursor)
+	}
+	var page Page
+	began, now, size := time.Now(), ls.Now(), 0
+	full := func() bool { return len(page.Entries) >= l.Limit || size >= l.Bytes }
+	// Further rounds get past tombstones.
+	for want := l.Limit + 1; ; want = min(8*want, replica.ScanMax) {
+		if l.ranges = l.ranges.Intersect(kv.Range{Start: from}); len(l.ranges) == 0 {
+			page.Complete = true
+			return page, nil
+		}
+		if full() || time.Since(began) > 2*listPatience {
+			page.Cursor = sortedCursor + base64.RawURLEncoding.EncodeToString(l.ranges[0].Start)
+			return page, nil
+		}
+		var found []peer.ScanEntry
+		if found, from, err = ls.smallest(ctx, s, l, want); err != nil {
+			return Page{}, err
+		}
+		for _, e := range found {
+			if !l.shows(&e, now) {
+				continue
+			}
+			if full() {
+				from = e.Key
+				break
+			}
+			page.Entries = append(page.Entries, l.listed(&e))
+			size += len(e.Key) + len(e.Value) + replica.EntryOverhead
+		}
+		if len(from) == 0 {
+			l.ranges = nil
+		}
+	}
+}
+
+// smallest returns the newest entries of about want keys, sorted. They are all the keys below bound,
+// which is empty if there are no more.
+func (ls *Lister) smallest(ctx context.Context, s *topology.State, l listing, want int) (all []peer.ScanEntry, bound []byte, err error) {
+	for at := (place{}); at.partition < s.Ring.Partitions() && len(l.ranges) > 0; {
+		got, err := ls.scanMembers(ctx, s, at, &l, want)
+		if err != nil {
+			return nil, nil, err
+		}
+		if at = got.next; len(got.bound) > 0 {
+			bound = got.bound
+		}
+		all = slices.DeleteFunc(append(all, got.entries...), func(e peer.ScanEntry) bool { return !kv.Before(e.Key, bound) })
+		slices.SortFunc(all, func(a, b peer.ScanEntry) int { return bytes.Compare(a.Key, b.Key) })
+		if keep := max(want, scanMin); len(all) > keep {
+			all, bound = all[:keep], all[keep].Key
+		}
+		l.ranges = l.ranges.Intersect(kv.Range{End: bound})
+		got.release()
+	}
+	return all, bound, nil
+}
