@@ -97,8 +97,9 @@ AT_SIZE = TestTransactionRepliesAreLimitedOnlyByMemory
 # The packages whose goroutines share state. The others compute on one goroutine, or wait for a disk or another server; soak-race has them.
 RACE_PACKAGES = ./client ./httpapi ./redisapi ./server ./internal/assembly ./membership ./kv/memorykv ./internal/service ./internal/budget
 RACE_PACKAGES += $(addprefix ./node/,. antientropy clock hints internal/... maintenance peer replica topology)
-RACE_PACKAGES += $(addprefix ./internal/engine/,fieldexpiry largekeys notify roster sentinel slots top txn/... watch)
-RACE_PACKAGES += $(addprefix ./internal/base/,ask clientmem connlimit gate httpconn overload simnet sizegate socket tlsconn transfer work)
+RACE_PACKAGES += $(addprefix ./internal/,redis/discovery redis/fieldexpiry redis/roster top txn/... watch watch/notify limits/...)
+RACE_PACKAGES += $(addprefix ./internal/,base/ask base/timelimit network/httpconn network/socket network/tlsconn testkit/simnet)
+RACE_PACKAGES += ./kv/internal/gate
 # This test measures the heap of one request at a time.
 HEAP_CHARGES = TestLargeRequestsAreCharged
 RACE_TESTS = -skip '$(SIZE_LIMITS)|$(AT_SIZE)|$(HEAP_CHARGES)' $(RACE_PACKAGES)
@@ -115,7 +116,7 @@ race-units: servers
 race-build: # compiles the packages for race, and runs no test
 	$(RACE_BUILD) $(RACE_PACKAGES) ./node/nodetest
 
-QUICK_RACE_PACKAGES = ./node/peer ./node/internal/coordinator ./node/replica ./internal/service ./internal/engine/txn/...
+QUICK_RACE_PACKAGES = ./node/peer ./node/internal/coordinator ./node/replica ./internal/service ./internal/txn/...
 race-quick: # the quick tests of replication and transactions under the race detector
 	$(RACE) -short $(QUICK_RACE_PACKAGES)
 

@@ -166,21 +166,20 @@ func (j *fullBackup) startStep(ctx context.Context, name string) (finish func())
 // exportRest adds the keys after lastKey.
 func (j *fullBackup) exportRest(ctx context.Context) error {
 	defer j.startStep(ctx, stepFull)()
-	var resume backupproto.ResumeExchange
 	var skipThrough *record
 	proof := continuing(nil)
 	if j.lastKey != "" {
 		j.resumes++
 		proof = continuing(j.backup)
-		resume.From = &backupproto.ResumePoint{Partition: j.partition(), Began: j.backup.Began}
+		proof.From = &backupproto.ResumePoint{Partition: j.partition(), Began: j.backup.Began}
 		skipThrough = &record{partition: j.partition(), key: j.lastKey}
 	}
-	exportCtx := backupproto.With(backupproto.WithResume(ctx, &resume), proof)
+	exportCtx := backupproto.With(ctx, proof)
 	return j.export(exportCtx, j.backup, func(records io.Reader) error {
 		w := j.newWriter(j.backup, records)
 		w.resumes = j.resumes
 		w.lines.skipThrough = skipThrough
-		return j.writeFiles(ctx, w, proof.Ticket, resume.Supported && !j.standalone)
+		return j.writeFiles(ctx, w, proof.Ticket, proof.Resumable && !j.standalone)
 	})
 }
 

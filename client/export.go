@@ -99,13 +99,12 @@ func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.H
 	r := &request{method: http.MethodGet, path: "/v1/export", query: query.Encode(), header: http.Header{}, stream: true}
 	r.header.Set(headerEndMarker, "true")
 	r.header.Set(headerErrorMarker, "true")
-	resume := backupproto.ResumeOf(ctx)
-	if resume.From != nil {
-		r.header.Set(backupproto.ResumeHeader, resume.From.String())
+	exchange := backupproto.Of(ctx)
+	if exchange.From != nil {
+		r.header.Set(backupproto.ResumeHeader, exchange.From.String())
 	}
-	proof := backupproto.Of(ctx)
-	if proof.Request.Action != "" {
-		r.header.Set(backupproto.ReceiptHeader, proof.Request.String())
+	if exchange.Request.Action != "" {
+		r.header.Set(backupproto.ReceiptHeader, exchange.Request.String())
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -113,8 +112,8 @@ func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.H
 	defer stall.Stop()
 	err := c.send(ctx, r, func(resp *http.Response) error {
 		stall.Stop()
-		resume.Supported = resp.Header.Get(backupproto.ResumeHeader) == "true"
-		proof.Ticket = resp.Header.Get(backupproto.ReceiptHeader)
+		exchange.Resumable = resp.Header.Get(backupproto.ResumeHeader) == "true"
+		exchange.Ticket = resp.Header.Get(backupproto.ReceiptHeader)
 		body := bufio.NewReaderSize(watchedReader{resp.Body, stall, stallTimeout}, 64<<10)
 		records := &exportReader{body: body, marked: resp.Header.Get(headerEndMarker) != ""}
 		if err := use(resp.Header, records); err != nil || errors.Is(records.err, io.EOF) {

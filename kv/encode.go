@@ -92,8 +92,8 @@ func contentTypeOf(b []byte) string {
 	for _, common := range [...]string{
 		"", "text/plain; charset=utf-8", "application/octet-stream", "application/json",
 		"application/x-www-form-urlencoded", "text/plain",
-		"\x00h", "\x00l", "\x00s", "\x00z", "\x00x", // see internal/data/collection
-		"\x00t", // see internal/vocab/claim
+		"\x00h", "\x00l", "\x00s", "\x00z", "\x00x", // see internal/collection
+		"\x00t", // see internal/store/claim
 	} {
 		if string(b) == common {
 			return common

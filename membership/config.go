@@ -71,7 +71,7 @@ type Config struct {
 	// lose, in tests, says which packets and connections to addr are lost.
 	lose func(addr string, packet bool) bool
 	// networkSetting lets simulations replace the operating system's network.
-	networkSetting //nolint:unused // Package gossipnet reaches it through a promoted method.
+	networkSetting //nolint:unused // Package socket reaches it through a promoted method.
 	// lookup, in tests, replaces the network's resolver for seeds.
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 }

@@ -11,7 +11,7 @@ import (
 
 // A store that starts at a new address rejoins its cluster, because machines and pods change addresses. A copy of a
 // store does the same, and cannot be told apart while the original is stopped. So the pool reports every such move.
-// Package links decides whether that is a warning.
+// Package monitor decides whether that is a warning.
 
 // moveNotice is how long a move is reported.
 const moveNotice = time.Hour

@@ -11,7 +11,7 @@
 // # The path of a PUT
 //
 //  1. Package internal/service calls [Node.Do], or [Node.DoAll] for a batch (route.go). If a transaction is
-//     using the key, package internal/engine/txn performs the write instead.
+//     using the key, package internal/txn performs the write instead.
 //  2. route.go chooses the coordinator: the key's first replica that is healthy. A replicated write at the
 //     default consistency gets a ticket, by which its outcome can be found out later (ticket.go).
 //  3. If that replica is another node, package peer sends the write to its [Node.Serve] (serve.go).

@@ -160,7 +160,7 @@ func TestSentinelCommands(t *testing.T) {
 }
 
 // Only the node that is cut off gets a short timeout, because on a slow machine the others would miss each other's heartbeats.
-// Package sentinel tests on a fake clock that they move the names of a silent node.
+// Package discovery tests on a fake clock that they move the names of a silent node.
 func TestSentinelOnAnIsolatedNode(t *testing.T) {
 	t.Parallel()
 	old := awaitMaster(t, runThree(t, Config{Listen: Listen{Sentinel: "127.0.0.1:0"}}, partitionable))[0]

@@ -8,40 +8,36 @@ import (
 
 const module = "github.com/thunderdb/thunderdb/"
 
-// layers lists the directories of this module, from the top layer to the bottom one. A directory
-// includes its subdirectories, unless they are listed themselves. Packages budget and evict keep the
-// paths by which exported signatures refer to them.
-var layers = []struct {
-	name        string
-	directories []string
-}{
-	{"programs", []string{"cmd", "backup", "deploy", "internal/tool"}},
-	{"assembly", []string{"server", "internal/assembly"}},
-	{"protocols", []string{"httpapi", "redisapi"}},
-	{"service", []string{"internal/service"}},
-	{"engines", []string{"internal/engine"}},
-	{"replication", []string{"node"}},
-	{"cluster", []string{"membership", "ring"}},
-	{"data", []string{"internal/data", "kv/kvtest", "kv/memcachekv", "kv/memorykv", "kv/pebblekv", "kv/rediskv"}},
-	{"vocabulary", []string{"kv", "client", "internal/vocab", "internal/evict"}},
-	{"utilities", []string{"console", "internal/base", "internal/budget", "internal/model", "internal/testkit"}},
+// folders lists the folders of this module, so that each imports only from those after it. A folder includes its
+// subfolders, unless they are listed themselves.
+var folders = []string{
+	// programs and their tests
+	"cmd", "deploy", "internal/demo", "internal/tool", "node/nodetest", "internal/testkit", "internal/model",
+	"internal/migrate", "backup",
+	// the way into a node
+	"server", "internal/assembly", "redisapi", "httpapi", "console", "internal/service", "internal/top",
+	// commands and transactions
+	"internal/redis", "internal/errclass", "internal/watch", "internal/txn",
+	// replication and storage
+	"node", "membership", "ring", "kv/kvtest", "kv/memcachekv", "kv/memorykv", "kv/pebblekv", "kv/rediskv",
+	// shared types and utilities
+	"internal/auth", "internal/evict", "internal/store", "internal/collection", "client", "internal/vocab", "kv",
+	"internal/ingest", "internal/limits", "internal/network", "internal/budget", "internal/base",
 }
 
-// layerOf returns the index in layers of a package's longest listed directory, or -1.
-func layerOf(path string) int {
-	layer, longest := -1, 0
-	for i, l := range layers {
-		for _, directory := range l.directories {
-			if strings.HasPrefix(path+"/", module+directory+"/") && len(directory) > longest {
-				layer, longest = i, len(directory)
-			}
+// folderOf returns the index of the innermost listed folder that contains a package, or -1.
+func folderOf(path string) int {
+	found := -1
+	for i, folder := range folders {
+		contains := strings.HasPrefix(path+"/", module+folder+"/")
+		if contains && (found < 0 || len(folder) > len(folders[found])) {
+			found = i
 		}
 	}
-	return layer
+	return found
 }
 
-// A package imports only from its own layer and the layers below.
-func TestImportsRunDownward(t *testing.T) {
+func TestImportsFollowTheOrderOfFolders(t *testing.T) {
 	t.Parallel()
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, module+"...").Output()
 	if err != nil {
@@ -49,14 +45,14 @@ func TestImportsRunDownward(t *testing.T) {
 	}
 	for line := range strings.Lines(string(out)) {
 		paths := strings.Fields(line)
-		own := layerOf(paths[0])
+		own := folderOf(paths[0])
 		if own < 0 {
-			t.Errorf("package %s is in no layer", paths[0])
+			t.Errorf("package %s is in no listed folder", paths[0])
 			continue
 		}
 		for _, imported := range paths[1:] {
-			if other := layerOf(imported); other >= 0 && other < own {
-				t.Errorf("%s (%s) imports %s (%s)", paths[0], layers[own].name, imported, layers[other].name)
+			if other := folderOf(imported); other >= 0 && other < own {
+				t.Errorf("%s imports %s, but %s comes before %s", paths[0], imported, folders[other], folders[own])
 			}
 		}
 	}

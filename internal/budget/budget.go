@@ -1,4 +1,5 @@
-// Package budget bounds the memory that many requests hold together.
+// Package budget bounds the memory that many requests hold together. A [Budget] is shared by any users, and a [Gate]
+// admits large values.
 package budget
 
 import (

@@ -1,8 +1,3 @@
-// Package sizegate limits how many bytes of large values are processed at once. A small request can load
-// a large value, and the size shows only once it is in memory. So a [Gate] remembers which keys have
-// large values, and their next operations wait before they load anything. Operations on small values
-// never wait.
-
 package budget
 
 import (
@@ -11,6 +6,11 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 )
+
+// This file limits how many bytes of large values are processed at once. A small request can load
+// a large value, and the size shows only once it is in memory. So a [Gate] remembers which keys have
+// large values, and their next operations wait before they load anything. Operations on small values
+// never wait.
 
 // LargeValue is the size in bytes from which a value counts. The number of connections bounds the sum of
 // smaller ones.

@@ -64,7 +64,7 @@ func (p *Table) Next() (Row, error) {
 		case line <= p.skip, ends && (Blank(piece) || p.nextFile(line, piece)):
 			continue
 		case ends && p.plain(trimEnd(piece)):
-			err = CheckLine(trimEnd(piece))
+			err = checkLine(trimEnd(piece))
 		default:
 			if err = p.record(line, piece, ends); err == nil && len(p.text) == 0 {
 				continue // an empty row of a spreadsheet

@@ -1,5 +1,3 @@
-// Package keylog finds the key of a line of an import, in bounded memory.
-
 package ingest
 
 import (
@@ -7,6 +5,8 @@ import (
 	"slices"
 	"sort"
 )
+
+// This file finds the key of a line of an import, in bounded memory.
 
 const (
 	// A KeyLog has at most logChunks of chunkBytes, which is more than a node holds of an import.

@@ -192,8 +192,8 @@ func checkText(b []byte) error {
 	return nil
 }
 
-// CheckLine is checkText for a line without its end.
-func CheckLine(line []byte) error {
+// checkLine is checkText for a line without its end.
+func checkLine(line []byte) error {
 	if bytes.IndexByte(line, '\r') >= 0 {
 		return ErrReturn
 	}

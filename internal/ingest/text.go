@@ -52,7 +52,7 @@ func (t *Text) Next() (Row, error) {
 	if err != nil {
 		return row, err
 	}
-	if err := CheckLine(line); err != nil {
+	if err := checkLine(line); err != nil {
 		return row, err
 	}
 	found, space, tab := findSeparator(line)

@@ -24,10 +24,10 @@ const (
 
 var errNotRESP = errors.New("the server does not speak the Redis protocol")
 
-// RefusedError is a refusal by the source that another attempt will not overcome.
-type RefusedError string
+// refusedError is a refusal by the source that another attempt will not overcome.
+type refusedError string
 
-func (e RefusedError) Error() string { return string(e) }
+func (e refusedError) Error() string { return string(e) }
 
 // replyError is an error reply. The connection remains usable.
 type replyError string
@@ -123,11 +123,11 @@ func (r *Redis) authenticate(c *conn) (err error) {
 	case refusal.unavailable():
 		return refusal
 	case refusal.has("ERR AUTH <password> called without", "ERR Client sent AUTH"):
-		return RefusedError("the server requires no password; remove it from the URL, or unset REDISCLI_AUTH")
+		return refusedError("the server requires no password; remove it from the URL, or unset REDISCLI_AUTH")
 	case r.user != "" || r.Password != "": // the reply may quote the arguments
-		return RefusedError("the server rejected the user name or password")
+		return refusedError("the server rejected the user name or password")
 	case refusal.has("NOAUTH"):
-		return RefusedError("the server requires a password; set REDISCLI_AUTH, or put it in the URL")
+		return refusedError("the server requires a password; set REDISCLI_AUTH, or put it in the URL")
 	}
 	return nil // PING itself is not needed
 }

@@ -1,12 +1,3 @@
-// Package follow keeps a cluster up to date with a running Redis server or Redis Cluster, and compares the two.
-// It applies each write of the source exactly once and in its shard's order, and deletes only keys that
-// came from the source. docs/design/migration.md explains how.
-//
-// A source that is itself a replica forwards its master's stream unchanged. So the first database comes from the
-// snapshot's repl-stream-db, and the end of the stream from INFO of the master at the top of the chain.
-//
-// A checkpoint can lie between any two commands, but not inside a divided command or a flush.
-
 package migrate
 
 import (
@@ -21,6 +12,15 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
+
+// The code in follow*.go keeps a cluster up to date with a running Redis server or Redis Cluster, and compares the two.
+// It applies each write of the source exactly once and in its shard's order, and deletes only keys that
+// came from the source. docs/design/migration.md explains how.
+//
+// A source that is itself a replica forwards its master's stream unchanged. So the first database comes from the
+// snapshot's repl-stream-db, and the end of the stream from INFO of the master at the top of the chain.
+//
+// A checkpoint can lie between any two commands, but not inside a divided command or a flush.
 
 const (
 	topologyInterval = time.Second
@@ -118,7 +118,7 @@ func (f *Follower) follow(ctx, stop context.Context) error {
 
 // restartReason returns the cause of an error that invalidates all checkpoints, and otherwise nil.
 func restartReason(err error) error {
-	for _, reason := range []error{ErrResharding, errLapsed} {
+	for _, reason := range []error{errResharding, errLapsed} {
 		if errors.Is(err, reason) {
 			return reason
 		}
@@ -137,7 +137,7 @@ func (f *Follower) prepare(ctx, stop context.Context, restart error) (state, err
 			return nil, err
 		}
 	}
-	resharded := errors.Is(restart, ErrResharding)
+	resharded := errors.Is(restart, errResharding)
 	masters, err := f.awaitTopology(stop, resharded)
 	if err != nil {
 		return nil, err
@@ -271,7 +271,7 @@ func (f *Follower) awaitTopology(stop context.Context, resharded bool) (masters 
 func (f *Follower) watchTopology(ctx context.Context) error {
 	for range sleep.Ticks(ctx, topologyInterval) {
 		// The shards report unreachable masters.
-		if err := f.refreshTopology(ctx); errors.Is(err, ErrResharding) {
+		if err := f.refreshTopology(ctx); errors.Is(err, errResharding) {
 			return err
 		}
 	}
@@ -288,7 +288,7 @@ func (f *Follower) refreshTopology(ctx context.Context) error {
 		return err
 	}
 	if topology.Layout != previous.Layout {
-		return ErrResharding
+		return errResharding
 	}
 	f.topology.Store(&topology)
 	return f.source.CheckStable(ctx, topology)

@@ -18,7 +18,7 @@ import (
 
 // Unless the user passes --start-over, a complete copy is not replaced if:
 //
-//   - the source has lost its data (see origin.go);
+//   - the source has lost its data (see follow_origin.go);
 //   - a client has written to an imported key, in which case the import does not resume either;
 //   - the source refuses writes, as it does after the cut-over;
 //   - after an interruption, the source has a key that a client may have deleted or created in the cluster.

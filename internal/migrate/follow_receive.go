@@ -76,7 +76,7 @@ func (f *feed) close() {
 
 // permanent reports whether reconnecting to the source cannot help.
 func permanent(err error) bool {
-	_, refused := errors.AsType[RefusedError](err)
+	_, refused := errors.AsType[refusedError](err)
 	_, disk := errors.AsType[diskError](err)
 	return refused || disk || errors.Is(err, errSourceLost)
 }

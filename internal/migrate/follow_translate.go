@@ -63,10 +63,10 @@ func (t *translator) translate(o op, now int64) (units []unit, err error) {
 		if hasOption(o.args[1:], "SETSLOT") {
 			return nil, nil // Valkey waits for its acknowledgement. watchTopology notices the move.
 		}
-		return nil, ErrResharding
+		return nil, errResharding
 	case "RESTORE-ASKING":
 		if t.cluster {
-			return nil, ErrResharding
+			return nil, errResharding
 		}
 	}
 	switch name := o.args[0]; {

@@ -1,5 +1,7 @@
 // Package migrate moves data between Redis and a cluster: in from an RDB file or a running server, and out
 // to an RDB file. It converts to and from the NDJSON records of package client, one part of a value at a time.
+//
+// A [Follower] keeps copying the writes of a running server; see follow.go.
 package migrate
 
 import (

@@ -114,8 +114,8 @@ func (r *Redis) on(ctx context.Context, addr string, f func(*conn) error) error 
 		return ctx.Err()
 	}
 	text := "read Redis at " + addr + ": " + err.Error()
-	if _, refused := errors.AsType[RefusedError](err); refused {
-		return RefusedError(text)
+	if _, refused := errors.AsType[refusedError](err); refused {
+		return refusedError(text)
 	}
 	return errors.New(text)
 }

@@ -29,11 +29,11 @@ type Link struct {
 }
 
 func forbidden(cause error) error {
-	return RefusedError(fmt.Sprintf("the source does not allow replication (%v); permit PSYNC, REPLCONF, INFO and, "+
+	return refusedError(fmt.Sprintf("the source does not allow replication (%v); permit PSYNC, REPLCONF, INFO and, "+
 		"in a Cluster, CLUSTER SLOTS and NODES, or stop the writers and import without --follow", cause))
 }
 
-// classifyRefusal turns an error reply into a RefusedError, unless the condition is temporary.
+// classifyRefusal turns an error reply into a refusedError, unless the condition is temporary.
 func classifyRefusal(err error) error {
 	refusal, refused := errors.AsType[replyError](err)
 	if !refused || refusal.unavailable() || refusal.has("NOMASTERLINK", "ERR BGSAVE failed") {

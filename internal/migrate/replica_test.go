@@ -32,7 +32,7 @@ func TestOnlyLastingRefusalsOfReplicationAreFinal(t *testing.T) {
 	for text, want := range map[string]bool{
 		"ERR unknown command 'PSYNC'": true, "NOPERM no": true, "LOADING wait": false, "NOMASTERLINK wait": false, "BUSY script": false,
 	} {
-		if _, got := errors.AsType[RefusedError](classifyRefusal(replyError(text))); got != want {
+		if _, got := errors.AsType[refusedError](classifyRefusal(replyError(text))); got != want {
 			t.Errorf("%s: final is %t", text, got)
 		}
 	}

@@ -14,8 +14,8 @@ import (
 
 const queryTimeout = 30 * time.Second
 
-// ErrResharding is returned while a Redis Cluster moves slots.
-var ErrResharding = errors.New("the Redis Cluster is moving slots")
+// errResharding is returned while a Redis Cluster moves slots.
+var errResharding = errors.New("the Redis Cluster is moving slots")
 
 // Topology lists the shards of a source. A standalone server is one shard.
 type Topology struct {
@@ -75,7 +75,7 @@ func topologyOf(slots map[slotRange]string) Topology {
 // openSlot matches a slot that is being exported or imported in the reply to CLUSTER NODES.
 var openSlot = regexp.MustCompile(`\[\d+-[<>]-`)
 
-// CheckStable returns ErrResharding unless all masters agree with a topology and have no open slots.
+// CheckStable returns errResharding unless all masters agree with a topology and have no open slots.
 func (r *Redis) CheckStable(ctx context.Context, t Topology) error {
 	if t.Layout == "" {
 		return nil
@@ -90,7 +90,7 @@ func (r *Redis) CheckStable(ctx context.Context, t Topology) error {
 			return err
 		}
 		if openSlot.MatchString(nodes) || topologyOf(slots).Layout != t.Layout {
-			return ErrResharding
+			return errResharding
 		}
 	}
 	return nil

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// MinLargeKeyBytes is the size from which a key counts as large.
-	MinLargeKeyBytes = 1 << minBytesLog
+	// minLargeKeyBytes is the size from which a key counts as large.
+	minLargeKeyBytes = 1 << minBytesLog
 	minBytesLog      = 12
 	// There are four size classes for each doubling, up to 4 GiB.
 	sizeClasses = 4 * (32 - minBytesLog)
@@ -46,7 +46,7 @@ func (r *recentWrites) class(size int64) *sizeClass {
 
 func (r *recentWrites) add(e *kv.Entry) {
 	size := sizeOf(e)
-	if size < MinLargeKeyBytes || namespace.Of(e.Key) == namespace.Internal {
+	if size < minLargeKeyBytes || namespace.Of(e.Key) == namespace.Internal {
 		return
 	}
 	c, hash := r.class(size), xxhash.Sum64(e.Key)

@@ -26,7 +26,7 @@ func TestOtherWritesDoNotHideANewKey(t *testing.T) {
 
 func TestForgetSparesALaterWrite(t *testing.T) {
 	t.Parallel()
-	r, e := new(recentWrites), text("key", MinLargeKeyBytes)
+	r, e := new(recentWrites), text("key", minLargeKeyBytes)
 	r.add(&e)
 	first := r.within("")[0]
 	e.Version.Time++
@@ -44,7 +44,7 @@ func TestForgetSparesALaterWrite(t *testing.T) {
 func TestSizeClasses(t *testing.T) {
 	t.Parallel()
 	r := new(recentWrites)
-	for size, want := range map[int64]int{MinLargeKeyBytes: 0, 5119: 0, 5120: 1, 8191: 3, 8192: 4, 1 << 32: sizeClasses - 1, math.MaxInt64: sizeClasses - 1} {
+	for size, want := range map[int64]int{minLargeKeyBytes: 0, 5119: 0, 5120: 1, 8191: 3, 8192: 4, 1 << 32: sizeClasses - 1, math.MaxInt64: sizeClasses - 1} {
 		if r.class(size) != &r[want] {
 			t.Errorf("%d bytes are not in class %d", size, want)
 		}

@@ -163,7 +163,7 @@ func (s *scan) read(ctx context.Context, partition int, searches []*search) erro
 			return true
 		}
 		size := sizeOf(e)
-		if size < MinLargeKeyBytes {
+		if size < minLargeKeyBytes {
 			return true
 		}
 		for _, x := range searches {

@@ -1,11 +1,3 @@
-// Package largekeys finds the largest keys in a node's own store.
-//
-// Candidates come from two sources: the recent writes of large values, and a paced scan of the store that
-// runs only while somebody asks. Their sizes are hints. Each key is read again before it is reported, so
-// deletions, expiry, eviction and flushes need no bookkeeping.
-//
-// Memcached cannot be scanned, so there it finds only the keys that were recently written.
-
 package top
 
 import (
@@ -23,6 +15,14 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/storescan"
 	"github.com/thunderdb/thunderdb/kv"
 )
+
+// The code in largekeys*.go finds the largest keys in a node's own store.
+//
+// Candidates come from two sources: the recent writes of large values, and a paced scan of the store that
+// runs only while somebody asks. Their sizes are hints. Each key is read again before it is reported, so
+// deletions, expiry, eviction and flushes need no bookkeeping.
+//
+// Memcached cannot be scanned, so there it finds only the keys that were recently written.
 
 // stepTimeout is how long Largest waits for the scan, and then for its reads.
 const stepTimeout = 100 * time.Millisecond
@@ -55,7 +55,7 @@ func NewLargeKeys(local Substrate, store kv.Store, partitions int) *LargeKeys {
 // Observe tells the tracker of writes to the store; see node.Node.ObserveStore.
 func (t *LargeKeys) Observe(entries []kv.Entry) {
 	for i := range entries {
-		if e := &entries[i]; len(e.Value) >= MinLargeKeyBytes || collection.IsStub(e.Value) {
+		if e := &entries[i]; len(e.Value) >= minLargeKeyBytes || collection.IsStub(e.Value) {
 			t.recent.add(e)
 		}
 	}
@@ -116,7 +116,7 @@ func (t *LargeKeys) verify(ctx context.Context, s *search, c candidate) (client.
 	e := visible(&stored)
 	size := sizeOf(&stored)
 	now := t.local.Now()
-	if err != nil || !e.Live(now) || size < MinLargeKeyBytes {
+	if err != nil || !e.Live(now) || size < minLargeKeyBytes {
 		t.recent.forget(c)
 		s.ranking.remove(c.key)
 		return client.LargeKey{}, false

@@ -291,7 +291,7 @@ func TestSlowOrFailingStoreDelaysNoAnswer(t *testing.T) {
 
 // BenchmarkApplied measures what a write to the store pays.
 func BenchmarkApplied(b *testing.B) {
-	for _, size := range []int{100, MinLargeKeyBytes} {
+	for _, size := range []int{100, minLargeKeyBytes} {
 		b.Run(fmt.Sprint(size, "B"), func(b *testing.B) {
 			tracker := NewLargeKeys(nil, nil, 1)
 			entries := texts(strings.Repeat("k", 16), 1024, size)

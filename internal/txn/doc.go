@@ -8,13 +8,13 @@
 //
 // # The path of a request
 //
-//  1. [Layer.Do] gives it to package origin, which sends it to the journal that package home has chosen.
+//  1. [Layer.Do] gives it to package origin, which sends it to the journal that package storage has chosen.
 //  2. discovery.go finds the journal's executor, or starts one. A new one begins in takeover.go.
 //  3. executor.go is the executor's loop. It adds the request to a session.Table, which has the state of each
 //     request and says what the request is waiting for.
 //  4. batch.go lists the steps of a batch. run.go runs one request, and decide.go says what follows from its run.
 //     validate.go claims and validates keys, commit.go commits, and apply.go makes the outcomes final.
-//  5. Package writeback stores the committed values, and releases the claims. Package cache has their states.
+//  5. Package journal stores the committed values, and releases the claims. Package cache has their states.
 //
 // # The other files
 //

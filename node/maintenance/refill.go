@@ -31,7 +31,7 @@ const (
 const refillRounds = 3
 
 // Refill copies damaged partitions from the sources of their tasks, and returns those that are complete. The caller
-// holds s; see node/internal/healing.
+// holds s; see node/internal/recovery.
 func (m *Maintenance) Refill(ctx context.Context, s *topology.State, tasks []topology.Task, mode RefillMode) (done []int, err error) {
 	c := copier{Maintenance: m, purpose: forRefill, transfer: new(transfer), refill: &refill{mode: mode, prepare: m.vouch(s)}}
 	c.transfer.reset(s.Version())

@@ -12,7 +12,7 @@ import (
 )
 
 // A replica casts no vote on a damaged partition, because its store fails all reads and writes there. Only the
-// repair of the partition gets past that; see node/internal/healing.
+// repair of the partition gets past that; see node/internal/recovery.
 
 // IsDamaged reports whether the store has closed a partition.
 func (r *Replica) IsDamaged(partition int) bool { return r.gate.IsClosed(partition) }

@@ -1,6 +1,3 @@
-// Package logqueue decouples a server from the reader of its log. Writing never blocks and never fails:
-// lines that the reader does not take are dropped and counted.
-
 package logging
 
 import (
@@ -9,6 +6,9 @@ import (
 	"io"
 	"sync"
 )
+
+// The code in logqueue*.go decouples a server from the reader of its log. Writing never blocks and never fails:
+// lines that the reader does not take are dropped and counted.
 
 // capacity is the number of bytes that may wait for a slow reader.
 const capacity = 1 << 20

@@ -1,4 +1,5 @@
-// Package logthrottle keeps messages that repeat from filling the log.
+// Package logging keeps a log from harming the program that writes it. A [Throttle] drops repeated messages, and a
+// [Queue] keeps a slow reader from blocking the writers.
 package logging
 
 import (
@@ -8,8 +9,8 @@ import (
 )
 
 const (
-	// ThrottlePause is how long the same is not logged again.
-	ThrottlePause = time.Minute
+	// throttlePause is how long the same is not logged again.
+	throttlePause = time.Minute
 	// maxLogged is how many different things are logged within Pause: strangers may be able
 	// to make up ever new ones, such as addresses.
 	maxLogged = 100
@@ -28,11 +29,11 @@ func (t *Throttle) Allow(name string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
-	if at, ok := t.logged[name]; ok && now.Sub(at) < ThrottlePause {
+	if at, ok := t.logged[name]; ok && now.Sub(at) < throttlePause {
 		return false
 	}
 	if len(t.logged) >= maxLogged {
-		maps.DeleteFunc(t.logged, func(_ string, at time.Time) bool { return now.Sub(at) >= ThrottlePause })
+		maps.DeleteFunc(t.logged, func(_ string, at time.Time) bool { return now.Sub(at) >= throttlePause })
 	}
 	if len(t.logged) >= maxLogged {
 		return false

@@ -21,7 +21,7 @@ func TestAllow(t *testing.T) {
 			{"a", 0, true},
 			{"a", time.Second, false},
 			{"b", 0, true},
-			{"a", ThrottlePause - time.Second - 1, false},
+			{"a", throttlePause - time.Second - 1, false},
 			{"a", 1, true},
 			{"a", 1, false},
 		} {
@@ -48,7 +48,7 @@ func TestStrangersCannotFillTheLog(t *testing.T) {
 			if logged != maxLogged || len(throttle.logged) > maxLogged {
 				t.Errorf("in minute %d, %d were logged, and %d are remembered", minute, logged, len(throttle.logged))
 			}
-			time.Sleep(ThrottlePause)
+			time.Sleep(throttlePause)
 		}
 	})
 }

@@ -1,10 +1,3 @@
-// Package hangup tells the closing of a process's terminal from the other causes of SIGHUP.
-//
-// Neither fact is enough alone. Log rotation sends SIGHUP to a process whose terminal is open or was closed
-// long ago, and a disowned process loses its terminal without a signal. So a hang-up is a SIGHUP and the loss
-// of the terminal at about the same time. They come in either order, because some terminal emulators signal
-// the shell before they close the device.
-
 package process
 
 import (
@@ -13,6 +6,13 @@ import (
 	"syscall"
 	"time"
 )
+
+// The code in hangup*.go tells the closing of a process's terminal from the other causes of SIGHUP.
+//
+// Neither fact is enough alone. Log rotation sends SIGHUP to a process whose terminal is open or was closed
+// long ago, and a disowned process loses its terminal without a signal. So a hang-up is a SIGHUP and the loss
+// of the terminal at about the same time. They come in either order, because some terminal emulators signal
+// the shell before they close the device.
 
 const (
 	// window is the longest time between a signal and the loss of the terminal that belong together.

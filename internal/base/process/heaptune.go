@@ -1,15 +1,3 @@
-// Package heaptune sets the garbage collector for a process that runs a node.
-//
-// Go lets a heap grow to twice what is live before it collects. That suits no node. One with few
-// entries would collect a hundred times a second. One with many would take twice their memory,
-// though they have no pointers and cost the collector next to nothing. So a process that serves
-//
-//   - keeps to the memory there is, unless GOMEMLIMIT is set;
-//   - collects when there is as much garbage as heap.headroom says, unless GOGC is set;
-//   - and then also gives the headroom back to the system while it is quiet.
-//
-// These settings are the whole process's, so package server leaves them to its program.
-
 package process
 
 import (
@@ -21,6 +9,18 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
+
+// The code in heaptune*.go sets the garbage collector for a process that runs a node.
+//
+// Go lets a heap grow to twice what is live before it collects. That suits no node. One with few
+// entries would collect a hundred times a second. One with many would take twice their memory,
+// though they have no pointers and cost the collector next to nothing. So a process that serves
+//
+//   - keeps to the memory there is, unless GOMEMLIMIT is set;
+//   - collects when there is as much garbage as heap.headroom says, unless GOGC is set;
+//   - and then also gives the headroom back to the system while it is quiet.
+//
+// These settings are the whole process's, so package server leaves them to its program.
 
 const (
 	minHeadroom = 32 << 20 // bytes

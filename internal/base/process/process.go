@@ -1,4 +1,5 @@
-// Package process reports the resources that this process uses.
+// Package process adapts a node to the process that it runs in. It reports resource use and limits, tunes the garbage
+// collector, and interprets SIGHUP.
 package process
 
 import (

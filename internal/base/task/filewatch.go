@@ -1,5 +1,3 @@
-// Package filewatch tells when a file holds something else than before.
-
 package task
 
 import (
@@ -10,6 +8,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
+
+// This file tells when a file holds something else than before.
 
 // watchInterval is how often a file is read.
 const watchInterval = time.Second

@@ -1,5 +1,3 @@
-// Package heartbeat limits how long work may go without progress, instead of how long it may take.
-
 package timelimit
 
 import (
@@ -7,6 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 )
+
+// This file limits how long work may go without progress, instead of how long it may take.
 
 type lastBeatKey struct{}
 

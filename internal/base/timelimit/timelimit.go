@@ -1,4 +1,7 @@
-// Package timelimit lets a test binary raise the time limits that only a slow machine would exceed, such as
+// Package timelimit computes the time limits of requests: for large transfers, for work that reports its progress, for
+// requests that are served together, and in tests.
+//
+// [Relax] lets a test binary raise the time limits that only a slow machine would exceed, such as
 // request timeouts and the time allowed to a script. Outside tests it changes nothing.
 //
 // A limit belongs here if its expiry fails a request. Intervals, pauses between retries, and limits whose

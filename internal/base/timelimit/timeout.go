@@ -1,8 +1,8 @@
-// Package timeout decides which requests may be served together, under the earliest of their deadlines.
-
 package timelimit
 
 import "time"
+
+// This file decides which requests may be served together, under the earliest of their deadlines.
 
 // MayShare reports whether requests with the given times left may share the shortest. None of them loses
 // more than an eighth of its time. A fixed tolerance would keep requests apart just when they have gathered

@@ -1,12 +1,12 @@
-// Package transfer says which messages between nodes take noticeable time on a slow link, and provides
-// timeouts that allow for them.
-
 package timelimit
 
 import (
 	"context"
 	"time"
 )
+
+// This file says which messages between nodes take noticeable time on a slow link, and provides
+// timeouts that allow for them.
 
 // LargeTransfer is the size in bytes from which a message counts as a transfer.
 const LargeTransfer = 64 << 10

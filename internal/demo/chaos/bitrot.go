@@ -1,6 +1,3 @@
-// Package bitrot damages the files of a disk store, as a failing disk does. It is for tests and demos: pass it only
-// directories that the caller has created.
-
 package chaos
 
 import (
@@ -12,6 +9,9 @@ import (
 	"os"
 	"path/filepath"
 )
+
+// The code in bitrot*.go damages the files of a disk store, as a failing disk does. It is for tests and demos: pass it only
+// directories that the caller has created.
 
 // FileFault is what happens to a file.
 type FileFault string

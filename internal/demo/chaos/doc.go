@@ -9,4 +9,6 @@
 //
 // With [Config.Bank], other clients transfer money between accounts in transactions, and every atomic
 // read of all accounts must find the same total. Listings are not checked.
+//
+// [DamageFile] injects the faults of a failing disk.
 package chaos

@@ -1,5 +1,3 @@
-// Package clusterstate interprets a cluster's status for the programs that wait for full replication.
-
 package launch
 
 import (
@@ -8,6 +6,8 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
+
+// This file interprets a cluster's status for the programs that wait for full replication.
 
 // AffectsOnlySpeed reports whether a problem is a slow member or overload. Both leave all keys fully replicated, and
 // their remedy may be a rolling restart.

@@ -1,4 +1,4 @@
-// Package launch starts and stops the server processes of end-to-end tests, benchmarks and the demo.
+// Package launch starts, awaits and stops the server processes of end-to-end tests, benchmarks and the demo.
 package launch
 
 import (

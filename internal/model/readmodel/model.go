@@ -1,4 +1,4 @@
-// Package readmodel checks the optimistic read of several keys that MGET uses (internal/engine/txn/optimistic.go).
+// Package readmodel checks the optimistic read of several keys that MGET uses (internal/txn/optimistic.go).
 //
 // A reader reads two keys in any order, and then reads both again. It returns the first values if neither key has
 // changed. Those values must have existed together at some time since it began. Meanwhile other clients set and

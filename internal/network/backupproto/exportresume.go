@@ -1,15 +1,14 @@
-// Package exportresume lets a backup continue a full export that was interrupted. The continuation has a snapshot of
-// its own, so the parts are consistent only together with a later incremental export since the start of the first.
-
 package backupproto
 
 import (
-	"context"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 )
+
+// This file lets a backup continue a full export that was interrupted. The continuation has a snapshot of
+// its own, so the parts are consistent only together with a later incremental export since the start of the first.
 
 // ResumeHeader holds a [ResumePoint] in a request. In a response, it is "true" if the export can be continued. A node that omits
 // it has ignored the point, and exports all partitions.
@@ -36,27 +35,4 @@ func ParseResumePoint(text string) (ResumePoint, error) {
 		return ResumePoint{}, fmt.Errorf("%s %q: want a partition, a space and an RFC 3339 timestamp", ResumeHeader, text)
 	}
 	return ResumePoint{Partition: partition, Began: began}, nil
-}
-
-// ResumeExchange passes [ResumeHeader] through the client in both directions.
-type ResumeExchange struct {
-	// From is nil for the first part.
-	From *ResumePoint
-	// Supported is set by the client before it delivers any record.
-	Supported bool
-}
-
-type resumeKey struct{}
-
-// WithResume returns a context for one export.
-func WithResume(ctx context.Context, x *ResumeExchange) context.Context {
-	return context.WithValue(ctx, resumeKey{}, x)
-}
-
-// ResumeOf returns the Exchange of a context, or a new one.
-func ResumeOf(ctx context.Context) *ResumeExchange {
-	if x, ok := ctx.Value(resumeKey{}).(*ResumeExchange); ok {
-		return x
-	}
-	return &ResumeExchange{}
 }

@@ -1,9 +1,10 @@
-// Package receipt is the protocol by which a backup proves that the cluster still has the history that an earlier one
+// Package backupproto defines the headers of GET /v1/export that only backups use.
+//
+// A receipt is the protocol by which a backup proves that the cluster still has the history that an earlier one
 // has read. It uses a header of GET /v1/export. Package lineage is the node's side.
 package backupproto
 
 import (
-	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -50,27 +51,4 @@ func ParseReceiptRequest(text string) (ReceiptRequest, error) {
 		return ReceiptRequest{}, fmt.Errorf("%s %q: want start, continue or save, a space and a hexadecimal ID", ReceiptHeader, text)
 	}
 	return r, nil
-}
-
-// Exchange passes [ReceiptHeader] through the client in both directions.
-type Exchange struct {
-	// Request is not sent if it has no action.
-	Request ReceiptRequest
-	// Ticket is set by the client before it delivers any record.
-	Ticket string
-}
-
-type contextKey struct{}
-
-// With returns a context for one export.
-func With(ctx context.Context, x *Exchange) context.Context {
-	return context.WithValue(ctx, contextKey{}, x)
-}
-
-// Of returns the Exchange of a context, or a new one.
-func Of(ctx context.Context) *Exchange {
-	if x, ok := ctx.Value(contextKey{}).(*Exchange); ok {
-		return x
-	}
-	return &Exchange{}
 }

@@ -1,5 +1,3 @@
-// Package connlimit bounds how many connections are open at a listener.
-
 package socket
 
 import (
@@ -12,6 +10,8 @@ import (
 	"sync"
 	"time"
 )
+
+// The code in connlimit*.go bounds how many connections are open at a listener.
 
 // ConnLimit are connections that others have opened. Where there are too many, the oldest
 // are closed of the host that has most: so one host cannot keep the others out. Where no

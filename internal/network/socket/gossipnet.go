@@ -1,6 +1,3 @@
-// Package gossipnet is the network as package membership uses it: sockets and DNS. Code in this module can
-// replace it with a simulated one, and users of membership cannot.
-
 package socket
 
 import (
@@ -8,6 +5,9 @@ import (
 	"net"
 	"net/netip"
 )
+
+// The code in gossipnet*.go is the network as package membership uses it: sockets and DNS. Code in this module can
+// replace it with a simulated one, and users of membership cannot.
 
 // Network is the network of one machine. Its methods are safe for concurrent use.
 type Network interface {

@@ -1,6 +1,3 @@
-// Package localaddr finds the address of this machine by which other machines most likely reach it.
-// It consults the interfaces and the routing table, and sends no packets.
-
 package socket
 
 import (
@@ -10,6 +7,9 @@ import (
 	"net/netip"
 	"slices"
 )
+
+// This file finds the address of this machine by which other machines most likely reach it.
+// It consults the interfaces and the routing table, and sends no packets.
 
 // Machine is a snapshot of a machine's addresses, with access to its routes.
 type Machine struct {

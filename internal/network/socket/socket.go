@@ -1,4 +1,7 @@
-// Package socket does with TCP connections what package net does not. [Of] asks the kernel how
+// Package socket adds to package net what a node needs from the operating system's network: limits on connections, the
+// machine's own address, replaceable sockets for gossip, and details of TCP connections.
+//
+// It does with TCP connections what package net does not. [Of] asks the kernel how
 // long something has waited on one: the process may have been stopped when it came. [Direct] makes
 // small reads and writes cheaper. Both need Linux. Elsewhere nothing has waited, and nothing is cheaper.
 package socket

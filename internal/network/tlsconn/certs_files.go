@@ -1,8 +1,3 @@
-// Package certs makes the certificates of a cluster, and reads them.
-//
-// A cluster has a certificate authority (CA) of its own. A certificate of it belongs to a node
-// if it carries NodeName, else to a client.
-
 package tlsconn
 
 import (
@@ -10,6 +5,11 @@ import (
 	"crypto/x509"
 	"fmt"
 )
+
+// The code in certs*.go makes the certificates of a cluster, and reads them.
+//
+// A cluster has a certificate authority (CA) of its own. A certificate of it belongs to a node
+// if it carries NodeName, else to a client.
 
 // NodeName is the DNS name by which a certificate says that it is a node's. Nodes dial each
 // other by it, so their certificates need not name their addresses. No public CA vouches for a

@@ -3,6 +3,8 @@
 //
 // Files are read again when they change, so certificates are replaced without a restart. A
 // node knows other nodes by NodeName in their certificates.
+//
+// The package also creates and reads a cluster's certificates; see certs_files.go.
 package tlsconn
 
 import (

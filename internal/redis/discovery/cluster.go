@@ -8,7 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// Heartbeats also carry what package shardmap needs to present the nodes as a Redis Cluster.
+// Heartbeats also carry what a ShardTracker needs to present the nodes as a Redis Cluster.
 
 // ClusterAddrs has the host:port of a node's two ports for Redis Cluster clients. It is zero without them.
 type ClusterAddrs struct {

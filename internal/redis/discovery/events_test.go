@@ -45,7 +45,7 @@ func TestPausedNodeKeepsItsClientsUnlessItsNameWasRequested(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			old := c.nodes["n0"].Lookup(c.t.Context()).Masters[0].Node.Name
 			if requested {
-				c.addr(c.other(old), DefaultMasterName)
+				c.addr(c.other(old), defaultMasterName)
 			}
 			resume := make(chan struct{})
 			c.set(func() { c.paused = map[string]chan struct{}{old: resume} })
@@ -56,7 +56,7 @@ func TestPausedNodeKeepsItsClientsUnlessItsNameWasRequested(t *testing.T) {
 			close(resume)
 			time.Sleep(3 * time.Second)
 			events := locked(c, func() []string { return slices.Clone(c.events[old]) })
-			moved := slices.Contains(events, DefaultMasterName+" "+old+" "+c.agreed(DefaultMasterName))
+			moved := slices.Contains(events, defaultMasterName+" "+old+" "+c.agreed(defaultMasterName))
 			if !moved || slices.Contains(events, "demoted false") != requested || slices.Contains(events, "demoted true") {
 				c.t.Errorf("requested %t: %q", requested, events)
 			}

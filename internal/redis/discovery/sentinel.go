@@ -1,4 +1,7 @@
-// Package sentinel chooses the node that Redis Sentinel clients use for a master name. Any node can serve
+// Package discovery tells Redis clients which node to connect to, through Sentinel or as a Redis Cluster. For the
+// latter, see shardmap.go and slots.go.
+//
+// A [Sentinel] chooses the node that Redis Sentinel clients use for a master name. Any node can serve
 // any key, so the choice affects availability but never consistency, and needs no consensus. Nodes
 // exchange heartbeats and their choices (gossip.go), and move names away from a failed node (state.go).
 // See docs/design/sentinel.md.
@@ -13,8 +16,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// DefaultMasterName is always among the listed names.
-const DefaultMasterName = "mymaster"
+// defaultMasterName is always among the listed names.
+const defaultMasterName = "mymaster"
 
 // Member is a member of the ring.
 type Member struct {
@@ -62,7 +65,7 @@ type Sentinel struct {
 
 // NewSentinel returns a Sentinel that is idle. [Sentinel.Attach] must be called before it runs.
 func NewSentinel(cfg SentinelConfig) *Sentinel {
-	cfg.Names = append([]string{DefaultMasterName}, cfg.Names...)
+	cfg.Names = append([]string{defaultMasterName}, cfg.Names...)
 	return &Sentinel{
 		cfg: cfg, wake: make(chan struct{}, 1), news: make(chan struct{}, 1), changed: make(chan struct{}),
 		state: state{baseTimeout: timelimit.Of(time.Second), self: cfg.Name, beats: map[string]beat{}, names: map[string]int64{}},

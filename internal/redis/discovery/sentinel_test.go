@@ -200,7 +200,7 @@ func TestNamesAreAgreedAndSpread(t *testing.T) {
 		for _, m := range c.nodes["n0"].Lookup(c.t.Context()).Masters {
 			listed = append(listed, m.Name)
 		}
-		for name, want := range map[string]bool{DefaultMasterName: true, "of-n2": true, "newest": true, "a b": false} {
+		for name, want := range map[string]bool{defaultMasterName: true, "of-n2": true, "newest": true, "a b": false} {
 			if slices.Contains(listed, name) != want || len(listed) != maxNames {
 				t.Errorf("of %d listed names, %q should be one: %t", len(listed), name, want)
 			}

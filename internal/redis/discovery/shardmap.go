@@ -1,14 +1,3 @@
-// Package shardmap presents the nodes as the shards of a Redis Cluster. The rules are:
-//
-//  1. Each node has a shard, with an equal range of slots. Its servers are the node's main port and the next
-//     node's standby port. A failure changes which of them is the master, but not the slots of any port.
-//  2. The standby takes over when the node fails or restarts, and returns the shard once the node has been
-//     healthy for a while (takeover.go). Only the standby decides that; the others follow its heartbeats.
-//  3. A node redirects a client only to a master that has reported the same map since the node adopted it.
-//     If that master redirects again, its map is newer, so redirections form no loop.
-//
-// Any node can serve any key, so the map needs no consensus. See docs/design/redis-cluster.md.
-
 package discovery
 
 import (
@@ -22,6 +11,17 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 )
+
+// The code in shardmap*.go presents the nodes as the shards of a Redis Cluster. The rules are:
+//
+//  1. Each node has a shard, with an equal range of slots. Its servers are the node's main port and the next
+//     node's standby port. A failure changes which of them is the master, but not the slots of any port.
+//  2. The standby takes over when the node fails or restarts, and returns the shard once the node has been
+//     healthy for a while (shardmap_takeover.go). Only the standby decides that; the others follow its heartbeats.
+//  3. A node redirects a client only to a master that has reported the same map since the node adopted it.
+//     If that master redirects again, its map is newer, so redirections form no loop.
+//
+// Any node can serve any key, so the map needs no consensus. See docs/design/redis-cluster.md.
 
 const (
 	pollInterval = 100 * time.Millisecond

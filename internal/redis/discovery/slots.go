@@ -1,12 +1,3 @@
-// Package slots presents the nodes as the masters of a Redis Cluster. Any node serves any key, so the slots
-// only spread clients' requests, and nodes need not agree on them (map.go).
-//
-// Cluster clients add up the listings of all masters. So nodes tell each other which clients have fetched
-// a map (clients.go), and one master, the client's lister, answers for all. In any doubt a node answers in
-// full, because a repeated key does less harm than a missing one. See docs/design/redis-cluster.md.
-//
-// It serves only the deprecated flag --redis-cluster. Nodes with cluster ports use package shardmap.
-
 package discovery
 
 import (
@@ -21,6 +12,15 @@ import (
 	"github.com/thunderdb/thunderdb/internal/redis/roster"
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 )
+
+// The code in slots*.go presents the nodes as the masters of a Redis Cluster. Any node serves any key, so the slots
+// only spread clients' requests, and nodes need not agree on them (slots_map.go).
+//
+// Cluster clients add up the listings of all masters. So nodes tell each other which clients have fetched
+// a map (slots_clients.go), and one master, the client's lister, answers for all. In any doubt a node answers in
+// full, because a repeated key does less harm than a missing one. See docs/design/redis-cluster.md.
+//
+// It serves only the deprecated flag --redis-cluster. Nodes with cluster ports use a ShardTracker.
 
 const (
 	slotPollInterval = 100 * time.Millisecond

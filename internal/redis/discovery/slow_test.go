@@ -24,14 +24,14 @@ func (c *cluster) newNamesAt(node, prefix string) (count int) {
 func TestSlowNodeHasNoNamesUntilItRecovers(t *testing.T) {
 	t.Parallel()
 	simulate(t, 3, func(c *cluster) {
-		slow := c.agreed(DefaultMasterName)
+		slow := c.agreed(defaultMasterName)
 		c.setSlow(slow)
-		next := c.agreed(DefaultMasterName)
+		next := c.agreed(defaultMasterName)
 		if next == slow || c.newNamesAt(slow, "during") > 0 {
 			t.Errorf("%s is slow, but has names", slow)
 		}
 		c.setSlow()
-		if got := c.agreed(DefaultMasterName); got != next {
+		if got := c.agreed(defaultMasterName); got != next {
 			t.Errorf("the recovery has moved the name from %s to %s", next, got)
 		}
 		if c.newNamesAt(slow, "after") == 0 {
@@ -43,12 +43,12 @@ func TestSlowNodeHasNoNamesUntilItRecovers(t *testing.T) {
 func TestNameStaysAtASlowNodeIfAllServingNodesAreSlow(t *testing.T) {
 	t.Parallel()
 	simulate(t, 3, func(c *cluster) {
-		c.agreed(DefaultMasterName)
+		c.agreed(defaultMasterName)
 		c.setSlow("n0", "n1")
 		c.set(func() { c.busy = "n2" })
 		time.Sleep(time.Second)
 		master := func() Master {
-			masters := c.nodes["n0"].Lookup(c.t.Context(), DefaultMasterName).Masters
+			masters := c.nodes["n0"].Lookup(c.t.Context(), defaultMasterName).Masters
 			if len(masters) == 0 {
 				c.t.Fatal("the name has no node")
 			}

@@ -28,7 +28,7 @@ func TestNameStaysWithANodeWhoseTransferMakesProgress(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{3, 5} {
 		simulate(t, size, func(c *cluster) {
-			named := c.agreed(DefaultMasterName)
+			named := c.agreed(defaultMasterName)
 			var others []string
 			for _, m := range c.members {
 				if m.Name != named {
@@ -38,14 +38,14 @@ func TestNameStaysWithANodeWhoseTransferMakesProgress(t *testing.T) {
 			stop := c.transfers(named, others[:2]...)
 			c.isolate(named)
 			time.Sleep(10 * time.Second)
-			if got := c.agreed(DefaultMasterName); got != named {
+			if got := c.agreed(defaultMasterName); got != named {
 				c.t.Errorf("the name has moved from %s to %s", named, got)
 			}
 			c.wantEvents(named)
 
 			stop()
 			time.Sleep(c.nodes[others[0]].Lookup(c.t.Context()).Timeout + 2*interval)
-			if got := c.agreed(DefaultMasterName, named); got == named {
+			if got := c.agreed(defaultMasterName, named); got == named {
 				c.t.Errorf("the name is still at %s, which is silent", named)
 			}
 		})

@@ -1,9 +1,3 @@
-// Package changes is the contract between a node and a store that can find its recent entries and its tombstones
-// without reading the other entries.
-//
-// An answer is exact or it is [ErrNotCovered], after which the caller scans the partition. Clocks affect only how far
-// back an index reaches.
-
 package derived
 
 import (
@@ -15,6 +9,12 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 )
+
+// The code in changes*.go is the contract between a node and a store that can find its recent entries and its tombstones
+// without reading the other entries.
+//
+// An answer is exact or it is [ErrNotCovered], after which the caller scans the partition. Clocks affect only how far
+// back an index reaches.
 
 // ErrNotCovered is returned if an index does not reach back far enough, is being built or is damaged. It can follow
 // some visits. Those were correct, and skipped nothing.

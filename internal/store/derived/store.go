@@ -1,5 +1,6 @@
-// Package summary is the contract between a node and a store that keeps the digest and the counts of each
-// partition together with its entries, so that the node does not have to scan for them.
+// Package derived is the contract for records that a store derives from its entries, so that a node does not have to
+// scan them. [Summaries] has the digest and the counts of each partition. An [Index] finds recent entries and
+// tombstones.
 package derived
 
 import (

@@ -1,4 +1,5 @@
-// Package hashslot maps keys to the hash slots of Redis Cluster.
+// Package keyhash maps keys to the hash slots of Redis Cluster, and to the lock stripes of a coordinator. For
+// partitions, see package kv.
 package keyhash
 
 import "strings"

@@ -1,9 +1,9 @@
-// Package stripe maps keys to the locks that they share at a coordinator. Batches of writes run concurrently only if
-// they have no stripe in common. Only speed depends on nodes agreeing about the mapping.
-
 package keyhash
 
 import "github.com/cespare/xxhash/v2"
+
+// This file maps keys to the locks that they share at a coordinator. Batches of writes run concurrently only if
+// they have no stripe in common. Only speed depends on nodes agreeing about the mapping.
 
 // Stripes is the number of stripes.
 const Stripes = 4096

@@ -1,12 +1,12 @@
-// Package listcursor encodes the cursor of an unsorted listing: the partition and the stored key at which the next page
-// starts. Every node and release accepts it.
-
 package namespace
 
 import (
 	"encoding/base64"
 	"encoding/binary"
 )
+
+// This file encodes the cursor of an unsorted listing: the partition and the stored key at which the next page
+// starts. Every node and release accepts it.
 
 // FormatCursor returns the cursor of a page that starts at key.
 func FormatCursor(partition int, key []byte) string {

@@ -1,11 +1,11 @@
-// Package purged lets a replica tell a reader the time below which a missing key's writes may have been purged. The
-// time travels in the expiry of the missing entry, which has no other use. This is part of the peer protocol.
-
 package opkind
 
 import (
 	"github.com/thunderdb/thunderdb/kv"
 )
+
+// This file lets a replica tell a reader the time below which a missing key's writes may have been purged. The
+// time travels in the expiry of the missing entry, which has no other use. This is part of the peer protocol.
 
 // AsksPurgeTime reports whether an operation's result depends on that time.
 func AsksPurgeTime(op *kv.Op) bool { return SeesTombstones(op) && op.If.Since != 0 }

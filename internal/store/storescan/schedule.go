@@ -1,8 +1,3 @@
-// Package schedule remembers, in bounded memory, when to look at the keys of a node's store.
-//
-// No key is missed: if a key's timer does not fit, its partition becomes due for a scan at that time, and the
-// scan finds the key again. All times are in Unix milliseconds.
-
 package storescan
 
 import (
@@ -12,6 +7,11 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 )
+
+// This file remembers, in bounded memory, when to look at the keys of a node's store.
+//
+// No key is missed: if a key's timer does not fit, its partition becomes due for a scan at that time, and the
+// scan finds the key again. All times are in Unix milliseconds.
 
 // TimerBytes is about the memory that a timer takes in addition to its key.
 const TimerBytes = 100

@@ -1,4 +1,5 @@
-// Package storescan paces background scans of a node's own store, so that they leave most of the time to clients.
+// Package storescan supports tasks that look through a node's own store. A [Scanner] paces their scans, so that they
+// leave most of the time to clients, and a [Schedule] remembers when to look at a key again.
 package storescan
 
 import (

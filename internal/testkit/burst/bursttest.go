@@ -1,6 +1,3 @@
-// Package bursttest sends a cluster three times the writes that it can serve, and checks what its clients and its
-// operator see. It runs against real processes, and on a simulated clock.
-
 package burst
 
 import (
@@ -11,6 +8,9 @@ import (
 	"testing"
 	"time"
 )
+
+// The code in bursttest*.go sends a cluster three times the writes that it can serve, and checks what its clients and its
+// operator see. It runs against real processes, and on a simulated clock.
 
 const (
 	calibration        = 4 * time.Second

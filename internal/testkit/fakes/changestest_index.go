@@ -1,5 +1,3 @@
-// Package changestest is the reference implementation of [derived.Index], for tests and simulations.
-
 package fakes
 
 import (
@@ -13,6 +11,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
+
+// This file is the reference implementation of [derived.Index], for tests and simulations.
 
 // Index answers by scanning. A store that embeds it is found by [derived.IndexOf].
 type Index struct {

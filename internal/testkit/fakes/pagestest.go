@@ -1,5 +1,3 @@
-// Package pagestest implements collection.Pages in memory, for tests.
-
 package fakes
 
 import (
@@ -9,6 +7,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/collection"
 )
+
+// This file implements collection.Pages in memory, for tests.
 
 // Pages is an in-memory collection.Pages. It returns an error for any use of a page that is not
 // allocated. It is not safe for concurrent use.

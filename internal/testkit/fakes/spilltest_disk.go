@@ -1,5 +1,3 @@
-// Package spilltest imitates a directory for temporary files, without real I/O.
-
 package fakes
 
 import (
@@ -8,6 +6,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/txn/spill"
 )
+
+// This file imitates a directory for temporary files, without real I/O.
 
 // Disk is a spill.Dir in memory.
 type Disk struct {

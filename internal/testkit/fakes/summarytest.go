@@ -1,4 +1,4 @@
-// Package summarytest gives any store summaries, for tests of the code that uses them.
+// Package fakes has simple implementations of storage interfaces, for tests of the code that uses them.
 package fakes
 
 import (

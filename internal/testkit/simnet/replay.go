@@ -1,7 +1,3 @@
-// Package replay is the part of a simulation that lets `make sim` find it, run it from a seed and compare
-// two runs. The other part is the command internal/tool/sim. Under a plain `go test`, a simulation is an
-// ordinary test in a [synctest] bubble: its seed decides the faults and the load, but not the order of goroutines.
-
 package simnet
 
 import (
@@ -20,6 +16,10 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 )
+
+// The code in replay*.go is the part of a simulation that lets `make sim` find it, run it from a seed and compare
+// two runs. The other part is the command internal/tool/sim. Under a plain `go test`, a simulation is an
+// ordinary test in a [synctest] bubble: its seed decides the faults and the load, but not the order of goroutines.
 
 // The environment variables that control simulations.
 const (

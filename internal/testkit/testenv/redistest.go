@@ -1,6 +1,3 @@
-// Package redistest gives tests go-redis clients that wait for a slow machine. With its default timeouts of a
-// few seconds, go-redis would fail a command or send it twice.
-
 package testenv
 
 import (
@@ -8,6 +5,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 )
+
+// This file gives tests go-redis clients that wait for a slow machine. With its default timeouts of a
+// few seconds, go-redis would fail a command or send it twice.
 
 // ClientTimeout is how long a client waits for a connection or a reply. It exceeds the limits of a server in a test,
 // so that a test sees the server's error.

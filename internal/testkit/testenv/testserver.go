@@ -1,4 +1,5 @@
-// Package testserver runs Redis and Memcached servers for tests, on loopback ports.
+// Package testenv provides the environment of a test: Redis and Memcached servers on loopback ports, clients that wait
+// for a slow machine, and the size of its data.
 package testenv
 
 import (

@@ -69,8 +69,8 @@ func (j *Journal) Prepare(r Record) *Commit {
 	items.Prepend(prefix)
 	c.tailThrough = h.Seq
 	c.logged = items.Len() + staged.Bytes - len(h.Tail)
-	if r.Staged == nil && items.Len() <= TailBytes {
-		h.Tail = items.Take(TailBytes)
+	if r.Staged == nil && items.Len() <= tailBytes {
+		h.Tail = items.Take(tailBytes)
 		return c
 	}
 

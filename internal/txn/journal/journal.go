@@ -2,6 +2,9 @@
 //
 // The newest records are in the head, one internal key, so that a commit is one compare-and-swap. Older ones are
 // in segments, which are stored before a head refers to them, and never change.
+//
+// The package also replays the log after a takeover (replay.go), writes its values back to their keys
+// (writeback_writer.go), and estimates the space that is left for them (space.go).
 package journal
 
 import (
@@ -17,8 +20,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// TailBytes is the most that the head holds of records.
-const TailBytes = 8 << 10
+// tailBytes is the most that the head holds of records.
+const tailBytes = 8 << 10
 
 // ErrDeposed is returned once the head has another epoch.
 var ErrDeposed = errors.New("another node has become the transaction executor")

@@ -1,9 +1,3 @@
-// Package replay rebuilds a new executor's cache and results from the journal.
-//
-// A node with more memory may have written the journal. So it is read a few segments at a time, and what has been
-// rebuilt is written back whenever it fills the cache. Those are states that the previous executor could have
-// written back too.
-
 package journal
 
 import (
@@ -19,6 +13,12 @@ import (
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
 )
+
+// This file rebuilds a new executor's cache and results from the journal.
+//
+// A node with more memory may have written the journal. So it is read a few segments at a time, and what has been
+// rebuilt is written back whenever it fills the cache. Those are states that the previous executor could have
+// written back too.
 
 // Replay has the parts of an executor that has just fenced its journal.
 type Replay struct {

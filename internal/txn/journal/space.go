@@ -1,12 +1,3 @@
-// Package space estimates how much more an executor may add to the stores.
-//
-// A full store still accepts the entries of transactions, from a small reserve, so that queues can be drained and
-// collections deleted. So the executor must refuse growth itself, before it commits. It assumes that each byte
-// goes to every member.
-//
-// Executors learn of each other's growth only from measurements. So those of journals other than 0 share what is
-// free above a margin, and move any further growth to journal 0.
-
 package journal
 
 import (
@@ -22,6 +13,15 @@ import (
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
 )
+
+// This file estimates how much more an executor may add to the stores.
+//
+// A full store still accepts the entries of transactions, from a small reserve, so that queues can be drained and
+// collections deleted. So the executor must refuse growth itself, before it commits. It assumes that each byte
+// goes to every member.
+//
+// Executors learn of each other's growth only from measurements. So those of journals other than 0 share what is
+// free above a margin, and move any further growth to journal 0.
 
 const (
 	maxLogBytes = 32 << 20
@@ -136,7 +136,7 @@ func (e *SpaceEstimate) MaxLog() int {
 	if e.cfg.Journal != 0 {
 		share = m.total / 256
 	}
-	return max(TailBytes, min(maxLogBytes, share))
+	return max(tailBytes, min(maxLogBytes, share))
 }
 
 // Pressure returns how much growth is waiting for a checkpoint, where 1 calls for one. Growth takes space twice

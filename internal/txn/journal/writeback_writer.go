@@ -1,9 +1,3 @@
-// Package writeback moves committed values from an executor's cache to their keys, so that the journal can drop
-// their records.
-//
-// Keys are written back in every period of maintenance, and released unless they are in use. Pages wait for a
-// checkpoint, because one write then covers many commits. One write-back runs at a time, beside the batches.
-
 package journal
 
 import (
@@ -18,6 +12,12 @@ import (
 	"github.com/thunderdb/thunderdb/internal/txn/session"
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
 )
+
+// The code in writeback*.go moves committed values from an executor's cache to their keys, so that the journal can drop
+// their records.
+//
+// Keys are written back in every period of maintenance, and released unless they are in use. Pages wait for a
+// checkpoint, because one write then covers many commits. One write-back runs at a time, beside the batches.
 
 // checkpointEvery bounds the pages that a busy executor's successor has to read.
 const checkpointEvery = 30 * time.Second

@@ -1,5 +1,7 @@
 // Package keyspace makes operations on all keys agree with transactions: it clears a small database atomically,
 // and corrects the stores' counts for claims.
+//
+// Such an operation can first pause the other journals; see pause.go.
 package keyspace
 
 import (

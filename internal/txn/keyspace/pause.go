@@ -1,9 +1,3 @@
-// Package pause keeps all journals but 0 from committing changes, so that one executor can keep a snapshot or
-// clear a database.
-//
-// The owner of a pause notifies the running executors, and later ones find it in the registry. A pause expires if
-// its owner is silent, so an export checks it after its last read. A flush renews it, and deletes with an earlier deadline.
-
 package keyspace
 
 import (
@@ -18,6 +12,12 @@ import (
 	"github.com/thunderdb/thunderdb/internal/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
 )
+
+// This file keeps all journals but 0 from committing changes, so that one executor can keep a snapshot or
+// clear a database.
+//
+// The owner of a pause notifies the running executors, and later ones find it in the registry. A pause expires if
+// its owner is silent, so an export checks it after its last read. A flush renews it, and deletes with an earlier deadline.
 
 // PauseState is an executor's part in pauses.
 type PauseState uint8

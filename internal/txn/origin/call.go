@@ -52,7 +52,7 @@ func (o *Origin) Do(ctx context.Context, req Request) ([]byte, error) {
 }
 
 func (o *Origin) doInParts(ctx context.Context, req Request) (format.Answer, error) {
-	ctx, cancel := WithDeadline(ctx, req.Timeout())
+	ctx, cancel := withDeadline(ctx, req.Timeout())
 	defer cancel()
 	for tries := 0; ; tries++ {
 		c, err := o.Start(ctx, &req)
@@ -60,15 +60,15 @@ func (o *Origin) doInParts(ctx context.Context, req Request) (format.Answer, err
 			return format.Answer{}, err
 		}
 		answer, err := c.Wait(ctx, req.Waiter)
-		if !AwaitEviction(ctx, err, tries) {
+		if !awaitEviction(ctx, err, tries) {
 			return answer, err
 		}
 	}
 }
 
-// AwaitEviction reports, after a pause, whether a request that has failed with err should be repeated because a
+// awaitEviction reports, after a pause, whether a request that has failed with err should be repeated because a
 // cache is making space for it. tries counts the earlier repetitions.
-func AwaitEviction(ctx context.Context, err error, tries int) bool {
+func awaitEviction(ctx context.Context, err error, tries int) bool {
 	if !errors.Is(err, format.ErrEvicting) {
 		return false
 	}

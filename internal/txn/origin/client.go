@@ -3,6 +3,9 @@
 //
 // A node has one Client, which has an Origin for each journal that it uses. An Origin sends the calls that have
 // queued up as one frame, and has one frame in flight.
+//
+// Two kinds of request are built on that: plain operations that meet a claim (divert.go), and imports of large
+// collections (importer_import.go).
 package origin
 
 import (
@@ -140,8 +143,8 @@ func (o *Origin) Load() Load {
 	return load
 }
 
-// WithDeadline gives a context a timeout unless it has one.
-func WithDeadline(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+// withDeadline gives a context a timeout unless it has one.
+func withDeadline(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	if _, limited := ctx.Deadline(); limited {
 		return ctx, func() {}
 	}

@@ -1,6 +1,3 @@
-// Package divert turns plain operations into small transactions if they meet a claim or a large collection. Only a
-// blind write stays plain: it replaces the claim.
-
 package origin
 
 import (
@@ -22,6 +19,9 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
 )
+
+// The code in divert*.go turns plain operations into small transactions if they meet a claim or a large collection. Only a
+// blind write stays plain: it replaces the claim.
 
 // hintMillis is how long a key's operations skip its replicas after they have needed the executor.
 const hintMillis = 500
@@ -123,7 +123,7 @@ type keyOps struct {
 	request Request
 	call    *Call
 	err     error
-	// staleAt, unless it is zero, is when the operations stop waiting; see stale.go.
+	// staleAt, unless it is zero, is when the operations stop waiting; see divert_stale.go.
 	staleAt time.Time
 }
 
@@ -133,7 +133,7 @@ func (d *Diverter) Complete(ctx context.Context, ops []kv.Op, results []kv.Resul
 	if diverted == nil {
 		return
 	}
-	ctx, cancel := WithDeadline(ctx, timelimit.Of(format.RequestTimeout))
+	ctx, cancel := withDeadline(ctx, timelimit.Of(format.RequestTimeout))
 	defer cancel()
 	backoff := sleep.Backoff{First: 10 * time.Millisecond, Max: format.Period}
 	for try := 0; diverted != nil; try++ {
@@ -252,7 +252,7 @@ func (d *Diverter) collect(ctx context.Context, ops []kv.Op, results []kv.Result
 	var answer format.Answer
 	if k.call != nil {
 		answer, k.err = k.call.Wait(ctx, nil)
-		if AwaitEviction(ctx, k.err, 0) {
+		if awaitEviction(ctx, k.err, 0) {
 			answer, k.err = d.cfg.Client.DoInParts(ctx, k.request)
 		}
 	}

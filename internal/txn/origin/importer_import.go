@@ -1,8 +1,3 @@
-// Package importer replaces a key atomically with a collection of any size.
-//
-// An import builds the collection under an internal key, one transaction per step, and the last step moves it into
-// place. The internal key expires, so the sweeper frees what is abandoned.
-
 package origin
 
 import (
@@ -16,6 +11,11 @@ import (
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/kv"
 )
+
+// The code in importer*.go replaces a key atomically with a collection of any size.
+//
+// An import builds the collection under an internal key, one transaction per step, and the last step moves it into
+// place. The internal key expires, so the sweeper frees what is abandoned.
 
 // ImportClient runs transactions.
 type ImportClient interface {

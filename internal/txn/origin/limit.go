@@ -1,8 +1,3 @@
-// Package limit decides how large a transaction may be.
-//
-// The executor's pool bounds every transaction. One above a base limit, which is that of release 85f0f7e, must
-// also fit the other members, because any of them may have to receive it again or replay it.
-
 package origin
 
 import (
@@ -12,6 +7,11 @@ import (
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
 )
+
+// The code in limit*.go decides how large a transaction may be.
+//
+// The executor's pool bounds every transaction. One above a base limit, which is that of release 85f0f7e, must
+// also fit the other members, because any of them may have to receive it again or replay it.
 
 const (
 	baseArgBytes   = 32 << 20

@@ -1,9 +1,3 @@
-// Package home chooses the journal at which a request starts.
-//
-// Each group of keys has its home at one journal. A request on one group goes there, and any other goes to
-// journal 0. Homes only spread the load: nodes may disagree about them, because safety rests on claims and on
-// the headers of trees.
-
 package storage
 
 import (
@@ -21,6 +15,12 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/ring"
 )
+
+// The code in home*.go chooses the journal at which a request starts.
+//
+// Each group of keys has its home at one journal. A request on one group goes there, and any other goes to
+// journal 0. Homes only spread the load: nodes may disagree about them, because safety rests on claims and on
+// the headers of trees.
 
 // HomeNode knows the cluster.
 type HomeNode interface {

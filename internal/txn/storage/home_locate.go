@@ -49,7 +49,7 @@ func (h *Homes) knownJournals(ctx context.Context, store *Store) []claim.Journal
 func (h *Homes) locate(ctx context.Context, journals []claim.Journal) []client.Executor {
 	all := make([]client.Executor, len(journals))
 	members := h.Node.Members()
-	for i, read := range h.Node.DoAll(ctx, HeadOps(journals)) { // a Store would retry
+	for i, read := range h.Node.DoAll(ctx, headOps(journals)) { // a Store would retry
 		e := &all[i]
 		e.Journal = int(journals[i])
 		head, err := HeadOf(&read)

@@ -1,6 +1,3 @@
-// Package message sends the small questions of transactions to members, including the node itself. A member that
-// fails, or takes over a second, gives an empty answer.
-
 package storage
 
 import (
@@ -10,6 +7,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 )
+
+// This file sends the small questions of transactions to members, including the node itself. A member that
+// fails, or takes over a second, gives an empty answer.
 
 const messageTimeout = time.Second
 

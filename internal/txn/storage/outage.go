@@ -1,8 +1,3 @@
-// Package outage finds out which keys have lost their quorum while others still have one. A journal is stored under
-// keys of its own, so it can be unavailable although the keys of a request are not.
-//
-// The answers may be out of date. They choose a request's route, and the safety of a transaction never depends on them.
-
 package storage
 
 import (
@@ -17,6 +12,11 @@ import (
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/ring"
 )
+
+// This file finds out which keys have lost their quorum while others still have one. A journal is stored under
+// keys of its own, so it can be unavailable although the keys of a request are not.
+//
+// The answers may be out of date. They choose a request's route, and the safety of a transaction never depends on them.
 
 const (
 	probeTimeout = time.Second
@@ -36,8 +36,8 @@ type OutageView struct {
 	down []int
 }
 
-// NewOutageView returns the view in which only the named members of a ring are up.
-func NewOutageView(r *ring.Ring, up []string) OutageView {
+// newOutageView returns the view in which only the named members of a ring are up.
+func newOutageView(r *ring.Ring, up []string) OutageView {
 	v := OutageView{ring: r}
 	for i, m := range r.Members() {
 		if !slices.Contains(up, m.Name) {
@@ -142,7 +142,7 @@ func (d *OutageDetector) MinFailures() int {
 // Known returns the view of gossip, which takes seconds to notice a failure.
 func (d *OutageDetector) Known() OutageView {
 	if r := d.shardedRing(); r != nil {
-		return NewOutageView(r, d.node.Members())
+		return newOutageView(r, d.node.Members())
 	}
 	return OutageView{}
 }
@@ -192,7 +192,7 @@ func (d *OutageDetector) askMembers(ctx context.Context, r *ring.Ring) OutageVie
 			mixed = mixed || !reply.Answer
 		}
 	}
-	v := NewOutageView(r, up)
+	v := newOutageView(r, up)
 	v.Mixed = mixed
 	return v
 }

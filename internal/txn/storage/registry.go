@@ -80,8 +80,8 @@ func (s *Store) ReadRegistry(ctx context.Context) (format.Registry, error) {
 	return format.DecodeRegistry(r.Entry.Value)
 }
 
-// HeadOps returns the reads of the journals' heads.
-func HeadOps(journals []claim.Journal) []kv.Op {
+// headOps returns the reads of the journals' heads.
+func headOps(journals []claim.Journal) []kv.Op {
 	ops := make([]kv.Op, len(journals))
 	for i, j := range journals {
 		ops[i] = GetOp(format.HeadKey(j))
@@ -107,7 +107,7 @@ func (s *Store) ReadHead(ctx context.Context, j claim.Journal) (format.Head, err
 func (s *Store) Unresigned(ctx context.Context, among format.JournalSet) ([]claim.Journal, error) {
 	journals := slices.Collect(among.All())
 	var unresigned []claim.Journal
-	for i, r := range s.DoAll(ctx, HeadOps(journals)) {
+	for i, r := range s.DoAll(ctx, headOps(journals)) {
 		h, err := HeadOf(&r)
 		if err != nil {
 			return nil, err

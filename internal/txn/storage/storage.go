@@ -2,6 +2,9 @@
 // fail for a passing reason, and has the functions that run at a key's coordinator.
 //
 // Every write in this package can be repeated, and a deposed executor can make it late without harm.
+//
+// It also knows where those stores are: which journal a key belongs to (home.go), which keys have no quorum
+// (outage.go), and how to ask a member (message.go).
 package storage
 
 import (

@@ -1,9 +1,11 @@
 // Package feature names the changes to stored and replicated data that a cluster enables once
-// all its members support them. Package node/internal/upgrade negotiates the level.
+// all its members support them. Package node/internal/member negotiates the level.
 //
 // To add a feature, give it a level above that of the last release, raise [Supported] to it,
 // and check the level before writing or sending anything that an older build would misread.
 // An operator can hold the level and roll back, so that also applies to what a node saves only for itself.
+//
+// The package also knows the version numbers of releases.
 package feature
 
 import (

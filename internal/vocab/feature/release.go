@@ -1,11 +1,11 @@
-// Package release turns what identifies a build, such as a commit, into a version number.
-
 package feature
 
 import (
 	"cmp"
 	"regexp"
 )
+
+// This file turns what identifies a build, such as a commit, into a version number.
 
 // CurrentRelease is the version of this source tree. It ends in -dev between releases.
 const CurrentRelease = "0.8.0-dev"

@@ -1,5 +1,5 @@
 // Package importstate defines the part of a live import's state that nodes read to warn about it.
-// Package follow writes that state.
+// Package migrate writes that state.
 package importstate
 
 import "strings"

@@ -1,5 +1,3 @@
-// Package wording formats the parts of status messages that several packages write.
-
 package remedy
 
 import (
@@ -8,6 +6,8 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 )
+
+// The code in wording*.go formats the parts of status messages that several packages write.
 
 // ListNames joins names as in a sentence. Of more than five, it gives the first four and the number of the others.
 func ListNames(names []string) string {

@@ -1,11 +1,11 @@
-// Package headroom marks writes that a full store accepts beyond its limit for clients.
-//
-// To stay balanced, a join also moves a few partitions between existing members, typically 1% of a
-// member's data and up to about 6% with zones. They must take these before they can delete anything.
-
 package sizing
 
 import "context"
+
+// The code in headroom*.go marks writes that a full store accepts beyond its limit for clients.
+//
+// To stay balanced, a join also moves a few partitions between existing members, typically 1% of a
+// member's data and up to about 6% with zones. They must take these before they can delete anything.
 
 type headroomKey struct{}
 

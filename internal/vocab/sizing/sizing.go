@@ -1,4 +1,5 @@
-// Package sizing describes how a store uses its space, so that the effect of a rebalance can be estimated.
+// Package sizing describes how a store uses its space, so that the effect of a rebalance can be estimated, and marks
+// the writes that may exceed its limit.
 package sizing
 
 import "context"
@@ -22,7 +23,7 @@ type Footprint struct {
 	Overhead int64
 	// Reserve is the part of the free space that it will set aside as it fills.
 	Reserve int64
-	// Headroom is how much a join may write after the free space is used up; see package headroom.
+	// Headroom is how much a join may write after the free space is used up; see [AllowHeadroom].
 	Headroom int64
 	// Device is equal for stores on the same file system. It is "" if unknown.
 	Device string

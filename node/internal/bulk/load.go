@@ -4,6 +4,8 @@
 //  2. A window is sorted by partition and stored in batches. A batch then touches few partitions, so its
 //     replicas seldom wait for memory or disk.
 //  3. Large windows take memory from a shared budget. A load that gets none uses windows of one batch.
+//
+// A [Seeder] loads the files of --data in that way.
 package bulk
 
 import (
@@ -25,8 +27,8 @@ import (
 
 // The limits of a batch, and how long a window waits to be filled.
 const (
-	BatchBytes    = 256 << 10
-	BatchRecords  = 1000
+	batchBytes    = 256 << 10
+	batchRecords  = 1000
 	flushInterval = 200 * time.Millisecond
 )
 
@@ -38,9 +40,9 @@ type loadSizes struct {
 
 // A store on disk needs fewer syncs for larger batches, and gains more from sorting.
 var (
-	leastLoad = loadSizes{batch: BatchRecords}
-	usualLoad = loadSizes{batch: BatchRecords, windows: 8 << 20}
-	diskLoad  = loadSizes{batch: 4 * BatchRecords, windows: 32 << 20}
+	leastLoad = loadSizes{batch: batchRecords}
+	usualLoad = loadSizes{batch: batchRecords, windows: 8 << 20}
+	diskLoad  = loadSizes{batch: 4 * batchRecords, windows: 32 << 20}
 )
 
 // ErrContinued is documented in package node.
@@ -218,7 +220,7 @@ func (l *Load) Close() error {
 func (l *Load) follow(r *ring.Ring) {
 	l.finish()
 	l.ring, l.queues = r, make([]*ownerQueue, len(r.Members()))
-	l.most = max(BatchBytes, int(l.sizes.windows)/(2*len(l.queues)))
+	l.most = max(batchBytes, int(l.sizes.windows)/(2*len(l.queues)))
 	for i := range l.queues {
 		l.queues[i] = l.open()
 	}

@@ -1,13 +1,3 @@
-// Package seed implements --data. A seed is a file that a cluster loads once, however many nodes
-// are started with it:
-//
-//  1. One node loads at a time. A node marks itself as loading and then asks the others, so of
-//     two that start together at least one sees the other and backs off.
-//  2. The start time is recorded on a majority before the first write, and completion after the
-//     last. The records are node metadata, not keys: see log.go.
-//  3. An interrupted load is finished without touching keys that were written or deleted since
-//     it started: see resume.go.
-
 package bulk
 
 import (
@@ -24,6 +14,16 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/quorum"
 )
+
+// The code in seed*.go implements --data. A seed is a file that a cluster loads once, however many nodes
+// are started with it:
+//
+//  1. One node loads at a time. A node marks itself as loading and then asks the others, so of
+//     two that start together at least one sees the other and backs off.
+//  2. The start time is recorded on a majority before the first write, and completion after the
+//     last. The records are node metadata, not keys: see seed_log.go.
+//  3. An interrupted load is finished without touching keys that were written or deleted since
+//     it started: see seed_resume.go.
 
 // SeedFile is converted from node.Seed, which documents the fields.
 type SeedFile struct {

@@ -106,7 +106,7 @@ func (r *seedResume) repeatedKeys(ctx context.Context, seed SeedFile) (map[uint6
 
 func (r *seedResume) add(ctx context.Context, rec seedRecord) {
 	r.batch = append(r.batch, rec)
-	if r.bytes += len(rec.Key) + len(rec.Value); r.bytes >= BatchBytes || len(r.batch) == BatchRecords {
+	if r.bytes += len(rec.Key) + len(rec.Value); r.bytes >= batchBytes || len(r.batch) == batchRecords {
 		r.flush(ctx)
 	}
 }

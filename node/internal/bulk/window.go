@@ -53,7 +53,7 @@ func (w *window) fits(r *Record, most int) bool {
 // load takes little memory.
 func (w *window) add(partition int, r *Record, most int) {
 	at := len(w.data)
-	if size := at + sizeInWindow(r); size > cap(w.data) && size > BatchBytes {
+	if size := at + sizeInWindow(r); size > cap(w.data) && size > batchBytes {
 		w.data = append(make([]byte, 0, max(size, most)), w.data...)
 	}
 	w.order = append(w.order, uint64(partition)<<32|uint64(at))
@@ -89,7 +89,7 @@ func (w *window) sort() {
 	}
 }
 
-// take fills b with the next records, up to a count and BatchBytes, but at least one. It returns false
+// take fills b with the next records, up to a count and batchBytes, but at least one. It returns false
 // when the window is empty and can be filled again.
 func (w *window) take(b *batch, records int) bool {
 	clear(b.ops)
@@ -99,7 +99,7 @@ func (w *window) take(b *batch, records int) bool {
 			w.fetch(w.order[w.taken:min(w.taken+fetched, len(w.order))])
 		}
 		op, line := opOfRecord(w.data[uint32(w.order[w.taken]):])
-		if size += len(op.Key) + len(op.Value); size > BatchBytes && len(b.ops) > 0 {
+		if size += len(op.Key) + len(op.Value); size > batchBytes && len(b.ops) > 0 {
 			break
 		}
 		b.ops, b.lines = append(b.ops, op), append(b.lines, line)

@@ -17,7 +17,7 @@ import (
 // A window gives back all of each record, by partition, and those of a key as they came.
 func TestWindow(t *testing.T) {
 	t.Parallel()
-	const most, atOnce = 4 * BatchBytes, 100
+	const most, atOnce = 4 * batchBytes, 100
 	partition := func(r Record) int { return kv.Partition(r.Key, ring.MaxPartitions) }
 	rnd := rand.New(rand.NewPCG(1, 2))
 	var w window
@@ -39,7 +39,7 @@ func TestWindow(t *testing.T) {
 		}
 		var b batch
 		for w.sort(); w.take(&b, atOnce); {
-			if len(b.ops) > atOnce || len(b.ops) > 1 && bytesOf(b.ops) > BatchBytes {
+			if len(b.ops) > atOnce || len(b.ops) > 1 && bytesOf(b.ops) > batchBytes {
 				t.Errorf("a batch has %d records, of %d bytes", len(b.ops), bytesOf(b.ops))
 			}
 			for i, op := range b.ops {

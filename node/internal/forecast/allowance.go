@@ -1,5 +1,3 @@
-// Package allowance decides how far a rebalance may fill a member's store.
-
 package forecast
 
 import (
@@ -7,6 +5,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/ring"
 )
+
+// This file decides how far a rebalance may fill a member's store.
 
 // Allowance is how far a rebalance may fill a store.
 type Allowance int

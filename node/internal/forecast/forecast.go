@@ -4,7 +4,7 @@
 // A change fits unless a store is known to lack the space:
 //
 //  1. A member receives all of its new partitions before it deletes any, so its peak counts.
-//  2. Package allowance says how far a transfer may fill each store.
+//  2. An [Allowance] says how far a transfer may fill each store.
 //  3. Stores on one file system share its free space.
 //  4. A store that evicts keys, has no known size or does not answer is never short of space.
 //  5. Nor is one that gets nothing beyond what a rebalance in progress already brings it.
@@ -66,7 +66,7 @@ type Rings struct {
 
 // New forecasts a change.
 func New(rings Rings, stores Stores) Forecast {
-	f := Forecast{Nodes: transfers(rings, stores), Before: ToleranceOf(rings.Read), After: ToleranceOf(rings.Next)}
+	f := Forecast{Nodes: transfers(rings, stores), Before: toleranceOf(rings.Read), After: toleranceOf(rings.Next)}
 	for i, n := range f.Nodes {
 		store, _ := stores.of(n.Member)
 		f.Nodes[i].Receives = max(0, n.Receives-store.Received)

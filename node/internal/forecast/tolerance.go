@@ -14,8 +14,8 @@ import (
 // Tolerance is how many nodes, or else whole zones, can be down while all keys stay available.
 type Tolerance struct{ Nodes, Zones int }
 
-// ToleranceOf returns the failures that a ring tolerates in the worst case.
-func ToleranceOf(r *ring.Ring) Tolerance {
+// toleranceOf returns the failures that a ring tolerates in the worst case.
+func toleranceOf(r *ring.Ring) Tolerance {
 	spare := r.Copies() - quorum.Majority(r.Copies())
 	t := Tolerance{Nodes: spare, Zones: spare}
 	replicas := map[string]int{}

@@ -76,7 +76,7 @@ func misspelled(zones []zone) []Flaw {
 }
 
 func tooFew(r *ring.Ring, zones []zone) []Flaw {
-	t := ToleranceOf(r)
+	t := toleranceOf(r)
 	if t.Zones > 0 || t.Nodes == 0 { // With fewer than three replicas, no zones would help.
 		return nil
 	}

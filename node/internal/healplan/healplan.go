@@ -1,4 +1,4 @@
-// Package healplan decides whom a replica needs to repair a damaged partition. Package healing has the reasons.
+// Package healplan decides whom a replica needs to repair a damaged partition. Package recovery has the reasons.
 package healplan
 
 import (

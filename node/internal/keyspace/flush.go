@@ -1,6 +1,3 @@
-// Package flush deletes whole databases in two phases. The replicas pause and report their clocks, and
-// then record a time above all of them, below which the database's entries no longer count.
-
 package keyspace
 
 import (
@@ -23,6 +20,9 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
+
+// This file deletes whole databases in two phases. The replicas pause and report their clocks, and
+// then record a time above all of them, below which the database's entries no longer count.
 
 // Flusher coordinates flushes. It is safe for concurrent use.
 type Flusher struct {

@@ -1,5 +1,3 @@
-// Package keycount computes the size of each database from the counters that the replicas maintain.
-
 package keyspace
 
 import (
@@ -16,6 +14,8 @@ import (
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/ring"
 )
+
+// The code in keycount*.go computes the size of each database from the counters that the replicas maintain.
 
 // ErrCounting is documented in package node.
 var ErrCounting = errors.New("the keys are still being counted")

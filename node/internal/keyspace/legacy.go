@@ -1,15 +1,3 @@
-// Package legacy moves the keys that releases without namespaces have stored.
-//
-// A legacy key starts with the namespace marker and is stored without the escape; see package
-// namespace. These rules keep it readable:
-//
-//   - While a member is at level 0, nodes store such keys as that member does.
-//   - Before a member requires a higher level, it stops doing so and moves every legacy key in the
-//     cluster to its escaped form. A level is enabled only after all members require it, so no key of
-//     another namespace exists yet. Meanwhile, operations on such keys wait.
-//   - Release 85f0f7e enabled namespaces without moving anything. After it, only the keys in
-//     namespace.Unclaimed can be recognized. The others have become keys of other namespaces.
-
 package keyspace
 
 import (
@@ -29,6 +17,18 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 )
+
+// This file moves the keys that releases without namespaces have stored.
+//
+// A legacy key starts with the namespace marker and is stored without the escape; see package
+// namespace. These rules keep it readable:
+//
+//   - While a member is at level 0, nodes store such keys as that member does.
+//   - Before a member requires a higher level, it stops doing so and moves every legacy key in the
+//     cluster to its escaped form. A level is enabled only after all members require it, so no key of
+//     another namespace exists yet. Meanwhile, operations on such keys wait.
+//   - Release 85f0f7e enabled namespaces without moving anything. After it, only the keys in
+//     namespace.Unclaimed can be recognized. The others have become keys of other namespaces.
 
 // LegacyMover is a node's part in moving legacy keys. It is safe for concurrent use.
 type LegacyMover struct {

@@ -1,4 +1,7 @@
-// Package listing pages through the cluster's keys. It scans a majority of each partition's replicas and
+// Package keyspace has the operations on all keys of a database: listing, counting, flushing, and moving the keys of
+// early releases into their namespace.
+//
+// A [Lister] pages through the cluster's keys. It scans a majority of each partition's replicas and
 // keeps the newest entry of each key. The cost of a page is bounded, so many tombstones make pages short.
 package keyspace
 

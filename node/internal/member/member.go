@@ -1,5 +1,7 @@
 // Package member is the local node as a member of its cluster: whether it may serve (this file), the
 // control calls that it sends to other nodes (call.go), and retries under a newer ring (retry.go).
+//
+// A [Negotiator] agrees with the other members on the feature level.
 package member
 
 import (
@@ -72,7 +74,7 @@ func (me *Self) Slow(m *ring.Member) bool {
 // CheckLevel is [Negotiator.Check], but returns ErrNotReady while the cluster's level is unknown.
 func (me *Self) CheckLevel(level feature.Level, what string) error {
 	err := me.Levels.Check(level, what)
-	if errors.Is(err, ErrLevelUnsettled) {
+	if errors.Is(err, errLevelUnsettled) {
 		return NotReadyBecause(err)
 	}
 	return err

@@ -1,16 +1,3 @@
-// Package upgrade raises a cluster's feature level during a rolling upgrade. It guarantees that
-// no node uses a level while an older build can still join, or open a member's store.
-//
-// Each node gossips three levels, see [membership.Levels], and raises them in two phases:
-//
-//  1. When every member is up and every node supports a level, the node requires it. It saves
-//     that in its store, which older builds refuse from then on, and it refuses older peers.
-//     In a large cluster a few members may be down, if they supported the level when last seen.
-//  2. When every member requires the level, the node enables it, and may use its features.
-//
-// Levels never fall. A node adopts those of any member, so it catches up while others are down.
-// An operator can keep them from rising; see hold.go.
-
 package member
 
 import (
@@ -34,6 +21,19 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
+
+// The code in upgrade*.go raises a cluster's feature level during a rolling upgrade. It guarantees that
+// no node uses a level while an older build can still join, or open a member's store.
+//
+// Each node gossips three levels, see [membership.Levels], and raises them in two phases:
+//
+//  1. When every member is up and every node supports a level, the node requires it. It saves
+//     that in its store, which older builds refuse from then on, and it refuses older peers.
+//     In a large cluster a few members may be down, if they supported the level when last seen.
+//  2. When every member requires the level, the node enables it, and may use its features.
+//
+// Levels never fall. A node adopts those of any member, so it catches up while others are down.
+// An operator can keep them from rising; see upgrade_hold.go.
 
 // NegotiatorConfig holds a Negotiator's collaborators.
 type NegotiatorConfig struct {
@@ -107,9 +107,9 @@ func (n *Negotiator) Pending() error {
 	return nil
 }
 
-// ErrLevelUnsettled is returned if the cluster may have enabled a level that this node has not. The caller must
+// errLevelUnsettled is returned if the cluster may have enabled a level that this node has not. The caller must
 // not fall back to the behavior of an older release.
-var ErrLevelUnsettled = errors.New("this node has not adopted the cluster's feature level yet")
+var errLevelUnsettled = errors.New("this node has not adopted the cluster's feature level yet")
 
 // Check returns nil if a level is enabled. If the cluster is known to lack it, the error is feature.ErrDisabled, and
 // names the operation, what, and the members to upgrade or the hold. Otherwise the error is ErrUnsettled.
@@ -122,7 +122,7 @@ func (n *Negotiator) Check(level feature.Level, what string) error {
 		return nil
 	}
 	if !n.clusterLacks(level) {
-		return ErrLevelUnsettled
+		return errLevelUnsettled
 	}
 	if holders := ringrules.LevelHolders(n.members(), n.cfg.Pool.View()); len(holders) > 0 && len(old) > 0 {
 		return ringrules.DisabledError(what, level, holders)

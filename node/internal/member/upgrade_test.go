@@ -131,7 +131,7 @@ func TestFeatureIsNotCalledDisabledIfTheClusterMayHaveEnabledIt(t *testing.T) {
 		"the member's level is not adopted": node("b", membership.Alive, levels(1, 1, 1)),
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			if err := negotiator(t, other).Check(1, "X"); !errors.Is(err, ErrLevelUnsettled) {
+			if err := negotiator(t, other).Check(1, "X"); !errors.Is(err, errLevelUnsettled) {
 				t.Errorf("%s: got %v", name, err)
 			}
 		})

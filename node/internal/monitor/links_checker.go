@@ -1,10 +1,3 @@
-// Package links checks that a node can reach the others at the addresses that they announce, and
-// finds out why when it cannot.
-//
-// A check opens a new connection, and exchanges a small and two large messages. Receiving a check
-// confirms that the receiver's own address works. Nodes are checked in rotation, so the traffic of a
-// node does not grow with the cluster. The findings are for operators: no request is routed by them.
-
 package monitor
 
 import (
@@ -24,6 +17,13 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
+
+// The code in links*.go checks that a node can reach the others at the addresses that they announce, and
+// finds out why when it cannot.
+//
+// A check opens a new connection, and exchanges a small and two large messages. Receiving a check
+// confirms that the receiver's own address works. Nodes are checked in rotation, so the traffic of a
+// node does not grow with the cluster. The findings are for operators: no request is routed by them.
 
 const (
 	tick = time.Second

@@ -1,5 +1,7 @@
 // Package monitor collects what nodes report about themselves (this file), notices background tasks
 // that fail (tasks.go) or make no progress (stalls.go), and decides whether the local node is ready (ready.go).
+//
+// A [LinkChecker] finds out whether it can reach the other nodes.
 package monitor
 
 import (

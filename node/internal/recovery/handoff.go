@@ -49,7 +49,7 @@ func (r *Manager) Handoff(ctx context.Context, cause error, store kv.Store) erro
 		return err
 	}
 	levels := r.Self.Levels.Levels() // the remaining entries may need them
-	return SaveIdentity(ctx, meta, Identity{Node: r.Self.Name, Storage: record.Storage, Required: levels.Required, Enabled: levels.Enabled})
+	return saveIdentity(ctx, meta, Identity{Node: r.Self.Name, Storage: record.Storage, Required: levels.Required, Enabled: levels.Enabled})
 }
 
 // noteOldCopy saves that the store is an old copy, and adds to former, which may be nil, what it needs to resume.

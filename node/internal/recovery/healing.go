@@ -1,18 +1,3 @@
-// Package healing refills the partitions that a store has closed because of damage; see package damage.
-//
-// The replica has lost entries that its earlier votes stood for. It votes on such a partition again only after these
-// steps, which internal/model/ringmodel checks:
-//
-//  1. Drain. Every replica of the partition finishes the operations that it has begun to coordinate. Otherwise one
-//     could add this replica's lost vote to a vote that another replica gives after step 3 has read it.
-//  2. Reset. The replica drops its marks and its GC threshold, which describe the lost entries. It raises its promise
-//     floor, because a promise ends with the entry that has kept it (node/replica/damage.go).
-//  3. Copy. It pulls the partition from N-W+1 other replicas, as in a rebalance (node/maintenance/refill.go). Between
-//     them they have every write that was acknowledged. A key on which they cannot agree is rewritten
-//     (node/internal/coordinator/damaged.go).
-//
-// If too few replicas are left, only an operator can accept what remains; see [Healer.Accept].
-
 package recovery
 
 import (
@@ -33,6 +18,21 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
+
+// The code in healing*.go refills the partitions that a store has closed because of damage; see package damage.
+//
+// The replica has lost entries that its earlier votes stood for. It votes on such a partition again only after these
+// steps, which internal/model/ringmodel checks:
+//
+//  1. Drain. Every replica of the partition finishes the operations that it has begun to coordinate. Otherwise one
+//     could add this replica's lost vote to a vote that another replica gives after step 3 has read it.
+//  2. Reset. The replica drops its marks and its GC threshold, which describe the lost entries. It raises its promise
+//     floor, because a promise ends with the entry that has kept it (node/replica/damage.go).
+//  3. Copy. It pulls the partition from N-W+1 other replicas, as in a rebalance (node/maintenance/refill.go). Between
+//     them they have every write that was acknowledged. A key on which they cannot agree is rewritten
+//     (node/internal/coordinator/damaged.go).
+//
+// If too few replicas are left, only an operator can accept what remains; see [Healer.Accept].
 
 const (
 	// checkEvery is how often the store is asked for damage, and the first pause after a failed attempt.

@@ -30,7 +30,7 @@ type drainAnswer struct {
 	// Closed lists the node's own damaged partitions in ascending order.
 	Closed []int `json:"closed,omitempty"`
 
-	olderRelease bool // The member does not know the question; see compat.go.
+	olderRelease bool // The member does not know the question; see healing_compat.go.
 }
 
 func (h *Healer) drainCall() member.Call[struct{}, drainAnswer] {

@@ -1,5 +1,3 @@
-// Package identity saves which node a store belongs to, its storage ID, and its feature levels.
-
 package recovery
 
 import (
@@ -21,6 +19,8 @@ import (
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
+
+// This file saves which node a store belongs to, its storage ID, and its feature levels.
 
 // ErrForeignStore is documented in package node.
 var ErrForeignStore = errors.New("the store belongs to another node")
@@ -74,7 +74,7 @@ func NewNegotiator(ctx context.Context, meta kv.Metadata, cfg member.NegotiatorC
 			return nil
 		}
 		id.Required, id.Enabled = levels.Required, levels.Enabled
-		return SaveIdentity(ctx, meta, id)
+		return saveIdentity(ctx, meta, id)
 	}
 	saved := membership.Levels{Supported: feature.Supported, Required: id.Required, Enabled: id.Enabled}
 	if cfg.Hold && meta != nil {
@@ -95,7 +95,7 @@ func OpenIdentity(ctx context.Context, meta kv.Metadata, name string) (uint64, e
 	case err != nil:
 		return 0, err
 	case !found:
-		return fresh.Storage, SaveIdentity(ctx, meta, fresh)
+		return fresh.Storage, saveIdentity(ctx, meta, fresh)
 	}
 	if known.Node != name {
 		return 0, fmt.Errorf("%w: it belongs to %q, and this is %q; start the node under that name, or give it a store of its own",
@@ -104,18 +104,18 @@ func OpenIdentity(ctx context.Context, meta kv.Metadata, name string) (uint64, e
 	return known.Storage, nil
 }
 
-// RenewIdentity gives a store that has an identity a new storage ID.
-func RenewIdentity(ctx context.Context, meta kv.Metadata) (uint64, error) {
+// renewIdentity gives a store that has an identity a new storage ID.
+func renewIdentity(ctx context.Context, meta kv.Metadata) (uint64, error) {
 	id, _, err := load(ctx, meta)
 	if err != nil {
 		return 0, err
 	}
 	id.Storage = rand.Uint64()
-	return id.Storage, SaveIdentity(ctx, meta, id)
+	return id.Storage, saveIdentity(ctx, meta, id)
 }
 
-// SaveIdentity replaces the store's identity.
-func SaveIdentity(ctx context.Context, meta kv.Metadata, id Identity) error {
+// saveIdentity replaces the store's identity.
+func saveIdentity(ctx context.Context, meta kv.Metadata, id Identity) error {
 	id.Format = identityFormat
 	if id.Required > 0 {
 		id.Node += downgradeGuard
@@ -136,7 +136,7 @@ func ResetStore(ctx context.Context, store kv.Store, name string, partitions int
 	if err := replica.Reset(ctx, meta); err != nil {
 		return fmt.Errorf("empty the store: %w", err)
 	}
-	return SaveIdentity(ctx, meta, Identity{Node: name, Storage: rand.Uint64()})
+	return saveIdentity(ctx, meta, Identity{Node: name, Storage: rand.Uint64()})
 }
 
 const (

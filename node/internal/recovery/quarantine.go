@@ -9,6 +9,8 @@
 //  3. Otherwise it waits for an operator (recover.go), unless the whole cluster was restored (restore.go).
 //
 // A store that has entries but no ring state is treated the same way.
+//
+// If only some partitions are damaged, a [Healer] refills them instead. The storage identity is saved in identity.go.
 package recovery
 
 import (

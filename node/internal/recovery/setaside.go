@@ -35,7 +35,7 @@ func QuarantineSetAside(ctx context.Context, store kv.Store, meta kv.Metadata, n
 		return fmt.Errorf("quarantine the store: %w", err)
 	}
 	record.Format = quarantineFormat
-	record.Storage, err = RenewIdentity(ctx, meta)
+	record.Storage, err = renewIdentity(ctx, meta)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,3 @@
-// Package durability finds out from gossip which stores the members use, and which keys are at risk because
-// only some of those stores are persistent.
-
 package ringrules
 
 import (
@@ -8,6 +5,9 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
+
+// The code in durability*.go finds out from gossip which stores the members use, and which keys are at risk because
+// only some of those stores are persistent.
 
 // StoreOf returns the kind of store that a node has announced last. It is Unknown for a node that has been down
 // since this one started.

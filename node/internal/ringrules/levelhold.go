@@ -1,6 +1,3 @@
-// Package levelhold describes an operator's hold on the feature level, for errors and for the cluster's status.
-// Package upgrade enforces the hold.
-
 package ringrules
 
 import (
@@ -12,6 +9,9 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
+
+// This file describes an operator's hold on the feature level, for errors and for the cluster's status.
+// Package member enforces the hold.
 
 // LevelHolders returns the sorted names of the members and running nodes that hold the level.
 func LevelHolders(members []ring.Member, view *membership.View) []string {

@@ -1,4 +1,5 @@
-// Package ringmath answers questions about the members and quorums of ring versions. Its functions are pure.
+// Package ringrules has the rules about a ring's members that both the planner and the status report apply: quorums,
+// zones, routine failures, holds on the feature level, and mixed stores.
 package ringrules
 
 import (

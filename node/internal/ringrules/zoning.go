@@ -1,12 +1,3 @@
-// Package zoning decides when zones enter a ring in which some members have none.
-//
-// The members without a zone count as one zone, and every zone gets about the same number of a key's replicas.
-// While nodes get their zones one by one, the first node with a zone, or the last without one, would therefore
-// receive a replica of every key. So new zones are deferred while they would overload some members, at most until
-// every member has a zone.
-//
-// This only affects which record is proposed. All releases compute the same table from that record.
-
 package ringrules
 
 import (
@@ -16,6 +7,15 @@ import (
 
 	"github.com/thunderdb/thunderdb/ring"
 )
+
+// This file decides when zones enter a ring in which some members have none.
+//
+// The members without a zone count as one zone, and every zone gets about the same number of a key's replicas.
+// While nodes get their zones one by one, the first node with a zone, or the last without one, would therefore
+// receive a replica of every key. So new zones are deferred while they would overload some members, at most until
+// every member has a zone.
+//
+// This only affects which record is proposed. All releases compute the same table from that record.
 
 // maxOverload is the multiple of their share by weight that incomplete zones may force on members.
 const maxOverload = 1.5

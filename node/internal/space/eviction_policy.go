@@ -1,9 +1,3 @@
-// Package eviction coordinates eviction between replicas; the store chooses the keys. It decides when a node
-// may evict (this file), spreads accesses (access.go), and detects evicted keys in reads (verdict.go).
-//
-// An eviction spreads to a key's other replicas. So a node evicts only while every member's policy
-// allows evicting the same keys; otherwise it rejects writes when it is full, and status warns.
-
 package space
 
 import (
@@ -23,6 +17,12 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
 )
+
+// The code in eviction*.go coordinates eviction between replicas; the store chooses the keys. It decides when a node
+// may evict (this file), spreads accesses (eviction_access.go), and detects evicted keys in reads (eviction_verdict.go).
+//
+// An eviction spreads to a key's other replicas. So a node evicts only while every member's policy
+// allows evicting the same keys; otherwise it rejects writes when it is full, and status warns.
 
 // Replica is the local replica.
 type Replica interface {

@@ -3,6 +3,8 @@
 // A node checks its own store several times a second, and tells the other nodes while it is low on space.
 // A healthy cluster sends nothing. What a node knows of the others is only a forecast: it decides in which
 // order replicas get a write, or delays it briefly, and never refuses one.
+//
+// In a cache, an [Evictor] frees space.
 package space
 
 import (

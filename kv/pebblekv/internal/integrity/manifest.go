@@ -41,7 +41,7 @@ func readManifest(fs vfs.FS, path string) (manifest, error) {
 	defer f.Close()
 	records := record.NewReader(f, 0)
 	for {
-		edit, err := NextRecord(records)
+		edit, err := nextRecord(records)
 		switch {
 		case errors.Is(err, io.EOF):
 			return m, nil
@@ -122,7 +122,7 @@ func firstSeqOf(fs vfs.FS, path string, number uint64) (seq uint64, found bool) 
 		return 0, false
 	}
 	defer f.Close()
-	batch, err := NextRecord(NewLogReader(f, number))
+	batch, err := nextRecord(newLogReader(f, number))
 	if err != nil {
 		return 0, false
 	}
@@ -130,8 +130,8 @@ func firstSeqOf(fs vfs.FS, path string, number uint64) (seq uint64, found bool) 
 	return uint64(header.SeqNum), found
 }
 
-// NewLogReader returns a reader of the log with a number. It ignores what a recycled file has of an earlier log.
-func NewLogReader(r io.Reader, number uint64) *record.Reader {
+// newLogReader returns a reader of the log with a number. It ignores what a recycled file has of an earlier log.
+func newLogReader(r io.Reader, number uint64) *record.Reader {
 	return withNumber(record.NewReader, r, number)
 }
 
@@ -140,8 +140,8 @@ func withNumber[N ~uint64](newReader func(io.Reader, N) *record.Reader, r io.Rea
 	return newReader(r, N(number))
 }
 
-// NextRecord returns the next whole record of a log or a MANIFEST.
-func NextRecord(records *record.Reader) ([]byte, error) {
+// nextRecord returns the next whole record of a log or a MANIFEST.
+func nextRecord(records *record.Reader) ([]byte, error) {
 	r, err := records.Next()
 	if err != nil {
 		return nil, err

@@ -1,4 +1,7 @@
-// Package synced proves that Pebble's write-ahead logs and MANIFEST still hold all that was synced to them.
+// Package integrity finds damage in Pebble's files, and reads what is left of them. See table_checked.go for tables,
+// and salvage.go for a database without a MANIFEST.
+//
+// A [SyncRecord] proves that Pebble's write-ahead logs and MANIFEST still hold all that was synced to them.
 //
 // Pebble takes a bad record in these files for a write that a crash has torn, and silently ignores the rest. So a
 // [SyncTracker] records the length and the checksum of each file after every sync, before anybody is told of the sync.

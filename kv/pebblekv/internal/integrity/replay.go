@@ -46,7 +46,7 @@ func replayLog(fs vfs.FS, path string, number uint64, visit func(batch []byte) e
 		return err
 	}
 	defer f.Close()
-	records := NewLogReader(f, number)
+	records := newLogReader(f, number)
 	var batch bytes.Buffer
 	for {
 		r, err := records.Next()

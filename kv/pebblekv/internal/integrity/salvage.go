@@ -1,6 +1,3 @@
-// Package salvage reads what is left in the tables and logs of a Pebble database, without its MANIFEST. It skips
-// whatever it cannot read, and changes no file.
-
 package integrity
 
 import (
@@ -13,6 +10,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
+
+// The code in salvage*.go reads what is left in the tables and logs of a Pebble database, without its MANIFEST. It skips
+// whatever it cannot read, and changes no file.
 
 // SalvageTable names a table file, of which only the keys from Smallest to Largest count.
 type SalvageTable struct {

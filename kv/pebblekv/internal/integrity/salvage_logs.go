@@ -78,10 +78,10 @@ func (f SalvageFiles) readLog(base string, visit func(write)) error {
 		return unlessDamage(err)
 	}
 	for offset := int64(0); offset < info.Size(); {
-		records := NewLogReader(io.NewSectionReader(file, offset, info.Size()-offset), name.Number)
+		records := newLogReader(io.NewSectionReader(file, offset, info.Size()-offset), name.Number)
 		var intact int64
 		for {
-			batch, err := NextRecord(records)
+			batch, err := nextRecord(records)
 			if errors.Is(err, io.EOF) {
 				return nil
 			}

@@ -62,7 +62,7 @@ func (f *SalvageFiles) open(name string) (*tableCursor, error) {
 	if err != nil {
 		return nil, unlessDamage(err)
 	}
-	t, err := OpenTable(file, path, f.Options)
+	t, err := openTable(file, path, f.Options)
 	if err != nil {
 		return nil, unlessDamage(err)
 	}

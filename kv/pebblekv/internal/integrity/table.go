@@ -29,8 +29,8 @@ type Block struct {
 	Separator []byte
 }
 
-// OpenTable reads the footer and the index of a table. It closes f after an error.
-func OpenTable(f vfs.File, path string, opts sstable.ReaderOptions) (*Table, error) {
+// openTable reads the footer and the index of a table. It closes f after an error.
+func openTable(f vfs.File, path string, opts sstable.ReaderOptions) (*Table, error) {
 	readable, err := sstable.NewSimpleReadable(Checked(f, path, func(*ReadError) {}))
 	if err != nil {
 		return nil, errors.Join(err, f.Close())

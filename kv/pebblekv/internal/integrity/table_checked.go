@@ -1,5 +1,3 @@
-// Package table finds the damaged blocks of Pebble's tables, and reads what is left of them.
-
 package integrity
 
 import (
@@ -11,6 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable/block"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
+
+// The code in table*.go finds the damaged blocks of Pebble's tables, and reads what is left of them.
 
 // ReadError is the error of opening or reading a table.
 type ReadError struct {

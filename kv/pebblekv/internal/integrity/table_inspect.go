@@ -50,7 +50,7 @@ func (in Inspector) Inspect(ctx context.Context, path string) (Findings, error) 
 	if err != nil {
 		return wholeTable(&ReadError{Path: path, Err: err})
 	}
-	t, err := OpenTable(f, path, in.Options)
+	t, err := openTable(f, path, in.Options)
 	if err != nil {
 		return wholeTable(err)
 	}

@@ -30,7 +30,7 @@ type invocation struct {
 	beforeNodes func()
 }
 
-// invocationKey is the context key of a command's process.
+// invocationKey is the context key of a command's invocation.
 type invocationKey struct{}
 
 func newInvocation(stdin io.Reader, stdout, stderr io.Writer) *invocation {

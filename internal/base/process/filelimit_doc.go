@@ -1,3 +1,0 @@
-// Package filelimit reports the process's limit on open files.
-
-package process
