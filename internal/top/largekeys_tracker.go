@@ -67,7 +67,7 @@ func (t *LargeKeys) Run(ctx context.Context) error {
 	return nil
 }
 
-// Largest returns up to limit keys of any database that start with prefix and have at least MinBytes, the largest
+// Largest returns up to limit keys of any database that start with prefix and have at least minLargeKeyBytes, the largest
 // first, and the share of the store that has been scanned for that prefix. It returns within about 200 ms, with
 // fewer keys if the store is too slow. Elements is 0 if counting needs the key's pages; see [Lengths].
 func (t *LargeKeys) Largest(ctx context.Context, prefix []byte, limit int) (keys []client.LargeKey, scanned float64) {

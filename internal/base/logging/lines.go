@@ -6,7 +6,7 @@ import (
 )
 
 // ThrottledLines passes on the lines that a library logs, each written at once: those of one kind at
-// most once within Pause.
+// most once within throttlePause.
 type ThrottledLines struct {
 	To io.Writer
 

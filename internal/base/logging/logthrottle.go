@@ -11,7 +11,7 @@ import (
 const (
 	// throttlePause is how long the same is not logged again.
 	throttlePause = time.Minute
-	// maxLogged is how many different things are logged within Pause: strangers may be able
+	// maxLogged is how many different things are logged within throttlePause: strangers may be able
 	// to make up ever new ones, such as addresses.
 	maxLogged = 100
 )
@@ -23,7 +23,7 @@ type Throttle struct {
 	logged map[string]time.Time
 }
 
-// Allow reports whether what is named may be logged: not within Pause after the last
+// Allow reports whether what is named may be logged: not within throttlePause after the last
 // time that it was allowed, and not where maxLogged others were since.
 func (t *Throttle) Allow(name string) bool {
 	t.mu.Lock()

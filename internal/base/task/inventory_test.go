@@ -33,7 +33,7 @@ func TestEachTaskHasAFailureTest(t *testing.T) {
 
 // readModule returns the source of each Spec in the product, and the text of all files with the name taskTests.
 func readModule(t *testing.T) (specs [][]byte, tests []byte) {
-	spec := regexp.MustCompile(`task\.Spec\{[^}]*\}`)
+	spec := regexp.MustCompile(`(?:task\.|New\(ctx, nil, )Spec\{[^}]*\}`)
 	root := os.DirFS("../../..")
 	err := fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
 		if (name == "bin" || name == ".git") && entry.IsDir() {

@@ -18,7 +18,7 @@ const VeryLargeTransfer = 256 << 10
 // MinTransferRate is the slowest transfer that timeouts allow for, in bytes per second.
 const MinTransferRate = 64 << 10
 
-// ForTransfer returns how long some bytes take at MinRate, rounded down to seconds.
+// ForTransfer returns how long some bytes take at MinTransferRate, rounded down to seconds.
 func ForTransfer(bytes int) time.Duration { return time.Duration(bytes/MinTransferRate) * time.Second }
 
 // WithProgress is [context.WithTimeout], except that the timeout starts again whenever a transfer makes

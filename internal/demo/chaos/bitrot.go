@@ -79,7 +79,7 @@ func DamageFile(dir string, random *rand.Rand, kind DamageKind) (FileDamage, err
 	return inflictOn(path, data, random, kind)
 }
 
-// DamageOtherFile damages one of the files of a store that are not among the Kinds, such as FORMAT. It removes a file
+// DamageOtherFile damages one of the files of a store that are not among the DamageKinds, such as FORMAT. It removes a file
 // that holds no data, whatever the fault.
 func DamageOtherFile(dir string, random *rand.Rand, fault FileFault) (FileDamage, error) {
 	var paths []string

@@ -24,7 +24,7 @@ const (
 	TableFile    FileType = "table"
 	LogFile      FileType = "log"
 	ManifestFile FileType = "MANIFEST"
-	OtherFile    FileType = "other file" // See InflictOnOther.
+	OtherFile    FileType = "other file" // See DamageOtherFile.
 )
 
 func (t FileType) matches(name string) bool {

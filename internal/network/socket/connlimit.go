@@ -15,7 +15,7 @@ import (
 
 // ConnLimit are connections that others have opened. Where there are too many, the oldest
 // are closed of the host that has most: so one host cannot keep the others out. Where no
-// host has many, they are the oldest of all. The zero Conns is empty, and safe for
+// host has many, they are the oldest of all. The zero ConnLimit is empty, and safe for
 // concurrent use.
 type ConnLimit struct {
 	mu      sync.Mutex         // guards what follows

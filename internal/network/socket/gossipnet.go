@@ -34,7 +34,7 @@ type NetworkSetting struct {
 
 func (s *NetworkSetting) setting() *NetworkSetting { return s }
 
-// NetworkConfig is a pointer to a struct that embeds a Setting, such as *membership.Config.
+// NetworkConfig is a pointer to a struct that embeds a NetworkSetting, such as *membership.Config.
 type NetworkConfig interface {
 	setting() *NetworkSetting
 }
@@ -42,7 +42,7 @@ type NetworkConfig interface {
 // SetNetwork selects the network of a configuration.
 func SetNetwork(cfg NetworkConfig, network Network) { cfg.setting().network = network }
 
-// NetworkOf returns the network of a configuration, which is [SystemNetwork] unless Set has selected another.
+// NetworkOf returns the network of a configuration, which is [SystemNetwork] unless SetNetwork has selected another.
 func NetworkOf(cfg NetworkConfig) Network {
 	if network := cfg.setting().network; network != nil {
 		return network

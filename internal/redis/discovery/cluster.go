@@ -49,7 +49,7 @@ type ClusterView struct {
 	Nodes []ClusterNode
 }
 
-// HasClusterPorts reports whether Config.Cluster is set. s may be nil.
+// HasClusterPorts reports whether SentinelConfig.Cluster is set. s may be nil.
 func (s *Sentinel) HasClusterPorts() bool { return s != nil && s.cfg.Cluster.Main != "" }
 
 // ClusterView starts the heartbeats, and returns what they show. It does not wait.

@@ -31,7 +31,7 @@ const (
 	startupLag = time.Second
 )
 
-// ShardConfig connects a Tracker to the heartbeats. Its functions must not block.
+// ShardConfig connects a ShardTracker to the heartbeats. Its functions must not block.
 type ShardConfig struct {
 	View   func() ClusterView
 	Report func(ClusterReport)
@@ -48,7 +48,7 @@ type ShardTracker struct {
 	adopted  time.Time // The node has had that map since this time.
 }
 
-// NewShardTracker returns a Tracker whose map has no shards yet.
+// NewShardTracker returns a ShardTracker whose map has no shards yet.
 func NewShardTracker(cfg ShardConfig) *ShardTracker {
 	t := &ShardTracker{cfg: cfg}
 	t.current.Store(new(ShardMap))

@@ -37,7 +37,7 @@ type Peers interface {
 	CountAt(ctx context.Context, member string, q roster.Query) (count int, answered bool)
 }
 
-// SlotConfig describes a Directory.
+// SlotConfig describes a SlotDirectory.
 type SlotConfig struct {
 	// View returns the nodes and their health.
 	View  func(ctx context.Context) View
@@ -63,7 +63,7 @@ type SlotDirectory struct {
 	advertised [keyhash.Slots]atomic.Bool
 }
 
-// NewSlotDirectory returns a Directory that knows no masters yet.
+// NewSlotDirectory returns a SlotDirectory that knows no masters yet.
 func NewSlotDirectory(cfg SlotConfig) *SlotDirectory {
 	d := &SlotDirectory{cfg: cfg, changed: make(chan struct{}, 1)}
 	d.topology.Store(new(Topology))

@@ -14,7 +14,7 @@ func FormatCursor(partition int, key []byte) string {
 	return base64.RawURLEncoding.EncodeToString(append(raw, key...))
 }
 
-// ParseCursor is the inverse of Format. It rejects a partition above partitions, which stands for the end.
+// ParseCursor is the inverse of FormatCursor. It rejects a partition above partitions, which stands for the end.
 func ParseCursor(text string, partitions int) (partition int, key []byte, ok bool) {
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {

@@ -44,7 +44,7 @@ type SpaceNode interface {
 	Evicting() evict.Cache
 }
 
-// SpaceConfig describes an Estimate.
+// SpaceConfig describes a SpaceEstimate.
 type SpaceConfig struct {
 	Journal claim.Journal
 	Node    SpaceNode
@@ -72,7 +72,7 @@ type SpaceEstimate struct {
 
 type measurement struct {
 	free, total int
-	// settled is Estimate.Settled at the start of the measurement.
+	// settled is SpaceEstimate.Settled at the start of the measurement.
 	settled int
 }
 

@@ -108,7 +108,7 @@ func notify(ctx context.Context, o *origin.Origin, writtenBack bool) error {
 	}
 }
 
-// Check returns ErrLost if another journal may have committed since the pause began.
+// Check returns ErrPauseLost if another journal may have committed since the pause began.
 func (p *Pause) Check(ctx context.Context) error { return p.verify(p.store.ReadRegistry(ctx)) }
 
 // Renew is like Check, and gives the pause another format.SnapshotTimeout.

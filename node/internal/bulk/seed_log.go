@@ -34,7 +34,7 @@ type seedMark struct {
 	Done    bool   `json:"done,omitempty"`
 }
 
-// seedMarks is keyed by File.ID.
+// seedMarks is keyed by SeedFile.ID.
 type seedMarks map[string]seedMark
 
 type savedSeeds struct {

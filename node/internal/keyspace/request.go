@@ -50,7 +50,7 @@ type Listed struct {
 	Position uint64
 }
 
-// listing is a Request in the form that the members are asked for.
+// listing is a ListRequest in the form that the members are asked for.
 type listing struct {
 	ListRequest
 	ranges kv.Ranges      // of stored keys

@@ -112,7 +112,7 @@ func (n *Negotiator) Pending() error {
 var errLevelUnsettled = errors.New("this node has not adopted the cluster's feature level yet")
 
 // Check returns nil if a level is enabled. If the cluster is known to lack it, the error is feature.ErrDisabled, and
-// names the operation, what, and the members to upgrade or the hold. Otherwise the error is ErrUnsettled.
+// names the operation, what, and the members to upgrade or the hold. Otherwise the error is errLevelUnsettled.
 func (n *Negotiator) Check(level feature.Level, what string) error {
 	if n.Enabled(level) {
 		return nil

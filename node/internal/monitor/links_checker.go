@@ -37,7 +37,7 @@ const (
 	maxFaults = 8
 )
 
-// LinkConfig connects a Checker to its node.
+// LinkConfig connects a LinkChecker to its node.
 type LinkConfig struct {
 	Pool peer.Pool
 	// Client is how to connect to peers. Its Self names this node.

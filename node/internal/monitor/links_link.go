@@ -29,7 +29,7 @@ const (
 	jumboEvery = 6
 )
 
-// link is what is known of the way to one process. Its Checker's mutex guards it.
+// link is what is known of the way to one process. Its LinkChecker's mutex guards it.
 type link struct {
 	node   membership.Node // as of the latest view
 	wanted bool            // a check is due, whatever the results so far

@@ -140,7 +140,7 @@ func ResetStore(ctx context.Context, store kv.Store, name string, partitions int
 }
 
 const (
-	// isolationPatience is how long Reset waits for a store to cut out damage that it has just found.
+	// isolationPatience is how long ResetStore waits for a store to cut out damage that it has just found.
 	isolationPatience = time.Minute
 	isolationPoll     = 250 * time.Millisecond
 )

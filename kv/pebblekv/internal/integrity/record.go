@@ -31,7 +31,7 @@ const (
 	recordSize   = 512
 	magic        = "TDBSYNC1"
 	headerSize   = len(magic) + 4 + 1 // the magic, the number of partitions, the number of files
-	fileSize     = 1 + 8 + 8 + 4      // the fields of File
+	fileSize     = 1 + 8 + 8 + 4      // the fields of SyncedFile
 	checksumSize = 4
 	maxFiles     = (recordSize - headerSize - checksumSize) / fileSize
 )

@@ -27,8 +27,6 @@ var errChecksum = errors.New("checksum mismatch")
 // a flipped bit by computing the checksum again for each bit. That takes a minute for a block of a megabyte.
 const largeBlock = 8 << 10
 
-var tableCastagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // matches reports whether the CRC of a block and its type equals the last bytes of its trailer.
 func matches(crc uint32, stored []byte) bool {
 	const maskDelta = 0xa282ead8 // Pebble stores checksums masked, as LevelDB does.
@@ -78,7 +76,7 @@ func (f *checkedFile) fail(err error) error {
 // checkLarge verifies a block with its trailer, unless it is small.
 func checkLarge(p []byte) error {
 	body := len(p) - blockChecksumSize
-	if len(p) < largeBlock || matches(crc32.Checksum(p[:body], tableCastagnoli), p[body:]) {
+	if len(p) < largeBlock || matches(crc32.Checksum(p[:body], castagnoli), p[body:]) {
 		return nil
 	}
 	return errChecksum

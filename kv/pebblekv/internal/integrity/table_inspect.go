@@ -129,7 +129,7 @@ func IsDamage(err error) bool {
 	return truncated || errors.Is(err, errChecksum) || errors.Is(err, fs.ErrNotExist) || oserr.UnreadableData(err)
 }
 
-// otherBlocks returns the blocks that hold no keys, except for those that Open has read.
+// otherBlocks returns the blocks that hold no keys, except for those that openTable has read.
 func (t *Table) otherBlocks() []block.Handle {
 	l := t.layout
 	handles := append([]block.Handle{l.RangeDel, l.RangeKey, l.BlobReferenceIndex}, l.ValueBlock...)
@@ -165,7 +165,7 @@ func (in Inspector) verify(ctx context.Context, t *Table, handle block.Handle, b
 		if in.Read != nil {
 			in.Read.Add(int64(len(chunk)))
 		}
-		crc = crc32.Update(crc, tableCastagnoli, chunk[:body])
+		crc = crc32.Update(crc, castagnoli, chunk[:body])
 		if last && !matches(crc, chunk[body:]) {
 			return failed(errChecksum)
 		}
