@@ -50,7 +50,7 @@ func (n *Node) checkLevels(ops []kv.Op, results []kv.Result, unescaped bool) []i
 	return todo
 }
 
-// mayBeLegacy reports whether a key may have to be stored unescaped; see package keyspace.
+// mayBeLegacy reports whether a key may have to be stored unescaped; see node/internal/keyspace/legacy.go.
 func (n *Node) mayBeLegacy(key []byte) bool {
 	return namespace.Escaped(key) && !n.levels.Enabled(feature.LegacyKeys)
 }

@@ -28,9 +28,10 @@
 //
 //   - node.go assembles a node, and run.go runs it. Package topology describes how it joins and leaves the
 //     ring, and package maintenance how its replica is repaired.
-//   - transactions.go, watch.go, notify.go, observers.go, publish.go and question.go serve the layers above.
+//   - transactions.go, watch.go, notify.go, observers.go, publish.go and question.go serve the packages that run on
+//     top of a node, such as internal/txn and internal/watch.
 //   - compat.go has the fallbacks for clusters that still have nodes of an older release.
 //
-// Other features are in packages under internal, such as listing, keycount and flush (exported by keyspace.go),
-// bulk and seed (load.go), admin, recovery and healing (admin.go), and monitor (status.go).
+// Other features are in packages under internal, such as keyspace (exported by keyspace.go), bulk (load.go),
+// admin and recovery (admin.go), and monitor (status.go).
 package node

@@ -8,7 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/bulk"
 )
 
-// This file is the API for bulk loads and --data. Packages bulk and seed implement them.
+// This file is the API for bulk loads and --data. Package bulk implements them.
 
 // Record is one record of a bulk load.
 type Record struct {

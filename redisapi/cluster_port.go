@@ -12,7 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 )
 
-// Each cluster port acts as one server of a Redis Cluster; see package discovery.
+// Each cluster port acts as one server of a Redis Cluster; see internal/redis/discovery/shardmap.go.
 
 const (
 	errMapsDiffer = resp.Error("TRYAGAIN the masters do not agree on the hash slots yet")

@@ -2,7 +2,7 @@
 // and the simulations both use it. A simulation replaces only the network, the clock, the store and sometimes gossip.
 //
 // A [Process] is one run of a node, from its start until it stops or restarts; one program can run several in turn. It
-// has the node, the client protocols, and the layers between them, such as transactions and watches.
+// has the node, the client protocols, and the parts between them, such as transactions and watches.
 //
 // [New] connects those parts (process.go). [Process.Run] starts and stops them in
 // order (run.go). [Join] says whether the node may create a cluster (join.go). When Run returns an error, [Decide] says

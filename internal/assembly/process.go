@@ -26,7 +26,8 @@ import (
 	"github.com/thunderdb/thunderdb/redisapi"
 )
 
-// Process is a node with its engines and client protocols. It runs once; a node that restarts gets a new Process.
+// Process is a node with its [service.Engines] and client protocols. It runs once; a node that restarts gets a new
+// Process.
 type Process struct {
 	Node *node.Node
 	// Substrate is the transaction layer's view of the node.

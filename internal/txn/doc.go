@@ -30,10 +30,12 @@
 //
 // # The other packages
 //
-//   - format has the stored and sent bytes. storage reaches the stores, and message reaches the members.
-//   - journal appends to the log and reads it, and replay rebuilds a cache from it.
-//   - divert sends plain operations to the executor if transactions are using their keys.
-//   - outage finds the keys and journals that have no quorum.
-//   - limit bounds a transaction, space refuses growth in a full cluster, and sweep frees space.
-//   - export, importer and keyspace work on many keys, for which pause stops the other journals.
+//   - format has the stored and sent bytes.
+//   - storage reaches the stores and the members, and finds the keys and journals that have no quorum.
+//   - journal appends to the log, and rebuilds a cache from it. It also estimates the space that is left in the stores.
+//   - origin also limits a transaction's size, imports large collections, and sends plain operations to the executor if
+//     transactions are using their keys.
+//   - sweep frees space, and spill moves sorted tables from memory to temporary files.
+//   - export and keyspace work on all keys, for which keyspace can pause the other journals.
+//   - condtxn is a user of this package. It implements the conditional transactions of the HTTP API.
 package txn

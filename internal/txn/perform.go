@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// This file runs plain operations within a transaction. Package origin sends them here.
+// This file runs plain operations within a transaction. An origin.Diverter sends them here.
 
 // runOperations is format.OperationsProgram.
 func runOperations(tx *Tx, args [][]byte) ([]byte, error) {

@@ -31,7 +31,7 @@ import (
 //     reserve was written, and after a second, for others fill the disk too.
 //  4. What takes the last byte all the same breaks the guard, see guard.go; the
 //     store is then opened for reading only until there is room, see reopen.go.
-//  5. A join may use half of the reserve; see package sizing. A large store refuses
+//  5. A join may use half of the reserve; see sizing.AllowHeadroom. A large store refuses
 //     values earlier, so that this headroom is at least a sixteenth of its data.
 const (
 	maxReserve    = 512 << 20

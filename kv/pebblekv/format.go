@@ -27,7 +27,7 @@ const (
 	lockName     = "LOCK"
 	holderName   = "HOLDER"
 	databaseName = "pebble"
-	syncedName   = "SYNCED" // see package integrity
+	syncedName   = "SYNCED" // see integrity.SyncRecord
 	historyName  = "DAMAGE" // see incidents.go
 	keptName     = "damaged"
 	trialName    = "TRIAL" // there for a moment, see room.roomy

@@ -10,7 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// The index finds recent entries, tombstones and volatile entries; see package derived. Its keys are:
+// The index finds recent entries, tombstones and volatile entries; see derived.Index. Its keys are:
 //
 //	7                         the floor
 //	7 start                   the limit of a period; see index_periods.go

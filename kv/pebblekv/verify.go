@@ -16,7 +16,7 @@ import (
 )
 
 // Pebble deletes the tables that its MANIFEST does not name, and takes a bad record for the end of a file. So the
-// MANIFEST and the logs are verified before it opens them; see package integrity.
+// MANIFEST and the logs are verified before it opens them; see integrity.VerifySynced.
 
 // verified is what is known about a database before it is opened.
 type verified struct {

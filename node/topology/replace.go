@@ -23,7 +23,7 @@ import (
 // Otherwise the new node goes on waiting, and people have to decide. The same holds for a
 // change that takes in a node, and waits for a member that has died since.
 //
-// In a large cluster some members are always down (package ringrules). Nodes join regardless, and the
+// In a large cluster some members are always down (ringrules.IsRoutineChurn). Nodes join regardless, and the
 // change completes once each member has been up for its steps. Only members that have been down for
 // [Config.ReplaceAfter] count as ones to replace.
 

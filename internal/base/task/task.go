@@ -3,6 +3,8 @@
 // The owner of a group of tasks, such as a node or a store, runs them under the context of a [Set].
 // Most tasks are a step function that [Task.Run] repeats. A task with a loop of its own passes the outcome of each
 // attempt to [Task.Report].
+//
+// [WatchFile] notices when a file's contents change.
 package task
 
 import (

@@ -4,10 +4,10 @@
 // [Relax] lets a test binary raise the time limits that only a slow machine would exceed, such as
 // request timeouts and the time allowed to a script. Outside tests it changes nothing.
 //
-// A limit belongs here if its expiry fails a request. Intervals, pauses between retries, and limits whose
-// expiry only selects another way to the same result do not.
+// Pass a limit through [Of] if its expiry fails a request. That excludes intervals, pauses between retries, and limits
+// whose expiry only selects another way to the same result.
 //
-// The setting is global because a request passes the limits of every layer, and many tests start their nodes
+// Relax is global because a request passes the limits of many packages, and many tests start their nodes
 // through exported constructors or the command line, which must not offer it.
 package timelimit
 

@@ -1,9 +1,9 @@
 // Package socket adds to package net what a node needs from the operating system's network: limits on connections, the
 // machine's own address, replaceable sockets for gossip, and details of TCP connections.
 //
-// It does with TCP connections what package net does not. [Of] asks the kernel how
-// long something has waited on one: the process may have been stopped when it came. [Direct] makes
-// small reads and writes cheaper. Both need Linux. Elsewhere nothing has waited, and nothing is cheaper.
+// [Of] asks the kernel how long something has waited on a TCP connection, because the process may have been stopped
+// when it arrived. [Direct] makes small reads and writes cheaper. Both need Linux. On other systems, Of reports no
+// wait, and Direct saves nothing.
 package socket
 
 import (

@@ -13,7 +13,7 @@ type Redirection struct {
 	tracking.Batch
 }
 
-// ClusterClient is an application that uses the nodes as a Redis Cluster; see package discovery.
+// ClusterClient is an application that uses the nodes as a Redis Cluster; see internal/redis/discovery/slots.go.
 type ClusterClient struct {
 	ID     uint64
 	Lister string // the node that answers its listings

@@ -5,6 +5,8 @@
 // number. A key of database 0 that starts with the marker is escaped, so clients can use any bytes
 // and still cannot reach another namespace. The mapping preserves the order and the prefixes of keys
 // within a namespace. It is part of the stored format.
+//
+// [FormatCursor] and [ParseCursor] encode the position of an unsorted listing among the stored keys.
 package namespace
 
 import "slices"

@@ -1,5 +1,7 @@
 // Package opkind classifies operations, and names each meaning of [kv.Op.Blind]. That flag is one bit
 // of the peer protocol, and what it says depends on the verb. Only this package and codecs use it directly.
+//
+// It also defines how a replica tells a reader that a missing key's writes may have been purged; see [ReportPurgeTime].
 package opkind
 
 import "github.com/thunderdb/thunderdb/kv"

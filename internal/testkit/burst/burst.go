@@ -1,5 +1,7 @@
 // Package burst generates the load of the overload tests and benchmarks. Its requests start on schedule, whatever
 // has happened to earlier ones. It runs on the real clock and on a simulated one.
+//
+// [Run] is the overload test itself. It checks what the clients and the operator of an overloaded cluster see.
 package burst
 
 import (

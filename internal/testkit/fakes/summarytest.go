@@ -1,4 +1,5 @@
-// Package fakes has simple implementations of storage interfaces, for tests of the code that uses them.
+// Package fakes has simple implementations of storage interfaces, for tests of the code that uses them: [Summaries]
+// and [Index] for a store's derived records, [Pages] for large collections, and [Disk] for temporary files.
 package fakes
 
 import (

@@ -1,6 +1,8 @@
 // Package remedy describes what an operator can do about a problem. A [Remedy] is one action with the nodes that it
 // applies to, and [Advice] places remedies in sentences. Programs inspect the remedies, and never the text, which
 // [Advice.Render] produces last with the commands of a [Deployment].
+//
+// [ListNames] and [DistinctNames] format the names in status messages.
 package remedy
 
 import (

@@ -287,7 +287,7 @@ func highestLevels(members []ring.Member, view *membership.View) (highest member
 	return highest, known
 }
 
-// next returns the levels that a node should have, by the rules in the package comment.
+// next returns the levels that a node should have, by the rules at the top of this file.
 func next(own membership.Levels, members []ring.Member, view *membership.View) membership.Levels {
 	supported, required := ceiling(own), own.Required // by all
 	for _, node := range view.Nodes() {

@@ -1,7 +1,7 @@
 // Package monitor collects what nodes report about themselves (this file), notices background tasks
 // that fail (tasks.go) or make no progress (stalls.go), and decides whether the local node is ready (ready.go).
 //
-// A [LinkChecker] finds out whether it can reach the other nodes.
+// A [LinkChecker] finds out whether the local node can reach the others.
 package monitor
 
 import (

@@ -1,4 +1,4 @@
-// Package recovery handles stores that have lost data.
+// Package recovery handles stores that have lost data, and saves a store's identity (identity.go).
 //
 // A store that has lost writes must not count toward a quorum, but may hold the last copy of
 // other keys. It is quarantined:
@@ -10,7 +10,7 @@
 //
 // A store that has entries but no ring state is treated the same way.
 //
-// If only some partitions are damaged, a [Healer] refills them instead. The storage identity is saved in identity.go.
+// If only some partitions are damaged, a [Healer] refills them instead.
 package recovery
 
 import (

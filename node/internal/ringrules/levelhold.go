@@ -11,7 +11,7 @@ import (
 )
 
 // This file describes an operator's hold on the feature level, for errors and for the cluster's status.
-// Package member enforces the hold.
+// A member.Negotiator enforces the hold.
 
 // LevelHolders returns the sorted names of the members and running nodes that hold the level.
 func LevelHolders(members []ring.Member, view *membership.View) []string {

@@ -1,10 +1,10 @@
-// Package space tracks which stores of the cluster are full or nearly so.
+// Package space tracks which stores of the cluster are full or nearly so, and coordinates eviction.
 //
 // A node checks its own store several times a second, and tells the other nodes while it is low on space.
 // A healthy cluster sends nothing. What a node knows of the others is only a forecast: it decides in which
 // order replicas get a write, or delays it briefly, and never refuses one.
 //
-// In a cache, an [Evictor] frees space.
+// In a cache, an [Evictor] decides when the node may evict, and the store chooses the keys.
 package space
 
 import (
