@@ -4,7 +4,7 @@
 //   - request.go records requests, slowlog.go keeps the slow ones, and tally.go bounds the summaries.
 //   - memory.go names the holders of memory that requests lack, and overload.go decides whether the node is overloaded.
 //   - report.go describes one node, cluster.go merges the nodes, and findings.go draws conclusions.
-//   - largekeys_tracker.go finds the largest keys in the node's own store.
+//   - largekeys.go finds the largest keys in the node's own store.
 package top
 
 import (

@@ -5,7 +5,7 @@
 // queued up as one frame, and has one frame in flight.
 //
 // Two kinds of request are built on that: plain operations that meet a claim (divert.go), and imports of large
-// collections (importer_import.go). limit.go decides how large a transaction may be.
+// collections (importer.go). limit.go decides how large a transaction may be.
 package origin
 
 import (

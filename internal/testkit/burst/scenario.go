@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The code in bursttest*.go sends a cluster three times the writes that it can serve, and checks what its clients and its
+// The code in scenario*.go sends a cluster three times the writes that it can serve, and checks what its clients and its
 // operator see. It runs against real processes, and on a simulated clock.
 
 const (
