@@ -343,6 +343,10 @@ func (r *Repairer) repair(ctx context.Context, pair Pair, partitions []int, onCo
 				r.failed.addUnexchanged(fmt.Errorf("exchange with %s: %w", remote.Name(), err), partitions)
 				r.complain(ctx, "anti-entropy repair failed; will retry", err, "peer", remote.Name())
 			}
+			// The replica still takes other entries, and the refused ones may be the deletions that would free its space.
+			if ofOneEntry(err) && len(moved.Refused) > 0 {
+				r.work.Refused(ctx, moved.Refused)
+			}
 			return false, err
 		}
 		if len(moved.Changed) == 0 {

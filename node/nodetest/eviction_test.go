@@ -310,6 +310,38 @@ func TestFullCacheConvergesAndIsHealthy(t *testing.T) {
 	})
 }
 
+// n3 is full of values whose deletions it has missed, and its GC threshold has passed their tombstones. Repair must
+// rewrite those, although every exchange fails for lack of space for the newer values.
+func TestFullReplicaGetsDeletionsBelowItsGCThreshold(t *testing.T) {
+	t.Parallel()
+	opts := cacheOptions("volatile-ttl")
+	opts.Partitions = 1
+	opts.RepairEvery = 5 * time.Second
+	opts.Grace = 2 * time.Second
+	scenario(t, opts, func(t *testing.T, c *Cluster) {
+		value := strings.Repeat("v", cacheBytes/2)
+		awaitMarks(c)
+		must(t, c.Put("n1", "old", value, "all"))
+		must(t, c.Put("n1", "purged", "v", "all"))
+		must(t, c.Delete("n1", "purged", "all"))
+		c.FailStore("n3", kv.ErrFull)
+		must(t, c.Delete("n1", "old", ""))
+		c.Await("the purge that raises the threshold", func() error {
+			if storeHas(c, "n3", "purged") {
+				return errors.New("n3 still has the tombstone")
+			}
+			return nil
+		})
+		must(t, c.Put("n1", "new", value, ""))
+		c.FailStore("n3", nil)
+
+		c.Pass(time.Minute)
+		if !storeHas(c, "n3", "new") {
+			t.Error("n3 has not replaced the deleted value with the new one")
+		}
+	})
+}
+
 func TestStricterMemberSuspendsEviction(t *testing.T) {
 	t.Parallel()
 	opts := cacheOptions("allkeys-lru")
