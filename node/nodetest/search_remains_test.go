@@ -22,7 +22,8 @@ import (
 // These checks replace the final reads of keys that may have lost writes. Such a key must still answer, and may
 // hold only what a client has written to it.
 
-// readRemains reads a plain key through every node. They must agree.
+// readRemains reads a plain key through every node. They must agree, except that a cache may evict the key between
+// two reads. It must then stay absent.
 func (s *search) readRemains(key string) register {
 	s.t.Helper()
 	var found []register
@@ -33,7 +34,9 @@ func (s *search) readRemains(key string) register {
 		}
 		found = append(found, register{exists: err == nil, value: value})
 	}
-	if slices.ContainsFunc(found, func(r register) bool { return r != found[0] }) {
+	states := slices.Compact(slices.Clone(found))
+	evicted := s.plan.evictsAnyKey() && len(states) == 2 && !states[1].exists
+	if len(states) > 1 && !evicted {
 		s.t.Errorf("after the recovery, %v read %s as %v", s.Live(), key, found)
 	}
 	return found[0]
