@@ -32,7 +32,8 @@ import (
 //  7. A proposer asks the nodes that its version admits, because the ring might have no majority without them. A node
 //     that waits to join refuses once it is marked or shutting down, whatever its store.
 //  8. If such a node leaves, or loses its store by exiting, it first withdraws under rules 1 and 3. A proposal that it
-//     has already answered may admit it. It then drains like any member.
+//     has already answered may admit it, so it also waits for a member that has fallen silent. If it is admitted, it
+//     drains like any member.
 //
 // The vote is not a ring version, because a node that keeps its place must leave the ring settled, and older
 // releases take part too. A node that does not keep its place is then removed by an ordinary version.

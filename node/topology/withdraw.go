@@ -60,12 +60,32 @@ func (e *exitVoter) withdraw(ctx context.Context) bool {
 		if s == nil || s.hardState.wasMember() || ctx.Err() != nil {
 			return true
 		}
-		votes := exitTally{state: s, voters: e.askAll(ctx, k.pool.View(), s.Ring.Members())}
-		name, changing := votes.changingRing()
-		if !changing {
+		name, found := e.possibleProposer(ctx, s)
+		if !found {
 			return true
 		}
 		sleep.For(ctx, k.cfg.tick())
 		k.complain("cannot find out whether this node has been admitted", k.Refresh(ctx, name))
 	}
+}
+
+// possibleProposer returns a member that may be admitting this node. That includes one that does not answer, unless it
+// has exited or has never been in contact with this node, which rule 7 requires of a proposer.
+func (e *exitVoter) possibleProposer(ctx context.Context, s *State) (name string, found bool) {
+	view := e.keeper.pool.View()
+	votes := exitTally{state: s, voters: e.askAll(ctx, view, s.Ring.Members())}
+	if name, found = votes.changingRing(); found {
+		return name, true
+	}
+	contacts := slices.DeleteFunc(votes.voters, func(v voter) bool {
+		_, heard := e.keeper.heard.Load(v.member.Storage)
+		return !heard
+	})
+	e.probeUnreachable(ctx, view, contacts)
+	for _, v := range contacts {
+		if v.presence == silent || v.presence == unreachable {
+			return v.member.Name, true
+		}
+	}
+	return "", false
 }

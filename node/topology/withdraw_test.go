@@ -85,3 +85,39 @@ func TestNodeThatStopsAfterItsReplyJoinsOnlyAfterARestart(t *testing.T) {
 		})
 	}
 }
+
+// The proposer falls silent after it has confirmed n3, and completes its proposal later.
+func TestWithdrawalWaitsForASilentProposer(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.change = func(c *Config) { c.Replicas = 1 }
+		w.founded("n1", "n2")
+		var proposer atomic.Value
+		w.breaks(func(from, to, question string) (time.Duration, bool) {
+			if question == askAccept {
+				proposer.CompareAndSwap(nil, from)
+				return voteTimeout / 2, false
+			}
+			return 0, from == "n3" && proposer.Load() == to
+		})
+		w.start("n3", false)
+		w.awaitThat("the proposal", func() bool { return proposer.Load() != nil })
+		w.expectExit("n3", ErrTooFew)
+		w.breaks(nil)
+		w.await(3, "n1", "n2", "n3")
+	})
+}
+
+func TestWithdrawalDoesNotWaitForAMemberThatWasAlreadyDown(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.founded("n1", "n2")
+		w.kill("n2")
+		if err := w.start("n3", false).Refresh(w.t.Context(), "n1"); err != nil {
+			w.t.Fatal(err)
+		}
+		began := time.Now()
+		w.expectExit("n3", nil)
+		if took := time.Since(began); took > askTimeout {
+			w.t.Errorf("the withdrawal took %v", took)
+		}
+	})
+}

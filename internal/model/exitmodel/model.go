@@ -2,7 +2,8 @@
 // are in node/topology/exit.go.
 //
 // Several nodes call votes while one member proposes the next ring. The model omits the stop of a whole cluster,
-// which loses the data on purpose, and treats the Paxos round and the transfer as single steps.
+// which loses the data on purpose, and treats the Paxos round and the transfer as single steps. It also omits
+// the time limit of a withdrawal.
 package exitmodel
 
 import (
@@ -26,6 +27,7 @@ const (
 	AckWhileExiting  Flaw = "a node that has called a vote acknowledges a newer ring"
 	AdmitUnchecked   Flaw = "a proposer does not ask the nodes that it admits"
 	SkipWithdrawal   Flaw = "a node that waits to join exits without asking the members"
+	IgnoreSilent     Flaw = "a node withdraws although a proposer that it has answered is silent"
 )
 
 const (
@@ -66,8 +68,8 @@ type Config struct {
 	Old, Next Ring
 	// Stopping are the nodes that want to exit, and Crashed those that have lost their data unnoticed.
 	Stopping, Crashed Set
-	// Lossy are the nodes that may miss a question. If the proposer is one of them, only the ring that reads use must
-	// stay intact. Otherwise Next must, too.
+	// Lossy are the nodes that may miss a question. If the proposer is one of them, the exits of Old's members
+	// need to keep only the ring that reads use intact. All other exits must keep Next intact, too.
 	Lossy Set
 	Flaw  Flaw
 }
@@ -105,6 +107,8 @@ type state struct {
 	knows, acked Set
 	// callers have asked the proposer for its vote. Its current attempt has yet to ask unchecked, and cannot count on absent.
 	callers, unchecked, absent Set
+	// confirmed are the joining nodes that have answered the proposer.
+	confirmed Set
 }
 
 type step struct {
@@ -159,7 +163,11 @@ func (c Config) violation(s *state) error {
 	if !current.intactWith(^s.gone()) {
 		return errors.New("acknowledged writes or the majority are lost")
 	}
-	if s.change == decided && !c.Lossy.has(proposer) && !c.Next.intactWith(^s.gone()) {
+	gone := s.gone()
+	if c.Lossy.has(proposer) {
+		gone &= c.joining()
+	}
+	if s.change == decided && !c.Next.intactWith(^gone) {
 		return errors.New("the rebalance cannot complete")
 	}
 	return nil
@@ -204,6 +212,10 @@ func (c Config) ask(s state, i, voter int, emit emitter) {
 		silent := s
 		if c.Flaw == CountSilent {
 			silent.nodes[i].staying |= only(voter)
+		}
+		mayBeAdmitting := voter == proposer && s.confirmed.has(i) && !s.nodes[i].coversNext
+		if mayBeAdmitting && c.Flaw != IgnoreSilent {
+			silent.nodes[i] = node{}
 		}
 		emit(&silent, step{i, "gets no answer from", voter})
 	}
@@ -260,6 +272,8 @@ func (c Config) propose(s state, emit emitter) {
 			next.unchecked &^= only(caller)
 			if s.nodes[caller].phase != running {
 				next.absent |= only(caller)
+			} else {
+				next.confirmed |= only(caller) & c.joining()
 			}
 			emit(&next, step{proposer, "checks", caller})
 		}

@@ -18,6 +18,7 @@ var clusters = map[string]struct {
 	"two get a common partition":    {Config{Old: five, Next: Ring{0b01011, 0b10101}, Stopping: 0b01010, Lossy: 0b11110}, 2},
 	"an unseen change to 1 replica": {Config{Old: Ring{0b11111}, Next: Ring{1, 2, 4, 8, 16}, Stopping: 0b00110, Lossy: 0b11111}, 2},
 	"two joining nodes stop":        {Config{Old: Ring{0b1}, Next: three, Stopping: 0b110}, 2},
+	"a join's proposer is silent":   {Config{Old: Ring{0b1}, Next: Ring{0b11}, Stopping: 0b10, Lossy: 0b1}, 1},
 	"a joining node has crashed":    {Config{Old: Ring{0b1}, Next: Ring{0b11}, Crashed: 0b10}, 0},
 }
 
@@ -43,6 +44,7 @@ func TestEachRuleIsNeeded(t *testing.T) {
 		AckWhileExiting:  "an unseen change to 1 replica",
 		AdmitUnchecked:   "two joining nodes stop",
 		SkipWithdrawal:   "two joining nodes stop",
+		IgnoreSilent:     "a join's proposer is silent",
 	} {
 		cluster := clusters[name]
 		cluster.Flaw = flaw
