@@ -65,6 +65,9 @@ type exchange struct {
 
 	pair       *recent.Pair // It is nil if the replicas can only be walked.
 	onCompared func()       // It is nil, or called once for each partition that was compared.
+
+	// refusedDeletions has those keys of moved.Refused whose entries are tombstones.
+	refusedDeletions [][]byte
 }
 
 func newTwoWayExchange(a, b Replica, opts Options) *exchange {

@@ -343,9 +343,9 @@ func (r *Repairer) repair(ctx context.Context, pair Pair, partitions []int, onCo
 				r.failed.addUnexchanged(fmt.Errorf("exchange with %s: %w", remote.Name(), err), partitions)
 				r.complain(ctx, "anti-entropy repair failed; will retry", err, "peer", remote.Name())
 			}
-			// The replica still takes other entries, and the refused ones may be the deletions that would free its space.
-			if ofOneEntry(err) && len(moved.Refused) > 0 {
-				r.work.Refused(ctx, moved.Refused)
+			// The refused deletions may be what would free the replica's space. A value would get a new version in vain.
+			if ofOneEntry(err) && len(x.refusedDeletions) > 0 {
+				r.work.Refused(ctx, x.refusedDeletions)
 			}
 			return false, err
 		}

@@ -240,7 +240,11 @@ func (s *stream) count(entries []kv.Entry, of []int, states []admission.Delivery
 	for i := range entries {
 		switch e := &entries[i]; states[i] {
 		case admission.Pending:
-			moved.Refused = append(moved.Refused, slices.Clone(e.Key))
+			key := slices.Clone(e.Key)
+			moved.Refused = append(moved.Refused, key)
+			if e.Deleted {
+				s.x.refusedDeletions = append(s.x.refusedDeletions, key)
+			}
 			s.x.undone[of[i]] = true
 			s.x.changed[of[i]] = true
 		case admission.Delivered:
