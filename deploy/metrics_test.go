@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/thunderdb/thunderdb/backup"
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logqueue"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 	"github.com/thunderdb/thunderdb/server"
 )
@@ -74,7 +74,7 @@ func scrape(t *testing.T) string {
 	}
 	files := dir.Files("node")
 	ofCommand := prometheus.NewRegistry() // thunderdb serve adds these metrics.
-	ofCommand.MustRegister(new(backup.Schedule).Metrics(), logging.QueueMetrics())
+	ofCommand.MustRegister(new(backup.Schedule).Metrics(), logqueue.Metrics())
 	var nodes []*server.Server
 	for _, name := range []string{"n1", "n2"} {
 		cfg := server.Config{Name: name, Listen: server.Listen{Redis: "127.0.0.1:0"}, Metrics: ofCommand}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 )
 
 // expected are parts of memberlist's lines that say nothing that an operator
@@ -35,14 +35,14 @@ var expected = [][]byte{
 // of one kind once in a while, for what others send must not fill the log.
 type quiet struct {
 	to   io.Writer
-	rest *logging.ThrottledLines // which go there, too
+	rest *logthrottle.Lines // which go there, too
 }
 
 // memberlistLogger returns a logger for memberlist that ends in log, with the
 // level that each line begins with.
 func memberlistLogger(to hclog.Logger) *log.Logger {
 	w := to.StandardWriter(&hclog.StandardLoggerOptions{InferLevels: true})
-	return log.New(quiet{to: w, rest: &logging.ThrottledLines{To: w}}, "", 0)
+	return log.New(quiet{to: w, rest: &logthrottle.Lines{To: w}}, "", 0)
 }
 
 // Write implements io.Writer for one line.

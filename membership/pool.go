@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
@@ -30,8 +30,8 @@ type Pool struct {
 	table   *table
 	claims  claims
 	answers answers
-	logged  logging.Throttle
-	met     logging.Throttle // what was said of strangers
+	logged  logthrottle.Throttle
+	met     logthrottle.Throttle // what was said of strangers
 
 	sightings sightings
 	awaited   *awaitedNodes

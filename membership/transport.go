@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/go-sockaddr"
 	"github.com/hashicorp/memberlist"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
@@ -187,7 +187,7 @@ func (t *transport) start() {
 func (t *transport) accept() {
 	backoff := sleep.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 	failures := 0
-	var said logging.Throttle
+	var said logthrottle.Throttle
 	for {
 		conn, err := t.tcp.Accept()
 		if err != nil {

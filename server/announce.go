@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/go-sockaddr"
 
-	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/internal/network/localaddr"
 	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 	"github.com/thunderdb/thunderdb/membership"
 )
@@ -52,7 +52,7 @@ type bound struct{ gossip, peer, http, redis, sentinel, cluster, standby netip.A
 
 // network is what the choice of addresses depends on, apart from the configuration.
 type network struct {
-	socket.Machine
+	localaddr.Machine
 	lookup    func(ctx context.Context, host string) ([]netip.Addr, error)
 	privateIP func() (string, error)
 	// seeds are the addresses of Cluster.Join, and others those of the other known nodes.
@@ -62,7 +62,7 @@ type network struct {
 // thisNetwork returns the network of this machine, without seeds and others. If the interfaces cannot
 // be listed, as in some sandboxes, no address but loopback counts as local.
 func thisNetwork() *network {
-	machine, _ := socket.ThisMachine()
+	machine, _ := localaddr.This()
 	return &network{Machine: machine, privateIP: sockaddr.GetPrivateIP, lookup: func(ctx context.Context, host string) ([]netip.Addr, error) {
 		return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	}}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/internal/network/localaddr"
 )
 
 // twoNetworks returns the network of the machine h1. It is 10.0.0.1 among the nodes, and has its
@@ -18,7 +18,7 @@ func twoNetworks(seeds, others []string) *network {
 	lan, bridge := netip.MustParsePrefix("10.0.0.1/24"), netip.MustParsePrefix("172.17.0.1/16")
 	names := map[string]string{"h1": "127.0.1.1", "localhost": "127.0.0.1", "gateway": "192.0.2.1"}
 	return &network{
-		Machine: socket.Machine{Prefixes: []netip.Prefix{bridge, lan}, Source: func(target netip.Addr) (netip.Addr, bool) {
+		Machine: localaddr.Machine{Prefixes: []netip.Prefix{bridge, lan}, Source: func(target netip.Addr) (netip.Addr, bool) {
 			if lan.Contains(target) {
 				return lan.Addr(), true
 			}

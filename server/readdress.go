@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/assembly"
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
@@ -73,7 +73,7 @@ func (i *instance) watchAddress(ctx context.Context) error {
 	wasLocal := thisNetwork().Has(ip) // behind NAT it never is
 	lastLocal := time.Now()
 	agreeing := 0 // polls in a row that have found a better address
-	var complaints logging.Throttle
+	var complaints logthrottle.Throttle
 	for range sleep.Ticks(ctx, addressPoll) {
 		n := i.currentNetwork()
 		gone := wasLocal && len(n.Prefixes) > 0 && !n.Has(ip)

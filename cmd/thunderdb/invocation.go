@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logqueue"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/server"
 )
@@ -23,7 +23,7 @@ const flushTimeout = time.Second
 type invocation struct {
 	stdin                io.Reader
 	stdout, stderr       io.Writer
-	queuedOut, queuedErr *logging.Queue
+	queuedOut, queuedErr *logqueue.Queue
 	logFlags             atomic.Pointer[logFlags] // They also apply to the messages of the process itself.
 
 	// beforeNodes is called before a command that runs nodes, to change the state of the whole program.
@@ -35,8 +35,8 @@ type invocationKey struct{}
 
 func newInvocation(stdin io.Reader, stdout, stderr io.Writer) *invocation {
 	p := &invocation{stdin: stdin, stdout: stdout, stderr: stderr, beforeNodes: func() {}}
-	p.queuedOut = logging.NewQueue(stdout, nil)
-	p.queuedErr = logging.NewQueue(stderr, p.droppedNotice)
+	p.queuedOut = logqueue.New(stdout, nil)
+	p.queuedErr = logqueue.New(stderr, p.droppedNotice)
 	p.logFlags.Store(newLogFlags("info"))
 	return p
 }
@@ -100,6 +100,6 @@ func setLogging(cmd *cobra.Command, cfg *server.Config, flags *logFlags) {
 	cfg.Logger = flags.logger(cmd.ErrOrStderr())
 	if p, ok := cmd.Context().Value(invocationKey{}).(*invocation); ok {
 		p.logFlags.Store(flags)
-		cfg.Metrics = logging.QueueMetrics(p.queuedOut, p.queuedErr)
+		cfg.Metrics = logqueue.Metrics(p.queuedOut, p.queuedErr)
 	}
 }

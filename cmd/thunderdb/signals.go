@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/process"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/hangup"
 )
 
 // The first SIGINT or SIGTERM asks a command to shut down, and the second kills the process. A command
@@ -58,7 +58,7 @@ func surviveBrokenPipes() {
 
 // shutDownOnHangUp catches SIGHUP, and calls shutDown if the terminal is closed before ctx is done.
 func shutDownOnHangUp(ctx context.Context, shutDown func(), logger func() hclog.Logger) {
-	terminal := process.CatchHangups()
+	terminal := hangup.Catch()
 	ignored := func() {
 		logger().Info("ignored SIGHUP; tokens and certificates are reloaded automatically, and SIGTERM stops the node")
 	}

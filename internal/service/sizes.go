@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
@@ -26,7 +26,7 @@ type Sizes struct {
 
 	refused  atomic.Int64
 	last     atomic.Int64 // in Unix milliseconds
-	throttle logging.Throttle
+	throttle logthrottle.Throttle
 }
 
 // Note records an error that a client gets, if it is a refusal by size. source names the front end.

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/internal/limits/overload"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
@@ -60,13 +60,13 @@ type Monitor struct {
 	name      string
 	peers     peers // It is nil without Attach.
 	logger    hclog.Logger
-	logged    logging.Throttle
+	logged    logthrottle.Throttle
 	flights   flights
 	shortages shortages
 	asking    chan struct{} // a semaphore
 	stride    atomic.Uint32 // one in this many keys is sampled; a power of two
 
-	loggedOverload logging.Throttle // Slow requests could use up logged.
+	loggedOverload logthrottle.Throttle // Slow requests could use up logged.
 
 	mu                sync.Mutex // guards what follows
 	current, previous period

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
@@ -28,7 +28,7 @@ type Layer struct {
 	systemPrograms map[string]Program
 	endpoints      endpoints
 	stats          counters
-	logged         logging.Throttle
+	logged         logthrottle.Throttle
 	unreadable     unreadableKeys
 
 	store    *storage.Store

@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 )
 
 // pebbleLog implements [pebble.Logger].
@@ -60,7 +60,7 @@ func (g *guard) paceFailedRead() {
 
 // listener tells the log what Pebble meets in the background.
 func (g *guard) listener(log hclog.Logger) *pebble.EventListener {
-	var logged logging.Throttle
+	var logged logthrottle.Throttle
 	return &pebble.EventListener{
 		BackgroundError: func(err error) { // Pebble's lock is held: this must not wait
 			if g.fault() == nil && logged.Allow("upkeep") {

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
@@ -32,7 +32,7 @@ type Store struct {
 	lock io.Closer
 	room *room
 	last lastStats
-	said *logging.Throttle
+	said *logthrottle.Throttle
 	full bool // it was said that the disk is; of who opens the database
 
 	incidents *incidentLog
@@ -85,7 +85,7 @@ func open(cfg config) (*Store, error) {
 	cfg.dirs = new(directories)
 	cfg.tasks = new(task.Set)
 	s := &Store{
-		cfg: cfg, lock: lock, room: newRoom(cfg.fs, cfg.dir), said: new(logging.Throttle),
+		cfg: cfg, lock: lock, room: newRoom(cfg.fs, cfg.dir), said: new(logthrottle.Throttle),
 		lost: make(chan struct{}), stop: make(chan struct{}),
 	}
 	e, err := s.openFirst()

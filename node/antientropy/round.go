@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
@@ -113,7 +113,7 @@ type Repairer struct {
 
 	turn       int // of the scrub; Run's, as are the next three fields
 	failed     failures
-	complaints logging.Throttle
+	complaints logthrottle.Throttle
 	withheld   int // errors that were not logged since the last one that was
 
 	wake     chan struct{}

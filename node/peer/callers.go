@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
@@ -18,7 +18,7 @@ const maxStrangers = 256
 // that they never take the place of a node.
 type callers struct {
 	strangers, nodes socket.ConnLimit
-	logged           logging.Throttle
+	logged           logthrottle.Throttle
 }
 
 // caller is whoever is at the other end of a connection.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
@@ -88,7 +88,7 @@ func (s *Server) httpServer(work context.Context) *http.Server {
 	return &http.Server{
 		Handler:     s.routes(),
 		BaseContext: func(net.Listener) context.Context { return work },
-		ErrorLog:    log.New(&logging.ThrottledLines{To: warnings}, "", 0),
+		ErrorLog:    log.New(&logthrottle.Lines{To: warnings}, "", 0),
 		ConnContext: withCaller,
 		ConnState: func(conn net.Conn, state http.ConnState) {
 			s.follow(conn, state)

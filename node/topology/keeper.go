@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/kv"
@@ -46,12 +46,12 @@ type Keeper struct {
 	queue     atomic.Pointer[Queue]
 	timers    atomic.Pointer[bootstrapTimers] // used while this node knows no cluster
 
-	poke       chan struct{}    // capacity 1: look again now
-	fatal      chan error       // capacity 1: what Run is to end with
-	leaving    atomic.Bool      // Leave was called
-	left       chan struct{}    // closed when this node is out for good
-	markLeft   func()           // closes left, once
-	complaints logging.Throttle // see complain
+	poke       chan struct{}        // capacity 1: look again now
+	fatal      chan error           // capacity 1: what Run is to end with
+	leaving    atomic.Bool          // Leave was called
+	left       chan struct{}        // closed when this node is out for good
+	markLeft   func()               // closes left, once
+	complaints logthrottle.Throttle // see complain
 }
 
 // New returns a keeper that knows no ring. It saves what it learns in meta, unless that is

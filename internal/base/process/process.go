@@ -1,5 +1,5 @@
-// Package process adapts a node to the process that it runs in. It reports resource use and limits, tunes the garbage
-// collector, and interprets SIGHUP.
+// Package process adapts a node to the process that it runs in. It reports resource use and limits, and tunes the
+// garbage collector.
 package process
 
 import (

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 )
 
 // Spec describes a task.
@@ -57,7 +57,7 @@ type Task struct {
 	mu       sync.Mutex // guards what follows
 	failure  Failure    // It is zero unless the last attempt failed.
 	warned   bool       // The current failure has been logged.
-	throttle logging.Throttle
+	throttle logthrottle.Throttle
 }
 
 // New returns a task that belongs to the [Set] of ctx, if there is one. When ctx is done, the task ends and its

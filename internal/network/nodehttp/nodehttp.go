@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/internal/network/localaddr"
 )
 
 // Client returns a client that suits many small requests to few nodes. Either argument may be nil.
@@ -48,7 +48,7 @@ func isLocal(ctx context.Context, host string) bool {
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(time.Second))
 	defer cancel()
 	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // Perhaps only the proxy can resolve the name.
-	machine, _ := socket.ThisMachine()                         // After an error, it still has loopback.
+	machine, _ := localaddr.This()                             // After an error, it still has loopback.
 	for _, ip := range ips {
 		if machine.Has(ip.Unmap()) {
 			return true

@@ -1,5 +1,5 @@
-// Package socket adds to package net what a node needs from the operating system's network: limits on connections, the
-// machine's own address, replaceable sockets for gossip, and details of TCP connections.
+// Package socket adds to package net what a node needs from the operating system's network: limits on connections,
+// replaceable sockets for gossip, and details of TCP connections.
 //
 // [Of] asks the kernel how long something has waited on a TCP connection, because the process may have been stopped
 // when it arrived. [Direct] makes small reads and writes cheaper. Both need Linux. On other systems, Of reports no

@@ -19,7 +19,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
@@ -37,7 +37,7 @@ type Config struct {
 // safe for concurrent use.
 type TLS struct {
 	cfg    Config
-	logged logging.Throttle // by host; "" is for the files
+	logged logthrottle.Throttle // by host; "" is for the files
 	held   atomic.Pointer[held]
 
 	reading sync.Mutex // guards what follows, and is held while the files are read

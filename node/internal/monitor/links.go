@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/membership"
@@ -51,7 +51,7 @@ type LinkConfig struct {
 type LinkChecker struct {
 	cfg        LinkConfig
 	name       string
-	logged     logging.Throttle
+	logged     logthrottle.Throttle
 	loggedMove sync.Once
 
 	mu       sync.Mutex // guards what follows

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/logging"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -65,7 +65,7 @@ func (r *Manager) RunBackfill(ctx context.Context) error {
 	if s := r.Self.Keeper.State(); s == nil || !s.Backfilling() {
 		return nil
 	}
-	var throttle logging.Throttle
+	var throttle logthrottle.Throttle
 	for pause := time.Duration(0); sleep.For(ctx, pause); pause = quarantineCheck {
 		s, err := r.Self.Keeper.Wait(ctx, func(s *topology.State) bool { return s.Confirmed })
 		if err == nil {

@@ -1,4 +1,4 @@
-package logging
+package logthrottle
 
 import (
 	"fmt"
@@ -21,7 +21,7 @@ func TestAllow(t *testing.T) {
 			{"a", 0, true},
 			{"a", time.Second, false},
 			{"b", 0, true},
-			{"a", throttlePause - time.Second - 1, false},
+			{"a", Pause - time.Second - 1, false},
 			{"a", 1, true},
 			{"a", 1, false},
 		} {
@@ -48,7 +48,7 @@ func TestStrangersCannotFillTheLog(t *testing.T) {
 			if logged != maxLogged || len(throttle.logged) > maxLogged {
 				t.Errorf("in minute %d, %d were logged, and %d are remembered", minute, logged, len(throttle.logged))
 			}
-			time.Sleep(throttlePause)
+			time.Sleep(Pause)
 		}
 	})
 }
@@ -57,7 +57,7 @@ func TestLines(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
-		w := &ThrottledLines{To: &log}
+		w := &Lines{To: &log}
 		for i := range 100 {
 			fmt.Fprintf(w, "http: Accept error: no file for %d\n", i)
 			fmt.Fprintf(w, "[WARN] memberlist: Rejected node %d\n", i%2)

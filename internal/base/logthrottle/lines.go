@@ -1,20 +1,20 @@
-package logging
+package logthrottle
 
 import (
 	"bytes"
 	"io"
 )
 
-// ThrottledLines passes on the lines that a library logs, each written at once: those of one kind at
-// most once within throttlePause.
-type ThrottledLines struct {
+// Lines passes on the lines that a library logs, each written at once: those of one kind at
+// most once within Pause.
+type Lines struct {
 	To io.Writer
 
 	throttle Throttle
 }
 
 // Write implements io.Writer for one line.
-func (l *ThrottledLines) Write(line []byte) (int, error) {
+func (l *Lines) Write(line []byte) (int, error) {
 	if !l.throttle.Allow(kindOf(line)) {
 		return len(line), nil
 	}

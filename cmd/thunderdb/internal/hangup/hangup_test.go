@@ -1,4 +1,4 @@
-package process
+package hangup
 
 import (
 	"context"
@@ -27,7 +27,7 @@ func TestHangUpNeedsASignalNearTheLossOfTheTerminal(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			w := &HangupWatcher{signals: make(chan os.Signal, 1)}
+			w := &Watcher{signals: make(chan os.Signal, 1)}
 			if !c.noTerminal {
 				w.isLost = func() bool { return time.Since(began) >= lostAt }
 			}

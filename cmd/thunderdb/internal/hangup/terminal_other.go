@@ -1,6 +1,6 @@
 //go:build !unix
 
-package process
+package hangup
 
 // terminalLinks finds no terminal to watch. On Windows, closing the console arrives as SIGTERM.
 func terminalLinks() int { return 0 }

@@ -1,4 +1,6 @@
-package logging
+// Package logqueue decouples a server from the reader of its log. Writing never blocks and never fails:
+// lines that the reader does not take are dropped and counted.
+package logqueue
 
 import (
 	"bytes"
@@ -6,9 +8,6 @@ import (
 	"io"
 	"sync"
 )
-
-// The code in logqueue*.go decouples a server from the reader of its log. Writing never blocks and never fails:
-// lines that the reader does not take are dropped and counted.
 
 // capacity is the number of bytes that may wait for a slow reader.
 const capacity = 1 << 20
@@ -31,9 +30,9 @@ type Queue struct {
 	drained  chan struct{} // It is nil unless drain is running, which closes it.
 }
 
-// NewQueue returns a queue in front of out. If notice is not nil, its result is written in place of the
+// New returns a queue in front of out. If notice is not nil, its result is written in place of the
 // dropped lines once out accepts writes again.
-func NewQueue(out io.Writer, notice func(lines int64) []byte) *Queue {
+func New(out io.Writer, notice func(lines int64) []byte) *Queue {
 	return &Queue{out: out, notice: notice}
 }
 

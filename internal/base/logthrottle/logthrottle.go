@@ -1,6 +1,5 @@
-// Package logging keeps a log from harming the program that writes it. A [Throttle] drops repeated messages, and a
-// [Queue] keeps a slow reader from blocking the writers.
-package logging
+// Package logthrottle keeps messages that repeat from filling the log.
+package logthrottle
 
 import (
 	"maps"
@@ -9,9 +8,9 @@ import (
 )
 
 const (
-	// throttlePause is how long the same is not logged again.
-	throttlePause = time.Minute
-	// maxLogged is how many different things are logged within throttlePause: strangers may be able
+	// Pause is how long the same is not logged again.
+	Pause = time.Minute
+	// maxLogged is how many different things are logged within Pause: strangers may be able
 	// to make up ever new ones, such as addresses.
 	maxLogged = 100
 )
@@ -23,17 +22,17 @@ type Throttle struct {
 	logged map[string]time.Time
 }
 
-// Allow reports whether what is named may be logged: not within throttlePause after the last
+// Allow reports whether what is named may be logged: not within Pause after the last
 // time that it was allowed, and not where maxLogged others were since.
 func (t *Throttle) Allow(name string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
-	if at, ok := t.logged[name]; ok && now.Sub(at) < throttlePause {
+	if at, ok := t.logged[name]; ok && now.Sub(at) < Pause {
 		return false
 	}
 	if len(t.logged) >= maxLogged {
-		maps.DeleteFunc(t.logged, func(_ string, at time.Time) bool { return now.Sub(at) >= throttlePause })
+		maps.DeleteFunc(t.logged, func(_ string, at time.Time) bool { return now.Sub(at) >= Pause })
 	}
 	if len(t.logged) >= maxLogged {
 		return false

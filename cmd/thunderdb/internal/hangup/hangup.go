@@ -1,4 +1,10 @@
-package process
+// Package hangup tells the closing of a process's terminal from the other causes of SIGHUP.
+//
+// Neither fact is enough alone. Log rotation sends SIGHUP to a process whose terminal is open or was closed
+// long ago, and a disowned process loses its terminal without a signal. So a hang-up is a SIGHUP and the loss
+// of the terminal at about the same time. They come in either order, because some terminal emulators signal
+// the shell before they close the device.
+package hangup
 
 import (
 	"os"
@@ -7,13 +13,6 @@ import (
 	"time"
 )
 
-// The code in hangup*.go tells the closing of a process's terminal from the other causes of SIGHUP.
-//
-// Neither fact is enough alone. Log rotation sends SIGHUP to a process whose terminal is open or was closed
-// long ago, and a disowned process loses its terminal without a signal. So a hang-up is a SIGHUP and the loss
-// of the terminal at about the same time. They come in either order, because some terminal emulators signal
-// the shell before they close the device.
-
 const (
 	// window is the longest time between a signal and the loss of the terminal that belong together.
 	window = 2 * time.Second
@@ -21,16 +20,16 @@ const (
 	pollEvery = 250 * time.Millisecond
 )
 
-// HangupWatcher waits for a hang-up.
-type HangupWatcher struct {
+// Watcher waits for a hang-up.
+type Watcher struct {
 	signals chan os.Signal
 	isLost  func() bool // It is nil if the process has no terminal.
 }
 
-// CatchHangups keeps SIGHUP from killing the process from now on. Under nohup the signal stays ignored, and the
+// Catch keeps SIGHUP from killing the process from now on. Under nohup the signal stays ignored, and the
 // watcher never sees a hang-up.
-func CatchHangups() *HangupWatcher {
-	w := &HangupWatcher{signals: make(chan os.Signal, 1)}
+func Catch() *Watcher {
+	w := &Watcher{signals: make(chan os.Signal, 1)}
 	if signal.Ignored(syscall.SIGHUP) {
 		return w
 	}
@@ -42,7 +41,7 @@ func CatchHangups() *HangupWatcher {
 }
 
 // Wait returns true at a hang-up, or false when done is closed. It calls ignored after other SIGHUPs.
-func (w *HangupWatcher) Wait(done <-chan struct{}, ignored func()) bool {
+func (w *Watcher) Wait(done <-chan struct{}, ignored func()) bool {
 	var poll <-chan time.Time
 	if w.isLost != nil {
 		poll = time.Tick(pollEvery)

@@ -1,9 +1,9 @@
-package logging
+package logqueue
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// QueueMetrics returns a counter of the lines that the queues have dropped.
-func QueueMetrics(queues ...*Queue) prometheus.Collector {
+// Metrics returns a counter of the lines that the queues have dropped.
+func Metrics(queues ...*Queue) prometheus.Collector {
 	opts := prometheus.CounterOpts{
 		Name: "thunderdb_log_dropped_lines_total",
 		Help: "Lines that the process dropped because its standard error or output was blocked, closed or full.",

@@ -1,4 +1,4 @@
-package logging
+package logqueue
 
 import (
 	"context"
@@ -16,7 +16,7 @@ func TestBlockedReaderLosesTheOldestLines(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r, w := io.Pipe()
-		q := NewQueue(w, notice)
+		q := New(w, notice)
 		fmt.Fprintln(q, "first")
 		synctest.Wait()
 		const lineSize, excess = 1024, 7
@@ -65,7 +65,7 @@ func (d *disk) Write(p []byte) (int, error) {
 func TestFailedWritesAreAnnouncedOnceOnALineOfTheirOwn(t *testing.T) {
 	t.Parallel()
 	out := &disk{free: len("one\ntw")}
-	q := NewQueue(out, notice)
+	q := New(out, notice)
 	for _, message := range []string{"one\n", "two\n", "three\nfour\n"} {
 		if _, err := fmt.Fprint(q, message); err != nil {
 			t.Fatal(err)

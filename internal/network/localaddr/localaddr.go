@@ -1,4 +1,6 @@
-package socket
+// Package localaddr finds the address of this machine by which other machines most likely reach it.
+// It consults the interfaces and the routing table, and sends no packets.
+package localaddr
 
 import (
 	"cmp"
@@ -8,9 +10,6 @@ import (
 	"slices"
 )
 
-// This file finds the address of this machine by which other machines most likely reach it.
-// It consults the interfaces and the routing table, and sends no packets.
-
 // Machine is a snapshot of a machine's addresses, with access to its routes.
 type Machine struct {
 	// Prefixes are the addresses of the interfaces, with the lengths of their subnets.
@@ -19,8 +18,8 @@ type Machine struct {
 	Source func(target netip.Addr) (netip.Addr, bool)
 }
 
-// ThisMachine returns the machine that the process runs on.
-func ThisMachine() (Machine, error) {
+// This returns the machine that the process runs on.
+func This() (Machine, error) {
 	m := Machine{Source: source}
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
