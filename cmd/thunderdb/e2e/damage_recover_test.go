@@ -249,7 +249,10 @@ func TestRemovedNodeWithDamagedPartitionsRejoins(t *testing.T) {
 	c.halt(n3, true)
 	c.closePartitions(n2)
 	c.halt(n2, true)
+	// A verdict about n3's killed process must not arrive after its restart, or n1 would refuse to forget n2.
+	awaitMemberStatus(t, n1, "n3", "down")
 	n3.start()
+	awaitMemberStatus(t, n1, "n3", "alive")
 	n1.awaitStatusSays("n2 has been down")
 	c.awaitReady(n3)
 	n1.succeed("forget", "n2")
@@ -258,4 +261,13 @@ func TestRemovedNodeWithDamagedPartitionsRejoins(t *testing.T) {
 	n2.awaitLogged("this node was removed from the cluster")
 	c.awaitOK()
 	c.keys.awaitOwnCopy(n2)
+}
+
+// awaitMemberStatus waits until a node's table of members shows one with the given status.
+func awaitMemberStatus(t *testing.T, asked *node, member, status string) {
+	t.Helper()
+	await(t, time.Minute, func() error {
+		out, _, _ := asked.try("status")
+		return mentions(strings.Join(strings.Fields(out), " "), " "+member+" "+status+" ")
+	})
 }
