@@ -178,16 +178,39 @@ func TestMinimalStoreRunsAWholeNode(t *testing.T) {
 	}
 }
 
+// watchOneKey creates and deletes a key under a watch. With several replicas, a notice can precede its write's commit,
+// so the watch may first repeat the key's previous state.
+func watchOneKey(t *testing.T, s *Server) {
+	_, expect := redisSession(t, s)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	const absent = "delete w/key deleted"
+	state := absent
+	for e, err := range remoteOf(t, s).Watch(ctx, client.WatchOptions{Prefix: "w/"}) {
+		got := strings.TrimSpace(fmt.Sprintf("%s %s %s%s", e.Kind, e.RawKey(), e.RawValue(), e.Cause))
+		switch {
+		case err != nil:
+			t.Fatal(err)
+		case e.Kind == client.EventProgress, got == state:
+		case got == "synced":
+			expect("SET w/key 1", "OK")
+		case got == "put w/key 1":
+			state = got
+			expect("DEL w/key", "1")
+		case got == absent:
+			return
+		default:
+			t.Fatalf("got %q after %q", got, state)
+		}
+	}
+	t.Fatalf("the watch has ended after %q", state)
+}
+
 // useBothProtocols leaves the keys a, b and list.
 func useBothProtocols(t *testing.T, s *Server) {
 	db := remoteOf(t, s)
 	conn, expect := redisSession(t, s)
-	events := expectEvents(t, db, client.WatchOptions{Prefix: "w/"})
-	events("synced")
-	expect("SET w/key 1", "OK")
-	events("put w/key 1")
-	expect("DEL w/key", "1")
-	events("delete w/key deleted")
+	watchOneKey(t, s)
 
 	expect("SET brief 1 PX 1", "OK")
 	awaitReply(t, conn, "0", "EXISTS", "brief")
