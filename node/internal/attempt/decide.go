@@ -131,7 +131,7 @@ func (e *Evidence) anyMajority(replicas quorum.Mask) bool {
 func (e *Evidence) Decide(op *kv.Op) (Verdict, kv.Result) {
 	ticket, _ := TicketOf(op)
 	own := e.byTicket[ticket.ID]
-	if own != nil && (own.certain || own.possible && e.overwritten(own, op)) {
+	if own != nil && (own.certain || own.possible && e.overwritten(own, op, ticket)) {
 		if result, ok := own.result(op, ticket.ID); ok {
 			return Applied, result
 		}
@@ -153,14 +153,16 @@ func (e *Evidence) Decide(op *kv.Op) (Verdict, kv.Result) {
 // overwritten reports whether a plain write can count as applied whether or not a majority stored
 // it, because another plain write or a flush replaced it. That must not have completed before this
 // write began, which is certain if a majority held nothing newer at some time since. The prepare round
-// has shown that for a plain write that shares its entry with dependent ones.
-func (e *Evidence) overwritten(own *version, op *kv.Op) bool {
+// has shown that for a plain write that shares its entry with dependent ones. For any other, the
+// coordinator's quorum read or the replicas' logs may show it.
+func (e *Evidence) overwritten(own *version, op *kv.Op, ticket Ticket) bool {
 	heldNothingNewer := own.stored
 	if at := slices.IndexFunc(e.witnesses, func(w Witness) bool { return w.Storage == own.Version.Node }); at >= 0 {
 		heldNothingNewer = heldNothingNewer.With(at)
 	}
 	wasPrepared := own.Kind == Derived && opkind.Of(op).Plain()
-	wasLatest := wasPrepared || own.Kind == PlainLatest && e.quorums.Reached(heldNothingNewer)
+	logsShowLatest := own.Kind == PlainLatest && e.quorums.Reached(heldNothingNewer)
+	wasLatest := wasPrepared || own.isAboveMajority(ticket.ID) || logsShowLatest
 	return wasLatest && slices.ContainsFunc(e.versions, func(v *version) bool {
 		return v.certain && (v.Kind == Plain || v.Kind == PlainLatest || !v.Version.Written()) && v.Version.Compare(own.Version) > 0
 	})

@@ -28,7 +28,7 @@ func other(kind Kind, version, base uint64) Record {
 // own returns the record of the attempt. A Derived one holds the outcome of an update, or of a plain write
 // that has shared its entry with one.
 func own(kind Kind, version, base uint64) Record {
-	trace := AppendPlain(nil, kind, &ticketed, &kv.Result{})
+	trace := AppendPlain(nil, kind, &ticketed, &kv.Result{}, false)
 	if kind == Derived {
 		trace = AppendOutcome(NewTrace(kind, at(base)), &ticketed, &kv.Result{})
 	}
@@ -180,7 +180,7 @@ func TestLogIsBoundedAndSaysWhatItCovers(t *testing.T) {
 }
 
 func FuzzTrace(f *testing.F) {
-	f.Add(AppendPlain(nil, Plain, &ticketed, &kv.Result{Existed: true}))
+	f.Add(AppendPlain(nil, Plain, &ticketed, &kv.Result{Existed: true}, false))
 	f.Add(AppendOutcome(NewTrace(Derived, at(5)), &ticketed, &kv.Result{Entry: kv.Entry{Value: []byte("v")}}))
 	f.Fuzz(func(t *testing.T, trace []byte) {
 		if verdict, _ := logged(trace); verdict == NotApplied {
@@ -193,7 +193,7 @@ func TestOutcomeKeepsTheReplacedExpiry(t *testing.T) {
 	t.Parallel()
 	ticket, _ := TicketOf(&ticketed)
 	want := kv.Result{Expired: 1_800_000_000_000}
-	for _, trace := range [][]byte{AppendPlain(nil, Plain, &ticketed, &want), AppendOutcome(NewTrace(Derived, at(1)), &ticketed, &want)} {
+	for _, trace := range [][]byte{AppendPlain(nil, Plain, &ticketed, &want, false), AppendOutcome(NewTrace(Derived, at(1)), &ticketed, &want)} {
 		var r Record
 		r.parseTrace(trace, map[uint64]bool{ticket.ID: true})
 		if got, ok := r.result(&ticketed, ticket.ID); !ok || got.Expired != want.Expired {
@@ -207,8 +207,8 @@ func TestReplacedWriteKeepsItsOwnResult(t *testing.T) {
 	later := ticketed
 	later.Tag = Ticket{ID: 8, Floor: 10, Limit: 50}.Append(nil)
 	want := kv.Result{Existed: true, Expired: 1_800_000_000_000, Entry: kv.Entry{Version: at(19)}}
-	stored := AppendPlain(nil, Plain, &later, &kv.Result{})
-	trace := AppendReplaced(slices.Clone(stored), &ticketed, &want)
+	stored := AppendPlain(nil, Plain, &later, &kv.Result{}, false)
+	trace := AppendReplaced(slices.Clone(stored), &ticketed, &want, false)
 	if added := len(trace) - len(stored); added > MaxReplacedOutcome {
 		t.Errorf("the outcome takes %d bytes, want at most %d", added, MaxReplacedOutcome)
 	}

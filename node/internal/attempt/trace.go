@@ -57,6 +57,9 @@ const (
 	// outcomeReplaced comes with outcomeOmitted, so that a release which does not know it reports an unknown
 	// outcome instead of another write's version.
 	outcomeReplaced
+	// outcomeAboveMajority marks a plain write whose version is above all that a majority held of the key after
+	// the write began. A release that does not know it ignores it.
+	outcomeAboveMajority
 )
 
 // maxTrace is the size in bytes above which a trace omits results.
@@ -65,12 +68,13 @@ const maxTrace = 64 << 10
 // MaxPlainTrace is the most bytes that AppendPlain appends.
 const MaxPlainTrace = 19
 
-// AppendPlain appends the trace of a plain write to dst.
-func AppendPlain(dst []byte, kind Kind, op *kv.Op, r *kv.Result) []byte {
+// AppendPlain appends the trace of a plain write to dst. aboveMajority says that the coordinator read a
+// majority for this write, and chose a version above all answers.
+func AppendPlain(dst []byte, kind Kind, op *kv.Op, r *kv.Result, aboveMajority bool) []byte {
 	dst = append(dst, byte(kind))
 	if t, ok := TicketOf(op); ok {
 		dst = append(binary.BigEndian.AppendUint64(dst, t.ID), 1+flag(r.Expired != 0, 8))
-		dst = appendFlags(dst, flag(r.Existed, outcomeExisted), r)
+		dst = appendFlags(dst, plainFlags(r, aboveMajority), r)
 	}
 	return dst
 }
@@ -80,15 +84,19 @@ const MaxReplacedOutcome = 34
 
 // AppendReplaced adds to a trace from AppendPlain the result of an earlier plain write of the key. That
 // write has no entry of its own, and takes effect with this one.
-func AppendReplaced(trace []byte, op *kv.Op, r *kv.Result) []byte {
+func AppendReplaced(trace []byte, op *kv.Op, r *kv.Result, aboveMajority bool) []byte {
 	t, ok := TicketOf(op)
 	if !ok {
 		return trace
 	}
 	trace = binary.BigEndian.AppendUint64(trace, t.ID)
 	trace = append(trace, 1+flag(r.Expired != 0, 8)+16)
-	trace = appendFlags(trace, flag(r.Existed, outcomeExisted)|outcomeReplaced|outcomeOmitted, r)
+	trace = appendFlags(trace, plainFlags(r, aboveMajority)|outcomeReplaced|outcomeOmitted, r)
 	return appendVersion(trace, r.Entry.Version)
+}
+
+func plainFlags(r *kv.Result, aboveMajority bool) byte {
+	return flag(r.Existed, outcomeExisted) | flag(aboveMajority, outcomeAboveMajority)
 }
 
 func appendFlags(dst []byte, flags byte, r *kv.Result) []byte {
@@ -148,6 +156,12 @@ func (r *Record) parseTrace(trace []byte, wanted map[uint64]bool) {
 	if !in.Failed && parsed.Kind <= Restamp {
 		*r = parsed
 	}
+}
+
+// isAboveMajority reports whether an operation's outcome in this record has outcomeAboveMajority.
+func (r *Record) isAboveMajority(id uint64) bool {
+	in := wire.Reader{Rest: r.Outcomes[id]}
+	return in.Byte()&outcomeAboveMajority != 0
 }
 
 // result decodes the result that an operation had in this record, and reports whether it is there.

@@ -70,7 +70,7 @@ func (c *Coordinator) readNewestOfAll(ctx context.Context, s *topology.State, re
 			results[i] = c.newestOf(b.answers[i])
 			return nil
 		}
-		return func() { results[i] = c.readNewest(ctx, s, &reads[i]) }
+		return func() { results[i], _ = c.readNewest(ctx, s, &reads[i]) }
 	})
 	return results
 }

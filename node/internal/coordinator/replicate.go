@@ -21,6 +21,8 @@ type batchWrite struct {
 	ops     []kv.Op     // Each is an Apply.
 	indexes []int       // For each of ops, this is the index of the client's operation and its result.
 	applied []kv.Result // It is a buffer for applyAlone.
+	// bounds has what a quorum read has shown about the key of each of the clients' operations.
+	bounds []quorumBound
 	// replaced has the writes that send no entry of their own, in the order of the entries that replace them.
 	replaced []replacedWrite
 	// sent says that ops have their own bytes, which calls that outlive the write may still be reading.
@@ -53,7 +55,7 @@ func (w *batchWrite) free() {
 	}
 	clear(w.ops)
 	clear(w.applied)
-	*w = batchWrite{ops: w.ops[:0], indexes: w.indexes[:0], applied: w.applied[:0], replaced: w.replaced[:0]}
+	*w = batchWrite{ops: w.ops[:0], indexes: w.indexes[:0], applied: w.applied[:0], bounds: w.bounds[:0], replaced: w.replaced[:0]}
 	batchWrites.Put(w)
 }
 
@@ -73,11 +75,12 @@ func (w *batchWrite) addTraces(ops []kv.Op, results []kv.Result, highestHeld uin
 		if w.ops[i].Version.Time > highestHeld {
 			kind = attempt.PlainLatest
 		}
+		aboveMajority := w.bounds[index].isBelow(w.ops[i].Version)
 		start := len(traces)
-		traces = attempt.AppendPlain(traces, kind, &ops[index], &results[index])
+		traces = attempt.AppendPlain(traces, kind, &ops[index], &results[index], aboveMajority)
 		for ; len(replaced) > 0 && replaced[0].by == index; replaced = replaced[1:] {
 			earlier := replaced[0].index
-			traces = attempt.AppendReplaced(traces, &ops[earlier], &results[earlier])
+			traces = attempt.AppendReplaced(traces, &ops[earlier], &results[earlier], aboveMajority)
 		}
 		w.ops[i].Tag = traces[start:]
 	}

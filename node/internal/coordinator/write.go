@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
@@ -52,7 +53,9 @@ func (w *batchWrite) evaluate(ctx context.Context, s *topology.State, ops []kv.O
 	links := linkKeys(ops)
 	defer links.free()
 	highestHeld := c.Replica.Log.Highest()
-	firstReading, current, err := c.stampAll(ctx, s, links)
+	w.bounds = slices.Grow(w.bounds, len(ops))[:len(ops)]
+	clear(w.bounds)
+	firstReading, current, err := c.stampAll(ctx, s, links, w.bounds)
 	if err != nil {
 		kv.FailAll(results, notSent(err))
 		return
@@ -157,15 +160,18 @@ func (c *Coordinator) checkClock(s *topology.State, ops []kv.Op) error {
 const createBackdate = uint64(skew.Backdate/time.Millisecond)<<16 - 1<<15
 
 // stampAll reserves consecutive clock readings for a run's operations, and returns the first. It also returns
-// the current entries of the keys that any operation reads, in the order of their first operations.
-func (c *Coordinator) stampAll(ctx context.Context, s *topology.State, links *keyLinks) (first uint64, current []kv.Result, err error) {
+// the current entries of the keys that any operation reads, in the order of their first operations. It sets
+// the bounds of the plain writes whose keys it reads from a quorum.
+func (c *Coordinator) stampAll(
+	ctx context.Context, s *topology.State, links *keyLinks, bounds []quorumBound,
+) (first uint64, current []kv.Result, err error) {
 	count := len(links.ops)
 	if opkind.Of(&links.ops[0]) == opkind.Create {
 		first, err = c.Clock.Stamp(ctx, count)
-		current = c.currentEntries(ctx, s, links)
+		current = c.currentEntries(ctx, s, links, bounds)
 		return first - createBackdate, current, err
 	}
-	current = c.currentEntries(ctx, s, links)
+	current = c.currentEntries(ctx, s, links, bounds)
 	for i := range current {
 		c.HLC.Observe(current[i].Entry.Version.Time)
 	}
@@ -174,7 +180,7 @@ func (c *Coordinator) stampAll(ctx context.Context, s *topology.State, links *ke
 }
 
 // currentEntries returns the entries for stampAll. Their values are undefined.
-func (c *Coordinator) currentEntries(ctx context.Context, s *topology.State, links *keyLinks) []kv.Result {
+func (c *Coordinator) currentEntries(ctx context.Context, s *topology.State, links *keyLinks, bounds []quorumBound) []kv.Result {
 	ops := links.ops
 	var reads []kv.Op
 	var firsts []int // For each read, this is the index of its key's first operation.
@@ -211,7 +217,13 @@ func (c *Coordinator) currentEntries(ctx context.Context, s *topology.State, lin
 		if isTrusted && answered(current[i].Err) && !c.announcesExpiry(&current[i].Entry) {
 			return nil
 		}
-		return func() { current[i] = c.readNewest(ctx, s, &reads[i]) }
+		return func() {
+			newest, bound := c.readNewest(ctx, s, &reads[i])
+			current[i] = newest
+			for op := firsts[i]; op != none; op = links.next[op] {
+				bounds[op] = bound
+			}
+		}
 	})
 	return current
 }
@@ -225,13 +237,13 @@ func (c *Coordinator) announcesExpiry(e *kv.Entry) bool {
 }
 
 // readNewest returns a key's newest entry on a read quorum, without its value and without read repair.
-func (c *Coordinator) readNewest(ctx context.Context, s *topology.State, read *kv.Op) kv.Result {
+func (c *Coordinator) readNewest(ctx context.Context, s *topology.State, read *kv.Op) (kv.Result, quorumBound) {
 	plan := c.majorityPlan(s, read.Key)
 	answers, err := c.readQuorum(ctx, s, &plan, read, nil)
 	if err != nil {
-		return kv.Result{Err: err}
+		return kv.Result{Err: err}, quorumBound{}
 	}
-	return c.newestOf(answers)
+	return c.newestOf(answers), boundOf(answers)
 }
 
 // newestOf returns the entry that a write must exceed. An eviction floor counts as a tombstone.
