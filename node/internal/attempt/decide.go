@@ -162,10 +162,23 @@ func (e *Evidence) overwritten(own *version, op *kv.Op, ticket Ticket) bool {
 	}
 	wasPrepared := own.Kind == Derived && opkind.Of(op).Plain()
 	logsShowLatest := own.Kind == PlainLatest && e.quorums.Reached(heldNothingNewer)
-	wasLatest := wasPrepared || own.isAboveMajority(ticket.ID) || logsShowLatest
-	return wasLatest && slices.ContainsFunc(e.versions, func(v *version) bool {
-		return v.certain && (v.Kind == Plain || v.Kind == PlainLatest || !v.Version.Written()) && v.Version.Compare(own.Version) > 0
-	})
+	for _, v := range e.versions {
+		isFlush := !v.Version.Written()
+		isPlain := v.Kind == Plain || v.Kind == PlainLatest
+		isLater := v.certain && v.Version.Compare(own.Version) > 0
+		replaces := isLater && (isPlain || isFlush)
+		if !replaces {
+			continue
+		}
+		if wasPrepared || logsShowLatest {
+			return true
+		}
+		// A write without a ticket may be an [opkind.Create], which would have skipped the key after this write.
+		if own.isAboveMajority(ticket.ID) && (v.Ticketed || isFlush) {
+			return true
+		}
+	}
+	return false
 }
 
 // Aliases returns versions followed by those that restamping has given to the same content, oldest

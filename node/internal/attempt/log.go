@@ -136,6 +136,8 @@ type Record struct {
 	Kind     Kind              `json:"kind"`
 	Base     kv.Version        `json:"base,omitzero"`
 	Outcomes map[uint64][]byte `json:"outcomes,omitempty"` // by Ticket.ID
+	// Ticketed says that the entry is from a write with a ticket, wanted or not. Releases up to 0.7.0 never set it.
+	Ticketed bool `json:"ticketed,omitempty"`
 }
 
 // Search answers a query. It does not block Add while it scans.

@@ -16,6 +16,7 @@ type plainPut struct {
 	replicas      [3]replicaHistory
 	silent        int
 	aboveMajority bool // The trace says that the version is above a quorum read.
+	rivalCreates  bool // The rival is from a bulk load that skips existing keys.
 }
 
 // allPlainPuts returns the runs in which the barrier finds the rival.
@@ -34,6 +35,17 @@ func allPlainPuts(aboveMajority bool) []plainPut {
 
 // stores reports whether a replica stores the put.
 func (h replicaHistory) stores() bool { return h.getsAccept && h.rival > beforeAccept }
+
+// rival returns the rival's record. A bulk load's differs from a put's only in having no ticket.
+func (p plainPut) rival() Record {
+	op := kv.Op{Verb: kv.Put}
+	if !p.rivalCreates {
+		op.Tag = Ticket{ID: 8, Floor: 10, Limit: 50}.Append(nil)
+	}
+	r := Record{Version: at(30), Stored: true}
+	r.parseTrace(AppendPlain(nil, Plain, &op, &kv.Result{}, false), map[uint64]bool{7: true})
+	return r
+}
 
 func (p plainPut) verdict() Verdict {
 	kind := PlainLatest
@@ -54,7 +66,7 @@ func (p plainPut) verdict() Verdict {
 			w.Records = append(w.Records, put)
 		}
 		if h.rival != never {
-			w.Records = append(w.Records, other(Plain, 30, 0))
+			w.Records = append(w.Records, p.rival())
 		}
 		w.Records = append(w.Records, other(Restamp, 50, 30))
 	}
@@ -102,6 +114,19 @@ func TestModelOfAnOverwrittenPutWithoutAQuorumRead(t *testing.T) {
 	for _, p := range allPlainPuts(false) {
 		if p.isWrong() {
 			t.Fatalf("%+v: verdict %d is wrong", p, p.verdict())
+		}
+	}
+}
+
+// A write that has found its key missing cannot be ordered after the put, so the quorum read proves nothing.
+func TestModelOfAPutThatLostToABulkLoad(t *testing.T) {
+	t.Parallel()
+	for _, p := range allPlainPuts(false) {
+		p.rivalCreates = true
+		want := p.verdict()
+		p.aboveMajority = true
+		if got := p.verdict(); got != want {
+			t.Fatalf("%+v: verdict %d, want %d as without the read", p, got, want)
 		}
 	}
 }

@@ -145,6 +145,7 @@ func (r *Record) parseTrace(trace []byte, wanted map[uint64]bool) {
 	if parsed.Kind = Kind(in.Byte()); parsed.Kind.hasBase() {
 		parsed.Base = readVersion(&in)
 	}
+	parsed.Ticketed = len(in.Rest) > 0
 	for len(in.Rest) > 0 {
 		if id, outcome := in.Uint64(), in.Bytes(); wanted[id] {
 			if parsed.Outcomes == nil {
