@@ -66,13 +66,16 @@ func (r *release) requests(ctx context.Context, s scenario, peers ...*system) er
 		}
 		for _, w := range chosen {
 			row := releaseRow{name: title(w), unit: rateUnit}
-			for round := range r.rounds {
-				for _, i := range turnOrder(round, len(sides)) {
+			// The order is fixed, so that all sides rest equally long. A node that rests for long releases its heap.
+			for round := range r.rounds + 1 {
+				for i := range sides {
 					t, err := r.requestTurn(ctx, sides[i], shares, w)
 					if err != nil {
 						return fmt.Errorf("%s: %w", sides[i].name, err)
 					}
-					row.add(i, t)
+					if round > 0 { // The first round only warms up.
+						row.add(i, t)
+					}
 				}
 			}
 			r.print(row)
