@@ -37,7 +37,7 @@ build: # the static binary, bin/thunderdb, and the licences that go with it
 help:
 	@echo 'make build      builds bin/thunderdb'
 	@echo 'make test       runs the quick unit tests and some simulations'
-	@echo 'make sim        runs all simulations; TEST=regexp and SEED=number repeat one'
+	@echo 'make sim        runs all simulations; TEST=name and SEED=number repeat one'
 	@echo 'make e2e        tests real processes; TEST=regexp selects tests'
 	@echo 'make lint       runs go vet and golangci-lint'
 	@echo 'make check      runs what every change must pass'
