@@ -82,8 +82,7 @@ type Op struct {
 	//
 	//   - Get: the result may omit the value.
 	//   - Put, Delete: the coordinator does not read the key first, so Result.Existed is undefined.
-	//   - Put with If.NoneMatchAny: a bulk load's create, which loses to any concurrent write and may
-	//     keep the given Version.
+	//   - Put with If.NoneMatchAny: a bulk load's create, which may keep the given Version.
 	//   - Publish: the channel is sharded, as for SPUBLISH.
 	//   - Apply: other replicas already hold the entry, so this is a repair.
 	//   - Purge: the entry is obsolete, and is removed regardless of the GC threshold.

@@ -13,27 +13,27 @@ import (
 const rivalDelay = 10 * time.Millisecond
 
 // withTwoCoordinators cuts a key's owner, n2, off from the next replica, so that both coordinate the key. Each forms
-// its majority with the third replica. It returns the key and that substitute for the owner.
-func withTwoCoordinators(c *Cluster) (key, substitute string) {
+// its majority with the third replica.
+func withTwoCoordinators(c *Cluster) (key, substitute, third string) {
 	c.Pass(2 * time.Second) // The feature level rises.
 	key = ownedBy(c, "n2", 1)[0]
 	r := c.Node("n2").Ring()
 	replicas := r.Replicas(r.Partition([]byte(key)))
 	substitute = r.Members()[replicas[1]].Name
-	third := r.Members()[replicas[2]].Name
+	third = r.Members()[replicas[2]].Name
 	c.Network().TransitAll(Transit{})
 	c.Network().Transit(substitute, third, Transit{Delay: rivalDelay})
 	c.Network().Transit(third, substitute, Transit{Delay: rivalDelay})
 	c.Network().RefuseDials("n2", substitute)
 	c.Network().RefuseDials(substitute, "n2")
-	return key, substitute
+	return key, substitute, third
 }
 
 // The owner's write arrives at each step of the substitute's write in turn. The substitute cannot read the owner's log.
 func TestWriteSucceedsWhenAnUnreachableCoordinatorOverwritesIt(t *testing.T) {
 	t.Parallel()
 	scenario(t, Options{}, func(t *testing.T, c *Cluster) {
-		key, substitute := withTwoCoordinators(c)
+		key, substitute, _ := withTwoCoordinators(c)
 		deletion := kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: []byte(key)}}
 		for lag := rivalDelay / 2; lag < 4*rivalDelay; lag += rivalDelay {
 			for _, ops := range [][]kv.Op{{setTo(key, "a")}, {deletion}, {setTo(key, "a"), setTo(key, "b")}} {
@@ -59,7 +59,7 @@ func TestWriteSucceedsWhenAnUnreachableCoordinatorOverwritesIt(t *testing.T) {
 func TestWriteBelowAnAcknowledgedOneIsNotReportedAsApplied(t *testing.T) {
 	t.Parallel()
 	scenario(t, Options{}, func(t *testing.T, c *Cluster) {
-		key, substitute := withTwoCoordinators(c)
+		key, substitute, _ := withTwoCoordinators(c)
 		c.Clock("n2").Jump(100 * time.Millisecond)
 		if err := c.Put("n2", key, "earlier", ""); err != nil {
 			t.Fatal(err)

@@ -113,7 +113,8 @@ func (c *Coordinator) localCopies(ctx context.Context, ops []kv.Op) (localCopy f
 		key := ops[i].Key
 		if _, seen := index[string(key)]; !seen && needsPaxos(&ops[i]) {
 			index[string(key)] = len(reads)
-			reads = append(reads, opkind.NewRead(key, true))
+			withValue := opkind.Of(&ops[i]) != opkind.Create
+			reads = append(reads, opkind.NewRead(key, withValue))
 		}
 	}
 	found := make([]kv.Result, len(reads))

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
@@ -51,12 +52,14 @@ type pathFacts struct {
 	isOnlyReplica bool // No other node holds the key under any live ring.
 	needsSeveral  bool // The operation asks for more than one replica.
 	lacksFunction bool // It is an Update whose function this node does not have.
+	avoidsPaxos   bool // It is a Create; see [Coordinator.createAvoidsPaxos].
 }
 
 // choosePath returns the path of an operation.
 func choosePath(f pathFacts) path {
 	isUnsupported := f.kind == opkind.Other || f.lacksFunction
 	isLocalUpdate := f.kind == opkind.Dependent && f.isOnlyReplica
+	isOneRoundCreate := f.kind == opkind.Create && (f.isOnlyReplica || f.avoidsPaxos)
 	switch {
 	case !f.isReplica:
 		return pathRefuse
@@ -70,7 +73,7 @@ func choosePath(f pathFacts) path {
 		return pathUnsupported
 	case f.kind == opkind.Barrier:
 		return pathPaxos
-	case f.kind == opkind.Create && f.arrival != throughOne: // A bulk load avoids Paxos; see opkind.Create.
+	case isOneRoundCreate && f.arrival != throughOne:
 		return pathQuorum
 	case f.kind.Plain() && f.arrival == inRun: // Even a single replica then gets all entries in one call.
 		return pathQuorum
@@ -92,12 +95,22 @@ func (c *Coordinator) factsOf(s *topology.State, op *kv.Op, arrival arrival) pat
 		needsSeveral:  op.Need > 1,
 		lacksFunction: c.evaluator.lacksFunction(op),
 	}
+	f.avoidsPaxos = f.kind == opkind.Create && c.createAvoidsPaxos(op)
 	if arrival == throughOne {
 		f.isReplica = s.Coordinates(c.Self.ID, partition)
 	} else {
 		f.isReplica = s.Reads(c.Self.ID, partition)
 	}
 	return f
+}
+
+// createAvoidsPaxos reports whether an [opkind.Create] must use a quorum read and an old version instead of a ballot.
+// It may then replace another coordinator's write that has been in flight for longer than createBackdate.
+func (c *Coordinator) createAvoidsPaxos(op *kv.Op) bool {
+	bringsVersion := !op.Version.IsZero()
+	savesEachPromise := !c.evaluator.levels.Enabled(feature.PromiseCeiling)
+	leavesPromises := c.Space.AnyLow() // A full store would keep one in memory for each record that it refuses.
+	return bringsVersion || savesEachPromise || leavesPromises
 }
 
 // alone reports whether this node is the only replica of a partition under all live rings.

@@ -58,9 +58,12 @@ func (r run) join(next run) (joined run, ok bool) {
 	joined.length += next.length
 	joined.limit = min(r.limit, next.limit)
 	joined.isMixable = r.isMixable && next.isMixable
+	isQuorumAndPaxos := r.path == pathQuorum && next.path == pathPaxos || r.path == pathPaxos && next.path == pathQuorum
 	switch {
 	case joined.length > joined.limit, r.isCreate != next.isCreate:
 		return r, false
+	case r.isCreate && isQuorumAndPaxos: // A load that keeps only some versions would otherwise have tiny runs.
+		joined.path = pathQuorum
 	case r.path != next.path:
 		joined.path = pathPaxos
 		return joined, joined.isMixable

@@ -11,8 +11,8 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// A load that skips existing keys also skips those that their owner has missed. If it replaces a tombstone,
-// its entry is older than what clients write afterwards.
+// A load that skips existing keys also skips those that their owner has missed. If a record that brings its
+// version replaces a tombstone, its entry is older than what clients write afterwards.
 func TestCreatingLoadReplacesNothing(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3).grow(3)
@@ -30,7 +30,8 @@ func TestCreatingLoadReplacesNothing(t *testing.T) {
 	}
 	deletion := n.mustDo(kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: deleted}, Need: kv.All}).Entry.Version
 	load := n.Load(t.Context(), func(f node.Failure) { t.Error(f.Err) })
-	err := errors.Join(load.Add(node.Record{Key: held.Key, Create: true}), load.Add(node.Record{Key: deleted, Create: true}), load.Close())
+	withVersion := node.Record{Key: deleted, Create: true, Version: held.Version}
+	err := errors.Join(load.Add(node.Record{Key: held.Key, Create: true}), load.Add(withVersion), load.Close())
 	if err != nil || load.Existing() != 1 {
 		t.Errorf("%d were skipped, %v", load.Existing(), err)
 	}
