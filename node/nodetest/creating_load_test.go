@@ -93,3 +93,19 @@ func TestCreatingLoadStoresEveryRecord(t *testing.T) {
 		})
 	}
 }
+
+// Only one replica of the quorum has the key, so a conditional write would give it a new version.
+func TestCreatingLoadKeepsTheVersionOfAnExistingKey(t *testing.T) {
+	t.Parallel()
+	scenario(t, Options{}, func(t *testing.T, c *Cluster) {
+		key, substitute, third := withTwoCoordinators(c)
+		write := setTo(key, "existing")
+		written := c.Do(t.Context(), substitute, &write)
+		must(t, written.Err)
+		must(t, loadMissing(c, "n2", key))
+		read := readOf(key)
+		if got := c.Do(t.Context(), third, &read); got.Entry.Version != written.Entry.Version {
+			t.Errorf("the version is %v (%v), want %v", got.Entry.Version, got.Err, written.Entry.Version)
+		}
+	})
+}

@@ -119,6 +119,7 @@ func (v *version) add(witness int, r Record) {
 		v.stored = v.stored.With(witness)
 	}
 	if r.Kind != Copy {
+		r.Ticketed = r.Ticketed || v.Ticketed
 		v.Record = r
 	}
 }

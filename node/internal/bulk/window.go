@@ -103,6 +103,9 @@ func (w *window) take(b *batch, records int) bool {
 			break
 		}
 		b.ops, b.lines = append(b.ops, op), append(b.lines, line)
+		if opkind.Of(&op) == opkind.Create { // A batch of these takes many round trips, which share one timeout.
+			records = min(records, batchRecords)
+		}
 	}
 	if len(b.ops) > 0 {
 		return true

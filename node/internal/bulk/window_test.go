@@ -53,6 +53,22 @@ func TestWindow(t *testing.T) {
 	}
 }
 
+func TestBatchesOfCreatesAreSmaller(t *testing.T) {
+	t.Parallel()
+	for create, want := range map[bool]int{false: diskLoad.batch, true: batchRecords} {
+		var w window
+		for i := range diskLoad.batch {
+			w.add(0, &Record{Key: fmt.Append(nil, i), Create: create}, 4*batchBytes)
+		}
+		w.sort()
+		var b batch
+		w.take(&b, diskLoad.batch)
+		if len(b.ops) != want {
+			t.Errorf("create is %t: the batch has %d records, want %d", create, len(b.ops), want)
+		}
+	}
+}
+
 // Loads share the memory for windows, and one that finds none goes on without.
 func TestLoadsShareTheMemoryForWindows(t *testing.T) {
 	t.Parallel()

@@ -33,7 +33,8 @@ type Replicas interface {
 	// Prepare sends kv.Promise operations. One that omits the value may still return it.
 	Prepare(ctx context.Context, ops []kv.Op) Promises
 	// Accept sends kv.Apply operations. A result's error is kv.ErrConflict if a concurrent write
-	// won and no replica stored the entry, and attempt.ErrContended if some may have.
+	// won and no replica stored the entry, and attempt.ErrContended if some may have. With kv.ErrFull
+	// and kv.ErrTooLarge, no replica has stored it, and none will.
 	Accept(ctx context.Context, ops []kv.Op) []kv.Result
 }
 
@@ -46,7 +47,7 @@ type Promises interface {
 	Floor(i int) kv.Version
 	// Stable reports whether a majority holds that entry, so that later reads will find it.
 	Stable(ctx context.Context, i int) bool
-	// Withdraw releases promises under which nothing was sent. It does not wait.
+	// Withdraw releases promises under which nothing was or will be stored. It does not wait.
 	Withdraw(ctx context.Context, which []int)
 }
 
@@ -103,6 +104,9 @@ type Batch struct {
 	registers []*register
 	began     time.Time // It is when the current attempt began.
 
+	promises Promises    // It is the outcome of the last prepare round.
+	prepared []*register // It has that round's registers, in the order of its operations.
+
 	stop func(retries int) bool // It is nil except in RunUntil.
 }
 
@@ -124,7 +128,7 @@ func (p *Proposer) Begin(ctx context.Context, replicas Replicas, ops []kv.Op, re
 func (b *Batch) Finish(ctx context.Context, accepted []kv.Result) {
 	var busy time.Duration
 	for retries := 0; ; retries++ {
-		b.record(accepted)
+		b.record(ctx, accepted)
 		if len(b.at(toPrepare)) == 0 {
 			return
 		}
@@ -205,6 +209,8 @@ func (b *Batch) prepare(ctx context.Context) {
 		return
 	}
 	promises := b.replicas.Prepare(ctx, ops)
+	b.promises = promises
+	b.prepared = registers
 	var unused []int
 	for i, r := range registers {
 		found := promises.Result(ctx, i)
@@ -268,8 +274,9 @@ func (b *Batch) accept(ctx context.Context) []kv.Result {
 }
 
 // record completes the registers whose proposals were accepted or have failed for good.
-func (b *Batch) record(accepted []kv.Result) {
+func (b *Batch) record(ctx context.Context, accepted []kv.Result) {
 	registers := b.at(toAccept)
+	b.withdrawRefused(ctx, registers, accepted)
 	for i, stored := range accepted {
 		switch r := registers[i]; {
 		case stored.Err == nil:
@@ -282,5 +289,23 @@ func (b *Batch) record(accepted []kv.Result) {
 			stored.Entry = kv.Entry{Version: r.ballot}
 			r.fail(stored)
 		}
+	}
+}
+
+// withdrawRefused releases the promises of the changes for which no store had space. Each would otherwise
+// stay in memory until a rewrite ends it, and that needs space too.
+func (b *Batch) withdrawRefused(ctx context.Context, registers []*register, accepted []kv.Result) {
+	var unused []int
+	for i, r := range registers {
+		isRefused := errors.Is(accepted[i].Err, kv.ErrFull) || errors.Is(accepted[i].Err, kv.ErrTooLarge)
+		if !isRefused || !r.changed {
+			continue
+		}
+		if at := slices.Index(b.prepared, r); at >= 0 {
+			unused = append(unused, at)
+		}
+	}
+	if len(unused) > 0 {
+		b.promises.Withdraw(ctx, unused)
 	}
 }

@@ -119,6 +119,22 @@ func TestRetriesOnlyWhatNoReplicaStored(t *testing.T) {
 	run("prepare accept", appending("k", "c")) // the successor is used up
 }
 
+func TestWithdrawsThePromiseOfAnEntryThatNoStoreTakes(t *testing.T) {
+	t.Parallel()
+	for _, refusal := range []error{kv.ErrFull, kv.ErrTooLarge} {
+		a, run := setUp(t)
+		a.refuse = refusal
+		if r := run("prepare accept withdraw", appending("k", "a"))[0]; !errors.Is(r.Err, refusal) {
+			t.Errorf("got %v, want %v", r.Err, refusal)
+		}
+		run("prepare accept", appending("k", "b"))
+		a.refuse = refusal
+		run("accept", appending("k", "c")) // It has no promise.
+		a.refuse = attempt.ErrContended
+		run("prepare accept", appending("k", "d")) // A replica may have stored it.
+	}
+}
+
 func TestBarrierStopsALateAttempt(t *testing.T) {
 	t.Parallel()
 	a, run := setUp(t)

@@ -47,10 +47,7 @@ const (
 // propose runs a prefix of ops as one Paxos batch, and returns its length, which is at least 1. All
 // operations have the same Need.
 func (c *Coordinator) propose(ctx context.Context, a *admittedCall, ops []kv.Op, results []kv.Result) (count int) {
-	_, err := topology.ReplicasOf(a.s, a.s.Ring.Partition(ops[0].Key), ops[0].Need, c.Self.ID)
-	if err == nil {
-		err = c.checkClock(a.s, ops)
-	}
+	err := c.checkProposals(a.s, ops)
 	if err == nil {
 		err = c.admitValues(ctx, ops, func(expected int) (err error) {
 			count, err = c.lockAndPropose(ctx, a, ops, results, expected)
@@ -62,6 +59,14 @@ func (c *Coordinator) propose(ctx context.Context, a *admittedCall, ops []kv.Op,
 		return len(ops)
 	}
 	return count
+}
+
+// checkProposals returns an error if ops need more replicas than there are, or if this node's clock is skewed.
+func (c *Coordinator) checkProposals(s *topology.State, ops []kv.Op) error {
+	if _, err := topology.ReplicasOf(s, s.Ring.Partition(ops[0].Key), ops[0].Need, c.Self.ID); err != nil {
+		return err
+	}
+	return c.checkClock(s, ops)
 }
 
 // lockAndPropose locks the keys, runs as many operations as fit into a batch, and returns their number.
@@ -84,7 +89,8 @@ func (c *Coordinator) lockAndPropose(ctx context.Context, a *admittedCall, ops [
 	results = results[:count]
 	if parts, isMixed := splitMixed(ops); isMixed {
 		c.proposeMixed(ctx, a, parts, localCopy)
-		parts.mergeResults(results)
+		parts.paxos.copyResults(results)
+		parts.plain.copyResults(results)
 	} else {
 		c.proposer.Run(ctx, acceptors{c: c, s: a.s}, ops, results, localCopy)
 	}
@@ -113,8 +119,7 @@ func (c *Coordinator) localCopies(ctx context.Context, ops []kv.Op) (localCopy f
 		key := ops[i].Key
 		if _, seen := index[string(key)]; !seen && needsPaxos(&ops[i]) {
 			index[string(key)] = len(reads)
-			withValue := opkind.Of(&ops[i]) != opkind.Create
-			reads = append(reads, opkind.NewRead(key, withValue))
+			reads = append(reads, opkind.NewRead(key, true))
 		}
 	}
 	found := make([]kv.Result, len(reads))
@@ -294,7 +299,7 @@ func (a acceptors) plansOf(ops []kv.Op) []topology.ReplicaPlan {
 func (a acceptors) planOf(op *kv.Op) topology.ReplicaPlan {
 	plan := a.c.majorityPlan(a.s, op.Key)
 	if op.Need != 0 {
-		asked, _ := topology.ReplicasOf(a.s, a.s.Ring.Partition(op.Key), op.Need, a.c.Self.ID) // propose has checked Need.
+		asked, _ := topology.ReplicasOf(a.s, a.s.Ring.Partition(op.Key), op.Need, a.c.Self.ID) // checkProposals has checked Need.
 		for i := range asked.Write {
 			plan.Write[i].Need = max(plan.Write[i].Need, asked.Write[i].Need)
 		}

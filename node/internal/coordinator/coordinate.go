@@ -142,6 +142,8 @@ func (c *Coordinator) runOnPath(ctx context.Context, a *admittedCall, p path, op
 		c.writeAll(ctx, a, ops, results)
 	case pathPaxos:
 		return c.propose(ctx, a, ops, results)
+	case pathCreate:
+		c.createAll(ctx, a, ops, results)
 	case pathSeparate:
 		c.runSeparately(ctx, a, ops, results)
 	}

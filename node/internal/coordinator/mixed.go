@@ -72,12 +72,10 @@ func (p *runPart) fill(run []kv.Op) {
 	}
 }
 
-// mergeResults copies the results of both parts to those of the run.
-func (m *mixedRun) mergeResults(results []kv.Result) {
-	for _, part := range []*runPart{&m.paxos, &m.plain} {
-		for i, index := range part.indexes {
-			results[index] = part.results[i]
-		}
+// copyResults copies the part's results to those of the run.
+func (p *runPart) copyResults(run []kv.Result) {
+	for i, index := range p.indexes {
+		run[index] = p.results[i]
 	}
 }
 

@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
@@ -28,6 +27,8 @@ const (
 	// pathPaxos runs writes that depend on their keys' entries (conditional.go), and the plain writes among
 	// them (mixed.go).
 	pathPaxos
+	// pathCreate runs the writes of a bulk load that skips existing keys (create.go).
+	pathCreate
 	// pathSeparate runs operations that cannot share any work concurrently, each on its own path.
 	pathSeparate
 )
@@ -52,14 +53,12 @@ type pathFacts struct {
 	isOnlyReplica bool // No other node holds the key under any live ring.
 	needsSeveral  bool // The operation asks for more than one replica.
 	lacksFunction bool // It is an Update whose function this node does not have.
-	avoidsPaxos   bool // It is a Create; see [Coordinator.createAvoidsPaxos].
 }
 
 // choosePath returns the path of an operation.
 func choosePath(f pathFacts) path {
 	isUnsupported := f.kind == opkind.Other || f.lacksFunction
 	isLocalUpdate := f.kind == opkind.Dependent && f.isOnlyReplica
-	isOneRoundCreate := f.kind == opkind.Create && (f.isOnlyReplica || f.avoidsPaxos)
 	switch {
 	case !f.isReplica:
 		return pathRefuse
@@ -73,8 +72,8 @@ func choosePath(f pathFacts) path {
 		return pathUnsupported
 	case f.kind == opkind.Barrier:
 		return pathPaxos
-	case isOneRoundCreate && f.arrival != throughOne:
-		return pathQuorum
+	case f.kind == opkind.Create && f.arrival != throughOne:
+		return pathCreate
 	case f.kind.Plain() && f.arrival == inRun: // Even a single replica then gets all entries in one call.
 		return pathQuorum
 	case f.isOnlyReplica && !f.needsSeveral:
@@ -95,22 +94,12 @@ func (c *Coordinator) factsOf(s *topology.State, op *kv.Op, arrival arrival) pat
 		needsSeveral:  op.Need > 1,
 		lacksFunction: c.evaluator.lacksFunction(op),
 	}
-	f.avoidsPaxos = f.kind == opkind.Create && c.createAvoidsPaxos(op)
 	if arrival == throughOne {
 		f.isReplica = s.Coordinates(c.Self.ID, partition)
 	} else {
 		f.isReplica = s.Reads(c.Self.ID, partition)
 	}
 	return f
-}
-
-// createAvoidsPaxos reports whether an [opkind.Create] must use a quorum read and an old version instead of a ballot.
-// It may then replace another coordinator's write that has been in flight for longer than createBackdate.
-func (c *Coordinator) createAvoidsPaxos(op *kv.Op) bool {
-	bringsVersion := !op.Version.IsZero()
-	savesEachPromise := !c.evaluator.levels.Enabled(feature.PromiseCeiling)
-	leavesPromises := c.Space.AnyLow() // A full store would keep one in memory for each record that it refuses.
-	return bringsVersion || savesEachPromise || leavesPromises
 }
 
 // alone reports whether this node is the only replica of a partition under all live rings.

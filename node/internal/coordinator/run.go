@@ -24,22 +24,21 @@ const (
 // run describes adjacent operations of a call that share a path, and so wait for the store or the replicas
 // only once.
 type run struct {
-	path     path
-	length   int
-	limit    int  // It is the most operations that the run may have.
-	need     int  // It is the Need of the first operation.
-	isCreate bool // Its operations are of kind Create, which shares a run with no other kind.
+	path   path
+	length int
+	limit  int // It is the most operations that the run may have.
+	need   int // It is the Need of the first operation.
 	// isMixable says that each operation may be in a run that has both plain and dependent writes.
 	isMixable bool
 }
 
 // runOf returns the run of a single operation.
 func runOf(f pathFacts, op *kv.Op) run {
-	r := run{path: choosePath(f), length: 1, need: op.Need, isCreate: f.kind == opkind.Create}
+	r := run{path: choosePath(f), length: 1, need: op.Need}
 	switch {
 	case r.path == pathQuorum && f.kind == opkind.Blind:
 		r.limit = maxBlindWrites
-	case r.path == pathQuorum, r.path == pathPaxos:
+	case r.path == pathQuorum, r.path == pathPaxos, r.path == pathCreate:
 		r.limit = maxLockedKeys
 	case r.path == pathSeparate:
 		r.limit = maxSeparate
@@ -58,16 +57,13 @@ func (r run) join(next run) (joined run, ok bool) {
 	joined.length += next.length
 	joined.limit = min(r.limit, next.limit)
 	joined.isMixable = r.isMixable && next.isMixable
-	isQuorumAndPaxos := r.path == pathQuorum && next.path == pathPaxos || r.path == pathPaxos && next.path == pathQuorum
 	switch {
-	case joined.length > joined.limit, r.isCreate != next.isCreate:
+	case joined.length > joined.limit:
 		return r, false
-	case r.isCreate && isQuorumAndPaxos: // A load that keeps only some versions would otherwise have tiny runs.
-		joined.path = pathQuorum
 	case r.path != next.path:
 		joined.path = pathPaxos
 		return joined, joined.isMixable
-	case r.path == pathPaxos:
+	case r.path == pathPaxos, r.path == pathCreate:
 		return joined, r.need == next.need
 	}
 	return joined, true

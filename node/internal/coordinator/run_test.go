@@ -43,10 +43,9 @@ func TestWhichWritesShareAnEntry(t *testing.T) {
 func TestWhichOperationsShareARun(t *testing.T) {
 	t.Parallel()
 	runOfOp := func(op kv.Op) run {
-		return runOf(pathFacts{kind: opkind.Of(&op), arrival: inRun, isReplica: true, avoidsPaxos: !op.Version.IsZero()}, &op)
+		return runOf(pathFacts{kind: opkind.Of(&op), arrival: inRun, isReplica: true}, &op)
 	}
 	create := opkind.NewCreate(kv.Entry{})
-	versioned := opkind.NewCreate(kv.Entry{Version: kv.Version{Time: 1, Node: 1}})
 	update := kv.Op{Verb: kv.Update, Change: &kv.Change{}}
 	for name, c := range map[string]struct {
 		first, second kv.Op
@@ -58,10 +57,9 @@ func TestWhichOperationsShareARun(t *testing.T) {
 		"an update and a put":       {update, putOfSize(1), true, pathPaxos},
 		"a large put and an update": {first: putOfSize(timelimit.LargeTransfer), second: update},
 		"another quorum":            {first: kv.Op{Verb: kv.Put, Need: 1}, second: update},
-		"two creates":               {create, create, true, pathPaxos},
-		"a versioned create first":  {versioned, create, true, pathQuorum},
-		"a versioned create second": {create, versioned, true, pathQuorum},
+		"two creates":               {create, create, true, pathCreate},
 		"a create and an update":    {first: create, second: update},
+		"a put and a create":        {first: putOfSize(1), second: create},
 		"a put and a read":          {first: putOfSize(1), second: kv.Op{Verb: kv.Get}},
 	} {
 		joined, shared := runOfOp(c.first).join(runOfOp(c.second))
