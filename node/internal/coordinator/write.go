@@ -26,7 +26,7 @@ import (
 // The writes of one key in a run are evaluated in order, and only the last entry is sent. Each has a result
 // and a version of its own, and all succeed or fail with that entry.
 
-// writeAll runs plain writes, or operations of kind Create on distinct keys.
+// writeAll runs plain writes, or backdated operations of kind Create on distinct keys (create.go).
 func (c *Coordinator) writeAll(ctx context.Context, a *admittedCall, ops []kv.Op, results []kv.Result) {
 	if err := c.checkClock(a.s, ops); err != nil {
 		kv.FailAll(results, err)
