@@ -190,11 +190,11 @@ func TestBulkLoadEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// What is there is left alone, and so is what others write meanwhile: a key that is created has
-// the stamp of a moment ago.
+// A load that skips existing keys stores the missing and the deleted ones.
 func TestBulkLoadCreates(t *testing.T) {
 	t.Parallel()
 	c := newReplicated(t, 3, 3)
+	c.awaitSupportedLevel()
 	n := c.node("n1")
 	do := func(verb kv.Verb, key string) kv.Entry {
 		t.Helper()
@@ -207,6 +207,7 @@ func TestBulkLoadCreates(t *testing.T) {
 	do(kv.Put, "there")
 	do(kv.Put, "deleted")
 	do(kv.Delete, "deleted")
+	began := time.Now().Truncate(time.Millisecond)
 	load := n.Load(t.Context(), func(f Failure) { t.Errorf("line %d: %v", f.Line, f.Err) })
 	keys := []string{"there", "deleted"}
 	for i := range 100 {
@@ -220,11 +221,27 @@ func TestBulkLoadCreates(t *testing.T) {
 	if err := load.Close(); err != nil || load.Existing() != 1 || load.Stored() != 101 {
 		t.Errorf("%d were there, %d were stored, %v", load.Existing(), load.Stored(), err)
 	}
-	ended := time.Now()
 	c.want("there", "old")
 	c.want("deleted", "new")
 	c.want("7", "new")
-	if ago := ended.Sub(do(kv.Get, "7").Version.Wall()); ago < 990*time.Millisecond {
+	if stamped := do(kv.Get, "7").Version.Wall(); stamped.Before(began) {
+		t.Errorf("stamped %v before the load, so not by a Paxos round", began.Sub(stamped))
+	}
+}
+
+// A record whose own version cannot be kept gets one that concurrent writes exceed.
+func TestLoadWithVersionsBackdates(t *testing.T) {
+	t.Parallel()
+	c := newReplicated(t, 3, 3)
+	n := c.node("n1")
+	key := []byte("k")
+	future := kv.Version{Time: kv.Reading(time.Now().Add(time.Hour).UnixMilli()), Node: 7}
+	load := n.Load(t.Context(), func(f Failure) { t.Error(f.Err) })
+	c.noError(load.Add(Record{Key: key, Create: true, Version: future}))
+	c.noError(load.Close())
+	ended := time.Now()
+	stamped := c.mustDo(n, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}).Entry.Version.Wall()
+	if ago := ended.Sub(stamped); ago < 990*time.Millisecond {
 		t.Errorf("stamped %v ago", ago)
 	}
 }
