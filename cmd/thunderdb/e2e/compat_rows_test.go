@@ -154,6 +154,8 @@ func httpRows() []*compatRow {
 		newRow("HTTP transaction", smallRow, `http POST /v1/txn {"if":[{"key":"$a","exists":false}],"then":[<2,{"op":"add","key":"$k#","by":3}>]}`),
 		newRow("HTTP command", smallRow|coreRow, `http POST /v1/command ["MSET","$a","1","$b","2"] ; http POST /v1/command ["MGET","$a","$c"]`,
 			`http POST /v1/command/check ["DEL","$a","$b"] ; http POST /v1/command ["DEL","$a","$b"]`),
+		newRow("HTTP bulk of missing keys", smallRow, `SET $k1 kept ; SET $k2 gone ; DEL $k2`,
+			`http POST /v1/bulk Content-Type:text/plain If-None-Match:* '<20/$k# v#>' => "failed":0,.*"done" ~ \{[^{]*"done".* ; <20|GET $k#>`),
 		newRow("HTTP bulk", smallRow, `http POST /v1/bulk Content-Type:text/plain '<5/$k# v#>' => "failed":0,"done" ~ \{[^{]*"done".* ; GET $k4`),
 		newRow("HTTP listing", smallRow|anyKeyRow|listingRow, `<5|SET $k# v> ; sorted http GET /v1/keys?prefix=$P ; http DELETE /v1/keys?prefix=$P ; GET $k0`),
 		newRow("HTTP legacy routes", smallRow, `http POST /put {"$a":[1]} ; http POST /batch {"$b":"1","$c":"2"} ; http GET /get/$a ; http DELETE /delete/$b`),
