@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 )
 
 // This file has what runs beside the rows: writers, exports and backups.
@@ -116,7 +117,8 @@ func startExportProxy(n *node) *exportProxy {
 	forward.Transport = browser.Transport
 	forward.ErrorLog = log.New(io.Discard, "", 0)
 	forward.ModifyResponse = func(r *http.Response) error {
-		if r.Request.URL.Path == "/v1/export" {
+		savesReceipt := strings.HasPrefix(r.Request.Header.Get(backupproto.ReceiptHeader), string(backupproto.Save))
+		if r.Request.URL.Path == "/v1/export" && !savesReceipt {
 			r.Body = heldExport{r.Body, p}
 			if p.exports.Add(1) == 1 {
 				close(p.began)
