@@ -39,14 +39,16 @@ func TestExpiredDownloadNamesWhatTookItsTime(t *testing.T) {
 					t.Fatal(err)
 				}
 
+				// The memory must be taken before the announcement, which may come at once.
+				others := client.Memory.Force(client.Memory.Stats().Size)
+				time.AfterFunc(test.originWait, others.Release)
+
 				answer := format.Result{ID: call.request.ID, Data: make([]byte, 1<<20)}
 				announcement := answer.Part(test.wrote, 0, 0)
 				announcement.Times.Memory = test.executorWait
 				time.AfterFunc(test.executorWait, func() {
 					origin.Deliver(origin.session, &format.Reply{Results: []format.Result{announcement}})
 				})
-				others := client.Memory.Force(client.Memory.Stats().Size)
-				time.AfterFunc(test.originWait, others.Release)
 
 				_, err = call.Wait(ctx, nil)
 				if !errors.Is(err, test.want) {
