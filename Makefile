@@ -276,7 +276,7 @@ chart: # the Helm chart, as helm renders it: a module of its own, for helm needs
 	cd deploy/helm/check && $(GOTEST) -count 1 .
 
 # The trial upgrades from this release. It resumes in bin/trial; delete that to start over.
-RELEASE = 0d888a38
+RELEASE = b3f4f735
 BENCH_FLAGS_trial = --before "$$(cd .. && .ci/release-binary $(RELEASE))"
 BENCH_FLAGS_burst = --repeat
 BENCH_WITH_ETCD = burst etcd latency roundtrips transactions
