@@ -229,20 +229,20 @@ func TestBulkLoadCreates(t *testing.T) {
 	}
 }
 
-// A record whose own version cannot be kept gets one that concurrent writes exceed.
-func TestLoadWithVersionsBackdates(t *testing.T) {
+// A record whose own version cannot be kept is a conditional write, with the time of its Paxos round.
+func TestLoadReplacesAVersionFromTheFuture(t *testing.T) {
 	t.Parallel()
 	c := newReplicated(t, 3, 3)
 	n := c.node("n1")
 	key := []byte("k")
 	future := kv.Version{Time: kv.Reading(time.Now().Add(time.Hour).UnixMilli()), Node: 7}
+	began := time.Now().Truncate(time.Millisecond)
 	load := n.Load(t.Context(), func(f Failure) { t.Error(f.Err) })
 	c.noError(load.Add(Record{Key: key, Create: true, Version: future}))
 	c.noError(load.Close())
-	ended := time.Now()
 	stamped := c.mustDo(n, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}).Entry.Version.Wall()
-	if ago := ended.Sub(stamped); ago < 990*time.Millisecond {
-		t.Errorf("stamped %v ago", ago)
+	if stamped.Before(began) || !stamped.Before(future.Wall()) {
+		t.Errorf("stamped %v after the load began", stamped.Sub(began))
 	}
 }
 

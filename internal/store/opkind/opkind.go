@@ -19,7 +19,6 @@ const (
 	// Blind is an unconditional Put or Delete that does not read its key first.
 	Blind
 	// Create is a bulk load's Put that skips existing keys. It has no ticket, and may bring its own version.
-	// If it cannot use Paxos, it reads a majority and is backdated, so that a concurrent write wins.
 	Create
 	// Dependent is an Update, or any other conditional write.
 	Dependent

@@ -166,6 +166,8 @@ type acceptors struct {
 	holders quorum.Mask
 	// damaged is the replicas that are invited to the prepare round; see damaged.go. It is only for restamp.
 	damaged quorum.Mask
+	// sparesLowStores keeps stores that are low on space out of the prepare round; see prepare_space.go.
+	sparesLowStores bool
 }
 
 var _ caspaxos.Replicas = acceptors{}
@@ -229,7 +231,7 @@ func (a acceptors) Read(ctx context.Context, ops []kv.Op) []kv.Result {
 // Prepare implements [caspaxos.Replicas].
 func (a acceptors) Prepare(ctx context.Context, ops []kv.Op) caspaxos.Promises {
 	a.inviteDamaged(ops)
-	r := a.runRound(ctx, ops, notNew)
+	r := a.runPrepare(ctx, ops)
 	return &promises{round: r, found: make([]preparedEntry, len(ops)), withDamaged: a.damaged != 0, doubtsFormer: a.doubtsFormerReplicas()}
 }
 

@@ -2,22 +2,21 @@ package coordinator
 
 import (
 	"context"
-	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// A bulk load that skips existing keys has two steps:
+// A bulk load that skips existing keys first reads their versions from a quorum. A key that exists is not fetched,
+// repaired or promised. A missing key may still have another coordinator's write in flight, which must not be lost:
 //
-//  1. Read the keys' versions from a quorum. A key that exists is not fetched, repaired or promised.
-//  2. Write the missing keys through Paxos, because another coordinator's write may still be in flight.
+//   - A record that keeps its version is a plain write. That version is old, so the other write wins.
+//   - Any other record is a conditional write.
 
 // createAll runs operations of kind Create, which have distinct keys and the same Need.
 func (c *Coordinator) createAll(ctx context.Context, a *admittedCall, ops []kv.Op, results []kv.Result) {
-	if allAlone(a.s, ops) || c.mustBackdate(ops) {
+	if allAlone(a.s, ops) { // The keys' locks make the conditions atomic.
 		c.writeAll(ctx, a, ops, results)
 		return
 	}
@@ -32,45 +31,48 @@ func (c *Coordinator) createAll(ctx context.Context, a *admittedCall, ops []kv.O
 	}
 	defer unlock()
 
-	missing := runPart{indexes: c.skipExisting(ctx, a.s, ops, results)}
-	if len(missing.indexes) > 0 {
-		missing.fill(ops)
-		c.proposer.Run(ctx, acceptors{c: c, s: a.s}, missing.ops, missing.results, noLocalCopy)
-		missing.copyResults(results)
+	plain := c.newBatchWrite(0)
+	defer plain.free()
+	conditional := runPart{indexes: c.divideCreates(ctx, a.s, ops, results, plain)}
+	if len(conditional.indexes) > 0 {
+		conditional.fill(ops)
+		replicas := acceptors{c: c, s: a.s, sparesLowStores: true}
+		c.proposer.Run(ctx, replicas, conditional.ops, conditional.results, noLocalCopy)
+		conditional.copyResults(results)
 	}
-	for i := range ops {
-		redactFailure(&ops[i], &results[i])
-	}
+	plain.apply(ctx, a, results)
+	plain.complete(ops, results)
 }
 
-// mustBackdate reports whether creates must be plain writes with old versions. Those can replace another
-// coordinator's write that has been in flight for longer than createBackdate.
-func (c *Coordinator) mustBackdate(ops []kv.Op) bool {
-	bringsVersion := slices.ContainsFunc(ops, func(op kv.Op) bool { return !op.Version.IsZero() })
-	savesEachPromise := !c.evaluator.levels.Enabled(feature.PromiseCeiling)
-	leavesPromises := c.Space.AnyLow() // A full replica would keep one in memory for each record that only others store.
-	return bringsVersion || savesEachPromise || leavesPromises
-}
-
-// skipExisting fills the results of the creates whose keys exist or cannot be read. It returns the indexes of the others.
-func (c *Coordinator) skipExisting(ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result) (missing []int) {
+// divideCreates reads the keys, and fills the results of those that exist or cannot be read. It adds the records
+// that keep their versions to plain, and returns the indexes of the others.
+func (c *Coordinator) divideCreates(
+	ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result, plain *batchWrite,
+) (conditional []int) {
 	reads := make([]kv.Op, len(ops))
 	for i := range ops {
 		reads[i] = opkind.NewRead(ops[i].Key, false)
 	}
 	found := c.readNewestOfAll(ctx, s, reads)
 	now := c.Clock.Now()
+	reading := max(kv.Reading(now), c.HLC.Last())
 	for i := range ops {
 		if !answered(found[i].Err) {
 			results[i] = kv.Result{Err: notSent(found[i].Err)}
 			continue
 		}
-		_, result, creates := c.evaluator.evaluate(&ops[i], &found[i].Entry, kv.Version{}, now)
-		if creates {
-			missing = append(missing, i)
-		} else {
+		old := &found[i].Entry
+		e, result, creates := c.evaluator.evaluate(&ops[i], old, ops[i].Version, now)
+		switch {
+		case !creates:
 			results[i] = result
+		case c.evaluator.keepsVersion(&ops[i], old, reading):
+			c.evaluator.retention.HoldForRestore()
+			results[i] = result
+			plain.add(i, &e, ops[i].Need)
+		default:
+			conditional = append(conditional, i)
 		}
 	}
-	return missing
+	return conditional
 }

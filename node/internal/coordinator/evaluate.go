@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
+	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
@@ -46,15 +47,9 @@ func (ev *evaluator) decide(op *kv.Op, old *kv.Entry, readErr error, reading uin
 	if !answered(readErr) {
 		return kv.Entry{}, kv.Result{Err: notSent(readErr)}, false
 	}
-	if opkind.Of(op) == opkind.Create {
-		if ev.keepsVersion(op, old, reading) {
-			ev.retention.HoldForRestore()
-			return ev.evaluate(op, old, op.Version, now)
-		}
-		// The backdated version must be just above a recent deletion or restart, and below any later write.
-		if lowest := max(old.Version.Time, ev.replica.PromiseFloor()); lowest >= reading {
-			reading = lowest + 1 + rand.Uint64N(1<<10)
-		}
+	if opkind.Of(op) == opkind.Create && ev.keepsVersion(op, old, reading) {
+		ev.retention.HoldForRestore()
+		return ev.evaluate(op, old, op.Version, now)
 	}
 	version := ev.versionAbove(reading, old.Version)
 	if !attempt.Allows(op, version) {
@@ -64,10 +59,11 @@ func (ev *evaluator) decide(op *kv.Op, old *kv.Entry, readErr error, reading uin
 }
 
 // keepsVersion reports whether a Create from a backup may keep its version. Replicas see it as a delayed
-// write, so the key must have no entry, not even a purged one. The version must also be below the clock
-// reading, so that new writes win.
+// write, so the key must have no entry, not even a purged one. The version must also be well below the clock
+// reading, so that new writes win even if their coordinator's clock is behind.
 func (ev *evaluator) keepsVersion(op *kv.Op, old *kv.Entry, reading uint64) bool {
-	return old.Version.IsZero() && ev.replica.PurgedBelow(op.Key) < op.Version.Time && op.Version.Time < reading
+	isOld := op.Version.Time < reading-kv.Reading(skew.Backdate.Milliseconds())
+	return isOld && old.Version.IsZero() && ev.replica.PurgedBelow(op.Key) < op.Version.Time
 }
 
 // evaluate checks a write's condition, and computes its result. If changed is set, e is the entry to apply.

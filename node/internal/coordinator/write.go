@@ -4,10 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
-	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/internal/space"
@@ -26,7 +24,7 @@ import (
 // The writes of one key in a run are evaluated in order, and only the last entry is sent. Each has a result
 // and a version of its own, and all succeed or fail with that entry.
 
-// writeAll runs plain writes, or backdated operations of kind Create on distinct keys (create.go).
+// writeAll runs plain writes, or operations of kind Create on distinct keys of which this node is the only replica.
 func (c *Coordinator) writeAll(ctx context.Context, a *admittedCall, ops []kv.Op, results []kv.Result) {
 	if err := c.checkClock(a.s, ops); err != nil {
 		kv.FailAll(results, err)
@@ -155,27 +153,17 @@ func (c *Coordinator) checkClock(s *topology.State, ops []kv.Op) error {
 	return nil
 }
 
-// createBackdate is how far an [opkind.Create] is backdated, in clock readings. That exceeds the clock skew, so
-// a concurrent write through another node wins. Half a millisecond less avoids the readings issued at that time.
-const createBackdate = uint64(skew.Backdate/time.Millisecond)<<16 - 1<<15
-
 // stampAll reserves consecutive clock readings for a run's operations, and returns the first. It also returns
 // the current entries of the keys that any operation reads, in the order of their first operations. It sets
 // the bounds of the plain writes whose keys it reads from a quorum.
 func (c *Coordinator) stampAll(
 	ctx context.Context, s *topology.State, links *keyLinks, bounds []quorumBound,
 ) (first uint64, current []kv.Result, err error) {
-	count := len(links.ops)
-	if opkind.Of(&links.ops[0]) == opkind.Create {
-		first, err = c.Clock.Stamp(ctx, count)
-		current = c.currentEntries(ctx, s, links, bounds)
-		return first - createBackdate, current, err
-	}
 	current = c.currentEntries(ctx, s, links, bounds)
 	for i := range current {
 		c.HLC.Observe(current[i].Entry.Version.Time)
 	}
-	first, err = c.Clock.Stamp(ctx, count)
+	first, err = c.Clock.Stamp(ctx, len(links.ops))
 	return first, current, err
 }
 
@@ -202,9 +190,6 @@ func (c *Coordinator) currentEntries(ctx context.Context, s *topology.State, lin
 	if allAlone(s, ops) {
 		c.Replica.Read(ctx, reads, current, 0)
 		return current
-	}
-	if opkind.Of(&ops[0]) == opkind.Create { // With a stale local copy, it would overwrite a value unnoticed.
-		return c.readNewestOfAll(ctx, s, reads)
 	}
 	bypassed := c.Self.Peers.Slowness() != nil // Other replicas are coordinating this node's keys.
 	c.Replica.Recall(ctx, reads, current)

@@ -12,7 +12,7 @@ import (
 )
 
 // A load that skips existing keys also skips those that their owner has missed. If a record that brings its
-// version replaces a tombstone, its entry is older than what clients write afterwards.
+// version replaces a tombstone, it gets a new one.
 func TestCreatingLoadReplacesNothing(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3).grow(3)
@@ -35,9 +35,8 @@ func TestCreatingLoadReplacesNothing(t *testing.T) {
 	if err != nil || load.Existing() != 1 {
 		t.Errorf("%d were skipped, %v", load.Existing(), err)
 	}
-	created := n.mustDo(get(deleted)).Entry.Version.Wall()
-	if created.Sub(deletion.Wall()) > time.Millisecond && time.Since(created) < kv.MaxAhead {
-		t.Errorf("deleted at %v, and created at %v", deletion.Wall(), created)
+	if created := n.mustDo(get(deleted)).Entry.Version; created.Compare(deletion) <= 0 {
+		t.Errorf("deleted at %v, and created at %v", deletion, created)
 	}
 }
 

@@ -112,6 +112,17 @@ func (t *Tracker) MayRefuse(storage uint64, size int) bool {
 	return low && (r.Full || r.Free < 2*int64(size)+margin) // a disk store writes a value twice
 }
 
+// Remaining returns the free bytes of a store, and reports whether it is low on space. Only then are they known.
+func (t *Tracker) Remaining(storage uint64) (free int64, low bool) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	r, low := t.low[storage]
+	if r.Full {
+		return 0, true
+	}
+	return r.Free, low
+}
+
 // IsFull reports whether a store has said that it is full, or has just refused a write.
 func (t *Tracker) IsFull(storage uint64) bool {
 	t.mu.RLock()
