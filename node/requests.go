@@ -54,6 +54,12 @@ func (r requests) WriteBatch(ctx context.Context, ops []kv.Op, results []kv.Resu
 	return err
 }
 
+// Reading implements [bulk.Writer]. Every call and reply between nodes carries its sender's clock.
+func (r requests) Reading() uint64 { return r.n.hlc.Last() }
+
+// MajorityUp implements [bulk.Writer].
+func (r requests) MajorityUp(key []byte) bool { return r.n.router.majorityUp(key) }
+
 // PromiseFloor implements [bulk.Writer].
 func (r requests) PromiseFloor(ctx context.Context) uint64 {
 	ctx, cancel := context.WithTimeout(ctx, glanceTimeout)

@@ -54,7 +54,7 @@ func (d *dispatch) resolve(ctx context.Context, sent []int) {
 		if above[i] = result.Entry.Version; above[i].IsZero() {
 			above[i], unanswered = kv.Version{Time: ticket.Limit}, true
 		}
-		if result.Entry = (kv.Entry{}); r.majorityUp(d.ops[i].Key) {
+		if result.Entry = (kv.Entry{}); d.n.router.majorityUp(d.ops[i].Key) {
 			r.open = append(r.open, i)
 		}
 	}
@@ -72,19 +72,6 @@ func (d *dispatch) resolve(ctx context.Context, sent []int) {
 		time.Sleep(pause)
 		r.inquire(ctx, glanceTimeout+2*pause)
 	}
-}
-
-// majorityUp reports whether gossip shows enough of a key's replicas to store a barrier.
-func (r *resolution) majorityUp(key []byte) bool {
-	s := r.n.keeper.State()
-	to, _ := topology.ReplicasOf(s, s.Ring.Partition(key), 0, r.n.id) // a majority can always be asked for
-	var up quorum.Mask
-	for at, m := range to.Members {
-		if r.n.self.Up(m) {
-			up = up.With(at)
-		}
-	}
-	return to.Write.Reached(up)
 }
 
 // storeBarriers stores a barrier for each open key, and gives up the operations whose barrier fails.

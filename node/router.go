@@ -101,6 +101,19 @@ func (r *router) ownRank() rank {
 	return fit
 }
 
+// majorityUp reports whether gossip shows a majority of a key's replicas under every live ring.
+func (r *router) majorityUp(key []byte) bool {
+	s := r.self.Keeper.State()
+	plan, _ := topology.ReplicasOf(s, s.Ring.Partition(key), 0, r.self.ID) // Every ring can provide a majority.
+	var up quorum.Mask
+	for at, m := range plan.Members {
+		if r.self.Up(m) {
+			up = up.With(at)
+		}
+	}
+	return plan.Write.Reached(up)
+}
+
 // barred returns why this node should not coordinate writes: its store is stalled, or too full to save the clock.
 func (r *router) barred() error { return cmp.Or(r.stall.Stalled(), r.clock.Full()) }
 

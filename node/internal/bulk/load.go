@@ -4,6 +4,7 @@
 //  2. A window is sorted by partition and stored in batches. A batch then touches few partitions, so its
 //     replicas seldom wait for memory or disk.
 //  3. Large windows take memory from a shared budget. A load that gets none uses windows of one batch.
+//  4. Records that fail during a short outage are sent again if that is safe (resend.go).
 //
 // A [Seeder] loads the files of --data in that way.
 package bulk
@@ -74,6 +75,11 @@ type Writer interface {
 	Ring() (*ring.Ring, error)
 	// WriteBatch runs writes without tickets and fills results. After an error, none has run.
 	WriteBatch(ctx context.Context, ops []kv.Op, results []kv.Result) error
+	// Reading returns a Version.Time that is at least that of every write which this node has acknowledged, and
+	// below that of every plain write which it sends afterward.
+	Reading() uint64
+	// MajorityUp reports whether gossip shows a majority of a key's replicas.
+	MajorityUp(key []byte) bool
 	// PromiseFloor returns the highest Version.Time below which a member that answers may refuse entries.
 	PromiseFloor(ctx context.Context) uint64
 	// DoAll runs operations as a client would.
@@ -119,6 +125,7 @@ type Load struct {
 	sizes  loadSizes
 
 	announcement announcement
+	exhausted    atomic.Bool // A batch has used up its retries.
 
 	mu     sync.Mutex // guards what follows
 	ring   *ring.Ring
@@ -151,7 +158,7 @@ func (l *Load) Add(record Record) error {
 	if err := l.ctx.Err(); err != nil {
 		return fmt.Errorf("bulk load: %w", err)
 	}
-	if l.pause.seen.Load() { // store checks the clock
+	if l.pause.seen.Load() { // write checks the clock
 		return peer.Late(l.loader.self.Name)
 	}
 	if record.Store != nil {
@@ -231,13 +238,15 @@ func (l *Load) open() *ownerQueue {
 	q := &ownerQueue{filling: new(window), full: make(chan *window), free: make(chan *window, 1)}
 	q.free <- new(window)
 	l.workers.Go(func() {
+		s := sender{load: l}
 		var b batch
 		for w := range q.full {
 			for w.sort(); w.take(&b, l.sizes.batch); {
-				l.store(&b)
+				s.store(&b)
 			}
 			q.free <- w
 		}
+		s.awaitAbandoned()
 	})
 	return q
 }
@@ -263,36 +272,24 @@ func (q *ownerQueue) send() {
 	}
 }
 
-// store writes a batch and counts the outcomes.
-func (l *Load) store(b *batch) {
+// write sends operations once, and fills their results.
+func (l *Load) write(ops []kv.Op, results []kv.Result) attempt {
 	if err := l.ctx.Err(); err != nil {
-		err = peer.NotSent(fmt.Errorf("bulk load: %w", err))
-		for _, line := range b.lines {
-			l.fail(Failure{Line: line, Err: err})
-		}
-		return
+		kv.FailAll(results, peer.NotSent(fmt.Errorf("bulk load: %w", err)))
+		return attempt{}
 	}
+	reading := l.loader.writer.Reading()
 	ctx, cancel := context.WithTimeout(l.ctx, l.loader.self.Timeout)
 	defer cancel()
-	b.results = append(b.results[:0], make([]kv.Result, len(b.ops))...)
 	err := peer.Late(l.loader.self.Name)
 	if !l.pause.paused() { // checked after the deadline is set, so a later pause exceeds that
-		err = l.loader.writer.WriteBatch(ctx, b.ops, b.results)
+		err = l.loader.writer.WriteBatch(ctx, ops, results)
 	}
-	until, _ := ctx.Deadline()
-	stored, existing := int64(0), int64(0)
-	for i := range b.results {
-		switch err := cmp.Or(err, b.results[i].Err); {
-		case err == nil:
-			stored++
-		case errors.Is(err, kv.ErrPrecondition):
-			existing++
-		default:
-			l.fail(Failure{Line: b.lines[i], Err: err, Answered: b.results[i].Receipt.Answered, Until: until})
-		}
+	if err != nil {
+		kv.FailAll(results, err)
 	}
-	l.Stored.Add(stored)
-	l.Existing.Add(existing)
+	deadline, _ := ctx.Deadline()
+	return attempt{reading: reading, deadline: deadline}
 }
 
 func (l *Load) fail(f Failure) {

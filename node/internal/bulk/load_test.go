@@ -34,6 +34,10 @@ func (w *fakeWriter) WriteBatch(_ context.Context, ops []kv.Op, _ []kv.Result) e
 	return nil
 }
 
+func (*fakeWriter) Reading() uint64 { return 0 }
+
+func (*fakeWriter) MajorityUp([]byte) bool { return true }
+
 func (*fakeWriter) PromiseFloor(context.Context) uint64 { return 0 }
 
 func (*fakeWriter) DoAll(_ context.Context, ops []kv.Op) []kv.Result {
