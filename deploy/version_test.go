@@ -56,3 +56,20 @@ func TestImageVersionIsFoundWithoutGit(t *testing.T) {
 		}
 	}
 }
+
+func TestSourceVersionNeedsNoSHA256Sum(t *testing.T) {
+	t.Parallel()
+	tools := t.TempDir()
+	for _, tool := range []string{"cat", "find", "sort", "shasum"} {
+		path, err := exec.LookPath(tool)
+		if err != nil {
+			t.Skip(err)
+		}
+		writeFiles(t, tools, map[string]string{tool: "#!/bin/sh\nexec '" + path + `' "$@"`})
+	}
+	dir := t.TempDir()
+	writeFiles(t, dir, map[string]string{".ci/version": readFile(t, "../.ci/version"), "go.mod": "module m\n"})
+	if got, want := shell(t, dir, `PATH=$1 /bin/sh .ci/version`, tools), shell(t, dir, "sh .ci/version"); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
