@@ -35,3 +35,14 @@ func TestDocumentedBackupDirectoryIsWritable(t *testing.T) {
 		t.Errorf("the unit does not allow writes for %q", documented)
 	}
 }
+
+func TestUnitRestartsAfterACrashButNotAfterAnInvalidSetting(t *testing.T) {
+	t.Parallel()
+	unit := readFile(t, "systemd/thunderdb.service")
+	// Without GOTRACEBACK, a panic has the exit code of an invalid setting.
+	for _, line := range []string{"Restart=on-failure", "RestartPreventExitStatus=2", "Environment=GOTRACEBACK=crash", "LimitCORE=0"} {
+		if !strings.Contains(unit, "\n"+line+"\n") {
+			t.Errorf("the unit lacks %s", line)
+		}
+	}
+}
