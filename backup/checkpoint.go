@@ -105,13 +105,19 @@ func (s *saver) adopt(ctx context.Context, known []*Backup) *fullBackup {
 		}
 		return s.newFullBackup() // Unlike an incremental export, a full one works while the stores reject writes.
 	}
-	defer s.removeStopped(ctx, known)
 	b := &Backup{Name: unusedName(earlier, known), Manifest: c.Manifest, target: s.to}
 	if b.Name == "" {
 		return s.newFullBackup()
 	}
 	job := &fullBackup{saver: s, backup: b, lastKey: string(c.LastKey), resumes: c.Resumes}
-	if b.copyFiles(ctx, earlier) != nil || job.saveCheckpoint(ctx, false) != nil {
+	err := b.copyFiles(ctx, earlier)
+	if err == nil {
+		err = job.saveCheckpoint(ctx, false)
+	}
+	if _, outage := errors.AsType[outageError](err); !outage { // After an outage, a later attempt can still resume.
+		s.removeStopped(ctx, known)
+	}
+	if err != nil {
 		b.discard(ctx)
 		return s.newFullBackup()
 	}

@@ -377,3 +377,16 @@ func TestProgressFollowsTheExport(t *testing.T) {
 		t.Errorf("afterwards: %v", step)
 	}
 }
+
+func TestOutageDuringATakeoverKeepsTheInterruptedBackup(t *testing.T) {
+	t.Parallel()
+	f := newFlaky(t)
+	f.interrupt(false)
+	f.at.beforePut = func(string) error { return outageError{errStalled} }
+	if _, err := f.save(t.Context()); !errors.Is(err, errStalled) {
+		t.Fatalf("got %v, want the outage", err)
+	}
+	f.at.beforePut = nil
+	f.mustSave()
+	f.wantCurrent(true)
+}

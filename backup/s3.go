@@ -48,9 +48,7 @@ func openS3(text string) (Target, error) {
 		Transport: progressTransport{endpoint.transport},
 		Secure:    endpoint.secure(),
 		Region:    cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
-		Creds: credentials.NewChainCredentials([]credentials.Provider{
-			&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, &credentials.IAM{},
-		}),
+		Creds:     newCredentials(&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, &credentials.IAM{}),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("s3://%s: %w", text, err)
