@@ -73,8 +73,11 @@ func (d dir) sizes(ctx context.Context, folder string) (map[string]int64, error)
 
 // clone implements cloner with a hard link. The next Put in its folder makes that durable.
 func (d dir) clone(ctx context.Context, from, to string) error {
-	if err := cmp.Or(ctx.Err(), os.MkdirAll(filepath.Dir(d.path(to)), 0o700)); err != nil {
+	if err := cmp.Or(ctx.Err(), d.createFolder(ctx, path.Dir(to))); err != nil {
 		return err
+	}
+	if !d.sameOwner(from, path.Dir(to)) {
+		return errors.New("a hard link would keep another owner")
 	}
 	return os.Link(d.path(from), d.path(to))
 }
@@ -94,25 +97,49 @@ func (d dir) Put(ctx context.Context, name string, data []byte) error {
 	if err := cmp.Or(ctx.Err(), d.create()); err != nil {
 		return err
 	}
-	path := d.path(name)
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	folder := path.Dir(filepath.ToSlash(name))
+	if err := d.createFolder(ctx, folder); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".unfinished-")
+	f, err := os.CreateTemp(d.path(folder), ".unfinished-")
 	if err != nil {
 		return err
 	}
+	d.inheritOwner(ctx, path.Join(folder, filepath.Base(f.Name())), f)
 	_, err = f.Write(data)
 	if err == nil {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
+		err = os.Rename(f.Name(), d.path(name))
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
-	return errors.Join(syncDir(filepath.Dir(path)), syncDir(d.path("")))
+	return errors.Join(syncDir(d.path(folder)), syncDir(d.path("")))
+}
+
+// createFolder creates a folder in the target, and its parents, if they are missing.
+func (d dir) createFolder(ctx context.Context, folder string) error {
+	parent := path.Dir(folder)
+	if parent == folder {
+		return nil
+	}
+	if err := d.createFolder(ctx, parent); err != nil {
+		return err
+	}
+	switch err := os.Mkdir(d.path(folder), 0o700); {
+	case errors.Is(err, fs.ErrExist):
+		return nil
+	case err != nil:
+		return err
+	}
+	f, err := os.Open(d.path(folder) + string(filepath.Separator)) // With the separator, only a directory can be opened.
+	if err != nil {
+		return err
+	}
+	d.inheritOwner(ctx, folder, f)
+	return f.Close()
 }
 
 // create creates the target directory if it is missing, but not its parents.

@@ -16,6 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
+	"github.com/thunderdb/thunderdb/internal/base/warning"
 )
 
 // Schedule makes backups regularly. Of all nodes of a cluster that run one, a single one does, as
@@ -143,7 +144,11 @@ func (s *Schedule) work(ctx context.Context) {
 	defer s.running.Store(false)
 	ctx, finish := s.startWork(ctx)
 	defer finish()
-	wait, err := s.attend(ctx)
+	var warnings warning.List
+	wait, err := s.attend(warnings.Attach(ctx))
+	for _, text := range warnings.All() {
+		s.Logger.Warn("the backup target needs attention", "problem", text)
+	}
 	if ctx.Err() != nil {
 		return
 	}

@@ -121,7 +121,7 @@ services:
     restart: "no"
     # The host's backup directory belongs to root if Docker creates it, and otherwise to you.
     user: "0:0"
-    cap_add: [DAC_OVERRIDE]
+    cap_add: [CHOWN, DAC_OVERRIDE]
 
   # The nodes of `docker compose run -d node` keep their stores in one volume, and `added` runs
   # those whose containers are gone. They share the unnamed zone, so they hold at most one replica
