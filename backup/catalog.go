@@ -56,7 +56,7 @@ type Backup struct {
 	onlyDB     *int    // set by OnlyDatabase
 	after      *Backup // that it has the changes since, nil where it has all
 	understood bool    // its manifest was parsed and has a known format
-	denied     bool    // its manifest cannot be read for lack of permission
+	denied     bool    // its manifest, or that of a base, cannot be read for lack of permission
 	resumed    bool
 }
 
@@ -167,6 +167,11 @@ func List(ctx context.Context, at Target) ([]*Backup, error) {
 			continue
 		}
 		base := found[b.After]
+		if base != nil && base.denied {
+			b.Fault = base.Fault
+			b.denied = true
+			continue
+		}
 		if base == nil || base.Fault != "" || b.After >= b.Name || base.Cluster != b.Cluster || base.Partitions != b.Partitions {
 			b.Fault = brokenBase(b.After)
 			continue
@@ -188,7 +193,8 @@ func (b *Backup) readManifest(ctx context.Context, files map[string]bool) error 
 		b.Fault = "its manifest is missing"
 		return nil
 	case errors.Is(err, fs.ErrPermission):
-		b.Fault, b.denied = err.Error(), true
+		b.Fault = err.Error() + "; " + accessAdvice(b.target)
+		b.denied = true
 		return nil
 	case err != nil:
 		return fmt.Errorf("read the manifest of backup %s: %w", b.Name, err)

@@ -205,6 +205,8 @@ func (j *fullBackup) writeFiles(ctx context.Context, w *writer, ticket string, m
 			return fmt.Errorf("%w: %w", errNotResumable, err)
 		case err != nil && j.resumes > 0:
 			return err
+		case err != nil:
+			j.backup.noteMissingReceipt(ctx, err)
 		}
 		grown := len(j.backup.Files) > kept
 		kept = len(j.backup.Files)

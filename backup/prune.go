@@ -21,13 +21,15 @@ func Prune(ctx context.Context, at Target, keep time.Duration) (removed []string
 // depends on, and returns their names. Age counts from the cluster's newest backup, not from the
 // local clock. That backup always stays, and a backup is removed only if the files that replace it are intact.
 // Backups of other clusters, and those with a manifest this version cannot read, are never removed.
+// Neither are the backups that an unreadable one may build on.
 func (b *Backup) Prune(ctx context.Context, keep time.Duration) (removed []string, err error) {
 	all, err := List(ctx, b.target)
 	if err != nil {
 		return nil, err
 	}
-	own := slices.DeleteFunc(OfCluster(all, b.Cluster), func(b *Backup) bool { return !b.understood && !b.Unfinished() })
-	old := expendable(own, keep)
+	own := slices.DeleteFunc(OfCluster(all, b.Cluster), (*Backup).unreadable)
+	unreadable := slices.DeleteFunc(OfCluster(all, b.Cluster), func(b *Backup) bool { return !b.unreadable() })
+	old := withoutPossibleBases(ctx, expendable(own, keep), own, unreadable)
 	if len(old) == 0 {
 		return nil, nil
 	}
@@ -92,9 +94,14 @@ func expendable(all []*Backup, keep time.Duration) []*Backup {
 		return nil
 	}
 	needed := map[*Backup]bool{}
-	for _, b := range all {
+	// The chain of a backup whose base is not accessible is linked only by names.
+	deniedBases := map[string]bool{}
+	for _, b := range slices.Backward(all) {
 		age := newest.Began.Sub(b.Began)
 		switch {
+		case b.denied && (age <= max(keep, minUnfinished) || deniedBases[b.Name]):
+			needed[b] = true
+			deniedBases[b.After] = true
 		case b.Fault != "":
 			needed[b] = age <= max(keep, minUnfinished)
 		case b == newest || age <= keep:

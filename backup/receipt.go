@@ -41,6 +41,18 @@ func (s *saver) saveReceipt(ctx context.Context, b *Backup, ticket string) error
 	return s.probe(backupproto.With(ctx, &backupproto.Exchange{Request: save}), b)
 }
 
+// noReceiptName is a file that says why the cluster did not store a backup's receipt.
+const noReceiptName = "NO_RECEIPT"
+
+// noteMissingReceipt records why the next backup will be full. The cause may have passed by then.
+func (b *Backup) noteMissingReceipt(ctx context.Context, cause error) {
+	text := cause.Error()
+	if errors.Is(cause, client.ErrFull) {
+		text = "a store was out of space"
+	}
+	_ = b.put(ctx, noReceiptName, []byte(text)) // The backup is complete without it.
+}
+
 // vouchFor saves a receipt for a checkpoint of 0.7.0, so that it resumes under the checks of that release.
 func (s *saver) vouchFor(ctx context.Context, b *Backup) {
 	proof := continuing(nil)
@@ -59,6 +71,9 @@ func (s *saver) explainRefusal(ctx context.Context, base *Backup) string {
 	if errors.Is(s.probe(ctx, base), client.ErrSince) {
 		return "tombstones since the previous one may have been purged (they are kept for up to 4 hours, space permitting), " +
 			"or the cluster was flushed or recovered"
+	}
+	if cause, err := s.to.Get(ctx, base.Name+"/"+noReceiptName); err == nil {
+		return fmt.Sprintf("the cluster could not record the previous one: %.300q", cause)
 	}
 	return "the cluster cannot confirm that its data continues from the previous one, " +
 		"as after a return to snapshots, a restore with --keep-versions, or an upgrade from 0.7.0 or earlier"

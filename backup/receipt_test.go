@@ -188,3 +188,21 @@ func TestBackupSucceedsWithoutAReceipt(t *testing.T) {
 	f.wantCurrent(false)
 	wantNextBackup(t, f.db, f.at, false)
 }
+
+func TestFullBackupSaysWhyThePreviousOneHasNoReceipt(t *testing.T) {
+	t.Parallel()
+	f := newFlaky(t)
+	f.mustSave()
+	f.unwritable.Store(true)
+	f.mustSave()
+	for _, previous := range []string{"incremental", "full"} {
+		if b := f.mustSave(); !strings.Contains(b.Fallback, "could not record") {
+			t.Errorf("after the %s backup, the reason is %q", previous, b.Fallback)
+		}
+	}
+	newest(t, f.at).noteMissingReceipt(t.Context(), client.ErrFull)
+	f.unwritable.Store(false)
+	if b := f.mustSave(); !strings.Contains(b.Fallback, "out of space") {
+		t.Errorf("after a full store, the reason is %q", b.Fallback)
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/base/warning"
 	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 )
 
@@ -30,7 +31,8 @@ const (
 
 // Save backs up a cluster. The backup is incremental if the cluster has a recent chain at the
 // target in which no damage is found, and has not been rolled back since. Otherwise, or if whole is set, it is a full
-// backup. Unless whole is set, Save refuses a target that holds only other clusters' backups.
+// backup. Unless whole is set, Save refuses a target that holds only other clusters' backups, or backups that
+// this user is not permitted to read.
 //
 // Save reads a chain of up to 32 MiB entirely. Of a larger one in a target from [Open], it checks the
 // sizes of all files, and each file's checksum once in 24 hours.
@@ -156,14 +158,22 @@ func (s *saver) probe(ctx context.Context, base *Backup) error {
 var errProbed = errors.New("export not needed")
 
 // list returns the cluster's backups, as [OfCluster] does. It fails if the target holds
-// only other clusters' backups: a cluster that lost all its data restarts with a new ID, and a
+// only backups that are or may be of other clusters: a cluster that lost all its data restarts with a new ID, and a
 // backup of the empty cluster must not take precedence over the one to restore.
 func (s *saver) list(ctx context.Context) ([]*Backup, error) {
 	all, err := List(ctx, s.to)
 	if err != nil {
 		return nil, err
 	}
-	if ids := Clusters(all); len(ids) > 0 && !slices.Contains(ids, founded(s.ring.Cluster)) {
+	ids := Clusters(all)
+	hasOwn := slices.Contains(ids, founded(s.ring.Cluster))
+	switch denied := checkAccess(all); {
+	case denied != nil && hasOwn:
+		warning.Add(ctx, denied.Error())
+	case denied != nil:
+		return nil, fmt.Errorf("%w. If it is of a cluster that was lost, restore it first. "+
+			"To start new backups beside it, run `thunderdb backup TARGET --whole` as this user", denied)
+	case len(ids) > 0 && !hasOwn:
 		return nil, fmt.Errorf("the target holds backups of another cluster (%s) and none of this one: if that cluster was lost, "+
 			"restore it first. Then run `thunderdb backup TARGET --whole` to start this cluster's backups", strings.Join(ids, ", "))
 	}
@@ -213,7 +223,9 @@ func (s *saver) exportChanges(ctx context.Context, base *Backup) (*Backup, error
 		})
 		finish()
 		if err == nil {
-			_ = s.saveReceipt(ctx, b, proof.Ticket) // Without it, the next backup is full.
+			if err := s.saveReceipt(ctx, b, proof.Ticket); err != nil {
+				b.noteMissingReceipt(ctx, err)
+			}
 			return b, nil
 		}
 		b.discard(ctx)
