@@ -42,12 +42,16 @@ It verifies the backup and asks for confirmation before it writes anything.
 				return err
 			}
 			defer c.Close()
+			listed, err := backup.List(cmd.Context(), from)
+			if err != nil {
+				return fmt.Errorf("%s: %w", args[0], err)
+			}
 			var b *backup.Backup
 			var all []*backup.Backup
 			if backupName.MatchString(at) {
-				b, all, err = findBackup(cmd.Context(), from, cluster, at)
+				b, all, err = findBackup(listed, cluster, at)
 			} else {
-				b, all, err = chooseBackup(cmd.Context(), c, from, cluster, moment)
+				b, all, err = chooseBackup(cmd.Context(), c, listed, cluster, moment)
 			}
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
@@ -67,6 +71,9 @@ It verifies the backup and asks for confirmation before it writes anything.
 			}
 			if err != nil {
 				return err
+			}
+			if has.Records == 0 {
+				remarks += emptyBackupWarning(listed, b)
 			}
 			if at == "" {
 				remarks += earlierBackupAdvice(earlier, has.Records, func(other *backup.Backup) (backup.Content, error) {

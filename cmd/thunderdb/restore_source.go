@@ -13,11 +13,7 @@ import (
 )
 
 // chooseBackup returns the backup that --cluster and --at select, and all backups of its cluster.
-func chooseBackup(ctx context.Context, c *client.Client, from backup.Target, cluster string, at time.Time) (*backup.Backup, []*backup.Backup, error) {
-	all, err := backup.List(ctx, from)
-	if err != nil {
-		return nil, nil, err
-	}
+func chooseBackup(ctx context.Context, c *client.Client, all []*backup.Backup, cluster string, at time.Time) (*backup.Backup, []*backup.Backup, error) {
 	if _, err := backup.Choose(all, at); err != nil && cluster == "" {
 		return nil, nil, err // no choice of cluster would help
 	}
@@ -32,7 +28,7 @@ func chooseBackup(ctx context.Context, c *client.Client, from backup.Target, clu
 	}
 	if cluster != "" {
 		if all = backup.OfCluster(all, cluster); len(backup.Clusters(all)) == 0 {
-			return nil, nil, fmt.Errorf("no backups of cluster %q; `thunderdb backups` lists the IDs", cluster)
+			return nil, nil, fmt.Errorf("no backups of cluster %q; `thunderdb backups` lists the IDs%s", cluster, unreadableNote(all))
 		}
 	}
 	b, err := backup.Choose(all, at)
@@ -43,11 +39,7 @@ func chooseBackup(ctx context.Context, c *client.Client, from backup.Target, clu
 var backupName = regexp.MustCompile(`^\d{8}T\d{6}\.\d{6}Z$`)
 
 // findBackup returns the backup with a name, and the backups up to it. If cluster is not "", only its backups count.
-func findBackup(ctx context.Context, from backup.Target, cluster, name string) (*backup.Backup, []*backup.Backup, error) {
-	all, err := backup.List(ctx, from)
-	if err != nil {
-		return nil, nil, err
-	}
+func findBackup(all []*backup.Backup, cluster, name string) (*backup.Backup, []*backup.Backup, error) {
 	if cluster != "" {
 		all = backup.OfCluster(all, cluster)
 	}
@@ -84,7 +76,35 @@ func originWarning(ctx context.Context, c *client.Client, b *backup.Backup) stri
 	return ""
 }
 
+// emptyBackupWarning points to the target's other backups, for a chosen one that has nothing to restore.
+func emptyBackupWarning(all []*backup.Backup, chosen *backup.Backup) string {
+	isOther := func(b *backup.Backup) bool { return b.Name != chosen.Name && !b.Unfinished() }
+	if !slices.ContainsFunc(all, isOther) {
+		return ""
+	}
+	text := "warning: this backup has nothing to restore, but the target has others; `thunderdb backups` lists them"
+	if len(backup.Clusters(all)) > 1 {
+		text += "\nSelect another cluster's with --cluster:" + clusterChoices(all)
+	}
+	return text + unreadableNote(all) + "\n"
+}
+
+// unreadableNote returns a further line about the newest backup whose cluster is unknown, or "".
+func unreadableNote(all []*backup.Backup) string {
+	for _, b := range slices.Backward(all) {
+		if b.Cluster == "" && !b.Unfinished() {
+			return fmt.Sprintf("\nBackup %s cannot be read: %s", b.Name, b.Fault)
+		}
+	}
+	return ""
+}
+
 func ambiguousSource(all []*backup.Backup) error {
+	return fmt.Errorf("the target holds backups of several clusters; select one with --cluster:%s%s", clusterChoices(all), unreadableNote(all))
+}
+
+// clusterChoices returns a further line for each cluster.
+func clusterChoices(all []*backup.Backup) string {
 	newest := map[string]string{}
 	for _, b := range all {
 		newest[b.ClusterID()] = b.Name
@@ -93,5 +113,5 @@ func ambiguousSource(all []*backup.Backup) error {
 	for _, id := range backup.Clusters(all) {
 		fmt.Fprintf(&choices, "\n  %s (newest backup %s)", id, newest[id])
 	}
-	return fmt.Errorf("the target holds backups of several clusters; select one with --cluster:%s", &choices)
+	return choices.String()
 }

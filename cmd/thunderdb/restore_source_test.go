@@ -2,8 +2,10 @@ package main
 
 import (
 	"bytes"
+	"os"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/thunderdb/thunderdb/backup"
@@ -50,5 +52,42 @@ func TestRestoreSaysWhenTheBackupIsOfAnotherCluster(t *testing.T) {
 		if code != 0 || strings.Contains(out.String(), "another cluster") != warns {
 			t.Errorf("exit code %d, want a warning: %t; got %s", code, warns, &out)
 		}
+	}
+}
+
+func TestRestoreOfAnEmptyBackupMentionsTheOthers(t *testing.T) {
+	t.Parallel()
+	lost := serveNode(t, "lost")
+	empty := serveNode(t, "empty")
+	lost.awaitCluster(settledWith(1))
+	empty.awaitCluster(settledWith(1))
+	thunderdb := func(addr string, want int, args ...string) string {
+		t.Helper()
+		var out bytes.Buffer
+		if code := run(t.Context(), append(args, "--addr", addr), nil, &out, &out); code != want {
+			t.Fatalf("%q: exit code %d: %s", args, code, &out)
+		}
+		return out.String()
+	}
+	target := t.TempDir()
+	thunderdb(empty.addr, exitDone, "backup", target)
+	if out := thunderdb(empty.addr, exitDone, "restore", target, "--yes"); strings.Contains(out, "warning") {
+		t.Errorf("without other backups: %s", out)
+	}
+
+	thunderdb(lost.addr, exitDone, "put", "account", "100")
+	other, _, _ := strings.Cut(thunderdb(lost.addr, exitDone, "backup", target, "--whole"), ":")
+	const unreadable = "20200101T000000.000000Z"
+	if err := os.CopyFS(target, fstest.MapFS{unreadable + "/manifest.json": {}}); err != nil {
+		t.Fatal(err)
+	}
+	out := thunderdb(empty.addr, exitDone, "restore", target, "--yes")
+	for _, want := range []string{"nothing to restore", "--cluster", other, unreadable} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the output lacks %q: %s", want, out)
+		}
+	}
+	if out := thunderdb(empty.addr, exitFailed, "restore", target, "--cluster", "unknown"); !strings.Contains(out, unreadable) {
+		t.Errorf("an unreadable backup is taken for an absent one: %s", out)
 	}
 }
