@@ -51,7 +51,7 @@ func procedures() []procedure {
 		{name: "restore snapshots of different ages", run: (*drill).restoreUnevenSnapshots, warning: problemkind.OldCopy},
 
 		{name: "undo a deletion", run: (*drill).undoDeletion, incremental: true},
-		{name: "restore into a new cluster", run: (*drill).recoverFromDisaster},
+		{name: "restore into a new cluster", run: (*drill).recoverFromDisaster, incremental: true},
 		{name: "make a test copy", run: (*drill).makeTestCopy, incremental: true, quick: true},
 	}
 }
@@ -70,6 +70,9 @@ func (d *drill) addRestartAndRemove() {
 	d.change()
 	d.follow(changeGuide, "Remove a node")
 	d.node(4).endsWell(d.t)
+	if !d.node(4).disabled {
+		d.t.Error("the removed node would join again at the next boot")
+	}
 }
 
 func (d *drill) replaceDiskAndMachine() {
@@ -364,6 +367,9 @@ func (d *drill) recoverFromDisaster() {
 	d.start(d.members...)
 	d.open("backup.md", "Restore")
 	d.typed("thunderdb status --wait")
+	if out, err := d.asService("thunderdb backup /mnt/backups"); err == nil || !strings.Contains(out, "another cluster") {
+		d.t.Fatalf("the backup of the empty cluster was not refused: %s", out)
+	}
 	d.typed("thunderdb restore /mnt/backups")
 	d.typed("thunderdb backup /mnt/backups --whole")
 }

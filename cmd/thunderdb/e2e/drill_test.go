@@ -37,6 +37,7 @@ type drill struct {
 	machines []*machine
 	members  []*machine
 	backups  string
+	service  serviceUser
 	section  string // It is the part of the manual that is being followed.
 	clients  *drillClients
 
@@ -51,6 +52,7 @@ func runDrill(t *testing.T, p procedure, size int) {
 	need(t, "bash")
 	d := &drill{t: t, machines: newMachines(t, 7), backups: filepath.Join(t.TempDir(), "backups")}
 	d.members = slices.Concat(d.machines[:3], d.machines[5:])[:size]
+	d.addServiceUser()
 	if p.prepare != nil {
 		p.prepare(d)
 	}
@@ -173,7 +175,15 @@ func (d *drill) localized(command string) string {
 	).Replace(command)
 }
 
-func (d *drill) backUp() string { return d.sh("thunderdb backup /mnt/backups") }
+// backUp stands for a scheduled backup. The service must be able to read all backups, including the operator's.
+func (d *drill) backUp() string {
+	d.t.Helper()
+	out, err := d.asService("thunderdb backup /mnt/backups && thunderdb backups /mnt/backups --verify >/dev/null")
+	if err != nil {
+		d.t.Fatalf("back up as the service: %v\n%s", err, out)
+	}
+	return out
+}
 
 // awaitStatus waits until the output of status has all of the texts.
 func (d *drill) awaitStatus(texts ...string) {
@@ -232,7 +242,6 @@ func (d *drill) checkNextBackup(live dataset, incremental bool) {
 	if incremental && !strings.Contains(out, "incremental") {
 		d.t.Errorf("the backup is needlessly full: %s", out)
 	}
-	d.sh("thunderdb backups /mnt/backups --verify")
 	st, err := d.members[0].status()
 	if err != nil {
 		d.t.Fatal(err)

@@ -24,6 +24,8 @@ type machine struct {
 	*node
 	settings string // the file
 	disk     string
+	certs    string
+	disabled bool            // Its node does not start at boot.
 	server   *testenv.Server // It is the Redis server of its store, or nil.
 }
 
@@ -49,7 +51,7 @@ func newMachines(t *testing.T, count int) []*machine {
 	authorities.AppendCertsFromPEM([]byte(read(t, filepath.Join(certs, "ca.crt"))))
 	var machines []*machine
 	for _, n := range nodes {
-		m := &machine{node: n, settings: filepath.Join(t.TempDir(), "thunderdb.env"), disk: t.TempDir()}
+		m := &machine{node: n, settings: filepath.Join(t.TempDir(), "thunderdb.env"), disk: t.TempDir(), certs: certs}
 		mine := strings.ReplaceAll(strings.ReplaceAll(own, "n1", n.name), "10.0.0.1", n.ip)
 		text := strings.NewReplacer("10.0.0.", subnet, "/etc/thunderdb/certs", certs, "/var/lib/thunderdb", m.disk).Replace(common + mine)
 		if err := os.WriteFile(m.settings, []byte(text), 0o600); err != nil {
@@ -71,6 +73,9 @@ func (m *machine) do(line string) (string, error) {
 	switch line {
 	case "systemctl start thunderdb":
 		m.start()
+		return "", nil
+	case "systemctl disable --quiet thunderdb":
+		m.disabled = true
 		return "", nil
 	case "systemctl restart thunderdb":
 		err := m.stop()

@@ -18,3 +18,6 @@ func ownGroup() *syscall.SysProcAttr {
 
 // killGroup kills only the process itself, because Windows cannot kill a process group.
 func killGroup(p *os.Process) { _ = p.Kill() }
+
+// asUser returns nil, because Windows has no numeric user IDs.
+func asUser(uint32) *syscall.SysProcAttr { return nil }
