@@ -13,7 +13,7 @@ import (
 func secrets() []string {
 	return []string{
 		"certs/clients", "deploy/compose/certs/clients", "deploy/compose/.env", "deploy/systemd/node.key",
-		"deploy/systemd/token", "docs/key.pem", "examples/boltstore/backups/1/manifest.json",
+		"deploy/systemd/token", "examples/key.pem", "examples/boltstore/backups/1/manifest.json",
 	}
 }
 
