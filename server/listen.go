@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net"
 	"net/netip"
+	"runtime"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
@@ -105,7 +106,8 @@ func (c *Config) listenFault(field, addr string, err error) error {
 	advice := ""
 	switch {
 	case oserr.AddressInUse(err):
-		advice = ": choose another port, or find the process with ss -lntup; each node on a machine needs its own ports"
+		advice = ": choose another port, or find the process with " + oserr.ListPortsCommand(runtime.GOOS) +
+			"; each node on a machine needs its own ports"
 		if c.Listen.StandardPorts && len(c.Cluster.Join) == 0 {
 			advice += "; to add this node to a running cluster, set " + c.setting("Cluster.Join")
 		}

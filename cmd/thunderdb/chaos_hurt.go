@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"os/exec"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -98,11 +97,7 @@ func (h *hurter) members(ctx context.Context) ([]string, error) {
 // command runs a command line for a node.
 func command(ctx context.Context, line, name string) error {
 	line = strings.ReplaceAll(line, "{}", name)
-	shell := []string{"sh", "-c"}
-	if runtime.GOOS == "windows" {
-		shell = []string{"cmd", "/C"}
-	}
-	cmd := exec.CommandContext(ctx, shell[0], shell[1], line)
+	cmd := shellCommand(ctx, line)
 	cmd.WaitDelay = time.Second // then it has left a process behind, such as a node, that has its output
 	out, err := cmd.CombinedOutput()
 	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {

@@ -32,7 +32,7 @@ With --chaos, each node is a separate process with a disk store and no token or 
 clients write keys and make bank transfers. Kill, pause or partition nodes, or damage their
 files, from the terminal or a browser. On exit, all keys are verified. The exit code is 7 if an
 acknowledged write was lost or the bank's total was ever wrong, 1 if the check was inconclusive,
-and otherwise 0.`,
+and otherwise 0. Nodes cannot be paused on Windows.`,
 		Example: "  thunderdb demo\n  thunderdb demo --nodes 5\n  thunderdb demo --chaos",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

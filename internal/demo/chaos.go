@@ -69,7 +69,7 @@ func RunChaos(ctx context.Context, cfg server.Config, nodes int, stdin io.Reader
 	if err := d.fleet.start(ctx); err != nil {
 		return nil, err
 	}
-	out.say(chaosGreeting, d.fleet.page)
+	out.say(chaosGreeting, d.fleet.page, describeFaults(d.fleet.acts()))
 	began := time.Now()
 	failed := d.play(ctx)
 	took := time.Since(began)
@@ -86,13 +86,25 @@ Inject faults and watch for lost writes or a change in the bank's total.
 In a browser: http://%s
 Or type here:
 
-  kill n2     kill the node's process
-  pause n1    suspend its process
-  cut n3      partition it from the other nodes
-  damage n1   corrupt a file of its store, which it then repairs
+%s
   heal        undo the other faults, or those of one node: heal n2
   quit        verify all keys and report lost writes (also Ctrl-C)
 `
+
+// describeFaults returns the greeting's lines for the given faults.
+func describeFaults(faults []string) string {
+	usage := map[string]string{
+		"kill":   "  kill n2     kill the node's process",
+		"pause":  "  pause n1    suspend its process",
+		"cut":    "  cut n3      partition it from the other nodes",
+		"damage": "  damage n1   corrupt a file of its store, which it then repairs",
+	}
+	var lines []string
+	for _, fault := range faults {
+		lines = append(lines, usage[fault])
+	}
+	return strings.Join(lines, "\n")
+}
 
 // play writes, and does what the person says, until that is quit or ctx ends.
 func (d *chaosDemo) play(ctx context.Context) error {

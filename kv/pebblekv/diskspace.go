@@ -247,7 +247,7 @@ func (r *room) refusal() error {
 	if known && int64(usage.AvailBytes) <= reserve(usage) {
 		return fmt.Errorf("%w: %s", kv.ErrFull, r.describe())
 	}
-	return fmt.Errorf("%w: the file system of %s rejects writes although it has %s left: check the quota and free inodes (df -i)",
+	return fmt.Errorf("%w: the file system of %s rejects writes although it has %s left: check the quota and free inodes (df -i on Unix)",
 		kv.ErrFull, r.dir, humanize.IBytes(usage.AvailBytes))
 }
 

@@ -231,9 +231,9 @@ func (c *config) keepPrivate() {
 func (c *config) advise(err error) error {
 	switch {
 	case oserr.ReadOnlyDisk(err):
-		return fmt.Errorf("%w: mount it read-write; check dmesg, because the kernel remounts a failing disk read-only", err)
+		return fmt.Errorf("%w: mount it read-write; check the system log (dmesg on Linux), because the kernel remounts a failing disk read-only", err)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%w: give user %d write access to %s, for example with chown", err, os.Getuid(), c.dir)
+		return fmt.Errorf("%w: %s", err, oserr.WriteAccessAdvice(runtime.GOOS, os.Getuid(), c.dir))
 	case noRoom(err):
 		return fmt.Errorf("%w: free some disk space: a new store needs a few MiB", err)
 	}

@@ -313,7 +313,7 @@ func (v *View) damagedDisks(nodes []string) (out []Problem) {
 			Kind: problemkind.RecentDamage, State: OK, Node: name, Warning: "damage",
 			What: fmt.Sprintf("%s found a damaged file %s ago, %s, which affected %s", name, v.since(last.Found), last.File, v.affected(&last)),
 			Advice: remedy.Manual(remedy.CheckDisk,
-				"Check its disk, for example with dmesg and smartctl. If damage recurs, replace the disk while the state is OK.", name),
+				"Check its disk, for example with smartctl and the system log. If damage recurs, replace the disk while the state is OK.", name),
 		}
 		if len(recent) > 1 {
 			p.What += fmt.Sprintf(", and %s before", english.Plural(len(recent)-1, "other", ""))
