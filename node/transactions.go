@@ -48,15 +48,7 @@ func (n *Node) Attach(layer TransactionLayer) Substrate {
 	if user, ok := layer.(distanceUser); ok {
 		user.MeasureDistanceWith(n.self.Distances.Usual)
 	}
-	if user, ok := layer.(rollbackUser); ok {
-		user.SuspectRollbackWith(n.recovery.MayBeOldCopy)
-	}
 	return Substrate{n}
-}
-
-// rollbackUser is a layer that avoids needless writes while the stores may be old copies.
-type rollbackUser interface {
-	SuspectRollbackWith(mayBeOldCopy func() bool)
 }
 
 // slowPeerUser is a layer that avoids waiting for slow nodes.

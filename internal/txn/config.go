@@ -136,8 +136,7 @@ type Substrate interface {
 // attachedNode is a Substrate with the methods that one may lack.
 type attachedNode struct {
 	Substrate
-	distance     func() time.Duration // It may be nil.
-	mayBeOldCopy func() bool          // It may be nil.
+	distance func() time.Duration // It may be nil.
 }
 
 // Ring returns nil if the node has none.

@@ -117,13 +117,9 @@ func (l *Layer) standBy(ctx context.Context) {
 	}
 }
 
-// SuspectRollbackWith makes standBy wait while the stores may be old copies, because a takeover would overwrite the
-// newer journal of a member that has yet to start. node.Node.Attach calls it.
-func (l *Layer) SuspectRollbackWith(mayBeOldCopy func() bool) { l.node.mayBeOldCopy = mayBeOldCopy }
-
 // checkJournals is one round of standBy. It returns the first error.
 func (l *Layer) checkJournals(ctx context.Context) error {
-	if !l.running() || l.node.mayBeOldCopy != nil && l.node.mayBeOldCopy() {
+	if !l.running() {
 		return nil
 	}
 	l.endpoints.of(0)

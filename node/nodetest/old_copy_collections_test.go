@@ -132,17 +132,6 @@ func TestRestoreKeepsLargeListsIfTheNewestSnapshotStartsSlowly(t *testing.T) {
 	})
 }
 
-func TestRestoreWithoutClientsKeepsLargeListsIfTheNewestSnapshotIsLate(t *testing.T) {
-	withUnevenSnapshots(t, func(u *unevenSnapshots) {
-		u.start("n1")
-		u.start("n2")
-		u.pass(2 * time.Minute)
-		u.start("n3")
-		u.pass(20 * time.Second)
-		u.expectNewestLists()
-	})
-}
-
 // loseNewestWhileOthersResume kills n3 once n1 and n2 have decided to continue on their old copies.
 func (u *unevenSnapshots) loseNewestWhileOthersResume() {
 	u.start("n3")

@@ -94,8 +94,6 @@ type Manager struct {
 	// skipped names the members that an operator has told the backfill to do without, or is nil.
 	skipped            atomic.Pointer[[]string]
 	backfillLacksSpace atomic.Bool
-	// unheard has the storage IDs of the members that have not answered the check at the start, or is nil.
-	unheard atomic.Pointer[[]uint64]
 }
 
 // quarantine is the state of a node that started on a quarantined store.

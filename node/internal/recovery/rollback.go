@@ -75,7 +75,6 @@ func replicated(s *topology.State) bool {
 func (r *Manager) DetectRollback(ctx context.Context) error {
 	saved := r.Self.Keeper.State()
 	if saved != nil && saved.Self >= 0 && saved.Ring.Copies() > 1 {
-		r.unheard.Store(new(witnessRing{r.Self}.Others()))
 		r.Self.Keeper.BeforeServing(func(ctx context.Context) error { return r.checkStart(ctx, saved) })
 	}
 	if r.Witness == nil {

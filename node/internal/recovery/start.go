@@ -24,55 +24,39 @@ const (
 	startCheckTimeout = time.Second
 	// coldStartWait is how long it waits for all members if none serves yet.
 	coldStartWait = 5 * time.Second
-	// lateWitnessWait limits [Manager.MayBeOldCopy].
-	lateWitnessWait = 10 * time.Minute
 )
 
 // checkStart returns ErrSetBack if a member knows that the store is an old copy. saved is the ring state in that store.
 func (r *Manager) checkStart(ctx context.Context, saved *topology.State) error {
 	began := time.Now()
 	for {
-		unheard, err := r.callMembers(ctx, saved)
+		incomplete, err := r.callMembers(ctx, saved)
 		if err != nil {
 			return err
 		}
-		waits := len(unheard) > 0 && r.isColdStart() && time.Since(began) < coldStartWait
+		waits := incomplete && r.isColdStart() && time.Since(began) < coldStartWait
 		if !waits || !sleep.For(ctx, quarantineCheck) {
-			r.unheard.Store(&unheard)
 			return nil
 		}
 	}
 }
 
-// callMembers returns the storage IDs of the members that have not answered.
-func (r *Manager) callMembers(ctx context.Context, saved *topology.State) (unheard []uint64, err error) {
+// callMembers reports whether some member has not answered.
+func (r *Manager) callMembers(ctx context.Context, saved *topology.State) (incomplete bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
 	defer cancel()
 	answers, rejected, _ := member.AskAll[replica.Purges](ctx, r.Self, replica.PurgesQuestion, struct{}{})
 	for _, m := range member.Active(r.Self.Keeper.State()) {
 		_, answered := answers[m.Name]
 		if !answered && m.Name != r.Self.Name && !slices.Contains(rejected, m.Name) {
-			unheard = append(unheard, m.Storage)
+			incomplete = true
 		}
 	}
-	return unheard, cmp.Or(r.rolledBack(), r.checkPurges(saved, answers))
+	return incomplete, cmp.Or(r.rolledBack(), r.checkPurges(saved, answers))
 }
 
 // isColdStart reports whether the whole cluster may just have been restored, and no member serves yet.
 func (r *Manager) isColdStart() bool {
 	serves := func(n membership.Node) bool { return n.Member && n.Status != membership.Down }
 	return r.Witness != nil && !r.Witness.Vouched() && !slices.ContainsFunc(r.Self.Pool.View().Nodes(), serves)
-}
-
-// MayBeOldCopy reports whether the whole cluster has restarted recently, and a member that could prove this store to be
-// an old copy is still missing.
-func (r *Manager) MayBeOldCopy() bool {
-	unheard := r.unheard.Load()
-	if unheard == nil || r.Witness == nil || r.Witness.Vouched() || time.Since(r.Self.Started) > lateWitnessWait {
-		return false
-	}
-	s := r.Self.Keeper.State()
-	return slices.ContainsFunc(*unheard, func(storage uint64) bool {
-		return s.Member(storage) != nil && !s.Forgotten(storage) && !r.Witness.KnownTo(storage)
-	})
 }
