@@ -26,8 +26,8 @@ func (s system) sweepTree(args [][]byte) ([]byte, error) {
 	}
 	pages := s.tx.pages()
 	if stored := pages.read(tree, 0); stored == nil || stored.Deleted {
-		if asker == s.e.at.number && s.freedOrRenamedElsewhere(tree) {
-			s.ignore(endForeign)
+		if f := foreignItemOf(s.tx.err); f != nil && asker == s.e.at.number {
+			return []byte{s.sweepForeignTree(tree, f.header)}, nil
 		}
 		return []byte{sweep.TreeGone}, nil
 	}
@@ -55,15 +55,22 @@ func (s system) sweepTree(args [][]byte) ([]byte, error) {
 	return []byte{sweep.TreeGone}, nil
 }
 
-// freedOrRenamedElsewhere reports whether the run has found a tree at another journal that has freed it, or given
-// it another key than the sweeper knows.
-func (s system) freedOrRenamedElsewhere(tree collection.TreeID) bool {
-	f := foreignItemOf(s.tx.err)
-	if f == nil {
-		return false
+// sweepForeignTree answers this journal's sweeper about a tree at another journal, if the header shows that the tree was
+// freed or has another key. Otherwise the run stays aborted, and is repeated where the tree is.
+func (s system) sweepForeignTree(tree collection.TreeID, header *kv.Entry) byte {
+	trees := &s.e.sweeper.Trees
+	h, _ := format.DecodeTreeHeader(header.Value)
+	renamed := !header.Deleted && !bytes.Equal(h.Owner, trees.Owner(tree))
+	if !trees.IsArriving(tree) && (header.Deleted || renamed) {
+		s.ignore(endForeign)
+		return sweep.TreeGone
 	}
-	h, _ := format.DecodeTreeHeader(f.header.Value)
-	return f.header.Deleted || !bytes.Equal(h.Owner, s.e.sweeper.Trees.Owner(tree))
+	// No other sweeper looks after an arriving tree once its handoff is stored. Its header may be missing because it is new.
+	if renamed {
+		trees.Arriving(header)
+		s.ignore(endForeign)
+	}
+	return sweep.TreeKept
 }
 
 // evictTree makes sure that a tree can be freed at once. Only with a second argument does it delete a key

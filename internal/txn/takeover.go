@@ -141,7 +141,7 @@ func (e *executor) resign(ctx context.Context) error {
 		}
 	}
 	e.journal.Executor = ""
-	e.journal.Unclean = e.afterFailure || !e.knowsAllClaims()
+	e.journal.Unclean = e.afterFailure || !e.knowsAllClaims() || e.sweeper.Trees.AnyArriving()
 	return e.truncate(ctx)
 }
 

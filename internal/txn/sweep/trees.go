@@ -32,6 +32,8 @@ type knownTree struct {
 	changed uint64
 	// polls is 0 unless the tree is another journal's. It is forgotten after so many more polls without suspicion.
 	polls int
+	// arriving is set from the request for a handoff until the journal has read the header as its own.
+	arriving bool
 }
 
 // Committed takes note of a committed page if that is a tree's header.
@@ -50,14 +52,23 @@ func (t *Trees) Read(header *kv.Entry) {
 	tree := format.HeaderOf(header.Key)
 	h, _ := format.DecodeTreeHeader(header.Value)
 	renamed := !bytes.Equal(t.Owner(tree), h.Owner)
-	t.set(tree, knownTree{owner: bytes.Clone(h.Owner)}, renamed)
+	t.set(tree, knownTree{owner: bytes.Clone(h.Owner)}, renamed || t.IsArriving(tree))
 }
 
 // Arriving takes note of a tree that another journal was asked for. It may arrive after its request has ended.
 func (t *Trees) Arriving(header *kv.Entry) {
 	h, _ := format.DecodeTreeHeader(header.Value)
-	t.set(format.HeaderOf(header.Key), knownTree{owner: bytes.Clone(h.Owner)}, false)
+	t.set(format.HeaderOf(header.Key), knownTree{owner: bytes.Clone(h.Owner), arriving: true}, true)
 }
+
+// IsArriving reports whether a tree may become the journal's without further notice.
+func (t *Trees) IsArriving(tree collection.TreeID) bool {
+	k, _ := t.get(tree)
+	return k.arriving
+}
+
+// AnyArriving reports whether [Trees.IsArriving] holds for some tree.
+func (t *Trees) AnyArriving() bool { return slices.ContainsFunc(t.all(), t.IsArriving) }
 
 // Left takes note of a tree that was handed off. It is polled a while longer, because the write-back of a replay
 // may have restored a tree that the receiver has freed.
