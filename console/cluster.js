@@ -24,6 +24,13 @@ export async function look() {
   return latest;
 }
 
+// hasCounts reports whether a member's keys and bytes are known. A store that cannot count reports only zeros.
+export function hasCounts(member) {
+  const mayNotCount = ["custom", "memcached"].includes(member.store) || member.trouble;
+  const reportsUsage = member.keys > 0 || member.bytes > 0 || member.store_bytes > 0;
+  return !latest.cluster.counts_hidden && (reportsUsage || !mayNotCount);
+}
+
 // model returns the ring as it can be drawn, null where there is none.
 export const model = () => latest.ring && modelOf(latest.cluster, latest.ring);
 

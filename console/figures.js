@@ -1,6 +1,6 @@
 // The whole cluster in four numbers.
 
-import { latest } from "./cluster.js";
+import { hasCounts, latest } from "./cluster.js";
 import { byId, bytes, count, duration, el, latency, percent, put, rate } from "./dom.js";
 import { together } from "./history.js";
 import { line } from "./line.js";
@@ -9,9 +9,10 @@ const sum = (numbers) => numbers.reduce((sum, n) => sum + n, 0);
 
 // showFigures counts each key once, of which there are so many copies on average. Who is only about to
 // join does not count.
-export function showFigures({ members, last_repair: compared, counts_hidden: hidden }, copies) {
+export function showFigures({ members, last_repair: compared }, copies) {
   const joined = latest.ring?.members.map(({ name }) => name);
   const known = members.filter(({ name, silent }) => !silent && (!joined || joined.includes(name)));
+  const hidden = !known.every(hasCounts);
   const past = together();
   const rates = past.map((look) => look.rate);
   const latencies = past.map((look) => look.latency);

@@ -1,6 +1,6 @@
 // The nodes, each with what it holds and does, and the last two minutes of that.
 
-import { consoleHost, consoleLink, latest } from "./cluster.js";
+import { consoleHost, consoleLink, hasCounts, latest } from "./cluster.js";
 import { byId, bytes, count, duration, el, latency, put, rate, svg } from "./dom.js";
 import { history } from "./history.js";
 import { line } from "./line.js";
@@ -48,7 +48,7 @@ function showNode(member, asked) {
   put(node, [name, status, zone, http, consoleHost(member), member.store, trouble, lacks, silent, isExecutor(name), damageOf(member)], () => nameOf(member, asked));
   const scrub = scrubOf(member);
   const shown = [
-    [[member.keys, member.bytes, latest.cluster.counts_hidden], () => latest.cluster.counts_hidden ? "–" : [count(member.keys), el("small", {}, bytes(member.bytes))]],
+    [[member.keys, member.bytes, hasCounts(member)], () => !hasCounts(member) ? "–" : [count(member.keys), el("small", {}, bytes(member.bytes))]],
     [[member.store_bytes, member.store_limit, scrub], () => [storeOf(member), scrub && el("small", { class: "scrub" }, scrub)]],
     [rates, () => [rate(rates.at(-1)), line(rates)]],
     [latencies, () => [latency(latencies.at(-1)), line(latencies)]],

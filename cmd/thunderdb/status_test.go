@@ -149,3 +149,23 @@ func TestStatusExits(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusShowsUnknownCountsAsDashes(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		member client.Member
+		want   string
+	}{
+		{client.Member{Store: "custom"}, "-, -"},
+		{client.Member{Store: "memcached"}, "-, -"},
+		{client.Member{Store: "disk", Trouble: "no answer"}, "-, -"},
+		{client.Member{Store: "disk"}, "0, 0 B"},
+		{client.Member{Store: "custom", StoreBytes: 4096}, "0, 0 B"},
+		{client.Member{Store: "custom", Keys: 2, Bytes: 9}, "2, 9 B"},
+	} {
+		row := memberRows([]client.Member{c.member}, false)[1]
+		if got := row[4] + ", " + row[5]; got != c.want {
+			t.Errorf("%+v: got %q, want %q", c.member, got, c.want)
+		}
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/fatih/color"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/store/storekind"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
@@ -115,7 +116,7 @@ func memberRows(members []client.Member, countsHidden bool) [][]string {
 	rows := [][]string{{"NAME", "STATUS", "HTTP", "PARTITIONS", "KEYS", "BYTES", "WEIGHT", "ZONE", "VERSION", "STORE"}}
 	for _, m := range members {
 		keys, bytes := humanize.Comma(m.Keys), bytesOf(m.Bytes)
-		if m.Silent || countsHidden {
+		if countsHidden || !hasCounts(&m) {
 			keys, bytes = "-", "-"
 		}
 		held := cmp.Or(m.Held, m.Partitions) // Earlier releases report only the partitions that a member owns.
@@ -125,6 +126,13 @@ func memberRows(members []client.Member, countsHidden bool) [][]string {
 		})
 	}
 	return rows
+}
+
+// hasCounts reports whether a member's keys and bytes are known. A store that cannot count reports only zeros.
+func hasCounts(m *client.Member) bool {
+	mayNotCount := m.Store == storekind.Custom.String() || m.Store == storekind.Memcached.String() || m.Trouble != ""
+	reportsUsage := m.Keys > 0 || m.Bytes > 0 || m.StoreBytes > 0
+	return !m.Silent && (reportsUsage || !mayNotCount)
 }
 
 // details is what helps to understand a cluster, and asks for nothing.
