@@ -95,7 +95,7 @@ func drain(ctx context.Context, n drainable, logger hclog.Logger) {
 	case err == nil:
 		logger.Info("drained and left the cluster")
 	case errors.Is(err, node.ErrLastMember):
-		logger.Warn("the last member is shutting down; its in-memory data is lost", "keys", held.Keys, "bytes", held.Bytes)
+		logger.Warn("the last member is shutting down with the only copy of the data; if its store is in memory, the data is lost", "keys", held.Keys, "bytes", held.Bytes)
 	default:
 		logger.Warn("shutting down before draining finished", append(remainingData(n), "error", err)...)
 	}

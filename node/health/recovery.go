@@ -103,7 +103,11 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 		Kind: problemkind.DataLoss, State: state,
 		What: fmt.Sprintf("the %s of %s lost data that no healthy majority can rebuild; the remaining keys are kept",
 			english.PluralWord(len(names), "store", ""), list(names)),
-		Advice: v.adviseRecovery(down, "continue from the remaining keys. It deletes nothing, but writes that no store has stay lost."),
+		Advice: v.adviseRecovery(down, "continue from the remaining keys. It deletes nothing, but writes that no store has stay lost."+
+			v.mixedCollectionsAdvice()),
+	}
+	if len(down) > 0 {
+		p.What += fmt.Sprintf(", and %s may have newer data", list(down))
 	}
 	p = v.deferredToMismatches(p)
 	if s == nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // rollbackShownFor is how long status warns of a store that was an old copy, after its quarantine has begun.
@@ -27,10 +28,22 @@ func (v *View) oldCopies(nodes []string) []Problem {
 			quarantined = append(quarantined, name)
 		}
 	}
+	const lostWrites = "Later writes that no other replica had are lost. If a backup has them, restore it with --overwrite."
 	return slices.Concat(
 		v.oldCopyWarning(quarantined, "started", "If that was not intended, check which disk or directory is mounted."),
-		v.oldCopyWarning(accepted, "continued", "Later writes that no other replica had are lost. If that was not intended, restore a backup."),
+		v.oldCopyWarning(accepted, "continued", lostWrites+v.mixedCollectionsAdvice()),
 	)
+}
+
+// mixedCollectionsAdvice returns sentences to append to advice about merging stores of different ages. It returns "" if
+// every member stores all pages of a collection, or if the node knows no ring.
+func (v *View) mixedCollectionsAdvice() string {
+	isSpread := func(r *ring.Ring) bool { return len(r.Members()) > r.Copies() }
+	if v.State == nil || !slices.ContainsFunc(v.State.Live, isSpread) {
+		return ""
+	}
+	return " With more members than replicas, large collections can become unreadable, or mix old and new elements without an error. " +
+		"Replace each one with `thunderdb restore --overwrite --prefix KEY --at TIME TARGET`, where TIME is before the loss."
 }
 
 func (v *View) oldCopyWarning(names []string, verb, advice string) []Problem {

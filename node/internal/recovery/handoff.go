@@ -75,7 +75,8 @@ func Evicts(store kv.Store) bool {
 
 // nextQuarantine returns the record for this node's successor.
 func (r *Manager) nextQuarantine(cause error) (record quarantineRecord, err error) {
-	switch s := r.Self.Keeper.State(); {
+	s := r.Self.Keeper.State()
+	switch {
 	case r.Self.Keeper.Leftovers() != topology.NoLeftovers:
 		record = r.quarantine.quarantineRecord
 	case s != nil:
@@ -87,6 +88,10 @@ func (r *Manager) nextQuarantine(cause error) (record quarantineRecord, err erro
 			record.Former = &formerMember{Storage: r.Self.ID, Members: member.Names(s)}
 			record.Former.Ring, err = s.Checkpoint()
 		}
+	}
+	// The successor forgets the ring, but must still be able to say which nodes have the data.
+	if s != nil && s.Overtaken == "" && errors.Is(cause, topology.ErrForsaken) {
+		record.Holders = member.Names(s)
 	}
 	record.Format, record.Storage = quarantineFormat, rand.Uint64()
 	return record, err

@@ -54,6 +54,8 @@ type quarantineRecord struct {
 	Storage uint64        `json:"storage,string"`    // the identity that the record applies to
 	Cluster string        `json:"cluster,omitempty"` // that the entries came from; "" if unknown
 	Former  *formerMember `json:"former,omitempty"`  // nil if the node's last ring state is unknown
+	// Holders names the members of the last ring that the node knew without being in it. Releases up to 0.8.0 ignore it.
+	Holders []string `json:"holders,omitempty"`
 	// Flushes take effect again only in Cluster. In another cluster they would delete the wrong keys.
 	Flushes replica.FlushTimes `json:"flushes,omitzero"`
 }
@@ -219,7 +221,7 @@ func (r *Manager) Run(ctx context.Context) error {
 		if r.Self.Keeper.Leftovers() == topology.HoldLeftovers && time.Since(warned) > time.Minute {
 			warned = time.Now()
 			r.Self.Logger.Error("the store has lost data and no healthy majority can rebuild it; its remaining keys are kept: " +
-				"run `thunderdb recover` to continue from them")
+				"start any members that are down, and otherwise run `thunderdb recover` to continue from them")
 		}
 	}
 	if q := r.quarantine; q != nil && r.Self.Cluster() == q.Cluster {
@@ -265,10 +267,13 @@ func (r *Manager) choosePolicy(ctx context.Context) topology.Leftovers {
 	return topology.HoldLeftovers
 }
 
-// FormerMembers returns the members of the ring that this node was in when its store failed.
+// FormerMembers returns the members of the last ring that this node knew before its quarantine.
 func (r *Manager) FormerMembers() []string {
-	if r.quarantine == nil || r.quarantine.Former == nil {
+	if r.quarantine == nil {
 		return nil
+	}
+	if r.quarantine.Former == nil {
+		return r.quarantine.Holders
 	}
 	return r.quarantine.Former.Members
 }

@@ -52,6 +52,8 @@ type recoverReport struct {
 	Backfilling bool `json:"backfilling,omitempty"`
 	// Full says that its backfill does not fit.
 	Full bool `json:"full,omitempty"`
+	// Holders is as in quarantineRecord.
+	Holders []string `json:"holders,omitempty"`
 }
 
 func recovering(step string) error {
@@ -165,6 +167,9 @@ func assess(s *topology.State, view *membership.View, reports map[string]recover
 		d.rejoining = d.rejoining || r.Quarantine == health.Rejoining
 		d.backfilling = d.backfilling || r.Backfilling
 		expected = append(expected, r.Former...)
+		if s == nil { // Otherwise the ring is more recent.
+			expected = append(expected, r.Holders...)
+		}
 	}
 	slices.Sort(d.full)
 	slices.Sort(expected)
@@ -241,6 +246,7 @@ func (r *Manager) obey(order recoverOrder) recoverReport {
 	if q.resuming || r.Self.Keeper.Leftovers() != topology.HoldLeftovers {
 		return report
 	}
+	report.Holders = q.Holders
 	if q.canResume(s) {
 		report.Former = q.Former.Members
 	}
