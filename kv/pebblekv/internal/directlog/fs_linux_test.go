@@ -4,33 +4,13 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
-	"runtime"
 	"testing"
-	"unsafe"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
-)
 
-// forbid makes a system call fail on the calling goroutine's thread, as a container's seccomp filter would.
-// The thread exits with the goroutine.
-func forbid(t *testing.T, call uint32) {
-	t.Helper()
-	runtime.LockOSThread()
-	filter := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the number of the call
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: call, Jf: 1},
-		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM)},
-		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
-	}
-	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
-		t.Fatal(err)
-	}
-	if _, _, errno := unix.Syscall(unix.SYS_PRCTL, unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program))); errno != 0 {
-		t.Fatal(errno)
-	}
-}
+	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
+)
 
 func TestLogWorksWhenASystemCallIsForbidden(t *testing.T) {
 	t.Parallel()
@@ -40,7 +20,7 @@ func TestLogWorksWhenASystemCallIsForbidden(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			path := filepath.Join(t.TempDir(), "1.log")
-			forbid(t, call)
+			testenv.ForbidSyscall(t, call)
 			fs := New()
 			defer fs.Close()
 			f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
@@ -60,5 +40,29 @@ func TestLogWorksWhenASystemCallIsForbidden(t *testing.T) {
 				t.Error("the log still syncs directly")
 			}
 		})
+	}
+}
+
+// Without O_DSYNC, a direct write can stay in the disk's volatile cache. A simulated power cut does not show that.
+func TestDirectLogIsOpenedForSynchronousWrites(t *testing.T) {
+	t.Parallel()
+	fs := New()
+	defer fs.Close()
+	f, err := fs.Create(filepath.Join(t.TempDir(), "1.log"), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	l, direct := f.(*log)
+	if !direct {
+		t.Skip("a direct log needs asynchronous I/O, and a temporary directory on ext4 or XFS")
+	}
+	flags, err := unix.FcntlInt(uintptr(l.direct.(*directFile).fd), unix.F_GETFL, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = unix.O_DIRECT | unix.O_DSYNC
+	if flags&want != want {
+		t.Errorf("the flags are %#o, want them to include %#o", flags, want)
 	}
 }
