@@ -55,7 +55,17 @@ func (r requests) WriteBatch(ctx context.Context, ops []kv.Op, results []kv.Resu
 }
 
 // Reading implements [bulk.Writer]. Every call and reply between nodes carries its sender's clock.
-func (r requests) Reading() uint64 { return r.n.hlc.Last() }
+func (r requests) Reading() uint64 {
+	return max(r.n.hlc.Last(), kv.Reading(r.n.clock.Now()-kv.MaxAhead.Milliseconds()))
+}
+
+// NotifyStored implements [bulk.Writer].
+func (r requests) NotifyStored(op *kv.Op) {
+	if r.n.notifier != nil {
+		mayHaveExisted := op.If == nil
+		r.n.notifier.Report([]kv.Op{*op}, func(int) *kv.Result { return &kv.Result{Existed: mayHaveExisted} })
+	}
+}
 
 // MajorityUp implements [bulk.Writer].
 func (r requests) MajorityUp(key []byte) bool { return r.n.router.majorityUp(key) }

@@ -161,9 +161,13 @@ func TestCreatingLoadLeavesNoPromisesOnAFullReplica(t *testing.T) {
 		}
 
 		c.FailStore("n3", nil) // It still counts as low on space, but now the quorum needs it.
-		c.Kill("n2")
+		c.Pause("n2")
+		began := time.Now()
 		must(t, loadMissing(c, "n1", ownedBy(c, "n1", 11)[10]))
-		c.Restart("n2")
+		if took := time.Since(began); took > 1500*time.Millisecond {
+			t.Errorf("the load has waited %v for a paused replica", took)
+		}
+		c.Resume("n2")
 	})
 }
 

@@ -75,6 +75,8 @@ type Writer interface {
 	Ring() (*ring.Ring, error)
 	// WriteBatch runs writes without tickets and fills results. After an error, none has run.
 	WriteBatch(ctx context.Context, ops []kv.Op, results []kv.Result) error
+	// NotifyStored sends the keyspace notifications of a write that has taken effect although WriteBatch has failed.
+	NotifyStored(op *kv.Op)
 	// Reading returns a Version.Time that is at least that of every write which this node has acknowledged, and
 	// below that of every plain write which it sends afterward.
 	Reading() uint64

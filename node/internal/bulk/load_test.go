@@ -34,6 +34,8 @@ func (w *fakeWriter) WriteBatch(_ context.Context, ops []kv.Op, _ []kv.Result) e
 	return nil
 }
 
+func (*fakeWriter) NotifyStored(*kv.Op) {}
+
 func (*fakeWriter) Reading() uint64 { return 0 }
 
 func (*fakeWriter) MajorityUp([]byte) bool { return true }

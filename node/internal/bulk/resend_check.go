@@ -90,8 +90,8 @@ func (r *resend) read(records []*failedRecord, withValues bool) (found []kv.Resu
 	for i, record := range records {
 		op := r.opOf(record)
 		reads[i] = opkind.NewRead(op.Key, withValues)
-		if overwrites(op) { // A value that has expired counts as a change too.
-			reads[i].If = &kv.Condition{Tombstones: true}
+		if overwrites(op) { // A write counts as a change even if it has expired or was purged.
+			reads[i].If = &kv.Condition{Tombstones: true, Since: kv.Version{Time: record.since}.Wall().UnixMilli()}
 		}
 	}
 	ctx, cancel := context.WithTimeout(r.load.ctx, r.load.loader.self.Timeout)
@@ -105,4 +105,7 @@ func (r *resend) read(records []*failedRecord, withValues bool) (found []kv.Resu
 func (r *resend) close(record *failedRecord, err error) {
 	record.closed = true
 	r.batch.results[record.index].Err = err
+	if err == nil {
+		r.load.loader.writer.NotifyStored(r.opOf(record))
+	}
 }

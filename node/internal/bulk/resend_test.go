@@ -25,16 +25,19 @@ type faultyWriter struct {
 	entry     kv.Entry
 	faults    []fault
 	down      bool
+	purged    bool
 	writes    int
+	events    int
 	lastWrite time.Time
 }
 
+func (w *faultyWriter) NotifyStored(*kv.Op)    { w.events++ }
 func (w *faultyWriter) Reading() uint64        { return w.entry.Version.Time }
 func (w *faultyWriter) MajorityUp([]byte) bool { return !w.down }
 
 // set stores a value, or a tombstone for "".
 func (w *faultyWriter) set(value string) {
-	w.entry = kv.Entry{Value: []byte(value), Deleted: value == "", Version: kv.Version{Time: w.Reading() + 1, Node: 1}}
+	w.entry = kv.Entry{Value: []byte(value), Deleted: value == "", Version: kv.Version{Time: w.Reading() + kv.Reading(1), Node: 1}}
 }
 
 func (w *faultyWriter) WriteBatch(_ context.Context, ops []kv.Op, results []kv.Result) error {
@@ -57,6 +60,9 @@ func (w *faultyWriter) DoAll(_ context.Context, ops []kv.Op) []kv.Result {
 		if len(w.entry.Value) == 0 {
 			results[i].Err = kv.ErrNotFound
 		}
+		if seesPurges := ops[i].If != nil && ops[i].If.Since != 0; w.purged && !seesPurges {
+			results[i].Entry = kv.Entry{}
+		}
 	}
 	return results
 }
@@ -66,6 +72,7 @@ func works(w *faultyWriter, op *kv.Op) kv.Result {
 		return kv.Result{Err: kv.ErrPrecondition}
 	}
 	w.set(string(op.Value))
+	w.NotifyStored(op)
 	return kv.Result{}
 }
 
@@ -83,6 +90,11 @@ func unanswered(values ...string) fault {
 	}
 }
 
+func deletedAndPurged(w *faultyWriter, op *kv.Op) kv.Result {
+	w.purged = true
+	return unanswered(string(op.Value), "")(w, op)
+}
+
 // load stores records, and returns the counts and the last failure.
 func (w *faultyWriter) load(t *testing.T, records ...Record) (counts string, failure error) {
 	t.Helper()
@@ -96,6 +108,9 @@ func (w *faultyWriter) load(t *testing.T, records ...Record) (counts string, fai
 	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
+	}
+	if stored := l.Stored.Load(); int64(w.events) != stored {
+		t.Errorf("%d stored records have sent %d events", stored, w.events)
 	}
 	return fmt.Sprintf("%d stored, %d existing", l.Stored.Load(), l.Existing.Load()), failure
 }
@@ -121,6 +136,7 @@ func TestWhichRecordsAreSentAgain(t *testing.T) {
 		"reply lost":                     {put, "old", []fault{unanswered("a")}, stored, "a", nil},
 		"overwritten by a client":        {put, "old", []fault{unanswered("a", "new")}, neither, "new", peer.ErrUnavailable},
 		"deleted by a client":            {put, "old", []fault{unanswered("a", "")}, neither, "", peer.ErrUnavailable},
+		"deleted and purged":             {put, "old", []fault{deletedAndPurged}, neither, "", peer.ErrUnavailable},
 		"unknown, and then refused":      {put, "old", []fault{unanswered(), fails(kv.ErrFull)}, neither, "old", peer.ErrUnavailable},
 		"unknown at consistency all":     {putToAll, "", []fault{unanswered("a")}, neither, "a", peer.ErrUnavailable},
 		"two requests lost":              {twoPuts, "", []fault{unanswered(), unanswered()}, both, "b", nil},

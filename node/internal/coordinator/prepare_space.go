@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/quorum"
@@ -14,6 +15,9 @@ import (
 // keep one for each record that only the others store. So a load asks for no promise from a store that is low on
 // space, unless the quorum needs it. To Paxos, that is a lost message. The store is still offered the entry.
 
+// sparingPatience is how long the other replicas have to answer before those stores are asked too.
+const sparingPatience = time.Second
+
 // runPrepare runs a prepare round.
 func (a acceptors) runPrepare(ctx context.Context, ops []kv.Op) *round {
 	if !a.sparesLowStores || !a.c.Space.AnyLow() {
@@ -23,7 +27,11 @@ func (a acceptors) runPrepare(ctx context.Context, ops []kv.Op) *round {
 	for i := range ops {
 		r.tallies[i].set(a.c.dispensableLowStores(&r.plans[i]), unsent)
 	}
-	r.run(ctx, notNew)
+	waiting, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	timer := time.AfterFunc(sparingPatience, giveUp)
+	defer timer.Stop()
+	r.run(waiting, notNew)
 	for i := range ops {
 		votes := r.snapshot(i)
 		if showsOutage(&votes) && ctx.Err() == nil { // The quorum needs them after all. A promise may be given twice.
