@@ -80,6 +80,8 @@ type work struct {
 	// These have the records of the expiry index, the changes and the lists. They go at the end of batch, because a
 	// memtable takes keys faster in order.
 	expiries, changed, listed pebble.Batch
+	// keyChanges has the records of the key index, which follow those.
+	keyChanges []keyChange
 	// soonest is the first key that the piece adds to the index of expiries.
 	soonest []byte
 	full    error // the first refusal for want of room
@@ -263,7 +265,11 @@ func (w *work) applyKey(places []place) error {
 			p.of.report(p.index, kv.Applied{Held: now.Version, Was: now.Version})
 			continue
 		}
-		if err := w.admit(p.of.purposeOf(e), sizeOf(e), w.began); err != nil {
+		size := sizeOf(e)
+		if old == nil {
+			size += keyRecordBytes(e.Key)
+		}
+		if err := w.admit(p.of.purposeOf(e), size, w.began); err != nil {
 			p.of.full = cmp.Or(p.of.full, err)
 			continue
 		}
@@ -381,6 +387,6 @@ func (w *work) sizeBatch(entryBytes int) error {
 	if entryBytes <= pieceBytes || !w.batch.Empty() {
 		return nil
 	}
-	const keyCopies = 7 // the entry, its old and new expiry, and its derived records
+	const keyCopies = 8 // the entry, its old and new expiry, and its derived records
 	return w.batch.SetRepr(make([]byte, batchrepr.HeaderLen, entryBytes+keyCopies*len(w.key)+otherBytes))
 }

@@ -74,6 +74,8 @@ func (w *work) indexBatches() [3]*pebble.Batch {
 func (w *work) closeBatch() {
 	w.sums.End(&w.summarized, w.observed.committed)
 	w.notifyEnd()
+	clear(w.keyChanges)
+	w.keyChanges = w.keyChanges[:0]
 	if w.ahead {
 		w.ahead = false
 		w.cached.clear()
@@ -98,6 +100,9 @@ func (w *work) send(sync bool) error {
 		if err := w.batch.Apply(records, nil); err != nil {
 			return w.mapError("write the indexes", err)
 		}
+	}
+	if err := w.stageKeyChanges(); err != nil {
+		return w.mapError("write the key index", err)
 	}
 	if w.delta != (counts{}) {
 		if err := w.batch.Merge(countsKey, w.delta.encode(), nil); err != nil {

@@ -1,6 +1,7 @@
 package pebblekv
 
 import (
+	"bytes"
 	"errors"
 	"time"
 
@@ -31,6 +32,12 @@ var (
 
 // stageDerived adds to the batch how the derived records change when now replaces old. Either may be nil.
 func (w *work) stageDerived(partition int, old *head, now *kv.Entry) error {
+	switch {
+	case old == nil:
+		w.noteKey(keyChange{key: now.Key})
+	case now == nil:
+		w.noteKey(keyChange{key: bytes.Clone(old.Key), removed: true})
+	}
 	if err := w.stageIndex(partition, old, now); err != nil {
 		return err
 	}
@@ -40,9 +47,7 @@ func (w *work) stageDerived(partition int, old *head, now *kv.Entry) error {
 // stageRebuilt adds the index keys of an existing entry to a batch. They are complete once its partition's summary
 // is built. The entry may have been replaced by now, so readers must check what an index names.
 func (r *rereader) stageRebuilt(batch *pebble.Batch, partition int, entry *kv.Entry) error {
-	if err := r.backfill.add(r.engine, entry); err != nil {
-		return err
-	}
+	r.backfill.add(entry)
 	if !isTimed(entry) {
 		return nil
 	}
@@ -79,6 +84,7 @@ func (e *engine) openDerived() error {
 	e.sums = sums.New(e.db, prefixSummaries, e.commitDerived)
 	e.periods = newPeriodTable(e.db, e.horizonAt(time.Now()))
 	e.builder = newBuilder()
+	e.emptied = make(chan struct{}, 1)
 	valid, err := e.hasOwnLineage()
 	if valid {
 		err = e.loadDerived()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/store/drop"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -18,6 +19,7 @@ import (
 //  2. One batch deletes its range, empties its summary, and subtracts that summary from the counts. Pebble's Excise
 //     could not be part of that batch.
 //  3. After a flush, Pebble deletes the tables inside the range. The reclaimer compacts the others; see reclaim_dropped.go.
+//  4. Its keys leave the key index in the background; see keyindex_prune.go.
 //
 // A partition that is small, closed or without a summary is left to the caller.
 const (
@@ -38,6 +40,7 @@ func (c control) DropPartitions(ctx context.Context, partitions []int) error {
 		return err
 	}
 	defer e.users.leave()
+	defer sleep.Wake(e.emptied)
 	var large []int
 	for _, p := range slices.Compact(slices.Sorted(slices.Values(partitions))) {
 		if p < 0 || p >= e.partitions {

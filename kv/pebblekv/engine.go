@@ -69,6 +69,7 @@ type engine struct {
 	sums    *sums.Book
 	periods *periodTable
 	builder builder
+	emptied chan struct{} // It receives when the key index needs pruning.
 
 	sweep  sweeper
 	groups groups

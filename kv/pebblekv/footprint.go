@@ -68,7 +68,7 @@ func (e *engine) partitionSizes(held []int) ([]int64, error) {
 	divide(e.db.Metrics().WAL.Size, held)
 	for _, table := range slices.Concat(levels...) {
 		spanned := e.extentOf(table.Smallest.UserKey, table.Largest.UserKey).Closed
-		if len(spanned) == 0 { // The expiry index belongs to all partitions.
+		if len(spanned) == 0 { // The indexes belong to all partitions.
 			divide(table.Size, held)
 			continue
 		}
@@ -78,7 +78,9 @@ func (e *engine) partitionSizes(held []int) ([]int64, error) {
 	}
 	// Space beyond the uncompressed size is taken by replaced entries, which a transfer does not copy.
 	counts := e.ledger.load()
-	live := min(1, float64(sizing.Uncompressed(counts.entries, counts.bytes))/max(1, total))
+	uncompressed := sizing.Uncompressed(counts.entries, counts.bytes)
+	uncompressed += min(uncompressed, e.keyIndexBytes())
+	live := min(1, float64(uncompressed)/max(1, total))
 	sizes := make([]int64, len(shares))
 	for p, share := range shares {
 		sizes[p] = int64(share * live)

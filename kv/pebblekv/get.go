@@ -42,29 +42,37 @@ func (s *Store) getCached(key, dst []byte, withValue bool) (kv.Entry, bool) {
 }
 
 func (e *engine) getCached(key, dst []byte, withValue bool) (kv.Entry, bool) {
+	room := scratches.Get().(*scratch)
+	defer scratches.Put(room)
+	cached, found := e.cachedHead(key, withValue, &room.row)
+	if !found {
+		return kv.Entry{}, false
+	}
+	if withValue {
+		cached.Value = append(dst[:0], cached.Value...)
+	} else {
+		cached.Value = nil
+	}
+	return cached.Entry, true
+}
+
+// cachedHead returns what the cache has of a key that is not being written. The value is a part of buffer, and may be
+// missing unless withValue is set.
+func (e *engine) cachedHead(key []byte, withValue bool, buffer *[maxRow]byte) (cached head, found bool) {
 	parts := &e.stripes[e.stripe(key)].parts
 	if !parts.TryAcquire(1) {
-		return kv.Entry{}, false
+		return head{}, false
 	}
 	defer parts.Release(1)
 	if e.gate.CheckKey(context.Background(), key) != nil {
-		return kv.Entry{}, false
+		return head{}, false
 	}
-	room := scratches.Get().(*scratch)
-	defer scratches.Put(room)
-	var cached head
-	var found bool
 	if withValue {
-		cached, found = e.cached.entry(key, &room.row)
-		cached.Value = append(dst[:0], cached.Value...)
+		cached, found = e.cached.entry(key, buffer)
 	} else {
-		cached, found = e.cached.head(key, &room.row)
-		cached.Value = nil
+		cached, found = e.cached.head(key, buffer)
 	}
-	if !found || e.trusted() != nil {
-		return kv.Entry{}, false
-	}
-	return cached.Entry, true
+	return cached, found && e.trusted() == nil
 }
 
 func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {

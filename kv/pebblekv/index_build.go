@@ -17,38 +17,45 @@ type backfill struct {
 	pending []kv.Entry // They have only keys.
 }
 
-// add notes an entry if it needs a record. Otherwise it ensures that the entry is below the floor.
-func (b *backfill) add(e *engine, entry *kv.Entry) error {
-	p, err := e.periods.periodOf(millisOf(entry.Version.Time))
-	if p != nil || tombstoneList.has(entry) || volatileList.has(entry) {
-		b.pending = append(b.pending, kv.Entry{Key: bytes.Clone(entry.Key)})
-	}
-	return err
+// add notes an entry.
+func (b *backfill) add(entry *kv.Entry) {
+	b.pending = append(b.pending, kv.Entry{Key: bytes.Clone(entry.Key)})
 }
 
 // commit writes the records of the noted entries, without a sync.
 func (b *backfill) commit(e *engine) error {
+	keys := b.pending
+	b.pending = nil
+	return e.updateRecords(keys, (*work).backfillKey)
+}
+
+// updateRecords calls update for each key under its lock, and commits the index records that it stages, without a sync.
+// They leave half of the disk's reserve to deletions.
+func (e *engine) updateRecords(keys []kv.Entry, update func(*work, []place) error) error {
 	w := works.Get().(*work)
 	defer w.release()
 	w.engine = e
-	w.entries = b.pending
-	b.pending = nil
+	w.entries = keys
 	w.place()
 	for piece := range slices.Chunk(w.places, backfillKeys) {
-		if err := w.backfillPiece(piece); err != nil {
+		if err := w.updatePiece(piece, update); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (w *work) backfillPiece(places []place) error {
+func (w *work) updatePiece(places []place, update func(*work, []place) error) error {
 	defer w.unlock()
 	defer w.closeBatch()
-	if err := w.stagePiece(places, (*work).backfillKey); err != nil {
+	if err := w.stagePiece(places, update); err != nil {
 		return err
 	}
-	if err := cmp.Or(w.writable(), w.room.admit(forJoin, int64(w.listed.Len()+w.changed.Len()), w.began)); err != nil {
+	size := int64(w.listed.Len() + w.changed.Len())
+	for _, change := range w.keyChanges {
+		size += keyRecordBytes(change.key)
+	}
+	if err := cmp.Or(w.writable(), w.room.admit(forJoin, size, w.began)); err != nil {
 		return err
 	}
 	return w.commit(false)
@@ -61,6 +68,7 @@ func (w *work) backfillKey(places []place) error {
 	if current == nil {
 		return err
 	}
+	w.noteKey(keyChange{key: places[0].key()})
 	if err := w.stageIndex(partition, nil, &current.Entry); err != nil {
 		return w.mapError("rebuild the change index", err)
 	}

@@ -47,6 +47,7 @@ func TestIndexAgreesWithAScan(t *testing.T) {
 				t.Errorf("only %d changes were compared", h.compared)
 			}
 			h.checkNoListedRecordIsLeftOver()
+			checkKeyRecords(t, h.s)
 		})
 	}
 }
@@ -193,11 +194,17 @@ func (h *indexHistory) excise() {
 	h.s.incidents.note(incident{Stage: stageFound, extent: extent{Closed: []int{partition}, Derived: h.rnd.IntN(2) == 0}})
 	sleep.Wake(h.s.cfg.suspects.added)
 	awaitContained(h.t, h.s)
+	if _, err := listByKeyIndex(h.t, derived.KeyIndexOf(h.s), kv.Range{}); !errors.Is(err, derived.ErrNotCovered) {
+		h.t.Fatalf("the key index answers without a damaged partition: %v", err)
+	}
 	refill(h.t, h.s, entries[:len(entries)/2])
 }
 
 // compare checks each partition, which may still be unbuilt, and checks it again once it is built.
 func (h *indexHistory) compare() {
+	if err := compareKeyIndex(h.t, h.s, kv.Range{}); !errors.Is(err, derived.ErrNotCovered) {
+		must(h.t, err)
+	}
 	for partition := range h.s.cfg.partitions {
 		since := kv.Reading(h.clock-h.offset()) + h.rnd.Uint64N(3)
 		if err := h.compareChanges(partition, since); !errors.Is(err, derived.ErrNotCovered) {
@@ -205,6 +212,8 @@ func (h *indexHistory) compare() {
 		}
 	}
 	buildIndex(h.t, h.s)
+	must(h.t, compareKeyIndex(h.t, h.s, kv.Range{}))
+	must(h.t, compareKeyIndex(h.t, h.s, kv.PrefixRange(h.key())))
 	oldest, _ := control{h.s}.CoveredSince()
 	must(h.t, h.compareChanges(h.partition(), oldest))
 	h.compareTombstones(h.partition(), h.clock-h.offset()+1)

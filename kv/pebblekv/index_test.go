@@ -236,7 +236,7 @@ func TestBackfillDoesNotHideANewerWrite(t *testing.T) {
 	old, err := s.Get(t.Context(), benchKey(0), nil)
 	must(t, err)
 	var b backfill
-	must(t, b.add(s.e, &old))
+	b.add(&old)
 	s.write(time.Second, 0, 1, 8)
 	must(t, b.commit(s.e))
 	s.wantChanges(time.Second, 1)

@@ -20,6 +20,7 @@ import (
 //	5 partition key                   one for each timed entry, see isTimed
 //	6 sequence                        the journal of the summaries, see package sums
 //	7 to 9                            the change index, see index.go
+//	10 and 11                         the key index, see keyindex.go
 //
 // A partition is 4 bytes and an expiry 8, with its sign turned. This is on
 // disks: a change of it is a new format, see format.go.

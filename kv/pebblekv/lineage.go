@@ -15,7 +15,7 @@ import (
 type lineage string
 
 // lineagePrefix includes the format of the derived records. Changing it makes releases discard each other's.
-const lineagePrefix = "delete-thunderdb-derived-1-"
+const lineagePrefix = "delete-thunderdb-derived-2-"
 
 var (
 	lineageKey  = []byte{prefixDerived}

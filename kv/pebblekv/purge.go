@@ -53,7 +53,7 @@ func (w *work) purgeKey(places []place) error {
 		if w.entries[p.index].Version != old.Version {
 			continue
 		}
-		if err := w.room.admit(forPurge, int64(len(old.Key)+overhead), w.began); err != nil {
+		if err := w.room.admit(forPurge, int64(len(old.Key)+overhead)+keyRecordBytes(old.Key), w.began); err != nil {
 			w.full = cmp.Or(w.full, err)
 			return nil
 		}

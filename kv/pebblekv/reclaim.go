@@ -61,9 +61,13 @@ func (g *garbage) replace(old *head, now *kv.Entry) {
 		freed = int64(overhead + len(old.Key) + old.size)
 	}
 	if now == nil {
-		g.bytes.Add(int64(len(old.Key)))
+		g.bytes.Add(int64(len(old.Key)) + keyRecordBytes(old.Key))
+		freed += keyRecordBytes(old.Key)
 	} else {
 		freed -= sizeOf(now)
+	}
+	if old == nil {
+		freed -= keyRecordBytes(now.Key)
 	}
 	g.shrink(freed)
 }
@@ -82,7 +86,7 @@ func (g *garbage) shrink(bytes int64) {
 // guessGarbage estimates the garbage of a database that was just opened. Compression can hide it.
 func (e *engine) guessGarbage() {
 	stored := e.ledger.load()
-	excess := e.tableBytes() - stored.bytes
+	excess := e.tableBytes() - stored.bytes - min(e.keyIndexBytes(), stored.size())
 	e.garbage.bytes.Store(max(0, excess))
 	// A smaller excess may be indexes, which must not cause a pass after every restart. The sample decides then.
 	if shrunk := excess - stored.entries*overhead; shrunk >= e.tableBytes()/4 {
@@ -115,6 +119,7 @@ func (e *engine) startReclaimer() {
 	}
 	e.garbage.urgent = make(chan struct{}, 1)
 	e.background.Go(func() { e.keepMergingTables(e.pace.reclaimCheck) })
+	e.background.Go(e.keepPruningKeyIndex)
 	idle := newIdleReclaim(e, time.Now)
 	dropped := newDroppedReclaim(idle)
 	urgent := recurring{task: task.New(e.stopping, e.log, reclaimTask)}

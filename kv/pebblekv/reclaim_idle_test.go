@@ -119,7 +119,8 @@ func (s *idleStore) lowestTables(from []byte) (numbers []uint64) {
 		s.t.Fatal(err)
 	}
 	for _, table := range levels[len(levels)-1] {
-		if string(table.Smallest.UserKey) >= string(from) {
+		hasEntries := table.Smallest.UserKey[0] < prefixDerived // The key index has the garbage of all partitions.
+		if hasEntries && string(table.Smallest.UserKey) >= string(from) {
 			numbers = append(numbers, uint64(table.FileNum))
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -91,6 +92,9 @@ func (w *work) stageSummary(partition int, old *head, now *kv.Entry) error {
 // dropSummary adds to the batch that a partition has no entries. All keys must be locked.
 func (w *work) dropSummary(partition int) error {
 	w.summarized.Drop(partition)
+	if err := w.markEmptied(partition); err != nil {
+		return err
+	}
 	if err := w.dropIndexes(partition); err != nil {
 		return err
 	}
@@ -102,6 +106,7 @@ func (w *work) dropSummary(partition int) error {
 
 // dropSummaries durably empties the summaries of partitions that were excised. All keys must be locked.
 func (e *engine) dropSummaries(partitions []int) error {
+	defer sleep.Wake(e.emptied)
 	w := work{engine: e}
 	w.begin(0)
 	defer w.closeBatch()

@@ -66,7 +66,7 @@ func (e *engine) keepBuilding() {
 func (e *engine) buildAll(ctx context.Context, t *task.Task) (failed error) {
 	began := time.Now()
 	worked := false
-	for partition := 0; partition < e.partitions && !e.sums.Complete(); partition++ {
+	for partition := 0; partition < e.partitions && !e.sums.AllBuilt(e.partitions); partition++ {
 		if e.sums.Built(partition) {
 			continue
 		}

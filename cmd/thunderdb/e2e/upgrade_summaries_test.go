@@ -30,14 +30,16 @@ func TestSummariesIncludeTheWritesDuringARollback(t *testing.T) {
 	}
 }
 
-func TestReadsTheSummariesOfEachRelease(t *testing.T) {
+// The releases have no key index, so their derived records are rebuilt.
+func TestRebuildsTheSummariesOfEachReleaseOnce(t *testing.T) {
 	t.Parallel()
 	for _, r := range releasesSince(summariesRelease) {
 		t.Run(r.commit, func(t *testing.T) {
 			t.Parallel()
 			o := stoppedOnlyCopy(t, r.program(t))
+			checkStoredSummaries(t, o.dir, len(o.keys.values))
 			if rebuilt := checkStoredSummaries(t, o.dir, len(o.keys.values)); rebuilt > 0 {
-				t.Errorf("the summaries of %d partitions had to be rebuilt", rebuilt)
+				t.Errorf("the summaries of %d partitions had to be rebuilt again", rebuilt)
 			}
 		})
 	}

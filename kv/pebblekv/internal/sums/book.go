@@ -108,11 +108,11 @@ func (b *Book) AnyBuilt() bool {
 	return b.state.complete || len(b.state.summaries) > 0
 }
 
-// Complete reports whether the book began with an empty store, so that all partitions are built.
-func (b *Book) Complete() bool {
+// AllBuilt reports whether all of a store's partitions are built.
+func (b *Book) AllBuilt(partitions int) bool {
 	b.lockState()
 	defer b.mu.Unlock()
-	return b.state.complete
+	return b.state.complete || len(b.state.summaries) == partitions
 }
 
 // Position returns the partition that was last passed to [Record.SetPosition], or 0.

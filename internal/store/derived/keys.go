@@ -1,0 +1,25 @@
+package derived
+
+import (
+	"context"
+
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// KeyIndex finds the keys in a range without a seek in every partition. Its methods are safe for concurrent use, and
+// follow the rules of [Index].
+type KeyIndex interface {
+	// ScanKeys visits the key of every entry in ranges, including tombstones, in key order across all partitions. It may
+	// also visit keys that have no entry any more. It returns [ErrNotCovered] if ranges include internal keys, or if any
+	// partition is damaged or not indexed yet.
+	ScanKeys(ctx context.Context, ranges kv.Ranges, visit func(key []byte) bool) error
+	// Lookup calls visit with a key's entry and the size of its value, unless the key has no entry. Without withValue,
+	// the value may be missing. Like a scan, it does not wait for writers.
+	Lookup(ctx context.Context, key []byte, withValue bool, visit func(e *kv.Entry, size int)) error
+}
+
+// KeyIndexOf returns the key index of a store, or nil if it has none.
+func KeyIndexOf(store kv.Store) KeyIndex {
+	index, _ := IndexOf(store).(KeyIndex)
+	return index
+}

@@ -1,0 +1,162 @@
+package pebblekv
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// The key index has the keys of all partitions in one order; see derived.KeyIndex. Its records have no values:
+//
+//	10 partition id    a partition that was emptied at once, and may have left records behind
+//	11 key             a key that has an entry
+//
+// The rules are:
+//
+//  1. A record is written with its key's first entry and deleted with its last, in the same batch. An overwrite costs
+//     nothing. The build adds the records of older entries, under the locks of their keys.
+//  2. The index is used only while all partitions are built and none is damaged.
+//  3. The records of an emptied partition are deleted later (keyindex_prune.go), so readers look up each entry.
+//  4. Internal keys have no records. Transactions create and delete many, and rarely list them.
+const (
+	prefixEmptied = 10
+	prefixKeys    = 11
+)
+
+var (
+	_ derived.KeyIndex = control{}
+
+	keyIndexSpan = pebble.KeyRange{Start: []byte{prefixKeys}, End: []byte{prefixKeys + 1}}
+	internalKeys = internalRange()
+)
+
+// internalRange returns the keys that have no records.
+func internalRange() kv.Range {
+	_, end := namespace.Gap()
+	return kv.Range{Start: namespace.Internal.Key(nil), End: end}
+}
+
+func hasKeyRecord(key []byte) bool { return namespace.Of(key) != namespace.Internal }
+
+func appendKeyRecord(dst, key []byte) []byte {
+	dst = append(dst, prefixKeys)
+	return append(dst, key...)
+}
+
+// keyRecordBytes returns about how much space a key takes in the index, before compression.
+func keyRecordBytes(key []byte) int64 {
+	const recordOverhead = 12
+	if !hasKeyRecord(key) {
+		return 0
+	}
+	return int64(recordOverhead + len(key))
+}
+
+// keyIndexBytes returns the size of the index in the tables, or 0 if they cannot be read.
+func (e *engine) keyIndexBytes() int64 {
+	size, _ := e.db.EstimateDiskUsage(keyIndexSpan.Start, keyIndexSpan.End)
+	return int64(size)
+}
+
+// keyChange is the addition or deletion of a record. A batch has at most one for each key.
+type keyChange struct {
+	key     []byte
+	removed bool
+}
+
+// noteKey applies rule 1 to a key that gets its first entry or loses its last. The key's bytes must stay unchanged until
+// the batch is sent.
+func (w *work) noteKey(change keyChange) {
+	if hasKeyRecord(change.key) {
+		w.keyChanges = append(w.keyChanges, change)
+	}
+}
+
+// stageKeyChanges adds the noted changes to the batch. It sorts them, because a memtable takes keys faster in order.
+func (w *work) stageKeyChanges() (err error) {
+	slices.SortFunc(w.keyChanges, func(a, b keyChange) int { return bytes.Compare(a.key, b.key) })
+	for _, change := range w.keyChanges {
+		w.record = appendKeyRecord(w.record[:0], change.key)
+		if change.removed {
+			err = w.batch.Delete(w.record, nil)
+		} else {
+			err = w.batch.Set(w.record, nil, nil)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ScanKeys implements [derived.KeyIndex].
+func (c control) ScanKeys(ctx context.Context, ranges kv.Ranges, visit func(key []byte) bool) error {
+	if len(ranges.Intersect(internalKeys)) > 0 {
+		return derived.ErrNotCovered
+	}
+	return c.readOnce(ctx, func(e *engine) error {
+		it, err := e.viewKeyIndex()
+		if err != nil {
+			return err
+		}
+		defer e.meter.prompt.finish(it)
+		for _, r := range ranges {
+			upper := keyIndexSpan.End
+			if len(r.End) > 0 {
+				upper = appendKeyRecord(nil, r.End)
+			}
+			it.SetBounds(appendKeyRecord(nil, r.Start), upper)
+			for ok := it.First(); ok; ok = it.Next() {
+				if !visit(it.Key()[1:]) {
+					return e.trusted()
+				}
+			}
+			if err := it.Error(); err != nil {
+				return e.indexError(err)
+			}
+		}
+		return e.trusted()
+	})
+}
+
+// viewKeyIndex returns an iterator over a complete index, or applies rule 2.
+func (e *engine) viewKeyIndex() (*pebble.Iterator, error) {
+	resets := e.periods.current.Load().resets
+	isUsable := func() bool { return e.sums.AllBuilt(e.partitions) && len(e.gate.Closed()) == 0 }
+	if !isUsable() {
+		return nil, derived.ErrNotCovered
+	}
+	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: keyIndexSpan.Start, UpperBound: keyIndexSpan.End})
+	if err != nil {
+		return nil, e.indexError(err)
+	}
+	if !isUsable() || e.periods.current.Load().resets != resets { // Damage was found meanwhile.
+		_ = it.Close() // It has read nothing.
+		return nil, derived.ErrNotCovered
+	}
+	return it, nil
+}
+
+// Lookup implements [derived.KeyIndex].
+func (c control) Lookup(ctx context.Context, key []byte, withValue bool, visit func(e *kv.Entry, size int)) error {
+	room := scratches.Get().(*scratch)
+	defer scratches.Put(room)
+	return c.read(ctx, func(e *engine) error {
+		if cached, found := e.cachedHead(key, withValue, &room.row); found {
+			visit(&cached.Entry, cached.size)
+			return nil
+		}
+		partition := kv.Partition(key, e.partitions)
+		if err := e.gate.Check(ctx, partition); err != nil {
+			return err
+		}
+		room.key = appendEntryKey(room.key[:0], partition, key)
+		return e.withEntry(ctx, partition, room.key, func(entry *kv.Entry) { visit(entry, len(entry.Value)) })
+	})
+}
