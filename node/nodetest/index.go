@@ -12,7 +12,7 @@ import (
 // ChangeIndex is called by [derived.IndexOf].
 func (s *store) ChangeIndex() derived.Index { return s.index }
 
-// newIndex draws the change index of a node's process from the seed. Five in eight cover everything. It returns nil
+// newIndex draws the indexes of a node's process from the seed. Five in eight cover everything. It returns nil
 // for a store without an index.
 func (c *Cluster) newIndex(l *life) derived.Index {
 	if c.opts.Forgetful {
@@ -31,5 +31,5 @@ func (c *Cluster) newIndex(l *life) derived.Index {
 		every := 1 + random.Uint64N(16)
 		index.Coverage = func() (uint64, bool) { return 0, calls.Add(1)%every != 0 }
 	}
-	return index
+	return fakes.KeyIndex{Index: index, Partitions: c.opts.Partitions}
 }

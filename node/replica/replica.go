@@ -58,6 +58,7 @@ type Replica struct {
 	clock      *clock.Clock
 	trees      *antientropy.Trees // nil where the store cannot be scanned
 	recent     *recent.Source     // It is nil if the store has no index of changes.
+	wide       wideRanges
 
 	// latch is held shared while entries are applied, and exclusively where something
 	// is to hold for all that come after: a fence, a promise.

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -45,10 +46,10 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 	if len(req.Ranges) == 0 {
 		c.req.Ranges, c.req.Order = kv.Ranges{kv.PrefixRange(req.Prefix)}, peer.ByPartition
 	}
-	for first := req.Partition; first < req.Until && !c.full; first += surveyed {
-		if err := c.collect(ctx, scanner, first, min(first+surveyed, req.Until)); err != nil {
-			return peer.ScanPage{}, err
-		}
+	c.keyIndex = derived.KeyIndexOf(r.store)
+	r.locate(ctx, &c)
+	if err := c.collectAll(ctx, scanner); err != nil {
+		return peer.ScanPage{}, err
 	}
 	if c.leftover {
 		r.flushes.leftover.Store(true)
@@ -95,19 +96,40 @@ type collector struct {
 	// unsorted is the first entry that keepSmallest may drop. sortKey is a buffer for ByHash.
 	unsorted int
 	sortKey  []byte
+
+	keyIndex derived.KeyIndex // It may be nil.
+	// located, unless it is nil, has all keys that the page may need, sorted within each partition.
+	located map[int][][]byte
 }
 
-// collect visits the partitions from first to before until, as far as there is room.
-func (c *collector) collect(ctx context.Context, scanner kv.Scanner, first, until int) error {
-	partitions := make([]int, 0, until-first)
-	for p := first; p < until; p++ {
-		partitions = append(partitions, p)
+// visitor takes an entry and the size of its value, and reports whether to continue. The value may be missing
+// unless the request asks for it.
+type visitor func(e *kv.Entry, size int) bool
+
+// collectAll visits the requested partitions that may have entries, until the page is full.
+func (c *collector) collectAll(ctx context.Context, scanner kv.Scanner) error {
+	if c.located != nil {
+		return c.collect(ctx, scanner, slices.Sorted(maps.Keys(c.located)))
 	}
-	occupied, err := kv.Occupied(ctx, scanner, partitions)
-	if err != nil {
-		return err
+	for first := c.req.Partition; first < c.req.Until && !c.full; first += surveyed {
+		partitions := make([]int, min(surveyed, c.req.Until-first))
+		for i := range partitions {
+			partitions[i] = first + i
+		}
+		occupied, err := kv.Occupied(ctx, scanner, partitions)
+		if err != nil {
+			return err
+		}
+		if err := c.collect(ctx, scanner, occupied); err != nil {
+			return err
+		}
 	}
-	for _, p := range occupied {
+	return nil
+}
+
+// collect visits partitions until the page is full.
+func (c *collector) collect(ctx context.Context, scanner kv.Scanner, partitions []int) error {
+	for _, p := range partitions {
 		var from []byte
 		if p == c.req.Partition {
 			from = c.req.From
@@ -142,15 +164,15 @@ func (c *collector) stop(partition int, key []byte) {
 func (c *collector) partition(ctx context.Context, scanner kv.Scanner, p int, from []byte) error {
 	switch c.req.Order {
 	case peer.ByKey:
-		err := c.walk(ctx, scanner, p, from, func(e *kv.Entry) bool { return c.offer(p, e.Key, e) })
+		err := c.walk(ctx, scanner, p, from, func(e *kv.Entry, size int) bool { return c.offer(p, e.Key, e, size) })
 		c.req.Ranges = c.req.Ranges.Intersect(kv.Range{End: c.page.Bound})
 		return err
 	case peer.ByHash:
 		c.unsorted = len(c.page.Entries)
-		err := c.walk(ctx, scanner, p, nil, func(e *kv.Entry) bool {
+		err := c.walk(ctx, scanner, p, nil, func(e *kv.Entry, size int) bool {
 			c.sortKey = append(binary.BigEndian.AppendUint32(c.sortKey[:0], peer.ScanHash(e.Key)), e.Key...)
 			if bytes.Compare(c.sortKey, from) >= 0 {
-				c.offer(p, c.sortKey, e)
+				c.offer(p, c.sortKey, e, size)
 			}
 			return true
 		})
@@ -160,17 +182,17 @@ func (c *collector) partition(ctx context.Context, scanner kv.Scanner, p int, fr
 		}
 		return err
 	default:
-		return c.walk(ctx, scanner, p, from, func(e *kv.Entry) bool { return c.visit(p, e) })
+		return c.walk(ctx, scanner, p, from, func(e *kv.Entry, size int) bool { return c.visit(p, e, size) })
 	}
 }
 
 // walk visits a partition's entries in the requested ranges, and seeks over the gaps between them.
-func (c *collector) walk(ctx context.Context, scanner kv.Scanner, p int, from []byte, visit func(*kv.Entry) bool) error {
+func (c *collector) walk(ctx context.Context, scanner kv.Scanner, p int, from []byte, visit visitor) error {
 	ranges := c.req.Ranges
 	from, more := ranges.Seek(from)
 	for more {
 		more = false
-		err := c.scanRange(ctx, scanner, p, from, ranges[len(ranges)-1].End, func(e *kv.Entry) bool {
+		err := c.scanRange(ctx, scanner, p, from, ranges[len(ranges)-1].End, func(e *kv.Entry, size int) bool {
 			if !ranges.Contains(e.Key) {
 				from, more = ranges.Seek(e.Key)
 				return false
@@ -179,7 +201,7 @@ func (c *collector) walk(ctx context.Context, scanner kv.Scanner, p int, from []
 				c.leftover = true
 				return true
 			}
-			return visit(e)
+			return visit(e, size)
 		})
 		if err != nil {
 			return err
@@ -189,23 +211,23 @@ func (c *collector) walk(ctx context.Context, scanner kv.Scanner, p int, from []
 }
 
 // visit takes an entry into the page, or ends it before that entry.
-func (c *collector) visit(partition int, e *kv.Entry) bool {
+func (c *collector) visit(partition int, e *kv.Entry, size int) bool {
 	exhausted := c.examined >= c.req.Limit || c.skipped > maxSkipped
 	if exhausted || c.bytes > 0 && c.bytes+c.size(e) > c.req.Bytes {
 		c.stop(partition, e.Key)
 		return false
 	}
 	c.examined++
-	c.add(partition, e.Key, e)
+	c.add(partition, e.Key, e, size)
 	return true
 }
 
 // offer adds an entry that smaller keys may displace. It returns false if key is already too large.
-func (c *collector) offer(partition int, key []byte, e *kv.Entry) bool {
+func (c *collector) offer(partition int, key []byte, e *kv.Entry, size int) bool {
 	if !kv.Before(key, c.page.Bound) {
 		return false
 	}
-	if c.add(partition, key, e); len(c.page.Entries) > 2*c.req.Limit || c.bytes > 2*c.req.Bytes {
+	if c.add(partition, key, e, size); len(c.page.Entries) > 2*c.req.Limit || c.bytes > 2*c.req.Bytes {
 		c.keepSmallest()
 	}
 	return true
@@ -222,12 +244,12 @@ func (c *collector) keepSmallest() {
 	c.page.Entries = all
 }
 
-func (c *collector) add(partition int, key []byte, e *kv.Entry) {
+func (c *collector) add(partition int, key []byte, e *kv.Entry, size int) {
 	if !c.filter.Selects(e) {
 		c.skipped += len(e.Value)
 		return
 	}
-	taken := peer.ScanEntry{Entry: *e, Partition: partition, Size: len(e.Value)}
+	taken := peer.ScanEntry{Entry: *e, Partition: partition, Size: size}
 	taken.Key, taken.Value = slices.Clone(key), nil
 	if c.req.Values {
 		taken.Value = append([]byte{}, e.Value...)

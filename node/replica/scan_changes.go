@@ -19,9 +19,16 @@ func filterOf(req *peer.ScanRequest) derived.Filter {
 	return derived.Filter{Since: req.Since}
 }
 
-// scanRange visits, in key order, at least those entries of a key range that the request selects by time. It reads
-// through the store's index as far as that covers the request, and scans the rest.
-func (c *collector) scanRange(ctx context.Context, scanner kv.Scanner, p int, from, end []byte, visit func(*kv.Entry) bool) error {
+// scanRange visits, in key order, at least those entries of a key range that the request selects.
+func (c *collector) scanRange(ctx context.Context, scanner kv.Scanner, p int, from, end []byte, visit visitor) error {
+	if c.located != nil && c.filter.Since == 0 { // A listing of changes must not read the unchanged entries.
+		return c.lookUpRange(ctx, p, from, end, visit)
+	}
+	return c.scanByTime(ctx, scanner, p, from, end, func(e *kv.Entry) bool { return visit(e, len(e.Value)) })
+}
+
+// scanByTime reads a key range through the store's change index as far as that covers the request, and scans the rest.
+func (c *collector) scanByTime(ctx context.Context, scanner kv.Scanner, p int, from, end []byte, visit func(*kv.Entry) bool) error {
 	if c.index == nil || c.filter.Since == 0 {
 		return kv.ScanRange(ctx, scanner, p, from, end, visit)
 	}

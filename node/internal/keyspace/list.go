@@ -7,6 +7,7 @@ package keyspace
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
@@ -46,6 +47,8 @@ type Lister struct {
 	MaxGrace  time.Duration  // the longest time that tombstones are kept
 	// AwaitUpgrade returns an error while an upgrade moves keys, which a listing could miss.
 	AwaitUpgrade func() error
+
+	quorums atomic.Pointer[quorums] // They are those of the ring that was last read.
 }
 
 // List returns a page of keys as clients see them.

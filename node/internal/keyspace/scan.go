@@ -9,6 +9,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -43,7 +44,7 @@ func (ls *Lister) scanMembers(ctx context.Context, s *topology.State, from place
 		Ring: s.Version(), Read: s.Read.Version(),
 		Partition: from.partition, From: from.key, Until: s.Ring.Partitions(),
 		Values: l.Values,
-		Limit:  l.entriesToAsk(want),
+		Limit:  ls.entriesToAsk(l, want),
 	}
 	if l.ranged {
 		ask.Ranges, ask.Order = l.ranges, l.order
@@ -75,8 +76,11 @@ func (ls *Lister) scanMembers(ctx context.Context, s *topology.State, from place
 }
 
 // entriesToAsk returns how many entries a member must examine so that about want of them are live.
-func (l *listing) entriesToAsk(want int) int {
+func (ls *Lister) entriesToAsk(l *listing, want int) int {
 	entries := min(replica.ScanMax, 5*want/4)
+	if l.order == peer.ByKey && derived.KeyIndexOf(ls.Store) != nil {
+		return entries // The other members probably have an index too, so another round is cheap.
+	}
 	if l.order == peer.ByPartition && want >= scanMin/4 {
 		return entries // Another round is only a seek, and asks for at least scanMin if this one finds nothing.
 	}
@@ -133,7 +137,8 @@ func (ls *Lister) scanQuorum(ctx context.Context, s *topology.State, ask peer.Sc
 	answers := make(chan answer, len(members))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	spared := spare(s.Read, ask.Partition, s.Read.IndexOf(ls.Self.ID), ls.Self.Slow)
+	quorums := ls.quorumsOf(s.Read)
+	spared := spare(quorums, ask.Partition, s.Read.IndexOf(ls.Self.ID), ls.Self.Slow)
 	running := 0
 	slots := make(chan struct{}, scansAtOnce)
 	begin := func(others bool) {
@@ -162,7 +167,7 @@ func (ls *Lister) scanQuorum(ctx context.Context, s *topology.State, ask peer.Sc
 			if errors.Is(a.err, peer.ErrStale) || errors.Is(a.err, kv.ErrNoScan) {
 				return nil, a.err
 			}
-			if h.enough() == nil {
+			if h.enough(quorums) == nil {
 				return h, nil
 			}
 			wanted = a.err != nil
@@ -174,7 +179,7 @@ func (ls *Lister) scanQuorum(ctx context.Context, s *topology.State, ask peer.Sc
 			all = true
 		}
 	}
-	return nil, h.enough()
+	return nil, h.enough(quorums)
 }
 
 // scanAnswers holds the answers to one scan, indexed like the members of the ring that is read.
@@ -231,8 +236,8 @@ func (h *scanAnswers) covered() place {
 // spare returns the members that a majority of every partition from the given one on can do without. It never
 // spares self, and starts with the slow members. It continues with the member after self, so that different
 // nodes spare different members.
-func spare(r *ring.Ring, from, self int, isSlow func(*ring.Member) bool) []bool {
-	members := r.Members()
+func spare(q *quorums, from, self int, isSlow func(*ring.Member) bool) []bool {
+	members := q.ring.Members()
 	var slow, others []int
 	for i := 1; i <= len(members); i++ {
 		switch at := (self + i) % len(members); {
@@ -246,36 +251,21 @@ func spare(r *ring.Ring, from, self int, isSlow func(*ring.Member) bool) []bool 
 	spared := make([]bool, len(members))
 	for _, one := range slices.Concat(slow, others) {
 		spared[one] = true
-		for p := from; p < r.Partitions() && spared[one]; p++ {
-			replicas := r.Replicas(p)
-			asked := 0
-			for _, at := range replicas {
-				if !spared[at] {
-					asked++
-				}
-			}
-			spared[one] = asked >= r.Majority(p)
-		}
+		spared[one] = q.reached(from, q.ring.Partitions(), spared)
 	}
 	return spared
 }
 
 // enough returns an error unless a majority of every partition in the covered range has answered.
-func (h *scanAnswers) enough() error {
-	covered := h.covered()
-	for p := h.from; p <= min(covered.partition, h.s.Ring.Partitions()-1); p++ {
-		replicas := h.s.Read.Replicas(p)
-		answered := 0
-		for _, at := range replicas {
-			if h.errs[at] == nil {
-				answered++
-			}
-		}
-		if answered < h.s.Read.Majority(p) {
-			return errors.Join(h.errs...)
-		}
+func (h *scanAnswers) enough(q *quorums) error {
+	absent := make([]bool, len(h.errs))
+	for at, err := range h.errs {
+		absent[at] = err != nil
 	}
-	return nil
+	if q.reached(h.from, h.covered().partition+1, absent) {
+		return nil
+	}
+	return errors.Join(h.errs...)
 }
 
 func (ls *Lister) scanMember(ctx context.Context, m *ring.Member, req peer.ScanRequest) (peer.ScanPage, error) {

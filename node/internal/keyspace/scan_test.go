@@ -22,7 +22,7 @@ func TestSpare(t *testing.T) {
 		r := ringtest.New(t, 1, storages...)
 		byWhom := map[int]bool{}
 		for self := range members {
-			spared := spare(r, 0, self, func(*ring.Member) bool { return false })
+			spared := spare(newQuorums(r), 0, self, func(*ring.Member) bool { return false })
 			count := 0
 			for at, is := range spared {
 				if is {
@@ -78,7 +78,7 @@ func TestSparePrefersASlowMember(t *testing.T) {
 	r := ringtest.New(t, 1, 1, 2, 3)
 	for self := range r.Members() {
 		for at, slow := range r.Members() {
-			spared := spare(r, 0, self, func(m *ring.Member) bool { return m.Storage == slow.Storage })
+			spared := spare(newQuorums(r), 0, self, func(m *ring.Member) bool { return m.Storage == slow.Storage })
 			if spared[at] != (at != self) {
 				t.Errorf("member %d spares %v while member %d is slow", self, spared, at)
 			}

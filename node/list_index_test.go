@@ -1,0 +1,206 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/pebblekv"
+	"github.com/thunderdb/thunderdb/node/peer"
+)
+
+// keyIndexProbe switches off the key indexes of a cluster's stores, and counts their use.
+type keyIndexProbe struct {
+	off           atomic.Bool
+	keys, lookups atomic.Int64
+}
+
+type probedStore struct {
+	*pebblekv.Store
+	probe *keyIndexProbe
+}
+
+func (s probedStore) ChangeIndex() derived.Index {
+	return probedIndex{derived.IndexOf(s.Store), derived.KeyIndexOf(s.Store), s.probe}
+}
+
+type probedIndex struct {
+	derived.Index
+	keys  derived.KeyIndex
+	probe *keyIndexProbe
+}
+
+func (x probedIndex) ScanKeys(ctx context.Context, ranges kv.Ranges, visit func([]byte) bool) error {
+	if x.probe.off.Load() {
+		return derived.ErrNotCovered
+	}
+	return x.keys.ScanKeys(ctx, ranges, func(key []byte) bool {
+		x.probe.keys.Add(1)
+		return visit(key)
+	})
+}
+
+func (x probedIndex) Lookup(ctx context.Context, key []byte, withValue bool, visit func(*kv.Entry, int)) error {
+	x.probe.lookups.Add(1)
+	return x.keys.Lookup(ctx, key, withValue, visit)
+}
+
+// listingCluster has disk stores and one replica of each key, so no other replica can hide an omission.
+type listingCluster struct {
+	*cluster
+	probe  keyIndexProbe
+	random *rand.Rand
+}
+
+func newListingCluster(t *testing.T, seed uint64) *listingCluster {
+	c := &listingCluster{cluster: newCluster(t, 0), random: rand.New(rand.NewPCG(seed, 0))}
+	c.join()
+	return c
+}
+
+func (c *listingCluster) join() {
+	members := len(c.nodes()) + 1
+	name := fmt.Sprint("n", members)
+	store, err := pebblekv.Open(name, pebblekv.Options{Partitions: testPartitions, FS: vfs.NewMem(), CacheBytes: 1 << 20})
+	c.noError(err)
+	c.t.Cleanup(func() {
+		c.kill(name)
+		c.noError(store.Close())
+	})
+	c.startOver(name, probedStore{store, &c.probe})
+	c.awaitRing(members)
+	c.awaitSupportedLevel()
+}
+
+// text returns up to some bytes of a small alphabet, so that keys are often prefixes of each other.
+func (c *listingCluster) text(longest int) []byte {
+	const alphabet = "\x00ab/\xff"
+	text := make([]byte, c.random.IntN(longest+1))
+	for i := range text {
+		text[i] = alphabet[c.random.IntN(len(alphabet))]
+	}
+	return text
+}
+
+func (c *listingCluster) key() []byte {
+	return namespace.ID(c.random.IntN(2)).Key(append(c.text(5), 'a'))
+}
+
+func (c *listingCluster) load(count int, record func(i int) Record) {
+	load := c.node("n1").Load(c.t.Context(), func(f Failure) { c.t.Error(f.Err) })
+	for i := range count {
+		c.noError(load.Add(record(i)))
+	}
+	c.noError(load.Close())
+}
+
+// mutate imports keys, of which some have expired, and then deletes or flushes some.
+func (c *listingCluster) mutate() {
+	n := c.node("n1")
+	expiries := []int64{0, 0, n.Now().Add(-time.Second).UnixMilli(), n.Now().Add(time.Hour).UnixMilli()}
+	c.load(c.random.IntN(400), func(int) Record {
+		return Record{Key: c.key(), Value: c.text(200), Expires: expiries[c.random.IntN(len(expiries))]}
+	})
+	for range c.random.IntN(50) {
+		c.mustDo(n, &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: c.key()}})
+	}
+	if c.random.IntN(4) == 0 {
+		c.noError(n.Flush(c.t.Context(), c.random.IntN(2)))
+	}
+}
+
+func (c *listingCluster) request() ListRequest {
+	req := ListRequest{
+		DB:     []int{0, 1, AllDatabases}[c.random.IntN(3)],
+		Order:  []peer.ScanOrder{peer.ByPartition, peer.ByKey, peer.ByHash}[c.random.IntN(3)],
+		Prefix: c.text(2),
+		Limit:  3 << c.random.IntN(8),
+		Bytes:  1000 << c.random.IntN(8),
+		Values: c.random.IntN(2) == 0,
+	}
+	switch c.random.IntN(6) {
+	case 0, 1:
+		req.Start = c.text(3)
+		req.End = c.text(3)
+	case 2:
+		req.Since = derived.OnlyVolatile
+		req.Expiring = true
+	}
+	return req
+}
+
+// list describes the entries of all pages. useIndex decides before each page.
+func (c *listingCluster) list(req ListRequest, useIndex func() bool) (all []string) {
+	for {
+		c.probe.off.Store(!useIndex())
+		page, err := c.node("n1").List(c.t.Context(), req)
+		c.noError(err)
+		for _, e := range page.Entries {
+			all = append(all, fmt.Sprintf("%d %q=%q %d %d", e.DB, e.Key, e.Value, e.Size, e.Expires))
+		}
+		if page.Complete {
+			return all
+		}
+		req.Cursor = page.Cursor
+	}
+}
+
+func TestIndexedListingsEqualTheFullWalk(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(3) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			c := newListingCluster(t, seed)
+			for round := range 8 {
+				c.mutate()
+				if round == 4 {
+					c.join()
+				}
+				for range 12 {
+					req := c.request()
+					want := c.list(req, func() bool { return false })
+					pages := 0
+					got := c.list(req, func() bool {
+						pages++
+						return pages%4 != 0
+					})
+					if !slices.Equal(got, want) {
+						t.Fatalf("round %d, %+v: %d entries differ from the %d of the walk", round, req, len(got), len(want))
+					}
+				}
+			}
+			if lookups := c.probe.lookups.Load(); lookups < 1000 {
+				t.Errorf("only %d keys came from the index", lookups)
+			}
+		})
+	}
+}
+
+func TestListingReadsAboutWhatItReturns(t *testing.T) {
+	t.Parallel()
+	const keys = 5000
+	c := newListingCluster(t, 0)
+	c.load(keys, func(i int) Record { return Record{Key: fmt.Appendf(nil, "%04d", i)} })
+	for _, req := range []ListRequest{{Prefix: []byte("042"), Limit: 1000}, {Start: []byte("1"), Order: peer.ByKey, Limit: 10}} {
+		page, err := c.node("n1").List(t.Context(), req)
+		c.noError(err)
+		read := c.probe.keys.Swap(0)
+		lookups := c.probe.lookups.Swap(0)
+		if len(page.Entries) != 10 || read > 15 || lookups < 10 {
+			t.Errorf("%+v: %d entries took %d keys of the index and %d lookups", req, len(page.Entries), read, lookups)
+		}
+	}
+	all := c.list(ListRequest{Limit: 50}, func() bool { return true })
+	if read := c.probe.keys.Load(); len(all) != keys || read > 5*keys {
+		t.Errorf("a full listing of %d entries has read %d keys of the index", len(all), read)
+	}
+}

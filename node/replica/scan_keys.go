@@ -1,0 +1,102 @@
+package replica
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"sync/atomic"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
+)
+
+// A scan of several partitions first asks the store's key index, and then reads only the keys that it names:
+//
+//   - A sorted page needs the first keys of its ranges. The key after those is its bound.
+//   - Any other page is ordered by partition, so it needs all keys of its ranges. If there are too many, it seeks
+//     in each partition instead. Enough of those seeks then find a key.
+
+const (
+	// maxLocated is the most keys that an unsorted page takes from the index.
+	maxLocated = 2048
+	// wideFor is how long ranges with more keys are remembered, so that later pages do not read the index in vain.
+	wideFor = 10 * time.Second
+)
+
+// wideRanges remembers some of the ranges that have recently had over maxLocated keys. A wrong answer costs only
+// time. It is safe for concurrent use.
+type wideRanges [64]atomic.Uint64
+
+// fingerprintOf identifies ranges during the current period of wideFor.
+func fingerprintOf(ranges kv.Ranges) uint64 {
+	text := binary.AppendVarint(nil, time.Now().UnixNano()/int64(wideFor))
+	for _, r := range ranges {
+		text = append(text, r.Start...)
+		text = append(text, r.End...)
+	}
+	return xxhash.Sum64(text)
+}
+
+func (w *wideRanges) slot(fingerprint uint64) *atomic.Uint64 { return &w[fingerprint%uint64(len(w))] }
+
+// locate sets c.located if the key index can name all keys that the page needs.
+func (r *Replica) locate(ctx context.Context, c *collector) {
+	req := &c.req
+	if c.keyIndex == nil || req.Until <= req.Partition+1 {
+		return
+	}
+	if req.Order == peer.ByKey && c.filter.Since == 0 {
+		c.located, c.page.Bound = r.firstKeys(ctx, c, max(1, req.Limit))
+		return
+	}
+	fingerprint := fingerprintOf(req.Ranges)
+	remembered := r.wide.slot(fingerprint)
+	if remembered.Load() == fingerprint {
+		return
+	}
+	located, next := r.firstKeys(ctx, c, maxLocated)
+	if next != nil {
+		remembered.Store(fingerprint)
+		return
+	}
+	c.located = located
+}
+
+// firstKeys reads up to limit keys from the index, and returns those of the requested partitions. next is the key after
+// all that it has read, or nil. Both are nil if the index cannot be used.
+func (r *Replica) firstKeys(ctx context.Context, c *collector, limit int) (byPartition map[int][][]byte, next []byte) {
+	byPartition = map[int][][]byte{}
+	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, func(key []byte) bool {
+		if limit == 0 {
+			next = bytes.Clone(key)
+			return false
+		}
+		limit--
+		if p := kv.Partition(key, r.partitions); p >= c.req.Partition && p < c.req.Until {
+			byPartition[p] = append(byPartition[p], bytes.Clone(key))
+		}
+		return true
+	})
+	if err != nil { // If the store itself is failing, the scan of its partitions reports that.
+		return nil, nil
+	}
+	return byPartition, next
+}
+
+// lookUpRange visits the entries of a partition's located keys in a range.
+func (c *collector) lookUpRange(ctx context.Context, p int, from, end []byte, visit visitor) error {
+	more := true
+	for _, key := range c.located[p] {
+		if bytes.Compare(key, from) < 0 || !kv.Before(key, end) {
+			continue
+		}
+		err := c.keyIndex.Lookup(ctx, key, c.req.Values, func(e *kv.Entry, size int) { more = visit(e, size) })
+		if err != nil || !more {
+			return err
+		}
+	}
+	return nil
+}
