@@ -69,7 +69,7 @@ type Order = peer.ScanOrder
 const (
 	// ByPartition is the cheapest order.
 	ByPartition = peer.ByPartition
-	// ByKey sorts the keys of a database bytewise. Each page costs a seek in every partition.
+	// ByKey sorts the keys of a database bytewise. Except on the disk store, each page visits every partition.
 	ByKey = peer.ByKey
 	// ByPosition gives every key a position below 2^48, from which any node can continue. Keys that
 	// share a position are adjacent. Each page costs a scan of the partitions that it touches.
