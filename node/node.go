@@ -183,7 +183,7 @@ type Node struct {
 
 	// Everything else; see the package comment.
 	lister   keyspace.Lister
-	counter  keyspace.Counter
+	counter  *keyspace.Counter
 	flusher  keyspace.Flusher
 	loader   *bulk.Loader
 	seeds    bulk.SeedLog
@@ -323,7 +323,7 @@ func (n *Node) assemble() {
 		Memory: n.memory.Coordinator, Now: n.clock.Now, MaxGrace: cfg.TombstoneGrace, AwaitUpgrade: n.legacy.Await,
 	}
 	n.legacy = keyspace.LegacyMover{Self: self, List: n.lister.RawKeys, Do: path.doRaw}
-	n.counter.Self, n.counter.Question, n.counter.Serve = self, replica.CountQuestion, n.replica.Count
+	n.counter = keyspace.NewCounter(self, n.replica)
 	n.flusher = keyspace.Flusher{Self: self, Replica: n.replica, Now: n.clock.Now}
 	n.loader = bulk.NewLoader(self, path, n.store, cfg.Memory.Size()/16)
 	n.seeder = bulk.Seeder{

@@ -69,6 +69,7 @@ func (r *Replica) Count(ctx context.Context, req CountRequest) (CountAnswer, err
 	if len(out.Damaged) > 0 && !req.Partial {
 		return CountAnswer{}, damage.Errorf("%s cannot count %d damaged partitions", r.name, len(out.Damaged))
 	}
+	out.Encoded = make([]byte, 0, len(all)*binary.Size(countRecord{}))
 	for p, tallies := range all {
 		for db, t := range tallies {
 			if t.Keys <= 0 {

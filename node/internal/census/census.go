@@ -81,6 +81,9 @@ type partition struct {
 	slots *slotIndex // nil unless CountSlots has scanned the partition
 
 	soonestWritten int64 // It is the earliest expiry that Changed has seen since writing was last 0.
+
+	// summarized, unless it is nil, has the tallies of the summary since the last change. They are never modified.
+	summarized Tallies
 }
 
 func (p *partition) currentAccuracy() accuracy {
@@ -117,6 +120,7 @@ func (c *Census) update(index int, change func(*partition)) {
 	p := &c.partitions[index]
 	p.mu.Lock()
 	p.changes++
+	p.summarized = nil
 	change(p)
 	p.mu.Unlock()
 }

@@ -30,6 +30,7 @@ func (e *UnreadableError) Unwrap() error { return damage.ErrPartition }
 
 // Count returns the tallies of each partition at now, in Unix milliseconds. Beyond scanBudget, they
 // include expired keys that the store has not removed yet. Scans completed before an error are kept.
+// The caller must not modify the tallies.
 func (c *Census) Count(ctx context.Context, now int64) ([]Tallies, error) {
 	if err := c.skipEmpty(ctx, func(p *partition) bool { return p.accuracy == unknown }); err != nil {
 		return nil, err

@@ -109,9 +109,33 @@ func (p *partition) writesExpired(now int64) bool {
 	return p.writing > 0 && p.soonestWritten <= now
 }
 
+// remembered returns what remember has kept, or nil if the partition has changed since.
+func (p *partition) remembered() Tallies {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.summarized
+}
+
+// remember keeps the tallies of a summary that was read after a number of changes, unless it may be outdated. A summary
+// is large, so reading all of them would be most of the cost of a count.
+func (p *partition) remember(tallies Tallies, changes uint32) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.changes == changes && p.writing == 0 {
+		p.summarized = append(Tallies{}, tallies...)
+	}
+}
+
 // fromSummary returns a partition's tallies, and uses its summary as far as possible.
 func (n *count) fromSummary(ctx context.Context, index int) (Tallies, error) {
 	p := &n.partitions[index]
+	expired := n.expired.tallies[index]
+	if allAreLive := expired == nil && !n.expired.failed && n.unpurged.Load() == 0; allAreLive {
+		if tallies := p.remembered(); tallies != nil {
+			return tallies, nil
+		}
+	}
+	changes := p.changeCount()
 	// The index shows a write before its sync, and the summary afterwards.
 	inFlight := p.writesExpired(n.now)
 	unpurged := databaseSet(n.unpurged.Load()) // A purge may end after the summary is read.
@@ -124,7 +148,7 @@ func (n *count) fromSummary(ctx context.Context, index int) (Tallies, error) {
 	}
 
 	tallies := talliesOf(&s)
-	expired := n.expired.tallies[index]
+	p.remember(tallies, changes)
 	outdated := expired != nil && p.changeCount() != n.expired.changes[index]
 	switch {
 	case s.Expiring() == 0:

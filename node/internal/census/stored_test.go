@@ -162,3 +162,20 @@ func TestCountIsExactWhileTheRemovalOfExpiredKeysIsSynced(t *testing.T) {
 	}
 	s.expect(expiry, 1)
 }
+
+func TestSummaryIsReadAgainOnlyAfterAChange(t *testing.T) {
+	t.Parallel()
+	s := newSummarized(t)
+	s.expect(0, 0)
+	s.expect(expiry, 0)
+	s.summaries = unsynced{Summaries: s.kept} // Reading this summary would give a wrong count.
+	s.expect(0, 0)
+	s.summaries = s.kept
+	s.write(0, "new", 2, 0)
+	s.expect(0, 0)
+	s.flushAt = 1
+	s.Unpurged(1)
+	s.write(1, "new", 2, 0)
+	s.expect(0, 1)
+	s.expect(0, 1)
+}

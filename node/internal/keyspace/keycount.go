@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
+	"fmt"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
@@ -12,7 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/census"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/replica"
-	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/node/topology"
 )
 
 // The code in keycount*.go computes the size of each database from the counters that the replicas maintain.
@@ -29,8 +29,17 @@ type Size struct {
 // Counter counts the cluster's keys. It is safe for concurrent use.
 type Counter struct {
 	Self *member.Self
-	// Call has the question replica.CountQuestion.
-	member.Call[replica.CountRequest, replica.CountAnswer]
+	member.Call[countRequest, countAnswer]
+
+	quorums quorumCache
+}
+
+// NewCounter returns a Counter that answers other nodes from a replica.
+func NewCounter(self *member.Self, local *replica.Replica) *Counter {
+	c := &Counter{Self: self}
+	c.Question = replica.CountQuestion
+	c.Serve = func(ctx context.Context, req countRequest) (countAnswer, error) { return answerCount(ctx, local, req) }
+	return c
 }
 
 // Count returns the size of each database. A claim counts as a key without a TTL.
@@ -41,18 +50,15 @@ func (c *Counter) Count(ctx context.Context) (counts []Size, err error) {
 			return err
 		}
 		pending := false
-		req := replica.CountRequest{Ring: s.Version(), Read: s.Read.Version(), Partial: true}
-		answers, err := c.Broadcast(ctx, c.Self, s, req, func(answers map[uint64]replica.CountAnswer) bool {
-			ready := maps.Clone(answers)
-			maps.DeleteFunc(ready, func(_ uint64, a replica.CountAnswer) bool { return a.Pending })
-			pending = len(ready) < len(answers)
-			return member.EveryQuorumOf(s, false, func(storage uint64, partition int) bool {
-				answer, answered := ready[storage]
-				return answered && counted(&answer, partition)
-			})
+		req := countRequest{CountRequest: replica.CountRequest{Ring: s.Version(), Read: s.Read.Version(), Partial: true}, Compact: true}
+		answers, err := c.Broadcast(ctx, c.Self, s, req, func(answers map[uint64]countAnswer) bool {
+			for _, a := range answers {
+				pending = pending || a.Pending
+			}
+			return c.enough(s, answers)
 		})
 		if err == nil {
-			counts = sumCounts(s.Read, answers)
+			counts, err = sumCounts(c.quorums.of(s.Read), answers)
 		} else if pending {
 			err = ErrCounting
 		}
@@ -61,49 +67,88 @@ func (c *Counter) Count(ctx context.Context) (counts []Size, err error) {
 	return counts, err
 }
 
-// counted reports whether an answer includes a partition.
-func counted(a *replica.CountAnswer, partition int) bool {
+// enough reports whether a majority of every partition has counted it.
+func (c *Counter) enough(s *topology.State, answers map[uint64]countAnswer) bool {
+	incomplete := make([]bool, len(s.Read.Members()))
+	for at, m := range s.Read.Members() {
+		a, answered := answers[m.Storage]
+		incomplete[at] = !answered || a.Pending || len(a.Damaged) > 0
+	}
+	if c.quorums.of(s.Read).reached(0, s.Read.Partitions(), incomplete) {
+		return true
+	}
+	return member.EveryQuorumOf(s, false, func(storage uint64, partition int) bool {
+		a, answered := answers[storage]
+		return answered && a.includes(partition)
+	})
+}
+
+// includes reports whether the replica has counted a partition.
+func (a *countAnswer) includes(partition int) bool {
+	if len(a.Damaged) == 0 {
+		return !a.Pending
+	}
 	_, damaged := slices.BinarySearch(a.Damaged, partition)
-	return !damaged
+	return !a.Pending && !damaged
+}
+
+// tallyTable has the tallies of each database, by partition and then by replica. It has none for a database without keys.
+type tallyTable [namespace.Databases][]census.Tally
+
+// add enters the tallies of the partitions that a member holds, and reports whether its answer is well-formed.
+func (table *tallyTable) add(q *quorums, member int, a *countAnswer) bool {
+	r := q.ring
+	return a.eachTally(func(p, db int, t census.Tally) {
+		if p >= r.Partitions() || db >= len(table) {
+			return
+		}
+		if table[db] == nil {
+			table[db] = make([]census.Tally, r.Partitions()*q.most)
+		}
+		if rank := slices.Index(r.Replicas(p), member); rank >= 0 {
+			table[db][p*q.most+rank] = t
+		}
+	})
 }
 
 // sumCounts adds up the partitions. It ignores replicas that have missed a flush.
-func sumCounts(r *ring.Ring, answers map[uint64]replica.CountAnswer) []Size {
+func sumCounts(q *quorums, answers map[uint64]countAnswer) ([]Size, error) {
+	r := q.ring
 	var flushed replica.FlushTimes
 	for _, a := range answers {
 		flushed.Merge(a.Flushed[:])
 	}
-	type cell struct{ db, partition, member int }
-	tallies, used := map[cell]census.Tally{}, map[int]bool{}
-	current := make([][namespace.Databases]bool, len(r.Members()))
-	byIndex := make([]replica.CountAnswer, len(r.Members()))
-	for i, m := range r.Members() {
-		a, ok := answers[m.Storage]
-		byIndex[i] = a
-		for db := range flushed {
-			current[i][db] = ok && !a.Pending && a.Flushed[db] == flushed[db]
+	var table tallyTable
+	byMember := make([]*countAnswer, len(r.Members()))
+	for at, m := range r.Members() {
+		a, answered := answers[m.Storage]
+		if !answered {
+			continue
 		}
-		a.Each(func(p, db int, t census.Tally) { tallies[cell{db, p, i}], used[db] = t, true })
+		byMember[at] = &a
+		if !table.add(q, at, &a) {
+			return nil, fmt.Errorf("the key counts of %s are malformed", m.Name)
+		}
 	}
 	counts := make([]Size, namespace.Databases)
 	var votes []census.Tally
-	for db := range counts {
+	for db, tallies := range table {
 		c := &counts[db]
 		c.Agreed = true
-		for p := 0; p < r.Partitions() && used[db]; p++ {
+		for p := 0; p < r.Partitions() && tallies != nil; p++ {
 			votes = votes[:0]
-			for _, member := range r.Replicas(p) {
-				answer := &byIndex[member]
-				if current[member][db] && counted(answer, p) {
-					votes = append(votes, tallies[cell{db, p, member}])
+			for rank, member := range r.Replicas(p) {
+				if a := byMember[member]; a != nil && a.Flushed[db] == flushed[db] && a.includes(p) {
+					votes = append(votes, tallies[p*q.most+rank])
 				}
 			}
 			t, support := mostCommon(votes)
-			c.Keys, c.Expiring = c.Keys+int64(t.Keys), c.Expiring+int64(t.Expiring)
+			c.Keys += int64(t.Keys)
+			c.Expiring += int64(t.Expiring)
 			c.Agreed = c.Agreed && support >= r.Majority(p)
 		}
 	}
-	return counts
+	return counts, nil
 }
 
 // mostCommon breaks ties in favor of the first, which is the partition's owner.
@@ -117,6 +162,9 @@ func mostCommon(votes []census.Tally) (winner census.Tally, support int) {
 		}
 		if same > support {
 			winner, support = candidate, same
+		}
+		if 2*support > len(votes) {
+			break
 		}
 	}
 	return winner, support

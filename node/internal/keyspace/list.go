@@ -7,7 +7,6 @@ package keyspace
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
@@ -48,7 +47,7 @@ type Lister struct {
 	// AwaitUpgrade returns an error while an upgrade moves keys, which a listing could miss.
 	AwaitUpgrade func() error
 
-	quorums atomic.Pointer[quorums] // They are those of the ring that was last read.
+	quorums quorumCache
 }
 
 // List returns a page of keys as clients see them.

@@ -3,6 +3,7 @@ package keyspace
 import (
 	"encoding/binary"
 	"slices"
+	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -12,6 +13,8 @@ import (
 type quorums struct {
 	ring *ring.Ring
 	last []int // It has the last partition of each set of replicas, in descending order.
+	// most is the largest number of replicas of a partition. It can exceed the replication factor after a forced removal.
+	most int
 }
 
 func newQuorums(r *ring.Ring) *quorums {
@@ -26,17 +29,20 @@ func newQuorums(r *ring.Ring) *quorums {
 		if !seen[string(id)] {
 			seen[string(id)] = true
 			q.last = append(q.last, p)
+			q.most = max(q.most, len(r.Replicas(p)))
 		}
 	}
 	return q
 }
 
-// quorumsOf returns the quorums of a ring, and keeps them for the next listing.
-func (ls *Lister) quorumsOf(r *ring.Ring) *quorums {
-	q := ls.quorums.Load()
+// quorumCache keeps the quorums of the ring that was last read. It is safe for concurrent use.
+type quorumCache struct{ latest atomic.Pointer[quorums] }
+
+func (c *quorumCache) of(r *ring.Ring) *quorums {
+	q := c.latest.Load()
 	if q == nil || q.ring != r {
 		q = newQuorums(r)
-		ls.quorums.Store(q)
+		c.latest.Store(q)
 	}
 	return q
 }

@@ -137,7 +137,7 @@ func (ls *Lister) scanQuorum(ctx context.Context, s *topology.State, ask peer.Sc
 	answers := make(chan answer, len(members))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	quorums := ls.quorumsOf(s.Read)
+	quorums := ls.quorums.of(s.Read)
 	spared := spare(quorums, ask.Partition, s.Read.IndexOf(ls.Self.ID), ls.Self.Slow)
 	running := 0
 	slots := make(chan struct{}, scansAtOnce)
