@@ -62,8 +62,8 @@ func (ls *Lister) sortedPage(ctx context.Context, s *topology.State, l listing) 
 	}
 }
 
-// smallest returns the newest entries of about want keys, sorted. They are all the keys below bound,
-// which is empty if there are no more.
+// smallest returns the newest entries of about want keys, sorted, or fewer if they fill a page. They are all the keys
+// below bound, which is empty if there are no more.
 func (ls *Lister) smallest(ctx context.Context, s *topology.State, l listing, want int) (all []peer.ScanEntry, bound []byte, err error) {
 	for at := (place{}); at.partition < s.Ring.Partitions() && len(l.ranges) > 0; {
 		got, err := ls.scanMembers(ctx, s, at, &l, want)
@@ -75,8 +75,10 @@ func (ls *Lister) smallest(ctx context.Context, s *topology.State, l listing, wa
 		}
 		all = slices.DeleteFunc(append(all, got.entries...), func(e peer.ScanEntry) bool { return !kv.Before(e.Key, bound) })
 		slices.SortFunc(all, func(a, b peer.ScanEntry) int { return bytes.Compare(a.Key, b.Key) })
-		if keep := max(want, scanMin); len(all) > keep {
-			all, bound = all[:keep], all[keep].Key
+		fitting := countFitting(all, l.Bytes, func(e *peer.ScanEntry) *kv.Entry { return &e.Entry })
+		if keep := min(fitting, max(want, scanMin)); len(all) > keep {
+			bound = all[keep].Key
+			all = slices.Delete(all, keep, len(all))
 		}
 		l.ranges = l.ranges.Intersect(kv.Range{End: bound})
 		got.release()

@@ -99,7 +99,8 @@ func checkFlushes(req *ListRequest, flushed *replica.FlushTimes) error {
 	return err
 }
 
-// resolveClaims replaces the claims in a page with what their keys hold.
+// resolveClaims replaces the claims in a page with what their keys hold. That can be much more than is stored,
+// so it may shorten a page with values.
 func (ls *Lister) resolveClaims(ctx context.Context, req *ListRequest, page *Page) error {
 	const atOnce = 32 // bounds the memory of their values
 	var claimed []int
@@ -109,6 +110,10 @@ func (ls *Lister) resolveClaims(ctx context.Context, req *ListRequest, page *Pag
 		}
 	}
 	for part := range slices.Chunk(claimed, atOnce) {
+		part = slices.DeleteFunc(part, func(at int) bool { return at >= len(page.Entries) })
+		if len(part) == 0 {
+			break
+		}
 		keys := make([][]byte, len(part))
 		for i, at := range part {
 			keys[i] = namespace.ID(page.Entries[at].DB).Key(page.Entries[at].Key)
@@ -124,6 +129,9 @@ func (ls *Lister) resolveClaims(ctx context.Context, req *ListRequest, page *Pag
 			if e.Entry = found.Entry; !req.Values {
 				e.Value = nil
 			}
+		}
+		if req.Values && req.Order != peer.ByHash {
+			page.trim(req)
 		}
 	}
 	if len(claimed) > 0 && !req.listsChanges() {
