@@ -36,7 +36,7 @@ type Record struct {
 	ContentTypeB64 []byte     `json:"content_type_b64,omitempty"`
 	Expires        *time.Time `json:"expires,omitempty"`
 	TTL            string     `json:"ttl,omitempty"`     // import only; an alternative to Expires
-	Version        string     `json:"version,omitempty"` // set by Changes; see KeepVersions
+	Version        string     `json:"version,omitempty"` // set by Changes and Records; see KeepVersions
 	Deleted        bool       `json:"deleted,omitempty"` // set by Changes; Import rejects it
 	DB             int        `json:"db,omitempty"`      // the Redis database
 

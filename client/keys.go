@@ -64,10 +64,18 @@ func (c *Client) keyPage(ctx context.Context, q url.Values, limit int) (*KeyPage
 	if err != nil {
 		return nil, err
 	}
-	if !page.Complete && (page.Cursor == "" || page.Cursor == cursor) {
-		return nil, fmt.Errorf("list keys %q: the node returned an incomplete page without a new cursor", prefix)
+	if err := page.checkProgress(prefix, cursor); err != nil {
+		return nil, err
 	}
 	return page, nil
+}
+
+// checkProgress returns an error if the page that was requested with cursor would make its listing endless.
+func (p *KeyPage) checkProgress(prefix, cursor string) error {
+	if !p.Complete && (p.Cursor == "" || p.Cursor == cursor) {
+		return fmt.Errorf("list keys %q: the node returned an incomplete page without a new cursor", prefix)
+	}
+	return nil
 }
 
 // getJSON returns the document at path. what names the operation in the error.

@@ -42,7 +42,7 @@ func (c *Client) SortedKeyPage(ctx context.Context, r KeyRange, cursor string, l
 	q.Set("sort", "true")
 	page, err := c.keyPage(ctx, q, limit)
 	if err == nil && !page.Sorted {
-		return nil, noRangesError{}
+		return nil, tooOldError("key ranges")
 	}
 	return page, err
 }
@@ -67,7 +67,7 @@ func (c *Client) DeleteRange(ctx context.Context, r KeyRange, dryRun bool) (coun
 		err := c.send(ctx, req, func(resp *http.Response) error { return json.NewDecoder(resp.Body).Decode(&step) })
 		switch {
 		case errors.Is(err, ErrMethod):
-			err = noRangesError{}
+			err = tooOldError("key ranges")
 		case err == nil && !step.Complete && (step.Cursor == "" || step.Cursor == q.Get("cursor")):
 			err = errors.New("the node returned an incomplete result without a new cursor")
 		}
@@ -78,8 +78,8 @@ func (c *Client) DeleteRange(ctx context.Context, r KeyRange, dryRun bool) (coun
 	return count, nil
 }
 
-// noRangesError is ErrUnsupported without its text, which would blame the store.
-type noRangesError struct{}
+// tooOldError names a feature that the node lacks. It is ErrUnsupported without its text, which would blame the store.
+type tooOldError string
 
-func (noRangesError) Error() string { return "the node is too old for key ranges; upgrade it" }
-func (noRangesError) Unwrap() error { return ErrUnsupported }
+func (e tooOldError) Error() string { return "the node is too old for " + string(e) + "; upgrade it" }
+func (tooOldError) Unwrap() error   { return ErrUnsupported }

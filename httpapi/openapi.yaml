@@ -202,6 +202,7 @@ paths:
         - {name: start, in: query, description: The first key of a range, schema: {type: string}}
         - {name: end, in: query, description: The first key after the range, schema: {type: string}}
         - {name: sort, in: query, description: Sort the keys bytewise; the default with start or end, schema: {type: boolean}}
+        - {name: values, in: query, description: Include values and elements, schema: {type: boolean, default: false}}
         - {name: limit, in: query, description: Maximum keys per page, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
         - {name: cursor, in: query, description: The cursor of the previous page, schema: {type: string}}
       responses:
@@ -829,6 +830,14 @@ components:
         size: {type: integer, description: Bytes of the value}
         type: {$ref: "#/components/schemas/Type"}
         expires: {type: string, format: date-time}
+      allOf:
+        - description: Only with values=true
+          properties:
+            value: {type: string}
+            value_b64: {$ref: "#/components/schemas/Base64"}
+            content_type: {type: string}
+            content_type_b64: {$ref: "#/components/schemas/Base64"}
+            elements: {$ref: "#/components/schemas/Collection", description: In place of value and content_type; a large collection has none}
     KeyPage:
       type: object
       required: [keys, cursor, complete]
@@ -837,6 +846,10 @@ components:
         cursor: {type: string, description: Cursor for the next page; valid on any node}
         complete: {type: boolean, description: This is the last page}
         sorted: {type: boolean, description: The listing is sorted by key}
+      allOf:
+        - description: Only with values=true
+          properties:
+            values: {type: boolean, description: "Confirms the parameter, which releases up to 0.8.0 ignore"}
     Deletion:
       type: object
       required: [count, dry_run, cursor, complete]

@@ -38,8 +38,8 @@ func (s *Server) parseRange(query url.Values, by *auth.Grant) (keyRange, error) 
 	if err != nil {
 		return req, err
 	}
-	if len(req.End) > 0 && bytes.Compare(req.Start, req.End) > 0 {
-		return req, invalid("start %q sorts after end %q", req.Start, req.End)
+	if err := service.CheckBounds(&req.ListRequest); err != nil {
+		return req, err
 	}
 	if literal := glob.Prefix(req.pattern); bytes.HasPrefix(literal, req.Prefix) {
 		req.Prefix = literal

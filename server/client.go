@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"iter"
 	"slices"
 	"strconv"
 	"sync"
@@ -142,27 +141,6 @@ func (c *Client) patch(ctx context.Context, key string, p client.Patch, opts []c
 func (c *Client) Delete(ctx context.Context, key string, opts ...client.Option) error {
 	_, err := c.do(ctx, &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: []byte(key)}}, opts)
 	return err
-}
-
-// Keys lists the cluster's live keys that begin with prefix. See [client.Client.Keys].
-func (c *Client) Keys(ctx context.Context, prefix string) iter.Seq2[client.KeyInfo, error] {
-	return func(yield func(client.KeyInfo, error) bool) {
-		for page := (node.Page{}); !page.Complete; {
-			err := c.with(ctx, func(s *service.Session) (err error) {
-				page, err = s.Describe(node.ListRequest{Prefix: []byte(prefix), Limit: service.PageKeys, Cursor: page.Cursor})
-				return err
-			})
-			if err != nil {
-				yield(client.KeyInfo{}, fmt.Errorf("list keys %q: %w", prefix, told(ctx, err, false, false)))
-				return
-			}
-			for i := range page.Entries {
-				if !yield(service.KeyInfo(&page.Entries[i]), nil) {
-					return
-				}
-			}
-		}
-	}
 }
 
 // do performs op with the given options.

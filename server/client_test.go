@@ -22,6 +22,7 @@ type store interface {
 	Delete(ctx context.Context, key string, opts ...client.Option) error
 	Batch(ctx context.Context, ops []client.BatchOp, opts ...client.Option) ([]client.BatchResult, error)
 	Keys(ctx context.Context, prefix string) iter.Seq2[client.KeyInfo, error]
+	Records(ctx context.Context, r client.KeyRange, limit int) iter.Seq2[client.Record, error]
 }
 
 var _, _ store = (*client.Client)(nil), (*Client)(nil)

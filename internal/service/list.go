@@ -7,8 +7,11 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -32,6 +35,14 @@ func CheckRange(g *auth.Grant, req *node.ListRequest) error {
 	return g.CheckListing(req.Prefix)
 }
 
+// CheckBounds returns an error if a request's range ends before it starts.
+func CheckBounds(req *node.ListRequest) error {
+	if len(req.End) > 0 && bytes.Compare(req.Start, req.End) > 0 {
+		return validate.Invalid("start %q sorts after end %q", req.Start, req.End)
+	}
+	return nil
+}
+
 // List returns a page of keys, whose memory replaces that of earlier results.
 func (s *Session) List(req node.ListRequest) (node.Page, error) { return s.ListFrom(s.node.List, req) }
 
@@ -43,39 +54,64 @@ func (s *Session) ListFrom(source PageSource, req node.ListRequest) (node.Page, 
 	return s.list(source, req, false)
 }
 
-// Describe is List with the sizes of large collections, which take further reads.
+// Describe is List with the sizes of large collections, which take further reads. With values, it removes the expired
+// fields of hashes, and also holds the memory to encode one value at a time as JSON.
 func (s *Session) Describe(req node.ListRequest) (node.Page, error) {
-	return s.list(s.node.List, req, true)
+	if err := CheckBounds(&req); err != nil {
+		return node.Page{}, err
+	}
+	page, err := s.list(s.node.List, req, true)
+	if err != nil || !req.Values {
+		return page, err
+	}
+	now := s.Now().UnixMilli()
+	for i := range page.Entries {
+		e := &page.Entries[i]
+		e.Deleted = !collection.DropExpired(&e.Entry, now)
+	}
+	page.Entries = slices.DeleteFunc(page.Entries, func(e node.Listed) bool { return e.Deleted })
+	return page, nil
 }
 
-func (s *Session) list(source PageSource, req node.ListRequest, sizes bool) (node.Page, error) {
+func (s *Session) list(source PageSource, req node.ListRequest, describe bool) (node.Page, error) {
 	if err := CheckRange(s.Grant, &req); err != nil {
 		return node.Page{}, err
 	}
 	req.Bytes = min(pageBytes, max(clientmem.Small, int(s.Memory.Size()/32)))
 	s.reads.dropValues()
 	for {
-		page, err := s.readPage(source, req, sizes)
-		size := 0
+		page, err := s.readPage(source, req, describe)
+		var size, largest int
 		for i := range page.Entries {
 			size += len(page.Entries[i].Key) + len(page.Entries[i].Value) + listedBytes
+			largest = max(largest, len(page.Entries[i].Value))
 		}
-		if err != nil || size <= clientmem.Small || s.reads.tryHoldRoom(max(s.Held(), PageCopies*size)) {
+		needed := PageCopies * size
+		if describe {
+			needed += jsonvalue.Expansion * min(largest, pageBytes) // Longer values expand far less; see jsonvalue.IsText.
+		}
+		if describe && largest > req.Bytes {
+			s.Memory.Largest.Saw(min(largest, s.Value))
+		}
+		if err != nil || size <= clientmem.Small || s.reads.tryHoldRoom(max(s.Held(), needed)) {
 			return page, err
 		}
 		// The page is dropped, and read again once there is memory.
 		s.reads.dropValues()
-		if err := s.Hold(PageCopies * size); err != nil {
+		if err := s.Hold(needed); err != nil {
 			return node.Page{}, err
 		}
 	}
 }
 
 // readPage limits how many pages are read at once, because their size is unknown until then.
-func (s *Session) readPage(source PageSource, req node.ListRequest, sizes bool) (node.Page, error) {
+func (s *Session) readPage(source PageSource, req node.ListRequest, describe bool) (node.Page, error) {
 	most := req.Bytes
 	if !req.Values && req.Limit > 0 {
 		most = min(most, req.Limit*(s.Key+listedBytes))
+	}
+	if req.Values && describe { // A page has at least one value, whatever its size.
+		most = max(most, int(s.Memory.Largest.Load()))
 	}
 	if err := s.reads.reserveUnsized(int64(PageCopies * most)); err != nil {
 		return node.Page{}, err
@@ -87,7 +123,7 @@ func (s *Session) readPage(source PageSource, req node.ListRequest, sizes bool) 
 	if req.DB > 0 { // another implementation of Node may only know database 0
 		page.Entries = slices.DeleteFunc(page.Entries, func(e node.Listed) bool { return e.DB != req.DB })
 	}
-	if err == nil && sizes {
+	if err == nil && describe {
 		err = s.Transactions.Measure(ctx, page.Entries)
 	}
 	return page, err

@@ -28,11 +28,7 @@ func Append(dst []byte, e *node.Listed, withVersion bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if e.Expires != 0 {
-		dst = append(dst, `,"expires":"`...)
-		dst = validate.ExpiryTime(e.Expires).AppendFormat(dst, time.RFC3339Nano)
-		dst = append(dst, '"')
-	}
+	dst = appendExpiry(dst, e.Expires)
 	if withVersion {
 		dst = append(e.Version.AppendText(append(dst, `,"version":"`...)), '"')
 	}
@@ -54,8 +50,23 @@ func appendValue(dst []byte, e *kv.Entry) ([]byte, error) {
 	if t := collection.TypeOf(e.ContentType); t != collection.String {
 		return jsonvalue.AppendExport(append(dst, `"type":"`+t.String()+`","elements":`...), t, e.Value)
 	}
+	return appendString(dst, e), nil
+}
+
+// appendString appends the value and the content type of an entry that is no collection.
+func appendString(dst []byte, e *kv.Entry) []byte {
 	dst = append(appendMember(dst, "value", e.Value), ',')
-	return appendMember(dst, "content_type", []byte(cmp.Or(e.ContentType, service.BinaryType))), nil
+	return appendMember(dst, "content_type", []byte(cmp.Or(e.ContentType, service.BinaryType)))
+}
+
+// appendExpiry appends a comma and the member expires, unless the key never expires.
+func appendExpiry(dst []byte, expires int64) []byte {
+	if expires == 0 {
+		return dst
+	}
+	dst = append(dst, `,"expires":"`...)
+	dst = validate.ExpiryTime(expires).AppendFormat(dst, time.RFC3339Nano)
+	return append(dst, '"')
 }
 
 // appendMember appends a member called name where b is text, else one called

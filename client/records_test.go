@@ -1,0 +1,28 @@
+package client_test
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/client"
+)
+
+func TestRecordsFailsIfALaterNodeIgnoresValues(t *testing.T) {
+	t.Parallel()
+	pages := map[string]string{
+		"":  `{"keys":[{"key":"a","value":"1"}],"cursor":"c","values":true}`,
+		"c": `{"keys":[{"key":"b"}],"complete":true}`,
+	}
+	addr := fakeNode(t, func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, pages[r.URL.Query().Get("cursor")]) })
+	var listed string
+	var last error
+	for r, err := range newClient(t, client.Options{}, addr).Records(t.Context(), client.KeyRange{}, 0) {
+		listed += r.RawKey() + string(r.RawValue())
+		last = err
+	}
+	if listed != "a1" || !errors.Is(last, client.ErrUnsupported) {
+		t.Errorf("got %q and %v, want a1 and ErrUnsupported", listed, last)
+	}
+}
