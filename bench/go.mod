@@ -12,6 +12,7 @@ require (
 	github.com/spf13/pflag v1.1.0
 	github.com/thunderdb/thunderdb v0.0.0
 	github.com/valyala/fasthttp v1.81.0
+	github.com/valyala/fastjson v1.6.10
 	go.etcd.io/etcd/client/v3 v3.7.4
 	go.uber.org/zap v1.27.1
 	golang.org/x/sync v0.25.0

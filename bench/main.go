@@ -34,6 +34,7 @@ func main() {
 		"follow":       followCommand,
 		"keyspace":     keyspaceCommand,
 		"latency":      peersCommand((*peers).latency, 3),
+		"listing":      listingCommand,
 		"memory":       memoryCommand,
 		"multikey":     multikeyCommand,
 		"mux":          peersCommand((*peers).besideMux, 5),
