@@ -35,6 +35,7 @@ func headlines(r *results) string {
 	queue := r.table("queue")
 	scaleout := r.table("scaleout")
 	ratios := r.table("etcd")
+	listing := r.table("listing")
 	trips := r.table("roundtrips")
 	memory := r.table("memory")
 
@@ -47,6 +48,8 @@ func headlines(r *results) string {
 		{"Writes per second, each synced to disk", thousands(plain.at(diskRow, "writes"))},
 		{"Over HTTP, compared with " + etcdOf(ratios), fmt.Sprintf("reads are %.2f times as fast, and writes %.2f times",
 			ratios.at("reads", "ratio to etcd"), ratios.at("writes", "ratio to etcd"))},
+		{"Listing a folder of ten documents, compared with " + etcdOf(listing), fmt.Sprintf("%.2f times as fast, or %.2f times with their values",
+			listing.at("the ten keys of a prefix", "ratio to etcd"), listing.at("the same with their values", "ratio to etcd"))},
 		{"Conditional transactions on two keys per second", fmt.Sprintf("%s, where %s reaches %s",
 			thousands(transactions.at(conditional, "ThunderDB")), etcdOf(transactions), thousands(transactions.at(conditional, "etcd")))},
 		{"Round trips between zones for " + distant, fmt.Sprintf("%.1f, where %s needs %.1f",
