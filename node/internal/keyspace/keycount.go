@@ -32,18 +32,22 @@ type Counter struct {
 	member.Call[countRequest, countAnswer]
 
 	quorums quorumCache
+	shared  sharedCounts
 }
 
 // NewCounter returns a Counter that answers other nodes from a replica.
 func NewCounter(self *member.Self, local *replica.Replica) *Counter {
 	c := &Counter{Self: self}
+	c.shared.turn = make(chan struct{}, 1)
 	c.Question = replica.CountQuestion
 	c.Serve = func(ctx context.Context, req countRequest) (countAnswer, error) { return answerCount(ctx, local, req) }
 	return c
 }
 
 // Count returns the size of each database. A claim counts as a key without a TTL.
-func (c *Counter) Count(ctx context.Context) (counts []Size, err error) {
+func (c *Counter) Count(ctx context.Context) ([]Size, error) { return c.shared.get(ctx, c.askReplicas) }
+
+func (c *Counter) askReplicas(ctx context.Context) (counts []Size, err error) {
 	err = c.Self.Retry(ctx, nil, func() error {
 		s, err := c.Self.State()
 		if err = cmp.Or(err, c.Self.Levels.Check(feature.KeyRanges, "counting keys")); err != nil {
