@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
@@ -26,6 +27,13 @@ const idleConn = 60 * time.Second
 // idleConns is how many are kept for each peer: a new one costs proofs. With the lanes they
 // are as many as a node lets another one have.
 const idleConns = 10
+
+// Beyond scansAtOnce, a scan waits up to scanSlotPatience for another to end. Many small listings would otherwise open
+// and close a connection each.
+const (
+	scansAtOnce      = idleConns - 2
+	scanSlotPatience = 100 * time.Millisecond
+)
 
 // newTransport returns a transport that reaches peers as dial does, and never
 // through a proxy of the environment.
@@ -88,6 +96,8 @@ func (c *Client) Ask(ctx context.Context, question string, in, out any) error {
 // Scan asks the peer for entries that it holds. The errors are those of
 // [Client.Do], and those of the peer's store.
 func (c *Client) Scan(ctx context.Context, req ScanRequest) (ScanPage, error) {
+	release := sleep.ForSlot(ctx, c.scans, scanSlotPatience)
+	defer release()
 	body, err := c.post(ctx, pathScan, "application/octet-stream", encodeScanRequest(&req))
 	if err != nil {
 		return ScanPage{}, fmt.Errorf("scan %w", err)

@@ -29,7 +29,8 @@ type Client struct {
 	addr    string
 	storage uint64
 	log     hclog.Logger
-	http    *http.Client // of the control calls
+	http    *http.Client  // of the control calls
+	scans   chan struct{} // It has a place for each of scansAtOnce.
 	lanes   laneSet
 	calls   pool
 	born    time.Time
@@ -59,6 +60,7 @@ func NewClient(cfg ClientConfig, name, addr string, storage uint64) *Client {
 	c.log = c.cfg.Logger.With("peer", name, "addr", addr)
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.http = &http.Client{Transport: newTransport(c.dial, c.cfg.Handshake)}
+	c.scans = make(chan struct{}, scansAtOnce)
 	c.lanes.init(c)
 	return c
 }

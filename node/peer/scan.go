@@ -81,7 +81,12 @@ func decodeScanRequest(body []byte) (ScanRequest, error) {
 }
 
 func encodeScanPage(page *ScanPage) []byte {
-	dst := binary.AppendUvarint(nil, uint64(page.NextPartition))
+	const usualOverhead = 64 // It is the bytes of an entry apart from its key and value.
+	size := 0
+	for i := range page.Entries {
+		size += usualOverhead + len(page.Entries[i].Key) + len(page.Entries[i].Value)
+	}
+	dst := binary.AppendUvarint(make([]byte, 0, size), uint64(page.NextPartition))
 	dst = appendBytes(dst, page.NextFrom)
 	dst = binary.AppendUvarint(dst, uint64(len(page.Entries)))
 	for i := range page.Entries {

@@ -109,6 +109,7 @@ type visitor func(e *kv.Entry, size int) bool
 // collectAll visits the requested partitions that may have entries, until the page is full.
 func (c *collector) collectAll(ctx context.Context, scanner kv.Scanner) error {
 	if c.located != nil {
+		c.page.Entries = slices.Grow(c.page.Entries, min(len(c.located), max(0, c.req.Limit)))
 		return c.collect(ctx, scanner, slices.Sorted(maps.Keys(c.located)))
 	}
 	for first := c.req.Partition; first < c.req.Until && !c.full; first += surveyed {

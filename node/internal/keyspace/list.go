@@ -7,6 +7,7 @@ package keyspace
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
@@ -115,6 +116,7 @@ func (ls *Lister) unsortedPage(ctx context.Context, s *topology.State, l *listin
 			at = at.seek(l.ranges)
 		}
 		before := size
+		page.Entries = slices.Grow(page.Entries, min(len(got.entries), l.Limit-len(page.Entries)))
 		for _, e := range got.entries {
 			if !l.shows(&e, now) {
 				continue

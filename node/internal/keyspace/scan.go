@@ -9,6 +9,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
@@ -91,12 +92,15 @@ func (ls *Lister) entriesToAsk(l *listing, want int) int {
 func (h *scanAnswers) merge(l *listing) (scanned, error) {
 	out := scanned{next: h.covered()}
 	var flushed replica.FlushTimes
+	total := 0
 	for _, page := range h.pages {
+		total += len(page.Entries)
 		flushed.Merge(page.Flushed)
 		if len(page.Bound) > 0 && kv.Before(page.Bound, out.bound) {
 			out.bound = page.Bound
 		}
 	}
+	out.entries = make([]peer.ScanEntry, 0, total)
 	for i, page := range h.pages {
 		for _, e := range page.Entries {
 			key := l.order.Key(e.Key)
@@ -111,18 +115,6 @@ func (h *scanAnswers) merge(l *listing) (scanned, error) {
 		return out, nil
 	}
 	return out, checkFlushes(&l.ListRequest, &flushed)
-}
-
-// slot waits up to slotPatience for a slot, and returns the function that releases it.
-func slot(slots chan struct{}) (done func()) {
-	timer := time.NewTimer(slotPatience)
-	defer timer.Stop()
-	select {
-	case slots <- struct{}{}:
-		return func() { <-slots }
-	case <-timer.C:
-		return func() {}
-	}
 }
 
 // scanQuorum scans the fewest members that form a majority of every partition, and the others too if
@@ -148,7 +140,8 @@ func (ls *Lister) scanQuorum(ctx context.Context, s *topology.State, ask peer.Sc
 			}
 			running++
 			ls.Self.Background.Go(func() { // this node's own store may hang
-				defer slot(slots)()
+				release := sleep.ForSlot(ctx, slots, slotPatience)
+				defer release()
 				page, err := ls.scanMember(ctx, &members[i], ask)
 				answers <- answer{i, page, err}
 			})
