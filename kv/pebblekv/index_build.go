@@ -22,20 +22,21 @@ func (b *backfill) add(entry *kv.Entry) {
 	b.pending = append(b.pending, kv.Entry{Key: bytes.Clone(entry.Key)})
 }
 
-// commit writes the records of the noted entries, without a sync.
+// commit writes the records of the noted entries, without a sync. The key index can be large, so they must not take
+// the reserve that a join needs to relieve a full store.
 func (b *backfill) commit(e *engine) error {
 	keys := b.pending
 	b.pending = nil
-	return e.updateRecords(keys, (*work).backfillKey)
+	return e.updateRecords(keys, forValue, (*work).backfillKey)
 }
 
 // updateRecords calls update for each key under its lock, and commits the index records that it stages, without a sync.
-// They leave half of the disk's reserve to deletions.
-func (e *engine) updateRecords(keys []kv.Entry, update func(*work, []place) error) error {
+func (e *engine) updateRecords(keys []kv.Entry, why purpose, update func(*work, []place) error) error {
 	w := works.Get().(*work)
 	defer w.release()
 	w.engine = e
 	w.entries = keys
+	w.purpose = why
 	w.place()
 	for piece := range slices.Chunk(w.places, backfillKeys) {
 		if err := w.updatePiece(piece, update); err != nil {
@@ -55,7 +56,7 @@ func (w *work) updatePiece(places []place, update func(*work, []place) error) er
 	for _, change := range w.keyChanges {
 		size += keyRecordBytes(change.key)
 	}
-	if err := cmp.Or(w.writable(), w.room.admit(forJoin, size, w.began)); err != nil {
+	if err := cmp.Or(w.writable(), w.room.admit(w.purpose, size, w.began)); err != nil {
 		return err
 	}
 	return w.commit(false)

@@ -69,7 +69,7 @@ func (e *engine) pruneSlice(records pebble.KeyRange, marked map[int]bool) (next 
 	if err != nil {
 		return nil, err
 	}
-	return next, e.updateRecords(keys, (*work).pruneKey)
+	return next, e.updateRecords(keys, forDeletion, (*work).pruneKey)
 }
 
 // pruneKey deletes a key's record, unless the key has come back.

@@ -127,3 +127,19 @@ func TestPruningKeepsTheKeysOfAPartitionThatHasComeBack(t *testing.T) {
 	s.apply(entries[:200])
 	checkKeyRecords(t, s.Store)
 }
+
+func TestBuildLeavesTheReserveOfAFullDisk(t *testing.T) {
+	t.Parallel()
+	disk := newSizedFS(vfs.NewMem())
+	s := openIndexed(t, crashConfig(disk))
+	s.write(0, 0, 100, 8)
+	disk.free.Store(maxReserve - 1)
+	s.room.ask()
+	must(t, s.e.resetDerived(s.e.deleteDerived))
+	if err := s.e.build(t.Context(), 0); !errors.Is(err, kv.ErrFull) || countRecords(t, s.e, keyIndexSpan) > 0 {
+		t.Errorf("the build has used the reserve: %v", err)
+	}
+	disk.free.Store(sizedTotal)
+	awaitTrue(t, "the build", func() bool { return s.e.sums.AllBuilt(s.cfg.partitions) })
+	checkKeyRecords(t, s.Store)
+}

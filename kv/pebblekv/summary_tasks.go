@@ -75,6 +75,9 @@ func (e *engine) buildAll(ctx context.Context, t *task.Task) (failed error) {
 		}
 		worked = true
 		err := resting(ctx, func() error { return e.build(ctx, partition) })
+		if noRoom(err) {
+			return cmp.Or(failed, err)
+		}
 		if unexplained(err) != nil {
 			t.Report(err)
 		}
@@ -127,6 +130,9 @@ func (e *engine) buildStep(first int) error {
 	}
 	if end == first {
 		return nil
+	}
+	if err := e.room.admit(forValue, minMemTable, time.Now()); err != nil { // The step would read its entries in vain.
+		return err
 	}
 	_, err := e.summarize(e.stopping, first, end, nil)
 	if err != nil && e.stopping.Err() != nil { // The caller's context has not ended.

@@ -46,9 +46,16 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 	if len(req.Ranges) == 0 {
 		c.req.Ranges, c.req.Order = kv.Ranges{kv.PrefixRange(req.Prefix)}, peer.ByPartition
 	}
+	withoutIndex := c
 	c.keyIndex = derived.KeyIndexOf(r.store)
 	r.locate(ctx, &c)
-	if err := c.collectAll(ctx, scanner); err != nil {
+	err := c.collectAll(ctx, scanner)
+	// The index names flushed keys until they are purged. A walk skips many of those faster than lookups do.
+	if onlyFlushed := c.leftover && len(c.page.Entries) == 0; err == nil && onlyFlushed && c.page.Bound != nil {
+		c = withoutIndex
+		err = c.collectAll(ctx, scanner)
+	}
+	if err != nil {
 		return peer.ScanPage{}, err
 	}
 	if c.leftover {

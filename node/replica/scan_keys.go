@@ -20,19 +20,21 @@ import (
 //     in each partition instead. Enough of those seeks then find a key.
 
 const (
-	// maxLocated is the most keys that an unsorted page takes from the index.
-	maxLocated = 2048
+	// An unsorted page takes at most maxLocated keys from the index, and locatedPerEntry for each entry that it may return.
+	maxLocated      = 2048
+	locatedPerEntry = 16
 	// wideFor is how long ranges with more keys are remembered, so that later pages do not read the index in vain.
 	wideFor = 10 * time.Second
 )
 
-// wideRanges remembers some of the ranges that have recently had over maxLocated keys. A wrong answer costs only
+// wideRanges remembers some of the ranges that have recently had too many keys. A wrong answer costs only
 // time. It is safe for concurrent use.
 type wideRanges [64]atomic.Uint64
 
-// fingerprintOf identifies ranges during the current period of wideFor.
-func fingerprintOf(ranges kv.Ranges) uint64 {
+// fingerprintOf identifies ranges and a limit during the current period of wideFor.
+func fingerprintOf(ranges kv.Ranges, limit int) uint64 {
 	text := binary.AppendVarint(nil, time.Now().UnixNano()/int64(wideFor))
+	text = binary.AppendVarint(text, int64(limit))
 	for _, r := range ranges {
 		text = append(text, r.Start...)
 		text = append(text, r.End...)
@@ -52,12 +54,13 @@ func (r *Replica) locate(ctx context.Context, c *collector) {
 		c.located, c.page.Bound = r.firstKeys(ctx, c, max(1, req.Limit))
 		return
 	}
-	fingerprint := fingerprintOf(req.Ranges)
+	limit := min(maxLocated, locatedPerEntry*max(1, req.Limit))
+	fingerprint := fingerprintOf(req.Ranges, limit)
 	remembered := r.wide.slot(fingerprint)
 	if remembered.Load() == fingerprint {
 		return
 	}
-	located, next := r.firstKeys(ctx, c, maxLocated)
+	located, next := r.firstKeys(ctx, c, limit)
 	if next != nil {
 		remembered.Store(fingerprint)
 		return
