@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -25,6 +27,25 @@ func (s prefixCountingStore) ScanRange(ctx context.Context, partition int, from,
 		}
 		return visit(e)
 	})
+}
+
+// ChangeIndex makes the entries that are found through the key index count too.
+func (s prefixCountingStore) ChangeIndex() derived.Index {
+	index, ok := s.index.(fakes.KeyIndex)
+	if !ok {
+		return nil
+	}
+	return lookupCountingIndex{index, s.read}
+}
+
+type lookupCountingIndex struct {
+	fakes.KeyIndex
+	read *atomic.Int64
+}
+
+func (x lookupCountingIndex) Lookup(ctx context.Context, key []byte, withValue bool, visit func(*kv.Entry, int)) error {
+	x.read.Add(1)
+	return x.KeyIndex.Lookup(ctx, key, withValue, visit)
 }
 
 // scanScenario runs three nodes whose four partitions have keys with the prefix k.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -17,6 +18,9 @@ type KeyIndex struct {
 
 // ScanKeys implements [derived.KeyIndex].
 func (x KeyIndex) ScanKeys(ctx context.Context, ranges kv.Ranges, visit func(key []byte) bool) error {
+	if len(ranges.Intersect(kv.PrefixRange(namespace.Internal.Key(nil)))) > 0 {
+		return derived.ErrNotCovered
+	}
 	var keys [][]byte
 	for partition := range x.Partitions {
 		for _, r := range ranges {
