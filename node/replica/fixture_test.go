@@ -70,10 +70,14 @@ func (f *fixture) saveRings(backfilling bool) {
 // restart replaces the replica with a new one on the same store, and confirms its ring.
 func (f *fixture) restart() {
 	f.restartUnconfirmed()
+	f.keeper.Manage(noPeers{})
+	f.disk.refusesMeta = true // A sync that starts meanwhile must not raise the fence.
+	defer func() { f.disk.refusesMeta = false }()
 	ctx, stop := context.WithTimeout(f.t.Context(), time.Minute)
 	stopped := make(chan error)
 	go func() { stopped <- f.keeper.Run(ctx) }()
 	_, err := f.keeper.Wait(ctx, func(s *topology.State) bool { return s.Confirmed })
+	synctest.Wait()
 	stop()
 	must(f.t, <-stopped)
 	must(f.t, err)
@@ -121,6 +125,14 @@ func (f *fixture) write(known uint64, verb kv.Verb, version kv.Version) kv.Resul
 type cachingStore struct {
 	*memorykv.Store
 	beforeApply func() // It may be nil.
+	refusesMeta bool
+}
+
+func (s *cachingStore) SaveMeta(ctx context.Context, name string, data []byte) error {
+	if s.refusesMeta {
+		return kv.ErrUnavailable
+	}
+	return s.Store.SaveMeta(ctx, name, data)
 }
 
 func (s *cachingStore) Apply(ctx context.Context, entries []kv.Entry, applied []kv.Applied) error {
@@ -141,7 +153,7 @@ func (s *cachingStore) GetCachedVersion(key []byte) (kv.Entry, bool) {
 	return e, found
 }
 
-// noPeers is the topology.Pool and topology.Asker of a node that reaches no other.
+// noPeers is the topology.Pool, topology.Asker and topology.Data of a node that reaches no other.
 type noPeers struct{}
 
 func (noPeers) View() *membership.View                              { return membership.NewView(nil) }
@@ -150,3 +162,7 @@ func (noPeers) Update(func(*membership.NodeMeta)) error             { return nil
 func (noPeers) Joined() bool                                        { return true }
 func (noPeers) Keep([]string)                                       {}
 func (noPeers) Ask(context.Context, string, string, any, any) error { return peer.ErrUnavailable }
+
+func (noPeers) Empty(context.Context, []int) error                     { return nil }
+func (noPeers) Compare(context.Context, uint64, []topology.Task) error { return peer.ErrUnavailable }
+func (noPeers) Clean(context.Context, *topology.State, []int) error    { return nil }
