@@ -52,7 +52,8 @@ func (b *Backup) Check(ctx context.Context, prefix string) (Content, error) {
 		if err != nil {
 			return found, err
 		}
-		if b.irregular.Store(odd); known != nil || len(odd.keys) == 0 {
+		b.irregular.Store(odd)
+		if known != nil || len(odd.keys) == 0 {
 			return found, nil
 		}
 		known = odd
@@ -112,7 +113,8 @@ func (b *Backup) Restore(
 	totals, invalid, err := b.send(ctx, db, prefix, report, opts...)
 	for _, text := range invalid {
 		totals.Read++
-		if totals.Failed++; report != nil {
+		totals.Failed++
+		if report != nil {
 			report(client.BulkLine{Line: totals.Read, Error: text})
 		}
 	}

@@ -68,7 +68,8 @@ func (l *cacheLoad) run(ctx context.Context, c *cluster, conn *respClient) (hitR
 		}
 		for range batches {
 			misses, err := l.read(conn, each(make([]any, pipeline), func(any) any { return l.key(random) }))
-			if missed += misses; err != nil {
+			missed += misses
+			if err != nil {
 				return 0, 0, err
 			}
 		}

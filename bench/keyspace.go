@@ -56,7 +56,8 @@ type keyspace struct {
 }
 
 func (k *keyspace) add(row, cell string) {
-	if log.Println(row, cell); k.cells[row] == nil {
+	log.Println(row, cell)
+	if k.cells[row] == nil {
 		k.rows = append(k.rows, row)
 	}
 	k.cells[row] = append(k.cells[row], cell)

@@ -57,7 +57,8 @@ func main() {
 	}
 	flags := pflag.NewFlagSet(os.Args[1], pflag.ExitOnError)
 	run := subcommands[os.Args[1]](flags)
-	if _ = flags.Parse(os.Args[2:]); flags.NArg() > 0 { // it exits after an error
+	_ = flags.Parse(os.Args[2:]) // it exits after an error
+	if flags.NArg() > 0 {
 		log.Fatalf("unexpected argument %q", flags.Arg(0))
 	}
 	out := &report{images: map[string]string{}, section: " of " + os.Args[1]}
@@ -70,7 +71,8 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, out)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		log.Fatal(err)
 	}
 }

@@ -59,7 +59,8 @@ func measureScale(ctx context.Context, r *report, sizes []int, docs, profiles st
 	for _, size := range sizes {
 		var f fleet
 		figures, err := f.measure(ctx, size, profiles)
-		if launch.Kill(f.processes...); err != nil {
+		launch.Kill(f.processes...)
+		if err != nil {
 			return fmt.Errorf("%d nodes: %w", size, err)
 		}
 		r.row(fmt.Sprint(size, " | ", len(f.hosts)), each(figures, func(v float64) string { return fmt.Sprintf("%.1f", v) })...)

@@ -69,7 +69,8 @@ func installed(systems ...*system) []*system {
 			ask = "version"
 		}
 		out, err := exec.Command(s.program, ask).CombinedOutput()
-		if s.version = string(regexp.MustCompile(`devel|\d+\.\d+\S*`).Find(out)); err != nil {
+		s.version = string(regexp.MustCompile(`devel|\d+\.\d+\S*`).Find(out))
+		if err != nil {
 			log.Printf("skipping %s: %v", s.name, err)
 		}
 		return err != nil

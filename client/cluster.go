@@ -27,7 +27,8 @@ func (c *Client) Explain(ctx context.Context, key string) (*Explanation, error) 
 func (c *Client) ExplainIn(ctx context.Context, db int, key string) (*Explanation, error) {
 	var doc Explanation
 	r := &request{method: http.MethodGet, path: "/v1/explain/"}
-	if r.setKey(key); db != 0 {
+	r.setKey(key)
+	if db != 0 {
 		r.addQuery("db=" + strconv.Itoa(db))
 	}
 	if err := c.send(ctx, r, func(resp *http.Response) error { return json.NewDecoder(resp.Body).Decode(&doc) }); err != nil {

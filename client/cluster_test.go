@@ -88,7 +88,8 @@ func TestConsistency(t *testing.T) {
 		if level != "all" || query != strings.TrimSuffix("r=1&w=3&"+always, "&") || !errors.Is(err, client.ErrBadRequest) {
 			t.Errorf("%s: %q and %q, %v", name, level, query, err)
 		}
-		if _ = do(); level != "" || query != always {
+		_ = do()
+		if level != "" || query != always {
 			t.Errorf("%s: %q and %q unasked", name, level, query)
 		}
 	}

@@ -120,7 +120,8 @@ func (p *importParts) readLines(input io.Reader, chunks chan<- []byte) error {
 		default:
 			return err
 		}
-		if chunk = append(chunk, '\n'); !lines.Ready() {
+		chunk = append(chunk, '\n')
+		if !lines.Ready() {
 			chunks <- chunk
 			chunk = nil
 		}
@@ -200,7 +201,8 @@ func exportedRecord(line []byte) (rec Record, ok bool) {
 	if !utf8.Valid(line) || decoder.Decode(&rec) != nil || decoder.More() || rec.Type != "" || rec.Elements != nil || rec.Part != 0 || rec.More || rec.DB != 0 {
 		return rec, false
 	}
-	if rec.ContentType = cmp.Or(rec.ContentType, string(rec.ContentTypeB64)); rec.Value != nil {
+	rec.ContentType = cmp.Or(rec.ContentType, string(rec.ContentTypeB64))
+	if rec.Value != nil {
 		rec.ContentType = cmp.Or(rec.ContentType, "text/plain; charset=utf-8")
 	}
 	return rec, (rec.Key == nil) != (rec.KeyB64 == nil) && (rec.Value == nil) != (rec.ValueB64 == nil) && rec.TTL == "" && !rec.Deleted

@@ -175,7 +175,8 @@ func (o *router) verify(ctx context.Context, cluster string, m RingMember) *endp
 	defer cancel()
 	var name string
 	greeting := &request{method: http.MethodGet, path: "/livez", anonymous: true, inspect: func(h http.Header) { name = h.Get("ThunderDB-Node") }}
-	if o.c.try(ctx, n, greeting, func(*http.Response) error { return nil }); name != m.Name {
+	o.c.try(ctx, n, greeting, func(*http.Response) error { return nil })
+	if name != m.Name {
 		return nil
 	}
 	var theirs Ring

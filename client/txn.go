@@ -130,7 +130,8 @@ func (c *Client) txn(ctx context.Context, doc []byte, write bool) (*TxnResult, e
 	var result TxnResult
 	err := c.send(ctx, r, func(resp *http.Response) error {
 		answer, err := readBody(resp)
-		if result = (TxnResult{}); err != nil {
+		result = (TxnResult{})
+		if err != nil {
 			return err
 		}
 		if json.Unmarshal(answer, &result) != nil || result.Results == nil {

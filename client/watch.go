@@ -124,7 +124,8 @@ func (c *Client) watchAt(ctx context.Context, n *endpoint, opts *WatchOptions, e
 	defer stall.Stop()
 	connected := false
 	f := c.try(ctx, n, &request{method: http.MethodGet, path: "/v1/watch", query: opts.query(), stream: true}, func(resp *http.Response) error {
-		if connected = true; resp.Header.Get("Content-Type") != "text/event-stream" {
+		connected = true
+		if resp.Header.Get("Content-Type") != "text/event-stream" {
 			return errBadEvent
 		}
 		return readEvents(bufio.NewReader(watchedReader{resp.Body, stall, watchSilence}), emit)

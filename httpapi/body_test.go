@@ -18,12 +18,14 @@ func TestABodyOfUnknownLengthTakesMemoryForTheLimitOnlyIfItIsLarge(t *testing.T)
 		{100 << 20, 3 << 20, http.StatusCreated},
 	} {
 		cfg := Config{Limits: Limits{Value: 16 << 20}, Memory: budget.New(256 << 20)}
-		if cfg.Memory.TryAcquire(int64(256<<20 - test.free)); test.status != http.StatusCreated {
+		cfg.Memory.TryAcquire(int64(256<<20 - test.free))
+		if test.status != http.StatusCreated {
 			cfg.Timeouts.Request = time.Millisecond
 		}
 		r, w := httptest.NewRequest(http.MethodPut, "/v1/kv/k", strings.NewReader(strings.Repeat("v", test.size))), newRecorder()
 		r.ContentLength = -1
-		if serveNode(t, newFake(t), cfg).ServeHTTP(w, r); w.Code != test.status {
+		serveNode(t, newFake(t), cfg).ServeHTTP(w, r)
+		if w.Code != test.status {
 			t.Errorf("%+v: got %d %s", test, w.Code, w.Body)
 		}
 	}

@@ -51,7 +51,8 @@ func TestListKeys(t *testing.T) {
 	var asked int
 	f.list = func(req node.ListRequest) error { asked = req.Limit; return nil }
 	for query, want := range map[string]int{"": 1000, "?limit=10000": 10_000} {
-		if ask(s, "GET", "/v1/keys"+query, ""); asked != want {
+		ask(s, "GET", "/v1/keys"+query, "")
+		if asked != want {
 			t.Errorf("%q asks for %d", query, asked)
 		}
 	}

@@ -215,7 +215,8 @@ func (x *exporter) entry(ctx context.Context, shot *txn.Snapshot, e *node.Listed
 		x.begun = true
 		return x.stream.writeLine(line)
 	}
-	if e.Expires = collection.KeyExpiry(&e.Entry); collection.TreeOf(&e.Entry) == 0 {
+	e.Expires = collection.KeyExpiry(&e.Entry)
+	if collection.TreeOf(&e.Entry) == 0 {
 		err = write(e, 0, false)
 	} else {
 		part, number := *e, 0

@@ -93,7 +93,8 @@ func (f *fake) Do(ctx context.Context, op *kv.Op, dst []byte) node.Reply {
 	if op.Verb == kv.Get {
 		reply.Receipt.Answered, reply.Receipt.Repaired = reply.Receipt.Need, 1
 		reply.Entry = old
-		if reply.Entry.Value = append(dst[:0], old.Value...); !live {
+		reply.Entry.Value = append(dst[:0], old.Value...)
+		if !live {
 			reply.Err = kv.ErrNotFound
 		}
 		return reply

@@ -139,7 +139,8 @@ func TestQueryKeyRespectsTokenPrefix(t *testing.T) {
 	for target, want := range map[string]int{"?key=shop//a": 201, "?key=other": 403, "other?key=shop/a": 403, "?key=shop/a&key=other": 400} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("PUT", keyPrefix+target, nil)
 		r.Header.Set("Authorization", "Bearer "+token)
-		if s.ServeHTTP(w, r); w.Code != want {
+		s.ServeHTTP(w, r)
+		if w.Code != want {
 			t.Errorf("%s: %d, want %d", target, w.Code, want)
 		}
 	}

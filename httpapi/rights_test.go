@@ -240,11 +240,13 @@ func TestActsAreLogged(t *testing.T) {
 	})
 	log.Reset()
 	f.forget = func(string, bool) error { return node.ErrMemberUp }
-	if ask(s, "POST", "/v1/cluster/forget/n2", "", as("ops")); log.Len() > 0 {
+	ask(s, "POST", "/v1/cluster/forget/n2", "", as("ops"))
+	if log.Len() > 0 {
 		t.Errorf("what was refused is logged as %q", &log)
 	}
 	f.forget = func(string, bool) error { return context.DeadlineExceeded }
-	if ask(s, "POST", "/v1/cluster/forget/n2", "", as("ops")); !strings.Contains(log.String(), "may have changed the cluster: client=ops") {
+	ask(s, "POST", "/v1/cluster/forget/n2", "", as("ops"))
+	if !strings.Contains(log.String(), "may have changed the cluster: client=ops") {
 		t.Errorf("what may have been done is logged as %q", &log)
 	}
 }

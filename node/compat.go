@@ -43,7 +43,8 @@ func (n *Node) checkLevels(ops []kv.Op, results []kv.Result, unescaped bool) []i
 		if err == nil && !unescaped && namespace.Escaped(ops[i].Key) {
 			err = n.CheckFeature(feature.Namespaces, "a key that starts with the namespace marker")
 		}
-		if results[i].Err = err; err == nil {
+		results[i].Err = err
+		if err == nil {
 			todo = append(todo, i)
 		}
 	}

@@ -78,7 +78,8 @@ func (d *dispatch) assign(todo []int) [][]int {
 	members := d.s.Read.Members()
 	ranks, parts := make([]rank, len(members)), make([][]int, len(members))
 	for at := range members {
-		if ranks[at] = tried; !slices.Contains(d.failed, members[at].Storage) {
+		ranks[at] = tried
+		if !slices.Contains(d.failed, members[at].Storage) {
 			ranks[at] = d.n.router.rankOf(&members[at])
 		}
 	}

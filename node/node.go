@@ -348,7 +348,8 @@ func (n *Node) assemble() {
 			stats.Rollback = n.witness.Report()
 			stats.Backfilling = n.recovery.Backfilling()
 			stats.Damage = n.healer.Report()
-			if stats.Quarantine = n.recovery.State(); cfg.Process != nil {
+			stats.Quarantine = n.recovery.State()
+			if cfg.Process != nil {
 				stats.Process = cfg.Process()
 			}
 		},

@@ -54,7 +54,8 @@ func (d *dispatch) resolve(ctx context.Context, sent []int) {
 		if above[i] = result.Entry.Version; above[i].IsZero() {
 			above[i], unanswered = kv.Version{Time: ticket.Limit}, true
 		}
-		if result.Entry = (kv.Entry{}); d.n.router.majorityUp(d.ops[i].Key) {
+		result.Entry = (kv.Entry{})
+		if d.n.router.majorityUp(d.ops[i].Key) {
 			r.open = append(r.open, i)
 		}
 	}

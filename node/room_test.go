@@ -83,7 +83,8 @@ func TestListLargeValuesWithLittleMemory(t *testing.T) {
 		if got := len(page.Entries) * size; got > peer.MaxPage+size {
 			t.Errorf("a page with %d bytes of values", got)
 		}
-		if listed += len(page.Entries); page.Complete {
+		listed += len(page.Entries)
+		if page.Complete {
 			break
 		}
 		req.Cursor = page.Cursor

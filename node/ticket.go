@@ -46,7 +46,8 @@ func (t *tickets) issue(n *Node, s *topology.State, ops []kv.Op, which []int) {
 		if !op.Verb.IsWrite() {
 			continue
 		}
-		if op.Tag = nil; !on || op.Need != 0 || opkind.Of(op) == opkind.Create {
+		op.Tag = nil
+		if !on || op.Need != 0 || opkind.Of(op) == opkind.Create {
 			continue
 		}
 		if tags == nil {

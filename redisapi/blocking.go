@@ -89,7 +89,8 @@ func (w *waiter) Gone() <-chan struct{} {
 
 // Expired implements txn.Waiter.
 func (w *waiter) Expired() <-chan struct{} {
-	if w.Gone(); w.timeout > 0 {
+	w.Gone()
+	if w.timeout > 0 {
 		w.timer = time.AfterFunc(w.timeout-time.Since(w.began), w.expire)
 	}
 	w.c.setWaiting(w)

@@ -24,7 +24,8 @@ func (c *conn) inUse() bool {
 
 // WaitsSince implements socket.Client.
 func (c *conn) WaitsSince() (rank int64, waits bool) {
-	if rank, waits = c.Conn.WaitsSince(); c.inUse() {
+	rank, waits = c.Conn.WaitsSince()
+	if c.inUse() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return math.MaxInt64 - c.about.id, waits || c.about.last != "" // a busy one finishes its commands first

@@ -24,7 +24,8 @@ func FuzzCommands(f *testing.F) {
 		args := append([][]byte{[]byte(strconv.Itoa(len(words)))}, words...)
 		old := &kv.Entry{Value: []byte(value)}
 		execute(nil, args, 1)
-		if execute(old, args, 1); string(old.Value) != value {
+		execute(old, args, 1)
+		if string(old.Value) != value {
 			t.Errorf("%q has made the old value %q", line, old.Value)
 		}
 	})

@@ -53,7 +53,8 @@ func (m *latencyMonitor) history() (samples []latencySample, worst int64) {
 
 func latencyLatest(c *conn, _ [][]byte) error {
 	samples, worst := c.s.stats.latency.history()
-	if c.out.Array(min(1, len(samples))); len(samples) > 0 {
+	c.out.Array(min(1, len(samples)))
+	if len(samples) > 0 {
 		last := samples[len(samples)-1]
 		c.out.Array(4)
 		c.out.String(latencyEvent)
@@ -135,7 +136,8 @@ func (c *conn) writeHistogram(n *callCounts) {
 	var pairs []int64
 	total := int64(0)
 	for i, calls := range n.took {
-		if total += int64(calls); calls > 0 {
+		total += int64(calls)
+		if calls > 0 {
 			pairs = append(pairs, (time.Duration(1)<<(shortest+i)).Microseconds()+1, total)
 		}
 	}

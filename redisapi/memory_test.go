@@ -53,7 +53,8 @@ func TestEndlessScriptsAtTheExecutorDelayNobody(t *testing.T) {
 	for left := len(endless); left > 0; {
 		select {
 		case got := <-stopped:
-			if left--; !strings.Contains(got, "killed") {
+			left--
+			if !strings.Contains(got, "killed") {
 				t.Errorf("a script had ended before it was killed: %q", got)
 			}
 		default:

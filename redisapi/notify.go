@@ -74,7 +74,8 @@ func (n *notifier) set(ctx context.Context, flags notify.Flags) error {
 	if err := n.s.node.Do(ctx, &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: notifyKey(), Value: []byte(flags.String())}}, nil).Err; err != nil {
 		return err
 	}
-	if n.flags.Store(&flags); n.s.service.Notifications != nil && n.s.service.CheckFeature(feature.Notifications, notifySetting) == nil {
+	n.flags.Store(&flags)
+	if n.s.service.Notifications != nil && n.s.service.CheckFeature(feature.Notifications, notifySetting) == nil {
 		n.s.service.Notifications.Configure(flags)
 	}
 	n.sync(ctx)

@@ -19,7 +19,8 @@ func TestScan(t *testing.T) {
 	var all, some []string
 	for i := range 2000 {
 		key := fmt.Sprintf("k%d", i)
-		if all = append(all, key); strings.HasPrefix(key, "k1") {
+		all = append(all, key)
+		if strings.HasPrefix(key, "k1") {
 			some = append(some, key)
 		}
 		if err := c.Set(t.Context(), key, i, 0).Err(); err != nil {
@@ -40,7 +41,8 @@ func TestScan(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if found = append(found, keys...); next == 0 {
+			found = append(found, keys...)
+			if next == 0 {
 				break
 			}
 			cursor = next

@@ -16,7 +16,8 @@ func scriptRows() (rows []*row) {
 			return err
 		}}
 		if cmd.Evaluates {
-			if r.script = cmd; !cmd.ReadOnly {
+			r.script = cmd
+			if !cmd.ReadOnly {
 				r.flags = write
 			}
 		} else {

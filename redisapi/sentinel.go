@@ -141,7 +141,8 @@ func sentinelFailover(c *conn, args [][]byte) error {
 	if err := c.grant.Check(auth.Admin); err != nil {
 		return command.Rejection(err)
 	}
-	if c.discovery.used.Store(true); !c.s.sentinel.Failover(c.ctx, string(args[2])) {
+	c.discovery.used.Store(true)
+	if !c.s.sentinel.Failover(c.ctx, string(args[2])) {
 		return resp.Error("NOGOODSLAVE this node knows no other node that can take the name")
 	}
 	c.out.OK()

@@ -142,7 +142,8 @@ func (c *conn) runSequence(p *pipeline) bool {
 func (c *conn) answerJob(requests []request, replies []resp.Value, took time.Duration, err error) {
 	last := len(requests) - 1
 	for i, req := range requests[:last] {
-		if c.s.count(req.row, took, nil); i == 0 {
+		c.s.count(req.row, took, nil)
+		if i == 0 {
 			c.respond(resp.OK(), nil)
 		} else {
 			c.respond(resp.Status("QUEUED"), nil)

@@ -153,7 +153,8 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 		Limits: service.Limits{Key: command.MaxKey, Value: cfg.Value}, Memory: s.memory, Timeout: timelimit.Of(requestTimeout), Now: cfg.Now, Logger: logger,
 	}, n)
 	s.limits = resp.Limits{Args: maxArgs, ArgBytes: cfg.Value, Bytes: s.service.MaxCommandBytes(), Exempt: command.IsPayload}
-	if s.sentinel = s.service.Sentinel; cfg.PublicSentinel {
+	s.sentinel = s.service.Sentinel
+	if cfg.PublicSentinel {
 		s.commands.allowPublicDiscovery()
 	}
 	s.sentinelCommands = newSentinelCommands(s.commands.rows, cfg.PublicSentinel)

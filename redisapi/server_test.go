@@ -318,7 +318,8 @@ func TestMemoryIsBounded(t *testing.T) {
 			err := c.Set(t.Context(), key, value, 0).Err()
 			for range 3 {
 				got, failed := c.Get(t.Context(), key).Bytes()
-				if err = errors.Join(err, failed); !bytes.Equal(got, value) {
+				err = errors.Join(err, failed)
+				if !bytes.Equal(got, value) {
 					err = errors.Join(err, fmt.Errorf("%d bytes came", len(got)))
 				}
 			}

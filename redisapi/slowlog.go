@@ -54,7 +54,8 @@ func slowLogGet(c *conn, args [][]byte) (err error) {
 			c.out.String(arg)
 		}
 		c.out.String(e.Client)
-		if c.out.String(e.ClientName); fields == 7 {
+		c.out.String(e.ClientName)
+		if fields == 7 {
 			c.out.Map(4)
 			c.writeMicros("memory_wait", e.Times.Memory)
 			c.writeMicros("executor_wait", e.Times.Executor)

@@ -27,7 +27,8 @@ func (c *Client) Batch(ctx context.Context, ops []client.BatchOp, opts ...client
 		s.Limit(time.Now(), timelimit.Of(maxTimeout))
 		return s.DoAll(each, func(op *kv.Op, reply *node.Reply) {
 			r := service.BatchResult(op, reply)
-			if r.ValueB64 = detached(r.ValueB64); reply.Err != nil {
+			r.ValueB64 = detached(r.ValueB64)
+			if reply.Err != nil {
 				s.Sizes.Note("embedded", reply.Err)
 				r.Error = told(ctx, reply.Err, op.Verb.IsWrite(), reply.Receipt.Answered > 0).Error()
 			}
@@ -54,7 +55,8 @@ func batchOp(s *service.Session, e client.BatchOp, asked client.Settings) (kv.Op
 	} else if e.ValueB64 == nil {
 		e.ValueB64 = []byte{}
 	}
-	if asked.ContentType = ""; e.TTL != "" {
+	asked.ContentType = ""
+	if e.TTL != "" {
 		asked.TTL = nil
 	}
 	op, err := s.BatchOp(&e)

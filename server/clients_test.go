@@ -77,7 +77,8 @@ func TestClientsAreReadAgain(t *testing.T) {
 				r := httptest.NewRequest(http.MethodGet, "/ping", nil)
 				r.Header.Set("Authorization", "Bearer "+token(client))
 				w := httptest.NewRecorder()
-				if api.ServeHTTP(w, r); w.Code == http.StatusOK {
+				api.ServeHTTP(w, r)
+				if w.Code == http.StatusOK {
 					known += client
 				}
 			}

@@ -99,7 +99,8 @@ func TestScanPagesAreSmallerThanAPartition(t *testing.T) {
 		for _, key := range keys {
 			delete(left, key)
 		}
-		if cursor = next; err != nil || len(keys) > 32 || next >= 1<<53 || before-len(left) != len(keys) || next == 0 && len(left) > 0 {
+		cursor = next
+		if err != nil || len(keys) > 32 || next >= 1<<53 || before-len(left) != len(keys) || next == 0 && len(left) > 0 {
 			t.Fatalf("%d keys, cursor %d, %d keys left, %v", len(keys), next, len(left), err)
 		}
 	}

@@ -39,11 +39,13 @@ func TestExpiredFieldsReturnTheirSpaceUntouched(t *testing.T) {
 	eventually(t, func() error {
 		var keys []string
 		for info, err := range s.Client().Keys(t.Context(), "") {
-			if keys = append(keys, info.Key); err != nil || info.Size > 20 {
+			keys = append(keys, info.Key)
+			if err != nil || info.Size > 20 {
 				return fmt.Errorf("listed %+v, %w", info, err)
 			}
 		}
-		if slices.Sort(keys); !slices.Equal(keys, []string{"large", "small"}) {
+		slices.Sort(keys)
+		if !slices.Equal(keys, []string{"large", "small"}) {
 			return fmt.Errorf("the keys are %q", keys)
 		}
 		return nil

@@ -96,7 +96,8 @@ func commandLine(line string) request { return commandRequest(strings.Fields(lin
 func putRequests(key, value, contentType string, ttl time.Duration) []request {
 	op := func(f frontEnd) client.BatchOp {
 		op := client.PutOp(f.key(key), []byte(value))
-		if op.ContentType = contentType; ttl != 0 {
+		op.ContentType = contentType
+		if ttl != 0 {
 			op.TTL = ttl.String()
 		}
 		return op
@@ -161,7 +162,8 @@ func keysRequest(prefix string) request {
 		}
 		count := 0
 		for _, err := range f.db.Keys(ctx, f.key(prefix)) {
-			if count++; err != nil {
+			count++
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -95,7 +95,8 @@ func oneLineProxy(t *testing.T, s *Server) string {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Via", "1.1 proxy")
 		body, _ := io.ReadAll(r.Body)
-		if r.Body = io.NopCloser(strings.NewReader(string(body))); strings.Count(string(body), "\n") > 2 {
+		r.Body = io.NopCloser(strings.NewReader(string(body)))
+		if strings.Count(string(body), "\n") > 2 {
 			w.WriteHeader(http.StatusRequestEntityTooLarge)
 			return
 		}

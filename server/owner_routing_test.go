@@ -29,7 +29,8 @@ func (l *routeLog) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := l.Transport.RoundTrip(r)
 	if err == nil && strings.HasPrefix(r.URL.Path, "/v1/kv/") {
 		node := resp.Header.Get("ThunderDB-Node")
-		if l.nodes.Store(node, true); node != resp.Header.Get("ThunderDB-Owner") {
+		l.nodes.Store(node, true)
+		if node != resp.Header.Get("ThunderDB-Owner") {
 			l.forwarded.Add(1)
 		}
 	}

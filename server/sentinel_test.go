@@ -104,7 +104,8 @@ func dialLines(t *testing.T, addr, commands string) (readUntil func(string) stri
 		t.Helper()
 		for end == "" || !strings.Contains(text, end) {
 			line, err := in.ReadString('\n')
-			if text += line; errors.Is(err, io.EOF) && end == "" {
+			text += line
+			if errors.Is(err, io.EOF) && end == "" {
 				break
 			} else if err != nil {
 				t.Fatalf("waiting for %q: got %q, %v", end, text, err)

@@ -40,11 +40,13 @@ func TestCollectionMovesIntoPagesOnceItIsChangedInSmallSteps(t *testing.T) {
 				hset = append(hset, fmt.Sprint("f", i), strings.Repeat("v", test.bytes))
 			}
 			for _, args := range [][]string{hset, {"EXPIRE", "h", "1000"}, slices.Concat(hset, []string{"new", "1"})} {
-				if do(args...); paged() {
+				do(args...)
+				if paged() {
 					t.Fatalf("%s has moved the hash into pages", args[0])
 				}
 			}
-			if do("HINCRBY", "h", "n", "1"); !paged() {
+			do("HINCRBY", "h", "n", "1")
+			if !paged() {
 				t.Error("a small update has left the hash inline")
 			}
 			if got := fmt.Sprintf("%s %s", do("HINCRBY", "h", "n", "1"), do("HLEN", "h")); got != fmt.Sprint("2 ", test.fields+2) || !paged() {

@@ -130,7 +130,8 @@ func TestWatchRejectsBadRequests(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := make([]byte, len("event: resync\nid: 0\n"))
-	if resp.Body.Read(first); string(first) != "event: resync\nid: 0\n" {
+	resp.Body.Read(first)
+	if string(first) != "event: resync\nid: 0\n" {
 		t.Errorf("an old Last-Event-ID got %q", first)
 	}
 	// The stream stays open: it must not make the shutdown fail.
@@ -223,7 +224,8 @@ func TestWatchReconnectsToAnotherNode(t *testing.T) {
 	remote, _ := client.New(first.HTTPAddr(), second.HTTPAddr())
 	expect := expectEvents(t, remote, client.WatchOptions{Prefix: "w/"})
 	expect("synced")
-	if stop(); <-ended != nil {
+	stop()
+	if <-ended != nil {
 		t.Error("an open watch made the shutdown fail")
 	}
 	second.Client().Put(t.Context(), "w/missed", []byte("1"))

@@ -56,7 +56,8 @@ func TestStoredControlCharactersDoNotReachATerminal(t *testing.T) {
 
 	for want, args := range map[string][]string{hostile: {"get", key}, key + "\n": {"keys", "k"}, "two\nlines\n": {"keys", "two"}} {
 		var piped bytes.Buffer
-		if run(t.Context(), append(args, "--addr", n.addr), nil, &piped, io.Discard); piped.String() != want {
+		run(t.Context(), append(args, "--addr", n.addr), nil, &piped, io.Discard)
+		if piped.String() != want {
 			t.Errorf("%q wrote %q to a pipe, want %q", args, &piped, want)
 		}
 	}

@@ -37,7 +37,8 @@ func (n *servedNode) awaitCluster(want func(*client.Cluster) bool) (last *client
 	deadline := time.After(90 * time.Second)
 	for {
 		if c, err := n.db.Cluster(n.t.Context()); err == nil {
-			if last = c; want(c) {
+			last = c
+			if want(c) {
 				return c
 			}
 		}

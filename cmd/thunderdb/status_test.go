@@ -98,7 +98,8 @@ func TestAwaitWell(t *testing.T) {
 		var out bytes.Buffer
 		next := func(context.Context) (*look, error) {
 			seen := looks[0]
-			if looks = looks[1:]; seen == nil {
+			looks = looks[1:]
+			if seen == nil {
 				return nil, errNoAnswer
 			}
 			return seen, nil

@@ -76,7 +76,8 @@ func TestNothingIsFree(t *testing.T) {
 			t.Errorf("nothing is not there, or nobody waits: %v", err)
 		}
 		b.Release(10)
-		if synctest.Wait(); b.Wanted() {
+		synctest.Wait()
+		if b.Wanted() {
 			t.Error("somebody waits")
 		}
 	})

@@ -49,7 +49,8 @@ func newTree(typ Type, pages Pages) *tree {
 	if s, ok := pages.(PageSizer); ok && s.PageSize() > 0 {
 		t.pageSize = min(max(s.PageSize(), minPageSize), defaultPageSize)
 	}
-	if t.main = (btree{tree: t, layout: &layouts[typ]}); typ == SortedSet {
+	t.main = (btree{tree: t, layout: &layouts[typ]})
+	if typ == SortedSet {
 		t.scores = btree{tree: t, layout: &scoresLayout}
 	} else if typ == Hash {
 		t.expiries = btree{tree: t, layout: &expiriesLayout}

@@ -133,7 +133,8 @@ type cell struct {
 // cutCell splits off the first cell of checked bytes.
 func (l *layout) cutCell(data []byte) (c cell, rest []byte) {
 	c.rank = l.rankAt(data)
-	if c.name, rest = cutPart(data[l.rankBytes:]); l.valued {
+	c.name, rest = cutPart(data[l.rankBytes:])
+	if l.valued {
 		if rest[0] == expiryMark {
 			c.expires, rest = timeAt(rest[1:]), rest[1+timeBytes:]
 		}

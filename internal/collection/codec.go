@@ -117,7 +117,8 @@ func Validate(t Type, value []byte) error {
 	}
 	canonical, err := Encode(t, elements)
 	stored := kv.Entry{Value: value, ContentType: t.ContentType()}
-	if SetKeyExpiry(&stored, 0); err == nil && !slices.Equal(canonical, stored.Value) {
+	SetKeyExpiry(&stored, 0)
+	if err == nil && !slices.Equal(canonical, stored.Value) {
 		err = invalid("the elements are out of order or not in canonical form")
 	}
 	return err

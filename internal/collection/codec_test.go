@@ -67,7 +67,8 @@ func FuzzOpen(f *testing.F) {
 		}
 		for typ := Hash; typ < Unknown; typ++ {
 			e := kv.Entry{Value: value, ContentType: typ.ContentType()}
-			if SetKeyExpiry(&e, 7); KeyExpiry(&e) != 7 || e.Expires > 7 {
+			SetKeyExpiry(&e, 7)
+			if KeyExpiry(&e) != 7 || e.Expires > 7 {
 				t.Fatalf("%s %q expires at %d with its key at %d", typ, value, e.Expires, KeyExpiry(&e))
 			}
 			DropExpired(&e, FirstFieldExpiry(&e))

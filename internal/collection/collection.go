@@ -82,7 +82,8 @@ func (c *Collection) All() iter.Seq2[int, Element] {
 		}
 		var e Element
 		for i, at := 0, c.start; i < c.count; i++ {
-			if at = c.typ.read(c.data, at, &e); !yield(i, e) {
+			at = c.typ.read(c.data, at, &e)
+			if !yield(i, e) {
 				return
 			}
 		}
@@ -128,7 +129,8 @@ func (c *Collection) Find(name []byte) (e Element, index int) {
 			c.typ.read(data, at, &e)
 			return e, i
 		}
-		if at = to; paired {
+		at = to
+		if paired {
 			_, at = partAt(data, at)
 		}
 	}

@@ -56,7 +56,8 @@ func (b *btree) splice(from, to int, cells run, nodes *path) {
 			}
 		}
 		var n node
-		if b.load(&n, b.root, b.level); n.len() > 1 {
+		b.load(&n, b.root, b.level)
+		if n.len() > 1 {
 			return
 		}
 		b.free(b.root)
@@ -71,7 +72,8 @@ func (b *btree) newDraft(level int, items []byte, sum totals) draft {
 
 func (b *btree) editNode(r ref, level int, e edit, cells run, nodes *path) draft {
 	n := nodes.at(level)
-	if b.load(n, r, level); level > 0 {
+	b.load(n, r, level)
+	if level > 0 {
 		return b.editBranch(n, r, e, cells, nodes)
 	}
 	removed := totals{count: e.to - e.from, bytes: len(n.items(e.from, e.to))}
@@ -116,7 +118,8 @@ func (b *btree) replace(n *node, r ref, from, to int, items []byte, removed, add
 	} else {
 		d.data = join(n.data[:head], items, n.data[tail:])
 	}
-	if d.include(added); removed.overflow && !added.overflow {
+	d.include(added)
+	if removed.overflow && !added.overflow {
 		var next node
 		d.overflow = b.parse(&next, d.data, true).overflow
 	}
@@ -249,7 +252,8 @@ func (b *btree) cuts(n *node, fill int) []int {
 func (b *btree) drop(r ref, level int) {
 	if level > 0 || r.overflow {
 		var n node
-		if b.load(&n, r, level); level == 0 {
+		b.load(&n, r, level)
+		if level == 0 {
 			b.overflowParts(n.data[pageHeader:], func(p part) { b.freed = p.appendIDs(b.freed) })
 		} else {
 			b.prefetchChildren(&n, 0, n.len(), func(c ref) bool { return level > 1 || c.overflow })

@@ -79,7 +79,8 @@ func (t Type) read(data []byte, at int, e *Element) int {
 	if !t.paired() {
 		return to
 	}
-	if from, to = partAt(data, to); t.valued() {
+	from, to = partAt(data, to)
+	if t.valued() {
 		if t == expiringHash {
 			expires, n := binary.Uvarint(data[from:to])
 			e.Expires, from = int64(expires), from+n

@@ -91,7 +91,8 @@ func rangeOf(value []byte) expiryRange {
 func (c *Collection) inlineRange() (r expiryRange) {
 	permanent := false
 	for _, e := range c.All() {
-		if permanent = permanent || !hasTTL(e); hasTTL(e) && (r.first == 0 || e.Expires < r.first) {
+		permanent = permanent || !hasTTL(e)
+		if hasTTL(e) && (r.first == 0 || e.Expires < r.first) {
 			r.first = e.Expires
 		}
 		r.last = max(r.last, e.Expires)
@@ -147,7 +148,8 @@ func (c *Collection) Expire(now int64) (expired int) {
 // Reclaim makes Save remove fields that Expire has hidden, and returns how many are left. limit applies to
 // a hash in pages.
 func (c *Collection) Reclaim(limit int) (left int) {
-	if c.changed = true; c.tree == nil {
+	c.changed = true
+	if c.tree == nil {
 		return 0
 	}
 	c.tree.reclaim(limit)

@@ -27,7 +27,8 @@ func TestStoredFormatOfFieldTTLs(t *testing.T) {
 		{element{Name: []byte("b"), Value: []byte("w"), Expires: 300}, "\x03\x02" + never + "\x01a\x02\x00v\x01b\x03\xac\x02w"},
 		{element{Name: []byte("b")}, "\x01\x02\x01a\x01v\x01b\x00"},
 	} {
-		if s.do(t, func(c *collection.Collection) { c.Put(collection.Always, step.field) }); string(s.value) != step.want {
+		s.do(t, func(c *collection.Collection) { c.Put(collection.Always, step.field) })
+		if string(s.value) != step.want {
 			t.Errorf("got %q, want %q", s.value, step.want)
 		}
 	}
@@ -99,7 +100,8 @@ func TestReclaimFreesThePagesOfExpiredFields(t *testing.T) {
 
 // exerciseExpiry is like exercise, for a hash whose expired fields are hidden.
 func exerciseExpiry(c *collection.Collection, m *model) {
-	if c.Expire(m.Int64N(latestExpiry)); c.Len() == 0 {
+	c.Expire(m.Int64N(latestExpiry))
+	if c.Len() == 0 {
 		return
 	}
 	switch m.IntN(5) {

@@ -98,7 +98,8 @@ func (t *tree) reclaim(limit int) {
 // measureExpiries reads the times that the stub needs.
 func (t *tree) measureExpiries() {
 	n := t.expiries.root.count
-	if t.times = (expiryRange{}); n > 0 {
+	t.times = (expiryRange{})
+	if n > 0 {
 		t.times.first = int64(t.expiries.at(0).rank)
 	}
 	if n > t.main.root.count {

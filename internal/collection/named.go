@@ -43,7 +43,8 @@ func (c *Collection) FindAll(names [][]byte) []Match {
 // Delete removes the elements with the given names, and returns how many existed. It is not for lists.
 func (c *Collection) Delete(names ...[]byte) int {
 	if before := c.count; c.tree != nil {
-		if c.tree.delete(names); c.tree.main.root.count-c.tree.expired != before {
+		c.tree.delete(names)
+		if c.tree.main.root.count-c.tree.expired != before {
 			c.edited()
 		}
 		return before - c.count
@@ -133,7 +134,8 @@ func (c *Collection) putMany(filter Filter, elements []Element) (stored int) {
 	}
 	all := make([]Element, 0, c.count+len(elements))
 	for i, e := range c.All() {
-		if all = append(all, e); indexes[string(e.Name)] < 0 {
+		all = append(all, e)
+		if indexes[string(e.Name)] < 0 {
 			indexes[string(e.Name)] = i
 		}
 	}

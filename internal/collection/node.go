@@ -174,7 +174,8 @@ func (p *path) at(level int) *node {
 
 // parse finds the items of a page. If the page is malformed, the totals are zero, which match no ref.
 func (l *layout) parse(n *node, data []byte, buffered bool) (sum totals) {
-	if n.data, n.more = data, nil; data[1] == 0 {
+	n.data, n.more = data, nil
+	if data[1] == 0 {
 		sum = l.parseLeaf(n, buffered)
 	} else {
 		sum = l.parseBranch(n, buffered)
@@ -201,7 +202,8 @@ func (l *layout) parseBranch(n *node, buffered bool) totals {
 		n.setOffset(i, at)
 		at += fixed + int(entry[entryName])
 	}
-	if n.size = i; at != len(data) || flags&flagBuffered != 0 && !buffered {
+	n.size = i
+	if at != len(data) || flags&flagBuffered != 0 && !buffered {
 		return totals{}
 	}
 	return totals{int(count), int(size), flags&flagOverflow != 0}
@@ -233,7 +235,8 @@ func (l *layout) parseLeaf(n *node, buffered bool) totals {
 			}
 		}
 	}
-	if n.size = i; at != len(data) {
+	n.size = i
+	if at != len(data) {
 		return totals{}
 	}
 	return totals{i, len(data) - pageHeader + spilled, spilled > 0}

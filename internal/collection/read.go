@@ -16,7 +16,8 @@ func (c *Collection) Range(from, to int) iter.Seq[Element] {
 		}
 		var e Element
 		for i, at := from, c.offset(from); i < to; i++ {
-			if at = c.typ.read(c.data, at, &e); !yield(e) {
+			at = c.typ.read(c.data, at, &e)
+			if !yield(e) {
 				return
 			}
 		}
@@ -74,7 +75,8 @@ func (c *Collection) Pick(indexes []int) iter.Seq[Element] {
 			default:
 				at = c.typ.read(c.data, c.typ.skip(c.data, at, index-passed), &e)
 			}
-			if passed = index + 1; !yield(e) {
+			passed = index + 1
+			if !yield(e) {
 				return
 			}
 		}

@@ -84,7 +84,8 @@ func parseStub(t Type, value []byte) (id TreeID, main, second storedRoot, err er
 
 func (t *tree) stub() []byte {
 	stub := binary.BigEndian.AppendUint64(append(make([]byte, 0, stubHeader+2*stubRoot), formatTree), uint64(t.id))
-	if stub = appendRef(append(stub, byte(t.main.level)), t.main.root); t.hasScores() {
+	stub = appendRef(append(stub, byte(t.main.level)), t.main.root)
+	if t.hasScores() {
 		stub = appendRef(append(stub, byte(t.scores.level)), t.scores.root)
 	} else if t.expiries.root.count > 0 {
 		stub = appendRef(append(stub, byte(t.expiries.level)), t.expiries.root)

@@ -144,7 +144,8 @@ func TestBulkReadsArePrefetched(t *testing.T) {
 			fetch([]collection.PageID{id})
 			return data, nil
 		}
-		if s.do(t, use); trips > len(cached)/10 {
+		s.do(t, use)
+		if trips > len(cached)/10 {
 			t.Errorf("operation %d needs %d round trips for %d pages", i, trips, len(cached))
 		}
 	}

@@ -112,7 +112,8 @@ func (b *btree) seek(p *probe, nodes *path) (index int, last cell, ok bool) {
 		r, base = b.descend(p, n, base)
 	}
 	n, i := nodes.at(0), p.index-base+1
-	if b.load(n, r, 0); p.kind != afterIndex {
+	b.load(n, r, 0)
+	if p.kind != afterIndex {
 		i = b.firstAfter(p, n, 0)
 	}
 	if i > 0 {
@@ -206,7 +207,8 @@ type walk struct {
 
 // walk yields cells with their indexes.
 func (b *btree) walk(w walk, yield func(int, cell) bool) {
-	if w.window = 1; w.complete {
+	w.window = 1
+	if w.complete {
 		w.window = prefetchGroup
 	}
 	if w.from < w.to {
@@ -228,7 +230,8 @@ func (b *btree) walkNode(w *walk, r ref, level, base int, yield func(int, cell) 
 	}
 	for announced := 0; first <= last; announced-- {
 		if announced == 0 {
-			if announced = min(w.window, last-first+1); w.backward {
+			announced = min(w.window, last-first+1)
+			if w.backward {
 				b.prefetchChildren(&n, last+1-announced, last+1, anyChild)
 			} else {
 				b.prefetchChildren(&n, first, first+announced, anyChild)

@@ -57,7 +57,8 @@ func (t *tree) rebuild(elements []Element) {
 		if b.layout == &expiriesLayout {
 			elements = expiring(elements)
 		}
-		if b.root, b.level = (ref{}), 0; b.layout != nil {
+		b.root, b.level = (ref{}), 0
+		if b.layout != nil {
 			b.splice(0, 0, b.encode(elements), new(path))
 		}
 	}
@@ -144,7 +145,8 @@ func (t *tree) put(filter Filter, elements []Element) (stored int) {
 	for i := range elements {
 		if i%prefetchGroup == 0 && len(elements) > 1 {
 			group := elements[i:min(i+prefetchGroup, len(elements))]
-			if t.byName().prefetchElements(group); t.hasScores() {
+			t.byName().prefetchElements(group)
+			if t.hasScores() {
 				t.main.prefetchElements(group)
 				t.prefetchRanks(Names(group))
 			} else if t.expiries.level > 0 {
@@ -173,7 +175,8 @@ func (t *tree) putOne(filter Filter, e *Element, nodes *path) bool {
 	if !filter(*e, old, exists) {
 		return false
 	}
-	if b.store(from, to, key.rank, e, nodes); t.hasScores() {
+	b.store(from, to, key.rank, e, nodes)
+	if t.hasScores() {
 		if exists {
 			t.main.discard(&old, nodes)
 		}
@@ -200,7 +203,8 @@ func (t *tree) delete(names [][]byte) {
 		if !found || t.hides(&c) {
 			continue
 		}
-		if b.splice(index, index+1, run{}, &nodes); t.hasScores() {
+		b.splice(index, index+1, run{}, &nodes)
+		if t.hasScores() {
 			old := b.withName(&c, name)
 			t.main.discard(&old, &nodes)
 		}

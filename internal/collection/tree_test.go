@@ -46,7 +46,8 @@ func (s *stored) try(use func(c *collection.Collection)) (err error) {
 			return err
 		}
 	}
-	if use(&c); !c.Changed() {
+	use(&c)
+	if !c.Changed() {
 		return nil
 	}
 	value, err := c.Save(s.pages)
@@ -230,7 +231,8 @@ func (s *stored) checkPages(t *testing.T, m *model) {
 		return data, nil
 	}
 	s.do(t, func(c *collection.Collection) {
-		if m.compare(t, c); c.Paged() && s.typ == collection.Hash {
+		m.compare(t, c)
+		if c.Paged() && s.typ == collection.Hash {
 			ttls := len(slices.DeleteFunc(slices.Clone(m.elements), func(e element) bool { return e.Expires == 0 }))
 			other, _ := collection.OpenPaged(s.typ, s.value, s.pages) // never saved
 			if expired := other.Expire(latestExpiry); expired != ttls {
@@ -269,12 +271,14 @@ func TestTreeMatchesModel(t *testing.T) {
 							m.change(c, step%80 < 50)
 							m.compare(t, c)
 						}
-						if m.query(t, c); s.pages.Writes != writes {
+						m.query(t, c)
+						if s.pages.Writes != writes {
 							t.Fatal("pages were written before Save")
 						}
 					})
 					s.checkPages(t, m)
-					if s.pages.Sweep(s.tree()); fingerprint(earlier) != snapshot {
+					s.pages.Sweep(s.tree())
+					if fingerprint(earlier) != snapshot {
 						t.Fatal("elements that were returned earlier have changed")
 					}
 					if (before == 0) != (s.tree() == 0) {
@@ -392,7 +396,8 @@ func useDamaged(t *testing.T, typ collection.Type, seed uint64, junk []byte) (no
 	for range 40 {
 		writes := s.pages.Writes
 		if err := s.try(func(c *collection.Collection) { exercise(c, m) }); errors.Is(err, collection.ErrInvalid) {
-			if noticed++; s.pages.Writes != writes || !strings.Contains(err.Error(), "damaged") {
+			noticed++
+			if s.pages.Writes != writes || !strings.Contains(err.Error(), "damaged") {
 				t.Fatalf("%d writes before: %v", s.pages.Writes-writes, err)
 			}
 		}

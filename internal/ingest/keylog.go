@@ -55,7 +55,8 @@ func (l *KeyLog) Lines() int64 { return l.lines }
 
 // Add records the next line, which starts a key or continues the previous one.
 func (l *KeyLog) Add(db int, name []byte, continues bool) {
-	if l.lines++; continues {
+	l.lines++
+	if continues {
 		return
 	}
 	if n := len(l.chunks); n == 0 || len(l.chunks[n-1].names)+loggedKeyBytes*len(l.chunks[n-1].keys) >= chunkBytes {

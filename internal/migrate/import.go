@@ -132,7 +132,8 @@ func (r *importRun) relay(event client.BulkLine) {
 func (r *importRun) finish(stored int64, complete bool) (totals Totals) {
 	r.locked(func() {
 		r.finished, totals = true, r.totals
-		if totals.Stored = stored; complete {
+		totals.Stored = stored
+		if complete {
 			// A proxy can keep the node from listing all failures. A dry run keeps no state between
 			// requests, so it can count a collection as stored after it has rejected an earlier part.
 			totals.Failed = max(totals.Failed, totals.Read-stored)

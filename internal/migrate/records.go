@@ -108,7 +108,8 @@ func (w *recordWriter) send(more bool) error {
 		line = fmt.Appendf(line, `,"part":%d,"more":%t`, w.parts, more)
 	}
 	w.run.locked(func() {
-		if w.run.sent.Add(item.DB, item.Key, w.parts > 1); w.parts == 1 {
+		w.run.sent.Add(item.DB, item.Key, w.parts > 1)
+		if w.parts == 1 {
 			w.firstLine = w.run.sent.Lines()
 			w.run.totals.Read++
 		}

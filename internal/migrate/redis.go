@@ -53,7 +53,8 @@ func ParseURL(text string) (*Redis, error) {
 	}
 	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
 		user, password, both := strings.Cut(rest[:at], ":")
-		if rest = rest[at+1:]; !both { // as in redis-cli
+		rest = rest[at+1:]
+		if !both { // as in redis-cli
 			user, password = "", user
 		}
 		var userErr, passwordErr error
@@ -69,7 +70,8 @@ func ParseURL(text string) (*Redis, error) {
 	r.host, r.port = u.Hostname(), cmp.Or(u.Port(), "6379")
 	if path := strings.TrimPrefix(u.Path, "/"); path != "" {
 		db, err := strconv.ParseUint(path, 10, 31)
-		if r.db = int(db); err != nil {
+		r.db = int(db)
+		if err != nil {
 			return nil, errors.New("the URL's path must be a database number")
 		}
 	}
@@ -189,7 +191,8 @@ func (inv *Inventory) addServer(c *conn, addr string) error {
 			return err
 		}
 		// SCAN has the last word on the usual databases: a ThunderDB node's counts lag behind.
-		if inv.Keys += size.int(); db < 16 || db == first || size.text != "0" {
+		inv.Keys += size.int()
+		if db < 16 || db == first || size.text != "0" {
 			s.databases = append(s.databases, db)
 		}
 	}

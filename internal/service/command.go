@@ -78,7 +78,8 @@ func (s *Session) Command(dst []byte, args [][]byte) (doc []byte, wrote bool, er
 	} else {
 		job := Job{Data: row.data, Args: args}
 		route := s.Route(&job)
-		if reply, err = s.Run(route, &job, nil); route == Executor { // a command that fails there has written nothing
+		reply, err = s.Run(route, &job, nil)
+		if route == Executor { // a command that fails there has written nothing
 			_, store := row.data.SortKeys(args)
 			t.wrote = t.wrote && (row.data.Access != command.Read || store != nil) && (err == nil || t.cause != nil)
 		}
@@ -166,7 +167,8 @@ func (t *trace) operations(ops []kv.Op, replies []node.Reply) {
 	if t == nil {
 		return
 	}
-	if t.sent = true; t.script {
+	t.sent = true
+	if t.script {
 		t.cause, t.last = nil, command.Failure(ops, replies)
 	}
 	for i := range replies {
@@ -190,7 +192,8 @@ func (t *trace) transaction(err error) {
 	if t == nil {
 		return
 	}
-	if t.sent, t.wrote = true, t.wrote || command.MayHaveCommitted(err); t.script {
+	t.sent, t.wrote = true, t.wrote || command.MayHaveCommitted(err)
+	if t.script {
 		t.cause, t.last = nil, command.WriteFailure(err)
 	}
 	if err != nil && !errors.Is(err, kv.ErrRefused) || errors.Is(err, txn.ErrNoCPU) {

@@ -158,7 +158,8 @@ func (s *Session) flushByPages(req node.ListRequest, nodeFlushes bool) error {
 		if err != nil && req.Cursor != "" {
 			return command.Partial(err)
 		}
-		if req.Cursor = page.Cursor; err != nil || page.Complete {
+		req.Cursor = page.Cursor
+		if err != nil || page.Complete {
 			return err
 		}
 	}

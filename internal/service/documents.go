@@ -82,7 +82,8 @@ func BatchResult(op *kv.Op, reply *node.Reply) client.BatchResult {
 		r.Status, r.ETag = http.StatusOK, ETag(e.Version)
 		r.Value, r.ValueB64 = jsonvalue.TextOrBytes(e.Value)
 	case op.Verb == kv.Put:
-		if r.ETag = ETag(e.Version); !reply.Existed {
+		r.ETag = ETag(e.Version)
+		if !reply.Existed {
 			r.Status = http.StatusCreated
 		}
 	}

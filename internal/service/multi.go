@@ -73,7 +73,8 @@ func (s *Session) stepOf(c *Call) command.Step {
 		return command.Step{Kind: command.StepCommand, DB: c.DB, Args: c.Args}
 	}
 	step, _, err := s.Scripting.step(c.Script, c.Args)
-	if step.DB = c.DB; err != nil {
+	step.DB = c.DB
+	if err != nil {
 		return command.Step{Kind: command.StepError, Args: [][]byte{[]byte(err.Error())}}
 	}
 	return step

@@ -199,7 +199,8 @@ func (r *scriptRun) runLocally(budget script.Budget, limit time.Duration) (comma
 	began := time.Now()
 	budget.Deadline = began.Add(timelimit.Of(limit))
 	next, answer, err := r.s.Scripts.engine.RunOnKey(&r.job, old, now, &budget)
-	if r.s.work.results().Spend(work.Times{Running: time.Since(began)}); err != nil {
+	r.s.work.results().Spend(work.Times{Running: time.Since(began)})
+	if err != nil {
 		return command.Outcome{}, err
 	}
 	done, err := command.DecodeAnswer(answer, 1)

@@ -41,7 +41,8 @@ func TestDoAllReadsInPartsThatFitIntoMemory(t *testing.T) {
 	if err != nil || visited != 200 || slices.Max(n.calls) > firstReads {
 		t.Errorf("%d results from calls of %v: %v", visited, n.calls, err)
 	}
-	if s.Close(); !all.TryAcquire(memory) {
+	s.Close()
+	if !all.TryAcquire(memory) {
 		t.Error("Close did not release all memory")
 	}
 }

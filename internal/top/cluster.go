@@ -165,7 +165,8 @@ func (m *Monitor) SlowLogs(ctx context.Context, g *auth.Grant, limit int) (*clie
 	}
 	log := &client.SlowLog{Entries: []client.SlowEntry{}}
 	for _, r := range m.ask(ctx, &query{Limit: limit, SlowLog: true, NoKeys: g.CheckListing(nil) != nil}) {
-		if log.Entries = append(log.Entries, r.Entries...); r.Node.Missing {
+		log.Entries = append(log.Entries, r.Entries...)
+		if r.Node.Missing {
 			log.Missing = append(log.Missing, r.Node.Name)
 		}
 	}

@@ -36,7 +36,8 @@ func TestForgetSparesALaterWrite(t *testing.T) {
 	if len(left) != 1 {
 		t.Fatalf("got %v, want the second write", left)
 	}
-	if r.forget(left[0]); len(r.within("")) != 0 {
+	r.forget(left[0])
+	if len(r.within("")) != 0 {
 		t.Error("the second write was not forgotten")
 	}
 }

@@ -250,7 +250,8 @@ func TestReportsNothingStale(t *testing.T) {
 		f.want("", 0)
 
 		f.peeks.Store(0)
-		if f.want("", 1, "kept=5000"); f.peeks.Load() != 1 {
+		f.want("", 1, "kept=5000")
+		if f.peeks.Load() != 1 {
 			t.Errorf("%d reads for one key: stale candidates were kept", f.peeks.Load())
 		}
 	})
@@ -278,7 +279,8 @@ func TestSlowOrFailingStoreDelaysNoAnswer(t *testing.T) {
 		f.failing.Store(false)
 		f.peekTime.Store(int64(stepTimeout * 3 / 4))
 		began := time.Now()
-		if f.want("", 10, "a=9000"); time.Since(began) != 2*stepTimeout {
+		f.want("", 10, "a=9000")
+		if time.Since(began) != 2*stepTimeout {
 			t.Errorf("took %v of simulated time", time.Since(began))
 		}
 		f.peekTime.Store(0)

@@ -55,7 +55,8 @@ func (l *SlowLog) add(r *Request, from client.Caller, c *Cost) {
 	args := r.Args
 	switch {
 	case len(args) == 0:
-		if args = [][]byte{[]byte(r.kind().command())}; r.Key != nil {
+		args = [][]byte{[]byte(r.kind().command())}
+		if r.Key != nil {
 			args = append(args, r.Key)
 		}
 	case r.Secret:

@@ -309,7 +309,8 @@ func TestQueriesTakeTurns(t *testing.T) {
 		for range 3 * maxAsking {
 			asking.Go(func() { c.top(auth.Cluster) })
 		}
-		if asking.Wait(); time.Since(began) != 3*askTimeout {
+		asking.Wait()
+		if time.Since(began) != 3*askTimeout {
 			t.Errorf("three turns took %v", time.Since(began))
 		}
 	})

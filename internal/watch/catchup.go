@@ -77,7 +77,8 @@ func (s *session) expire(now int64) {
 			x.next = min(x.next, at)
 			continue
 		}
-		if x.remove(key); s.watchers.contains([]byte(key)) {
+		x.remove(key)
+		if s.watchers.contains([]byte(key)) {
 			s.mark(&dirty{key: key, since: now, force: true, cause: causeExpired})
 		}
 	}
@@ -178,7 +179,8 @@ func (s *session) catchUpPrefix(ctx context.Context, scope Scope, since int64, g
 		case err != nil:
 			sleep.For(ctx, redialPause)
 		default:
-			if s.markAll(ctx, keys, gap); complete {
+			s.markAll(ctx, keys, gap)
+			if complete {
 				return
 			}
 		}

@@ -113,11 +113,13 @@ func (c *Change) document(values bool) client.Event {
 	switch t := collection.TypeOf(c.ContentType); {
 	case c.Deleted:
 	case t == collection.String:
-		if doc.ContentType = cmp.Or(c.ContentType, "application/octet-stream"); values {
+		doc.ContentType = cmp.Or(c.ContentType, "application/octet-stream")
+		if values {
 			doc.Value, doc.ValueB64 = c.textOrBytes()
 		}
 	default:
-		if doc.Type = t.String(); values && collection.TreeOf(&c.Entry) == 0 {
+		doc.Type = t.String()
+		if values && collection.TreeOf(&c.Entry) == 0 {
 			// A damaged collection is reported like a large one. Reading the key names the fault.
 			if elements, err := jsonvalue.AppendCollection(nil, t, c.Value); err == nil {
 				doc.Elements = elements

@@ -188,7 +188,8 @@ func (s *session) add(w *Watcher) {
 		s.countScope(w.Scope, 1)
 	}
 	s.watchers.scopes[w.Scope][w] = struct{}{}
-	if s.hub.stats.Open++; w.tap != nil {
+	s.hub.stats.Open++
+	if w.tap != nil {
 		s.taps++
 	}
 }
@@ -199,7 +200,8 @@ func (s *session) remove(w *Watcher, err error) {
 		return
 	}
 	w.err = err
-	if s.hub.stats.Open--; w.tap != nil {
+	s.hub.stats.Open--
+	if w.tap != nil {
 		s.taps--
 		w.tap.Lost(true)
 	}
@@ -212,7 +214,8 @@ func (s *session) remove(w *Watcher, err error) {
 	w.reserve(-w.reserved)
 	sleep.Wake(w.wake)
 	same := s.watchers.scopes[w.Scope]
-	if delete(same, w); len(same) == 0 {
+	delete(same, w)
+	if len(same) == 0 {
 		s.watchers.remove(w.Scope)
 		s.countScope(w.Scope, -1)
 	}

@@ -202,7 +202,8 @@ func (s *session) poll(ctx context.Context, l *link, id uint64) error {
 		for i := range r.Hints {
 			s.hinted(&r.Hints[i], asked)
 		}
-		if s.loseIf(r.Lost); !r.More {
+		s.loseIf(r.Lost)
+		if !r.More {
 			l.upTo = asked
 		}
 		s.hub.mu.Unlock()

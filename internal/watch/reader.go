@@ -161,7 +161,8 @@ func (s *session) retry(now int64) (oldest int64) {
 		oldest = min(oldest, d.since)
 	}
 	for _, d := range s.dirty {
-		if oldest = min(oldest, d.since); d.due != 0 && d.due <= now {
+		oldest = min(oldest, d.since)
+		if d.due != 0 && d.due <= now {
 			d.due, s.queue = 0, append(s.queue, d)
 			sleep.Wake(s.wake)
 		}

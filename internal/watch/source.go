@@ -102,7 +102,8 @@ func (h *Hub) Applied(entries []kv.Entry, applied []kv.Applied) {
 			continue // superseded; a failed write, in contrast, may have been stored
 		}
 		c, claimed := claim.Parse(&e)
-		if claim.Unwrap(&e); claimed {
+		claim.Unwrap(&e)
+		if claimed {
 			e = c.Entry
 		}
 		expired := e.Deleted && e.Expires != 0 // which watchers may not know yet

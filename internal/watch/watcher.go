@@ -143,7 +143,8 @@ func (h *Hub) Watch(ctx context.Context, opts Options) (*Watcher, error) {
 		case <-changed:
 		case <-ctx.Done():
 		}
-		if h.mu.Lock(); ctx.Err() != nil {
+		h.mu.Lock()
+		if ctx.Err() != nil {
 			s.remove(w, ctx.Err())
 		}
 	}
@@ -316,7 +317,8 @@ func (w *Watcher) step(dst []Event, heartbeat bool) (events []Event, list *scan)
 		return dst, nil
 	}
 	if sc != nil && !sc.announced {
-		if sc.announced = true; !sc.initial {
+		sc.announced = true
+		if !sc.initial {
 			w.s.hub.stats.Resyncs++
 		}
 		sleep.Wake(w.wake)

@@ -124,7 +124,8 @@ func TestStalledWatcherIsBoundedAndCatchesUp(t *testing.T) {
 			e := n.entry(fmt.Sprintf("%01000d", i), value)
 			n.commit(e)
 			n.hub.Committed(&e)
-			if synctest.Wait(); stalled.held > maxHeld || len(stalled.changes)*1000 > maxQueueBytes {
+			synctest.Wait()
+			if stalled.held > maxHeld || len(stalled.changes)*1000 > maxQueueBytes {
 				t.Fatalf("the stalled watcher holds %d keys and %d bytes", len(stalled.changes), stalled.held)
 			}
 		}

@@ -297,7 +297,8 @@ func (m *machine) stats(t *rapid.T) {
 	if got.Resident < 0 || got.Resident == 0 && want.Entries > 0 {
 		t.Fatalf("Stats say %d bytes are resident for %d entries", got.Resident, want.Entries)
 	}
-	if got.Resident = 0; got != want {
+	got.Resident = 0
+	if got != want {
 		t.Fatalf("Stats(%d) = %+v, want %+v", now, got, want)
 	}
 }

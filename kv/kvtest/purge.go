@@ -102,7 +102,8 @@ func checkStats(t *testing.T, store kv.Store, want model) {
 	}
 	for _, now := range []int64{start - 20_000, start, start + 20_000} {
 		got := counter.Stats(now)
-		if got.Resident = 0; got != want.stats(now) {
+		got.Resident = 0
+		if got != want.stats(now) {
 			t.Errorf("Stats(%d) = %+v, want %+v", now, got, want.stats(now))
 		}
 	}

@@ -139,7 +139,8 @@ func (b *batch) attempt(c *conn, changes []*change) (left []*change, err error) 
 		if err != nil {
 			return changes, err
 		}
-		if b.consider(ch, it); ch.newest != nil {
+		b.consider(ch, it)
+		if ch.newest != nil {
 			due = append(due, ch)
 		}
 	}

@@ -65,7 +65,8 @@ func (c *cache) makeRoom(growth int) bool {
 		if h.steps <= 0 {
 			h.cutoff, h.steps = c.sampleCutoff(now), stepsPerCutoff
 		}
-		if idle++; c.step(owner, now) {
+		idle++
+		if c.step(owner, now) {
 			idle = 0
 		}
 	}
@@ -139,7 +140,8 @@ func (c *cache) eachEvictable(data []byte, visit func(record, *usage)) {
 		size := fillerSize(data)
 		if size == 0 {
 			r := c.m.dict.parse(data)
-			if size = r.size; r.flags&(flagUsage|flagDead) == flagUsage {
+			size = r.size
+			if r.flags&(flagUsage|flagDead) == flagUsage {
 				visit(r, usageOf(data, &r))
 			}
 		}

@@ -58,7 +58,8 @@ func TestMemoryUnderLoad(t *testing.T) {
 		func() error { m.Stats(2500); return nil },
 		func() error {
 			e, err := m.Get(t.Context(), nthKey(7), dst)
-			if dst = e.Value; errors.Is(err, kv.ErrNotFound) {
+			dst = e.Value
+			if errors.Is(err, kv.ErrNotFound) {
 				err = nil
 			}
 			return err

@@ -128,7 +128,8 @@ func (l *Log) remove(r record) {
 	if held[string(r.Key)].seq != r.seq {
 		return
 	}
-	if delete(held, string(r.Key)); len(held) == 0 {
+	delete(held, string(r.Key))
+	if len(held) == 0 {
 		delete(l.targets, r.Target)
 	}
 	l.changes, l.count, l.bytes = l.changes+1, l.count-1, l.bytes-int64(len(r.Key))-Overhead

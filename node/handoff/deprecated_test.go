@@ -64,7 +64,8 @@ func TestDeprecatedLogLimits(t *testing.T) {
 	for target := range uint64(3) {
 		l.Add(target, 0, []byte("k"), kv.Version{Time: 1})
 	}
-	if l.Drop(0); !slices.Equal(l.Targets(), []uint64{1}) || l.Dropped() != 1 {
+	l.Drop(0)
+	if !slices.Equal(l.Targets(), []uint64{1}) || l.Dropped() != 1 {
 		t.Errorf("targets %v, %d dropped", l.Targets(), l.Dropped())
 	}
 	now = now.Add(time.Hour)

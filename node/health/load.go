@@ -63,7 +63,8 @@ func (all Loads) Warnings() (out []Problem) {
 		}
 	}
 	inProgress := ""
-	if slices.Sort(unfinished); unfinished != nil {
+	slices.Sort(unfinished)
+	if unfinished != nil {
 		unfinished = slices.Compact(unfinished)
 		inProgress = "; in progress for long: " + strings.Join(unfinished[:min(named, len(unfinished))], ", ")
 	}

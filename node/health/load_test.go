@@ -34,7 +34,8 @@ func TestEachExecutorIsSaturatedByItsOwnLoad(t *testing.T) {
 	} {
 		var got []string
 		for _, p := range test.loads.Warnings() {
-			if got = append(got, p.What); !strings.Contains(p.Do, "hash tags or separate databases") {
+			got = append(got, p.What)
+			if !strings.Contains(p.Do, "hash tags or separate databases") {
 				t.Errorf("%s: the advice is %q", name, p.Do)
 			}
 		}

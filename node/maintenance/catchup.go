@@ -38,7 +38,8 @@ func (m *Maintenance) catchUp(ctx context.Context, s *topology.State, source *re
 	if pinned.Version() == s.Version() {
 		err = m.Replica.TakeThresholds(ctx, marks)
 	}
-	if pinned.Release(); err == nil && pinned.Version() == s.Version() {
+	pinned.Release()
+	if err == nil && pinned.Version() == s.Version() {
 		c := copier{Maintenance: m, purpose: forCatchUp, transfer: &m.transfer}
 		_, err = c.takeMarks(ctx, s, source, marks)
 	}

@@ -200,7 +200,8 @@ func listAll(ctx context.Context, r antientropy.Replica, partition int, visit fu
 		for i := range page {
 			visit(&page[i])
 		}
-		if from = next; err != nil || len(next) == 0 {
+		from = next
+		if err != nil || len(next) == 0 {
 			return err
 		}
 	}

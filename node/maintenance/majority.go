@@ -58,7 +58,8 @@ func (c *collection) purgeMarked(ctx context.Context, repaired replicaSets) erro
 		return err
 	}
 	// Unless this node and one other are a majority, the first round only completes this node.
-	if sets = c.each(ctx, sets, c.agree); !c.s.Settled() || c.s.Ring.Copies() > 3 {
+	sets = c.each(ctx, sets, c.agree)
+	if !c.s.Settled() || c.s.Ring.Copies() > 3 {
 		sets = c.each(ctx, c.enough(sets), c.agree)
 	}
 	for _, activate := range []bool{false, true} {

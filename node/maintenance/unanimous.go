@@ -62,7 +62,8 @@ func (c *collection) purgeUnanimous(ctx context.Context, sets replicaSets) error
 		}
 		return partitions
 	})
-	if maps.DeleteFunc(sets, func(p int, set quorum.Mask) bool { return !c.all(p, set) }); len(sets) == 0 {
+	maps.DeleteFunc(sets, func(p int, set quorum.Mask) bool { return !c.all(p, set) })
+	if len(sets) == 0 {
 		return nil
 	}
 	saving, cancel := context.WithTimeout(ctx, stepTimeout)

@@ -95,7 +95,8 @@ func TestRandomPopsSurviveTheCoordinator(t *testing.T) {
 		}
 		seen := map[string]bool{}
 		for i := range clients * each {
-			if seen[<-popped] = true; i == each {
+			seen[<-popped] = true
+			if i == each {
 				c.Kill(owner)
 			}
 		}

@@ -150,7 +150,8 @@ func TestGainedPartitionsHaveNoFloor(t *testing.T) {
 				must(t, c.Node("n2").SetReplicas(t.Context(), 1)) // n1 loses these keys, and then gains them again
 				c.AwaitSettled()
 				must(t, c.Node("n2").SetReplicas(t.Context(), 2))
-				if moving(t, c); crash {
+				moving(t, c)
+				if crash {
 					c.Pass(300 * time.Millisecond)
 					restart()
 				}

@@ -16,7 +16,8 @@ func TestJoinStartsNoFullRepairUnlessOneWasDeferred(t *testing.T) {
 		}
 		c.Pass(5 * time.Second)
 		began := time.Now()
-		if c.Start("n4"); repairedSince(began) {
+		c.Start("n4")
+		if repairedSince(began) {
 			t.Error("the join started a full round")
 		}
 
@@ -26,7 +27,8 @@ func TestJoinStartsNoFullRepairUnlessOneWasDeferred(t *testing.T) {
 		c.Start("n5")
 		c.Pass(5 * time.Second)
 		began = time.Now()
-		if c.Restart("n3"); !repairedSince(began) {
+		c.Restart("n3")
+		if !repairedSince(began) {
 			t.Error("no full round followed the return of n3")
 		}
 	})

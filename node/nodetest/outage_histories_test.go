@@ -109,7 +109,8 @@ func outageHistory(t *testing.T, o outage, disabled gcrule.Rule) (fates, order e
 		c.AwaitSettled()
 		c.Pass(2 * time.Second)
 		h = record.Stop()
-		if fates = errors.Join(errors.Join(load.Stop().Wrong...), c.CheckSet(), c.CheckGone()); disabled == 0 {
+		fates = errors.Join(errors.Join(load.Stop().Wrong...), c.CheckSet(), c.CheckGone())
+		if disabled == 0 {
 			awaitNoTombstones(c)
 			c.Converge()
 		}

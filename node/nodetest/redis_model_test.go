@@ -61,13 +61,15 @@ func (s *redisState) apply(in redisInput) (reply string) {
 	case "SET":
 		next, reply = in.value(), "+OK"
 	case "SETNX":
-		if reply = "$-1"; old == "" {
+		reply = "$-1"
+		if old == "" {
 			next, reply = in.value(), "+OK"
 		}
 	case "WATCH":
 		s.watched[in.key][in.client], reply = true, "+OK"
 	case "EXEC":
-		if reply = "*-1"; s.watched[in.key][in.client] {
+		reply = "*-1"
+		if s.watched[in.key][in.client] {
 			next, reply = in.value(), "+OK"
 		}
 	}

@@ -206,7 +206,8 @@ func (r *redisRecorder) tick() int64 {
 func (r *redisRecorder) record(pair string, op porcupine.Operation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.ops[pair] = append(r.ops[pair], op); op.Output != noReply {
+	r.ops[pair] = append(r.ops[pair], op)
+	if op.Output != noReply {
 		r.answered++
 	}
 }

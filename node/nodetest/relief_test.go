@@ -54,7 +54,8 @@ func onMajorityAndNowhereElse(t *testing.T, c *Cluster, keys int) error {
 			if _, err := c.Store(m.Name).Get(t.Context(), key, nil); err != nil {
 				continue
 			}
-			if holders++; !r.Holds(r.Partition(key), at) {
+			holders++
+			if !r.Holds(r.Partition(key), at) {
 				return fmt.Errorf("%s still has key %s", m.Name, key)
 			}
 		}

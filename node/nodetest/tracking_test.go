@@ -140,7 +140,8 @@ func TestTrackingInvalidatesEachReadOnce(t *testing.T) {
 
 		cc.do("GET plain;CLIENT TRACKING OFF")
 		c.doLine("n2", "SET plain 3")
-		if cc.expectMessages("tracking was turned off"); !strings.Contains(c.do("n1", "INFO", "stats"), "tracking_total_keys:0") {
+		cc.expectMessages("tracking was turned off")
+		if !strings.Contains(c.do("n1", "INFO", "stats"), "tracking_total_keys:0") {
 			t.Error("keys are still tracked")
 		}
 	})
@@ -199,7 +200,8 @@ func TestTrackingInvalidatesBeforeTheNextReply(t *testing.T) {
 			got := strings.Fields(strings.Join(cc.messages, " "))
 			cc.messages = nil
 			cc.mu.Unlock()
-			if slices.Sort(got); !slices.Equal(got, []string{"a", "b", "c"}) {
+			slices.Sort(got)
+			if !slices.Equal(got, []string{"a", "b", "c"}) {
 				t.Errorf("got %q", got)
 			}
 			cc.expectMessages("the hints of the same write")

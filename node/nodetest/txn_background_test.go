@@ -249,7 +249,8 @@ func TestSecondAttemptThatDoesNotEndLosesItsLocks(t *testing.T) {
 		c.atGate(func() { c.expect("2", others[1], "APPEND", "first", "+") })
 		c.Pass(100 * time.Millisecond)
 		began := time.Now()
-		if c.expect("3", others[1], "APPEND", "first", "+"); time.Since(began) > time.Second {
+		c.expect("3", others[1], "APPEND", "first", "+")
+		if time.Since(began) > time.Second {
 			t.Errorf("the writer waited for %v of simulated time", time.Since(began))
 		}
 		if got := <-long; !failed(got) {
@@ -492,7 +493,8 @@ func TestClientThatLeavesWhileTheExecutorIsBusyTakesNothing(t *testing.T) {
 				pushed := c.start(func() string {
 					return c.do(others[1], "EVAL", "return redis.call('RPUSH', KEYS[1], 'job')", "2", "queue", "other")
 				})
-				if c.Pass(100 * time.Millisecond); !blocked {
+				c.Pass(100 * time.Millisecond)
+				if !blocked {
 					pop()
 				}
 				conn.close()

@@ -21,7 +21,8 @@ func TestCountIsExactAcrossAWriteBack(t *testing.T) {
 			stored = 1
 			return counted, nil
 		})
-		if must(t, err); counts[0].Keys != 1 {
+		must(t, err)
+		if counts[0].Keys != 1 {
 			t.Errorf("counted %+v, want one key", counts[0])
 		}
 	})

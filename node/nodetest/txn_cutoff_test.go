@@ -23,7 +23,8 @@ func (c *txnCluster) startSteadyLoad(nodes []string, limit time.Duration) *stead
 		expect := func(want string, args ...string) {
 			began := time.Now()
 			got := c.do(through, args...)
-			if l.longest[id] = max(l.longest[id], time.Since(began)); got != want || time.Since(began) > limit {
+			l.longest[id] = max(l.longest[id], time.Since(began))
+			if got != want || time.Since(began) > limit {
 				c.t.Errorf("%.30q through %s: got %s after %v, want %s", args, through, got, time.Since(began), want)
 			}
 		}
@@ -109,7 +110,8 @@ func TestIdleExecutorThatReachesNoPeerIsReplaced(t *testing.T) {
 		for _, other := range others {
 			c.Pass(5 * time.Second)
 			began := time.Now()
-			if c.expect("1", other, "MSETNX", other+"a", "1", other+"b", "2"); time.Since(began) > time.Second {
+			c.expect("1", other, "MSETNX", other+"a", "1", other+"b", "2")
+			if time.Since(began) > time.Second {
 				t.Errorf("the transaction through %s took %v", other, time.Since(began))
 			}
 		}

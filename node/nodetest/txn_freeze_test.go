@@ -29,7 +29,8 @@ func TestTransactionOnManyKeysDelaysNoOther(t *testing.T) {
 			})
 			for len(reply) == 0 {
 				began := time.Now()
-				if c.expect("OK", executor, "EVAL", script, "2", "a", "b"); time.Since(began) > time.Second {
+				c.expect("OK", executor, "EVAL", script, "2", "a", "b")
+				if time.Since(began) > time.Second {
 					t.Errorf("another transaction took %v", time.Since(began))
 				}
 			}
@@ -64,7 +65,8 @@ func TestCountDuringALargeWriteBackIsPrompt(t *testing.T) {
 		c.trap.arm(txn.StepWriteBack, 0, func(string) {})
 		c.awaitVictim()
 		began := time.Now()
-		if c.expect("2", executor, "DBSIZE"); time.Since(began) > 3*time.Second {
+		c.expect("2", executor, "DBSIZE")
+		if time.Since(began) > 3*time.Second {
 			t.Errorf("DBSIZE took %v", time.Since(began))
 		}
 	})
@@ -189,7 +191,8 @@ func TestFrozenRunCommitsOnceAfterATakeover(t *testing.T) {
 		c.setEach(others[0], "source", "a", "target", "t")
 		c.trap.arm(txn.StepValidateAside, 0, c.Kill)
 		c.expect("2", others[0], "EVAL", readMany+"return redis.call('APPEND', 'target', redis.call('GET', 'source'))", "2", "x", "y")
-		if c.expect("ta", others[1], "GET", "target"); slices.Contains(c.Live(), executor) {
+		c.expect("ta", others[1], "GET", "target")
+		if slices.Contains(c.Live(), executor) {
 			t.Error("the executor was not killed")
 		}
 	})
@@ -205,7 +208,8 @@ func TestLargeReadSeesOneMoment(t *testing.T) {
 		for _, claimed := range []bool{false, true} {
 			txnRounds(t, fmt.Sprint(name, " ", claimed), Options{}, func(t *testing.T, c *txnCluster) {
 				executor, others := c.someExecutor()
-				if c.expect("OK", executor, "EVAL", setBoth, "2", "a", "b", "old"); !claimed {
+				c.expect("OK", executor, "EVAL", setBoth, "2", "a", "b", "old")
+				if !claimed {
 					c.awaitNoClaims()
 				}
 				reply := c.startGated(others[0], "a b "+strings.Join(numberedKeys(1100), " "))

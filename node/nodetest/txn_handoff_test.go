@@ -244,7 +244,8 @@ func TestScanFreesARestoredTreeOfAnotherJournal(t *testing.T) {
 		c.Pass(2 * time.Second)
 		substrate := c.process(others[0]).Substrate
 		page, err := substrate.List(t.Context(), node.ListRequest{DB: int(namespace.Internal), Prefix: []byte("txn/tree/"), Values: true, Limit: 10})
-		if must(t, err); len(page.Entries) != 1 {
+		must(t, err)
+		if len(page.Entries) != 1 {
 			t.Fatalf("%d headers are stored", len(page.Entries))
 		}
 		c.expect("1", "n1", "DEL", list)

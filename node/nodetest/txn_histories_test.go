@@ -90,7 +90,8 @@ func testHistories(t *testing.T, tagged bool) {
 						c.AwaitSettled()
 					}
 					load.awaitCommits(20)
-					if load.finish(); tagged {
+					load.finish()
+					if tagged {
 						c.expectHandoffs()
 					}
 					var uncertain []string

@@ -143,7 +143,8 @@ func TestKeysReturnHomeAfterTransactionsAcrossHomes(t *testing.T) {
 		run := func(across bool) {
 			for range 30 {
 				c.Pass(100 * time.Millisecond)
-				if n++; across {
+				n++
+				if across {
 					c.accept(three[n%3], incrAll(b, a)...)
 					n++
 				}
@@ -224,7 +225,8 @@ func TestFailedExecutorPausesOnlyItsOwnJournals(t *testing.T) {
 		for time.Since(began) < 2*time.Second { // of simulated time, until well after the takeover
 			for tag, keys := range healthy {
 				sent := time.Now()
-				if c.accept(through, incrAll(keys...)...); time.Since(sent) > 250*time.Millisecond {
+				c.accept(through, incrAll(keys...)...)
+				if time.Since(sent) > 250*time.Millisecond {
 					t.Fatalf("%s took %v, %v after another journal's executor stopped", tag, time.Since(sent), sent.Sub(began))
 				}
 			}

@@ -67,7 +67,8 @@ func (j *jobLoad) verify() {
 			if err != nil || job >= len(j.pushes) {
 				t.Fatalf("%s holds %q", list, element)
 			}
-			if stored[job], taken[element] = stored[job]+1, i > 0; !failed(j.pushes[job]) {
+			stored[job], taken[element] = stored[job]+1, i > 0
+			if !failed(j.pushes[job]) {
 				acknowledged = append(acknowledged, job)
 			}
 		}

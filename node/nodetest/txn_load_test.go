@@ -233,7 +233,8 @@ func (s *txnSession) plain(commands ...[]string) []string {
 			after = 0
 			continue
 		}
-		if s.record(in, call, reply); !failed(reply) {
+		s.record(in, call, reply)
+		if !failed(reply) {
 			after = in.id
 		}
 	}
@@ -291,7 +292,8 @@ func (s *txnSession) pipelined(transactions ...[][]string) {
 		replies = replies[len(transaction)+2:]
 		s.note(reply)
 		in := txnInput{commands: transaction, from: from, id: s.tick(), after: after}
-		if s.record(in, call, reply); !failed(reply) {
+		s.record(in, call, reply)
+		if !failed(reply) {
 			after = in.id
 		}
 	}

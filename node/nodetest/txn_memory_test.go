@@ -261,7 +261,8 @@ func TestReadsStopAtTheirCallersLimit(t *testing.T) {
 		}
 		read := 0
 		for _, r := range c.Node("n1").DoAll(work.WithHolder(t.Context(), &work.Holder{MaxRead: len(value)}), ops) {
-			if read += len(r.Entry.Value); r.Err != nil && !errors.Is(r.Err, peer.ErrLater) {
+			read += len(r.Entry.Value)
+			if r.Err != nil && !errors.Is(r.Err, peer.ErrLater) {
 				t.Error(r.Err)
 			}
 		}

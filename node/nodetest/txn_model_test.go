@@ -73,7 +73,8 @@ func (s groupState) expire(in txnInput) []groupState {
 			continue
 		}
 		for at, other := range states {
-			if other.keys[i] = (modelKey{}); in.from > key.expires {
+			other.keys[i] = (modelKey{})
+			if in.from > key.expires {
 				states[at] = other
 			} else {
 				states = append(states, other)

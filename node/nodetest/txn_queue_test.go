@@ -59,7 +59,8 @@ func TestQueueServesWaitersInArrivalOrder(t *testing.T) {
 			push := []string{"RPUSH", "queue"}
 			for i := range 10 {
 				element, through := fmt.Sprint("job", i), others[dice.IntN(len(others))]
-				if push = append(push, element); dice.IntN(2) == 0 {
+				push = append(push, element)
+				if dice.IntN(2) == 0 {
 					got, want = append(got, c.block(through, "BLPOP", "idle", "queue", "0")), append(want, array("queue", element))
 				} else {
 					got, want = append(got, c.block(through, "BLMOVE", "queue", "taken", "LEFT", "RIGHT", "0")), append(want, element)
@@ -164,7 +165,10 @@ func TestQueueDeliversExactlyOnce(t *testing.T) {
 			q.start(dice, func(context.Context) {
 				if id > 0 {
 					q.consume(dice)
-				} else if c.Pass(within(dice, 300*time.Millisecond)); q.ctx.Err() == nil {
+					return
+				}
+				c.Pass(within(dice, 300*time.Millisecond))
+				if q.ctx.Err() == nil {
 					q.produce(dice)
 				}
 			})
@@ -197,7 +201,8 @@ func (q *queueLoad) verify(t *testing.T) {
 		t.Errorf("of %d elements, these were popped or remain: %v", q.pushed, q.popped)
 	}
 	taken := elements(q.c.do(q.nodes[0], "LRANGE", "taken", "0", "-1"))
-	if slices.Sort(taken); !slices.Equal(taken, slices.Sorted(slices.Values(q.moved))) {
+	slices.Sort(taken)
+	if !slices.Equal(taken, slices.Sorted(slices.Values(q.moved))) {
 		t.Errorf("BLMOVE returned %s, and its destination has %s", strings.Join(q.moved, " "), taken)
 	}
 }

@@ -95,7 +95,8 @@ func TestPipelinedTransactionsRunOnceAndInOrderAcrossATakeover(t *testing.T) {
 				if got := c.pipeline(others[0], commands...); !slices.Equal(got, want) {
 					t.Errorf("got %q", got)
 				}
-				if c.awaitVictim(); !crash {
+				c.awaitVictim()
+				if !crash {
 					c.Resume(executor)
 					c.Pass(time.Second)
 				}
@@ -162,7 +163,8 @@ func TestOnlyLongMixedPipelinesUseTheExecutor(t *testing.T) {
 		requests := func() int64 { return c.process(executor).layer.Stats().Requests }
 		c.Pass(5 * time.Second)
 		before := requests()
-		if c.pipeline(others[0], slices.Concat(short, sets)...); requests() != before {
+		c.pipeline(others[0], slices.Concat(short, sets)...)
+		if requests() != before {
 			t.Errorf("a short mixed pipeline and many SETs took %d transactions", requests()-before)
 		}
 		commits := c.commits(executor)

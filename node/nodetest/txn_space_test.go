@@ -138,7 +138,8 @@ func TestLargeCollectionIsEvictedWhole(t *testing.T) {
 		}
 		c.Pass(2 * time.Second)
 		for i := range 4 * storeBytes / fillerBytes {
-			if must(t, putFiller(c.Cluster, three[i%3])); i%10 == 0 {
+			must(t, putFiller(c.Cluster, three[i%3]))
+			if i%10 == 0 {
 				c.Pass(100 * time.Millisecond) // the sweeper's polls must not count as accesses
 				wholeOrGone(0)
 			}

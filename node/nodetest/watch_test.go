@@ -175,7 +175,8 @@ func TestWatchMirrorSurvivesFaults(t *testing.T) {
 				default:
 					err = c.Put(name, key, value, "")
 				}
-				if c.Pass(5 * time.Millisecond); err == nil {
+				c.Pass(5 * time.Millisecond)
+				if err == nil {
 					written++
 				}
 			}
@@ -219,7 +220,8 @@ func TestWatchReportsEachChangeOnce(t *testing.T) {
 	txnScenario(t, Options{}, func(t *testing.T, c *txnCluster) {
 		must := func(err error) {
 			t.Helper()
-			if c.Pass(100 * time.Millisecond); err != nil { // shorter than a write-back
+			c.Pass(100 * time.Millisecond) // shorter than a write-back
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -235,7 +237,8 @@ func TestWatchReportsEachChangeOnce(t *testing.T) {
 		must(c.Delete("n3", "w/a", ""))
 		c.Pass(4 * time.Second)
 		got, want := m.events(), []string{"resync", "put w/old 3s", "synced", "put w/a 1", "put w/a 2", "deleted w/a", "expired w/old"}
-		if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+		slices.Sort(got)
+		if !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 			t.Errorf("got %q, want %q", m.events(), want)
 		}
 	})

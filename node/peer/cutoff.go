@@ -53,7 +53,8 @@ func (r *reachability) check(links map[string]*link, now time.Time) bool {
 		if !r.counts(l) {
 			continue
 		}
-		if members++; l.down {
+		members++
+		if l.down {
 			continue
 		}
 		if r.observe(l.Client, now).silent < suspectAfter {

@@ -71,7 +71,8 @@ func TestCallToACutOffPeer(t *testing.T) {
 // cutOffWithin reports whether any check finds the node cut off.
 func (r *reachability) cutOffWithin(d time.Duration, links map[string]*link) bool {
 	for range d / probeEvery {
-		if time.Sleep(probeEvery); r.check(links, time.Now()) {
+		time.Sleep(probeEvery)
+		if r.check(links, time.Now()) {
 			return true
 		}
 	}

@@ -11,7 +11,8 @@ func TestResultCarriesTheReplacedExpiry(t *testing.T) {
 	sent := kv.Result{Expired: 1_800_000_000_000, Entry: kv.Entry{Value: []byte("answer")}, Receipt: kv.Receipt{N: 3}}
 	var got kv.Result
 	d := newDecoder(appendResult(nil, &sent))
-	if d.result(&got); d.Failed || got.Err != nil || got.Expired != sent.Expired || string(got.Entry.Value) != "answer" || got.Receipt != sent.Receipt {
+	d.result(&got)
+	if d.Failed || got.Err != nil || got.Expired != sent.Expired || string(got.Entry.Value) != "answer" || got.Receipt != sent.Receipt {
 		t.Errorf("got %+v, %v", got, d.err())
 	}
 }

@@ -66,7 +66,8 @@ func TestFanoutDoesNotWaitForASlowPeer(t *testing.T) {
 				t.Errorf("the first call to end has the results %+v", first.Results)
 			}
 			release <- struct{}{}
-			if synctest.Wait(); len(ended) != 1 || <-ended != calls[0] {
+			synctest.Wait()
+			if len(ended) != 1 || <-ended != calls[0] {
 				t.Error("the slow call did not end exactly once")
 			}
 		}
@@ -99,7 +100,8 @@ func TestFanoutDropsCallsThatExpireInTheQueue(t *testing.T) {
 				if err := <-late; !errors.Is(err, ErrUnavailable) || !errors.Is(err, ErrNotSent) {
 					t.Errorf("the queued call: %v", err)
 				}
-				if time.Sleep(time.Second); c.Silent(time.Now()) != 0 {
+				time.Sleep(time.Second)
+				if c.Silent(time.Now()) != 0 {
 					t.Error("the expired calls still count as queued")
 				}
 				started(t, c, callOf(ReplicaWrites, put("last", "v")), time.Minute)
@@ -146,7 +148,8 @@ func TestFanoutRefusesWithoutACallback(t *testing.T) {
 		for want, timeout := range map[error]time.Duration{ErrOverloaded: time.Minute, context.DeadlineExceeded: 0} {
 			var out Fanout
 			err := out.Add(c, callOf(ReplicaWrites, large), time.Now().Add(timeout), func(error) { t.Error("the callback ran") })
-			if out.Send(); !errors.Is(err, want) || !errors.Is(err, ErrNotSent) {
+			out.Send()
+			if !errors.Is(err, want) || !errors.Is(err, ErrNotSent) {
 				t.Errorf("got %v, want %v", err, want)
 			}
 		}

@@ -217,7 +217,8 @@ func TestManySmallOperationsWaitForMemory(t *testing.T) {
 				if took := time.Since(began); tc.want == nil && took != tc.busy {
 					t.Errorf("the call took %v, want %v", took, tc.busy)
 				}
-				if synctest.Wait(); tc.want == nil && !memory.Coordinator.TryAcquire(taken) {
+				synctest.Wait()
+				if tc.want == nil && !memory.Coordinator.TryAcquire(taken) {
 					t.Error("the idle session keeps memory that the next frame would wait for")
 				}
 			})

@@ -63,7 +63,8 @@ func (c *Client) doOnceWhileResponsive(ctx context.Context, call *Call) error {
 		if c.cannotServe(call.Lane) {
 			return c.giveUp(p, errCutOff)
 		}
-		if silent += probeEvery; c.lastHeard() != heard {
+		silent += probeEvery
+		if c.lastHeard() != heard {
 			heard, silent = c.lastHeard(), 0
 		} else {
 			c.probe()
@@ -90,13 +91,15 @@ func (c *Client) AskWhileResponsive(ctx context.Context, question string, in, ou
 			return err
 		case <-time.After(probeEvery):
 		}
-		if silent += probeEvery; c.lastHeard() != heard {
+		silent += probeEvery
+		if c.lastHeard() != heard {
 			heard, silent = c.lastHeard(), 0
 		} else {
 			c.probe()
 		}
 	}
-	if cancel(); <-done == nil {
+	cancel()
+	if <-done == nil {
 		return nil
 	}
 	c.suspected.Store(c.age(time.Now()))

@@ -268,7 +268,8 @@ func (r *Replica) answerDigests(ctx context.Context, raw json.RawMessage) (any, 
 			out.Marks = append(out.Marks, r.marks.of[p].active.Load())
 		}
 	}
-	if out.Digests, err = r.Local(false).Digests(ctx, in.Partitions); in.Thresholds && r.thresholds != nil {
+	out.Digests, err = r.Local(false).Digests(ctx, in.Partitions)
+	if in.Thresholds && r.thresholds != nil {
 		for _, p := range in.Partitions {
 			out.Thresholds = append(out.Thresholds, r.thresholds.of(p))
 		}

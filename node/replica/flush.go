@@ -169,7 +169,8 @@ func (r *Replica) adoptFlushes(ctx context.Context, times FlushTimes) (purged <-
 	}
 	defer f.lock()()
 	old := r.FlushTimes()
-	if times.Merge(old[:]); times == old {
+	times.Merge(old[:])
+	if times == old {
 		return nil, nil
 	}
 	record := &flushRecord{Times: times}

@@ -42,7 +42,8 @@ type marks struct {
 
 func (r *Replica) loadMarks(ctx context.Context, cfg *Config) error {
 	m := &marks{meta: cfg.Meta, of: make([]partitionMark, cfg.Partitions), saving: make(chan struct{}, 1)}
-	if r.marks = m; r.thresholds == nil || r.Disabled == gcrule.Persist {
+	r.marks = m
+	if r.thresholds == nil || r.Disabled == gcrule.Persist {
 		return nil
 	}
 	saved, err := m.meta.LoadMeta(ctx, marksName)

@@ -79,7 +79,8 @@ func (r *Replica) addMark(op *kv.Op, result *kv.Result, before uint64) bool {
 		return true
 	}
 	m := &r.marks.of[kv.Partition(op.Key, r.partitions)]
-	if result.Receipt.Ring = m.saved.Load(); Missing(&result.Entry) {
+	result.Receipt.Ring = m.saved.Load()
+	if Missing(&result.Entry) {
 		result.Receipt.Ring = m.active.Load()
 	}
 	return m.changed.Load() <= before

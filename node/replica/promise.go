@@ -219,7 +219,8 @@ func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results
 				continue
 			}
 			cover := r.coveredByCeiling(s, op)
-			if single = single || !cover; cover {
+			single = single || !cover
+			if cover {
 				covered = max(covered, op.Version.Time)
 			}
 			r.Promises.give(op.Key, op.Version, terms{single: !cover, invited: r.isInvited(op)})

@@ -53,14 +53,18 @@ func TestEverySavedPromiseSurvivesARestart(t *testing.T) {
 		if single {
 			covered = 0
 		}
-		if meta.fail = dice.IntN(10) == 0; dice.IntN(4) > 0 && p.save(t.Context(), covered, single) == nil {
+		meta.fail = dice.IntN(10) == 0
+		if dice.IntN(4) > 0 && p.save(t.Context(), covered, single) == nil {
 			answered[string(key)] = v
 		}
 		if ended := p.of(another); dice.IntN(2) == 0 {
 			p.met(another, ended)
 			delete(answered, string(another))
-		} else if p.withdraw(another, ended); answered[string(another)] == ended {
-			delete(answered, string(another))
+		} else {
+			p.withdraw(another, ended)
+			if answered[string(another)] == ended {
+				delete(answered, string(another))
+			}
 		}
 		restarted := promisedIn(t, meta)
 		for key, v := range answered {

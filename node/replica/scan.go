@@ -184,7 +184,8 @@ func (c *collector) partition(ctx context.Context, scanner kv.Scanner, p int, fr
 			}
 			return true
 		})
-		if c.keepSmallest(); c.page.Bound != nil {
+		c.keepSmallest()
+		if c.page.Bound != nil {
 			c.stop(p, c.page.Bound)
 			c.page.Bound = nil
 		}
@@ -235,7 +236,8 @@ func (c *collector) offer(partition int, key []byte, e *kv.Entry, size int) bool
 	if !kv.Before(key, c.page.Bound) {
 		return false
 	}
-	if c.add(partition, key, e, size); len(c.page.Entries) > 2*c.req.Limit || c.bytes > 2*c.req.Bytes {
+	c.add(partition, key, e, size)
+	if len(c.page.Entries) > 2*c.req.Limit || c.bytes > 2*c.req.Bytes {
 		c.keepSmallest()
 	}
 	return true

@@ -26,7 +26,8 @@ func TestWhoIsRefusedLearnsWhatIsRead(t *testing.T) {
 	if err == nil {
 		err = reader.merge(&out)
 	}
-	if reader.advance(); err != nil || reader.Read != 2 {
+	reader.advance()
+	if err != nil || reader.Read != 2 {
 		t.Errorf("it reads ring %d, %v", reader.Read, err)
 	}
 }

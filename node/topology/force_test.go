@@ -168,11 +168,13 @@ func TestForceDropsNoVersion(t *testing.T) {
 	three.Removed = []ring.Removed{{Storage: 3, Forgotten: true}}
 	h := knows(1, one, two, three)
 	h.Read, h.Progress = 2, map[uint64]Progress{1: {2, 2, 2}, 2: {2, 2, 2}, 3: {2, 2, 1}}
-	if h.advance(); h.lo() != 1 {
+	h.advance()
+	if h.lo() != 1 {
 		t.Error("ring 1 is dropped before its replicas were compared with")
 	}
 	h.Progress[1], h.Progress[2] = Progress{3, 3, 3}, Progress{3, 3, 3}
-	if h.advance(); h.lo() != 3 {
+	h.advance()
+	if h.lo() != 3 {
 		t.Errorf("ring %d is live when all are done with ring 3", h.lo())
 	}
 }

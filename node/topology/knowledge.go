@@ -96,7 +96,8 @@ func (in Knowledge) naming(n int) Knowledge {
 		in.digest = digest(last)
 	}
 	in.Named = versions{Cluster: last.Cluster, From: in.Records[0].Version, To: last.Version, Digest: in.digest}
-	if in.Records = in.Records[n:]; in.compact {
+	in.Records = in.Records[n:]
+	if in.compact {
 		return in.withDeltas(last)
 	}
 	return in

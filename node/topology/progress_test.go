@@ -15,7 +15,8 @@ func TestReadsFollowAnotherMember(t *testing.T) {
 	for _, done := range []uint64{1, 2} {
 		h := knows(a, one, two, three)
 		h.Progress = map[uint64]Progress{a: {Ack: 3, Sync: 2, Done: 1}, b: {Ack: 3, Sync: 2, Done: done}, d: {Ack: 2, Sync: 2, Done: 1}}
-		if h.advance(); h.Read != done {
+		h.advance()
+		if h.Read != done {
 			t.Errorf("a reads version %d while b reads %d", h.Read, done)
 		}
 	}

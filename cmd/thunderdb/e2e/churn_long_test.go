@@ -35,7 +35,8 @@ func TestChurn(t *testing.T) {
 				if strings.HasPrefix(name, "disk") {
 					store = "--store=disk:" + t.TempDir()
 				}
-				if n.args = append(n.args, store, "--redis", n.ip+":6379"); i > 0 {
+				n.args = append(n.args, store, "--redis", n.ip+":6379")
+				if i > 0 {
 					n.args = append(n.args, "--join", nodes[0].ip+":7946")
 				}
 				n.start()
@@ -71,7 +72,8 @@ func TestChurnWhileAMemberIsDown(t *testing.T) {
 		if i == 2 {
 			store = "--store=disk:" + t.TempDir()
 		}
-		if n.args = append(n.args, store, "--redis", n.ip+":6379"); i > 0 {
+		n.args = append(n.args, store, "--redis", n.ip+":6379")
+		if i > 0 {
 			n.args = append(n.args, "--join", nodes[0].ip+":7946")
 		}
 		n.start()

@@ -42,7 +42,8 @@ func TestJoinRelievesFullCluster(t *testing.T) {
 				}
 			}
 			for refused := 0; refused < 20; {
-				if refused++; put() == nil {
+				refused++
+				if put() == nil {
 					refused = 0
 				}
 			}

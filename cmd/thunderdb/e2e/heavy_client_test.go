@@ -216,7 +216,8 @@ func (j *heavyJob) request(clients int, method, path, body string, want digest, 
 		if err != nil {
 			return err
 		}
-		if req.Close = true; len(body) > 64<<10 {
+		req.Close = true
+		if len(body) > 64<<10 {
 			req.Header.Set("Expect", "100-continue") // or a refusal may be lost when the node hangs up
 		}
 		client := http.Client{Transport: &http.Transport{ExpectContinueTimeout: heavyPatience}, Timeout: heavyPatience}

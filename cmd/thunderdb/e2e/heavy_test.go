@@ -133,7 +133,8 @@ func watchProcess(t *testing.T, n *node, abort func()) {
 			t.Errorf("%s has died", n.name)
 			abort()
 		}
-		if peak = max(peak, now); now == 0 || t.Context().Err() != nil {
+		peak = max(peak, now)
+		if now == 0 || t.Context().Err() != nil {
 			t.Logf("%s: peak RSS %d MiB", n.name, peak>>20)
 			return
 		}
@@ -153,7 +154,8 @@ func (r *heavyRun) work(ctx context.Context, seed uint64, kinds map[string]func(
 					return
 				}
 				j := &heavyJob{r, ctx, names[(number-1)%len(names)], fmt.Sprint("job", number), rand.New(rand.NewPCG(seed, uint64(number)))}
-				if kinds[j.kind](j); r.ctx.Err() != nil {
+				kinds[j.kind](j)
+				if r.ctx.Err() != nil {
 					r.t.Logf("%s was running", j.kind)
 				}
 			}

@@ -110,7 +110,8 @@ func startUntilCleanup(t testing.TB, cmd *exec.Cmd) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if launch.Kill(cmd); t.Failed() {
+		launch.Kill(cmd)
+		if t.Failed() {
 			t.Logf("the output of %s:\n%s", cmd.Path, read(t, log))
 		}
 	})

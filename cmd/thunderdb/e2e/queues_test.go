@@ -100,7 +100,8 @@ func runQueues(t *testing.T, run queueRun, starters ...queueStarter) {
 		awaitReplicas(t, nodes)
 	}
 	step()
-	if t.Logf("%d of %d kills hit the executor", executors, run.kills); executors == 0 {
+	t.Logf("%d of %d kills hit the executor", executors, run.kills)
+	if executors == 0 {
 		t.Error("the executor was never killed")
 	}
 	for _, q := range queues {

@@ -75,7 +75,8 @@ func byRedisCLI(t *testing.T, one, two string) {
 		t.Errorf("another node answers %q", got)
 	}
 	keys := strings.Fields(output(t, nil, "redis-cli", "--no-auth-warning", "-a", redisToken, "-h", two, "--scan", "--pattern", "cli:*"))
-	if slices.Sort(keys); !slices.Equal(keys, []string{"cli:a", "cli:n"}) {
+	slices.Sort(keys)
+	if !slices.Equal(keys, []string{"cli:a", "cli:n"}) {
 		t.Errorf("there are %q", keys)
 	}
 }

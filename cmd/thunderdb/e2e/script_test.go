@@ -65,7 +65,8 @@ func TestLocksAndRateLimitsSurviveANode(t *testing.T) {
 	nodes := newNodes(t, 3)
 	var clients []*redis.Client
 	for _, n := range nodes {
-		if n.args = append(n.args, "--redis", n.ip+":6379"); n != nodes[0] {
+		n.args = append(n.args, "--redis", n.ip+":6379")
+		if n != nodes[0] {
 			n.args = append(n.args, "--join", nodes[0].ip+":7946")
 		}
 		n.start()

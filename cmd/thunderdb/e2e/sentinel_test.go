@@ -61,11 +61,13 @@ func runSentinelFaults(t *testing.T, faults ...string) {
 		report := fmt.Sprintf("%s from %s to %s: the name moved in %.1f s; the longest pause in s:",
 			fault, began.Format(clockTime), time.Now().Format(clockTime), moved.Sub(began).Seconds())
 		for _, app := range apps {
-			if report += fmt.Sprintf(" %s %.1f", app.name, app.longestPause(app.acks, began).Seconds()); app.ledger != "" {
+			report += fmt.Sprintf(" %s %.1f", app.name, app.longestPause(app.acks, began).Seconds())
+			if app.ledger != "" {
 				report += fmt.Sprintf(" (workers %.1f)", app.longestPause(app.ledger, began).Seconds())
 			}
 		}
-		if t.Log(report); i < len(faults)-1 {
+		t.Log(report)
+		if i < len(faults)-1 {
 			repair()
 			l.awaitSentinels()
 			awaitProgress(t, apps, time.Now())
@@ -84,10 +86,12 @@ func awaitSentinelsAgree(t *testing.T, sentinels []*node) {
 		for _, n := range sentinels {
 			c := redis.NewSentinelClient(&redis.Options{Addr: n.ip + ":6379"})
 			addr, err := c.GetMasterAddrByName(t.Context(), "app").Result()
-			if c.Close(); err != nil {
+			c.Close()
+			if err != nil {
 				return fmt.Errorf("%s: %w", n.name, err)
 			}
-			if named[addr[0]] = true; len(named) > 1 || !slices.ContainsFunc(sentinels, func(n *node) bool { return n.ip == addr[0] }) {
+			named[addr[0]] = true
+			if len(named) > 1 || !slices.ContainsFunc(sentinels, func(n *node) bool { return n.ip == addr[0] }) {
 				return fmt.Errorf("the Sentinels name %v", named)
 			}
 		}
@@ -194,7 +198,8 @@ func startSentinelApps(l *lan, faults []string) (apps []*sentinelApp) {
 	} {
 		dir := l.t.TempDir()
 		app := &sentinelApp{t: l.t, name: spec.name, acks: filepath.Join(dir, "acks"), list: strings.Fields(spec.list)}
-		if write(l.t, app.acks, ""); app.list[0] == "lrange" {
+		write(l.t, app.acks, "")
+		if app.list[0] == "lrange" {
 			app.ledger = filepath.Join(dir, "ledger")
 			write(l.t, app.ledger, "")
 		}

@@ -144,7 +144,8 @@ func auditBank(t *testing.T, c *redis.Client) (transfers int64) {
 		}
 	}
 	for teller, v := range visits[:bankTellers] {
-		if slices.Reverse(v); !slices.IsSorted(v) || v[len(v)-1] > v[0]+1 {
+		slices.Reverse(v)
+		if !slices.IsSorted(v) || v[len(v)-1] > v[0]+1 {
 			t.Errorf("the branches are from different moments: teller %d has made %v visits, from the last branch to the first", teller, v)
 		}
 	}
@@ -169,7 +170,8 @@ func TestBackupOfSeveralJournalsIsConsistent(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 3)
 	for i, n := range nodes {
-		if n.args = append(n.args, "--redis", n.ip+":6379"); i > 0 {
+		n.args = append(n.args, "--redis", n.ip+":6379")
+		if i > 0 {
 			n.args = append(n.args, "--join", nodes[0].ip+":7946")
 		}
 		n.start()

@@ -84,7 +84,8 @@ func TestLargeListAtLength(t *testing.T) {
 		}
 	}
 	resident, stored := memoryOf(n.cmd.Process.Pid, "VmHWM:"), directorySize(n.dir)
-	if t.Logf("%d MiB resident at most, %d MiB on disk", resident>>20, stored>>20); resident > elements*elementBytes*3/4 {
+	t.Logf("%d MiB resident at most, %d MiB on disk", resident>>20, stored>>20)
+	if resident > elements*elementBytes*3/4 {
 		t.Error("the list is in memory")
 	}
 	n.kill()

@@ -63,7 +63,8 @@ func checkMarked(t *testing.T, n *node, keys []string, value string) {
 	for scan := c.Scan(t.Context(), 0, marker+"*", 1000).Iterator(); scan.Next(t.Context()); {
 		scanned = append(scanned, scan.Val())
 	}
-	if slices.Sort(scanned); !slices.Equal(scanned, slices.Sorted(slices.Values(keys))) || strings.Count(export, `"key`) != len(keys) {
+	slices.Sort(scanned)
+	if !slices.Equal(scanned, slices.Sorted(slices.Values(keys))) || strings.Count(export, `"key`) != len(keys) {
 		t.Errorf("%s scans %.20q and exports %.2000s", n.name, scanned, export)
 	}
 }

@@ -105,7 +105,8 @@ func upgradeUnderLoad(t *testing.T, nodes []*node, from *release) {
 		awaitSentinelsAgree(t, slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool {
 			return n.program != binary && !from.has(feature.Sentinel)
 		}))
-		if load.more(100); queues != nil {
+		load.more(100)
+		if queues != nil {
 			queues.more()
 		}
 		for _, through := range nodes { // read-modify-write between any two versions

@@ -84,7 +84,8 @@ func TestCandidatesIncludeEachPointOfTheAreaOnce(t *testing.T) {
 		}
 		whole, _ := search(&a, scores, Index{Few: math.MaxInt})
 		divided, _ := search(&a, scores, Index{Few: 1, Short: draw.IntN(2) == 0})
-		if total += len(want); !slices.Equal(whole, divided) || !slices.Equal(slices.Sorted(slices.Values(whole)), want) {
+		total += len(want)
+		if !slices.Equal(whole, divided) || !slices.Equal(slices.Sorted(slices.Values(whole)), want) {
 			t.Fatalf("%+v: got %v, or %v in small ranges, want %v", a, whole, divided, want)
 		}
 	}

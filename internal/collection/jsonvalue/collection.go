@@ -61,7 +61,8 @@ func appendCollection(dst []byte, t collection.Type, value []byte, ttls bool) ([
 				return dst, err
 			}
 		case t == collection.Hash:
-			if dst = appendString(startPair(dst, e.Name), e.Value); ttls && e.Expires != 0 {
+			dst = appendString(startPair(dst, e.Name), e.Value)
+			if ttls && e.Expires != 0 {
 				dst = strconv.AppendInt(append(dst, ','), e.Expires, 10)
 			}
 			dst = append(dst, ']')

@@ -14,7 +14,8 @@ var errBadReply = errors.New("the command's reply is malformed or nested too dee
 // AppendReply appends the JSON of a reply that is encoded in RESP3.
 func AppendReply(dst, resp3 []byte) ([]byte, error) {
 	r := replyReader{rest: resp3}
-	if dst = r.appendValue(dst, 1); r.failed || len(r.rest) > 0 {
+	dst = r.appendValue(dst, 1)
+	if r.failed || len(r.rest) > 0 {
 		return nil, errBadReply
 	}
 	return dst, nil
@@ -41,7 +42,8 @@ func (r *replyReader) next() token {
 		return token{}
 	}
 	t := token{marker: line[0], text: line[1:]}
-	if r.rest = rest; bytes.IndexByte([]byte("$=*~%"), t.marker) < 0 {
+	r.rest = rest
+	if bytes.IndexByte([]byte("$=*~%"), t.marker) < 0 {
 		return t
 	}
 	switch n, err := strconv.Atoi(string(t.text)); {

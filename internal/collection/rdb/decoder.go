@@ -58,7 +58,8 @@ func (d *decoder) more() bool {
 	if d.ok() && d.pos == len(d.buf) {
 		d.sum, d.offset = d.checksum(), d.position()
 		n, err := io.ReadAtLeast(d.in, d.buf[:cap(d.buf)], 1)
-		if d.buf, d.pos = d.buf[:n], 0; !errors.Is(err, io.EOF) {
+		d.buf, d.pos = d.buf[:n], 0
+		if !errors.Is(err, io.EOF) {
 			d.err = err
 		}
 	}
@@ -221,7 +222,8 @@ func decompress(in []byte, size int) (out []byte, ok bool) {
 	out = make([]byte, 0, size)
 	for len(in) > 0 {
 		control := int(in[0])
-		if in = in[1:]; control < literals {
+		in = in[1:]
+		if control < literals {
 			n := control + 1
 			if n > len(in) || n > size-len(out) {
 				return nil, false
@@ -237,7 +239,8 @@ func decompress(in []byte, size int) (out []byte, ok bool) {
 			return nil, false
 		}
 		from := len(out) - 1 - (control%literals<<8 | int(in[0]))
-		if in = in[1:]; from < 0 {
+		in = in[1:]
+		if from < 0 {
 			return nil, false
 		}
 		for n > 0 { // the match may overlap what it appends

@@ -206,7 +206,8 @@ func (d *decoder) ziplist() *packed {
 // shortLength reads a length of one byte, or of four more after 254.
 func (p *packed) shortLength() uint64 {
 	n := p.uint(1)
-	if p.check(n != packedEnd); n == 254 {
+	p.check(n != packedEnd)
+	if n == 254 {
 		n = p.uint(4)
 	}
 	return n

@@ -27,7 +27,8 @@ func Dump(t collection.Type, elements iter.Seq[collection.Element]) ([]byte, err
 		version = streamVersion
 	}
 	payload := append(make([]byte, 0, 1+len(count)+len(e.body)+footerSize), code)
-	if payload = append(payload, count...); code == typeHashTTL {
+	payload = append(payload, count...)
+	if code == typeHashTTL {
 		out := bytes.NewBuffer(payload)
 		err := e.hash.copyFields(out, bytes.NewReader(e.body), e.count)
 		return seal(out.Bytes(), fieldTTLVersion), err

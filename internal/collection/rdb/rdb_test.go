@@ -242,7 +242,8 @@ func TestWriterSpillsLargeCollections(t *testing.T) {
 			}
 			line += " " + item[:20]
 		}
-		if want = append(want, line); w.End(db, []byte("k"), 5) != nil || w.spill != nil {
+		want = append(want, line)
+		if w.End(db, []byte("k"), 5) != nil || w.spill != nil {
 			t.Fatal("End failed, or kept its temporary file")
 		}
 	}

@@ -75,7 +75,8 @@ func (d *streamDecoder) node() {
 				fields = append(fields, name, p.next())
 			}
 		}
-		if p.nextInt(); flags&flagDeleted != 0 || !d.ok() {
+		p.nextInt()
+		if flags&flagDeleted != 0 || !d.ok() {
 			continue
 		}
 		if d.progress.Length++; d.progress.Length == 1 {
@@ -88,7 +89,8 @@ func (d *streamDecoder) node() {
 // strings reads a number of fields, and that many strings for each.
 func (d *streamDecoder) strings(p *packed, perField int) [][]byte {
 	n := p.nextInt()
-	if p.check(n >= 0 && n <= int64(len(p.rest))); n > maxEntryFields {
+	p.check(n >= 0 && n <= int64(len(p.rest)))
+	if n > maxEntryFields {
 		d.reject("an entry has %d fields, and at most %d can be read", n, maxEntryFields)
 	}
 	if !d.ok() || d.rejected != nil {
@@ -141,14 +143,16 @@ func (d *streamDecoder) group() {
 // consumer reads one, and returns the number of its pending entries.
 func (d *streamDecoder) consumer(group []byte, pending []delivery) (owned int) {
 	c := stream.Consumer{Group: group, Name: d.string(), SeenAt: d.millis()}
-	if c.ActiveAt = c.SeenAt; d.code >= typeStream3 {
+	c.ActiveAt = c.SeenAt
+	if d.code >= typeStream3 {
 		c.ActiveAt = d.millis()
 	}
 	d.record(c)
 	d.repeat(func() {
 		id := d.rawID()
 		i, found := slices.BinarySearchFunc(pending, id, compareDelivery)
-		if owned++; !found {
+		owned++
+		if !found {
 			d.fail("entry %s of consumer %.64q is not pending in its group", id, c.Name)
 			return
 		}

@@ -69,7 +69,8 @@ func (s *streamEncoder) add(dst []byte, e collection.Element) ([]byte, error) {
 	case stream.Meta:
 		s.progress.Meta = r
 	case stream.Entry:
-		if s.entry(r); s.count == nodeEntries || len(s.entries.entries) >= nodeBytes {
+		s.entry(r)
+		if s.count == nodeEntries || len(s.entries.entries) >= nodeBytes {
 			dst = s.appendNode(dst)
 		}
 	case stream.Group:

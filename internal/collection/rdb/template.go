@@ -26,7 +26,8 @@ func (d *decoder) defineTemplate() {
 		d.templates = map[uint64]template{}
 	}
 	id := d.length()
-	if d.templates[id] = d.templateNames(); d.rejected != nil {
+	d.templates[id] = d.templateNames()
+	if d.rejected != nil {
 		d.fail("hash template %d cannot be read: %v", id, d.rejected)
 	}
 }

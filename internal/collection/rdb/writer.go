@@ -141,7 +141,8 @@ func (w *Writer) raiseVersion() {
 // Close removes any temporary file. It does not complete the output.
 func (w *Writer) Close() error {
 	spill := w.spill
-	if w.spill = nil; spill == nil {
+	w.spill = nil
+	if spill == nil {
 		return nil
 	}
 	if err := spill.Close(); !w.named {

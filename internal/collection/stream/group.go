@@ -41,7 +41,8 @@ func (s *Stream) Consumer(group, name []byte) (Consumer, bool) {
 // Touch records an attempt to read or claim entries, and creates the consumer if necessary.
 func (s *Stream) Touch(group, name []byte, now int64, succeeded bool) {
 	c, _ := s.Consumer(group, name)
-	if c.SeenAt = now; succeeded {
+	c.SeenAt = now
+	if succeeded {
 		c.ActiveAt = now
 	}
 	s.Put(c)

@@ -187,7 +187,8 @@ func (s *Stream) Delete(ids []ID) int {
 		if _, ok := s.Entry(id); !ok {
 			continue
 		}
-		if names = append(names, entryName(id)); s.MaxDeletedID.Less(id) {
+		names = append(names, entryName(id))
+		if s.MaxDeletedID.Less(id) {
 			s.MaxDeletedID = id
 		}
 	}

@@ -42,7 +42,8 @@ func Check(r Record) error {
 func Validate(elements []collection.Element) error {
 	byName, entries := make(map[string]collection.Element, len(elements)), 0
 	for _, e := range elements {
-		if byName[string(e.Name)] = e; bytes.HasPrefix(e.Name, prefix(kindEntry)) {
+		byName[string(e.Name)] = e
+		if bytes.HasPrefix(e.Name, prefix(kindEntry)) {
 			entries++
 		}
 	}

@@ -153,7 +153,8 @@ func (b *bank) record(balances []client.BatchResult) {
 	for i := range balances {
 		r := &balances[i]
 		balance, err := strconv.ParseInt(string(r.RawValue()), 10, 64)
-		if c.Total += balance; r.Err() != nil {
+		c.Total += balance
+		if r.Err() != nil {
 			fault = r.RawKey() + " is missing"
 		} else if err != nil || balance < 0 {
 			fault = fmt.Sprintf("%s holds %.32q", r.RawKey(), r.RawValue())

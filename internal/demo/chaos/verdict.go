@@ -96,7 +96,8 @@ func (v *Verdict) Print(w io.Writer) error {
 func Score(c Counts) string {
 	bank := ""
 	if c.Bank != nil && c.Bank.Audits > 0 {
-		if bank = " · bank " + humanize.Comma(c.Bank.Total); c.Bank.Wrong > 0 {
+		bank = " · bank " + humanize.Comma(c.Bank.Total)
+		if c.Bank.Wrong > 0 {
 			bank += " WRONG"
 		}
 	}

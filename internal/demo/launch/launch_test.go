@@ -24,7 +24,8 @@ func TestStartAppendsToTheLogAndKillWaits(t *testing.T) {
 			}
 			return nil
 		})
-		if Kill(cmd); err != nil || cmd.ProcessState == nil {
+		Kill(cmd)
+		if err != nil || cmd.ProcessState == nil {
 			t.Fatalf("got %v and the state %v, want %q from a process that has exited", err, cmd.ProcessState, want)
 		}
 	}

@@ -92,7 +92,8 @@ func (h *Holder) Reserve(ctx context.Context, p *Pool, bytes int) error {
 	if !l.grow(more, holds) {
 		patience := maxWait
 		if holds {
-			if patience = stallPatience; time.Since(failed) < maxWait {
+			patience = stallPatience
+			if time.Since(failed) < maxWait {
 				return p.refuse(ErrBusy)
 			}
 		}

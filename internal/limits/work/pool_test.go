@@ -138,7 +138,8 @@ func TestWaiterFollowsTheSizeOfThePool(t *testing.T) {
 		size.Store(32 * mib)
 		defer (<-waiting).Release()
 		waiting = waitFor(t, p, Large, 20*mib)
-		if size.Store(16 * mib); <-waiting != nil {
+		size.Store(16 * mib)
+		if <-waiting != nil {
 			t.Error("got more than the pool has")
 		}
 	})
@@ -147,7 +148,8 @@ func TestWaiterFollowsTheSizeOfThePool(t *testing.T) {
 func TestSharedLeaseLastsUntilAllRelease(t *testing.T) {
 	bubble(t, func(t *testing.T, p *Pool) {
 		l := p.Force(mib)
-		if l.Share().Release(); p.Stats().Used != mib {
+		l.Share().Release()
+		if p.Stats().Used != mib {
 			t.Errorf("%+v", p.Stats())
 		}
 		l.Release()
@@ -176,7 +178,8 @@ func TestOnlyStalledClientsLoseTheirMemory(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if time.Sleep(time.Minute); stalled.cut.Load() {
+		time.Sleep(time.Minute)
+		if stalled.cut.Load() {
 			t.Error("a client was disconnected although nobody waited")
 		}
 		(<-waitFor(t, p, Large, 6*mib)).Release()

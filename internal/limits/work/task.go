@@ -147,7 +147,8 @@ func (t *Task) growLarge(sizes ...int) error {
 		large = t.pool.Empty(Large)
 	}
 	for _, size := range sizes {
-		if t.short = size; large.TryGrow(size) {
+		t.short = size
+		if large.TryGrow(size) {
 			if large != t.lease {
 				t.lease.Release()
 			}
@@ -171,7 +172,8 @@ func (t *Task) Yield() (waited time.Duration, err error) {
 		return 0, t.turn.expired()
 	}
 	if t.pool.cpu.outranked(t.turn) {
-		if t.preempted = true; t.lease.class == Small && t.granted > Free {
+		t.preempted = true
+		if t.lease.class == Small && t.granted > Free {
 			err = t.growLarge(t.granted)
 		}
 		if err == nil {

@@ -69,7 +69,8 @@ func TestShortTaskOvertakesEndlessOnes(t *testing.T) {
 			_, err := compute(task, 10*time.Millisecond)
 			return errors.Join(err, task.Use(Heap, mib))
 		})
-		if lease.Release(); err != nil || time.Since(began) > 20*time.Millisecond {
+		lease.Release()
+		if err != nil || time.Since(began) > 20*time.Millisecond {
 			t.Errorf("got %v after %v", err, time.Since(began))
 		}
 		stop()
@@ -87,7 +88,8 @@ func TestTasksOfALevelFinishInOrderAndLearnTheirWaits(t *testing.T) {
 				lease, _ := p.Run(t.Context(), 0, func(task *Task) error {
 					began := time.Now()
 					waited, err := compute(task, each)
-					if finished = append(finished, i); time.Since(began)-waited != each || waited == 0 {
+					finished = append(finished, i)
+					if time.Since(began)-waited != each || waited == 0 {
 						t.Errorf("task %d took %v, and waited for %v", i, time.Since(began), waited)
 					}
 					return err
@@ -96,7 +98,8 @@ func TestTasksOfALevelFinishInOrderAndLearnTheirWaits(t *testing.T) {
 			})
 			time.Sleep(time.Millisecond)
 		}
-		if tasks.Wait(); !slices.IsSorted(finished) {
+		tasks.Wait()
+		if !slices.IsSorted(finished) {
 			t.Errorf("they finished in the order %v", finished)
 		}
 	})
@@ -120,7 +123,8 @@ func TestOverloadedPoolKeepsFinishingTasks(t *testing.T) {
 						return err
 					})
 					lease.Release()
-					if cancel(); err == nil {
+					cancel()
+					if err == nil {
 						finished.Add(1)
 					} else if !errors.Is(err, ErrNoCPU) {
 						wrong.Add(1)
@@ -128,7 +132,8 @@ func TestOverloadedPoolKeepsFinishingTasks(t *testing.T) {
 				}
 			})
 		}
-		if clients.Wait(); finished.Load() < int64(total/each/4) || wrong.Load() > 0 {
+		clients.Wait()
+		if finished.Load() < int64(total/each/4) || wrong.Load() > 0 {
 			t.Errorf("%d of %d possible tasks finished, and %d failed with another error than ErrNoCPU", finished.Load(), total/each, wrong.Load())
 		}
 	})
@@ -152,7 +157,8 @@ func TestEndlessTasksTakeAtMostHalfOfTheCPUFromAShorterOne(t *testing.T) {
 			_, err := compute(task, 100*time.Millisecond)
 			return err
 		})
-		if lease.Release(); err != nil || time.Since(began) > 220*time.Millisecond {
+		lease.Release()
+		if err != nil || time.Since(began) > 220*time.Millisecond {
 			t.Errorf("got %v after %v of simulated time", err, time.Since(began))
 		}
 		stop()
@@ -216,7 +222,8 @@ func TestTaskEndsWithItsContextOrAnInterrupt(t *testing.T) {
 			<-task.Interrupted()
 			return ErrDeadline
 		})
-		if synctest.Wait(); !p.Interrupt() {
+		synctest.Wait()
+		if !p.Interrupt() {
 			t.Error("no task was interrupted")
 		}
 	})

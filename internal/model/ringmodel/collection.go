@@ -162,7 +162,8 @@ type collector struct {
 
 func (c *collector) step(actor nodeID, text string, number uint8, peers Set, change func(*collectionState)) {
 	next := c.from
-	if change(&next); next.synced != c.from.synced && next.synced == c.Next {
+	change(&next)
+	if next.synced != c.from.synced && next.synced == c.Next {
 		next.stored = [6]Set{}    // writes that need only the new ring start now
 		next.damage.copy = task{} // the read ring has changed
 	}

@@ -68,7 +68,8 @@ func (c *collector) passes() {
 			case raising:
 				r.threshold = max(r.threshold, threshold)
 			case marking:
-				if r.mark = max(r.mark, threshold); c.Weaken == ActiveAtOnce {
+				r.mark = max(r.mark, threshold)
+				if c.Weaken == ActiveAtOnce {
 					r.active = r.mark
 				}
 			case activating:

@@ -131,7 +131,8 @@ func (c *collector) deliveries() {
 
 // store applies an entry, and acknowledges it if that completes a quorum.
 func (c *collector) store(s *collectionState, n nodeID, e entry) {
-	if s.copies[n].entry = e; e.deleted {
+	s.copies[n].entry = e
+	if e.deleted {
 		s.deletes |= 1 << e.origin
 	}
 	if e.version == rewritten || e.version < s.visible {

@@ -49,7 +49,8 @@ func (m *model) stepBackground(s *state, i int) {
 	}
 	for j, p := range g.pages {
 		if g.opened && !p.valid {
-			if next.pages[j] = g.saved[j]; !g.saved[j].valid {
+			next.pages[j] = g.saved[j]
+			if !g.saved[j].valid {
 				next.pages[j] = cachedPage{page: s.pages[j], valid: true}
 			}
 			m.emit(&n, step{"the background run of executor %d reads page %d", i, j})
@@ -74,7 +75,8 @@ func (m *model) share(s state, i, k int) {
 	default:
 		g.keys[k] = s.keys[k]
 	}
-	if g.asking &^= 1 << k; g.keys[k].value.at(g.now).Type == Tree {
+	g.asking &^= 1 << k
+	if g.keys[k].value.at(g.now).Type == Tree {
 		g.opened, g.saved = true, x.pages
 	}
 	m.emit(&s, step{"executor %d shares key %d", i, k})
@@ -87,7 +89,8 @@ func (m *model) savePages(x *executor, p plan) {
 		if change.seq == 0 || !g.opened {
 			continue
 		}
-		if g.changed = true; !g.saved[j].valid && m.Weakness != NoPageSnapshot {
+		g.changed = true
+		if !g.saved[j].valid && m.Weakness != NoPageSnapshot {
 			g.saved[j] = x.pages[j]
 		}
 	}

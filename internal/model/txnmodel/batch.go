@@ -156,13 +156,15 @@ func (m *model) claim(s state, i, k int) {
 		c.entry = *e
 		c.peeked = false
 	default:
-		if c.drop(); x.phase != idle {
+		c.drop()
+		if x.phase != idle {
 			m.begin(&s, i, x.batch)
 		}
 		m.emit(&s, step{"executor %d fails to claim key %d", i, k})
 		return
 	}
-	if c.held = true; x.phase != idle {
+	c.held = true
+	if x.phase != idle {
 		x.batch.fresh |= 1 << k
 	}
 	m.emit(&s, step{"executor %d claims key %d", i, k})
@@ -179,7 +181,8 @@ func (m *model) checkExpiry(s state, i int, op Op, p plan) {
 			return
 		}
 	}
-	if x.phase = validating; !b.merging || !op.Wide {
+	x.phase = validating
+	if !b.merging || !op.Wide {
 		b.unchecked = op.Reads | op.Writes
 	}
 	b.epochUnchecked = !p.result.wrote && m.Weakness != NoReadOnlyEpoch
@@ -308,7 +311,8 @@ func (m *model) appendRecord(s *state, i int, p plan) {
 func (m *model) reply(s *state, i int, r result) {
 	x := &s.executors[i]
 	b := x.batch
-	if x.phase, x.batch = idle, (batch{}); b.merging {
+	x.phase, x.batch = idle, (batch{})
+	if b.merging {
 		x.background = background{}
 	}
 	if b.frame == 0 {

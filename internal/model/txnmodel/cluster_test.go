@@ -192,7 +192,8 @@ func (c *cluster) plain(ctx context.Context, p *process, q call) error {
 	case q.op.Kind == Get && r.Err != nil && !errors.Is(r.Err, kv.ErrNotFound):
 		return nil
 	case q.op.Kind == Get:
-		if q.value, q.claim = parseResult(&r); claim.Is(&r.Entry) || q.kind != request {
+		q.value, q.claim = parseResult(&r)
+		if claim.Is(&r.Entry) || q.kind != request {
 			c.add(call{kind: keyRead, begin: q.begin, key: q.key, value: q.value, claim: q.claim}, nil)
 			return claim.ErrClaimed
 		}
@@ -223,7 +224,8 @@ func (c *cluster) transaction(ctx context.Context, p *process, q call) (err erro
 	}
 	q.begin = c.now()
 	q.result, err = p.transact(ctx, q.op)
-	if c.add(q, err); err != nil {
+	c.add(q, err)
+	if err != nil {
 		c.Pass(time.Second) // an executor may still have it
 	}
 	return err

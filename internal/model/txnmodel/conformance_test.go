@@ -79,7 +79,8 @@ func TestExecutorsFollowTheModel(t *testing.T) {
 func sequential(calls []call) trace {
 	t, end := slices.Clone(calls), 2*len(calls)
 	for i := range slices.Backward(t) {
-		if t[i].begin, t[i].end = 2*i, 2*i+1; t[i].kind == request && t[i].op.Kind > Incr {
+		t[i].begin, t[i].end = 2*i, 2*i+1
+		if t[i].kind == request && t[i].op.Kind > Incr {
 			t[i].end, end = end, 2*i-1
 		}
 	}

@@ -37,7 +37,8 @@ func (r *recorder) now() int { return int(r.clock.Add(1)) }
 
 // add records a call that has just returned. Any error makes its outcome unknown.
 func (r *recorder) add(c call, err error) {
-	if c.end = r.now(); err != nil {
+	c.end = r.now()
+	if err != nil {
 		c.end = never
 	}
 	r.mu.Lock()
@@ -103,14 +104,16 @@ func (n *recordedNode) record(c call, op *kv.Op, r *kv.Result) {
 		c.kind, err = headRead, nil
 		c.head, _ = parseHead(r.Entry.Value)
 	case function == "fence":
-		if c.kind = fenceWrite; r.Err == nil {
+		c.kind = fenceWrite
+		if r.Err == nil {
 			c.head, _ = parseHead(r.Entry.Value)
 			n.epoch.Store(c.head)
 		}
 	case function == "commit":
 		first, _ := n.commits.LoadOrStore(string(op.Change.Args[0]), c.begin)
 		epoch, changes := parseHead(op.Change.Args[0])
-		if c.kind, c.epoch, c.begin = commitWrite, epoch, first.(int); !changes && !c.refused {
+		c.kind, c.epoch, c.begin = commitWrite, epoch, first.(int)
+		if !changes && !c.refused {
 			c.kind, c.head = headRead, epoch
 		}
 		if r.Err == nil {

@@ -118,7 +118,8 @@ func (r *replayer) moves(p *position, open []int) []move {
 		for _, i := range open {
 			if c := &r.trace[i]; needs != nil && needs(c) {
 				with := next
-				if with.done[i] = true; c.kind == claimWrite && !c.refused {
+				with.done[i] = true
+				if c.kind == claimWrite && !c.refused {
 					with.claims[c.key] = c.claim
 				}
 				observed = append(observed, with)

@@ -92,7 +92,8 @@ func (m *model) expand(s *state) {
 		}
 	}
 	for i := range s.executors {
-		if m.stepBackground(s, i); m.Optional > 0 {
+		m.stepBackground(s, i)
+		if m.Optional > 0 {
 			m.stepOptional(s, i)
 		}
 		switch s.executors[i].phase {

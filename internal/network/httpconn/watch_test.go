@@ -61,7 +61,8 @@ func TestSkipWatchAffectsOneRequestOnly(t *testing.T) {
 				t.Fatalf("round %d: %v", round, err)
 			}
 			got, err := io.ReadAll(resp.Body)
-			if resp.Body.Close(); err != nil || string(got) != want {
+			resp.Body.Close()
+			if err != nil || string(got) != want {
 				t.Fatalf("round %d: got %q, %v; want %q", round, got, err, want)
 			}
 		}

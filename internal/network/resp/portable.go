@@ -91,7 +91,8 @@ func (w *Writer) transcode(reply []byte, pending int) int {
 		default:
 			w.data(reply[:end])
 		}
-		if reply = reply[end:]; w.Send != nil {
+		reply = reply[end:]
+		if w.Send != nil {
 			w.FlushIfFull()
 		}
 	}

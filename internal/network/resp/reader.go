@@ -129,7 +129,8 @@ func (r *Reader) Skip(reason error) bool {
 	if r.left == 0 {
 		return false
 	}
-	if r.dropped = cmp.Or(r.dropped, reason); r.size >= 0 {
+	r.dropped = cmp.Or(r.dropped, reason)
+	if r.size >= 0 {
 		r.size, r.skip = -1, r.size+2
 	}
 	r.from, r.at, r.ends = r.from+r.at, 0, r.ends[:0]

@@ -34,13 +34,15 @@ func TestLongRepliesAreSentInParts(t *testing.T) {
 				var sent []byte
 				w := Writer{RESP3: resp3}
 				w.Send = func(b []byte) error {
-					if sent = append(sent, b...); w.Buffered() > 2*flushBytes {
+					sent = append(sent, b...)
+					if w.Buffered() > 2*flushBytes {
 						t.Errorf("reply %d buffers %d bytes", i, w.Buffered())
 					}
 					return nil
 				}
 				w.Value(form)
-				if w.Flush(); !bytes.Equal(sent, v.AppendAs(nil, resp3)) {
+				w.Flush()
+				if !bytes.Equal(sent, v.AppendAs(nil, resp3)) {
 					t.Errorf("reply %d was changed", i)
 				}
 			}

@@ -87,7 +87,8 @@ func (w *Writer) Value(v Value) {
 
 // element writes a part of a reply. A long reply is sent as it is written.
 func (w *Writer) element(v Value) {
-	if w.Value(v); w.Send != nil {
+	w.Value(v)
+	if w.Send != nil {
 		w.FlushIfFull()
 	}
 }

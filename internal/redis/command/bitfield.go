@@ -84,7 +84,8 @@ func (f *field) put(value []byte, n int64) {
 	for i := range f.width {
 		at := f.at + i
 		mask := byte(1) << (7 - at%8)
-		if value[at/8] &^= mask; n>>(f.width-1-i)&1 == 1 {
+		value[at/8] &^= mask
+		if n>>(f.width-1-i)&1 == 1 {
 			value[at/8] |= mask
 		}
 	}

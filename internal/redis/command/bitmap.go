@@ -77,7 +77,8 @@ func setBit(ks Keyspace, args [][]byte) resp.Value {
 	value := grown(valueOf(old), at+1)
 	was := bitAt(value, at)
 	mask := byte(1) << (7 - at%8)
-	if value[at/8] &^= mask; to == "1" {
+	value[at/8] &^= mask
+	if to == "1" {
 		value[at/8] |= mask
 	}
 	setBits(ks, args[1], old, value)

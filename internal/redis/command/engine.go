@@ -230,7 +230,8 @@ func (h *host) runData(cmd *Command, args [][]byte) (resp.Value, error) {
 		return reply, nil
 	}
 	var ks Keyspace = h.view
-	if h.view.db = h.db; h.job.Waits {
+	h.view.db = h.db
+	if h.job.Waits {
 		ks = waitingView{h.view, h.job}
 	} else if h.kind != StepCommand {
 		ks = scriptView{h.view}
@@ -266,7 +267,8 @@ func (h *host) Call(args [][]byte, from script.Caller) (resp.Value, error) {
 	case cmd.ask != nil:
 		reply, err = h.askCluster(cmd, args)
 	case cmd.data == nil:
-		if reply = cmd.run(h, args); cmd.publishes() && !from.IgnoresReply() {
+		reply = cmd.run(h, args)
+		if cmd.publishes() && !from.IgnoresReply() {
 			reply, err = h.receivers(cmd.Name == "spublish", args[1])
 		}
 	case h.uses != nil:

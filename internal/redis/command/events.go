@@ -162,7 +162,8 @@ func (l *eventLog) emit(w write, class notify.Flags, name string) {
 	for _, e := range l.notes {
 		l.Add(e)
 	}
-	if l.notes = l.notes[:0]; w.deleted {
+	l.notes = l.notes[:0]
+	if w.deleted {
 		l.add(notify.Generic, "del", w.key)
 	}
 }
@@ -184,7 +185,8 @@ func (l *eventLog) derive(c *Command, args [][]byte, now int64) {
 			l.Add(notify.Expiry(first.key, now))
 		}
 	case "expire", "pexpire", "expireat", "pexpireat", "persist", "getex":
-		if name = "expire"; c.Name == "persist" || first.expires == 0 {
+		name = "expire"
+		if c.Name == "persist" || first.expires == 0 {
 			name = "persist"
 		}
 		l.emitGeneric(first, name)
@@ -203,7 +205,8 @@ func (l *eventLog) derive(c *Command, args [][]byte, now int64) {
 		l.emit(last, notify.List, choose(left(4) || strings.HasSuffix(name, "lpush"), "lpush", "rpush"))
 		l.emit(first, notify.List, choose(left(3), "lpop", "rpop"))
 	case "smove":
-		if l.emit(first, notify.Set, "srem"); len(l.writes) > 1 {
+		l.emit(first, notify.Set, "srem")
+		if len(l.writes) > 1 {
 			l.emit(last, notify.Set, "sadd")
 		}
 	case "lmpop", "blmpop", "zmpop", "bzmpop":

@@ -240,7 +240,8 @@ func (q *geoQuery) best(found []geoMatch) []geoMatch {
 func (q *geoQuery) reply(found []geoMatch) resp.Value {
 	items := make([]resp.Value, len(found))
 	for i, match := range found {
-		if items[i] = nameReply(match.Element); !q.withDist && !q.withHash && !q.withCoord {
+		items[i] = nameReply(match.Element)
+		if !q.withDist && !q.withHash && !q.withCoord {
 			continue
 		}
 		parts := append(make([]resp.Value, 0, 4), items[i])
@@ -261,7 +262,8 @@ func (q *geoQuery) reply(found []geoMatch) resp.Value {
 func (q *geoQuery) save(ks Keyspace, found []geoMatch) resp.Value {
 	members := make([]collection.Element, len(found))
 	for i, match := range found {
-		if members[i] = match.Element; q.storeDist {
+		members[i] = match.Element
+		if q.storeDist {
 			members[i].Score = match.distance
 		}
 	}

@@ -117,7 +117,8 @@ func (o *object) editFields(args [][]byte, badCount error, missing resp.Value, e
 			continue
 		}
 		before := e.Expires
-		if items[i] = edit(e); e.Expires == longAgo {
+		items[i] = edit(e)
+		if e.Expires == longAgo {
 			deleted = append(deleted, name)
 		} else if e.Expires != before {
 			changed = append(changed, *e)
@@ -142,7 +143,8 @@ func hExpire(command, unit string) Handler {
 			return resp.Value{}, err
 		}
 		condition := strings.ToUpper(string(args[1]))
-		if args = args[1:]; slices.Contains([]string{"NX", "XX", "GT", "LT"}, condition) {
+		args = args[1:]
+		if slices.Contains([]string{"NX", "XX", "GT", "LT"}, condition) {
 			args = args[1:]
 		}
 		const badCount = resp.Error("ERR Parameter `numFields` should be greater than 0")
@@ -152,7 +154,8 @@ func hExpire(command, unit string) Handler {
 				condition == "GT" && (!had || at <= e.Expires) || condition == "LT" && had && at >= e.Expires {
 				return resp.Int(fieldUnchanged)
 			}
-			if e.Expires = at; at == longAgo {
+			e.Expires = at
+			if at == longAgo {
 				return resp.Int(fieldDeleted)
 			}
 			return resp.Int(fieldChanged)
@@ -273,7 +276,8 @@ func hSetEx(ks Keyspace, args [][]byte) resp.Value {
 	names, found := collection.Names(c.fields), 0
 	if c.condition != "" || c.expiry == "KEEPTTL" {
 		for i, old := range hash.GetAll(names) {
-			if found++; c.expiry == "KEEPTTL" {
+			found++
+			if c.expiry == "KEEPTTL" {
 				c.fields[i].Expires = old.Expires
 			}
 		}

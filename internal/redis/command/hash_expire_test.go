@@ -148,7 +148,8 @@ func TestBadPageOfAHashWithTTLsWritesNothing(t *testing.T) {
 			line = "RECLAIM"
 		}
 		if got := ks.run(t, line); ks.pages.Reads >= failAt {
-			if failures++; !strings.HasSuffix(got, "cache miss") || ks.writes+ks.pages.Writes != writes {
+			failures++
+			if !strings.HasSuffix(got, "cache miss") || ks.writes+ks.pages.Writes != writes {
 				t.Fatalf("%s: got %q and %d writes", line, got, ks.writes+ks.pages.Writes-writes)
 			}
 		}

@@ -253,7 +253,8 @@ func TestFieldExpiryMatchesModel(t *testing.T) {
 				if err := m.check(t, ks); err != nil {
 					t.Fatalf("step %d, after %s: %v", step, line, err)
 				}
-				if ks.pages.Sweep(ks.tree("k")); ks.tree("k") != 0 {
+				ks.pages.Sweep(ks.tree("k"))
+				if ks.tree("k") != 0 {
 					if at := collection.FirstFieldExpiry(ks.entries["k"]); at != 0 && at <= m.now {
 						hidden++
 					}

@@ -130,7 +130,8 @@ func NewIndex[R Row](rows []R) Index[R] {
 		if !x.Has(top) {
 			x.Top = append(x.Top, top)
 		}
-		if x.ByName[name] = row; isSub {
+		x.ByName[name] = row
+		if isSub {
 			x.Subcommands[top] = append(x.Subcommands[top], name)
 		}
 	}

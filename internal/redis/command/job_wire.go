@@ -76,7 +76,8 @@ func (j *Job) addGroups(groups *txn.Groups) {
 	declared := len(j.Watches) > 0
 	for db, key := range j.declaredKeys() {
 		groups.Add(txn.GroupOf(db, key))
-		if declared = true; groups.Common() == 0 {
+		declared = true
+		if groups.Common() == 0 {
 			return
 		}
 	}
@@ -172,7 +173,8 @@ func decodeJob(args [][]byte) (*Job, error) {
 	}
 	for n := d.Count(); n > 0; n-- {
 		w := Watch{d.Bytes(), d.Condition()}
-		if j.Watches = append(j.Watches, w); w.Unchanged == nil {
+		j.Watches = append(j.Watches, w)
+		if w.Unchanged == nil {
 			return nil, errJobFormat
 		}
 	}
@@ -210,7 +212,8 @@ func (e *Engine) apply(l limit, old *kv.Entry, args [][]byte, now int64) (*kv.En
 	if j.Quick {
 		allowed = QuickScriptTime
 	}
-	if l = l.beside(old, args); !j.Quick { // few of these run at once
+	l = l.beside(old, args)
+	if !j.Quick { // few of these run at once
 		l.bytes += 8 << 20
 	}
 	next, answer, err := e.RunOnKey(j, old, now, &script.Budget{Quick: j.Quick, Deadline: time.Now().Add(timelimit.Of(allowed)), Meter: &l})

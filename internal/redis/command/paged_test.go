@@ -267,13 +267,15 @@ func TestCursorSurvivesConversions(t *testing.T) {
 		runLine(t, ks, test.add+" k"+numbered(strings.Replace(test.element, "@", "stable", 1), stable))
 		changes := []string{test.add + " k" + numbered(strings.Replace(test.element, "@", "temporary", 1), extra), test.remove + " k" + numbered("temporary#", extra)}
 		for cursor := ""; cursor != "0"; calls++ {
-			if runLine(t, ks, changes[calls%2]); (ks.tree("k") != 0) != (calls%2 == 0) {
+			runLine(t, ks, changes[calls%2])
+			if (ks.tree("k") != 0) != (calls%2 == 0) {
 				t.Fatalf("%s: no conversion before call %d", test.scan, calls)
 			}
 			page := runLine(t, ks, test.scan+" k 0"+cursor+" COUNT 150 MATCH stable*")
 			cursor, seen = page[1], append(seen, slices.DeleteFunc(page[3:], func(s string) bool { return len(s) == 1 })...)
 		}
-		if slices.Sort(seen); calls < 4 || len(seen) != stable || len(slices.Compact(seen)) != stable {
+		slices.Sort(seen)
+		if calls < 4 || len(seen) != stable || len(slices.Compact(seen)) != stable {
 			t.Errorf("%s returned %d elements in %d calls", test.scan, len(seen), calls)
 		}
 	}
@@ -347,7 +349,8 @@ func BenchmarkLargeCollections(b *testing.B) {
 				for i := 0; b.Loop(); i++ {
 					for j, arg := range calls[i%len(calls)] {
 						prefix, numbered := bytes.CutSuffix(arg, []byte("%d"))
-						if args = append(args[:j], append(buffers[j][:0], prefix...)); numbered {
+						args = append(args[:j], append(buffers[j][:0], prefix...))
+						if numbered {
 							args[j] = strconv.AppendInt(args[j], int64(random.IntN(n)), 10)
 						}
 					}

@@ -38,7 +38,8 @@ func PubSub(ctx context.Context, r *roster.Roster, grant *auth.Grant, args [][]b
 		return resp.Value{}, Rejection(err)
 	}
 	slices.SortFunc(names, bytes.Compare)
-	if names = slices.CompactFunc(names, bytes.Equal); q.Kind == roster.Patterns {
+	names = slices.CompactFunc(names, bytes.Equal)
+	if q.Kind == roster.Patterns {
 		return resp.Int(len(names)), nil
 	}
 	return bulkArray(names), nil

@@ -85,7 +85,8 @@ func (s streamKey) save(ks Keyspace) {
 
 // prepare does the part of save that can fail, so that several streams are saved together or not at all.
 func (s streamKey) prepare(ks Keyspace) {
-	if s.Flush(); s.object.Changed() {
+	s.Flush()
+	if s.object.Changed() {
 		abortIf(s.object.Prepare(pagesOf(ks)))
 	}
 }

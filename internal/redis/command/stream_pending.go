@@ -101,7 +101,8 @@ func xPending(ks Keyspace, args [][]byte) (resp.Value, error) {
 	for p := range candidates.All() {
 		if idle := elapsed(p.DeliveredAt, ks.Now()); idle >= q.minIdle {
 			items = append(items, resp.Array(idReply(p.ID), resp.Bulk(p.Consumer), resp.Int(idle), resp.Int(p.Deliveries)))
-			if m.add(3, len(p.Consumer)); int64(len(items)) == q.count {
+			m.add(3, len(p.Consumer))
+			if int64(len(items)) == q.count {
 				break
 			}
 		}

@@ -241,7 +241,8 @@ func saveSources(ks Keyspace, sources []readSource) {
 func (c *readCall) classes(sources []readSource) []string {
 	classes := make([]string, len(sources))
 	for i, s := range sources {
-		if classes[i] = "group " + string(c.group); !c.grouped {
+		classes[i] = "group " + string(c.group)
+		if !c.grouped {
 			classes[i] = "after " + string(s.after.Append(nil))
 		}
 	}

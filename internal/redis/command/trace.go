@@ -36,7 +36,8 @@ func (h *host) runTraced(cmd *Command, args [][]byte) (resp.Value, error) {
 	for i, key := range keys {
 		use := UseRead
 		if cmd.Access != Read {
-			if use = UseChanged; sameContents(before[i], ks.Get(key)) {
+			use = UseChanged
+			if sameContents(before[i], ks.Get(key)) {
 				continue
 			}
 		}

@@ -78,7 +78,8 @@ func (o *object) save(ks Keyspace) {
 		o.dropsExpiredFields()
 	}
 	value, err := o.Save(pagesOf(ks))
-	if abortIf(err); value == nil {
+	abortIf(err)
+	if value == nil {
 		ks.Delete(o.key)
 	} else {
 		e := kv.Entry{Value: value, ContentType: o.Type().ContentType()}

@@ -83,7 +83,8 @@ func (c *cluster) call(ctx context.Context, from, to string, m *message) (*messa
 	time.Sleep(time.Millisecond)
 	var target *Sentinel
 	c.set(func() {
-		if c.calls++; !c.drops(from, to) {
+		c.calls++
+		if !c.drops(from, to) {
 			target = c.nodes[to]
 		}
 	})
@@ -177,7 +178,8 @@ func (c *cluster) other(than string) string {
 func TestNamesAreAgreedAndSpread(t *testing.T) {
 	t.Parallel()
 	simulate(t, 3, func(c *cluster) {
-		if time.Sleep(time.Minute); locked(c, func() int { return c.calls }) > 0 {
+		time.Sleep(time.Minute)
+		if locked(c, func() int { return c.calls }) > 0 {
 			t.Error("heartbeats were sent before any lookup")
 		}
 		counts := map[string]int{}
@@ -232,7 +234,8 @@ func TestNameLeavesAFailedNodeAndStaysAway(t *testing.T) {
 					}
 					c.heal()
 					c.set(func() { c.busy = "" })
-					if time.Sleep(10 * time.Second); c.agreed("app") != next {
+					time.Sleep(10 * time.Second)
+					if c.agreed("app") != next {
 						t.Error("the name moved again")
 					}
 					c.wantEvents(next, "app "+old+" "+next)
@@ -278,7 +281,8 @@ func TestNameSurvivesHarmlessFaults(t *testing.T) {
 				old := c.agreed("app")
 				time.Sleep(3 * time.Second)
 				inject(c, old)
-				if time.Sleep(10 * time.Second); c.agreed("app") != old {
+				time.Sleep(10 * time.Second)
+				if c.agreed("app") != old {
 					t.Error("the name moved")
 				}
 				c.wantEvents(old)
@@ -346,7 +350,8 @@ func TestOlderAndHiddenNodesCountButAreNotNamed(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		c.agreed("app0")
 		c.set(func() { c.members[0].Up, c.members[1].Up = false, false })
-		if time.Sleep(time.Second); c.addr("n4", "app0") != "" {
+		time.Sleep(time.Second)
+		if c.addr("n4", "app0") != "" {
 			t.Error("two of five members name a node")
 		}
 	})

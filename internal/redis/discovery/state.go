@@ -213,7 +213,8 @@ func (s *state) learn(name string, at int64) bool {
 		return false
 	}
 	last, known := s.names[name]
-	if s.names[name] = max(last, at); len(s.names) > maxNames {
+	s.names[name] = max(last, at)
+	if len(s.names) > maxNames {
 		delete(s.names, slices.MinFunc(slices.Collect(maps.Keys(s.names)), func(a, b string) int {
 			return cmp.Or(cmp.Compare(s.names[a], s.names[b]), cmp.Compare(a, b))
 		}))

@@ -72,7 +72,8 @@ func (n *fakeNode) DoAll(ctx context.Context, ops []kv.Op) []node.Reply {
 		failed := n.failures >= 0
 		n.mu.Unlock()
 		next, answer, err := n.reclaim(&old, nil, n.Now())
-		if replies[i].Entry.Value, replies[i].Err = answer, err; failed {
+		replies[i].Entry.Value, replies[i].Err = answer, err
+		if failed {
 			replies[i].Err = kv.ErrUnavailable
 		} else {
 			n.write(op.Key, *next)
@@ -93,7 +94,8 @@ func (n *fakeNode) write(key []byte, e kv.Entry) {
 func expiringHash(key string, ttls ...time.Duration) kv.Entry {
 	fields := make([]collection.Element, len(ttls))
 	for i, ttl := range ttls {
-		if fields[i].Name = fmt.Append(nil, i); ttl > 0 {
+		fields[i].Name = fmt.Append(nil, i)
+		if ttl > 0 {
 			fields[i].Expires = time.Now().Add(ttl).UnixMilli()
 		}
 	}
@@ -139,7 +141,8 @@ func TestRemovesEachFieldWhenItIsDue(t *testing.T) {
 		n.expect(t, time.Minute-tick, 3, 0)
 		n.expect(t, 2*tick, 2, 1)
 		n.expect(t, time.Minute, 1, 2)
-		if n.expect(t, time.Minute, 1, 2); n.scans != ringtest.Partitions {
+		n.expect(t, time.Minute, 1, 2)
+		if n.scans != ringtest.Partitions {
 			t.Errorf("%d scans", n.scans)
 		}
 	})

@@ -64,7 +64,8 @@ func (m *member) Members() (names []string) {
 
 func (m *member) Ask(ctx context.Context, name string, q *Query) (*answer, error) {
 	to := m.cluster[name[0]-'a']
-	if to.asked.Add(1); to.down.Load() {
+	to.asked.Add(1)
+	if to.down.Load() {
 		return nil, errors.New("down")
 	}
 	request, _ := json.Marshal(q)
@@ -160,7 +161,8 @@ func TestLongListIsReservedAndSentInParts(t *testing.T) {
 		for _, item := range items {
 			got = append(got, string(item))
 		}
-		if slices.Sort(got); err != nil || !slices.Equal(got, want) || reserved < 3_000_000 || b.largest.Load() > partBytes {
+		slices.Sort(got)
+		if err != nil || !slices.Equal(got, want) || reserved < 3_000_000 || b.largest.Load() > partBytes {
 			t.Errorf("got %d items, %v; reserved %d bytes; the largest answer had %d", len(got), err, reserved, b.largest.Load())
 		}
 	}
@@ -199,7 +201,8 @@ func TestReceiversOfABusyChannelNeedNoWait(t *testing.T) {
 			time.Sleep(leaseTime / 100)
 			a.wantReceivers(t, 3, false)
 		}
-		if time.Sleep(leaseTime); b.asked.Load() > 21 {
+		time.Sleep(leaseTime)
+		if b.asked.Load() > 21 {
 			t.Errorf("%d queries in ten leases", b.asked.Load())
 		}
 	})
@@ -215,7 +218,8 @@ func TestSubscriptionsInvalidateCachedReceivers(t *testing.T) {
 		}
 		subscribe(Patterns, "*")
 		a.wantReceivers(t, 1, true)
-		if b.Announce(t.Context(), Channels, [][]byte{[]byte("other")}); a.asked.Load() != 0 {
+		b.Announce(t.Context(), Channels, [][]byte{[]byte("other")})
+		if a.asked.Load() != 0 {
 			t.Error("a subscription was announced that no script had counted")
 		}
 		subscribe(Channels, "news")

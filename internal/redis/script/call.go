@@ -20,7 +20,8 @@ func native(name string, f func(call) int) *lua.LFunction {
 	return &lua.LFunction{IsG: true, GFunction: func(state *lua.LState) int {
 		m := state.Context().(*machine)
 		nesting, pending := m.nesting, m.pending
-		if m.nesting++; nesting > maxNesting {
+		m.nesting++
+		if nesting > maxNesting {
 			panic(abort{ErrDepth})
 		}
 		n := f(call{state, m, name})

@@ -171,7 +171,8 @@ func baseToNumber(c call) int {
 	}
 	c.require(base >= 2 && base <= 36, 2, "base out of range")
 	digits, negative := strings.CutPrefix(strings.Trim(c.text(1), whitespace), "-")
-	if digits = strings.TrimPrefix(digits, "+"); base == 16 {
+	digits = strings.TrimPrefix(digits, "+")
+	if base == 16 {
 		digits = strings.TrimPrefix(strings.ToLower(digits), "0x")
 	}
 	n, err := strconv.ParseUint(digits, base, 64)

@@ -82,7 +82,8 @@ func (m *machine) resume(co *coroutine, args []lua.LValue) ([]lua.LValue, *failu
 		co.status = "dead"
 		delete(m.coroutines, co)
 	}
-	if m.running = outer; outer != nil {
+	m.running = outer
+	if outer != nil {
 		outer.status = "running"
 	}
 	results := co.transfer

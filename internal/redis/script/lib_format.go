@@ -19,7 +19,8 @@ func stringFormat(c call) int {
 	format, out := c.text(1), buffer{m: c.m}
 	for arg := 2; ; {
 		literal, rest, found := strings.Cut(format, "%")
-		if out.add(literal); !found {
+		out.add(literal)
+		if !found {
 			return c.result(out.value())
 		}
 		if format, found = strings.CutPrefix(rest, "%"); found {

@@ -137,7 +137,8 @@ func msgpackUnpack(c call, limit, offset int) int {
 	if all {
 		return c.results(values...)
 	}
-	if offset = len(input) - len(u.rest); u.rest == "" {
+	offset = len(input) - len(u.rest)
+	if u.rest == "" {
 		offset = -1
 	}
 	return c.result(lua.LNumber(offset)) + c.results(values...)
@@ -164,7 +165,8 @@ func signExtend(n uint64, width int) int64 {
 }
 
 func (u *unpacker) value(depth int) lua.LValue {
-	if u.c.m.step(1); depth > maxDataDepth {
+	u.c.m.step(1)
+	if depth > maxDataDepth {
 		panic(abort{ErrDepth})
 	}
 	switch tag := u.unsigned(1); {

@@ -101,7 +101,8 @@ func stringFind(c call) int {
 	if !m.search(from) {
 		return c.result(lua.LNil)
 	}
-	if c.results(lua.LNumber(m.start+1), lua.LNumber(m.end)); len(m.captures) == 0 {
+	c.results(lua.LNumber(m.start+1), lua.LNumber(m.end))
+	if len(m.captures) == 0 {
 		return 2
 	}
 	return 2 + c.results(m.values()...)
@@ -171,7 +172,8 @@ func (m *matcher) replace(out *buffer, with lua.LValue) {
 func (m *matcher) expand(out *buffer, template string) {
 	for {
 		literal, rest, found := strings.Cut(template, "%")
-		if out.add(literal); !found {
+		out.add(literal)
+		if !found {
 			return
 		}
 		switch rest = cmp.Or(rest, "\x00"); {

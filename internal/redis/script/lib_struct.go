@@ -47,7 +47,8 @@ func structFields(c call) iter.Seq[structField] {
 			case !known:
 				c.require(false, 1, fmt.Sprintf("invalid format option '%c'", f.code))
 			case f.code == '!':
-				if f.alignment = f.size; bits.OnesCount(uint(f.size)) != 1 {
+				f.alignment = f.size
+				if bits.OnesCount(uint(f.size)) != 1 {
 					c.fail("alignment %d is not a power of 2", f.size)
 				}
 			case f.code != 'c' && f.size > 32:
@@ -77,7 +78,8 @@ func (f structField) encode(n float64) []byte {
 	}
 	data := make([]byte, max(8, f.size))
 	binary.LittleEndian.PutUint64(data, word)
-	if data = data[:f.size]; f.bigEndian {
+	data = data[:f.size]
+	if f.bigEndian {
 		slices.Reverse(data)
 	}
 	return data
@@ -85,7 +87,8 @@ func (f structField) encode(n float64) []byte {
 
 func (f structField) decode(s string) lua.LNumber {
 	data := make([]byte, max(8, f.size))
-	if copy(data, s); f.bigEndian {
+	copy(data, s)
+	if f.bigEndian {
 		slices.Reverse(data[:f.size])
 	}
 	word := binary.LittleEndian.Uint64(data)

@@ -22,7 +22,8 @@ func tableConcat(c call) int {
 		if !ok {
 			c.fail("invalid value (%s) at index %d in table for 'concat'", item(t, i).Type(), i)
 		}
-		if out.add(s); i < last {
+		out.add(s)
+		if i < last {
 			out.add(separator)
 		}
 	}
@@ -37,7 +38,8 @@ func tableInsert(c call) int {
 	case 3:
 		place := c.integer(2)
 		for i := t.Len(); i >= place; i-- {
-			if c.m.step(1); i > 0 && i < t.Len()-1 {
+			c.m.step(1)
+			if i > 0 && i < t.Len()-1 {
 				t.RawSetInt(i+1, t.RawGetInt(i))
 			} else {
 				c.rawSet(t, lua.LNumber(i+1), item(t, i))
@@ -76,7 +78,8 @@ func tableSort(c call) int {
 	}
 	c.Push(&lua.LUserData{Value: items}) // for the census, in case the comparison empties t
 	sort.Slice(items, func(i, j int) bool {
-		if c.m.step(1); less == lua.LNil {
+		c.m.step(1)
+		if less == lua.LNil {
 			return c.LessThan(items[i], items[j])
 		}
 		return lua.LVAsBool(c.invoke(less, items[i], items[j]))

@@ -132,7 +132,8 @@ func (m *matcher) open(i int, p string, depth int) bool {
 	if strings.HasPrefix(p, ")") {
 		p, span.end = p[1:], positionCapture
 	}
-	if m.captures = append(m.captures, span); m.match(i, p, depth) {
+	m.captures = append(m.captures, span)
+	if m.match(i, p, depth) {
 		return true
 	}
 	m.captures = m.captures[:n]
@@ -147,7 +148,8 @@ func (m *matcher) close(i int, p string, depth int) bool {
 	if n < 0 {
 		m.c.fail("invalid pattern capture")
 	}
-	if m.captures[n].end = i; m.match(i, p, depth) {
+	m.captures[n].end = i
+	if m.match(i, p, depth) {
 		return true
 	}
 	m.captures[n].end = openCapture
@@ -221,7 +223,8 @@ func (m *matcher) cutClass(p string) (class, rest string) {
 }
 
 func (m *matcher) accepts(i int, class string) bool {
-	if m.c.m.step(1 + len(class)/16); i >= len(m.subject) {
+	m.c.m.step(1 + len(class)/16)
+	if i >= len(m.subject) {
 		return false
 	}
 	switch class[0] {

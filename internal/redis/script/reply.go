@@ -174,7 +174,8 @@ func (w *replyWriter) aggregate(t *lua.LTable, depth int) {
 		count, _ := w.m.survey(members)
 		w.header(kind, count)
 		for key, v := range w.m.entries(members) {
-			if w.value(key, depth); kind == '%' {
+			w.value(key, depth)
+			if kind == '%' {
 				w.value(v, depth)
 			}
 		}

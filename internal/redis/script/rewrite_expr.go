@@ -104,7 +104,8 @@ func (r *rewriter) expr(expr ast.Expr) ast.Expr {
 		r.fn.usesVarargs = true
 	case *ast.AttrGetExpr:
 		_, named := e.Key.(*ast.StringExpr)
-		if e.Object, e.Key = r.expr(e.Object), r.expr(e.Key); !named {
+		e.Object, e.Key = r.expr(e.Object), r.expr(e.Key)
+		if !named {
 			return r.operator("get", e.Object, e.Key)
 		}
 	case *ast.TableExpr:
@@ -125,7 +126,8 @@ func (r *rewriter) expr(expr ast.Expr) ast.Expr {
 	case *ast.StringConcatOpExpr:
 		return r.concatenation(e)
 	case *ast.ArithmeticOpExpr:
-		if e.Lhs, e.Rhs = r.expr(e.Lhs), r.expr(e.Rhs); e.Operator == "%" {
+		e.Lhs, e.Rhs = r.expr(e.Lhs), r.expr(e.Rhs)
+		if e.Operator == "%" {
 			return r.operator("mod", e.Lhs, e.Rhs)
 		}
 	case *ast.UnaryMinusOpExpr:
@@ -185,7 +187,8 @@ func (r *rewriter) chain(fields []*ast.Field, list bool) ast.Expr {
 			shape = append(shape, noTable)
 		}
 		args = slices.Insert(r.each(args), 0, r.text(string(shape)))
-		if chain = at(r, &ast.FuncCallExpr{Func: chain, Args: args, AdjustRet: !list || len(fields) > 0}); len(fields) == 0 {
+		chain = at(r, &ast.FuncCallExpr{Func: chain, Args: args, AdjustRet: !list || len(fields) > 0})
+		if len(fields) == 0 {
 			return chain
 		}
 	}

@@ -32,7 +32,8 @@ func (r *rewriter) scoped(f func(), variables ...string) {
 
 func (r *rewriter) add(table string, names ...string) {
 	for _, name := range names {
-		if r.locals = append(r.locals, local{name, table}); table == "" {
+		r.locals = append(r.locals, local{name, table})
+		if table == "" {
 			r.fn.registers++
 		}
 	}

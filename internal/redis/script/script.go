@@ -69,7 +69,8 @@ type Budget struct {
 func (b *Budget) Check() error {
 	if b.Meter != nil && !b.Quick { // the steps bound a quick run, however busy the machine is
 		waited, err := b.Meter.Yield()
-		if b.Deadline = b.Deadline.Add(waited); errors.Is(err, work.ErrDeadline) && !errors.Is(err, work.ErrNoCPU) {
+		b.Deadline = b.Deadline.Add(waited)
+		if errors.Is(err, work.ErrDeadline) && !errors.Is(err, work.ErrNoCPU) {
 			return ErrTime
 		} else if err != nil {
 			return err

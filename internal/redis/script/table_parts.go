@@ -60,7 +60,8 @@ func (m *machine) deleteField(t *lua.LTable, key lua.LValue) {
 	text, _ := key.(lua.LString)
 	t.RawSetH(key, lua.LNil)
 	p.k2i[deletedBytes] += fieldBytes + len(text)
-	if p.k2i[lastDeleted] = p.k2i[key] + 1; len(p.dict)+len(p.strdict) == 0 {
+	p.k2i[lastDeleted] = p.k2i[key] + 1
+	if len(p.dict)+len(p.strdict) == 0 {
 		m.compact(t)
 	}
 }
@@ -119,7 +120,8 @@ func (m *machine) skip(p *tableParts, start note, from, end int, empty func(int)
 	for at < end && empty(at) {
 		at++
 	}
-	if m.step(1 + (at-first)/8); from == 0 && at > first {
+	m.step(1 + (at-first)/8)
+	if from == 0 && at > first {
 		p.setNote(start, at)
 	}
 	return at

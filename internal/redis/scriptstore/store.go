@@ -88,7 +88,8 @@ func UpdateIndex(old *kv.Entry, args [][]byte, _ int64) (next *kv.Entry, evicted
 	if adding && class == Evaluated && slices.ContainsFunc(records, listed) {
 		return old, nil, nil
 	}
-	if records = slices.DeleteFunc(records, listed); adding {
+	records = slices.DeleteFunc(records, listed)
+	if adding {
 		records = append(records, args[1])
 		room := class.perIndex()
 		for i, record := range slices.Backward(records) {

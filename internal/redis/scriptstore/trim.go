@@ -104,7 +104,8 @@ func (s *Store) trim(c Cluster, class Class, added *script.Program) error {
 		if scriptTag(record[0]).class() != class {
 			continue
 		}
-		if excess += scriptTag(record[0]).size(); string(record[1:]) != added.SHA {
+		excess += scriptTag(record[0]).size()
+		if string(record[1:]) != added.SHA {
 			read := scriptOp(kv.Get, "script/"+string(record[1:]))
 			opkind.OmitValue(&read)
 			scripts, reads = append(scripts, stored{record: record}), append(reads, read)
@@ -118,7 +119,8 @@ func (s *Store) trim(c Cluster, class Class, added *script.Program) error {
 		return err
 	}
 	for i := range scripts {
-		if scripts[i].saved = replies[i].Entry.Version; replies[i].Err != nil { // its write has failed, or is in progress
+		scripts[i].saved = replies[i].Entry.Version
+		if replies[i].Err != nil { // its write has failed, or is in progress
 			scripts[i].saved, excess = kv.Version{Time: math.MaxUint64}, excess-scriptTag(scripts[i].record[0]).size()
 		}
 	}

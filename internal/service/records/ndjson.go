@@ -197,7 +197,8 @@ func (p *jsonParser) value(rec *node.Record) (err error) {
 // collection sets the value and content type of rec, or p.piece if the collection is large.
 func (p *jsonParser) collection(rec *node.Record, t collection.Type) (err error) {
 	doc, large := p.members[memberElements], p.piece.part > 0
-	if rec.ContentType, rec.Value = t.ContentType(), nil; large {
+	rec.ContentType, rec.Value = t.ContentType(), nil
+	if large {
 		err = p.service.Transactions.Enabled()
 	} else {
 		rec.Value, large, err = p.service.ParseCollection(t, doc, p.reserve)

@@ -66,7 +66,8 @@ func (p *partsParser) Next(rec *node.Record) error {
 	} else {
 		err = p.jsonParser.Next(rec)
 	}
-	if rec.Need, rec.Create, rec.Store = need, create, nil; err != nil || p.piece.typ == collection.String {
+	rec.Need, rec.Create, rec.Store = need, create, nil
+	if err != nil || p.piece.typ == collection.String {
 		return err
 	}
 	p.key, p.last, p.expires = bytes.Clone(rec.Key), p.piece, rec.Expires

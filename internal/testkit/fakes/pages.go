@@ -72,7 +72,8 @@ func (p *Pages) Prefetch(_ collection.TreeID, ids ...collection.PageID) {
 
 // NewPage implements collection.Pages.
 func (p *Pages) NewPage(tree collection.TreeID) (collection.PageID, error) {
-	if p.Writes++; p.trees[tree] == nil {
+	p.Writes++
+	if p.trees[tree] == nil {
 		return 0, fmt.Errorf("there is no tree %d", tree)
 	}
 	p.lastPage++

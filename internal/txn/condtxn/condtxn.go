@@ -171,7 +171,8 @@ func (a Answer) appendResult(out []byte, op *step, existed bool, e *kv.Entry) ([
 		if err != nil {
 			return nil, err
 		}
-		if out = appendMember(out, "value", e.Value); typeName != "" {
+		out = appendMember(out, "value", e.Value)
+		if typeName != "" {
 			out = appendMember(out, "type", []byte(typeName))
 		}
 	}

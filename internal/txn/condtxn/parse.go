@@ -159,7 +159,8 @@ func (p *parser) object(o *object) (err error) {
 			o.binary |= 1 << f
 			o.values[f], err = base64.StdEncoding.AppendDecode(nil, o.values[f])
 		}
-		if o.given |= 1 << f; err != nil {
+		o.given |= 1 << f
+		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -201,7 +202,8 @@ func (o *object) condition(s *step) error {
 	f := given.first()
 	switch s.kind, s.operand = tests[f], o.values[f]; f {
 	case existsField:
-		if s.operand = nil; string(o.values[f]) == "false" {
+		s.operand = nil
+		if string(o.values[f]) == "false" {
 			s.kind = ifAbsent
 		}
 	case etagField, notETagField:
@@ -235,7 +237,8 @@ func (o *object) operation(s *step) error {
 	if extra := o.given &^ (1<<opField | 1<<keyField | takes.operand | takes.optional); extra != 0 {
 		return fmt.Errorf("%s does not apply to %s", fieldNames[extra.first()], opNames[i])
 	}
-	if s.kind = kind(i); takes.operand != 0 {
+	s.kind = kind(i)
+	if takes.operand != 0 {
 		if o.given&takes.operand == 0 {
 			return fmt.Errorf("%s needs the field %s", opNames[i], fieldNames[takes.operand.first()])
 		}

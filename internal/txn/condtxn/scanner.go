@@ -51,7 +51,8 @@ func (s *scanner) text() (text []byte, ok bool) {
 		}
 	}
 	quoted := s.rest[:end+1]
-	if s.rest = s.rest[end+1:]; !escaped {
+	s.rest = s.rest[end+1:]
+	if !escaped {
 		return quoted[1:end], true
 	}
 	var unescaped string

@@ -42,7 +42,8 @@ func TestDecoderReadsAcrossParts(t *testing.T) {
 	if second, number := d.Text(), d.Int(); second != "de" || number != 9 || d.Err() != nil {
 		t.Errorf("got %q, %d, %v", second, number, d.Err())
 	}
-	if d.Bytes(); d.Err() == nil {
+	d.Bytes()
+	if d.Err() == nil {
 		t.Error("a string beyond the last part was accepted")
 	}
 }

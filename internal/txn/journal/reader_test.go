@@ -97,7 +97,8 @@ func TestLogReaderReturnsWhatWasLogged(t *testing.T) {
 func readAll(t *testing.T, j *Journal) (count int, r *Reader, err error) {
 	for r = j.NewReader(); ; {
 		items, err := r.Next(t.Context())
-		if count += len(items); len(items) == 0 {
+		count += len(items)
+		if len(items) == 0 {
 			return count, r, err
 		}
 	}

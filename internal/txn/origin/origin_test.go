@@ -97,10 +97,12 @@ func TestIgnoredFrameDoesNotCountForAMovedCall(t *testing.T) {
 		return format.Reply{Executor: "executor", Token: 1, Ignored: true}
 	}}
 	c, _ := from.Start(t.Context(), &Request{Program: "write"})
-	if from.exchange(t.Context(), false); c.origin != to {
+	from.exchange(t.Context(), false)
+	if c.origin != to {
 		t.Fatalf("the call has not moved: %v", from.lastErr)
 	}
-	if c.abandon(context.DeadlineExceeded); !errors.Is(c.err, peer.ErrUnavailable) || errors.Is(c.err, peer.ErrNotSent) {
+	c.abandon(context.DeadlineExceeded)
+	if !errors.Is(c.err, peer.ErrUnavailable) || errors.Is(c.err, peer.ErrNotSent) {
 		t.Errorf("got %v, want an unknown outcome", c.err)
 	}
 }

@@ -109,7 +109,8 @@ func (b *Bus) Wanted() Flags {
 func (b *Bus) Listen(classes Flags, to Listener) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.listener = to; classes != b.own {
+	b.listener = to
+	if classes != b.own {
 		b.own = classes
 		b.broadcast(listenType, classes)
 	}
@@ -150,7 +151,8 @@ func (b *Bus) Receive(m *kv.Op) {
 	case listenType:
 		b.linkTo(string(m.Key)).interest = interest{Flags(flags), time.Now().Add(lease)}
 	case settingType:
-		if b.everyone = (interest{Flags(flags).Classes(), time.Now().Add(settingLease)}); b.listener != nil {
+		b.everyone = (interest{Flags(flags).Classes(), time.Now().Add(settingLease)})
+		if b.listener != nil {
 			b.listener.Configured(Flags(flags))
 		}
 	}
@@ -242,7 +244,8 @@ func (b *Bus) Run(ctx context.Context) error {
 	reaping.Go(func() { (&reaper{Bus: b}).run(ctx, wakeReaper) })
 	for ctx.Err() == nil {
 		active := b.tick()
-		if sleep.Wake(wakeReaper); active {
+		sleep.Wake(wakeReaper)
+		if active {
 			sleep.For(ctx, tickEvery)
 			continue
 		}

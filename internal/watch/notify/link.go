@@ -133,7 +133,8 @@ func (b *Bus) flush(l *link) {
 			ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 			err := b.node.PublishTo(ctx, l.member, part)
 			cancel()
-			if b.mu.Lock(); err != nil {
+			b.mu.Lock()
+			if err != nil {
 				l.announced = time.Time{} // it may be restarting
 				b.warn(l, err)
 				break

@@ -38,7 +38,8 @@ func TestLogKeepsWantedEventsInOrder(t *testing.T) {
 	for i := range 3000 {
 		key := namespace.ID(i % (namespace.Databases + 1)).Key(fmt.Append(nil, "key", i))
 		log.Add(Event{Class: Generic, Name: "del", Key: key})
-		if log.Add(Expiry(key, int64(i))); namespace.Of(key) != namespace.Internal {
+		log.Add(Expiry(key, int64(i)))
+		if namespace.Of(key) != namespace.Internal {
 			want = append(want, fmt.Sprint(Expiry(key, int64(i))))
 		}
 	}

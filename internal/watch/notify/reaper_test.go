@@ -88,7 +88,8 @@ func (n *reapedNode) DoAll(_ context.Context, ops []kv.Op) []node.Reply {
 	replies, now := make([]node.Reply, len(ops)), n.Now()
 	n.with(func() {
 		for i := range ops {
-			if replies[i].Err = n.failure; n.failure == nil {
+			replies[i].Err = n.failure
+			if n.failure == nil {
 				replies[i].Expired = opkind.Unreported(new(n.entries[string(ops[i].Key)]), now)
 				delete(n.entries, string(ops[i].Key))
 			}

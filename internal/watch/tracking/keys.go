@@ -86,7 +86,8 @@ func (c *Client) Tracks(key string) bool {
 
 // Forget stops tracking a stored key, without an invalidation.
 func (c *Client) Forget(key string) {
-	if c.t.mu.Lock(); c.t.keys[key] != nil {
+	c.t.mu.Lock()
+	if c.t.keys[key] != nil {
 		c.forget(c.t.keys[key])
 	}
 	c.t.mu.Unlock()

@@ -99,7 +99,8 @@ func (c *Client) Close() {
 	for _, b := range c.broadcasts {
 		t.leave(b, c)
 	}
-	if delete(t.clients, c); len(t.clients) > 0 {
+	delete(t.clients, c)
+	if len(t.clients) > 0 {
 		return
 	}
 	t.used.Store(false)

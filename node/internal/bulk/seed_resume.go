@@ -89,7 +89,8 @@ func (r *seedResume) repeatedKeys(ctx context.Context, seed SeedFile) (map[uint6
 	var all []uint64
 	err := seed.Read(func(rec Record) error {
 		hash := r.hash(rec.Key)
-		if all = append(all, hash); rec.Store != nil || r.lastLine[hash] != 0 {
+		all = append(all, hash)
+		if rec.Store != nil || r.lastLine[hash] != 0 {
 			r.lastLine[hash] = rec.Line
 		}
 		return ctx.Err()

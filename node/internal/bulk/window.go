@@ -134,7 +134,8 @@ func opOfRecord(data []byte) (op kv.Op, line int64) {
 	entry := headSize + int(binary.LittleEndian.Uint32(data[headKey:]))
 	end := entry + int(binary.LittleEndian.Uint32(data[headEntry:]))
 	e, _ := kv.ParseEntry(data[entry:end:end]) // add has encoded it
-	if e.Key = data[headSize:entry:entry]; data[headCreate] == 1 {
+	e.Key = data[headSize:entry:entry]
+	if data[headCreate] == 1 {
 		op = opkind.NewCreate(e)
 	} else {
 		e.Version = kv.Version{}

@@ -157,7 +157,8 @@ func (b *Batch) plan(r *register) {
 	case r.hasBarrier():
 	case r.hasPlainWrite(): // It must win over every earlier write whose outcome is unknown, so it needs a current time.
 	case b.recent.follow(r, b.replicas, b.cfg.Now()):
-		if r.step = toAccept; !r.evaluate(&b.cfg) {
+		r.step = toAccept
+		if !r.evaluate(&b.cfg) {
 			r.step = toRead // only an accept round would prove the local copy current
 		}
 	case !r.wouldChange(&b.cfg):

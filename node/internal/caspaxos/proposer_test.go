@@ -42,7 +42,8 @@ func (a *acceptor) Accept(_ context.Context, ops []kv.Op) []kv.Result {
 	a.rounds = append(a.rounds, "accept")
 	results := make([]kv.Result, len(ops))
 	for i, op := range ops {
-		if results[i].Err = a.refuse; a.refuse == nil {
+		results[i].Err = a.refuse
+		if a.refuse == nil {
 			a.held[string(op.Key)], a.trace = op.Entry, op.Tag
 		}
 	}

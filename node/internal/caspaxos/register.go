@@ -147,7 +147,8 @@ func (r *register) evaluate(cfg *Config) bool {
 		default:
 			version.Node++
 			next, result, changed := cfg.Evaluate(q.Op, &r.next, version, now)
-			if *q.result = result; changed {
+			*q.result = result
+			if changed {
 				r.next, r.changed = next, true
 			}
 		}
@@ -193,7 +194,8 @@ func (r *register) proposal(need int) kv.Op {
 func (r *register) succeed(receipt kv.Receipt) {
 	r.step = finished
 	for _, q := range r.requests {
-		if q.result.Receipt = receipt; q.Verb == kv.Barrier {
+		q.result.Receipt = receipt
+		if q.Verb == kv.Barrier {
 			q.result.Entry.Version = r.next.Version
 		}
 	}

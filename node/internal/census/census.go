@@ -163,7 +163,8 @@ func (c *Census) Begin(index int) {
 // End implements [kv.Observer].
 func (c *Census) End(index int, committed bool) {
 	c.update(index, func(p *partition) {
-		if p.writing--; !committed {
+		p.writing--
+		if !committed {
 			p.accuracy = unknown
 		}
 	})
@@ -207,7 +208,8 @@ func (c *Census) skipEmpty(ctx context.Context, wanted func(*partition) bool) er
 	changes := map[int]uint32{}
 	for i := range c.partitions {
 		p := &c.partitions[i]
-		if p.mu.Lock(); wanted(p) {
+		p.mu.Lock()
+		if wanted(p) {
 			asked, changes[i] = append(asked, i), p.changes
 		}
 		p.mu.Unlock()
@@ -221,7 +223,8 @@ func (c *Census) skipEmpty(ctx context.Context, wanted func(*partition) bool) er
 	}
 	for i, before := range changes {
 		p := &c.partitions[i]
-		if p.mu.Lock(); p.changes == before && p.writing == 0 {
+		p.mu.Lock()
+		if p.changes == before && p.writing == 0 {
 			p.tallies, p.soonest, p.accuracy, p.internal, p.internalKnown = nil, math.MaxInt64, exact, 0, true
 		}
 		p.mu.Unlock()

@@ -23,7 +23,8 @@ func (ls *Lister) newListing(req ListRequest, internal bool) (l listing, err err
 		return l, err // The level is unknown, so other databases may have keys.
 	}
 	l = listing{ListRequest: req, ranged: err == nil}
-	if l.raw = !l.ranged; l.ranged { // namespaces have the same level
+	l.raw = !l.ranged
+	if l.ranged { // namespaces have the same level
 		l.order = req.Order
 	}
 	l.ranges, err = storedRanges(&req, l.raw, internal)

@@ -163,7 +163,8 @@ func (m *LegacyMover) move(ctx context.Context, key kv.Ref, namespaces bool) err
 	}
 	unchanged := func(e *kv.Entry) *kv.Condition { return &kv.Condition{Matches: true, Match: []kv.Version{e.Version}} }
 	put := kv.Op{Verb: kv.Put, Entry: from.Entry, If: &kv.Condition{NoneMatchAny: true}}
-	if put.Key = escaped; to.Err == nil {
+	put.Key = escaped
+	if to.Err == nil {
 		put.If = unchanged(&to.Entry)
 	}
 	if namespaces {

@@ -112,7 +112,8 @@ func (ls *Lister) unsortedPage(ctx context.Context, s *topology.State, l *listin
 		if err != nil {
 			return Page{}, err
 		}
-		if at = got.next; l.order != peer.ByHash {
+		at = got.next
+		if l.order != peer.ByHash {
 			at = at.seek(l.ranges)
 		}
 		before := size

@@ -70,7 +70,8 @@ func (ls *Lister) scanMembers(ctx context.Context, s *topology.State, from place
 	if err == nil {
 		err = ls.verifyListed(ctx, got, l, out.entries)
 	}
-	if out.release = func() { ls.Memory.Release(size) }; err != nil {
+	out.release = func() { ls.Memory.Release(size) }
+	if err != nil {
 		out.release()
 	}
 	return out, err

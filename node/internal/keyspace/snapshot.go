@@ -35,10 +35,12 @@ func (ls *Lister) Snapshot(ctx context.Context, visit func(*kv.Entry) bool) erro
 		err := scanner.Scan(ctx, p, nil, func(e *kv.Entry) bool {
 			if db, key := split(e.Key, raw); db == 0 && e.Live(ls.Now()) && !flushed.Covers(e.Key, e.Version) {
 				shown = kv.Result{Entry: *e}
-				if claim.Unwrap(&shown.Entry); ls.Reader.HasExecutor() && claim.Is(e) {
+				claim.Unwrap(&shown.Entry)
+				if ls.Reader.HasExecutor() && claim.Is(e) {
 					shown = ls.Reader.ReadClaimed(ctx, e.Key)[0]
 				}
-				if shown.Entry.Key = key; shown.Err == nil {
+				shown.Entry.Key = key
+				if shown.Err == nil {
 					more = visit(&shown.Entry)
 				}
 			}

@@ -70,7 +70,8 @@ func (ls *Lister) smallest(ctx context.Context, s *topology.State, l listing, wa
 		if err != nil {
 			return nil, nil, err
 		}
-		if at = got.next; len(got.bound) > 0 {
+		at = got.next
+		if len(got.bound) > 0 {
 			bound = got.bound
 		}
 		all = slices.DeleteFunc(append(all, got.entries...), func(e peer.ScanEntry) bool { return !kv.Before(e.Key, bound) })

@@ -123,10 +123,12 @@ func (ls *Lister) resolveClaims(ctx context.Context, req *ListRequest, page *Pag
 			if failed(found.Err) {
 				return found.Err
 			}
-			if found.Entry.Key, e.Size = e.Key, len(found.Entry.Value); found.Err != nil {
+			found.Entry.Key, e.Size = e.Key, len(found.Entry.Value)
+			if found.Err != nil {
 				found.Entry = kv.Entry{Key: e.Key, Version: e.Version, Deleted: true}
 			}
-			if e.Entry = found.Entry; !req.Values {
+			e.Entry = found.Entry
+			if !req.Values {
 				e.Value = nil
 			}
 		}

@@ -73,14 +73,16 @@ func TestLevelRisesWhileMembersAreAlwaysDown(t *testing.T) {
 		var nodes []membership.Node
 		for i := range size {
 			n := node(fmt.Sprintf("n%03d", i), membership.Alive, levels(2, 1, 1))
-			if n.Storage = uint64(i + 1); i < c.old {
+			n.Storage = uint64(i + 1)
+			if i < c.old {
 				n.Levels.Supported = 1
 			}
 			nodes, members = append(nodes, n), append(members, ring.Member{Name: n.Name, Storage: n.Storage})
 		}
 		for round := range 4 { // other members are down in each
 			for i := range nodes {
-				if nodes[i].Status = membership.Alive; i/c.down == round {
+				nodes[i].Status = membership.Alive
+				if i/c.down == round {
 					nodes[i].Status = membership.Down
 				}
 			}

@@ -137,7 +137,8 @@ func (p *Policy) Step(ctx context.Context, collect func(context.Context, Plan) (
 			}
 		}
 	}
-	if plan.PartialCutoff = plan.Cutoff; grace >= normalGrace {
+	plan.PartialCutoff = plan.Cutoff
+	if grace >= normalGrace {
 		plan.PartialCutoff = min(plan.Cutoff, p.cfg.Passed()-p.cfg.OutageGrace.Milliseconds())
 	}
 	began := time.Now()

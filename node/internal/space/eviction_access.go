@@ -48,7 +48,8 @@ func (q *accessQueues) take(to uint64) []kv.Op {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	ops := q.queued[to]
-	if q.queued[to] = nil; len(ops) == 0 {
+	q.queued[to] = nil
+	if len(ops) == 0 {
 		delete(q.queued, to)
 	}
 	return ops

@@ -37,7 +37,8 @@ func (c *Evictor) Verdict(key []byte, to *topology.ReplicaPlan, answers []quorum
 		}
 	}
 	verdict := evict.Gone
-	if newest.Key = key; !newest.Version.IsZero() {
+	newest.Key = key
+	if !newest.Version.IsZero() {
 		verdict = evict.Evaluate(&newest, reported, to.Read.Of.Count())
 	}
 	if verdict == evict.Gone {

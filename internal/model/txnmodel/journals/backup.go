@@ -38,7 +38,8 @@ func (m *model) stepBackup(s *state, r int) (readsTree bool) {
 	case !b.begun:
 		n.requests[r].send(0)
 		n.requests[r].moves = m.Moves
-		if b.begun, n.pause = true, true; m.Weakness != NoPause {
+		b.begun, n.pause = true, true
+		if m.Weakness != NoPause {
 			b.unpaused = s.started &^ 1
 		}
 		m.emit(&n, "backup %d adds its pause and must pause journals %03b", r, int(b.unpaused))
@@ -113,7 +114,8 @@ func (m *model) flush(s state, j uint8) {
 			return
 		}
 	}
-	if b.flushing, b.headRead = 0, false; x.phase != stopped {
+	b.flushing, b.headRead = 0, false
+	if x.phase != stopped {
 		b.unpaused &^= 1 << j
 	}
 	m.emit(&s, "the backup stops waiting for executor %d of journal %d", i, int(j))

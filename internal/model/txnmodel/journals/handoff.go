@@ -65,7 +65,8 @@ func (m *model) handOff(s *state, i int) {
 			c.valid, c.held = m.Weakness == ReuseHandedClaim, m.Weakness == ReuseHandedClaim
 		}
 	}
-	if m.moveWaiters(s, i, b); m.Weakness == AnswerBeforeWrite {
+	m.moveWaiters(s, i, b)
+	if m.Weakness == AnswerBeforeWrite {
 		s.asks[b.receiver] = ask{}
 	}
 	x.endBatch()
@@ -89,7 +90,8 @@ func (m *model) writeBack(s *state, i int) {
 	for k, c := range x.keys {
 		if c.leaving {
 			n := m.send(s, i, write{key: uint8(k), from: c.entry, next: c.next})
-			if n.executors[i].keys[k] = (cachedKey{}); c.next.exists {
+			n.executors[i].keys[k] = (cachedKey{})
+			if c.next.exists {
 				n.answer(i, c.next.journal, 1<<k)
 			}
 			m.emit(&n, "executor %d stores and drops key %d", i, k)
@@ -105,7 +107,8 @@ func (m *model) writeBack(s *state, i int) {
 	}
 	n := m.send(s, i, write{header: x.header.page})
 	y := &n.executors[i]
-	if y.header = (cachedPage{}); !y.page.dirty && m.Weakness != KeepPages {
+	y.header = (cachedPage{})
+	if !y.page.dirty && m.Weakness != KeepPages {
 		y.page = cachedPage{}
 	}
 	n.answer(i, x.header.value, Tree)

@@ -93,7 +93,8 @@ func (m *model) giveUp(s *state, r int) {
 	}
 	n := *s
 	n.timeouts++
-	if n.requests[r].send(q.journal); m.Weakness == RetryElsewhere {
+	n.requests[r].send(q.journal)
+	if m.Weakness == RetryElsewhere {
 		n.requests[r].journal = 0
 	}
 	m.emit(&n, "request %d times out at executor %d", r, i)
@@ -123,14 +124,16 @@ func (m *model) conflict(s *state, i int, needed ask) {
 	}
 	mayMove := q.moves < m.Moves
 	q.moves = min(q.moves+1, m.Moves)
-	if q.send(x.journal); needed.objects != 0 && (mayMove || x.journal == 0) {
+	q.send(x.journal)
+	if needed.objects != 0 && (mayMove || x.journal == 0) {
 		asked := n
 		if asked.asks[x.journal].objects == 0 {
 			asked.asks[x.journal] = needed
 		}
 		m.emit(&asked, "executor %d asks journal %d for a handoff", i, int(needed.holder))
 	}
-	if q.journal = 0; x.journal == 0 && mayMove {
+	q.journal = 0
+	if x.journal == 0 && mayMove {
 		q.journal = m.Ops[r].Home
 	}
 	if q.journal != x.journal && (m.Weakness == MoveWithoutEpoch || !m.deposed(s, i)) {

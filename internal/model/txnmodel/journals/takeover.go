@@ -9,15 +9,19 @@ func (m *model) takeOver(s state) {
 	x.phase, x.journal = starting, j
 	if m.Weakness == RegisterBeforeFence {
 		s.register(x)
-	} else if s.fence(x); j == 0 || !m.backsUp() { // the register makes no difference
-		x.phase = replaying
+	} else {
+		s.fence(x)
+		if j == 0 || !m.backsUp() { // the register makes no difference
+			x.phase = replaying
+		}
 	}
 	m.emit(&s, "executor %d starts for journal %d", i, int(j))
 }
 
 func (m *model) start(s state, i int) {
 	x := &s.executors[i]
-	if x.phase = replaying; m.Weakness == RegisterBeforeFence {
+	x.phase = replaying
+	if m.Weakness == RegisterBeforeFence {
 		s.fence(x)
 	} else if m.Weakness != SkipRegister {
 		s.register(x)
@@ -93,7 +97,8 @@ func (m *model) replay(s *state, i int) {
 	if l.header.seq != 0 {
 		n := *s
 		x := &n.executors[i]
-		if x.replay.header = (page{}); l.header.seq > s.header.seq {
+		x.replay.header = (page{})
+		if l.header.seq > s.header.seq {
 			x.header = cachedPage{l.header, true, true}
 		}
 		emit(&n, "executor %d replays the header onto seq %d", int(s.header.seq))

@@ -3,7 +3,8 @@ package journals
 // block makes a request wait. Its batch has claimed its keys.
 func (m *model) block(s *state, x *executor, r int) {
 	q := &s.requests[r]
-	if q.status = blocked; q.ticket != 0 {
+	q.status = blocked
+	if q.ticket != 0 {
 		return
 	}
 	for other := range m.Ops {
@@ -101,7 +102,8 @@ func (m *model) moveWaiters(s *state, i int, b batch) {
 	waiters := m.waiters(s, i, b.handoff)
 	for r := range m.Ops {
 		if q := &s.requests[r]; waiters&(1<<r) != 0 && m.Weakness != LeaveWaiters {
-			if q.send(b.receiver); m.Weakness != IgnoreTickets {
+			q.send(b.receiver)
+			if m.Weakness != IgnoreTickets {
 				q.listed = b.handoff
 			}
 		}
