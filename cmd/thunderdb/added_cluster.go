@@ -109,8 +109,9 @@ func awaitMembership(ctx context.Context, name string, seeds []*client.Client, l
 					log.println("waiting for the cluster:", err)
 				}
 			case state.Name == "": // the seed has not joined
-			case !isOut(state, name):
+			case isNeeded(ctx, seed, state, name):
 				return state, nil
+			case !hasDrained(ctx, seed, state, name): // the rebalance may still come to wait for it
 			case state.State != client.StateDown: // a seed without a majority may have an outdated ring
 				absent = true
 			}
@@ -122,6 +123,21 @@ func awaitMembership(ctx context.Context, name string, seeds []*client.Client, l
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// isNeeded reports whether a node is known to be a member, or to be draining. state is the report of seed.
+func isNeeded(ctx context.Context, seed *client.Client, state *client.Cluster, name string) bool {
+	if !lacksMember(state, name) {
+		return true
+	}
+	if state.Change == nil {
+		return false
+	}
+	if slices.Contains(state.Change.WaitingFor, name) {
+		return true
+	}
+	read, err := seed.Ring(ctx)
+	return err == nil && slices.ContainsFunc(read.Members, func(m client.RingMember) bool { return m.Name == name })
 }
 
 // nodeLog puts a prefix before each message, so that several nodes can share one output.

@@ -110,23 +110,33 @@ func TestResumeAsksEverySeedAboutMembership(t *testing.T) {
 	with := client.Cluster{Name: "c", State: client.StateDown, Members: []client.Member{{Name: "n4", Status: "down", Partitions: 9}}}
 	without := client.Cluster{Name: "c", State: client.StateOK}
 	outdated := client.Cluster{Name: "c", State: client.StateDown}
-	draining := client.Cluster{Name: "c", State: client.StateDown, Change: &client.Change{}}
+	rebalancing := client.Cluster{Name: "c", State: client.StateOK, Change: &client.Change{To: 3}}
+	blocked := client.Cluster{Name: "c", State: client.StateDown, Change: &client.Change{To: 3}}
+	awaited := client.Cluster{Name: "c", State: client.StateDown, Change: &client.Change{To: 3, WaitingFor: []string{"n4"}}}
+	ringWith := client.Ring{Version: 2, Members: []client.RingMember{{Name: "n4"}}}
 	for name, test := range map[string]struct {
 		seeds []client.Cluster
+		read  client.Ring
 		want  error
 	}{
-		"member":                  {[]client.Cluster{with}, nil},
-		"removed":                 {[]client.Cluster{without}, added.ErrNotMember},
-		"only one seed knows it":  {[]client.Cluster{without, outdated, with}, nil},
-		"it may be draining":      {[]client.Cluster{draining}, nil},
-		"no seed has a majority":  {[]client.Cluster{outdated}, context.DeadlineExceeded},
-		"the seed has not joined": {[]client.Cluster{{State: client.StateOK}}, context.DeadlineExceeded},
+		"member":                     {seeds: []client.Cluster{with}},
+		"removed":                    {seeds: []client.Cluster{without}, want: added.ErrNotMember},
+		"only one seed knows it":     {seeds: []client.Cluster{without, outdated, with}},
+		"it is draining":             {seeds: []client.Cluster{blocked}, read: ringWith},
+		"a rebalance waits for it":   {seeds: []client.Cluster{awaited}, read: client.Ring{Version: 3}},
+		"removed before a rebalance": {seeds: []client.Cluster{rebalancing}, read: client.Ring{Version: 2}, want: added.ErrNotMember},
+		"a rebalance is finishing":   {seeds: []client.Cluster{rebalancing}, read: client.Ring{Version: 3}, want: context.DeadlineExceeded},
+		"the ring is unknown":        {seeds: []client.Cluster{rebalancing}, want: context.DeadlineExceeded},
+		"no seed has a majority":     {seeds: []client.Cluster{outdated}, want: context.DeadlineExceeded},
+		"the seed has not joined":    {seeds: []client.Cluster{{State: client.StateOK}}, want: context.DeadlineExceeded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var seeds []*client.Client
 			for _, state := range test.seeds {
-				seeds = append(seeds, connect(t, newClusterNode(t, state).addr()))
+				seed := newClusterNode(t, state)
+				seed.ring = test.read
+				seeds = append(seeds, connect(t, seed.addr()))
 			}
 			timeout := time.Minute
 			if errors.Is(test.want, context.DeadlineExceeded) {

@@ -30,8 +30,7 @@ var ErrNotMember = errors.New("it is not a member of the cluster, and its store 
 // Cluster runs nodes and reports on their cluster. Its methods must be safe for concurrent use.
 type Cluster interface {
 	// Member waits for the cluster to answer. It returns the flags that keep a member's settings,
-	// or ErrNotMember. During a rebalance, a node that the cluster does not list may still be
-	// draining: it has no flags and no error.
+	// or ErrNotMember. A node that is still draining may have no flags and no error.
 	Member(ctx context.Context, name string) (flags []string, err error)
 	// Serve runs a node on the disk store in dir. It returns nil once ctx is done or the node has
 	// left the cluster.

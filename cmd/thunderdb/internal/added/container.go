@@ -66,7 +66,7 @@ func (n Nodes) RunScaled(ctx context.Context, name string) error {
 			continue
 		}
 		flags, err := n.Cluster.Member(ctx, s.name)
-		if err == nil && len(flags) == 0 { // The store may be left from a deleted cluster.
+		if err == nil && len(flags) == 0 { // The node is draining, so the service `added` runs it.
 			continue
 		}
 		if err == nil {
