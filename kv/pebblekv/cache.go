@@ -10,8 +10,10 @@ import (
 )
 
 // entryCache holds recently used entries. Pebble finds an entry by a search in each memtable and level, and
-// every write has to find the entry that it replaces. There are two parts. The table of heads has each entry's
+// every write has to find the entry that it replaces. There are three parts. The table of heads has each entry's
 // version and all else but its value, unless that is short. The row cache has fewer entries, with longer values.
+// A small table lists keys that were recently found absent, because a conditional write looks up a new key
+// several times. It is separate so that a flood of misses evicts no entries.
 //
 // The cache may lack any entry, but never differs from the database:
 //
@@ -20,13 +22,17 @@ import (
 //     before it unlocks.
 //  3. It is discarded with its engine, so it holds nothing from before a failure of the disk.
 type entryCache struct {
-	heads *keytable.Table
-	rows  *rowCache
-	stale *atomic.Pointer[stalePartitions] // It holds nil if there are none.
+	heads  *keytable.Table
+	rows   *rowCache
+	absent *keytable.Table
+	stale  *atomic.Pointer[stalePartitions] // It holds nil if there are none.
 }
 
 // shortValue is the size of the longest value that is kept with its head.
 const shortValue = 64
+
+// absentShare is the fraction of Options.CacheBytes that absent keys may take: one part in this many.
+const absentShare = 128
 
 // head is an entry whose Value may be missing.
 type head struct {
@@ -124,6 +130,12 @@ func (c *entryCache) put(e *kv.Entry, encoded []byte, buffer *[maxRow]byte) {
 	}
 }
 
+// isAbsent reports whether a key is known to have no entry.
+func (c *entryCache) isAbsent(key []byte) bool {
+	_, found := c.absent.Get(nil, key)
+	return found
+}
+
 func (c *entryCache) remove(key []byte) {
 	c.heads.Remove(key)
 	c.rows.remove(key)
@@ -132,4 +144,5 @@ func (c *entryCache) remove(key []byte) {
 func (c *entryCache) clear() {
 	c.heads.Clear()
 	c.rows.clear()
+	c.absent.Clear()
 }
