@@ -11,12 +11,9 @@ import (
 func (l *Layer) MeasureDistanceWith(usual func() time.Duration) { l.node.distance = usual }
 
 // Distant reports whether a round trip to other nodes costs more than the CPU time of a message. l may be nil.
-func (l *Layer) Distant() bool { return l != nil && l.node.Distant() }
+func (l *Layer) Distant() bool { return l != nil && l.node.Distance() > 0 }
 
 var _ storage.Placed = (*attachedNode)(nil)
-
-// Distant implements [storage.Placed].
-func (n *attachedNode) Distant() bool { return n.Distance() > 0 }
 
 // Distance returns the usual round trip to other nodes without load, or 0 if they are near. It is cheap.
 func (n *attachedNode) Distance() time.Duration {

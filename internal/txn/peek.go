@@ -12,7 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// If the nodes are far apart, a batch saves a round trip by peeking: it reads missed keys from its node's own replica
+// A batch saves a round trip by peeking: it reads missed keys from its node's own replica
 // instead of a quorum. Such an entry may be stale, or may not have reached a quorum yet. These rules make that safe:
 //
 //  1. Step 2 confirms each peeked key that the attempt has used: by the condition of its claim, or else by a quorum
@@ -26,7 +26,7 @@ const peekPause = 16
 
 // mayPeek reports whether the attempt may read the missed keys from this node's replica.
 func (b *batch) mayPeek() bool {
-	if b.cache.Batch < b.e.peekFrom || !b.l.Distant() {
+	if b.cache.Batch < b.e.peekFrom {
 		return false
 	}
 	if b.l.Evicts() { // Only a quorum can tell whether a key was evicted.

@@ -22,7 +22,7 @@ const (
 
 // NewSpan returns segments for some bytes. Segments are never reused, because a failed write may still arrive.
 // During an outage it skips the numbers whose keys have no quorum, unless the span is too long for that. It prefers a
-// single segment whose write needs no hop to a distant coordinator.
+// single segment whose write needs no hop to another coordinator.
 func (j *Journal) NewSpan(bytes int) format.Span {
 	s := format.Span{
 		Epoch: j.Epoch,

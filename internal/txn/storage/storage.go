@@ -64,7 +64,7 @@ func (s *Store) Do(ctx context.Context, op kv.Op) kv.Result { return s.DoAll(ctx
 
 // DoAll performs any number of operations, and repeats those that fail for a passing reason.
 func (s *Store) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
-	if len(ops) > ChunkOps && s.distant() != nil && areSmall(ops) {
+	if len(ops) > ChunkOps && areSmall(ops) {
 		return s.doByStripe(ctx, ops)
 	}
 	return s.doChunks(ctx, ops, concurrency)

@@ -11,15 +11,13 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// This file saves round trips if the nodes are far apart.
+// This file saves the round trips that hops and shared locks would cost.
 
-// distantConcurrency replaces concurrency for small operations.
-const distantConcurrency = 8
+// smallConcurrency replaces concurrency for small operations.
+const smallConcurrency = 8
 
-// Placed is a Node that knows its place in the cluster. Any other Node counts as near its peers.
+// Placed is a Node that knows its place in the cluster.
 type Placed interface {
-	// Distant reports whether round trips to other nodes cost more than their CPU time.
-	Distant() bool
 	Name() string
 	// Ring may return nil.
 	Ring() *ring.Ring
@@ -27,19 +25,11 @@ type Placed interface {
 	Replicas(key []byte) []string
 }
 
-// distant returns the node if it is far from its peers, and otherwise nil.
-func (s *Store) distant() Placed {
-	if n, ok := s.Node.(Placed); ok && n.Distant() {
-		return n
-	}
-	return nil
-}
-
-// HasAvoidableHop reports whether a key has a distant coordinator, although the keys that this node coordinates have
+// HasAvoidableHop reports whether a key has another coordinator, although the keys that this node coordinates have
 // the same replicas.
 func (s *Store) HasAvoidableHop(key []byte) bool {
-	n := s.distant()
-	if n == nil {
+	n, ok := s.Node.(Placed)
+	if !ok {
 		return false
 	}
 	if r := n.Ring(); r == nil || len(r.Members()) > r.Copies() {
@@ -75,7 +65,7 @@ func (s *Store) doByStripe(ctx context.Context, ops []kv.Op) []kv.Result {
 		sorted[i] = ops[p.index]
 	}
 	results := make([]kv.Result, len(ops))
-	for i, r := range s.doChunks(ctx, sorted, distantConcurrency) {
+	for i, r := range s.doChunks(ctx, sorted, smallConcurrency) {
 		results[order[i].index] = r
 	}
 	return results
