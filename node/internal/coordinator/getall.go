@@ -117,25 +117,27 @@ func (b *batchRead) collectAnswers(ctx context.Context, maxValueBytes int) {
 	calls := b.callsByReplica()
 	var asking sync.WaitGroup
 	ask := func(mc *MemberCall) {
-		mc.Call.Lane = peer.ReplicaReads
-		mc.Call.Ring = b.s.Version()
-		mc.Call.Read = b.s.Read.Version()
-		mc.Call.Room = maxValueBytes
 		transport := b.c.Transport
 		if err := transport.callWith(ctx, transport.sender(b.s, mc.member), mc.member, &mc.Call); err != nil {
 			mc.indexes = nil // This marks the call as failed.
 		}
 	}
-	var own *MemberCall
+	var inline *MemberCall
 	for _, mc := range calls {
-		if mc.member.Storage == b.c.Self.ID {
-			own = mc
-		} else {
+		mc.Call.Lane = peer.ReplicaReads
+		mc.Call.Ring = b.s.Version()
+		mc.Call.Read = b.s.Read.Version()
+		mc.Call.Room = maxValueBytes
+		switch {
+		case mc.member.Storage == b.c.Self.ID && b.readCached(mc):
+		case inline == nil:
+			inline = mc
+		default:
 			asking.Go(func() { ask(mc) })
 		}
 	}
-	if own != nil {
-		ask(own)
+	if inline != nil {
+		ask(inline)
 	}
 	asking.Wait()
 
@@ -145,6 +147,16 @@ func (b *batchRead) collectAnswers(ctx context.Context, maxValueBytes int) {
 			mc.Free()
 		}
 	}
+}
+
+// readCached answers the call of this node's replica if that needs no waiting, and reports whether it has.
+func (b *batchRead) readCached(own *MemberCall) bool {
+	// ServeCached reports no GC threshold, which a direct read needs.
+	if !b.direct && !b.s.Backfilling() && b.c.Replica.ServeCached(&own.Call) {
+		return true
+	}
+	clear(own.Call.Results)
+	return false
 }
 
 // record adds the results of one replica's call to the answers.
@@ -167,7 +179,7 @@ func (b *batchRead) callsByReplica() (calls []*MemberCall) {
 	for i := range b.ops {
 		op := &b.ops[i]
 		plan, err := topology.ReplicasOf(b.s, b.s.Ring.Partition(op.Key), op.Need, b.c.Self.ID)
-		order, _ := b.c.Transport.readOrder(&plan, now)
+		order, _ := b.c.Transport.readOrder(&plan, now, calls)
 		if err != nil || len(order) < plan.Read.Need {
 			continue
 		}

@@ -38,7 +38,7 @@ func (c *Coordinator) readQuorum(
 		lastHedge: time.Now(),
 		answers:   make([]quorum.Answer, 0, need),
 	}
-	q.order, q.faults = c.Transport.readOrder(plan, q.lastHedge)
+	q.order, q.faults = c.Transport.readOrder(plan, q.lastHedge, nil)
 	for q.staleErr == nil && len(q.answers) < need {
 		switch {
 		case q.asked < min(q.wanted, len(q.order)):

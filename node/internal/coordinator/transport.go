@@ -131,8 +131,8 @@ func (t *Transport) lags(m *ring.Member) bool {
 
 // readOrder returns the indexes in plan.Members of the replicas that a read may ask: this node, the others
 // by distance, and last those that lag at the moment, are slow, or are suspected. It also returns the errors of
-// those that are down.
-func (t *Transport) readOrder(plan *topology.ReplicaPlan, now time.Time) (order []int, down []error) {
+// those that are down. Among equally near replicas, it prefers those that have a call already.
+func (t *Transport) readOrder(plan *topology.ReplicaPlan, now time.Time, calls []*MemberCall) (order []int, down []error) {
 	order = make([]int, 0, len(plan.Members))
 	var lagging, slow, suspected []int
 	switch {
@@ -159,7 +159,7 @@ func (t *Transport) readOrder(plan *topology.ReplicaPlan, now time.Time) (order 
 			lagging = append(lagging, at)
 		default:
 			place := len(order)
-			for place > firstPeer && t.distances.Nearer(m.Name, plan.Members[order[place-1]].Name) {
+			for place > firstPeer && t.prefers(m, plan.Members[order[place-1]], calls) {
 				place--
 			}
 			order = slices.Insert(order, place, at)
@@ -168,6 +168,17 @@ func (t *Transport) readOrder(plan *topology.ReplicaPlan, now time.Time) (order 
 	order = append(order, lagging...)
 	order = append(order, slow...)
 	return append(order, suspected...), down
+}
+
+// prefers reports whether a read should ask a rather than b.
+func (t *Transport) prefers(a, b *ring.Member, calls []*MemberCall) bool {
+	isCalled := func(m *ring.Member) bool {
+		return slices.ContainsFunc(calls, func(mc *MemberCall) bool { return mc.member.Storage == m.Storage })
+	}
+	if isCalled(a) && !isCalled(b) {
+		return !t.distances.Nearer(b.Name, a.Name)
+	}
+	return t.distances.Nearer(a.Name, b.Name)
 }
 
 // NoteReceiving records that a request from another node has been arriving for a noticeable time.
