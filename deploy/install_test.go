@@ -14,9 +14,14 @@ func runMake(t *testing.T, target string, env ...string) (string, error) {
 	t.Helper()
 	need(t, "make")
 	dir := t.TempDir()
-	writeFiles(t, dir, map[string]string{"Makefile": readFile(t, "../Makefile"), "install": readFile(t, "../.ci/install"), "test": readFile(t, "../.ci/test")})
+	writeFiles(t, dir, map[string]string{
+		"Makefile": readFile(t, "../Makefile"),
+		"tests.mk": readFile(t, "../.ci/tests.mk"),
+		"install":  readFile(t, "../.ci/install"),
+		"test":     readFile(t, "../.ci/test"),
+	})
 	// The shell writes the programs: one that this process had open for writing could be busy for exec.
-	script := `cd "$0"; mkdir .ci path bench; cp install .ci/install; cp test .ci/test; chmod +x .ci/*
+	script := `cd "$0"; mkdir .ci path bench; cp install test tests.mk .ci; chmod +x .ci/*
 		printf '#!/bin/sh\necho "${0##*/} $*" >&2; [ "${0##*/}" = go ]\n' >path/go
 		printf '#!/bin/sh\necho 0\n' >path/id
 		chmod +x path/*; cp path/go path/apt-get

@@ -17,7 +17,7 @@ runs:
     - uses: actions/cache@v4
       with:
         path: ${{ runner.temp }}/cache
-        key: ${{ inputs.targets }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('**/go.sum', 'Makefile') }}
+        key: ${{ inputs.targets }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('**/go.sum', 'Makefile', '.ci/tests.mk') }}
     # Root is needed to install test clients and to create network namespaces. The cache is saved by the user.
     - shell: bash
       env:

@@ -11,7 +11,7 @@ import (
 func TestHostedJobsRunEveryStageOfTheCheck(t *testing.T) {
 	t.Parallel()
 	hosted := matchedWords(t, "../../../.github/workflows/release.yml", `(?m)^ +targets:\n((?: +- .*\n)+)`)
-	for _, stage := range matchedWords(t, "../../../Makefile", `(?m)^check-all: export CHECK_(?:UN)?TIMED = (.*)`) {
+	for _, stage := range matchedWords(t, "../../../.ci/tests.mk", `(?m)^check-all: export CHECK_(?:UN)?TIMED = (.*)`) {
 		target := strings.TrimSuffix(stage, "-build") // race depends on race-build.
 		if !slices.Contains(hosted, target) {
 			t.Errorf("no hosted job runs make %s", target)
