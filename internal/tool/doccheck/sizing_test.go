@@ -15,30 +15,18 @@ func TestSizingGuideMatchesBenchmarks(t *testing.T) {
 
 // sizing returns the sizing guide's table of the requests per second that one core serves.
 func sizing(r *results) string {
-	const exampleReads, exampleWrites = 50_000, 18_000 // The guide states these.
 	const cpu = "CPU per request (µs)"
 	cached := r.table("requests")
 	uncached := r.table("disk")
-	scaleout := r.table("scaleout")
+	perCore := func(micros float64) string { return withCommas(twoDigits(1e6 / micros)) }
 
 	var text strings.Builder
-	text.WriteString("\n| Nodes | Cached reads | Cached writes | Uncached reads | Uncached writes | Example: cores per node |\n")
-	text.WriteString("| ---: | ---: | ---: | ---: | ---: | ---: |\n")
-	for _, nodes := range []float64{3, 6, 12} {
-		// perCore scales the rate of a core among three nodes by the fraction of linear growth that this size reaches.
-		perCore := func(command string, micros float64) float64 {
-			growth := scaleout.at(fmt.Sprintf("%s | %g", command, nodes), "growth")
-			return twoDigits(1e6 / micros * growth / (nodes / 3))
-		}
-		reads := perCore("GET", cached.at(diskRow, "CPU per read"))
-		writes := perCore("SET", cached.at(diskRow, "CPU per write"))
-		uncachedReads := perCore("GET", uncached.at("reads", cpu))
-		uncachedWrites := perCore("SET", uncached.at("writes", cpu))
-		cores := math.Ceil(2 * (exampleReads/reads + exampleWrites/writes) / (nodes - 1))
-		fmt.Fprintf(&text, "| %g | %s | %s | %s | %s | %g |\n",
-			nodes, withCommas(reads), withCommas(writes), withCommas(uncachedReads), withCommas(uncachedWrites), cores)
-	}
-	return text.String() + "\n"
+	text.WriteString("\n| Cached reads | Cached writes | Uncached reads | Uncached writes |\n")
+	text.WriteString("| ---: | ---: | ---: | ---: |\n")
+	fmt.Fprintf(&text, "| %s | %s | %s | %s |\n\n",
+		perCore(cached.at(diskRow, "CPU per read")), perCore(cached.at(diskRow, "CPU per write")),
+		perCore(uncached.at("reads", cpu)), perCore(uncached.at("writes", cpu)))
+	return text.String()
 }
 
 // twoDigits rounds a positive number to two significant digits.
