@@ -7,28 +7,27 @@ import (
 	"unicode/utf8"
 )
 
-// Change says what an Update does to its key: which function is run where the key is
-// coordinated, and with what.
+// Change describes an Update: the [Func] that the key's coordinator runs, and its arguments.
 type Change struct {
-	Func string // a name that all nodes know
+	Func string // the function's name, which all nodes must know
 	Args [][]byte
 }
 
-// Func makes what a key is to hold from old, the live entry that it holds, or nil where there
-// is none. Of the entry that it returns, Value, ContentType and Expires count; old itself
-// leaves the key as it is, and nil leaves it without a value. The answer goes to whoever asked.
-// The error is a [Refusal], and leaves the key as it is.
+// Func computes a key's next entry during an Update. old is the key's live entry, or nil if it has none. now
+// is in Unix milliseconds.
 //
-// A Func is pure, for it may run several times for one change: it depends on nothing but what
-// it is given, and changes none of that. What it returns may refer to it. now is in Unix
-// milliseconds.
+// Only the Value, ContentType and Expires of next are used. Return old itself to leave the key unchanged, or
+// nil to delete it. answer is sent to the client. An error must be a [Refusal], and leaves the key unchanged.
+//
+// A Func must be pure, because it may run several times for one Update: it must depend only on its arguments,
+// and must not modify them. Its results may share memory with its arguments.
 type Func func(old *Entry, args [][]byte, now int64) (next *Entry, answer []byte, err error)
 
-// ErrRefused is what every [Refusal] is.
+// ErrRefused matches every [Refusal] in errors.Is.
 var ErrRefused = errors.New("the value does not allow this change")
 
-// Refusal is why a [Func] does nothing: a text for the client, who gets up to 512 bytes of it
-// as they are.
+// Refusal is the error with which a [Func] rejects a change. The client receives up to 512 bytes of
+// its text verbatim.
 type Refusal string
 
 func (r Refusal) Error() string { return string(r) }
@@ -36,11 +35,11 @@ func (r Refusal) Error() string { return string(r) }
 // Is reports whether target is ErrRefused.
 func (r Refusal) Is(target error) bool { return target == ErrRefused }
 
-// typeText is the content type of text that a Func has made from nothing.
+// typeText is the content type that Add and Append give to a new key with a text value.
 const typeText = "text/plain; charset=utf-8"
 
-// Add is a [Func] that adds a whole number, in decimal digits, to the one that the key holds, 0
-// where it holds nothing. It answers the sum.
+// Add is a [Func] that adds its argument to the key's value. Both are decimal 64-bit integers, and a missing
+// key counts as 0. The answer is the sum.
 func Add(old *Entry, args [][]byte, _ int64) (*Entry, []byte, error) {
 	next := Entry{ContentType: typeText}
 	sum := int64(0)
@@ -65,7 +64,8 @@ func Add(old *Entry, args [][]byte, _ int64) (*Entry, []byte, error) {
 	return &next, next.Value, nil
 }
 
-// Append is a [Func] that puts its arguments behind the value. It answers nothing.
+// Append is a [Func] that appends its arguments to the key's value, and creates the key if it is missing. The
+// answer is empty.
 func Append(old *Entry, args [][]byte, _ int64) (*Entry, []byte, error) {
 	var next Entry
 	if old != nil {

@@ -9,8 +9,8 @@ import (
 // emptyChunk is how many entries are purged at once.
 const emptyChunk = 512
 
-// EmptyAll removes all entries from a store of so many partitions: at once
-// where it is a [Truncater], and else as [Empty] does.
+// EmptyAll removes all entries from a store that has the given number of partitions. It truncates the store
+// if it is a [Truncater], and otherwise calls [Empty] for all partitions.
 func EmptyAll(ctx context.Context, s Store, partitions int) error {
 	if f, ok := AsTruncater(s); ok {
 		return f.Truncate(ctx)
@@ -22,10 +22,11 @@ func EmptyAll(ctx context.Context, s Store, partitions int) error {
 	return Empty(ctx, s, all)
 }
 
-// Empty removes all entries of partitions from a store, without a trace. Where
-// others write to these meanwhile it goes on until it has met each empty once.
-// The error is ErrNoScan, wrapped, of a store that is no [Scanner] or no
-// [Purger]. After any error Empty may be called again.
+// Empty purges all entries of the given partitions, and leaves no tombstones. If there are concurrent writes,
+// it scans each partition again until one scan finds it empty.
+//
+// The error wraps [ErrNoScan] unless the store is both a [Scanner] and a [Purger]. It is safe to call Empty
+// again after any error.
 func Empty(ctx context.Context, s Store, partitions []int) error {
 	scanner, scans := s.(Scanner)
 	purger, purges := s.(Purger)
@@ -45,21 +46,21 @@ func Empty(ctx context.Context, s Store, partitions []int) error {
 	return nil
 }
 
-// emptying is an Empty under way.
+// emptying is the state of one call to Empty.
 type emptying struct {
 	ctx     context.Context
 	scanner Scanner
 	purger  Purger
-	refs    []Ref // visited, and not purged yet
+	refs    []Ref // entries that have been scanned but not yet purged
 }
 
-// empty scans a partition and purges what it meets, until it meets nothing.
+// empty scans a partition and purges its entries, and repeats that until a scan finds none.
 func (e *emptying) empty(partition int) error {
-	for met := true; met; {
-		met = false
+	for found := true; found; {
+		found = false
 		var failed error
 		err := e.scanner.Scan(e.ctx, partition, nil, func(entry *Entry) bool {
-			met = true
+			found = true
 			e.refs = append(e.refs, Ref{Key: bytes.Clone(entry.Key), Version: entry.Version})
 			if len(e.refs) == emptyChunk {
 				failed = e.purge()
@@ -80,7 +81,7 @@ func (e *emptying) empty(partition int) error {
 	return nil
 }
 
-// purge purges the entries that were visited.
+// purge purges the entries collected in e.refs, and clears that list.
 func (e *emptying) purge() error {
 	refs := e.refs
 	e.refs = e.refs[:0]

@@ -5,27 +5,27 @@ import (
 	"fmt"
 )
 
-// The encoding of an entry, for stores that keep it as bytes under its key:
+// Stores that keep an entry as a byte string under its key use this encoding:
 //
 //	16 bytes  version: time, then node, big-endian
-//	 1 byte   flags, as below
-//	 8 bytes  expiry, big-endian, where flagged
-//	 uvarint  length of the content type, and the content type
+//	 1 byte   flags (the constants below)
+//	 8 bytes  expiry, big-endian, only if encodedExpires is set
+//	 uvarint  length of the content type, followed by the content type
 //	 the rest value
 //
-// Its first [RankSize] bytes say which of two entries of a key supersedes the
-// other, so that what knows no more can compare them. It is on disks: it may
-// only be added to, by a flag that older readers refuse.
+// The first [RankSize] bytes determine which of two entries supersedes the other, so entries can be compared
+// without decoding the rest. This format is persisted, so it may only be extended, by a new flag that older
+// readers reject.
 const (
-	encodedDeleted = 0x80 // the highest bit, for the rank
+	encodedDeleted = 0x80 // the highest bit, so that it dominates when flag bytes are compared
 	encodedExpires = 0x01
 	encodedFlags   = encodedDeleted | encodedExpires
 )
 
-// RankSize is how many bytes of an encoded entry are its rank, see [Rank].
+// RankSize is the length of the prefix of an encoded entry that holds its version and flags. See [Rank].
 const RankSize = 17
 
-// AppendEntry appends to dst the encoding of all of e but its key.
+// AppendEntry appends the binary encoding of e, without its key, to dst. [ParseEntry] decodes it.
 func AppendEntry(dst []byte, e *Entry) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, e.Version.Time)
 	dst = binary.BigEndian.AppendUint64(dst, e.Version.Node)
@@ -44,8 +44,8 @@ func AppendEntry(dst []byte, e *Entry) []byte {
 	return append(dst, e.Value...)
 }
 
-// ParseEntry is the inverse of [AppendEntry]. The entry has no key, and its
-// Value is the end of data and not a copy. The error is ErrCorrupt, wrapped.
+// ParseEntry decodes the output of [AppendEntry]. The returned entry has no Key, and its Value shares memory
+// with data. Any error wraps [ErrCorrupt].
 func ParseEntry(data []byte) (Entry, error) {
 	version, deleted, err := Rank(data)
 	if err != nil {
@@ -58,13 +58,13 @@ func ParseEntry(data []byte) (Entry, error) {
 	}
 	if flags&encodedExpires != 0 {
 		if len(rest) < 8 {
-			return Entry{}, errCut(data)
+			return Entry{}, errTruncated(data)
 		}
 		e.Expires, rest = int64(binary.BigEndian.Uint64(rest)), rest[8:]
 	}
 	n, used := binary.Uvarint(rest)
 	if used <= 0 || n > uint64(len(rest)-used) {
-		return Entry{}, errCut(data)
+		return Entry{}, errTruncated(data)
 	}
 	rest = rest[used:]
 	e.ContentType = contentTypeOf(rest[:n])
@@ -72,18 +72,18 @@ func ParseEntry(data []byte) (Entry, error) {
 	return e, nil
 }
 
-// Rank returns of an encoded entry what [Entry.Supersedes] compares, looking
-// at its first RankSize bytes only.
+// Rank returns the version and tombstone flag of an encoded entry, which are the fields that
+// [Entry.Supersedes] compares. It reads only the first [RankSize] bytes.
 func Rank(data []byte) (version Version, deleted bool, err error) {
 	if len(data) < RankSize {
-		return Version{}, false, errCut(data)
+		return Version{}, false, errTruncated(data)
 	}
 	version.Time = binary.BigEndian.Uint64(data)
 	version.Node = binary.BigEndian.Uint64(data[8:])
 	return version, data[RankSize-1]&encodedDeleted != 0, nil
 }
 
-func errCut(data []byte) error {
+func errTruncated(data []byte) error {
 	return fmt.Errorf("%w: an entry of %d bytes is truncated", ErrCorrupt, len(data))
 }
 

@@ -7,8 +7,8 @@ import (
 	"fmt"
 )
 
-// LoadJSON reads into v what is saved under a name as JSON, and reports whether anything is.
-// what says in errors what it is.
+// LoadJSON decodes the JSON metadata saved under name into v. It returns false if nothing is saved under that
+// name. The what argument describes the data in error messages.
 func LoadJSON(ctx context.Context, meta Metadata, name, what string, v any) (bool, error) {
 	data, err := meta.LoadMeta(ctx, name)
 	if errors.Is(err, ErrNotFound) {
@@ -23,7 +23,8 @@ func LoadJSON(ctx context.Context, meta Metadata, name, what string, v any) (boo
 	return true, nil
 }
 
-// SaveJSON replaces what is saved under a name by v as JSON. what says in errors what it is.
+// SaveJSON saves v as JSON metadata under name, replacing any previous value. The what argument describes the
+// data in error messages.
 func SaveJSON(ctx context.Context, meta Metadata, name, what string, v any) error {
 	data, err := json.Marshal(v)
 	if err == nil {

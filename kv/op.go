@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Errors of operations.
+// Errors that an operation can return in [Result.Err].
 var (
 	// ErrPrecondition is returned when the condition of a write does not hold.
 	ErrPrecondition = errors.New("precondition failed")
@@ -142,8 +142,8 @@ type Receipt struct {
 // Condition is a precondition on the live entry of a key (RFC 9110, sections
 // 13.1.1 and 13.1.2). The zero Condition always holds.
 type Condition struct {
-	// Match, where Matches is set, must contain the entry's version. With
-	// MatchAny any live entry will do.
+	// Match lists the accepted versions: if Matches is set, the entry must have one of them. If MatchAny is
+	// set, any live entry is accepted.
 	Match    []Version
 	Matches  bool
 	MatchAny bool
@@ -162,8 +162,8 @@ type Condition struct {
 	Since int64
 }
 
-// Holds reports whether c is true of e, whose expiry is evaluated at now in Unix
-// milliseconds. The zero Entry stands for a key that holds nothing.
+// Holds reports whether e satisfies the condition. Expiry is evaluated at now, in Unix milliseconds. Pass the
+// zero Entry for a key that has no entry.
 func (c *Condition) Holds(e *Entry, now int64) bool {
 	live := !e.Version.IsZero() && e.Live(now)
 	switch {

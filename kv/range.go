@@ -8,11 +8,13 @@ import (
 
 // RangeScanner is a Scanner that is faster if it knows where a scan ends.
 type RangeScanner interface {
-	// ScanRange is Scan for the keys below end. An empty end means no limit.
+	// ScanRange visits the partition's entries with from <= key < end, with the same guarantees as Scan. An
+	// empty end means no limit.
 	ScanRange(ctx context.Context, partition int, from, end []byte, visit func(*Entry) bool) error
 }
 
-// ScanRange implements [RangeScanner] for any Scanner.
+// ScanRange visits the partition's entries with from <= key < end. An empty end means no limit. It uses
+// [RangeScanner] if s implements it, and otherwise stops a plain Scan at end.
 func ScanRange(ctx context.Context, s Scanner, partition int, from, end []byte, visit func(*Entry) bool) error {
 	if len(end) == 0 {
 		return s.Scan(ctx, partition, from, visit)

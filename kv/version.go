@@ -8,14 +8,13 @@ import (
 	"time"
 )
 
-// ErrBadVersion is returned by [ParseVersion] for text that no [Version]
-// prints as.
+// ErrBadVersion is returned by [ParseVersion] for text that is not in the format of [Version.String].
 var ErrBadVersion = errors.New("not a version: want 16 hexadecimal digits, a dash, 16 hexadecimal digits")
 
-// Version orders all writes of a key, on every node alike.
+// Version orders the writes of a key. All nodes agree on this order.
 type Version struct {
-	// Time is a hybrid logical clock reading (Kulkarni et al., 2014): Unix
-	// milliseconds in the upper 48 bits, a counter in the lower 16.
+	// Time is a hybrid logical clock timestamp (Kulkarni et al., 2014): Unix milliseconds in the upper 48
+	// bits, and a counter in the lower 16.
 	Time uint64
 	// Node breaks ties between versions of one Time. Its value is one of these:
 	//
@@ -30,7 +29,7 @@ type Version struct {
 	Node uint64
 }
 
-// Compare returns -1 where v is older than w, 1 where it is newer, else 0.
+// Compare returns -1 if v is older than w, 1 if it is newer, and 0 if they are equal.
 func (v Version) Compare(w Version) int {
 	if c := cmp.Compare(v.Time, w.Time); c != 0 {
 		return c
@@ -38,7 +37,7 @@ func (v Version) Compare(w Version) int {
 	return cmp.Compare(v.Node, w.Node)
 }
 
-// IsZero reports whether v is the version of nothing: older than every write.
+// IsZero reports whether v is the zero Version, which stands for no entry and is older than every write.
 func (v Version) IsZero() bool { return v == Version{} }
 
 // Written reports whether v belongs to a write of one key. A key without an entry has the zero
@@ -48,23 +47,22 @@ func (v Version) Written() bool { return v.Node != 0 }
 // Wall returns the wall-clock part of v, to the millisecond.
 func (v Version) Wall() time.Time { return time.UnixMilli(int64(v.Time >> counterBits)) }
 
-// String returns v as 16 hexadecimal digits of time, a dash, and 16 of node.
-// Text order is version order.
+// String formats v as Time and Node, each in 16 hexadecimal digits, separated by a dash. These strings sort
+// in the same order as the versions.
 func (v Version) String() string {
 	var buf [33]byte
 	return string(v.AppendText(buf[:0]))
 }
 
-// AppendText appends what String returns to dst, without allocating where dst
-// has room for 33 bytes.
+// AppendText appends v to dst in the format of [Version.String]. It does not allocate if dst has 33 bytes of
+// spare capacity.
 func (v Version) AppendText(dst []byte) []byte {
 	dst = appendHex(dst, v.Time)
 	dst = append(dst, '-')
 	return appendHex(dst, v.Node)
 }
 
-// ParseVersion is the inverse of [Version.String]. Its error is
-// [ErrBadVersion], wrapped with the text.
+// ParseVersion parses the output of [Version.String]. Any error wraps [ErrBadVersion] and quotes the text.
 func ParseVersion(text string) (Version, error) {
 	if len(text) != 33 || text[16] != '-' {
 		return Version{}, fmt.Errorf("%q: %w", text, ErrBadVersion)
@@ -72,7 +70,7 @@ func ParseVersion(text string) (Version, error) {
 	at, err1 := strconv.ParseUint(text[:16], 16, 64)
 	node, err2 := strconv.ParseUint(text[17:], 16, 64)
 	v := Version{Time: at, Node: node}
-	// One version has one text: upper case, which ParseUint takes, is none.
+	// Accept only the canonical form. ParseUint alone would also accept uppercase digits.
 	if err1 != nil || err2 != nil || v.String() != text {
 		return Version{}, fmt.Errorf("%q: %w", text, ErrBadVersion)
 	}
