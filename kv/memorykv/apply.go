@@ -9,21 +9,21 @@ import (
 )
 
 const (
-	// smallBatch is the largest batch that is applied in its own order. A
-	// larger one is sorted by shard first, so that each lock is taken once.
+	// smallBatch is the largest batch that is applied in its original order. A larger one is sorted by shard
+	// first, so that each lock is taken only once.
 	smallBatch = 8
-	// maxHold is how much work is done under one hold of a lock, in bytes of
-	// keys and values, where each entry counts for holdEntry more.
+	// maxHold limits the work done each time a shard's lock is held. An entry counts as the size of its key
+	// and value in bytes, plus holdEntry.
 	maxHold   = 128 << 10
 	holdEntry = 1 << 10
-	// warmEntries is how many entries are looked for at a time.
+	// warmEntries is the maximum number of entries whose memory is prefetched at a time.
 	warmEntries = 64
-	// joinShare is the fraction of the limit by which a join may exceed it.
+	// While a node joins, the store may exceed its memory limit by 1/joinShare of that limit.
 	joinShare = 8
 )
 
-// Apply implements [kv.Store]. It ignores cancellation, for it never waits long. A value
-// that there is no room for does not keep it from the entries behind.
+// Apply implements [kv.Store]. It ignores cancellation, because it never waits long. If an entry does not
+// fit, Apply still tries the remaining ones, and then returns [kv.ErrFull].
 func (m *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
 	return m.applyAll(entries, done, applyMode{excess: m.excess(ctx)})
 }
@@ -46,7 +46,7 @@ type applyMode struct {
 }
 
 func (m *Store) applyAll(entries []kv.Entry, done []kv.Applied, mode applyMode) error {
-	if len(entries) == 1 { // as most often
+	if len(entries) == 1 { // the most common case
 		places := [1]place{m.place(entries[0].Key)}
 		return m.apply(&batch{entries: entries, done: done, places: places[:], applyMode: mode})
 	}
@@ -64,19 +64,19 @@ func (m *Store) applyAll(entries []kv.Entry, done []kv.Applied, mode applyMode) 
 	return m.apply(b)
 }
 
-// batch is what one Apply works on.
+// batch is the working state of one call to Apply.
 type batch struct {
 	entries []kv.Entry
 	done    []kv.Applied // may be nil
-	places  []place      // of the entries
-	order   []int32      // the entries' indices by shard; nil is their own order
-	starts  []int32      // by shard, where its next entry goes in order
-	warmed  slot         // means nothing, but that warm must read
+	places  []place      // the shard, table and tag of each entry
+	order   []int32      // indices into entries, sorted by shard; nil means the original order
+	starts  []int32      // for the counting sort: each shard's next free position in order
+	warmed  slot         // a sink for the reads in warm, so that the compiler keeps them
 
 	applyMode
 }
 
-// batches keeps the room that sorting takes.
+// batches is a pool of batches, so that their sorting buffers are reused.
 var batches = sync.Pool{New: func() any {
 	return &batch{starts: make([]int32, maxShards+1)}
 }}
@@ -86,7 +86,8 @@ func (b *batch) release() {
 	batches.Put(b)
 }
 
-// sort orders the entries by shard, and within a shard as they came.
+// sort fills b.order with the entries' indices, grouped by shard. Within a shard, entries keep their
+// original order.
 func (b *batch) sort(m *Store) {
 	b.places, b.order = b.places[:0], b.order[:0]
 	clear(b.starts)
@@ -105,7 +106,7 @@ func (b *batch) sort(m *Store) {
 	}
 }
 
-// index returns which entry is the nth to be applied.
+// index returns the position in b.entries of the nth entry to apply.
 func (b *batch) index(n int) int {
 	if b.order == nil {
 		return n
@@ -113,9 +114,8 @@ func (b *batch) index(n int) int {
 	return int(b.order[n])
 }
 
-// warm reads what the nth entry and those behind it in the same shard will be
-// looked for in: first all their buckets, then all their records, so that the
-// processor fetches many at a time.
+// warm prefetches the memory needed to look up the nth entry and the following entries of the same shard. It
+// reads all their buckets first and then all their records, so that the CPU can overlap the cache misses.
 func (b *batch) warm(s *shard, n int) {
 	end, shard := n, b.places[b.order[n]].shard
 	for ; end < min(n+warmEntries, len(b.order)); end++ {
@@ -142,8 +142,8 @@ func (b *batch) warm(s *shard, n int) {
 	}
 }
 
-// apply applies the batch and returns kv.ErrFull where any entry met it. After
-// any other error it stops.
+// apply applies the batch. It skips entries that do not fit, and then returns kv.ErrFull at the end. Any
+// other error stops it immediately.
 func (m *Store) apply(b *batch) error {
 	clear(b.done)
 	var full error
@@ -158,7 +158,7 @@ func (m *Store) apply(b *batch) error {
 		}
 		n = next
 		if lacking == 0 || m.evictFor(lacking) || m.reclaim(lacking, &work) {
-			continue // with the entry that there was no room for
+			continue // If an entry did not fit, space has been freed, so retry it.
 		}
 		full = m.full
 		n++
@@ -166,9 +166,9 @@ func (m *Store) apply(b *batch) error {
 	return full
 }
 
-// applyRun applies the nth entry of a batch and those behind it in the same
-// shard, under one lock, and returns the first that it left. Where it left that
-// because the store is full, lacking is the bytes that it would grow by.
+// applyRun locks the shard of the batch's nth entry, and applies that entry and the following ones of the
+// same shard, up to maxHold. next is the position of the first entry that it did not process. If that entry
+// did not fit, lacking is the number of bytes by which the store would have to grow.
 func (m *Store) applyRun(b *batch, n int) (next, lacking int, err error) {
 	shard := b.places[b.index(n)].shard
 	s := &m.shards[shard]
@@ -207,9 +207,9 @@ func (m *Store) applyRun(b *batch, n int) (next, lacking int, err error) {
 	return n, 0, nil
 }
 
-// offer offers one entry to its shard, which is locked, and returns the versions
-// that the shard held before and then holds. Where there is no room for it,
-// nothing changes and lacking is the bytes that the store would grow by.
+// offer stores e if its key is new or it supersedes the stored entry, and returns the stored versions before
+// and after. If e does not fit, no entry changes, and lacking is the number of bytes by which the store would
+// have to grow. The caller must hold the shard's lock.
 func (m *Store) offer(s *shard, at place, e *kv.Entry) (was, held kv.Version, lacking int) {
 	sl := s.tables[at.table].find(&s.arena, at.tag, e.Key)
 	if sl == nil {
@@ -233,11 +233,11 @@ func (m *Store) offer(s *shard, at place, e *kv.Entry) (was, held kv.Version, la
 	return was, e.Version, 0
 }
 
-// insert adds a record of a new key. It returns 0, or the bytes that there
-// were lacking for it.
+// insert adds a record for a new key. It returns 0 on success, or the number of bytes needed if the record
+// does not fit.
 func (m *Store) insert(s *shard, at place, d *draft) (lacking int) {
 	t := &s.tables[at.table]
-	if lacking = m.lack(s, d, t.growth()); lacking > 0 {
+	if lacking = m.shortfall(s, d, t.growth()); lacking > 0 {
 		return lacking
 	}
 	l, room, ok := s.arena.alloc(d.size)
@@ -258,8 +258,8 @@ func (m *Store) insert(s *shard, at place, d *draft) (lacking int) {
 	return 0
 }
 
-// replace puts a record in the place of the old one, which a slot refers to.
-// It returns 0, or the bytes that there were lacking for it.
+// replace replaces old, the record that sl points to, with d. It returns 0 on success, or the number of bytes
+// needed if d does not fit.
 func (m *Store) replace(s *shard, table uint32, sl *slot, old *record, d *draft) (lacking int) {
 	a := &s.arena
 	switch l := sl.loc(); {
@@ -272,7 +272,7 @@ func (m *Store) replace(s *shard, table uint32, sl *slot, old *record, d *draft)
 			return lacking
 		}
 	}
-	old.key = d.Key // the old record may be overwritten
+	old.key = d.Key // old.key pointed into memory that may have been overwritten.
 	m.cache.account(footprint(d.flags, d.size) - footprint(old.flags, old.size))
 	m.notify(old, d.Entry)
 	m.uncount(s, table, old)
@@ -280,13 +280,13 @@ func (m *Store) replace(s *shard, table uint32, sl *slot, old *record, d *draft)
 	return 0
 }
 
-// relocate puts a record in the place of the old one, of this size, and
-// somewhere else if that can be. It returns 0, or the bytes that there were
-// lacking for it.
+// relocate writes d to newly allocated memory, and frees the record that sl points to, whose size is old. If
+// there is no memory for that, it tries to overwrite the record in place. It returns 0 on success, or the
+// number of bytes needed if d does not fit.
 func (m *Store) relocate(s *shard, sl *slot, old int, d *draft) (lacking int) {
 	a := &s.arena
-	lacking = m.lack(s, d, -a.ownSize(sl.loc()))
-	from := sl.loc() // lack may have moved it
+	lacking = m.shortfall(s, d, -a.ownSize(sl.loc()))
+	from := sl.loc() // Read this only now, because shortfall may have moved the record.
 	if lacking == 0 {
 		if to, room, ok := a.alloc(d.size); ok {
 			d.write(room)
@@ -304,42 +304,40 @@ func (m *Store) relocate(s *shard, sl *slot, old int, d *draft) (lacking int) {
 	return 0
 }
 
-// graveShare is how much of the limit tombstones may take beyond it, as one of so
-// many parts. One that replaces a value needs none of that; one of a key that the
-// store does not hold does, and there may be any number of those.
-const graveShare = 16
+// Tombstones may exceed the memory limit by 1/tombstoneShare of that limit. A tombstone that replaces a value
+// needs no extra memory. A tombstone for an unknown key does, and clients can create any number of those.
+const tombstoneShare = 16
 
-// lack returns how many bytes there are lacking under the limit for a record
-// more, where the store grows by extra besides; 0 is none. It wins back memory
-// of the shard for it.
-func (m *Store) lack(s *shard, d *draft, extra int) int {
+// shortfall checks whether the record d and extra more bytes fit within the memory limit, compacting the
+// shard if that can help. It returns 0 if they fit, and otherwise the number of bytes that must be free.
+func (m *Store) shortfall(s *shard, d *draft, extra int) int {
 	a, limit := &s.arena, m.maxBytes
 	if s.excess > 0 {
 		limit += s.excess
 	} else if d.Deleted {
-		limit += limit / graveShare
+		limit += limit / tombstoneShare
 	}
 	for tries := maxMakeRoom; ; tries-- {
 		n := a.growth(d.size)
-		winnable := n > 0 && d.size <= min(maxShared, a.dead+a.headRoom())
+		canCompact := n > 0 && d.size <= min(maxShared, a.dead+a.headRoom())
 		if n += extra; n > 0 && n > extra {
 			n += int(m.maxBytes / tableReserve)
 		}
 		if !m.above(n, limit) {
 			return 0
 		}
-		if !winnable || tries == 0 || !m.evacuate(s) {
+		if !canCompact || tries == 0 || !m.evacuate(s) {
 			return n
 		}
 	}
 }
 
-// above reports whether the store would be above a limit if it grew; 0 is none.
+// above reports whether allocating growth more bytes would take the store above limit. A limit of 0 means no limit.
 func (m *Store) above(growth int, limit int64) bool {
 	return growth > 0 && limit > 0 && m.resident.Load()+int64(growth) > limit
 }
 
-// count adds an entry to what its shard counts; uncount takes it back.
+// count adds an entry to the statistics of live keys. uncount reverses that.
 func (m *Store) count(s *shard, table uint32, e *kv.Entry) {
 	c := counts{1, int64(len(e.Key) + len(e.Value))}
 	switch {

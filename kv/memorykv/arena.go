@@ -8,25 +8,23 @@ import (
 
 const (
 	slabBits = 15
-	// slabSize is what records share: small, for each shard has one that is
-	// filled only in part, and evacuates one at a time; and large, so that all
-	// the pointers to them stay in the processor's cache.
+	// slabSize is the size of a slab in bytes. Slabs should be small, because each shard has a partly filled
+	// one and compacts a whole slab at a time. But they must be large enough that the pointers to all of them
+	// stay in the CPU cache.
 	slabSize = 1 << slabBits
-	// maxShared is the largest record that shares a slab. A larger one has
-	// memory of its own, of its size.
+	// maxShared is the size of the largest record that is stored in a slab. A larger record gets its own
+	// allocation.
 	maxShared = slabSize / 8
-	// maxSlabs is how many slabs an arena has at most: a slab's number has 16
-	// bits, and number 0 is not used.
+	// maxSlabs limits the number of slabs in an arena. A slab number has 16 bits, and number 0 is unused.
 	maxSlabs = 1 << (31 - slabBits)
-	// slabBytes is what a slab takes, and ownBytes what a record of its own
-	// takes beside its bytes.
+	// slabBytes is the memory used by a slab, including overhead. ownBytes is the overhead of a record that
+	// has its own allocation.
 	slabBytes = slabSize + 24
 	ownBytes  = 64
 )
 
-// location is where a record stands: with ownBit the number of a record that
-// has memory of its own, else a slab's number and the offset in it. 0 is no
-// location.
+// location is the address of a record in an arena. If ownBit is set, the other bits are an index into
+// arena.owns. Otherwise they are a slab number and an offset in that slab. 0 is not a valid location.
 type location uint32
 
 const ownBit location = 1 << 31
@@ -38,41 +36,40 @@ func (l location) own() int    { return int(l &^ ownBit) }
 
 func newLocation(slab, offset int) location { return location(slab<<slabBits | offset) }
 
-// slab is memory that records share.
+// slab is a block of memory that holds several small records.
 type slab [slabSize]byte
 
-// fill is how far a slab is filled.
+// fill tracks how much of a slab is in use.
 type fill struct {
-	used   uint16 // bytes that records and filler take, from the beginning
-	live   uint16 // bytes of records that are not dead
+	used   uint16 // bytes occupied by records and filler, from the start of the slab
+	live   uint16 // bytes of records that have not been replaced or removed
 	pinned bool   // eviction has found no evictable record here
 }
 
-// dead returns the bytes that evacuating the slab would win.
+// dead returns the number of bytes that compacting the slab would reclaim.
 func (f fill) dead() int { return int(f.used - f.live) }
 
-// arena is the records of a shard. It is guarded by the shard's lock.
+// arena allocates the memory for a shard's records. It is guarded by the shard's lock.
 //
-// Records are appended to the head slab. A record that is replaced is marked
-// dead where it stands; a slab without live records is let go at once, and the
-// slab with the most dead bytes is evacuated to the head when the arena has
-// too many of them.
+// New records are appended to the head slab. A replaced record is marked dead in place, and a slab is freed
+// as soon as it has no live records. When the arena has too many dead bytes, the slab with the most is
+// evacuated: its live records are moved to the head slab.
 type arena struct {
-	slabs []*slab // by number; nil where it was let go
-	fills []fill  // of slabs
-	free  []int   // numbers of slabs that were let go
-	head  int     // the slab that is filled now; 0 is none
-	live  int     // sum of the fills' live
-	dead  int     // sum of the fills' dead()
+	slabs []*slab // indexed by slab number; nil for a freed slab
+	fills []fill  // the usage of each slab
+	free  []int   // numbers of freed slabs, for reuse
+	head  int     // the slab that new records are appended to, or 0 if there is none
+	live  int     // total live bytes in all slabs
+	dead  int     // total dead bytes in all slabs
 
-	owns     [][]byte // the records that have memory of their own, by number
-	freeOwns []int    // numbers of those that were let go
+	owns     [][]byte // large records, each in its own allocation
+	freeOwns []int    // free indices in owns, for reuse
 
 	resident *atomic.Int64 // the store's count of allocated bytes
-	huge     *huge         // of the store
+	huge     *huge         // requests huge pages; shared by all shards
 }
 
-// at returns the memory from l to the end of what was allocated there.
+// at returns the memory from l to the end of its slab, or the whole record if it has its own allocation.
 func (a *arena) at(l location) []byte {
 	if l.isOwn() {
 		return a.owns[l.own()]
@@ -88,7 +85,7 @@ func (a *arena) headRoom() int {
 	return slabSize - int(a.fills[a.head].used)
 }
 
-// growth returns by how many bytes the arena grows to hold a record more.
+// growth returns how many bytes the arena must allocate to hold one more record of the given size.
 func (a *arena) growth(size int) int {
 	switch {
 	case size > maxShared && a.head == 0:
@@ -101,8 +98,8 @@ func (a *arena) growth(size int) int {
 	return 0
 }
 
-// alloc returns size bytes of room that count as live; ok is false when the
-// arena has used up its numbers.
+// alloc reserves size bytes for a record, and counts them as live. ok is false if the arena has run out of
+// addressable locations.
 func (a *arena) alloc(size int) (l location, room []byte, ok bool) {
 	if size > maxShared {
 		return a.allocOwn(size)
@@ -118,8 +115,7 @@ func (a *arena) alloc(size int) (l location, room []byte, ok bool) {
 	return l, a.at(l), true
 }
 
-// newHead puts a new slab in the place of the head; it reports whether there
-// was a number for it.
+// newHead allocates a slab and makes it the head. It returns false if all slab numbers are in use.
 func (a *arena) newHead() bool {
 	if len(a.slabs) == 0 {
 		a.slabs, a.fills = make([]*slab, 1, 4), make([]fill, 1, 4)
@@ -144,8 +140,8 @@ func (a *arena) newHead() bool {
 	return true
 }
 
-// allocOwn is alloc for a record that gets memory of its own. It sees to it
-// that there is a slab, so that its tombstone has room when the store is full.
+// allocOwn gives a large record its own allocation. It also makes sure that the arena has a slab, so that
+// there is space for the record's tombstone when the store is full.
 func (a *arena) allocOwn(size int) (l location, room []byte, ok bool) {
 	if a.head == 0 && !a.newHead() {
 		return 0, nil, false
@@ -159,13 +155,14 @@ func (a *arena) allocOwn(size int) (l location, room []byte, ok bool) {
 	default:
 		return 0, nil, false
 	}
-	// Grow rounds up to what the allocator hands out anyway.
+	// Grow rounds the capacity up to the allocator's size class, so cap is the memory really used.
 	a.owns[id] = slices.Grow[[]byte](nil, size)[:size]
 	a.resident.Add(int64(cap(a.owns[id]) + ownBytes))
 	return ownBit | location(id), a.owns[id], true
 }
 
-// kill lets the record at l, of this size, go.
+// kill frees the record of the given size at l. A record in a slab is marked dead, and the slab is released
+// if that was its last live record.
 func (a *arena) kill(l location, size int) {
 	if l.isOwn() {
 		a.resident.Add(-int64(a.ownSize(l)))
@@ -186,7 +183,7 @@ func (a *arena) shrink(l location, n int) {
 	a.dead += n
 }
 
-// releaseEmpty lets a slab go that has no live records; the head is filled anew.
+// releaseEmpty frees a slab if it has no live records. The head slab is reset for reuse instead.
 func (a *arena) releaseEmpty(id int) {
 	if a.fills[id].live > 0 {
 		return
@@ -201,8 +198,8 @@ func (a *arena) releaseEmpty(id int) {
 	a.resident.Add(-slabBytes)
 }
 
-// roomAt returns how large a record may be that takes the place of the one at
-// l, of this size: what was won there before, when it became smaller, counts.
+// roomAt returns the space available for overwriting the record of the given size at l. That includes the
+// space left over if the record has shrunk before.
 func (a *arena) roomAt(l location, size int) int {
 	if l.isOwn() {
 		return cap(a.owns[l.own()])
@@ -213,8 +210,7 @@ func (a *arena) roomAt(l location, size int) int {
 	return size
 }
 
-// rewrite replaces the record at l, of size old, by one that is not larger
-// than the room there.
+// rewrite overwrites the record of size old at l with r. room is the space available there, and r must fit in it.
 func (a *arena) rewrite(l location, old, room int, r *draft) {
 	if l.isOwn() {
 		a.owns[l.own()] = a.owns[l.own()][:r.size]
@@ -227,14 +223,14 @@ func (a *arena) rewrite(l location, old, room int, r *draft) {
 	a.shrink(l, old-r.size)
 }
 
-// suits reports whether a record had better take the place of the one at l, of
-// size old, than go somewhere else.
+// suits reports whether a record of the given size should overwrite the one of size old at l, instead of being
+// stored elsewhere. It must fit, and if l has its own allocation, it must waste less than an eighth of it.
 func (a *arena) suits(l location, old, size int) bool {
 	room := a.roomAt(l, old)
 	return size <= room && (!l.isOwn() || size > room-room/8)
 }
 
-// ownSize returns what is won when the record at l goes at once.
+// ownSize returns the memory used by the record at l if it has its own allocation, or 0 if it is in a slab.
 func (a *arena) ownSize(l location) int {
 	if !l.isOwn() {
 		return 0
@@ -242,11 +238,11 @@ func (a *arena) ownSize(l location) int {
 	return cap(a.owns[l.own()]) + ownBytes
 }
 
-// wasteful reports whether dead bytes are more than a quarter of the live ones
-// and a slab.
+// wasteful reports whether the arena needs compaction, which is when its dead bytes exceed one slab plus a
+// quarter of its live bytes.
 func (a *arena) wasteful() bool { return a.dead > a.live/4+slabSize }
 
-// victim returns the slab with the most dead bytes, or 0 where there are none.
+// victim returns the number of the slab with the most dead bytes, or 0 if no slab has any.
 func (a *arena) victim() int {
 	best := 0
 	for id, f := range a.fills {

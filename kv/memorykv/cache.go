@@ -13,13 +13,15 @@ const floorBytes = 8 * evict.Slices // per partition
 
 // cache is the state of a store that has an eviction policy. It implements [evict.Cache].
 type cache struct {
-	m       *Store
-	policy  evict.Policy
-	owner   atomic.Pointer[evict.Owner]   // nil while eviction is disabled
-	floors  [][evict.Slices]atomic.Uint64 // by partition
-	highest atomic.Uint64                 // of floors
-	added   atomic.Int64                  // bytes of all new records so far; see tick
-	bytes   atomic.Int64                  // of the evictable records and their slots
+	m      *Store
+	policy evict.Policy
+	owner  atomic.Pointer[evict.Owner] // nil while eviction is disabled
+	// floors has the eviction floors of each partition, one per slice of its keys. A floor is the timestamp
+	// up to which writes may have been evicted.
+	floors  [][evict.Slices]atomic.Uint64
+	highest atomic.Uint64 // the maximum of all floors
+	added   atomic.Int64  // bytes of all new records so far; see tick
+	bytes   atomic.Int64  // total size of the evictable records and their slots
 	evicted atomic.Int64
 	hand    hand
 }
@@ -137,7 +139,8 @@ func (c *cache) lookup(s *shard, at place, key []byte) (l location, u *usage, fo
 	return sl.loc(), usageOf(b, &r), true
 }
 
-// offer is Store.offer that enforces the floor, and keeps a key's usage across writes.
+// offer wraps Store.offer for a store that evicts. Unless ignoreFloor is set, it skips an entry for an absent
+// key if its version is below the eviction floor. An overwritten key keeps its hit count.
 func (c *cache) offer(s *shard, at place, e *kv.Entry, ignoreFloor bool) (was, held kv.Version, lacking int) {
 	_, old, found := c.lookup(s, at, e.Key)
 	if floor := c.Floor(e.Key); !found && !ignoreFloor && e.Version.Compare(floor) < 0 {
@@ -175,7 +178,8 @@ func (c *cache) account(change int64) {
 	}
 }
 
-// ageBy lets a new record that is not evictable, such as a collection's page, age the others too. c may be nil.
+// ageBy advances the eviction clock by the size of a new record that is not evictable, such as a collection's
+// page, so that such writes also age the evictable records. c may be nil.
 func (c *cache) ageBy(d *draft) {
 	if c != nil && d.flags&flagUsage == 0 {
 		c.added.Add(int64(d.size))

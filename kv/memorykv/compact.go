@@ -1,23 +1,24 @@
 package memorykv
 
-// How a store has memory back. A shard evacuates its worst slab to its head
-// when too much of it is dead. In a store that is full, a put first evacuates
-// slabs of its own shard until its record fits there, and then slabs of all
-// shards, as long as they have a slab to win. A slab is evacuated under one
-// hold of its shard's lock.
+// Compaction reclaims the memory of dead records by evacuating slabs, that is, by moving their live records
+// to the head slab. The shard stays locked while one slab is evacuated.
+//
+// A shard that has too many dead bytes evacuates the slab with the most. In a full store, a write first
+// evacuates slabs of its own shard until its record fits. If that fails, it evacuates slabs of any shard in
+// which a whole slab can be freed.
 const (
-	// maxMakeRoom is how many slabs of its own shard a put evacuates at most.
+	// maxMakeRoom is the maximum number of slabs that a write evacuates in its own shard.
 	maxMakeRoom = 8
-	// maxReclaim is how many slabs of all shards one Apply evacuates at most.
-	// Each time it looks, it wins a slab where one byte in 64 is dead.
+	// maxReclaim is the maximum number of slabs that one Apply evacuates across all shards. That is enough to
+	// free one slab if 1/64 of the bytes are dead.
 	maxReclaim = 64
-	// tableReserve is the part of the limit, one by this, that is left for
-	// tables to grow in: or else no new key would fit where others went.
+	// 1/tableReserve of the memory limit is reserved for growing the hash tables. Otherwise a new key could
+	// not use the space freed by deleted keys, if its table had to grow first.
 	tableReserve = 64
 )
 
-// evacuate moves the live records of the shard's worst slab to its head, and
-// reports whether there was one to evacuate.
+// evacuate moves the live records of the slab with the most dead bytes to the head slab. It returns false if
+// no slab has dead bytes, or if the records could not all be moved.
 func (m *Store) evacuate(s *shard) bool {
 	id := s.arena.victim()
 	return id != 0 && m.evacuateSlab(s, id)
@@ -44,8 +45,7 @@ func (m *Store) evacuateSlab(s *shard, id int) bool {
 	return true
 }
 
-// move copies a live record to the head slab. It reports whether there was
-// room.
+// move moves a live record to the head slab, and updates its slot. It returns false if the allocation fails.
 func (m *Store) move(s *shard, from location, r *record, b []byte) bool {
 	to, room, ok := s.arena.alloc(r.size)
 	if !ok {
@@ -58,9 +58,9 @@ func (m *Store) move(s *shard, from location, r *record, b []byte) bool {
 	return true
 }
 
-// reclaim evacuates slabs, wherever one is to be won, until the store may grow
-// by this many bytes, and reports whether it may. It takes one off work for the
-// call and for each slab, and all of it where there is nothing more to be won.
+// reclaim compacts the shards in turn until growth more bytes fit within the memory limit, and reports
+// whether they fit. work is the caller's remaining budget. reclaim subtracts one for the call and one per
+// evacuated slab, and sets it to 0 if it cannot free enough.
 func (m *Store) reclaim(growth int, work *int) bool {
 	if *work <= 0 {
 		return false
@@ -79,8 +79,8 @@ func (m *Store) reclaim(growth int, work *int) bool {
 	return false
 }
 
-// reclaimFrom evacuates a slab of a shard that has one to win: whose dead bytes
-// and free room are a slab together. It reports whether it did.
+// reclaimFrom evacuates one slab if the shard's dead bytes and free space add up to at least a whole slab. It
+// reports whether it evacuated one.
 func (m *Store) reclaimFrom(s *shard) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

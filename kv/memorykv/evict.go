@@ -17,36 +17,38 @@ import (
 // quantile of a random sample of the whole store.
 const (
 	samples = 128
-	// coldShare is the part of the evictable bytes, one by this, that the cutoff selects.
+	// The cutoff selects the coldest 1/coldShare of the evictable bytes.
 	coldShare = 8
 	// stepsPerCutoff is how many blocks are visited before the store is sampled again.
 	stepsPerCutoff = 64
-	// wasteShare is the part of a slab or shard, one by this, that is worth compacting.
+	// Eviction compacts a slab or shard once about 1/wasteShare of it is dead.
 	wasteShare = 16
-	// cacheShardBytes is the least capacity per shard, because each has a partly filled slab.
+	// cacheShardBytes is the minimum capacity per shard in a store that evicts. Smaller shards would waste
+	// too much, because each has a partly filled slab.
 	cacheShardBytes = 2 << 20
 	// maxCacheBytes keeps shards from running out of slab numbers before the store is full.
 	maxCacheBytes int64 = maxShards * maxSlabs * slabSize * 7 / 8
 )
 
-// hand is the progress of eviction.
+// hand is the position of eviction as it cycles through the blocks, as in the CLOCK algorithm.
 type hand struct {
 	mu     sync.Mutex // serializes eviction, guards all below; taken before a shard's lock
 	shard  int
-	next   [maxShards]int // block, by shard
+	next   [maxShards]int // the next block to visit in each shard
 	cutoff float64
-	steps  int        // left until the next sample
+	steps  int        // steps left until the cutoff is sampled again
 	cold   []kv.Entry // reused buffer
 }
 
 // keepHeadroom evicts ahead of demand, so that writes do not compact a full store for a few bytes.
 func (c *cache) keepHeadroom() { c.makeRoom(int(c.m.maxBytes/tableReserve) + 2*slabBytes) }
 
-// evictFor reports whether eviction has made room for a write that lacked this many bytes.
+// evictFor evicts records to make space for a write that needs lacking more bytes, and reports
+// whether it succeeded.
 func (m *Store) evictFor(lacking int) bool { return m.cache != nil && m.cache.makeRoom(lacking) }
 
-// makeRoom evicts until the store can grow by this many bytes, and reports whether it can. It
-// evicts nothing if that is hopeless.
+// makeRoom evicts until growth more bytes fit within the memory limit, and reports whether they fit. It
+// evicts nothing if even evicting everything would not be enough.
 func (c *cache) makeRoom(growth int) bool {
 	m, h, owner := c.m, &c.hand, c.owner.Load()
 	if !m.above(growth, m.maxBytes) {
@@ -73,7 +75,8 @@ func (c *cache) makeRoom(growth int) bool {
 	return true
 }
 
-// step visits one block of the next shard, and reports whether it had any.
+// step evicts the cold records of one block in the next shard, or compacts that shard if it has many dead
+// bytes. It returns false if the shard has no block to visit.
 func (c *cache) step(owner *evict.Owner, now int64) bool {
 	m, h := c.m, &c.hand
 	h.shard = (h.shard + 1) % len(m.shards)
@@ -155,7 +158,8 @@ type sample struct {
 	bytes    int
 }
 
-// sampleCutoff estimates the coldness that one in coldShare evictable bytes reaches.
+// sampleCutoff samples the store to estimate the threshold that selects the coldest 1/coldShare of the
+// evictable bytes.
 func (c *cache) sampleCutoff(now int64) float64 {
 	var taken [samples]sample
 	total := 0
@@ -170,7 +174,9 @@ func (c *cache) sampleCutoff(now int64) float64 {
 			return s.coldness
 		}
 	}
-	return math.Inf(1) // the hand marks the slabs without evictable records, so later samples find some
+	// No evictable record was sampled. Later samples do better, because step marks the slabs that have none,
+	// and sampling then skips them.
+	return math.Inf(1)
 }
 
 func (c *cache) sample(s *shard, now int64) (out sample) {

@@ -7,20 +7,19 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// sweeper is how far Expire has come.
+// sweeper is the position at which the next call to Expire resumes.
 type sweeper struct {
-	mu        sync.Mutex // serialises Expire, guards all below
+	mu        sync.Mutex // serializes Expire, guards all below
 	partition int
 	slot      int
-	key       []byte // room for the key of the entry that is swept
+	key       []byte // reused buffer for the key of the expired entry
 }
 
-// sweepSlots is how many slots Expire looks at under one hold of a lock.
+// sweepSlots is the maximum number of slots that Expire examines each time it locks a shard.
 const sweepSlots = 256
 
-// Expire implements [kv.Expirer]. One call goes once round the store at most, and
-// passes over partitions in which nothing has an expiry. It returns ctx's
-// error where ctx ends meanwhile.
+// Expire implements [kv.Expirer]. One call makes at most one pass over the store, and skips partitions that
+// have no entries with an expiry. If ctx is canceled, it stops and returns ctx's error.
 func (m *Store) Expire(ctx context.Context, now int64, budget int) (int, error) {
 	w := &m.sweep
 	w.mu.Lock()
@@ -43,8 +42,8 @@ func (m *Store) Expire(ctx context.Context, now int64, budget int) (int, error) 
 	return swept, nil
 }
 
-// sweepSome looks at a few slots where the sweeper stands and moves it on. It
-// returns how many entries it examined, and how many it made tombstones.
+// sweepSome examines up to sweepSlots slots at the sweeper's position, and advances that position. It returns
+// how many entries it examined, and how many of them it turned into tombstones.
 func (m *Store) sweepSome(now int64, budget int) (examined, swept int, err error) {
 	w := &m.sweep
 	shard, table := m.locate(w.partition)
@@ -54,8 +53,8 @@ func (m *Store) sweepSome(now int64, budget int) (examined, swept int, err error
 	if s.closed {
 		return 0, 0, kv.ErrClosed
 	}
-	// The table may have changed since: a record that this has put before the
-	// slot waits for the next round.
+	// The table may have changed since the previous call. A record whose slot has moved before the sweeper's
+	// position is examined in the next pass.
 	buckets := s.tables[table].buckets()
 	slots := len(buckets) * len(bucket{})
 	end := min(w.slot+sweepSlots, slots)
@@ -79,8 +78,7 @@ func (m *Store) sweepSome(now int64, budget int) (examined, swept int, err error
 	return examined, swept, nil
 }
 
-// sweepSlot makes the entry that a slot refers to a tombstone, where it has
-// expired, and reports whether it did.
+// sweepSlot turns the entry that sl points to into a tombstone if it has expired, and reports whether it did.
 func (m *Store) sweepSlot(s *shard, table uint32, sl *slot, now int64) bool {
 	r := m.dict.parse(s.arena.at(sl.loc()))
 	if r.flags&flagDeleted != 0 || r.expires == 0 || now < r.expires {
@@ -88,8 +86,8 @@ func (m *Store) sweepSlot(s *shard, table uint32, sl *slot, now int64) bool {
 	}
 	m.sweep.key = append(m.sweep.key[:0], r.key...)
 	d := m.dict.draft(&kv.Entry{Key: m.sweep.key, Version: r.version, Expires: r.expires, Deleted: true})
-	// It is smaller than the old one, so there is room but for a record that
-	// leaves its own slab while the shard is at its limit: then it stays.
+	// The tombstone normally fits in place of the old record, even in a full store. If it does not fit, the
+	// expired entry stays.
 	if m.replace(s, table, sl, &r, &d) > 0 {
 		return false
 	}

@@ -1,7 +1,7 @@
 package memorykv
 
-// Full returns [kv.ErrFull] with the reason if the store has next to no memory for new values, even after
-// eviction and compaction. Writes that fit into the memory it already has may still succeed.
+// Full returns [kv.ErrFull], wrapped with the reason, if the store would have almost no memory for new values
+// even after eviction and compaction. Writes that fit into already allocated memory may still succeed.
 func (m *Store) Full() error {
 	wanted := max(slabBytes, min(m.maxBytes/100, 1<<20)) + m.maxBytes/tableReserve
 	lacking := m.resident.Load() + wanted - m.maxBytes - m.cache.reclaimable()

@@ -5,22 +5,22 @@ import (
 	"unsafe"
 )
 
-// heapStep is what the runtime has the heap grow by, in bytes, at multiples of
-// it. It is two huge pages.
+// heapStep is the size and alignment, in bytes, of the regions by which the Go runtime grows its heap. It
+// equals two huge pages.
 const heapStep = 4 << 20
 
-// huge asks for huge pages where slabs and tables stand. With pages of 4 KiB, a
-// read of a large store waits for the address of a page as long as for its
-// bytes. It is asked for the whole step that the heap grew by, and for the first
-// thing that stands there: what is used before is in small pages, until the
-// kernel finds the time to move it. What the runtime gives back later becomes
-// small pages again.
+// huge asks the kernel to back slabs and tables with huge pages. With 4 KiB pages, a read in a large store
+// spends as long on TLB misses as on fetching the data.
+//
+// The request covers a whole heapStep region, and is made when the first slab or table is allocated there.
+// Memory touched before the request stays in small pages until the kernel gets around to merging them. Memory
+// that the runtime later returns to the OS reverts to small pages.
 type huge struct {
 	mu    sync.Mutex           // guards asked
-	asked map[uintptr]struct{} // addresses of stretches of heapStep bytes
+	asked map[uintptr]struct{} // start addresses of the regions already requested
 }
 
-// note asks for huge pages around a new slab or table.
+// note requests huge pages for the heap region that contains p, a new slab or table, unless it has already done so.
 func (h *huge) note(p unsafe.Pointer) {
 	at := uintptr(p) &^ (heapStep - 1)
 	h.mu.Lock()

@@ -2,8 +2,8 @@ package memorykv
 
 import "syscall"
 
-// askHuge asks for huge pages from this address on. It is a hint: memory may be too
-// scattered for it, or the administrator of the machine may not want it.
+// askHuge requests huge pages for the heapStep bytes that start at the given address. This is only a hint, so
+// errors are ignored: memory may be too fragmented, or huge pages may be disabled.
 func askHuge(at uintptr) {
 	_, _, _ = syscall.RawSyscall(syscall.SYS_MADVISE, at, heapStep, syscall.MADV_HUGEPAGE)
 }

@@ -2,5 +2,5 @@
 
 package memorykv
 
-// askHuge does nothing where there is no such hint.
+// askHuge does nothing, because huge pages are requested only on Linux.
 func askHuge(uintptr) {}

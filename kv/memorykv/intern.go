@@ -12,24 +12,24 @@ import (
 )
 
 const (
-	// maxInterned is how many values a dictionary numbers: as many as fit a
-	// byte. Further ones stand in their records in full, so that clients who
-	// make up content types do not grow the dictionary for ever.
+	// maxInterned is the maximum number of values in an interner, so that an ID fits in a byte. Further
+	// values are stored inline in their records, so clients that invent content types cannot grow the
+	// dictionary without bound.
 	maxInterned = 256
-	// maxInternedType is the longest content type, in bytes, that is numbered.
+	// maxInternedType is the length, in bytes, of the longest content type that is interned.
 	maxInternedType = 128
 )
 
-// dictionary numbers what many records have in common.
+// dictionary interns the content types and node IDs that many records share, so that a record needs only one
+// byte for each.
 type dictionary struct {
 	types interner[string]
-	nodes interner[uint64] // of versions
+	nodes interner[uint64] // values of Version.Node
 
-	evictable evict.Scope // the entries whose records get a usage
+	evictable evict.Scope // selects the entries whose records carry access statistics for eviction
 }
 
-// typeID returns the number of a content type; ok is false where it has to be
-// stored in full.
+// typeID interns a content type and returns its ID. ok is false if the type must be stored inline instead.
 func (d *dictionary) typeID(name string) (id byte, ok bool) {
 	if len(name) > maxInternedType || claim.Unique(name) {
 		return 0, false
@@ -37,7 +37,7 @@ func (d *dictionary) typeID(name string) (id byte, ok bool) {
 	if id, ok = d.types.lookup(name); ok {
 		return id, true
 	}
-	// The caller's string may be part of something large.
+	// Clone the string, because it may be a substring that would keep a large buffer alive.
 	return d.types.add(strings.Clone(name))
 }
 
@@ -48,10 +48,10 @@ func (d *dictionary) nodeID(node uint64) (id byte, ok bool) {
 	return d.nodes.add(node)
 }
 
-// interner numbers up to maxInterned values; the zero value is number 0. The
-// numbers never change, and readers take no lock.
+// interner assigns one-byte IDs to up to maxInterned values. The zero value of T has ID 0. IDs never change,
+// and readers take no lock.
 type interner[T comparable] struct {
-	mu  sync.Mutex // serialises add
+	mu  sync.Mutex // serializes add
 	now atomic.Pointer[interned[T]]
 }
 
@@ -70,7 +70,8 @@ func (in *interner[T]) lookup(v T) (byte, bool) {
 	if state == nil {
 		return 0, false
 	}
-	const few = 8 // most stores have no more nodes or types, and a search is faster than a hash
+	// Most stores have only a few nodes and content types, and a linear search of those is faster than the map.
+	const few = 8
 	if id := slices.Index(state.values[:min(few, len(state.values))], v); id > 0 {
 		return byte(id), true
 	}
@@ -78,7 +79,7 @@ func (in *interner[T]) lookup(v T) (byte, bool) {
 	return id, ok
 }
 
-// value returns what lookup or add gave the number id for.
+// value returns the value with the given ID, which must come from lookup or add.
 func (in *interner[T]) value(id byte) T {
 	if id == 0 {
 		var zero T
@@ -87,7 +88,7 @@ func (in *interner[T]) value(id byte) T {
 	return in.now.Load().values[id]
 }
 
-// add numbers v, or reports that all the numbers are taken.
+// add returns the ID of v, and assigns one if needed. It returns false if all IDs are taken.
 func (in *interner[T]) add(v T) (byte, bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

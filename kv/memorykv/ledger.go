@@ -6,27 +6,25 @@ import (
 )
 
 const (
-	// pageSeconds is how many seconds a page of a ledger spans.
+	// pageSeconds is the number of seconds that one element of ledger.pages covers.
 	pageSeconds = 1024
-	// lineBytes is about what a line of a ledger takes in its map.
+	// lineBytes is the approximate memory used by one element of a ledger's maps.
 	lineBytes = 48
 )
 
-// ledger counts entries by the second they expire in, so that those that have
-// expired by a moment can be told without looking at them. It is safe for
-// concurrent use.
+// ledger counts entries by the second in which they expire, so that Stats can exclude expired entries without
+// scanning them. It is safe for concurrent use.
 type ledger struct {
 	mu    sync.Mutex // guards all below
 	total counts
-	lines map[int64]counts // by second
-	pages map[int64]counts // by second / pageSeconds
-	most  int              // lines and pages that there were: maps do not shrink
+	lines map[int64]counts // counts by Unix second of expiry
+	pages map[int64]counts // the same counts, summed over intervals of pageSeconds
+	most  int              // peak number of elements in both maps, whose memory never shrinks
 
 	resident *atomic.Int64 // the store's count of allocated bytes
 }
 
-// second returns the first whole second, in Unix time, at which an entry with
-// this expiry has expired.
+// second rounds an expiry time in Unix milliseconds up to Unix seconds.
 func second(expires int64) int64 {
 	if expires%1000 > 0 {
 		return expires/1000 + 1
@@ -42,7 +40,7 @@ func floorDiv(a, b int64) int64 {
 	return a / b
 }
 
-// add counts entries that expire at this moment, in Unix milliseconds.
+// add records c as expiring at the given time, in Unix milliseconds.
 func (l *ledger) add(expires int64, c counts) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,21 +49,21 @@ func (l *ledger) add(expires int64, c counts) {
 	}
 	at := second(expires)
 	l.total.add(c)
-	post(l.lines, at, c)
-	post(l.pages, floorDiv(at, pageSeconds), c)
+	addCounts(l.lines, at, c)
+	addCounts(l.pages, floorDiv(at, pageSeconds), c)
 	if n := len(l.lines) + len(l.pages); n > l.most {
 		l.resident.Add(int64(n-l.most) * lineBytes)
 		l.most = n
 	}
 }
 
-// sub takes back what add counted.
+// sub reverses an earlier add.
 func (l *ledger) sub(expires int64, c counts) {
 	l.add(expires, counts{-c.keys, -c.bytes})
 }
 
-// post adds c to a count, and forgets a count that has become zero.
-func post(m map[int64]counts, at int64, c counts) {
+// addCounts adds c to m[at], and deletes that element if it becomes zero.
+func addCounts(m map[int64]counts, at int64, c counts) {
 	sum := m[at]
 	sum.add(c)
 	if sum == (counts{}) {
@@ -75,8 +73,8 @@ func post(m map[int64]counts, at int64, c counts) {
 	m[at] = sum
 }
 
-// live returns the counts of what has not expired by now, in Unix
-// milliseconds, to the second.
+// live returns the number and size of the entries that have not expired at now, in Unix milliseconds. It is
+// accurate to the second.
 func (l *ledger) live(now int64) counts {
 	at := floorDiv(now, 1000)
 	page := floorDiv(at, pageSeconds)

@@ -8,10 +8,10 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// metadata is the small facts that a Store keeps.
+// metadata holds the data saved by SaveMeta, by name.
 type metadata struct {
-	mu    sync.Mutex // guards facts
-	facts map[string][]byte
+	mu     sync.Mutex // guards values
+	values map[string][]byte
 }
 
 // LoadMeta implements [kv.Metadata].
@@ -21,7 +21,7 @@ func (m *Store) LoadMeta(_ context.Context, name string) ([]byte, error) {
 	}
 	m.meta.mu.Lock()
 	defer m.meta.mu.Unlock()
-	data, ok := m.meta.facts[name]
+	data, ok := m.meta.values[name]
 	if !ok {
 		return nil, kv.ErrNotFound
 	}
@@ -35,10 +35,10 @@ func (m *Store) SaveMeta(_ context.Context, name string, data []byte) error {
 	}
 	m.meta.mu.Lock()
 	defer m.meta.mu.Unlock()
-	if m.meta.facts == nil {
-		m.meta.facts = make(map[string][]byte)
+	if m.meta.values == nil {
+		m.meta.values = make(map[string][]byte)
 	}
-	m.meta.facts[name] = bytes.Clone(data)
+	m.meta.values[name] = bytes.Clone(data)
 	return nil
 }
 

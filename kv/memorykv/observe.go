@@ -6,7 +6,7 @@ var _ kv.Observable = (*Store)(nil)
 
 type observer struct {
 	kv.Observer
-	overwrites kv.OverwriteObserver // the same one, or nil
+	overwrites kv.OverwriteObserver // the same observer, or nil if it lacks this interface
 }
 
 // Observe implements [kv.Observable].
@@ -15,7 +15,8 @@ func (m *Store) Observe(o kv.Observer) {
 	m.observer.Store(&observer{o, overwrites})
 }
 
-// notify reports that now replaces old. Either may be nil. Their shard is locked.
+// notify tells the observer that the record old was replaced by the entry now. Either may be nil. The caller
+// must hold the shard's lock.
 func (m *Store) notify(old *record, now *kv.Entry) {
 	o := m.observer.Load()
 	removed, added := old != nil && old.flags&flagDeleted == 0, now != nil && !now.Deleted

@@ -6,7 +6,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Purge implements [kv.Purger]. It ignores ctx, for it never waits long.
+// Purge implements [kv.Purger]. It ignores ctx, because it never waits long.
 func (m *Store) Purge(_ context.Context, refs []kv.Ref, purged []bool) error {
 	clear(purged)
 	for n := 0; n < len(refs); {
@@ -19,8 +19,8 @@ func (m *Store) Purge(_ context.Context, refs []kv.Ref, purged []bool) error {
 	return nil
 }
 
-// purgeRun purges the nth of refs and those behind it in the same shard, under
-// one lock, and returns the first that it left.
+// purgeRun locks the shard of refs[n], and purges that ref and the following ones of the same shard, up to
+// maxHold. It returns the index of the first ref that it did not process.
 func (m *Store) purgeRun(refs []kv.Ref, purged []bool, n int) (next int, err error) {
 	at := m.place(refs[n].Key)
 	shard := at.shard
@@ -44,8 +44,8 @@ func (m *Store) purgeRun(refs []kv.Ref, purged []bool, n int) (next int, err err
 	return n, nil
 }
 
-// purge removes what a shard, which is locked, holds of a key in this version,
-// and reports whether it did.
+// purge removes ref's entry if it has exactly ref's version, and reports whether it did. It then compacts the
+// shard if needed. The caller must hold the shard's lock.
 func (m *Store) purge(s *shard, at place, ref *kv.Ref) bool {
 	removed := m.remove(s, at, ref)
 	if removed && s.arena.wasteful() {
@@ -54,7 +54,8 @@ func (m *Store) purge(s *shard, at place, ref *kv.Ref) bool {
 	return removed
 }
 
-// remove is purge without compaction, so no other record moves.
+// remove removes ref's entry if it has exactly ref's version, and reports whether it did. It never compacts
+// the shard, so no other record moves.
 func (m *Store) remove(s *shard, at place, ref *kv.Ref) bool {
 	t := &s.tables[at.table]
 	sl := t.find(&s.arena, at.tag, ref.Key)

@@ -9,32 +9,31 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A record is an entry in a slab:
+// A record is the encoding of an entry in an arena:
 //
 //	flags    1 byte
 //	key      uvarint length, bytes
-//	time     8 bytes, little endian
-//	node     1 byte, its number; with flagInlineNode 8 bytes
-//	expires  with flagExpires 8 bytes
-//	type     1 byte, its number; with flagInlineType uvarint length, bytes
+//	time     8 bytes, little-endian
+//	node     1-byte dictionary ID, or 8 bytes with flagInlineNode
+//	expires  8 bytes, only with flagExpires
+//	type     1-byte dictionary ID, or uvarint length and bytes with flagInlineType
 //	value    uvarint length, bytes
-//	usage    with flagUsage 4 bytes
+//	usage    4 bytes, only with flagUsage
 //
-// Between records there may be filler: flagFiller, then the uvarint of its
-// size, which counts both; or one byte flagPad.
+// A gap between records is marked as filler. A one-byte gap holds flagPad. A longer one starts with
+// flagFiller and a uvarint of the gap's total size, including this header.
 const (
 	flagDeleted = 1 << iota
 	flagExpires
 	flagInlineType
 	flagInlineNode
-	flagDead // replaced by another record
+	flagDead // the record was replaced or removed
 	flagFiller
 	flagPad
 	flagUsage // the record may be evicted
 )
 
-// record is a record taken apart, but for its content type. Its slices are
-// views into the slab.
+// record holds the decoded fields of a record, except its content type. Its slices point into the arena.
 type record struct {
 	flags      byte
 	version    kv.Version
@@ -43,8 +42,7 @@ type record struct {
 	size       int // bytes of the whole record
 }
 
-// live returns the keys and bytes that the record counts for: none where it is
-// a tombstone.
+// live returns the record's contribution to the counts of live keys and bytes, which is zero for a tombstone.
 func (r *record) live() counts {
 	if r.flags&flagDeleted != 0 {
 		return counts{}
@@ -61,7 +59,7 @@ func keyEquals(b, key []byte) bool {
 	return bytes.Equal(stored, key)
 }
 
-// takeBytes returns the bytes behind the uvarint of their length, and the rest.
+// takeBytes reads a byte string with a uvarint length prefix from b, and returns it and the rest of b.
 func takeBytes(b []byte) (taken, rest []byte) {
 	n, used := uint64(b[0]), 1
 	if n >= 0x80 {
@@ -71,7 +69,7 @@ func takeBytes(b []byte) (taken, rest []byte) {
 	return b[used:end:end], b[end:]
 }
 
-// parse takes apart the record at the beginning of b.
+// parse decodes the record at the beginning of b.
 func (d *dictionary) parse(b []byte) record {
 	r := record{flags: b[0]}
 	var rest []byte
@@ -101,9 +99,8 @@ func (d *dictionary) parse(b []byte) record {
 	return r
 }
 
-// read sets e, which is empty, to the record at the beginning of b, which has
-// this key. The value is appended to dst. It does what parse does, but makes
-// nothing that a reader has no use for.
+// read decodes the record at the beginning of b into e, which must be zero. key must be the record's key. The
+// value is appended to dst. For speed, read repeats the logic of parse instead of building a record first.
 func (d *dictionary) read(b, key, dst []byte, e *kv.Entry) {
 	e.Key = key
 	flags, rest := b[0], b[1+sizeBytes(len(key)):]
@@ -132,8 +129,7 @@ func (d *dictionary) read(b, key, dst []byte, e *kv.Entry) {
 	e.Value = append(dst, value...)
 }
 
-// fillerSize returns the size of the filler at the beginning of b, or 0 where
-// a record stands there.
+// fillerSize returns the size of the filler at the beginning of b, or 0 if b begins with a record.
 func fillerSize(b []byte) int {
 	switch {
 	case b[0]&flagPad != 0:
@@ -145,7 +141,7 @@ func fillerSize(b []byte) int {
 	return 0
 }
 
-// fillUp makes all of b filler.
+// fillUp marks all of b as filler.
 func fillUp(b []byte) {
 	switch len(b) {
 	case 0:
@@ -157,7 +153,7 @@ func fillUp(b []byte) {
 	}
 }
 
-// draft is an entry that is about to become a record.
+// draft is an entry that is ready to be encoded: its flags, dictionary IDs and record size are known.
 type draft struct {
 	*kv.Entry
 	flags          byte
@@ -194,10 +190,10 @@ func (d *dictionary) draft(e *kv.Entry) draft {
 	return r
 }
 
-// sizeBytes returns the size of n bytes behind the uvarint of their length.
+// sizeBytes returns the encoded size of an n-byte string with its uvarint length prefix.
 func sizeBytes(n int) int { return (bits.Len(uint(n)|1)+6)/7 + n }
 
-// write writes the record to b, whose length is the record's size.
+// write encodes the record into b, which must have at least r.size bytes.
 func (r *draft) write(b []byte) {
 	b[0] = r.flags
 	b = putBytes(b[1:], r.Key)
@@ -222,7 +218,7 @@ func (r *draft) write(b []byte) {
 	putBytes(b, r.Value)
 }
 
-// putBytes writes data behind the uvarint of its length and returns the rest.
+// putBytes writes data with a uvarint length prefix to b, and returns the rest of b.
 func putBytes[T []byte | string](b []byte, data T) []byte {
 	n := binary.PutUvarint(b, uint64(len(data)))
 	return b[n+copy(b[n:], data):]

@@ -10,16 +10,16 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// What Scan copies out under one hold of a lock: scanEntries entries, or fewer
-// once their bytes exceed scanBytes.
+// Each time Scan locks a shard, it copies up to scanEntries entries, and stops early once their
+// values reach scanBytes.
 const (
 	scanEntries = 64
 	scanBytes   = 64 << 10
 )
 
-// Scan implements [kv.Scanner]. It lists the partition's keys when it begins,
-// which costs time and memory for all those from from on, and reads the
-// entries as it goes. It returns ctx's error where ctx ends meanwhile.
+// Scan implements [kv.Scanner]. It first copies and sorts all of the partition's keys that are >= from, which
+// costs time and memory even if visit stops early. It then reads the entries as it goes. If ctx is canceled,
+// it stops and returns ctx's error.
 func (m *Store) Scan(ctx context.Context, partition int, from []byte, visit func(*kv.Entry) bool) error {
 	return m.ScanRange(ctx, partition, from, nil, visit)
 }
@@ -70,7 +70,7 @@ func (m *Store) keys(partition int, from, end []byte) ([][]byte, error) {
 	if len(end) == 0 {
 		keys = make([][]byte, 0, t.used)
 	}
-	var room []byte // what keys are copied to
+	var room []byte // the buffer that keys are copied into
 	buckets := t.buckets()
 	for i := range len(buckets) * len(bucket{}) {
 		sl := buckets[i/len(bucket{})][i%len(bucket{})]
@@ -93,9 +93,8 @@ func (m *Store) keys(partition int, from, end []byte) ([][]byte, error) {
 	return keys, nil
 }
 
-// scanPage is entries that were copied out of the store. Its room is used
-// again for the next page, and for the next scan: a listing scans every partition, and
-// large values would leave as much garbage as the store has entries.
+// scanPage holds entries that were copied out of the store. Its buffers are reused across pages and scans.
+// Otherwise a listing, which scans every partition, would create as much garbage as the store has data.
 type scanPage struct {
 	entries []kv.Entry
 	values  []byte
@@ -108,8 +107,8 @@ func (p *scanPage) free() {
 	scanPages.Put(p)
 }
 
-// readPage fills page with the entries of the first of keys, and returns how
-// many those are: at least one.
+// readPage fills page with the entries for a prefix of keys, skipping keys that no longer exist. It returns
+// the number of keys consumed, which is at least one.
 func (m *Store) readPage(partition int, keys [][]byte, page *scanPage) (int, error) {
 	shard, table := m.locate(partition)
 	s := &m.shards[shard]

@@ -126,7 +126,7 @@ func TestFloodOfTombstones(t *testing.T) {
 	for ; err == nil && n < 1<<20; n++ {
 		err = m.Apply(t.Context(), []kv.Entry{{Key: nthKey(1<<30 + n), Version: kv.Version{Time: 2}, Deleted: true}}, nil)
 	}
-	if got, limit := m.resident.Load(), m.maxBytes+m.maxBytes/graveShare+slabBytes; !errors.Is(err, kv.ErrFull) || n < 100 || got > limit {
+	if got, limit := m.resident.Load(), m.maxBytes+m.maxBytes/tombstoneShare+slabBytes; !errors.Is(err, kv.ErrFull) || n < 100 || got > limit {
 		t.Errorf("after %d deletions: %v, and %d bytes are resident; the limit is %d", n, err, got, limit)
 	}
 	for i := range taken {

@@ -1,4 +1,5 @@
-// Package memorykv keeps entries in the memory of the process.
+// Package memorykv implements a [kv.Store] that keeps its entries in the memory of the process, with an
+// optional memory limit and eviction. Create one with [New].
 package memorykv
 
 import (
@@ -11,8 +12,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// maxShards is how many locks a Store has at most. It is far above the number
-// of cores, so that two requests rarely meet.
+// maxShards is the maximum number of shards, each of which has its own lock. It is far above the number of
+// cores, so that requests rarely contend.
 const maxShards = 128
 
 var (
@@ -29,49 +30,47 @@ var (
 
 // Options configures a [Store]. The zero value is ready to use.
 type Options struct {
-	// Partitions is how many partitions the keys are kept apart in; 0 means
-	// [kv.DefaultPartitions]. It must be the ring's number.
+	// Partitions is the number of partitions, which must match the ring's. 0 means [kv.DefaultPartitions].
 	Partitions int
-	// MaxBytes bounds [kv.Stats.Resident]; 0 means no limit. A value for which the
-	// store would have to grow above it, after it has won back what it can of
-	// what was replaced or deleted, is refused with kv.ErrFull. One that fits in
-	// the place of the one it replaces is always taken, and so are tombstones,
-	// each of its key and about 25 bytes, which may take the store above it.
+	// MaxBytes limits the memory that the store uses ([kv.Stats.Resident]). 0 means no limit.
+	//
+	// A value that does not fit, even after the store has reclaimed the space of replaced and deleted
+	// entries, is rejected with kv.ErrFull. A value or tombstone that fits in place of the entry it replaces
+	// is always accepted. Tombstones for unknown keys, which take about 25 bytes plus the key, may exceed the
+	// limit by a sixteenth.
 	MaxBytes int64
 	// Eviction names the eviction policy: noeviction (the default), allkeys-lru, allkeys-lfu,
 	// volatile-lru or volatile-ttl. It needs MaxBytes, and takes effect when a node enables it.
 	Eviction string
 }
 
-// Store is a [kv.Store] in the memory of the process. Its entries are lost when it is
-// closed.
+// Store is an in-memory [kv.Store]. Its entries are lost when it is closed.
 //
-// Entries are records in slabs of bytes, found through tables of integers, so
-// the garbage collector has nothing to walk. The partitions are spread over
-// shards; a shard is a lock and the slabs of its partitions, and each
-// partition has a table of its own. A table grows by itself, so that no growth
-// makes the whole store wait. A shard holds as many slabs as it can number, 2
-// GiB of records of up to 4 KiB, and any number of larger ones, and then
-// returns kv.ErrFull.
+// Entries are encoded as records in byte arrays called slabs, and indexed by hash tables of integers, so the
+// garbage collector has nothing to scan. The partitions are spread over shards, each with its own lock and
+// slabs. Each partition has its own hash table, so growing a table never blocks the whole store.
+//
+// A shard can address 2 GiB of records of up to 4 KiB each, and returns [kv.ErrFull] beyond that. Larger
+// records are allocated separately, and do not count toward that limit.
 type Store struct {
 	partitions int
 	maxBytes   int64
-	full       error        // kv.ErrFull, with the limit
-	seed       maphash.Seed // of the tags, so that nobody can aim keys at one slot
+	full       error        // kv.ErrFull, wrapped with a message that states the limit
+	seed       maphash.Seed // random seed for key hashes, so that clients cannot force collisions
 	dict       dictionary
 	shards     []shard
 	resident   atomic.Int64 // see Stats.Resident
-	expiring   ledger       // the live entries that have an expiry
+	expiring   ledger       // counts of the live entries that have an expiry
 	huge       huge
 	sweep      sweeper
-	reclaimed  atomic.Uint32 // counts the shards that reclaim looks at
+	reclaimed  atomic.Uint32 // round-robin counter that selects the next shard to compact
 	meta       metadata
 	observer   atomic.Pointer[observer]
 	cache      *cache // nil without an eviction policy
 }
 
-// New returns an empty store. It fails where an option is negative, or
-// where MaxBytes is less than an empty store takes and a slab for each shard.
+// New returns an empty store. It fails if an option is negative or invalid, or if MaxBytes is too small for
+// an empty store plus one slab per shard.
 func New(opts Options) (*Store, error) {
 	if opts.Partitions < 0 || opts.MaxBytes < 0 {
 		return nil, fmt.Errorf("memory store: negative option: partitions %d, max bytes %d",
@@ -109,10 +108,10 @@ func New(opts Options) (*Store, error) {
 	return m, nil
 }
 
-// place is where a key belongs.
+// place identifies the shard and hash table that a key belongs to.
 type place struct {
 	shard, table uint32
-	tag          uint32 // what is compared before the key itself
+	tag          uint32 // a hash of the key, which is compared before the key itself
 }
 
 // locate returns the shard and the table of a partition.
@@ -126,11 +125,11 @@ func (m *Store) place(key []byte) place {
 	return place{shard: shard, table: table, tag: uint32(maphash.Bytes(m.seed, key))}
 }
 
-// Get implements [kv.Store]. It ignores ctx, for it never waits long.
+// Get implements [kv.Store]. It ignores ctx, because it never waits long.
 func (m *Store) Get(_ context.Context, key, dst []byte) (e kv.Entry, err error) {
 	at := m.place(key)
 	s := &m.shards[at.shard]
-	s.mu.RLock() // no defer: in so short a call it shows
+	s.mu.RLock() // A deferred unlock would measurably slow down such a short call.
 	if s.closed {
 		err = kv.ErrClosed
 	} else if sl := s.tables[at.table].find(&s.arena, at.tag, key); sl == nil {
@@ -171,8 +170,8 @@ func (m *Store) Room() (free, total int64) {
 	return max(0, m.maxBytes-m.resident.Load()+m.cache.reclaimable()), m.maxBytes
 }
 
-// Close implements [kv.Store]. Calls that come to a shard afterwards return
-// kv.ErrClosed, so one that spans shards may do so half done.
+// Close implements [kv.Store]. It closes the shards one at a time, so a concurrent call that spans several
+// shards may return [kv.ErrClosed] after doing part of its work.
 func (m *Store) Close() error {
 	closed := false
 	for i := range m.shards {
@@ -189,5 +188,5 @@ func (m *Store) Close() error {
 	return nil
 }
 
-// NonBlocking implements [kv.NonBlocker]: a call waits for the processor alone.
+// NonBlocking implements [kv.NonBlocker]. It returns true, because the store does no I/O.
 func (m *Store) NonBlocking() bool { return true }

@@ -11,25 +11,25 @@ const (
 	cacheLine   = bucketBytes
 )
 
-// slot refers to a record: its key's tag in the upper half, its location in
-// the lower. 0 is an empty slot.
+// slot points to a record. Its upper 32 bits are the key's hash, called the tag, and its lower 32 bits are
+// the record's location. 0 is an empty slot.
 type slot uint64
 
 func newSlot(tag uint32, l location) slot { return slot(tag)<<32 | slot(l) }
 func (s slot) tag() uint32                { return uint32(s >> 32) }
 func (s slot) loc() location              { return location(s) }
 
-// bucket is as many slots as fit a line of the processor's cache, filled from
-// the first on. The allocator aligns arrays of buckets to such lines.
+// bucket is a group of slots that fills one CPU cache line. Used slots come first. The allocator aligns
+// arrays of buckets to cache lines.
 type bucket [8]slot
 
-// table is the index of one partition: a hash table of buckets. A slot whose
-// home bucket is full stands in the next one that is not, so all buckets from
-// its home to where it stands are full, but the last.
+// table is the index of one partition: a hash table with linear probing over buckets. If a slot's home bucket
+// is full, the slot goes into the next bucket that has space. So all buckets from a slot's home up to, but
+// not including, its actual bucket are full.
 type table struct {
-	first *bucket // of as many as it likes, not a power of two
-	n     uint32  // how many buckets those are
-	used  uint32  // slots that are not empty
+	first *bucket // the start of the bucket array
+	n     uint32  // number of buckets, which need not be a power of two
+	used  uint32  // number of occupied slots
 }
 
 // buckets returns all the buckets.
@@ -38,13 +38,12 @@ func (t *table) buckets() []bucket { return unsafe.Slice(t.first, t.n) }
 // setBuckets replaces all the buckets.
 func (t *table) setBuckets(b []bucket) { t.first, t.n = unsafe.SliceData(b), uint32(len(b)) }
 
-// home returns the first bucket that tag may stand in.
+// home returns the index of the bucket at which probing for tag starts.
 func (t *table) home(tag uint32) int {
 	return int(uint64(tag) * uint64(t.n) >> 32)
 }
 
-// homeBucket returns the first bucket that tag may stand in, or nil where the
-// table is empty.
+// homeBucket returns the bucket at which probing for tag starts, or nil if the table has no buckets.
 func (t *table) homeBucket(tag uint32) *bucket {
 	if t.n == 0 {
 		return nil
@@ -52,7 +51,7 @@ func (t *table) homeBucket(tag uint32) *bucket {
 	return &t.buckets()[t.home(tag)]
 }
 
-// after returns the bucket that takes what bucket i has no room for.
+// after returns the index of the bucket to probe after bucket i, wrapping around at the end.
 func (t *table) after(i int) int {
 	if i++; i < int(t.n) {
 		return i
@@ -60,7 +59,7 @@ func (t *table) after(i int) int {
 	return 0
 }
 
-// find returns the slot of key, or nil where there is none.
+// find returns the slot of key, or nil if the key is not in the table.
 func (t *table) find(a *arena, tag uint32, key []byte) *slot {
 	if t.n == 0 {
 		return nil
@@ -78,7 +77,7 @@ func (t *table) find(a *arena, tag uint32, key []byte) *slot {
 	}
 }
 
-// slotOf returns the slot that has this tag and location.
+// slotOf returns the slot with the given tag and location, which must exist.
 func (t *table) slotOf(tag uint32, l location) *slot {
 	for i := t.home(tag); ; i = t.after(i) {
 		b := &t.buckets()[i]
@@ -88,7 +87,7 @@ func (t *table) slotOf(tag uint32, l location) *slot {
 	}
 }
 
-// insert adds a slot; there must be an empty one.
+// insert adds s to the table, which must have an empty slot.
 func (t *table) insert(s slot) {
 	for i := t.home(s.tag()); ; i = t.after(i) {
 		b := &t.buckets()[i]
@@ -99,8 +98,8 @@ func (t *table) insert(s slot) {
 	}
 }
 
-// remove removes a slot that stands in bucket i. What stands further on for want
-// of room there moves up, so that find still comes by.
+// remove deletes s from bucket i. It fills the hole with a slot that had overflowed past that bucket, if any,
+// because find stops at the first empty slot.
 func (t *table) remove(i int, s slot) {
 	for {
 		hole, last := &t.buckets()[i], len(bucket{})-1
@@ -110,9 +109,9 @@ func (t *table) remove(i int, s slot) {
 		j := slices.Index(hole[:], s)
 		hole[j], hole[last] = hole[last], 0
 		if last < len(bucket{})-1 {
-			return // it was not full, so nothing has passed it
+			return // The bucket was not full, so no slot has overflowed past it.
 		}
-		from, moved := t.passed(i)
+		from, moved := t.overflowed(i)
 		if moved == 0 {
 			return
 		}
@@ -121,9 +120,9 @@ func (t *table) remove(i int, s slot) {
 	}
 }
 
-// passed returns a slot that stands behind bucket i and not in it only because
-// that was full, and where; it is 0 where there is none.
-func (t *table) passed(i int) (at int, s slot) {
+// overflowed finds a slot that was placed in a later bucket because bucket i was full. It returns that later
+// bucket's index and the slot, or a zero slot if there is none.
+func (t *table) overflowed(i int) (at int, s slot) {
 	for j, n := t.after(i), 1; n < int(t.n); j, n = t.after(j), n+1 {
 		for _, s := range t.buckets()[j] {
 			if s == 0 {
@@ -137,7 +136,7 @@ func (t *table) passed(i int) (at int, s slot) {
 	return 0, 0
 }
 
-// distance returns how many buckets behind one another is, round the end.
+// distance returns the number of probing steps from one bucket to another, wrapping around at the end.
 func (t *table) distance(from, to int) int {
 	if to < from {
 		to += int(t.n)
@@ -145,7 +144,7 @@ func (t *table) distance(from, to int) int {
 	return to - from
 }
 
-// bucketOf returns the bucket in which a slot stands.
+// bucketOf returns the index of the bucket that contains s.
 func (t *table) bucketOf(s slot) int {
 	for i := t.home(s.tag()); ; i = t.after(i) {
 		if slices.Contains(t.buckets()[i][:], s) {
@@ -154,12 +153,11 @@ func (t *table) bucketOf(s slot) int {
 	}
 }
 
-// full reports whether the table should grow before it takes a slot more. At
-// seven eighths, few slots stand outside of their home.
+// full reports whether the table should grow before another slot is inserted. The maximum load factor is 7/8,
+// at which few slots overflow their home bucket.
 func (t *table) full() bool { return int(t.used)+1 > int(t.n)*7 }
 
-// growth returns about by how many bytes the table grows before it takes a
-// slot more.
+// growth returns roughly how many bytes the table must allocate before another slot can be inserted.
 func (t *table) growth() int {
 	if !t.full() {
 		return 0
@@ -167,11 +165,11 @@ func (t *table) growth() int {
 	return (int(t.n)/4 + 1) * bucketBytes
 }
 
-// grow makes the table a quarter larger and returns by how many bytes.
+// grow enlarges the table by a quarter, and returns the number of bytes added.
 func (t *table) grow(huge *huge) int64 {
 	old := t.buckets()
 	larger := make([]bucket, len(old)+len(old)/4+1)
-	huge.note(unsafe.Pointer(&larger[0])) // before anything is written there
+	huge.note(unsafe.Pointer(&larger[0])) // Request huge pages before the memory is first written.
 	t.setBuckets(larger)
 	for i := range old {
 		for _, s := range old[i] {

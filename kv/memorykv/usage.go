@@ -10,7 +10,7 @@ import (
 // Age is measured in bytes written rather than in seconds, so that the policies behave the same
 // at any load, and replicas that see the same requests choose nearly the same keys.
 const (
-	// ticksPerFill is how many ticks pass while one capacity of new records is written.
+	// ticksPerFill is how many ticks pass while new records with a total size of MaxBytes are written.
 	ticksPerFill = 1024
 	tickMask     = 1<<24 - 1
 	// halfLife is the number of ticks after which hit counts are halved.
@@ -22,7 +22,7 @@ const (
 	tombstoneWeight = 16
 )
 
-// usage ends an evictable record: an 8-bit hit count and the 24-bit tick of the last access.
+// usage is the trailer of an evictable record: an 8-bit hit count and the 24-bit tick of the last access.
 type usage [4]byte
 
 // usageOf returns the usage of r, which was parsed from b, or nil if r is not evictable.
@@ -46,7 +46,7 @@ func (u *usage) hits(now uint32) uint32 {
 	return uint32(u[0]) >> ((u.last()%halfLife + u.age(now)) / halfLife)
 }
 
-// coldness ranks a record at a Unix millisecond: the highest is evicted first.
+// coldness scores a record for eviction at now, in Unix milliseconds. The highest score is evicted first.
 func (c *cache) coldness(r *record, u *usage, now int64) float64 {
 	tick := c.tick()
 	age, hits := float64(u.age(tick)), float64(u.hits(tick))
