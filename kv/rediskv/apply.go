@@ -12,19 +12,17 @@ import (
 )
 
 const (
-	// One call of a script is for so many entries, or fewer once their bytes
-	// exceed pieceBytes: nobody else is served meanwhile.
+	// One script call handles at most pieceEntries entries, or fewer once their size exceeds pieceBytes.
+	// Calls must be short, because Redis serves no other client while a script runs.
 	pieceEntries = 128
 	pieceBytes   = 256 << 10
-	// So many entries, or fewer once their bytes exceed windowBytes, are on
-	// their way at once.
+	// Apply keeps at most windowEntries entries in flight, or fewer if their size would exceed windowBytes.
 	windowEntries = 2048
 	windowBytes   = 4 << 20
 )
 
-// Apply implements [kv.Store]. A batch is sent in pieces, each of which is
-// applied in one step. Where the server is full, tombstones are still taken,
-// and entries for which there is no room do not keep it from those behind.
+// Apply implements [kv.Store]. It splits the batch into pieces, each of which Redis applies atomically. If
+// the server is full, Apply skips the values, still stores all tombstones, and returns [kv.ErrFull].
 func (s *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
 	clear(done)
 	if len(entries) == 0 {
@@ -49,7 +47,7 @@ func (s *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 	return full
 }
 
-// window returns how many of entries are to be on their way at once.
+// window returns how many of the leading entries may be in flight at once.
 func window(entries []kv.Entry) int {
 	size := 0
 	for i := range entries {
@@ -61,43 +59,43 @@ func window(entries []kv.Entry) int {
 	return len(entries)
 }
 
-// encode returns the entries as bytes.
+// encode returns the [kv.AppendEntry] encoding of each entry.
 func encode(entries []kv.Entry) [][]byte {
 	size := 0
 	for i := range entries {
 		size += len(entries[i].Value) + len(entries[i].ContentType) + 32
 	}
-	data, room := make([][]byte, len(entries)), make([]byte, 0, size)
+	data, buf := make([][]byte, len(entries)), make([]byte, 0, size)
 	for i := range entries {
-		start := len(room)
-		room = kv.AppendEntry(room, &entries[i])
-		data[i] = room[start:len(room):len(room)]
+		start := len(buf)
+		buf = kv.AppendEntry(buf, &entries[i])
+		data[i] = buf[start:len(buf):len(buf)]
 	}
 	return data
 }
 
-// writing is entries that are on their way.
+// writing is the state of one window of entries while it is being applied.
 type writing struct {
 	store   *Store
 	entries []kv.Entry
 	done    []kv.Applied // may be nil
-	data    [][]byte     // the entries' bytes
-	pieces  []*piece     // those that are not applied yet
-	full    bool         // some entry was refused
+	data    [][]byte     // the encoded entries
+	pieces  []*piece     // the pieces that have not been applied yet
+	full    bool         // an entry was rejected because the server is full
 }
 
-// piece is entries of one group, for one call of a script.
+// piece is the input and reply of one script call. All its entries belong to the same group.
 type piece struct {
-	at     []int    // where they are among the window's
-	keys   []string // of the script: the group's books, and partitions
-	args   []any    // of the script
-	size   int      // bytes of entries
+	at     []int    // indices into writing.entries
+	keys   []string // the script's KEYS: the group's statistics keys, each entry's partition, and the guard
+	args   []any    // the script's ARGV
+	size   int      // total size of the entries in bytes
 	script *script
 	answer *command
 }
 
-// write applies the window. The error is kv.ErrFull, wrapped, where all of it
-// was considered.
+// write applies the window's entries. If it considered all of them but some did not fit, the error wraps
+// kv.ErrFull.
 func (w *writing) write(ctx context.Context) error {
 	w.cut()
 	err := w.store.do(ctx, "apply", w.send)
@@ -107,16 +105,16 @@ func (w *writing) write(ctx context.Context) error {
 	return err
 }
 
-// cut deals the entries out to pieces, so that those of a key stay in order.
+// cut splits the entries into pieces by group. Entries with the same key keep their order.
 func (w *writing) cut() {
 	s := w.store
-	open := make(map[int]*piece) // by group
+	open := make(map[int]*piece) // the piece being filled for each group
 	for i := range w.entries {
 		e := &w.entries[i]
 		partition, group := s.layout.place(e.Key)
 		p := open[group]
 		if p == nil || len(p.at) == pieceEntries || p.size > pieceBytes {
-			p = &piece{keys: s.layout.books(group), args: []any{s.fencer(), 1}, script: s.scripts.apply}
+			p = &piece{keys: s.layout.statsKeys(group), args: []any{s.guardValue(), 1}, script: s.scripts.apply}
 			open[group] = p
 			w.pieces = append(w.pieces, p)
 		}
@@ -131,23 +129,23 @@ func (w *writing) cut() {
 	}
 }
 
-// send sends the pieces that are not applied yet. Where the server is full they
-// are sent again at once, for their tombstones.
+// send sends the pieces that have not been applied yet. If the server rejects a piece because it is full,
+// send immediately resends it with a script that stores only its tombstones.
 func (w *writing) send(ctx context.Context) error {
 	for {
 		w.call(ctx)
 		var failed error
 		again := false
 		w.pieces = slices.DeleteFunc(w.pieces, func(p *piece) bool {
-			err := w.take(p)
+			err := w.readReply(p)
 			switch {
 			case err == nil:
 				return true
-			case says(err, "OOM") && p.script == w.store.scripts.apply:
+			case isRedisError(err, "OOM") && p.script == w.store.scripts.apply:
 				p.script, p.args[1], again = w.store.scripts.applyFull, 0, true
 			default:
-				// What passes is tried again only if nothing failed for good.
-				if failed == nil || passes(failed) {
+				// Prefer a permanent error, so that the caller retries only if all errors are transient.
+				if failed == nil || retryable(failed) {
 					failed = err
 				}
 			}
@@ -159,7 +157,7 @@ func (w *writing) send(ctx context.Context) error {
 	}
 }
 
-// call sends all pieces and waits for the answers.
+// call sends all pending pieces and waits for the replies.
 func (w *writing) call(ctx context.Context) {
 	calls := make([]*command, len(w.pieces))
 	for i, p := range w.pieces {
@@ -169,8 +167,9 @@ func (w *writing) call(ctx context.Context) {
 	w.store.client.send(ctx, calls...)
 }
 
-// take takes what a piece's answer says was and is held.
-func (w *writing) take(p *piece) error {
+// readReply parses the script's reply to a piece, and records each entry's previous and current version in
+// w.done. It sets w.full if an entry did not fit.
+func (w *writing) readReply(p *piece) error {
 	answer, err := redis.Values(p.answer.result())
 	if err != nil {
 		return err
@@ -195,13 +194,12 @@ func (w *writing) take(p *piece) error {
 	return nil
 }
 
-// applied returns what was and is held after an entry of this version, as the
-// script says it.
+// applied decodes the script's reply for one entry with the given version. See applyBody for the format.
 func applied(version kv.Version, answer []byte) (kv.Applied, error) {
 	if len(answer) == 0 {
 		return kv.Applied{Held: version}, nil
 	}
-	lost := len(answer) < kv.RankSize // it is the version alone
+	lost := len(answer) < kv.RankSize // A version without flags means that the stored entry won.
 	if lost {
 		answer = append(answer, 0)
 	}

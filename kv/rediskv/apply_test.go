@@ -144,7 +144,7 @@ func TestCut(t *testing.T) {
 			}
 			for _, i := range p.at {
 				_, group := s.layout.place(entries[i].Key)
-				if !slices.Equal(p.keys[:4], s.layout.books(group)) || i < last[group] {
+				if !slices.Equal(p.keys[:4], s.layout.statsKeys(group)) || i < last[group] {
 					t.Errorf("entry %d of group %d after %d, with %s", i, group, last[group], p.keys[0])
 				}
 				last[group] = i
@@ -294,7 +294,7 @@ func TestGroups(t *testing.T) {
 	member := (&server{&testenv.Server{Addr: s.target.hosts[0]}}).client()
 	defer member.Close()
 	for g := range s.layout.groups {
-		names := append(s.layout.books(g), s.layout.hash(g), s.layout.hash(g+clusterGroups))
+		names := append(s.layout.statsKeys(g), s.layout.hash(g), s.layout.hash(g+clusterGroups))
 		for _, name := range names {
 			slot, err := member.ClusterKeySlot(context.Background(), name).Result()
 			if err != nil || int(slot)/(slots/clusterGroups) != g || int(slot) != keyhash.Slot(name) {

@@ -11,12 +11,11 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// getWindow is how many keys are asked for at once.
+// getWindow is the maximum number of keys that are read in one pipeline.
 const getWindow = 512
 
-// GetBatch implements [kv.BatchGetter]. It asks for so many keys at a time, and
-// once some of those got no answer, not for the rest: they have that error as
-// well, also where another node of a Cluster would know them.
+// GetBatch implements [kv.BatchGetter]. It reads 512 keys at a time. If the server fails to answer for some of
+// them, the keys not yet requested get the same error, even if they are on a healthy node of a Redis Cluster.
 func (s *Store) GetBatch(ctx context.Context, keys [][]byte, found []kv.Entry, errs []error) {
 	for len(keys) > 0 {
 		n := min(len(keys), getWindow)
@@ -31,14 +30,14 @@ func (s *Store) GetBatch(ctx context.Context, keys [][]byte, found []kv.Entry, e
 	}
 }
 
-// getWindow asks for all keys at once, and again for those that are worth it.
-// It returns the error of those that it got no answer for.
+// getWindow reads all keys in one pipeline, and retries those that fail with a transient error. If some keys
+// remain unanswered, it returns their error.
 func (s *Store) getWindow(ctx context.Context, keys [][]byte, found []kv.Entry, errs []error) error {
 	answers := make([]*command, len(keys))
 	err := s.do(ctx, "get", func(ctx context.Context) error {
 		var open []*command
 		for i, key := range keys {
-			if answers[i] == nil || passes(answers[i].err) {
+			if answers[i] == nil || retryable(answers[i].err) {
 				partition, _ := s.layout.place(key)
 				answers[i] = newCommand("HGET", s.layout.hash(partition), key)
 				open = append(open, answers[i])
@@ -46,17 +45,17 @@ func (s *Store) getWindow(ctx context.Context, keys [][]byte, found []kv.Entry, 
 		}
 		s.client.send(ctx, open...)
 		for _, answer := range answers {
-			if err := answer.err; passes(err) {
+			if err := answer.err; retryable(err) {
 				return err
 			}
 		}
 		return s.checkMissing(ctx, keys, answers)
 	})
-	believed := err == nil || s.lease.sure()
+	trusted := err == nil || s.lease.valid()
 	for i, answer := range answers {
 		found[i], errs[i] = kv.Entry{}, err
-		if answer == nil || !believed || err != nil && errors.Is(answer.err, redis.ErrNil) {
-			continue // never asked, or what it says may be for what was lost
+		if answer == nil || !trusted || err != nil && errors.Is(answer.err, redis.ErrNil) {
+			continue // The key was never read, or the server may have lost data.
 		}
 		data, failed := redis.Bytes(answer.result())
 		if errs[i] = s.explain("get", failed); errs[i] != nil {
@@ -69,8 +68,9 @@ func (s *Store) getWindow(ctx context.Context, keys [][]byte, found []kv.Entry, 
 	return err
 }
 
-// checkMissing returns an error where any of keys that were not found may be
-// lost. Then all are to be asked for again.
+// checkMissing verifies that the keys which were not found are really absent, by reading the guards of their
+// groups. If the server may have lost data, it returns an error and clears answers, so that a retry reads all
+// keys again.
 func (s *Store) checkMissing(ctx context.Context, keys [][]byte, answers []*command) error {
 	guards := make(map[string]*command)
 	for i, answer := range answers {

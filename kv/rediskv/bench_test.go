@@ -158,7 +158,7 @@ var benchCalls = []struct {
 		for i, e := range f.batch {
 			partition, group := f.layout.place(e.Key)
 			w.pieces = append(w.pieces, &piece{
-				at: []int{i}, keys: append(f.layout.books(group), f.layout.hash(partition), f.guard(group)),
+				at: []int{i}, keys: append(f.layout.statsKeys(group), f.layout.hash(partition), f.guard(group)),
 				args: []any{"", 1, e.Key, w.data[i]}, script: f.scripts.apply,
 			})
 		}

@@ -2,41 +2,41 @@ package rediskv
 
 import "context"
 
-// client sends commands to a server or a Cluster. It connects when it is used, and is safe
-// for concurrent use. A command may reach its server twice.
+// client sends commands to a standalone server or a Redis Cluster. It connects on first use, and is safe for
+// concurrent use. Because it retries, a command may run twice.
 type client struct {
-	alone   *pool    // nil for a Cluster
-	cluster *cluster // nil for a server alone
+	standalone *pool    // nil for a Cluster
+	cluster    *cluster // nil for a standalone server
 }
 
 func newClient(t *target, dial dialFunc) client {
 	if t.cluster() {
 		return client{cluster: newCluster(t.hosts, dial)}
 	}
-	return client{alone: newPool(t.hosts[0], dial)}
+	return client{standalone: newPool(t.hosts[0], dial)}
 }
 
-// do sends a command whose first argument is a key, and returns its answer.
+// do sends a command whose first argument is a key, and returns its reply.
 func (c client) do(ctx context.Context, name, key string, args ...any) (any, error) {
 	one := newCommand(name, key, args...)
 	c.send(ctx, one)
 	return one.result()
 }
 
-// run runs a script, and returns its answer.
+// run runs a script, and returns its reply.
 func (c client) run(ctx context.Context, s *script, keys []string, args ...any) (any, error) {
 	one := s.call(keys, args...)
 	c.send(ctx, one)
 	return one.result()
 }
 
-// send sends commands at once, those of a slot in their order, and gives each its answer or
-// an error. A server that does not know a script is sent its source.
+// send pipelines the commands, and stores a reply or an error in each. Commands for the same slot are sent in
+// order. If a server has not cached a script, send repeats that command with the script's source.
 func (c client) send(ctx context.Context, commands ...*command) {
 	c.exchange(ctx, commands)
 	var unknown []*command
 	for _, one := range commands {
-		if one.script != nil && says(one.err, "NOSCRIPT") {
+		if one.script != nil && isRedisError(one.err, "NOSCRIPT") {
 			one.name, one.args[0] = "EVAL", one.script.source
 			unknown = append(unknown, one)
 		}
@@ -50,14 +50,14 @@ func (c client) exchange(ctx context.Context, commands []*command) {
 	case c.cluster != nil:
 		c.cluster.exchange(ctx, commands)
 	default:
-		_ = c.alone.exchange(ctx, commands) // each command has the error
+		_ = c.standalone.exchange(ctx, commands) // The error is also stored in each command.
 	}
 }
 
-// close closes all connections. No call may be under way.
+// close closes all connections. No call may be in progress.
 func (c client) close() error {
 	if c.cluster != nil {
 		return c.cluster.close()
 	}
-	return c.alone.conns.Close()
+	return c.standalone.conns.Close()
 }

@@ -15,37 +15,38 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 )
 
-// Any member of a Redis Cluster says who has a slot, when it is asked for a key of that (Redis
-// Cluster specification, "Redirection and resharding"). A store uses few slots, so it needs
-// no other map:
+// A member of a Redis Cluster that is asked for a key it does not own redirects the client to the slot's
+// owner (Redis Cluster specification, "Redirection and resharding"). A store uses few slots, so it learns
+// their owners from redirects instead of loading the slot map:
 //
-//   - A command goes to the member that had its slot last.
-//   - Where none is known, or that member has failed, it goes to the member that has
-//     answered last. So a replica is found that has taken over.
-//   - MOVED names the slot's member from now on, and ASK one for this command alone.
+//   - A command goes to the last known owner of its slot.
+//   - If the owner is unknown or has failed, the command goes to the member that replied most recently. This
+//     is how a promoted replica is found after a failover.
+//   - MOVED updates the slot's owner, while ASK redirects only that one command.
 
-// maxHops is how many members a command is sent to in one exchange.
+// maxHops is the maximum number of times that one exchange sends a command while following redirects.
 const maxHops = 4
 
-// cluster is the connections to a Redis Cluster. It is safe for concurrent use.
+// cluster routes commands to the members of a Redis Cluster. It is safe for concurrent use.
 type cluster struct {
 	dial dialFunc
 
 	mu        sync.Mutex      // guards what follows, and the members' ranks
-	members   []*member       // all that were ever named
-	owners    map[int]*member // by slot
+	members   []*member       // every server seen so far in the URL, a redirect or CLUSTER SLOTS
+	owners    map[int]*member // the last known owner of each slot
 	exchanges int64
 }
 
 // member is a server of a Cluster.
 type member struct {
 	*pool
-	// rank is the number of its last exchange, negative where that failed. So the highest
-	// is that of who has answered last, or else was never asked, or else failed longest ago.
+	// rank is the sequence number of the member's latest exchange, negated if that failed. The member that
+	// replied most recently therefore ranks highest. Members that were never contacted rank below all that
+	// replied, and the one that failed most recently ranks lowest.
 	rank int64
 }
 
-// routes says which commands go to which member.
+// routes maps each member to the commands to send to it.
 type routes map[*member][]*command
 
 func newCluster(seeds []string, dial dialFunc) *cluster {
@@ -56,7 +57,7 @@ func newCluster(seeds []string, dial dialFunc) *cluster {
 	return c
 }
 
-// member returns the member at an address. The caller holds mu.
+// member returns the member at addr, and adds it if it is new. The caller must hold mu.
 func (c *cluster) member(addr string) *member {
 	if i := slices.IndexFunc(c.members, func(m *member) bool { return m.addr == addr }); i >= 0 {
 		return c.members[i]
@@ -71,14 +72,15 @@ func (c *cluster) best() *member {
 	return slices.MaxFunc(c.members, func(a, b *member) int { return cmp.Compare(a.rank, b.rank) })
 }
 
-// anyone is best for who does not hold mu.
-func (c *cluster) anyone() *member {
+// pickMember returns the member that is most likely to answer. The caller must not hold mu.
+func (c *cluster) pickMember() *member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.best()
 }
 
-// exchange sends each command to the member that has its key, and to all members at once.
+// exchange sends each command to the member that owns its key, and follows redirects. It contacts the members
+// in parallel.
 func (c *cluster) exchange(ctx context.Context, commands []*command) {
 	next := c.route(commands)
 	for hop := 0; hop < maxHops && len(next) > 0; hop++ {
@@ -95,25 +97,25 @@ func (c *cluster) exchange(ctx context.Context, commands []*command) {
 	}
 }
 
-// ask is an exchange with one member, which is ranked by it.
+// ask sends commands to one member, and updates the member's rank according to the outcome.
 func (c *cluster) ask(ctx context.Context, m *member, commands ...*command) {
 	late := ctx.Err() != nil
 	err := m.exchange(ctx, commands)
 	if late || errors.Is(err, context.Canceled) {
-		return // no fault of the member
+		return // The caller gave up, which says nothing about the member.
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.exchanges++
 	m.rank = c.exchanges
-	// One that is cut off from the others answers, but does not know who has taken over.
-	// One that loads its data does not name the masters.
-	if err != nil || says(commands[0].err, "CLUSTERDOWN") || says(commands[0].err, "LOADING") {
+	// Two replies also count as failures. A member that is partitioned from the others (CLUSTERDOWN) does not
+	// know who has taken over, and one that is loading its data does not list the masters.
+	if err != nil || isRedisError(commands[0].err, "CLUSTERDOWN") || isRedisError(commands[0].err, "LOADING") {
 		m.rank = -c.exchanges
 	}
 }
 
-// route returns where commands go first.
+// route chooses the first member to try for each command.
 func (c *cluster) route(commands []*command) routes {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -131,21 +133,21 @@ func (c *cluster) route(commands []*command) routes {
 	return first
 }
 
-// redirect returns where those commands go next whose answer is another member.
+// redirect returns the new destinations of the commands that got a MOVED or ASK reply.
 func (c *cluster) redirect(last routes) routes {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	next := make(routes)
 	for from, commands := range last {
 		for _, one := range commands {
-			one.asking = says(one.err, "ASK ")
-			if !one.asking && !says(one.err, "MOVED ") {
+			one.asking = isRedisError(one.err, "ASK ")
+			if !one.asking && !isRedisError(one.err, "MOVED ") {
 				continue
 			}
-			words := strings.Fields(one.err.Error()) // MOVED 3999 127.0.0.1:6381
-			m := c.member(resolve(words[len(words)-1], from.addr))
+			fields := strings.Fields(one.err.Error()) // MOVED 3999 127.0.0.1:6381
+			m := c.member(resolve(fields[len(fields)-1], from.addr))
 			if m == from {
-				m.dropIdle() // its name leads to another machine now
+				m.dropIdle() // A redirect to itself means that its hostname now resolves to another machine.
 			}
 			if !one.asking {
 				c.owners[keyhash.Slot(one.key)] = m
@@ -156,13 +158,13 @@ func (c *cluster) redirect(last routes) routes {
 	return next
 }
 
-// resolve returns the address that the member at from means by named. Redis writes IPv6
-// without brackets. No host, or the loopback of another machine, means the host of from.
-// A server with only a TLS port may name port 0. That means the port of from.
+// resolve converts named, an address reported by the member at from, into one that can be dialed. Redis
+// writes IPv6 addresses without brackets. An empty host, or a loopback host reported by a remote member, is
+// replaced with from's host. Port 0, which a TLS-only server may report, is replaced with from's port.
 func resolve(named, from string) string {
 	colon := strings.LastIndexByte(named, ':')
 	host, port := strings.Trim(named[:max(colon, 0)], "[]"), named[colon+1:]
-	own, ownPort, _ := net.SplitHostPort(from) // it was connected to
+	own, ownPort, _ := net.SplitHostPort(from) // from was dialed, so it is well formed.
 	if host == "" || isLoopback(host) && !isLoopback(own) {
 		host = own
 	}
@@ -174,7 +176,7 @@ func resolve(named, from string) string {
 
 func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 
-// masters asks one member for all that have slots.
+// masters asks the given member for the list of masters that own slots.
 func (c *cluster) masters(ctx context.Context, from *member) ([]*member, error) {
 	list := &command{name: "CLUSTER", args: []any{"SLOTS"}}
 	c.ask(ctx, from, list)
@@ -194,7 +196,8 @@ func (c *cluster) masters(ctx context.Context, from *member) ([]*member, error) 
 			if _, err := redis.Scan(server, &host, &port); err != nil {
 				return nil, err
 			}
-			m := c.member(resolve(host+":"+strconv.Itoa(port), from.addr)) // a replica may be all that is left one day
+			// Register replicas too, because later they may be the only members still reachable.
+			m := c.member(resolve(host+":"+strconv.Itoa(port), from.addr))
 			if i == 2 && !slices.Contains(masters, m) {
 				masters = append(masters, m)
 			}

@@ -80,7 +80,7 @@ func TestRoutes(t *testing.T) {
 			reply, err := c.do(ctx, "EXISTS", "k")
 			cancel()
 			synctest.Wait()
-			if way != step.way || (reply == int64(1)) != step.ok || !step.ok && !passes(err) {
+			if way != step.way || (reply == int64(1)) != step.ok || !step.ok && !retryable(err) {
 				t.Fatalf("%s: %v, %v by way of %q, want %q", step.what, reply, err, way, step.way)
 			}
 		}
@@ -108,7 +108,7 @@ func TestMasters(t *testing.T) {
 	t.Parallel()
 	seed, _, _ := strings.Cut(strings.TrimPrefix(commonCluster(t), "redis://"), ",")
 	c := open(t, "redis://127.0.0.1:1,"+seed, Options{}).client.cluster
-	if masters, err := c.masters(t.Context(), c.anyone()); len(masters) != 3 || err != nil {
+	if masters, err := c.masters(t.Context(), c.pickMember()); len(masters) != 3 || err != nil {
 		t.Errorf("%d masters, %v", len(masters), err)
 	}
 }

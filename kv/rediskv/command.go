@@ -7,16 +7,16 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// command is a request to a server, and then its answer.
+// command holds a Redis command and, once it has been sent, its reply.
 type command struct {
 	name   string
 	args   []any
-	key    string  // in a Cluster it goes to whoever has this key
-	script *script // nil unless it calls one
-	asking bool    // it follows a key whose slot is moving
+	key    string  // the key by which a Cluster routes the command
+	script *script // the script that the command runs, or nil
+	asking bool    // ASKING must be sent first, because the key's slot is migrating
 
 	reply any
-	err   error // a [redis.Error] where the server refuses, [redis.ErrNil] where it has nothing
+	err   error // a [redis.Error] for an error reply, [redis.ErrNil] for a nil reply, or an I/O error
 }
 
 // newCommand returns a command whose first argument is a key.
@@ -24,10 +24,10 @@ func newCommand(name, key string, args ...any) *command {
 	return &command{name: name, key: key, args: append([]any{key}, args...)}
 }
 
-// result returns the answer as [redis.Bytes] and its like take it.
+// result returns the reply and error, in the form that converters such as [redis.Bytes] accept.
 func (c *command) result() (any, error) { return c.reply, c.err }
 
-// answer notes what the server has said.
+// answer records the server's reply. Nil replies and error replies are stored in c.err.
 func (c *command) answer(reply any) {
 	switch reply := reply.(type) {
 	case nil:
@@ -39,20 +39,21 @@ func (c *command) answer(reply any) {
 	}
 }
 
-// says reports whether err is a server's refusal that begins with prefix.
-func says(err error, prefix string) bool {
+// isRedisError reports whether err is an error reply from Redis that begins with prefix, ignoring a leading "ERR ".
+func isRedisError(err error, prefix string) bool {
 	refusal, ok := errors.AsType[redis.Error](err)
 	return ok && strings.HasPrefix(strings.TrimPrefix(string(refusal), "ERR "), prefix)
 }
 
-// script is a Lua program. A server that has run it knows it by its digest.
+// script is a Lua script. After running it once, a server caches it under its SHA-1 digest.
 type script struct{ source, digest string }
 
 func newScript(source string) *script {
 	return &script{source, redis.NewScript(0, source).Hash()}
 }
 
-// call returns the command that runs the script. It takes at least one key, and all of one slot.
+// call returns the command that runs the script. There must be at least one key, and all keys must be
+// in the same slot.
 func (s *script) call(keys []string, args ...any) *command {
 	all := append(make([]any, 0, 2+len(keys)+len(args)), s.digest, len(keys))
 	for _, key := range keys {

@@ -1,63 +1,58 @@
-// Package rediskv keeps a node's entries in a Redis server or a Redis Cluster.
-// For each key the newest entry stays, judged at the server in one step, so
-// that no two writes can undo each other.
+// Package rediskv implements a [kv.Store] that keeps a node's entries in a Redis server or a Redis Cluster.
+// Start with [Open]. A Lua script compares versions and writes each entry atomically, so an older write can
+// never overwrite a newer one.
 //
-// # What is where
+// # Data layout
 //
-// A namespace, the node's name, is all that a store touches. A partition is a
-// hash whose fields are keys and whose values are entries as [kv.AppendEntry]
-// makes them. Partitions are dealt out to groups; what a group's scripts touch
-// has one hash tag, hence one slot of a Cluster:
+// A store touches only the keys of its namespace, which is the node's name. Each partition is a Redis hash
+// that maps keys to entries encoded by [kv.AppendEntry]. The partitions are divided into groups. The Redis
+// keys of a group G share a hash tag, so they are in one Cluster slot, and one script can update them all:
 //
-//	thunderdb:{NAME}:lease      who uses the namespace, see below
-//	thunderdb:{NAME}:until      when a lease without a TTL lapses
-//	thunderdb:{NAME}:format     version of this layout, partitions, groups
-//	thunderdb:{NAME}:beat       counted up at each renewal of the lease
+//	thunderdb:{NAME}:lease      the process that holds the namespace (see below)
+//	thunderdb:{NAME}:until      when the lease expires, if it has no TTL
+//	thunderdb:{NAME}:format     layout version, number of partitions, number of groups
+//	thunderdb:{NAME}:beat       counter that each lease renewal increments
 //	thunderdb:{NAME}:meta       hash: metadata
 //	thunderdb:{NAME/G}:pN       hash: the entries of partition N
-//	thunderdb:{NAME/G}:count    hash: entries; live keys without expiry, their bytes
-//	thunderdb:{NAME/G}:expiry   sorted set: live keys by expiry
-//	thunderdb:{NAME/G}:second   hash: bytes of those by second, and by 32 seconds
-//	thunderdb:{NAME/G}:page     hash: the same by 1024 seconds
-//	thunderdb:{NAME/G}:mark     the same as the beat, for the group's node of a Cluster
+//	thunderdb:{NAME/G}:count    hash: number of entries; number and size of live keys without expiry
+//	thunderdb:{NAME/G}:expiry   sorted set: keys that will expire, by expiry time
+//	thunderdb:{NAME/G}:second   hash: bytes that expire in each second, and in each 32 seconds
+//	thunderdb:{NAME/G}:page     hash: bytes that expire in each 1024 seconds
+//	thunderdb:{NAME/G}:mark     the group's own renewal counter (Cluster only)
 //
-// A server alone has one group, so that a script writes many keys; a Cluster
-// has 128, aimed at slots that are equally far apart.
+// A standalone server has one group, so that one script call can write many keys. A Cluster has 128 groups,
+// whose slots are spread evenly.
 //
-// A hash of a partition costs less than keys of their own, needs no index, and
-// what it says of a partition is never out of step with its entries. For 36
-// bytes of key and 36 of value, Redis 7.0 takes 155 bytes as a plain key; with
-// version, flags and content type, 43 bytes more, it takes 185 as a field of a
-// hash, 202 as a plain key, 330 as a field and 364 as a key with a sorted set
-// beside it that knows the order. A hash has no order: a scan asks for the
-// partition's keys first, without their values, and sorts them here. That is
-// some 240 keys of a million; where one partition has a hundred thousand, the
-// server answers nobody else for some 30 ms.
+// A hash per partition uses less memory than a Redis key per entry, and needs no separate index that could
+// get out of sync. In Redis 7.0, a plain 36-byte key with a 36-byte value takes 155 bytes. With 43 more bytes
+// for the version, flags and content type, it takes 185 bytes as a hash field, or 202 as a plain key. A
+// sorted set to keep the keys in order would raise those figures to 330 and 364.
 //
-// # What it promises
+// Hashes are unordered, so a scan first fetches all of the partition's keys, without their values, and sorts
+// them locally. In a store with a million keys, a partition has about 240. Listing a partition with 100,000
+// keys blocks the server for about 30 ms.
 //
-// Entries are as durable as the server is configured to be, which a client
-// cannot vouch for: Store does not implement [kv.Durable]. Where a server comes
-// back without them, or as it was some time ago, or is emptied, the store is lost
-// for good ([kv.LossNotifier]), and a store that is opened there finds no metadata. No
-// answer of a server that was restarted is believed before that was looked for,
-// and of one that was emptied no read says that a key is not there.
+// # Guarantees
 //
-// What is not noticed is a server that has lost only what it acknowledged since
-// the lease was renewed last, 2 s at most: after a crash of its machine with
-// appendfsync everysec, or after a failover.
+// Durability depends on the server's configuration, which a client cannot vouch for, so Store does not
+// implement [kv.Durable]. If the server restarts empty, is rolled back or is flushed, the store fails
+// permanently (see [kv.LossNotifier]), and the next store opened there finds no metadata. The store checks
+// for such a loss before it trusts any reply from a restarted server, and never reports a key as missing
+// because the server was flushed.
 //
-// It needs Redis 7.0 or newer, or what is compatible, such as Valkey: scripts
-// with flags are what lets deletions go on in a full server. A server that
-// evicts entries without an expiry (maxmemory-policy allkeys-…) is refused, also
-// if the policy changes later: see eviction.go.
+// A loss goes undetected if it affects only writes made since the last lease renewal, at most 2 s earlier.
+// That can happen after a failover, or after a machine crash with appendfsync everysec.
 //
-// A namespace belongs to one process at a time. Its lease lapses 6 s after the
-// process was last heard of. A server alone refuses writes of any process but
-// the lease's holder, so one that slept and woke up late changes nothing. In a
-// Cluster the lease is in another slot than entries are, out of their scripts'
-// reach: there a process looks at its clock before it sends, and one that is
-// suspended just between the two for longer than its lease, while another takes
-// the namespace, still has that one write applied. It is judged by its version
-// like every other.
+// The server must be Redis 7.0 or newer, or a compatible one such as Valkey, because deleting from a full
+// server requires script flags. The store refuses to use a server that evicts keys without a TTL
+// (maxmemory-policy allkeys-*), even if that policy is set later. See eviction.go.
+//
+// Only one process at a time may use a namespace. It holds a lease that expires 6 s after the last renewal. A
+// standalone server rejects writes from anyone but the lease holder, so a process that resumes after a long
+// pause cannot change anything.
+//
+// In a Cluster, the scripts that write entries cannot read the lease, because it is in another slot. Instead,
+// the process checks the lease against its own clock before it sends a write. If it is suspended between
+// those two steps, and another process takes the namespace meanwhile, that one write still goes through. Like
+// any other write, it takes effect only if it supersedes the stored entry.
 package rediskv

@@ -27,11 +27,11 @@ import (
 
 // eviction is what the store knows about its servers' policies.
 type eviction struct {
-	last     policies               // used by Open, then only by keep
+	last     policies               // the latest reading; used by Open, then only by Store.keep
 	fullest  atomic.Pointer[policy] // the server with the smallest share of free memory
-	servers  atomic.Int64           // how many there are
+	servers  atomic.Int64           // the number of servers
 	never    atomic.Bool            // all servers are known to use noeviction
-	refusal  atomic.Pointer[error]  // what calls fail with; nil while the policies are safe
+	refusal  atomic.Pointer[error]  // the error that all calls return; nil while the policies are safe
 	happened atomic.Bool            // entries may have been evicted
 }
 
@@ -48,7 +48,7 @@ func (e *eviction) adopt(now policies) {
 	e.never.Store(!now.any(func(p policy) bool { return p.name != "noeviction" }))
 }
 
-// Room implements [kv.Bounded] by maxmemory. In a Cluster it describes the fullest server.
+// Room implements [kv.Bounded], using maxmemory as the capacity. In a Cluster it describes the fullest server.
 func (s *Store) Room() (free, total int64) {
 	p := s.eviction.fullest.Load()
 	return max(0, p.limit-p.used), p.limit
@@ -101,7 +101,7 @@ func (ps policies) evictedSince(before policies) bool {
 }
 
 func (s *Store) readPolicies(ctx context.Context) (policies, error) {
-	var mu sync.Mutex // guards all
+	var mu sync.Mutex // guards the map below
 	all := policies{}
 	err := s.eachServer(ctx, func(addr string, send sender) error {
 		p, err := readPolicy(send)
@@ -141,7 +141,7 @@ func readPolicy(send sender) (policy, error) {
 // denied reports whether the server has rejected a command permanently.
 func denied(err error) bool {
 	var answer redis.Error
-	return errors.As(err, &answer) && !passes(err)
+	return errors.As(err, &answer) && !retryable(err)
 }
 
 // watchPolicy reads the policies again and reports whether the store may be used.
@@ -151,11 +151,11 @@ func (s *Store) watchPolicy(ctx context.Context, timeout time.Duration) bool {
 	e := &s.eviction
 	now, err := s.readPolicies(ctx)
 	if err != nil {
-		return e.refusal.Load() == nil // the renewal reports a server that does not answer
+		return e.refusal.Load() == nil // The lease renewal will report an unreachable server.
 	}
 	if now.evictedSince(e.last) {
 		e.happened.Store(true)
-		s.lease.doubt()
+		s.lease.invalidate()
 	}
 	e.adopt(now)
 	if err = now.check(); err == nil {

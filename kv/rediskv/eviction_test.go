@@ -90,7 +90,7 @@ func TestRecognizesValkeyCluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := (&Store{target: target}).judgeInfo(info, nil); (err == nil) != accepted {
+		if err := (&Store{target: target}).checkInfo(info, nil); (err == nil) != accepted {
 			t.Errorf("%s: %v", url, err)
 		}
 	}

@@ -7,18 +7,17 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// sweepEntries is how many entries one call of the script turns into
-// tombstones at most.
+// sweepEntries is the maximum number of entries that one script call turns into tombstones.
 const sweepEntries = 256
 
-// sweeper is how far Expire has come.
+// sweeper holds the group at which the next call to Expire resumes.
 type sweeper struct {
-	mu    sync.Mutex // serialises Expire, guards group
+	mu    sync.Mutex // serializes Expire, guards group
 	group int
 }
 
-// Expire implements [kv.Expirer]. It examines only what has expired: the
-// server lists that by expiry. One call goes once round the groups at most.
+// Expire implements [kv.Expirer]. It examines only expired entries, which it finds in each group's expiry
+// index. One call makes at most one pass over the groups.
 func (s *Store) Expire(ctx context.Context, now int64, budget int) (int, error) {
 	s.sweep.mu.Lock()
 	defer s.sweep.mu.Unlock()
@@ -36,7 +35,7 @@ func (s *Store) Expire(ctx context.Context, now int64, budget int) (int, error) 
 			budget -= n
 			due[s.sweep.group] -= int64(n)
 			if n == 0 {
-				break // somebody else was faster
+				break // The remaining entries were replaced or purged after they were counted.
 			}
 		}
 		if budget <= 0 {
@@ -62,8 +61,8 @@ func (s *Store) due(ctx context.Context, now int64) ([]int64, error) {
 	return due, err
 }
 
-// sweepSome turns at most limit expired entries of a group into tombstones,
-// returns how many it looked at, and adds to swept how many they were.
+// sweepSome turns at most limit expired entries of a group into tombstones. It returns the number of entries
+// examined, and adds the number of new tombstones to *swept.
 func (s *Store) sweepSome(ctx context.Context, group int, now int64, limit int, swept *int) (int, error) {
 	var keys []string
 	err := s.do(ctx, "expire", func(ctx context.Context) (err error) {
@@ -73,7 +72,7 @@ func (s *Store) sweepSome(ctx context.Context, group int, now int64, limit int, 
 	if err != nil || len(keys) == 0 {
 		return 0, err
 	}
-	names, args := s.layout.books(group), []any{s.fencer(), now}
+	names, args := s.layout.statsKeys(group), []any{s.guardValue(), now}
 	for _, key := range keys {
 		partition, _ := s.layout.place([]byte(key))
 		names, args = append(names, s.layout.hash(partition)), append(args, key)

@@ -390,8 +390,8 @@ func TestRetry(t *testing.T) {
 	}
 }
 
-// TestPasses holds which answers are worth another try.
-func TestPasses(t *testing.T) {
+// TestRetryable checks which error replies are retried.
+func TestRetryable(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]bool{
 		"LOADING Redis is loading the dataset in memory":    true,
@@ -408,11 +408,11 @@ func TestPasses(t *testing.T) {
 		"MOVED 3999 127.0.0.1:6381":                         true,
 		"BUSY Redis is busy running a script. You can only": true,
 	} {
-		if got := passes(redis.Error(text)); got != want {
+		if got := retryable(redis.Error(text)); got != want {
 			t.Errorf("passes(%q) = %v", text, got)
 		}
 	}
-	if passes(redis.ErrNil) || passes(kv.ErrFull) || passes(nil) {
+	if retryable(redis.ErrNil) || retryable(kv.ErrFull) || retryable(nil) {
 		t.Error("what is no fault of the server is tried again")
 	}
 }

@@ -13,12 +13,12 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// inspect checks that the servers are what the URL says, and new enough.
+// inspect checks that each server is new enough, and runs in the mode that the URL implies: standalone or Cluster.
 func (s *Store) inspect(ctx context.Context) error {
 	return s.eachServer(ctx, func(_ string, send sender) error {
 		info := &command{name: "INFO", args: []any{"server"}}
 		send(info)
-		return s.judgeInfo(redis.String(info.result()))
+		return s.checkInfo(redis.String(info.result()))
 	})
 }
 
@@ -38,7 +38,8 @@ func (s *Store) inspectPolicy(ctx context.Context) error {
 // sender sends commands to one server.
 type sender func(...*command)
 
-// eachServer calls do for the server, or for one node of a Cluster and then for all its masters.
+// eachServer calls do for a standalone server. In a Cluster, it calls do for one member, and then for all
+// masters in parallel.
 func (s *Store) eachServer(ctx context.Context, do func(addr string, send sender) error) error {
 	c := s.client.cluster
 	if c == nil {
@@ -50,7 +51,7 @@ func (s *Store) eachServer(ctx context.Context, do func(addr string, send sender
 		}
 		return nil
 	}
-	first := c.anyone() // where it fails, the next try has another
+	first := c.pickMember() // If this member fails, its rank drops, so a retry picks another.
 	if err := inspect(first); err != nil {
 		return err
 	}
@@ -76,23 +77,23 @@ func parseInfo(info string) map[string]string {
 	return fields
 }
 
-// judgeInfo judges what INFO says.
-func (s *Store) judgeInfo(info string, err error) error {
-	if says(err, "NOPERM") {
+// checkInfo checks the server's version and mode, given the result of INFO.
+func (s *Store) checkInfo(info string, err error) error {
+	if isRedisError(err, "NOPERM") {
 		s.log.Warn("cannot check the redis version without permission for INFO; 7.0 or newer is required", "redis", s.target.String())
 		return nil
 	}
 	if err != nil {
 		return explainOpen(err)
 	}
-	facts := parseInfo(info)
-	version := facts["redis_version"]
+	fields := parseInfo(info)
+	version := fields["redis_version"]
 	major, _, _ := strings.Cut(version, ".")
 	if n, err := strconv.Atoi(major); err == nil && n < minVersion {
 		return fmt.Errorf("the server is Redis %s, but must be %d.0 or newer", version, minVersion)
 	}
 	// Valkey 8 reports server_mode.
-	switch cluster := cmp.Or(facts["redis_mode"], facts["server_mode"]) == "cluster"; {
+	switch cluster := cmp.Or(fields["redis_mode"], fields["server_mode"]) == "cluster"; {
 	case cluster && !s.target.cluster():
 		return errors.New("the server is part of a Redis Cluster: list two or more hosts, separated by commas")
 	case !cluster && s.target.cluster():
@@ -101,13 +102,14 @@ func (s *Store) judgeInfo(info string, err error) error {
 	return nil
 }
 
-// explainOpen says of an error what it means when a store is opened.
+// explainOpen adds the likely cause to an error from opening the store, if access was denied or the
+// server is not Redis.
 func explainOpen(err error) error {
 	var answer redis.Error
 	var held *heldError
 	var certificate *tls.CertificateVerificationError
 	for _, prefix := range [...]string{"NOAUTH", "WRONGPASS", "NOPERM"} {
-		if says(err, prefix) {
+		if isRedisError(err, prefix) {
 			return fmt.Errorf("access denied: %w", err)
 		}
 	}

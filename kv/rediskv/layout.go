@@ -12,37 +12,37 @@ import (
 const (
 	// formatVersion is the version of the layout that doc.go describes.
 	formatVersion = 1
-	// clusterGroups is how many groups the partitions are dealt out to in a
-	// Redis Cluster: many against its nodes, few against a batch's entries.
+	// clusterGroups is the number of groups in a Redis Cluster. It is large enough to spread evenly over the
+	// Cluster's nodes, and small enough that a large batch has several entries per script call.
 	clusterGroups = 128
 	// slots is how many slots a Redis Cluster has.
 	slots = keyhash.Slots
 )
 
-// layout names the keys of a namespace.
+// layout builds the names of a namespace's Redis keys.
 type layout struct {
 	partitions int
-	root       string   // what the keys of the namespace itself begin with
-	groups     []string // what the keys of each group begin with
+	root       string   // prefix of the namespace-wide keys, such as the lease
+	groups     []string // prefix of each group's keys
 }
 
 func newLayout(namespace string, partitions, groups int) *layout {
-	// Escaped, a name has none of {, } and /: it ends where it seems to.
+	// Escape "{", "}" and "/", so that a name cannot end the hash tag early or collide with another
+	// namespace's group.
 	name := url.PathEscape(namespace)
 	l := &layout{partitions: partitions, root: "thunderdb:{" + name + "}:"}
 	for g := range groups {
 		tag := name + "/" + strconv.Itoa(g)
 		if groups > 1 {
-			tag = aim(tag, g*slots/groups, (g+1)*slots/groups)
+			tag = tagInSlotRange(tag, g*slots/groups, (g+1)*slots/groups)
 		}
 		l.groups = append(l.groups, "thunderdb:{"+tag+"}:")
 	}
 	return l
 }
 
-// aim appends a number to a hash tag, so that its slot is at least from and
-// below to.
-func aim(tag string, from, to int) string {
+// tagInSlotRange appends a numeric suffix to a hash tag, chosen so that the tag's slot is in [from, to).
+func tagInSlotRange(tag string, from, to int) string {
 	tag += "."
 	start := keyhash.Checksum(0, tag)
 	for n := 0; ; n++ {
@@ -53,30 +53,30 @@ func aim(tag string, from, to int) string {
 	}
 }
 
-// place returns the partition of a key and its group.
+// place returns the partition and the group that key belongs to.
 func (l *layout) place(key []byte) (partition, group int) {
 	partition = kv.Partition(key, l.partitions)
 	return partition, partition % len(l.groups)
 }
 
-// hash returns the name of the hash of a partition.
+// hash returns the name of the Redis hash that holds a partition's entries.
 func (l *layout) hash(partition int) string {
 	return l.groups[partition%len(l.groups)] + "p" + strconv.Itoa(partition)
 }
 
-// books returns the names of what counts the entries of a group, as scripts
-// take them.
-func (l *layout) books(group int) []string {
+// statsKeys returns the Redis keys of a group's counters and expiry index, in the order that the scripts expect.
+func (l *layout) statsKeys(group int) []string {
 	g := l.groups[group]
 	return []string{g + "count", g + "expiry", g + "second", g + "page"}
 }
 
-// format is what is remembered of a namespace at the server.
+// format returns the namespace's format record, which holds the layout version and the numbers of partitions
+// and groups.
 func format(partitions, groups int) string {
 	return fmt.Sprintf("%d %d %d", formatVersion, partitions, groups)
 }
 
-// parseFormat is the inverse of format, and fails for what this cannot use.
+// parseFormat parses a format record. It fails if the record is malformed or has an unsupported version.
 func parseFormat(text string) (partitions, groups int, err error) {
 	var version int
 	n, err := fmt.Sscanf(text, "%d %d %d", &version, &partitions, &groups)

@@ -17,27 +17,26 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// defaultLease is how long a lease lasts without being renewed. It is renewed
-// three times as often.
+// defaultLease is how long a lease lasts without being renewed. The store renews it after a third of that time.
 const defaultLease = 6 * time.Second
 
-// lease is a store's claim on its namespace, what a lock is to a directory.
+// lease is an expiring lock that gives one process exclusive use of a namespace.
 type lease struct {
-	holder string                // us
-	lasts  time.Duration         // without being renewed
-	turn   chan struct{}         // has room for one: who renews
-	began  time.Time             // what until counts from: its clock does not jump
-	until  atomic.Int64          // how long the lease is ours for sure, by our clock
-	dials  atomic.Int64          // how many connections were made
-	seen   atomic.Int64          // how many of them the lease was renewed after
-	lost   atomic.Pointer[error] // why the namespace is not ours any more, for good
-	beat   int64                 // what the server said last; whose turn it is uses it
-	marks  []int64               // the same of each group's mark
-	cancel context.CancelFunc    // ends keep
-	kept   sync.WaitGroup        // keep
+	holder string                // this store's unique name in the lease key
+	lasts  time.Duration         // how long the lease lasts without a renewal
+	turn   chan struct{}         // a semaphore of size one that serializes renewals
+	began  time.Time             // the monotonic time that until is measured from
+	until  atomic.Int64          // nanoseconds after began until which the lease is certainly held
+	dials  atomic.Int64          // the number of connections opened so far
+	seen   atomic.Int64          // the value of dials when the last successful renewal started
+	lost   atomic.Pointer[error] // the error to return once the namespace is permanently lost
+	beat   int64                 // the namespace's last known renewal counter; guarded by turn
+	marks  []int64               // each group's last known renewal counter; guarded by turn
+	cancel context.CancelFunc    // stops the renewal goroutine
+	kept   sync.WaitGroup        // waits for the renewal goroutine
 }
 
-// newHolder returns a name for the holder of a lease that no other has.
+// newHolder returns a unique name for a lease holder.
 func newHolder() string {
 	host, err := os.Hostname()
 	if err != nil {
@@ -50,26 +49,26 @@ func (l *lease) begin(lasts time.Duration) {
 	l.holder, l.lasts, l.turn, l.began = newHolder(), lasts, make(chan struct{}, 1), time.Now()
 }
 
-// heldError says who else holds the lease.
+// heldError reports that another process holds the lease.
 type heldError struct {
 	holder string
-	left   time.Duration // unless it is renewed
+	left   time.Duration // time until the lease expires, unless it is renewed
 }
 
 func (e *heldError) Error() string {
 	return fmt.Sprintf("in use by another process (%s), whose lease expires in %v unless it is renewed", e.holder, e.left)
 }
 
-// claim is what a renewal of the lease has found.
+// claim is the result of acquiring or renewing the lease.
 type claim struct {
-	format string        // that was there, "" for none
-	asked  time.Duration // when, since lease.began
-	dials  int64         // lease.dials then
+	format string        // the existing format record, or "" for a new namespace
+	asked  time.Duration // when the request started, relative to lease.began
+	dials  int64         // the value of lease.dials when the request started
 }
 
-// claim takes the lease, and writes format where there is none; or renews the
-// lease, where format is empty. The error is a *heldError where another holds
-// it, and a *lossError where the namespace is not as it was.
+// claim acquires or renews the lease. To acquire it, pass the format record, which is written if the
+// namespace is new. To renew it, pass "". The error is a *heldError if another process holds the lease, and a
+// *lossError if the namespace was deleted or rolled back.
 func (s *Store) claim(ctx context.Context, format string) (claim, error) {
 	l := &s.lease
 	c := claim{asked: time.Since(l.began), dials: l.dials.Load()}
@@ -96,25 +95,23 @@ func (s *Store) claim(ctx context.Context, format string) (claim, error) {
 	return c, nil
 }
 
-// trust has the lease be relied on that a claim has taken.
+// trust marks the lease as valid after the successful claim c.
 func (l *lease) trust(c claim) {
 	l.until.Store(int64(c.asked + l.lasts))
 	l.seen.Store(c.dials)
 }
 
-// sure reports whether the lease cannot have lapsed yet, and all connections
-// lead to where it was renewed last, rather than to a server that has been
-// started anew since.
-func (l *lease) sure() bool {
+// valid reports whether the lease can be relied on without renewing it. It must not have expired, and no connection
+// may have been opened since the last renewal, because a new connection could lead to a restarted server.
+func (l *lease) valid() bool {
 	return int64(time.Since(l.began)) < l.until.Load() && l.seen.Load() == l.dials.Load()
 }
 
-// doubt has the lease renewed before it is relied on again.
-func (l *lease) doubt() { l.until.Store(0) }
+// invalidate forces a renewal before the lease is relied on again.
+func (l *lease) invalidate() { l.until.Store(0) }
 
-// hold makes sure that the namespace is ours and nothing of it is lost: where
-// the lease may have lapsed, because the server was away or this process was, it
-// is renewed first.
+// hold returns an error unless the store still holds its namespace and no data loss has been detected. If the lease
+// is not known to be valid, for example after a server outage or a pause of this process, hold renews it first.
 func (s *Store) hold(ctx context.Context) error {
 	if lost := s.lease.lost.Load(); lost != nil {
 		return *lost
@@ -122,14 +119,15 @@ func (s *Store) hold(ctx context.Context) error {
 	if refusal := s.eviction.refusal.Load(); refusal != nil {
 		return *refusal
 	}
-	if s.lease.sure() {
+	if s.lease.valid() {
 		return nil
 	}
-	return s.renew(ctx, s.lease.sure)
+	return s.renew(ctx, s.lease.valid)
 }
 
-// renew renews the lease, unless that has become needless, and deals with what
-// it finds: another holder, or a server that has lost what it held.
+// renew renews the lease and checks for data loss. It first waits for any renewal in progress, and does
+// nothing if needless then returns true. If another process holds the lease or the server has lost data, the
+// store fails permanently.
 func (s *Store) renew(ctx context.Context, needless func() bool) error {
 	select {
 	case s.lease.turn <- struct{}{}:
@@ -168,9 +166,9 @@ func (s *Store) renew(ctx context.Context, needless func() bool) error {
 	return nil
 }
 
-// keep renews the lease until ctx ends, or the namespace is lost.
+// keep renews the lease periodically until ctx is canceled or the namespace is lost.
 func (s *Store) keep(ctx context.Context) {
-	every, away := s.lease.lasts/3, false
+	every, unreachable := s.lease.lasts/3, false
 	renewal := task.New(ctx, s.log, task.Spec{Name: "renewing the lease in Redis"})
 	for sleep.For(ctx, every) && s.lease.lost.Load() == nil {
 		if !s.watchPolicy(ctx, every) {
@@ -182,12 +180,12 @@ func (s *Store) keep(ctx context.Context) {
 		renewal.Report(err)
 		switch {
 		case ctx.Err() != nil || s.lease.lost.Load() != nil:
-		case err != nil && !away:
+		case err != nil && !unreachable:
 			s.log.Warn("redis is unreachable", "redis", s.target.String(), "error", err)
-		case err == nil && away:
+		case err == nil && unreachable:
 			s.log.Info("redis is reachable again", "redis", s.target.String())
 		}
-		away = err != nil
+		unreachable = err != nil
 	}
 }
 
@@ -196,7 +194,7 @@ func (l *lease) stop() {
 	l.kept.Wait()
 }
 
-// release gives the lease back. Where that fails it lapses by itself.
+// release releases the lease. A failure is only logged, because the lease expires anyway.
 func (s *Store) release() {
 	ctx, cancel := context.WithTimeout(context.Background(), min(s.timeout, s.lease.lasts/3))
 	defer cancel()

@@ -10,22 +10,19 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A server may lose what it held under a running process. Whoever uses the store
-// has told others what it holds; so it must not answer as if the lost had never
-// been there, nor go on as the one that held it:
+// A server can lose data while the node is running. The node has acknowledged that data to others, so the store
+// must neither report lost keys as absent nor continue under the same identity. These rules ensure that:
 //
-//   - Each renewal of the lease counts up the namespace's beat, and each group's
-//     mark in a Cluster. One that is gone, or that is lower than it was, was lost.
-//   - What came over a connection that is new, as they all are after a restart, is
-//     believed once the lease was renewed after that.
-//   - A server may also be emptied with its connections left alone. Therefore
-//     scripts write nothing where the guard of their group is gone; hence what is
-//     lost stays missing, and of what is missing a read looks for the guard as
-//     well.
-//   - Where something is lost, the metadata are dropped, and the store is of no
-//     use any more.
+//   - Each lease renewal increments a counter for the namespace (the beat) and, in a Cluster, one for each
+//     group (its mark). If a counter is missing or has decreased, data was lost.
+//   - A reply on a new connection is trusted only once the lease has been renewed after connecting. This
+//     detects restarts, because they close all connections.
+//   - A server can also be flushed without closing connections. Each group therefore has a guard, a key that
+//     must always exist. Scripts write nothing if the guard is missing, so lost entries stay missing. A read
+//     that finds no entry also checks the guard.
+//   - After a loss, the store deletes its metadata and fails permanently.
 
-// lossError says what the server has lost.
+// lossError describes the data loss that was detected.
 type lossError struct{ what string }
 
 func (e *lossError) Error() string { return e.what }
@@ -33,12 +30,12 @@ func (e *lossError) Error() string { return e.what }
 // Lost implements [kv.LossNotifier].
 func (s *Store) Lost() <-chan struct{} { return s.gone }
 
-// lose makes the store unusable for good, gives its lease back, and returns what
-// calls return from now on. Its caller has the turn to renew.
+// lose makes the store fail permanently, deletes its metadata and releases its lease. It returns the error
+// that all later calls get. The caller must hold lease.turn.
 func (s *Store) lose(ctx context.Context, loss *lossError) error {
 	lost := fmt.Errorf("%w: %w", kv.ErrLost, loss)
 	s.lease.lost.Store(&lost)
-	s.lease.doubt()
+	s.lease.invalidate()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeout)
 	defer cancel()
 	s.log.Error("redis has lost data", "redis", s.target.String(), "lost", loss.what)
@@ -49,14 +46,14 @@ func (s *Store) lose(ctx context.Context, loss *lossError) error {
 
 // dropMeta deletes the metadata and releases the lease, unless another process holds it.
 func (s *Store) dropMeta(ctx context.Context) {
-	keys := []string{s.layout.root + "lease", s.layout.root + "meta"} // of one slot
+	keys := []string{s.layout.root + "lease", s.layout.root + "meta"} // Both keys are in the same slot.
 	if _, err := s.client.run(ctx, s.scripts.drop, keys, s.lease.holder); err != nil {
 		s.log.Warn("cannot delete the stale node metadata in redis", "redis", s.target.String(), "error", err)
 	}
 }
 
-// guard returns the name of what is there as long as a group has lost nothing:
-// the lease, or, in a Cluster, where that is not of the group's slot, its mark.
+// guard returns the Redis key whose existence shows that a group has not been flushed. On a standalone server
+// it is the lease. In a Cluster it is the group's mark, because the lease is in another slot.
 func (s *Store) guard(group int) string {
 	if s.target.cluster() {
 		return s.layout.groups[group] + "mark"
@@ -64,26 +61,27 @@ func (s *Store) guard(group int) string {
 	return s.layout.root + "lease"
 }
 
-// fencer returns what fence takes as what the guard must say, for scripts that
-// write entries.
-func (s *Store) fencer() string {
+// guardValue returns the value that a group's guard key must have for a script to write entries. In a Cluster
+// it is empty, which means that the key only has to exist.
+func (s *Store) guardValue() string {
 	if s.target.cluster() {
 		return ""
 	}
 	return s.lease.holder
 }
 
-// guarded returns nil where a guard's answer says that nothing is lost, and else
-// an error that has the lease renewed.
+// guarded checks the reply to a GET of a guard key. If the key is missing or names another lease holder, it
+// returns errUnguarded, which makes Store.do renew the lease.
 func (s *Store) guarded(reply any, err error) error {
-	said, err := redis.String(reply, err)
-	if errors.Is(err, redis.ErrNil) || err == nil && s.fencer() != "" && said != s.fencer() {
+	value, err := redis.String(reply, err)
+	if errors.Is(err, redis.ErrNil) || err == nil && s.guardValue() != "" && value != s.guardValue() {
 		return errUnguarded
 	}
 	return err
 }
 
-// checkGuard returns nil if a group's guard is in place, so that a missing entry can be believed.
+// checkGuard returns nil if a group's guard key is intact, which shows that a missing entry is really absent
+// and was not lost.
 func (s *Store) checkGuard(ctx context.Context, group int) error {
 	return s.guarded(s.client.do(ctx, "GET", s.guard(group)))
 }

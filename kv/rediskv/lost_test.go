@@ -179,7 +179,7 @@ func TestPartlyEmptied(t *testing.T) {
 		var err error
 		if mark := s.guard(group); gone {
 			hash := s.layout.hash(kv.Partition([]byte("k"), s.layout.partitions))
-			_, err = s.client.do(ctx, "DEL", mark, redis.Args{hash}.AddFlat(s.layout.books(group))...)
+			_, err = s.client.do(ctx, "DEL", mark, redis.Args{hash}.AddFlat(s.layout.statsKeys(group))...)
 		} else {
 			_, err = s.client.do(ctx, "SET", mark, 0)
 		}

@@ -7,16 +7,17 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// takeMarks leaves a mark in each group. Where one is gone from a namespace that
-// has been used, a node of the Cluster has lost its entries: metadata, which are
-// kept by one node and speak for all, are dropped first.
+// takeMarks creates or increments each group's renewal counter (its mark) when a store opens on a Cluster.
+// used tells whether the namespace already existed. If so, a missing mark means that a Cluster node has lost
+// entries. takeMarks then first deletes the metadata, which may have survived on another node but is valid
+// only together with all entries.
 func (s *Store) takeMarks(ctx context.Context, used bool) error {
 	if !s.target.cluster() {
-		return nil // the beat is lost together with the entries
+		return nil // A standalone server needs no marks, because it loses the beat along with the entries.
 	}
 	s.lease.marks = make([]int64, len(s.layout.groups))
 	if used {
-		lost, err := s.countMarks(ctx, 1)
+		lost, err := s.incrementMarks(ctx, 1)
 		if err != nil {
 			return err
 		}
@@ -29,17 +30,17 @@ func (s *Store) takeMarks(ctx context.Context, used bool) error {
 			}
 		}
 	}
-	_, err := s.countMarks(ctx, 0)
+	_, err := s.incrementMarks(ctx, 0)
 	return err
 }
 
-// checkMarks looks whether the marks are as they were, or newer. Where one is
-// not, the error is a *lossError.
+// checkMarks increments each group's renewal counter in a Cluster. It returns a *lossError if any of them is
+// missing or has decreased.
 func (s *Store) checkMarks(ctx context.Context) error {
 	if !s.target.cluster() {
 		return nil
 	}
-	lost, err := s.countMarks(ctx, 1)
+	lost, err := s.incrementMarks(ctx, 1)
 	if err == nil && lost > 0 {
 		err = &lossError{fmt.Sprintf("some entries of this node (%d groups of %d) are missing or rolled back, "+
 			"for example after a failover or the restart of a shard", lost, len(s.layout.groups))}
@@ -47,9 +48,9 @@ func (s *Store) checkMarks(ctx context.Context) error {
 	return err
 }
 
-// countMarks counts up the marks, except those that say less than they did, or
-// less than least, and returns how many these are.
-func (s *Store) countMarks(ctx context.Context, least int64) (lost int, err error) {
+// incrementMarks increments each group's renewal counter. It skips counters that are below least or below
+// their last known value, and returns how many it skipped.
+func (s *Store) incrementMarks(ctx context.Context, least int64) (lost int, err error) {
 	l := &s.lease
 	answers, err := s.everyGroup(ctx, func(group int) *command {
 		return s.scripts.mark.call([]string{s.layout.groups[group] + "mark"}, max(least, l.marks[group]))

@@ -20,7 +20,8 @@ func (s *Store) LoadMeta(ctx context.Context, name string) ([]byte, error) {
 	return data, err
 }
 
-// missingMeta is missing, for metadata.
+// missingMeta returns the error for metadata that was not found. That is redis.ErrNil if the store still
+// holds the lease, and otherwise errUnguarded, because the server may have been flushed.
 func (s *Store) missingMeta(ctx context.Context) error {
 	holder, err := redis.String(s.client.do(ctx, "GET", s.layout.root+"lease"))
 	if errors.Is(err, redis.ErrNil) || err == nil && holder != s.lease.holder {
@@ -34,7 +35,7 @@ func (s *Store) missingMeta(ctx context.Context) error {
 
 // SaveMeta implements [kv.Metadata].
 func (s *Store) SaveMeta(ctx context.Context, name string, data []byte) error {
-	keys := []string{s.layout.root + "meta", s.layout.root + "lease"} // of one slot
+	keys := []string{s.layout.root + "meta", s.layout.root + "lease"} // Both keys are in the same slot.
 	return s.do(ctx, "save metadata", func(ctx context.Context) error {
 		_, err := s.client.run(ctx, s.scripts.save, keys, s.lease.holder, name, data)
 		return err

@@ -17,32 +17,31 @@ import (
 const (
 	defaultPatience = 10 * time.Second
 	defaultTimeout  = 3 * time.Second
-	// minVersion is the oldest major version of Redis that knows flags of
-	// scripts.
+	// minVersion is the oldest major version of Redis that supports script flags.
 	minVersion = 7
 )
 
 // Options configures a [Store].
 type Options struct {
-	// Partitions is how many partitions the keys are kept apart in; 0 means
-	// [kv.DefaultPartitions]. It must be the ring's number, and is remembered
-	// at the server: another one is refused later.
+	// Partitions is the number of partitions, which must match the ring's. 0 means [kv.DefaultPartitions].
+	// The number is saved in Redis, and opening the namespace with a different one fails.
 	Partitions int
-	// Namespace says whose entries these are: the node's name. Nodes that
-	// share a server must differ in it.
+	// Namespace separates this store's keys from others on the same server. It is the node's name, and must
+	// be unique among the nodes that share the server.
 	Namespace string
-	// Patience is how long Open waits for the server, and for another process
-	// to let go of the namespace; 0 means 10 s.
+	// Patience is how long Open waits for the server to become available, and for another process to release
+	// the namespace. 0 means 10 s.
 	Patience time.Duration
-	// Timeout bounds an exchange with the server with all its tries, where the
-	// context does not end earlier; 0 means 3 s. A call is one exchange, but
-	// for scans, writes of more than 2048 entries or 4 MiB, and reads of more
-	// than 512 keys: these are several, and end with the first that fails. So
-	// where the server stops answering, a call ends after this time.
+	// Timeout limits one exchange with the server, including retries. 0 means 3 s. An earlier context
+	// deadline takes precedence.
+	//
+	// Most calls need one exchange. Scans, writes of more than 2048 entries or 4 MiB, and reads of more than
+	// 512 keys need several, but stop at the first failure. So if the server stops responding, a call fails
+	// within this time.
 	Timeout time.Duration
-	// Waits is told by Open why it has to try again; nil means nobody is.
+	// Waits, if not nil, is called with the reason each time Open has to retry.
 	Waits func(error)
-	// Logger is told what nobody returns an error for; nil means nobody is.
+	// Logger receives problems that cannot be returned to a caller. If it is nil, nothing is logged.
 	Logger hclog.Logger
 
 	lease    time.Duration // see defaultLease; tests shorten it
@@ -71,13 +70,12 @@ func (o *Options) complete() error {
 	return nil
 }
 
-// Open opens the store that a URL names, in the form that [Check] describes,
-// and waits for it as long as opts says. It starts a goroutine that renews the
-// lease of the namespace until Close.
+// Open opens the store at url, whose format is described at [Check]. It waits up to opts.Patience for the
+// server and the namespace. It starts a goroutine that renews the namespace's lease until Close.
 //
-// The errors say what is wrong: the URL; a server that cannot be reached, is
-// too old, refuses the password, evicts entries or is no Redis; a namespace
-// that another process uses or that has another number of partitions.
+// Open fails if the URL is invalid, or if the server is unreachable, is too old, rejects the password, evicts
+// entries or is not Redis. It also fails if the namespace is in use by another process or has a different
+// number of partitions.
 func Open(ctx context.Context, url string, opts Options) (*Store, error) {
 	target, err := parseURL(url)
 	if err != nil {
@@ -105,13 +103,14 @@ func Open(ctx context.Context, url string, opts Options) (*Store, error) {
 		_ = s.client.close()
 		return nil, fmt.Errorf("open redis at %s: %w", target, err)
 	}
-	keep, cancel := context.WithCancel(context.WithoutCancel(ctx)) // The renewal is one of the caller's tasks.
+	// Keep ctx's values, so that the renewal is reported among the caller's background tasks.
+	keep, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	s.lease.cancel = cancel
 	s.lease.kept.Go(func() { s.keep(keep) })
 	return s, nil
 }
 
-// begin waits for the server, checks that it is fit, and takes the namespace.
+// begin waits for the server, checks its version, mode and eviction policy, and acquires the namespace.
 func (s *Store) begin(ctx context.Context, opts *Options) error {
 	patience, cancel := context.WithTimeout(ctx, opts.Patience)
 	defer cancel()
@@ -131,8 +130,8 @@ func (s *Store) begin(ctx context.Context, opts *Options) error {
 	return err
 }
 
-// await calls op until it succeeds, it fails for good, or ctx ends. It tells waits why it
-// goes on.
+// await retries op until it succeeds, fails permanently, or ctx is done. Before each retry it calls waits
+// with the reason.
 func (s *Store) await(ctx context.Context, waits func(error), op func(context.Context) error) error {
 	last := errors.New("it does not answer")
 	for range retryBackoff.Attempts(ctx) {
@@ -140,18 +139,19 @@ func (s *Store) await(ctx context.Context, waits func(error), op func(context.Co
 		err := op(bound)
 		cancel()
 		var held *heldError
-		if err == nil || !passes(err) && !errors.As(err, &held) {
+		if err == nil || !retryable(err) && !errors.As(err, &held) {
 			return err
 		}
 		if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, os.ErrDeadlineExceeded) {
-			last = err // that says more
+			last = err // Any other error is more informative than a timeout.
 		}
 		waits(last)
 	}
 	return last
 }
 
-// take takes the namespace.
+// take acquires the namespace's lease, and checks or initializes its format record and its groups'
+// renewal counters.
 func (s *Store) take(ctx context.Context, opts *Options) error {
 	c, err := s.claim(ctx, format(s.layout.partitions, len(s.layout.groups)))
 	if err != nil {
@@ -171,7 +171,7 @@ func (s *Store) take(ctx context.Context, opts *Options) error {
 	return nil
 }
 
-// takeOld takes a namespace that has this format.
+// takeOld checks the format record found in an existing namespace, and adopts its number of groups.
 func (s *Store) takeOld(found string, opts *Options) error {
 	partitions, groups, err := parseFormat(found)
 	if err != nil {
@@ -180,7 +180,7 @@ func (s *Store) takeOld(found string, opts *Options) error {
 	if partitions != opts.Partitions {
 		return fmt.Errorf("namespace %q has %d partitions, not %d; they cannot be changed", opts.Namespace, partitions, opts.Partitions)
 	}
-	if groups != len(s.layout.groups) { // it has moved between a server and a Cluster
+	if groups != len(s.layout.groups) { // The data was moved between a standalone server and a Cluster.
 		s.layout = newLayout(opts.Namespace, partitions, groups)
 	}
 	return nil

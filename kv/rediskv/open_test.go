@@ -149,17 +149,17 @@ func TestOpenPassword(t *testing.T) {
 
 func TestOpenMode(t *testing.T) {
 	t.Parallel()
-	alone, cluster := commonServer(t), commonCluster(t)
+	standalone, cluster := commonServer(t), commonCluster(t)
 	one, _, _ := strings.Cut(cluster, ",")
 	refused(t, one, Options{}, "part of a Redis Cluster")
-	refused(t, alone.url()+","+alone.Addr, Options{}, "not run in Cluster mode", alone.Addr)
+	refused(t, standalone.url()+","+standalone.Addr, Options{}, "not run in Cluster mode", standalone.Addr)
 }
 
 func TestOpenVersion(t *testing.T) {
 	t.Parallel()
 	s := &Store{target: &target{hosts: []string{"h:1"}}, log: hclog.NewNullLogger()}
 	for version, ok := range map[string]bool{"6.2.14": false, "7.0.0": true, "7.2.4": true, "10.1": true, "": true} {
-		if err := s.judgeInfo("# Server\r\nredis_version:"+version+"\r\nredis_mode:standalone\r\n", nil); (err == nil) != ok {
+		if err := s.checkInfo("# Server\r\nredis_version:"+version+"\r\nredis_mode:standalone\r\n", nil); (err == nil) != ok {
 			t.Errorf("Redis %s: %v", version, err)
 		}
 	}

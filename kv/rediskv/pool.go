@@ -15,30 +15,30 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// conn is a connection to a server. redigo bounds reads by a call's own deadline, but
-// not writes: for that the socket is kept.
+// conn is a connection to a server. It keeps the socket in order to set write deadlines, because redigo
+// supports per-call timeouts only for reads.
 //
-// The store uses redigo because it compiles much faster than go-redis. It follows Cluster redirects itself, because it
-// needs them inside pipelines.
+// The store uses redigo because it compiles much faster than go-redis. The store follows Cluster redirects
+// itself, because it needs them inside pipelines.
 type conn struct {
 	redis.ConnWithTimeout
 	socket net.Conn
 }
 
-// boundWrites has writes end at the deadline of ctx.
+// boundWrites sets the socket's write deadline to ctx's deadline.
 func (c *conn) boundWrites(ctx context.Context) error {
 	deadline, _ := ctx.Deadline()
 	return c.socket.SetWriteDeadline(deadline)
 }
 
-// dialFunc connects to a server, and logs in.
+// dialFunc connects to a server and authenticates.
 type dialFunc func(ctx context.Context, addr string) (*conn, error)
 
-// dialer returns how to connect to the servers of t. It calls connected before a new
-// connection is used.
+// dialer returns a dialFunc for the servers of t. That function calls connected before it returns each new
+// connection.
 func dialer(t *target, namespace string, connected func()) dialFunc {
 	dial := new(net.Dialer).DialContext
-	if t.tls != nil { // redigo's own handshake does not end with its context
+	if t.tls != nil { // Do the TLS handshake here, because redigo's handshake ignores the context.
 		dial = (&tls.Dialer{Config: t.tls}).DialContext
 	}
 	return func(ctx context.Context, addr string) (*conn, error) {
@@ -48,18 +48,18 @@ func dialer(t *target, namespace string, connected func()) dialFunc {
 		}
 		c, err := redis.DialContext(ctx, "tcp", addr,
 			redis.DialNetDial(func(_, _ string) (net.Conn, error) { return socket, nil }),
-			// A server that needs no password refuses one that comes without a user.
+			// Always name a user. A server that needs no password rejects AUTH with only a password.
 			redis.DialUsername(cmp.Or(t.user, "default")), redis.DialPassword(t.password),
 			redis.DialDatabase(t.db), redis.DialClientName("thunderdb-"+strings.Map(printable, namespace)))
 		if err != nil {
-			return nil, err // it has closed the socket
+			return nil, err // redigo has closed the socket.
 		}
 		connected()
 		return &conn{c.(redis.ConnWithTimeout), socket}, nil
 	}
 }
 
-// printable maps to - what a client's name must not have in it.
+// printable replaces a character that Redis forbids in client names with '-'.
 func printable(r rune) rune {
 	if r <= ' ' || r > '~' {
 		return '-'
@@ -67,11 +67,11 @@ func printable(r rune) rune {
 	return r
 }
 
-// pool is the connections to one server. It is safe for concurrent use.
+// pool is a connection pool for one server. It is safe for concurrent use.
 type pool struct {
 	addr     string
 	conns    *redis.Pool
-	stale    atomic.Pointer[time.Time] // when dropIdle was called last
+	stale    atomic.Pointer[time.Time] // the time of the latest call to dropIdle
 	answered atomic.Int64              // how many exchanges the server has answered
 }
 
@@ -87,7 +87,7 @@ func newPool(addr string, dial dialFunc) *pool {
 			if err != nil {
 				return nil, err
 			}
-			return c, c.boundWrites(ctx) // it fails only for a closed socket
+			return c, c.boundWrites(ctx) // This fails only if the socket is closed.
 		},
 		TestOnBorrowContext: func(ctx context.Context, c redis.Conn, used time.Time) error {
 			if stale := p.stale.Load(); stale != nil && !used.After(*stale) {
@@ -99,27 +99,28 @@ func newPool(addr string, dial dialFunc) *pool {
 	return p
 }
 
-// dropIdle has no connection be used again that is idle now.
+// dropIdle marks all currently idle connections as stale, so that they are never reused.
 func (p *pool) dropIdle() { p.stale.Store(new(time.Now())) }
 
-// exchange sends commands as one pipeline, and gives each its answer. Where there are no
-// answers, each gets the error that is returned.
+// exchange sends commands as one pipeline, and stores each reply in its command. If the pipeline fails, it
+// stores the error in every command, and also returns it.
 func (p *pool) exchange(ctx context.Context, commands []*command) error {
 	closed, err := p.try(ctx, commands)
-	if closed { // most likely while it was idle, which says nothing of the server now
+	if closed { // The connection was probably closed while idle, so the server may be fine.
 		_, err = p.try(ctx, commands)
 	}
 	for _, c := range commands {
 		if err != nil {
 			c.reply, c.err = nil, err
-		} else if says(c.err, "READONLY") {
-			p.dropIdle() // after a failover, the address may lead to the new master
+		} else if isRedisError(c.err, "READONLY") {
+			p.dropIdle() // After a failover, a new connection may reach the new master.
 		}
 	}
 	return err
 }
 
-// try is an exchange over one connection. It reports whether the server has closed that.
+// try sends commands over one pooled connection. closed reports that the connection broke, as opposed to
+// timing out.
 func (p *pool) try(ctx context.Context, commands []*command) (closed bool, err error) {
 	c, err := p.conns.GetContext(ctx)
 	if err != nil {
@@ -129,8 +130,8 @@ func (p *pool) try(ctx context.Context, commands []*command) (closed bool, err e
 	before := p.answered.Load()
 	if err := pipeline(ctx, c, commands); err != nil {
 		late := errors.Is(err, os.ErrDeadlineExceeded)
-		// Where the server is gone, each idle connection would cost a try. Where it answers
-		// others they stay, for each new one costs a renewal of the lease.
+		// If the server is gone, drop the idle connections, because each would waste an attempt. Keep them after a
+		// timeout if the server is answering other calls, because every new connection forces a lease renewal.
 		if !late || p.answered.Load() == before {
 			p.dropIdle()
 		}
@@ -140,8 +141,8 @@ func (p *pool) try(ctx context.Context, commands []*command) (closed bool, err e
 	return false, nil
 }
 
-// pipeline writes all commands, and then reads all answers. It ends at the deadline of ctx,
-// but not when that is cancelled: that would cost the connection, and so a renewal of the lease.
+// pipeline writes all commands, and then reads all replies. It honors ctx's deadline but ignores
+// cancellation, because aborting would discard the connection, and a new connection forces a lease renewal.
 func pipeline(ctx context.Context, to redis.Conn, commands []*command) error {
 	for _, c := range commands {
 		if c.asking {
@@ -153,14 +154,16 @@ func pipeline(ctx context.Context, to redis.Conn, commands []*command) error {
 			return err
 		}
 	}
-	if err := to.Flush(); err != nil { // first, for the timeout counts from the end of the write
+	// Flush before computing the read timeout, which starts only when the write is done.
+	if err := to.Flush(); err != nil {
 		return err
 	}
-	var timeout time.Duration // 0 is none
+	var timeout time.Duration // 0 means no timeout.
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = max(time.Until(deadline), 1)
 	}
-	replies, err := redis.Values(redis.DoWithTimeout(to, timeout, "")) // all that are due
+	// An empty command makes redigo read all pending replies.
+	replies, err := redis.Values(redis.DoWithTimeout(to, timeout, ""))
 	if err != nil {
 		return err
 	}

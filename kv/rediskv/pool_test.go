@@ -21,9 +21,9 @@ import (
 func TestWriteEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := client{alone: newPool("a:1", dialPipe(func(string, net.Conn) {}))}
+		c := client{standalone: newPool("a:1", dialPipe(func(string, net.Conn) {}))}
 		defer c.close()
-		c.alone.conns.Get().Close()
+		c.standalone.conns.Get().Close()
 		for range 2 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			began := time.Now()
@@ -40,11 +40,11 @@ func TestWriteEnds(t *testing.T) {
 func TestIdleClosed(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
-	c := client{alone: newPool(server.Addr, dialer(&target{}, "n", func() {}))}
+	c := client{standalone: newPool(server.Addr, dialer(&target{}, "n", func() {}))}
 	defer c.close()
 	var conns []redis.Conn
 	for range 10 {
-		conns = append(conns, c.alone.conns.Get())
+		conns = append(conns, c.standalone.conns.Get())
 	}
 	for _, conn := range conns {
 		conn.Close()
@@ -116,7 +116,7 @@ func TestTLS(t *testing.T) {
 func TestSlowWrite(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := client{alone: newPool("a:1", dialPipe(func(_ string, socket net.Conn) {
+		c := client{standalone: newPool("a:1", dialPipe(func(_ string, socket net.Conn) {
 			<-time.After(900 * time.Millisecond)
 			pretend(socket, func(string) string { return "" })
 		}))}
@@ -138,11 +138,11 @@ func TestOneIsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for othersAnswered, want := range map[bool]int64{true: 2, false: 3} {
 			var dials atomic.Int64
-			c := client{alone: newPool("a:1", dialPipe(func(_ string, socket net.Conn) {
+			c := client{standalone: newPool("a:1", dialPipe(func(_ string, socket net.Conn) {
 				dials.Add(1)
 				pretend(socket, func(name string) string { return map[string]string{"SET": "+OK"}[name] })
 			}))}
-			first, second := c.alone.conns.Get(), c.alone.conns.Get()
+			first, second := c.standalone.conns.Get(), c.standalone.conns.Get()
 			first.Close()
 			second.Close()
 			if othersAnswered {

@@ -10,16 +10,15 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Purge implements [kv.Purger]. It sends the refs of a group in pieces, one after
-// the other, each of which is purged in one step. A piece that is sent again,
-// since its answer was lost, may find its entries gone already, and then says
-// that it did not purge them.
+// Purge implements [kv.Purger]. It splits the refs into pieces, and sends them one after another. Redis
+// purges each piece atomically. If a reply is lost and the piece is resent, its entries may already be gone,
+// and are then reported as not purged.
 func (s *Store) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error {
 	clear(purged)
 	if len(refs) == 0 {
 		return s.do(ctx, "purge", func(context.Context) error { return nil })
 	}
-	for _, at := range s.dealOut(refs) {
+	for _, at := range s.splitRefs(refs) {
 		if err := s.purgePiece(ctx, refs, at, purged); err != nil {
 			return err
 		}
@@ -27,10 +26,11 @@ func (s *Store) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error {
 	return nil
 }
 
-// dealOut returns the indices of refs, in pieces of one group each.
-func (s *Store) dealOut(refs []kv.Ref) [][]int {
+// splitRefs splits refs into pieces of at most pieceEntries that each belong to one group. A piece is a list
+// of indices into refs.
+func (s *Store) splitRefs(refs []kv.Ref) [][]int {
 	var pieces [][]int
-	open := make(map[int]int) // by group, which piece has room
+	open := make(map[int]int) // the index of the piece being filled for each group
 	for i := range refs {
 		_, group := s.layout.place(refs[i].Key)
 		n, ok := open[group]
@@ -43,10 +43,10 @@ func (s *Store) dealOut(refs []kv.Ref) [][]int {
 	return pieces
 }
 
-// purgePiece purges those of refs that at says, which are of one group.
+// purgePiece purges the refs whose indices are listed in at. They must all belong to the same group.
 func (s *Store) purgePiece(ctx context.Context, refs []kv.Ref, at []int, purged []bool) error {
 	_, group := s.layout.place(refs[at[0]].Key)
-	keys, args := s.layout.books(group), []any{s.fencer()}
+	keys, args := s.layout.statsKeys(group), []any{s.guardValue()}
 	for _, i := range at {
 		partition, _ := s.layout.place(refs[i].Key)
 		keys = append(keys, s.layout.hash(partition))
@@ -70,7 +70,7 @@ func (s *Store) purgePiece(ctx context.Context, refs []kv.Ref, at []int, purged 
 	return nil
 }
 
-// encodeVersion returns a version as entries begin with it.
+// encodeVersion returns v in the form of the first 16 bytes of an encoded entry.
 func encodeVersion(v kv.Version) []byte {
 	data := binary.BigEndian.AppendUint64(make([]byte, 0, 16), v.Time)
 	return binary.BigEndian.AppendUint64(data, v.Node)

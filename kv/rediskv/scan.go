@@ -11,16 +11,15 @@ import (
 )
 
 const (
-	// firstPage is how many entries a scan asks for at first, pageEntries how
-	// many at most, and pageBytes is how large it wants its pages to be,
-	// judged by those before.
+	// A scan fetches firstPage entries in its first page. It sizes each later page from the previous one,
+	// aiming for pageBytes, with at most pageEntries entries.
 	firstPage   = 16
 	pageEntries = 512
 	pageBytes   = 256 << 10
 )
 
-// Scan implements [kv.Scanner]. It asks for all keys of the partition when it
-// begins, and for the entries in pages as it goes.
+// Scan implements [kv.Scanner]. It first fetches all of the partition's keys, and then fetches their entries
+// one page at a time.
 func (s *Store) Scan(ctx context.Context, partition int, from []byte, visit func(*kv.Entry) bool) error {
 	if partition < 0 || partition >= s.layout.partitions {
 		return fmt.Errorf("scan: no partition %d among %d", partition, s.layout.partitions)
@@ -51,16 +50,16 @@ func (s *Store) Scan(ctx context.Context, partition int, from []byte, visit func
 	return nil
 }
 
-// scanning is a scan under way.
+// scanning is the state of one call to Scan.
 type scanning struct {
 	store *Store
-	hash  string // of the partition
-	group int    // of the partition
+	hash  string // the Redis key of the partition's hash
+	group int    // the partition's group
 	visit func(*kv.Entry) bool
 }
 
-// visitPage visits the entries of some keys, and returns how many bytes they
-// have and whether the scan goes on.
+// visitPage fetches and visits the entries of keys. It returns their encoded size in bytes, and whether the
+// scan should continue.
 func (w *scanning) visitPage(ctx context.Context, keys []string) (size int, more bool, err error) {
 	s := w.store
 	var page []any
@@ -77,7 +76,7 @@ func (w *scanning) visitPage(ctx context.Context, keys []string) (size int, more
 	for i, reply := range page {
 		data, ok := reply.([]byte)
 		if !ok {
-			continue // it was purged
+			continue // The entry was purged after the keys were listed.
 		}
 		size += len(data)
 		e, err := kv.ParseEntry(data)

@@ -1,16 +1,14 @@
 package rediskv
 
-// Scripts run at the server, each as one step. Those that write may only write
-// values where the server has room: Redis refuses them when it is full, unless
-// they are flagged allow-oom.
+// Redis runs each of these Lua scripts atomically. A full server rejects a script that writes, unless it has
+// the allow-oom flag. Scripts with that flag must not store clients' values.
 //
-// Entries are compared as numbers of six bytes: Lua compares strings as the
-// server's locale sorts them, and its numbers have 53 bits.
+// Versions are compared as a series of integers of up to six bytes, because Lua's string comparison depends
+// on the server's locale, and its numbers have only 53 bits of precision.
 
-// fence is what scripts begin with that write, so that they do not write into a
-// namespace that another process has taken while this one was not looking, or
-// that was lost. The last of KEYS is the guard, and ARGV[1] is what it must say;
-// where that is empty, it must be there.
+// fence is the prologue of the scripts that write entries or metadata. It stops them from writing to a
+// namespace that was flushed, or that another process has taken over. The last of KEYS is the guard key, and
+// ARGV[1] is its required value. If ARGV[1] is empty, the key only has to exist.
 const fence = `
 local guard = redis.call('GET', KEYS[#KEYS])
 if not guard or ARGV[1] ~= '' and guard ~= ARGV[1] then
@@ -19,8 +17,8 @@ end
 local last = #KEYS - 1
 `
 
-// shared is what the scripts that write entries have in common. It keeps the
-// counts in step with the entries.
+// shared defines the Lua helpers with which the scripts that write entries keep a group's counters and expiry
+// index up to date.
 const shared = `
 local call, unpack = redis.call, struct.unpack
 local counts, expiry, seconds, pages = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
@@ -82,12 +80,16 @@ local function done()
 end
 `
 
-// applyBody offers entries. KEYS are the books of a group and the partition of
-// each entry; ARGV is, behind what fence takes, 1 where there is room for
-// values, then key and entry of each. For each it returns what was held before:
-// the rank of that where the entry took its place, an empty string where the
-// entry was taken and there was none (or what nobody can read), the version
-// alone where the entry lost; and nil where there is no room.
+// applyBody stores each entry that supersedes the stored one. KEYS are the group's statistics keys, each
+// entry's partition, and the guard. ARGV is the guard's value, then 1 if values may be stored or 0 for
+// tombstones only, and then each key followed by its encoded entry.
+//
+// The reply has one element per entry:
+//
+//   - the old version and flags (17 bytes), if the entry replaced another;
+//   - an empty string, if the entry was stored and the key had no readable entry before;
+//   - the stored version alone (16 bytes), if the stored entry was kept;
+//   - nil, if the entry was rejected because the server is full.
 const applyBody = `
 local function supersedes(e, old)
   if #old < 17 then return true end
@@ -119,9 +121,9 @@ done()
 return was
 `
 
-// purgeBody removes entries. KEYS are the books of a group and the partition of
-// each key; ARGV is, behind what fence takes, key and version of each. For each
-// it returns 1 where the entry was there in this version, and 0 where not.
+// purgeBody removes entries that have exactly the given versions. KEYS are the group's statistics keys, each
+// key's partition, and the guard. ARGV is the guard's value, and then each key followed by its version. For
+// each key, it returns 1 if the entry was removed, and 0 otherwise.
 const purgeBody = `
 local purged = {}
 for i = 5, last do
@@ -139,9 +141,9 @@ done()
 return purged
 `
 
-// sweepBody makes expired entries tombstones of the same version and expiry.
-// KEYS are the books of a group and the partition of each key; ARGV is,
-// behind what fence takes, the time, then the keys. It returns how many there were.
+// sweepBody replaces expired entries with tombstones of the same version and expiry. KEYS are the group's
+// statistics keys, each key's partition, and the guard. ARGV is the guard's value, the time in Unix
+// milliseconds, and then the keys. It returns the number of entries replaced.
 const sweepBody = `
 local now, swept = tonumber(ARGV[2]), 0
 for i = 5, last do
@@ -162,8 +164,8 @@ done()
 return swept
 `
 
-// statsBody counts a group. KEYS are its books, ARGV is the time in whole
-// seconds. It returns the entries, the live keys, and their bytes.
+// statsBody returns a group's number of entries, its number of live keys, and their size in bytes. KEYS are
+// the group's statistics keys, and ARGV[1] is the time in Unix seconds.
 const statsBody = `
 local counts, expiry, seconds, pages = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
 local now = tonumber(ARGV[1])
@@ -190,15 +192,16 @@ end
 return {entries, keys, bytes}
 `
 
-// leaseBody takes or renews the lease. KEYS are lease, format, beat and until; ARGV is
-// the holder, for how many milliseconds, the beat that was there last, and the
-// format of a new namespace, or an empty string where there must be one. It
-// returns who else holds the lease and for how many milliseconds yet; or an empty
-// string, the beat that there is now, and the format that was there. The beat is
-// 0 where the namespace is gone or was set back, and then the lease is released.
+// leaseBody acquires or renews the lease. KEYS are lease, format, beat and until. ARGV is the holder's name,
+// the lease's duration in milliseconds, the last known beat, and the format record for a new namespace. An
+// empty format means that the namespace must already exist.
 //
-// ARGV[5] is 1 if the server evicts nothing, and then the lease has a TTL. Otherwise it has none,
-// because volatile-* policies evict keys with a TTL, and it lapses at the server time in until.
+// ARGV[5] is 1 if the server evicts nothing, and then the lease has a TTL. Otherwise it has none, because
+// volatile-* policies evict keys with a TTL, and it expires at the server time stored in until.
+//
+// If another process holds the lease, the reply is {its name, milliseconds left, ""}. Otherwise it is {"",
+// new beat, existing format record}. A beat of 0 means that the namespace was deleted or rolled back, and the
+// lease is then released.
 const leaseBody = `
 local holder = redis.call('GET', KEYS[1])
 local format, beat = redis.call('GET', KEYS[2]), tonumber(redis.call('GET', KEYS[3]) or 0)
@@ -230,7 +233,7 @@ end
 return {'', redis.call('INCR', KEYS[3]), format or ''}
 `
 
-// releaseBody gives the lease back, where it is ours.
+// releaseBody deletes the lease, KEYS[1], if its holder is ARGV[1].
 const releaseBody = `
 if redis.call('GET', KEYS[1]) == ARGV[1] then
   redis.call('DEL', KEYS[1])
@@ -238,8 +241,8 @@ end
 return 0
 `
 
-// dropBody gives the lease back and drops the metadata, unless the lease is
-// another's. KEYS are lease and metadata, ARGV the holder.
+// dropBody deletes the lease and the metadata, unless another process holds the lease. KEYS are lease and
+// meta, and ARGV[1] is the caller's holder name.
 const dropBody = `
 local holder = redis.call('GET', KEYS[1])
 if not holder or holder == ARGV[1] then
@@ -248,8 +251,8 @@ end
 return 0
 `
 
-// markBody counts a mark up and returns what it says now, or 0 where it says
-// less than ARGV[1]; then nothing is written.
+// markBody increments a group's renewal counter, KEYS[1], and returns the new value. If the counter is below
+// ARGV[1], it writes nothing and returns 0.
 const markBody = `
 local mark = redis.call('GET', KEYS[1]) or '0'
 if tonumber(mark) < tonumber(ARGV[1]) then
@@ -266,11 +269,11 @@ return 0
 
 const (
 	headPlain    = "#!lua\n"
-	headFull     = "#!lua flags=allow-oom\n" // it may write where the server is full
+	headFull     = "#!lua flags=allow-oom\n" // allows writes to a full server
 	headReadOnly = "#!lua flags=no-writes\n"
 )
 
-// scripts is the scripts with their digests.
+// scripts holds the assembled Lua scripts.
 type scripts struct {
 	apply, applyFull, purge, sweep, stats, lease, release, drop, mark, save *script
 }

@@ -10,23 +10,22 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// entryBytes is about what Redis takes for an entry beside its key and value:
-// version, flags and content type, and what the hash needs.
+// entryBytes is the approximate memory that Redis uses per entry in addition to its key and value. It covers
+// the version, flags, content type and hash table overhead.
 const entryBytes = 130
 
 // defaultCounting is how long Stats waits for the server.
 const defaultCounting = 300 * time.Millisecond
 
-// lastStats is what Stats answered last.
+// lastStats caches the most recent result of Stats.
 type lastStats struct {
 	mu    sync.Mutex // guards stats
 	stats kv.Stats
 }
 
-// Stats implements [kv.Counter]. It gives the server 300 ms; where that does not
-// answer in time, it returns what it did last, or zero where it never did, for
-// whoever asks for counts must not hang where the server does. Resident is an estimate, for the server does not tell what
-// a namespace takes of its memory.
+// Stats implements [kv.Counter]. It waits at most 300 ms, so that an unresponsive server does not block the
+// caller. On failure it returns the previous result, or zero if there is none. Resident is an estimate,
+// because Redis does not report memory per namespace.
 func (s *Store) Stats(now int64) kv.Stats {
 	ctx, cancel := context.WithTimeout(context.Background(), s.counting)
 	defer cancel()
@@ -43,7 +42,7 @@ func (s *Store) count(ctx context.Context, now int64) (kv.Stats, error) {
 	var st kv.Stats
 	err := s.do(ctx, "count", func(ctx context.Context) error {
 		answers, err := s.everyGroup(ctx, func(group int) *command {
-			return s.scripts.stats.call(s.layout.books(group), time.UnixMilli(now).Unix())
+			return s.scripts.stats.call(s.layout.statsKeys(group), time.UnixMilli(now).Unix())
 		})
 		if err != nil {
 			return err
@@ -64,7 +63,8 @@ func (s *Store) count(ctx context.Context, now int64) (kv.Stats, error) {
 	return st, err
 }
 
-// everyGroup asks of every group at once. It returns all answers, or an error.
+// everyGroup builds one command per group with ask, and sends them together. It returns the commands with
+// their replies, or an error if any of them failed.
 func (s *Store) everyGroup(ctx context.Context, ask func(group int) *command) ([]*command, error) {
 	answers := make([]*command, len(s.layout.groups))
 	for group := range answers {

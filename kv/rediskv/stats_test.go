@@ -79,12 +79,12 @@ func TestSweepLate(t *testing.T) {
 		kv.Entry{Key: []byte("expires"), Version: at(1), Expires: 3000},
 		kv.Entry{Key: []byte("lasts"), Version: at(1)},
 		kv.Entry{Key: []byte("deleted"), Version: at(1), Deleted: true, Expires: 1000})
-	keys, args := s.layout.books(0), []any{"", 2000}
+	keys, args := s.layout.statsKeys(0), []any{"", 2000}
 	for _, key := range []string{"expired", "expires", "lasts", "deleted", "none"} {
 		partition, _ := s.layout.place([]byte(key))
 		keys, args = append(keys, s.layout.hash(partition)), append(args, key)
 	}
-	args[0], keys = s.fencer(), append(keys, s.guard(0))
+	args[0], keys = s.guardValue(), append(keys, s.guard(0))
 	if n, err := redis.Int(s.client.run(ctx, s.scripts.sweep, keys, args...)); n != 1 || err != nil {
 		t.Errorf("it swept %d, %v", n, err)
 	}

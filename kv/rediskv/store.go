@@ -26,12 +26,11 @@ var (
 	_ kv.LossNotifier = (*Store)(nil)
 )
 
-// Store is a [kv.Store] in a Redis server or a Redis Cluster.
+// Store is a [kv.Store] backed by a Redis server or a Redis Cluster.
 //
-// A call that meets a lost connection, or a server that cannot answer just
-// then, tries again a few times within its deadline, and then returns
-// [kv.ErrUnavailable]. The store goes on by itself when the server does, unless
-// that has lost what it held: see Lost.
+// If a connection breaks or the server is temporarily unable to answer, a call retries a few times within its
+// deadline, and then returns [kv.ErrUnavailable]. The store recovers automatically when the server does,
+// unless the server has lost data (see [Store.Lost]).
 type Store struct {
 	client   client
 	target   *target
@@ -45,7 +44,7 @@ type Store struct {
 	eviction eviction
 	sweep    sweeper
 	last     lastStats
-	gone     chan struct{} // see Lost
+	gone     chan struct{} // closed when data loss is detected; returned by Lost
 }
 
 // Get implements [kv.Store].
@@ -73,8 +72,8 @@ func (s *Store) Get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	return e, nil
 }
 
-// Close implements [kv.Store]. It gives the lease back where the server can be
-// reached soon; else it lapses.
+// Close implements [kv.Store]. It releases the lease if the server responds promptly, and otherwise
+// leaves it to expire.
 func (s *Store) Close() error {
 	if !s.gate.Close() {
 		return kv.ErrClosed
@@ -84,9 +83,8 @@ func (s *Store) Close() error {
 	return s.client.close()
 }
 
-// do lets op try what it does until it succeeds, it fails for good, or there
-// is no use in another try: a few times, and not longer than the store's
-// timeout. Its errors are those that stores return. operation is for them.
+// do runs op under a valid lease, and retries transient failures a few times within the store's timeout. It
+// translates errors into those of package kv, and names the operation in them.
 func (s *Store) do(ctx context.Context, operation string, op func(context.Context) error) error {
 	if !s.gate.Enter() {
 		return kv.ErrClosed
@@ -103,10 +101,10 @@ func (s *Store) do(ctx context.Context, operation string, op func(context.Contex
 		}
 		err := op(ctx)
 		switch {
-		case errors.Is(err, errUnguarded) || says(err, "LEASE"):
-			s.lease.doubt()
-		case (err == nil || errors.Is(err, redis.ErrNil)) && !s.lease.sure():
-			// It may have come from a server that has lost what it held.
+		case errors.Is(err, errUnguarded) || isRedisError(err, "LEASE"):
+			s.lease.invalidate()
+		case (err == nil || errors.Is(err, redis.ErrNil)) && !s.lease.valid():
+			// The reply may come from a restarted server, so check for data loss before trusting it.
 			if held := s.hold(ctx); held != nil {
 				return held
 			}
@@ -114,7 +112,7 @@ func (s *Store) do(ctx context.Context, operation string, op func(context.Contex
 		return err
 	})
 	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
-		return ctx.Err() // the caller's own doing
+		return ctx.Err() // The caller canceled, so do not report the store as unavailable.
 	}
 	return s.explain(operation, err)
 }

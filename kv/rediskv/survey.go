@@ -24,8 +24,8 @@ func (s *Store) Occupied(ctx context.Context, partitions []int) ([]int, error) {
 	return occupied, err
 }
 
-// survey asks for the hash of each partition, and then for the guard of each
-// group: where that is there, what is missing was not lost before.
+// survey returns the partitions whose hashes exist. It reads their groups' guard keys afterward, because an
+// intact guard shows that a missing hash is really empty and was not lost.
 func (s *Store) survey(ctx context.Context, partitions []int) ([]int, error) {
 	hashes := make([]*command, len(partitions))
 	for i, p := range partitions {

@@ -10,30 +10,32 @@ import (
 	"strings"
 )
 
-// target is what a URL says.
+// target is a parsed Redis URL.
 type target struct {
 	hosts          []string // each host:port; several mean a Cluster
 	user, password string
 	db             int
-	tls            *tls.Config // nil for none
+	tls            *tls.Config // nil if TLS is not used
 }
 
 // cluster reports whether the hosts are those of a Redis Cluster.
 func (t *target) cluster() bool { return len(t.hosts) > 1 }
 
-// String names the hosts. It has no password in it.
+// String returns the hosts, separated by commas. It never includes the password.
 func (t *target) String() string { return strings.Join(t.hosts, ",") }
 
-// Check reports what is wrong with a URL, without contacting anyone. The form
-// is redis://[user:password@]host:port[,host:port...][/db], or rediss: for
-// TLS; several hosts mean a Redis Cluster, which has no db but 0.
+// Check validates a URL without connecting to the server. The format is
+//
+//	redis://[user:password@]host:port[,host:port...][/db]
+//
+// Use the scheme rediss for TLS. Several hosts mean a Redis Cluster, which has only database 0.
 func Check(url string) error {
 	_, err := parseURL(url)
 	return err
 }
 
-// parseURL takes a URL apart. It does not use [url.Parse], whose errors quote
-// what may be a password, and which takes one host only.
+// parseURL parses a Redis URL. It avoids [url.Parse], which accepts only one host, and whose errors could
+// reveal the password.
 func parseURL(text string) (*target, error) {
 	t := &target{}
 	scheme, rest, ok := strings.Cut(text, "://")
@@ -70,7 +72,7 @@ func (t *target) setUser(userinfo string) error {
 	var err1, err2 error
 	t.user, err1 = url.PathUnescape(user)
 	t.password, err2 = url.PathUnescape(password)
-	if err1 != nil || err2 != nil { // they quote what they do not like
+	if err1 != nil || err2 != nil { // Do not wrap these errors, because they quote part of the credentials.
 		return errors.New("redis URL: invalid % escape in the user or password (write %25 for a percent sign)")
 	}
 	return nil
