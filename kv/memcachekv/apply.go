@@ -13,10 +13,9 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Apply implements [kv.Store]. Where several entries have the same key only the
-// last one that wins is written. An entry that is refused as too large, or that
-// there is no room for, does not keep Apply from the others; neither does a
-// server that does not answer from those of another one.
+// Apply implements [kv.Store]. If several entries have the same key, only the final winner is written. An
+// entry that is too large or does not fit does not stop the others from being applied, and an unresponsive
+// server does not affect the entries of other servers.
 func (st *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
 	if done == nil {
 		done = make([]kv.Applied, len(entries))
@@ -25,9 +24,8 @@ func (st *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applie
 	return st.change(ctx, batch{entries: entries, done: done})
 }
 
-// Purge implements [kv.Purger]. A server that does not answer does not keep it
-// from those of another one. Where the answer to a removal is lost, it is tried
-// again, and then says that it did not purge what is gone already.
+// Purge implements [kv.Purger]. An unresponsive server does not affect the entries of other servers. If the
+// reply to a removal is lost, the retry finds the entry already gone, and reports it as not purged.
 func (st *Store) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error {
 	b := batch{entries: make([]kv.Entry, len(refs)), purge: true, done: make([]kv.Applied, len(refs))}
 	for i, ref := range refs {
@@ -40,26 +38,27 @@ func (st *Store) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error 
 	return err
 }
 
-// batch is what an Apply or a Purge does on one server.
+// batch is the part of an Apply or Purge that runs on one server.
 type batch struct {
 	srv     *server
-	entries []kv.Entry   // of all servers
-	purge   bool         // each entry is the version to remove
-	done    []kv.Applied // for each of entries; zero where it was not considered
-	refused error        // ErrTooLarge or ErrFull, for some of entries
+	entries []kv.Entry   // all entries of the call, including those for other servers
+	purge   bool         // the entries name versions to remove, not values to store
+	done    []kv.Applied // the result for each entry; zero if it was not considered
+	refused error        // ErrTooLarge or ErrFull, if any entry was rejected
 }
 
-// change is what a batch does to one key.
+// change is a batch's read-modify-write of one key.
 type change struct {
 	key     []byte
-	indices []int // of its entries, in their order
+	indices []int // the positions of this key's entries in batch.entries, in order
 
-	name   string    // of its item
-	cas    uint64    // of what is there
-	newest *kv.Entry // that takes its place, or that is to be removed; nil: it stays
+	name   string    // the item's Memcached key
+	cas    uint64    // the stored item's CAS token, or 0 if there is no item
+	newest *kv.Entry // the entry to write or purge, or nil to leave the item unchanged
 }
 
-// change does a batch on all servers that it concerns.
+// change runs a batch in parallel on all servers that own any of its keys. If several fail, ErrUnavailable
+// takes precedence over other errors.
 func (st *Store) change(ctx context.Context, all batch) error {
 	ctx, end, err := st.begin(ctx)
 	if err != nil {
@@ -67,7 +66,7 @@ func (st *Store) change(ctx context.Context, all batch) error {
 	}
 	defer end()
 	errs := make([]error, len(st.servers))
-	st.atEach(len(all.entries), func(i int) []byte { return all.entries[i].Key }, func(srv *server, indices []int) {
+	st.forEachServer(len(all.entries), func(i int) []byte { return all.entries[i].Key }, func(srv *server, indices []int) {
 		b := all
 		b.srv = srv
 		var err error
@@ -86,7 +85,7 @@ func (st *Store) change(ctx context.Context, all batch) error {
 	return err
 }
 
-// changes returns the changes that some of the entries mean.
+// changes groups the entries at the given indices into one change per key.
 func (b *batch) changes(indices []int) []*change {
 	var changes []*change
 	ofKey := make(map[string]*change, len(indices))
@@ -106,8 +105,8 @@ func (b *batch) changes(indices []int) []*change {
 // raceBackoff limits the random pause after a change has lost a race.
 var raceBackoff = sleep.Backoff{First: time.Millisecond, Max: 32 * time.Millisecond}
 
-// apply makes changes, at once. It reads what is there, and writes what is newer where
-// it is still so, until no change has lost that race.
+// apply pipelines the changes: it reads the stored items, and updates them with compare-and-swap. It retries
+// the changes that lose a race until all have succeeded or ctx is done.
 func (b *batch) apply(ctx context.Context, changes []*change) error {
 	for round := 0; ; round++ {
 		err := b.srv.do(ctx, func(c *conn) (err error) {
@@ -127,7 +126,7 @@ func (b *batch) apply(ctx context.Context, changes []*change) error {
 	}
 }
 
-// attempt makes changes, and returns those that it did not.
+// attempt tries each change once, and returns those that must be retried.
 func (b *batch) attempt(c *conn, changes []*change) (left []*change, err error) {
 	for _, ch := range changes {
 		ch.name = itemKey(*c.mark, ch.key)
@@ -148,7 +147,7 @@ func (b *batch) attempt(c *conn, changes []*change) (left []*change, err error) 
 		if b.purge {
 			c.sendDelete(ch.name, ch.cas)
 		} else {
-			c.sendPut(ch.name, sealItem(ch.name, ch.newest), ch.cas, 0)
+			c.sendPut(ch.name, encodeItem(ch.name, ch.newest), ch.cas, 0)
 		}
 	}
 	for _, ch := range due {
@@ -167,15 +166,15 @@ func (b *batch) attempt(c *conn, changes []*change) (left []*change, err error) 
 	return left, nil
 }
 
-// consider works out what each entry of a change finds and leaves where it is what
-// the server holds.
+// consider compares the entries of ch with it, the stored item. It records each entry's expected result in
+// b.done, and sets ch.newest to the entry to write or purge.
 func (b *batch) consider(ch *change, it item) {
 	ch.cas, ch.newest = it.cas, nil
 	now, none := kv.Entry{}, true
-	if data, ok := openItem(ch.name, it.value, ch.key); ok {
+	if data, ok := decodeItem(ch.name, it.value, ch.key); ok {
 		version, deleted, err := kv.Rank(data)
 		now.Version, now.Deleted = version, deleted
-		none = err != nil // what nobody can read is replaced
+		none = err != nil // An unreadable item counts as absent, so a write replaces it.
 	}
 	for _, i := range ch.indices {
 		e := &b.entries[i]
@@ -197,7 +196,7 @@ func (b *batch) consider(ch *change, it item) {
 	}
 }
 
-// forget takes back what consider said, for nobody knows it any more.
+// forget clears the results that consider recorded for ch, after its write failed or had an unknown outcome.
 func (b *batch) forget(ch *change) {
 	for _, i := range ch.indices {
 		b.done[i] = kv.Applied{}

@@ -14,32 +14,30 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// errChanged is returned where an item is not written, for it is not any more what
-// was read.
+// errChanged is returned if a conditional write or delete fails because the item has changed since it was read.
 var errChanged = errors.New("the item was modified concurrently")
 
-// conn is a connection to a server, and all that is read and written there. One
-// call uses it at a time. Requests wait until an answer is read, and travel together
-// then; each has one answer, in the same order. After an error other than errChanged,
-// ErrFull and ErrTooLarge it is of no more use.
+// conn is a connection that speaks Memcached's text protocol. Only one call may use it at a time. Requests
+// are buffered, and sent together when a reply is read. Each request gets one reply, in order. After any
+// error other than errChanged, ErrFull or ErrTooLarge, the connection must be closed.
 type conn struct {
 	net.Conn
-	patience time.Duration   // with each step of the server
-	call     context.Context // that uses the connection
-	mark     *string         // of the server when it was last checked; nil: it was not
+	patience time.Duration   // the timeout of each socket read or write
+	call     context.Context // the context of the call that is using the connection
+	mark     *string         // the server's mark when this connection was last checked, or nil if it never was
 	in       *bufio.Reader
 	out      *bufio.Writer
-	value    [4 << 10]byte // for items that fit
+	value    [4 << 10]byte // a reused buffer for reading small items
 }
 
-// item is what a server holds under a name.
+// item is a Memcached item as read from a server.
 type item struct {
 	value []byte
-	cas   uint64 // changes when it is written; 0: there is no item
-	ttl   int    // seconds that are left
+	cas   uint64 // the CAS token, which changes with every write; 0 if the item does not exist
+	ttl   int    // seconds until the item expires
 }
 
-// dial connects to a server, for a call.
+// dial connects to a server. patience is the timeout for connecting, and for each later read or write.
 func dial(ctx context.Context, addr string, patience time.Duration) (*conn, error) {
 	nc, err := (&net.Dialer{Timeout: patience}).DialContext(ctx, "tcp", addr)
 	if err != nil {
@@ -50,8 +48,8 @@ func dial(ctx context.Context, addr string, patience time.Duration) (*conn, erro
 	return c, nil
 }
 
-// bind has the connection serve a call, and wait for nothing once ctx has ended.
-// Where release returns false, that was so, and the connection is of no more use.
+// bind ties the connection to a call, so that its I/O is interrupted when ctx is done. Call release
+// afterward. If release returns false, ctx was done first, and the connection must be closed.
 func (c *conn) bind(ctx context.Context) (release func() bool) {
 	c.call = ctx
 	return context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })
@@ -73,32 +71,34 @@ func (c *conn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// extend gives the server time for another step, unless the call has ended.
+// extend resets the socket's deadline before a read or write. It fails if the call's context is done.
 func (c *conn) extend() error {
 	if err := c.SetDeadline(time.Now().Add(c.patience)); err != nil {
 		return err
 	}
-	return c.call.Err() // after that, or it might undo what bind does
+	// Check the context last, because the new deadline may have overwritten the one that bind sets on
+	// cancellation.
+	return c.call.Err()
 }
 
-// send adds to the requests. What goes wrong here, the next answer returns.
+// send appends text to the request buffer. A write error is returned when the next reply is read.
 func (c *conn) send(parts ...string) {
 	for _, part := range parts {
 		_, _ = c.out.WriteString(part)
 	}
 }
 
-// sendGet asks for an item, which readItem returns. flags are further ones of
-// Memcached's mg.
+// sendGet queues a read of an item, whose reply must be read with readItem. flags are additional flags for
+// Memcached's mg command.
 func (c *conn) sendGet(name string, flags ...string) {
 	c.send("mg ", name, " v c")
 	c.send(flags...)
 	c.send("\r\n")
 }
 
-// sendPut writes an item in place of the one with that cas, or of none where it is
-// 0, for ttl seconds, or for good where that is 0. Memcached's ms would not do: where
-// there is no room, it drops the item that it was to replace.
+// sendPut queues a write that succeeds only if the item's CAS token is still cas, or, if cas is 0, only if
+// the item does not exist. The item expires after ttl seconds, or never if ttl is 0. sendPut avoids
+// Memcached's ms command, which drops the old item if there is no memory for the new one.
 func (c *conn) sendPut(name string, value []byte, cas uint64, ttl int) {
 	verb, end := "add ", "\r\n"
 	if cas != 0 {
@@ -109,12 +109,13 @@ func (c *conn) sendPut(name string, value []byte, cas uint64, ttl int) {
 	c.send("\r\n")
 }
 
-// sendDelete removes the item with that cas.
+// sendDelete queues a delete that succeeds only if the item's CAS token is still cas.
 func (c *conn) sendDelete(name string, cas uint64) {
 	c.send("md ", name, " C", strconv.FormatUint(cas, 10), "\r\n")
 }
 
-// readLine returns the next line, which is valid until more is read.
+// readLine flushes the queued requests, and returns the next reply line. The line is valid only until
+// the next read.
 func (c *conn) readLine() ([]byte, error) {
 	if err := c.out.Flush(); err != nil {
 		return nil, err
@@ -123,11 +124,11 @@ func (c *conn) readLine() ([]byte, error) {
 	if errors.Is(err, bufio.ErrBufferFull) {
 		return nil, fmt.Errorf("%w: unexpected reply %.60q", errNotMemcached, line)
 	}
-	return bytes.TrimRight(line, " \r\n"), err // versions before 1.6.18 add a space
+	return bytes.TrimRight(line, " \r\n"), err // Memcached before 1.6.18 adds a trailing space.
 }
 
-// readItem returns the item that was asked for. Its value is valid until more is
-// read.
+// readItem reads the reply to a sendGet, and returns the zero item for a miss. The value is valid only until
+// the next read.
 func (c *conn) readItem() (item, error) {
 	line, err := c.readLine()
 	if err != nil || string(line) == "EN" {
@@ -164,7 +165,7 @@ func (c *conn) readItem() (item, error) {
 	return it, nil
 }
 
-// readDone returns what became of a sendPut or sendDelete.
+// readDone reads the reply to a sendPut or sendDelete, and returns nil if the request succeeded.
 func (c *conn) readDone() error {
 	line, err := c.readLine()
 	if err != nil {
@@ -183,7 +184,8 @@ func (c *conn) readDone() error {
 	return fmt.Errorf("unexpected reply %.60q", line)
 }
 
-// get does what sendGet says, and returns the item with a value of its own.
+// get reads one item, and returns it with a copy of its value. flags are additional flags for
+// Memcached's mg command.
 func (c *conn) get(name string, flags ...string) (item, error) {
 	c.sendGet(name, flags...)
 	it, err := c.readItem()
@@ -191,13 +193,13 @@ func (c *conn) get(name string, flags ...string) (item, error) {
 	return it, err
 }
 
-// put does what sendPut says.
+// put writes one item conditionally, and waits for the reply. See sendPut for the arguments.
 func (c *conn) put(name string, value []byte, cas uint64, ttl int) error {
 	c.sendPut(name, value, cas, ttl)
 	return c.readDone()
 }
 
-// delete does what sendDelete says.
+// delete deletes one item if its CAS token is still cas, and waits for the reply.
 func (c *conn) delete(name string, cas uint64) error {
 	c.sendDelete(name, cas)
 	return c.readDone()

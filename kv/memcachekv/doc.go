@@ -1,63 +1,59 @@
-// Package memcachekv keeps a node's entries in one or more Memcached servers.
-// For each key the newest entry stays, and an entry that a server has dropped
-// is a miss, never an older one that this store had found superseded before
-// it was dropped.
+// Package memcachekv implements a [kv.Store] that keeps a node's entries in one or more Memcached servers.
+// Start with [Open].
 //
-// # What is where
+// The store keeps the newest entry of each key. If a server drops that entry, the key reads as missing. An
+// older entry that had already been superseded does not reappear.
 //
-// A namespace, the node's name, is all that a store touches. Names and keys
-// are spelled as [itemKey] says:
+// # Data layout
 //
-//	thunderdb:lease.NAME    on each server: which process uses the namespace
-//	thunderdb:mark.NAME     on each server: the mark of the entries there
-//	thunderdb:record.NAME   on the first: the list of servers and their marks,
+// A store touches only the items of its namespace, which is the node's name. Names and keys that Memcached
+// would reject are encoded in base64 or hashed.
+//
+//	thunderdb:lease.NAME    on each server: the process that holds the namespace
+//	thunderdb:mark.NAME     on each server: its mark, the key prefix of its entries
+//	thunderdb:record.NAME   on the first server: the list of servers, their marks,
 //	                        and the metadata
-//	thunderdb:spare.NAME    on the first, with -M: room for the next record
-//	MARK.KEY                the entry of a key, on the server it hashes to
+//	thunderdb:spare.NAME    on the first server, with -M: memory reserved for the next record
+//	MARK.KEY                a key's entry, on the server that the key hashes to
 //
-// An entry is stored as [kv.AppendEntry] makes it, and replaced or purged only where
-// it is still the one that was read, which Memcached knows by its cas.
+// Entries are encoded by [kv.AppendEntry]. They are replaced and purged with Memcached's compare-and-swap
+// (CAS), so only if they have not changed since they were read.
 //
-// # What is lost, and when
+// # Data loss
 //
-// A server's mark is random and lasts until that server loses it. Entries are
-// found under the current mark only. So when a server was restarted or
-// flushed, or when its address leads to another one, it gets a new mark:
-// whatever it still has, or comes back with, is out of reach, and what the
-// other servers hold is not. The first server's record says which mark each
-// must show, so that metadata last as long as the entries of any server do;
-// when the record is gone as a store opens, metadata and all entries are gone.
-// While a store is open it remembers the record and puts it back. To forget all
-// entries, a store gives every server a new mark. What is there under the old
-// one takes its room until the server evicts it; with -M, until it is flushed.
+// Each server has a random mark, which prefixes the keys of its entries. If the server loses its mark,
+// because it was restarted or flushed or its address now leads to another server, the store assigns a new
+// one. Any entries that this server still has, or later comes back with, are then unreachable. Entries on the
+// other servers are not affected.
 //
-// An entry that was evicted leaves nothing behind. A replay of an older write
-// of its key is then taken, since nothing says that there was a newer one:
-// that is what a cache is. So a node that keeps its entries here can return
-// less than what it acknowledged, or after an eviction what was written before,
-// if it is written again; memcached -M evicts nothing, and refuses writes
-// instead.
+// The record on the first server lists the expected mark of each server, so no entries can outlive the
+// metadata. If the record is missing when a store opens, the metadata and all entries are lost. An open store
+// keeps the record in memory, and restores it if it disappears.
 //
-// Keys are spread by their hash over the servers in the order in which these
-// are listed. Another list is refused, for it would hide entries, and the next
-// list might show them again when they are old.
+// [Store.Truncate] gives every server a new mark. The old entries occupy memory until the server evicts them
+// or, with -M, until it is flushed.
+//
+// As in any cache, an evicted entry leaves no trace, so the store then accepts a replay of an older write of
+// that key. A node on this store can therefore lose acknowledged writes, and can return an older value that
+// was sent again after an eviction. A server started with -M evicts nothing, and rejects writes instead.
+//
+// Keys are assigned to servers by their hash and the order of the server list. Opening a namespace with a different
+// list fails, because that would hide entries, and a later change could expose them again when they are stale.
 //
 // # Limits
 //
-// Store is no [kv.Scanner], for Memcached cannot list: no listing, export or
-// snapshot, no transfer, no repair. Nor can it count or expire entries, and
-// it is not [kv.Durable]. A full server that evicts nothing (-M) may refuse
-// deletions like any other write: Memcached finds room for the new item before
-// it frees the old one. Metadata that grow much may then be refused as well.
+// Memcached cannot list its keys, so Store is not a [kv.Scanner], and does not support listings, exports,
+// snapshots, rebalancing or repair. It cannot count or expire entries either, and is not [kv.Durable]. A full
+// server with -M may reject deletes like any other write, because Memcached allocates the new item before it
+// frees the old one. It may also reject metadata that has grown a lot.
 //
-// In a cluster of nodes, one whose entries are here never asks the former
-// owners of a partition that has moved to it: what it has not is no sign that
-// it was not told. So what moved is a miss there until it is written again.
+// When a partition moves to a node on this store, the node never asks the previous owners for its keys,
+// because a missing key may have been evicted rather than never received. The moved keys therefore read as
+// missing on that node until they are written again.
 //
-// A namespace belongs to one process at a time, by a lease that lapses 6 s
-// after its process was last heard of.
+// Only one process at a time may use a namespace. It holds a lease that expires 6 s after the last renewal.
 //
-// Memcached must offer cas (not -C), its text protocol (not -B binary, not -S),
-// without TLS and passwords (not -Z, not -Y), and items of 128 KiB. It must be
-// version 1.6.13 or newer: older ones cannot delete an item by its cas.
+// Memcached must be version 1.6.13 or newer, because older versions cannot delete an item with CAS. It must
+// support CAS (no -C), the text protocol (no -B binary or -S) and items of 128 KiB, and must not require TLS
+// (-Z) or a password (-Y).
 package memcachekv

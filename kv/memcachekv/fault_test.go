@@ -250,7 +250,7 @@ func TestHung(t *testing.T) {
 	st := open(t, Options{}, mc.Addr)
 	put(t, st, entry("k", 1))
 	patient := open(t, Options{Timeout: time.Hour}, mc.Addr)
-	patient.watching() // which would wait as well
+	patient.stopRenewals() // which would wait as well
 	setTimeout(st, 600*time.Millisecond)
 	pause(t, mc)
 	calls := map[string]func(ctx context.Context) error{
@@ -350,7 +350,7 @@ func TestManyConnections(t *testing.T) {
 	if err := opened(maxConns); err != nil {
 		t.Fatal(err)
 	}
-	st.watching() // which would find out
+	st.stopRenewals() // which would find out
 	mc.Kill()
 	mc.Restart(t)
 	expectNone(t, st, "k")

@@ -7,12 +7,11 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// maxFlight is how many keys are asked for, or written, at once.
+// maxFlight is the maximum number of keys that are read or written in one pipeline.
 const maxFlight = 128
 
-// Get implements [kv.Store]. The error is ErrUnavailable while the key's server
-// does not answer, and ErrCorrupt for an item that no store has written, which
-// the next Apply replaces.
+// Get implements [kv.Store]. It returns [kv.ErrUnavailable] if the key's server does not respond, and
+// [kv.ErrCorrupt] if the item is not a valid entry. The next Apply of the key replaces such an item.
 func (st *Store) Get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	var found [1]kv.Entry
 	var errs [1]error
@@ -20,13 +19,14 @@ func (st *Store) Get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	return found[0], errs[0]
 }
 
-// GetBatch implements [kv.BatchGetter]. Once a server has not answered it is not asked
-// for the rest of its keys, which have that error as well.
+// GetBatch implements [kv.BatchGetter]. Once a server fails to respond, its remaining keys get the same error
+// without being requested.
 func (st *Store) GetBatch(ctx context.Context, keys [][]byte, found []kv.Entry, errs []error) {
 	st.get(ctx, keys, nil, found, errs)
 }
 
-// get is GetBatch, and appends values to dst[:0], which is nil where there are several.
+// get reads keys from their servers into found and errs. Each value is appended to dst[:0], so dst must be
+// nil if there are several keys.
 func (st *Store) get(ctx context.Context, keys [][]byte, dst []byte, found []kv.Entry, errs []error) {
 	ctx, end, err := st.begin(ctx)
 	if err != nil {
@@ -36,7 +36,7 @@ func (st *Store) get(ctx context.Context, keys [][]byte, dst []byte, found []kv.
 		return
 	}
 	defer end()
-	st.atEach(len(keys), func(i int) []byte { return keys[i] }, func(srv *server, indices []int) {
+	st.forEachServer(len(keys), func(i int) []byte { return keys[i] }, func(srv *server, indices []int) {
 		var err error
 		for flight := range slices.Chunk(indices, maxFlight) {
 			if err == nil {
@@ -51,7 +51,7 @@ func (st *Store) get(ctx context.Context, keys [][]byte, dst []byte, found []kv.
 	})
 }
 
-// getFlight gets those of keys that indices say, all at once.
+// getFlight reads the keys at the given indices in one pipeline.
 func (c *conn) getFlight(keys [][]byte, indices []int, dst []byte, found []kv.Entry, errs []error) error {
 	names := make([]string, len(indices))
 	for n, i := range indices {
@@ -68,10 +68,9 @@ func (c *conn) getFlight(keys [][]byte, indices []int, dst []byte, found []kv.En
 	return nil
 }
 
-// entryOf returns the entry of key in the item of that name. Its value is appended to
-// dst[:0].
+// entryOf decodes key's entry from the item that was read under name. The value is appended to dst[:0].
 func entryOf(name string, it item, key, dst []byte) (kv.Entry, error) {
-	data, ok := openItem(name, it.value, key)
+	data, ok := decodeItem(name, it.value, key)
 	if it.cas == 0 || !ok {
 		return kv.Entry{}, kv.ErrNotFound
 	}

@@ -13,21 +13,20 @@ import (
 // maxItemKey is Memcached's limit for the key of an item, in bytes.
 const maxItemKey = 250
 
-// What stands between the prefix of an item's key and what follows.
+// An item's name is a prefix, one of these separators, and the key. The separator shows how the key is encoded.
 const (
 	keyRaw    = "." // the key itself
 	keyBase64 = "=" // the key in URL-safe base64
-	keyHashed = "#" // the key's SHA-256 in base64; the item begins with the key
+	keyHashed = "#" // the key's SHA-256 in base64; the item's value begins with the full key
 )
 
-// isHashed reports whether an item's key has the hash of a key. No prefix has any of
-// the signs.
+// isHashed reports whether an item's name contains a hash in place of the key. It checks the first separator,
+// because prefixes never contain one.
 func isHashed(name string) bool { return name[strings.IndexAny(name, ".=#")] == '#' }
 
-// itemKey returns under which key Memcached holds what belongs to key: the
-// prefix, a sign, and the key as it is where Memcached takes it, else in
-// base64 where that is short enough, else its hash. No two keys share one, but
-// by a collision of SHA-256, which [openItem] notices.
+// itemKey returns the name of the Memcached item for key: the prefix, a separator and the encoded key. The
+// key is used verbatim if Memcached allows it, otherwise in base64 if that is short enough, and otherwise as
+// a hash. Two keys share a name only if their SHA-256 hashes collide, which [decodeItem] detects.
 func itemKey(prefix string, key []byte) string {
 	room := maxItemKey - len(prefix) - 1
 	switch {
@@ -40,7 +39,7 @@ func itemKey(prefix string, key []byte) string {
 	return prefix + keyHashed + base64.RawURLEncoding.EncodeToString(sum[:])
 }
 
-// legal reports whether Memcached takes the bytes of key in a key.
+// legal reports whether key contains only bytes that Memcached allows in keys.
 func legal(key []byte) bool {
 	for _, b := range key {
 		if b <= ' ' || b == 0x7f {
@@ -50,8 +49,9 @@ func legal(key []byte) bool {
 	return true
 }
 
-// sealItem returns what the item of that name holds for e.
-func sealItem(name string, e *kv.Entry) []byte {
+// encodeItem returns the item value that stores e under name. If the name is hashed, the value begins with
+// the full key.
+func encodeItem(name string, e *kv.Entry) []byte {
 	buf := make([]byte, 0, 32+len(e.Key)+len(e.ContentType)+len(e.Value))
 	if isHashed(name) {
 		buf = append(binary.AppendUvarint(buf, uint64(len(e.Key))), e.Key...)
@@ -59,9 +59,9 @@ func sealItem(name string, e *kv.Entry) []byte {
 	return kv.AppendEntry(buf, e)
 }
 
-// openItem returns the entry in the item of that name, as [kv.ParseEntry] takes it.
-// ok is false where the item is another key's, whose hash is the same.
-func openItem(name string, value, key []byte) (entry []byte, ok bool) {
+// decodeItem extracts the encoded entry, for [kv.ParseEntry], from the value of the item called name. ok is
+// false if the item belongs to another key with the same hash.
+func decodeItem(name string, value, key []byte) (entry []byte, ok bool) {
 	if !isHashed(name) {
 		return value, true
 	}

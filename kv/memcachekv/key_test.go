@@ -53,14 +53,14 @@ func TestItemsOpen(t *testing.T) {
 		e := kv.Entry{Key: key, Value: rapid.SliceOf(rapid.Byte()).Draw(t, "value"), Version: at(1), ContentType: "a/b"}
 		want := kv.AppendEntry(nil, &e)
 		for _, name := range []string{"mark.key", "mark#hash"} {
-			if got, ok := openItem(name, sealItem(name, &e), key); !ok || !bytes.Equal(got, want) {
+			if got, ok := decodeItem(name, encodeItem(name, &e), key); !ok || !bytes.Equal(got, want) {
 				t.Fatalf("an item holds %q, %v, want %q", got, ok, want)
 			}
 		}
-		if _, ok := openItem("mark#hash", sealItem("mark#hash", &e), other); ok != bytes.Equal(key, other) {
+		if _, ok := decodeItem("mark#hash", encodeItem("mark#hash", &e), other); ok != bytes.Equal(key, other) {
 			t.Fatalf("the item of %q is taken for that of %q: %v", key, other, ok)
 		}
-		openItem("mark#hash", other, key) // anything: must not panic
+		decodeItem("mark#hash", other, key) // anything: must not panic
 	})
 }
 

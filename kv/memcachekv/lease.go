@@ -13,15 +13,15 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A lease is an item on each server that says which process uses the
-// namespace. Memcached counts in seconds, so it may lapse one second early.
+// A lease is an expiring item on each server that names the process using the namespace. Memcached counts
+// time in whole seconds, so a lease may expire up to a second early.
 const (
 	defaultLeaseSeconds = 6
-	leaseMargin         = 2 * time.Second // a lease is not trusted for this long before its end
+	leaseMargin         = 2 * time.Second // A lease is no longer trusted this long before it expires.
 	renewEvery          = 1500 * time.Millisecond
 )
 
-// newHolder returns what a lease says of this process. No two are the same.
+// newHolder returns a unique name that identifies this process in its leases.
 func newHolder() string {
 	host, err := os.Hostname()
 	if err != nil {
@@ -30,12 +30,12 @@ func newHolder() string {
 	return fmt.Sprintf("process %d on %s (%s)", os.Getpid(), host, rand.Text()[:13])
 }
 
-// acquire takes the lease of a server, waiting while a process has it that
-// shows no life.
+// acquire takes the lease on a server. If another process holds it, acquire waits for it to expire, but fails
+// as soon as it sees that process renew it.
 func (srv *server) acquire(ctx context.Context) error {
 	st := srv.store
 	var last item
-	asked := false // for the lease, perhaps with no answer
+	asked := false // whether we have tried to write the lease, even if the reply was lost
 	for {
 		var found item
 		err := srv.retry(ctx, func(c *conn) (err error) {
@@ -54,7 +54,7 @@ func (srv *server) acquire(ctx context.Context) error {
 				return fmt.Errorf("%s is also listed under another address", srv.addr)
 			case last.cas == 0:
 				st.opts.Waits(err)
-			case found.cas != last.cas || found.ttl > last.ttl: // it was renewed
+			case found.cas != last.cas || found.ttl > last.ttl: // The holder has renewed the lease.
 				return err
 			}
 			last = found
@@ -65,7 +65,7 @@ func (srv *server) acquire(ctx context.Context) error {
 	}
 }
 
-// release gives the lease of a server up, where this store has it.
+// release deletes the lease on a server if this store holds it.
 func (srv *server) release(ctx context.Context) error {
 	st := srv.store
 	return srv.retry(ctx, func(c *conn) error {
@@ -77,10 +77,10 @@ func (srv *server) release(ctx context.Context) error {
 	})
 }
 
-// watch renews the lease of a server and looks after its mark, until ctx ends
-// or the namespace is lost.
+// watch periodically renews the server's lease and verifies its mark, until ctx is canceled or another
+// process takes the namespace.
 func (srv *server) watch(ctx context.Context) {
-	away := false
+	unreachable := false
 	renewal := task.New(ctx, nil, task.Spec{Name: "renewing the lease in Memcached"})
 	for range sleep.Ticks(ctx, renewEvery) {
 		err := srv.checkNow(ctx)
@@ -88,25 +88,25 @@ func (srv *server) watch(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil || srv.store.lost.Load() != nil:
 			return
-		case err != nil && !away:
+		case err != nil && !unreachable:
 			srv.store.opts.Logger.Warn("a Memcached server is unreachable", "server", srv.addr, "error", err)
-		case err == nil && away:
+		case err == nil && unreachable:
 			srv.store.opts.Logger.Info("a Memcached server is reachable again", "server", srv.addr)
 		}
-		away = err != nil
+		unreachable = err != nil
 	}
 }
 
-// checkNow is a check of one connection.
+// checkNow renews the server's lease and verifies its mark immediately, retrying within the store's timeout.
 func (srv *server) checkNow(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, srv.store.opts.Timeout)
 	defer cancel()
 	return srv.retry(ctx, func(c *conn) error { return srv.check(ctx, c) })
 }
 
-// check makes sure that the server which a connection leads to has this store's
-// lease, which it renews, and mark. The error is ErrUnavailable where it does not
-// and never will again; any other may pass.
+// check renews this store's lease on the server that c is connected to, and verifies or replaces that
+// server's mark. It returns ErrUnavailable if another process has taken the namespace, which is permanent.
+// Other failures may be transient.
 func (srv *server) check(ctx context.Context, c *conn) error {
 	select {
 	case srv.checking <- struct{}{}:
@@ -131,8 +131,8 @@ func (srv *server) check(ctx context.Context, c *conn) error {
 	return nil
 }
 
-// renew renews the lease, and reports whether it had lapsed. What is there is read
-// and gets more time in one step, for which a full server has room, too.
+// renew extends the lease, or recreates it if it has expired, which lapsed reports. It reads the item and
+// extends its TTL with one command, which works even on a full server.
 func (srv *server) renew(c *conn) (lapsed bool, err error) {
 	st := srv.store
 	lease, err := c.get(st.names.lease, " T", strconv.Itoa(st.opts.leaseSeconds))
@@ -147,8 +147,8 @@ func (srv *server) renew(c *conn) (lapsed bool, err error) {
 	return false, nil
 }
 
-// lose ends the use of a namespace that another process has, and returns the
-// error of all later calls.
+// lose makes the store fail permanently because another process has taken its namespace. It returns the error
+// that all later calls get.
 func (st *Store) lose(why string) error {
 	err := fmt.Errorf("%w: namespace %q: %s", kv.ErrUnavailable, st.opts.Namespace, why)
 	if st.lost.CompareAndSwap(nil, &err) {

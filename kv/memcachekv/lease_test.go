@@ -61,7 +61,7 @@ func TestKilled(t *testing.T) {
 	ns := unique()
 	st := open(t, Options{Namespace: ns, leaseSeconds: 3600}, addrs...)
 	put(t, st, entry("k", 1))
-	st.watching() // from here on it is as if the process had been killed
+	st.stopRenewals() // from here on it is as if the process had been killed
 	openTimesOut(t, Options{Namespace: ns}, addrs, "in use")
 	st.opts.leaseSeconds = 2 // one more renewal makes the lease lapse soon
 	if err := st.servers[0].checkNow(t.Context()); err != nil {
@@ -84,7 +84,7 @@ func TestUsedMeanwhile(t *testing.T) {
 	addrs := sharedServers(t, 1)
 	ns := unique()
 	asleep := open(t, Options{Namespace: ns}, addrs...)
-	asleep.watching()
+	asleep.stopRenewals()
 	unset(t, addrs[0], asleep.names.lease) // it lapses
 	other := open(t, Options{Namespace: ns}, addrs...)
 	if err := other.Close(); err != nil {

@@ -157,7 +157,7 @@ func neverWaits(t testing.TB) func(error) {
 // setTimeout changes the timeout of a store that has no call in progress. It also stops the renewal of the
 // store's leases, which reads the timeout.
 func setTimeout(st *Store, timeout time.Duration) {
-	st.watching()
+	st.stopRenewals()
 	st.opts.Timeout = timeout
 }
 

@@ -7,17 +7,16 @@ import (
 	"strings"
 )
 
-// newMark returns a prefix that no item's key has yet.
+// newMark returns a new mark, the random prefix of the names of all entries on one server.
 func newMark() string { return rand.Text()[:13] } // 65 bits
 
-// markItem returns what the item of a mark holds: the mark and the list of
-// servers that it was put there for.
+// markItem returns the value of the item that stores a server's mark: the mark, followed by the store's list
+// of servers.
 func (st *Store) markItem(mark string) string { return mark + " " + strings.Join(st.addrs, ",") }
 
-// keepMark compares the server's mark with the one it should have, and gives it
-// a new one where they differ, for the entries there are lost, or are not those
-// that this store left there; or where they are to be dropped. The record learns
-// of it first, so that the old mark does not count any more when it comes back.
+// keepMark verifies that the server still has the expected mark. If not, its entries were lost or are not the
+// ones that this store wrote, so keepMark assigns a new mark. It also does so if Truncate has requested it.
+// The new mark is saved in the record first, so that the old one is invalid even if it reappears.
 func (srv *server) keepMark(ctx context.Context, c *conn) error {
 	st, old := srv.store, *srv.mark.Load()
 	found, err := c.get(st.names.mark)
@@ -25,7 +24,7 @@ func (srv *server) keepMark(ctx context.Context, c *conn) error {
 		return err
 	}
 	kept := string(found.value) == st.markItem(old)
-	if kept && !srv.spent.Load() {
+	if kept && !srv.truncating.Load() {
 		return nil
 	}
 	mark := newMark()
@@ -43,7 +42,7 @@ func (srv *server) keepMark(ctx context.Context, c *conn) error {
 	if err := c.put(st.names.mark, []byte(st.markItem(mark)), found.cas, 0); err != nil {
 		return fmt.Errorf("write the server marker: %w", err)
 	}
-	srv.spent.Store(false) // before anything is written under the new mark
+	srv.truncating.Store(false) // This must happen before any entry is written under the new mark.
 	srv.mark.Store(&mark)
 	if kept {
 		st.opts.Logger.Info("invalidated this node's entries on a Memcached server, as requested", "server", srv.addr)
@@ -55,9 +54,9 @@ func (srv *server) keepMark(ctx context.Context, c *conn) error {
 	return nil
 }
 
-// checkList refuses a server that has entries of this namespace which were
-// spread over other servers than these, or in another order. The first server's
-// record says the same, but there another one may be the first.
+// checkList fails if the namespace's entries on this server were written with a different list or order of
+// servers. Checking the list in the record is not enough, because the record is on the first server, and the
+// new list may start with a different one.
 func (srv *server) checkList(ctx context.Context) error {
 	st := srv.store
 	found, err := srv.read(ctx, st.names.mark)
@@ -76,7 +75,8 @@ func (st *Store) errList(srv *server, list string) error {
 		st.opts.Namespace, srv.addr, list, strings.Join(st.addrs, ","), st.names.record, st.names.mark)
 }
 
-// Truncate implements [kv.Truncater]: it gives every server a new mark.
+// Truncate implements [kv.Truncater]. It gives every server a new key prefix, which makes all existing
+// entries unreachable.
 func (st *Store) Truncate(ctx context.Context) error {
 	ctx, end, err := st.begin(ctx)
 	if err != nil {
@@ -84,7 +84,7 @@ func (st *Store) Truncate(ctx context.Context) error {
 	}
 	defer end()
 	for _, srv := range st.servers {
-		srv.spent.Store(true)
+		srv.truncating.Store(true)
 	}
 	for _, srv := range st.servers {
 		if err := srv.checkNow(ctx); err != nil {

@@ -108,7 +108,7 @@ func TestForgetDown(t *testing.T) {
 		t.Errorf("Forget: %v", err)
 	}
 	r.lead(servers[1].Addr)
-	eventually(t, "the server has forgotten", func() bool { return !st.servers[1].spent.Load() })
+	eventually(t, "the server has forgotten", func() bool { return !st.servers[1].truncating.Load() })
 	if err := st.Truncate(context.Background()); err != nil {
 		t.Error(err)
 	}

@@ -12,18 +12,18 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// settings is what a store wants to know of a server.
+// settings holds the Memcached settings that matter to the store.
 type settings struct {
-	maxItem int  // bytes of the largest item, all included
-	evicts  bool // false with -M
+	maxItem int  // the maximum item size in bytes, including all overhead
+	evicts  bool // false if the server was started with -M
 }
 
-// errNotMemcached is wrapped by what a wrong answer means: asking again does
-// not help.
+// errNotMemcached marks errors from a server that is not Memcached, or has an unsupported version or
+// configuration. Retrying does not help.
 var errNotMemcached = errors.New("unsupported Memcached server")
 
-// probe asks the server what it is, until ctx ends where it does not answer, and
-// tells the store's Waits why it goes on.
+// probe reads and checks the server's version and settings. If the server does not respond, probe retries
+// until ctx is done, and passes the reason for each retry to Options.Waits.
 func (srv *server) probe(ctx context.Context) error {
 	var last error
 	for {
@@ -35,7 +35,8 @@ func (srv *server) probe(ctx context.Context) error {
 			return nil
 		}
 		if timeout := net.Error(nil); last == nil || !errors.As(err, &timeout) || !timeout.Timeout() {
-			last = fmt.Errorf("memcached %s: %w", srv.addr, err) // which says more than that there was no more time
+			// A timeout never replaces an earlier error, which is more informative.
+			last = fmt.Errorf("memcached %s: %w", srv.addr, err)
 		}
 		if errors.Is(err, errNotMemcached) {
 			return last
@@ -47,8 +48,7 @@ func (srv *server) probe(ctx context.Context) error {
 	}
 }
 
-// readSettings asks for the version and the settings, and whether a store can use
-// such a server.
+// readSettings reads the server's version and settings, and returns an error if the store cannot use that server.
 func (c *conn) readSettings() (settings, error) {
 	c.send("version\r\nstats settings\r\n")
 	set := settings{evicts: true}
@@ -60,13 +60,14 @@ func (c *conn) readSettings() (settings, error) {
 	switch {
 	case ok:
 	case strings.HasPrefix(version, "ERROR Too many"):
-		return set, errors.New(version) // may pass
+		return set, errors.New(version) // The server has too many connections, so a retry may succeed.
 	case strings.HasPrefix(version, "CLIENT_ERROR unauthenticated"):
 		return set, fmt.Errorf("%w: it requires a password (-Y)", errNotMemcached)
 	default:
 		return set, fmt.Errorf("%w: unexpected reply %.60q", errNotMemcached, line)
 	}
-	var major, minor, patch int // 1.6.13 is the first whose md compares the cas
+	// Version 1.6.13 is the first whose md (delete) command checks the CAS token.
+	var major, minor, patch int
 	if _, err := fmt.Sscanf(version, "%d.%d.%d", &major, &minor, &patch); err == nil && major*1e6+minor*1e3+patch < 1_006_013 {
 		return set, fmt.Errorf("%w: it is version %s, and 1.6.13 or newer is needed", errNotMemcached, version)
 	}
@@ -84,7 +85,7 @@ func (c *conn) readSettings() (settings, error) {
 		case !ok:
 			return set, fmt.Errorf("%w: unexpected reply to stats settings: %.60q", errNotMemcached, line)
 		case name == "item_size_max":
-			set.maxItem, _ = strconv.Atoi(value) // 0, which is too small
+			set.maxItem, _ = strconv.Atoi(value) // A malformed size yields 0, which is rejected as too small.
 		case name == "evictions":
 			set.evicts = value != "off"
 		case name == "cas_enabled" && value == "no":

@@ -15,27 +15,28 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// recordFormat is the version of what this package writes.
+// recordFormat is the version of the storage format that this package writes.
 const recordFormat = 1
 
-// Records are padded to a power of two, from the one to the other.
+// An encoded record is padded to a power of two between minRecord and maxPadded bytes. Larger records
+// are not padded.
 const (
 	minRecord = 4 << 10
 	maxPadded = 64 << 10
 )
 
-// record is what the first server holds about a namespace, as JSON.
+// record describes a namespace and holds its metadata. It is stored as JSON on the first server.
 type record struct {
 	Format  int
-	Holder  string            // who wrote it, as in the lease
-	Number  uint64            // rises with each change
-	Servers []string          // where the entries are, in order
-	Marks   []string          // of the servers
-	Facts   map[string][]byte // see kv.Metadata
+	Holder  string            // the lease holder that wrote this record
+	Number  uint64            // a sequence number that each change increments
+	Servers []string          // the addresses of the servers, in order
+	Marks   []string          // the mark (key prefix) of each server
+	Facts   map[string][]byte // the data saved by SaveMeta, by name
 }
 
-// readRecord makes what the first server says about the namespace this store's
-// own. Where there is nothing, all that any server holds of it is given up.
+// readRecord loads and validates the namespace's record from the first server. If there is none, it starts a
+// new one, which abandons the namespace's entries on all servers.
 func (st *Store) readRecord(ctx context.Context) error {
 	found, err := st.servers[0].read(ctx, st.names.record)
 	if err != nil {
@@ -64,8 +65,8 @@ func (st *Store) readRecord(ctx context.Context) error {
 	return nil
 }
 
-// changeRecord has change make the record that is written next, unless that were
-// too large.
+// changeRecord applies change to the record in memory, without writing it to the server. If the result would
+// not fit in an item, it returns kv.ErrTooLarge and leaves the record unchanged.
 func (st *Store) changeRecord(change func(r *record)) error {
 	st.recordMu.Lock()
 	defer st.recordMu.Unlock()
@@ -80,14 +81,15 @@ func (st *Store) changeRecord(change func(r *record)) error {
 	return nil
 }
 
-// snapshot returns the record as it is now.
+// snapshot returns the current in-memory record.
 func (st *Store) snapshot() record {
 	st.recordMu.Lock()
 	defer st.recordMu.Unlock()
 	return st.record
 }
 
-// writeRecord stores the record as it is now. It is for the first server.
+// writeRecord saves the in-memory record on srv, which must be the first server. The store fails permanently
+// if another process has written a newer record.
 func (srv *server) writeRecord(c *conn) error {
 	st := srv.store
 	for range 10 {
@@ -95,9 +97,9 @@ func (srv *server) writeRecord(c *conn) error {
 		if err != nil {
 			return err
 		}
-		r := st.snapshot() // after that, so that it is no older than what is there
+		r := st.snapshot() // Take it after the read, so that it cannot be older than the stored record.
 		var there record
-		_ = json.Unmarshal(found.value, &there) // what is no record of ours is replaced
+		_ = json.Unmarshal(found.value, &there) // A missing or malformed record is simply overwritten.
 		switch {
 		case there.Holder == st.holder && there.Number >= r.Number:
 			return nil
@@ -117,9 +119,9 @@ func (srv *server) writeRecord(c *conn) error {
 // roomBackoff is the pause before a write is repeated while it waits for memory that will soon be free.
 var roomBackoff = sleep.Backoff{First: time.Millisecond, Max: 64 * time.Millisecond}
 
-// storeRecord stores a record in place of the one with that cas. A server that
-// evicts nothing and is full has no room for it beside the one it replaces, so a
-// spare item as large as that is kept there, which makes way for it.
+// storeRecord replaces the stored record, whose CAS token is cas, with data. Memcached allocates the new item
+// before it frees the old one, which fails on a full server that does not evict. On such servers the store
+// keeps a spare item of the record's size, and deletes it when it needs the space.
 func (srv *server) storeRecord(c *conn, data []byte, cas uint64) error {
 	names := srv.store.names
 	stored := c.put(names.record, data, cas, 0)
@@ -143,16 +145,17 @@ func (srv *server) storeRecord(c *conn, data []byte, cas uint64) error {
 	if cas == 0 {
 		err = c.put(names.spare, data, spare.cas, 0)
 	} else {
-		err = c.putIntoRoom(names.spare, data, spare.cas) // that of the record before
+		err = c.putIntoRoom(names.spare, data, spare.cas) // Reuse the memory freed by the previous record.
 	}
 	if errors.Is(err, kv.ErrFull) || errors.Is(err, errChanged) {
-		return nil // there is no room next time
+		return nil // The record is saved, although the next write may find no spare memory.
 	}
 	return err
 }
 
-// putIntoRoom stores an item in the memory that another one has just freed. The server keeps that memory while any
-// of its threads uses the other item, so the write is repeated for a third of the time that the server may take to answer.
+// putIntoRoom stores an item in the memory of another item that was just deleted or replaced. The server
+// frees that memory only once none of its threads uses the old item, so putIntoRoom retries for a third of
+// the connection's timeout.
 func (c *conn) putIntoRoom(key string, data []byte, cas uint64) (err error) {
 	deadline := time.Now().Add(c.patience / 3)
 	for range roomBackoff.Attempts(c.call) {
@@ -164,10 +167,9 @@ func (c *conn) putIntoRoom(key string, data []byte, cas uint64) (err error) {
 	return err
 }
 
-// encode returns a record as JSON, with spaces behind it so that records of
-// similar size are of the same.
+// encode returns the record as JSON, padded with spaces so that small changes do not change the item's size.
 func (r *record) encode() []byte {
-	data, _ := json.Marshal(r) // which takes all that a record may have
+	data, _ := json.Marshal(r) // Marshal cannot fail for these field types.
 	size := minRecord
 	for size < len(data) && size < maxPadded {
 		size *= 2
@@ -175,8 +177,8 @@ func (r *record) encode() []byte {
 	return append(data, bytes.Repeat([]byte(" "), max(0, size-len(data)))...)
 }
 
-// keepRecord sees to it that the first server has the record, and where the lease
-// may have lapsed that nobody else has written it.
+// keepRecord restores the record on the first server if it is missing. If the lease may have expired
+// (lapsed), it also checks that no other process has written the record meanwhile.
 func (srv *server) keepRecord(c *conn, lapsed bool) error {
 	found, err := c.get(srv.store.names.record)
 	if err != nil || found.cas != 0 && !lapsed {
@@ -185,8 +187,7 @@ func (srv *server) keepRecord(c *conn, lapsed bool) error {
 	return srv.writeRecord(c)
 }
 
-// LoadMeta implements [kv.Metadata]. It answers from memory, for nobody else
-// changes what there is.
+// LoadMeta implements [kv.Metadata]. It reads a copy in memory, because only this store changes the metadata.
 func (st *Store) LoadMeta(ctx context.Context, name string) ([]byte, error) {
 	_, end, err := st.begin(ctx)
 	if err != nil {
@@ -200,9 +201,9 @@ func (st *Store) LoadMeta(ctx context.Context, name string) ([]byte, error) {
 	return bytes.Clone(data), nil
 }
 
-// SaveMeta implements [kv.Metadata]. All metadata of a node are one item, so
-// ErrTooLarge is possible; so is ErrFull, see the package. Data that it failed
-// to save may be there or not, and may be written by a later SaveMeta.
+// SaveMeta implements [kv.Metadata]. All of a node's metadata shares one item, so it can fail with
+// [kv.ErrTooLarge]. A full server that does not evict can cause [kv.ErrFull]. After an error, the data may or
+// may not have been saved, and a later SaveMeta may still write it.
 func (st *Store) SaveMeta(ctx context.Context, name string, data []byte) error {
 	ctx, end, err := st.begin(ctx)
 	if err != nil {

@@ -13,35 +13,35 @@ import (
 )
 
 const (
-	// maxConns is how many connections a store has to a server at most.
+	// maxConns is the maximum number of connections from a store to one server.
 	maxConns = 32
-	// maxAttempts is how often a call is tried where the server does not answer
-	// as it should.
+	// maxAttempts is the maximum number of attempts per call if the connection fails or the reply is
+	// unexpected.
 	maxAttempts = 6
 )
 
 // retryBackoff limits the pauses from the second retry on. They add up to at most 0.3 s.
 var retryBackoff = sleep.Backoff{First: 20 * time.Millisecond, Max: 160 * time.Millisecond}
 
-// server is one of the servers of a store, and the connections to it.
+// server holds the state and the connection pool of one Memcached server.
 type server struct {
 	settings
 	store *Store
-	index int // among the store's servers
+	index int // position in Store.servers
 	addr  string
 
-	// mark is the prefix of the keys of all entries there. Connections that were
-	// checked for an older one may lead to the server that had it.
+	// mark is the prefix of the names of all entries on this server. A connection that was checked under an
+	// older mark must not be reused, because it may lead to the previous server at this address.
 	mark atomic.Pointer[string]
-	// spent says that the mark is to be replaced although it is there: all
-	// entries are to be dropped.
-	spent atomic.Bool
-	// trusted is until when the lease cannot have lapsed.
+	// truncating is set by Truncate. It makes the next check replace the mark even if it is intact, which
+	// drops all entries.
+	truncating atomic.Bool
+	// trusted is the time until which the lease is certainly held.
 	trusted atomic.Pointer[time.Time]
 
-	checking chan struct{} // holds one token while a check is under way
-	open     chan struct{} // holds a token for each connection
-	idle     chan *conn    // those that no call uses
+	checking chan struct{} // a semaphore of size one that serializes calls to check
+	open     chan struct{} // a semaphore that limits the number of open connections
+	idle     chan *conn    // connections that are available for reuse
 }
 
 func newServer(store *Store, index int, addr string) *server {
@@ -56,8 +56,8 @@ func newServer(store *Store, index int, addr string) *server {
 	return srv
 }
 
-// do calls fn with a connection that leads to the server with this store's
-// lease and mark. For the rest it is [server.retry].
+// do calls fn with a connection, after checking the server's lease and mark if the connection is new or
+// either may have changed. It retries failures with [server.retry].
 func (srv *server) do(ctx context.Context, fn func(*conn) error) error {
 	return srv.retry(ctx, func(c *conn) error {
 		if c.mark != srv.mark.Load() || time.Now().After(*srv.trusted.Load()) {
@@ -69,13 +69,12 @@ func (srv *server) do(ctx context.Context, fn func(*conn) error) error {
 	})
 }
 
-// retry calls fn with a connection, and again after a while with another one where it
-// fails. fn must return what the connection returned. The error is one of kv's,
-// wrapped.
+// retry calls fn with a connection. If that fails, it backs off and tries again with another connection. fn must
+// return any error that it gets from the connection. The returned error wraps one of package kv's errors.
 func (srv *server) retry(ctx context.Context, fn func(*conn) error) error {
 	var err error
 	for attempt := range maxAttempts {
-		if attempt > 1 { // a connection that was left idle may have ended long ago
+		if attempt > 1 { // The first retry is immediate, because an idle connection may just have been stale.
 			half := retryBackoff.Delay(attempt-2) / 2
 			if !sleep.For(ctx, half+rand.N(half)) {
 				break
@@ -95,7 +94,8 @@ func (srv *server) retry(ctx context.Context, fn func(*conn) error) error {
 	return fmt.Errorf("%w: memcached %s: %w", kv.ErrUnavailable, srv.addr, err)
 }
 
-// read returns the item of a name, on a server that need not be this store's yet.
+// read returns the named item without checking the server's lease or mark, so it can be used while the store
+// is opening.
 func (srv *server) read(ctx context.Context, name string) (found item, err error) {
 	err = srv.retry(ctx, func(c *conn) (err error) {
 		found, err = c.get(name)
@@ -104,12 +104,13 @@ func (srv *server) read(ctx context.Context, name string) (found item, err error
 	return found, err
 }
 
-// final reports whether an error is no matter of the connection.
+// final reports whether err is a definite outcome rather than a connection failure, so that the call must not
+// be retried.
 func final(err error) bool {
 	return errors.Is(err, kv.ErrUnavailable) || errors.Is(err, kv.ErrFull) || errors.Is(err, kv.ErrTooLarge)
 }
 
-// once calls fn with a connection that nobody else uses, and that ends with ctx.
+// once calls fn once, with exclusive use of a connection whose I/O is interrupted when ctx is done.
 func (srv *server) once(ctx context.Context, fn func(*conn) error) error {
 	c, err := srv.take(ctx)
 	if err != nil {
@@ -123,12 +124,13 @@ func (srv *server) once(ctx context.Context, fn func(*conn) error) error {
 	}
 	srv.end(c)
 	if ctx.Err() == nil {
-		srv.close() // for most probably the others have ended as well
+		srv.close() // The idle connections are probably broken too.
 	}
 	return err
 }
 
-// take returns an idle connection, or a new one where there is none.
+// take returns an idle connection, or dials a new one if there is none. It waits if maxConns
+// connections are in use.
 func (srv *server) take(ctx context.Context) (*conn, error) {
 	for {
 		var c *conn
@@ -154,7 +156,7 @@ func (srv *server) take(ctx context.Context) (*conn, error) {
 	}
 }
 
-// end closes a connection that was taken.
+// end closes a connection, and frees its place in the pool.
 func (srv *server) end(c *conn) {
 	_ = c.Close()
 	<-srv.open

@@ -26,65 +26,61 @@ var (
 )
 
 const (
-	// minItem is the least that a server must take as an item, for metadata.
+	// minItem is the smallest item size limit that a server may have, so that the metadata fits in one item.
 	minItem = 128 << 10
-	// itemOverhead is what an item has beside a value at most: Memcached's own
-	// 56 bytes and its key, and a key of 1024 bytes, a content type, and the
-	// rest of an entry.
+	// itemOverhead bounds the size of an item apart from the entry's value. It covers Memcached's 56-byte
+	// header, the item's name, a key of 1024 bytes, the content type and the entry's other fields.
 	itemOverhead = 4 << 10
-	// maxItem is the largest that is read or written, whatever a server says:
-	// --max-value is 64 MiB at most.
+	// maxItem is the size of the largest item that the store reads or writes, even if a server allows more.
+	// --max-value cannot exceed 64 MiB.
 	maxItem = 64<<20 + itemOverhead
 )
 
 // Options configures a [Store].
 type Options struct {
-	// Namespace is whose entries these are: the node's name. Nodes that share
-	// servers must differ in it.
+	// Namespace separates this store's items from others on the same servers. It is the node's name, and must
+	// be unique among the nodes that share a server.
 	Namespace string
-	// Patience is how long Open waits for the servers, and for a lease that a
-	// killed process has left to lapse; 0 means 10 s.
+	// Patience is how long Open waits for the servers to become available, and for the lease of a killed
+	// process to expire. 0 means 10 s.
 	Patience time.Duration
-	// Timeout bounds a call with its retries where its context has no earlier
-	// deadline; 0 means 3 s. A third of it is how long a server may take for
-	// one answer.
+	// Timeout limits each call, including its retries. 0 means 3 s. An earlier context deadline takes
+	// precedence. A server may take a third of this time for one reply.
 	Timeout time.Duration
-	// Waits is told by Open why it has to try again; nil means nobody is.
+	// Waits, if not nil, is called with the reason when Open has to wait or retry.
 	Waits func(error)
-	// Logger is told what does not work and what was lost; nil means nobody.
+	// Logger receives warnings about failures and lost data. If it is nil, nothing is logged.
 	Logger hclog.Logger
 
 	leaseSeconds int // 0 means defaultLeaseSeconds; tests change it
 }
 
-// Store is a [kv.Store] in Memcached servers. See the package for what may be
-// lost. While a server does not answer, calls that need it return
-// [kv.ErrUnavailable] within their time, and others go on; when it answers
-// again, so do they.
+// Store is a [kv.Store] backed by Memcached servers. The package documentation explains when it loses data.
+// While a server is not responding, calls that need it return [kv.ErrUnavailable] within their timeout, and
+// other calls keep working. The store recovers automatically when the server does.
 type Store struct {
-	opts     Options
-	addrs    []string
-	servers  []*server
-	names    struct{ lease, mark, record, spare string } // of the items beside entries
-	holder   string                                      // what its leases say
-	maxValue int
-	watching func()                // ends what watches the leases, and waits for it
-	lost     atomic.Pointer[error] // once another process has the namespace
-	gate     gate.Gate
+	opts         Options
+	addrs        []string
+	servers      []*server
+	names        struct{ lease, mark, record, spare string } // the names of the bookkeeping items
+	holder       string                                      // this store's unique name in its leases
+	maxValue     int
+	stopRenewals func()                // stops the lease renewal goroutines, and waits for them
+	lost         atomic.Pointer[error] // the error to return once another process has taken the namespace
+	gate         gate.Gate
 
-	recordMu sync.Mutex // guards record; its slices and maps are replaced, not changed
+	recordMu sync.Mutex // guards record, whose slices and maps are copy-on-write
 	record   record
 	written  atomic.Uint64 // Number of the record that was last stored or read
 }
 
-// Evicts implements [kv.Evictor]: servers drop entries when they are full, and
-// when they are restarted, also those that run with -M.
+// Evicts implements [kv.Evictor]. It always returns true, because even a server that runs with -M, and so
+// does not evict when full, drops its entries on restart.
 func (st *Store) Evicts() bool { return true }
 
-// Open returns the store of a namespace in the servers that url lists, as
-// memcached://host:port[,host:port...]. It waits up to opts.Patience for them,
-// and for the lease of a process that was killed. It starts goroutines that
-// renew leases; Close ends them.
+// Open opens the store for opts.Namespace on the servers listed in url, which has the form
+// memcached://host:port[,host:port...]. It waits up to opts.Patience for the servers, and for the lease of a
+// killed process to expire. It starts goroutines that renew the leases until Close.
 func Open(ctx context.Context, url string, opts Options) (*Store, error) {
 	addrs, err := parseURL(url)
 	if err != nil {
@@ -113,11 +109,12 @@ func Open(ctx context.Context, url string, opts Options) (*Store, error) {
 	return st, nil
 }
 
-// open makes the servers this store's own, or leaves no trace of it.
+// open checks the servers, acquires their leases and loads the namespace's record. If it fails, it releases
+// the leases and closes all connections.
 func (st *Store) open(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, st.opts.Patience)
 	defer cancel()
-	leased := 0 // how many servers
+	leased := 0 // the number of servers whose lease has been acquired
 	defer func() {
 		if err != nil {
 			st.leave(st.servers[:leased])
@@ -151,8 +148,8 @@ func (st *Store) open(ctx context.Context) (err error) {
 	return nil
 }
 
-// probe asks all servers what they are, and returns which of them evict, for
-// the log.
+// probe checks every server's settings, and derives maxValue from them. It returns a description of which
+// servers evict, for the log.
 func (st *Store) probe(ctx context.Context) (evicts string, err error) {
 	var evicting []string
 	st.maxValue = maxItem - itemOverhead
@@ -174,25 +171,26 @@ func (st *Store) probe(ctx context.Context) (evicts string, err error) {
 	return "by " + strings.Join(evicting, ", "), nil
 }
 
-// watch starts the renewals of the leases. They outlive ctx, and report their failures to its set of tasks.
+// watch starts one goroutine per server to renew its lease. The goroutines outlive ctx, but report their
+// failures to the task set that ctx carries.
 func (st *Store) watch(ctx context.Context) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var group sync.WaitGroup
 	for _, srv := range st.servers {
 		group.Go(func() { srv.watch(ctx) })
 	}
-	st.watching = func() {
+	st.stopRenewals = func() {
 		cancel()
 		group.Wait()
 	}
 }
 
-// MaxValue returns how many bytes the largest value has that the store takes
-// under any key and content type.
+// MaxValue returns the size in bytes of the largest value that the store accepts, regardless of its key and
+// content type.
 func (st *Store) MaxValue() int { return st.maxValue }
 
-// begin opens a call, which gets its time and has to call end. The error is
-// ErrClosed, or that of a store which was lost to another process.
+// begin registers a call, and returns a context that is limited by the store's timeout. The caller must call
+// end when done. begin fails if the store is closed, or if another process has taken its namespace.
 func (st *Store) begin(ctx context.Context) (_ context.Context, end func(), err error) {
 	if !st.gate.Enter() {
 		return nil, nil, kv.ErrClosed
@@ -208,13 +206,13 @@ func (st *Store) begin(ctx context.Context) (_ context.Context, end func(), err 
 	}, nil
 }
 
-// Close implements [kv.Store]. It gives the namespace up, unless a server does
-// not answer in time: there the lease lapses by itself.
+// Close implements [kv.Store]. It releases the namespace's leases. If a server does not respond in time, its
+// lease is left to expire.
 func (st *Store) Close() error {
 	if !st.gate.Close() {
 		return kv.ErrClosed
 	}
-	st.watching()
+	st.stopRenewals()
 	st.leave(st.servers)
 	return nil
 }
@@ -238,14 +236,14 @@ func (st *Store) leave(servers []*server) {
 	}
 }
 
-// server returns where a key belongs.
+// server returns the server that stores key.
 func (st *Store) server(key []byte) *server {
 	return st.servers[kv.Partition(key, len(st.servers))]
 }
 
-// atEach calls fn, at once, for each server that any of count keys belong to, with
-// the indices of those keys.
-func (st *Store) atEach(count int, key func(int) []byte, fn func(srv *server, indices []int)) {
+// forEachServer groups the keys key(0) to key(count-1) by server. It calls fn in parallel for each server
+// that owns any, passing the indices of its keys, and waits for all calls.
+func (st *Store) forEachServer(count int, key func(int) []byte, fn func(srv *server, indices []int)) {
 	where := make([][]int, len(st.servers))
 	for i := range count {
 		at := st.server(key(i)).index
@@ -255,7 +253,7 @@ func (st *Store) atEach(count int, key func(int) []byte, fn func(srv *server, in
 	for at, indices := range where {
 		switch len(indices) {
 		case 0:
-		case count: // there is no other server to go on with meanwhile
+		case count: // One server has all the keys, so no goroutine is needed.
 			fn(st.servers[at], indices)
 		default:
 			group.Go(func() { fn(st.servers[at], indices) })

@@ -10,14 +10,14 @@ import (
 
 const scheme = "memcached://"
 
-// Check reports what is wrong with a URL that is not of the form
-// memcached://host:port[,host:port...]. It contacts nobody.
+// Check returns an error unless url has the form memcached://host:port[,host:port...]. It does not connect to
+// any server.
 func Check(url string) error {
 	_, err := parseURL(url)
 	return err
 }
 
-// parseURL returns the addresses that a URL lists, in its order.
+// parseURL returns the server addresses in url, in order.
 func parseURL(url string) ([]string, error) {
 	list, ok := strings.CutPrefix(url, scheme)
 	if !ok {
@@ -26,7 +26,8 @@ func parseURL(url string) ([]string, error) {
 	var addrs []string
 	for addr := range strings.SplitSeq(list, ",") {
 		if err := checkAddress(addr); err != nil {
-			return nil, fmt.Errorf("%w; want %shost:port[,host:port...]", err, scheme) // the URL may have a password
+			// Do not quote the URL, because it may contain a password.
+			return nil, fmt.Errorf("%w; want %shost:port[,host:port...]", err, scheme)
 		}
 		if slices.Contains(addrs, addr) {
 			return nil, fmt.Errorf("%s is listed twice", addr)
@@ -45,7 +46,7 @@ func checkAddress(addr string) error {
 	}
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return err // names the address
+		return err // The error already includes the address.
 	}
 	if host == "" {
 		return fmt.Errorf("address %s has no host", addr)
