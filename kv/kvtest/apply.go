@@ -11,8 +11,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// testAnyOrder applies the same entries in two orders, one of them with
-// repetitions and cut otherwise into batches: the same must be held.
+// testAnyOrder checks that two stores end up with the same entries if one receives them in another order, in
+// different batches and with duplicates.
 func (s *suite) testAnyOrder(t *testing.T) {
 	s.check(t, func(rt *rapid.T) {
 		d := newDrawer(rt, s.MaxValue)
@@ -34,8 +34,8 @@ func (s *suite) testAnyOrder(t *testing.T) {
 	})
 }
 
-// testHeld checks what Apply says was and is held where keys come several times,
-// in a batch that is large and in one that is small, and beside an expired entry.
+// testHeld checks the versions that Apply reports in done, both for a batch with repeated keys and for single
+// entries. It covers values, tombstones and an expired entry.
 func (s *suite) testHeld(t *testing.T) {
 	store := s.opened(t)
 	k, lost, dead, expiring := key(1), key(2), key(3), key(4)
@@ -43,7 +43,7 @@ func (s *suite) testHeld(t *testing.T) {
 	expired.Expires = start
 	apply(t, store, write(lost, 9), deletion(dead, 9), expired)
 	batch := []kv.Entry{
-		write(k, 2), write(k, 1), write(k, 3), write(k, 3), write(k, 2), // in order
+		write(k, 2), write(k, 1), write(k, 3), write(k, 3), write(k, 2), // Apply must take these in order.
 		write(lost, 8), write(lost, 9), write(lost, 10),
 		write(dead, 8), deletion(dead, 9), deletion(dead, 10),
 		write(expiring, 8), tombstone(&expired), expired, write(expiring, 10),
@@ -54,7 +54,8 @@ func (s *suite) testHeld(t *testing.T) {
 		applied(9, 9), applied(9, 9), applied(9, 10),
 		applied(9, 9), applied(9, 9), applied(9, 9), applied(9, 10),
 	}
-	done := slices.Repeat([]kv.Applied{{Held: at(77), Was: at(77)}}, len(batch)) // what stood there must not stay
+	// Prefill done with garbage, which Apply must overwrite.
+	done := slices.Repeat([]kv.Applied{{Held: at(77), Was: at(77)}}, len(batch))
 	if err := store.Apply(context.Background(), batch, done); err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +87,8 @@ func (s *suite) testHeld(t *testing.T) {
 	expect(t, store, &newest)
 }
 
-// testVersions orders versions that differ in any one bit, in both orders.
+// testVersions checks that the store compares every bit of a version. It applies pairs of close versions in
+// both orders, and expects the newer one to win.
 func (s *suite) testVersions(t *testing.T) {
 	store := s.opened(t)
 	var versions []kv.Version
@@ -120,7 +122,7 @@ func (s *suite) testVersions(t *testing.T) {
 
 func (s *suite) testKeepsNoReference(t *testing.T) {
 	store := s.opened(t)
-	for _, n := range []int{1, 30} { // entries in a batch
+	for _, n := range []int{1, 30} { // batch sizes
 		var batch, want []kv.Entry
 		for i := range n {
 			e := write(key(100*n+i), 1)

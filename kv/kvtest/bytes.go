@@ -11,11 +11,11 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// maxValue is the largest value, in bytes, that users are promised.
+// maxValue is the value size in bytes that a store must support, unless Config.MaxValue is lower.
 const maxValue = 1 << 20
 
-// testValueSizes replaces a value by a larger and a smaller one of each size
-// about which stores may change how they keep it.
+// testValueSizes overwrites one key with growing and then shrinking values. The sizes lie around powers of
+// two, at which stores often switch their representation.
 func (s *suite) testValueSizes(t *testing.T) {
 	limit := maxValue
 	if s.MaxValue > 0 {
@@ -29,7 +29,7 @@ func (s *suite) testValueSizes(t *testing.T) {
 	down := slices.Clone(sizes)
 	slices.Reverse(down)
 
-	// With the longest key, a store has the least room for a value.
+	// The largest value must fit even with the longest key and content type.
 	widest := kv.Entry{Key: bytes.Repeat([]byte{0xff}, 1024), Value: make([]byte, limit), Version: at(1)}
 	widest.ContentType = strings.Repeat("t", 255)
 	store := s.opened(t)
@@ -46,7 +46,8 @@ func (s *suite) testValueSizes(t *testing.T) {
 	expect(t, store, &neighbour)
 }
 
-// testKeys holds keys that are easily taken for each other, all at once.
+// testKeys checks that the store distinguishes keys that an encoding could confuse, such as binary, long and
+// escaped ones.
 func (s *suite) testKeys(t *testing.T) {
 	store := s.opened(t)
 	var keys [][]byte
@@ -74,17 +75,18 @@ func (s *suite) testKeys(t *testing.T) {
 	s.checkListed(t, store, keys)
 }
 
-// testContentTypes keeps many and long media types apart.
+// testContentTypes checks that the store preserves hundreds of different content types, including long and
+// unusual ones.
 func (s *suite) testContentTypes(t *testing.T) {
 	types := []string{"", "t", "text/plain", "text/plain; charset=utf-8", "a/b; c=\"d\\\n\"", "é", "\x00", " "}
 	for _, size := range []int{127, 128, 129, 255, 256, 300} {
 		types = append(types, strings.Repeat("é", size/2), strings.Repeat("t", size))
 	}
-	for i := range 600 { // more than can be numbered by a byte
+	for i := range 600 { // more types than a one-byte ID can represent
 		types = append(types, fmt.Sprintf("application/x-%d", i))
 	}
 	store := s.opened(t)
-	for round := range 2 { // the second gives each key another type
+	for round := range 2 { // The second round changes each key's type.
 		var entries []kv.Entry
 		for i := range types {
 			e := write(key(i), round)
@@ -96,8 +98,8 @@ func (s *suite) testContentTypes(t *testing.T) {
 	}
 }
 
-// checkListed checks that scans list exactly these keys. Of a slow store it
-// does not scan every partition.
+// checkListed checks that scanning all partitions yields exactly the given keys. For a slow store, it skips
+// most of the partitions that should be empty.
 func (s *suite) checkListed(t *testing.T, store kv.Store, keys [][]byte) {
 	t.Helper()
 	scanner, ok := store.(kv.Scanner)
@@ -125,7 +127,7 @@ func (s *suite) checkListed(t *testing.T, store kv.Store, keys [][]byte) {
 	}
 }
 
-// testGetBuffer: a value is appended to dst[:0], and belongs to the caller.
+// testGetBuffer checks that Get appends the value to dst[:0], and that the value shares no memory with the store.
 func (s *suite) testGetBuffer(t *testing.T) {
 	store := s.opened(t)
 	k := key(1)
@@ -145,7 +147,7 @@ func (s *suite) testGetBuffer(t *testing.T) {
 	}
 	mine := get(t, store, k)
 	scribble([]kv.Entry{{Value: mine.Value}})
-	expect(t, store, &e) // not changed by what the caller does to its value
+	expect(t, store, &e) // Overwriting the returned value must not affect the store.
 	mine = get(t, store, k)
 	apply(t, store, write(k, 2))
 	apply(t, store, deletion(k, 3))

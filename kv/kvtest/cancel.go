@@ -12,17 +12,17 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A call whose context has ended may do all it should, or return an error that
-// blames neither the key nor the store. The store works on afterwards.
+// A call with a canceled context may either complete or fail. If it fails, its error must not suggest a
+// problem with the key or the store's contents. The store must keep working afterward.
 
-// misblames reports whether err is not one that an ended context explains.
-func misblames(err error) bool {
+// isMisleading reports whether err is one that cancellation must never cause, such as ErrNotFound.
+func isMisleading(err error) bool {
 	return slices.ContainsFunc([]error{kv.ErrNotFound, kv.ErrFull, kv.ErrTooLarge, kv.ErrClosed, kv.ErrCorrupt}, func(other error) bool {
 		return errors.Is(err, other)
 	})
 }
 
-// testCancelled calls every method with a context that has ended.
+// testCancelled calls the store's methods with a context that is already canceled.
 func (s *suite) testCancelled(t *testing.T) {
 	store := s.opened(t)
 	before := write(key(1), 1)
@@ -31,7 +31,7 @@ func (s *suite) testCancelled(t *testing.T) {
 	cancel()
 
 	e, err := store.Get(ctx, key(1), nil)
-	if misblames(err) || err == nil && !same(&e, &before) {
+	if isMisleading(err) || err == nil && !same(&e, &before) {
 		t.Errorf("Get = %s, %v", describe(&e), err)
 	}
 	expect(t, store, &before)
@@ -42,11 +42,11 @@ func (s *suite) testCancelled(t *testing.T) {
 		}
 		done := make([]kv.Applied, n)
 		err := store.Apply(ctx, batch, done)
-		if misblames(err) {
+		if isMisleading(err) {
 			t.Errorf("Apply: %v", err)
 		}
 		checkDone(t, store, batch, done, err)
-		applyAll(t, store, batch) // what was not done can be done now
+		applyAll(t, store, batch) // A retry must succeed.
 		expectEach(t, store, batch)
 	}
 	expect(t, store, &before)
@@ -54,15 +54,15 @@ func (s *suite) testCancelled(t *testing.T) {
 	expect(t, store, &before)
 }
 
-// cancelledAbilities does the same for the methods that a store need not have.
-// It holds the first write of the key numbered 1.
+// cancelledAbilities calls the methods of the optional interfaces with the canceled ctx. The store must
+// already contain write(key(1), 1).
 func cancelledAbilities(ctx context.Context, t *testing.T, store kv.Store) {
 	t.Helper()
 	if getter, ok := store.(kv.BatchGetter); ok {
 		found, errs := getBatch(ctx, getter, [][]byte{key(1), key(1)})
 		want := write(key(1), 1)
 		for i, err := range errs {
-			if misblames(err) || errors.Is(err, errStale) || err == nil && !same(&found[i], &want) {
+			if isMisleading(err) || errors.Is(err, errStale) || err == nil && !same(&found[i], &want) {
 				t.Errorf("GetBatch = %s, %v", describe(&found[i]), err)
 			}
 		}
@@ -72,7 +72,7 @@ func cancelledAbilities(ctx context.Context, t *testing.T, store kv.Store) {
 		cancelledPurge(ctx, t, store, purger)
 	}
 	if expirer, ok := store.(kv.Expirer); ok {
-		if _, err := expirer.Expire(ctx, start, 100); misblames(err) {
+		if _, err := expirer.Expire(ctx, start, 100); isMisleading(err) {
 			t.Errorf("Expire: %v", err)
 		}
 	}
@@ -81,18 +81,18 @@ func cancelledAbilities(ctx context.Context, t *testing.T, store kv.Store) {
 		return
 	}
 	save(t, meta, "fact", []byte("before"))
-	if data, err := meta.LoadMeta(ctx, "fact"); misblames(err) || err == nil && string(data) != "before" {
+	if data, err := meta.LoadMeta(ctx, "fact"); isMisleading(err) || err == nil && string(data) != "before" {
 		t.Errorf("LoadMeta = %q, %v", data, err)
 	}
 	err := meta.SaveMeta(ctx, "fact", []byte("after"))
 	data, lerr := meta.LoadMeta(context.Background(), "fact")
-	if misblames(err) || lerr != nil || string(data) != "after" && (err == nil || string(data) != "before") {
+	if isMisleading(err) || lerr != nil || string(data) != "after" && (err == nil || string(data) != "before") {
 		t.Errorf("SaveMeta: %v, and then LoadMeta = %q, %v", err, data, lerr)
 	}
 }
 
-// cancelledPurge purges many keys with a context that has ended. What purged says
-// is gone must be.
+// cancelledPurge purges many keys with a canceled context, and checks that every entry reported as purged is
+// really gone.
 func cancelledPurge(ctx context.Context, t *testing.T, store kv.Store, purger kv.Purger) {
 	t.Helper()
 	entries, refs := make([]kv.Entry, 100), make([]kv.Ref, 100)
@@ -103,7 +103,7 @@ func cancelledPurge(ctx context.Context, t *testing.T, store kv.Store, purger kv
 	applyAll(t, store, entries)
 	purged := make([]bool, len(refs))
 	err := purger.Purge(ctx, refs, purged)
-	if misblames(err) {
+	if isMisleading(err) {
 		t.Errorf("Purge: %v", err)
 	}
 	for i := range refs {
@@ -112,15 +112,14 @@ func cancelledPurge(ctx context.Context, t *testing.T, store kv.Store, purger kv
 			t.Fatalf("purged[%d] is %v after %v, and then Get: %v", i, purged[i], err, gerr)
 		}
 	}
-	purge(t, store, refs...) // what was not done can be done now
+	purge(t, store, refs...) // A retry must succeed.
 	for i := range refs {
 		expectNone(t, store, refs[i].Key)
 	}
 }
 
-// checkDone checks that what Apply says is held of some keys is there, after
-// any error, and that all is held where there was none. The batch has each key
-// once.
+// checkDone checks Apply's results against the store. Even after an error, each version reported as held, or a
+// newer one, must be stored. If err is nil, every entry must have a result. The keys in batch must be distinct.
 func checkDone(t tester, store kv.Store, batch []kv.Entry, done []kv.Applied, err error) {
 	t.Helper()
 	for i := range done {
@@ -138,14 +137,15 @@ func checkDone(t tester, store kv.Store, batch []kv.Entry, done []kv.Applied, er
 	}
 }
 
-// testCancelledMidway ends contexts while calls are under way. What was
-// acknowledged stays, and no later call is answered with what another asked.
+// testCancelledMidway cancels calls while they are in progress. Acknowledged writes must survive, and no
+// later call may receive the reply to a canceled one.
 func (s *suite) testCancelledMidway(t *testing.T) {
 	store := s.opened(t)
 	inParallel(t, 4, func(w int) error { return cancelOften(store, [2][]byte{key(w), key(w + 100)}, s.effort(300, 100)) })
 }
 
-// cancelOften writes and reads two keys so many times, for random moments each.
+// cancelOften makes the given number of random reads and writes of two keys, each with a very short random
+// timeout. It checks both keys after each call.
 func cancelOften(store kv.Store, keys [2][]byte, times int) error {
 	rnd := rand.New(rand.NewPCG(1, uint64(len(keys[0]))))
 	var acknowledged [2]int
@@ -165,10 +165,10 @@ func cancelOften(store kv.Store, keys [2][]byte, times int) error {
 			err = readSince(ctx, store, keys[k], acknowledged[k])
 		}
 		cancel()
-		if misblames(err) || errors.Is(err, errMisread) {
+		if isMisleading(err) || errors.Is(err, errMisread) {
 			return err
 		}
-		for _, k := range []int{1 - k, k} { // what answers the one must not reach the other
+		for _, k := range []int{1 - k, k} { // Read the other key first, to catch a leftover reply.
 			if err := readSince(context.Background(), store, keys[k], acknowledged[k]); err != nil {
 				return err
 			}
@@ -179,8 +179,8 @@ func cancelOften(store kv.Store, keys [2][]byte, times int) error {
 
 var errMisread = errors.New("misread")
 
-// readSince reads k. Its error is Get's, or errMisread where the entry is none
-// that was written, or older than the write of a number.
+// readSince reads k, and returns Get's error. It returns errMisread if the entry was never written, or if its
+// version is older than at(number).
 func readSince(ctx context.Context, store kv.Store, k []byte, number int) error {
 	e, err := store.Get(ctx, k, nil)
 	if err == nil && (e.Version.Compare(at(number)) < 0 || !written(&e)) {

@@ -11,8 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// history is what calls said they did to each key. It is safe for concurrent
-// use.
+// history records the version changes that Apply and Purge reported for each key. It is safe for concurrent use.
 type history struct {
 	mu    sync.Mutex // guards steps
 	steps map[string][]kv.Applied
@@ -27,35 +26,34 @@ func (h *history) add(k []byte, done kv.Applied) {
 	h.steps[string(k)] = append(h.steps[string(k)], done)
 }
 
-// check checks that the steps of a key are one walk from nothing to what is
-// held in the end: each version, and nothing, was come to as often as it was
-// left, but for the two ends; and none was said to be there that never was.
+// check verifies that the recorded changes of k form one chain from the zero version to last. Apart from
+// those two ends, each version must have been stored as often as it was replaced or purged. No call may have
+// found a version that was never stored.
 func (h *history) check(k []byte, last kv.Version) error {
-	come := map[kv.Version]int{{}: 1} // how much more often it was come to than left
-	met := map[kv.Version]bool{{}: true}
+	balance := map[kv.Version]int{{}: 1} // for each version, times stored minus times replaced
+	stored := map[kv.Version]bool{{}: true}
 	for _, step := range h.steps[string(k)] {
-		come[step.Was]--
-		come[step.Held]++
-		met[step.Held] = met[step.Held] || step.Held != step.Was
+		balance[step.Was]--
+		balance[step.Held]++
+		stored[step.Held] = stored[step.Held] || step.Held != step.Was
 	}
-	come[last]--
-	for v, n := range come {
+	balance[last]--
+	for v, n := range balance {
 		if n != 0 {
 			return fmt.Errorf("%s: %v was come to %+d times more often than left; %v is held", k, v, n, last)
 		}
 	}
 	for _, step := range h.steps[string(k)] {
-		if !met[step.Was] {
+		if !stored[step.Was] {
 			return fmt.Errorf("%s: there was %v, which no call has left there", k, step.Was)
 		}
 	}
 	return nil
 }
 
-// testChain lets several write the same keys at once, the same versions in
-// orders of their own and in batches that have a key more than once. What each
-// call found must be what another has left, so that all changes of a key are
-// one chain without gaps, upwards.
+// testChain checks that Apply is atomic per key. Concurrent writers apply the same versions in different
+// orders, in batches that repeat keys. Each call must find the version that another one left, so that a key's
+// changes form one ascending chain without gaps.
 func (s *suite) testChain(t *testing.T) {
 	const writers, keys = 4, 3
 	rounds := s.effort(60, 15)
@@ -71,11 +69,10 @@ func (s *suite) testChain(t *testing.T) {
 	}
 }
 
-// chainRound is how many writes of each key a round of writeChain has.
+// chainRound is the number of writes per key in each round of writeChain.
 const chainRound = 6
 
-// writeChain applies every write of every key, in batches, and notes what they
-// did.
+// writeChain applies all versions of all keys in shuffled batches, and records the results in h.
 func writeChain(store kv.Store, h *history, seed uint64, rounds, keys int) error {
 	rnd := rand.New(rand.NewPCG(2, seed))
 	for round := range rounds {

@@ -10,7 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// testClosed: every method answers ErrClosed after Close, Close as well.
+// testClosed checks that every method, including Close, returns ErrClosed after Close.
 func (s *suite) testClosed(t *testing.T) {
 	store := s.open(t)
 	apply(t, store, write(key(1), 1))
@@ -35,11 +35,11 @@ func (s *suite) testClosed(t *testing.T) {
 		}
 	}
 	if counter, ok := store.(kv.Counter); ok {
-		counter.Stats(start) // has no error to return, and must not panic
+		counter.Stats(start) // Stats cannot return an error, but it must not panic.
 	}
 }
 
-// calls returns a call of each method that the store has, but Close.
+// calls returns functions, by name, that exercise each of the store's methods except Close.
 func calls(store kv.Store) map[string]func() error {
 	ctx := context.Background()
 	var large []kv.Entry
@@ -92,8 +92,7 @@ func calls(store kv.Store) map[string]func() error {
 	return methods
 }
 
-// getOfMany reads many keys, and returns the first error that is more than that
-// there is none.
+// getOfMany reads 100 keys with GetBatch, and returns the first error other than ErrNotFound.
 func getOfMany(ctx context.Context, getter kv.BatchGetter) error {
 	keys := make([][]byte, 100)
 	for i := range keys {
@@ -108,12 +107,12 @@ func getOfMany(ctx context.Context, getter kv.BatchGetter) error {
 	return nil
 }
 
-// testCloseUnderLoad closes a store that every method is called of, again and
-// again. The calls must end, with ErrClosed and nothing else.
+// testCloseUnderLoad closes a store while goroutines call all its methods in a loop. Every loop must end with
+// ErrClosed, and with no other error.
 func (s *suite) testCloseUnderLoad(t *testing.T) {
 	store := s.opened(t)
 	var group sync.WaitGroup
-	var busy atomic.Int64 // calls that were answered
+	var busy atomic.Int64 // the number of successful calls
 	var closed atomic.Bool
 	for name, call := range calls(store) {
 		group.Go(func() {
@@ -144,7 +143,7 @@ func (s *suite) testCloseUnderLoad(t *testing.T) {
 	group.Wait()
 }
 
-// expectOrNone fails the test where k holds what write does not return.
+// expectOrNone fails the test unless k is absent or has an entry that the write helper produced.
 func expectOrNone(t *testing.T, store kv.Store, k []byte) {
 	t.Helper()
 	e, err := store.Get(context.Background(), k, nil)

@@ -12,9 +12,9 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// testConverges lets several write the same keys at once, from older to newer
-// versions but not in the same order. Nobody may see a version go back, nor an
-// entry that nobody wrote, and in the end the newest stays.
+// testConverges runs concurrent readers and writers on the same keys. The writers apply roughly ascending
+// versions, each in a different order. No one may see a version decrease or an entry that was never written,
+// and the newest entry must remain at the end.
 func (s *suite) testConverges(t *testing.T) {
 	const writers, keys = 4, 3
 	writes := s.effort(200, 60)
@@ -42,8 +42,8 @@ func (s *suite) testConverges(t *testing.T) {
 	}
 }
 
-// writeShuffled applies every write of every key, ten writes at a time in an
-// order of its own.
+// writeShuffled applies versions 1 to writes of every key, one entry per call. It shuffles the order within
+// each group of ten versions.
 func writeShuffled(store kv.Store, seed, writes, keys int) error {
 	var done [1]kv.Applied
 	seen := make([]kv.Version, keys)
@@ -64,7 +64,8 @@ func writeShuffled(store kv.Store, seed, writes, keys int) error {
 	return nil
 }
 
-// readForward reads a key until done is closed.
+// readForward reads k repeatedly until done is closed. It fails if the version decreases, or if it reads an
+// entry that was never written.
 func readForward(store kv.Store, k []byte, done <-chan struct{}) error {
 	var seen kv.Version
 	for !pollDone(done) {
@@ -83,9 +84,8 @@ func readForward(store kv.Store, k []byte, done <-chan struct{}) error {
 	return nil
 }
 
-// testOppositeOrders lets several write the same keys at once, some in batches
-// that go through the keys in one order, some in the other, and some one by
-// one. None may wait for another for ever, and in the end the newest stays.
+// testOppositeOrders checks for deadlocks. Concurrent writers update the same keys in ascending batches, in
+// descending batches and one at a time. All must finish, and the newest entries must remain.
 func (s *suite) testOppositeOrders(t *testing.T) {
 	const writers, keys = 6, 40
 	rounds := s.effort(100, 20)
@@ -97,8 +97,8 @@ func (s *suite) testOppositeOrders(t *testing.T) {
 	}
 }
 
-// writeOrdered applies so many writes of every key, or of some in between, as
-// the nth writer does.
+// writeOrdered writes a new version of all keys, or of the first five, in each round. The writer's number
+// selects descending batches, single entries or ascending batches.
 func writeOrdered(store kv.Store, writer, rounds, keys int) error {
 	seen := map[string]kv.Version{}
 	for n := 1; n <= rounds; n++ {

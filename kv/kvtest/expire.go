@@ -11,8 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// testStatsToTheSecond: Stats count an entry as live until its expiry, give or
-// take what is left of that second.
+// testStatsToTheSecond checks that Stats counts an entry as live until it expires, with a tolerance of one second.
 func (s *suite) testStatsToTheSecond(t *testing.T) {
 	store := s.opened(t)
 	counter := store.(kv.Counter)
@@ -29,8 +28,8 @@ func (s *suite) testStatsToTheSecond(t *testing.T) {
 	}
 }
 
-// testExpireGoesOn sweeps a store with a small budget until all that has
-// expired is gone, however it is spread among what has not.
+// testExpireGoesOn checks that Expire resumes where it stopped. Repeated calls with a small budget must find
+// all expired entries, even if they are mixed with live ones.
 func (s *suite) testExpireGoesOn(t *testing.T) {
 	const size, budget = 500, 7
 	store := s.opened(t)
@@ -52,7 +51,7 @@ func (s *suite) testExpireGoesOn(t *testing.T) {
 		want = append(want, e)
 	}
 	applyAll(t, store, entries)
-	for range 2 * (size/budget + 1) { // once round, and begun anywhere
+	for range 2 * (size/budget + 1) { // enough for a full pass from any starting point
 		n, err := store.(kv.Expirer).Expire(context.Background(), start, budget)
 		if err != nil || n > budget {
 			t.Fatalf("Expire with a budget of %d = %d, %v", budget, n, err)
@@ -65,11 +64,11 @@ func (s *suite) testExpireGoesOn(t *testing.T) {
 	expectEach(t, store, want)
 }
 
-// testExpireDuringWrites: a sweep does not undo a write that comes meanwhile.
+// testExpireDuringWrites checks that Expire never overwrites a concurrent newer write with a tombstone.
 func (s *suite) testExpireDuringWrites(t *testing.T) {
 	store := s.opened(t)
 	var group sync.WaitGroup
-	var sweeps atomic.Int64 // those that found something
+	var sweeps atomic.Int64 // the number of Expire calls that created a tombstone
 	done := make(chan struct{})
 	group.Go(func() {
 		for !pollDone(done) {
@@ -93,8 +92,8 @@ func (s *suite) testExpireDuringWrites(t *testing.T) {
 	group.Wait()
 }
 
-// testExpireAmongWriters: what has expired when it is written, while a sweep is on
-// its way, becomes a tombstone all the same, by that one or by one of the next.
+// testExpireAmongWriters writes already expired entries while Expire is running. Each must become a
+// tombstone, either in that call or in a later one.
 func (s *suite) testExpireAmongWriters(t *testing.T) {
 	const writers = 4
 	store := s.opened(t)
@@ -138,8 +137,8 @@ func (s *suite) testExpireAmongWriters(t *testing.T) {
 	}
 }
 
-// replaceExpired writes expired entries as the nth write, and then a live one
-// over each.
+// replaceExpired writes expired entries with version at(n), overwrites each with a live entry, and checks
+// that the live entries are stored.
 func replaceExpired(store kv.Store, n int) error {
 	expired := make([]kv.Entry, 20)
 	for i := range expired {

@@ -7,10 +7,11 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// testExpired: an entry that has expired, now or long ago or in a far future,
-// is like others. The tombstone that it has become elsewhere does not take its
-// place, for a clock that was wrong may have made it; and it takes the place of
-// that tombstone, so that stores agree whichever comes first.
+// testExpired checks that an entry's expiry time, whether past or far in the future, does not affect
+// how it is stored.
+//
+// It also checks that a value wins over an expiry tombstone of the same version, because a wrong clock may
+// have created that tombstone. This must hold whichever arrives first, so that stores converge.
 func (s *suite) testExpired(t *testing.T) {
 	store := s.opened(t)
 	for i, expires := range []int64{1, 999, start - 1, start, 1<<53 + 1, 1<<62 + 1, math.MaxInt64} {
@@ -47,7 +48,7 @@ func (s *suite) testExpired(t *testing.T) {
 	}
 }
 
-// expectListed fails the test where a scan does not visit want.
+// expectListed fails the test if the store is a Scanner and a scan does not visit want.
 func (s *suite) expectListed(t *testing.T, store kv.Store, want *kv.Entry) {
 	t.Helper()
 	scanner, ok := store.(kv.Scanner)

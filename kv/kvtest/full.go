@@ -9,8 +9,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// testFull fills a store. What it took must stay, what it refused must not be
-// there, and deletions must go on.
+// testFull fills a store. Accepted entries must remain, rejected ones must be absent, and deletes, purges and
+// metadata writes must still work.
 func (s *suite) testFull(t *testing.T) {
 	store := s.OpenFull(t)
 	defer store.Close()
@@ -55,7 +55,7 @@ func (s *suite) testFull(t *testing.T) {
 	apply(t, store, deletion([]byte("never written"), 2000))
 }
 
-// deleteWide deletes what a store was filled with, from one number up to another.
+// deleteWide deletes the filler entries numbered from through to-1, and checks their tombstones.
 func deleteWide(t *testing.T, store kv.Store, from, to int) {
 	t.Helper()
 	for n := from; n < to; n++ {
@@ -67,12 +67,12 @@ func deleteWide(t *testing.T, store kv.Store, from, to int) {
 	}
 }
 
-// wide returns the nth entry that a store is filled with.
+// wide returns the nth filler entry, which has a 4 KiB value.
 func wide(n int) kv.Entry {
 	return kv.Entry{Key: key(n), Value: make([]byte, 4<<10), Version: at(1)}
 }
 
-// fill writes entries until the store is full, and returns how many it took.
+// fill writes entries until the store is full, and returns how many were accepted.
 func fill(t *testing.T, store kv.Store) int {
 	t.Helper()
 	for n := range 64 << 20 / len(wide(0).Value) {
@@ -87,8 +87,8 @@ func fill(t *testing.T, store kv.Store) int {
 	return 0
 }
 
-// testTooLarge: an entry above the store's limit is refused, alone and among
-// others, and what is in its place stays.
+// testTooLarge checks that an entry above the store's size limit is rejected, both alone and in a batch, and
+// that the key keeps its previous entry.
 func (s *suite) testTooLarge(t *testing.T) {
 	store := s.opened(t)
 	small := write(key(1), 1)
@@ -102,7 +102,7 @@ func (s *suite) testTooLarge(t *testing.T) {
 		t.Errorf("done is %v after ErrTooLarge, want zero", done[0])
 	}
 	expect(t, store, &small)
-	for _, n := range []int{4, 60} { // entries beside it
+	for _, n := range []int{4, 60} { // batch sizes
 		var batch []kv.Entry
 		for i := range n {
 			batch = append(batch, write(key(100+i), n))
@@ -113,8 +113,8 @@ func (s *suite) testTooLarge(t *testing.T) {
 	}
 }
 
-// checkRefused applies entries of which the store has to refuse one. What it
-// says of the others, held or not, must be true.
+// checkRefused applies a batch in which the store must reject one entry with the error want. It checks that
+// done accurately reports which of the other entries were applied.
 func (s *suite) checkRefused(t *testing.T, store kv.Store, batch []kv.Entry, want error) {
 	t.Helper()
 	done := slices.Repeat([]kv.Applied{{Held: at(77), Was: at(77)}}, len(batch))

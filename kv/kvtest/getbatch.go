@@ -13,7 +13,7 @@ import (
 
 var errStale = errors.New("what stood in errs before")
 
-// getBatch calls GetBatch with room in which something stands already.
+// getBatch calls GetBatch with result slices that are prefilled with garbage, which the store must overwrite.
 func getBatch(ctx context.Context, getter kv.BatchGetter, keys [][]byte) ([]kv.Entry, []error) {
 	found, errs := make([]kv.Entry, len(keys)), make([]error, len(keys))
 	for i := range errs {
@@ -24,7 +24,8 @@ func getBatch(ctx context.Context, getter kv.BatchGetter, keys [][]byte) ([]kv.E
 	return found, errs
 }
 
-// checkBatch reads keys at once, and compares what is found with want.
+// checkBatch reads keys with GetBatch, and compares the results with want. It also checks that the returned
+// values do not share memory.
 func checkBatch(t tester, getter kv.BatchGetter, keys [][]byte, want model) {
 	t.Helper()
 	found, errs := getBatch(context.Background(), getter, keys)
@@ -49,7 +50,7 @@ func checkBatch(t tester, getter kv.BatchGetter, keys [][]byte, want model) {
 	}
 }
 
-// testGetBatch reads keys of all kinds at once, over and over and in no order.
+// testGetBatch reads live, expired, deleted and missing keys in unsorted batches that contain duplicates.
 func (s *suite) testGetBatch(t *testing.T) {
 	store := s.opened(t)
 	getter := store.(kv.BatchGetter)
@@ -76,11 +77,11 @@ func (s *suite) testGetBatch(t *testing.T) {
 	for _, n := range []int{0, 1, 2, 9, len(keys)} {
 		checkBatch(t, getter, keys[:n], want)
 	}
-	checkBatch(t, getter, keys, want) // not changed by what the caller did to its values
+	checkBatch(t, getter, keys, want) // Overwriting the earlier results must not have affected the store.
 }
 
-// testGetBatchDuringWrites: with writers about, each entry is one that somebody
-// wrote, and none is older than one that was read before.
+// testGetBatchDuringWrites runs GetBatch alongside writers. It must return only entries that were written,
+// and never one older than an earlier call returned.
 func (s *suite) testGetBatchDuringWrites(t *testing.T) {
 	const keys = 20
 	store := s.opened(t)
@@ -107,7 +108,8 @@ func (s *suite) testGetBatchDuringWrites(t *testing.T) {
 	group.Wait()
 }
 
-// readBatches reads so many keys, each twice, until reads are enough.
+// readBatches calls GetBatch and checks its results until reads reaches enough. Each batch contains
+// every key twice.
 func readBatches(getter kv.BatchGetter, keys int, enough int64, reads *atomic.Int64) error {
 	var batch [][]byte
 	for k := range 2 * keys {
@@ -134,7 +136,7 @@ func readBatches(getter kv.BatchGetter, keys int, enough int64, reads *atomic.In
 	return nil
 }
 
-// testDurable calls Durable, which has one answer.
+// testDurable checks that the result of Durable does not change after a write.
 func (s *suite) testDurable(t *testing.T) {
 	store := s.opened(t)
 	before := store.(kv.Durable).Durable()

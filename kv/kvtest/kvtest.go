@@ -1,7 +1,9 @@
-// Package kvtest is the conformance suite of stores: what passes it keeps the
-// promises written on [kv.Store] and on those of [kv.Scanner], [kv.Surveyor],
-// [kv.Purger], [kv.Counter], [kv.Expirer], [kv.Metadata] and [kv.BatchGetter]
-// that it has.
+// Package kvtest is a conformance test suite for implementations of [kv.Store]. Call [Run] from your store's
+// tests, or [Config.Run] if the store is persistent, slow or limited in size.
+//
+// The suite checks the guarantees documented on [kv.Store]. It also checks each of these optional interfaces
+// that the store implements: [kv.Scanner], [kv.Surveyor], [kv.Purger], [kv.Counter], [kv.Expirer],
+// [kv.Metadata] and [kv.BatchGetter].
 package kvtest
 
 import (
@@ -15,30 +17,28 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Open returns an empty store. It is called many times over in a test; the
-// suite closes each store before that test ends.
+// Open returns a new, empty store. A test may call it many times, and tests run in parallel. The suite closes
+// each store before its test ends.
 type Open func(t *testing.T) kv.Store
 
-// Config says what the suite cannot find out about a store. The zero value
-// suits a store that keeps [kv.DefaultPartitions] apart and takes values of 1
-// MiB.
+// Config describes the properties of a store that the suite cannot detect. The zero value suits a store that
+// has [kv.DefaultPartitions] partitions and accepts values of 1 MiB.
 type Config struct {
 	// Partitions is how many partitions the stores are opened with; 0 means
 	// [kv.DefaultPartitions].
 	Partitions int
-	// MaxValue is the largest value, in bytes, that the store takes under any
-	// key and with any content type of up to 255 bytes; 0 means that it takes 1
-	// MiB and has no limit that the suite should meet.
+	// MaxValue is the size in bytes of the largest value that the store accepts with any key and any content
+	// type of up to 255 bytes. A larger value must fail with [kv.ErrTooLarge]. 0 means that the store accepts
+	// at least 1 MiB, and its limit is not tested.
 	MaxValue int
-	// OpenFull opens an empty store that has no room for 64 MiB. Where it is
-	// nil, the suite does not fill a store.
+	// OpenFull opens an empty store with a capacity below 64 MiB, which the suite then fills. If it is nil,
+	// the behavior of a full store is not tested.
 	OpenFull Open
-	// Reopen closes a store that open or Reopen returned, and returns another
-	// that holds what it held. Where it is nil, a store is taken to forget.
+	// Reopen closes a store that came from the Open function or from Reopen, and opens a new one on the same
+	// data. If it is nil, persistence is not tested.
 	Reopen func(t *testing.T, store kv.Store) kv.Store
-	// Slow says that a call of the store takes some 50 µs or more, as one
-	// across a network or one that waits for a disk does: random tests then
-	// make fewer rounds, and others fewer calls.
+	// Slow reduces the number of rounds and calls in the tests. Set it if a call takes about 50 µs or more,
+	// as when the store waits for a network or a disk.
 	Slow bool
 }
 
@@ -48,7 +48,7 @@ func Run(t *testing.T, open Open) {
 	Config{}.Run(t, open)
 }
 
-// Run is like the function [Run], for stores that c describes.
+// Run tests the stores that open returns, with the settings in c, in parallel subtests of t.
 func (c Config) Run(t *testing.T, open Open) {
 	t.Helper()
 	c.Partitions = cmp.Or(c.Partitions, kv.DefaultPartitions)
@@ -66,7 +66,7 @@ func (c Config) Run(t *testing.T, open Open) {
 type suite struct {
 	Config
 	open       Open
-	neighbours func() [][]byte // many keys of partition 0
+	neighbours func() [][]byte // returns a cached list of keys that hash to partition 0
 }
 
 // namedTest is a subtest.
@@ -75,8 +75,8 @@ type namedTest struct {
 	run  func(*testing.T)
 }
 
-// tests returns the subtests that concern stores as c describes them, with the
-// abilities of those that open returns.
+// tests returns the subtests that apply to the store, given the Config and the optional interfaces that the
+// store implements.
 func (s *suite) tests(t *testing.T) []namedTest {
 	t.Helper()
 	tests := []namedTest{
@@ -111,8 +111,7 @@ func (s *suite) tests(t *testing.T) []namedTest {
 	return append(tests, s.testsOfAbilities(store)...)
 }
 
-// testsOfAbilities returns the subtests that concern what a store has beside
-// the methods of kv.Store.
+// testsOfAbilities returns the subtests for the optional interfaces that store implements.
 func (s *suite) testsOfAbilities(store kv.Store) []namedTest {
 	var tests []namedTest
 	if _, ok := store.(kv.Scanner); ok {
@@ -158,8 +157,7 @@ func (s *suite) testsOfAbilities(store kv.Store) []namedTest {
 	return tests
 }
 
-// effort returns how often a test does something: full times, or slow times
-// with a slow store.
+// effort chooses an iteration count: slow if Config.Slow is set, and full otherwise.
 func (s *suite) effort(full, slow int) int {
 	if s.Slow {
 		return slow
@@ -167,7 +165,7 @@ func (s *suite) effort(full, slow int) int {
 	return full
 }
 
-// tester is what both [testing.T] and rapid's T are.
+// tester is the subset of [testing.T] that rapid.T also implements.
 type tester interface {
 	Helper()
 	Errorf(format string, args ...any)
@@ -180,14 +178,13 @@ func (s *suite) opened(t *testing.T) kv.Store {
 	return closing(t, s.open(t))
 }
 
-// reopened closes a store, and returns another that holds what it held and is
-// closed when the test ends.
+// reopened closes a store and opens a new one on the same data. The new store is closed when the test ends.
 func (s *suite) reopened(t *testing.T, store kv.Store) kv.Store {
 	t.Helper()
 	return closing(t, s.Reopen(t, store))
 }
 
-// closing has a store closed when the test ends.
+// closing arranges for store to be closed when the test ends, and returns it.
 func closing(t *testing.T, store kv.Store) kv.Store {
 	t.Helper()
 	t.Cleanup(func() {
@@ -198,7 +195,7 @@ func closing(t *testing.T, store kv.Store) kv.Store {
 	return store
 }
 
-// describe prints an entry shortly enough to be read in a failure.
+// describe formats an entry for a failure message, abbreviating long fields.
 func describe(e *kv.Entry) string {
 	return fmt.Sprintf("{key %s, value %s, version %v, expires %d, type %.40q, deleted %v}",
 		shorten(e.Key), shorten(e.Value), e.Version, e.Expires, e.ContentType, e.Deleted)
@@ -211,8 +208,7 @@ func shorten(b []byte) string {
 	return fmt.Sprintf("%q… (%d bytes)", b[:16], len(b))
 }
 
-// same reports whether two entries say the same. The content type of a
-// tombstone has no meaning.
+// same reports whether two entries are equal, ignoring the content type of tombstones.
 func same(a, b *kv.Entry) bool {
 	return bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) && a.Version == b.Version &&
 		a.Expires == b.Expires && a.Deleted == b.Deleted && (a.Deleted || a.ContentType == b.ContentType)

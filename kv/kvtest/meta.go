@@ -12,8 +12,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// testMetadata saves facts under names that are easily taken for each other,
-// and for keys.
+// testMetadata checks that metadata with similar names is kept separate, and does not collide with keys of
+// the same names.
 func (s *suite) testMetadata(t *testing.T) {
 	store := s.opened(t)
 	meta := store.(kv.Metadata)
@@ -48,13 +48,13 @@ func (s *suite) testMetadata(t *testing.T) {
 	expectMeta(t, meta, "a", fact("a", 5, 10))
 }
 
-// fact returns what is saved under a name for the nth time.
+// fact returns size bytes of test data for the nth save of the named metadata.
 func fact(name string, n, size int) []byte {
 	text := fmt.Appendf(nil, "%s %d\x00\xff", name, n)
 	return bytes.Repeat(text, size/len(text)+1)[:size]
 }
 
-// save saves data, and scribbles on it afterwards: the store must not notice.
+// save saves data as metadata, and then overwrites the slice, to catch a store that retains it.
 func save(t *testing.T, meta kv.Metadata, name string, data []byte) {
 	t.Helper()
 	if err := meta.SaveMeta(context.Background(), name, data); err != nil {
@@ -63,8 +63,8 @@ func save(t *testing.T, meta kv.Metadata, name string, data []byte) {
 	scribble([]kv.Entry{{Value: data}})
 }
 
-// expectMeta loads a fact twice, for what the caller does to the first must
-// not show in the second.
+// expectMeta checks that the named metadata equals want. It overwrites the result and loads it again, to
+// catch a store that returns its internal buffer.
 func expectMeta(t *testing.T, meta kv.Metadata, name string, want []byte) {
 	t.Helper()
 	for range 2 {
@@ -76,17 +76,17 @@ func expectMeta(t *testing.T, meta kv.Metadata, name string, want []byte) {
 	}
 }
 
-// testMetadataWhole saves a fact from several sides at once. Who loads it sees
-// one that was saved, in whole, and the last of one side remains.
+// testMetadataWhole checks that SaveMeta is atomic. While several goroutines save under one name, a reader
+// must see only complete values. The final value must be the last one saved by one of the goroutines.
 func (s *suite) testMetadataWhole(t *testing.T) {
-	const sides = 3
+	const writers = 3
 	saves := s.effort(80, 30)
 	meta := s.opened(t).(kv.Metadata)
 	var saving, loading sync.WaitGroup
 	done := make(chan struct{})
-	for side := range sides {
+	for writer := range writers {
 		saving.Go(func() {
-			for n := side; n < sides*saves; n += sides {
+			for n := writer; n < writers*saves; n += writers {
 				if err := meta.SaveMeta(context.Background(), "fact", uniform(byte(n))); err != nil {
 					t.Error(err)
 				}
@@ -102,13 +102,13 @@ func (s *suite) testMetadataWhole(t *testing.T) {
 	close(done)
 	loading.Wait()
 	data, err := meta.LoadMeta(context.Background(), "fact")
-	lasts := [][]byte{uniform(byte(sides*saves - 3)), uniform(byte(sides*saves - 2)), uniform(byte(sides*saves - 1))}
+	lasts := [][]byte{uniform(byte(writers*saves - 3)), uniform(byte(writers*saves - 2)), uniform(byte(writers*saves - 1))}
 	if err != nil || !slices.ContainsFunc(lasts, func(last []byte) bool { return bytes.Equal(data, last) }) {
 		t.Errorf("LoadMeta = %s, %v, want what was saved last", shorten(data), err)
 	}
 }
 
-// uniform returns a fact that shows whether it is whole.
+// uniform returns data whose length and content both follow from b, so that a torn write is detectable.
 func uniform(b byte) []byte { return bytes.Repeat([]byte{b}, 1+37*int(b)) }
 
 func loadWhole(meta kv.Metadata, done <-chan struct{}) error {

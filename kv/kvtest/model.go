@@ -15,16 +15,15 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// The model is a map that keeps, of the entries it is given, the one that
-// supersedes the others; random calls go to it and to the store.
+// This file tests a store against a model: a map that keeps the winning entry of each key. The same random
+// calls are made on both, and their results must match.
 
-// drawer draws entries from few keys and versions, so that they meet. A
-// version of a key always comes with the same entry, as between nodes, or with
-// the tombstone that this becomes when it expires.
+// drawer generates random entries from a small set of keys and versions, so that they often conflict. As in a
+// real cluster, a given key and version always yield the same entry, or the tombstone left by its expiry.
 type drawer struct {
 	keys  []string
-	drawn map[string]kv.Entry // by key and version
-	sizes []int               // of values
+	drawn map[string]kv.Entry // the entries generated so far, by key and version
+	sizes []int               // the value sizes to choose from
 }
 
 func newDrawer(t *rapid.T, maxValue int) *drawer {
@@ -46,7 +45,7 @@ func (d *drawer) key(t *rapid.T) []byte {
 	return []byte(rapid.SampledFrom(d.keys).Draw(t, "key"))
 }
 
-// entry draws an entry. Its bytes belong to the caller.
+// entry returns a random entry. The caller may modify its byte slices.
 func (d *drawer) entry(t *rapid.T) kv.Entry {
 	k := d.key(t)
 	version := kv.Version{
@@ -66,7 +65,7 @@ func (d *drawer) entry(t *rapid.T) kv.Entry {
 	return clone(&e)
 }
 
-// content draws an entry without key and version.
+// content returns a random entry without a key or version.
 func (d *drawer) content(t *rapid.T) kv.Entry {
 	e := kv.Entry{
 		Deleted: rapid.IntRange(0, 4).Draw(t, "deleted") == 4,
@@ -80,10 +79,10 @@ func (d *drawer) content(t *rapid.T) kv.Entry {
 	return e
 }
 
-// model is what a store must hold, by key.
+// model maps each key to the entry that the store is expected to hold.
 type model map[string]kv.Entry
 
-// offer does what Apply does for one entry.
+// offer applies one entry to the model, and returns the result that Apply must report.
 func (m model) offer(e kv.Entry) kv.Applied {
 	old, ok := m[string(e.Key)]
 	if !ok || e.Supersedes(&old) {
@@ -92,7 +91,7 @@ func (m model) offer(e kv.Entry) kv.Applied {
 	return kv.Applied{Held: m[string(e.Key)].Version, Was: old.Version}
 }
 
-// purge does what Purge does for one ref.
+// purge removes ref's entry from the model if the version matches, and reports whether it did.
 func (m model) purge(ref kv.Ref) bool {
 	old, ok := m[string(ref.Key)]
 	if !ok || old.Version != ref.Version {
@@ -102,8 +101,8 @@ func (m model) purge(ref kv.Ref) bool {
 	return true
 }
 
-// stats returns what a Counter must answer, without Resident, as far as that is
-// exact at now, a whole second.
+// stats returns the expected result of Stats(now), except for Resident. now must be a whole second, because
+// stores are only that accurate.
 func (m model) stats(now int64) kv.Stats {
 	var st kv.Stats
 	for _, e := range m {
@@ -116,7 +115,7 @@ func (m model) stats(now int64) kv.Stats {
 	return st
 }
 
-// machine is a store beside its model.
+// machine is the state of one random test: a store and its model.
 type machine struct {
 	*drawer
 	suite *suite
@@ -133,12 +132,11 @@ func (s *suite) testModel(t *testing.T) {
 	})
 }
 
-// slowRounds is how many rounds of a random test a slow store gets.
+// slowRounds is the number of rounds of each random test if Config.Slow is set.
 const slowRounds = 20
 
-// check is rapid.Check, but for slow stores with fewer rounds than its flags
-// say: it has no other way to set them. Once a round has failed, it goes on for
-// as long as rapid looks for a smaller failure.
+// check runs prop with rapid.Check. For a slow store it skips the rounds after slowRounds, because rapid's own
+// count can only be set by a flag. After a failure it skips nothing, so that rapid can shrink the failing case.
 func (s *suite) check(t *testing.T, prop func(*rapid.T)) {
 	t.Helper()
 	if s.Slow {
@@ -178,7 +176,7 @@ func (m *machine) actions(t *testing.T) map[string]func(*rapid.T) {
 	}
 	if m.suite.Reopen != nil {
 		actions["reopen"] = func(rt *rapid.T) {
-			// It costs the most, so it is done the least.
+			// Reopening is the most expensive action, so usually skip it.
 			if rapid.SampledFrom([]bool{false, false, false, true}).Draw(rt, "reopen") {
 				m.store = m.suite.Reopen(t, m.store)
 			}
@@ -187,7 +185,7 @@ func (m *machine) actions(t *testing.T) map[string]func(*rapid.T) {
 	return actions
 }
 
-// check compares all keys that may be there.
+// check compares the store with the model for every key that the test can generate.
 func (m *machine) check(t *rapid.T) {
 	for _, k := range m.keys {
 		if want, ok := m.model[k]; ok {
@@ -211,7 +209,7 @@ func (m *machine) apply(t *rapid.T) {
 	scribble(entries)
 }
 
-// purge purges some versions, most of them ones that are held.
+// purge purges random refs, most of which name the stored version, and compares the results with the model's.
 func (m *machine) purge(t *rapid.T) {
 	refs := make([]kv.Ref, rapid.IntRange(0, 12).Draw(t, "refs"))
 	want := make([]bool, len(refs))
@@ -231,8 +229,7 @@ func (m *machine) purge(t *rapid.T) {
 	}
 }
 
-// scribble overwrites the bytes of entries that were applied: the store must
-// not notice.
+// scribble overwrites the entries' keys and values, to catch a store that retains those slices.
 func scribble(entries []kv.Entry) {
 	for i := range entries {
 		for _, b := range [][]byte{entries[i].Key, entries[i].Value} {
@@ -241,7 +238,7 @@ func scribble(entries []kv.Entry) {
 	}
 }
 
-// getBatch reads some keys at once, some of them more than once.
+// getBatch checks a GetBatch of random keys, which may repeat, against the model.
 func (m *machine) getBatch(t *rapid.T) {
 	keys := rapid.SliceOfN(rapid.Custom(m.drawer.key), 0, 24).Draw(t, "keys")
 	checkBatch(t, m.store.(kv.BatchGetter), keys, m.model)
@@ -278,7 +275,7 @@ func (m *machine) compare(t *rapid.T, got []kv.Entry, want []string) {
 	}
 }
 
-// checkScans compares the partitions of all keys that may be there.
+// checkScans scans the partition of every key that the test can generate, and compares it with the model.
 func (m *machine) checkScans(t *rapid.T) {
 	scanner, ok := m.store.(kv.Scanner)
 	if !ok {
@@ -291,7 +288,7 @@ func (m *machine) checkScans(t *rapid.T) {
 }
 
 func (m *machine) stats(t *rapid.T) {
-	// Counts are exact to the second, so at whole seconds.
+	// Use whole seconds, because Stats is only that accurate.
 	now := start + 1000*rapid.Int64Range(-4, 4).Draw(t, "second")
 	got, want := m.store.(kv.Counter).Stats(now), m.model.stats(now)
 	if got.Resident < 0 || got.Resident == 0 && want.Entries > 0 {
@@ -303,8 +300,8 @@ func (m *machine) stats(t *rapid.T) {
 	}
 }
 
-// expire lets some entries become tombstones, as many as Expire says, and none
-// that has not expired.
+// expire calls Expire with a random time and budget, and updates the model. Only expired entries may become
+// tombstones, and their number must match Expire's result.
 func (m *machine) expire(t *rapid.T) {
 	now := rapid.Int64Range(start-4000, start+4000).Draw(t, "now")
 	budget := rapid.IntRange(0, 2*len(m.keys)).Draw(t, "budget")

@@ -12,15 +12,15 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// refOf returns the ref of an entry.
+// refOf returns the key and version of e as a kv.Ref.
 func refOf(e *kv.Entry) kv.Ref { return kv.Ref{Key: e.Key, Version: e.Version} }
 
-// purge purges refs, and returns which it says it did, or fails the test.
+// purge calls Purge, and returns which refs were reported as purged. It fails the test on an error.
 func purge(t tester, store kv.Store, refs ...kv.Ref) []bool {
 	t.Helper()
 	purged := make([]bool, len(refs))
 	for i := range purged {
-		purged[i] = i%2 == 0 // what stood there must not stay
+		purged[i] = i%2 == 0 // Purge must overwrite this garbage.
 	}
 	if err := store.(kv.Purger).Purge(context.Background(), refs, purged); err != nil {
 		t.Fatalf("Purge of %d refs: %v", len(refs), err)
@@ -28,8 +28,8 @@ func purge(t tester, store kv.Store, refs ...kv.Ref) []bool {
 	return purged
 }
 
-// testPurge purges entries of all kinds, by their version and by others, alone
-// and together: only what is held exactly goes, and nothing stays of it.
+// testPurge purges entries of all kinds with matching and mismatching versions, one at a time and in one
+// batch. Only exact matches may be removed, and they must leave no trace.
 func (s *suite) testPurge(t *testing.T) {
 	for _, together := range []bool{false, true} {
 		store := s.opened(t)
@@ -64,8 +64,8 @@ func (s *suite) testPurge(t *testing.T) {
 	}
 }
 
-// expectPurged fails the test where the store does not hold exactly what is
-// kept, or does not take what was purged as if it had never been there.
+// expectPurged checks that the store holds exactly the entries in kept, and that it accepts older writes of
+// the keys in gone as if those keys were new.
 func (s *suite) expectPurged(t *testing.T, store kv.Store, gone, kept []kv.Entry) {
 	t.Helper()
 	all := model{}
@@ -92,8 +92,8 @@ func (s *suite) expectPurged(t *testing.T, store kv.Store, gone, kept []kv.Entry
 	checkStats(t, store, all)
 }
 
-// checkStats compares what a Counter counts with a model, before, while and
-// after entries expire.
+// checkStats compares the store's Stats with the model at three times: before, between and after the expiries
+// of the test entries.
 func checkStats(t *testing.T, store kv.Store, want model) {
 	t.Helper()
 	counter, ok := store.(kv.Counter)
@@ -109,7 +109,7 @@ func checkStats(t *testing.T, store kv.Store, want model) {
 	}
 }
 
-// purgeWithout purges without asking what was.
+// purgeWithout checks that Purge removes the entries if its purged argument is nil.
 func purgeWithout(t *testing.T, store kv.Store, entries []kv.Entry) {
 	t.Helper()
 	var refs []kv.Ref
@@ -126,8 +126,8 @@ func purgeWithout(t *testing.T, store kv.Store, entries []kv.Entry) {
 	}
 }
 
-// testPurgeMany purges more keys at once than stores do in one step, some of
-// them while a scan visits them, until there is none.
+// testPurgeMany purges enough keys in one call that a store must split the work. It then purges the remaining
+// keys, some of them during a scan.
 func (s *suite) testPurgeMany(t *testing.T) {
 	store, entries := s.crowded(t)
 	var refs, rest []kv.Ref
@@ -164,9 +164,9 @@ func (s *suite) testPurgeMany(t *testing.T) {
 	expectEach(t, store, entries)
 }
 
-// purgeVisited scans partition 0, which holds exactly what refs say, and purges
-// some entries when the first of them is visited, of one page of a store and of
-// the next: those behind it may be visited or not, and all others are.
+// purgeVisited scans partition 0, which must hold exactly the entries in refs. At every 40th entry, the
+// visitor purges that one and the next 19, so that some purges cross the store's page boundaries. The scan
+// may or may not visit those 19, but must visit all others. The remaining entries are purged at the end.
 func purgeVisited(t *testing.T, store kv.Store, scanner kv.Scanner, refs []kv.Ref) {
 	t.Helper()
 	var visited [][]byte
@@ -192,15 +192,14 @@ func purgeVisited(t *testing.T, store kv.Store, scanner kv.Scanner, refs []kv.Re
 	purge(t, store, refs...)
 }
 
-// testPurgeDuringWrites writes and purges the same keys from several sides at
-// once. What each call found must be what another has left, and no write is
-// undone that was not purged.
+// testPurgeDuringWrites writes and purges the same keys concurrently. Each call must find the version that
+// another one left, so an entry may disappear only if a purge reported removing it.
 func (s *suite) testPurgeDuringWrites(t *testing.T) {
 	const writers, keys = 3, 3
-	writes, purges := s.effort(300, 60), int64(s.effort(60, 10)) // at least
+	writes, purges := s.effort(300, 60), int64(s.effort(60, 10)) // minimum counts
 	store := s.opened(t)
 	var h history
-	var newest [keys]atomic.Int64 // write that was begun
+	var newest [keys]atomic.Int64 // the number of the most recently started write of each key
 	var purged atomic.Int64
 	var writing, purging sync.WaitGroup
 	done := make(chan struct{})
@@ -213,11 +212,11 @@ func (s *suite) testPurgeDuringWrites(t *testing.T) {
 					e = deletion(e.Key, 1+w+writers*(n/keys))
 				}
 				newest[k].Store(int64(e.Version.Time - start<<16))
-				var said [1]kv.Applied
-				if err := store.Apply(context.Background(), []kv.Entry{e}, said[:]); err != nil {
+				var result [1]kv.Applied
+				if err := store.Apply(context.Background(), []kv.Entry{e}, result[:]); err != nil {
 					t.Error(err)
 				}
-				h.add(e.Key, said[0])
+				h.add(e.Key, result[0])
 			}
 		})
 		purging.Go(func() {
@@ -244,8 +243,8 @@ func (s *suite) testPurgeDuringWrites(t *testing.T) {
 	}
 }
 
-// purgeNewest purges what is held of a key, and another version, and notes what
-// it did. It returns how many were there.
+// purgeNewest tries to purge both the stored version of k and the version other. It records each removal in
+// h, and returns their number.
 func purgeNewest(store kv.Store, h *history, k []byte, other kv.Version) (n int64, err error) {
 	e, err := store.Get(context.Background(), k, nil)
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {

@@ -10,15 +10,15 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// testReopen closes a store that holds entries of all kinds and opens it again,
-// twice: all is there, and goes on as if it had never been closed.
+// testReopen writes entries of all kinds, and then reopens the store twice. All data must survive, and the
+// store must behave as if it had never been closed.
 func (s *suite) testReopen(t *testing.T) {
-	store := s.reopened(t, s.opened(t)) // with nothing in it
+	store := s.reopened(t, s.opened(t)) // Reopening must also work for an empty store.
 	expectNone(t, store, key(1))
 	entries := s.kinds()
 	applyAll(t, store, entries)
 	apply(t, store, write(key(1), 1))
-	apply(t, store, write(key(1), 2)) // the last there is
+	apply(t, store, write(key(1), 2)) // Only this newer version may survive.
 	entries = append(entries, write(key(1), 2))
 	s.purgeSome(t, store)
 	if meta, ok := store.(kv.Metadata); ok {
@@ -44,7 +44,7 @@ func (s *suite) testReopen(t *testing.T) {
 			}
 		}
 	}
-	s.goOn(t, store, entries)
+	s.checkWritable(t, store, entries)
 }
 
 // purgeSome writes entries and purges them.
@@ -59,7 +59,8 @@ func (s *suite) purgeSome(t *testing.T, store kv.Store) {
 	purge(t, store, refOf(&gone[0]), refOf(&gone[1]))
 }
 
-// kinds returns entries of all kinds, of one key each.
+// kinds returns entries with distinct keys that cover the edge cases of keys, values, versions, expiry and
+// content types.
 func (s *suite) kinds() []kv.Entry {
 	large := maxValue
 	if s.MaxValue > 0 {
@@ -85,8 +86,7 @@ func (s *suite) kinds() []kv.Entry {
 	}
 }
 
-// expectAll fails the test where the store does not hold exactly these entries,
-// and the facts that testReopen has saved.
+// expectAll checks that the store holds exactly the given entries, and the metadata that testReopen saved.
 func (s *suite) expectAll(t *testing.T, store kv.Store, entries []kv.Entry) {
 	t.Helper()
 	keys := make([][]byte, len(entries))
@@ -108,8 +108,8 @@ func (s *suite) expectAll(t *testing.T, store kv.Store, entries []kv.Entry) {
 	}
 }
 
-// statsOf returns what a Counter counts, at moments before and after some of
-// kinds expire.
+// statsOf returns the store's Stats at three times: before, between and after the expiries of the test
+// entries. They are zero unless the store is a Counter.
 func statsOf(store kv.Store) (stats [3]kv.Stats) {
 	counter, ok := store.(kv.Counter)
 	if !ok {
@@ -117,17 +117,17 @@ func statsOf(store kv.Store) (stats [3]kv.Stats) {
 	}
 	for i, now := range []int64{start - 20_000, start, start + 20_000} {
 		stats[i] = counter.Stats(now)
-		stats[i].Resident = 0 // it may take more or less
+		stats[i].Resident = 0 // Reopening may change the space used.
 	}
 	return stats
 }
 
-// goOn writes to a store that was opened with these entries in it.
-func (s *suite) goOn(t *testing.T, store kv.Store, entries []kv.Entry) {
+// checkWritable checks that Expire and Apply work correctly on a reopened store that holds the given entries.
+func (s *suite) checkWritable(t *testing.T, store kv.Store, entries []kv.Entry) {
 	t.Helper()
 	if expirer, ok := store.(kv.Expirer); ok {
 		swept := 0
-		for range 2 { // once round, and begun anywhere
+		for range 2 { // enough for a full pass from any starting point
 			n, err := expirer.Expire(context.Background(), start, 1000)
 			if err != nil {
 				t.Fatalf("Expire: %v", err)

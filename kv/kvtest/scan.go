@@ -9,32 +9,32 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// testScanFrom begins a scan at, before and behind each key of a partition.
+// testScanFrom checks scans that start at each key of a partition, and just after it.
 func (s *suite) testScanFrom(t *testing.T) {
 	store := s.opened(t)
 	keys := s.together(100)
 	for i, k := range keys {
 		e := write(k, i)
 		if i%3 == 0 {
-			e = deletion(k, i) // tombstones are listed like others
+			e = deletion(k, i) // Scans must visit tombstones too.
 		}
 		apply(t, store, e)
 	}
 	scanner := store.(kv.Scanner)
 	for i, k := range keys {
-		behind := append(bytes.Clone(k), 0) // the next key there is
+		behind := append(bytes.Clone(k), 0) // the smallest possible key after k
 		for from, want := range map[string]int{string(k): len(keys) - i, string(behind): len(keys) - i - 1} {
 			if got := s.scan(t, scanner, 0, []byte(from), len(keys)); len(got) != want {
 				t.Fatalf("Scan from %q visited %d keys, want %d", from, len(got), want)
 			}
 		}
 	}
-	s.scan(t, scanner, 0, nil, 1) // it checks that visit ends it
+	s.scan(t, scanner, 0, nil, 1) // Check that the scan stops when visit returns false.
 }
 
-// testScanDuringWrites writes from within a scan: all keys anew, so that their
-// entries move, and others that come between. Each old key must be visited
-// once, in order, with an entry that somebody wrote.
+// testScanDuringWrites writes from inside the visitor. It overwrites all existing keys, so that their entries
+// move, and inserts new keys between them. The scan must visit each original key once, in order, with an
+// entry that was really written.
 func (s *suite) testScanDuringWrites(t *testing.T) {
 	store := s.opened(t)
 	var old, fresh [][]byte
@@ -63,7 +63,7 @@ func (s *suite) testScanDuringWrites(t *testing.T) {
 	checkVisited(t, visited, old)
 }
 
-// disturb writes all keys of old as their nth write, and one of fresh.
+// disturb writes version at(n) of all keys in old, and of one key in fresh.
 func disturb(store kv.Store, old, fresh [][]byte, n int) error {
 	batch := []kv.Entry{write(fresh[n%len(fresh)], n)}
 	for _, k := range old {

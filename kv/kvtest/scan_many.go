@@ -12,8 +12,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// crowded returns a store that holds many entries in partition 0, and what it
-// holds, in order. Every tenth is a tombstone.
+// crowded returns a store with many entries in partition 0, and those entries in key order. Every
+// tenth is a tombstone.
 func (s *suite) crowded(t *testing.T) (kv.Store, []kv.Entry) {
 	t.Helper()
 	store := s.opened(t)
@@ -29,8 +29,8 @@ func (s *suite) crowded(t *testing.T) (kv.Store, []kv.Entry) {
 	return store, entries
 }
 
-// testScanMany scans more entries than stores list at a time, from anywhere to
-// anywhere.
+// testScanMany scans a partition that is too large for one of a store's pages, with various starting
+// keys and limits.
 func (s *suite) testScanMany(t *testing.T) {
 	store, entries := s.crowded(t)
 	for _, from := range []int{0, 99, 1000, many - 1} {
@@ -49,10 +49,9 @@ func (s *suite) testScanMany(t *testing.T) {
 	}
 }
 
-// testScanAmongWriters scans while others write: every key anew again and
-// again, as a value or as a tombstone, and keys that come between. Each scan
-// must visit each old key once, in order, with an entry that somebody wrote and
-// that is no older than when the scan began.
+// testScanAmongWriters scans while other goroutines repeatedly overwrite or delete all keys, and insert new
+// keys between them. Each scan must visit each original key once, in order. The entry must be one that was
+// really written, and no older than the one stored when the scan began.
 func (s *suite) testScanAmongWriters(t *testing.T) {
 	store := s.opened(t)
 	var old, fresh [][]byte
@@ -65,7 +64,7 @@ func (s *suite) testScanAmongWriters(t *testing.T) {
 		}
 	}
 	applyAll(t, store, first)
-	var rounds atomic.Int64 // of writing all old keys, those that were finished
+	var rounds atomic.Int64 // completed rounds of overwriting all keys in old
 	done := make(chan struct{})
 	var group sync.WaitGroup
 	group.Go(func() {
@@ -96,8 +95,8 @@ func (s *suite) testScanAmongWriters(t *testing.T) {
 	group.Wait()
 }
 
-// writeRound writes all keys as their nth write, or deletes them in every
-// third round, so many at a time. It reports whether it came to the end.
+// writeRound writes version at(n) of all keys, in batches of the given size. It writes tombstones if n is a
+// multiple of 3. It returns false if it stops early, because done is closed or a write fails.
 func writeRound(t *testing.T, store kv.Store, keys [][]byte, n, size int, done <-chan struct{}) bool {
 	for from := 0; from < len(keys); from += size {
 		if pollDone(done) {
@@ -119,7 +118,7 @@ func writeRound(t *testing.T, store kv.Store, keys [][]byte, n, size int, done <
 	return true
 }
 
-// checkSince checks that no entry of old is older than its write of a number.
+// checkSince returns an error if a key in old was visited with a version older than at(number).
 func checkSince(visited []kv.Entry, old [][]byte, number int) error {
 	mine := map[string]bool{}
 	for _, k := range old {
@@ -133,8 +132,8 @@ func checkSince(visited []kv.Entry, old [][]byte, number int) error {
 	return nil
 }
 
-// testScanCancelled ends the context of a scan, before it and while it visits.
-// It returns an error, or it has visited all there is.
+// testScanCancelled cancels a scan's context before the scan, and at various points during it. The scan must
+// either return an error or visit all entries.
 func (s *suite) testScanCancelled(t *testing.T) {
 	store, entries := s.crowded(t)
 	for _, last := range []int{0, 1, 300, 1050, many - 1, many} {
@@ -150,7 +149,7 @@ func (s *suite) testScanCancelled(t *testing.T) {
 			return true
 		})
 		cancel()
-		if misblames(err) || err == nil && visited != many {
+		if isMisleading(err) || err == nil && visited != many {
 			t.Errorf("a scan that was cancelled when it had visited %d visited %d of %d: %v", last, visited, many, err)
 		}
 		if found := s.scan(t, store.(kv.Scanner), 0, nil, many+1); len(found) != len(entries) {
@@ -159,9 +158,8 @@ func (s *suite) testScanCancelled(t *testing.T) {
 	}
 }
 
-// testScanDuringClose closes a store while a scan visits, and lets the visitor
-// call it meanwhile. The scan returns ErrClosed, or it has visited all there
-// is.
+// testScanDuringClose closes a store during a scan, while the visitor keeps calling Get. The scan must either
+// return ErrClosed or visit all entries.
 func (s *suite) testScanDuringClose(t *testing.T) {
 	for _, last := range []int{1, 1000, many - 10} {
 		store, entries := s.crowded(t)
@@ -192,8 +190,8 @@ func (s *suite) testScanDuringClose(t *testing.T) {
 	}
 }
 
-// awaitClosed reads k until that returns ErrClosed, or so many times where Close
-// lets a scan end first. It returns any other error.
+// awaitClosed reads k until Get returns ErrClosed, and returns any other error. It gives up after the given
+// number of reads, because Close may be waiting for the caller's scan to finish.
 func awaitClosed(store kv.Store, k []byte, times int) error {
 	for range times {
 		if _, err := store.Get(context.Background(), k, nil); errors.Is(err, kv.ErrClosed) {

@@ -14,18 +14,17 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// start is the moment, in Unix milliseconds, about which the suite's entries
-// are written and expire.
+// start is the reference time, in Unix milliseconds, for the versions and expiries of the suite's entries.
 const start = 1_700_000_000_000
 
-// at returns a version that is n after start.
+// at returns the version of a key's nth write, which is n clock ticks after start.
 func at(n int) kv.Version { return kv.Version{Time: start<<16 + uint64(n), Node: 1} }
 
 // key returns the nth of a sequence of keys.
 func key(n int) []byte { return strconv.AppendInt([]byte("key-"), int64(n), 10) }
 
-// write returns a live entry of k as its nth write. Its value tells which. Of
-// every second key it has the same length in each write, of the others not.
+// write returns the live entry for the nth write of k, whose value encodes both k and n. For half of the
+// keys, the value's length is constant. For the others, it varies with n.
 func write(k []byte, n int) kv.Entry {
 	value, pad := fmt.Appendf(nil, "%s=%06d;", k, n), 100
 	if k[len(k)-1]%2 == 0 {
@@ -39,7 +38,7 @@ func write(k []byte, n int) kv.Entry {
 	}
 }
 
-// written reports whether e is one of the entries that write returns.
+// written reports whether e is intact, that is, equal to the entry that write generates for its key and version.
 func written(e *kv.Entry) bool {
 	want := write(e.Key, int(e.Version.Time-start<<16))
 	return same(e, &want)
@@ -49,12 +48,12 @@ func deletion(k []byte, n int) kv.Entry {
 	return kv.Entry{Key: k, Version: at(n), Deleted: true}
 }
 
-// tombstone returns what an entry becomes when it expires.
+// tombstone returns the tombstone that replaces e when it expires.
 func tombstone(e *kv.Entry) kv.Entry {
 	return kv.Entry{Key: e.Key, Version: e.Version, Expires: e.Expires, Deleted: true}
 }
 
-// apply applies entries and returns what was and is held, or fails the test.
+// apply calls Apply, and returns the versions that it reports for each entry. It fails the test on an error.
 func apply(t tester, store kv.Store, entries ...kv.Entry) []kv.Applied {
 	t.Helper()
 	done := make([]kv.Applied, len(entries))
@@ -64,8 +63,8 @@ func apply(t tester, store kv.Store, entries ...kv.Entry) []kv.Applied {
 	return done
 }
 
-// applied returns what is to be said of an entry that found the nth write of its
-// key and left another; 0 stands for none.
+// applied returns the expected kv.Applied, given the numbers of the writes that were stored before and after.
+// 0 means no entry.
 func applied(was, held int) kv.Applied { return kv.Applied{Was: atOrNone(was), Held: atOrNone(held)} }
 
 func atOrNone(n int) kv.Version {
@@ -85,7 +84,7 @@ func get(t tester, store kv.Store, k []byte) kv.Entry {
 	return e
 }
 
-// expect fails the test where the store does not hold want.
+// expect fails the test unless the store holds want.
 func expect(t tester, store kv.Store, want *kv.Entry) {
 	t.Helper()
 	if got := get(t, store, want.Key); !same(&got, want) {
@@ -100,13 +99,12 @@ func expectNone(t tester, store kv.Store, k []byte) {
 	}
 }
 
-// scan returns copies of what a scan visits, at most limit entries, and checks
-// that it is in order, at or above from, and of the partition.
+// scan returns copies of the first limit entries that a Scan visits. It checks that their keys are sorted,
+// are >= from, and belong to the partition.
 func (s *suite) scan(t tester, store kv.Scanner, partition int, from []byte, limit int) []kv.Entry {
 	t.Helper()
 	var found []kv.Entry
-	// A store may have something open while it calls visit, so nothing fails
-	// the test in there.
+	// Do not fail the test inside the visitor, because the store may have resources open while it calls it.
 	err := store.Scan(context.Background(), partition, from, func(e *kv.Entry) bool {
 		found = append(found, clone(e))
 		return len(found) < limit
@@ -137,15 +135,15 @@ func clone(e *kv.Entry) kv.Entry {
 	return c
 }
 
-// together returns n keys of partition 0, in order.
+// together returns n keys that hash to partition 0, sorted.
 func (s *suite) together(n int) [][]byte {
 	keys := slices.Clone(s.neighbours()[:n])
 	slices.SortFunc(keys, bytes.Compare)
 	return keys
 }
 
-// findNeighbours returns as many keys of partition 0 as any test asks for. It
-// counts in decimal, for it tries millions of keys.
+// findNeighbours searches for keys that hash to partition 0, until it has enough for any test. It increments
+// the digits in place instead of formatting each candidate, because it tries millions.
 func (s *suite) findNeighbours() [][]byte {
 	keys, try := make([][]byte, 0, many), []byte("key-00000000")
 	for len(keys) < many {
@@ -161,10 +159,10 @@ func (s *suite) findNeighbours() [][]byte {
 	return keys
 }
 
-// many is more keys than stores have reason to list at a time.
+// many is a number of keys that exceeds any reasonable page size of a store's scan.
 const many = 2100
 
-// applyAll applies many entries, some hundreds at a time.
+// applyAll applies entries in batches of 300.
 func applyAll(t tester, store kv.Store, entries []kv.Entry) {
 	t.Helper()
 	for batch := range slices.Chunk(entries, 300) {

@@ -8,9 +8,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// testOccupied asks which partitions hold anything: all of them and some, in an
-// order of its own, while there is nothing, while there are values and
-// tombstones, and once some were purged.
+// testOccupied calls Occupied for all partitions and for subsets, in descending order. It checks an empty
+// store, one with values and tombstones, and one in which a partition has been purged.
 func (s *suite) testOccupied(t *testing.T) {
 	store := s.opened(t)
 	all := make([]int, s.Partitions)
