@@ -1,18 +1,18 @@
-// Package gate counts the calls to what is to be closed, and has closing wait for
-// those that are under way.
+// Package gate tracks the calls in progress on a store, so that Close can reject new calls and wait for the
+// running ones.
 package gate
 
 import "sync"
 
-// Gate lets calls in until it is closed. The zero Gate is open, and safe for
-// concurrent use.
+// Gate admits calls until it is closed. The zero Gate is open. It is safe for concurrent use.
 type Gate struct {
-	mu     sync.Mutex // guards closed, and calls against being waited for
+	mu     sync.Mutex // guards closed, and orders calls.Add before calls.Wait
 	closed bool
 	calls  sync.WaitGroup
 }
 
-// Enter reports whether a call may go on. It has to call Leave then.
+// Enter registers a call, or returns false if the gate is closed. If it returns true, the caller must call
+// Leave when done.
 func (g *Gate) Enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -23,11 +23,10 @@ func (g *Gate) Enter() bool {
 	return true
 }
 
-// Leave ends a call that was let in.
+// Leave marks a call that Enter admitted as finished.
 func (g *Gate) Leave() { g.calls.Done() }
 
-// Close lets no call in any more, and waits for those that are under way. It
-// reports whether it was the first to close the gate.
+// Close rejects new calls and waits for those in progress. It returns false if the gate was already closed.
 func (g *Gate) Close() (first bool) {
 	g.mu.Lock()
 	first = !g.closed
