@@ -60,7 +60,8 @@ func ParseEntry(data []byte) (Entry, error) {
 		if len(rest) < 8 {
 			return Entry{}, errTruncated(data)
 		}
-		e.Expires, rest = int64(binary.BigEndian.Uint64(rest)), rest[8:]
+		e.Expires = int64(binary.BigEndian.Uint64(rest))
+		rest = rest[8:]
 	}
 	n, used := binary.Uvarint(rest)
 	if used <= 0 || n > uint64(len(rest)-used) {

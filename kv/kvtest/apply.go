@@ -126,7 +126,8 @@ func (s *suite) testKeepsNoReference(t *testing.T) {
 		var batch, want []kv.Entry
 		for i := range n {
 			e := write(key(100*n+i), 1)
-			batch, want = append(batch, clone(&e)), append(want, e)
+			batch = append(batch, clone(&e))
+			want = append(want, e)
 		}
 		apply(t, store, batch...)
 		scribble(batch)

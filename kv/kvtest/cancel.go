@@ -154,7 +154,8 @@ func cancelOften(store kv.Store, keys [2][]byte, times int) error {
 		return err
 	}
 	for n := 1; n <= times; n++ {
-		k, moment := rnd.IntN(2), time.Duration(rnd.IntN(1<<rnd.IntN(9)))*time.Microsecond
+		k := rnd.IntN(2)
+		moment := time.Duration(rnd.IntN(1<<rnd.IntN(9))) * time.Microsecond
 		ctx, cancel := context.WithTimeout(context.Background(), moment)
 		var err error
 		if rnd.IntN(2) == 0 {

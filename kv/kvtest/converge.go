@@ -50,7 +50,8 @@ func writeShuffled(store kv.Store, seed, writes, keys int) error {
 	rnd := rand.New(rand.NewPCG(1, uint64(seed)))
 	for first := 1; first <= writes; first += 10 {
 		for _, i := range rnd.Perm(10 * keys) {
-			k, e := i%keys, write(key(i%keys), first+i/keys)
+			k := i % keys
+			e := write(key(i%keys), first+i/keys)
 			if err := store.Apply(context.Background(), []kv.Entry{e}, done[:]); err != nil {
 				return err
 			}
@@ -114,7 +115,8 @@ func writeOrdered(store kv.Store, writer, rounds, keys int) error {
 		case 0:
 			slices.Reverse(all)
 		case 1:
-			all, size = all[:5], 1
+			all = all[:5]
+			size = 1
 		}
 		for batch := range slices.Chunk(all, size) {
 			done := make([]kv.Applied, len(batch))

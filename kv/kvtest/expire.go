@@ -42,7 +42,8 @@ func (s *suite) testExpireGoesOn(t *testing.T) {
 		case 1:
 			e.Expires = start + 1
 		default:
-			e.Expires, expired = start, expired+1
+			e.Expires = start
+			expired++
 		}
 		entries = append(entries, e)
 		if e.Expires == start {

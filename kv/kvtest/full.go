@@ -22,7 +22,8 @@ func (s *suite) testFull(t *testing.T) {
 	expectNone(t, store, key(taken))
 
 	larger := wide(0)
-	larger.Version, larger.Value = at(1000), make([]byte, 8*len(larger.Value))
+	larger.Version = at(1000)
+	larger.Value = make([]byte, 8*len(larger.Value))
 	done := []kv.Applied{{Held: at(77), Was: at(77)}}
 	if err := store.Apply(context.Background(), []kv.Entry{larger}, done); !errors.Is(err, kv.ErrFull) {
 		t.Errorf("a larger value in a full store: %v, want ErrFull", err)

@@ -120,7 +120,8 @@ func readBatches(getter kv.BatchGetter, keys int, enough int64, reads *atomic.In
 		before := append([]kv.Version(nil), seen...)
 		found, errs := getBatch(context.Background(), getter, batch)
 		for i := range found {
-			e, k := &found[i], i%keys
+			e := &found[i]
+			k := i % keys
 			if errors.Is(errs[i], kv.ErrNotFound) && before[k].IsZero() {
 				continue // not written yet
 			}

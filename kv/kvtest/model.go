@@ -142,7 +142,8 @@ func (s *suite) check(t *testing.T, prop func(*rapid.T)) {
 	if s.Slow {
 		t.Logf("the store is slow: %d rounds, whatever rapid counts", slowRounds)
 	}
-	rounds, failed := s.effort(math.MaxInt, slowRounds), false
+	rounds := s.effort(math.MaxInt, slowRounds)
+	failed := false
 	rapid.Check(t, func(rt *rapid.T) {
 		if rounds--; rounds < 0 && !failed {
 			return

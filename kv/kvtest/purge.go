@@ -41,13 +41,17 @@ func (s *suite) testPurge(t *testing.T) {
 			entries[1].Key = append(bytes.Clone(e.Key[:min(len(e.Key), 1000)]), "kept"...)
 			apply(t, store, entries...)
 			stays, beside := refOf(&entries[1]), refOf(&entries[1])
-			stays.Version.Time, beside.Version.Node = e.Version.Time+1-2*uint64(i%2), e.Version.Node^1
+			stays.Version.Time = e.Version.Time + 1 - 2*uint64(i%2)
+			beside.Version.Node = e.Version.Node ^ 1
 			refs = append(refs, stays, refOf(&e), refOf(&e), beside)
 			want = append(want, false, true, false, false)
-			gone, kept = append(gone, e), append(kept, entries[1])
+			gone = append(gone, e)
+			kept = append(kept, entries[1])
 		}
-		refs, want = append(refs, kv.Ref{Key: []byte("unknown"), Version: at(1)}), append(want, false)
-		refs, want = append(refs, kv.Ref{Key: []byte("unknown")}), append(want, false)
+		refs = append(refs, kv.Ref{Key: []byte("unknown"), Version: at(1)})
+		want = append(want, false)
+		refs = append(refs, kv.Ref{Key: []byte("unknown")})
+		want = append(want, false)
 		var purged []bool
 		if together {
 			purged = purge(t, store, refs...)
@@ -250,7 +254,8 @@ func purgeNewest(store kv.Store, h *history, k []byte, other kv.Version) (n int6
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return 0, err
 	}
-	refs, purged := []kv.Ref{{Key: k, Version: e.Version}, {Key: k, Version: other}}, make([]bool, 2)
+	refs := []kv.Ref{{Key: k, Version: e.Version}, {Key: k, Version: other}}
+	purged := make([]bool, 2)
 	if err := store.(kv.Purger).Purge(context.Background(), refs, purged); err != nil {
 		return 0, err
 	}

@@ -58,7 +58,8 @@ func (s *suite) testScanAmongWriters(t *testing.T) {
 	var first []kv.Entry
 	for i, k := range s.together(1200) {
 		if i%2 == 0 {
-			old, first = append(old, k), append(first, write(k, 0))
+			old = append(old, k)
+			first = append(first, write(k, 0))
 		} else {
 			fresh = append(fresh, k)
 		}

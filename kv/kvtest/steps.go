@@ -26,7 +26,8 @@ func key(n int) []byte { return strconv.AppendInt([]byte("key-"), int64(n), 10) 
 // write returns the live entry for the nth write of k, whose value encodes both k and n. For half of the
 // keys, the value's length is constant. For the others, it varies with n.
 func write(k []byte, n int) kv.Entry {
-	value, pad := fmt.Appendf(nil, "%s=%06d;", k, n), 100
+	value := fmt.Appendf(nil, "%s=%06d;", k, n)
+	pad := 100
 	if k[len(k)-1]%2 == 0 {
 		pad = n * 37 % 500
 	}
@@ -145,7 +146,8 @@ func (s *suite) together(n int) [][]byte {
 // findNeighbours searches for keys that hash to partition 0, until it has enough for any test. It increments
 // the digits in place instead of formatting each candidate, because it tries millions.
 func (s *suite) findNeighbours() [][]byte {
-	keys, try := make([][]byte, 0, many), []byte("key-00000000")
+	keys := make([][]byte, 0, many)
+	try := []byte("key-00000000")
 	for len(keys) < many {
 		if kv.Partition(try, s.Partitions) == 0 {
 			keys = append(keys, bytes.Clone(try))

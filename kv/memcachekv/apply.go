@@ -169,8 +169,10 @@ func (b *batch) attempt(c *conn, changes []*change) (left []*change, err error) 
 // consider compares the entries of ch with it, the stored item. It records each entry's expected result in
 // b.done, and sets ch.newest to the entry to write or purge.
 func (b *batch) consider(ch *change, it item) {
-	ch.cas, ch.newest = it.cas, nil
-	now, none := kv.Entry{}, true
+	ch.cas = it.cas
+	ch.newest = nil
+	now := kv.Entry{}
+	none := true
 	if data, ok := decodeItem(ch.name, it.value, ch.key); ok {
 		version, deleted, err := kv.Rank(data)
 		now.Version, now.Deleted = version, deleted
@@ -183,7 +185,8 @@ func (b *batch) consider(ch *change, it item) {
 			b.done[i] = kv.Applied{}
 		case b.purge:
 			b.done[i] = kv.Applied{Was: now.Version}
-			none, ch.newest = true, e
+			none = true
+			ch.newest = e
 		case !none && !e.Supersedes(&now):
 			b.done[i] = kv.Applied{Held: now.Version, Was: now.Version}
 		case len(e.Value) > b.srv.store.maxValue:
@@ -191,7 +194,9 @@ func (b *batch) consider(ch *change, it item) {
 			b.refused = fmt.Errorf("%w: a value of %d bytes, the limit is %d", kv.ErrTooLarge, len(e.Value), b.srv.store.maxValue)
 		default:
 			b.done[i] = kv.Applied{Held: e.Version, Was: now.Version}
-			now, none, ch.newest = *e, false, e
+			now = *e
+			none = false
+			ch.newest = e
 		}
 	}
 }

@@ -44,7 +44,8 @@ func dial(ctx context.Context, addr string, patience time.Duration) (*conn, erro
 		return nil, err
 	}
 	c := &conn{Conn: nc, patience: patience, call: ctx}
-	c.in, c.out = bufio.NewReaderSize(c, 16<<10), bufio.NewWriterSize(c, 16<<10)
+	c.in = bufio.NewReaderSize(c, 16<<10)
+	c.out = bufio.NewWriterSize(c, 16<<10)
 	return c, nil
 }
 

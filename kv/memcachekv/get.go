@@ -78,6 +78,7 @@ func entryOf(name string, it item, key, dst []byte) (kv.Entry, error) {
 	if err != nil {
 		return kv.Entry{}, err
 	}
-	e.Key, e.Value = key, append(dst[:0], e.Value...)
+	e.Key = key
+	e.Value = append(dst[:0], e.Value...)
 	return e, nil
 }

@@ -18,7 +18,8 @@ func (st *Store) markItem(mark string) string { return mark + " " + strings.Join
 // ones that this store wrote, so keepMark assigns a new mark. It also does so if Truncate has requested it.
 // The new mark is saved in the record first, so that the old one is invalid even if it reappears.
 func (srv *server) keepMark(ctx context.Context, c *conn) error {
-	st, old := srv.store, *srv.mark.Load()
+	st := srv.store
+	old := *srv.mark.Load()
 	found, err := c.get(st.names.mark)
 	if err != nil {
 		return err

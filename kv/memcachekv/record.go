@@ -57,7 +57,8 @@ func (st *Store) readRecord(ctx context.Context) error {
 		return fmt.Errorf("%s: %d markers for %d servers", where, len(r.Marks), len(st.addrs))
 	}
 	st.written.Store(r.Number)
-	r.Holder, r.Number = st.holder, r.Number+1
+	r.Holder = st.holder
+	r.Number++
 	st.record = r
 	for i := range st.servers {
 		st.servers[i].mark.Store(&r.Marks[i])
@@ -71,7 +72,8 @@ func (st *Store) changeRecord(change func(r *record)) error {
 	st.recordMu.Lock()
 	defer st.recordMu.Unlock()
 	next := st.record
-	next.Marks, next.Facts = slices.Clone(next.Marks), maps.Clone(next.Facts)
+	next.Marks = slices.Clone(next.Marks)
+	next.Facts = maps.Clone(next.Facts)
 	next.Number++
 	change(&next)
 	if len(next.encode()) > st.maxValue {

@@ -97,8 +97,10 @@ func Open(ctx context.Context, url string, opts Options) (*Store, error) {
 	}
 	st := &Store{opts: opts, addrs: addrs, holder: newHolder()}
 	ns := []byte(opts.Namespace)
-	st.names.lease, st.names.mark = itemKey("thunderdb:lease", ns), itemKey("thunderdb:mark", ns)
-	st.names.record, st.names.spare = itemKey("thunderdb:record", ns), itemKey("thunderdb:spare", ns)
+	st.names.lease = itemKey("thunderdb:lease", ns)
+	st.names.mark = itemKey("thunderdb:mark", ns)
+	st.names.record = itemKey("thunderdb:record", ns)
+	st.names.spare = itemKey("thunderdb:spare", ns)
 	for i, addr := range addrs {
 		st.servers = append(st.servers, newServer(st, i, addr))
 	}

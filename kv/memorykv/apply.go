@@ -59,7 +59,9 @@ func (m *Store) applyAll(entries []kv.Entry, done []kv.Applied, mode applyMode) 
 	}
 	b := batches.Get().(*batch)
 	defer b.release()
-	b.entries, b.done, b.applyMode = entries, done, mode
+	b.entries = entries
+	b.done = done
+	b.applyMode = mode
 	b.sort(m)
 	return m.apply(b)
 }
@@ -117,7 +119,8 @@ func (b *batch) index(n int) int {
 // warm prefetches the memory needed to look up the nth entry and the following entries of the same shard. It
 // reads all their buckets first and then all their records, so that the CPU can overlap the cache misses.
 func (b *batch) warm(s *shard, n int) {
-	end, shard := n, b.places[b.order[n]].shard
+	end := n
+	shard := b.places[b.order[n]].shard
 	for ; end < min(n+warmEntries, len(b.order)); end++ {
 		at := b.places[b.order[end]]
 		if at.shard != shard {
@@ -311,7 +314,8 @@ const tombstoneShare = 16
 // shortfall checks whether the record d and extra more bytes fit within the memory limit, compacting the
 // shard if that can help. It returns 0 if they fit, and otherwise the number of bytes that must be free.
 func (m *Store) shortfall(s *shard, d *draft, extra int) int {
-	a, limit := &s.arena, m.maxBytes
+	a := &s.arena
+	limit := m.maxBytes
 	if s.excess > 0 {
 		limit += s.excess
 	} else if d.Deleted {

@@ -118,14 +118,17 @@ func (a *arena) alloc(size int) (l location, room []byte, ok bool) {
 // newHead allocates a slab and makes it the head. It returns false if all slab numbers are in use.
 func (a *arena) newHead() bool {
 	if len(a.slabs) == 0 {
-		a.slabs, a.fills = make([]*slab, 1, 4), make([]fill, 1, 4)
+		a.slabs = make([]*slab, 1, 4)
+		a.fills = make([]fill, 1, 4)
 	}
 	id := len(a.slabs)
 	switch n := len(a.free); {
 	case n > 0:
-		id, a.free = a.free[n-1], a.free[:n-1]
+		id = a.free[n-1]
+		a.free = a.free[:n-1]
 	case id < maxSlabs:
-		a.slabs, a.fills = append(a.slabs, nil), append(a.fills, fill{})
+		a.slabs = append(a.slabs, nil)
+		a.fills = append(a.fills, fill{})
 	default:
 		return false
 	}
@@ -149,7 +152,8 @@ func (a *arena) allocOwn(size int) (l location, room []byte, ok bool) {
 	id := len(a.owns)
 	switch n := len(a.freeOwns); {
 	case n > 0:
-		id, a.freeOwns = a.freeOwns[n-1], a.freeOwns[:n-1]
+		id = a.freeOwns[n-1]
+		a.freeOwns = a.freeOwns[:n-1]
 	case location(id) < ownBit:
 		a.owns = append(a.owns, nil)
 	default:

@@ -146,7 +146,8 @@ func (c *cache) offer(s *shard, at place, e *kv.Entry, ignoreFloor bool) (was, h
 	if floor := c.Floor(e.Key); !found && !ignoreFloor && e.Version.Compare(floor) < 0 {
 		return floor, floor, 0
 	}
-	now, hits := c.tick(), uint32(0)
+	now := c.tick()
+	hits := uint32(0)
 	if old != nil {
 		hits = old.hits(now)
 	}

@@ -50,7 +50,9 @@ func (m *Store) evictFor(lacking int) bool { return m.cache != nil && m.cache.ma
 // makeRoom evicts until growth more bytes fit within the memory limit, and reports whether they fit. It
 // evicts nothing if even evicting everything would not be enough.
 func (c *cache) makeRoom(growth int) bool {
-	m, h, owner := c.m, &c.hand, c.owner.Load()
+	m := c.m
+	h := &c.hand
+	owner := c.owner.Load()
 	if !m.above(growth, m.maxBytes) {
 		return true
 	}
@@ -65,7 +67,8 @@ func (c *cache) makeRoom(growth int) bool {
 			return false
 		}
 		if h.steps <= 0 {
-			h.cutoff, h.steps = c.sampleCutoff(now), stepsPerCutoff
+			h.cutoff = c.sampleCutoff(now)
+			h.steps = stepsPerCutoff
 		}
 		idle++
 		if c.step(owner, now) {
@@ -92,7 +95,9 @@ func (c *cache) step(owner *evict.Owner, now int64) bool {
 		return false
 	}
 	h.next[h.shard] = block + 1
-	isSlab, warm, live := block < len(a.slabs), false, int64(0)
+	isSlab := block < len(a.slabs)
+	warm := false
+	live := int64(0)
 	c.eachEvictable(data, func(r record, u *usage) {
 		coldness := c.coldness(&r, u, now)
 		if coldness < h.cutoff {

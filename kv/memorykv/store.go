@@ -179,7 +179,9 @@ func (m *Store) Close() error {
 		s.mu.Lock()
 		closed = closed || s.closed
 		s.closed = true
-		s.tables, s.expiring, s.arena = nil, nil, arena{}
+		s.tables = nil
+		s.expiring = nil
+		s.arena = arena{}
 		s.mu.Unlock()
 	}
 	if closed {

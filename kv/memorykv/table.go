@@ -102,7 +102,8 @@ func (t *table) insert(s slot) {
 // because find stops at the first empty slot.
 func (t *table) remove(i int, s slot) {
 	for {
-		hole, last := &t.buckets()[i], len(bucket{})-1
+		hole := &t.buckets()[i]
+		last := len(bucket{}) - 1
 		for hole[last] == 0 {
 			last--
 		}

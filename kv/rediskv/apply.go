@@ -33,7 +33,8 @@ func (s *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 		n := window(entries)
 		w := &writing{store: s, entries: entries[:n], data: encode(entries[:n])}
 		if done != nil {
-			w.done, done = done[:n], done[n:]
+			w.done = done[:n]
+			done = done[n:]
 		}
 		err := w.write(ctx)
 		if err != nil && !errors.Is(err, kv.ErrFull) {
@@ -65,7 +66,8 @@ func encode(entries []kv.Entry) [][]byte {
 	for i := range entries {
 		size += len(entries[i].Value) + len(entries[i].ContentType) + 32
 	}
-	data, buf := make([][]byte, len(entries)), make([]byte, 0, size)
+	data := make([][]byte, len(entries))
+	buf := make([]byte, 0, size)
 	for i := range entries {
 		start := len(buf)
 		buf = kv.AppendEntry(buf, &entries[i])
@@ -142,7 +144,9 @@ func (w *writing) send(ctx context.Context) error {
 			case err == nil:
 				return true
 			case isRedisError(err, "OOM") && p.script == w.store.scripts.apply:
-				p.script, p.args[1], again = w.store.scripts.applyFull, 0, true
+				p.script = w.store.scripts.applyFull
+				p.args[1] = 0
+				again = true
 			default:
 				// Prefer a permanent error, so that the caller retries only if all errors are transient.
 				if failed == nil || retryable(failed) {

@@ -37,7 +37,8 @@ func (c client) send(ctx context.Context, commands ...*command) {
 	var unknown []*command
 	for _, one := range commands {
 		if one.script != nil && isRedisError(one.err, "NOSCRIPT") {
-			one.name, one.args[0] = "EVAL", one.script.source
+			one.name = "EVAL"
+			one.args[0] = one.script.source
 			unknown = append(unknown, one)
 		}
 	}

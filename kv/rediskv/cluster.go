@@ -163,7 +163,8 @@ func (c *cluster) redirect(last routes) routes {
 // replaced with from's host. Port 0, which a TLS-only server may report, is replaced with from's port.
 func resolve(named, from string) string {
 	colon := strings.LastIndexByte(named, ':')
-	host, port := strings.Trim(named[:max(colon, 0)], "[]"), named[colon+1:]
+	host := strings.Trim(named[:max(colon, 0)], "[]")
+	port := named[colon+1:]
 	own, ownPort, _ := net.SplitHostPort(from) // from was dialed, so it is well formed.
 	if host == "" || isLoopback(host) && !isLoopback(own) {
 		host = own

@@ -72,10 +72,12 @@ func (s *Store) sweepSome(ctx context.Context, group int, now int64, limit int, 
 	if err != nil || len(keys) == 0 {
 		return 0, err
 	}
-	names, args := s.layout.statsKeys(group), []any{s.guardValue(), now}
+	names := s.layout.statsKeys(group)
+	args := []any{s.guardValue(), now}
 	for _, key := range keys {
 		partition, _ := s.layout.place([]byte(key))
-		names, args = append(names, s.layout.hash(partition)), append(args, key)
+		names = append(names, s.layout.hash(partition))
+		args = append(args, key)
 	}
 	names = append(names, s.guard(group))
 	err = s.do(ctx, "expire", func(ctx context.Context) error {

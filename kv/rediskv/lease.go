@@ -46,7 +46,10 @@ func newHolder() string {
 }
 
 func (l *lease) begin(lasts time.Duration) {
-	l.holder, l.lasts, l.turn, l.began = newHolder(), lasts, make(chan struct{}, 1), time.Now()
+	l.holder = newHolder()
+	l.lasts = lasts
+	l.turn = make(chan struct{}, 1)
+	l.began = time.Now()
 }
 
 // heldError reports that another process holds the lease.
@@ -168,7 +171,8 @@ func (s *Store) renew(ctx context.Context, needless func() bool) error {
 
 // keep renews the lease periodically until ctx is canceled or the namespace is lost.
 func (s *Store) keep(ctx context.Context) {
-	every, unreachable := s.lease.lasts/3, false
+	every := s.lease.lasts / 3
+	unreachable := false
 	renewal := task.New(ctx, s.log, task.Spec{Name: "renewing the lease in Redis"})
 	for sleep.For(ctx, every) && s.lease.lost.Load() == nil {
 		if !s.watchPolicy(ctx, every) {

@@ -79,7 +79,8 @@ type pool struct {
 var errStale = errors.New("stale connection")
 
 func newPool(addr string, dial dialFunc) *pool {
-	p, size := &pool{addr: addr}, 10*runtime.GOMAXPROCS(0)
+	p := &pool{addr: addr}
+	size := 10 * runtime.GOMAXPROCS(0)
 	p.conns = &redis.Pool{
 		MaxActive: size, MaxIdle: size, Wait: true, IdleTimeout: 30 * time.Minute,
 		DialContext: func(ctx context.Context) (redis.Conn, error) {

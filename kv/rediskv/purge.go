@@ -35,7 +35,8 @@ func (s *Store) splitRefs(refs []kv.Ref) [][]int {
 		_, group := s.layout.place(refs[i].Key)
 		n, ok := open[group]
 		if !ok || len(pieces[n]) == pieceEntries {
-			n, open[group] = len(pieces), len(pieces)
+			n = len(pieces)
+			open[group] = len(pieces)
 			pieces = append(pieces, nil)
 		}
 		pieces[n] = append(pieces[n], i)
@@ -46,7 +47,8 @@ func (s *Store) splitRefs(refs []kv.Ref) [][]int {
 // purgePiece purges the refs whose indices are listed in at. They must all belong to the same group.
 func (s *Store) purgePiece(ctx context.Context, refs []kv.Ref, at []int, purged []bool) error {
 	_, group := s.layout.place(refs[at[0]].Key)
-	keys, args := s.layout.statsKeys(group), []any{s.guardValue()}
+	keys := s.layout.statsKeys(group)
+	args := []any{s.guardValue()}
 	for _, i := range at {
 		partition, _ := s.layout.place(refs[i].Key)
 		keys = append(keys, s.layout.hash(partition))
