@@ -12,8 +12,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// How many operations are served before their results are sent: the values in these are held in
-// memory meanwhile. The handler leaves those for later that exceed Call.Room.
+// These limit how many operations are served before their results are sent, because the results' values stay in
+// memory until then. The handler defers operations whose values would exceed Call.Room.
 const (
 	readsAtOnce   = 128
 	changesAtOnce = 256
@@ -39,11 +39,11 @@ func (t *session) answer(ctx context.Context, sent time.Time) error {
 		calls = rest
 	}
 	err := t.flush(true)
-	t.previousFrame = t.said.Sub(sent)
+	t.previousFrame = t.lastReply.Sub(sent)
 	return err
 }
 
-// next takes from the front of calls what is served at once, and returns the rest.
+// next splits calls into the next batch of operations to serve and the remaining calls.
 func (t *session) next(calls []wireCall) (c wireCall, rest []wireCall) {
 	ops := t.req.ops
 	c, rest = merge(calls, kindOf(&ops[calls[0].lo]).atOnce(), t.previousFrame)
@@ -69,11 +69,11 @@ func servedTogether(ops []kv.Op) int {
 	return len(ops)
 }
 
-// backTo returns what is left of calls when of c, which was taken from their front and
-// left rest, only the first n operations are done.
+// backTo returns the calls that remain to be served when only the first n operations of c are done. c and rest
+// are the result of splitting calls.
 func backTo(c wireCall, n int, calls, rest []wireCall) []wireCall {
 	c.lo += n
-	if len(rest) == len(calls) { // c was a part of the first, of which rest has another
+	if len(rest) == len(calls) { // merge split the first call, so rest starts with its remainder.
 		calls[0].lo = c.lo
 		return calls
 	}
@@ -82,14 +82,14 @@ func backTo(c wireCall, n int, calls, rest []wireCall) []wireCall {
 	return calls[at:]
 }
 
-// kind is how operations are served. Reads are served apart from writes, because they may be
-// served in pieces, and what was left for later is asked for again with all that is behind it.
+// kind classifies operations for batching. Reads and writes are served in separate batches, because a batch of
+// reads may stop early, and the first deferred operation is then retried along with all that follow it.
 type kind int
 
 const (
-	reading  kind = iota // may be done twice; the result has a value
-	changing             // must be done once; it depends on what the key holds
-	writing              // must be done once; the result has none
+	reading  kind = iota // safe to repeat; returns a value
+	changing             // must run only once; depends on the key's current entry
+	writing              // must run only once; returns no value
 )
 
 // atOnce returns how many operations may be served together if one of them is of this kind.
@@ -116,8 +116,8 @@ func kindOf(op *kv.Op) kind {
 	return writing
 }
 
-// served returns how many results come before the first that was left for later: at least
-// one.
+// served returns the number of results before the first deferred one (ErrLater). The first result always
+// counts.
 func served(results []kv.Result) int {
 	for i := 1; i < len(results); i++ {
 		if results[i].Err != nil && errors.Is(results[i].Err, ErrLater) {
@@ -127,10 +127,10 @@ func served(results []kv.Result) int {
 	return len(results)
 }
 
-// merge takes from the front of calls what is served at once, at most limit
-// operations: a part of a call, or neighbours of the same ring versions, under
-// the earliest of their deadlines, which are about the same. It returns the rest.
-// previousFrame is how long the calls may have gathered at their sender.
+// merge takes a batch of at most limit operations from the front of calls, and returns it and the remaining
+// calls. It splits a call that is too large. It combines adjacent calls that have the same ring versions and
+// similar deadlines, and gives the batch the earliest deadline. previousFrame is how long the calls may have
+// been queued at the sender.
 func merge(calls []wireCall, limit int, previousFrame time.Duration) (wireCall, []wireCall) {
 	c := calls[0]
 	if c.hi-c.lo > limit {
@@ -161,10 +161,10 @@ func (t *session) serve(parent context.Context, deadline time.Time, c wireCall) 
 	if cap(t.results) < n {
 		t.results = make([]kv.Result, n)
 	}
-	results := t.results[:n]                        // all zero: see append
-	ctx := httpconn.NewTimeout(parent, deadline, 0) // a replica rarely waits, and needs no timer then
+	results := t.results[:n]                        // session.append has cleared them.
+	ctx := httpconn.NewTimeout(parent, deadline, 0) // This sets no timer unless the handler waits.
 	defer ctx.End()
-	if kv.Late(ctx) { // nobody waits for it any more
+	if kv.Late(ctx) { // The caller has stopped waiting.
 		for i := range results {
 			results[i].Err = errLate
 		}
@@ -188,7 +188,7 @@ func (t *session) serve(parent context.Context, deadline time.Time, c wireCall) 
 	return results
 }
 
-// append encodes results, and sends them as far as they fill frames.
+// append encodes results into the current reply frame, and sends the frame whenever it is full.
 func (t *session) append(results []kv.Result) error {
 	cfg := &t.server.cfg
 	for i := range results {
@@ -208,19 +208,18 @@ func (t *session) append(results []kv.Result) error {
 		}
 		t.out = appendResult(t.out, r)
 	}
-	clear(results) // for the next, and to let go of the values
+	clear(results) // Release the values, and leave the slice ready for reuse.
 	return nil
 }
 
-// fits reports whether a result of that many bytes goes into the frame that is built.
-// The first does always.
+// fits reports whether a result of size bytes fits in the current reply frame. The first result always fits.
 func (t *session) fits(size int) bool {
 	size += len(t.out)
 	return len(t.out) <= lengthSize+replyHeader || size <= t.room() || t.enlarge() && size <= t.room()
 }
 
-// flush sends the reply frame that was built and begins another. After the
-// last one the peer may ask again.
+// flush sends the current reply frame and starts a new one. last marks the end of the reply, after which the
+// peer may send its next request.
 func (t *session) flush(last bool) error {
 	if len(t.out) >= timelimit.LargeTransfer {
 		uploads := &t.server.cfg.Directory.speed.uploads
@@ -230,11 +229,11 @@ func (t *session) flush(last bool) error {
 	t.endReply(t.out, last)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.said = time.Now()
+	t.lastReply = time.Now()
 	_, err := t.w.Write(t.out)
 	t.out = beginReply(t.out)
 	if last && t.holdsTooMuch() {
-		t.release() // others would wait for it until the session counts as idle
+		t.release() // Other sessions would otherwise wait for the memory until this one is idle.
 	}
 	t.at.done = last
 	return err

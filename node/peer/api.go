@@ -7,117 +7,108 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Errors of reaching a peer. They travel: a node that could not reach a third
-// one answers with the same errors.
+// Errors of calls to a peer. They keep their identity over the wire, so a peer that cannot reach a third node
+// reports the same errors.
 var (
-	// ErrUnavailable is returned when the node that was needed did not answer:
-	// it is down, unreachable or not ready. A write may have been applied.
+	// ErrUnavailable means that a required node did not answer, because it is down, unreachable or not ready. A
+	// write may still have been applied.
 	ErrUnavailable = errors.New("node unavailable")
-	// ErrNotSent is returned together with ErrUnavailable, or with what else kept
-	// a call from being sent, where it is certain that no part of it was: nothing
-	// was applied. An error that tells of several nodes must not wrap it.
+	// ErrNotSent means that no part of a call was sent, so nothing was applied. It accompanies the cause, such
+	// as ErrUnavailable. An error that combines the outcomes of several nodes must not wrap it.
 	ErrNotSent = errors.New("nothing was sent")
-	// ErrStale is returned by a node that does not serve the key under the ring
-	// version that it was asked under: it knows a newer one than the sender, or is
-	// no replica of the key under the one that it knows. Nothing was applied. The
-	// sender fetches the ring from that node and tries again.
+	// ErrStale means that the node does not serve the key under the request's ring version. Either it knows a
+	// newer ring than the sender, or it is not a replica of the key in its own ring. Nothing was applied. The
+	// sender should fetch the ring from that node and retry.
 	ErrStale = errors.New("the request used an outdated ring version")
-	// ErrOverloaded is returned when too much waits for a peer already.
-	// Nothing was sent.
+	// ErrOverloaded means that the queue of calls to the peer is full, or that the peer has no memory for the
+	// request. Nothing was applied.
 	ErrOverloaded = errors.New("too many requests are queued for the node")
-	// ErrForeign is returned when the peer belongs to another cluster, or is
-	// not the node, or not the life of it, that it was taken for.
+	// ErrForeign means that the peer belongs to another cluster, or does not have the expected name or storage
+	// ID.
 	ErrForeign = errors.New("not a node of this cluster")
-	// ErrLater is the error of a read that was left undone because those before it have
-	// filled Call.Room.
+	// ErrLater means that an operation was deferred, because the values of earlier ones have used up Call.Room.
 	ErrLater = errors.New("deferred: the reply has reached its size limit")
 	// ErrClock is returned by a replica to a coordinator whose clock is more than
 	// kv.MaxAhead ahead of its own. Nothing was applied.
 	ErrClock = errors.New("clock too far ahead")
 )
 
-// Lane keeps apart the calls to one peer that must not wait for each other.
-// Each lane is a connection of its own.
+// Lane is a class of traffic to a peer. Each lane has its own queue and connections, so calls in different
+// lanes do not block each other.
 type Lane uint8
 
 // The lanes. Their numbers are part of the protocol.
 const (
-	// Reads carries operations that the peer coordinates and that change
-	// nothing.
+	// Reads carries read operations for the peer to coordinate.
 	Reads Lane = 0
-	// Writes carries those that change something, for they may wait for a
-	// disk.
+	// Writes carries write operations for the peer to coordinate. They are kept apart from reads because they
+	// may wait for a disk.
 	Writes Lane = 1
-	// ReplicaReads carries reads of the very entries that the peer holds.
+	// ReplicaReads carries a coordinator's reads of the peer's local store.
 	ReplicaReads Lane = 2
-	// ReplicaWrites carries what a coordinator has the peer keep: Apply and
-	// Promise.
+	// ReplicaWrites carries a coordinator's writes to the peer's local store, such as kv.Apply and kv.Promise.
 	ReplicaWrites Lane = 3
-	// Messages carries what clients publish. Nodes of earlier versions refuse it, and
-	// go without messages.
+	// Messages carries Pub/Sub messages. Nodes that predate this lane reject it, and receive no messages.
 	Messages Lane = 4
 	// Transactions carries requests to the executor; see feature.Transactions.
 	Transactions Lane = 5
 )
 
-// ofReplicas reports whether the lane carries what a coordinator asks of a
-// replica. Serving that never asks a third node, and so it may be sent while
-// serving the other lanes without waiting in a circle. For the same reason such
-// calls do not wait for room in the queue: one that finds none fails at once.
+// ofReplicas reports whether the lane carries calls from a coordinator to a replica. A replica serves those
+// without calling a third node, so the handlers of other lanes can make them without deadlock. To keep that
+// true, such calls fail immediately if the queue is full.
 func (l Lane) ofReplicas() bool { return l == ReplicaReads || l == ReplicaWrites }
 
-// Call is a group of operations that travels to a peer in one piece.
+// Call is a batch of operations for one peer, with their results.
 type Call struct {
 	Lane Lane
-	// Channel, unless it is 0, selects a separate connection of the lane. Only the sender knows it.
+	// Channel, if not 0, selects a separate connection of the lane. It is not sent to the peer.
 	Channel uint8
-	// Bulk selects the connection for large calls, for a small call that expects large results. Only the
-	// sender knows it.
+	// Bulk sends a small call over the connection for large calls, because it expects large results. It is not
+	// sent to the peer.
 	Bulk bool
-	// From is the name of the sender. Only the receiver knows it.
+	// From is the sender's name. It is set only on the receiving side.
 	From string
-	// Ring is the newest ring version that the sender knows, and Read the one
-	// that it reads under.
+	// Ring is the newest ring version that the sender knows. Read is the ring version that it uses for reads.
 	Ring, Read uint64
 	Ops        []kv.Op
-	// Results has the length of Ops; whoever serves the call fills it.
+	// Results must have the same length as Ops. Serving the call fills it in.
 	Results []kv.Result
-	// Room is how many bytes the values may take that are read for Results; 0 is no
-	// bound. The first read is done however large its value is. Those that find no
-	// room have ErrLater. Writes that return values stop likewise: all after the first ErrLater
-	// are left undone.
+	// Room limits the total size of the values in Results, in bytes; 0 means no limit. The first read is served
+	// regardless of its size, and later reads that do not fit fail with ErrLater. The limit also applies to
+	// writes that return values: none is performed after the first ErrLater.
 	Room int
 }
 
-// Handler is what a node does with what its peers ask.
+// Handler serves the requests that a [Server] receives from other nodes.
 type Handler interface {
-	// Serve performs call.Ops, in order for each key, and fills call.Results.
-	// Calls under the same ring versions may come as one. ctx ends at the call's
-	// deadline. Values in the results need to stay
+	// Serve performs call.Ops, in order for each key, and fills in call.Results. The server may merge calls
+	// that have the same ring versions. ctx expires at the call's deadline. Values in the results must stay
 	// unchanged only until Serve is called again for the same call.
 	Serve(ctx context.Context, call *Call)
-	// Scan returns what this node holds of a range of partitions.
+	// Scan returns a page of this node's entries in a range of partitions.
 	Scan(ctx context.Context, req ScanRequest) (ScanPage, error)
 }
 
-// MaxPage is how many bytes a ScanPage has at most, unless a single entry has more. A
-// server lowers ScanRequest.Bytes to it.
+// MaxPage is the maximum size of a ScanPage in bytes, unless a single entry is larger. The server caps
+// ScanRequest.Bytes at this value.
 const MaxPage = 1 << 20
 
-// ScanRequest asks a node for entries it holds, tombstones and expired ones
-// included, in the order of (partition, key).
+// ScanRequest asks a node for its local entries, including tombstones and expired entries, ordered by partition
+// and then by key.
 type ScanRequest struct {
-	Partition int    // where to begin
-	From      []byte // the first key wanted in that partition
-	Until     int    // the first partition no longer wanted
-	Prefix    []byte // only keys that begin so
-	Since     uint64 // only entries whose version has at least this Time
-	Values    bool   // whether the values are wanted; without them Entry.Value is nil
-	Limit     int    // entries to examine at most
-	Bytes     int    // bytes to return at most; one entry is returned however large
+	Partition int    // first partition to scan
+	From      []byte // first key to return from that partition
+	Until     int    // end of the partition range, exclusive
+	Prefix    []byte // selects keys with this prefix
+	Since     uint64 // selects entries with Version.Time >= Since
+	Values    bool   // whether to return values; if false, Entry.Value is nil
+	Limit     int    // maximum number of entries to examine
+	Bytes     int    // maximum size of the page; the first entry is returned even if it is larger
 
-	Ring, Read uint64 // as in a Call
-	// Compare is the ring version that the scan is a comparison for; 0 is none.
+	Ring, Read uint64 // the sender's ring versions; see Call
+	// Compare, if not 0, is the version of the new ring for which this scan compares replicas during a
+	// rebalance.
 	Compare uint64
 
 	// Ranges, if not empty, replaces Prefix, enables Order, and asks for ScanPage.Flushed. Release
@@ -129,8 +120,8 @@ type ScanRequest struct {
 // ScanPage is the answer to a ScanRequest.
 type ScanPage struct {
 	Entries []ScanEntry
-	// Everything before (NextPartition, NextFrom) has been looked at. The scan
-	// is complete where NextPartition is not below Until.
+	// NextPartition and NextFrom give the position at which to resume. All entries before it have been
+	// examined. The scan is complete once NextPartition >= ScanRequest.Until.
 	NextPartition int
 	NextFrom      []byte
 	// Bound, if not empty, is the key from which a scan ByKey has left entries out.
@@ -145,5 +136,5 @@ type ScanPage struct {
 type ScanEntry struct {
 	kv.Entry
 	Partition int
-	Size      int // bytes of the value, also where it was not asked for
+	Size      int // length of the value in bytes, even if values were not requested
 }

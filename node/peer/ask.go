@@ -17,15 +17,14 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// Control calls and scans are ordinary HTTP requests, on connections of their
-// own.
+// Control calls and scans are ordinary HTTP requests. They do not share the lanes' connections.
 
-// idleConn is how long such a connection is kept; the peer keeps it longer, so
-// that a request seldom meets its end.
+// idleConn is how long the client keeps an idle HTTP connection. The server's timeout is longer, so that it
+// rarely closes a connection just as a request is sent.
 const idleConn = 60 * time.Second
 
-// idleConns is how many are kept for each peer: a new one costs proofs. With the lanes they
-// are as many as a node lets another one have.
+// idleConns is the number of idle HTTP connections kept per peer, to avoid authenticating new ones. These and
+// the lanes' connections must fit within the peer's connection limit.
 const idleConns = 10
 
 // Beyond scansAtOnce, a scan waits up to scanSlotPatience for another to end. Many small listings would otherwise open
@@ -35,8 +34,8 @@ const (
 	scanSlotPatience = 100 * time.Millisecond
 )
 
-// newTransport returns a transport that reaches peers as dial does, and never
-// through a proxy of the environment.
+// newTransport returns an HTTP transport that connects with dial, and ignores proxy settings in the
+// environment.
 func newTransport(dial DialFunc, handshake time.Duration) *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
@@ -74,10 +73,9 @@ func (c *expiringConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// Ask puts a question to the peer: in goes there as JSON, and what the answer
-// function registered under that name returns is decoded into out, unless that
-// is nil. Errors are those of [Client.Do]; and those that the answer returned,
-// as far as errors.Is goes.
+// Ask makes a control call. It sends in as JSON to the handler that the peer has registered for question with
+// [Server.Answer], and decodes the response into out unless out is nil. It returns the same errors as
+// [Client.Do], or the handler's error; see [AnswerFunc].
 func (c *Client) Ask(ctx context.Context, question string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -93,8 +91,8 @@ func (c *Client) Ask(ctx context.Context, question string, in, out any) error {
 	return nil
 }
 
-// Scan asks the peer for entries that it holds. The errors are those of
-// [Client.Do], and those of the peer's store.
+// Scan fetches a page of the peer's local entries. It returns the same errors as [Client.Do], or an error from
+// the peer's store.
 func (c *Client) Scan(ctx context.Context, req ScanRequest) (ScanPage, error) {
 	release := sleep.ForSlot(ctx, c.scans, scanSlotPatience)
 	defer release()
@@ -138,7 +136,8 @@ func (c *Client) post(ctx context.Context, path, media string, body []byte) ([]b
 	return nil, err
 }
 
-// exchange is post without judging how ctx ended.
+// exchange performs one HTTP round trip, verifies the peer's identity, and returns the response body. The
+// caller classifies errors that ctx has caused.
 func (c *Client) exchange(ctx context.Context, path, media string, body []byte, progress *download) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+c.addr+path, bytes.NewReader(body))
 	if err != nil {
@@ -155,7 +154,7 @@ func (c *Client) exchange(ctx context.Context, path, media string, body []byte, 
 	if err != nil {
 		return nil, c.failure(unwrapURL(err))
 	}
-	defer func() { _ = resp.Body.Close() }() // what matters was read, or the error says more
+	defer func() { _ = resp.Body.Close() }() // A close error does not affect the result.
 	if err := c.recognize(resp.Header); err != nil {
 		return nil, c.failure(err)
 	}
@@ -175,8 +174,7 @@ func (c *Client) exchange(ctx context.Context, path, media string, body []byte, 
 	return answer, nil
 }
 
-// unwrapURL drops what http.Client puts in front of an error: the address says
-// less than the peer's name.
+// unwrapURL strips the method and URL that http.Client adds to an error. The peer's name is more useful.
 func unwrapURL(err error) error {
 	if wrapped := (*url.Error)(nil); errors.As(err, &wrapped) {
 		return wrapped.Err
@@ -184,7 +182,8 @@ func unwrapURL(err error) error {
 	return err
 }
 
-// readBody reads all of r, which says to have size bytes (-1: unknown).
+// readBody reads all of r, and fails if that exceeds limit bytes. size is the declared length, or -1 if
+// unknown.
 func readBody(r io.Reader, size int64, limit int) ([]byte, error) {
 	var b bytes.Buffer
 	b.Grow(int(min(max(size, 0), growStep)) + bytes.MinRead)
@@ -195,15 +194,14 @@ func readBody(r io.Reader, size int64, limit int) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// Identify asks whoever serves peers at addr who it is: its name, its boot
-// identity, and its cluster ("" while it knows none).
-// It gives up when ctx ends, or after 10 s. The error is ErrUnavailable where
-// no node answers, or none that knows a secret of cfg.Self.
+// Identify returns the name, boot ID and cluster ID of the node whose peer listener is at addr. The cluster ID
+// is empty if the node does not know it yet. Identify gives up when ctx is done, or after 10 s. It returns
+// ErrUnavailable if no node answers, or if the node shares no secret with cfg.Self.
 func Identify(ctx context.Context, cfg ClientConfig, addr string) (name string, boot uint64, cluster string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(defaultTimeout))
 	defer cancel()
 	c := NewClient(cfg, "", addr, 0)
-	defer func() { _ = c.Close() }() // nil always
+	defer func() { _ = c.Close() }() // Close never fails.
 	doc, err := c.identify(ctx)
 	if err != nil {
 		return "", 0, "", fmt.Errorf("identify %s: %w: %w", addr, ErrUnavailable, unwrapURL(err))
@@ -222,7 +220,7 @@ func (c *Client) identify(ctx context.Context) (identityDocument, error) {
 	if err != nil {
 		return doc, err
 	}
-	defer func() { _ = resp.Body.Close() }() // what matters was read, or the error says more
+	defer func() { _ = resp.Body.Close() }() // A close error does not affect the result.
 	if resp.StatusCode != http.StatusOK {
 		return doc, refusal(resp)
 	}

@@ -22,7 +22,7 @@ const headerWithhold = "Thunderdb-Withhold"
 // onlyReads reports whether the calls of a lane can be repeated.
 func (l Lane) onlyReads() bool { return l == Reads || l == ReplicaReads }
 
-// isBulk reports whether a call of some bytes takes the bulk connection.
+// isBulk reports whether a call of the given size takes the bulk connection.
 func isBulk(call *Call, size int) bool {
 	return call.Bulk || size >= timelimit.LargeTransfer && call.Lane != Transactions
 }
@@ -55,7 +55,7 @@ func (c *Client) timeout(call *Call) time.Duration {
 	return c.cfg.Timeout + timelimit.ForTransfer(size)
 }
 
-// callSize returns at least the size of a call's operations on the wire.
+// callSize returns an upper bound on the encoded size of a call's operations.
 func callSize(call *Call) (size int) {
 	for i := range call.Ops {
 		size += opSize(&call.Ops[i])

@@ -10,23 +10,22 @@ import (
 	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
-// maxStrangers is how many connections may be open of those who have not shown yet that
-// they are nodes of the cluster.
-const maxStrangers = 256
+// maxUnauthenticated limits the open connections that have not yet authenticated as nodes of the cluster.
+const maxUnauthenticated = 256
 
-// callers are the connections that others have opened. Strangers are counted apart, so
-// that they never take the place of a node.
+// callers tracks incoming connections. Unauthenticated ones have a separate limit, so that they never displace
+// a node's connection.
 type callers struct {
-	strangers, nodes socket.ConnLimit
-	logged           logthrottle.Throttle
+	unauthenticated, nodes socket.ConnLimit
+	logged                 logthrottle.Throttle
 }
 
-// caller is whoever is at the other end of a connection.
+// caller is the state of an incoming connection. Its requests arrive one at a time, so it needs no lock.
 type caller struct {
 	conn  net.Conn
 	since time.Time
-	known bool        // as a node; its requests come one after the other
-	said  *transcript // since its hello, see prove
+	known bool        // whether the caller has been accepted as a node
+	auth  *transcript // authentication in progress, from hello until prove
 }
 
 type callerKey struct{}
@@ -35,36 +34,36 @@ func withCaller(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, callerKey{}, &caller{conn: conn, since: time.Now()})
 }
 
-// follow takes in that a connection has changed its state. One that was taken over as a
-// stream leaves with that.
+// follow updates the connection counts when a connection opens or closes. net/http does not report the closing
+// of a hijacked connection, so Server.stream removes those.
 func (s *Server) follow(conn net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
-		s.tell(s.callers.strangers.Enter(conn, maxStrangers))
+		s.warnConnLimit(s.callers.unauthenticated.Enter(conn, maxUnauthenticated))
 	case http.StateClosed:
 		s.callers.leave(conn)
 	}
 }
 
 func (c *callers) leave(conn net.Conn) {
-	c.strangers.Leave(conn)
+	c.unauthenticated.Leave(conn)
 	c.nodes.Leave(conn)
 }
 
 func callerOf(r *http.Request) *caller { return r.Context().Value(callerKey{}).(*caller) }
 
-// trust takes in that a caller is a node.
+// trust marks a caller as an authenticated node, and counts its connection against the limit for nodes.
 func (s *Server) trust(c *caller) {
 	if c.known {
 		return
 	}
 	c.known = true
-	s.callers.strangers.Leave(c.conn)
-	s.tell(s.callers.nodes.Enter(c.conn, s.cfg.Conns()))
+	s.callers.unauthenticated.Leave(c.conn)
+	s.warnConnLimit(s.callers.nodes.Enter(c.conn, s.cfg.Conns()))
 }
 
-// tell says now and then that connections were closed for being too many.
-func (s *Server) tell(closed []net.Conn) {
+// warnConnLimit logs a rate-limited warning if any connections were closed to enforce a connection limit.
+func (s *Server) warnConnLimit(closed []net.Conn) {
 	if len(closed) == 0 {
 		return
 	}

@@ -29,7 +29,7 @@ func TestStalledCallers(t *testing.T) {
 		"half a header":               {says: "GET / HTT", after: readHeaderTimeout},
 		"half a body":                 {says: post, after: readTimeout},
 		"half a body of no use":       {says: identify, after: readTimeout},
-		"no frame":                    {stream: true, after: patience + time.Second},
+		"no frame":                    {stream: true, after: sessionIdleTimeout + time.Second},
 		"half a length":               {stream: true, says: string(frame[:2]), after: defaultStall},
 		"nearly a frame":              {stream: true, says: string(frame[:len(frame)-1]), after: defaultStall},
 		"a frame that takes too long": {stream: true, says: string(frame[:100]), trickles: frame[100:], after: maxArrival},
@@ -110,11 +110,11 @@ func TestSilentCallers(t *testing.T) {
 				}
 			}
 		}
-		open(maxStrangers+extra, "")
-		ask(1 + maxStrangers + extra)
+		open(maxUnauthenticated+extra, "")
+		ask(1 + maxUnauthenticated + extra)
 		open(conns+extra, fmt.Sprintf("GET %s HTTP/1.1\r\nHost: server\r\nConnection: Upgrade\r\nUpgrade: %s\r\n%s: server\r\n%s: 0\r\n\r\n",
 			pathStream, protocol, headerTo, headerLane))
-		ask(2 + maxStrangers + extra + conns + extra)
+		ask(2 + maxUnauthenticated + extra + conns + extra)
 	})
 }
 

@@ -6,23 +6,21 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// The waits of a circuit after the first failure and at most.
+// The circuit breaker's initial and maximum backoff.
 const (
 	minBackoff = 50 * time.Millisecond
 	maxBackoff = 2 * time.Second
 )
 
-// circuit decides whether a peer may be tried. After a failure it refuses for
-// a while that doubles with each further one, then lets one attempt through;
-// an answer closes it again. The zero circuit is closed.
+// circuit is a circuit breaker for a peer. After a failure it rejects calls for a period that doubles with each
+// further failure, and then allows one attempt. Any reply closes it. The zero value is closed.
 type circuit struct {
 	err      error // the last failure; nil while closed
 	failures int   // It counts the failures since the last answer.
 	until    time.Time
 }
 
-// refuses returns the error that a call ends with at now, or nil where an
-// attempt may be made.
+// refuses returns the last failure during the backoff period, or nil if an attempt is allowed.
 func (c *circuit) refuses(now time.Time) error {
 	if now.Before(c.until) {
 		return c.err
@@ -30,8 +28,8 @@ func (c *circuit) refuses(now time.Time) error {
 	return nil
 }
 
-// failed opens the circuit. jitter is a random number in [0,1): it shortens
-// the wait by up to a half, so that the nodes do not come back all at once.
+// failed opens the circuit. jitter is a random number in [0,1) that shortens the backoff by up to half, so that
+// nodes do not all retry at the same time.
 func (c *circuit) failed(now time.Time, err error, jitter float64) {
 	c.err = err
 	wait := sleep.Backoff{First: minBackoff, Max: maxBackoff}.Delay(c.failures)

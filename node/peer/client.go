@@ -18,42 +18,41 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/distance"
 )
 
-// laneCount is how many lanes there are.
+// laneCount is the number of Lane constants.
 const laneCount = 6
 
-// Client is the way to one peer. It connects when it is first used and again
-// after each failure. All its methods are safe for concurrent use.
+// Client sends requests to one peer. It connects on first use, and reconnects after a failure. It is safe for
+// concurrent use.
 type Client struct {
 	cfg     ClientConfig
 	name    string
 	addr    string
 	storage uint64
 	log     hclog.Logger
-	http    *http.Client  // of the control calls
-	scans   chan struct{} // It has a place for each of scansAtOnce.
+	http    *http.Client  // for control calls and scans
+	scans   chan struct{} // semaphore with scansAtOnce slots
 	lanes   laneSet
 	calls   pool
 	born    time.Time
-	ahead   atomic.Bool // what Ahead returns
-	full    error       // of a call that there is no room for
+	ahead   atomic.Bool // whether the peer's clock is too far ahead; see Ahead
+	full    error       // preallocated error for a full queue
 
 	suspected   atomic.Int64 // the client's age when the peer was last found unresponsive; see Suspect
 	failed      atomic.Int64 // its age when a connection last failed
 	transferred atomic.Int64 // its age when a transfer last made progress; see progress.go
 	reports     cutOffReports
-	slow        atomic.Bool // what Slow returns
+	slow        atomic.Bool // whether the peer reports that it is slow; see Slow
 	timing      probeTiming
 	distance    distance.Link
-	extraConns  atomic.Int32 // It counts those of all lanes; see window.go.
+	extraConns  atomic.Int32 // number of extra connections in all lanes; see window.go
 
-	ctx   context.Context // ends with Close
+	ctx   context.Context // canceled by Close
 	stop  context.CancelFunc
-	group sync.WaitGroup // what the lanes run
+	group sync.WaitGroup // the lanes' goroutines
 }
 
-// NewClient returns the way to the node called name, whose peer listener is at
-// addr and whose storage identity is storage; 0 is any. It does not connect
-// yet.
+// NewClient returns a client for the named node, whose peer listener is at addr. storage is the storage ID that
+// the node must have, or 0 to accept any. NewClient does not connect.
 func NewClient(cfg ClientConfig, name, addr string, storage uint64) *Client {
 	c := &Client{cfg: cfg.withDefaults(), name: name, addr: addr, storage: storage, born: time.Now()}
 	c.full = &unsent{fmt.Errorf("%s: %w", name, ErrOverloaded)}
@@ -65,19 +64,16 @@ func NewClient(cfg ClientConfig, name, addr string, storage uint64) *Client {
 	return c
 }
 
-// Do performs a call on the peer. On nil, call.Results is filled, and what
-// became of each operation stands there. Otherwise nothing is known to have
-// been done, the results mean nothing, and the error is one of
-//   - ErrUnavailable: the peer could not be reached, or ended in between, or
-//     took nothing of the call before its deadline
-//   - ErrForeign: something else than the peer was reached
-//   - ErrOverloaded: there was no room in the queue until ctx ended or, on the
-//     lanes of replicas, when the call came
-//   - kv.ErrTooLarge: an operation is above the limit of a frame
+// Do performs a call on the peer. If it returns nil, call.Results holds the outcome of each operation.
+// Otherwise the outcomes are unknown, the results must be ignored, and the error is one of:
+//   - ErrUnavailable: the peer was unreachable or shut down, or the call was still queued at its deadline
+//   - ErrForeign: a different node answered at the peer's address
+//   - ErrOverloaded: the queue stayed full until the deadline (replica lanes fail without waiting)
+//   - kv.ErrTooLarge: an operation exceeds the maximum frame size
 //   - the error of ctx
 //
-// It is ErrNotSent besides where nothing of the call can have reached the peer.
-// As soon as Do has returned, the call's buffers are the caller's again.
+// If the error also matches ErrNotSent, no part of the call can have reached the peer. The caller may reuse the
+// call's buffers as soon as Do returns.
 func (c *Client) Do(ctx context.Context, call *Call) error {
 	return c.complete(ctx, call, c.doOnce(ctx, call))
 }
@@ -112,9 +108,9 @@ func (c *Client) doOnce(ctx context.Context, call *Call) error {
 	return c.await(ctx, p)
 }
 
-// DoWithin is [Client.Do] for a caller that has something else to do if the call takes longer than
-// patience, or than ctx's deadline. It returns rest then, which must be called, on any goroutine, and
-// ends as Do does. That ctx is cancelled is noticed only by rest.
+// DoWithin performs a call like [Client.Do], but blocks no longer than patience or ctx's deadline. If the call
+// is unfinished by then, it returns a non-nil rest, which waits for the call and returns its error. The caller
+// must call rest, and may do so on any goroutine. Only rest notices the cancellation of ctx.
 func (c *Client) DoWithin(ctx context.Context, call *Call, patience time.Duration) (rest func() error, err error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -137,7 +133,8 @@ func (c *Client) DoWithin(ctx context.Context, call *Call, patience time.Duratio
 	}, nil
 }
 
-// begin puts a call on its way. It returns nil if that has ended already.
+// begin queues a call, and sends it if the lane is idle. It returns a nil pending if the call is empty or has
+// already failed.
 func (c *Client) begin(ctx context.Context, call *Call, deadline time.Time) (*pending, error) {
 	if err := c.check(call); err != nil || len(call.Ops) == 0 {
 		return nil, err
@@ -159,7 +156,7 @@ func (c *Client) begin(ctx context.Context, call *Call, deadline time.Time) (*pe
 	return p, nil
 }
 
-// await waits for the end of a call, or of ctx.
+// await waits until the call completes or ctx is done.
 func (c *Client) await(ctx context.Context, p *pending) error {
 	select {
 	case <-p.done:
@@ -169,7 +166,7 @@ func (c *Client) await(ctx context.Context, p *pending) error {
 	}
 }
 
-// abandon takes p out of its lane, for ctx has ended, and returns the call's error.
+// abandon removes p from its lane after ctx is done, and returns the call's error.
 func (c *Client) abandon(ctx context.Context, p *pending) error {
 	why, left := p.lane.leave(p)
 	if !left {
@@ -186,9 +183,8 @@ func (c *Client) abandon(ctx context.Context, p *pending) error {
 	return &unsent{fmt.Errorf("%s: %w", c.name, err)}
 }
 
-// Silent returns for how long something has been asked of the peer by Do and
-// nothing come back, not even word that it is at work; 0 where nothing is asked.
-// It is cheap: for choosing whom to ask.
+// Silent returns how long calls have been outstanding without anything arriving from the peer, not even a
+// heartbeat. It returns 0 if no call is outstanding. It is cheap enough to use when routing each request.
 func (c *Client) Silent(now time.Time) time.Duration {
 	age, longest := c.age(now), time.Duration(0)
 	for _, l := range c.lanes.all() {
@@ -199,14 +195,14 @@ func (c *Client) Silent(now time.Time) time.Duration {
 	return longest
 }
 
-// Ahead reports whether the peer's wall clock was too far ahead of this node's
-// when it last answered: what it coordinates is refused then, see ErrClock.
+// Ahead reports whether the peer's wall clock was too far ahead of this node's in its last reply. This node's
+// replica rejects calls from such a peer with [ErrClock].
 func (c *Client) Ahead() bool { return c.ahead.Load() }
 
 // age returns how old the client is at now, in nanoseconds; never 0.
 func (c *Client) age(now time.Time) int64 { return 1 + int64(now.Sub(c.born)) }
 
-// check returns the error of a call that cannot be sent.
+// check returns an error if a call is invalid, or has an operation that is too large for a frame.
 func (c *Client) check(call *Call) error {
 	if call.Lane >= laneCount || len(call.Results) != len(call.Ops) {
 		return fmt.Errorf("%s: invalid call: lane %d, %d operations, room for %d results",
@@ -219,8 +215,8 @@ func (c *Client) check(call *Call) error {
 	return nil
 }
 
-// Close ends all connections, fails what waits with ErrUnavailable, and
-// returns once the client's goroutines have ended. Its error is always nil.
+// Close closes all connections, fails pending calls with ErrUnavailable, and waits for the client's goroutines
+// to exit. It always returns nil.
 func (c *Client) Close() error {
 	c.stop()
 	c.lanes.close()
@@ -229,8 +225,8 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// failure returns the error of a call that err kept from being answered. What
-// err wraps is dropped: "unavailable" must not be taken for anything else.
+// failure converts a transport error into ErrUnavailable, unless it is ErrForeign. Only the text of err is
+// kept, so that the result cannot match another sentinel error.
 func (c *Client) failure(err error) error {
 	if errors.Is(err, ErrForeign) {
 		return fmt.Errorf("%s: %w", c.name, err)

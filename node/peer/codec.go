@@ -10,12 +10,11 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// The encoding is written by hand: numbers as unsigned varints, versions and
-// clock readings as big-endian 64 bits, byte strings after their length, and
-// in front of what is often absent a byte of flags. Decoders are pure
-// functions over a slice; what they return points into it.
+// The wire encoding uses unsigned varints for numbers, 64-bit big-endian integers for versions and clock
+// readings, and a length prefix for byte strings. A flags byte says which optional fields follow. Decoders are
+// pure functions, and the slices that they return alias their input.
 
-// errMalformed is returned by the decoders for bytes that no encoder wrote.
+// errMalformed is returned by the decoders for invalid input.
 var errMalformed = errors.New("malformed frame")
 
 func appendBytes(dst, b []byte) []byte {
@@ -28,7 +27,7 @@ func appendString(dst []byte, s string) []byte {
 	return append(dst, s...)
 }
 
-// appendInt appends a number that is not below 0; one that is becomes 0.
+// appendInt appends n as an unsigned varint. A negative n is encoded as 0.
 func appendInt(dst []byte, n int) []byte {
 	return binary.AppendUvarint(dst, uint64(max(n, 0)))
 }
@@ -38,7 +37,7 @@ func appendVersion(dst []byte, v kv.Version) []byte {
 	return binary.BigEndian.AppendUint64(dst, v.Node)
 }
 
-// flag returns bit where set, for building a byte of flags.
+// flag returns bit if set is true, and 0 otherwise.
 func flag(set bool, bit byte) byte {
 	if set {
 		return bit
@@ -46,11 +45,11 @@ func flag(set bool, bit byte) byte {
 	return 0
 }
 
-// decoder adds the values of the peer protocol to a [wire.Reader]. After the
-// first failure every method returns zero, and err says so.
+// decoder extends [wire.Reader] with the types of the peer protocol. After the first failure, every read
+// returns a zero value and err returns an error.
 type decoder struct {
 	wire.Reader
-	text string // the last short string: content types repeat
+	text string // the last short string, cached because content types repeat
 }
 
 func newDecoder(b []byte) decoder { return decoder{Reader: wire.Reader{Rest: b}} }
@@ -63,7 +62,7 @@ func (d *decoder) err() error {
 	return nil
 }
 
-// int returns a number that fits 31 bits.
+// int reads an unsigned varint, and fails if it exceeds 31 bits.
 func (d *decoder) int() int {
 	v := d.Uvarint()
 	if v > math.MaxInt32 {
@@ -73,8 +72,8 @@ func (d *decoder) int() int {
 	return int(v)
 }
 
-// count returns a number of things of at least size bytes each that follow.
-// It fails where they cannot, so that nothing is allocated for a lie.
+// count reads the length of a list whose elements take at least size bytes each. It fails if the remaining
+// input is too short for them, so that a bogus length cannot cause a large allocation.
 func (d *decoder) count(size int) int {
 	v := d.Uvarint()
 	if v > uint64(len(d.Rest)/size) {
@@ -94,7 +93,7 @@ func (d *decoder) bytes() []byte {
 	return slices.Clip(v)
 }
 
-// string returns a copy of a byte string; the last one where it is the same.
+// string reads a length-prefixed string. It does not allocate if the string equals the cached one.
 func (d *decoder) string() string {
 	b := d.bytes()
 	if string(b) == d.text {
@@ -123,7 +122,7 @@ func (d *decoder) versions() []kv.Version {
 	return list
 }
 
-// known fails where flags has a bit that is not in mask.
+// known fails the decoder if flags has a bit outside mask.
 func (d *decoder) known(flags, mask byte) {
 	if flags&^mask != 0 {
 		d.Fail()

@@ -16,7 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/witness"
 )
 
-// Limits that hold where a configuration leaves them zero.
+// Defaults for zero fields of ClientConfig and ServerConfig.
 const (
 	defaultTimeout    = 10 * time.Second
 	defaultQueueBytes = 16 << 20
@@ -28,27 +28,28 @@ const (
 	defaultConns      = 512
 )
 
-// Identity is who a node is.
+// Identity holds the names and credentials that a node presents to its peers. Its functions must be safe for
+// concurrent use.
 type Identity struct {
 	Name string
-	// Boot tells two lives of the same name apart.
+	// Boot is the boot ID, which distinguishes successive runs of a node with the same name.
 	Boot uint64
-	// Cluster returns the identity of the cluster that the node belongs to, or
-	// "" as long as it knows none. It is called for every connection and from
-	// several goroutines.
+	// Cluster returns the ID of the node's cluster, or "" if that is not known yet. It is called for every
+	// connection.
 	Cluster func() string
-	// Storage returns the identity of the store whose entries the node serves;
-	// 0, or a nil Storage, where it has none. It is called as Cluster is, and for
-	// every frame that is served.
+	// Storage returns the ID of the node's store. A nil function or a result of 0 means that the node has no
+	// store. It is called for every connection and every frame served.
 	Storage func() uint64
-	// Secrets returns what only the nodes of the cluster know: they prove to each other
-	// that they know one of them, before anything else, see proof.go. This node answers by
-	// the first. An empty one stands for no secret: where it is among them, who calls this
-	// node need prove nothing; where it is the first, this node proves nothing when it calls
-	// others. There is at least one. A nil Secrets is for a cluster that is open to all. It
-	// is called as Cluster is, and for every control call.
+	// Secrets returns the cluster's shared secrets, and must return at least one. On each new connection, both
+	// nodes first prove that they know a common secret; see proof.go. As a server, this node uses the first
+	// non-empty secret. As a client, it accepts any of them.
+	//
+	// An empty secret disables authentication: for incoming connections if it is anywhere in the list, and for
+	// outgoing connections too if it comes first. If Secrets is nil and Secret is empty, anyone may connect.
+	// Secrets may be called for every connection and every control call.
 	Secrets func() [][]byte
-	// Levels returns the node's feature levels; nil means all 0. It is called as Storage is.
+	// Levels returns the node's feature levels; nil means all 0. It is called for every connection and every
+	// frame served.
 	Levels func() membership.Levels
 	// Witness, if set, exchanges notes with each peer before anything else, and refuses all peers once it has found that
 	// the store is an old copy. Only package node can set it.
@@ -62,38 +63,34 @@ type Identity struct {
 // DialFunc opens a connection to a host:port. It gives up when ctx ends.
 type DialFunc func(ctx context.Context, addr string) (net.Conn, error)
 
-// ClientConfig is what the clients of a node have in common. Only Self is
-// required.
+// ClientConfig holds the settings shared by all of a node's peer clients. Only Self is required.
 type ClientConfig struct {
 	Self   Identity
-	Clock  *kv.Clock    // nil: a clock of its own
-	Logger hclog.Logger // nil: silence
-	Dial   DialFunc     // nil: TCP
+	Clock  *kv.Clock    // If nil, a new clock is used.
+	Logger hclog.Logger // If nil, nothing is logged.
+	Dial   DialFunc     // If nil, plain TCP is used.
 	// Removed, if set, reports whether the ring is known not to contain a store. A [Directory] does not
 	// count its node when it looks for a majority.
 	Removed func(storage uint64) bool
 
 	// Timeout is the deadline of a call whose context has none; 0 means 10 s. A large call gets more time.
 	Timeout time.Duration
-	// QueueBytes is how much may wait in one lane, counted in bytes of keys,
-	// values and a little for each operation; 0 means 16 MiB. A call that alone
-	// is larger is let in when nothing else waits.
+	// QueueBytes limits the size of the outstanding calls in one lane, counting keys, values and a small
+	// overhead per operation; 0 means 16 MiB. A single larger call is admitted if the lane is empty.
 	QueueBytes int
-	// FrameBytes ends a frame: it is sent once it has grown to this size. 0
-	// means 1 MiB.
+	// FrameBytes is the size at which a request frame is full and takes no more operations; 0 means 1 MiB.
 	FrameBytes int
-	// MaxFrame is the size in bytes of the largest frame that is sent or
-	// accepted, and so the limit of an operation. 0 means 64 MiB.
+	// MaxFrame is the maximum size in bytes of a frame sent or received, which also limits the size of an
+	// operation; 0 means 64 MiB.
 	MaxFrame int
-	// Stall is how long a peer that something was asked of may stay silent
-	// before its connection is given up; 0 means 3 s. A peer that is at work
-	// says so every quarter of its own ServerConfig.Stall, which must not be
-	// much longer than this.
+	// Stall is how long a peer may stay silent during a request before the connection is closed; 0 means 3 s. A
+	// busy peer sends a heartbeat every quarter of its ServerConfig.Stall, so that setting must not be much
+	// longer than this one.
 	Stall time.Duration
-	// Handshake bounds dialling and the handshake; 0 means 2 s.
+	// Handshake is the timeout for dialing and the handshake together; 0 means 2 s.
 	Handshake time.Duration
 
-	cutOff    *atomic.Bool    // of the node's Directory, if any
+	cutOff    *atomic.Bool    // It points to Directory.cutOff, or is nil without a Directory.
 	distances *distance.Table // It is shared by the clients of a Directory.
 }
 
@@ -117,42 +114,41 @@ func (cfg ClientConfig) withDefaults() ClientConfig {
 	return cfg
 }
 
-// ServerConfig is how a node answers its peers. Only Self is required.
+// ServerConfig holds the settings of a [Server]. Only Self is required.
 type ServerConfig struct {
 	Self   Identity
-	Clock  *kv.Clock    // nil: a clock of its own
-	Logger hclog.Logger // nil: silence
+	Clock  *kv.Clock    // If nil, a new clock is used.
+	Logger hclog.Logger // If nil, nothing is logged.
 
-	// Timeout is the deadline of a control call that states none; 0 means 10 s.
+	// Timeout limits a control call that specifies no timeout, and a frame's wait for memory; 0 means 10 s.
 	Timeout time.Duration
-	// FrameBytes ends a frame of replies, as in ClientConfig.
+	// FrameBytes is the size at which a reply frame is full and is sent; 0 means 1 MiB.
 	FrameBytes int
 	// MaxFrame is the size in bytes of the largest frame and the largest
 	// control call that is accepted; 0 means 64 MiB.
 	MaxFrame int
-	// KnownHost reports whether a request's Host, port included, names the node; nil is
-	// true for all. It keeps out pages whose own name leads here (DNS rebinding), where
-	// there is no secret to do that.
+	// KnownHost reports whether a request's Host header, including the port, is a name of this node; nil
+	// accepts all hosts. It protects a cluster that has no secret against DNS rebinding.
 	KnownHost func(host string) bool
-	// Memory is what may be held at once of requests and their answers.
+	// Memory limits the memory used by requests and replies in progress.
 	Memory Memory
-	// Conns returns how many connections other nodes may have open; nil: 512.
+	// Conns returns the maximum number of connections from other nodes; nil means 512.
 	Conns func() int
-	// Hangs reports whether what serves a call may be stuck for long: then a
-	// connection that has waited for it is closed, for its lane would be blocked.
-	// nil: it never is.
+	// Hangs reports whether the handler may be stuck for a long time. If so, the server closes connections that
+	// have been waiting for the handler, to unblock their lanes. nil means false.
 	Hangs func() bool
-	// CutOff is [Directory.CutOff], which every reply passes on; nil means false.
+	// CutOff reports whether this node cannot reach a majority; see [Directory.CutOff]. Every reply includes
+	// the result. nil means false.
 	CutOff func() bool
-	// Directory, if set, is that of the same node. Replies pass on what it knows of the node's speed.
+	// Directory, if set, is this node's directory. Replies use it to report whether the node is slow.
 	Directory *Directory
 	// Receiving, if set, is called every 100 ms while a large request arrives; see [Directory.Receiving].
 	Receiving func(peer string)
-	// Stall is how long a peer may take nothing of a reply before its
-	// connection is closed; 0 means 3 s. See also ClientConfig.
+	// Stall is how long a peer may stop reading a reply before its connection is closed; 0 means 3 s. It also
+	// determines the heartbeat interval; see ClientConfig.Stall.
 	Stall time.Duration
-	// Drain is how long what is in flight may go on once Serve's context has
-	// ended; 0 means 5 s.
+	// Drain is how long requests in progress may continue after the context of [Server.Serve] is done; 0 means
+	// 5 s.
 	Drain time.Duration
 }
 

@@ -17,7 +17,7 @@ import (
 
 var errCutOff = errors.New("it cannot reach a majority of the members")
 
-// CutOff reports whether this node reaches no majority of the members.
+// CutOff reports whether this node is unable to reach a majority of the members.
 func (d *Directory) CutOff() bool { return d.cutOff.Load() }
 
 func (d *Directory) setCutOff(cutOff bool) {
@@ -37,12 +37,12 @@ func (d *Directory) setCutOff(cutOff bool) {
 type reachability struct {
 	removed func(storage uint64) bool // see ClientConfig.Removed
 	members map[*Client]*observed
-	silent  time.Duration // since anything came from any member
+	silent  time.Duration // time since any member last sent data
 }
 
 type observed struct {
 	heard  int64         // the last result of lastHeard
-	silent time.Duration // for which an answer has been due
+	silent time.Duration // how long a reply has been outstanding
 }
 
 // check ends an interval, and reports whether the node is cut off. It sends no probes in a healthy cluster.

@@ -11,37 +11,37 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Pool tells which nodes there are, and where.
+// Pool provides the nodes known through gossip and their addresses, and signals when they change.
 type Pool interface {
 	View() *membership.View
 	Watch() (changed <-chan struct{}, stop func())
 }
 
-// Directory holds a connection to each node of the pool, and follows them to new addresses.
-// It is safe for concurrent use.
+// Directory keeps a [Client] for each other node in the gossip pool, and replaces it when the node restarts or
+// changes its address. It is safe for concurrent use.
 type Directory struct {
 	cfg  ClientConfig
 	pool Pool
-	// changed is called when a node has come up or gone.
+	// changed is called when a node appears, restarts, or goes down or up.
 	changed func()
-	// links is replaced whole whenever the pool changes: nobody locks to route.
+	// links is an immutable map that is replaced when the pool changes, so that routing needs no lock.
 	links  atomic.Pointer[map[string]*link]
 	cutOff atomic.Bool
 	speed  ownSpeed
 }
 
-// link is the way to one node.
+// link holds the client for one node, and that node's state according to gossip.
 type link struct {
 	*Client
 	addr    string
-	boot    uint64 // of the node's process
-	storage uint64 // of the node's store
-	down    bool   // the pool says that nobody is there
-	member  bool   // of the ring
+	boot    uint64 // boot ID of the node's process
+	storage uint64 // ID of the node's store
+	down    bool   // whether gossip reports the node as down
+	member  bool   // whether the node is a member of the ring
 }
 
-// NewDirectory returns a directory that Run fills. It calls changed when a node has come up or
-// gone.
+// NewDirectory returns an empty directory, which [Directory.Run] keeps up to date. changed is called when a
+// node appears, restarts, or goes down or up.
 func NewDirectory(cfg ClientConfig, pool Pool, changed func()) *Directory {
 	d := &Directory{cfg: cfg, pool: pool, changed: changed}
 	d.cfg.cutOff = &d.cutOff
@@ -75,8 +75,8 @@ func (d *Directory) Run(ctx context.Context) error {
 	}
 }
 
-// follow makes links to exactly the given nodes, keeping those that still
-// lead to the right place.
+// follow replaces the links with one for each of the given nodes. It reuses a node's client if the address,
+// boot ID and storage ID are unchanged, and closes all other clients.
 func (d *Directory) follow(nodes []membership.Node) {
 	old := *d.links.Load()
 	next := make(map[string]*link, len(nodes))
@@ -89,7 +89,7 @@ func (d *Directory) follow(nodes []membership.Node) {
 		was := old[n.Name]
 		if was != nil && was.addr == l.addr && was.boot == l.boot && was.storage == l.storage {
 			l.Client = was.Client
-		} else { // a new process is tried at once, whatever became of the last
+		} else { // A new client has no backoff, so a restarted node is tried immediately.
 			l.Client = NewClient(d.cfg, n.Name, n.Peer, n.Storage)
 		}
 		news = news || was == nil || was.Client != l.Client || was.down != l.down
@@ -99,7 +99,7 @@ func (d *Directory) follow(nodes []membership.Node) {
 	d.publishLinks()
 	for name, was := range old {
 		if now := next[name]; now == nil || now.Client != was.Client {
-			_ = was.Close() // only joins; what waited has been failed
+			_ = was.Close() // This fails the pending calls, and never returns an error.
 		}
 	}
 	if news {
@@ -107,7 +107,7 @@ func (d *Directory) follow(nodes []membership.Node) {
 	}
 }
 
-// Client returns the way to a node that is believed to be up. Its error is
+// Client returns the client for the named node. If the node is down or unknown, the error matches both
 // ErrUnavailable and ErrNotSent.
 func (d *Directory) Client(name string) (*Client, error) {
 	l, err := d.link(name)
@@ -117,7 +117,7 @@ func (d *Directory) Client(name string) (*Client, error) {
 	return l.Client, nil
 }
 
-// Clients returns the ways to all nodes that are believed to be up.
+// Clients returns the clients for all other nodes that are believed to be up.
 func (d *Directory) Clients() []*Client {
 	links := *d.links.Load()
 	clients := make([]*Client, 0, len(links))
@@ -140,14 +140,14 @@ func (d *Directory) link(name string) (*link, error) {
 	return l, nil
 }
 
-// Away reports whether gossip says of a node that it is down, or says nothing of it.
+// Away reports whether the named node is down or unknown, according to gossip.
 func (d *Directory) Away(name string) bool {
 	_, err := d.link(name)
 	return err != nil
 }
 
-// To is Client for a member of a ring: the node of its name is not the member
-// where it has come back with another store.
+// To returns the client for a ring member. It fails like [Directory.Client], and also if the node with that
+// name has restarted with a different store, because it is then no longer the same member.
 func (d *Directory) To(m *ring.Member) (*Client, error) {
 	l, err := d.link(m.Name)
 	switch {
@@ -159,7 +159,7 @@ func (d *Directory) To(m *ring.Member) (*Client, error) {
 	return l.Client, nil
 }
 
-// Ask asks a node a question, see [Client.Ask].
+// Ask makes a control call to the named node; see [Client.Ask].
 func (d *Directory) Ask(ctx context.Context, node, question string, in, out any) error {
 	c, err := d.Client(node)
 	if err != nil {

@@ -1,4 +1,5 @@
-// Package peer is the client and the server of the protocol between nodes.
+// Package peer implements the client and the server of the protocol between nodes. Start with [Directory],
+// which keeps a client for every other node, and [NewServer].
 //
 // A [Client] batches the calls to one peer: those that arrive while a frame is in flight form the next frame (lane.go).
 // That peer's [Server] passes them to its [Handler] (answer.go), which is the Serve method of package node.

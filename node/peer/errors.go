@@ -41,42 +41,38 @@ const (
 	codeOther        code = 255
 )
 
-// NotSent returns an error that is why and ErrNotSent: it is certain that nothing
-// of what was asked has been done. Where why is ErrUnavailable, it is both also
-// where it has travelled.
+// NotSent returns an error that matches both why and ErrNotSent. Use it only if it is certain that no part of
+// the request was performed. ErrNotSent is preserved over the wire if why matches ErrUnavailable.
 func NotSent(why error) error { return &unsent{why} }
 
-// unsent is the error of a call that was certainly not sent: what kept it from
-// being sent, and ErrNotSent.
+// unsent is the error for a call that was definitely not sent. It wraps both the cause and ErrNotSent.
 type unsent struct{ why error }
 
 func (e *unsent) Error() string   { return e.why.Error() + " (" + ErrNotSent.Error() + ")" }
 func (e *unsent) Unwrap() []error { return []error{e.why, ErrNotSent} }
 
-// Is makes every such error of a peer that was unavailable match errUnsent.
+// Is makes e match errUnsent if its cause is ErrUnavailable.
 func (e *unsent) Is(target error) bool {
 	return target == errUnsent && errors.Is(e.why, ErrUnavailable)
 }
 
 var errUnsent error = &unsent{why: ErrUnavailable}
 
-// errDamaged is a replica's damage as it arrives.
+// errDamaged is the error that a client sees when a replica reports a damaged partition.
 var errDamaged = fmt.Errorf("%w: %w", ErrUnavailable, damage.ErrPartition)
 
-// ErrLate is returned for what was not begun by its deadline, as where the node was stopped
-// meanwhile. Nothing was applied.
+// ErrLate means that an operation's deadline passed before it started, for example because the node was paused.
+// Nothing was applied.
 var ErrLate = errors.New("the deadline passed before the write started")
 
-// Late returns the error of a node that has not done what it was asked, for it is too late:
-// ErrLate, and ErrNotSent.
+// Late returns the error with which a node rejects an operation whose deadline has passed. It matches ErrLate,
+// ErrUnavailable and ErrNotSent.
 func Late(node string) error {
 	return NotSent(fmt.Errorf("%s: %w: %w", node, ErrUnavailable, ErrLate))
 }
 
-// codes is the one table between errors and their codes. It is searched in
-// order, and an error that is several of these travels as the first: one that
-// says a node was unavailable must never arrive as "not found". The first row
-// of a code is the error that arrives.
+// codes maps between errors and wire codes. In both directions the first matching row wins, so the order
+// matters: an error that matches ErrUnavailable must never arrive as "not found".
 var codes = [...]struct {
 	code code
 	err  error
@@ -87,10 +83,10 @@ var codes = [...]struct {
 	{codeDamaged, errDamaged},
 	{codeDamaged, damage.ErrPartition},
 	{codeUnavailable, ErrUnavailable},
-	{codeUnavailable, kv.ErrClosed},      // the peer is shutting down,
-	{codeUnavailable, kv.ErrUnavailable}, // its store is away,
+	{codeUnavailable, kv.ErrClosed},      // The peer is shutting down.
+	{codeUnavailable, kv.ErrUnavailable}, // The peer's store is unreachable.
 	{codeUnavailable, kv.ErrClockCeiling},
-	{codeUnavailable, context.Canceled}, // and its caller did not cancel anything
+	{codeUnavailable, context.Canceled}, // The peer canceled the work; the remote caller did not.
 	{codeForeign, ErrForeign},
 	{codeOverloaded, ErrOverloaded},
 	{codeStale, ErrStale},
@@ -107,20 +103,20 @@ var codes = [...]struct {
 	{codeNotFound, kv.ErrNotFound},
 }
 
-// maxText is the size in bytes of the longest error text that travels.
+// maxText is the maximum length in bytes of an error message on the wire.
 const maxText = 512
 
-// remoteError is an error that arrived from a peer with a text of its own.
+// remoteError is an error received from a peer, with the peer's message.
 type remoteError struct {
 	text string
-	is   error // what the code stands for; nil where it stands for nothing
+	is   error // sentinel error for the wire code, or nil if it has none
 }
 
 func (e *remoteError) Error() string { return e.text }
 func (e *remoteError) Unwrap() error { return e.is }
 
-// codeOf returns what stands for err on the wire. The text is empty where the
-// code says it all. "Not found" never has one: it is no failure, and frequent.
+// codeOf returns the wire code and message for err. The message is empty if it equals that of the code's
+// sentinel error. It is always empty for "not found", which is a frequent and normal result.
 func codeOf(err error) (code, string) {
 	if err == nil {
 		return codeOK, ""
@@ -144,8 +140,8 @@ func codeOf(err error) (code, string) {
 	return codeOther, clip(err.Error())
 }
 
-// errorOf is the inverse of codeOf: its error satisfies errors.Is as far as
-// the table goes.
+// errorOf reconstructs an error from its wire code and message. The result matches the code's sentinel error,
+// if there is one.
 func errorOf(c code, text string) error {
 	if c == codeOK {
 		return nil
@@ -173,7 +169,7 @@ func sentinel(c code) error {
 	return nil
 }
 
-// clip cuts text to what may travel, at the end of a character.
+// clip truncates text to at most maxText bytes, at a UTF-8 character boundary.
 func clip(text string) string {
 	if len(text) <= maxText {
 		return text

@@ -65,7 +65,7 @@ func (l *lane) expire(now time.Time) (expired []*pending) {
 		expired = append(expired, l.queue[0])
 		l.bytes -= l.queue[0].size
 		l.queue[0], l.queue = nil, l.queue[1:]
-		l.open()
+		l.unblock()
 	}
 	return expired
 }

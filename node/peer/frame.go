@@ -13,20 +13,19 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// A frame is a length (4 bytes) and that many bytes. Which kind of frame it is
-// follows from the direction: requests go one way, replies the other.
+// A frame is a 4-byte length followed by that many bytes. It needs no type field, because clients send only
+// requests and servers send only replies.
 
 const (
-	// lengthSize is the size in bytes of a frame's length.
+	// lengthSize is the size in bytes of a frame's length prefix.
 	lengthSize = 4
-	// bufferSize is the size in bytes of what is read from a connection at
-	// once.
+	// bufferSize is the size in bytes of a connection's read buffer.
 	bufferSize = 64 << 10
 	// keepBuffer is the capacity in bytes above which a buffer is not kept for
 	// the next frame.
 	keepBuffer = 2 << 20
-	// growStep is how many bytes of room are made for a frame before as many
-	// have come: a length is only a claim.
+	// growStep limits the first allocation for a frame's body, in bytes. The length prefix is not trusted, so
+	// the buffer grows further only as data arrives.
 	growStep = 1 << 20
 	// writeStep is how many bytes are written under one deadline, which is at least half a stall time away.
 	// That allows for timelimit.MinTransferRate.
@@ -43,7 +42,7 @@ func endFrame(buf []byte) {
 	binary.BigEndian.PutUint32(buf, uint32(len(buf)-lengthSize))
 }
 
-// recycle empties buf, or drops it where it has grown too large to keep.
+// recycle empties buf for reuse, or returns nil if it is too large to keep.
 func recycle(buf []byte) []byte {
 	if cap(buf) > keepBuffer {
 		return nil
@@ -51,8 +50,8 @@ func recycle(buf []byte) []byte {
 	return buf[:0]
 }
 
-// frameSize returns the size of the frame that comes next. Its errors are those of
-// readFrame.
+// frameSize returns the size of the next frame without consuming any input. It fails if the size exceeds limit,
+// and returns io.EOF if the connection was closed between frames.
 func frameSize(r *bufio.Reader, limit int) (int, error) {
 	head, err := r.Peek(lengthSize)
 	if err != nil {
@@ -68,15 +67,14 @@ func frameSize(r *bufio.Reader, limit int) (int, error) {
 	return size, nil
 }
 
-// readFrame reads the body of a frame into buf, or into a larger slice where
-// that is too small. The error is io.EOF where the connection ended between
-// two frames.
+// readFrame reads the body of the next frame into buf, which it grows if necessary. It returns io.EOF if the
+// connection was closed between frames.
 func readFrame(r *bufio.Reader, buf []byte, limit int) ([]byte, error) {
 	size, err := frameSize(r, limit)
 	if err != nil {
 		return nil, err
 	}
-	_, _ = r.Discard(lengthSize) // they are buffered: it cannot fail
+	_, _ = r.Discard(lengthSize) // This cannot fail, because the bytes are buffered.
 	buf = recycle(buf)
 	for len(buf) < size {
 		from := len(buf)
@@ -97,19 +95,19 @@ func hasFrame(r *bufio.Reader) bool {
 	if r.Buffered() < lengthSize {
 		return false
 	}
-	head, _ := r.Peek(lengthSize) // it is buffered
+	head, _ := r.Peek(lengthSize) // This cannot fail, because the bytes are buffered.
 	return uint64(r.Buffered()-lengthSize) >= uint64(binary.BigEndian.Uint32(head))
 }
 
 // maxArrival is how far the arrival of a frame may fall behind timelimit.MinTransferRate.
 const maxArrival = 30 * time.Second
 
-// stallReader reads from a connection that must not stop within a frame: a read fails
-// once nothing came for about a stall time, and when the frame is slower than
-// maxArrival allows. Between frames it waits for ever. It is used by one goroutine.
+// stallReader detects a sender that stalls in the middle of a frame. Between begin and end, a read fails if no
+// data arrives for about the stall timeout, or if the frame is slower than maxArrival allows. Between frames
+// there is no timeout. Only one goroutine may read from it.
 type stallReader struct {
 	net.Conn
-	expect func(conn net.Conn, until time.Time) // sets the deadline of reading
+	expect func(conn net.Conn, until time.Time) // sets the read deadline
 	stall  time.Duration
 	last   time.Time // maxArrival after the frame began; zero between frames
 	until  time.Time // the connection's read deadline
@@ -145,10 +143,9 @@ func (r *stallReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// stallWriter writes to a connection that must keep taking bytes: a write
-// fails once nothing was taken for about a stall time. The deadline is moved
-// only when half of it is used up, so that small writes cost no timer each.
-// It is used by one goroutine at a time.
+// stallWriter fails a write if the connection accepts no data for about the stall timeout. It extends the
+// deadline only once half of the timeout has passed, so that small writes do not each reset a timer. It is not
+// safe for concurrent use.
 type stallWriter struct {
 	conn  net.Conn
 	stall time.Duration

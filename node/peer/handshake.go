@@ -19,87 +19,83 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Everything between nodes begins as an ordinary HTTP/1.1 request: what a
-// node asks, under a path, and who asks whom, in headers. A stream then leaves
-// HTTP behind.
+// Every exchange between nodes starts as an HTTP/1.1 request. The path selects the operation, and the headers
+// identify the sender and the intended receiver. A stream then upgrades from HTTP to binary frames.
 const (
 	pathStream   = "/v1/stream"
 	pathAsk      = "/v1/ask/"
 	pathScan     = "/v1/scan"
 	pathIdentify = "/v1/identify"
 
-	// protocol is what a stream is upgraded to. Its number changes with the
-	// format of the frames.
+	// protocol is the value of a stream's Upgrade header. Its version number changes with the frame format.
 	protocol       = protocolFamily + "3"
 	protocolFamily = "thunderdb-peer/"
 
-	headerFrom    = "Thunderdb-From"    // the sender's name, in requests and answers; escaped as in a URL
-	headerTo      = "Thunderdb-To"      // the name of the node that is meant
-	headerBoot    = "Thunderdb-Boot"    // the sender's boot identity
-	headerCluster = "Thunderdb-Cluster" // the sender's cluster, empty where it knows none
-	headerClock   = "Thunderdb-Clock"   // the sender's clock
+	headerFrom    = "Thunderdb-From"    // the sender's name, URL-escaped; in requests and responses
+	headerTo      = "Thunderdb-To"      // the intended receiver's name
+	headerBoot    = "Thunderdb-Boot"    // the sender's boot ID
+	headerCluster = "Thunderdb-Cluster" // the sender's cluster ID, or empty if unknown
+	headerClock   = "Thunderdb-Clock"   // the sender's hybrid logical clock
 	headerWall    = "Thunderdb-Wall"    // the sender's wall clock, in Unix milliseconds
 	headerLane    = "Thunderdb-Lane"
 	headerTimeout = "Thunderdb-Timeout" // milliseconds until the deadline
 
-	headerStorage   = "Thunderdb-Storage"    // the sender's storage identity
-	headerToStorage = "Thunderdb-To-Storage" // that of the node that is meant; 0 is any
+	headerStorage   = "Thunderdb-Storage"    // the sender's storage ID
+	headerToStorage = "Thunderdb-To-Storage" // the intended receiver's storage ID, or 0 for any
 )
 
 // errVersion says that the peer speaks another version of the protocol.
 var errVersion = errors.New("the peer speaks another version of the protocol, not " + protocol)
 
-// identityDocument is the answer of pathIdentify.
+// identityDocument is the response body for pathIdentify.
 type identityDocument struct {
 	Name    string `json:"name"`
 	Boot    uint64 `json:"boot,string"`
 	Cluster string `json:"cluster"`
 }
 
-// problem is the body of an answer that reports an error.
+// problem is the body of an error response.
 type problem struct {
 	Code code   `json:"code"`
 	Text string `json:"text"`
 }
 
-// sign puts into h who sends it.
-func sign(h http.Header, self *Identity, clock *kv.Clock) {
+// setSenderHeaders adds this node's identity, feature level and clock readings to h.
+func setSenderHeaders(h http.Header, self *Identity, clock *kv.Clock) {
 	h.Set(headerFrom, url.QueryEscape(self.Name))
 	h.Set(headerBoot, strconv.FormatUint(self.Boot, 10))
 	h.Set(headerStorage, strconv.FormatUint(self.Storage(), 10))
 	h.Set(headerCluster, url.QueryEscape(self.Cluster()))
 	h.Set(headerLevel, strconv.FormatUint(uint64(self.Levels().Supported), 10))
-	stamp(h, clock)
+	setClockHeaders(h, clock)
 }
 
-// stamp puts into h what the sender's clocks say.
-func stamp(h http.Header, clock *kv.Clock) {
+// setClockHeaders adds the readings of this node's hybrid logical clock and wall clock to h.
+func setClockHeaders(h http.Header, clock *kv.Clock) {
 	h.Set(headerClock, strconv.FormatUint(clock.Last(), 10))
 	h.Set(headerWall, strconv.FormatInt(clock.Now(), 10))
 }
 
-// introduce puts into the headers of a request who asks whom.
+// introduce sets the request headers that identify this node and the intended receiver.
 func (c *Client) introduce(h http.Header) {
 	h.Set(headerTo, url.QueryEscape(c.name))
 	h.Set(headerToStorage, strconv.FormatUint(c.storage, 10))
-	sign(h, &c.cfg.Self, c.cfg.Clock)
+	setSenderHeaders(h, &c.cfg.Self, c.cfg.Clock)
 	addNote(h, &c.cfg.Self, c.storage)
 }
 
-// observe takes in what a node's clock says, where that node's wall clock is
-// not too far ahead.
+// observe advances clock to a peer's HLC timestamp, unless the peer's wall clock is too far ahead.
 func observe(clock *kv.Clock, theirs uint64, wall int64) {
 	if !isAhead(wall, clock.Now()) {
 		clock.Observe(theirs)
 	}
 }
 
-// isAhead reports whether a wall clock that says theirs is too far ahead of one
-// that says ours, in Unix milliseconds.
+// isAhead reports whether theirs is more than kv.MaxAhead later than ours. Both are in Unix milliseconds.
 func isAhead(theirs, ours int64) bool { return theirs > ours+kv.MaxAhead.Milliseconds() }
 
-// observeHeader is observe of the clocks in h. A header without them is left
-// alone: not everything that answers on a port is a node.
+// observeHeader advances clock to the HLC timestamp in h, unless the sender's wall clock is too far ahead. It
+// ignores missing or invalid headers, because the sender may not be a ThunderDB node.
 func observeHeader(h http.Header, clock *kv.Clock) {
 	theirs, err := strconv.ParseUint(h.Get(headerClock), 10, 64)
 	if err != nil {
@@ -110,7 +106,7 @@ func observeHeader(h http.Header, clock *kv.Clock) {
 	}
 }
 
-// storageOf returns the storage identity in a header; 0 where there is none.
+// storageOf returns the storage ID in the named header, or 0 if it is missing or invalid.
 func storageOf(h http.Header, name string) uint64 {
 	id, err := strconv.ParseUint(h.Get(name), 10, 64)
 	if err != nil {
@@ -119,16 +115,16 @@ func storageOf(h http.Header, name string) uint64 {
 	return id
 }
 
-// sameStorage returns ErrForeign where one storage identity is meant and another
-// one is met.
-func sameStorage(meant, met uint64) error {
-	if meant != 0 && meant != met {
-		return fmt.Errorf("%w: its storage identity is %016x, not %016x", ErrForeign, met, meant)
+// sameStorage returns ErrForeign unless the actual storage ID is the expected one. An expected ID of 0 matches
+// any.
+func sameStorage(expected, actual uint64) error {
+	if expected != 0 && expected != actual {
+		return fmt.Errorf("%w: its storage identity is %016x, not %016x", ErrForeign, actual, expected)
 	}
 	return nil
 }
 
-// header returns an escaped header; "" where it cannot be read.
+// header returns the URL-unescaped value of the named header, or "" if it is missing or invalid.
 func header(h http.Header, name string) string {
 	v, err := url.QueryUnescape(h.Get(name))
 	if err != nil {
@@ -137,7 +133,7 @@ func header(h http.Header, name string) string {
 	return v
 }
 
-// sameCluster returns ErrForeign where theirs and ours are known and differ.
+// sameCluster returns ErrForeign if both cluster IDs are known and they differ.
 func sameCluster(theirs, ours string) error {
 	if theirs != "" && ours != "" && theirs != ours {
 		return fmt.Errorf("%w: it belongs to %q, this one to %q", ErrForeign, theirs, ours)
@@ -145,7 +141,8 @@ func sameCluster(theirs, ours string) error {
 	return nil
 }
 
-// recognize checks that an answer is from the node that was meant.
+// recognize checks that a response comes from the expected node, store and cluster, and that the node's feature
+// level is acceptable. It then processes the witness note in the response.
 func (c *Client) recognize(h http.Header) error {
 	if name := header(h, headerFrom); c.name != "" && name != c.name {
 		return fmt.Errorf("%w: %q answers at %s", ErrForeign, name, c.addr)
@@ -162,7 +159,7 @@ func (c *Client) recognize(h http.Header) error {
 	return receiveNote(h, &c.cfg.Self)
 }
 
-// connect dials, and makes the connection a stream of l.
+// connect dials the peer, and upgrades the connection to a stream for lane l.
 func (c *Client) connect(l *lane, r role) (*stream, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.Handshake)
 	defer cancel()
@@ -172,17 +169,17 @@ func (c *Client) connect(l *lane, r role) (*stream, error) {
 	}
 	s := &stream{lane: l, role: r, conn: conn, w: stallWriter{conn: conn, stall: c.cfg.Stall}}
 	if err := during(ctx, conn, func() error { return c.upgrade(s) }); err != nil {
-		_ = conn.Close() // never used
+		_ = conn.Close()
 		return nil, err
 	}
-	s.word = time.Now()
-	s.end = s.word.Add(maxAge - rand.N(maxAge/4)) // or all nodes would connect anew at the same time
+	s.lastReply = time.Now()
+	s.end = s.lastReply.Add(maxAge - rand.N(maxAge/4)) // Jitter keeps nodes from all reconnecting at once.
 	s.r = bufio.NewReaderSize(s, r.bufferSize())
-	s.setAlarm(s.word.Add(maxIdle))
+	s.setAlarm(s.lastReply.Add(maxIdle))
 	return s, nil
 }
 
-// upgrade asks for a stream on a fresh connection.
+// upgrade switches a new connection from HTTP to the frame protocol.
 func (c *Client) upgrade(s *stream) error {
 	l := s.lane
 	h := http.Header{"Connection": {"Upgrade"}, "Upgrade": {protocol}, headerLane: {strconv.Itoa(int(l.id))}}
@@ -203,16 +200,16 @@ func (c *Client) upgrade(s *stream) error {
 	if err := c.recognize(answer); err != nil {
 		return err
 	}
-	observeHeader(answer, c.cfg.Clock) // of nobody but the node that was meant
+	observeHeader(answer, c.cfg.Clock) // Trust the clock only after checking the peer's identity.
 	s.acceptsExtra = answer.Get(headerExtra) != ""
 	return nil
 }
 
-// maxAnswerHead is the size in bytes of the largest answer to a handshake.
+// maxAnswerHead is the maximum size in bytes of a handshake response.
 const maxAnswerHead = 64 << 10
 
-// get asks for a path on a connection that nobody else uses, and returns the headers of the
-// answer. An answer of that status has no body; another one is an error.
+// get sends a GET request on conn, which the caller must own, and returns the response headers. It fails unless
+// the response has the given status and no body.
 func (c *Client) get(conn net.Conn, path string, h http.Header, status int) (http.Header, error) {
 	req, err := http.NewRequest(http.MethodGet, "http://"+c.addr+path, nil)
 	if err != nil {
@@ -231,19 +228,19 @@ func (c *Client) get(conn net.Conn, path string, h http.Header, status int) (htt
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = resp.Body.Close() }() // of a connection that is kept or closed as it is
+	defer func() { _ = resp.Body.Close() }() // The caller decides whether to close the connection.
 	switch {
 	case resp.StatusCode == http.StatusUpgradeRequired:
 		return nil, fmt.Errorf("%w but %s", errVersion, resp.Header.Get("Upgrade"))
 	case resp.StatusCode != status:
 		return nil, refusal(resp)
 	case r.Buffered() > 0:
-		return nil, errUnasked
+		return nil, errUnexpected
 	}
 	return resp.Header, nil
 }
 
-// refusal returns the error that an answer reports.
+// refusal decodes the error in an HTTP error response.
 func refusal(resp *http.Response) error {
 	var p problem
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 4*maxText))

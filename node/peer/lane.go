@@ -11,29 +11,27 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// lane is a queue of calls to a peer, and its main connection. That has at most one frame
-// in flight; whatever gathers meanwhile is the next one. window.go adds extra connections.
+// lane is a queue of calls to a peer, and the main connection that carries them. The connection has at most one
+// frame in flight, and calls that arrive meanwhile form the next frame. window.go adds extra connections.
 //
-// While it is connected, a goroutine of its own sits in read. It takes the
-// replies, and after each it sends what has gathered. A call that finds the
-// lane idle is sent by its caller, which spares it a change of goroutine.
-// Whoever sets flight owns the stream's frame until the reply has begun, when
-// it becomes the reader's.
+// While the lane is connected, a reader goroutine receives the replies, and sends the next frame after each. If
+// the lane is idle, the calling goroutine sends its own call, which saves a goroutine switch. The goroutine
+// that sets stream.flight owns the stream's frame until the reply starts to arrive. Then the reader owns it.
 type lane struct {
 	c       *Client
 	id      Lane
 	channel uint8
 	bulk    bool // see bulk.go
 
-	// For Silent, in nanoseconds since the client was made; 0 is never.
-	asked atomic.Int64 // since when something is queued or in flight
-	heard atomic.Int64 // when anything came last
+	// These times are for Client.Silent. They are in nanoseconds since the client was created.
+	asked atomic.Int64 // when the lane last became busy; 0 while it is idle
+	heard atomic.Int64 // when data last arrived from the peer; 0 if never
 
-	mu      sync.Mutex // guards all below; never held over I/O
-	door    []*pending // wait for room in queue, in order
-	queue   []*pending // wait for a frame, in order
-	bytes   int        // of the calls in queue and in flight
-	running bool       // the goroutine exists
+	mu      sync.Mutex // guards the fields below; never held during I/O
+	blocked []*pending // calls waiting for space in queue, in order
+	queue   []*pending // calls waiting to be sent, in order
+	bytes   int        // total size of the calls in queue and in flight
+	running bool       // whether the reader goroutine is running
 	stream  *stream    // nil unless connected
 	circuit circuit
 	closed  bool
@@ -42,8 +40,8 @@ type lane struct {
 	reserved *stream
 }
 
-// enter takes p in, and starts the goroutine where there is none. Where it
-// returns a stream, the lane was idle: the caller must call transmit at once.
+// enter adds p to the lane, and starts the reader goroutine if necessary. If it returns a stream, that stream
+// was idle, and the caller must call its transmit method immediately.
 func (l *lane) enter(p *pending) (*stream, error) {
 	now := time.Now()
 	l.mu.Lock()
@@ -53,13 +51,13 @@ func (l *lane) enter(p *pending) (*stream, error) {
 	}
 	limit := l.c.cfg.QueueBytes
 	if l.id.ofReplicas() && p.size <= limit/64 {
-		limit *= 2 // it cannot wait, and must not fail because of other clients' large values
+		limit *= 2 // A small replica call cannot wait, and must not fail because of other clients' large values.
 	}
-	if l.bytes > 0 && (len(l.door) > 0 || l.bytes+p.size > limit) {
+	if l.bytes > 0 && (len(l.blocked) > 0 || l.bytes+p.size > limit) {
 		if l.id.ofReplicas() {
 			return nil, l.c.full
 		}
-		l.door = append(l.door, p)
+		l.blocked = append(l.blocked, p)
 		return nil, nil
 	}
 	if l.bytes == 0 {
@@ -103,9 +101,8 @@ func (l *lane) dispatchInBackground(now time.Time) {
 	}
 }
 
-// admits returns the error of a call that comes now, or nil. While one call
-// tries a peer that failed before, others fail at once: they would only wait
-// for the next failure. The caller holds mu.
+// admits returns an error if the lane is closed or its circuit breaker rejects new calls. While one call
+// retries a failed peer, others fail immediately instead of waiting for a likely failure. The caller holds mu.
 func (l *lane) admits(now time.Time) error {
 	switch {
 	case l.closed:
@@ -118,9 +115,8 @@ func (l *lane) admits(now time.Time) error {
 	return nil
 }
 
-// leave takes p out for a caller that waits no longer. It returns what kept p
-// from being sent, nil where any of it was sent, and whether it has left: false
-// means that it has ended meanwhile.
+// leave removes p from the lane because its caller has stopped waiting. why is the reason that p was not sent,
+// or nil if any part of it was. left is false if p has already completed.
 func (l *lane) leave(p *pending) (why error, left bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -130,18 +126,17 @@ func (l *lane) leave(p *pending) (why error, left bool) {
 	}
 	why = ErrUnavailable
 	switch p.place {
-	case atDoor:
-		l.door, _ = remove(l.door, p)
+	case awaitingSpace:
+		l.blocked, _ = remove(l.blocked, p)
 		why = ErrOverloaded
 	case inQueue:
 		var found bool
-		// It is not there where the connection has ended, and with it all that
-		// waited.
+		// p is no longer in the queue if the connection has just failed, which empties the queue.
 		if l.queue, found = remove(l.queue, p); found {
 			l.bytes -= p.size
 		}
 	}
-	l.open()
+	l.unblock()
 	l.settle()
 	l.dispatchInBackground(time.Now()) // Calls that waited behind p may have entered the queue.
 	if sent {
@@ -150,16 +145,15 @@ func (l *lane) leave(p *pending) (why error, left bool) {
 	return why, true
 }
 
-// settle notes where nothing is asked of the peer any more. The caller holds
-// mu.
+// settle marks the lane as idle if no calls are outstanding. The caller holds mu.
 func (l *lane) settle() {
 	if l.bytes == 0 {
 		l.asked.Store(0)
 	}
 }
 
-// silent returns for how long something has been asked, when the client was of
-// this age, and nothing come.
+// silent returns how long calls have been outstanding without any data from the peer. age is the current time,
+// as returned by Client.age.
 func (l *lane) silent(age int64) time.Duration {
 	asked := l.asked.Load()
 	if asked == 0 {
@@ -175,21 +169,21 @@ func remove(list []*pending, p *pending) ([]*pending, bool) {
 	return list, false
 }
 
-// open moves to the queue what has room there. The caller holds mu.
-func (l *lane) open() {
+// unblock moves blocked calls into the queue for as long as they fit. The caller holds mu.
+func (l *lane) unblock() {
 	n := 0
-	for n < len(l.door) && (l.bytes == 0 || l.bytes+l.door[n].size <= l.c.cfg.QueueBytes) {
-		p := l.door[n]
+	for n < len(l.blocked) && (l.bytes == 0 || l.bytes+l.blocked[n].size <= l.c.cfg.QueueBytes) {
+		p := l.blocked[n]
 		p.place = inQueue
 		l.bytes += p.size
 		l.queue = append(l.queue, p)
 		n++
 	}
-	l.door = slices.Delete(l.door, 0, n)
+	l.blocked = slices.Delete(l.blocked, 0, n)
 }
 
-// next ends the frame in flight and takes from the queue what the next one may
-// carry. It returns how many bytes that is about, or 0 if the stream is idle now.
+// next finishes the frame in flight on s, and fills the next frame from the queue. It returns the approximate
+// size of the new frame, or 0 if the stream is now idle.
 func (l *lane) next(s *stream) (bytes int) {
 	now := time.Now()
 	var expired []*pending
@@ -198,7 +192,7 @@ func (l *lane) next(s *stream) (bytes int) {
 	defer l.mu.Unlock()
 	l.requeue(&s.frame)
 	s.flight = false
-	l.open()
+	l.unblock()
 	expired = l.expire(now)
 	l.settle()
 	wasReserved := l.reserved == s
@@ -206,14 +200,14 @@ func (l *lane) next(s *stream) (bytes int) {
 		l.reserved = nil
 	}
 	if s.role == mainConn || wasReserved && !s.retired || l.extraContinues(s, now) {
-		bytes = l.board(s, now)
+		bytes = l.fillFrame(s, now)
 	}
 	l.dispatchInBackground(now)
 	return bytes
 }
 
-// board moves calls from the queue into the empty frame of s, and returns their size. The caller holds mu.
-func (l *lane) board(s *stream, now time.Time) (bytes int) {
+// fillFrame moves calls from the queue into the empty frame of s, and returns their size. The caller holds mu.
+func (l *lane) fillFrame(s *stream, now time.Time) (bytes int) {
 	n := 0
 	for n < len(l.queue) && n < maxFrameOps && bytes < l.c.cfg.FrameBytes {
 		p := l.queue[n]
@@ -224,16 +218,16 @@ func (l *lane) board(s *stream, now time.Time) (bytes int) {
 	}
 	l.queue = slices.Delete(l.queue, 0, n)
 	if n > 0 {
-		s.takeOff(now)
+		s.markInFlight(now)
 		l.window.lastSent = now
 		s.transferring.Store(bytes >= timelimit.LargeTransfer)
 	}
 	return bytes
 }
 
-// requeue empties f, and puts calls that have more to send back into the
-// queue: to its end, so that a large one does not keep the others waiting, but
-// to its front where there was no room for any of it. The caller holds mu.
+// requeue empties f, and returns its unfinished calls to the queue. A partly sent call goes to the back, so
+// that a large call does not starve others. A call that got no space in f goes to the front. The caller holds
+// mu.
 func (l *lane) requeue(f *frame) {
 	l.bytes -= f.finished
 	f.finished = 0
@@ -254,8 +248,8 @@ func (l *lane) requeue(f *frame) {
 	f.parts = f.parts[:0]
 }
 
-// run connects, serves the connection until it ends, and fails what waits. If the connection was
-// only too old, what waits goes by the next one.
+// run is the lane's reader goroutine. It connects, serves the connection until it closes, and then fails the
+// outstanding calls. If the connection only reached its maximum age, run reconnects and keeps the calls.
 func (l *lane) run() {
 	for {
 		s, err := l.c.connect(l, mainConn)
@@ -266,12 +260,12 @@ func (l *lane) run() {
 		if err = l.attach(s); err == nil {
 			err = s.run()
 		}
-		_ = s.conn.Close() // it is of no more use, whatever it says
+		_ = s.conn.Close()
 		if errors.Is(err, errIdle) {
-			return // and the lane is not this goroutine's any more
+			return // Another goroutine may already own the lane.
 		}
 		l.mu.Lock()
-		l.stream = nil // nobody begins to send from here on
+		l.stream = nil // This keeps new senders from starting.
 		if errors.Is(err, errOld) {
 			l.requeue(&s.frame)
 			l.settle()
@@ -285,8 +279,8 @@ func (l *lane) run() {
 	}
 }
 
-// attach makes s the lane's stream. It begins in flight, so that what waits
-// already is sent before anybody finds the lane idle.
+// attach makes s the lane's main stream. It marks s as in flight, so that the reader sends the queued calls
+// before a new caller can find the lane idle.
 func (l *lane) attach(s *stream) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -295,17 +289,17 @@ func (l *lane) attach(s *stream) error {
 	}
 	s.flight = true
 	l.stream = s
-	l.heard.Store(l.c.age(time.Now())) // the answer to the handshake
+	l.heard.Store(l.c.age(time.Now())) // The handshake response counts as data from the peer.
 	return nil
 }
 
-// ended fails everything that waits, once the goroutine is about to end and
-// nobody sends. A connection that ended while nothing was asked of it does
-// not open the circuit: the peer may be back already.
+// ended fails all outstanding calls. The reader goroutine calls it before exiting, once all senders have
+// finished. The loss of an idle connection does not open the circuit, because the peer may already have
+// restarted.
 func (l *lane) ended(s *stream, err error) {
 	now := time.Now()
 	l.mu.Lock()
-	failed := slices.Concat(l.queue, l.door)
+	failed := slices.Concat(l.queue, l.blocked)
 	for _, p := range l.queue {
 		l.bytes -= p.size
 	}
@@ -318,7 +312,7 @@ func (l *lane) ended(s *stream, err error) {
 	}
 	l.window.pause(now)
 	l.queue = nil
-	l.door = nil
+	l.blocked = nil
 	l.running = false
 	l.settle()
 	l.mu.Unlock()
@@ -333,7 +327,7 @@ func (l *lane) abort(f *frame, err error) (unfinished []*pending) {
 			continue
 		}
 		if errors.Is(err, errGoodbye) && part.answered == 0 {
-			part.p.sent -= part.n // the peer has not looked at it
+			part.p.sent -= part.n // A goodbye guarantees that the peer has not served these operations.
 		}
 		l.bytes -= part.p.size
 		unfinished = append(unfinished, part.p)
@@ -355,8 +349,8 @@ func (l *lane) fail(calls []*pending, cause error) {
 	l.c.log.Debug("stream ended", "lane", l.id, "failed", len(calls), "error", err)
 }
 
-// close refuses further calls and ends the connection. The goroutine fails
-// what waits.
+// close rejects further calls and closes the connections. The reader goroutine then fails the outstanding
+// calls.
 func (l *lane) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -25,7 +25,7 @@ func (s *laneSet) init(c *Client) {
 
 func (s *laneSet) all() []*lane { return *s.lanes.Load() }
 
-// of returns the lane that carries a call of some bytes.
+// of returns the lane that carries a call of the given size.
 func (s *laneSet) of(call *Call, size int) *lane {
 	bulk := isBulk(call, size)
 	if call.Channel == 0 && !bulk {

@@ -58,13 +58,13 @@ func TestLeavingMakesRoom(t *testing.T) {
 	l := c.lanes.all()[Reads]
 	first := waitingIn(l, 60, 40)[0]
 	l.running = true
-	late := &pending{size: 60, place: atDoor}
-	l.door = append(l.door, late)
+	late := &pending{size: 60, place: awaitingSpace}
+	l.blocked = append(l.blocked, late)
 	if why, left := l.leave(first); why == nil || !left {
 		t.Errorf("left: %t, %v", left, why)
 	}
-	if late.place != inQueue || len(l.door) > 0 || l.bytes != 100 {
-		t.Errorf("place %d, %d at the door, %d bytes", late.place, len(l.door), l.bytes)
+	if late.place != inQueue || len(l.blocked) > 0 || l.bytes != 100 {
+		t.Errorf("place %d, %d at the door, %d bytes", late.place, len(l.blocked), l.bytes)
 	}
 }
 

@@ -39,7 +39,7 @@ func TestFramesAgeOnTheirWay(t *testing.T) {
 				}}, nil))
 				s := rawStream(t, p, Writes)
 				time.Sleep(tc.idle)
-				frame := appendRequestHeader(beginFrame(nil), 1, 0, time.Since(s.word))
+				frame := appendRequestHeader(beginFrame(nil), 1, 0, time.Since(s.lastReply))
 				frame = appendCall(frame, 10*time.Second, 1, 1, 0, []kv.Op{put("k", "v")})
 				endFrame(frame)
 				time.Sleep(tc.way)

@@ -8,20 +8,18 @@ import (
 	"github.com/thunderdb/thunderdb/internal/budget"
 )
 
-// Memory is what a node may hold at once for others, in two halves. Whoever coordinates
-// waits for replicas, and they may be waiting for memory. If both came out of one budget,
-// two nodes could wait for each other: what each coordinates for the other would hold
-// what the other's replica needs. So what a replica does has a half of its own. That never
-// asks another node, so whoever holds a part of it gives it back by itself, and whoever
-// waits for it gets it, however long the other half is taken.
+// Memory limits the memory that a node uses to serve its peers. It has separate budgets for replica work and
+// coordinator work to prevent a distributed deadlock. A coordinator holds memory while it waits for replicas,
+// so with a single budget, two nodes could each hold the memory that their replica needs to answer the other.
+// Replica work never calls another node, so it makes progress even while the coordinator budget is exhausted.
 //
-// Within a half nobody waits who holds something: see session.reserve.
+// Within each budget, a session never waits for memory while it holds some.
 type Memory struct {
 	Replica     *budget.Budget
 	Coordinator *budget.Budget
 }
 
-// NewMemory returns the halves of a budget. A nil one has no bound.
+// NewMemory returns two new budgets, each half the size of whole. If whole is nil, memory is unlimited.
 func NewMemory(whole *budget.Budget) Memory {
 	if whole == nil {
 		return Memory{}
@@ -30,14 +28,14 @@ func NewMemory(whole *budget.Budget) Memory {
 	return Memory{Replica: budget.New(half), Coordinator: budget.New(half)}
 }
 
-// FrameBytes is ClientConfig.FrameBytes, smaller where there is little memory: so that
-// a dozen sessions may have frames of values at once.
+// FrameBytes returns a value for ClientConfig.FrameBytes. It is below the default if memory is scarce, so that
+// about ten sessions can still hold full frames at the same time.
 func (m *Memory) FrameBytes() int { return m.share(32, 64<<10, defaultFrameBytes) }
 
-// QueueBytes is ClientConfig.QueueBytes, smaller where there is little memory.
+// QueueBytes returns a value for ClientConfig.QueueBytes. It is below the default if memory is scarce.
 func (m *Memory) QueueBytes() int { return m.share(2, 1<<20, defaultQueueBytes) }
 
-// share returns a part of a half, within bounds.
+// share returns the size of one budget divided by parts, clamped to [least, most].
 func (m *Memory) share(parts, least, most int64) int {
 	if m.Replica == nil {
 		return int(most)
@@ -53,26 +51,25 @@ func (m *Memory) of(l Lane) *budget.Budget {
 }
 
 const (
-	// unasked is how many bytes each session may hold without asking, of a frame, of the
-	// values that it has read, and of its answer. Small operations need no more.
-	unasked = 32 << 10
-	// opMemory is about what an operation and its result take beside their bytes.
+	// unbudgetedBytes is the number of bytes that a session may use outside the budget for each of its request
+	// frame, the values that it reads, and its reply. That is enough for small operations.
+	unbudgetedBytes = 32 << 10
+	// opMemory is the approximate size in bytes of an operation and its result, excluding keys and values.
 	opMemory = 400
 )
 
-// reserve takes memory for a frame of that many bytes, and for the copy of it that an
-// operation may need. It gives back what the session has first, so that nobody waits who
-// holds something.
+// reserve acquires memory for a frame of size bytes, and for one copy that its operations may make. If the
+// session holds too little, it first releases everything, because waiting while holding memory could deadlock.
 func (t *session) reserve(ctx context.Context, size int) error {
 	memory := t.server.cfg.Memory.of(t.lane)
-	if t.held > 0 && memory.Wanted() { // who is never idle would keep it for ever
+	if t.held > 0 && memory.Wanted() { // A busy session would otherwise starve the waiting ones.
 		t.release()
 	}
 	t.need = 0
 	if t.large {
 		t.need = t.frames()
 	}
-	if size > unasked {
+	if size > unbudgetedBytes {
 		t.need += 2 * int64(size)
 	}
 	if t.need <= t.held {
@@ -93,8 +90,9 @@ func (t *session) acquire(ctx context.Context, bytes int64) error {
 	return nil
 }
 
-// await is more for a frame that has to wait. To avoid a deadlock, the session first releases its memory
-// and the decoded operations. Meanwhile it keeps only the frame's bytes, outside the budget.
+// await blocks until it has acquired additional bytes for the current frame. To avoid a deadlock, the session
+// first releases its memory and the decoded operations. Meanwhile it keeps only the frame's bytes, outside the
+// budget.
 func (t *session) await(ctx context.Context, bytes int64) error {
 	frame, need := t.in, 2*int64(len(t.in))+bytes
 	t.release()
@@ -103,9 +101,8 @@ func (t *session) await(ctx context.Context, bytes int64) error {
 	return cmp.Or(decodeRequest(frame, &t.req), err)
 }
 
-// more takes memory for that many bytes more of the frame that is served, where there is
-// any.
-func (t *session) more(bytes int64) bool {
+// tryGrow acquires additional bytes for the current frame without waiting, and reports whether it succeeded.
+func (t *session) tryGrow(bytes int64) bool {
 	missing := t.need + bytes - t.held
 	if missing > 0 && !t.server.cfg.Memory.of(t.lane).TryAcquire(missing) {
 		return false
@@ -115,29 +112,29 @@ func (t *session) more(bytes int64) bool {
 	return true
 }
 
-// room is how many bytes of values are read at once, and sent in one frame.
+// room returns the session's current limit, in bytes, on the values read in one batch and sent in one frame.
 func (t *session) room() int {
 	if t.large {
 		return t.server.cfg.FrameBytes
 	}
-	return min(unasked, t.server.cfg.FrameBytes)
+	return min(unbudgetedBytes, t.server.cfg.FrameBytes)
 }
 
-// frames is what a session takes that has room for a frame of values: for them, of which
-// the last may be larger, and for the frame that they are copied to.
+// frames returns the memory needed for full-size replies: a frame's worth of values, slack because the last
+// value may exceed the limit, and the frame that they are copied into.
 func (t *session) frames() int64 { return 3 * int64(t.server.cfg.FrameBytes) }
 
-// enlarge makes the session's room as large as a frame where there is memory for it. It
-// reports whether the room is larger than before.
+// enlarge raises the session's reply size limit to FrameBytes, if the memory is available without waiting. It
+// reports whether it raised the limit.
 func (t *session) enlarge() bool {
 	if t.large {
 		return false
 	}
-	t.large = t.more(t.frames())
+	t.large = t.tryGrow(t.frames())
 	return t.large
 }
 
-// release lets go of what the last frame took.
+// release drops the session's buffers, and returns its memory to the budget.
 func (t *session) release() {
 	t.in, t.out, t.req, t.results = nil, beginReply(nil), request{}, nil
 	t.server.cfg.Memory.of(t.lane).Release(t.held)

@@ -50,7 +50,7 @@ func TestLargeAnswersInPieces(t *testing.T) {
 		"no bound":       {nil, 300_000, 0, 1 << 21, 100},
 		"little memory":  {budget.New(1 << 20), 300_000, 0, 300_000, 100},
 		"enough":         {budget.New(8 << 20), 300_000, 0, 1 << 21, 100},
-		"small values":   {budget.New(1 << 20), 100, 0, unasked, 100},
+		"small values":   {budget.New(1 << 20), 100, 0, unbudgetedBytes, 100},
 		"a call's bound": {nil, 100_000, 250_000, 300_000, 3},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -8,38 +8,37 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// place is where a pending call stands in its lane.
+// place is the state of a pending call in its lane.
 type place uint8
 
 const (
-	atDoor   place = iota // waits for room in the queue
-	inQueue               // waits for a frame
-	inFlight              // part of the frame that is sent or answered
+	awaitingSpace place = iota // waiting for space in the queue
+	inQueue                    // waiting to be sent
+	inFlight                   // part of the frame in flight
 )
 
-// pending is a call on its way. The rule for its buffers: the lane reads the
-// operations and writes the results only while it holds mu and gone is not
-// set; a caller that leaves sets gone under mu, and from then on the buffers
-// are its own again.
+// pending is a call in progress. The lane may read its operations and write its results only while holding mu,
+// and only if gone is false. A caller that abandons the call sets gone under mu, and may then reuse the
+// buffers.
 type pending struct {
 	ring, read uint64
-	room       int // see Call
-	total      int // operations
-	size       int // bytes, as the queue counts them
+	room       int // see Call.Room
+	total      int // number of operations
+	size       int // bytes charged against the queue's limit
 	deadline   time.Time
 	// overtime is how long the call may go on after its deadline, once it has been sent.
 	overtime time.Duration
 	lane     *lane
 	place    place // guarded by the lane's mu
 
-	// Of the lane, and there of whoever sends or reads its current frame. It is
-	// changed under mu.
-	sent int // operations that a frame took so far
+	// sent is the number of operations encoded into frames so far. Only the goroutine that owns the current
+	// frame changes it, under mu.
+	sent int
 
-	// done receives once, when the call has ended and its caller has not left.
-	// Nobody but the caller touches the pending after that.
+	// done is signaled once when the call completes, unless it was abandoned. After that, only the caller may
+	// use the pending.
 	done  chan struct{}
-	timer *time.Timer // of the caller, for endsWithin; nil before that
+	timer *time.Timer // created on first use by endsWithin; used only by the caller
 
 	// A call of a Fanout has no waiting caller. When it ends, it returns to pool, and callback runs.
 	callback func(error)
@@ -47,13 +46,12 @@ type pending struct {
 
 	mu    sync.Mutex // guards all below
 	call  *Call
-	gone  bool // the caller has left
+	gone  bool // whether the caller has abandoned the call
 	ended bool
 	err   error
 }
 
-// pool keeps pendings that can be used again. One whose caller left is not put
-// back: its lane may still hold it.
+// pool recycles pending structs. An abandoned one is not recycled, because its lane may still refer to it.
 type pool struct{ free sync.Pool }
 
 func (o *pool) get(call *Call, deadline time.Time) *pending {
@@ -66,8 +64,7 @@ func (o *pool) get(call *Call, deadline time.Time) *pending {
 	return p
 }
 
-// put takes back a pending once done has received, or where it never entered a
-// lane. It returns the error that the call ended with.
+// put recycles p, and returns its call's error. p must have completed, or never have entered a lane.
 func (o *pool) put(p *pending) error {
 	err := p.err
 	*p = pending{done: p.done, timer: p.timer}
@@ -75,7 +72,8 @@ func (o *pool) put(p *pending) error {
 	return err
 }
 
-// endsWithin reports whether done has received within a time, and before cancel is closed.
+// endsWithin waits until the call completes, d elapses or cancel is closed. It reports whether the call
+// completed.
 func (p *pending) endsWithin(d time.Duration, cancel <-chan struct{}) bool {
 	if p.timer == nil {
 		p.timer = time.NewTimer(d)
@@ -92,9 +90,9 @@ func (p *pending) endsWithin(d time.Duration, cancel <-chan struct{}) bool {
 	return false
 }
 
-// leave gives the caller its buffers back, and returns whether a frame took
-// anything of the call, for none will any more. It returns false as left where
-// the call has ended meanwhile, and done is about to receive.
+// leave abandons the call: no more of it will be sent, and the caller may reuse its buffers. sent reports
+// whether any operation was already encoded into a frame. left is false if the call has already completed, in
+// which case the caller must receive from done.
 func (p *pending) leave() (sent, left bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,14 +100,14 @@ func (p *pending) leave() (sent, left bool) {
 	return p.sent > 0, p.gone
 }
 
-// isGone reports whether the caller has left.
+// isGone reports whether the caller has abandoned the call.
 func (p *pending) isGone() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.gone
 }
 
-// end ends the call, where its caller has not left.
+// end completes the call with err, and notifies the caller unless it has abandoned the call.
 func (p *pending) end(err error) {
 	if callback := p.callback; callback != nil {
 		_ = p.pool.put(p)
@@ -117,18 +115,17 @@ func (p *pending) end(err error) {
 		return
 	}
 	p.mu.Lock()
-	tell := !p.gone && !p.ended
+	notify := !p.gone && !p.ended
 	p.ended = true
 	p.err = err
 	p.mu.Unlock()
-	if tell {
+	if notify {
 		p.done <- struct{}{}
 	}
 }
 
-// encode appends to dst as many of the operations that were not sent yet as
-// fit into room bytes and into ops, but at least one where must is set. It
-// returns how many.
+// encode appends the call's unsent operations to dst, up to room bytes and ops operations, and returns how many
+// it appended. If must is set, the first operation is appended even if it exceeds room.
 func (p *pending) encode(dst []byte, now time.Time, room, ops int, must bool) ([]byte, int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -150,8 +147,8 @@ func (p *pending) encode(dst []byte, now time.Time, room, ops int, must bool) ([
 	return dst, n
 }
 
-// fill copies results, which point into a frame, to the call from its
-// operation lo on.
+// fill copies results into the call's Results, starting at index lo. It clones the values, which alias the
+// frame.
 func (p *pending) fill(lo int, results []kv.Result) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

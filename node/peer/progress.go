@@ -60,7 +60,7 @@ func (t *session) sendEmptyReply() {
 	frame := beginReply(nil)
 	t.endReply(frame, false)
 	if _, err := t.w.Write(frame); err != nil {
-		_ = t.conn.Close() // or a reply would follow a torn frame
+		_ = t.conn.Close() // Otherwise the next reply would follow a partly written frame.
 	}
 }
 

@@ -15,28 +15,23 @@ import (
 	"time"
 )
 
-// Nodes with a secret prove to each other that they know it, before anything else is said
-// on a connection:
+// Nodes that have a secret start each connection with mutual challenge-response authentication:
 //
 //	GET /v1/hello    the client's challenge
-//	204              the server's challenge, who it is, and its proof
-//	GET /v1/proof    who the client is, whom it means, and its proof
+//	204              the server's challenge, identity and proof
+//	GET /v1/proof    the client's identity, the intended receiver, and the client's proof
 //	204
 //
-// A proof is an HMAC over all that was said until then. Both challenges are random, so that
-// it is of no use on another connection. The client's covers more than the server's, so that
-// neither can be sent back. It says who the server is, so that one node cannot be made to
-// answer for another.
+// A proof is an HMAC over the handshake so far. Both challenges are random, so a proof cannot be replayed on
+// another connection. The client's proof covers more messages than the server's, so neither can be reflected to
+// its sender. Proofs cover the server's identity, so one node cannot be made to answer for another.
 //
-// The server proves first: who listens in a node's place gets a random number, and nothing
-// else. Who calls a node gets a proof, by which he can try secrets in his own time: they
-// must be too long to be guessed.
+// The server sends its proof first, so a fake server learns only a random challenge. However, any client can
+// obtain a proof and use it to guess secrets offline, so secrets must be too long to guess.
 //
-// Without TLS this says who was there when the connection began, not who writes on it later:
-// whoever sits between two nodes can pass their proofs on, and then read and change what
-// they say, or go on in the place of one. With TLS the proofs cover the connection's channel
-// binding, which is another on each side of such a relay, so that it fails, also where
-// certificates are not checked.
+// Without TLS, only the start of the connection is authenticated. A man in the middle can relay the proofs, and
+// then read or change the traffic, or impersonate either node. With TLS, the proofs cover the channel binding,
+// which differs on the two sides of a relay. The attack then fails even if certificates are not verified.
 const (
 	pathHello = "/v1/hello"
 	pathProof = "/v1/proof"
@@ -45,31 +40,31 @@ const (
 	headerProof     = "Thunderdb-Proof"
 )
 
-// errSecret is what ends a connection where one side cannot prove itself to the other.
+// errSecret is the error when either side fails to authenticate.
 var errSecret = fmt.Errorf("%w: the two nodes have different cluster tokens", ErrForeign)
 
-// isNone reports whether a secret stands for none, see Identity.
+// isNone reports whether secret is empty, which disables authentication; see Identity.Secrets.
 func isNone(secret []byte) bool { return len(secret) == 0 }
 
-// transcript is a keyed hash of what was said on a connection.
+// transcript is a running HMAC of a connection's handshake messages.
 type transcript struct{ hash.Hash }
 
-// newTranscript begins with what the ends of the connection have in common, see
-// channelBinding.
-func newTranscript(secret, channel []byte, said ...http.Header) *transcript {
+// newTranscript returns a transcript keyed by secret that covers the TLS channel binding and the given
+// messages.
+func newTranscript(secret, channel []byte, messages ...http.Header) *transcript {
 	t := &transcript{hmac.New(sha256.New, secret)}
-	_, _ = fmt.Fprintf(t, "%x\n", channel) // a hash takes everything
-	for _, h := range said {
+	_, _ = fmt.Fprintf(t, "%x\n", channel) // Writing to a hash never fails.
+	for _, h := range messages {
 		t.add(h)
 	}
 	return t
 }
 
-// covered are the headers that proofs are over.
+// covered lists the headers that a proof authenticates.
 var covered = [...]string{headerChallenge, headerFrom, headerBoot, headerStorage, headerCluster, headerTo, headerToStorage}
 
-// add takes in what was said last. A header has no line breaks, so that no two
-// conversations read the same.
+// add appends a message's covered headers to the transcript, one per line. Header values cannot contain line
+// breaks, so the encoding is unambiguous.
 func (t *transcript) add(h http.Header) {
 	for _, name := range covered {
 		_, _ = fmt.Fprintln(t, h.Get(name))
@@ -83,8 +78,8 @@ func (t *transcript) isProvedBy(h http.Header) bool {
 	return hmac.Equal([]byte(h.Get(headerProof)), []byte(t.proof()))
 }
 
-// channelBinding returns what the two ends of a TLS connection have in common with nobody
-// else (tls-exporter, RFC 9266), nil where there is no TLS.
+// channelBinding returns a value that only the two ends of a TLS connection share (tls-exporter, RFC 9266). It
+// returns nil if conn does not use TLS.
 func channelBinding(conn net.Conn) ([]byte, error) {
 	c, ok := conn.(interface{ ConnectionState() tls.ConnectionState })
 	if !ok {
@@ -97,7 +92,7 @@ func channelBinding(conn net.Conn) ([]byte, error) {
 	return state.ExportKeyingMaterial("EXPORTER-Channel-Binding", nil, 32)
 }
 
-// hello answers a challenge, and gives one.
+// hello responds to the client's challenge with the server's proof and its own challenge.
 func (s *Server) hello(w http.ResponseWriter, r *http.Request) {
 	secrets := s.cfg.Self.Secrets()
 	first := slices.IndexFunc(secrets, func(secret []byte) bool { return !isNone(secret) })
@@ -111,23 +106,22 @@ func (s *Server) hello(w http.ResponseWriter, r *http.Request) {
 		fail(w, http.StatusInternalServerError, err)
 		return
 	}
-	h := w.Header() // which says already who this is
+	h := w.Header() // routes has already added this node's identity.
 	h.Set(headerChallenge, rand.Text())
-	c.said = newTranscript(secrets[first], channel, r.Header, h)
-	h.Set(headerProof, c.said.proof())
+	c.auth = newTranscript(secrets[first], channel, r.Header, h)
+	h.Set(headerProof, c.auth.proof())
 	write(w, http.StatusNoContent, nil)
 }
 
-// prove takes a client's proof, by which its connection is that of a node. There is one
-// try for each hello.
+// prove verifies the client's proof, and marks the connection as authenticated. Each hello allows one attempt.
 func (s *Server) prove(w http.ResponseWriter, r *http.Request) {
 	c := callerOf(r)
-	said := c.said
-	c.said = nil
-	if said != nil {
-		said.add(r.Header)
+	auth := c.auth
+	c.auth = nil
+	if auth != nil {
+		auth.add(r.Header)
 	}
-	if said == nil || !said.isProvedBy(r.Header) {
+	if auth == nil || !auth.isProvedBy(r.Header) {
 		fail(w, http.StatusMisdirectedRequest, errSecret)
 		return
 	}
@@ -135,8 +129,8 @@ func (s *Server) prove(w http.ResponseWriter, r *http.Request) {
 	write(w, http.StatusNoContent, nil)
 }
 
-// dial opens a connection to the peer. Unless this node goes without a secret, both have
-// proved then that they know it.
+// dial connects to the peer and performs mutual authentication, which it skips if this node's first secret is
+// empty.
 func (c *Client) dial(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := c.cfg.Dial(ctx, addr)
 	if err != nil {
@@ -147,26 +141,26 @@ func (c *Client) dial(ctx context.Context, addr string) (net.Conn, error) {
 		return conn, nil
 	}
 	if err := during(ctx, conn, func() error { return c.prove(conn, secrets) }); err != nil {
-		_ = conn.Close() // never used
+		_ = conn.Close()
 		return nil, err
 	}
 	return conn, nil
 }
 
-// prove is the client's side on a fresh connection. Any of the secrets may be the server's.
+// prove runs the client's side of authentication on a new connection. The server may use any of the secrets.
 func (c *Client) prove(conn net.Conn, secrets [][]byte) error {
 	hello := http.Header{headerChallenge: {rand.Text()}}
 	answer, err := c.get(conn, pathHello, hello, http.StatusNoContent)
 	if err != nil {
 		return err
 	}
-	channel, err := channelBinding(conn) // now that something was said by it
+	channel, err := channelBinding(conn) // The first request has completed the TLS handshake.
 	if err != nil {
 		return err
 	}
 	for _, secret := range secrets {
-		said := newTranscript(secret, channel, hello, answer)
-		if isNone(secret) || !said.isProvedBy(answer) { // everybody knows an empty key
+		auth := newTranscript(secret, channel, hello, answer)
+		if isNone(secret) || !auth.isProvedBy(answer) { // Anyone could forge a proof with an empty key.
 			continue
 		}
 		if err := c.recognize(answer); err != nil {
@@ -174,20 +168,20 @@ func (c *Client) prove(conn net.Conn, secrets [][]byte) error {
 		}
 		h := http.Header{}
 		c.introduce(h)
-		said.add(h)
-		h.Set(headerProof, said.proof())
+		auth.add(h)
+		h.Set(headerProof, auth.proof())
 		_, err := c.get(conn, pathProof, h, http.StatusNoContent)
 		return err
 	}
 	return errSecret
 }
 
-// during does something with conn, which ends when ctx does.
+// during calls do, and interrupts its I/O on conn if ctx is done first.
 func during(ctx context.Context, conn net.Conn, do func() error) error {
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	err := do()
 	if !stop() && err == nil {
-		err = context.Cause(ctx) // the deadline is set, or about to be
+		err = context.Cause(ctx) // conn is unusable, because its deadline is being set to the past.
 	}
 	return err
 }

@@ -9,15 +9,13 @@ import (
 // A reply frame, after its length:
 //
 //	sender's clock (8 bytes), its wall clock (8 bytes), flags
-//	results, to the end of the frame: error code, flags, then what they announce
+//	results, to the end of the frame: error code, flags, then the flagged fields
 //
-// The results are those of the request's operations, in order. They may be
-// spread over several frames, the last of which says so. An entry's key is not
-// sent: it is the operation's.
+// The results correspond to the request's operations, in order. They may span several frames, and the last
+// frame has the flag replyLast. An entry's key is omitted, because it equals the operation's key.
 //
-// A node that is about to end says goodbye in a frame without results, which it
-// may do at any time: requests that it has not begun to answer by then were not
-// served, and never will be.
+// A node that is shutting down may send a goodbye frame, which has no results, at any time. It guarantees that
+// requests that the node has not started to answer were not served, and never will be.
 
 const (
 	replyLast    byte = 1 // the last frame that answers a request
@@ -26,7 +24,7 @@ const (
 	replySlow    byte = 8 // see slow.go; only to a peer that supports feature.SlowNodes
 )
 
-// replyHeader is the size in bytes of what stands before the results.
+// replyHeader is the size in bytes of a reply's two clock readings and flags.
 const replyHeader = 17
 
 const (
@@ -64,7 +62,7 @@ func endReply(buf []byte, clock uint64, wall int64, last bool) {
 	endFrame(buf)
 }
 
-// goodbye returns a frame that says goodbye.
+// goodbye returns the frame that announces that this node is shutting down.
 func goodbye(clock uint64, wall int64) []byte {
 	buf := beginReply(nil)
 	endReply(buf, clock, wall, false)
@@ -72,12 +70,12 @@ func goodbye(clock uint64, wall int64) []byte {
 	return buf
 }
 
-// isGoodbye reports whether the body of a reply frame says goodbye.
+// isGoodbye reports whether body is the body of a goodbye frame.
 func isGoodbye(body []byte) bool {
 	return len(body) == replyHeader && body[replyHeader-1] == replyGoodbye
 }
 
-// resultSize returns at least the size of r on the wire.
+// resultSize returns an upper bound on the encoded size of r.
 func resultSize(r *kv.Result) int {
 	return 96 + maxText + len(r.Entry.ContentType) + len(r.Entry.Value)
 }
@@ -115,14 +113,14 @@ func (d *decoder) receipt() kv.Receipt {
 	}
 }
 
-// entryFlags returns what there is of an entry, but for its key.
+// entryFlags returns flags for the fields of e that are set, ignoring the key.
 func entryFlags(e *kv.Entry) byte {
 	return flag(e.Deleted, resDeleted) | flag(!e.Version.IsZero(), resVersion) |
 		flag(e.Expires != 0, resExpires) | flag(e.ContentType != "", resContentType) |
 		flag(len(e.Value) > 0, resValue)
 }
 
-// appendEntry appends what flags announce of e.
+// appendEntry appends the fields of e that flags selects.
 func appendEntry(dst []byte, e *kv.Entry, flags byte) []byte {
 	if flags&resVersion != 0 {
 		dst = appendVersion(dst, e.Version)

@@ -11,24 +11,23 @@ import (
 // A request frame, after its length:
 //
 //	sender's clock (8 bytes), its wall clock (8 bytes),
-//	microseconds since the receiver's last word began to come
+//	microseconds since the receiver's last reply started to arrive
 //	calls, to the end of the frame:
-//	    milliseconds left, ring version, version read under,
-//	    room for values, number of operations
-//	    operations: verb, flags, key, then what the flags announce
+//	    milliseconds left, ring version, ring version for reads,
+//	    size limit for values, number of operations
+//	    operations: verb, flags, key, then the flagged fields
 //
-// Where the value stands, an Update has its change. So a node can decode verbs that it does not
-// know, of newer versions, and answer that it does not.
+// An Update carries its kv.Change in the value field. All verbs thus share one layout, so a node can decode a
+// verb from a newer release and reject only that operation.
 //
-// It is answered by one or more reply frames before the next is sent.
+// The sender waits for the complete reply, of one or more frames, before it sends the next request.
 //
-// The last word is the last frame of the last answer, or the handshake. The
-// receiver knows when it said that, and so when the frame was sent: also where the
-// frame has waited for long, in the network or at a process that was stopped, and
-// whatever the clocks of the two say.
+// The "last reply" is the final frame of the previous reply, or the handshake response. The receiver knows when
+// it sent that, so it can compute when the request was sent. This needs no synchronized clocks, and works even
+// if the request was delayed in the network or the receiving process was paused.
 
-// maxFrameOps is how many operations one frame may carry. In memory they are
-// larger than on the wire, so the size of a frame does not bound them.
+// maxFrameOps limits the operations in one frame. Decoded operations are larger than encoded ones, so the limit
+// on a frame's size is not enough to bound memory.
 const maxFrameOps = 1 << 14
 
 const (
@@ -37,7 +36,7 @@ const (
 	opContentType byte = 4
 	opExpires     byte = 8
 	opIf          byte = 16
-	opNeed        byte = 32 // kv.All is sent as 0, which is not sent itself
+	opNeed        byte = 32 // A Need of 0 is omitted, and kv.All is encoded as 0.
 	opVersion     byte = 64
 	opDeleted     byte = 128
 )
@@ -56,27 +55,27 @@ const verbTagged byte = 128
 // minOp is the size of the shortest operation: verb, flags, empty key.
 const minOp = 3
 
-// frameOverhead is more than a frame with one call has besides its operation.
+// frameOverhead is an upper bound on the size of the headers in a frame with one call.
 const frameOverhead = 64
 
 // request is a decoded request frame. Its operations point into the frame.
 type request struct {
 	clock uint64
 	wall  int64         // Unix ms
-	since time.Duration // from the receiver's last word until it was sent
+	since time.Duration // time from the receiver's last reply until this request was sent
 	calls []wireCall
-	ops   []kv.Op // of all calls, one behind the other
+	ops   []kv.Op // the operations of all calls, concatenated
 }
 
-// wireCall is a call of a request: the operations from lo up to hi.
+// wireCall is one call in a decoded request. Its operations are request.ops[lo:hi].
 type wireCall struct {
-	left       time.Duration // until its deadline, when it was sent
+	left       time.Duration // time remaining until the deadline when the call was sent
 	ring, read uint64
 	lo, hi     int
-	room       int // see Call
+	room       int // see Call.Room
 }
 
-// opSize returns at least the size of op on the wire.
+// opSize returns an upper bound on the encoded size of op.
 func opSize(op *kv.Op) int {
 	n := 32 + len(op.Key) + len(op.Value) + len(op.ContentType)
 	if len(op.Tag) > 0 {
@@ -94,7 +93,7 @@ func opSize(op *kv.Op) int {
 	return n
 }
 
-// maxSince is more than any connection lasts.
+// maxSince caps request.since to prevent overflow. No connection lasts this long.
 const maxSince = 100 * 365 * 24 * time.Hour
 
 func appendRequestHeader(dst []byte, clock uint64, wall int64, since time.Duration) []byte {
@@ -103,8 +102,8 @@ func appendRequestHeader(dst []byte, clock uint64, wall int64, since time.Durati
 	return binary.AppendUvarint(dst, uint64(max(0, since.Microseconds())))
 }
 
-// appendCall appends a call. What is left until its deadline is rounded up to
-// a millisecond, so that 0 means it has passed.
+// appendCall appends a call. The time left until its deadline is rounded up to whole milliseconds, so that 0
+// means that the deadline has passed.
 func appendCall(dst []byte, left time.Duration, ring, read uint64, room int, ops []kv.Op) []byte {
 	ms := max(0, (left+time.Millisecond-1)/time.Millisecond)
 	dst = binary.AppendUvarint(dst, uint64(ms))
@@ -140,7 +139,7 @@ func appendOp(dst []byte, op *kv.Op) []byte {
 		dst = appendCondition(dst, op.If)
 	}
 	if flags&opNeed != 0 {
-		dst = appendInt(dst, op.Need) // kv.All is below 0
+		dst = appendInt(dst, op.Need) // kv.All is negative, so it becomes 0.
 	}
 	if flags&opVersion != 0 {
 		dst = appendVersion(dst, op.Version)
@@ -151,11 +150,11 @@ func appendOp(dst []byte, op *kv.Op) []byte {
 	return dst
 }
 
-// hasChange reports whether an operation has a change that travels.
+// hasChange reports whether op has a kv.Change that must be sent. The change of a Get is never sent.
 func hasChange(op *kv.Op) bool { return op.Change != nil && op.Verb != kv.Get }
 
-// A change is its function's name and its arguments, each after its length. That has 8 bytes,
-// for in memory an argument takes more than its bytes, too.
+// changePart is the size of the length prefix before a change's function name and before each argument. It is 8
+// bytes so that the encoded size reflects some of the memory overhead of a decoded argument.
 const changePart = 8
 
 func changeSize(c *kv.Change) int {

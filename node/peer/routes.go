@@ -13,10 +13,10 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// errEnding is what a request meets that comes while the server ends.
-var errEnding = fmt.Errorf("%w: it is shutting down", ErrUnavailable)
+// errShuttingDown is the error for a request that arrives while the server is shutting down.
+var errShuttingDown = fmt.Errorf("%w: it is shutting down", ErrUnavailable)
 
-// routes returns what the peer listener answers.
+// routes returns the HTTP handler of the peer listener.
 func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+pathStream, s.guard(s.stream))
@@ -30,9 +30,9 @@ func (s *Server) routes() http.Handler {
 			fail(w, http.StatusMisdirectedRequest, fmt.Errorf("%w: %q is not an allowed host name of this node", ErrForeign, r.Host))
 			return
 		}
-		sign(w.Header(), &s.cfg.Self, s.cfg.Clock)
+		setSenderHeaders(w.Header(), &s.cfg.Self, s.cfg.Clock)
 		if !s.begin() {
-			fail(w, http.StatusServiceUnavailable, errEnding)
+			fail(w, http.StatusServiceUnavailable, errShuttingDown)
 			return
 		}
 		defer s.group.Done()
@@ -43,8 +43,8 @@ func (s *Server) routes() http.Handler {
 	})
 }
 
-// guard lets requests through that mean this node, and come from its cluster: where there
-// is a secret, from who has proved on this connection that it knows it.
+// guard wraps next to reject requests that are addressed to another node or come from another cluster. If a
+// secret is required, it also rejects requests on connections that have not authenticated.
 func (s *Server) guard(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c := callerOf(r)
@@ -117,7 +117,7 @@ func (s *Server) scan(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	req.Bytes = min(req.Bytes, MaxPage)
-	size := 2 * int64(req.Bytes) // as a page, and as an answer
+	size := 2 * int64(req.Bytes) // The page is held both decoded and encoded.
 	if err := s.cfg.Memory.Replica.Acquire(ctx, size); err != nil {
 		err = fmt.Errorf("%s: %w: %w", s.cfg.Self.Name, ErrOverloaded, err)
 		fail(w, statusOf(err), err)
@@ -132,8 +132,8 @@ func (s *Server) scan(w http.ResponseWriter, r *http.Request) {
 	s.send(w, "application/octet-stream", encodeScanPage(&page))
 }
 
-// open reads a request's body, and returns a context that ends at its deadline. Whoever
-// is done with both calls done.
+// open reserves memory for a request's body and reads it. The returned context expires at the request's
+// deadline. The caller must call done to release the memory and the context, even after an error.
 func (s *Server) open(w http.ResponseWriter, r *http.Request) (ctx context.Context, done func(), body []byte, err error) {
 	left := s.cfg.Timeout
 	if ms, err := strconv.ParseUint(r.Header.Get(headerTimeout), 10, 31); err == nil {
@@ -143,8 +143,8 @@ func (s *Server) open(w http.ResponseWriter, r *http.Request) (ctx context.Conte
 	if r.ContentLength < 0 {
 		return ctx, cancel, nil, errors.New("the request has no Content-Length")
 	}
-	size := 2 * r.ContentLength // as a text, and as what it says
-	if size <= unasked {
+	size := 2 * r.ContentLength // The body is held both encoded and decoded.
+	if size <= unbudgetedBytes {
 		size = 0
 	}
 	if err := s.cfg.Memory.Replica.Acquire(ctx, size); err != nil {
@@ -155,14 +155,14 @@ func (s *Server) open(w http.ResponseWriter, r *http.Request) (ctx context.Conte
 		cancel()
 	}
 	body, err = readBody(r.Body, r.ContentLength, s.cfg.MaxFrame)
-	if err == nil { // readTimeout was for the body; now it is the node that takes its time
+	if err == nil { // readTimeout applies only to the body, and must not cancel the handler.
 		err = http.NewResponseController(w).SetReadDeadline(time.Time{})
 	}
 	return ctx, done, body, err
 }
 
-// write sends an answer, of which each writeStep is to be taken within writeTimeout. The asking node sees
-// where it is cut short.
+// write sends a response, allowing writeTimeout for each writeStep bytes. It ignores errors, because the client
+// detects a truncated response.
 func write(w http.ResponseWriter, status int, body []byte) {
 	w.WriteHeader(status)
 	for part := range slices.Chunk(body, writeStep) {
@@ -189,8 +189,8 @@ func (s *Server) send(w http.ResponseWriter, media string, body []byte) {
 		uploads.begin()
 		defer uploads.end()
 	}
-	// What was done meanwhile may have been stamped.
-	stamp(w.Header(), s.cfg.Clock)
+	// The clock may have advanced while the request was served.
+	setClockHeaders(w.Header(), s.cfg.Clock)
 	w.Header().Set("Content-Type", media)
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	write(w, http.StatusOK, body)
@@ -199,13 +199,12 @@ func (s *Server) send(w http.ResponseWriter, media string, body []byte) {
 // fail answers with an error.
 func fail(w http.ResponseWriter, status int, err error) {
 	c, text := codeOf(err)
-	body, _ := json.Marshal(problem{Code: c, Text: text}) // a number and a string
+	body, _ := json.Marshal(problem{Code: c, Text: text}) // Encoding a number and a string cannot fail.
 	w.Header().Set("Content-Type", "application/json")
 	write(w, status, body)
 }
 
-// statusOf returns the status of an answer that reports err. It is for who
-// looks on: nodes read the code.
+// statusOf returns the HTTP status for err. It is only informational: nodes use the error code in the body.
 func statusOf(err error) int {
 	switch c, _ := codeOf(err); c {
 	case codeForeign, codeStale:

@@ -6,17 +6,18 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A scan travels as an HTTP request and its answer, each with a binary body:
+// A scan is an HTTP request and response, each with a binary body:
 //
-//	request: partition, until, limit, bytes, ring version, version read under,
-//	    version compared for, flags, since where flagged, from, prefix,
+//	request: partition, until, limit, bytes, ring version, ring version for reads,
+//	    ring version for comparison, flags, since (if flagged), from, prefix,
 //	    and if flagged: order, number of ranges, start and end of each
 //	page: next partition, next key, number of entries
-//	    entries: flags, partition, size, key, then what the flags announce of
-//	    the rest of the entry, as in a reply
-//	    unless both are empty: bound, number of flush times, each of them
+//	    entries: flags, partition, size, key, then the flagged fields of
+//	    the entry, as in a reply
+//	    if any of the rest is set: bound, number of flush times, each of them,
+//	    mark (if not 0)
 
-// The flags of a scan: it wants the values; it wants what was written since a time; it has ranges.
+// Flags of a scan request. They say whether Values, Since and Ranges are set.
 const (
 	scanValues byte = 1
 	scanSince  byte = 2
@@ -26,7 +27,7 @@ const (
 // maxScanList limits the ranges of a request and the flush times of a page.
 const maxScanList = 256
 
-// minScanEntry is the size of the shortest entry of a page.
+// minScanEntry is the minimum encoded size of an entry in a page.
 const minScanEntry = 4
 
 func encodeScanRequest(req *ScanRequest) []byte {
@@ -81,7 +82,7 @@ func decodeScanRequest(body []byte) (ScanRequest, error) {
 }
 
 func encodeScanPage(page *ScanPage) []byte {
-	const usualOverhead = 64 // It is the bytes of an entry apart from its key and value.
+	const usualOverhead = 64 // typical size of an entry, excluding its key and value
 	size := 0
 	for i := range page.Entries {
 		size += usualOverhead + len(page.Entries[i].Key) + len(page.Entries[i].Value)
@@ -116,8 +117,7 @@ func decodeScanPage(body []byte) (ScanPage, error) {
 	page := ScanPage{NextPartition: d.int(), NextFrom: d.bytes()}
 	n := d.count(minScanEntry)
 	if n > 0 {
-		// What an entry takes in memory is many times what it may take here, so
-		// the slice grows with what is really there.
+		// A decoded entry can be many times larger than its encoding, so limit the preallocation.
 		page.Entries = make([]ScanEntry, 0, min(n, 1024))
 	}
 	for i := 0; i < n && !d.Failed; i++ {

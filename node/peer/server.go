@@ -16,29 +16,29 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// Limits of the HTTP that everything begins with.
+// Limits of the peer listener's HTTP server.
 const (
 	readHeaderTimeout = 5 * time.Second
-	// readTimeout is how long a whole request may take to come, and writeTimeout a part of
-	// an answer to be taken.
+	// readTimeout limits the time to read a whole request. writeTimeout limits the time to write each chunk of
+	// a response.
 	readTimeout    = 10 * time.Second
 	writeTimeout   = 10 * time.Second
 	idleTimeout    = 2 * idleConn
 	maxHeaderBytes = 16 << 10
 )
 
-// AnswerFunc answers a control call. in is what the asking node sent; what is
-// returned goes back as JSON, and an error arrives so that errors.Is holds as
-// far as the table of errors goes. It is called from several goroutines.
+// AnswerFunc handles a control call. in is the request body, and the result is sent back as JSON. If the error
+// wraps a sentinel that the protocol knows, such as [ErrStale] or kv.ErrNotFound, the caller can match it with
+// errors.Is. An AnswerFunc must be safe for concurrent use.
 type AnswerFunc = func(ctx context.Context, in json.RawMessage) (any, error)
 
-// Server is a node's end for its peers.
+// Server accepts connections from other nodes, and serves their calls, scans and control calls.
 type Server struct {
 	cfg     ServerConfig
 	handler Handler
 	answers map[string]AnswerFunc
 
-	group   sync.WaitGroup // requests and sessions under way
+	group   sync.WaitGroup // requests and sessions in progress
 	callers callers
 
 	mu       sync.Mutex // guards all below
@@ -46,7 +46,7 @@ type Server struct {
 	sessions map[*session]struct{}
 }
 
-// NewServer returns a server that lets h do the work. It listens nowhere yet.
+// NewServer returns a server that passes calls and scans to h. Call [Server.Serve] to start it.
 func NewServer(cfg ServerConfig, h Handler) *Server {
 	return &Server{
 		cfg: cfg.withDefaults(), handler: h,
@@ -55,14 +55,13 @@ func NewServer(cfg ServerConfig, h Handler) *Server {
 	}
 }
 
-// Answer registers what answers a question of [Client.Ask]. It must not be
-// called once Serve was.
+// Answer registers fn as the handler for the control call named question; see [Client.Ask]. It must be called
+// before Serve.
 func (s *Server) Answer(question string, fn AnswerFunc) { s.answers[question] = fn }
 
-// Serve serves the connections of l until ctx ends, and closes l. Then what is
-// in flight may go on for cfg.Drain; whatever is left is canceled. It returns
-// once every connection is closed and every goroutine has ended, with an error
-// where l failed before. It may be called once.
+// Serve accepts connections on l until ctx is done, and then closes l. Requests in progress get
+// ServerConfig.Drain to finish before they are canceled. Serve returns once all its connections are closed and
+// its goroutines have exited. It returns an error if the listener failed. It may be called only once.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
@@ -101,15 +100,15 @@ func (s *Server) httpServer(work context.Context) *http.Server {
 	}
 }
 
-// drain takes no further requests, and waits for those under way. work is
-// their context, which stop ends.
+// drain stops accepting requests, and waits for those in progress. After cfg.Drain it calls stop to cancel
+// their context, work, and closes their connections.
 func (s *Server) drain(work context.Context, stop context.CancelFunc, hs *http.Server) {
 	s.refuse()
-	s.callers.strangers.CloseUnused(func(net.Conn) bool { return true })
+	s.callers.unauthenticated.CloseUnused(func(net.Conn) bool { return true })
 	drained := make(chan struct{})
 	go func() {
 		defer close(drained)
-		_ = hs.Shutdown(work) // fails only where it is cut short
+		_ = hs.Shutdown(work) // An error only means that the drain timed out.
 		s.group.Wait()
 	}()
 	timer := time.NewTimer(s.cfg.Drain)
@@ -119,35 +118,35 @@ func (s *Server) drain(work context.Context, stop context.CancelFunc, hs *http.S
 	case <-timer.C:
 		stop()
 		s.abort()
-		_ = hs.Close() // errors of closing connections that are given up
+		_ = hs.Close()
 		<-drained
 	}
 }
 
-// ends reports whether the server is ending.
-func (s *Server) ends() bool {
+// isDraining reports whether the server is shutting down.
+func (s *Server) isDraining() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.draining
 }
 
-// expect has conn wait for what comes until a time, for ever where that is zero. It does
-// nothing where the server is ending, which ends all waiting.
+// expect sets the read deadline of conn; the zero time means none. During shutdown it does nothing, so that it
+// cannot undo the deadline that interrupts all reads.
 func (s *Server) expect(conn net.Conn, until time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.draining {
-		_ = conn.SetReadDeadline(until) // fails only where it is closed
+		_ = conn.SetReadDeadline(until) // This fails only if the connection is closed.
 	}
 }
 
-// refuse lets each session finish what it serves, and read no more.
+// refuse starts the shutdown. Each session finishes its current frame, but cannot read another.
 func (s *Server) refuse() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.draining = true
 	for t := range s.sessions {
-		_ = t.conn.SetReadDeadline(time.Unix(1, 0)) // fails only where it is closed
+		_ = t.conn.SetReadDeadline(time.Unix(1, 0)) // This fails only if the connection is closed.
 	}
 }
 
@@ -156,11 +155,11 @@ func (s *Server) abort() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for t := range s.sessions {
-		_ = t.conn.Close() // given up
+		_ = t.conn.Close()
 	}
 }
 
-// begin counts a request as under way, unless the server is ending.
+// begin registers a request in s.group. It returns false instead if the server is shutting down.
 func (s *Server) begin() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,7 +169,8 @@ func (s *Server) begin() bool {
 	return !s.draining
 }
 
-// enroll makes t known to drain. It returns false where the server is ending.
+// enroll registers t, so that shutdown can interrupt it. It returns false if the server is already shutting
+// down.
 func (s *Server) enroll(t *session) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

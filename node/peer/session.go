@@ -20,55 +20,54 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// recent is how old a frame may be that nobody can have given up.
+// recent is the age up to which a frame is served without checking whether its sender has disconnected.
 const recent = 500 * time.Millisecond
 
-// patience is how long a peer may ask nothing. A node hangs up by itself before that.
-const patience = 2 * maxIdle
+// sessionIdleTimeout is how long the server keeps an idle session. Clients normally disconnect first.
+const sessionIdleTimeout = 2 * maxIdle
 
-// errGivenUp ends a session whose peer has hung up while its frame waited.
-var errGivenUp = errors.New("the peer abandoned its request")
+// errAbandoned closes a session whose peer disconnected before its frame could be served.
+var errAbandoned = errors.New("the peer abandoned its request")
 
-// errLate is the error of a call that came after its deadline: nothing of it was
-// done, and nobody waits for it, as a rule.
+// errLate is the error for a call whose deadline passed before it was served. None of its operations was
+// performed, and the caller has usually stopped waiting.
 var errLate = NotSent(fmt.Errorf("%w: the call came after its deadline", ErrUnavailable))
 
-// session is the served end of a stream. One goroutine reads a frame, serves
-// its calls and sends the results; another says every now and then that the
-// first is still at it.
+// session is the server side of a stream. The serving goroutine reads a frame, serves its calls and sends the
+// results. A second goroutine sends heartbeats while that takes long.
 type session struct {
-	server    *Server
-	lane      Lane
-	role      role
-	peer      string // the name of the caller
-	meant     uint64 // the storage identity that it asks; 0 is any
-	level     uint32 // the feature level that it supports
-	withholds bool   // see bulk.go
-	conn      net.Conn
-	end       time.Time // when the connection is too old
-	from      stallReader
-	r         *bufio.Reader // of from
+	server      *Server
+	lane        Lane
+	role        role
+	peer        string // the name of the caller
+	wantStorage uint64 // the storage ID that the caller expects, or 0 for any
+	level       uint32 // the feature level that the caller supports
+	withholds   bool   // see bulk.go
+	conn        net.Conn
+	end         time.Time // when the connection reaches its maximum age
+	from        stallReader
+	r           *bufio.Reader // buffers the stallReader above
 
-	// Of the first goroutine while it is at a frame, else guarded by mu.
+	// The serving goroutine owns these fields while it handles a frame. Between frames, mu guards them.
 	in, out []byte
 	req     request
 	results []kv.Result
 	// previousFrame is the time from the sending of the previous frame to its answer.
 	previousFrame time.Duration
-	said          time.Time // before the last word went out: see request
-	held          int64     // of the memory that there is for others
-	need          int64     // of it by the frame that is served
-	large         bool      // see enlarge
+	lastReply     time.Time // the time just before the last reply was sent; see request.go
+	held          int64     // bytes acquired from the memory budget
+	need          int64     // the part of held that the current frame needs
+	large         bool      // whether memory is reserved for full-size replies; see enlarge
 
-	mu sync.Mutex // guards all below, and the order of frames
+	mu sync.Mutex // guards the fields below, and serializes writes of frames
 	w  stallWriter
 	at progress
 }
 
-// progress is how far a session has come.
+// progress is the state of a session's latest request frame.
 type progress struct {
-	frame uint64 // number of the frame that came last
-	done  bool   // whether it was answered
+	frame uint64 // sequence number of the frame
+	done  bool   // whether the reply is complete
 }
 
 // stream turns a request into a session, and runs it.
@@ -94,16 +93,16 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.callers.leave(conn)
-	defer func() { _ = conn.Close() }() // it is of no more use, whatever it says
+	defer func() { _ = conn.Close() }()
 	t := &session{
 		server: s, lane: Lane(lane), conn: conn,
-		peer:      header(r.Header, headerFrom),
-		level:     levelOf(r.Header),
-		withholds: r.Header.Get(headerWithhold) != "",
-		meant:     storageOf(r.Header, headerToStorage),
-		w:         stallWriter{conn: conn, stall: s.cfg.Stall},
-		end:       time.Now().Add(2 * maxAge), // a node reconnects before that
-		at:        progress{done: true},
+		peer:        header(r.Header, headerFrom),
+		level:       levelOf(r.Header),
+		withholds:   r.Header.Get(headerWithhold) != "",
+		wantStorage: storageOf(r.Header, headerToStorage),
+		w:           stallWriter{conn: conn, stall: s.cfg.Stall},
+		end:         time.Now().Add(2 * maxAge), // Clients normally reconnect earlier.
+		at:          progress{done: true},
 	}
 	if r.Header.Get(headerExtra) != "" {
 		t.role = extraConn
@@ -112,21 +111,21 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	t.from = stallReader{Conn: conn, expect: s.expect, stall: s.cfg.Stall}
 	log := s.cfg.Logger.With("peer", t.peer, "addr", conn.RemoteAddr(), "lane", lane)
 	log.Debug("stream opened")
-	err = errUnasked
-	if rw.Reader.Buffered() == 0 { // a client waits for the answer
+	err = errUnexpected
+	if rw.Reader.Buffered() == 0 { // A client must not send frames before the handshake response.
 		err = t.run(r.Context(), w.Header())
 	}
 	log.Debug("stream ended", "error", err)
 }
 
-// run answers the handshake and serves frames until the connection ends. ctx
-// is the server's: it ends where the session is to be cut short.
+// run completes the handshake, and serves frames until the connection closes. The server cancels ctx to abort
+// the session.
 func (t *session) run(ctx context.Context, h http.Header) error {
 	if err := t.welcome(h); err != nil {
 		return err
 	}
 	if !t.server.enroll(t) {
-		return errEnding
+		return errShuttingDown
 	}
 	defer t.server.dismiss(t)
 	t.release()
@@ -138,7 +137,7 @@ func (t *session) run(ctx context.Context, h http.Header) error {
 	beating.Go(func() { t.beats(over) })
 	for {
 		err := t.frame(ctx)
-		if errors.Is(err, errEnding) {
+		if errors.Is(err, errShuttingDown) {
 			t.leave()
 		}
 		if err != nil {
@@ -147,28 +146,25 @@ func (t *session) run(ctx context.Context, h http.Header) error {
 	}
 }
 
-// goodbyeGrace is how long a session that has said goodbye waits for the peer to
-// hang up.
+// goodbyeGrace is how long a session waits for the peer to disconnect after the goodbye frame.
 const goodbyeGrace = time.Second
 
-// leave says goodbye. What comes until the peer has heard it is thrown away: if
-// this node hung up first, what the peer has just sent might destroy the word on
-// its way.
+// leave sends the goodbye frame, and discards input until the peer disconnects. Closing the connection with
+// unread data would reset it, and the peer might then never receive the goodbye.
 func (t *session) leave() {
 	clock := t.server.cfg.Clock
 	t.mu.Lock()
 	_, err := t.w.Write(goodbye(clock.Last(), clock.Now()))
 	t.mu.Unlock()
 	if err == nil && t.conn.SetReadDeadline(time.Now().Add(goodbyeGrace)) == nil {
-		_, _ = io.Copy(io.Discard, t.r) // until it hangs up, or does not
+		_, _ = io.Copy(io.Discard, t.r) // This stops at EOF or at the deadline.
 	}
 }
 
-// ending is the error of reading from a peer: errEnding where it is the server
-// that has no more patience for it.
-func (t *session) ending(err error) error {
-	if errors.Is(err, os.ErrDeadlineExceeded) && t.server.ends() {
-		return errEnding
+// readError returns errShuttingDown if a read failed because shutdown interrupted it, and err otherwise.
+func (t *session) readError(err error) error {
+	if errors.Is(err, os.ErrDeadlineExceeded) && t.server.isDraining() {
+		return errShuttingDown
 	}
 	return err
 }
@@ -182,9 +178,9 @@ func (t *session) welcome(h http.Header) error {
 	if t.server.acceptsExtra() {
 		h.Set(headerExtra, "1")
 	}
-	_ = h.Write(head) // a strings.Builder
+	_ = h.Write(head) // Writing to a strings.Builder never fails.
 	head.WriteString("\r\n")
-	t.said = time.Now()
+	t.lastReply = time.Now()
 	_, err := io.WriteString(&t.w, head.String())
 	return err
 }
@@ -192,24 +188,24 @@ func (t *session) welcome(h http.Header) error {
 // frame waits for a frame, and serves it.
 func (t *session) frame(ctx context.Context) error {
 	if _, err := t.r.Peek(1); err != nil {
-		return t.ending(err)
+		return t.readError(err)
 	}
 	t.mu.Lock()
 	t.at = progress{frame: t.at.frame + 1}
 	t.mu.Unlock()
-	whole := hasFrame(t.r) // as nearly all have
+	whole := hasFrame(t.r) // Most frames arrive in one piece, and need no read deadline.
 	if !whole {
 		t.from.begin()
 	}
 	size, err := frameSize(t.r, t.server.cfg.MaxFrame)
 	if err != nil {
-		return t.ending(err)
+		return t.readError(err)
 	}
 	if size >= timelimit.LargeTransfer {
 		defer t.reportProgress()()
 	}
 	if err := t.take(ctx, size); err != nil {
-		return t.ending(err)
+		return t.readError(err)
 	}
 	if !whole {
 		t.from.end()
@@ -217,17 +213,17 @@ func (t *session) frame(ctx context.Context) error {
 	if err := decodeRequest(t.in, &t.req); err != nil {
 		return err
 	}
-	if n := int64(len(t.req.ops)) * opMemory; n > unasked && !t.more(n) {
+	if n := int64(len(t.req.ops)) * opMemory; n > unbudgetedBytes && !t.tryGrow(n) {
 		if err := t.await(ctx, n); err != nil {
 			return t.refuse(NotSent(fmt.Errorf("%s: %w: %w", t.server.cfg.Self.Name, ErrUnavailable, err)))
 		}
 	}
-	if err := t.objects(); err != nil {
+	if err := t.admitFrame(); err != nil {
 		return t.refuse(err)
 	}
-	sent := t.said.Add(t.req.since)
+	sent := t.lastReply.Add(t.req.since)
 	if time.Since(sent) > recent && socket.Of(t.conn).GivenUp() {
-		return errGivenUp // and told its clients that nothing is known of this
+		return errAbandoned // The peer has already told its clients that the outcome is unknown.
 	}
 	return t.answer(ctx, sent)
 }
@@ -241,11 +237,12 @@ func (t *session) take(ctx context.Context, size int) error {
 	return err
 }
 
-// objects returns why the frame is not served, or takes in its sender's clock.
-func (t *session) objects() error {
+// admitFrame returns an error if the current frame must be rejected. Otherwise it advances this node's clock to
+// the sender's, unless the sender is too far ahead.
+func (t *session) admitFrame() error {
 	cfg := &t.server.cfg
-	if err := sameStorage(t.meant, cfg.Self.Storage()); err != nil {
-		return err // the node has taken a new identity since the handshake
+	if err := sameStorage(t.wantStorage, cfg.Self.Storage()); err != nil {
+		return err // This node's storage ID has changed since the handshake.
 	}
 	if err := cfg.Self.acceptsLevel(t.peer, t.level); err != nil {
 		return err
@@ -266,7 +263,7 @@ func (t *session) objects() error {
 // refuse answers each operation of the frame with err.
 func (t *session) refuse(err error) error {
 	n := len(t.req.ops)
-	t.req = request{} // which may be large
+	t.req = request{} // Free the decoded request, which may be large.
 	for range n {
 		if err := t.append([]kv.Result{{Err: err}}); err != nil {
 			return err
@@ -275,7 +272,7 @@ func (t *session) refuse(err error) error {
 	return t.flush(true)
 }
 
-// beats looks after the first goroutine until over is closed.
+// beats is the heartbeat goroutine. It calls beat every quarter of the stall timeout until over is closed.
 func (t *session) beats(over <-chan struct{}) {
 	ticker := time.NewTimer(sleep.Aligned(t.server.cfg.Stall / 4))
 	defer ticker.Stop()
@@ -291,12 +288,12 @@ func (t *session) beats(over <-chan struct{}) {
 	}
 }
 
-// beat looks where the session is, and returns it. Where that is a frame that
-// was seen there last time, it sends a reply without results: the peer is to
-// know that somebody is at work; or gives it up, where that may take for ever. Where
-// nothing came since, it lets go of memory.
+// beat compares the session's progress with seen, the result of the previous beat, and returns the current
+// progress. If the same frame is still being served, it sends an empty reply as a heartbeat, or closes the
+// connection if the handler hangs. If the session has stayed idle, it releases the session's memory. It also
+// closes a connection that is too old or has been idle for too long.
 func (t *session) beat(seen progress) progress {
-	if !t.mu.TryLock() { // a reply is on its way
+	if !t.mu.TryLock() { // A reply is being sent.
 		return progress{}
 	}
 	defer t.mu.Unlock()
@@ -306,7 +303,7 @@ func (t *session) beat(seen progress) progress {
 	case t.at != seen:
 	case t.at.done:
 		t.release()
-		if time.Since(t.said) > patience {
+		if time.Since(t.lastReply) > sessionIdleTimeout {
 			_ = t.conn.Close()
 		}
 	case t.server.cfg.Hangs != nil && t.server.cfg.Hangs():

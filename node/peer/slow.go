@@ -37,8 +37,8 @@ func (c *Client) noteSlow(slow bool) {
 	}
 }
 
-// Slowness returns why this node asks the others to do its work, or nil if it does not. It is for package
-// node, and the caller must not change the result.
+// Slowness returns why this node considers itself slow, or nil if it does not. Peers route work away from a
+// slow node. It is for package node, and the caller must not change the result.
 func (d *Directory) Slowness() *slowness.Verdict { return d.speed.verdict.Load() }
 
 // WatchSpeed keeps [Directory.Slowness] current until ctx ends. storeLatency returns how long a small durable

@@ -28,9 +28,10 @@ const (
 	// routineJitter is the most that is added to that interval. It spans the pauses that are too short for
 	// suspect.go, so that the rounds do not keep falling between periodic ones.
 	routineJitter = suspectAfter
-	// doubtFor is how long rounds follow each other within probeEvery after something was late.
+	// doubtFor is how long probes stay frequent, at most probeEvery apart, after a late call or probe.
 	doubtFor = 3 * time.Second
-	// knownLateSeconds is the number of late seconds after which one link alone keeps up the doubt no longer.
+	// knownLateSeconds is the number of late seconds after which a link is known to be slow, and no longer
+	// triggers frequent probes.
 	knownLateSeconds = 3
 )
 

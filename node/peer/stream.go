@@ -13,27 +13,26 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// answerGrace is how long after the last deadline of a frame its reply may
-// come: a peer that is well answers "deadline exceeded" just then.
+// answerGrace is how long the client waits for a reply after a frame's latest deadline. A healthy peer may send
+// "deadline exceeded" only once that deadline has passed.
 const answerGrace = 500 * time.Millisecond
 
-// maxIdle is how long a connection is kept on which nothing is asked. The clocks of
-// two machines do not run at the same pace, and how old a frame is is counted from
-// the last word.
+// maxIdle is how long an idle connection is kept. A request's send time is measured from the previous reply, so
+// this bounds the error caused by clock drift between the two machines.
 const maxIdle = time.Minute
 
-// maxAge is how long a connection is used: it outlives the certificates that it began with.
+// maxAge limits the lifetime of a connection, which could otherwise outlive its TLS certificates indefinitely.
 const maxAge = 10 * time.Minute
 
-// Why a connection is given up.
+// Reasons for closing a connection.
 var (
-	errClosed  = errors.New("this node is shutting down")
-	errStalled = errors.New("the peer does not answer")
-	errUnasked = errors.New("unexpected reply from the peer")
-	errMissing = errors.New("incomplete reply from the peer")
-	errGoodbye = errors.New("the peer is shutting down")
-	errIdle    = errors.New("idle connection")
-	errOld     = errors.New("the connection reached its maximum age")
+	errClosed     = errors.New("this node is shutting down")
+	errStalled    = errors.New("the peer does not answer")
+	errUnexpected = errors.New("unexpected reply from the peer")
+	errMissing    = errors.New("incomplete reply from the peer")
+	errGoodbye    = errors.New("the peer is shutting down")
+	errIdle       = errors.New("idle connection")
+	errOld        = errors.New("the connection reached its maximum age")
 )
 
 // stream is a connection of a lane, after the handshake.
@@ -45,12 +44,13 @@ type stream struct {
 	w     stallWriter
 	in    []byte // the reply frame
 	rep   reply
-	heard time.Time // when the reader last got anything
-	word  time.Time // when the peer's last word began to come: see request; of whoever has the frame
+	heard time.Time // when the reader last received data
+	// lastReply is when the peer's last reply started to arrive; see request.go. Only the owner of frame uses it.
+	lastReply time.Time
 	// senders counts the goroutines other than the reader that send.
 	senders sync.WaitGroup
-	frame   frame     // of whoever set flight, then of the reader
-	end     time.Time // when the connection is too old
+	frame   frame     // owned by the goroutine that set flight, then by the reader
+	end     time.Time // when the connection reaches its maximum age
 	// transferring is set while the frame in flight or its reply is large.
 	transferring atomic.Bool
 	acceptsExtra bool // The peer accepts extra connections.
@@ -61,34 +61,33 @@ type stream struct {
 	watch   watch
 }
 
-// frame is what is sent and answered at one time.
+// frame holds one request frame, and tracks the results received for it.
 type frame struct {
 	out      []byte
 	parts    []part
-	want     int // results that have not come yet
-	at       int // the part that the next of them belongs to
-	finished int // bytes of the calls that ended with this frame
+	want     int // number of results still expected
+	at       int // index of the part that gets the next result
+	finished int // total size of the calls completed or abandoned in this frame
 }
 
-// part is the share of a frame that one call has: n operations from lo on, of
-// which answered have their results. p is nil once the call has ended.
+// part is one call's share of a frame: n operations, starting at index lo. answered counts those whose results
+// have arrived. p is nil once the call has completed.
 type part struct {
 	p        *pending
 	lo, n    int
 	answered int
 }
 
-// watch is how long the frame in flight is waited for.
+// watch holds the timeout state of the frame in flight.
 type watch struct {
-	number   uint64    // of the frame, counted from 1
-	asked    time.Time // when it was sent
-	deadline time.Time // the latest of its calls, and some grace
-	alarm    time.Time // the connection's read deadline; zero: none
+	number   uint64    // sequence number of the frame, starting at 1
+	asked    time.Time // when the frame was sent
+	deadline time.Time // the latest deadline of its calls, plus answerGrace
+	alarm    time.Time // the connection's read deadline, or zero if it has none
 }
 
-// takeOff notes that s.frame is in flight since now. The caller holds the
-// lane's mu.
-func (s *stream) takeOff(now time.Time) {
+// markInFlight marks s.frame as in flight, and sets its timeouts. The caller holds the lane's mu.
+func (s *stream) markInFlight(now time.Time) {
 	s.flight, s.frame.at, s.watch.asked = true, 0, now
 	s.watch.number++
 	var last time.Time
@@ -105,19 +104,18 @@ func (s *stream) takeOff(now time.Time) {
 	}
 }
 
-// setAlarm wakes the reader at a time. Alarms are left standing and judged
-// when they ring, so that a frame seldom costs a timer.
+// setAlarm sets the read deadline, to wake the reader at the given time. An alarm is not canceled when the
+// reply arrives. Instead, checkTimeouts checks whether it still applies, so most frames need no timer update.
 func (s *stream) setAlarm(at time.Time) {
 	s.watch.alarm = at
-	_ = s.conn.SetReadDeadline(at) // fails on a closed connection only, and then read fails
+	_ = s.conn.SetReadDeadline(at) // This fails only on a closed connection, which the reader notices.
 }
 
-// callerSends is the size in bytes of the largest frame that is sent by who calls. On an idle
-// connection the kernel takes as much at once, so that a peer which stalls does not hold the
-// caller in a write.
+// callerSends is the size in bytes of the largest frame that a calling goroutine writes itself. That much fits
+// in the kernel's send buffer on an idle connection, so a stalled peer cannot block the caller.
 const callerSends = 16 << 10
 
-// transmit sends what waits, for a caller that found the lane idle.
+// transmit sends the queued calls on a stream that lane.dispatch has reserved.
 func (s *stream) transmit() {
 	switch bytes := s.lane.next(s); {
 	case bytes == 0:
@@ -129,7 +127,8 @@ func (s *stream) transmit() {
 	}
 }
 
-// finish sends a frame for one of the senders. An error is left to the reader, which fails the calls.
+// finish sends the frame from a goroutine counted in s.senders. On error it closes the connection, so that the
+// reader fails the calls.
 func (s *stream) finish() {
 	defer s.senders.Done()
 	if err := s.send(); err != nil {
@@ -137,8 +136,7 @@ func (s *stream) finish() {
 	}
 }
 
-// send writes s.frame, or the next one where all callers of this
-// one have left.
+// send encodes and writes s.frame. If all its calls were abandoned, it sends the next frame instead.
 func (s *stream) send() error {
 	for {
 		if s.encode(time.Now()) {
@@ -154,7 +152,7 @@ func (s *stream) send() error {
 // encode builds the frame. It reports whether there is anything in it.
 func (s *stream) encode(now time.Time) bool {
 	cfg, f := &s.lane.c.cfg, &s.frame
-	f.out = appendRequestHeader(beginFrame(f.out), cfg.Clock.Last(), cfg.Clock.Now(), now.Sub(s.word))
+	f.out = appendRequestHeader(beginFrame(f.out), cfg.Clock.Last(), cfg.Clock.Now(), now.Sub(s.lastReply))
 	ops := maxFrameOps
 	for i := range f.parts {
 		part := &f.parts[i]
@@ -171,7 +169,7 @@ func (s *stream) encode(now time.Time) bool {
 	return f.want > 0
 }
 
-// run sends what is queued and reads replies until the connection ends. On errOld, nothing is in
+// run sends queued calls and reads replies until the connection closes. If it returns errOld, nothing is in
 // flight.
 func (s *stream) run() error {
 	for {
@@ -190,10 +188,10 @@ func (s *stream) run() error {
 	}
 }
 
-// receive reads a reply frame. It reports whether it was the last one of the
-// frame in flight. One without results only says that the peer is at work.
+// receive reads one reply frame, delivers its results, and reports whether the reply is complete. A frame
+// without results is a heartbeat.
 func (s *stream) receive() (last bool, err error) {
-	_, _ = s.r.Peek(1) // an error is met again by who reads on
+	_, _ = s.r.Peek(1) // The next read reports any error.
 	began := s.heard
 	size, err := frameSize(s.r, s.lane.c.cfg.MaxFrame)
 	if err != nil {
@@ -210,7 +208,7 @@ func (s *stream) receive() (last bool, err error) {
 	}
 	number, ok := s.answered()
 	if !ok {
-		return false, errUnasked
+		return false, errUnexpected
 	}
 	if err := decodeReply(s.in, &s.rep); err != nil {
 		return false, err
@@ -219,29 +217,29 @@ func (s *stream) receive() (last bool, err error) {
 	s.lane.c.ahead.Store(isAhead(s.rep.wall, s.lane.c.cfg.Clock.Now()))
 	s.lane.c.reports.note(s.rep.cutOff, s.lane.c.age(s.heard))
 	s.lane.c.noteSlow(s.rep.slow)
-	if len(s.rep.results) == 0 && !s.rep.last { // the request may still be being written
+	if len(s.rep.results) == 0 && !s.rep.last { // A heartbeat can arrive while the request is being written.
 		return false, nil
 	}
-	s.senders.Wait() // the write may not have returned yet, or its caller left before
+	s.senders.Wait() // A sender may still be using the frame.
 	if again, still := s.answered(); !still || number != again {
-		return false, errUnasked
+		return false, errUnexpected
 	}
 	switch n := len(s.rep.results); {
 	case n > s.frame.want:
-		return false, errUnasked
+		return false, errUnexpected
 	case n < s.frame.want && s.rep.last:
 		return false, errMissing
 	}
 	s.frame.deliver(s.rep.results)
 	if s.rep.last {
-		s.word = began // the peer counts from there, too: a large frame takes its time
+		s.lastReply = began // The peer also measures from the start of the frame, which matters for a large one.
 		s.measure()
 	}
 	return s.rep.last, nil
 }
 
-// pump sends the next frame, where anything waits for one. Another goroutine writes a large frame, so that
-// the reader sees the peer's progress.
+// pump sends the next frame if any calls are queued. Another goroutine writes a large frame, so that the reader
+// sees the peer's progress.
 func (s *stream) pump() error {
 	switch bytes := s.lane.next(s); {
 	case bytes == 0:
@@ -254,8 +252,8 @@ func (s *stream) pump() error {
 	return nil
 }
 
-// answered notes that a reply has come. It returns the number of the frame in
-// flight, or false where there is none.
+// answered closes the circuit breaker after a reply. It returns the sequence number of the frame in flight, or
+// false if there is none.
 func (s *stream) answered() (uint64, bool) {
 	s.lane.mu.Lock()
 	defer s.lane.mu.Unlock()
@@ -265,9 +263,8 @@ func (s *stream) answered() (uint64, bool) {
 	return s.watch.number, s.flight
 }
 
-// deliver hands results, which follow those of the replies before, to their
-// calls, and ends the calls that have all of theirs. There are at most as many
-// as are wanted.
+// deliver copies the next results to their calls, and completes each call that has all its results.
+// len(results) must not exceed f.want.
 func (f *frame) deliver(results []kv.Result) {
 	f.want -= len(results)
 	for len(results) > 0 {
@@ -288,7 +285,8 @@ func (f *frame) deliver(results []kv.Result) {
 	}
 }
 
-// Read reads from the connection for s.r, and judges the alarms that ring.
+// Read reads from the connection on behalf of s.r. When the read deadline expires, it keeps reading unless the
+// peer has stalled or the connection has been idle for too long.
 func (s *stream) Read(p []byte) (int, error) {
 	for {
 		n, err := s.conn.Read(p)
@@ -305,21 +303,21 @@ func (s *stream) Read(p []byte) (int, error) {
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			return 0, err
 		}
-		if err := s.rung(time.Now()); err != nil {
+		if err := s.checkTimeouts(time.Now()); err != nil {
 			return 0, err
 		}
 	}
 }
 
-// rung judges at now whether the peer has stalled, and sets the next alarm
-// where it has not. A peer that is at work says so every quarter of its stall
-// time, so silence means that it is not.
-func (s *stream) rung(now time.Time) error {
+// checkTimeouts handles an expired read deadline. It returns errStalled or errIdle if the connection should be
+// closed, and otherwise sets the next alarm. A busy peer sends a heartbeat every quarter of its stall timeout,
+// so a silent one has stalled.
+func (s *stream) checkTimeouts(now time.Time) error {
 	s.lane.mu.Lock()
 	defer s.lane.mu.Unlock()
-	if !s.flight { // for a while, as a rule: let go of what the last frames took
+	if !s.flight { // The stream has probably been idle for a while, so free its buffers.
 		s.in, s.rep, s.frame = nil, reply{}, frame{}
-		end := s.word.Add(maxIdle)
+		end := s.lastReply.Add(maxIdle)
 		if now.Before(end) && !s.retired {
 			s.setAlarm(end)
 			return nil

@@ -23,8 +23,8 @@ const (
 
 var errUnresponsive = errors.New("no response for " + suspectAfter.String())
 
-// DoWhileResponsive is [Client.Do], but fails with ErrUnavailable once the peer has sent nothing
-// at all for half a second, or is cut off from the nodes that the call needs. The peer may still
+// DoWhileResponsive performs a call like [Client.Do], but fails with ErrUnavailable once the peer has sent
+// nothing at all for half a second, or is cut off from the nodes that the call needs. The peer may still
 // perform the call.
 func (c *Client) DoWhileResponsive(ctx context.Context, call *Call) error {
 	if err := c.doOnceWhileResponsive(ctx, call); err != nil {
@@ -74,8 +74,8 @@ func (c *Client) doOnceWhileResponsive(ctx context.Context, call *Call) error {
 	return c.giveUp(p, errUnresponsive)
 }
 
-// AskWhileResponsive is [Client.Ask], but fails with ErrUnavailable once the peer has sent nothing at all
-// for half a second, and at once while it is suspected of that.
+// AskWhileResponsive makes a control call like [Client.Ask], but fails with ErrUnavailable once the peer has
+// sent nothing at all for half a second, or immediately if the peer is already suspect; see [Client.Suspect].
 func (c *Client) AskWhileResponsive(ctx context.Context, question string, in, out any) error {
 	if c.Suspect(time.Now()) {
 		c.probe()
@@ -118,7 +118,7 @@ func (c *Client) giveUp(p *pending, cause error) error {
 	return c.failure(cause)
 }
 
-// Suspect reports whether a call gave up on the peer recently, and nothing has come since.
+// Suspect reports whether a call gave up on the peer recently, and nothing has arrived from it since.
 func (c *Client) Suspect(now time.Time) bool {
 	since := c.suspected.Load()
 	return since != 0 && c.age(now)-since < int64(suspectFor) && c.lastHeard() < since

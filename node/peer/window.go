@@ -245,7 +245,7 @@ func (l *lane) extraEnded(s *stream, err error) {
 		failed = l.abort(&s.frame, err)
 		l.window.pause(now)
 	}
-	l.open()
+	l.unblock()
 	l.settle()
 	l.dispatchInBackground(now)
 	l.mu.Unlock()
