@@ -9,45 +9,40 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/recent"
 )
 
-// Digests are compared between nodes, so how they are made up is part of the
-// peer protocol:
+// Nodes compare digests with each other, so their definition is part of the peer protocol:
 //
-//   - The share of an entry is a 64-bit mix of the xxhash64 of its key and of
-//     its version. Not of its deletion mark: an expired entry and the tombstone
-//     that it becomes have the same version, and are the same. Nor of its value,
-//     for a version is given to one write only.
-//   - Where the tombstone of an expired entry is there before its time, a clock
-//     was wrong, and it is not the same: the node of its version is inverted.
-//   - A key belongs to one of the buckets, by the mix of its hash.
-//   - The sum of a bucket is the sum of its entries' shares, modulo 2^64. So
-//     the order in which entries came does not matter, and an entry is taken
-//     out by subtracting its share.
+//   - An entry's share is a 64-bit mix of its key's xxhash64 and its version. The value is omitted, because a
+//     version identifies a single write. The Deleted flag is omitted, so that an expired entry matches the
+//     tombstone that it becomes, which has the same version.
+//   - The exception is a tombstone whose expiry time is still in the future, because a clock was wrong. Its
+//     Version.Node is inverted, so that it differs from the live entry.
+//   - A key's hash determines its bucket.
+//   - A bucket's checksum is the sum of its entries' shares, modulo 2^64. The order of writes therefore does
+//     not matter, and subtracting a share removes an entry.
 //
-// Two replicas that differ have the same sums by chance only, at 2^-64.
+// Two replicas that differ have equal checksums with a probability of 2^-64.
 
-// Buckets is how many parts of a partition are summed up separately.
+// Buckets is the number of hash buckets in a partition. Each has its own checksum.
 const Buckets = 16
 
-// Digest says what a replica holds of a partition, without saying it: the keys
-// and versions of its entries, tombstones included. The zero Digest is that of
-// nothing at all.
+// Digest is a fingerprint of the keys and versions in one partition of a replica, including tombstones. The
+// zero value is the digest of an empty partition.
 type Digest struct {
-	Root    uint64 // the sum of Buckets, or else the digest is Unknown
+	Root    uint64 // the sum of Buckets; any other value marks the digest as unknown
 	Buckets [Buckets]uint64
 }
 
-// Unknown returns the digest of a partition of which it is not known what it
-// holds. It is like no digest, itself included. No entries have it, for its
-// Root is not the sum of its buckets.
+// Unknown returns the digest for a partition whose contents are not known. It matches no digest, not even
+// itself; see [Digest.Alike]. No real digest equals it, because its Root is not the sum of its buckets.
 func Unknown() Digest { return Digest{Root: 1} }
 
-// Known reports whether the digest says anything.
+// Known reports whether d describes a partition's contents, rather than being [Unknown].
 func (d *Digest) Known() bool { return d.Root == sum(&d.Buckets) }
 
-// Empty reports whether the digest is that of a partition without entries.
+// Empty reports whether d describes an empty partition.
 func (d *Digest) Empty() bool { return *d == Digest{} }
 
-// Alike reports whether the replicas that gave d and o held the same.
+// Alike reports whether d and o are known and equal, which means that the two replicas were in sync.
 func (d *Digest) Alike(o *Digest) bool { return d.Known() && *d == *o }
 
 // differing returns the buckets in which two digests differ.
@@ -64,7 +59,7 @@ func differing(d, o *Digest) recent.Buckets {
 	return set
 }
 
-// digestText is how many bytes the text of a digest stands for.
+// digestText is the size in bytes of a serialized digest, before base64 encoding.
 const digestText = 8 * Buckets
 
 // MarshalText returns the digest as base64 text, which is empty for an empty
@@ -115,6 +110,6 @@ func sum(buckets *[Buckets]uint64) uint64 {
 	return total
 }
 
-// endedEarly reports whether e is what an expired entry became, and its time has
-// yet to come. It is for replicas that still have the value to give it back.
+// endedEarly reports whether e is the tombstone of an entry that was expired prematurely, because of a wrong
+// clock. Replicas that still have the value restore it.
 func endedEarly(e *kv.Entry, now int64) bool { return e.Deleted && e.Expires > now }

@@ -1,12 +1,12 @@
-// Package antientropy finds out where two replicas differ, and makes them alike again. It has
-// digests of partitions (digest.go, trees.go), the exchange of what one replica has and the
-// other lacks (exchange.go), and the repairer, which does that in the background (round.go).
+// Package antientropy finds and repairs differences between replicas. Start with [Exchange] and [Pull], which
+// compare two replicas and copy missing or newer entries. A [Repairer] runs such exchanges in the background.
+// [Trees] maintains a [Digest] of each partition, so that equal partitions can be skipped.
 //
-// It promises that
+// The package guarantees the following:
 //
-//   - once a partition is reported as done, the other replica holds everything that this one
-//     held when the exchange began, or something newer;
-//   - every difference is found once the repairer has summed up all partitions anew, however
-//     it came about;
-//   - no entry is removed, or replaced by an older one.
+//   - Once a partition is reported as done, the destination has every entry that the source had when the
+//     exchange began, or a newer version.
+//   - Every difference, whatever its cause, is detected once the digests of all partitions have been
+//     recomputed.
+//   - No entry is removed, or replaced by an older one.
 package antientropy

@@ -12,44 +12,41 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/recent"
 )
 
-// The policy of an exchange:
+// An exchange works as follows:
 //
-//   - Digests are compared first, of many partitions in one call. What is alike
-//     costs no more than that.
-//   - Recent entries come next, if both replicas can find them. A bucket is done if
-//     they account for its difference; see node/internal/recent.
-//   - A partition that still differs is listed by both replicas, without values, and
-//     the listings are merged by key. Where one of them holds nothing, the other
-//     lists its values at once.
-//   - Entries are fetched and applied in batches that may span partitions, so
-//     that many small partitions do not cost a synced write each.
-//   - A partition that fails does not keep the others from being done. Several
-//     failures in succession mean that a replica is gone, and end the exchange;
-//     where it only takes nothing any more, what it has is still moved. One that is
-//     full is given deletions.
-//   - What is in memory is a page of each listing and a batch in each direction.
+//   - Digests are compared first, for many partitions per call. Equal partitions need no further work.
+//   - Recent entries come next, if both replicas can find them. A bucket is done if they account for its
+//     difference; see node/internal/recent.
+//   - If a partition still differs, both replicas list it without values, and the listings are merged by key.
+//     If one side is empty, the other includes the values in its listing.
+//   - Entries are fetched and applied in batches that may span partitions, so that small partitions do not cost
+//     an fsync each.
+//   - A failed partition does not stop the others. Several consecutive failures suggest that a replica is down,
+//     and abort the exchange. A replica that only rejects writes is still used as a source, and a full one is
+//     still sent tombstones.
+//   - Memory use is limited to one page of each listing and one batch in each direction.
 const (
 	digestsAtOnce = 512
-	maxFailures   = 3  // in succession
-	maxWalked     = 64 // partitions whose entries wait for a full batch
-	maxErrors     = 8  // that are returned
+	maxFailures   = 3  // consecutive failures before giving up
+	maxWalked     = 64 // partitions compared before an incomplete batch is flushed
+	maxErrors     = 8  // errors returned in full; the rest are only counted
 )
 
-// Pull brings to up to what from holds of the partitions. The error joins those
-// of the partitions that failed, each with the partition and the replica; what
-// was moved before stays so and is in Moved.
-func Pull(ctx context.Context, to, from Replica, partitions []int, opts Options) (Moved, error) {
-	x := newExchange(to, from, opts)
+// Pull copies missing and newer entries of the given partitions from src to dst. The error joins the errors of
+// the failed partitions, each of which names the partition and the replica. Entries copied before a failure
+// stay in place, and are counted in the result.
+func Pull(ctx context.Context, dst, src Replica, partitions []int, opts Options) (Moved, error) {
+	x := newExchange(dst, src, opts)
 	return x.run(ctx, partitions)
 }
 
-// Exchange brings a and b each up to what the other holds of the partitions,
-// by one comparison. Its results are as those of Pull.
+// Exchange copies missing and newer entries of the given partitions in both directions, using a single
+// comparison. It reports results and errors as [Pull] does.
 func Exchange(ctx context.Context, a, b Replica, partitions []int, opts Options) (Moved, error) {
 	return newTwoWayExchange(a, b, opts).run(ctx, partitions)
 }
 
-// exchange is a Pull or an Exchange under way.
+// exchange holds the state of one call of Pull or Exchange.
 type exchange struct {
 	opts    Options
 	a, b    Replica
@@ -58,12 +55,12 @@ type exchange struct {
 	moved   Moved
 	changed map[int]bool
 	undone  map[int]bool // partitions that failed, or have a refused entry
-	walked  []int        // partitions that were compared; their entries may wait in a stream
+	walked  []int        // compared partitions whose entries may still be buffered in a stream
 	errs    []error
-	more    int // further errors
-	failing int // failures to compare since the last success
+	more    int // number of errors beyond maxErrors
+	failing int // number of consecutive failed comparisons
 
-	pair       *recent.Pair // It is nil if the replicas can only be walked.
+	pair       *recent.Pair // It is nil if the replicas cannot compare recent entries.
 	onCompared func()       // It is nil, or called once for each partition that was compared.
 
 	// refusedDeletions has those keys of moved.Refused whose entries are tombstones.
@@ -86,7 +83,7 @@ func (x *exchange) run(ctx context.Context, partitions []int) (Moved, error) {
 	for chunk := range slices.Chunk(partitions, digestsAtOnce) {
 		x.compare(ctx, chunk)
 		x.settle(ctx)
-		if x.hopeless(ctx) {
+		if x.mustStop(ctx) {
 			break
 		}
 	}
@@ -100,7 +97,7 @@ func (x *exchange) run(ctx context.Context, partitions []int) (Moved, error) {
 	return x.moved, errors.Join(x.errs...)
 }
 
-// compare exchanges a chunk of partitions.
+// compare fetches both replicas' digests for a chunk of partitions, and repairs the partitions that differ.
 func (x *exchange) compare(ctx context.Context, chunk []int) {
 	var ofB []Digest
 	ofA, err := digests(ctx, x.a, chunk)
@@ -128,7 +125,7 @@ func (x *exchange) compare(ctx context.Context, chunk []int) {
 	takesTurns := x.pair != nil && x.toB != nil
 	for _, d := range differences {
 		switch {
-		case x.hopeless(ctx):
+		case x.mustStop(ctx):
 			return
 		case d.Buckets == 0:
 		case takesTurns && d.explicable() && x.pair.Large(d.Partition):
@@ -180,8 +177,8 @@ func digests(ctx context.Context, r Replica, partitions []int) ([]Digest, error)
 	return found, nil
 }
 
-// settle moves what waits in the streams. Partitions that were walked are done
-// then, unless some of their entries could not be moved.
+// settle flushes both streams. It then marks the compared partitions as done, except those with entries that
+// could not be copied.
 func (x *exchange) settle(ctx context.Context) {
 	x.toA.flush(ctx)
 	x.toB.flush(ctx)
@@ -193,7 +190,7 @@ func (x *exchange) settle(ctx context.Context) {
 	x.walked = x.walked[:0]
 }
 
-// fail notes that these partitions are not done.
+// fail records err, and marks the partitions as not done.
 func (x *exchange) fail(err error, partitions ...int) {
 	for _, p := range partitions {
 		x.undone[p] = true
@@ -205,13 +202,13 @@ func (x *exchange) fail(err error, partitions ...int) {
 	}
 }
 
-// hopeless reports whether the exchange must end here.
-func (x *exchange) hopeless(ctx context.Context) bool {
+// mustStop reports whether the exchange must be aborted, because of repeated failures or because ctx is done.
+func (x *exchange) mustStop(ctx context.Context) bool {
 	return x.failing >= maxFailures || x.toA.closed() && x.toB.closed() || ctx.Err() != nil
 }
 
-// abandon ends the walk of a partition before it is over. Why was noted
-// already, but for ctx's end, which it returns.
+// abandon marks a partly compared partition as not done. It returns only the error of ctx, because any other
+// cause has already been recorded.
 func (x *exchange) abandon(ctx context.Context, partition int) error {
 	x.undone[partition] = true
 	return ctx.Err()

@@ -38,7 +38,7 @@ func (x *exchange) exchangeRecent(ctx context.Context, differences ...*differenc
 		if err := x.merge(ctx, listed(f.Partition, f.A), listed(f.Partition, f.B)); err != nil {
 			return err
 		}
-		if x.hopeless(ctx) {
+		if x.mustStop(ctx) {
 			return errHopeless
 		}
 		if f.Last {

@@ -8,68 +8,60 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Replica is a holder of entries: this node's store, or a peer. Its methods
-// are called one at a time by each exchange, and by several exchanges at once.
-// They end within bounded time, by themselves or with ctx. What they return is
-// the caller's to keep.
+// Replica is one side of an exchange: this node's store or a peer's. An exchange calls one method at a time,
+// but several exchanges may use a replica concurrently. Methods must return within a bounded time, on their own
+// or when ctx is done. The caller owns the returned data.
 type Replica interface {
-	// Name is what errors call the replica.
+	// Name identifies the replica in error messages.
 	Name() string
 
-	// Digests returns the digests of the partitions, in their order, at most
-	// 512 at once. Each takes in every write that was acknowledged before the
-	// call. One that the replica does not know is Unknown, and no error.
+	// Digests returns the digests of up to 512 partitions, in the order given. Each must reflect every write
+	// that was acknowledged before the call. An unavailable digest is returned as Unknown, and is not an error.
 	Digests(ctx context.Context, partitions []int) ([]Digest, error)
 
-	// List returns the entries of a partition whose keys are >= from, in the
-	// order of their keys, and where to go on: nil at the end. A page has as
-	// many entries as the replica sees fit; it may have none. Values and
-	// content types are left out unless values is set.
+	// List returns a page of a partition's entries with keys >= from, sorted by key. next is the key at which
+	// to resume, or nil at the end. The replica chooses the page size, and a page may be empty. Values and
+	// content types are omitted unless values is true.
 	List(ctx context.Context, partition int, from []byte, values bool) (entries []kv.Entry, next []byte, err error)
 
-	// Get returns the entries of keys. Both results have the same length: that
-	// of keys, or less where it would be too much at once, but then at least 1;
-	// they are of the first keys. The error of a key that the replica does not
-	// hold is kv.ErrNotFound. Where it cannot be asked, all errors say so.
+	// Get returns an entry and an error for each key. To limit the size of the response, it may answer only the
+	// first keys, but at least one; the two slices always have the same length. A missing key yields
+	// kv.ErrNotFound. If the replica is unreachable, every key gets that error.
 	Get(ctx context.Context, keys [][]byte) ([]kv.Entry, []error)
 
-	// Apply offers entries, as kv.Store does, and returns the version that is
-	// held under the key of each one afterwards. One that the replica has
-	// promised to refuse is left out, and does not keep out the others; the
-	// error is then nil or kv.ErrConflict, and what is held is an older version
-	// or zero. On any other error, any part of entries may have been applied.
+	// Apply stores entries by the rules of kv.Store, and returns the version that each key has afterward. An
+	// entry that a Paxos promise forbids is skipped without affecting the others. Its key's version is then
+	// older or zero, and the error is nil or kv.ErrConflict. After any other error, any subset of the entries
+	// may have been applied.
 	Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error)
 }
 
-// Options say how to exchange. The zero Options are without limits.
+// Options configures an exchange. The zero value imposes no limits.
 type Options struct {
-	// Limit, where it is not nil, is how many bytes a second may be listed and
-	// fetched. Exchanges that run at once may share it.
+	// Limit, if not nil, limits the bytes listed and fetched per second. Concurrent exchanges may share it.
 	Limit *rate.Limiter
-	// Progress, where it is not nil, is called after each batch of entries with
-	// how much a replica has taken.
+	// Progress, if not nil, is called after each batch with the number of bytes and entries that the
+	// destination has stored.
 	Progress func(bytes, entries int)
-	// Now is the time in Unix milliseconds. Values that have expired by then are
-	// not given back to those who have no more than their tombstones. Where it is
-	// nil, nothing expires.
+	// Now returns the current time in Unix milliseconds. An expired value is not copied to a replica that has
+	// already turned it into a tombstone. If Now is nil, no value counts as expired.
 	Now func() int64
 }
 
-// lacks reports whether a replica that holds one entry of a key is to get that of
-// another.
+// lacks reports whether a replica that stores held should be sent other, another replica's entry for the same
+// key.
 func (o *Options) lacks(held, other *kv.Entry) bool {
 	given := held.Version == other.Version && o.Now != nil && !other.Live(o.Now())
 	return other.Supersedes(held) && !given
 }
 
-// wait returns once n bytes may have been moved. Its error is ctx's, or that
-// its deadline comes first.
+// wait blocks until the rate limit allows n more bytes. It fails if ctx is done, or would expire first.
 func (o *Options) wait(ctx context.Context, n int) error {
 	if o.Limit == nil || o.Limit.Limit() == rate.Inf {
 		return ctx.Err()
 	}
 	for n > 0 {
-		part := min(n, max(o.Limit.Burst(), 1)) // more at once is an error
+		part := min(n, max(o.Limit.Burst(), 1)) // WaitN rejects requests above the burst size.
 		if err := o.Limit.WaitN(ctx, part); err != nil {
 			return err
 		}
@@ -78,25 +70,23 @@ func (o *Options) wait(ctx context.Context, n int) error {
 	return nil
 }
 
-// Moved is what an exchange has done.
+// Moved is the result of an exchange.
 type Moved struct {
-	// Entries and Bytes are how much the replicas have taken.
+	// Entries and Bytes count the data that was copied and stored.
 	Entries int
 	Bytes   int64
-	// Done are the partitions that need no further exchange: what their source
-	// held when the exchange began is held by the other replica too, or is
-	// superseded there. Those that are missing failed, or not all of their
-	// entries were taken; another exchange goes on where this one was.
+	// Done lists the completed partitions: the destination has every entry that the source had when the
+	// exchange began, or a newer version. Any other partition failed or was only partly copied, and a later
+	// exchange copies the remainder.
 	Done []int
-	// Changed are the partitions of which an entry was taken or refused.
+	// Changed lists the partitions in which an entry was stored or rejected.
 	Changed []int
-	// Refused are keys of entries that a replica refused, because it promised
-	// to take none as old. Their partitions are not in Done.
+	// Refused lists the keys of entries that a replica rejected because it has promised not to accept versions
+	// that old. Their partitions are not in Done.
 	Refused [][]byte
 }
 
-// entryOverhead is about what an entry takes on the wire beside its key and
-// value, in bytes.
+// entryOverhead is the approximate encoded size of an entry in bytes, excluding its key and value.
 const entryOverhead = 40
 
 func sizeOf(e *kv.Entry) int {

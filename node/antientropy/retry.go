@@ -22,7 +22,7 @@ type failures struct {
 	unexchanged map[int]bool
 	cause       error // It is nil if there is nothing to retry.
 	retries     int
-	began       time.Time     // of the current attempt
+	began       time.Time     // start of the current attempt
 	took        time.Duration // It is the duration of the last attempt.
 }
 

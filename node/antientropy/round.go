@@ -21,24 +21,23 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// The policy of the repairer, of which a round is:
+// The repairer works in rounds:
 //
-//   - Partitions that are not known are summed up, and of the others a share:
-//     the scrub, which finds what changed behind the node's back. A store with
-//     summaries does both itself, except where its replica has needed the trees.
-//   - Every partition is exchanged with every other replica of it. One of which
-//     something was moved is exchanged again at once, for it is as likely to
-//     have been a write under way as a lost one; only what is alike then counts
-//     as found without a difference.
-//   - Partitions that somebody poked come before the rest of the round.
-//   - Partitions that failed are retried with backoff until the next round; see retry.go.
+//   - It computes the digests that are unknown, and recomputes a fraction of the others. This scrub detects
+//     changes that bypassed the node. A store with summaries does both itself, except for partitions for which
+//     its replica has fallen back to Trees.
+//   - It exchanges every partition with each of its other replicas. If entries were copied, it repeats the
+//     exchange immediately, because the difference may only have been a write in flight. A partition counts as
+//     in sync only after an exchange that copies nothing.
+//   - Partitions passed to Poke take priority over the rest of the round.
+//   - Failed partitions are retried with backoff until the next round; see retry.go.
 const (
 	defaultInterval = time.Minute
 	defaultScrub    = 16
-	exchanges       = 3 // of a partition in a round at most
+	exchanges       = 3 // maximum per partition, replica and round
 )
 
-// Pair is a remote replica, and the partitions that it and this node hold.
+// Pair is a remote replica and the partitions that it shares with this node.
 type Pair struct {
 	Remote     Replica
 	Partitions []int
@@ -48,78 +47,79 @@ type Pair struct {
 	Exchanged func(ctx context.Context, partitions []int)
 }
 
-// Work is what a Repairer has to do. Its methods are called at each round.
+// Work tells a [Repairer] what to repair. Its methods are called in every round.
 type Work interface {
-	// Partitions returns those that this node holds.
+	// Partitions returns the partitions that this node replicates.
 	Partitions() []int
-	// Pairs returns every remote replica of any of them, also those that are
-	// down: a round does not count as one without errors then.
+	// Pairs returns all remote replicas of those partitions. It must include replicas that are down, so that a
+	// round that misses them counts as failed.
 	Pairs() []Pair
-	// Refused is told the keys of entries that one replica, here or remote, holds
-	// and the other has refused to the last.
+	// Refused is called with the keys of entries that one replica has, and that the other still rejected on the
+	// last attempt. Either of the two may be the local replica.
 	Refused(ctx context.Context, keys [][]byte)
 }
 
-// Local is this node's replica, with what its digests come from.
+// Local is this node's replica, with its digests and the store from which they are computed.
 type Local struct {
 	Replica Replica
 	Trees   *Trees
 	Store   kv.Scanner
 }
 
-// Config says how a Repairer works.
+// Config holds the settings of a [Repairer].
 type Config struct {
-	// Interval is how long it waits between two rounds; 0 means a minute.
+	// Interval is the pause between rounds; 0 means one minute.
 	Interval time.Duration
-	// Scrub is in how many rounds every partition is summed up anew; 0 means 16.
+	// Scrub is the number of rounds over which the digests of all partitions are recomputed; 0 means 16.
 	Scrub int
-	// Random, a number in [0,1) at each call, shortens an interval by up to a
-	// quarter, so that the nodes of a cluster do not work all at once. nil means
-	// that it is not shortened.
+	// Random returns a number in [0,1). It is used to shorten each interval by up to a quarter, so that nodes
+	// do not all repair at the same time. nil disables this jitter.
 	Random func() float64
-	// Down reports whether it is known of a remote replica that it is down. What
-	// fails with that one is not logged. nil means that it is known of none.
+	// Down reports whether the named replica is known to be down. Failed exchanges with such a replica are not
+	// logged. nil treats all replicas as up.
 	Down func(name string) bool
-	// Options are those of its exchanges.
+	// Options applies to every exchange.
 	Options Options
 }
 
-// Stats is what a Repairer has done since it was made.
+// Stats describes the work of a [Repairer] since it was created.
 type Stats struct {
-	Rounds  uint64 // full rounds
-	Failed  uint64 // those of them with an error
-	Entries uint64 // that a replica, here or remote, took
-	Bytes   uint64 // of them
-	Refused uint64 // entries that a replica refused
-	Busy    uint64 // partitions that could not be summed up for being written to
+	Rounds  uint64 // completed rounds
+	Failed  uint64 // completed rounds that had an error
+	Entries uint64 // entries copied, in either direction
+	Bytes   uint64 // total size of the copied entries
+	Refused uint64 // entries that a replica rejected
+	Busy    uint64 // digest computations abandoned because of concurrent writes
 
-	// When the last full round began that came so far; zero while none has, as on a node
-	// that has no partition in common with another.
-	Compared time.Time // each partition was compared with another replica, which offered what it holds
-	Sound    time.Time // and with all of them, without errors: what any lacked was given to it
-	Alike    time.Time // and they were found alike, which may never be while keys are written
+	// Each of these is the start time of the last full round that met the given condition. It is zero if no
+	// round has, as on a node that shares no partition with another.
+	Compared time.Time // Every partition was compared with at least one other replica.
+	Sound    time.Time // Every partition was exchanged with all its replicas, without errors.
+	Alike    time.Time // In addition, all replicas were equal. This may never happen under constant writes.
 
-	// Progress is that of the current round. It is zero between rounds, and once the round has had an error.
+	// Progress estimates how much of the current round is done. It is zero between rounds, and once the round
+	// has had an error.
 	Progress progress.Estimate
 }
 
-// Repairer keeps this node's partitions alike with their other replicas. Its
-// methods are safe for concurrent use; Run may be called once.
+// Repairer keeps this node's partitions in sync with their other replicas. Its methods are safe for concurrent
+// use, but Run may be called only once.
 type Repairer struct {
 	cfg    Config
 	work   Work
 	local  Local
 	logger hclog.Logger
 
-	turn       int // of the scrub; Run's, as are the next three fields
-	failed     failures
-	complaints logthrottle.Throttle
-	withheld   int // errors that were not logged since the last one that was
+	// turn counts rounds, to select the partitions to scrub. Only Run uses it and the next three fields.
+	turn        int
+	failed      failures
+	logThrottle logthrottle.Throttle
+	withheld    int // errors suppressed since the last log message
 
 	wake     chan struct{}
 	mu       sync.Mutex // guards what follows
 	poked    map[int]bool
-	again    bool // a full round was asked for
+	again    bool // whether Poke has requested a full round
 	stats    Stats
 	progress roundProgress
 }
@@ -144,8 +144,8 @@ func NewRepairer(cfg Config, work Work, local Local, logger hclog.Logger) *Repai
 	}
 }
 
-// Poke asks for an exchange of these partitions as soon as possible, or for a
-// full round where there are none. It does not wait.
+// Poke schedules an exchange of the given partitions as soon as possible, or a full round if none are given. It
+// does not block.
 func (r *Repairer) Poke(partitions ...int) {
 	r.mu.Lock()
 	for _, p := range partitions {
@@ -156,7 +156,7 @@ func (r *Repairer) Poke(partitions ...int) {
 	sleep.Wake(r.wake)
 }
 
-// Stats returns what was done so far.
+// Stats returns a snapshot of the repairer's statistics.
 func (r *Repairer) Stats() Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -165,8 +165,8 @@ func (r *Repairer) Stats() Stats {
 	return stats
 }
 
-// Run does rounds until ctx ends, and then returns nil. The first one begins at
-// once. What fails is logged, at most once a minute, and retried.
+// Run performs repair rounds until ctx is done, and then returns nil. The first round starts immediately.
+// Failures are retried, and logged at most once a minute.
 func (r *Repairer) Run(ctx context.Context) error {
 	r.failed.task = task.New(ctx, r.logger, task.Spec{Name: "anti-entropy repair"})
 	for ctx.Err() == nil {
@@ -177,7 +177,8 @@ func (r *Repairer) Run(ctx context.Context) error {
 	return nil
 }
 
-// rest waits for the next round, and meanwhile does what is asked for.
+// rest waits until the next round is due or requested. Meanwhile it repairs poked partitions and retries
+// failures.
 func (r *Repairer) rest(ctx context.Context) {
 	wait := r.cfg.Interval - time.Duration(r.cfg.Random()*float64(r.cfg.Interval)/4)
 	timer := time.NewTimer(wait)
@@ -196,9 +197,9 @@ func (r *Repairer) rest(ctx context.Context) {
 	}
 }
 
-// round does a full round.
+// round scrubs the digests, exchanges all partitions with all their replicas, and updates the statistics.
 func (r *Repairer) round(ctx context.Context) {
-	r.takeAgain() // this is the one
+	r.takeAgain() // This round satisfies any pending request.
 	began := time.Now()
 	unreadable, _ := r.failed.take() // The round exchanges all partitions anyway.
 	sound := r.scrub(ctx, unreadable)
@@ -243,8 +244,8 @@ func (r *Repairer) round(ctx context.Context) {
 	}
 }
 
-// scrub sums up the partitions that are unknown or were unreadable, and those whose turn it is, and
-// reports whether it could read them.
+// scrub recomputes the digests that are unknown, failed before, or are due in this round. It reports whether it
+// could read all those partitions.
 func (r *Repairer) scrub(ctx context.Context, unreadable map[int]bool) bool {
 	store, ok := r.local.Store.(kv.Store)
 	hasSummaries := ok && derived.SummariesOf(store) != nil
@@ -268,7 +269,7 @@ func (r *Repairer) rebuildAll(ctx context.Context, partitions []int) bool {
 	rest, err := r.local.Trees.RebuildEmpty(ctx, r.local.Store, partitions)
 	if err != nil {
 		r.failed.addUnreadable(err, partitions...)
-		r.complain(ctx, "anti-entropy cannot compute partition digests; will retry", err)
+		r.logFailure(ctx, "anti-entropy cannot compute partition digests; will retry", err)
 		return false
 	}
 	for _, p := range rest {
@@ -280,7 +281,7 @@ func (r *Repairer) rebuildAll(ctx context.Context, partitions []int) bool {
 	return sound
 }
 
-// rebuild sums up a partition, and reports whether its entries could be read.
+// rebuild recomputes a partition's digest. It returns false if the partition could not be read.
 func (r *Repairer) rebuild(ctx context.Context, partition int) bool {
 	err := r.local.Trees.Rebuild(ctx, partition, func(visit func(*kv.Entry) bool) error {
 		return r.local.Store.Scan(ctx, partition, nil, visit)
@@ -291,12 +292,12 @@ func (r *Repairer) rebuild(ctx context.Context, partition int) bool {
 	}
 	if err != nil {
 		r.failed.addUnreadable(err, partition)
-		r.complain(ctx, "anti-entropy cannot compute a partition's digest; will retry", err, "partition", partition)
+		r.logFailure(ctx, "anti-entropy cannot compute a partition's digest; will retry", err, "partition", partition)
 	}
 	return err == nil
 }
 
-// urgent exchanges the partitions that were poked.
+// urgent exchanges the partitions that were passed to Poke.
 func (r *Repairer) urgent(ctx context.Context) { r.exchange(ctx, r.takePoked()) }
 
 // exchange exchanges partitions with all their other replicas.
@@ -317,8 +318,9 @@ func (r *Repairer) exchange(ctx context.Context, partitions map[int]bool) {
 	}
 }
 
-// repair exchanges partitions with a replica until they are found alike, which
-// it reports. Its error was logged. onCompared may be nil, and is as in exchange.
+// repair exchanges partitions with one replica, and repeats that a few times for those that changed. It reports
+// whether all ended up in sync. The caller need not log the error. onCompared, if not nil, is called once for
+// each compared partition.
 func (r *Repairer) repair(ctx context.Context, pair Pair, partitions []int, onCompared func()) (alike bool, err error) {
 	local, remote := pair.Local, pair.Remote
 	if local == nil {
@@ -341,7 +343,7 @@ func (r *Repairer) repair(ctx context.Context, pair Pair, partitions []int, onCo
 		if err != nil {
 			if !r.cfg.Down(remote.Name()) {
 				r.failed.addUnexchanged(fmt.Errorf("exchange with %s: %w", remote.Name(), err), partitions)
-				r.complain(ctx, "anti-entropy repair failed; will retry", err, "peer", remote.Name())
+				r.logFailure(ctx, "anti-entropy repair failed; will retry", err, "peer", remote.Name())
 			}
 			// The refused deletions may be what would free the replica's space. A value would get a new version in vain.
 			if ofOneEntry(err) && len(x.refusedDeletions) > 0 {
@@ -382,10 +384,10 @@ func (r *Repairer) takeAgain() bool {
 	return again
 }
 
-// complain logs an error, unless another one was logged within a minute.
-func (r *Repairer) complain(ctx context.Context, message string, err error, facts ...any) {
+// logFailure logs an error, unless another one was logged within a minute.
+func (r *Repairer) logFailure(ctx context.Context, message string, err error, facts ...any) {
 	if ctx.Err() != nil {
-		return // it is the end that makes it fail
+		return // Shutdown caused the error.
 	}
 	// The affected node reports a full or damaged store. An unreachable one may only be stopping, and gossip and
 	// the link checks report it otherwise.
@@ -393,7 +395,7 @@ func (r *Repairer) complain(ctx context.Context, message string, err error, fact
 		r.logger.Debug(message, append(facts, "error", err)...)
 		return
 	}
-	if !r.complaints.Allow("") {
+	if !r.logThrottle.Allow("") {
 		r.withheld++
 		return
 	}

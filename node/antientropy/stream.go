@@ -11,30 +11,29 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/admission"
 )
 
-// How much a stream holds at most: entries and bytes of a batch, and how many
-// keys it asks for while it does not know how large their values are.
+// batchEntries and batchBytes limit the size of a batch. firstFetch is the number of keys in a stream's first
+// fetch, when the size of the values is still unknown.
 const (
 	batchEntries = 1000
 	batchBytes   = 1 << 20
 	firstFetch   = 64
 )
 
-// stream moves entries from one replica to another, in batches. A nil stream
-// moves nothing.
+// stream copies entries from one replica to another, in batches. A nil stream copies nothing.
 type stream struct {
 	x        *exchange
 	src, dst Replica
-	fetch    int // how many keys to ask for at once: a batch's worth, by what came last
+	fetch    int // keys per fetch, adjusted so that one fetch fills about one batch
 
-	keys []wanted // to be fetched
-	// batch is to be applied; of has the partition of each of its entries.
-	batch []kv.Entry
-	of    []int
-	bytes int
+	keys []wanted // keys waiting to be fetched from src
+	// batch holds the entries waiting to be applied to dst, and partitions the partition of each.
+	batch      []kv.Entry
+	partitions []int
+	bytes      int
 
-	unread, failing int // failures of src to give and of dst to take, since the last success
-	// full is how many values dst had no room for, since it took one. Where they are
-	// several it is given deletions only, which make room.
+	readFailures, writeFailures int // consecutive failures to read from src and to write to dst
+	// full counts consecutive values that dst has rejected for lack of space. After maxFailures, dst is sent
+	// only tombstones, which free space.
 	full int
 }
 
@@ -48,17 +47,16 @@ func newStream(x *exchange, src, dst Replica) *stream {
 	return &stream{x: x, src: src, dst: dst, fetch: firstFetch}
 }
 
-// idle reports whether nothing waits to be moved.
+// idle reports whether the stream has no buffered keys or entries.
 func (s *stream) idle() bool { return s == nil || len(s.keys) == 0 && len(s.batch) == 0 }
 
-// closed reports whether nothing can be moved any more.
+// closed reports whether the stream is nil, or has given up after repeated failures.
 func (s *stream) closed() bool {
-	return s == nil || s.unread >= maxFailures || s.failing >= maxFailures
+	return s == nil || s.readFailures >= maxFailures || s.writeFailures >= maxFailures
 }
 
-// passes reports whether an entry is moved as things are. Of one that is not, the
-// partition is not done.
-func (s *stream) passes(partition int, e *kv.Entry) bool {
+// admit reports whether the stream can still copy e. If not, it marks the partition as not done.
+func (s *stream) admit(partition int, e *kv.Entry) bool {
 	if !s.closed() && (s.full < maxFailures || e.Deleted) {
 		return true
 	}
@@ -66,31 +64,31 @@ func (s *stream) passes(partition int, e *kv.Entry) bool {
 	return false
 }
 
-// want asks for the entry that was listed without its value.
+// want queues a fetch for an entry that was listed without its value.
 func (s *stream) want(ctx context.Context, partition int, e *kv.Entry) {
-	if !s.passes(partition, e) {
+	if !s.admit(partition, e) {
 		return
 	}
-	s.keys = append(s.keys, wanted{partition, slices.Clone(e.Key)}) // the key may be part of a whole page
+	s.keys = append(s.keys, wanted{partition, slices.Clone(e.Key)}) // The clone avoids retaining the whole page.
 	if len(s.keys) >= s.fetch {
 		s.get(ctx)
 	}
 }
 
-// offer moves an entry, with its value.
+// offer adds an entry, which must include its value, to the batch. If the batch is full, it is applied first.
 func (s *stream) offer(ctx context.Context, partition int, e *kv.Entry) {
-	if !s.passes(partition, e) {
+	if !s.admit(partition, e) {
 		return
 	}
 	size := sizeOf(e)
 	if len(s.batch) >= batchEntries || len(s.batch) > 0 && s.bytes+size > batchBytes {
 		s.apply(ctx)
 	}
-	s.batch, s.of = append(s.batch, *e), append(s.of, partition)
+	s.batch, s.partitions = append(s.batch, *e), append(s.partitions, partition)
 	s.bytes += size
 }
 
-// flush moves all that waits, or gives it up where that is hopeless.
+// flush copies all buffered keys and entries. If that fails, their partitions are marked as not done.
 func (s *stream) flush(ctx context.Context) {
 	if s == nil {
 		return
@@ -99,7 +97,7 @@ func (s *stream) flush(ctx context.Context) {
 	s.apply(ctx)
 }
 
-// get fetches the entries of the keys that wait.
+// get fetches the entries for the queued keys, and adds them to the batch.
 func (s *stream) get(ctx context.Context) {
 	for len(s.keys) > 0 && !s.closed() && ctx.Err() == nil {
 		asked := s.keys[:min(len(s.keys), s.fetch)]
@@ -110,7 +108,7 @@ func (s *stream) get(ctx context.Context) {
 		found, errs := s.src.Get(ctx, keys)
 		if len(found) == 0 || len(found) > len(keys) || len(found) != len(errs) {
 			err := fmt.Errorf("got %d entries and %d errors for %d keys", len(found), len(errs), len(keys))
-			s.unread++
+			s.readFailures++
 			s.failKeys(asked, err)
 			s.keys = s.keys[len(asked):]
 			continue
@@ -124,14 +122,15 @@ func (s *stream) get(ctx context.Context) {
 	s.keys = nil
 }
 
-// take offers what was fetched.
+// take handles the response to a fetch: it adds the entries to the batch, records errors, and applies the rate
+// limit.
 func (s *stream) take(ctx context.Context, asked []wanted, found []kv.Entry, errs []error) {
 	size := 0
 	var failed []wanted
 	var failure error
 	for i := range found {
 		switch {
-		case errors.Is(errs[i], kv.ErrNotFound): // it is gone since it was listed
+		case errors.Is(errs[i], kv.ErrNotFound): // The entry was removed after it was listed.
 		case errs[i] != nil:
 			failed, failure = append(failed, asked[i]), errs[i]
 		default:
@@ -143,10 +142,10 @@ func (s *stream) take(ctx context.Context, asked []wanted, found []kv.Entry, err
 		s.failKeys(failed, failure)
 	}
 	if len(failed) == len(found) {
-		s.unread++ // the replica cannot be asked
+		s.readFailures++ // The source is probably unreachable.
 		return
 	}
-	s.unread = 0
+	s.readFailures = 0
 	timelimit.Heartbeat(ctx)
 	s.adjust(len(found), size)
 	if err := s.x.opts.wait(ctx, size); err != nil {
@@ -154,40 +153,40 @@ func (s *stream) take(ctx context.Context, asked []wanted, found []kv.Entry, err
 	}
 }
 
-// adjust makes the next fetch as large as a batch, if its entries are like
-// those of the last. It grows slowly, for they may not be.
+// adjust sizes the next fetch to fill one batch, based on the average entry size in the last fetch. The size at
+// most doubles, because the next entries may be larger.
 func (s *stream) adjust(entries, size int) {
 	fit := batchBytes / max(size/entries, 1)
 	s.fetch = max(min(fit, 2*s.fetch, batchEntries), 1)
 }
 
 func (s *stream) failKeys(keys []wanted, err error) {
-	of := make([]int, len(keys))
+	partitions := make([]int, len(keys))
 	for i := range keys {
-		of[i] = keys[i].partition
+		partitions[i] = keys[i].partition
 	}
-	s.x.fail(fmt.Errorf("fetch from %s: partition %s: %w", s.src.Name(), name(of), err), of...)
+	s.x.fail(fmt.Errorf("fetch from %s: partition %s: %w", s.src.Name(), name(partitions), err), partitions...)
 }
 
-// apply gives the batch to dst.
+// apply writes the batch to dst, and empties it.
 func (s *stream) apply(ctx context.Context) {
 	if len(s.batch) > 0 {
-		s.applyAll(ctx, s.batch, s.of)
+		s.applyAll(ctx, s.batch, s.partitions)
 	}
-	s.batch, s.of, s.bytes = nil, nil, 0
+	s.batch, s.partitions, s.bytes = nil, nil, 0
 }
 
-// applyAll gives entries to dst. Where it is one of them that cannot be
-// applied, it finds that one by halving.
-func (s *stream) applyAll(ctx context.Context, entries []kv.Entry, of []int) {
-	if s.failing >= maxFailures || ctx.Err() != nil { // what was fetched is applied even where src is gone
-		for _, p := range of {
+// applyAll writes entries to dst. If a single entry may have caused a failure, it bisects the batch to isolate
+// that entry.
+func (s *stream) applyAll(ctx context.Context, entries []kv.Entry, partitions []int) {
+	if s.writeFailures >= maxFailures || ctx.Err() != nil { // Failures of src do not affect entries that are already fetched.
+		for _, p := range partitions {
 			s.x.undone[p] = true
 		}
 		return
 	}
 	if s.full >= maxFailures {
-		if entries, of = s.deletions(entries, of); len(entries) == 0 {
+		if entries, partitions = s.deletions(entries, partitions); len(entries) == 0 {
 			return
 		}
 	}
@@ -195,47 +194,46 @@ func (s *stream) applyAll(ctx context.Context, entries []kv.Entry, of []int) {
 	refused := errors.Is(err, kv.ErrConflict)
 	switch half := len(entries) / 2; {
 	case err == nil, refused && len(states) == len(entries):
-		s.count(entries, of, states)
+		s.count(entries, partitions, states)
 	case refused && half == 0:
-		s.count(entries, of, []admission.Delivery{admission.Pending})
+		s.count(entries, partitions, []admission.Delivery{admission.Pending})
 	case half > 0 && (refused || ofOneEntry(err)):
-		s.applyAll(ctx, entries[:half], of[:half])
-		s.applyAll(ctx, entries[half:], of[half:])
+		s.applyAll(ctx, entries[:half], partitions[:half])
+		s.applyAll(ctx, entries[half:], partitions[half:])
 	case errors.Is(err, kv.ErrFull) && !entries[0].Deleted:
 		s.full++
-		s.fail(of, err)
+		s.fail(partitions, err)
 	default:
-		s.failEntries(of, err)
+		s.failEntries(partitions, err)
 	}
 }
 
-// deletions returns those of entries that pass where dst is full, with their partitions.
-func (s *stream) deletions(entries []kv.Entry, of []int) (deleted []kv.Entry, at []int) {
+// deletions returns the tombstones among entries, and their partitions, for a dst that is full.
+func (s *stream) deletions(entries []kv.Entry, partitions []int) (deleted []kv.Entry, at []int) {
 	for i := range entries {
-		if s.passes(of[i], &entries[i]) {
-			deleted, at = append(deleted, entries[i]), append(at, of[i])
+		if s.admit(partitions[i], &entries[i]) {
+			deleted, at = append(deleted, entries[i]), append(at, partitions[i])
 		}
 	}
 	return deleted, at
 }
 
-// ofOneEntry reports whether an error of Apply may be that of a single entry,
-// while the replica takes others.
+// ofOneEntry reports whether an error from Apply may concern a single entry rather than the whole replica.
 func ofOneEntry(err error) bool {
 	return errors.Is(err, kv.ErrTooLarge) || errors.Is(err, kv.ErrFull)
 }
 
-func (s *stream) failEntries(of []int, err error) {
-	s.failing++
-	s.fail(of, err)
+func (s *stream) failEntries(partitions []int, err error) {
+	s.writeFailures++
+	s.fail(partitions, err)
 }
 
-func (s *stream) fail(of []int, err error) {
-	s.x.fail(fmt.Errorf("apply to %s: partition %s: %w", s.dst.Name(), name(of), err), of...)
+func (s *stream) fail(partitions []int, err error) {
+	s.x.fail(fmt.Errorf("apply to %s: partition %s: %w", s.dst.Name(), name(partitions), err), partitions...)
 }
 
-// count notes what became of entries that were applied.
-func (s *stream) count(entries []kv.Entry, of []int, states []admission.Delivery) {
+// count records which entries dst has stored or rejected, and reports the progress.
+func (s *stream) count(entries []kv.Entry, partitions []int, states []admission.Delivery) {
 	moved, taken, size := &s.x.moved, 0, 0
 	for i := range entries {
 		switch e := &entries[i]; states[i] {
@@ -245,28 +243,28 @@ func (s *stream) count(entries []kv.Entry, of []int, states []admission.Delivery
 			if e.Deleted {
 				s.x.refusedDeletions = append(s.x.refusedDeletions, key)
 			}
-			s.x.undone[of[i]] = true
-			s.x.changed[of[i]] = true
+			s.x.undone[partitions[i]] = true
+			s.x.changed[partitions[i]] = true
 		case admission.Delivered:
 			taken++
 			size += sizeOf(e)
 			if !e.Deleted {
 				s.full = 0
 			}
-			s.x.changed[of[i]] = true
+			s.x.changed[partitions[i]] = true
 		}
 	}
 	moved.Entries += taken
 	moved.Bytes += int64(size)
-	s.failing = 0
+	s.writeFailures = 0
 	if s.x.opts.Progress != nil && taken > 0 {
 		s.x.opts.Progress(size, taken)
 	}
 }
 
-// name names the partitions of a batch, which come in their order.
-func name(of []int) string {
-	first, last := of[0], of[len(of)-1]
+// name formats the first and last partition of a batch for an error message.
+func name(partitions []int) string {
+	first, last := partitions[0], partitions[len(partitions)-1]
 	if first == last {
 		return fmt.Sprint(first)
 	}

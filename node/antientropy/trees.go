@@ -15,63 +15,61 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// ErrBusy is returned by [Trees.Rebuild] where entries of the partition were
-// applied during every attempt. What is known of the partition is as before.
+// ErrBusy is returned by [Trees.Rebuild] if the partition was written to during every attempt. The digest is
+// left as it was.
 var ErrBusy = errors.New("the partition is being written to")
 
-// Trees keeps the digest of every partition of one store. All its methods are
-// safe for concurrent use, and none but Rebuild waits.
+// Trees maintains the digest of each partition of a store incrementally. It is safe for concurrent use, and
+// only Rebuild and RebuildEmpty block.
 //
-// Whoever changes entries of a partition encloses each change in Begin and End,
-// and in between tells each entry that it changed by Update, before anybody
-// hears that the change was done. Where it cannot tell, because the store
-// failed half way, it calls Forget instead.
+// A writer must enclose each change in Begin and End. In between, and before acknowledging the change, it must
+// call Update for each changed entry. If the outcome is unknown because the store failed partway, it must call
+// Forget instead.
 type Trees struct {
 	trees []tree
 	now   func() int64 // Unix milliseconds
 }
 
-// tree is what is known of a partition. It has no lock: the sums change by
-// addition only, so they are right whatever the order.
+// tree is the digest state of one partition. It needs no lock, because the checksums change only by atomic
+// additions, which commute.
 type tree struct {
-	// changes counts in its lower bits the changes under way, and in its upper
-	// ones all that ever began. Where both are the same at two moments and none
-	// is under way, nothing happened in between.
+	// changes counts the changes in progress in its low 24 bits, and all changes ever begun in the other bits.
+	// If two loads are equal and show no change in progress, the partition did not change between them.
 	changes atomic.Uint64
-	// The tree is known where built is one above doubts, which it becomes by a
-	// Rebuild that saw that value of doubts when it began.
-	doubts, built atomic.Uint64
-	sums          [Buckets]atomic.Uint64
-	// early is set while the sums have entries that were ended before their time,
-	// of which Update cannot tell what they added.
+	// Forget increments invalidations. A successful Rebuild sets built to one more than the value that
+	// invalidations had when it began. So the digest is valid if built == invalidations+1.
+	invalidations, built atomic.Uint64
+	sums                 [Buckets]atomic.Uint64
+	// early is set while the checksums include prematurely expired entries; see endedEarly. Update cannot tell
+	// which share such an entry contributed, so it invalidates the digest.
 	early atomic.Bool
 }
 
-// The parts of tree.changes.
+// The bit layout of tree.changes.
 const (
-	underWay     = 1<<24 - 1 // the mask of the changes under way
-	oneUnderWay  = 1
-	oneMoreBegun = 1 << 24
+	inProgressMask = 1<<24 - 1 // mask for the number of changes in progress
+	oneInProgress  = 1
+	oneMoreBegun   = 1 << 24
 )
 
-// NewTrees returns trees for a store with this many partitions. None of them
-// is known until Rebuild has summed it up. What has expired is judged by now.
+// NewTrees returns digests for a store with the given number of partitions. Each is unknown until
+// [Trees.Rebuild] computes it. now returns the time used for expiry, in Unix milliseconds.
 func NewTrees(partitions int, now func() int64) *Trees {
 	return &Trees{trees: make([]tree, partitions), now: now}
 }
 
-// Begin says that entries of a partition may change from now on, until End.
+// Begin marks the start of a change to a partition. It must be paired with End.
 func (t *Trees) Begin(partition int) {
-	t.trees[partition].changes.Add(oneMoreBegun + oneUnderWay)
+	t.trees[partition].changes.Add(oneMoreBegun + oneInProgress)
 }
 
-// End says that a change that Begin announced is over.
+// End marks the end of a change that was started with Begin.
 func (t *Trees) End(partition int) { t.trees[partition].end() }
 
-func (t *tree) end() { t.changes.Add(^uint64(oneUnderWay - 1)) }
+func (t *tree) end() { t.changes.Add(^uint64(oneInProgress - 1)) }
 
-// Update says that the store held version was of key, a key of the partition,
-// and now holds version held. The zero Version stands for no entry.
+// Update adjusts a partition's digest after key has changed. was is the key's previous version and held its
+// current one. The zero Version means that there is no entry.
 func (t *Trees) Update(partition int, key []byte, was, held kv.Version) {
 	if t.trees[partition].early.Load() {
 		t.Forget(partition)
@@ -84,17 +82,17 @@ func (t *Trees) Update(partition int, key []byte, was, held kv.Version) {
 	t.trees[partition].sums[derived.BucketOf(hash)].Add(derived.DigestShare(hash, held) - derived.DigestShare(hash, was))
 }
 
-// Forget says that it is not known any more what the store holds of a
-// partition. It stays unknown until a Rebuild that begins later.
-func (t *Trees) Forget(partition int) { t.trees[partition].doubts.Add(1) }
+// Forget invalidates a partition's digest. It stays unknown until a Rebuild that starts after this call
+// succeeds.
+func (t *Trees) Forget(partition int) { t.trees[partition].invalidations.Add(1) }
 
-// Known reports whether the partition has been summed up.
+// Known reports whether the partition has a valid digest.
 func (t *Trees) Known(partition int) bool { return t.trees[partition].known() }
 
-func (t *tree) known() bool { return t.built.Load() == t.doubts.Load()+1 }
+func (t *tree) known() bool { return t.built.Load() == t.invalidations.Load()+1 }
 
-// Digest returns the digest of a partition, which is [Unknown] where it is not
-// known. It takes in every change that has ended.
+// Digest returns a partition's digest, or [Unknown] if it has no valid one. The result reflects every change
+// for which End has been called.
 func (t *Trees) Digest(partition int) Digest {
 	p := &t.trees[partition]
 	if !p.known() {
@@ -116,11 +114,10 @@ const rebuildTries = 8
 
 var rebuildBackoff = sleep.Backoff{First: time.Millisecond, Max: 64 * time.Millisecond}
 
-// Rebuild sums up a partition anew from a scan of the store, which scan does:
-// it calls visit for every entry of the partition until that returns false.
-// Nothing is replaced but by the sums of a scan during which nothing changed.
-// Its errors are ErrBusy, wrapped, ctx's error, and what scan returns. With any
-// of them the partition is as known as it was.
+// Rebuild recomputes a partition's digest. scan must call visit for each entry of the partition, until visit
+// returns false. The result is used only if the partition did not change during the scan; otherwise Rebuild
+// retries a few times, and then returns an error that wraps ErrBusy. It also returns errors from ctx and scan.
+// On error, the digest is left as it was.
 func (t *Trees) Rebuild(
 	ctx context.Context, partition int, scan func(visit func(*kv.Entry) bool) error,
 ) error {
@@ -137,8 +134,8 @@ func (t *Trees) Rebuild(
 	return ctx.Err()
 }
 
-// RebuildEmpty sums up at once those of partitions that are empty, where the
-// store is a [kv.Surveyor], and returns the others, which want a Rebuild each.
+// RebuildEmpty sets the digests of all empty partitions among those given in one pass, if the store is a
+// [kv.Surveyor]. It returns the remaining partitions, each of which needs a [Trees.Rebuild].
 func (t *Trees) RebuildEmpty(ctx context.Context, store kv.Scanner, partitions []int) ([]int, error) {
 	if _, ok := store.(kv.Surveyor); !ok {
 		return partitions, nil
@@ -156,14 +153,14 @@ func (t *Trees) RebuildEmpty(ctx context.Context, store kv.Scanner, partitions [
 		occupied[p] = true
 	}
 	for i, p := range partitions {
-		if !occupied[p] && !attempts[i].succeed(&[Buckets]uint64{}) {
+		if !occupied[p] && !attempts[i].commit(&[Buckets]uint64{}) {
 			rest = append(rest, p)
 		}
 	}
 	return rest, nil
 }
 
-// rebuild makes one attempt, and reports whether it succeeded.
+// rebuild scans the partition once, and reports whether it could update the digest.
 func (t *tree) rebuild(ctx context.Context, now int64, scan func(visit func(*kv.Entry) bool) error) (bool, error) {
 	a := t.attempt()
 	if !a.undisturbed() {
@@ -181,40 +178,39 @@ func (t *tree) rebuild(ctx context.Context, now int64, scan func(visit func(*kv.
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return false, err
 	}
-	return a.succeed(&found), nil
+	return a.commit(&found), nil
 }
 
-// attempt is an attempt to sum up a partition: what was known of it when that
-// began.
+// attempt is a snapshot of a tree at the start of a rebuild, used to detect concurrent changes.
 type attempt struct {
-	tree            *tree
-	changes, doubts uint64
-	held            [Buckets]uint64
-	early           bool // as in tree
+	tree                   *tree
+	changes, invalidations uint64
+	held                   [Buckets]uint64
+	early                  bool // whether the scan found a prematurely expired entry
 }
 
 func (t *tree) attempt() attempt {
-	a := attempt{tree: t, changes: t.changes.Load(), doubts: t.doubts.Load()}
+	a := attempt{tree: t, changes: t.changes.Load(), invalidations: t.invalidations.Load()}
 	for i := range a.held {
 		a.held[i] = t.sums[i].Load()
 	}
 	return a
 }
 
-// undisturbed reports whether no change has been under way since it began.
+// undisturbed reports whether no change has overlapped with the attempt so far.
 func (a *attempt) undisturbed() bool {
-	return a.changes&underWay == 0 && a.tree.changes.Load() == a.changes
+	return a.changes&inProgressMask == 0 && a.tree.changes.Load() == a.changes
 }
 
-// succeed replaces the sums by those of what was found, and reports whether it
-// did: not where the attempt was disturbed.
-func (a *attempt) succeed(found *[Buckets]uint64) bool {
+// commit replaces the tree's checksums with found. It returns false instead if a change overlapped with the
+// attempt.
+func (a *attempt) commit(found *[Buckets]uint64) bool {
 	if a.early {
-		a.tree.early.Store(true) // before a change counts on the sums
+		a.tree.early.Store(true) // This must be set before an Update can see the new checksums.
 	}
-	// The correction is a change like any other, so that no second Rebuild
-	// mistakes half of it for what is held. Changes that begin meanwhile only add.
-	if a.changes&underWay != 0 || !a.tree.changes.CompareAndSwap(a.changes, a.changes+oneMoreBegun+oneUnderWay) {
+	// Register the correction as a change, so that a concurrent Rebuild cannot use half-corrected checksums.
+	// Adding the difference preserves any updates that start meanwhile.
+	if a.changes&inProgressMask != 0 || !a.tree.changes.CompareAndSwap(a.changes, a.changes+oneMoreBegun+oneInProgress) {
 		return false
 	}
 	defer a.tree.end()
@@ -222,6 +218,6 @@ func (a *attempt) succeed(found *[Buckets]uint64) bool {
 		a.tree.sums[i].Add(found[i] - a.held[i])
 	}
 	a.tree.early.Store(a.early)
-	a.tree.built.Store(a.doubts + 1)
+	a.tree.built.Store(a.invalidations + 1)
 	return true
 }

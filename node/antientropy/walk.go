@@ -12,20 +12,18 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/recent"
 )
 
-// errListing is what a replica did wrong that does not keep the promise of
-// List.
+// errListing means that a replica violated the ordering required by Replica.List.
 var errListing = errors.New("the listing is not sorted by key")
 
-// walk compares a partition entry by entry, and gives to the streams what one
-// replica lacks.
+// walk compares a partition entry by entry, and queues the missing or newer entries in the streams.
 func (x *exchange) walk(ctx context.Context, d *difference) error {
 	switch {
 	case d.ofA.Empty():
-		return x.pour(ctx, d.Partition, x.toA)
+		return x.copyAll(ctx, d.Partition, x.toA)
 	case d.ofB.Empty() && x.toB == nil:
 		return nil
 	case d.ofB.Empty():
-		return x.pour(ctx, d.Partition, x.toB)
+		return x.copyAll(ctx, d.Partition, x.toB)
 	}
 	a := &cursor{r: x.a, opts: &x.opts, partition: d.Partition, only: d.Buckets}
 	b := &cursor{r: x.b, opts: &x.opts, partition: d.Partition, only: d.Buckets}
@@ -36,11 +34,11 @@ func (x *exchange) walk(ctx context.Context, d *difference) error {
 	return x.merge(ctx, a, b)
 }
 
-// pour moves all that a replica has of a partition, to one that has nothing.
-func (x *exchange) pour(ctx context.Context, partition int, into *stream) error {
+// copyAll copies a whole partition to a replica on which it is empty.
+func (x *exchange) copyAll(ctx context.Context, partition int, into *stream) error {
 	c := &cursor{r: into.src, opts: &x.opts, partition: partition, only: recent.AllBuckets, values: true}
 	for {
-		if into.full >= maxFailures { // deletions of what it does not hold make no room
+		if into.full >= maxFailures { // Tombstones for keys that it lacks would free no space.
 			return x.abandon(ctx, partition)
 		}
 		e, err := c.peek(ctx)
@@ -52,13 +50,13 @@ func (x *exchange) pour(ctx context.Context, partition int, into *stream) error 
 		}
 		into.offer(ctx, partition, e)
 		c.skip()
-		if x.hopeless(ctx) {
+		if x.mustStop(ctx) {
 			return x.abandon(ctx, partition)
 		}
 	}
 }
 
-// merge runs through two listings of a partition at once.
+// merge walks two sorted listings of a partition in step, and requests the entries that each side lacks.
 func (x *exchange) merge(ctx context.Context, a, b *cursor) error {
 	for {
 		eb, err := b.peek(ctx)
@@ -66,7 +64,7 @@ func (x *exchange) merge(ctx context.Context, a, b *cursor) error {
 			return err
 		}
 		if eb == nil && x.toB == nil {
-			return nil // the rest of a is none of a Pull's business
+			return nil // A Pull ignores keys that only the destination has.
 		}
 		ea, err := a.peek(ctx)
 		if err != nil {
@@ -88,13 +86,13 @@ func (x *exchange) merge(ctx context.Context, a, b *cursor) error {
 		if order >= 0 {
 			b.skip()
 		}
-		if x.hopeless(ctx) {
+		if x.mustStop(ctx) {
 			return x.abandon(ctx, a.partition)
 		}
 	}
 }
 
-// compareKeys orders two entries by key; nil is behind all.
+// compareKeys orders two entries by key. nil sorts last.
 func compareKeys(a, b *kv.Entry) int {
 	switch {
 	case a == nil:
@@ -105,8 +103,7 @@ func compareKeys(a, b *kv.Entry) int {
 	return bytes.Compare(a.Key, b.Key)
 }
 
-// cursor runs through what a replica lists of a partition, as far as it is in
-// some buckets.
+// cursor iterates over a replica's entries in selected buckets of a partition, fetching one page at a time.
 type cursor struct {
 	r         Replica
 	side      recent.Side // It may be able to filter the buckets at the source.
@@ -115,10 +112,10 @@ type cursor struct {
 	only      recent.Buckets
 	values    bool
 
-	page []kv.Entry // what is left of the last page
-	from []byte     // where the next one begins
+	page []kv.Entry // unread entries of the current page
+	from []byte     // start key of the next page
 	last []byte     // the last key that was listed
-	end  bool       // there is no next page
+	end  bool       // whether the current page is the last
 }
 
 // peek returns the next entry, or nil at the end.
@@ -139,7 +136,7 @@ func (c *cursor) peek(ctx context.Context) (*kv.Entry, error) {
 	}
 }
 
-// skip goes on behind the entry that peek returned.
+// skip advances past the entry that peek returned.
 func (c *cursor) skip() { c.page = c.page[1:] }
 
 func (c *cursor) list(ctx context.Context) (page []kv.Entry, next []byte, err error) {
@@ -165,9 +162,9 @@ func (c *cursor) load(ctx context.Context) error {
 		c.last = key
 		size += sizeOf(&page[i])
 	}
-	c.last = slices.Clone(c.last) // or it would keep the whole page
+	c.last = slices.Clone(c.last) // The clone avoids retaining the whole page.
 	if c.end = len(next) == 0; !c.end && bytes.Compare(next, c.from) <= 0 {
-		return errListing // it would never end
+		return errListing // A listing that does not advance would never end.
 	}
 	c.page, c.from = page, next
 	return c.opts.wait(ctx, size)
