@@ -16,14 +16,14 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// applying is what an apply needs for a moment, kept for reuse.
+// applying holds the scratch buffers of one apply. They are pooled for reuse.
 type applying struct {
 	entries []kv.Entry
-	at      []int // by entry, the operation it is of
+	at      []int // for each entry, the index of its operation
 	applied []kv.Applied
 }
 
-// maxApplying is the largest number of entries whose room is kept for reuse.
+// maxApplying is the capacity, in entries, above which buffers are not returned to the pool.
 const maxApplying = 8192
 
 var applyings = sync.Pool{New: func() any { return new(applying) }}
@@ -37,7 +37,9 @@ func (a *applying) free() {
 	applyings.Put(a)
 }
 
-// Apply applies entries for a coordinator that knows a ring version.
+// Apply stores the entries in ops, and fills in results. ring is the newest ring version that the coordinator
+// knows. All operations fail if that version is fenced off (peer.ErrStale), or if the deadline has passed
+// (peer.ErrLate).
 func (r *Replica) Apply(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result) {
 	held := r.latch.shared(ops)
 	defer r.latch.release(held)
@@ -45,7 +47,7 @@ func (r *Replica) Apply(ctx context.Context, ring uint64, ops []kv.Op, results [
 		kv.FailAll(results, Stale(r.name, s))
 		return
 	}
-	if kv.Late(ctx) { // nobody is told of it any more
+	if kv.Late(ctx) { // The coordinator has stopped waiting.
 		kv.FailAll(results, peer.Late(r.name))
 		return
 	}
@@ -53,7 +55,8 @@ func (r *Replica) Apply(ctx context.Context, ring uint64, ops []kv.Op, results [
 	r.applyEssential(ctx, ops, results)
 }
 
-// applyLatched applies entries. purpose is added to that of each operation. The caller holds latch.
+// applyLatched stores the entries that pass the admission rules. purpose is combined with each operation's own
+// purpose. The caller holds latch.
 func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Result, purpose admission.Purpose) {
 	a := applyings.Get().(*applying)
 	defer a.free()
@@ -78,7 +81,7 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 	}
 	for i, at := range a.at {
 		held := a.applied[i].Held
-		if held.IsZero() { // it was not considered
+		if held.IsZero() { // The store failed before it processed this entry.
 			results[at] = kv.Result{Err: err}
 			if opkind.IsRepair(&ops[at]) {
 				r.Lacks.Note(err)
@@ -86,21 +89,22 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 			continue
 		}
 		results[at] = kv.Result{Entry: kv.Entry{Key: a.entries[i].Key, Version: held}}
-		// A store that asks a server again may have found what has replaced the entry since.
-		results[at].Existed = held != a.entries[i].Version && !r.repeats
-		if r.lasts {
+		// A store that retries may have written the entry on its first attempt, and then found a newer one.
+		results[at].Existed = held != a.entries[i].Version && !r.retries
+		if r.durable {
 			results[at].Receipt.Durable = 1
 		}
 	}
 	if promised {
-		r.Promises.keep(a.entries, a.applied)
+		r.Promises.dropFulfilled(a.entries, a.applied)
 	}
 	if s := r.keeper.State(); len(s.Live) > 1 || s.Ring.Copies() > 1 {
 		r.Log.Add(ops, results, a.at)
 	}
 }
 
-// change does what changes the store's entries, and has the digests follow.
+// change calls do, which writes entries to the store and fills in applied. It then updates the digests, the key
+// counts and the GC schedule, and notifies the observers.
 func (r *Replica) change(entries []kv.Entry, do func() error, applied []kv.Applied) error {
 	if r.Observer != nil {
 		defer r.Observer.Applied(entries, applied)
@@ -119,14 +123,14 @@ func (r *Replica) change(entries []kv.Entry, do func() error, applied []kv.Appli
 		p := kv.Partition(entries[i].Key, r.partitions)
 		r.Due.Lower(p, retention.DeadSince(&entries[i]))
 		switch a := &applied[i]; {
-		case r.repeats && a.Was == a.Held && a.Held == entries[i].Version:
-			// It was there before, or was taken by a first attempt whose answer was
-			// lost, which does not show in Was.
+		case r.retries && a.Was == a.Held && a.Held == entries[i].Version:
+			// Either the entry was already stored, or a first attempt stored it and its response was lost. In
+			// the second case the previous version is unknown.
 			r.trees.Forget(p)
 		case !a.Held.IsZero():
 			r.trees.Update(p, entries[i].Key, a.Was, a.Held)
 		case err != nil && !errors.Is(err, kv.ErrFull) && !errors.Is(err, kv.ErrTooLarge):
-			r.trees.Forget(p) // who knows what became of it
+			r.trees.Forget(p) // The write's outcome is unknown.
 		}
 		r.trees.End(p)
 		r.census.WrittenKey(p, entries[i].Key)

@@ -22,7 +22,8 @@ func (r *Replica) getCached(op *kv.Op, dst []byte) (kv.Entry, bool) {
 	return r.cached.GetCachedVersion(op.Key)
 }
 
-// ServeCached is Serve for reads, if that needs no waiting. Otherwise it returns false.
+// ServeCached serves a read call from the store's cache. It returns false if that is not possible without
+// waiting.
 func (r *Replica) ServeCached(call *peer.Call) bool {
 	if r.cached == nil {
 		return false
@@ -42,7 +43,8 @@ func (r *Replica) ServeCached(call *peer.Call) bool {
 	return true
 }
 
-// readCached is Read, if all keys are cached and their values fit. Otherwise it returns false.
+// readCached reads entries from the store's cache. It returns false unless all keys are cached and their values
+// fit.
 func (r *Replica) readCached(ops []kv.Op, results []kv.Result, room int) bool {
 	if r.cached == nil || r.pausesReads(ops...) {
 		return false

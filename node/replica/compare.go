@@ -19,7 +19,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// What a page of a listing between replicas holds at most.
+// Limits of one page of a listing between replicas.
 const (
 	pageEntries = 2000
 	pageBytes   = 1 << 20
@@ -27,13 +27,12 @@ const (
 
 var _ antientropy.Replica = (*Local)(nil)
 
-// Local is this node's replica as one side of a comparison. Other replicas refuse whoever does
-// not know the newest ring version. This one does not ask, for a node always knows what it
-// knows itself.
+// Local adapts this node's replica for anti-entropy exchanges. Unlike a remote replica, it does not check the
+// caller's ring version, because the caller is the same node.
 type Local struct {
 	side
 	r       *Replica
-	purpose admission.Purpose              // It is added to that of each entry.
+	purpose admission.Purpose              // It is combined with each entry's own purpose.
 	refills bool                           // It may use damaged partitions.
 	prepare func(context.Context, []kv.Op) // It is nil, or as in [Replica.Refilling].
 }
@@ -46,8 +45,8 @@ func (l *Local) access(ctx context.Context) context.Context {
 	return ctx
 }
 
-// Local returns r as one side of a comparison. incoming says that partitions come here by it:
-// what is applied then is no late entry.
+// Local returns r as one side of an anti-entropy exchange. Set incoming if the exchange transfers partitions to
+// this node. Entries below the GC threshold are then not rejected as delayed writes.
 func (r *Replica) Local(incoming bool) *Local {
 	l := &Local{r: r}
 	if incoming {
@@ -61,7 +60,8 @@ func (l *Local) scanStore(ctx context.Context, req peer.ScanRequest) (peer.ScanP
 	return l.r.scan(l.access(ctx), req)
 }
 
-// Repairs returns r for [antientropy.NewRepairer]; ok says whether its store can be compared.
+// Repairs returns r in the form that [antientropy.NewRepairer] needs. ok is false if the store cannot be
+// scanned.
 func (r *Replica) Repairs() (local antientropy.Local, ok bool) {
 	scanner, ok := r.store.(kv.Scanner)
 	return antientropy.Local{Replica: r.Local(false), Trees: r.trees, Store: scanner}, ok
@@ -70,7 +70,7 @@ func (r *Replica) Repairs() (local antientropy.Local, ok bool) {
 // Name implements [antientropy.Replica].
 func (l *Local) Name() string { return l.r.name }
 
-// Digests implements [antientropy.Replica]. That of a damaged partition is unknown.
+// Digests implements [antientropy.Replica]. A damaged partition's digest is unknown.
 func (l *Local) Digests(ctx context.Context, partitions []int) ([]antientropy.Digest, error) {
 	scanner, ok := l.r.store.(kv.Scanner)
 	if !ok {
@@ -144,7 +144,8 @@ func opsFor(refs []kv.Ref, op func(kv.Ref) kv.Op) []kv.Op {
 
 func readVersion(ref kv.Ref) kv.Op { return opkind.NewRead(ref.Key, false) }
 
-// side does by what a replica can be asked for what a comparison needs of it.
+// side is the shared part of Local and Remote. It implements the anti-entropy methods on top of scans and
+// replica operations.
 type side struct {
 	scan   func(context.Context, peer.ScanRequest) (peer.ScanPage, error)
 	do     func(context.Context, peer.Lane, []kv.Op) []kv.Result
@@ -220,7 +221,8 @@ func (s *side) Discard(ctx context.Context, refs []kv.Ref) error {
 	return nil
 }
 
-// digestQuestion asks a node for digests; takes a digestRequest and gives a digestAnswer.
+// digestQuestion names the control call that fetches digests. It takes a digestRequest and returns a
+// digestAnswer.
 const digestQuestion = "digests"
 
 type digestRequest struct {
@@ -228,7 +230,7 @@ type digestRequest struct {
 	Read       uint64 `json:"read"`
 	Compare    uint64 `json:"compare,omitempty"`
 	Partitions []int  `json:"partitions"`
-	Thresholds bool   `json:"horizons,omitempty"` // whether these are wanted, too
+	Thresholds bool   `json:"horizons,omitempty"` // whether to return the GC thresholds too
 }
 
 type digestAnswer struct {
@@ -241,7 +243,7 @@ type digestAnswer struct {
 	Recent bool `json:"recent,omitempty"`
 }
 
-// Answers returns what answers other nodes' questions, by question: see [peer.Server.Answer].
+// Answers returns the replica's handlers for control calls, by name; see [peer.Server.Answer].
 func (r *Replica) Answers() map[string]peer.AnswerFunc {
 	return map[string]peer.AnswerFunc{
 		floorsQuestion: r.answerFloors, markQuestion: r.answerMark, PurgesQuestion: r.purges.answer,
@@ -277,7 +279,8 @@ func (r *Replica) answerDigests(ctx context.Context, raw json.RawMessage) (any, 
 	return out, err
 }
 
-// decode decodes what a question came with, which names partitions.
+// decode unmarshals a control call's request into in, and validates the partition numbers. partitions must
+// point to a field of in.
 func (r *Replica) decode(question string, raw json.RawMessage, in any, partitions *[]int) error {
 	if err := json.Unmarshal(raw, in); err != nil {
 		return fmt.Errorf("read %s: %w", question, err)

@@ -14,7 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/census"
 )
 
-// CountQuestion takes a CountRequest and returns a CountAnswer.
+// CountQuestion names the control call that counts keys. It takes a CountRequest and returns a CountAnswer.
 const CountQuestion = "count"
 
 // CountRequest has the ring versions of a peer.Call.

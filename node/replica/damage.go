@@ -14,7 +14,7 @@ import (
 // A replica casts no vote on a damaged partition, because its store fails all reads and writes there. Only the
 // repair of the partition gets past that; see node/internal/recovery.
 
-// IsDamaged reports whether the store has closed a partition.
+// IsDamaged reports whether the store has closed a partition because it is damaged.
 func (r *Replica) IsDamaged(partition int) bool { return r.gate.IsClosed(partition) }
 
 // BeginRefill drops what this replica has claimed about the lost entries of damaged partitions, and keeps what it has

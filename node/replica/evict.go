@@ -119,7 +119,8 @@ func (r *Replica) Evict(ctx context.Context, ref kv.Ref) error {
 	return err
 }
 
-// floorsQuestion takes a list of partitions and returns a FloorReport.
+// floorsQuestion names the control call that fetches eviction floors. It takes a list of partitions and returns
+// a FloorReport.
 const floorsQuestion = "floors"
 
 // FloorReport is a replica's eviction floors, for the partitions that have any.

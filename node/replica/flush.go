@@ -24,7 +24,7 @@ import (
 // FlushTimes holds when each database was last flushed, as in kv.Version.Time, or 0.
 type FlushTimes [namespace.Databases]uint64
 
-// Merge raises each time to that in other.
+// Merge sets each database's flush time to the later of its values in f and other.
 func (f *FlushTimes) Merge(other []uint64) {
 	for db := range min(len(f), len(other)) {
 		f[db] = max(f[db], other[db])
@@ -193,7 +193,7 @@ func (r *Replica) adoptFlushes(ctx context.Context, times FlushTimes) (purged <-
 	return f.purged, nil
 }
 
-// The questions about flushes. Both take a FlushRequest and return a FlushAnswer.
+// The names of the control calls for flushing a database. Both take a FlushRequest and return a FlushAnswer.
 const (
 	PrepareFlushQuestion = "prepareflush"
 	FlushQuestion        = "flush"
@@ -201,7 +201,7 @@ const (
 
 // FlushRequest is a step of a flush. The zero value only asks for the replica's flush times.
 type FlushRequest struct {
-	ID    uint64     `json:"id"` // of the attempt
+	ID    uint64     `json:"id"` // identifies the flush attempt
 	Ring  uint64     `json:"ring"`
 	Times FlushTimes `json:"times"`
 }

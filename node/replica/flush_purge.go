@@ -118,7 +118,7 @@ func (r *Replica) purgeRefs(ctx context.Context, store kv.Purger, refs []kv.Ref)
 		case purged[i]:
 			count++
 			r.trees.Update(p, refs[i].Key, refs[i].Version, kv.Version{})
-		case err != nil || r.repeats: // it may have been purged anyway
+		case err != nil || r.retries: // it may have been purged anyway
 			r.trees.Forget(p)
 		}
 		r.trees.End(p)

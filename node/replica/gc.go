@@ -16,36 +16,35 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// How a replica drops tombstones, so that nothing deleted comes back: package maintenance says
-// when.
+// This file has the replica's side of tombstone garbage collection, which must never revive a deleted key.
+// Package maintenance decides when to collect.
 
-// thresholdsName is what the thresholds are saved under in the node's store.
+// thresholdsName is the metadata key of the GC thresholds.
 const thresholdsName = "horizons"
 
-// thresholds are the GC thresholds: up to which time of a version tombstones of each
-// partition may have been dropped. An older entry of which this node knows nothing may have been
-// deleted long ago, and come late. It is refused like one that is older than a
-// promise: a replica that holds it, or a read that meets it, has what the key holds
-// given a new stamp. The clock is above all thresholds, so nothing new is refused.
+// thresholds holds each partition's GC threshold: the HLC timestamp below which tombstones may have been
+// purged. An older entry for a key that this node does not have could be a delayed write of a deleted value, so
+// it is rejected as a conflict. If the entry is still valid, a repair or a read rewrites it with a new
+// timestamp. The clock is kept above all thresholds, so new writes are not rejected.
 type thresholds struct {
 	meta  kv.Metadata
 	clock *kv.Clock
 	grace int64 // the minimum age of a threshold, in milliseconds
 
-	purged atomic.Int64 // entries, since this process started
+	purged atomic.Int64 // entries purged since this process started
 
-	highest atomic.Uint64   // of times
-	times   []atomic.Uint64 // by partition; 0: nothing was dropped
+	highest atomic.Uint64   // the highest threshold so far
+	times   []atomic.Uint64 // by partition; 0 if nothing was purged
 
-	// dropping is held alone while tombstones are dropped, and shared by those
-	// who apply what is older than a threshold, from their look at what is held.
+	// dropping is locked exclusively while tombstones are purged. A write below a threshold holds it shared,
+	// from checking the stored entry until the write is applied.
 	dropping sync.RWMutex
 
 	saving  sync.Mutex // guards what follows; held while times change and are saved
-	unsaved bool       // times have changed, and could not be saved
+	unsaved bool       // whether times has changed since the last successful save
 }
 
-// newThresholds returns the thresholds that an earlier process has left.
+// newThresholds loads the saved GC thresholds, if there are any.
 func newThresholds(ctx context.Context, cfg *Config) (*thresholds, error) {
 	meta, partitions, grace := cfg.Meta, cfg.Partitions, cfg.TombstoneGrace
 	if cfg.EarlyCollection {
@@ -56,7 +55,7 @@ func newThresholds(ctx context.Context, cfg *Config) (*thresholds, error) {
 	if known, err := kv.LoadJSON(ctx, meta, thresholdsName, "the GC thresholds", &saved); err != nil || !known {
 		return h, err
 	}
-	if len(saved) > 0 && len(saved) != partitions { // none where the store was reset
+	if len(saved) > 0 && len(saved) != partitions { // The list is empty after Reset.
 		return nil, fmt.Errorf("load the GC thresholds: %w: saved for %d partitions, but the ring has %d", kv.ErrCorrupt, len(saved), partitions)
 	}
 	for p, time := range saved {
@@ -68,8 +67,7 @@ func newThresholds(ctx context.Context, cfg *Config) (*thresholds, error) {
 // of returns the threshold of a partition.
 func (h *thresholds) of(partition int) uint64 { return h.times[partition].Load() }
 
-// set sets a threshold. Nothing is stamped any more that it would refuse, should
-// the clock be behind it.
+// set sets a partition's threshold. It advances the clock if necessary, so that new timestamps are above it.
 func (h *thresholds) set(partition int, time uint64) {
 	if time > h.highest.Load() {
 		h.clock.Begin(kv.Version{Time: time}.Wall().UnixMilli())
@@ -81,8 +79,8 @@ func (h *thresholds) set(partition int, time uint64) {
 	h.times[partition].Store(time)
 }
 
-// raise makes the thresholds of partitions at least to, which counts at once, and
-// lasts once save has returned.
+// raise raises each partition's threshold to at least the given value. The change takes effect immediately, but
+// is durable only after save.
 func (h *thresholds) raise(to map[int]uint64) {
 	h.saving.Lock()
 	defer h.saving.Unlock()
@@ -94,15 +92,15 @@ func (h *thresholds) raise(to map[int]uint64) {
 	}
 }
 
-// save saves the thresholds where they have changed.
+// save persists the thresholds if they have changed.
 func (h *thresholds) save(ctx context.Context) error {
 	h.saving.Lock()
 	defer h.saving.Unlock()
 	return h.saveChanges(ctx)
 }
 
-// reset takes back the thresholds of partitions of which this node holds nothing
-// any more. They come with the entries when a partition comes again.
+// reset clears the thresholds of partitions that this node has emptied. If such a partition returns, its
+// threshold is copied along with its entries.
 func (h *thresholds) reset(ctx context.Context, partitions []int) error {
 	h.saving.Lock()
 	defer h.saving.Unlock()
@@ -115,7 +113,7 @@ func (h *thresholds) reset(ctx context.Context, partitions []int) error {
 	return h.saveChanges(ctx)
 }
 
-// saveChanges is save where saving is held.
+// saveChanges persists the thresholds if they have changed. The caller holds saving.
 func (h *thresholds) saveChanges(ctx context.Context) error {
 	if !h.unsaved {
 		return nil
@@ -129,11 +127,11 @@ func (h *thresholds) saveChanges(ctx context.Context) error {
 	return err
 }
 
-// errNoDropping is what a node answers that cannot drop tombstones.
+// errNoDropping is the error for GC requests to a store that does not support purging tombstones.
 var errNoDropping = errors.New("the store cannot drop tombstones")
 
-// Threshold returns up to which time of a version nothing is taken of a key that
-// this node knows nothing of.
+// Threshold returns the GC threshold of key's partition as an HLC timestamp, or 0 if there is none. Older
+// entries are rejected if this replica has no entry for the key.
 func (r *Replica) Threshold(key []byte) uint64 {
 	if r.thresholds == nil || r.thresholds.highest.Load() == 0 {
 		return 0
@@ -164,12 +162,12 @@ func (r *Replica) maybeLate(ops []kv.Op) bool {
 	return false
 }
 
-// thresholdQuestion has a node raise thresholds; takes a thresholdRequest.
+// thresholdQuestion names the control call that raises GC thresholds. It takes a thresholdRequest.
 const thresholdQuestion = "horizon"
 
 type thresholdRequest struct {
 	Ring       uint64 `json:"ring"`
-	Time       uint64 `json:"time,string"` // as in kv.Version
+	Time       uint64 `json:"time,string"` // an HLC timestamp
 	Partitions []int  `json:"partitions"`
 }
 
@@ -187,8 +185,8 @@ func (r *Replica) answerThreshold(ctx context.Context, raw json.RawMessage) (any
 // DropsTombstones reports whether the store can drop tombstones.
 func (r *Replica) DropsTombstones() bool { return r.thresholds != nil }
 
-// RaiseThresholds raises the GC thresholds of partitions to the time of a version, for who
-// knows a ring version. Once it has returned nil, nothing is applied any more that they refuse.
+// RaiseThresholds raises the GC thresholds of partitions to the HLC timestamp time. ring is the caller's ring
+// version. Once it returns nil, the thresholds are durable, and no write that they forbid can still be applied.
 //
 // It returns peer.ErrStale if this node knows a newer ring. A replica that only the newer ring has
 // may hold a deleted value, and the caller has not checked that replica for the tombstone.
@@ -204,7 +202,7 @@ func (r *Replica) RaiseThresholds(ctx context.Context, ring, time uint64, partit
 	for _, p := range partitions {
 		to[p] = time
 	}
-	leave := r.latch.enter() // whoever fences this replica finds it raised, or not at all
+	leave := r.latch.enter() // A concurrent Fence either waits for this change or prevents it.
 	s := r.keeper.State()
 	if s.RefusesWrite(ring) || s.Version() > ring {
 		leave()
@@ -213,7 +211,7 @@ func (r *Replica) RaiseThresholds(ctx context.Context, ring, time uint64, partit
 	r.thresholds.raise(to)
 	s = r.keeper.State()
 	leave()
-	r.latch.wait() // who has looked at the old ones has applied by then
+	r.latch.wait() // Wait for writes that were checked against the old thresholds.
 	if err := r.thresholds.save(ctx); err != nil {
 		return err
 	}
@@ -223,9 +221,8 @@ func (r *Replica) RaiseThresholds(ctx context.Context, ring, time uint64, partit
 	return nil
 }
 
-// TakeThresholds makes the thresholds of partitions at least those of the replicas that this
-// one was compared with, now that it holds what is behind them. The error is peer.ErrClock
-// where one is ahead of the clock.
+// TakeThresholds raises the GC thresholds to the given values, by partition. Call it with the source replicas'
+// thresholds after copying their entries. It returns peer.ErrClock if a value is too far ahead of the clock.
 func (r *Replica) TakeThresholds(ctx context.Context, to map[int]uint64) error {
 	if r.thresholds == nil {
 		return nil
@@ -241,8 +238,8 @@ func (r *Replica) TakeThresholds(ctx context.Context, to map[int]uint64) error {
 	return r.thresholds.save(ctx)
 }
 
-// drop purges the entries that have exactly their operation's version, for a coordinator that knows
-// a ring version. Unless an operation is a discard, its version must be below the GC threshold.
+// drop purges the entries that have exactly their operation's version. ring is the coordinator's ring version.
+// Unless an operation is a discard, its version must be below the GC threshold.
 func (r *Replica) drop(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result) {
 	purger, ok := r.store.(kv.Purger)
 	if r.thresholds == nil || !ok {

@@ -14,40 +14,41 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A replica may lack what the others hold because its store refuses it: the disk is full,
-// or smaller than theirs. Nothing is lost by it, but one copy less is there than there
-// should be. So it is kept in mind, shown, and mended:
+// A replica misses writes if its store rejects them, for example because its disk is full or smaller than the
+// others. No data is lost, but those keys are under-replicated. This is tracked, reported and repaired:
 //
-//  1. Who coordinates a write that others have taken leaves a hint for the replica that
-//     has refused it, and offers it again now and then. So do comparisons.
-//  2. A replica that refuses what is offered so knows that it lacks something. It does
-//     until all was compared without its refusing anything.
-//  3. It saves that, so that a node that is restarted over a full disk is not ready before
-//     it holds its copies. One that was ready stays so, for it can be read.
+//  1. If other replicas have stored the write, the coordinator keeps a hint and retries periodically.
+//     Anti-entropy also resends the entry.
+//  2. A replica that rejects such a repair records that it is missing writes, until a full anti-entropy round
+//     passes without a rejection.
+//  3. That flag is persisted, so a node that restarts with a full disk is not ready until it has caught up. A
+//     node that is already ready stays ready, because it can serve reads.
 
 const (
-	// lacksName is what is saved of it in the node's store.
+	// lacksName is the metadata key of the missing-writes flag.
 	lacksName = "lacks"
-	// LackAge is for how long after its last refusal a node lacks something that cannot
-	// compare what it holds.
+	// LackAge is how long a node that cannot run anti-entropy reports missing writes after its store last
+	// rejected one.
 	LackAge = time.Minute
 )
 
-// Lacks is why a store has refused an entry that other replicas hold.
+// Lacks tracks whether this replica is missing writes because its store has rejected them, and why. It is safe
+// for concurrent use.
 type Lacks struct {
-	meta kv.Metadata // of the store; nil where it keeps none
+	meta kv.Metadata // nil if the store has no metadata
 
 	mu    sync.Mutex // guards what follows
-	why   error      // nil: it has refused none
-	at    time.Time  // of the last refusal
+	why   error      // the last rejection, or nil
+	at    time.Time  // time of the last rejection
 	freed bool       // the store has gained space since then
 }
 
-// Refuses reports whether an error says that a store does not take an entry, and would
-// not if it were asked again.
+// Refuses reports whether err means that the store is full or the entry is too large, so that an immediate
+// retry would fail too.
 func Refuses(err error) bool { return errors.Is(err, kv.ErrFull) || errors.Is(err, kv.ErrTooLarge) }
 
-// Note notes what came of an entry that others hold.
+// Note records the error from storing an entry that other replicas have. It ignores errors that do not satisfy
+// [Refuses].
 func (l *Lacks) Note(err error) {
 	if !Refuses(err) {
 		return
@@ -72,7 +73,8 @@ func (l *Lacks) HasSpaceAgain() bool {
 	return l.freed && errors.Is(l.why, kv.ErrFull)
 }
 
-// Since returns why an entry was refused, unless that was before a moment.
+// Since returns the error of the last rejection. If that happened before compared, it forgets the rejection and
+// returns nil.
 func (l *Lacks) Since(compared time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,7 +84,7 @@ func (l *Lacks) Since(compared time.Time) error {
 	return l.why
 }
 
-// load takes up what an earlier process knew.
+// load restores the missing-writes flag that the previous process saved.
 func (l *Lacks) load(ctx context.Context) error {
 	if l.meta == nil {
 		return nil
@@ -97,8 +99,8 @@ func (l *Lacks) load(ctx context.Context) error {
 	return nil
 }
 
-// Watch says and saves when this node begins to lack something, and when it holds all again,
-// until ctx ends. lacking says why it lacks something now; nil: it does not.
+// Watch logs when this node starts missing writes and when it has caught up, and persists that state, until ctx
+// is done. It polls lacking, which returns the reason that writes are missing, or nil.
 func (l *Lacks) Watch(ctx context.Context, logger hclog.Logger, lacking func() error) error {
 	known, saved := false, lacking() != nil
 	spec := task.Spec{Name: "saving the missing-writes flag", Warning: "cannot save the missing-writes flag"}
@@ -120,7 +122,7 @@ func (l *Lacks) Watch(ctx context.Context, logger hclog.Logger, lacking func() e
 			text = why.Error()
 		}
 		err := kv.SaveJSON(ctx, l.meta, lacksName, "what is lacking", text)
-		if err == nil || errors.Is(err, kv.ErrFull) { // a node that cannot save that is told so when it starts
+		if err == nil || errors.Is(err, kv.ErrFull) { // If the store is too full for the flag, startup detects that.
 			saved = full
 			return nil
 		}

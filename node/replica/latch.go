@@ -9,27 +9,27 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 )
 
-// latches is how many parts a latch has. An apply holds its parts during its fsync, so there must
+// latches is the number of lock stripes in a latch. An apply holds its stripes during its fsync, so there must
 // be enough that a promise seldom waits for another key.
 const latches = 4096
 
-// latch lets entries of many keys be applied at once, and keeps them out where
-// one key, or all, must be left alone for a moment.
+// latch is a striped read-write lock over keys. Applies hold it shared, so they run concurrently. Holding it
+// exclusively blocks applies to some keys, or to all.
 type latch struct {
-	whole sync.RWMutex // held shared with any parts, and taken before them
+	whole sync.RWMutex // read-locked before any stripe is locked
 	part  [latches]sync.RWMutex
 }
 
-// latchSet is some of a latch's parts.
+// latchSet is a bit set of a latch's stripes.
 type latchSet [latches / 64]uint64
 
-// add uses other bits of a key's hash than those that choose the partition.
+// add adds the stripe for a key's hash. It uses different bits from those that choose the partition.
 func (s *latchSet) add(hash uint64) {
 	part := hash >> 32 % latches
 	s[part/64] |= 1 << (part % 64)
 }
 
-// all yields the parts in ascending order, in which locking cannot deadlock.
+// all yields the stripes in ascending order. Locking in that order cannot deadlock.
 func (s *latchSet) all() iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for i, word := range s {
@@ -42,7 +42,7 @@ func (s *latchSet) all() iter.Seq[int] {
 	}
 }
 
-// shared admits an apply of operations, until release is called with what it returns.
+// shared read-locks the keys of ops. The caller must pass the result to release.
 func (f *latch) shared(ops []kv.Op) (held latchSet) {
 	for i := range ops {
 		held.add(attempt.KeyHash(ops[i].Key))
@@ -54,7 +54,7 @@ func (f *latch) shared(ops []kv.Op) (held latchSet) {
 	return held
 }
 
-// enter admits whoever changes something that is of no key, until leave is called.
+// enter read-locks the latch for a change that concerns no particular key, until leave is called.
 func (f *latch) enter() (leave func()) {
 	f.whole.RLock()
 	return f.whole.RUnlock
@@ -83,10 +83,10 @@ func (f *latch) exclusive(hashes []uint64, do func()) {
 	}
 }
 
-// wait returns once everything that was being applied is.
+// wait blocks until all current holders have released the latch.
 func (f *latch) wait() {
 	f.whole.Lock()
-	f.whole.Unlock() //nolint:staticcheck // it was only waited for
+	f.whole.Unlock() //nolint:staticcheck // The lock serves only as a barrier.
 }
 
 // AwaitWrites returns once the store has finished every write that was admitted before the call.

@@ -22,7 +22,7 @@ import (
 
 const (
 	marksName = "marks" // in the store's metadata: a varint for each partition, or nothing
-	// markQuestion takes a markRequest.
+	// markQuestion names the control call that saves or activates marks. It takes a markRequest.
 	markQuestion = "mark"
 )
 
@@ -122,10 +122,11 @@ func (m *marks) reset(ctx context.Context, partitions []int) error {
 	return m.save(ctx, to)
 }
 
-// Mark returns the saved mark of a partition.
+// Mark returns the saved mark of a partition. A mark is an HLC timestamp below which the partition is complete:
+// the replica has every value that a majority has stored, and none that was deleted.
 func (r *Replica) Mark(partition int) uint64 { return r.marks.of[partition].saved.Load() }
 
-// SaveMarks raises the marks of partitions, for a caller that knows a ring version.
+// SaveMarks raises the marks of partitions. ring is the caller's ring version.
 func (r *Replica) SaveMarks(ctx context.Context, ring uint64, to map[int]uint64) error {
 	defer r.marks.lock()()
 	if s := r.keeper.State(); s.RefusesWrite(ring) {

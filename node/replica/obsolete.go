@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/quorum"
 )
 
-// AnswerOf returns a replica's result of a read or a promise as an answer. Such a result has no
+// AnswerOf converts a replica's result of a read or a promise into a [quorum.Answer]. Such a result has no
 // receipt, so Receipt.Ring carries the mark.
 func AnswerOf(replica int, r *kv.Result, full bool) quorum.Answer {
 	return quorum.Answer{Replica: replica, Entry: r.Entry, Full: full, Mark: r.Receipt.Ring}
@@ -32,7 +32,8 @@ func Obsolete(held, by *quorum.Answer, passed int64) bool {
 		(held.Mark < by.Mark || !e.Live(passed))
 }
 
-// readMarked is Read for another replica or a coordinator: results have marks and eviction floors.
+// readMarked reads entries for another replica or a coordinator, and adds marks and eviction floors to the
+// results.
 func (r *Replica) readMarked(ctx context.Context, ops []kv.Op, results []kv.Result, room int) {
 	before := r.marks.changes.Load()
 	asked := r.askedThresholds(ops)

@@ -9,15 +9,14 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A store that cannot list its entries keeps those of partitions that have
-// moved away. Should one of these come back, they are out of date: so the node
-// remembers which partitions it once held, and has the store forget everything
-// when one of them returns. For a cache that is but a miss.
+// A store that cannot be scanned keeps the entries of partitions that have moved to other nodes. Those entries
+// would be stale if the partition came back. So the node records which partitions it has given up, and
+// truncates the whole store when one of them returns. Such a store is a cache, so this only causes misses.
 
-// outdatedName is what these partitions are saved under in the node's store.
+// outdatedName is the metadata key for the list of partitions that may have stale entries.
 const outdatedName = "outdated"
 
-// LeaveOutdated remembers that entries of partitions stay behind.
+// LeaveOutdated records that partitions have moved away, but that their entries remain in the store.
 func (r *Replica) LeaveOutdated(ctx context.Context, partitions []int) error {
 	meta, ok := r.store.(kv.Metadata)
 	if !ok {
@@ -32,8 +31,9 @@ func (r *Replica) LeaveOutdated(ctx context.Context, partitions []int) error {
 	return saveOutdated(ctx, meta, slices.Compact(all))
 }
 
-// Empty makes sure that nothing is left of partitions, which are another's now or about to
-// come here.
+// Empty removes all entries of partitions that have moved to another node, or that this node is about to
+// receive. A store that cannot be scanned is instead truncated, if [Replica.LeaveOutdated] has recorded one of
+// them.
 func (r *Replica) Empty(ctx context.Context, partitions []int) error {
 	if len(partitions) == 0 {
 		return nil
@@ -69,7 +69,7 @@ func (r *Replica) Empty(ctx context.Context, partitions []int) error {
 	return r.damage.Repaired(partitions, epoch) // No vote relies on what they have held.
 }
 
-// forgetOutdated makes sure that nothing old is left of partitions.
+// forgetOutdated truncates the store if it may have stale entries in any of the partitions.
 func (r *Replica) forgetOutdated(ctx context.Context, partitions []int) error {
 	meta, ok := r.store.(kv.Metadata)
 	truncater, truncates := kv.AsTruncater(r.store)

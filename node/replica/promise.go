@@ -15,27 +15,27 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// Promises are this replica's CASPaxos promises: for each key, a version below which it stores no
-// entry. A promise ends when the replica holds that version or a newer one. It must be honored after
-// a restart too, or an older write could take effect that a condition was evaluated without.
+// Promises holds this replica's CASPaxos promises: for each key, a version below which it stores no entry. A
+// promise ends when the replica holds that version or a newer one. Promises must survive a restart. Otherwise
+// an older write could take effect after a condition was evaluated without it.
 type Promises struct {
-	meta    kv.Metadata   // nil: they last as long as the process
-	ceiling atomic.Uint64 // as saved; see promise_store.go
+	meta    kv.Metadata   // nil if promises are kept only in memory
+	ceiling atomic.Uint64 // the saved ceiling; see promise_store.go
 
 	mu     sync.RWMutex // guards what follows
 	byKey  map[string]promise
 	number uint64 // counts the promises given
 
 	saving sync.Mutex // held while the store saves; guards what follows
-	saved  uint64     // number when the list was saved
+	saved  uint64     // the value of number when the list was last saved
 	listed bool       // the saved list may hold promises
-	paged  bool       // so may the pages; see compat.go
+	paged  bool       // the saved pages may hold promises; see compat.go
 
 	saveTime time.Duration // how long the last ceiling took to save; also guarded by saving
 }
 
-// promise is a version, and when it was promised. Under is what was promised
-// before it and not kept; where it is the version itself, that cannot be
+// promise is the promise for one key. version is the promised ballot. under is the outstanding promise that it
+// replaced, if any, which applies again after a withdrawal. If the two are equal, the promise cannot be
 // withdrawn.
 type promise struct {
 	version, under kv.Version
@@ -46,10 +46,10 @@ type promise struct {
 	invited        bool      // it, or one that it replaces, was given while the partition was damaged
 }
 
-// terms says how a promise is given. Its fields are as in promise.
+// terms holds the flags for a new promise. They are described in promise.
 type terms struct{ single, invited bool }
 
-// refuse reports whether an entry is older than what was promised.
+// refuse reports whether v is below the version promised for key.
 func (p *Promises) refuse(key []byte, v kv.Version) bool { return v.Compare(p.of(key)) < 0 }
 
 // empty reports whether no key has a promise.
@@ -59,15 +59,15 @@ func (p *Promises) empty() bool {
 	return len(p.byKey) == 0
 }
 
-// of returns what was promised for a key; the zero Version where nothing was.
+// of returns the version promised for key, or the zero Version if there is no promise.
 func (p *Promises) of(key []byte) kv.Version {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.byKey[string(key)].version
 }
 
-// give promises. It counts once save has returned. A promise that is given twice, as where its
-// answer was left for later, is one.
+// give records a promise, which must not be acknowledged until save has returned. Giving the same promise
+// again, as happens after peer.ErrLater, only renews it.
 func (p *Promises) give(key []byte, v kv.Version, t terms) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -88,9 +88,8 @@ func (p *Promises) give(key []byte, v kv.Version, t terms) {
 	p.number++
 }
 
-// withdraw takes back exactly this promise, for a writer that has applied
-// nothing under it and never will. What was promised before to others holds
-// again, and for good.
+// withdraw cancels the promise of exactly version v. The proposer must not have written with that ballot, and
+// must never do so. Any promise that it replaced applies again, and can no longer be withdrawn.
 func (p *Promises) withdraw(key []byte, v kv.Version) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -104,8 +103,8 @@ func (p *Promises) withdraw(key []byte, v kv.Version) {
 	}
 }
 
-// met ends what was promised for a key, of which something as new is held.
-func (p *Promises) met(key []byte, held kv.Version) {
+// dropIfFulfilled removes the promise for key if the stored version, held, is at least as new.
+func (p *Promises) dropIfFulfilled(key []byte, held kv.Version) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if made, ok := p.byKey[string(key)]; ok && held.Compare(made.version) >= 0 {
@@ -124,15 +123,15 @@ func (p *Promises) dropIf(isReplaced func(key []byte, made promise) bool) {
 	}
 }
 
-// Drop ends what was promised for a key that this node is no replica of.
+// Drop removes the promise for a key that this node no longer replicates.
 func (p *Promises) Drop(key []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.byKey, string(key))
 }
 
-// keep ends the promises that what was applied has kept.
-func (p *Promises) keep(entries []kv.Entry, applied []kv.Applied) {
+// dropFulfilled removes the promises for keys whose stored version has reached the promised one after an apply.
+func (p *Promises) dropFulfilled(entries []kv.Entry, applied []kv.Applied) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range entries {
@@ -157,8 +156,8 @@ func (p *Promises) Oldest() time.Time {
 	return oldest
 }
 
-// Overdue returns the keys of promises that were given before a moment and not
-// kept: their writers failed half-way. It also returns the marked ones, and clears their marks.
+// Overdue returns the keys with outstanding promises from before the given time, whose proposers have
+// presumably failed. It also returns the keys marked by MarkOverdue, and clears their marks.
 func (p *Promises) Overdue(before time.Time) [][]byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -184,8 +183,8 @@ func (p *Promises) MarkOverdue(key []byte) {
 	}
 }
 
-// withdraw takes promises back. Its results serve a pre-vote: they have an error if this replica would answer no
-// prepare round of the sender.
+// withdraw cancels promises. The results double as a pre-vote: they have an error if this replica would reject
+// a prepare request from the sender.
 func (r *Replica) withdraw(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result) {
 	s := r.keeper.State()
 	for i := range ops {
@@ -201,10 +200,9 @@ func (r *Replica) withdraw(ctx context.Context, ring uint64, ops []kv.Op, result
 	}
 }
 
-// promise has this replica refuse what is older than each operation's version,
-// and answers what it holds. What is held, or was promised, that is as new or
-// newer is in its way; the version of the result's entry says what. It answers as far as
-// there is room: see peer.Call.
+// promise handles the CASPaxos prepare phase. For each operation, it promises to reject older versions, and
+// returns the stored entry. An operation fails if a higher version was promised, or if the stored version is at
+// least as high. Its result then has the conflicting version. room limits the values; see peer.Call.Room.
 func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result, room int) {
 	hashes, gets := make([]uint64, len(ops)), make([]kv.Op, 0, len(ops))
 	for i := range ops {
@@ -241,7 +239,7 @@ func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results
 		if invariant.Enabled {
 			r.checkCovered(covered)
 		}
-		r.readMarked(ctx, gets, held, room) // a promise that is left for later is given again
+		r.readMarked(ctx, gets, held, room) // An operation that exceeds room is retried, which renews its promise.
 	}
 	for i := range ops {
 		if results[i].Err == nil {
@@ -268,13 +266,13 @@ func (r *Replica) mayPromise(ctx context.Context, s *topology.State, ring uint64
 	return kv.Result{}
 }
 
-// promised returns the answer to a promise, given what the store holds of its key.
+// promised builds the response to a prepare request from held, the result of reading its key.
 func (r *Replica) promised(op *kv.Op, held *kv.Result) kv.Result {
 	if errors.Is(held.Err, kv.ErrNotFound) {
 		held = &kv.Result{Entry: kv.Entry{Version: held.Entry.Version}, Receipt: held.Receipt} // the eviction floor, if any
 	}
 	if v := held.Entry.Version; held.Err == nil && v.Compare(op.Version) >= 0 {
-		r.Promises.met(op.Key, v)
+		r.Promises.dropIfFulfilled(op.Key, v)
 		return kv.Result{Entry: kv.Entry{Key: op.Key, Version: v}, Err: admission.PromisedError(r.name, op.Key)}
 	}
 	return *held

@@ -58,7 +58,7 @@ func TestEverySavedPromiseSurvivesARestart(t *testing.T) {
 			answered[string(key)] = v
 		}
 		if ended := p.of(another); dice.IntN(2) == 0 {
-			p.met(another, ended)
+			p.dropIfFulfilled(another, ended)
 			delete(answered, string(another))
 		} else {
 			p.withdraw(another, ended)
@@ -109,7 +109,7 @@ func TestPromisesOfOlderReleasesAreHonoredUntilTheyEnd(t *testing.T) {
 			t.Fatalf("start %d: %v are promised, want %v", step, got, want)
 		}
 		if step == 1 {
-			p.met(b, at(7))
+			p.dropIfFulfilled(b, at(7))
 		}
 		p.give([]byte("c"), at(9), terms{single: true})
 		if err := p.save(t.Context(), 0, true); err != nil {

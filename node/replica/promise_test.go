@@ -33,11 +33,11 @@ func TestPromiseRefusesWhatIsOlder(t *testing.T) {
 	if p.refuse([]byte("other"), at(1)) {
 		t.Error("another key is refused")
 	}
-	p.keep([]kv.Entry{{Key: key}}, []kv.Applied{{Held: at(4)}})
+	p.dropFulfilled([]kv.Entry{{Key: key}}, []kv.Applied{{Held: at(4)}})
 	if !p.refuse(key, at(4)) {
 		t.Error("a promise is over before anything as new is held")
 	}
-	p.keep([]kv.Entry{{Key: key}}, []kv.Applied{{Held: at(5)}})
+	p.dropFulfilled([]kv.Entry{{Key: key}}, []kv.Applied{{Held: at(5)}})
 	if p.refuse(key, at(4)) {
 		t.Error("a promise that was kept still refuses")
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// space is what is left of the room for values: see peer.Call.
+// space counts the bytes that remain of a call's size limit for values; see peer.Call.Room.
 type space struct{ left int }
 
 func newSpace(room int) space {
@@ -26,7 +26,8 @@ func newSpace(room int) space {
 func (s *space) full() bool { return s.left <= 0 }
 func (s *space) take(n int) { s.left -= n }
 
-// Read reads exactly what this node holds, as far as there is room: see peer.Call.
+// Read reads entries from the local store, including tombstones and expired entries. room limits the total size
+// of the values in bytes, and 0 means no limit. Operations beyond it fail with peer.ErrLater.
 func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, room int) {
 	if r.pausesReads(ops...) {
 		r.AwaitFlush()
@@ -40,7 +41,7 @@ func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, ro
 		r.readBatches(ctx, ops, results, left, first)
 		return
 	}
-	var unwanted []byte // receives values that nobody wants
+	var unwanted []byte // scratch buffer for values that are discarded
 	for i := range ops {
 		if left.full() {
 			kv.FailAll(results[i:], peer.ErrLater)
@@ -53,7 +54,8 @@ func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, ro
 			continue
 		}
 		e, err := r.getVersion(ctx, ops[i].Key, unwanted)
-		if cap(e.Value) > cap(unwanted) && cap(e.Value) < budget.LargeValue { // a large one would outlast its turn
+		// A large buffer must not outlive its reservation.
+		if cap(e.Value) > cap(unwanted) && cap(e.Value) < budget.LargeValue {
 			unwanted = e.Value[:0]
 		}
 		e.Value = nil
@@ -62,16 +64,15 @@ func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, ro
 	}
 }
 
-// How much is read from a store at once that reads many keys together, where there is a
-// bound: so many keys at first, and then what takes about so many bytes if it is like what
-// came before.
+// Batch sizes for reads from a kv.BatchGetter. Under a size limit, the first batch has firstRead keys. Later
+// batches aim for readBytes, based on the size of the previous batch's values.
 const (
 	firstRead = 32
 	readBytes = 1 << 20
 )
 
-// readBatches is read from a store that reads many keys at once, first so many. Such a one
-// gives also values that nobody wants.
+// readBatches reads from a kv.BatchGetter, starting with a batch of first keys. Such a store always returns
+// values, so those that were not requested are dropped here.
 func (r *Replica) readBatches(ctx context.Context, ops []kv.Op, results []kv.Result, left space, first int) {
 	for n := first; len(ops) > 0; {
 		if left.full() {
@@ -99,9 +100,9 @@ func (r *Replica) readBatches(ctx context.Context, ops []kv.Op, results []kv.Res
 	}
 }
 
-// Get reads what this node holds of one key.
+// Get reads one key's entry from the local store. It may use dst as the buffer for the value.
 func (r *Replica) Get(ctx context.Context, op *kv.Op, dst []byte) (kv.Entry, error) {
-	if r.stall.Stalled() != nil { // what is in memory may be read all the same
+	if r.stall.Stalled() != nil { // A stalled store may still serve entries from memory.
 		var results [1]kv.Result
 		r.Recall(ctx, []kv.Op{*op}, results[:])
 		return results[0].Entry, results[0].Err
@@ -124,8 +125,8 @@ func (r *Replica) Get(ctx context.Context, op *kv.Op, dst []byte) (kv.Entry, err
 // discardedBytes bounds the large values that getVersion reads at once.
 const discardedBytes = 8 << 20
 
-// getVersion is the store's Get for a caller that discards the value. Unless the version is cached, the store
-// copies the value all the same, and no request is charged for that.
+// getVersion reads an entry for a caller that discards the value. Unless the version is cached, the store still
+// copies the value. No request is charged for that memory, so r.discarded limits it.
 func (r *Replica) getVersion(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	if r.cached != nil {
 		if e, found := r.cached.GetCachedVersion(key); found {
@@ -142,12 +143,14 @@ func (r *Replica) getVersion(ctx context.Context, key, dst []byte) (kv.Entry, er
 	return e, err
 }
 
-// Recall is Read for a coordinator, which can do without.
+// Recall reads entries from the local store for a coordinator that can use other replicas instead. If the store
+// takes longer than [Patience], the results fail with kv.ErrUnavailable.
 func (r *Replica) Recall(ctx context.Context, ops []kv.Op, results []kv.Result) {
 	r.RecallWithin(ctx, ops, results, 0)
 }
 
-// RecallWithin is Recall with a limit on the values, as in peer.Call.Room.
+// RecallWithin reads entries like [Replica.Recall], but limits the total size of the values to room bytes; see
+// peer.Call.Room.
 func (r *Replica) RecallWithin(ctx context.Context, ops []kv.Op, results []kv.Result, room int) {
 	if !r.stall.MayStall {
 		r.Read(ctx, ops, results, room)

@@ -11,7 +11,8 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/recent"
 )
 
-// recentQuestion takes a recentRequest and returns a recent.Reply. A node announces it in its digestAnswer.
+// recentQuestion names the control call that compares recent entries. It takes a recentRequest and returns a
+// recent.Reply. A node announces it in its digestAnswer.
 const recentQuestion = "recent"
 
 type recentRequest struct {

@@ -15,32 +15,32 @@ import (
 
 var _ antientropy.Replica = (*Remote)(nil)
 
-// Remote is another node's replica as one side of a comparison. It is for one comparison, or
-// one round of them.
+// Remote adapts another node's replica for anti-entropy exchanges. It is tied to one ring state, so use it for
+// only one exchange or one round of exchanges.
 type Remote struct {
 	side
 	member  *ring.Member
 	state   *topology.State
 	peers   *peer.Directory
-	compare uint64         // the ring version that this is a comparison for; 0: it is in force
+	compare uint64         // the new ring version that a transfer is for, or 0
 	tag     []byte         // It is sent with every write. A recovery also sends it with reads.
-	marks   map[int]uint64 // as in digestAnswer, by partition
-	// Thresholds are those of the partitions whose digests were asked for; nil where nobody
-	// wants to know.
+	marks   map[int]uint64 // the active marks that Digests has fetched, by partition
+	// Thresholds, if not nil, is filled by Digests with the replica's GC threshold for each requested
+	// partition.
 	Thresholds map[int]uint64
 	// Flushed is the replica's flush times as of the last call of Digests, if Thresholds is not nil.
 	Flushed FlushTimes
 }
 
-// NewRemote returns a member's replica under a state of the ring.
+// NewRemote returns the replica of member m. Requests to it carry the ring versions of s.
 func NewRemote(peers *peer.Directory, s *topology.State, m *ring.Member) *Remote {
 	r := &Remote{member: m, state: s, peers: peers, marks: map[int]uint64{}}
 	r.side = side{scan: r.scan, do: r.do}
 	return r
 }
 
-// NewSource returns a member's replica that partitions come from, for a ring version that is
-// not in force yet.
+// NewSource returns the replica of member m as the source of a transfer. version is the new ring version, which
+// is not yet in effect. The member fences itself for that version before it answers; see [Replica.Fence].
 func NewSource(peers *peer.Directory, s *topology.State, m *ring.Member, version uint64) *Remote {
 	r := NewRemote(peers, s, m)
 	r.compare, r.Thresholds = version, map[int]uint64{}
@@ -86,13 +86,14 @@ func (r *Remote) Threshold(partition int) uint64 { return r.Thresholds[partition
 // ActiveMark returns the active mark of a partition as of the last call of Digests.
 func (r *Remote) ActiveMark(partition int) uint64 { return r.marks[partition] }
 
-// UsesMarks reports whether Digests has shown [Replica.UsesMarks].
+// UsesMarks reports whether the replica has returned marks to Digests; see [Replica.UsesMarks].
 func (r *Remote) UsesMarks() bool { return len(r.marks) > 0 }
 
-// UseHeadroom lets the replica store further entries in the reserve of a full store. It must use marks.
+// UseHeadroom lets the replica store further entries in the reserved space of a full store. It requires that
+// [Remote.UsesMarks] is true.
 func (r *Remote) UseHeadroom() { r.tag = []byte(attempt.Headroom) }
 
-// Mark has the replica save a mark for partitions, or activate it.
+// Mark asks the replica to save a mark for partitions, or to activate it.
 func (r *Remote) Mark(ctx context.Context, time uint64, partitions []int, activate bool) error {
 	client, err := r.peers.To(r.member)
 	if err != nil {
@@ -101,7 +102,7 @@ func (r *Remote) Mark(ctx context.Context, time uint64, partitions []int, activa
 	return client.Ask(ctx, markQuestion, markRequest{r.state.Version(), time, partitions, activate}, nil)
 }
 
-// RaiseThresholds has the replica raise its GC thresholds, see [Replica.RaiseThresholds].
+// RaiseThresholds asks the replica to raise its GC thresholds; see [Replica.RaiseThresholds].
 func (r *Remote) RaiseThresholds(ctx context.Context, time uint64, partitions []int) error {
 	client, err := r.peers.To(r.member)
 	if err != nil {
@@ -124,7 +125,8 @@ func (r *Remote) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage,
 	return client.Scan(ctx, req)
 }
 
-// do performs operations of a replica lane there; reads as far as they fill a page.
+// do sends operations to the replica, and returns their results. Reads are limited to about pageBytes of
+// values.
 func (r *Remote) do(ctx context.Context, lane peer.Lane, ops []kv.Op) []kv.Result {
 	call := peer.Call{
 		Lane: lane, Ring: r.state.Version(), Read: r.state.Read.Version(), Ops: ops, Results: make([]kv.Result, len(ops)),

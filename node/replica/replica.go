@@ -1,5 +1,6 @@
-// Package replica reads and changes a node's own store for the coordinator of an operation, which is this
-// node or another. [Replica] has the rules.
+// Package replica reads and changes a node's own store for the coordinator of an operation, which is this node
+// or another. Start with [Replica], which lists the rules. [Local] and [Remote] adapt replicas for package
+// antientropy.
 //
 // A write arrives from package node/internal/coordinator at [Replica.Serve], which passes it to [Replica.Apply]
 // (apply.go). That rejects an entry from an outdated ring, and one that the rule of node/internal/admission stops
@@ -29,39 +30,37 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// Replica is what a node holds, and the rules by which it reads and changes that for whoever
-// coordinates:
+// Replica serves coordinators' reads and writes from this node's store. It enforces these rules:
 //
-//  1. A call whose sender does not know the newest ring version that this node
-//     was compared for is refused, and so is one under versions that are over:
-//     see [topology.State.RefusesRead] and RefusesWrite.
-//  2. No entry older than what was promised for its key is applied (see also [promiseFloor]),
-//     and none that may have been deleted and forgotten before it came; see [thresholds].
-//  3. The digests follow what is applied.
+//  1. It rejects a call if the sender does not know the ring version that this replica was last fenced for, or
+//     uses a ring version that is no longer live; see [topology.State.RefusesRead] and RefusesWrite.
+//  2. It stores no entry that is older than its key's Paxos promise (see also floor.go), or whose tombstone may
+//     already have been purged (see gc.go).
+//  3. It updates the anti-entropy digests with every write.
 //  4. It casts no vote on a damaged partition; see damage.go.
 //  5. It casts no vote while it is [topology.State.Backfilling].
 //
-// It knows nothing of quorums.
+// Counting quorums is left to the coordinator.
 type Replica struct {
 	name       string
 	partitions int
 	store      kv.Store
-	stall      *StallDetector // of store
-	lasts      bool           // the store is kv.Durable
-	batches    kv.BatchGetter // the store where it is one, else nil
+	stall      *StallDetector
+	durable    bool           // whether the store is durable; see kv.Durable
+	batches    kv.BatchGetter // the store, or nil if it lacks this interface
 	cached     cachedGetter   // likewise
-	repeats    bool           // the store asks a server again where an answer was lost
+	retries    bool           // whether the store retries requests to its server after a lost response
 	cache      evict.Cache    // nil without an eviction policy
 	damage     damage.Control // nil if the store detects no damage
 	gate       *damage.Gate   // likewise
 	keeper     *topology.Keeper
 	clock      *clock.Clock
-	trees      *antientropy.Trees // nil where the store cannot be scanned
+	trees      *antientropy.Trees // nil if the store cannot be scanned
 	recent     *recent.Source     // It is nil if the store has no index of changes.
 	wide       wideRanges
 
-	// latch is held shared while entries are applied, and exclusively where something
-	// is to hold for all that come after: a fence, a promise.
+	// latch is held shared while entries are applied. Fences and promises lock it exclusively, so that they
+	// cover all later writes.
 	latch      latch
 	fenced     atomic.Uint64 // the newest ring version that Fence was called for
 	Served     atomic.Int64  // calls of Serve
@@ -75,9 +74,9 @@ type Replica struct {
 	Promises   *Promises
 	floor      *promiseFloor
 	refills    *refillFloor
-	Log        *attempt.Log   // of recent applies, unless this is the only replica
+	Log        *attempt.Log   // recent applies; unused if this is the only replica
 	Due        *retention.Due // which partitions have tombstones to collect
-	thresholds *thresholds    // nil: the store cannot drop tombstones, or drops entries by itself
+	thresholds *thresholds    // nil if the store cannot purge tombstones, or evicts entries itself
 	marks      *marks
 	levels     interface{ Enabled(level uint32) bool } // may be nil
 	Disabled   gcrule.Rule                             // only in tests
@@ -92,12 +91,12 @@ type Observer interface {
 	Evicted(key []byte)
 }
 
-// Config is what a [Replica] is made of.
+// Config holds the settings and dependencies of a [Replica].
 type Config struct {
-	Name  string // of the node
+	Name  string // the node's name
 	Store kv.Store
-	Meta  kv.Metadata    // of Store; nil: it keeps none
-	Stall *StallDetector // of Store
+	Meta  kv.Metadata    // the store's metadata, or nil if it has none
+	Stall *StallDetector // the stall detector for Store
 	Ring  *topology.Keeper
 	HLC   *kv.Clock
 	Clock *clock.Clock
@@ -110,8 +109,8 @@ type Config struct {
 	Levels interface{ Enabled(level uint32) bool }
 }
 
-// New returns what a node holds as a replica, with what an earlier process of it has
-// promised.
+// New returns a replica backed by cfg.Store. It loads the promises, GC thresholds and other state that the
+// previous process saved.
 func New(ctx context.Context, cfg Config) (*Replica, error) {
 	r := &Replica{
 		discarded: budget.NewGate(discardedBytes),
@@ -120,7 +119,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 		flushes: new(flushes), purges: new(purgeLog), recovery: new(recovery), levels: cfg.Levels, Disabled: gcrule.Disabled(ctx),
 	}
 	durable, _ := cfg.Store.(kv.Durable)
-	r.lasts = durable != nil && durable.Durable()
+	r.durable = durable != nil && durable.Durable()
 	r.cache = evict.CacheOf(cfg.Store)
 	r.damage = damage.Of(cfg.Store)
 	if r.damage != nil {
@@ -134,7 +133,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	var err error
 	evictor, _ := cfg.Store.(kv.Evictor)
 	_, loses := cfg.Store.(kv.LossNotifier)
-	r.repeats = evictor != nil || loses // both are in servers
+	r.retries = evictor != nil || loses // Such stores use an external server.
 	_, purges := cfg.Store.(kv.Purger)
 	if purges && cfg.Meta != nil && r.trees != nil && (evictor == nil || !evictor.Evicts()) {
 		if r.thresholds, err = newThresholds(ctx, &cfg); err != nil {
@@ -162,26 +161,25 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	r.loadFloor(cfg.HLC)
 	for _, key := range r.Promises.Overdue(time.Now().Add(time.Hour)) {
 		if e, err := r.store.Get(ctx, key, nil); err == nil {
-			r.Promises.met(key, e.Version) // it was kept, and that was not saved
+			r.Promises.dropIfFulfilled(key, e.Version) // The saved list may include promises that were already fulfilled.
 		}
 	}
 	return r, nil
 }
 
-// Reset has a store forget what its node has promised as a replica.
+// Reset erases a replica's saved promises, marks, refill floor and GC thresholds.
 func Reset(ctx context.Context, meta kv.Metadata) error {
 	return errors.Join(
 		resetMarks(ctx, meta), resetPromises(ctx, meta), resetRefillFloor(ctx, meta), meta.SaveMeta(ctx, thresholdsName, []byte("[]")),
 	)
 }
 
-// learnPatience is for how long the requests of other nodes wait at one that
-// does not know their ring version yet, as after a restart.
+// learnPatience is how long a request waits for this node to learn the sender's ring version, for example after
+// a restart.
 const learnPatience = time.Second
 
-// Serve runs what a coordinator, this node or another, asks of this replica: a call of one of
-// the replica lanes. What is refused or fails says so in its result. A store that hangs is
-// given nothing to write.
+// Serve performs a call on one of the replica lanes, for a local or remote coordinator. It reports rejections
+// and failures in call.Results. Writes fail immediately while the store is stalled.
 func (r *Replica) Serve(ctx context.Context, call *peer.Call) {
 	r.Served.Add(1)
 	if err := r.stall.Stalled(); err != nil && call.Lane == peer.ReplicaWrites {
@@ -193,13 +191,13 @@ func (r *Replica) Serve(ctx context.Context, call *peer.Call) {
 		return
 	}
 	if call.Lane == peer.ReplicaReads {
-		s := r.keeper.Acquire() // nothing is deleted meanwhile that is no longer this node's
+		s := r.keeper.Acquire() // Pin the ring, so that cleanup cannot delete a partition during the read.
 		defer s.Release()
 		if s.RefusesRead(call.Ring, call.Read) {
 			kv.FailAll(call.Results, Stale(r.name, s))
 			return
 		}
-		if len(call.Ops) > 0 && call.Ops[0].Verb == kv.Trace { // which a session serves apart from reads
+		if len(call.Ops) > 0 && call.Ops[0].Verb == kv.Trace { // The peer server never mixes traces with reads.
 			r.traces(call.Ops, call.Results)
 			return
 		}
@@ -230,13 +228,13 @@ func (r *Replica) Serve(ctx context.Context, call *peer.Call) {
 	}
 }
 
-// Stale returns the error of a node that knows a newer ring than whoever asks it.
+// Stale returns the peer.ErrStale with which the named node rejects a request that uses an outdated ring.
 func Stale(name string, s *topology.State) error {
 	return fmt.Errorf("%s is at ring %d: %w", name, s.Version(), peer.ErrStale)
 }
 
-// AwaitRing returns once this node knows the ring versions that a sender knows, and
-// may serve under them.
+// AwaitRing waits up to a second until this node knows the sender's ring versions and may serve requests under
+// them. Otherwise it returns peer.ErrUnavailable.
 func (r *Replica) AwaitRing(ctx context.Context, ring, read uint64) error {
 	return r.await(ctx, ring, read, voter)
 }
@@ -266,10 +264,9 @@ func knows(s *topology.State, ring, read uint64) bool {
 	return s != nil && s.Confirmed && s.Version() >= ring && s.Read.Version() >= read
 }
 
-// beginScan admits whoever reads many entries at once, until the state that it
-// returns is released: nothing is deleted meanwhile that is no longer this
-// node's. For a comparison under a ring version that is not in force yet (0: it
-// is none) it fences this replica first.
+// beginScan checks a scan's ring versions, and pins the ring so that cleanup cannot delete partitions during
+// the scan. The caller must release the returned state. If compare is not 0, the scan is part of a transfer for
+// that ring version, and the replica is fenced first.
 func (r *Replica) beginScan(ctx context.Context, ring, read, compare uint64, as role) (*topology.State, error) {
 	if compare > 0 { // A rebalance relies on a quorum of sources.
 		as = voter
@@ -290,9 +287,8 @@ func (r *Replica) beginScan(ctx context.Context, ring, read, compare uint64, as 
 	return s, nil
 }
 
-// Fence has this replica refuse, from now on, whoever does not know a ring
-// version: nothing that is applied for such a one would be part of a comparison
-// that begins when Fence has returned.
+// Fence makes this replica reject coordinators that do not know the given ring version, and waits for writes in
+// progress. A transfer that starts afterward therefore cannot miss a write from such a coordinator.
 func (r *Replica) Fence(ctx context.Context, version uint64) error {
 	if r.fenced.Load() >= version {
 		return nil

@@ -16,9 +16,8 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// Scan returns what this node's store holds of a range of partitions,
-// tombstones and expired entries included. Its errors are peer.ErrStale for
-// whoever does not know the newest ring, kv.ErrNoScan, and the store's.
+// Scan returns a page of the local entries in a range of partitions, including tombstones and expired entries.
+// Its errors include peer.ErrStale if the caller's ring is outdated, kv.ErrNoScan, and errors from the store.
 func (r *Replica) Scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage, error) {
 	as := bystander
 	if isListing := len(req.Ranges) > 0 || req.Until > req.Partition+1; isListing {
@@ -36,7 +35,7 @@ func (r *Replica) Scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 	return r.scan(ctx, req)
 }
 
-// scan is Scan for whoever was admitted.
+// scan reads a page from the store, without checking ring versions.
 func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage, error) {
 	scanner, ok := r.store.(kv.Scanner)
 	if !ok {
@@ -68,7 +67,8 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 		c.keepSmallest()
 		slices.SortStableFunc(c.page.Entries, func(a, b peer.ScanEntry) int { return a.Partition - b.Partition })
 	}
-	if times := r.flushes.times.Load(); times != nil && len(req.Ranges) > 0 { // also those purged meanwhile
+	// Reload to include flushes during the scan.
+	if times := r.flushes.times.Load(); times != nil && len(req.Ranges) > 0 {
 		c.page.Flushed = slices.Clone(times[:])
 	}
 	if len(req.Ranges) > 0 {
@@ -77,17 +77,16 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 	return c.page, nil
 }
 
-// ScanMax is how many entries a scan examines at most.
+// ScanMax is the maximum number of entries that one scan examines.
 const ScanMax = 10_000
 
-// surveyed is how many partitions a scan asks about at once whether there is
-// anything in them.
+// surveyed is the number of partitions that a scan checks for emptiness in one call to the store.
 const surveyed = 256
 
 // scanPatience is the time after which a scan starts no further partition.
 const scanPatience = 500 * time.Millisecond
 
-// collector fills the answer to a scan request.
+// collector builds the page for a scan request.
 type collector struct {
 	req      peer.ScanRequest
 	index    derived.Index // It may be nil.
@@ -219,7 +218,8 @@ func (c *collector) walk(ctx context.Context, scanner kv.Scanner, p int, from []
 	return nil
 }
 
-// visit takes an entry into the page, or ends it before that entry.
+// visit adds an entry to the page. If a limit is reached, it instead ends the page before the entry and returns
+// false.
 func (c *collector) visit(partition int, e *kv.Entry, size int) bool {
 	exhausted := c.examined >= c.req.Limit || c.skipped > maxSkipped
 	if exhausted || c.bytes > 0 && c.bytes+c.size(e) > c.req.Bytes {
@@ -275,6 +275,5 @@ func (c *collector) size(e *kv.Entry) int {
 	return len(e.Key) + EntryOverhead
 }
 
-// EntryOverhead is about what an entry takes on the wire beside its key and
-// value, in bytes.
+// EntryOverhead is the approximate encoded size of an entry in bytes, excluding its key and value.
 const EntryOverhead = 40

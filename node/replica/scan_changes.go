@@ -9,7 +9,8 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// maxSkipped is how many bytes a page reads in vain, so that a scan past large values does not time out.
+// maxSkipped is how many bytes of filtered-out values a page may read, so that a scan past large values does
+// not time out.
 const maxSkipped = 32 << 20
 
 func filterOf(req *peer.ScanRequest) derived.Filter {

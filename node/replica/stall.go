@@ -12,52 +12,48 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A store may keep its callers waiting: its disk hangs, or its server does. The
-// node is of use all the same, for there are other replicas:
+// A store can stall if its disk or its server hangs. The node stays useful by relying on the other replicas:
 //
-//  1. A coordinator does without its own store after a moment: that is one vote
-//     like the others. So what it wants of the store runs on a goroutine of its own,
-//     which is left behind where it must be.
-//  2. Every second something small is saved: the upper bound of the clock. When that has not
-//     ended for a while, the store hangs. Then the node is not ready, coordinates no
-//     writes for others, and refuses at once what it is to keep as a replica. When
-//     it ends, the store is back.
-//  3. What other nodes ask of a replica runs on the goroutine of their connection,
-//     for one more for each call would cost much of the node's speed. A connection
-//     that such a call blocks is closed when the store hangs: see
-//     peer.ServerConfig.Hangs.
+//  1. The local store is only one vote, so a coordinator waits just briefly for it. Calls to the store run on a
+//     separate goroutine, which the coordinator can abandon.
+//  2. The clock saves its upper bound every second. If a save takes longer than Silence, the store counts as
+//     stalled until a save completes. Meanwhile the node is not ready, coordinates no writes for other nodes,
+//     and rejects replica writes immediately.
+//  3. Replica calls from other nodes run on their connection's goroutine, because a goroutine per call would be
+//     too slow. If a stalled store blocks such a call, the connection is closed; see peer.ServerConfig.Hangs.
 
-// Patience is for how long a coordinator waits for its own store when it could do
-// without.
+// Patience is how long a coordinator waits for its local store if other replicas can form the quorum.
 const Patience = 100 * time.Millisecond
 
-// Silence is how long a node that something was asked of may say nothing before
-// another one coordinates instead. One that is at work says so more often. It is
-// also how long a store may take to save something small.
+// Silence is how long a node may stay silent during a request before another coordinator is chosen. A busy node
+// sends heartbeats more often than that. It is also how long a metadata save may take before the store counts
+// as stalled.
 const Silence = 2 * time.Second
 
-// StallDetector tells whether a node's store does its work.
+// StallDetector detects an unresponsive store by timing its metadata saves.
 type StallDetector struct {
-	MayStall   bool            // whether the store may keep anybody waiting
-	back       func()          // called when the store has answered late
-	background *sync.WaitGroup // has what was left behind
+	MayStall   bool            // whether calls to the store can block
+	back       func()          // called when the store responds after a delay
+	background *sync.WaitGroup // tracks the goroutines that Await starts
 
 	made  time.Time
 	cause atomic.Pointer[error] // why the store has rejected the last save; nil if it has not
-	owed  atomic.Int64          // since when a save is under way, or fails, as nanoseconds after made; 0: none
+	// silentSince is when the store's saves began to hang or fail, in nanoseconds since made. Each save sets it
+	// if it is 0, and resets it once the store has responded.
+	silentSince atomic.Int64
 
 	recent recentSaves
 }
 
-// NewStallDetector returns the detector of a store. It calls back when the store has answered
-// late, and adds to background what is left behind.
+// NewStallDetector returns a detector for store. The function back is called when the store responds after a
+// delay. Goroutines started by [StallDetector.Await] are added to background.
 func NewStallDetector(store kv.Store, back func(), background *sync.WaitGroup) *StallDetector {
 	n, ok := store.(kv.NonBlocker)
 	return &StallDetector{MayStall: !ok || !n.NonBlocking(), back: back, background: background, made: time.Now()}
 }
 
-// Metadata returns what the store remembers, nil where that is nothing. By each save it shows
-// whether the store does its work.
+// Metadata returns the store's metadata, wrapped so that the detector times each save. It returns nil if the
+// store has no metadata.
 func (d *StallDetector) Metadata(store kv.Store) kv.Metadata {
 	meta, _ := store.(kv.Metadata)
 	if meta == nil || !d.MayStall {
@@ -75,60 +71,63 @@ type probe struct {
 // SaveMeta implements [kv.Metadata].
 func (p probe) SaveMeta(ctx context.Context, name string, data []byte) error {
 	d, began := p.d, time.Now()
-	d.owed.CompareAndSwap(0, int64(time.Since(d.made)))
+	d.silentSince.CompareAndSwap(0, int64(time.Since(d.made)))
 	err := p.Metadata.SaveMeta(ctx, name, data)
 	if errors.Is(err, kv.ErrUnavailable) {
 		d.cause.Store(&err)
 	}
 	if errors.Is(err, kv.ErrUnavailable) || err != nil && ctx.Err() != nil {
-		return err // that is no sign of life
+		return err // These errors do not show that the store is responding.
 	}
 	if d.Silent() > Patience {
 		d.back()
 	}
-	d.owed.Store(0)
+	d.silentSince.Store(0)
 	d.recent.add(began)
 	d.cause.Store(nil)
 	return err
 }
 
-// Silent returns for how long the store has not saved what it was to save.
+// Silent returns how long metadata saves have been pending or failing, or 0 if they are not.
 func (d *StallDetector) Silent() time.Duration {
-	since := d.owed.Load()
+	since := d.silentSince.Load()
 	if since == 0 {
 		return 0
 	}
 	return time.Since(d.made) - time.Duration(since)
 }
 
-// Stalled returns an error that says for how long the store has hung, nil where it
-// does not. It is kv.ErrUnavailable.
+// Stalled returns an error if the store has been unresponsive for at least [Silence]. The error wraps
+// kv.ErrUnavailable and states the duration.
 func (d *StallDetector) Stalled() error {
 	silent := d.Silent()
 	if silent < Silence {
 		return nil
 	}
-	if cause := d.cause.Load(); cause != nil { // as text: a timeout in it is not the caller's
+	if cause := d.cause.Load(); cause != nil { // Not wrapped, or its timeout would look like the caller's.
 		return fmt.Errorf("%w for %s: %s", kv.ErrUnavailable, silent.Truncate(time.Second),
 			strings.Replace((*cause).Error(), kv.ErrUnavailable.Error()+": ", "", 1))
 	}
 	return fmt.Errorf("%w: it has not answered for %s", kv.ErrUnavailable, silent.Truncate(time.Second))
 }
 
-// last is for how much longer a coordinator waits for its own store when it
-// could do without.
-func (d *StallDetector) last() time.Duration { return max(time.Millisecond, Patience-d.Silent()) }
+// remainingPatience returns how much longer a coordinator waits for its local store once it no longer needs
+// that vote.
+func (d *StallDetector) remainingPatience() time.Duration {
+	return max(time.Millisecond, Patience-d.Silent())
+}
 
-// errSlow says that a store was not waited for.
+// errSlow means that a coordinator stopped waiting for its local store.
 var errSlow = fmt.Errorf("%w: it is responding slowly", kv.ErrUnavailable)
 
-// closed is a channel that is closed, for Await.
+// closed is a closed channel. Passing it to Await says that the local store's answer is optional.
 var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
 
-// Await does what needs the store, on a goroutine of its own. The error says why
-// that was left behind: ctx has ended, the store hangs, or it is late after enough was
-// closed, which may be nil. It may still be done then, so what it refers to must be
-// left alone. Where the store waits for nothing, do runs here, and the error is nil.
+// Await runs do, which uses the store, on a new goroutine, and waits for it. It gives up and returns an error
+// if ctx is done, if the store is stalled, or at most [Patience] after enough is closed. enough may be nil.
+// After an error, do may still be running, so the caller must not touch the data that it uses.
+//
+// If the store never blocks, Await calls do directly and returns nil.
 func (d *StallDetector) Await(ctx context.Context, enough <-chan struct{}, do func()) error {
 	if !d.MayStall {
 		do()
@@ -147,7 +146,7 @@ func (d *StallDetector) Await(ctx context.Context, enough <-chan struct{}, do fu
 			return nil
 		case <-enough:
 			enough, last = nil, true
-			timer.Reset(d.last())
+			timer.Reset(d.remainingPatience())
 			continue
 		case <-timer.C:
 		}
