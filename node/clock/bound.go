@@ -14,45 +14,45 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Stamps never go back, also not over a restart: an upper bound of them is saved before they
-// are used, and a later process begins there.
+// HLC timestamps never go backward, even across a restart. An upper bound is saved before any timestamp below
+// it is issued, and the next process starts its clock at that bound.
 const (
-	// boundName is what the bound is saved under.
+	// boundName is the metadata key of the bound.
 	boundName = "clock"
-	// boundAhead is how far ahead of the clock the bound is. So few saves are needed, and a
-	// node that was killed is not far ahead of the others when it is back.
+	// boundAhead is how far the bound is ahead of the wall clock. It is large enough to need few saves, and
+	// small enough that a node is not far ahead of its peers after a crash.
 	boundAhead = 4 * time.Second
-	// boundMargin is how far the bound is above a clock that is already ahead. It is small, or quick
-	// restarts would add up to more than other nodes' clocks follow.
+	// boundMargin is the bound's lead over an HLC that is already ahead of the wall clock. It is small, because
+	// repeated quick restarts would otherwise push the HLC further ahead than peers accept.
 	boundMargin = 100 * time.Millisecond
-	// boundEvery is how often it is raised.
+	// boundEvery is how often the bound is raised.
 	boundEvery = time.Second
 )
 
-// upperBound keeps the upper bound of a clock's stamps in the node's store. What is saved
-// only rises, as what the clock may use does.
+// upperBound persists the upper bound of a clock's timestamps in the node's store. Neither the saved bound nor
+// the clock's limit ever decreases.
 type upperBound struct {
 	meta  kv.Metadata
 	clock *kv.Clock
 
-	full atomic.Pointer[error] // why the last save found no room; nil: it found it
+	full atomic.Pointer[error] // the error from a save into a full store; nil after a successful save
 
 	// inherited is the bound that the previous process saved, in Unix milliseconds, or 0.
 	inherited int64
 
-	place *semaphore.Weighted // of 1: who raises it
-	// saved is the bound in the store, in Unix milliseconds. Only the holder of place changes it.
+	saving *semaphore.Weighted // a lock that serializes saves and honors contexts
+	// saved is the bound in the store, in Unix milliseconds. Only the holder of saving changes it.
 	saved atomic.Int64
 }
 
-// newUpperBound has the clock begin where an earlier process of this store has ended at the
-// latest, and saves the first bound. It is nil where meta is. Where the store has no room for
-// that, the clock gives no stamps until it has: the node can be read.
+// newUpperBound starts clock at the bound that the previous process saved, and saves a new bound. It returns
+// nil if meta is nil. A full store is not an error if it has an earlier bound: the node can then serve reads,
+// but issues no timestamps until a save succeeds.
 func newUpperBound(ctx context.Context, meta kv.Metadata, clock *kv.Clock) (*upperBound, error) {
 	if meta == nil {
 		return nil, nil
 	}
-	c := &upperBound{meta: meta, clock: clock, place: semaphore.NewWeighted(1)}
+	c := &upperBound{meta: meta, clock: clock, saving: semaphore.NewWeighted(1)}
 	known, err := kv.LoadJSON(ctx, meta, boundName, "the clock", &c.inherited)
 	if err != nil {
 		return nil, err
@@ -71,18 +71,17 @@ func newUpperBound(ctx context.Context, meta kv.Metadata, clock *kv.Clock) (*upp
 // raise saves a bound above the clock, and then lets the clock use it.
 func (b *upperBound) raise(ctx context.Context) error { return b.save(ctx, false) }
 
-// beat is raise, but that something is saved in any case: by that it shows whether the store
-// does its work.
+// beat raises the bound, and saves it even if it is unchanged. These regular writes reveal a stalled store.
 func (b *upperBound) beat(ctx context.Context) error { return b.save(ctx, true) }
 
 func (b *upperBound) save(ctx context.Context, always bool) error {
-	if err := b.place.Acquire(ctx, 1); err != nil {
+	if err := b.saving.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer b.place.Release(1)
+	defer b.saving.Release(1)
 	last := kv.Version{Time: b.clock.Last()}.Wall().UnixMilli()
 	ms := max(b.clock.Now()+boundAhead.Milliseconds(), last+boundMargin.Milliseconds())
-	if saved := b.saved.Load(); ms <= saved { // the wall clock was set back, or somebody else has just raised it
+	if saved := b.saved.Load(); ms <= saved { // The wall clock went back, or the bound was just raised.
 		if !always {
 			return nil
 		}

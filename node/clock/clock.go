@@ -1,5 +1,6 @@
-// Package clock tells a node the time: what its writes are stamped with, and by what time
-// entries expire.
+// Package clock provides a node's two kinds of time. [Clock.Stamp] issues the hybrid logical clock (HLC)
+// timestamps of writes, which never go backward, even across restarts. [Clock.Now] returns the time used for
+// expiry, which is checked against the other members' clocks. Start with [New] and [Clock.Run].
 package clock
 
 import (
@@ -18,15 +19,15 @@ import (
 
 // Clock is the clock of one node. It is safe for concurrent use.
 type Clock struct {
-	node     string // its name
+	node     string // the node's name
 	stamps   *kv.Clock
-	bound    *upperBound // of stamps; nil: the store keeps none
+	bound    *upperBound // nil if the store has no metadata
 	majority *majority
 }
 
-// New returns the clock of a node. It stamps above everything that an earlier process over
-// the same metadata has stamped; meta is nil where the store keeps none. The error is one of
-// reading or saving it.
+// New returns the clock for the named node, which takes its timestamps from stamps. Its timestamps exceed all
+// those issued by earlier processes that used the same meta, which is nil if the store has no metadata. New
+// fails if it cannot load or save the timestamps' upper bound.
 func New(ctx context.Context, node string, stamps *kv.Clock, meta kv.Metadata) (*Clock, error) {
 	bound, err := newUpperBound(ctx, meta, stamps)
 	if err != nil {
@@ -35,8 +36,7 @@ func New(ctx context.Context, node string, stamps *kv.Clock, meta kv.Metadata) (
 	return &Clock{node: node, stamps: stamps, bound: bound, majority: newMajority(stamps)}, nil
 }
 
-// Run keeps the clock until ctx ends: it saves the upper bound of stamps, and asks the other
-// members for the time.
+// Run periodically saves the timestamps' upper bound and polls the other members' clocks, until ctx is done.
 func (c *Clock) Run(ctx context.Context, ring *topology.Keeper, peers *peer.Directory, logger hclog.Logger) error {
 	group, ctx := errgroup.WithContext(ctx)
 	if c.bound != nil {
@@ -46,24 +46,25 @@ func (c *Clock) Run(ctx context.Context, ring *topology.Keeper, peers *peer.Dire
 	return group.Wait()
 }
 
-// Stamp reserves n consecutive stamps for writes that ctx is of, and returns the first. They
-// are above all that this node has ever given out. The error is peer.ErrLate where the
-// deadline has passed: a node that goes on after a while must stamp nothing that its client
-// has given up, above what was written since. Otherwise it is kv.ErrClockCeiling, or
-// kv.ErrFull where the store has no room to save the upper bound.
+// Stamp reserves n consecutive HLC timestamps for the writes of one request, and returns the first. They exceed
+// all timestamps that this node has ever issued.
+//
+// It returns peer.ErrLate if the deadline of ctx has passed. Without this check, a node that resumes after a
+// pause could let an abandoned write overwrite newer ones. The other errors are kv.ErrClockCeiling, and
+// kv.ErrFull if the store has no space to save the upper bound.
 func (c *Clock) Stamp(ctx context.Context, n int) (uint64, error) {
 	first, err := c.next(ctx, n)
 	if invariant.Enabled && err == nil && c.bound != nil {
 		c.bound.checkIssued(first, n)
 	}
-	if kv.Late(ctx) { // asked once the stamp is there: this process may be stopped at any moment
+	if kv.Late(ctx) { // Check after taking the timestamp, because the process may be paused at any point.
 		return 0, peer.Late(c.node)
 	}
 	return first, err
 }
 
-// next is Stamp, whatever the time. Where the clock has jumped to its upper bound, as it does
-// when a machine wakes up, that is raised first.
+// next reserves n timestamps. If the clock has reached its upper bound, as happens after the machine was
+// suspended, it first raises the bound.
 func (c *Clock) next(ctx context.Context, n int) (uint64, error) {
 	first, err := c.stamps.Next(n)
 	if err == nil {
@@ -85,8 +86,8 @@ func (c *Clock) next(ctx context.Context, n int) (uint64, error) {
 	return first, nil
 }
 
-// Full returns why the store had no room for the last upper bound of stamps, nil where it had.
-// This node stamps nothing until it has.
+// Full returns an error if the timestamps' upper bound could not be saved because the store is full. Once the
+// clock reaches the previous bound, the node issues no timestamps until a save succeeds.
 func (c *Clock) Full() error {
 	if c.bound == nil {
 		return nil

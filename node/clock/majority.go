@@ -21,64 +21,63 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// A clock may be wrong for a while, and must not end what others keep:
+// These rules keep a temporarily wrong clock from expiring entries early:
 //
-//  1. Every second, a node asks the other members what their clocks show. Where there are more
-//     than askedAtOnce of them, it asks so many in turn: what the others have said goes on.
-//     While a majority has answered and all clocks agree, it asks only askedInAgreement.
-//  2. It judges whether an entry has expired by its own clock, unless a majority of
-//     the members contradicts that: then by theirs.
-//  3. What cannot be taken back, that a value goes or a tombstone, waits until a
-//     majority of the clocks has passed its time; where fewer can be asked, all of
-//     those. They may be wrong together, and a node may be alone: so where the time
-//     leaps ahead, that has to last first.
-//  4. Where a value went too early all the same, a replica that has it gives it back:
-//     see kv.Entry.Supersedes, and the digests of package antientropy.
+//  1. Every second, a node polls the other members' clocks. It polls up to askedAtOnce of them in rotation, and
+//     extrapolates the earlier readings of the rest. While a majority has answered and all clocks agree, it
+//     polls only askedInAgreement.
+//  2. It uses its own clock to decide whether an entry has expired. If a majority of the members disagrees with
+//     that clock, it uses their time instead.
+//  3. Irreversible steps, namely removing a value or a tombstone, wait until a majority of the clocks has
+//     passed the due time, or all reachable clocks if those are fewer. These clocks may all be wrong, and a
+//     node may be alone, so a forward jump is trusted only after it has lasted for leapAge.
+//  4. If a value is removed early anyway, a replica that still has it restores it; see kv.Entry.Supersedes and
+//     the digests of package antientropy.
 
 const (
 	clockEvery = time.Second
 	// askedAtOnce is how many members are asked each second, at most.
 	askedAtOnce = 16
-	// askedInAgreement is the same while no clock is in doubt.
+	// askedInAgreement replaces askedAtOnce while all clocks agree.
 	askedInAgreement = 2
-	// A leap is believed once it has lasted for leapAge. Less than minLeap is none.
+	// A forward jump of more than minLeap is trusted only after it has lasted for leapAge.
 	minLeap = time.Second
 	leapAge = 10 * time.Minute
 )
 
-// majority judges this node's clock by those of the other members. It is safe for concurrent
-// use, but for hear, which one goroutine calls.
+// majority checks this node's clock against the other members' clocks. Only the polling goroutine updates it.
+// Other goroutines may read the atomic fields.
 type majority struct {
-	own    *kv.Clock
-	others atomic.Pointer[others] // nil: too few have answered to contradict
-	passed atomic.Int64           // up to which Unix millisecond all is over for good
-	asked  chan struct{}          // closed once the others were asked
-	steady steady
-	met    bool               // a majority has answered once, which says how much time has passed since the last process
-	agreed bool               // a majority has answered, and each answer agrees with this node's clock
-	said   map[uint64]reading // the last answers, by storage identity
-	// offsets holds how far the clocks in said were from this node's, and skews their summary.
+	own      *kv.Clock
+	others   atomic.Pointer[others] // nil if too few members have answered to overrule this node
+	passed   atomic.Int64           // the time that has certainly passed, in Unix milliseconds
+	asked    chan struct{}          // closed after the first poll
+	steady   steady
+	met      bool               // whether a majority has answered since this process started
+	agreed   bool               // a majority has answered, and each answer agrees with this node's clock
+	readings map[uint64]reading // the latest reading of each member, by storage ID
+	// offsets holds how far the clocks in readings were from this node's, and skews their summary.
 	offsets map[uint64]health.ClockOffset
 	skews   atomic.Pointer[skews]
-	next    int // who is asked next, by the index in the ring's members
+	next    int // index of the next ring member to poll
 }
 
-// reading is what another member's clock has shown, in Unix milliseconds, at some moment between
-// two.
+// reading is another member's clock value, in Unix milliseconds. It was taken at some time between asked and
+// answered.
 type reading struct {
 	ms              int64
 	asked, answered time.Time
 }
 
-// others is what the other members' clocks showed at a moment: a majority of all
-// members had reached low, and a majority had not passed high, in Unix milliseconds.
+// others bounds the other members' clocks at one moment. A majority of all members read at least low, and a
+// majority read at most high, both in Unix milliseconds.
 type others struct {
 	low, high int64
 	at        time.Time
 }
 
-// newMajority begins with what the node's own clock shows. An earlier process, if any, has
-// followed that until the last stamp that it gave.
+// newMajority returns a majority without any readings. Jumps are measured from the previous process's last
+// timestamp, or from the current time if there was no previous process.
 func newMajority(own *kv.Clock) *majority {
 	m := &majority{own: own, asked: make(chan struct{}), steady: steady{at: time.Now(), time: own.Now()}}
 	m.offsets = map[uint64]health.ClockOffset{}
@@ -89,18 +88,19 @@ func newMajority(own *kv.Clock) *majority {
 	return m
 }
 
-// Now returns the time by which an entry has expired or not, in Unix milliseconds.
+// Now returns the time to use for expiry checks, in Unix milliseconds. That is this node's wall clock, unless
+// it differs from a majority of the members' clocks by more than kv.MaxAhead. Then it is their time.
 func (c *Clock) Now() int64 { return c.majority.now() }
 
-// Passed returns up to which time everything is over for good, in Unix milliseconds: what has
-// expired by then may lose its value.
+// Passed returns a time that has certainly passed, in Unix milliseconds. Values that expired before it may be
+// removed permanently.
 func (c *Clock) Passed() int64 { return c.majority.passed.Load() }
 
-// Await returns when the other members were asked for the time, or have had a second for it.
-// A time to live would be counted from what this node's clock shows before, however wrong.
+// Await blocks until the other members' clocks have been polled once, for at most a second. Call it before
+// computing an expiry time, because until then this node's clock is unchecked.
 func (c *Clock) Await() {
 	select {
-	case <-c.majority.asked: // as always but at first: a write with a time to live needs no timer
+	case <-c.majority.asked: // This is the usual case, and needs no timer.
 		return
 	default:
 	}
@@ -110,23 +110,23 @@ func (c *Clock) Await() {
 	}
 }
 
-// Question asks a node what its clock shows, in Unix milliseconds: see [peer.Client.Ask].
+// Question names the control call that returns a node's wall clock in Unix milliseconds; see [peer.Client.Ask].
 const Question = "clock"
 
-// Answer answers a [Question].
+// Answer is the handler for the control call [Question].
 func (c *Clock) Answer(context.Context, json.RawMessage) (any, error) { return c.stamps.Now(), nil }
 
 func (m *majority) now() int64 { return m.others.Load().correct(m.own.Now(), time.Now()) }
 
-// Offset returns how far this node's clock is ahead of what a majority of the others' show,
-// below 0 where it is behind; 0 also where too few have answered to say so.
+// Offset returns how far this node's clock is ahead of the majority's time. It is negative if the clock is
+// behind, and 0 if too few members have answered.
 func (c *Clock) Offset() time.Duration {
 	off := c.majority.others.Load().offset(c.stamps.Now(), time.Now())
 	return time.Duration(off) * time.Millisecond
 }
 
-// offset returns by how many milliseconds a clock that shows own at a moment is above what a
-// majority shows, or, below 0, beneath it.
+// offset returns how many milliseconds the local reading own, taken at the given moment, lies outside the
+// majority's range. It is positive above the range and negative below it.
 func (o *others) offset(own int64, at time.Time) int64 {
 	if o == nil {
 		return 0
@@ -135,8 +135,7 @@ func (o *others) offset(own int64, at time.Time) int64 {
 	return max(0, own-o.high-since) + min(0, own-o.low-since)
 }
 
-// correct returns what this node's clock shows at a moment, or what it should where
-// a majority contradicts it.
+// correct returns the local reading own, or the majority's time if the two differ by more than kv.MaxAhead.
 func (o *others) correct(own int64, at time.Time) int64 {
 	tolerance := kv.MaxAhead.Milliseconds()
 	if off := o.offset(own, at); off < -tolerance || off > tolerance {
@@ -145,11 +144,12 @@ func (o *others) correct(own int64, at time.Time) int64 {
 	return own
 }
 
-// hear takes in what other members' clocks have shown.
-func (m *majority) hear(said iter.Seq[reading], members int) {
+// update recomputes the majority's time, and the time that has certainly passed, from the other members'
+// readings.
+func (m *majority) update(readings iter.Seq[reading], members int) {
 	own, at, need := m.own.Now(), time.Now(), quorum.Majority(members)
-	var least, most []int64 // that each shows now
-	for r := range said {
+	var least, most []int64 // lower and upper bounds on each member's current time
+	for r := range readings {
 		least = append(least, r.ms+at.Sub(r.answered).Milliseconds())
 		most = append(most, r.ms+at.Sub(r.asked).Milliseconds())
 	}
@@ -165,20 +165,20 @@ func (m *majority) hear(said iter.Seq[reading], members int) {
 	all := append(least, own)
 	slices.Sort(all)
 	ms := all[max(len(all)-need, 0)]
-	if o != nil && !m.met { // no leap, but a restart
+	if o != nil && !m.met { // The gap since the previous process is downtime, not a clock jump.
 		m.met, m.steady = true, steady{time: ms, at: at}
 	}
 	m.passed.Store(m.steady.follow(ms, at))
 }
 
-// steady follows a clock, but not at once where that leaps ahead.
+// steady tracks a clock, but ignores a forward jump until it has lasted for leapAge.
 type steady struct {
-	time  int64     // what it showed last, in Unix milliseconds
-	at    time.Time // when
-	leapt time.Time // since when the clock has been ahead of it; zero: it is not
+	time  int64     // the last result of follow, in Unix milliseconds
+	at    time.Time // when that result was computed
+	leapt time.Time // when the pending jump was first seen, or zero if there is none
 }
 
-// follow returns what it shows at a moment at which the clock shows ms.
+// follow takes the clock's reading ms at the given moment, and returns the time without any pending jump.
 func (s *steady) follow(ms int64, at time.Time) int64 {
 	expected := s.time + at.Sub(s.at).Milliseconds()
 	switch {
@@ -191,14 +191,13 @@ func (s *steady) follow(ms int64, at time.Time) int64 {
 	return expected
 }
 
-// run asks the other members for the time until ctx ends, as soon as a majority of them can
-// be reached.
+// run waits until the ring is confirmed, and then polls the other members' clocks until ctx is done.
 func (m *majority) run(ctx context.Context, self string, ring *topology.Keeper, peers *peer.Directory, logger hclog.Logger) error {
 	if _, err := ring.Wait(ctx, func(s *topology.State) bool { return s.Confirmed }); err != nil {
 		return nil // ctx has ended
 	}
 	poll := func(ctx context.Context) error { return m.ask(ctx, self, ring.State(), peers) }
-	_ = poll(ctx) // the next one says what is wrong
+	_ = poll(ctx) // The next poll reports any skew.
 	close(m.asked)
 	spec := task.Spec{
 		Name: "comparing clocks", Impact: task.HasOwnRule,
@@ -208,7 +207,7 @@ func (m *majority) run(ctx context.Context, self string, ring *topology.Keeper, 
 	return nil
 }
 
-// ask asks other members for the time. Its error is that of [Clock.Skew].
+// ask polls the next members' clocks, and returns the same error as [Clock.Skew].
 func (m *majority) ask(ctx context.Context, self string, s *topology.State, peers *peer.Directory) error {
 	type answer struct {
 		reading reading
@@ -225,15 +224,15 @@ func (m *majority) ask(ctx context.Context, self string, s *topology.State, peer
 	})
 	for _, r := range replies {
 		if r.Err != nil {
-			delete(m.said, r.Member.Storage)
+			delete(m.readings, r.Member.Storage)
 			continue
 		}
-		m.said[r.Member.Storage] = r.Answer.reading
+		m.readings[r.Member.Storage] = r.Answer.reading
 		m.offsets[r.Member.Storage] = r.Answer.offset
 	}
-	m.hear(maps.Values(m.said), len(s.Ring.Members()))
+	m.update(maps.Values(m.readings), len(s.Ring.Members()))
 	maps.DeleteFunc(m.offsets, func(storage uint64, _ health.ClockOffset) bool {
-		_, current := m.said[storage]
+		_, current := m.readings[storage]
 		return !current
 	})
 	known := summarize(self, s.Ring, m.offsets)
@@ -241,18 +240,18 @@ func (m *majority) ask(ctx context.Context, self string, s *topology.State, peer
 	return known.err
 }
 
-// turn returns the members that are to be asked now: all others at first, so that a majority can
-// answer. It forgets what was said by those who are no members any more.
+// turn returns the next members to poll. The first call returns all other members, so that a majority can
+// answer. It also discards the readings of former members.
 func (m *majority) turn(s *topology.State) []*ring.Member {
 	members := s.Ring.Members()
-	count := min(len(members), askedAtOnce+1) // this node may be among them
+	count := min(len(members), askedAtOnce+1) // The count may include this node, which is skipped.
 	if m.agreed {
 		count = min(count, askedInAgreement+1)
 	}
-	if m.said == nil {
-		m.said, count = map[uint64]reading{}, len(members)
+	if m.readings == nil {
+		m.readings, count = map[uint64]reading{}, len(members)
 	}
-	maps.DeleteFunc(m.said, func(storage uint64, _ reading) bool { return s.Ring.IndexOf(storage) < 0 })
+	maps.DeleteFunc(m.readings, func(storage uint64, _ reading) bool { return s.Ring.IndexOf(storage) < 0 })
 	var out []*ring.Member
 	for range count {
 		if m.next %= len(members); m.next != s.Self {

@@ -47,7 +47,7 @@ func clocksAreOutvoted(t *testing.T) {
 		"three against two, they may be": {5, hour, []int64{hour, hour, 0, 0}, hour, hour},
 	} {
 		m := newMajority(kv.NewClock(func() time.Time { return time.UnixMilli(now + c.own) }))
-		m.hear(func(yield func(reading) bool) {
+		m.update(func(yield func(reading) bool) {
 			for _, shown := range c.others {
 				yield(reading{now + shown, time.Now(), time.Now()})
 			}
@@ -162,11 +162,11 @@ func TestFewAreAskedWhileClocksAgree(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m := newMajority(kv.NewClock(nil))
 			m.turn(s)
-			var said []reading
+			var readings []reading
 			for _, ahead := range tt.ahead {
-				said = append(said, reading{ms: m.own.Now() + ahead, asked: time.Now(), answered: time.Now()})
+				readings = append(readings, reading{ms: m.own.Now() + ahead, asked: time.Now(), answered: time.Now()})
 			}
-			m.hear(slices.Values(said), 7)
+			m.update(slices.Values(readings), 7)
 			if got := len(m.turn(s)); got != tt.asked {
 				t.Errorf("after %v, %d are asked, want %d", tt.ahead, got, tt.asked)
 			}
