@@ -1,6 +1,6 @@
-// Package quorum decides when enough replicas have answered, and what their answers say. It
-// promises that two sets of answers that are each enough have a replica in common. It is pure:
-// no I/O, no clocks.
+// Package quorum decides when enough replicas have answered, and which answer is the newest. Start with
+// [Joint], which counts votes, and [Newest]. Any two majorities of a [Group] have a replica in common. The
+// package does no I/O and reads no clock.
 package quorum
 
 import (
@@ -9,15 +9,14 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// MaxReplicas is how many different replicas one operation may deal with, over
-// all ring versions that are live.
+// MaxReplicas is the maximum number of distinct replicas in one operation, across all live ring versions.
 const MaxReplicas = 64
 
-// Majority returns how many of n replicas are more than half of them.
+// Majority returns the size of the smallest majority of n replicas.
 func Majority(n int) int { return n/2 + 1 }
 
-// Need returns how many of n replicas have to answer where asked, as in
-// [kv.Op.Need], says so. It is false where there are fewer than asked for.
+// Need returns how many of n replicas must answer, given the value of [kv.Op.Need] in asked. It returns false
+// if asked is invalid or exceeds n.
 func Need(asked, n int) (int, bool) {
 	switch asked {
 	case 0:
@@ -28,13 +27,13 @@ func Need(asked, n int) (int, bool) {
 	return asked, asked > 0 && asked <= n
 }
 
-// Mask is a set of replicas, by their bits.
+// Mask is a set of replicas, in which bit i stands for replica i.
 type Mask uint64
 
 // Has reports whether replica i is in m.
 func (m Mask) Has(i int) bool { return m>>i&1 == 1 }
 
-// With returns m and replica i.
+// With returns m with replica i added.
 func (m Mask) With(i int) Mask { return m | 1<<i }
 
 // Count returns how many replicas are in m.
@@ -46,10 +45,10 @@ type Group struct {
 	Need int
 }
 
-// Joint are those of all live ring versions.
+// Joint is a joint quorum, with one group for each live ring version. It requires a quorum in every group.
 type Joint []Group
 
-// Reached reports whether those who said yes are enough in every group.
+// Reached reports whether the replicas in yes form a quorum in every group.
 func (g Joint) Reached(yes Mask) bool {
 	for i := range g {
 		if (yes & g[i].Of).Count() < g[i].Need {
@@ -59,7 +58,7 @@ func (g Joint) Reached(yes Mask) bool {
 	return true
 }
 
-// Lost reports whether too many said no for the others to be enough.
+// Lost reports whether a quorum is impossible in some group without the replicas in no.
 func (g Joint) Lost(no Mask) bool {
 	for i := range g {
 		if (g[i].Of &^ no).Count() < g[i].Need {
@@ -69,20 +68,19 @@ func (g Joint) Lost(no Mask) bool {
 	return false
 }
 
-// Answer is what one replica says that it holds of a key: nothing, where its
-// version is zero.
+// Answer is one replica's entry for a key. A zero version means that the replica has no entry.
 type Answer struct {
 	Replica int
 	Entry   kv.Entry
-	Full    bool   // the entry has its value
+	Full    bool   // whether Entry includes the value
 	Mark    uint64 // the Version.Time below which the replica is complete, or 0
 }
 
-// Newest returns the answer that supersedes the others, and which replicas hold
-// exactly that. What has expired by now, in Unix milliseconds, is made the tombstone
-// that it becomes in each store when this comes to it; where a store has ended an
-// entry before its time, the others still have it. Where nobody holds anything, at is
-// -1. There is at least one answer.
+// Newest returns the index of the answer that supersedes the others, and the replicas that have exactly that
+// entry. If no replica has an entry, at is -1 and holders includes them all. answers must not be empty.
+//
+// Entries that have expired by now, in Unix milliseconds, are changed into tombstones in place, as their stores
+// will eventually do. If a store has expired an entry prematurely, another replica's live copy wins.
 func Newest(answers []Answer, now int64) (at int, holders Mask) {
 	at = -1
 	for i := range answers {
@@ -95,7 +93,7 @@ func Newest(answers []Answer, now int64) (at int, holders Mask) {
 		case at < 0, e.Supersedes(&answers[at].Entry):
 			at = i
 		case answers[i].Full && !answers[at].Full && !answers[at].Entry.Supersedes(e):
-			at = i // the same, and with its value
+			at = i // Among equal entries, prefer one that includes the value.
 		}
 	}
 	for i := range answers {
