@@ -1,13 +1,10 @@
-// Package hints remembers which replicas have missed which entries, until they
-// are given them.
+// Package hints records which writes a replica has missed, for hinted handoff. Start with [Log].
 //
-// A hint is a reference: whoever leaves one holds the entry in its own store, and
-// sends what that holds by then, which is at least as new. So there is one hint for a
-// target and a key, however often the key is written.
+// A hint names a key but holds no value. The node later sends the current entry from its own store, which is at
+// least as new as the missed one. So one hint per target and key is enough, however often the key is written.
 //
-// Hints are in memory only, and only so many for so long. Those that are lost are
-// found by comparing replicas, only later: see [Log.Lost]. So a hint counts as no
-// replica.
+// Hints are kept only in memory, with limits on their size and age, so a hint never counts toward a quorum. If
+// hints are lost, anti-entropy eventually repairs the missed writes; see [Log.Lost].
 package hints
 
 import (
@@ -20,51 +17,50 @@ import (
 )
 
 const (
-	// maxBytes is how much memory the hints of all targets may take: their keys, and
-	// overhead for each.
+	// maxBytes limits the memory of all hints together. Each counts as its key's length plus overhead.
 	maxBytes = 64 << 20
 	overhead = 176
-	// maxAge is for how long a hint is kept.
+	// maxAge is how long a hint is kept.
 	maxAge = 3 * time.Hour
 	// batchSize is how many hints Oldest returns at most.
 	batchSize = 500
 )
 
-// Hint says that a target has missed an entry.
+// Hint records that a target replica has missed a write.
 type Hint struct {
-	Partition int // of the key
+	Partition int // the key's partition
 	Key       string
-	Version   kv.Version // of the entry that was missed
+	Version   kv.Version // the version that the target missed
 }
 
 // Log is a set of hints. Its methods are safe for concurrent use.
 type Log struct {
 	mu     sync.Mutex        // guards what follows
-	queues map[uint64]*queue // by target
+	queues map[uint64]*queue // by the target's storage ID
 	count  int64
-	bytes  int64 // as in maxBytes
+	bytes  int64 // memory counted against maxBytes
 	lost   time.Time
 }
 
-// queue is the hints for a target.
+// queue holds the hints for one target.
 type queue struct {
 	byKey map[string]*list.Element
-	order *list.List // of *hint, the oldest first
+	order *list.List // *hint values, oldest first
 }
 
-// hint is a Hint as it is held.
+// hint is an element of a queue.
 type hint struct {
 	Hint
 	at time.Time // when it was added
 }
 
-// New returns an empty Log. Lost is when hints were lost before, the zero time where
-// none were.
+// New returns an empty Log. lost is the initial result of [Log.Lost]: the time at which earlier hints were
+// lost, or zero if none were.
 func New(lost time.Time) *Log { return &Log{queues: map[uint64]*queue{}, lost: lost} }
 
-// Add remembers that the target, a storage identity, has missed version v of the key.
-// It does nothing where a hint for that version or a newer one is held. Beyond the
-// limit of memory the new hint is lost, for the others have waited longer.
+// Add records that target, a storage ID, has missed version v of key. It does nothing if there is already a
+// hint for that version or a newer one. At the memory limit, older hints have priority, and the new one is
+// lost.
 func (l *Log) Add(target uint64, partition int, key []byte, v kv.Version) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,7 +86,7 @@ func (l *Log) Add(target uint64, partition int, key []byte, v kv.Version) {
 	l.bytes += int64(len(key)) + overhead
 }
 
-// remove takes out a hint of q.
+// remove deletes a hint from q, and updates the totals. The caller holds mu.
 func (l *Log) remove(q *queue, e *list.Element) {
 	h := q.order.Remove(e).(*hint)
 	delete(q.byKey, h.Key)
@@ -98,8 +94,7 @@ func (l *Log) remove(q *queue, e *list.Element) {
 	l.bytes -= int64(len(h.Key)) + overhead
 }
 
-// Oldest returns the oldest hints for the target, at most 500, that were added before a
-// moment.
+// Oldest returns up to 500 hints for target that were added before the given time, oldest first.
 func (l *Log) Oldest(target uint64, before time.Time) []Hint {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -118,8 +113,8 @@ func (l *Log) Oldest(target uint64, before time.Time) []Hint {
 	return out
 }
 
-// Done removes a hint whose target has got the entry, or needs it no more. One that was
-// added meanwhile, for a newer version, stays.
+// Done removes a hint that was delivered or is no longer needed. If the hint has since been updated to a newer
+// version, it is kept.
 func (l *Log) Done(target uint64, done Hint) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -130,8 +125,7 @@ func (l *Log) Done(target uint64, done Hint) {
 	}
 }
 
-// Drop forgets all hints for the target, such as an identity that was removed. They do
-// not count as lost.
+// Drop removes all hints for target, for example after it has left the ring. They do not count as lost.
 func (l *Log) Drop(target uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -143,8 +137,8 @@ func (l *Log) Drop(target uint64) {
 	}
 }
 
-// Targets returns the targets that hints are held for, in ascending order. Hints that
-// are too old are lost before.
+// Targets returns the storage IDs that have hints, in ascending order. It first discards hints that are over
+// three hours old, which count as lost.
 func (l *Log) Targets() []uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -171,8 +165,8 @@ func (l *Log) Count() int64 {
 	return l.count
 }
 
-// Lost returns when a hint was last lost, the zero time where none was. Until replicas
-// have been compared after that, they may lack something that nobody remembers.
+// Lost returns when a hint was last lost, or the zero time if none was. Until anti-entropy has run after that
+// time, replicas may be missing writes for which there is no hint.
 func (l *Log) Lost() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
