@@ -8,8 +8,8 @@ import (
 // HintStall describes a member that is up but does not accept its hints.
 type HintStall struct {
 	Member string
-	Since  time.Time // of the first attempt that has not succeeded
-	Err    error     // of the last attempt; nil while the first is in progress
+	Since  time.Time // time of the first attempt that has not succeeded
+	Err    error     // error of the last attempt; nil while the first is in progress
 }
 
 // hintStalls tracks the deliveries that have not succeeded. It is safe for concurrent use.

@@ -18,24 +18,22 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Hints end with their process. So a node saves whether it has any: if it had, the next
-// process compares its partitions with the other replicas before all is well. See
-// Unchecked.
+// Hints are lost when the process exits, so the node persists a flag that says whether it has any. If the flag
+// is set at startup, the replicas count as unchecked until a full anti-entropy round succeeds; see Unchecked.
 
 const (
-	// hintsName is what is saved of it in the node's store.
+	// hintsName is the metadata key of the pending-hints flag.
 	hintsName = "hints"
-	// saveHintsEvery is how often it is looked whether that has changed.
+	// saveHintsEvery is how often the flag is checked for changes.
 	saveHintsEvery = 100 * time.Millisecond
-	// fullPause is for how long a member is given no hints that has refused one for want
-	// of room.
+	// fullPause is how long hinted handoff skips a member after it has reported a full store.
 	fullPause = 10 * time.Second
-	// hintedBytes is about how much is given in one call.
+	// hintedBytes is the approximate size limit for the entries sent in one call.
 	hintedBytes = 1 << 20
 )
 
-// loadHints begins without hints, and takes up whether an earlier process had any. Where
-// nobody knows, it may have had.
+// loadHints creates an empty hint log, and records whether the previous process lost any hints. If that is
+// unknown, it assumes so.
 func (m *Maintenance) loadHints(ctx context.Context) error {
 	known, had := false, true
 	if m.Meta != nil {
@@ -47,7 +45,7 @@ func (m *Maintenance) loadHints(ctx context.Context) error {
 	m.hinted = had
 	if files, err := os.ReadDir(m.cfg.OldHints); err == nil {
 		had = known && had || len(files) > 0
-		_ = os.RemoveAll(m.cfg.OldHints) // where it stays, the next process looks again
+		_ = os.RemoveAll(m.cfg.OldHints) // If this fails, the next process tries again.
 	}
 	var lost time.Time
 	if had && m.Ring.State() != nil {
@@ -57,7 +55,8 @@ func (m *Maintenance) loadHints(ctx context.Context) error {
 	return nil
 }
 
-// saveHints saves whether there are hints, or some were lost, where that has changed.
+// saveHints saves the pending-hints flag if it has changed. The flag is set while there are hints, or lost
+// hints that anti-entropy has not yet made up for.
 func (m *Maintenance) saveHints(ctx context.Context) error {
 	hinted := m.hints.Count() > 0 || m.Unchecked()
 	if m.Meta == nil || hinted == m.hinted {
@@ -70,7 +69,7 @@ func (m *Maintenance) saveHints(ctx context.Context) error {
 	return err
 }
 
-// Close saves at the end whether there are hints.
+// Close saves the pending-hints flag one last time. Call it at shutdown.
 func (m *Maintenance) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -79,8 +78,8 @@ func (m *Maintenance) Close() {
 	}
 }
 
-// Hint keeps in mind that a replica has missed an entry which this node has given to others.
-// It never counts as a replica.
+// Hint records that a replica has missed an entry, so that the entry is sent to it later. A hint never counts
+// toward a quorum.
 func (m *Maintenance) Hint(to *ring.Member, partition int, e *kv.Entry) {
 	m.hints.Add(to.Storage, partition, e.Key, e.Version)
 }
@@ -88,8 +87,9 @@ func (m *Maintenance) Hint(to *ring.Member, partition int, e *kv.Entry) {
 // Hints returns how many hints there are.
 func (m *Maintenance) Hints() int64 { return m.hints.Count() }
 
-// Unchecked reports whether replicas may lack entries that this node has forgotten to have kept
-// in mind for them. Comparing all copies finds them.
+// Unchecked reports whether replicas may be missing writes for which this node has no hints: hints were lost
+// and no full anti-entropy round has succeeded since, or this node has recovered entries that it has yet to
+// reconcile with the other replicas.
 func (m *Maintenance) Unchecked() bool {
 	s, lost := m.Ring.State(), m.hints.Lost()
 	if s != nil && s.Merging() {
@@ -100,13 +100,13 @@ func (m *Maintenance) Unchecked() bool {
 	return unrepaired && !m.HoldsNothing()
 }
 
-// replayHints gives members what they have missed, until ctx ends.
+// replayHints delivers hints periodically and after Wake, until ctx is done.
 func (m *Maintenance) replayHints(ctx context.Context) error {
 	tick := time.NewTimer(sleep.Aligned(hintsEvery))
 	defer tick.Stop()
 	full := map[uint64]time.Time{}
 	for {
-		m.giveHints(ctx, full)
+		m.deliverHints(ctx, full)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -118,12 +118,12 @@ func (m *Maintenance) replayHints(ctx context.Context) error {
 	}
 }
 
-// giveHints gives the members that are up what they have missed, but those that were
-// full a moment ago, which it keeps in full. Hints for identities that are no member any
-// more are dropped: whoever holds their partitions now has been compared.
-func (m *Maintenance) giveHints(ctx context.Context, full map[uint64]time.Time) {
+// deliverHints delivers hints to the members that are up. It records in full when a member reports a full store,
+// and skips that member for fullPause. It drops hints for former members, because the rebalance has copied
+// their partitions to the new replicas.
+func (m *Maintenance) deliverHints(ctx context.Context, full map[uint64]time.Time) {
 	targets := m.hints.Targets()
-	s := m.Ring.State() // not before: hints are for members of rings that are known
+	s := m.Ring.State() // Read it after Targets, so that a new member is not mistaken for a removed one.
 	if s == nil || !s.Confirmed {
 		return
 	}
@@ -143,7 +143,7 @@ func (m *Maintenance) giveHints(ctx context.Context, full map[uint64]time.Time) 
 			continue
 		}
 		delete(full, target)
-		if err = m.giveHinted(ctx, s, to, client); errors.Is(err, kv.ErrFull) {
+		if err = m.deliverHintsTo(ctx, s, to, client); errors.Is(err, kv.ErrFull) {
 			full[target] = time.Now()
 		}
 		if err != nil {
@@ -153,9 +153,9 @@ func (m *Maintenance) giveHints(ctx context.Context, full map[uint64]time.Time) 
 	}
 }
 
-// giveHinted gives a member what this node holds now of the keys that hints name, until
-// all that there were are done.
-func (m *Maintenance) giveHinted(ctx context.Context, s *topology.State, to *ring.Member, client *peer.Client) error {
+// deliverHintsTo sends a member this node's current entries for the hinted keys, in batches. It stops once all
+// hints from before the call are delivered, or at the first error.
+func (m *Maintenance) deliverHintsTo(ctx context.Context, s *topology.State, to *ring.Member, client *peer.Client) error {
 	for began := time.Now(); ; {
 		batch := m.hints.Oldest(to.Storage, began)
 		if len(batch) == 0 {
@@ -177,15 +177,15 @@ func (m *Maintenance) giveHinted(ctx context.Context, s *topology.State, to *rin
 			given, ops = append(given, batch[i]), append(ops, opkind.NewRepair(e))
 			size += len(e.Key) + len(e.Value)
 		}
-		if err := m.give(ctx, s, to, client, given, ops); err != nil {
+		if err := m.sendHintBatch(ctx, s, to, client, given, ops); err != nil {
 			return err
 		}
 		m.stalls.clear(to.Storage)
 	}
 }
 
-// give gives a member entries that it has missed. Those that it takes are done.
-func (m *Maintenance) give(ctx context.Context, s *topology.State, to *ring.Member, client *peer.Client, given []hints.Hint, ops []kv.Op) error {
+// sendHintBatch sends one batch of hinted entries to a member, and removes the hints that need no retry.
+func (m *Maintenance) sendHintBatch(ctx context.Context, s *topology.State, to *ring.Member, client *peer.Client, given []hints.Hint, ops []kv.Op) error {
 	if len(ops) == 0 {
 		return ctx.Err()
 	}
@@ -204,8 +204,8 @@ func (m *Maintenance) give(ctx context.Context, s *topology.State, to *ring.Memb
 			floored = append(floored, ops[i].Key)
 			r.Err = nil // Anti-entropy finds what Spread leaves.
 		}
-		// What is too large for it is so for ever. It knows now that it lacks that.
-		// If its partition is damaged, it will copy all of that.
+		// Retrying an oversized entry cannot succeed, and the member has now recorded that it is missing
+		// writes. A damaged partition will be copied in full anyway.
 		if r.Err == nil || errors.Is(r.Err, kv.ErrTooLarge) || errors.Is(r.Err, damage.ErrPartition) {
 			m.hints.Done(to.Storage, given[i])
 		} else if !errors.Is(fault, kv.ErrFull) {

@@ -1,7 +1,6 @@
-// Package maintenance is the background work of a node. It gives other replicas what they have
-// missed (hints.go), compares this node's copies with theirs (repair.go), fetches partitions
-// that the ring assigns to this node (transfer.go), and drops old tombstones (tombstones.go)
-// and expired values.
+// Package maintenance runs a node's background work: hinted handoff (hints.go), anti-entropy repair
+// (repair.go), copying partitions during a rebalance (transfer.go), and removing old tombstones (tombstones.go)
+// and expired values. Start with [New] and [Maintenance.Run].
 package maintenance
 
 import (
@@ -24,29 +23,28 @@ import (
 )
 
 const (
-	// hintsEvery is how often it is looked for hints that can be given, and for promises that
-	// were not kept.
+	// hintsEvery is how often the node delivers hints and checks for overdue promises.
 	hintsEvery = time.Second
-	// promiseAge is how old a promise is before its writer is taken for dead. It is longer
-	// than any operation may take.
+	// promiseAge is the age at which a promise's proposer is presumed dead. It is longer than any operation may
+	// take.
 	promiseAge = 30 * time.Second
 	// maxSettleRetries bounds the promises that are retried in the next round. The others wait for promiseAge.
 	maxSettleRetries = 256
-	// Each sweepEvery, sweepBudget entries are examined for whether they have expired.
+	// The expiry sweep runs every sweepEvery, and examines up to sweepBudget entries.
 	sweepEvery  = time.Second
 	sweepBudget = 20_000
 	// graceParts is how many collections run within a fixed grace period.
 	graceParts = 8
 )
 
-// Coordinator is what maintenance has the node coordinate like a write.
+// Coordinator performs the replicated operations that maintenance needs.
 type Coordinator interface {
-	// Settle gives what a key holds a new stamp, where this node is a replica of it.
+	// Settle rewrites a key's current entry with a new timestamp, if this node is a replica of the key.
 	Settle(ctx context.Context, key []byte) error
-	// Purge has all replicas remove entries without a trace, each where it is exactly of its
-	// version, and returns how many all have removed.
+	// Purge removes exactly the given versions from all replicas, without leaving tombstones. It returns the
+	// number of entries that were removed from every replica.
 	Purge(ctx context.Context, s *topology.State, refs []kv.Ref) int
-	// TakesPart returns nil while this node does its part as a member.
+	// TakesPart returns an error unless this node is an active member of the cluster.
 	TakesPart() error
 }
 
@@ -60,26 +58,25 @@ type Spreader interface {
 	Spread(ctx context.Context, key []byte, urgent bool) (settle bool, err error)
 }
 
-// Config says how much maintenance may cost, and what it is of. Durations and rates are as in
-// the node's Config.
+// Config holds the settings of a [Maintenance]. The durations and rates are documented in node.Config.
 type Config struct {
-	Storage        uint64 // identity of the node's store
+	Storage        uint64 // the ID of the node's store
 	TransferRate   int64
 	RepairEvery    time.Duration
 	TombstoneGrace time.Duration
 	OutageGrace    time.Duration
 	Partitions     int
-	OldHints       string // directory in which earlier versions kept hints; "" is none
+	OldHints       string // directory in which earlier releases kept hints; may be empty
 }
 
-// Parts are the parts of a node that maintenance works with.
+// Parts holds the components of the node that maintenance depends on.
 type Parts struct {
 	Coordinator Coordinator
 	Spreader    Spreader // nil: refused entries are restamped
 	Ring        *topology.Keeper
 	Replica     *replica.Replica
 	Store       kv.Store
-	Meta        kv.Metadata // of Store; nil: it keeps none
+	Meta        kv.Metadata // the store's metadata, or nil if it has none
 	Clock       *clock.Clock
 	Peers       *peer.Directory
 	Logger      hclog.Logger
@@ -87,12 +84,12 @@ type Parts struct {
 	Activity    *atomic.Int64     // counts requests, to which rebalancing yields; may be nil
 }
 
-// Maintenance is the maintenance of one node. Its methods are safe for concurrent use.
+// Maintenance runs the background tasks of one node. Its methods are safe for concurrent use.
 type Maintenance struct {
 	Parts
 	cfg      Config
 	options  antientropy.Options
-	repairer *antientropy.Repairer // nil where the store cannot be scanned
+	repairer *antientropy.Repairer // nil if the store cannot be scanned
 	woken    chan struct{}         // capacity 1
 	transfer transfer
 	meters   copyMeters
@@ -101,14 +98,14 @@ type Maintenance struct {
 
 	hints  *hints.Log
 	stalls hintStalls
-	hinted bool // as saveHints has saved it
+	hinted bool // the saved value of the pending-hints flag
 
 	expired atomic.Int64
 }
 
 var _ topology.Data = (*Maintenance)(nil)
 
-// New returns the maintenance of a node whose ring Load was called for.
+// New returns a node's Maintenance. [topology.Keeper.Load] must already have been called on parts.Ring.
 func New(ctx context.Context, cfg Config, parts Parts) (*Maintenance, error) {
 	m := &Maintenance{Parts: parts, cfg: cfg, woken: make(chan struct{}, 1)}
 	m.options.Now = m.Clock.Now
@@ -123,7 +120,8 @@ func New(ctx context.Context, cfg Config, parts Parts) (*Maintenance, error) {
 	return m, m.loadHints(ctx)
 }
 
-// Wake has it look again soon: who has come back has missed something.
+// Wake triggers hint delivery and a full repair round, without blocking. Call it when a member comes back,
+// because that member may have missed writes.
 func (m *Maintenance) Wake() {
 	if m.repairer != nil {
 		m.repairer.Poke()
@@ -137,8 +135,7 @@ func (m *Maintenance) Wake() {
 // Expired returns how many expired entries have been removed from the store.
 func (m *Maintenance) Expired() int64 { return m.expired.Load() }
 
-// settlePromises ends promises that were not kept for a while. Its error is that of the last one
-// that could not be.
+// settlePromises resolves overdue Paxos promises by rewriting their keys. It returns the last error, if any.
 func (m *Maintenance) settlePromises(ctx context.Context) (err error) {
 	retries := maxSettleRetries
 	for _, key := range m.Replica.Promises.Overdue(time.Now().Add(-promiseAge)) {
@@ -152,8 +149,7 @@ func (m *Maintenance) settlePromises(ctx context.Context) (err error) {
 	return err
 }
 
-// Repairs returns what comparisons with other replicas have found; ok is false where the store
-// cannot be compared.
+// Repairs returns the anti-entropy statistics. ok is false if the store cannot be scanned.
 func (m *Maintenance) Repairs() (stats antientropy.Stats, ok bool) {
 	if m.repairer == nil {
 		return antientropy.Stats{}, false

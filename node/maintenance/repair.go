@@ -72,8 +72,7 @@ func (m *Maintenance) HoldsNothing() bool {
 	return true
 }
 
-// Pairs implements antientropy.Work. While the ring changes there are none:
-// whoever is to hold what is compared for that already.
+// Pairs implements antientropy.Work. It returns nil during a rebalance, which compares the replicas itself.
 func (m *Maintenance) Pairs() []antientropy.Pair {
 	if !repairable(m.Ring.State()) {
 		m.deferred.Store(true) // before the state is read again, so that repair cannot miss it

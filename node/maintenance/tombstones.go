@@ -72,9 +72,9 @@ type collection struct {
 	index   derived.Index // It is nil if partitions must be scanned.
 
 	batch           map[int][]kv.Ref             // by partition
-	count, keyBytes int                          // of batch
-	plans           map[int]topology.ReplicaPlan // of batch
-	up              replicaSets                  // of batch
+	count, keyBytes int                          // totals for batch
+	plans           map[int]topology.ReplicaPlan // for the partitions in batch
+	up              replicaSets                  // for the partitions in batch
 }
 
 // replicaSets holds some of the other replicas of each partition, by their places in its plan.
@@ -127,7 +127,7 @@ func (c *collection) replicas(p int) (to topology.ReplicaPlan, up quorum.Mask, l
 	if !c.s.Reads(c.cfg.Storage, p) {
 		return to, 0, false
 	}
-	to, _ = topology.ReplicasOf(c.s, p, 0, c.cfg.Storage) // a majority can always be asked for
+	to, _ = topology.ReplicasOf(c.s, p, 0, c.cfg.Storage) // This cannot fail for a majority.
 	for at, m := range to.Members {
 		if at == to.Self {
 			continue
@@ -341,7 +341,7 @@ func (c *collection) addTo(sets replicaSets, with *replica.Remote, partitions, d
 	}
 }
 
-// place returns where a replica stands in a partition's plan.
+// place returns the index of a replica in a partition's plan.
 func (c *collection) place(p int, r *replica.Remote) int {
 	return slices.IndexFunc(c.plans[p].Members, func(m *ring.Member) bool { return m.Storage == r.Storage() })
 }

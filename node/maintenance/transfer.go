@@ -20,20 +20,20 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// transfer is how far this node is with comparing its partitions for a change of the ring.
+// transfer tracks this node's progress in copying partitions for a rebalance.
 type transfer struct {
-	moved   atomic.Int64 // bytes that came here
+	moved   atomic.Int64 // bytes received
 	storing atomic.Int64 // bytes that are being stored; see clientReserve
 	pacer   pacer
 	emptied sync.Map // the set of partitions that were emptied to be received, and not requested since
 
 	mu         sync.Mutex                // guards what follows
-	version    uint64                    // of the ring that the rest is about
+	version    uint64                    // the ring version that the transfer is for
 	read       uint64                    // the ring version that was read when the transfer began
-	coming     map[int]bool              // the partitions that are new here: whether each is yet to come
-	compared   map[int]map[uint64]bool   // by partition, the identities it was compared with
-	thresholds map[int]uint64            // GC thresholds by partition, the highest of theirs
-	marks      map[uint64]map[int]uint64 // of the sources that use marks, by partition, until inherited
+	coming     map[int]bool              // partitions that are new to this node; true until copied
+	compared   map[int]map[uint64]bool   // by partition, the storage IDs of the completed sources
+	thresholds map[int]uint64            // by partition, the highest GC threshold of its sources
+	marks      map[uint64]map[int]uint64 // marks not yet inherited, by source and partition
 }
 
 // reset begins a transfer for a ring version. mu is held if others use t.
@@ -46,7 +46,8 @@ func (t *transfer) reset(version uint64) {
 	t.moved.Store(0)
 }
 
-// expect says whether a partition is yet to come, if it is new here. mu is held.
+// expect records whether a partition still has to be copied. It ignores partitions that this node already had.
+// The caller holds mu.
 func (t *transfer) expect(partition int, yet bool) {
 	if _, isNew := t.coming[partition]; isNew {
 		t.coming[partition] = yet
@@ -59,7 +60,7 @@ func (m *Maintenance) Compare(ctx context.Context, version uint64, tasks []topol
 		return err
 	}
 	if m.repairer == nil {
-		return nil // a cache lists nothing: what moves here is a miss
+		return nil // This cache cannot be scanned, so keys that move here become misses.
 	}
 	m.begin(version, m.Ring.State().Read, tasks)
 	return m.forRing().copyAll(ctx, version, tasks)
@@ -145,8 +146,8 @@ func (m *Maintenance) begin(version uint64, read *ring.Ring, tasks []topology.Ta
 	m.meters.rebalance.Start(coming, copying.Exact(m.Store, coming))
 }
 
-// Transfer returns the ring version that entries come here for, how many
-// partitions are yet to come, and how many bytes have.
+// Transfer returns the progress of the latest rebalance on this node: its ring version, the number of
+// partitions still to be copied, and the bytes received.
 func (m *Maintenance) Transfer() (version uint64, coming, moved int64) {
 	m.transfer.mu.Lock()
 	defer m.transfer.mu.Unlock()
@@ -164,7 +165,7 @@ type source struct {
 	partitions []int
 }
 
-// add has a partition compared with a member.
+// add assigns a partition to source m, which it adds to the map if necessary.
 func add(to map[uint64]*source, m *ring.Member, partition int) {
 	if to[m.Storage] == nil {
 		to[m.Storage] = &source{member: m}
@@ -172,9 +173,9 @@ func add(to map[uint64]*source, m *ring.Member, partition int) {
 	to[m.Storage].partitions = append(to[m.Storage].partitions, partition)
 }
 
-// lack is what cannot be compared for now.
+// lack describes the partitions that cannot be copied, because too many of their sources have failed.
 type lack struct {
-	stuck int // partitions that nobody is left for
+	stuck int // number of such partitions
 	group topology.Group
 }
 
@@ -190,8 +191,7 @@ func (l *lack) error(failed map[uint64]error) error {
 		l.stuck, l.group.Need, names, errors.Join(slices.Collect(maps.Values(failed))...))
 }
 
-// sources chooses whom to compare the tasks' partitions with next, without
-// those that have failed.
+// sources chooses the next source for each task's partition, skipping members that have failed.
 func (c copier) sources(tasks []topology.Task, failed map[uint64]error) (map[uint64]*source, lack) {
 	c.transfer.mu.Lock()
 	defer c.transfer.mu.Unlock()
@@ -204,7 +204,7 @@ func (c copier) sources(tasks []topology.Task, failed map[uint64]error) (map[uin
 			add(work, chosen[0], p)
 		}
 		if stuck != nil {
-			c.transfer.expect(p, true) // one of its sources is not enough
+			c.transfer.expect(p, true) // The partition needs more sources than it has had.
 			lacking.stuck++
 			lacking.group = *stuck
 		}
@@ -212,8 +212,8 @@ func (c copier) sources(tasks []topology.Task, failed map[uint64]error) (map[uin
 	return work, lacking
 }
 
-// choose returns whom to compare a task's partition with next, given whom it
-// was compared with; and a group that cannot be completed, or nil.
+// choose returns the additional members that a task must copy from to have a quorum of sources in each group.
+// stuck is a group that has too few usable members, or nil.
 func choose(task *topology.Task, compared map[uint64]bool, failed map[uint64]error) (next []*ring.Member, stuck *topology.Group) {
 	chosen := map[uint64]bool{}
 	for i := range task.Groups {
@@ -241,8 +241,8 @@ func choose(task *topology.Task, compared map[uint64]bool, failed map[uint64]err
 	return next, stuck
 }
 
-// pull fetches from all sources at once what this node lacks, and keeps in mind
-// what was compared and who has failed. It reports whether anything was done.
+// pull copies missing entries from all sources concurrently, and records the completed partitions and the
+// failed sources. It reports whether another round could make progress.
 func (c copier) pull(ctx context.Context, version uint64, work map[uint64]*source, failed map[uint64]error) bool {
 	var mu sync.Mutex // guards failed, progress
 	progress := false
@@ -276,7 +276,7 @@ func (c copier) pull(ctx context.Context, version uint64, work map[uint64]*sourc
 			if err != nil || len(moved.Done) < len(from.partitions) {
 				failed[id] = errors.Join(err, fmt.Errorf("%d of %d partitions were compared with %s",
 					len(moved.Done), len(from.partitions), from.member.Name))
-				progress = true // others may do instead
+				progress = true // The next round can try other sources.
 			}
 		})
 	}
@@ -314,13 +314,13 @@ func (c copier) unblock(ctx context.Context, s *topology.State, refused [][]byte
 // writers keep failing and renewing their promises, which thus neither end nor become overdue.
 func (m *Maintenance) stranded(s *topology.State, keys [][]byte) [][]byte {
 	return slices.DeleteFunc(keys, func(key []byte) bool {
-		to, _ := topology.ReplicasOf(s, m.partitionOf(key), 0, m.cfg.Storage) // a majority can always be asked for
+		to, _ := topology.ReplicasOf(s, m.partitionOf(key), 0, m.cfg.Storage) // This cannot fail for a majority.
 		return !to.UseSurvivors(s)
 	})
 }
 
-// keep keeps in mind which partitions were compared with an identity, and what GC thresholds
-// it has.
+// keep records that partitions were copied from the source with the given storage ID, and notes that source's
+// GC thresholds.
 func (c copier) keep(partitions []int, with uint64, thresholds map[int]uint64) {
 	c.transfer.mu.Lock()
 	defer c.transfer.mu.Unlock()
@@ -334,8 +334,8 @@ func (c copier) keep(partitions []int, with uint64, thresholds map[int]uint64) {
 	}
 }
 
-// takeThresholds makes this node's GC thresholds those of whom it was compared with, now that it
-// holds what is behind them.
+// takeThresholds raises this node's GC thresholds to those of its sources. It must run after their entries have
+// been copied.
 func (c copier) takeThresholds(ctx context.Context) error {
 	c.transfer.mu.Lock()
 	to := maps.Clone(c.transfer.thresholds)
