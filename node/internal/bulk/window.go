@@ -11,41 +11,41 @@ import (
 // window holds records that are sorted together. It is filled, sorted and then drained by take. The zero
 // value is empty. Records are encoded, because a [Record] is larger than most values.
 type window struct {
-	data  []byte   // of each record: head, key, and entry as by kv.AppendEntry
-	order []uint64 // of each record: its partition in the upper half, where it is in data in the lower
-	taken int      // of order
+	data  []byte   // the records, each as header, key and entry (see kv.AppendEntry)
+	order []uint64 // per record: the partition in the high 32 bits, the offset in data in the low 32
+	taken int      // number of records that take has consumed
 
-	spare   []uint64 // for sort
+	spare   []uint64 // scratch space for sort
 	touched byte     // keeps the compiler from removing the reads in fetch
 }
 
-// The head of a record in a window, by offset. Numbers are little-endian.
+// Offsets of the fields in a record's header. Numbers are little-endian.
 const (
 	headLine   = 0
 	headNeed   = 8
-	headKey    = 16 // its length
-	headEntry  = 20 // its length
+	headKey    = 16 // length of the key
+	headEntry  = 20 // length of the encoded entry
 	headCreate = 24
 	headSize   = 25
 )
 
-// batch is records that are stored by one call. It is reused.
+// batch holds the records that one call stores. Its slices are reused.
 type batch struct {
-	ops     []kv.Op // whose bytes are a window's
+	ops     []kv.Op // Their keys and values point into a window.
 	lines   []int64
 	results []kv.Result
 }
 
 func (w *window) empty() bool { return len(w.order) == 0 }
 
-// sizeInWindow returns how many bytes of data a record takes at most.
+// sizeInWindow returns an upper bound on the encoded size of a record.
 func sizeInWindow(r *Record) int {
 	return headSize + kv.RankSize + 2*binary.MaxVarintLen64 + len(r.Key) + len(r.ContentType) + len(r.Value)
 }
 
-// fits reports whether a window of most bytes has room for a record. An empty one takes any.
+// fits reports whether adding r keeps the window within most bytes. An empty window accepts any record.
 func (w *window) fits(r *Record, most int) bool {
-	const sorting = 16 // bytes of order and spare for a record
+	const sorting = 16 // bytes per record in order and spare
 	return w.empty() || len(w.data)+sorting*len(w.order)+sizeInWindow(r) <= most
 }
 
@@ -74,7 +74,7 @@ func (w *window) add(partition int, r *Record, most int) {
 func (w *window) sort() {
 	w.spare = slices.Grow(w.spare[:0], len(w.order))[:len(w.order)]
 	for _, shift := range []int{32, 40} {
-		var next [256 + 1]int // by byte, where its next record goes
+		var next [256 + 1]int // for each byte value, the output index of its next record
 		for _, o := range w.order {
 			next[o>>shift&0xff+1]++
 		}
@@ -110,7 +110,7 @@ func (w *window) take(b *batch, records int) bool {
 	if len(b.ops) > 0 {
 		return true
 	}
-	if len(w.order) == 1 { // it may be larger than a window should be
+	if len(w.order) == 1 { // A single record may have grown the buffer beyond its limit.
 		w.data = nil
 	}
 	w.data, w.order, w.taken = w.data[:0], w.order[:0], 0
@@ -122,7 +122,7 @@ const fetched = 64
 
 // fetch loads records into the CPU cache, so that their cache misses overlap.
 func (w *window) fetch(order []uint64) {
-	const line = 64 // bytes, of a CPU cache line
+	const line = 64 // size of a CPU cache line in bytes
 	for _, o := range order {
 		at, last := int(uint32(o)), len(w.data)-1
 		w.touched += w.data[at] + w.data[min(at+line, last)] + w.data[min(at+2*line, last)]
