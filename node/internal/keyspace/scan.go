@@ -39,7 +39,8 @@ type scanned struct {
 	release func() // returns the entries' memory to the budget
 }
 
-// scanMembers asks members for about want entries from a place on.
+// scanMembers asks members for about want entries, starting at from. On success, the caller must call the
+// result's release function.
 func (ls *Lister) scanMembers(ctx context.Context, s *topology.State, from place, l *listing, want int) (scanned, error) {
 	ask := peer.ScanRequest{
 		Ring: s.Version(), Read: s.Read.Version(),
@@ -209,7 +210,7 @@ func (h *scanAnswers) take(from int, page peer.ScanPage, err error) {
 			continue
 		}
 		h.pages[i].Entries = slices.Clone(entries[:kept])
-		for at := range h.pages[i].Entries { // or they would keep the whole answer
+		for at := range h.pages[i].Entries { // Clone the data, so that the rest of the response can be freed.
 			e := &h.pages[i].Entries[at]
 			e.Key, e.Value = bytes.Clone(e.Key), bytes.Clone(e.Value)
 		}
