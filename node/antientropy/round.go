@@ -354,7 +354,8 @@ func (r *Repairer) repair(ctx context.Context, pair Pair, partitions []int, onCo
 		if len(moved.Changed) == 0 {
 			return true, nil
 		}
-		partitions, refused = moved.Changed, moved.Refused
+		partitions = moved.Changed
+		refused = moved.Refused
 	}
 	if len(refused) > 0 {
 		r.work.Refused(ctx, refused)

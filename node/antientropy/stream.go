@@ -84,7 +84,8 @@ func (s *stream) offer(ctx context.Context, partition int, e *kv.Entry) {
 	if len(s.batch) >= batchEntries || len(s.batch) > 0 && s.bytes+size > batchBytes {
 		s.apply(ctx)
 	}
-	s.batch, s.partitions = append(s.batch, *e), append(s.partitions, partition)
+	s.batch = append(s.batch, *e)
+	s.partitions = append(s.partitions, partition)
 	s.bytes += size
 }
 
@@ -132,7 +133,8 @@ func (s *stream) take(ctx context.Context, asked []wanted, found []kv.Entry, err
 		switch {
 		case errors.Is(errs[i], kv.ErrNotFound): // The entry was removed after it was listed.
 		case errs[i] != nil:
-			failed, failure = append(failed, asked[i]), errs[i]
+			failed = append(failed, asked[i])
+			failure = errs[i]
 		default:
 			size += sizeOf(&found[i])
 			s.offer(ctx, asked[i].partition, &found[i])
@@ -173,7 +175,9 @@ func (s *stream) apply(ctx context.Context) {
 	if len(s.batch) > 0 {
 		s.applyAll(ctx, s.batch, s.partitions)
 	}
-	s.batch, s.partitions, s.bytes = nil, nil, 0
+	s.batch = nil
+	s.partitions = nil
+	s.bytes = 0
 }
 
 // applyAll writes entries to dst. If a single entry may have caused a failure, it bisects the batch to isolate
@@ -186,7 +190,8 @@ func (s *stream) applyAll(ctx context.Context, entries []kv.Entry, partitions []
 		return
 	}
 	if s.full >= maxFailures {
-		if entries, partitions = s.deletions(entries, partitions); len(entries) == 0 {
+		entries, partitions = s.deletions(entries, partitions)
+		if len(entries) == 0 {
 			return
 		}
 	}
@@ -212,7 +217,8 @@ func (s *stream) applyAll(ctx context.Context, entries []kv.Entry, partitions []
 func (s *stream) deletions(entries []kv.Entry, partitions []int) (deleted []kv.Entry, at []int) {
 	for i := range entries {
 		if s.admit(partitions[i], &entries[i]) {
-			deleted, at = append(deleted, entries[i]), append(at, partitions[i])
+			deleted = append(deleted, entries[i])
+			at = append(at, partitions[i])
 		}
 	}
 	return deleted, at

@@ -170,7 +170,8 @@ func (t *tree) rebuild(ctx context.Context, now int64, scan func(visit func(*kv.
 	err := scan(func(e *kv.Entry) bool {
 		hash, version := xxhash.Sum64(e.Key), e.Version
 		if endedEarly(e, now) {
-			version.Node, a.early = ^version.Node, true
+			version.Node = ^version.Node
+			a.early = true
 		}
 		found[derived.BucketOf(hash)] += derived.DigestShare(hash, version)
 		return ctx.Err() == nil && a.undisturbed()

@@ -163,9 +163,11 @@ func (c *cursor) load(ctx context.Context) error {
 		size += sizeOf(&page[i])
 	}
 	c.last = slices.Clone(c.last) // The clone avoids retaining the whole page.
-	if c.end = len(next) == 0; !c.end && bytes.Compare(next, c.from) <= 0 {
+	c.end = len(next) == 0
+	if !c.end && bytes.Compare(next, c.from) <= 0 {
 		return errListing // A listing that does not advance would never end.
 	}
-	c.page, c.from = page, next
+	c.page = page
+	c.from = next
 	return c.opts.wait(ctx, size)
 }

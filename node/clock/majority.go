@@ -166,7 +166,8 @@ func (m *majority) update(readings iter.Seq[reading], members int) {
 	slices.Sort(all)
 	ms := all[max(len(all)-need, 0)]
 	if o != nil && !m.met { // The gap since the previous process is downtime, not a clock jump.
-		m.met, m.steady = true, steady{time: ms, at: at}
+		m.met = true
+		m.steady = steady{time: ms, at: at}
 	}
 	m.passed.Store(m.steady.follow(ms, at))
 }
@@ -183,11 +184,13 @@ func (s *steady) follow(ms int64, at time.Time) int64 {
 	expected := s.time + at.Sub(s.at).Milliseconds()
 	switch {
 	case ms <= expected+minLeap.Milliseconds(), !s.leapt.IsZero() && at.Sub(s.leapt) >= leapAge:
-		s.leapt, expected = time.Time{}, ms
+		s.leapt = time.Time{}
+		expected = ms
 	case s.leapt.IsZero():
 		s.leapt = at
 	}
-	s.time, s.at = expected, at
+	s.time = expected
+	s.at = at
 	return expected
 }
 
@@ -249,12 +252,14 @@ func (m *majority) turn(s *topology.State) []*ring.Member {
 		count = min(count, askedInAgreement+1)
 	}
 	if m.readings == nil {
-		m.readings, count = map[uint64]reading{}, len(members)
+		m.readings = map[uint64]reading{}
+		count = len(members)
 	}
 	maps.DeleteFunc(m.readings, func(storage uint64, _ reading) bool { return s.Ring.IndexOf(storage) < 0 })
 	var out []*ring.Member
 	for range count {
-		if m.next %= len(members); m.next != s.Self {
+		m.next %= len(members)
+		if m.next != s.Self {
 			out = append(out, &members[m.next])
 		}
 		m.next++

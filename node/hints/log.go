@@ -71,7 +71,8 @@ func (l *Log) Add(target uint64, partition int, key []byte, v kv.Version) {
 	}
 	if e := q.byKey[string(key)]; e != nil {
 		if h := e.Value.(*hint); v.Compare(h.Version) > 0 {
-			h.Version, h.at = v, time.Now()
+			h.Version = v
+			h.at = time.Now()
 			q.order.MoveToBack(e)
 		}
 		return

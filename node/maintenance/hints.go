@@ -174,7 +174,8 @@ func (m *Maintenance) deliverHintsTo(ctx context.Context, s *topology.State, to 
 			case err != nil:
 				return err
 			}
-			given, ops = append(given, batch[i]), append(ops, opkind.NewRepair(e))
+			given = append(given, batch[i])
+			ops = append(ops, opkind.NewRepair(e))
 			size += len(e.Key) + len(e.Value)
 		}
 		if err := m.sendHintBatch(ctx, s, to, client, given, ops); err != nil {

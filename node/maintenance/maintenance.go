@@ -141,7 +141,8 @@ func (m *Maintenance) settlePromises(ctx context.Context) (err error) {
 	for _, key := range m.Replica.Promises.Overdue(time.Now().Add(-promiseAge)) {
 		if failed := m.Coordinator.Settle(ctx, key); failed != nil {
 			err = failed
-			if retries--; retries >= 0 { // the attempt has renewed the promise, which blocks repairs
+			retries--
+			if retries >= 0 { // the attempt has renewed the promise, which blocks repairs
 				m.Replica.Promises.MarkOverdue(key)
 			}
 		}

@@ -92,7 +92,8 @@ func (m *Maintenance) collect(ctx context.Context, plan retention.Plan) (retenti
 		err = c.pass(ctx)
 	}
 	if partial {
-		c.plan.Cutoff, c.partial = plan.PartialCutoff, true
+		c.plan.Cutoff = plan.PartialCutoff
+		c.partial = true
 		err = errors.Join(err, c.pass(ctx))
 	}
 	return c.report, err
@@ -223,10 +224,12 @@ func (c *collection) addDead(p int, e *kv.Entry) bool {
 // flush runs steps 2 to 4 on the batch, and empties it.
 func (c *collection) flush(ctx context.Context) error {
 	defer func() { c.batch, c.count, c.keyBytes = map[int][]kv.Ref{}, 0, 0 }()
-	c.plans, c.up = map[int]topology.ReplicaPlan{}, replicaSets{}
+	c.plans = map[int]topology.ReplicaPlan{}
+	c.up = replicaSets{}
 	for p := range c.batch {
 		if to, up, leads := c.replicas(p); leads {
-			c.plans[p], c.up[p] = to, up
+			c.plans[p] = to
+			c.up[p] = up
 		}
 	}
 	if !c.s.Settled() { // cleanup must not empty a partition that is being repaired here
@@ -300,7 +303,8 @@ func (c *collection) each(ctx context.Context, sets replicaSets, step func(conte
 // store is full or does not use marks. If this node was repaired, a third replica may need the same
 // entries, so the step is repeated once. A partition that changes again waits for a later pass.
 func (c *collection) repairAll(ctx context.Context) (repaired, unmarkable replicaSets) {
-	repaired, unmarkable = replicaSets{}, replicaSets{}
+	repaired = replicaSets{}
+	unmarkable = replicaSets{}
 	pending := c.up
 	for range 2 {
 		var mu sync.Mutex // guards changed, unmarkable

@@ -260,7 +260,8 @@ func (c copier) pull(ctx context.Context, version uint64, work map[uint64]*sourc
 			c.measure(ctx, local, from)
 			moved, err := c.copyFrom(ctx, local, other, from, options)
 			if failed := c.Replica.TakeFlushes(ctx, other.Flushed); failed != nil {
-				moved.Done, err = nil, failed
+				moved.Done = nil
+				err = failed
 			}
 			c.keep(moved.Done, id, other.Thresholds)
 			c.meter().Complete(moved.Done)

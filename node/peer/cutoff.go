@@ -90,7 +90,9 @@ func (r *reachability) observe(c *Client, now time.Time) *observed {
 	}
 	switch heard := c.lastHeard(); {
 	case heard != o.heard:
-		o.heard, o.silent, r.silent = heard, 0, 0
+		o.heard = heard
+		o.silent = 0
+		r.silent = 0
 	case o.silent > 0, c.failed.Load() > heard, c.Silent(now) > probeEvery/2:
 		o.silent += probeEvery
 	}

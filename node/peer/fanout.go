@@ -34,7 +34,8 @@ func (f *Fanout) Add(c *Client, call *Call, deadline time.Time, done func(error)
 		return &unsent{fmt.Errorf("%s: %w", c.name, context.DeadlineExceeded)}
 	}
 	p := c.calls.get(call, deadline)
-	p.callback, p.pool = done, &c.calls
+	p.callback = done
+	p.pool = &c.calls
 	p.overtime = timelimit.ForTransfer(p.size)
 	p.lane = c.lanes.of(call, p.size)
 	s, err := p.lane.enter(p)
@@ -64,7 +65,8 @@ func (l *lane) expire(now time.Time) (expired []*pending) {
 	for len(l.queue) > 0 && l.queue[0].callback != nil && !now.Before(l.queue[0].deadline) {
 		expired = append(expired, l.queue[0])
 		l.bytes -= l.queue[0].size
-		l.queue[0], l.queue = nil, l.queue[1:]
+		l.queue[0] = nil
+		l.queue = l.queue[1:]
 		l.unblock()
 	}
 	return expired

@@ -132,7 +132,8 @@ func (l *lane) leave(p *pending) (why error, left bool) {
 	case inQueue:
 		var found bool
 		// p is no longer in the queue if the connection has just failed, which empties the queue.
-		if l.queue, found = remove(l.queue, p); found {
+		l.queue, found = remove(l.queue, p)
+		if found {
 			l.bytes -= p.size
 		}
 	}

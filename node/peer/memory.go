@@ -86,7 +86,8 @@ func (t *session) acquire(ctx context.Context, bytes int64) error {
 	if err := t.server.cfg.Memory.of(t.lane).Acquire(ctx, bytes); err != nil {
 		return fmt.Errorf("%w: %w", ErrOverloaded, err)
 	}
-	t.held, t.need = bytes, bytes
+	t.held = bytes
+	t.need = bytes
 	return nil
 }
 
@@ -136,7 +137,12 @@ func (t *session) enlarge() bool {
 
 // release drops the session's buffers, and returns its memory to the budget.
 func (t *session) release() {
-	t.in, t.out, t.req, t.results = nil, beginReply(nil), request{}, nil
+	t.in = nil
+	t.out = beginReply(nil)
+	t.req = request{}
+	t.results = nil
 	t.server.cfg.Memory.of(t.lane).Release(t.held)
-	t.held, t.need, t.large = 0, 0, false
+	t.held = 0
+	t.need = 0
+	t.large = false
 }

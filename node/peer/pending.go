@@ -59,7 +59,12 @@ func (o *pool) get(call *Call, deadline time.Time) *pending {
 	if !ok {
 		p = &pending{done: make(chan struct{}, 1)}
 	}
-	p.call, p.ring, p.read, p.room, p.total, p.deadline = call, call.Ring, call.Read, call.Room, len(call.Ops), deadline
+	p.call = call
+	p.ring = call.Ring
+	p.read = call.Read
+	p.room = call.Room
+	p.total = len(call.Ops)
+	p.deadline = deadline
 	p.size = callSize(call)
 	return p
 }
@@ -135,7 +140,8 @@ func (p *pending) encode(dst []byte, now time.Time, room, ops int, must bool) ([
 	rest := p.call.Ops[p.sent:]
 	n := 0
 	for n < min(len(rest), ops) {
-		if room -= opSize(&rest[n]); room < 0 && (n > 0 || !must) {
+		room -= opSize(&rest[n])
+		if room < 0 && (n > 0 || !must) {
 			break
 		}
 		n++

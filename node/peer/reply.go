@@ -159,7 +159,8 @@ func decodeReply(body []byte, rep *reply) error {
 	d := newDecoder(body)
 	clear(rep.results)
 	rep.results = rep.results[:0]
-	rep.clock, rep.wall = d.Uint64(), int64(d.Uint64())
+	rep.clock = d.Uint64()
+	rep.wall = int64(d.Uint64())
 	flags := d.Byte()
 	d.known(flags, replyLast|replyCutOff|replySlow)
 	rep.last = flags&replyLast != 0
@@ -179,7 +180,8 @@ func (d *decoder) result(r *kv.Result) {
 	c := code(d.Byte())
 	flags := d.Byte()
 	if c == codeReplaced {
-		c, r.Expired = codeOK, int64(d.Uvarint())
+		c = codeOK
+		r.Expired = int64(d.Uvarint())
 	}
 	r.Existed = flags&resExisted != 0
 	d.entry(&r.Entry, flags)

@@ -210,8 +210,10 @@ func appendCondition(dst []byte, c *kv.Condition) []byte {
 func decodeRequest(body []byte, req *request) error {
 	d := newDecoder(body)
 	clear(req.ops)
-	req.calls, req.ops = req.calls[:0], req.ops[:0]
-	req.clock, req.wall = d.Uint64(), int64(d.Uint64())
+	req.calls = req.calls[:0]
+	req.ops = req.ops[:0]
+	req.clock = d.Uint64()
+	req.wall = int64(d.Uint64())
 	req.since = time.Duration(min(d.Uvarint(), uint64(maxSince/time.Microsecond))) * time.Microsecond
 	for len(d.Rest) > 0 {
 		left := time.Duration(d.int()) * time.Millisecond
@@ -233,7 +235,8 @@ func decodeRequest(body []byte, req *request) error {
 func (d *decoder) op(op *kv.Op) {
 	verb, flags := d.Byte(), d.Byte()
 	op.Verb = kv.Verb(verb &^ verbTagged)
-	op.Blind, op.Deleted = flags&opBlind != 0, flags&opDeleted != 0
+	op.Blind = flags&opBlind != 0
+	op.Deleted = flags&opDeleted != 0
 	op.Key = d.bytes()
 	switch {
 	case op.Verb == kv.Update:

@@ -65,7 +65,8 @@ func decodeScanRequest(body []byte) (ScanRequest, error) {
 	if flags&scanSince != 0 {
 		req.Since = d.Uvarint()
 	}
-	req.From, req.Prefix = d.bytes(), d.bytes()
+	req.From = d.bytes()
+	req.Prefix = d.bytes()
 	if flags&scanRanges != 0 {
 		req.Order = ScanOrder(d.Byte())
 		for range min(d.count(2), maxScanList) {
@@ -124,7 +125,9 @@ func decodeScanPage(body []byte) (ScanPage, error) {
 		var e ScanEntry
 		flags := d.Byte()
 		d.known(flags, resDeleted|resVersion|resExpires|resContentType|resValue)
-		e.Partition, e.Size, e.Key = d.int(), d.int(), d.bytes()
+		e.Partition = d.int()
+		e.Size = d.int()
+		e.Key = d.bytes()
 		d.entry(&e.Entry, flags)
 		page.Entries = append(page.Entries, e)
 	}

@@ -88,7 +88,9 @@ type watch struct {
 
 // markInFlight marks s.frame as in flight, and sets its timeouts. The caller holds the lane's mu.
 func (s *stream) markInFlight(now time.Time) {
-	s.flight, s.frame.at, s.watch.asked = true, 0, now
+	s.flight = true
+	s.frame.at = 0
+	s.watch.asked = now
 	s.watch.number++
 	var last time.Time
 	for i := range s.frame.parts {
@@ -316,7 +318,9 @@ func (s *stream) checkTimeouts(now time.Time) error {
 	s.lane.mu.Lock()
 	defer s.lane.mu.Unlock()
 	if !s.flight { // The stream has probably been idle for a while, so free its buffers.
-		s.in, s.rep, s.frame = nil, reply{}, frame{}
+		s.in = nil
+		s.rep = reply{}
+		s.frame = frame{}
 		end := s.lastReply.Add(maxIdle)
 		if now.Before(end) && !s.retired {
 			s.setAlarm(end)

@@ -65,7 +65,8 @@ func (c *Client) doOnceWhileResponsive(ctx context.Context, call *Call) error {
 		}
 		silent += probeEvery
 		if c.lastHeard() != heard {
-			heard, silent = c.lastHeard(), 0
+			heard = c.lastHeard()
+			silent = 0
 		} else {
 			c.probe()
 		}
@@ -93,7 +94,8 @@ func (c *Client) AskWhileResponsive(ctx context.Context, question string, in, ou
 		}
 		silent += probeEvery
 		if c.lastHeard() != heard {
-			heard, silent = c.lastHeard(), 0
+			heard = c.lastHeard()
+			silent = 0
 		} else {
 			c.probe()
 		}

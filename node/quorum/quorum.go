@@ -86,7 +86,8 @@ func Newest(answers []Answer, now int64) (at int, holders Mask) {
 	for i := range answers {
 		e := &answers[i].Entry
 		if e.Expired(now) {
-			e.Deleted, e.Value = true, nil
+			e.Deleted = true
+			e.Value = nil
 		}
 		switch {
 		case e.Version.IsZero():

@@ -33,7 +33,9 @@ func (a *applying) free() {
 		return
 	}
 	clear(a.entries)
-	a.entries, a.at, a.applied = a.entries[:0], a.at[:0], a.applied[:0]
+	a.entries = a.entries[:0]
+	a.at = a.at[:0]
+	a.applied = a.applied[:0]
 	applyings.Put(a)
 }
 

@@ -180,7 +180,8 @@ func (s *side) Get(ctx context.Context, keys [][]byte) ([]kv.Entry, []error) {
 		if i > 0 && errors.Is(r.Err, peer.ErrLater) {
 			break
 		}
-		found, errs = append(found, r.Entry), append(errs, r.Err)
+		found = append(found, r.Entry)
+		errs = append(errs, r.Err)
 	}
 	return found, errs
 }

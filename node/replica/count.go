@@ -111,7 +111,8 @@ func (a *CountAnswer) Each(visit func(partition, db int, t census.Tally)) {
 	var r countRecord
 	for rest := a.Encoded; len(rest) >= 4*len(r); {
 		for i := range r {
-			r[i], rest = binary.LittleEndian.Uint32(rest), rest[4:]
+			r[i] = binary.LittleEndian.Uint32(rest)
+			rest = rest[4:]
 		}
 		visit(int(r[0]), int(r[1]), census.Tally{Keys: int32(r[2]), Expiring: int32(r[3]), Hash: r[4]})
 	}

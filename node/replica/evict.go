@@ -78,7 +78,8 @@ func (r *Replica) finishCacheReads(ops []kv.Op, results []kv.Result) {
 			r.cache.RaiseFloor(op.Key, op.Version.Time)
 		}
 		if floor := r.cache.Floor(op.Key); floor.Compare(result.Entry.Version) > 0 {
-			result.Entry, result.Err = kv.Entry{Version: floor}, kv.ErrNotFound
+			result.Entry = kv.Entry{Version: floor}
+			result.Err = kv.ErrNotFound
 		}
 	}
 }

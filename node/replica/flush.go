@@ -84,7 +84,10 @@ func (f *flushes) lock() (unlock func()) {
 // would delete the wrong keys, so it completes its purge and forgets them.
 func (r *Replica) loadFlushes(ctx context.Context, cfg *Config) error {
 	f := r.flushes
-	f.meta, f.hlc, f.wake, f.saving = cfg.Meta, cfg.HLC, make(chan struct{}, 1), make(chan struct{}, 1)
+	f.meta = cfg.Meta
+	f.hlc = cfg.HLC
+	f.wake = make(chan struct{}, 1)
+	f.saving = make(chan struct{}, 1)
 	scanner, ok := r.store.(kv.Scanner)
 	if ok {
 		r.census = census.New(scanner, r.partitions, r.flushed)

@@ -55,7 +55,8 @@ func (l *Lacks) Note(err error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.why, l.at = err, time.Now()
+	l.why = err
+	l.at = time.Now()
 	l.freed = false
 }
 

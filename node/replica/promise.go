@@ -76,7 +76,8 @@ func (p *Promises) give(key []byte, v kv.Version, t terms) {
 		invariant.Violated("a promise only rises until it ends or is withdrawn", "%q from %v to %v", key, made.version, v)
 	}
 	if made.version != v {
-		made.version, made.under = v, made.version
+		made.under = made.version
+		made.version = v
 	}
 	made.given = time.Now()
 	made.single = t.single || made.single
@@ -243,7 +244,8 @@ func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results
 	}
 	for i := range ops {
 		if results[i].Err == nil {
-			results[i], held = r.promised(&ops[i], &held[0]), held[1:]
+			results[i] = r.promised(&ops[i], &held[0])
+			held = held[1:]
 		}
 	}
 }

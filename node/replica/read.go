@@ -60,7 +60,8 @@ func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, ro
 		}
 		e.Value = nil
 		r.MaskFlushed(ops[i].Key, &e, &err)
-		results[i].Entry, results[i].Err = e, err
+		results[i].Entry = e
+		results[i].Err = err
 	}
 }
 
@@ -95,7 +96,8 @@ func (r *Replica) readBatches(ctx context.Context, ops []kv.Op, results []kv.Res
 			left.take(len(found[i].Value))
 			results[i] = kv.Result{Entry: found[i], Err: errs[i]}
 		}
-		ops, results = ops[n:], results[n:]
+		ops = ops[n:]
+		results = results[n:]
 		n = max(1, min(2*n, readBytes*n/max(size, 1)))
 	}
 }

@@ -43,7 +43,8 @@ func NewRemote(peers *peer.Directory, s *topology.State, m *ring.Member) *Remote
 // is not yet in effect. The member fences itself for that version before it answers; see [Replica.Fence].
 func NewSource(peers *peer.Directory, s *topology.State, m *ring.Member, version uint64) *Remote {
 	r := NewRemote(peers, s, m)
-	r.compare, r.Thresholds = version, map[int]uint64{}
+	r.compare = version
+	r.Thresholds = map[int]uint64{}
 	return r
 }
 
@@ -121,7 +122,9 @@ func (r *Remote) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage,
 	if err != nil {
 		return peer.ScanPage{}, err
 	}
-	req.Ring, req.Read, req.Compare = r.state.Version(), r.state.Read.Version(), r.compare
+	req.Ring = r.state.Version()
+	req.Read = r.state.Read.Version()
+	req.Compare = r.compare
 	return client.Scan(ctx, req)
 }
 

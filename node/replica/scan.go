@@ -31,7 +31,8 @@ func (r *Replica) Scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 	if req.Partition < 0 || req.Until > s.Ring.Partitions() {
 		return peer.ScanPage{}, fmt.Errorf("partitions %d to %d are not all of the ring's %d", req.Partition, req.Until, s.Ring.Partitions())
 	}
-	req.Limit, req.Bytes = min(req.Limit, ScanMax), min(req.Bytes, peer.MaxPage)
+	req.Limit = min(req.Limit, ScanMax)
+	req.Bytes = min(req.Bytes, peer.MaxPage)
 	return r.scan(ctx, req)
 }
 
@@ -43,7 +44,8 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 	}
 	c := collector{req: req, filter: filterOf(&req), index: derived.IndexOf(r.store), flushed: r.flushes.times.Load(), began: time.Now()}
 	if len(req.Ranges) == 0 {
-		c.req.Ranges, c.req.Order = kv.Ranges{kv.PrefixRange(req.Prefix)}, peer.ByPartition
+		c.req.Ranges = kv.Ranges{kv.PrefixRange(req.Prefix)}
+		c.req.Order = peer.ByPartition
 	}
 	withoutIndex := c
 	c.keyIndex = derived.KeyIndexOf(r.store)
@@ -61,7 +63,8 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 		r.flushes.leftover.Store(true)
 	}
 	if !c.full {
-		c.page.NextPartition, c.page.NextFrom = req.Until, nil
+		c.page.NextPartition = req.Until
+		c.page.NextFrom = nil
 	}
 	if c.req.Order == peer.ByKey {
 		c.keepSmallest()
@@ -164,7 +167,9 @@ func (c *collector) collect(ctx context.Context, scanner kv.Scanner, partitions 
 
 // stop ends the page before a key.
 func (c *collector) stop(partition int, key []byte) {
-	c.full, c.page.NextPartition, c.page.NextFrom = true, partition, slices.Clone(key)
+	c.full = true
+	c.page.NextPartition = partition
+	c.page.NextFrom = slices.Clone(key)
 }
 
 // partition adds a partition's entries to the page.
@@ -249,7 +254,9 @@ func (c *collector) keepSmallest() {
 	slices.SortFunc(all[c.unsorted:], func(a, b peer.ScanEntry) int { return bytes.Compare(a.Key, b.Key) })
 	for len(all) > max(1, c.unsorted) && (len(all) > c.req.Limit || c.bytes > c.req.Bytes) {
 		last := &all[len(all)-1]
-		c.page.Bound, c.bytes, all = last.Key, c.bytes-c.size(&last.Entry), all[:len(all)-1]
+		c.page.Bound = last.Key
+		c.bytes -= c.size(&last.Entry)
+		all = all[:len(all)-1]
 	}
 	c.page.Entries = all
 }
@@ -260,7 +267,8 @@ func (c *collector) add(partition int, key []byte, e *kv.Entry, size int) {
 		return
 	}
 	taken := peer.ScanEntry{Entry: *e, Partition: partition, Size: size}
-	taken.Key, taken.Value = slices.Clone(key), nil
+	taken.Key = slices.Clone(key)
+	taken.Value = nil
 	if c.req.Values {
 		taken.Value = append([]byte{}, e.Value...)
 	}

@@ -145,7 +145,8 @@ func (d *StallDetector) Await(ctx context.Context, enough <-chan struct{}, do fu
 		case <-done:
 			return nil
 		case <-enough:
-			enough, last = nil, true
+			enough = nil
+			last = true
 			timer.Reset(d.remainingPatience())
 			continue
 		case <-timer.C:

@@ -93,16 +93,19 @@ func (w *window) sort() {
 // when the window is empty and can be filled again.
 func (w *window) take(b *batch, records int) bool {
 	clear(b.ops)
-	b.ops, b.lines = b.ops[:0], b.lines[:0]
+	b.ops = b.ops[:0]
+	b.lines = b.lines[:0]
 	for size := 0; w.taken < len(w.order) && len(b.ops) < records; w.taken++ {
 		if w.taken%fetched == 0 {
 			w.fetch(w.order[w.taken:min(w.taken+fetched, len(w.order))])
 		}
 		op, line := opOfRecord(w.data[uint32(w.order[w.taken]):])
-		if size += len(op.Key) + len(op.Value); size > batchBytes && len(b.ops) > 0 {
+		size += len(op.Key) + len(op.Value)
+		if size > batchBytes && len(b.ops) > 0 {
 			break
 		}
-		b.ops, b.lines = append(b.ops, op), append(b.lines, line)
+		b.ops = append(b.ops, op)
+		b.lines = append(b.lines, line)
 		if opkind.Of(&op) == opkind.Create { // A batch of these takes many round trips, which share one timeout.
 			records = min(records, batchRecords)
 		}
@@ -113,7 +116,9 @@ func (w *window) take(b *batch, records int) bool {
 	if len(w.order) == 1 { // A single record may have grown the buffer beyond its limit.
 		w.data = nil
 	}
-	w.data, w.order, w.taken = w.data[:0], w.order[:0], 0
+	w.data = w.data[:0]
+	w.order = w.order[:0]
+	w.taken = 0
 	return false
 }
 

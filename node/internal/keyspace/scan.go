@@ -49,7 +49,8 @@ func (ls *Lister) scanMembers(ctx context.Context, s *topology.State, from place
 		Limit:  ls.entriesToAsk(l, want),
 	}
 	if l.ranged {
-		ask.Ranges, ask.Order = l.ranges, l.order
+		ask.Ranges = l.ranges
+		ask.Order = l.order
 	} else {
 		ask.Prefix = l.Prefix
 	}
@@ -199,7 +200,8 @@ func newScanAnswers(s *topology.State, from int) *scanAnswers {
 
 // take records an answer. It frees the entries beyond the covered range, which the next scan repeats.
 func (h *scanAnswers) take(from int, page peer.ScanPage, err error) {
-	h.pages[from], h.errs[from] = page, err
+	h.pages[from] = page
+	h.errs[from] = err
 	covered := h.covered()
 	for i := range h.pages {
 		entries := h.pages[i].Entries
@@ -212,7 +214,8 @@ func (h *scanAnswers) take(from int, page peer.ScanPage, err error) {
 		h.pages[i].Entries = slices.Clone(entries[:kept])
 		for at := range h.pages[i].Entries { // Clone the data, so that the rest of the response can be freed.
 			e := &h.pages[i].Entries[at]
-			e.Key, e.Value = bytes.Clone(e.Key), bytes.Clone(e.Value)
+			e.Key = bytes.Clone(e.Key)
+			e.Value = bytes.Clone(e.Value)
 		}
 	}
 }
