@@ -49,8 +49,8 @@ type Store interface {
 	// affect done[i].
 	//
 	// If Apply returns nil, all entries are as durable as the store guarantees (see [Durable]). After an
-	// error, any subset of them may have been applied. done then shows which: it is zero for each entry that
-	// was not considered.
+	// error, any subset of them may have been applied. done then reports the outcomes that are known, and is
+	// zero for the other entries, including those that were not considered.
 	Apply(ctx context.Context, entries []Entry, done []Applied) error
 
 	// Close waits for calls in progress, and releases the store's resources.
@@ -176,7 +176,7 @@ type NonBlocker interface {
 
 // Durable is a Store whose entries may outlive its process.
 type Durable interface {
-	// Durable reports whether entries acknowledged by Apply survive a crash of the process or the machine.
+	// Durable reports whether entries acknowledged by Apply survive both process crashes and machine crashes.
 	// The result must not change.
 	Durable() bool
 }

@@ -2,7 +2,7 @@
 // Start with [Open].
 //
 // The store keeps the newest entry of each key. If a server drops that entry, the key reads as missing. An
-// older entry that had already been superseded does not reappear.
+// older entry that had already been superseded does not reappear, unless it is applied again.
 //
 // # Data layout
 //

@@ -18,7 +18,8 @@ const (
 	holdEntry = 1 << 10
 	// warmEntries is the maximum number of entries whose memory is prefetched at a time.
 	warmEntries = 64
-	// While a node joins, the store may exceed its memory limit by 1/joinShare of that limit.
+	// Writes that may use the headroom, such as those of a join, can exceed the memory limit by 1/joinShare
+	// of that limit.
 	joinShare = 8
 )
 
