@@ -16,14 +16,14 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// How often a condition is looked at, and one that takes a look at all entries.
+// Polling intervals. Replicas are compared less often, because a comparison scans every entry.
 const (
 	pollEvery    = 20 * time.Millisecond
 	compareEvery = 500 * time.Millisecond
 )
 
-// Await waits until holds returns nil, and fails the test with its error where
-// that takes longer than [Options].Patience.
+// Await polls holds until it returns nil. If that takes longer than [Options].Patience, it fails the test with
+// the last error. The argument what names the condition in that message.
 func (c *Cluster) Await(what string, holds func() error) {
 	c.t.Helper()
 	if err := c.await(pollEvery, holds); err != nil {
@@ -31,7 +31,8 @@ func (c *Cluster) Await(what string, holds func() error) {
 	}
 }
 
-// await returns the last error of holds where it does not become nil.
+// await polls holds at the given interval until it returns nil. After Options.Patience it returns the last
+// error.
 func (c *Cluster) await(every time.Duration, holds func() error) error {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -50,11 +51,11 @@ func (c *Cluster) await(every time.Duration, holds func() error) error {
 	}
 }
 
-// Pass lets time pass.
+// Pass sleeps for d while the cluster keeps running. Inside a [Bubble], it sleeps on the fake clock.
 func (c *Cluster) Pass(d time.Duration) { time.Sleep(d) }
 
-// AwaitSettled waits until all live nodes agree on a settled ring of exactly
-// [Cluster.Members], are ready, and see each other up.
+// AwaitSettled waits until all live members are ready, see each other as alive, and agree on a ring that
+// consists of exactly [Cluster.Members], with no rebalance in progress.
 func (c *Cluster) AwaitSettled() {
 	c.t.Helper()
 	c.Await("a settled ring", c.settled)
@@ -62,7 +63,7 @@ func (c *Cluster) AwaitSettled() {
 
 func (c *Cluster) settled() error {
 	want := c.Members()
-	// Whoever runs and is no member is on its way out.
+	// Ignore running nodes that are not expected in the ring: they are leaving or have been removed.
 	live := slices.DeleteFunc(c.Live(), func(name string) bool { return !slices.Contains(want, name) })
 	var version uint64
 	for _, name := range live {
@@ -105,7 +106,7 @@ func memberNames(r *ring.Ring) []string {
 	return out
 }
 
-// Converge waits until [Cluster.CheckSame] holds.
+// Converge waits until all live replicas hold the same entries, as checked by [Cluster.CheckSame].
 func (c *Cluster) Converge() {
 	c.t.Helper()
 	if err := c.await(compareEvery, c.CheckSame); err != nil {
@@ -113,9 +114,8 @@ func (c *Cluster) Converge() {
 	}
 }
 
-// CheckSame returns an error unless all replicas of each partition hold the
-// same entries, tombstones included. It reads the stores themselves, of the
-// members whose processes run.
+// CheckSame returns an error unless all replicas of each partition hold the same entries, including tombstones.
+// It reads the stores directly, and skips nodes that are stopped or paused.
 func (c *Cluster) CheckSame() error {
 	live := c.Live()
 	var newest *ring.Ring
@@ -149,8 +149,7 @@ func (c *Cluster) CheckSame() error {
 	return errors.Join(errs...)
 }
 
-// contents is what a store holds of a partition: all of an entry but its key,
-// as text, by key.
+// contents maps each key of a partition in one store to a text description of its entry.
 type contents map[string]string
 
 func scan(s *memorykv.Store, partition int) (contents, error) {
@@ -163,8 +162,7 @@ func scan(s *memorykv.Store, partition int) (contents, error) {
 	return out, err
 }
 
-// differ returns an error that says how the contents of several stores
-// differ, nil where they do not.
+// differ returns an error that describes the first difference between the stores, or nil if they are equal.
 func differ(held map[string]contents) error {
 	names := slices.Sorted(maps.Keys(held))
 	for _, one := range names {

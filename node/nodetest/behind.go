@@ -8,11 +8,11 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// What happens to a store behind its node's back: nobody is told, and no
-// digest follows.
+// The faults in this file change a store directly, bypassing its node. The node is not notified, and does not
+// update its anti-entropy digests.
 
-// Lose takes away every entry that a node's store holds, and leaves it what it
-// knows of itself and of the cluster. It returns how many there were.
+// Lose removes every entry from a node's store, but keeps its metadata, such as its ID and the ring. It returns
+// the number of entries removed.
 func (c *Cluster) Lose(name string) int {
 	c.t.Helper()
 	held := c.entries(name)
@@ -20,8 +20,8 @@ func (c *Cluster) Lose(name string) int {
 	return len(held)
 }
 
-// Alter makes every entry that a node's store holds an older one with another
-// value, as if it had missed the last write. It returns how many there were.
+// Alter replaces every entry in a node's store with an older version that has a different value, as if the node
+// had missed the last write. It returns the number of entries replaced.
 func (c *Cluster) Alter(name string) int {
 	c.t.Helper()
 	held := c.entries(name)
@@ -64,8 +64,8 @@ func (c *Cluster) purge(name string, entries []kv.Entry) {
 	}
 }
 
-// CheckBalanced returns an error unless the members own about the same number
-// of partitions, as far as a node knows.
+// CheckBalanced returns an error unless each member owns between half and twice the average number of
+// partitions, according to the status that the given node reports.
 func (c *Cluster) CheckBalanced(through string) error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), c.opts.Timeout)
 	defer cancel()

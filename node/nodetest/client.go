@@ -10,13 +10,11 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// ErrGone is returned to a client that finds nobody where a node was: its
-// operation reached nobody.
+// ErrGone is returned if a client contacts a node that is not running. The operation had no effect.
 var ErrGone = errors.New("nodetest: no such process runs")
 
-// Do has a node run an operation, as a client that is connected to it would:
-// a client hears nothing of a node that is paused or dies meanwhile, and gives
-// up after [Options].Timeout.
+// Do runs an operation through the named node, as a connected client would. The client gets no reply while the
+// node is paused, gets an error if the node crashes, and times out after [Options].Timeout.
 func (c *Cluster) Do(ctx context.Context, name string, op *kv.Op) node.Reply {
 	var reply node.Reply
 	began := time.Now()
@@ -28,8 +26,8 @@ func (c *Cluster) Do(ctx context.Context, name string, op *kv.Op) node.Reply {
 	return reply
 }
 
-// DoAll is Do for several operations at once. A client that hears nothing does
-// not know of any.
+// DoAll runs a batch of operations through the named node, with the same failures as [Cluster.Do]. If the
+// client gets no response, every reply carries the same error.
 func (c *Cluster) DoAll(ctx context.Context, name string, ops []kv.Op) []node.Reply {
 	var replies []node.Reply
 	began := time.Now()
@@ -65,8 +63,8 @@ func (c *Cluster) operationEvent(through string, began time.Time, op *kv.Op, rep
 	c.event("client of %s, after %v: %s: %s", through, time.Since(began), request, result)
 }
 
-// reach has a node do something for a client. Its error says why the client
-// does not hear what came of it, and is ErrGone where nothing was done.
+// reach calls do on the named node as a client request. An error means that the client got no response,
+// although do may have run. ErrGone means that it did not run.
 func (c *Cluster) reach(ctx context.Context, name string, do func(context.Context, *node.Node)) error {
 	l := c.life(name)
 	if !l.enter() {
@@ -87,18 +85,18 @@ func (c *Cluster) reach(ctx context.Context, name string, do func(context.Contex
 	return err
 }
 
-// Put puts a value through a node. need is "", "one" or "all".
+// Put stores a value through the named node. need is the consistency level: "one", "all", or "" for a quorum.
 func (c *Cluster) Put(name, key, value, need string) error {
 	return c.doAt(name, need, kv.Put, key, []byte(value)).Err
 }
 
-// Get gets a value through a node. need is as for Put.
+// Get reads a value through the named node. need is the consistency level, as for [Cluster.Put].
 func (c *Cluster) Get(name, key, need string) (string, error) {
 	r := c.doAt(name, need, kv.Get, key, nil)
 	return string(r.Entry.Value), r.Err
 }
 
-// Delete deletes a key through a node. need is as for Put.
+// Delete deletes a key through the named node. need is the consistency level, as for [Cluster.Put].
 func (c *Cluster) Delete(name, key, need string) error {
 	return c.doAt(name, need, kv.Delete, key, nil).Err
 }
@@ -130,12 +128,12 @@ func (c *Cluster) List(name string) (map[string]string, error) {
 	}
 }
 
-// ErrorText returns what scripts call an error: the same for errors that say
-// the same of an operation.
+// ErrorText returns the short name that scenario scripts print for a class of errors, such as "timeout". For an
+// unrecognized error it returns the error's message.
 func ErrorText(err error) string {
-	for _, word := range words {
-		if errors.Is(err, word.err) {
-			return word.text
+	for _, name := range errorNames {
+		if errors.Is(err, name.err) {
+			return name.text
 		}
 	}
 	return err.Error()

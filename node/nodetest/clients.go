@@ -10,13 +10,13 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// clients is what clients in the background have in common.
+// clients is a group of background clients. Both Load and Recorder are built on it.
 type clients struct {
 	c       *Cluster
-	number  uint64   // tells their keys, and their dice, from those of others
-	nodes   []string // that they talk to; nil: all that run
+	number  uint64   // gives the group its own keys and random sequences
+	nodes   []string // the nodes to contact, or nil for all live nodes
 	every   time.Duration
-	ctx     context.Context // ends when they are to stop
+	ctx     context.Context // canceled to stop the clients
 	cancel  context.CancelFunc
 	working sync.WaitGroup
 }
@@ -30,32 +30,32 @@ func (c *Cluster) newClients(nodes []string, every time.Duration) *clients {
 	return cs
 }
 
-// dice returns the chance of one client.
+// dice returns a random number generator for one client, derived from the cluster's seed.
 func (cs *clients) dice(client int) *rand.Rand {
 	return rand.New(rand.NewPCG(cs.c.opts.Seed, cs.number<<16|uint64(client)))
 }
 
-// start makes a client, which repeats step, with pauses.
+// start launches a client goroutine that calls step repeatedly, with random pauses.
 func (cs *clients) start(dice *rand.Rand, step func(context.Context)) {
 	cs.working.Add(1)
 	cs.c.running.Go(func() {
 		defer cs.working.Done()
 		for pause := time.Duration(0); sleep.For(cs.ctx, pause); {
-			// What is under way when clients are stopped has its time.
+			// Stopping the clients must not cancel an operation in flight.
 			step(context.WithoutCancel(cs.ctx))
 			pause = time.Duration(dice.Int64N(2 * int64(cs.every)))
 		}
 	})
 }
 
-// stop ends the clients, once what is under way has ended.
+// stop stops the clients, and waits for their operations in flight.
 func (cs *clients) stop() {
 	cs.cancel()
 	cs.working.Wait()
 }
 
-// node picks a node to talk to, another than one where there is one; "" where
-// none runs.
+// node picks a random node to contact, avoiding the node named by but if there is a choice. It returns "" if no
+// node is running.
 func (cs *clients) node(dice *rand.Rand, but string) string {
 	nodes := cs.nodes
 	if nodes == nil {

@@ -5,22 +5,21 @@ import (
 	"time"
 )
 
-// Clock is the wall clock of a node's machine: time passes on it as it does
-// everywhere, from an offset that the test sets. It outlives the node's
-// processes. Its methods are safe for concurrent use.
+// Clock is the wall clock of a node's machine. It runs at the normal rate, with an offset that the test sets
+// and that survives restarts of the node. Its methods are safe for concurrent use.
 type Clock struct {
 	offset  atomic.Int64 // nanoseconds
 	cluster *Cluster     // may be nil
 	name    string
 }
 
-// Now returns what the clock shows.
+// Now returns the current time plus the clock's offset.
 func (c *Clock) Now() time.Time { return time.Now().Add(time.Duration(c.offset.Load())) }
 
-// Jump sets the clock forward, or back where d is negative.
+// Jump moves the clock forward by d, or backward if d is negative.
 func (c *Clock) Jump(d time.Duration) { c.report(time.Duration(c.offset.Add(int64(d)))) }
 
-// Set makes the clock be ahead of the true time by d.
+// Set sets the clock's offset from the true time to d.
 func (c *Clock) Set(d time.Duration) {
 	c.offset.Store(int64(d))
 	c.report(d)

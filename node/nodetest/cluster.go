@@ -24,41 +24,49 @@ import (
 
 // Options describes a cluster. The zero value of a field means its default.
 type Options struct {
-	Nodes    []string // that are started at once; the first one to start may found the cluster
-	Replicas int      // of each key: 3
-	// Seed decides all that is random. 0 means [NextSeed].
-	Seed       uint64
-	Partitions int           // 64
-	Timeout    time.Duration // of an operation, for its client and its node: 5 s
-	Detect     time.Duration // until gossip calls down what is out of reach: 3 s
-	// RepairEvery is how often replicas are compared: the node's default.
+	// Nodes names the nodes that New starts. The first node to start may bootstrap the cluster.
+	Nodes []string
+	// Replicas is the replication factor. The default is 3.
+	Replicas int
+	// Seed is the random seed for faults and load. The default comes from [NextSeed].
+	Seed uint64
+	// Partitions is the number of partitions. The default is 64.
+	Partitions int
+	// Timeout limits each operation, at both the client and the node. The default is 5 seconds.
+	Timeout time.Duration
+	// Detect is how long gossip takes to declare an unreachable node down. The default is 3 seconds.
+	Detect time.Duration
+	// RepairEvery is the anti-entropy interval. The default is that of [node.Config].
 	RepairEvery time.Duration
-	// Grace is how long tombstones are kept: the node's default.
+	// Grace is how long tombstones are kept. The default is that of [node.Config].
 	Grace time.Duration
-	// OutageGrace is how long they are kept for a replica that is down: the node's default.
+	// OutageGrace is how long tombstones are kept while a replica is down. The default is that of
+	// [node.Config].
 	OutageGrace time.Duration
-	// TransferRate bounds what a node fetches, in bytes a second: no bound.
+	// TransferRate limits how fast a node fetches data from others, in bytes per second. The default is no
+	// limit.
 	TransferRate int64
-	// ReplaceAfter is how long who is new waits for members that are down, before it
-	// takes their places: 0, which is never.
+	// ReplaceAfter is how long a joining node waits for a member that is down before replacing it. By default,
+	// members are never replaced.
 	ReplaceAfter time.Duration
-	// FoundingWait is how long the founder looks for a cluster first: 0.
+	// FoundingWait is how long the first node looks for an existing cluster before it bootstraps one. The
+	// default is 0.
 	FoundingWait time.Duration
-	Patience     time.Duration // how long anything is waited for: 2 min
-	// Transit is what the network does to what it delivers: half a millisecond's
-	// delay, and as much jitter.
+	// Patience is how long methods such as [Cluster.Await] wait before failing the test. The default is 2
+	// minutes.
+	Patience time.Duration
+	// Transit sets the network's latency and loss. The default is 0.5 ms of delay plus up to 0.5 ms of jitter.
 	Transit *Transit
-	// Forgetful makes the stores not durable: what a node holds ends with its
-	// process.
+	// Forgetful makes the stores volatile, so that a node loses its data when its process exits.
 	Forgetful bool
-	// MaxMemory is the capacity of each store in bytes: no limit.
+	// MaxMemory is the capacity of each store in bytes. The default is no limit.
 	MaxMemory int64
-	// Eviction holds eviction policies by node name, and under "" for all other nodes: none.
+	// Eviction maps node names to eviction policies. The policy under "" applies to all other nodes. By
+	// default, nothing is evicted.
 	Eviction map[string]string
-	// Functions are what nodes can do to keys, beside those of this package.
+	// Functions are update functions to register on every node, in addition to this package's own.
 	Functions map[string]kv.Func
-	// Log shows what nodes log at Info and above where the test fails or is
-	// verbose.
+	// Log writes the nodes' messages of level Info and above to the test log.
 	Log bool
 
 	// disabled is a rule of tombstone collection that all nodes ignore.
@@ -79,9 +87,9 @@ type Options struct {
 	extend func(*life, *node.Config) layer
 	// assemble, unless it is nil, replaces the bareNode of each process. It sets the life's node.
 	assemble func(context.Context, *life, node.Config) (program, error)
-	// redisConnections limits those of each process that assemble creates.
+	// redisConnections limits the Redis connections of each process that assemble creates.
 	redisConnections int
-	// retain is txn.Config.Retain for each such process.
+	// retain is txn.Config.Retain for each process that assemble creates.
 	retain time.Duration
 }
 
@@ -100,16 +108,16 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Cluster is a cluster in this process. Its methods are safe for concurrent
-// use, but for those that start and end nodes: they are for the goroutine of
-// the test. A method that is given a name which never started fails the test.
+// Cluster is a simulated cluster whose nodes all run in this process. Methods that start or stop nodes must be
+// called from the test's goroutine. All others are safe for concurrent use. Methods that act on a node's
+// process fail the test if no node of that name was ever started.
 type Cluster struct {
 	t       testing.TB
 	opts    Options
-	founder string // who started first, and may found the cluster
+	founder string // the first node started, which may bootstrap the cluster
 	net     *Network
 	gossip  *gossip
-	running sync.WaitGroup // gossip, and the lives of all nodes
+	running sync.WaitGroup // the goroutines of gossip, nodes and background clients
 	ledger  *Ledger
 	// saveTime is how many nanoseconds each store takes to save metadata. It starts as Options.saveTime.
 	saveTime atomic.Int64
@@ -121,15 +129,16 @@ type Cluster struct {
 	clocks  map[string]*Clock
 	fails   map[string]error
 	hangs   map[string]*hang
-	members map[string]bool // who is to be in the ring
+	members map[string]bool // whether each node is expected to be in the ring
 	boots   uint64
 	loads   uint64
 
-	machines sync.Map // It holds a machine for each name that has other settings than the defaults.
+	// machines maps a node's name to its machine, if that has non-default settings.
+	machines sync.Map
 }
 
-// New starts a cluster and waits until it is settled. It ends with the test,
-// which prints the seed if it fails.
+// New starts the nodes in opts, and waits until the cluster has settled (see [Cluster.AwaitSettled]). The
+// cluster shuts down when the test finishes, and prints its seed if the test failed.
 func New(t testing.TB, opts Options) *Cluster {
 	t.Helper()
 	simnet.SkipWhileListing(t) // only a cluster on the real clock gets here during a listing
@@ -169,13 +178,13 @@ func New(t testing.TB, opts Options) *Cluster {
 // Seed returns the seed of this run.
 func (c *Cluster) Seed() uint64 { return c.opts.Seed }
 
-// Network returns the network, for faults beyond those of this type.
+// Network returns the simulated network, which offers more kinds of faults than Cluster does.
 func (c *Cluster) Network() *Network { return c.net }
 
-// Ledger returns what clients of [Cluster.Load] were told.
+// Ledger returns the record of writes made by the clients of [Cluster.Load].
 func (c *Cluster) Ledger() *Ledger { return c.ledger }
 
-// Node returns the node of the last process of that name.
+// Node returns the most recently started instance of the named node.
 func (c *Cluster) Node(name string) *node.Node { return c.life(name).node }
 
 // Store returns the store of a node, which outlives its processes. It must not
@@ -212,7 +221,8 @@ func (c *Cluster) Live() []string {
 	return out
 }
 
-// Members returns the names of the nodes that are to be in the ring, sorted.
+// Members returns the sorted names of the nodes that are expected to be in the ring: those that were started,
+// and have neither left nor been forgotten.
 func (c *Cluster) Members() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -226,12 +236,12 @@ func (c *Cluster) Members() []string {
 	return out
 }
 
-// ErrBrimful is for [Cluster.FailStore] what a disk says that is full to the last byte:
-// the store has no room either for what it remembers of its node.
+// ErrBrimful makes [Cluster.FailStore] simulate a completely full disk, on which even saving the node's
+// metadata fails.
 var ErrBrimful = fmt.Errorf("%w: not a byte is left", kv.ErrFull)
 
-// FailStore makes a node's store refuse to apply anything, with err, as a full
-// disk does. nil ends that.
+// FailStore makes every Apply call on a node's store fail with err, for example to simulate a full disk. A nil
+// err removes the fault.
 func (c *Cluster) FailStore(name string, err error) {
 	c.event("fault: the store of %s returns %v", name, err)
 	c.mu.Lock()

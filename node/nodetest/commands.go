@@ -14,7 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// run runs a command of a script. What it prints comes before its error.
+// run executes one script command and returns its output. The caller prints any error after that output.
 func (s *script) run(cmd command) (string, error) {
 	if cmd.name == "nodes" {
 		return "", s.nodes(cmd)
@@ -25,7 +25,7 @@ func (s *script) run(cmd command) (string, error) {
 	if n, fixed := arity[cmd.name]; fixed && len(cmd.args) != n {
 		return "", cmd.takes(n)
 	}
-	for _, group := range []func(command) (string, bool, error){s.asks, s.harms, s.changes, s.checks} {
+	for _, group := range []func(command) (string, bool, error){s.runClient, s.runFault, s.runLifecycle, s.runCheck} {
 		if said, known, err := group(cmd); known {
 			return said, err
 		}
@@ -49,8 +49,8 @@ func (s *script) nodes(cmd command) error {
 	return nil
 }
 
-// asks runs what clients do.
-func (s *script) asks(cmd command) (said string, known bool, err error) {
+// runClient executes the commands that act as clients. known is false for any other command.
+func (s *script) runClient(cmd command) (said string, known bool, err error) {
 	need := cmd.options["w"] + cmd.options["r"]
 	switch cmd.name {
 	case "put":
@@ -76,7 +76,7 @@ func (s *script) asks(cmd command) (said string, known bool, err error) {
 	return "", false, nil
 }
 
-// load puts keys, or deletes keys that were put, through nodes in turn.
+// load executes the commands load and unload, which put or delete keys round-robin through the given nodes.
 func (s *script) load(cmd command) (string, error) {
 	anyWillDo := cmd.flag("any")
 	if len(cmd.args) < 2 {
@@ -107,7 +107,7 @@ func (s *script) load(cmd command) (string, error) {
 	return "some acknowledged", nil
 }
 
-// loadOne puts the next key.
+// loadOne puts a new key, and reports whether the write was acknowledged.
 func (s *script) loadOne(name, need string) bool {
 	s.loaded++
 	key, value := fmt.Sprintf("key%d", s.loaded), fmt.Sprintf("value%d", s.loaded)
@@ -119,7 +119,7 @@ func (s *script) loadOne(name, need string) bool {
 	return true
 }
 
-// unloadOne deletes the first key that is there.
+// unloadOne deletes the first key that the ledger lists as present, and reports whether that succeeded.
 func (s *script) unloadOne(name, need string) bool {
 	present := s.c.ledger.Keys(Present)
 	if len(present) == 0 {
@@ -135,7 +135,7 @@ func (s *script) unloadOne(name, need string) bool {
 	return true
 }
 
-// background starts clients, or stops them and says what they saw.
+// background starts the background clients, or stops them and returns the problems that they found.
 func (s *script) background(cmd command) (string, error) {
 	switch {
 	case len(cmd.args) == 1 && cmd.args[0] == "start" && s.clients == nil:
@@ -166,8 +166,8 @@ func (s *script) background(cmd command) (string, error) {
 	return "", fmt.Errorf("%w: clients start, then clients stop", errUsage)
 }
 
-// harms runs what goes wrong: with the network, clocks and stores.
-func (s *script) harms(cmd command) (said string, known bool, err error) {
+// runFault executes the commands that inject or remove network, clock and store faults.
+func (s *script) runFault(cmd command) (said string, known bool, err error) {
 	kind := Stall
 	switch cmd.name {
 	case "partition":
@@ -212,7 +212,7 @@ func (s *script) delay(cmd command) error {
 	return nil
 }
 
-// machine runs what happens to one machine, or to time.
+// machine executes the commands that affect one node's store or clock, and the command that lets time pass.
 func (s *script) machine(cmd command) error {
 	switch cmd.name {
 	case "full":
@@ -240,8 +240,8 @@ func (s *script) machine(cmd command) error {
 	return nil
 }
 
-// changes runs what starts, ends and moves nodes.
-func (s *script) changes(cmd command) (said string, known bool, err error) {
+// runLifecycle executes the commands that start, stop, pause, add and remove nodes.
+func (s *script) runLifecycle(cmd command) (said string, known bool, err error) {
 	do := map[string]func(name string){
 		"kill": s.c.Kill, "stop": s.c.Stop, "pause": s.c.Pause, "resume": s.c.Resume,
 		"start":   func(name string) { s.c.Start(name) },
@@ -271,7 +271,7 @@ func (s *script) changes(cmd command) (said string, known bool, err error) {
 	return "", true, nil
 }
 
-// anyBut returns the first live node that has not this name.
+// anyBut returns the first live node other than name, or name itself if there is none.
 func (s *script) anyBut(name string) string {
 	for _, other := range s.c.Live() {
 		if other != name {
@@ -281,8 +281,8 @@ func (s *script) anyBut(name string) string {
 	return name
 }
 
-// checks runs what looks at the cluster.
-func (s *script) checks(cmd command) (said string, known bool, err error) {
+// runCheck executes the commands that inspect the cluster or wait for it to reach a state.
+func (s *script) runCheck(cmd command) (said string, known bool, err error) {
 	switch cmd.name {
 	case "settle":
 		s.c.AwaitSettled()
@@ -324,8 +324,8 @@ func (s *script) checks(cmd command) (said string, known bool, err error) {
 	return "", false, nil
 }
 
-// converge waits until all replicas hold the same, and fails where that takes
-// longer than it may.
+// converge waits until all replicas hold the same entries. It returns an error if that took longer than the
+// command's "within" option allows.
 func (s *script) converge(cmd command) error {
 	begun := time.Now()
 	s.c.Converge()

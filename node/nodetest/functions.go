@@ -2,11 +2,11 @@ package nodetest
 
 import "github.com/thunderdb/thunderdb/kv"
 
-// The names of the functions that all nodes know.
+// The names of the update functions that are registered on every simulated node.
 const (
-	funcAppend = "append" // answers the new value
-	funcLock   = "lock"   // has a key hold its argument where it holds nothing, and answers what it holds
-	funcUnlock = "unlock" // deletes a key that holds its argument, and says whether it did
+	funcAppend = "append" // appends the argument, and returns the new value
+	funcLock   = "lock"   // stores the argument if the key is absent, and returns the key's value
+	funcUnlock = "unlock" // deletes the key if its value equals the argument, and then returns "yes"
 )
 
 var functions = map[string]kv.Func{

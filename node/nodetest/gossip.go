@@ -11,23 +11,23 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 )
 
-// How gossip goes.
+// Parameters of the simulated gossip.
 const (
-	gossipTick = 50 * time.Millisecond // how often nodes that reach each other talk
-	gossipLuck = 0.5                   // how likely one hears news of another at a tick
-	gossipKeep = 30 * time.Second      // how long a node that is down and no member is remembered
+	gossipTick = 50 * time.Millisecond // the interval between gossip rounds
+	gossipLuck = 0.5                   // the probability that changed metadata reaches a given node in one round
+	gossipKeep = 30 * time.Second      // how long an unreachable node is remembered if it is not a member
 )
 
-// gossip is the pools of all nodes. What reaches whom it takes from the
-// network: as members of a real pool probe each other through third ones, two
-// nodes see each other as long as any chain of live nodes joins them.
+// gossip simulates failure detection and metadata exchange for all nodes. It sends no packets, but asks the
+// network which nodes can reach each other. Because real gossip uses indirect probes, two nodes see each other
+// as long as any chain of live nodes connects them.
 type gossip struct {
 	net    *Network
-	detect time.Duration // from unreachable to down
+	detect time.Duration // how long a node is unreachable before it is declared down
 
 	mu    sync.Mutex // guards what follows, and all pools
 	dice  *rand.Rand
-	pools map[string]*pool // of the last process of each name
+	pools map[string]*pool // the pool of each node's latest process, by name
 }
 
 func newGossip(net *Network, detect time.Duration, seed uint64) *gossip {
@@ -38,7 +38,7 @@ func newGossip(net *Network, detect time.Duration, seed uint64) *gossip {
 	}
 }
 
-// run lets the nodes talk until ctx ends.
+// run performs a gossip round on every tick until ctx is done.
 func (g *gossip) run(ctx context.Context) {
 	g.talk(time.Now())
 	for range sleep.Ticks(ctx, gossipTick) {
@@ -46,7 +46,7 @@ func (g *gossip) run(ctx context.Context) {
 	}
 }
 
-// talk is one exchange among all who reach each other.
+// talk performs one gossip round within each group of connected nodes.
 func (g *gossip) talk(now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -57,9 +57,8 @@ func (g *gossip) talk(now time.Time) {
 	}
 }
 
-// groups returns the names of the live nodes that are not paused, those
-// together that can talk to each other. All of it is sorted, so that chance
-// falls alike in every run.
+// groups divides the running, unpaused nodes into connected components. The names are sorted, so that every run
+// draws its random numbers in the same order.
 func (g *gossip) groups() [][]string {
 	var left []string
 	for name, p := range g.pools {
@@ -87,7 +86,7 @@ func (g *gossip) groups() [][]string {
 	return out
 }
 
-// hear is what a node makes of one exchange with its group.
+// hear updates p's view after a gossip round. The nodes in group are reachable, and all others are not.
 func (g *gossip) hear(p *pool, group []string, now time.Time) {
 	for _, name := range group {
 		if name == p.name {
@@ -95,7 +94,7 @@ func (g *gossip) hear(p *pool, group []string, now time.Time) {
 		}
 		p.met = true
 		other, seen := g.pools[name], p.known[name]
-		if p.facts.Cluster == "" && other.facts.Cluster != "" { // everybody is a seed of all
+		if p.facts.Cluster == "" && other.facts.Cluster != "" { // Every node is a seed of every other node.
 			p.facts.Cluster = membership.Newcomer(other.facts.Cluster)
 		}
 		if seen == nil || seen.down || seen.node.NodeMeta != other.facts && g.dice.Float64() < gossipLuck {
@@ -119,14 +118,14 @@ func (g *gossip) hear(p *pool, group []string, now time.Time) {
 	p.publish(now)
 }
 
-// crash ends a node's pool without a word.
+// crash removes a node from gossip without notice, so the others have to detect its failure.
 func (g *gossip) crash(p *pool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	p.gone = true
 }
 
-// goodbye ends a node's pool, and those who hear of it know at once.
+// goodbye removes a node from gossip gracefully: the nodes that it can reach mark it down immediately.
 func (g *gossip) goodbye(p *pool, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

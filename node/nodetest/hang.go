@@ -2,15 +2,14 @@ package nodetest
 
 import "github.com/thunderdb/thunderdb/kv"
 
-// hang is a store that keeps its callers waiting.
+// hang is an injected fault that blocks a store's writes until over is closed.
 type hang struct {
 	over  chan struct{}
-	reads bool // so it does those who read
+	reads bool // Reads block too.
 }
 
-// Hang makes a node's store keep waiting whoever writes, and with reads whoever reads
-// as well, until [Cluster.Unhang]: then what was asked of it is done, as by a disk that
-// has hung.
+// Hang simulates a stalled disk. Writes to the node's store block, and so do reads if reads is true. The
+// blocked calls complete after [Cluster.Unhang].
 func (c *Cluster) Hang(name string, reads bool) {
 	c.event("fault: the store of %s hangs, reads=%t", name, reads)
 	c.mu.Lock()
@@ -18,7 +17,7 @@ func (c *Cluster) Hang(name string, reads bool) {
 	c.hangs[name] = &hang{over: make(chan struct{}), reads: reads}
 }
 
-// Unhang lets a node's store go on.
+// Unhang releases the store calls that [Cluster.Hang] has blocked, and removes the fault.
 func (c *Cluster) Unhang(name string) {
 	c.event("fault: the store of %s continues", name)
 	c.mu.Lock()
@@ -35,8 +34,7 @@ func (c *Cluster) hanging(name string) *hang {
 	return c.hangs[name]
 }
 
-// pass waits for as long as the store hangs. The error is kv.ErrClosed where the life
-// is over.
+// pass blocks while the store hangs. It returns kv.ErrClosed if the process is killed meanwhile.
 func (s *store) pass(reads bool) error {
 	h := s.hanging()
 	if h == nil || reads && !h.reads {

@@ -13,27 +13,26 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// History is what clients did to a few keys, and were told, in an order that
-// can be checked: each key must behave as one register that does one operation
-// at a time, between its beginning and its end (Herlihy and Wing, 1990). Its
-// methods are safe for concurrent use.
+// History records client operations on a few keys and their results, to check them for linearizability: each
+// key must behave as a register on which every operation takes effect atomically, at some point between its
+// call and its return (Herlihy and Wing, 1990). Its methods are safe for concurrent use.
 //
-// Times are counted, not measured: in a bubble much happens at one time, and
-// would all count as concurrent.
+// Timestamps come from a counter. On a fake clock, many operations would get the same time, and would wrongly
+// count as concurrent.
 type History struct {
 	now atomic.Int64
 	mu  sync.Mutex // guards ops
 	ops []porcupine.Operation
 }
 
-// action is what a client asked for.
+// action is the kind of an operation.
 type action int
 
 const (
-	reading   action = iota
-	setting          // to a value, or to nothing
-	swapping         // one value for another, where it was that one: see excused
-	appending        // something to the value
+	reading  action = iota
+	setting         // a put or a delete
+	swapping        // a compare-and-swap, which may fail spuriously (see excused)
+	appending
 )
 
 // register is what a key holds. The zero register is a key that is absent.
@@ -50,16 +49,16 @@ func (r register) String() string {
 	return fmt.Sprintf("%q", r.value)
 }
 
-// input is the question of a client.
+// input is a client's request.
 type input struct {
 	key      string
 	do       action
-	old, new register // old of a swap only; new of an append is what is appended
+	old, new register // Only swaps use old. For an append, new is the suffix.
 }
 
-// output is the answer.
+// output is the result that the client received.
 type output struct {
-	unknown bool // whether it was done
+	unknown bool // The operation may or may not have taken effect.
 	held    register
 	swapped bool
 }
@@ -67,8 +66,8 @@ type output struct {
 // begin returns the time at which an operation begins.
 func (h *History) begin() int64 { return h.now.Add(1) }
 
-// end takes down an operation. One whose outcome is not known may yet be done
-// at any later time, or never, which is as if it were done last of all.
+// end records a finished operation. If its outcome is unknown, it may take effect at any later time or never.
+// An infinite return time covers both cases, because the checker can then order it last.
 func (h *History) end(client int, in input, began int64, out output) {
 	ended := h.now.Add(1)
 	if out.unknown {
@@ -79,22 +78,22 @@ func (h *History) end(client int, in input, began int64, out output) {
 	h.ops = append(h.ops, porcupine.Operation{ClientId: client, Input: in, Call: began, Output: out, Return: ended})
 }
 
-// Len returns how many operations have been taken down.
+// Len returns the number of recorded operations.
 func (h *History) Len() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.ops)
 }
 
-// Check returns an error unless the history is linearizable. It gives up
-// after a while, 0 for never, which is an error too; in a bubble time does not
-// pass meanwhile, so there it is better called afterwards.
+// Check returns an error unless the history is linearizable. It also returns an error if checking one key takes
+// longer than patience, where 0 means no limit. Call it outside a [Bubble], because the fake clock does not
+// advance during the check.
 func (h *History) Check(patience time.Duration) error { return h.check(registers, patience) }
 
 // errInconclusive is returned if a checker has given up. That is no violation.
 var errInconclusive = errors.New("the checker has timed out")
 
-// check is Check for any model of a key. It reports a violation even if another key is inconclusive.
+// check verifies each key's history against model. It reports a violation even if another key is inconclusive.
 func (h *History) check(model porcupine.Model, patience time.Duration) error {
 	var inconclusive error
 	h.mu.Lock()
@@ -121,7 +120,7 @@ var registers = porcupine.Model{
 	DescribeOperation: func(in, out any) string { return text(in.(input), out.(output)) },
 }
 
-// step reports whether a register may answer so, and what it holds then.
+// step reports whether out is a valid result of applying in to the register held, and returns the new state.
 func step(held register, in input, out output) (bool, register) {
 	switch in.do {
 	case reading:
@@ -141,11 +140,10 @@ func step(held register, in input, out output) (bool, register) {
 	return excused(in, out), held
 }
 
-// excused reports whether an answer says nothing of what the key held. A swap is
-// conditional on a version, and what a key holds may get a new version though
-// nobody has written: where a read, or a swap that was refused, had to make sure
-// that it stays. So a value may be there, and its swap be refused. Nothing has no
-// version.
+// excused reports whether a rejected swap is valid regardless of the key's value. A swap compares versions, and
+// a value can get a new version without any client write: a read or a rejected swap may rewrite it to make sure
+// that it persists. A swap can therefore fail although the expected value is present. This does not apply to a
+// swap that expects an absent key, which has no version.
 func excused(in input, out output) bool {
 	return in.do == swapping && !out.unknown && !out.swapped && in.old.exists
 }
@@ -169,7 +167,7 @@ func text(in input, out output) string {
 	return fmt.Sprintf("swap %s for %s: %s", in.old, in.new, said)
 }
 
-// byKey returns the operations on each key, in the order of the first ones.
+// byKey groups operations by key. The groups are ordered by their first operation.
 func byKey(ops []porcupine.Operation) [][]porcupine.Operation {
 	var out [][]porcupine.Operation
 	at := map[string]int{}
@@ -186,13 +184,12 @@ func byKey(ops []porcupine.Operation) [][]porcupine.Operation {
 	return out
 }
 
-// prune leaves out operations on a key that may as well never have been done,
-// for each of them doubles what a checker has to try: those of unknown outcome
-// whose value, which nobody else wrote, was never seen, and which explain no
-// refusal of a swap either, for no swap was refused after they began.
+// prune drops operations on one key that can be assumed never to have taken effect, because each of them
+// doubles the checker's search space. It drops a write if its outcome is unknown, no client saw its unique
+// value, and it began too late to explain any rejected swap.
 func prune(ops []porcupine.Operation) []porcupine.Operation {
-	var seen []string // values
-	var refused int64 // when the last refusal ended
+	var seen []string // the values that clients observed
+	var refused int64 // when the last rejected swap returned
 	for _, op := range ops {
 		in, out := op.Input.(input), op.Output.(output)
 		switch {
@@ -205,7 +202,8 @@ func prune(ops []porcupine.Operation) []porcupine.Operation {
 			seen = append(seen, in.old.value)
 		}
 	}
-	// What is absent was anybody's doing, and others may have appended to a value.
+	// A delete always counts as observed, because absence is not unique to one write. Values are matched as
+	// substrings, because other clients may have appended to them.
 	shown := func(r register) bool {
 		return !r.exists || slices.ContainsFunc(seen, func(value string) bool { return strings.Contains(value, r.value) })
 	}
@@ -219,7 +217,7 @@ func prune(ops []porcupine.Operation) []porcupine.Operation {
 	return out
 }
 
-// describe lists operations, a line each.
+// describe formats operations, one per line.
 func describe(ops []porcupine.Operation) string {
 	lines := ""
 	for _, op := range ops {

@@ -13,22 +13,21 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// Fate is what a client that wrote a key knows of it.
+// Fate is the expected state of a key, given the replies that its writer received.
 type Fate int
 
-// What may be known.
+// The expected states of a key.
 const (
-	// Unknown: the last write of the key has not ended, or not well, and may have
-	// been applied or not.
+	// Unknown means that the last write is in flight or has failed, so it may or may not have been applied.
 	Unknown Fate = iota
-	// Present: its value was acknowledged.
+	// Present means that the key's put was acknowledged.
 	Present
-	// Absent: its deletion was acknowledged.
+	// Absent means that the key's deletion was acknowledged.
 	Absent
 )
 
-// Ledger is what was acknowledged of keys that were written once, and perhaps
-// deleted afterwards. Its methods are safe for concurrent use.
+// Ledger tracks the expected state of keys that are written once and may later be deleted. Its methods are safe
+// for concurrent use.
 type Ledger struct {
 	mu     sync.Mutex // guards what follows
 	keys   []string   // in the order of their first writes
@@ -40,7 +39,7 @@ func newLedger() *Ledger {
 	return &Ledger{fates: make(map[string]Fate), values: make(map[string]string)}
 }
 
-// note takes down what is known of a key from now on.
+// note records a key's value and expected state.
 func (l *Ledger) note(key, value string, fate Fate) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,7 +49,7 @@ func (l *Ledger) note(key, value string, fate Fate) {
 	l.fates[key], l.values[key] = fate, value
 }
 
-// pick returns a key and its fate; Unknown where nothing was written.
+// pick returns a random key and its expected state, or Unknown if the ledger is empty.
 func (l *Ledger) pick(dice *rand.Rand) (string, Fate) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,14 +60,14 @@ func (l *Ledger) pick(dice *rand.Rand) (string, Fate) {
 	return key, l.fates[key]
 }
 
-// Fate returns what is known of a key, and its value.
+// Fate returns a key's expected state and the value that was written to it.
 func (l *Ledger) Fate(key string) (Fate, string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.fates[key], l.values[key]
 }
 
-// Keys returns the keys of a fate, sorted.
+// Keys returns the sorted keys that have the given expected state.
 func (l *Ledger) Keys(fate Fate) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,10 +81,10 @@ func (l *Ledger) Keys(fate Fate) []string {
 	return out
 }
 
-// judge returns an error where a client that read a key, and was told r, was
-// told what cannot be. It knew before that the key's fate was what it still
-// is. Reads that failed say nothing.
-func (l *Ledger) judge(key string, before Fate, r node.Reply) error {
+// checkRead returns an error if r, the reply to a read of key, contradicts an acknowledged write. before is the
+// key's expected state when the read began. The reply is ignored if that state has changed since, or if the
+// read failed.
+func (l *Ledger) checkRead(key string, before Fate, r node.Reply) error {
 	after, value := l.Fate(key)
 	missing := errors.Is(r.Err, kv.ErrNotFound)
 	switch {
@@ -101,13 +100,11 @@ func (l *Ledger) judge(key string, before Fate, r node.Reply) error {
 	return nil
 }
 
-// CheckSet returns an error unless every acknowledged key has its value
-// through every live node. A read that fails is tried again; one that gives a
-// wrong answer is not.
+// CheckSet reads every key that the [Ledger] lists as present through every live node, and returns an error if
+// a value is missing or wrong. It retries reads that fail, but not reads that return a wrong answer.
 func (c *Cluster) CheckSet() error { return c.checkFates(Present, c.Live()) }
 
-// CheckGone returns an error unless no key whose deletion was acknowledged has
-// a value through any live node, or is listed.
+// CheckGone returns an error if any live node returns or lists a key whose deletion was acknowledged.
 func (c *Cluster) CheckGone() error { return c.checkGone(c.Live()) }
 
 func (c *Cluster) checkGone(through []string) error {
@@ -157,7 +154,7 @@ func (c *Cluster) checkKeys(name string, keys []string, fate Fate) error {
 		var failed []string
 		var why error
 		for i, r := range c.DoAll(context.Background(), name, ops) {
-			if wrong = c.ledger.judge(keys[i], fate, r); wrong != nil {
+			if wrong = c.ledger.checkRead(keys[i], fate, r); wrong != nil {
 				return nil
 			}
 			if r.Err != nil && !errors.Is(r.Err, kv.ErrNotFound) {

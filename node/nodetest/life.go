@@ -15,7 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// life is one process of a node.
+// life is one simulated process of a node. Each restart creates a new life.
 type life struct {
 	name    string
 	boot    uint64
@@ -24,20 +24,20 @@ type life struct {
 	store   *store
 	node    *node.Node
 	program program
-	clients context.Context // ends when clients can reach it no more
+	clients context.Context // canceled when clients can no longer reach the process
 	hangUp  context.CancelFunc
-	stop    context.CancelFunc // ends Run
+	stop    context.CancelFunc // cancels Run
 	killed  atomic.Bool        // set by bury
 	done    chan struct{}      // closed when Run has returned
-	err     error              // of Run; read once done is closed
+	err     error              // the result of Run, valid once done is closed
 
-	mu     sync.Mutex     // guards closed, and adding to asking
-	closed bool           // clients are refused
-	asking sync.WaitGroup // clients that wait for an answer
+	mu     sync.Mutex     // guards closed, and calls of asking.Add
+	closed bool           // New clients are refused.
+	asking sync.WaitGroup // client requests in flight
 }
 
-// enter counts a client in, which must call asking.Done, and returns false
-// where it finds nobody.
+// enter registers a client request, or returns false if the process no longer accepts any. On success, the
+// caller must call asking.Done when the request finishes.
 func (l *life) enter() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,8 +74,8 @@ func (c *Cluster) life(name string) *life {
 	return l
 }
 
-// Start starts a node over whatever store it has, a new one at first. It does
-// not wait for anything.
+// Start starts a node with its existing store, or with a new one if it has none. It does not wait for the node
+// to become ready.
 func (c *Cluster) Start(name string) *node.Node {
 	c.t.Helper()
 	l, err := c.start(name)
@@ -137,7 +137,7 @@ func (c *Cluster) start(name string) (*life, error) {
 	return l, nil
 }
 
-// prepare makes what a new process of a node needs.
+// prepare returns the store and boot ID for a new process of a node. It fails if the node is still running.
 func (c *Cluster) prepare(name string) (memory *memorykv.Store, boot uint64, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -160,8 +160,8 @@ func (c *Cluster) isMember(name string) bool {
 	return c.members[name]
 }
 
-// Kill ends a node as kill -9 does. What of it still runs in this process can
-// do nothing any more, and is not waited for.
+// Kill crashes a node, like kill -9. It does not wait for the node's goroutines, but they can no longer use the
+// network or the store.
 func (c *Cluster) Kill(name string) {
 	c.t.Helper()
 	c.event("fault: %s is killed", name)
@@ -169,7 +169,7 @@ func (c *Cluster) Kill(name string) {
 	c.net.Resume(name)
 }
 
-// bury makes the end of a process be the end of all that it did.
+// bury disconnects a process from its clients, its store, the network and gossip, and then cancels it.
 func (c *Cluster) bury(l *life) {
 	l.killed.Store(true) // This comes first, so that the errors of its goroutines are expected.
 	l.hangUp()
@@ -179,8 +179,8 @@ func (c *Cluster) bury(l *life) {
 	l.stop()
 }
 
-// Stop ends a node as SIGTERM does: it lets no more clients in, finishes what is
-// in flight, and says goodbye.
+// Stop shuts a node down gracefully, like SIGTERM. The node refuses new clients, finishes the requests in
+// flight, and announces its departure by gossip.
 func (c *Cluster) Stop(name string) {
 	c.t.Helper()
 	c.event("fault: %s is asked to shut down", name)
@@ -191,14 +191,14 @@ func (c *Cluster) Stop(name string) {
 	c.Kill(name)
 }
 
-// Restart starts a node that was ended, over the store that it left.
+// Restart starts a stopped or killed node again with its existing store.
 func (c *Cluster) Restart(name string) *node.Node {
 	c.t.Helper()
 	c.life(name)
 	return c.Start(name)
 }
 
-// Wipe ends a node, where it runs, and starts it with an empty store.
+// Wipe kills a node if it is running, and restarts it with an empty store.
 func (c *Cluster) Wipe(name string) *node.Node {
 	c.t.Helper()
 	c.event("fault: %s loses its store", name)
@@ -221,7 +221,7 @@ func (l *life) ended() error {
 	}
 }
 
-// AwaitEnd waits until a node has ended by itself, and returns why.
+// AwaitEnd waits until a node exits on its own, and returns the error from its Run method.
 func (c *Cluster) AwaitEnd(name string) error {
 	c.t.Helper()
 	l := c.life(name)
@@ -229,8 +229,8 @@ func (c *Cluster) AwaitEnd(name string) error {
 	return l.err
 }
 
-// Reset starts a node that has ended over what it left, emptied, as a process
-// does whose node has ended with [node.ErrRemoved].
+// Reset empties the store of a stopped node with [node.Reset] and restarts the node, as a server does after
+// [node.ErrRemoved].
 func (c *Cluster) Reset(name string) *node.Node {
 	c.t.Helper()
 	if err := node.Reset(c.t.Context(), c.Store(name), name, c.opts.Partitions); err != nil {
@@ -247,12 +247,13 @@ func (c *Cluster) Join(name string) *node.Node {
 	return n
 }
 
-// Leave makes a node leave the ring and end. The error is that of its Leave.
+// Leave decommissions a node, and stops it once it has left the ring. It returns the error from
+// [node.Node.Leave] or from ctx.
 func (c *Cluster) Leave(ctx context.Context, name string) error {
 	c.t.Helper()
 	c.event("fault: %s is asked to leave", name)
 	n := c.Node(name)
-	c.setMember(name, false) // it may end by itself as soon as it is out
+	c.setMember(name, false) // The node may exit on its own as soon as it has left.
 	if err := n.Leave(ctx); err != nil {
 		c.setMember(name, true)
 		return err
@@ -266,7 +267,7 @@ func (c *Cluster) Leave(ctx context.Context, name string) error {
 	return nil
 }
 
-// Forget makes a node forget another. The error is that of its Forget.
+// Forget removes the member name from the ring by calling [node.Node.Forget] on the node named by through.
 func (c *Cluster) Forget(ctx context.Context, through, name string, force bool) error {
 	c.t.Helper()
 	c.event("fault: %s is asked to forget %s, force=%t", through, name, force)
@@ -284,19 +285,19 @@ func (c *Cluster) setMember(name string, is bool) {
 	c.members[name] = is
 }
 
-// Pause stops a node as SIGSTOP does; see the package about its timers.
+// Pause suspends a node, like SIGSTOP, except that its timers still fire.
 func (c *Cluster) Pause(name string) { c.net.Pause(c.life(name).name) }
 
-// Resume lets a paused node go on.
+// Resume continues a paused node, like SIGCONT.
 func (c *Cluster) Resume(name string) { c.net.Resume(c.life(name).name) }
 
-// Partition keeps groups of nodes from hearing each other, by stalling.
+// Partition creates a network partition that silently drops all packets between the groups.
 func (c *Cluster) Partition(groups ...[]string) { c.net.Partition(Stall, groups...) }
 
-// Heal ends all partitions.
+// Heal removes all network partitions, firewall rules and packet limits.
 func (c *Cluster) Heal() { c.net.Heal() }
 
-// end ends all nodes.
+// end kills all nodes.
 func (c *Cluster) end() {
 	c.mu.Lock()
 	names := slices.Collect(maps.Keys(c.lives))

@@ -16,21 +16,24 @@ import (
 
 // LoadOptions describes a load. The zero value of a field means its default.
 type LoadOptions struct {
-	Writers int      // 4
-	Readers int      // 2
-	Nodes   []string // that clients talk to: all that run, at each moment
-	// Deletes is the share of writes that delete an earlier key: 0.2. Less than
-	// 0 means none.
+	// Writers is the number of clients that write. The default is 4.
+	Writers int
+	// Readers is the number of clients that read. The default is 2.
+	Readers int
+	// Nodes names the nodes that clients contact. By default, they use any node that is live at the time.
+	Nodes []string
+	// Deletes is the fraction of writes that delete an earlier key. The default is 0.2, and a negative value
+	// disables deletes.
 	Deletes float64
-	// Retries is through how many other nodes an operation that failed is tried
-	// again, one after the other: 0.
+	// Retries is how many times a failed operation is retried, each time through a different node than the
+	// last. The default is 0.
 	Retries int
-	Every   time.Duration // a client's pause between two operations: 10 ms on average
+	// Every is a client's average pause between operations. The default is 10 ms.
+	Every time.Duration
 }
 
-// Load is clients in the background. Writers put keys that nobody else
-// writes, and delete some again; what they are told goes into the cluster's
-// [Ledger]. Readers read what is known all the while.
+// Load is a running set of background clients. Each writer puts its own keys, deletes some of them, and records
+// the outcomes in the cluster's [Ledger]. Readers continuously check keys against the ledger.
 type Load struct {
 	*clients
 	deletes float64
@@ -38,26 +41,26 @@ type Load struct {
 
 	mu     sync.Mutex // guards what follows
 	report Report
-	last   map[string]time.Time // when each node acknowledged last
+	last   map[string]time.Time // when each node last acknowledged a write
 }
 
-// Report is what became of a load.
+// Report holds the results of a [Load].
 type Report struct {
-	Put, Deleted int     // acknowledged
-	Read         int     // answered
-	Failed       int     // operations of any kind, however often they were tried
-	Faults       []error // of the first of them, each try's
-	// Outage is the longest time without an acknowledgement of each node that
-	// writers talked to. It ends when they stop trying.
+	Put, Deleted int     // acknowledged puts and deletes
+	Read         int     // reads that returned a valid answer
+	Failed       int     // operations that failed on every attempt
+	Faults       []error // the errors of the first few failed operations, each joining all attempts
+	// Outage is the longest time that each node went without acknowledging a write. It is measured only up to
+	// the last write attempted through that node.
 	Outage map[string]time.Duration
-	// Wrong is what readers were told that cannot be.
+	// Wrong describes the reads whose results contradicted an acknowledged write.
 	Wrong []error
 }
 
-// maxFaults is how many operations that failed are told of one by one.
+// maxFaults limits the length of Report.Faults.
 const maxFaults = 5
 
-// Load starts clients, which go on until Stop or the test's end.
+// Load starts background clients, which run until [Load.Stop] is called or the test finishes.
 func (c *Cluster) Load(opts LoadOptions) *Load {
 	opts.Writers = cmp.Or(opts.Writers, 4)
 	opts.Readers = cmp.Or(opts.Readers, 2)
@@ -79,7 +82,7 @@ func (c *Cluster) Load(opts LoadOptions) *Load {
 	return l
 }
 
-// Stop ends the load, once what is under way has ended.
+// Stop stops the clients, waits for their operations in flight, and returns the results.
 func (l *Load) Stop() Report {
 	l.stop()
 	l.mu.Lock()
@@ -93,10 +96,10 @@ type writer struct {
 	id    int
 	dice  *rand.Rand
 	count int
-	mine  []string // keys that are present
+	mine  []string // keys that this writer has put and can safely delete
 }
 
-// step is one write.
+// step puts a new key or deletes an earlier one.
 func (w *writer) step(ctx context.Context) {
 	if len(w.mine) > 0 && w.dice.Float64() < w.deletes {
 		w.delete(ctx)
@@ -112,8 +115,8 @@ func (w *writer) step(ctx context.Context) {
 	}
 	w.c.ledger.note(key, value, Present)
 	if tries == 1 {
-		// A try that failed may yet be done, and would bring back what was
-		// deleted meanwhile: nobody has promised that it is not.
+		// Never delete a key whose put was retried. The failed attempt may still take effect, and would then
+		// legitimately bring the key back.
 		w.mine = append(w.mine, key)
 	}
 }
@@ -129,15 +132,15 @@ func (w *writer) delete(ctx context.Context) {
 	}
 }
 
-// write writes through one node or, as often as it may, through another. It
-// counts what was acknowledged.
+// write runs op through a random node, and retries through other nodes up to the configured limit. It
+// increments *count if the write is acknowledged.
 func (w *writer) write(ctx context.Context, op *kv.Op, count *int) (tries int, err error) {
 	err = ErrGone
 	var faults []error
 	for name := range w.try(w.dice) {
 		tries++
 		err = w.c.Do(ctx, name, op).Err
-		w.heard(name, err)
+		w.trackOutage(name, err)
 		if err == nil {
 			break
 		}
@@ -153,7 +156,7 @@ func (w *writer) write(ctx context.Context, op *kv.Op, count *int) (tries int, e
 	return tries, err
 }
 
-// failed counts an operation that failed as often as it was tried. mu is held.
+// failed records an operation that failed on every attempt. The caller holds mu.
 func (l *Load) failed(tries []error) {
 	l.report.Failed++
 	if len(l.report.Faults) < maxFaults {
@@ -161,8 +164,8 @@ func (l *Load) failed(tries []error) {
 	}
 }
 
-// heard takes down how a write through a node ended.
-func (w *writer) heard(name string, err error) {
+// trackOutage updates a node's longest outage after a write through it has returned err.
+func (w *writer) trackOutage(name string, err error) {
 	now := time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -176,8 +179,7 @@ func (w *writer) heard(name string, err error) {
 	}
 }
 
-// try yields the nodes that an operation is tried through, as long as it is:
-// each time another than the last where there is one.
+// try yields the node for each attempt of an operation, avoiding the previous node if possible.
 func (l *Load) try(dice *rand.Rand) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		last := ""
@@ -191,7 +193,7 @@ func (l *Load) try(dice *rand.Rand) iter.Seq[string] {
 	}
 }
 
-// read reads one key whose fate is known.
+// read reads a random key whose expected state is known, and checks the reply against the ledger.
 func (l *Load) read(ctx context.Context, dice *rand.Rand) {
 	key, fate := l.c.ledger.pick(dice)
 	if fate == Unknown {
@@ -201,7 +203,7 @@ func (l *Load) read(ctx context.Context, dice *rand.Rand) {
 	for name := range l.try(dice) {
 		r := l.c.Do(ctx, name, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte(key)}})
 		answered := r.Err == nil || errors.Is(r.Err, kv.ErrNotFound)
-		wrong := l.c.ledger.judge(key, fate, r)
+		wrong := l.c.ledger.checkRead(key, fate, r)
 		l.mu.Lock()
 		switch {
 		case wrong != nil:

@@ -63,8 +63,8 @@ func (n *Network) RefuseDials(from, to string) { n.sim.RefuseDials(from, to) }
 // StallDials silently drops the packets of the connections that one host opens to another, until Heal.
 func (n *Network) StallDials(from, to string) { n.sim.StallDials(from, to) }
 
-// LimitPackets makes one direction lose every write of more than so many bytes, as a path with a smaller
-// MTU does. The connection stalls there until the limit is lifted with 0.
+// LimitPackets makes one direction lose every write that exceeds the given size, as a path with a smaller MTU
+// does. The connection then stalls until the limit is removed by passing 0.
 func (n *Network) LimitPackets(from, to string, bytes int) { n.sim.LimitPackets(from, to, bytes) }
 
 // LimitUplink limits what a host sends on all its connections together, in bytes per second.

@@ -14,32 +14,31 @@ import (
 
 var _ topology.Pool = (*pool)(nil)
 
-// pool is a process's place in the gossip pool: what a membership.Pool is in
-// production. Gossip's mu guards all of it.
+// pool is the simulated counterpart of membership.Pool for one process. g.mu guards all its fields.
 type pool struct {
 	g       *gossip
 	name    string
 	facts   membership.NodeMeta
 	started time.Time
-	known   map[string]*sighting // of the others
-	met     bool                 // somebody has let it in
-	alone   bool                 // there was nobody to ask when it started
-	opening bool                 // its node is still being created, and a server gossips only after that
-	gone    bool                 // its process has ended
-	foreign map[string]bool      // other clusters of which it has met nodes
-	network netdiag.Gossip       // as a test has set it
+	known   map[string]*sighting // the other nodes, by name
+	met     bool                 // It has gossiped with another node.
+	alone   bool                 // No other node existed when it started.
+	opening bool                 // Its node is still being created, so it does not gossip yet.
+	gone    bool                 // Its process has exited.
+	foreign map[string]bool      // the IDs of other clusters whose nodes it has met
+	network netdiag.Gossip       // network diagnostics injected by a test
 	view    *membership.View
 	watches map[chan struct{}]struct{}
 }
 
-// sighting is what a node knows of another.
+// sighting is one node's view of another node.
 type sighting struct {
-	node membership.Node // Status is what it says of itself
-	lost time.Time       // since when it is out of reach; zero: it is not
+	node membership.Node // Its Status is the one that the other node reported.
+	lost time.Time       // when it became unreachable, or zero if it is reachable
 	down bool
 }
 
-// join takes a new process into gossip.
+// join creates the pool of a new process. The process starts to gossip after open.
 func (g *gossip) join(name string, facts membership.NodeMeta, now time.Time) *pool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -74,7 +73,7 @@ func (p *pool) Run(ctx context.Context) error {
 // gossipAddr returns the gossip address of a node.
 func gossipAddr(name string) string { return name + ":2" }
 
-// self is what the node says of itself.
+// self returns the metadata and status that this node advertises.
 func (p *pool) self() membership.Node {
 	n := membership.Node{Name: p.name, Gossip: gossipAddr(p.name), NodeMeta: p.facts, Status: membership.Joining}
 	switch {
@@ -87,14 +86,14 @@ func (p *pool) self() membership.Node {
 	return n
 }
 
-// joined is Joined for who has the lock.
+// joined reports whether the node has met another node or may proceed alone. The caller holds g.mu.
 func (p *pool) joined(now time.Time) bool {
 	may := p.facts.Founding || p.facts.Member || p.facts.Ring > 0
 	return p.met || p.alone || may && now.Sub(p.started) >= p.g.detect
 }
 
-// seeds returns all whom gossip has known, for they are the seeds of every node, and
-// who of them this one has met.
+// seeds returns every node that was ever started, because each is a seed of all others. The boot ID is set only
+// for this node and the nodes that it knows.
 func (p *pool) seeds() []membership.Seed {
 	var out []membership.Seed
 	for _, name := range slices.Sorted(maps.Keys(p.g.pools)) {
@@ -110,7 +109,7 @@ func (p *pool) seeds() []membership.Seed {
 	return out
 }
 
-// publish makes a view of what is known, and tells the watchers if it is new.
+// publish rebuilds the membership view, and wakes the watchers if it has changed.
 func (p *pool) publish(now time.Time) {
 	nodes := []membership.Node{p.self()}
 	for name, seen := range p.known {
@@ -169,7 +168,7 @@ func (p *pool) Update(change func(*membership.NodeMeta)) error {
 	return nil
 }
 
-// Keep implements topology.Pool. Nothing is looked for here anyway.
+// Keep implements topology.Pool. It does nothing, because simulated nodes always find each other.
 func (p *pool) Keep([]string) {}
 
 // Joined implements topology.Pool.

@@ -12,34 +12,35 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// HistoryOptions describes clients that make a history. The zero value of a
-// field means its default.
+// HistoryOptions configures the clients of [Cluster.Record]. The zero value of a field means its default.
 type HistoryOptions struct {
-	Keys int // at one time: 3
-	// PerKey is how many operations a key has before another takes its place,
-	// for the effort of checking grows quickly with those of one key whose
-	// outcome is not known: 60.
-	PerKey  int
-	Clients int           // 5
-	Every   time.Duration // a client's pause between two operations: 20 ms on average
-	// Swaps is the share of writes that are conditional: 0.5. Less than 0 means
-	// none.
+	// Keys is the number of keys in use at one time. The default is 3.
+	Keys int
+	// PerKey is the number of operations after which a key is replaced by a new one. It bounds the cost of
+	// checking, which grows quickly with a key's operations of unknown outcome. The default is 60.
+	PerKey int
+	// Clients is the number of concurrent clients. The default is 5.
+	Clients int
+	// Every is a client's average pause between operations. The default is 20 ms.
+	Every time.Duration
+	// Swaps is the fraction of writes, not counting deletes, that are compare-and-swaps. The default is 0.5,
+	// and a negative value disables them.
 	Swaps float64
-	// Appends is the share of the others that append to what the key holds: 0.5. Less than 0
-	// means none.
+	// Appends is the fraction of the remaining writes that append to the value. The default is 0.5, and a
+	// negative value disables them.
 	Appends float64
-	// Deletes is the share of all operations that delete, up to 0.5: 0.05.
+	// Deletes is the fraction of all operations that are deletes, at most 0.5. The default is 0.05.
 	Deletes float64
 }
 
-// Recorder is clients in the background that make a history.
+// Recorder is a running set of background clients that record their operations in a [History].
 type Recorder struct {
 	*History
 	*clients
-	used []atomic.Int64 // operations so far on each of the keys in turn
+	used []atomic.Int64 // the operation count of each key slot, which decides when its key is replaced
 }
 
-// Record starts clients, which go on until Stop or the test's end.
+// Record starts clients that record a [History]. They run until [Recorder.Stop] is called or the test finishes.
 func (c *Cluster) Record(opts HistoryOptions) *Recorder {
 	opts.Keys = cmp.Or(opts.Keys, 3)
 	opts.PerKey = cmp.Or(opts.PerKey, 60)
@@ -59,24 +60,23 @@ func (c *Cluster) Record(opts HistoryOptions) *Recorder {
 	return r
 }
 
-// Stop ends the clients, once what is under way has ended, and returns what
-// they made.
+// Stop stops the clients, waits for their operations in flight, and returns the history.
 func (r *Recorder) Stop() *History {
 	r.stop()
 	return r.History
 }
 
-// client is one that makes a history.
+// client is one of a Recorder's clients.
 type client struct {
 	*Recorder
 	id   int
 	opts HistoryOptions
 	dice *rand.Rand
 	sets int
-	seen map[string]kv.Entry // what it last read of each key
+	seen map[string]kv.Entry // the entry that it last read for each key
 }
 
-// step is one operation, through any node that runs.
+// step runs a random operation through a random live node.
 func (cl *client) step(ctx context.Context) {
 	name := cl.node(cl.dice, "")
 	if name == "" {
@@ -108,14 +108,14 @@ func (cl *client) step(ctx context.Context) {
 	}
 }
 
-// key picks a key.
+// key picks a random slot and returns its current key, which changes every PerKey operations.
 func (cl *client) key() string {
 	at := cl.dice.IntN(cl.opts.Keys)
 	turn := cl.used[at].Add(1) / int64(cl.opts.PerKey)
 	return fmt.Sprintf("history%d-%d-%d", cl.number, at, turn)
 }
 
-// run asks, and takes down what comes of it.
+// run sends op through the named node, and records the result in the history.
 func (cl *client) run(ctx context.Context, name string, in input, op kv.Op) {
 	op.Key = []byte(in.key)
 	began := cl.begin()
@@ -124,7 +124,7 @@ func (cl *client) run(ctx context.Context, name string, in input, op kv.Op) {
 	absent := errors.Is(r.Err, kv.ErrNotFound)
 	switch {
 	case in.do == reading && r.Err != nil && !absent:
-		return // it says nothing
+		return // A failed read reveals nothing about the key.
 	case in.do == reading:
 		cl.seen[in.key] = kv.Entry{}
 		if !absent {
@@ -133,7 +133,7 @@ func (cl *client) run(ctx context.Context, name string, in input, op kv.Op) {
 		}
 	case in.do == swapping && errors.Is(r.Err, kv.ErrPrecondition):
 	case r.Err != nil && NotApplied(r.Err):
-		return // as if nobody had asked
+		return // The write certainly had no effect.
 	case r.Err != nil:
 		out.unknown = true
 	case in.do == appending:

@@ -11,9 +11,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// A script is a scenario to be read. It is blocks of commands, one a line,
-// each block with what its commands print after "----"; a line that begins with
-// # is a comment. With -rewrite a run writes down what was printed.
+// A script describes a scenario as text. It consists of blocks of commands, one per line, and each block is
+// followed by "----" and its expected output. Lines that begin with # are comments. The test flag -rewrite
+// replaces the expected output with the actual output.
 //
 //	nodes n1 n2 n3
 //	put n1 k v
@@ -22,13 +22,12 @@ import (
 //	----
 //	v
 //
-// A command that has nothing to say prints nothing, and a block that prints
-// nothing prints ok; errors print as ErrorText. Words with an equals sign are
-// options, so there is none in keys and values. Each file is a cluster, in a
-// bubble of its own. The commands:
+// Most commands print nothing on success, and a block without output prints "ok". Errors are formatted by
+// ErrorText. An argument with an equals sign is an option, so keys and values cannot contain one. Each file
+// runs its own cluster in its own synctest bubble. The commands are:
 //
 //	nodes NAME... [replicas=N] [repair=D] [grace=D] [forgetful]
-//	                                        start a cluster of them, and settle
+//	                                        start a cluster, and wait until it settles
 //	put NODE KEY VALUE [w=one|all]          through a node
 //	get NODE KEY [r=one|all]                print the value
 //	delete NODE KEY [w=one|all]
@@ -37,33 +36,34 @@ import (
 //	unload N NODE... [any]                  delete N remembered keys
 //	                                        both print how many were acknowledged: all,
 //	                                        some or none; with "any", only none
-//	clients start|stop [retries=N]          background load; stop prints what was wrong,
+//	clients start|stop [retries=N]          background load; stop prints wrong reads,
 //	                                        and with retries how many failed
 //	partition NAME... | NAME... [break]     cut the network between the groups
 //	cut FROM TO [break]                     cut one direction
 //	heal                                    end all cuts
 //	delay DURATION [jitter=D] [loss=SHARE]  of the whole network
-//	kill, stop, start, restart, wipe NAME   as kill -9, SIGTERM, ..., with an empty store
+//	kill, stop, start, restart, wipe NAME   call the Cluster method of that name
 //	pause, resume NAME                      as SIGSTOP, SIGCONT
 //	join NAME                               start, and settle
-//	end NAME                                wait until it ends by itself, and print why
+//	end NAME                                wait until it exits on its own, and print why
 //	reset NAME                              empty its store, and start it
 //	leave NAME
 //	forget NAME through=NODE [force]
-//	full, room NAME                         its store takes no more entries, or does
-//	lose NAME, alter NAME                   its entries go, or become older ones, behind
-//	                                        its back
-//	clock NAME +DURATION|-DURATION          its wall clock jumps
+//	full, room NAME                         make its store full, or undo that
+//	lose NAME, alter NAME                   remove its entries, or replace them with
+//	                                        older ones, bypassing the node
+//	clock NAME +DURATION|-DURATION          shift its wall clock
 //	pass DURATION                           let time pass
 //	settle                                  wait until the live nodes have settled
-//	converge [within=D]                     wait until all replicas hold the same
+//	converge [within=D]                     wait until all replicas are equal
 //	check SET|SAME|GONE|balance [through=NODE]
-//	                                        print what does not hold, through all live
+//	                                        print violations, reading through all live
 //	                                        nodes or one
-//	tombstones NAME...                      print who holds some
-//	status NODE                             print members, and whom a change waits for
+//	tombstones NAME...                      print the nodes that hold tombstones
+//	status NODE                             print members, and any that delay a rebalance
 
-// RunScripts runs each script that matches a pattern as a subtest.
+// RunScripts runs each scenario file that matches the glob pattern as a parallel subtest. The file format and
+// its commands are described in script.go.
 func RunScripts(t *testing.T, pattern string) {
 	t.Helper()
 	files, err := filepath.Glob(pattern)
@@ -81,13 +81,13 @@ func RunScripts(t *testing.T, pattern string) {
 	}
 }
 
-// script is a run of a script.
+// script holds the state of a running script.
 type script struct {
 	t       *testing.T
 	c       *Cluster // nil before "nodes"
-	loaded  int      // keys that load has put
-	clients *Load    // nil where none runs
-	steady  bool     // nothing that they do may fail
+	loaded  int      // the number of keys that "load" has tried to put
+	clients *Load    // the background clients, or nil if none are running
+	steady  bool     // The clients retry, so a failed operation is reported as a problem.
 }
 
 // block runs the commands of a block, and returns what they print.
@@ -115,10 +115,10 @@ func (s *script) block(text string) string {
 	return out
 }
 
-// errUsage is returned for a line that is no command.
+// errUsage is returned for an unknown or malformed command.
 var errUsage = errors.New("not a command")
 
-// command is one line.
+// command is a parsed line of a script.
 type command struct {
 	name    string
 	args    []string
@@ -137,7 +137,7 @@ func newCommand(words []string) command {
 	return cmd
 }
 
-// takes returns errUsage unless there are so many arguments.
+// takes returns errUsage unless the command has exactly n arguments.
 func (cmd *command) takes(n int) error {
 	if len(cmd.args) != n {
 		return fmt.Errorf("%w: %s takes %d arguments", errUsage, cmd.name, n)
@@ -145,8 +145,7 @@ func (cmd *command) takes(n int) error {
 	return nil
 }
 
-// flag takes a word away from the end of the arguments, and reports whether it
-// was there.
+// flag removes word from the arguments, and reports whether it was present.
 func (cmd *command) flag(word string) bool {
 	at := slices.Index(cmd.args, word)
 	if at >= 0 {

@@ -24,8 +24,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// This file is all that depends on how a node is made and what a store is
-// asked.
+// This file constructs nodes, and wraps their stores to inject faults.
 
 // newProgram sets l.node, and returns the program that runs it.
 func (c *Cluster) newProgram(ctx context.Context, l *life) (program, error) {
@@ -50,7 +49,7 @@ func (c *Cluster) newProgram(ctx context.Context, l *life) (program, error) {
 	return c.newBareNode(ctx, l, cfg)
 }
 
-// facts is what a node says of itself when it starts.
+// facts returns the metadata that a node gossips when it starts.
 func (c *Cluster) facts(l *life) membership.NodeMeta {
 	m := c.machineOf(l.name)
 	kind := storekind.Persistent
@@ -63,8 +62,8 @@ func (c *Cluster) facts(l *life) membership.NodeMeta {
 	}
 }
 
-// words are what scripts call errors, the first that fits.
-var words = []struct {
+// errorNames maps errors to the names that ErrorText returns. The first match wins.
+var errorNames = []struct {
 	err  error
 	text string
 }{
@@ -82,18 +81,17 @@ var words = []struct {
 	{kv.ErrNotFound, "not found"},
 }
 
-// NotApplied reports whether an operation that returned err has left the key
-// as it was, for certain.
+// NotApplied reports whether err guarantees that the operation did not change its key.
 func NotApplied(err error) bool {
 	return slices.ContainsFunc([]error{ErrGone, node.ErrNotReady, peer.ErrNotSent, kv.ErrPrecondition, kv.ErrConflict, kv.ErrFull}, func(certain error) bool {
 		return errors.Is(err, certain)
 	})
 }
 
-// store is what one life of a node sees of a store, which outlives it.
+// store wraps a memory store for one process of a node, and injects faults. The memory store survives restarts.
 type store struct {
 	*memorykv.Store
-	name  string // of its node
+	name  string // the node's name
 	trace *simnet.Trace
 	lasts bool
 	disk  *disk        // nil unless Options.damages is set
@@ -122,15 +120,14 @@ type store struct {
 	// beforeCall, unless it is nil, runs once, before the next read or write.
 	beforeCall atomic.Pointer[func()]
 
-	mu   sync.RWMutex // guards dead; held while something is written
+	mu   sync.RWMutex // guards dead; read-locked during each write
 	dead bool
 }
 
 // NonBlocking implements [kv.NonBlocker].
 func (s *store) NonBlocking() bool { return s.nonBlocking }
 
-// kill makes every call from now on fail. What is being written is written
-// before it returns.
+// kill waits for the writes in progress, and makes all later calls fail.
 func (s *store) kill() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -140,7 +137,7 @@ func (s *store) kill() {
 	s.dead = true
 }
 
-// alive returns the error of a call that comes now.
+// alive blocks while reads hang, and returns kv.ErrClosed if the process was killed.
 func (s *store) alive() error {
 	return s.unlessDead(true, func() error { return nil })
 }
@@ -176,7 +173,8 @@ func (s *store) Get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	return e, err
 }
 
-// GetCached is like the disk store's. Half of all keys count as cached, so that reads take both paths.
+// GetCached imitates a lookup in the disk store's cache. Half of all keys count as cached, so that tests cover
+// both hits and misses.
 func (s *store) GetCached(key, dst []byte) (kv.Entry, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -187,7 +185,7 @@ func (s *store) GetCached(key, dst []byte) (kv.Entry, bool) {
 	return e, err == nil && s.gate().CheckKey(context.Background(), key) == nil
 }
 
-// GetCachedVersion is like the disk store's.
+// GetCachedVersion returns a cached entry without its value.
 func (s *store) GetCachedVersion(key []byte) (kv.Entry, bool) {
 	e, found := s.GetCached(key, nil)
 	e.Value = nil
@@ -216,14 +214,15 @@ func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 	})
 }
 
-// awaitSync is half of a sync. A crash before the write loses it, and a crash after the write loses its acknowledgement.
+// awaitSync simulates half the latency of a sync, and is called before and after each write. A crash during the
+// first half loses the write, and a crash during the second loses its acknowledgment.
 func (s *store) awaitSync() {
 	if s.syncs > 0 {
 		time.Sleep(rand.N(s.syncs / 2))
 	}
 }
 
-// Full is like the disk store's.
+// Full returns an error if the store is full, either really or through Cluster.FailStore.
 func (s *store) Full() error {
 	if err := s.fail(); errors.Is(err, kv.ErrFull) {
 		return err
@@ -293,7 +292,7 @@ func (s *store) SaveMeta(ctx context.Context, name string, data []byte) error {
 	})
 }
 
-// Close implements kv.Store. What it holds is there for the next life.
+// Close implements kv.Store. The data is kept for the node's next process.
 func (s *store) Close() error {
 	s.kill()
 	return nil
