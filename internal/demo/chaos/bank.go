@@ -75,7 +75,7 @@ func (b *bank) send(ctx context.Context, t client.Txn) (*client.TxnResult, error
 func retry(ctx context.Context, step func(context.Context) error) error {
 	for {
 		err := step(ctx)
-		if err == nil || hopeless(err) || !sleep.For(ctx, tryAgainAfter) {
+		if err == nil || isPermanent(err) || !sleep.For(ctx, tryAgainAfter) {
 			return err
 		}
 	}

@@ -13,8 +13,8 @@ import (
 // atOnce is how many keys one request reads or deletes.
 const atOnce = 500
 
-// Check reads all keys that were written, when Run has returned. Its error says that ctx has ended before
-// all were read.
+// Check reads back every key that was written, and records any lost writes. Call it after Run has returned. An
+// error means that not all keys were read, because ctx was done or a request failed permanently.
 func (w *Workload) Check(ctx context.Context) error {
 	return w.each(ctx, client.GetOp, func(one *writer, number int, r *client.BatchResult) {
 		one.compare(one.key(number), &one.records[number], string(r.RawValue()))
@@ -23,7 +23,7 @@ func (w *Workload) Check(ctx context.Context) error {
 
 // Clean deletes all keys that were written.
 func (w *Workload) Clean(ctx context.Context) error {
-	var late time.Time // until when a write that was refused may still be carried out
+	var late time.Time // the latest time at which a failed write may still take effect
 	for _, one := range w.writers {
 		for i := range one.records {
 			if r := &one.records[i]; r.lingers.After(late) {
@@ -37,7 +37,7 @@ func (w *Workload) Clean(ctx context.Context) error {
 	return w.each(ctx, client.DeleteOp, func(*writer, int, *client.BatchResult) {})
 }
 
-// each does something to each key that was written, and repeats it where it fails.
+// each applies op to every key that was written, retries failures, and passes each result to done.
 func (w *Workload) each(ctx context.Context, op func(key string) client.BatchOp, done func(*writer, int, *client.BatchResult)) error {
 	for _, one := range w.writers {
 		var numbers []int
@@ -55,7 +55,8 @@ func (w *Workload) each(ctx context.Context, op func(key string) client.BatchOp,
 	return nil
 }
 
-// batch does that to some keys of a writer.
+// batch applies op to the writer's keys with the given numbers in one request. It retries the keys that fail
+// until ctx is done or the request fails permanently.
 func (w *writer) batch(ctx context.Context, numbers []int, op func(key string) client.BatchOp, done func(*writer, int, *client.BatchResult)) error {
 	for {
 		ops := make([]client.BatchOp, len(numbers))
@@ -65,7 +66,7 @@ func (w *writer) batch(ctx context.Context, numbers []int, op func(key string) c
 		n := w.pick(time.Now())
 		results, err := n.Batch(ctx, ops)
 		n.note(err, time.Now())
-		if hopeless(err) {
+		if isPermanent(err) {
 			return err
 		}
 		var left []int

@@ -8,40 +8,41 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// node is one that requests are sent to.
+// node is the client for one node of the cluster.
 type node struct {
 	*client.Client
-	// rests is until when others are preferred, for it did not answer, in nanoseconds since 1970.
-	rests atomic.Int64
+	// avoidUntil is the time, in Unix nanoseconds, until which other nodes are preferred because this node did
+	// not respond. It is 0 while the node responds.
+	avoidUntil atomic.Int64
 }
 
-// restOfSilent is how long a node that did not answer is left alone. Then one request tries it.
-const restOfSilent = time.Second
+// avoidFor is how long an unresponsive node is skipped. After that, a single request probes it.
+const avoidFor = time.Second
 
-// pick returns the node that is next, of those that answer.
+// pick returns the next node in round-robin order, skipping unresponsive nodes if possible.
 func (w *Workload) pick(now time.Time) *node {
 	turn := int(w.turn.Add(1))
 	for i := range w.nodes {
 		n := w.nodes[(turn+i)%len(w.nodes)]
-		rests := n.rests.Load()
-		if rests == 0 || rests < now.UnixNano() && n.rests.CompareAndSwap(rests, now.Add(tryFor+restOfSilent).UnixNano()) {
+		avoidUntil := n.avoidUntil.Load()
+		if avoidUntil == 0 || avoidUntil < now.UnixNano() && n.avoidUntil.CompareAndSwap(avoidUntil, now.Add(tryFor+avoidFor).UnixNano()) {
 			return n
 		}
 	}
 	return w.nodes[turn%len(w.nodes)]
 }
 
-// note takes in what a request to the node came to.
+// note records whether the node responded to a request. An error response counts as a response.
 func (n *node) note(err error, now time.Time) {
 	if answered := (*client.Problem)(nil); err == nil || errors.As(err, &answered) {
-		n.rests.Store(0)
+		n.avoidUntil.Store(0)
 	} else {
-		n.rests.Store(now.Add(restOfSilent).UnixNano())
+		n.avoidUntil.Store(now.Add(avoidFor).UnixNano())
 	}
 }
 
-// hopeless reports whether a request would fail again however often it is repeated.
-func hopeless(err error) bool {
+// isPermanent reports whether err is a client error that retrying cannot fix.
+func isPermanent(err error) bool {
 	p := (*client.Problem)(nil)
 	return errors.As(err, &p) && p.Status >= 400 && p.Status < 500 && !p.Retryable
 }

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// state is what a write leaves under a key: its number, or nothing if it was a deletion. They are
-// numbered together, from 1. The zero state is that of a key that was never written.
+// state is the state of a key after a write. Puts and deletes share one sequence of numbers, starting at 1, and
+// stored is false after a delete. The zero state means that the key was never written.
 type state struct {
 	number int
 	stored bool
 }
 
-// value is what a read finds.
+// value returns the value that a read should find, or "" if the key should be absent.
 func (s state) value() string {
 	if !s.stored {
 		return ""
@@ -21,33 +21,34 @@ func (s state) value() string {
 	return strconv.Itoa(s.number)
 }
 
-// record is what the only writer of a key knows of it.
+// record tracks the expected state of a key for its only writer.
 type record struct {
-	acked state // what was acknowledged last, or read since
-	tried state // what was tried last; it may be there or not while it is not acked
-	// lingers is until when a try of the last write may be carried out late, over a newer write.
+	acked state // the last write that was acknowledged or observed by a read
+	tried state // the last write attempted, which may or may not be visible until it is acknowledged
+	// lingers is the time until which a failed attempt may still take effect and overwrite a newer write.
 	lingers time.Time
-	// doubtful says that a read has found a fault since the last acknowledged write. It is not
-	// to be counted again.
+	// doubtful is set if a read has found a fault since the last acknowledged write, so that the fault is
+	// counted only once.
 	doubtful bool
 }
 
-// next returns the write that follows: after a value mostly another one, and after a deletion a value.
+// next returns the key's next write. That is a delete if remove is set and the last write was a put, and a put
+// otherwise.
 func (r *record) next(remove bool) state {
 	return state{number: r.tried.number + 1, stored: !remove || !r.tried.stored}
 }
 
-// ack notes that the write that was tried last is acknowledged.
+// ack marks the last attempted write as acknowledged.
 func (r *record) ack() { r.acked, r.doubtful = r.tried, false }
 
-// judge returns what is wrong with what a read has found, "" where nothing is. Nothing was written
-// while it was read.
-func (r *record) judge(found string) string {
+// checkRead checks the value that a read has found, and returns a description of the violation, or "" if there is
+// none. The read must not have overlapped with a write.
+func (r *record) checkRead(found string) string {
 	switch {
 	case r.doubtful, found == r.acked.value():
 		return ""
 	case found == r.tried.value():
-		r.acked = r.tried // no later read may find less
+		r.acked = r.tried // Later reads must not return an older state.
 		return ""
 	}
 	r.doubtful = true

@@ -30,7 +30,7 @@ func TestJudge(t *testing.T) {
 		{"put", "one", `read "one", which was never written`},
 	} {
 		r := written(test.writes)
-		if got := r.judge(test.found); got != test.want {
+		if got := r.checkRead(test.found); got != test.want {
 			t.Errorf("after %q, %q is read: %q, want %q", test.writes, test.found, got, test.want)
 		}
 	}
@@ -57,13 +57,13 @@ func TestJudgeAgain(t *testing.T) {
 		{"1", "write 2 was acknowledged, but the older write 1 was read"},
 		{"1", ""},
 	} {
-		if got := r.judge(read.found); got != read.want {
+		if got := r.checkRead(read.found); got != read.want {
 			t.Errorf("%q is read: %q, want %q", read.found, got, read.want)
 		}
 	}
 	r.tried = r.next(false)
 	r.ack()
-	if r.judge("") == "" {
+	if r.checkRead("") == "" {
 		t.Error("a write after a fault is not looked at")
 	}
 }

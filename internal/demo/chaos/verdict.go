@@ -11,27 +11,27 @@ import (
 	"github.com/dustin/go-humanize"
 )
 
-// Verdict is what chaos -o json prints.
+// Verdict is the result of a chaos run, as printed by chaos -o json.
 type Verdict struct {
 	Seed         int     `json:"seed"`
 	Seconds      float64 `json:"seconds"`
-	Hurts        int     `json:"hurts"` // how often a node was hurt by a command
+	Hurts        int     `json:"hurts"` // the number of faults injected by a command
 	Acknowledged int64   `json:"acknowledged"`
 	Lost         int64   `json:"lost"`
-	Refused      int64   `json:"refused"` // tries that failed, and were repeated
-	// LongestWait is how long one read or write had to be repeated until it was done, in seconds.
+	Refused      int64   `json:"refused"` // attempts that failed and were retried
+	// LongestWait is the longest time that one read or write took, including retries, in seconds.
 	LongestWait float64     `json:"longest_wait"`
-	Faults      []Fault     `json:"faults"` // the first of those that were lost
+	Faults      []Fault     `json:"faults"` // details of the first few lost writes
 	Bank        *BankCounts `json:"bank,omitempty"`
-	// Error is why more may be lost than was found; none where all keys were read.
+	// Error explains why the run or its check was incomplete, in which case Lost is only a lower bound.
 	Error string `json:"error,omitempty"`
 }
 
-// checkTime is how long nodes have until all keys are read, or removed.
+// checkTime is the timeout for reading back or deleting all keys at the end of a run.
 const checkTime = 2 * time.Minute
 
-// LastWork returns the context of what is done in the end. Who has interrupted what was before wants that
-// all the same. Another signal ends the process.
+// LastWork returns a context for the final check or cleanup. It is usable even if ctx is already canceled,
+// because a user who interrupts the workload still wants the result. A second signal exits the process.
 func LastWork(ctx context.Context) (context.Context, context.CancelFunc) {
 	if ctx.Err() != nil {
 		ctx = context.WithoutCancel(ctx)
@@ -39,8 +39,8 @@ func LastWork(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, checkTime)
 }
 
-// Judge reads all keys that a workload has written, and says what was lost. failed is why it ended early,
-// nil where it did not.
+// Judge reads back all keys that a workload has written, and reports any lost writes. failed is the error that
+// stopped the workload early, or nil.
 func Judge(ctx context.Context, load *Workload, took time.Duration, failed error) *Verdict {
 	ctx, cancel := LastWork(ctx)
 	defer cancel()
@@ -69,7 +69,7 @@ func Judge(ctx context.Context, load *Workload, took time.Duration, failed error
 // Failed reports whether a write was lost or the bank's total was ever wrong.
 func (v *Verdict) Failed() bool { return v.Lost > 0 || v.Bank != nil && v.Bank.Wrong > 0 }
 
-// Print says it in words.
+// Print writes the verdict to w as human-readable text.
 func (v *Verdict) Print(w io.Writer) error {
 	least, sure := "", " All keys were verified."
 	if v.Error != "" {
@@ -92,7 +92,8 @@ func (v *Verdict) Print(w io.Writer) error {
 	return err
 }
 
-// Score says in a line how it goes, since a node was hurt last.
+// Score formats a one-line progress summary. The counts are totals, while the longest wait covers only the time
+// since the last fault.
 func Score(c Counts) string {
 	bank := ""
 	if c.Bank != nil && c.Bank.Audits > 0 {
@@ -105,7 +106,7 @@ func Score(c Counts) string {
 		humanize.Comma(c.Acknowledged), humanize.Comma(c.Lost), bank, InSeconds(c.Lately))
 }
 
-// InSeconds returns d with one digit behind the point, or two below a tenth of a second.
+// InSeconds formats d in seconds with one decimal place, or two if d is below 0.1 s.
 func InSeconds(d time.Duration) string {
 	if d < 100*time.Millisecond {
 		return fmt.Sprintf("%.2f s", d.Seconds())

@@ -16,29 +16,29 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// Config says what is written, and where to.
+// Config describes a workload and the cluster that it runs against.
 type Config struct {
-	Addrs  []string       // of nodes, as client.New takes them
+	Addrs  []string       // node addresses, in the format of client.New
 	Client client.Options // Timeout and Tries are set by New
-	// Prefix begins all keys. Nobody else may write any that begins so.
+	// Prefix is the prefix of all keys. No other client may write keys with this prefix.
 	Prefix string
-	// Keys is how many there are, and Writers how many clients write them at once.
+	// Keys is the total number of keys, and Writers is the number of concurrent clients that share them.
 	Keys, Writers int
-	// Rate is how many writes a second are begun at most, by all writers.
+	// Rate limits the writes per second of all writers together.
 	Rate int
-	// Seed says which keys are written in which order.
+	// Seed is the random seed that determines the order in which keys are written.
 	Seed uint64
 	// Bank adds transfers between accounts, which need transactions. Clean does not delete the accounts.
 	Bank bool
 }
 
-// Counts is what has happened so far.
+// Counts holds the running statistics of a workload.
 type Counts struct {
 	Acknowledged int64 // writes, deletions included
 	Lost         int64 // faults: acknowledged writes that a later read did not find
-	Refused      int64 // tries of reads and writes that failed
-	// Wait is the longest that one read or write had to be repeated until it was done. One that
-	// still waits counts. Lately is the same since Mark.
+	Refused      int64 // failed attempts to read or write
+	// Wait is the longest time that one read or write has taken, including retries and requests still in
+	// flight. Lately is the longest such time since the last call of Mark.
 	Wait, Lately time.Duration
 	Bank         *BankCounts // nil without Config.Bank
 }
@@ -47,11 +47,11 @@ type Counts struct {
 type Fault struct {
 	Key  string    `json:"key"`
 	What string    `json:"what"`
-	At   time.Time `json:"at"` // of the read
+	At   time.Time `json:"at"` // when the read detected the loss
 }
 
-// Workload is clients that write, and know what has to be there. Its methods are safe for concurrent
-// use, but for Run, Check and Clean, which are called one after the other.
+// Workload is a set of clients that write keys and verify them. Run, Check and Clean must be called
+// sequentially. The other methods are safe for concurrent use.
 type Workload struct {
 	cfg     Config
 	nodes   []*node
@@ -62,30 +62,30 @@ type Workload struct {
 
 	mu     sync.Mutex // guards what follows
 	counts Counts
-	faults []Fault // the first few
+	faults []Fault // the first maxFaults lost writes
 }
 
-// writer is one client, which does one thing at a time.
+// writer is one client, which sends one request at a time.
 type writer struct {
 	*Workload
 	name    int
 	dice    *rand.Rand
-	records []record     // of its keys
-	since   atomic.Int64 // when the request that is under way was first sent, in nanoseconds since 1970; 0 for none
+	records []record     // one record for each key that it owns
+	since   atomic.Int64 // when the current request was first sent, in Unix nanoseconds, or 0 if idle
 }
 
 const (
-	// tryFor is how long a node has for an answer, before another is asked.
+	// tryFor is the timeout of one attempt, after which another node is tried.
 	tryFor = time.Second
-	// tryAgainAfter is the pause before that.
+	// tryAgainAfter is the pause between attempts.
 	tryAgainAfter = 20 * time.Millisecond
-	// clocks is how much those of nodes may differ.
-	clocks = 500 * time.Millisecond
+	// maxClockSkew is the largest expected difference between the nodes' clocks.
+	maxClockSkew = 500 * time.Millisecond
 	// maxFaults is how many faults are kept.
 	maxFaults = 20
 )
 
-// New returns a workload that has not begun.
+// New creates a workload. Call Run to start it.
 func New(cfg Config) (*Workload, error) {
 	w := &Workload{cfg: cfg, limit: rate.NewLimiter(rate.Limit(cfg.Rate), cfg.Writers)}
 	cfg.Client.Tries, cfg.Client.Timeout = 1, tryFor
@@ -115,8 +115,8 @@ func (w *Workload) Close() {
 	}
 }
 
-// Run writes until ctx ends, and then returns nil once what is under way has ended. The error is one
-// that no repetition would help, such as a token that is missing.
+// Run writes until ctx is done, waits for the requests in flight, and returns nil. It returns early with an
+// error if a request fails permanently, for example because a token is missing.
 func (w *Workload) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	if w.bank != nil {
@@ -135,7 +135,7 @@ func (w *Workload) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// turn reads one of the keys, and writes it.
+// turn reads and verifies a random key, and then overwrites or deletes it.
 func (w *writer) turn(ctx context.Context) error {
 	number := w.dice.IntN(len(w.records))
 	remove := w.dice.IntN(4) == 0
@@ -159,9 +159,9 @@ func (w *writer) turn(ctx context.Context) error {
 	return nil
 }
 
-// read returns what a key holds, "" for nothing.
+// read returns a key's value, or "" if the key is absent.
 func (w *writer) read(ctx context.Context, key string) (found string, err error) {
-	_, err = w.persist(ctx, func(ctx context.Context, n *node) error {
+	_, err = w.sendWithRetry(ctx, func(ctx context.Context, n *node) error {
 		item, err := n.Get(ctx, key)
 		if errors.Is(err, client.ErrNotFound) {
 			found = ""
@@ -175,9 +175,10 @@ func (w *writer) read(ctx context.Context, key string) (found string, err error)
 	return found, err
 }
 
-// write returns until when a try that failed may still be carried out.
+// write puts or deletes key, with retries. It returns the time until which a failed attempt may still take
+// effect.
 func (w *writer) write(ctx context.Context, key string, s state) (lingers time.Time, err error) {
-	return w.persist(ctx, func(ctx context.Context, n *node) error {
+	return w.sendWithRetry(ctx, func(ctx context.Context, n *node) error {
 		if !s.stored {
 			return n.Delete(ctx, key)
 		}
@@ -188,9 +189,9 @@ func (w *writer) write(ctx context.Context, key string, s state) (lingers time.T
 
 func (w *writer) key(number int) string { return fmt.Sprintf("%s%d/%d", w.cfg.Prefix, w.name, number) }
 
-// compare judges what a read has found.
+// compare checks a value that was read against the key's record, and counts a lost write if it is wrong.
 func (w *Workload) compare(key string, r *record, found string) {
-	wrong := r.judge(found)
+	wrong := r.checkRead(found)
 	if wrong == "" {
 		return
 	}
@@ -202,12 +203,12 @@ func (w *Workload) compare(key string, r *record, found string) {
 	}
 }
 
-// errStopped says that ctx has ended before a request was done.
+// errStopped is returned if the workload is stopped before a request succeeds.
 var errStopped = errors.New("stopped")
 
-// persist sends a request to one node after the other until it is done or ctx ends. It returns until
-// when a try that failed may still be carried out.
-func (w *writer) persist(ctx context.Context, send func(context.Context, *node) error) (lingers time.Time, err error) {
+// sendWithRetry tries one node after another until it succeeds, fails permanently, or ctx is done. It
+// returns the time until which a failed attempt may still take effect.
+func (w *writer) sendWithRetry(ctx context.Context, send func(context.Context, *node) error) (lingers time.Time, err error) {
 	began := time.Now()
 	w.since.Store(began.UnixNano())
 	defer w.since.Store(0)
@@ -217,13 +218,13 @@ func (w *writer) persist(ctx context.Context, send func(context.Context, *node) 
 		err := send(context.WithoutCancel(ctx), n)
 		n.note(err, time.Now())
 		if errors.Is(err, client.ErrUnclear) {
-			lingers = sent.Add(tryFor + clocks) // docs/reference/errors.md, Errors
+			lingers = sent.Add(tryFor + maxClockSkew) // See docs/reference/errors.md.
 		}
 		switch {
 		case err == nil:
 			w.waited(time.Since(began))
 			return lingers, nil
-		case hopeless(err):
+		case isPermanent(err):
 			return lingers, err
 		}
 		w.refused()
@@ -240,7 +241,7 @@ func (w *Workload) waited(d time.Duration) {
 	w.counts.Wait, w.counts.Lately = max(w.counts.Wait, d), max(w.counts.Lately, d)
 }
 
-// Mark begins Counts.Lately anew.
+// Mark resets Counts.Lately. Call it when a fault is injected.
 func (w *Workload) Mark() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -253,7 +254,7 @@ func (w *Workload) refused() {
 	w.counts.Refused++
 }
 
-// Counts returns what has happened so far.
+// Counts returns a snapshot of the workload's statistics.
 func (w *Workload) Counts() Counts {
 	w.mu.Lock()
 	counts := w.counts
