@@ -19,7 +19,7 @@ import (
 	"github.com/thunderdb/thunderdb/server"
 )
 
-// chaosDemo is demo --chaos: nodes that a person hurts, while clients write to them.
+// chaosDemo implements demo --chaos, in which the user injects faults into nodes while clients write to them.
 type chaosDemo struct {
 	direct *http.Client // It connects to the nodes.
 	fleet  *fleet
@@ -27,14 +27,15 @@ type chaosDemo struct {
 	out    *desk
 }
 
-// The writes of demo --chaos. They leave a small machine time for a person.
+// The workload of demo --chaos. It is light enough to keep a small machine responsive.
 const (
-	demoKeys    = 2000 // few, so that each is read again after some seconds
+	demoKeys    = 2000 // few enough that each key is read back within seconds
 	demoWriters = 8
 	demoRate    = 500
 )
 
-// RunChaos runs demo --chaos until ctx ends or the person has enough, and returns what was lost.
+// RunChaos runs demo --chaos until ctx is done or the user quits. It then verifies all keys, and returns a
+// report of any lost writes.
 func RunChaos(ctx context.Context, cfg server.Config, nodes int, stdin io.Reader, stdout io.Writer) (*chaos.Verdict, error) {
 	dir, err := os.MkdirTemp("", "thunderdb-demo-")
 	if err != nil {
@@ -106,7 +107,7 @@ func describeFaults(faults []string) string {
 	return strings.Join(lines, "\n")
 }
 
-// play writes, and does what the person says, until that is quit or ctx ends.
+// play runs the workload and executes the user's commands until the user quits or ctx is done.
 func (d *chaosDemo) play(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -119,7 +120,7 @@ func (d *chaosDemo) play(ctx context.Context) error {
 	for ctx.Err() == nil {
 		select {
 		case line, more := <-lines:
-			if !more || !d.obey(line) {
+			if !more || !d.execute(line) {
 				stop()
 			}
 		case <-tick.C:
@@ -130,8 +131,8 @@ func (d *chaosDemo) play(ctx context.Context) error {
 	return group.Wait()
 }
 
-// obey does what a line says, and reports whether to go on.
-func (d *chaosDemo) obey(line string) bool {
+// execute runs one line of user input. It returns false if the user wants to quit.
+func (d *chaosDemo) execute(line string) bool {
 	words := strings.Fields(line)
 	if len(words) == 0 {
 		return true
@@ -153,7 +154,7 @@ func (d *chaosDemo) obey(line string) bool {
 	return true
 }
 
-// act does something to a node, and says so if that is more than is promised.
+// act injects a fault into a node or heals it. It warns the user if a fault leaves too few nodes for a quorum.
 func (d *chaosDemo) act(act, name string) error {
 	if err := d.fleet.act(act, name); err != nil || act == "heal" {
 		return err

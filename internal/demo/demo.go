@@ -1,7 +1,8 @@
-// Package demo runs a cluster on this machine, for a person who tries things out. Nothing is kept.
+// Package demo runs a temporary cluster on this machine, for trying ThunderDB out. Its data is discarded on
+// exit.
 //
-// [Run] has all nodes in this process. [RunChaos] has a process for each (fleet.go), which the
-// person hurts from a terminal (desk.go) or a browser (web.go) while clients write.
+// [Run] runs all nodes in this process. [RunChaos] starts one process per node (fleet.go), and lets the user
+// inject faults from a terminal (desk.go) or a browser (web.go) while clients write.
 package demo
 
 import (
@@ -20,7 +21,7 @@ import (
 	"github.com/thunderdb/thunderdb/server"
 )
 
-// Run runs a cluster of nodes until ctx ends, and says on stdout what to try.
+// Run runs a cluster until ctx is done. Once the nodes are ready, it prints example commands to stdout.
 func Run(ctx context.Context, cfg server.Config, nodes int, stdout io.Writer) error {
 	servers, err := NewNodes(cfg, nodes)
 	if err != nil {
@@ -33,7 +34,7 @@ func Run(ctx context.Context, cfg server.Config, nodes int, stdout io.Writer) er
 	group.Go(func() error {
 		for _, s := range servers {
 			if s.AwaitReady(ctx) != nil {
-				return nil // it was stopped before it began
+				return nil // The demo was stopped during startup.
 			}
 		}
 		return greet(stdout, servers, &cfg)
@@ -41,7 +42,8 @@ func Run(ctx context.Context, cfg server.Config, nodes int, stdout io.Writer) er
 	return group.Wait()
 }
 
-// NewNodes makes the nodes: the first founds, the others join it.
+// NewNodes creates the demo's servers without running them. The first bootstraps the cluster, and the others
+// join it.
 func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error) {
 	http, err := newPorts("http", cfg.Listen.HTTP)
 	if err != nil {
@@ -91,7 +93,7 @@ func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error
 	return servers, nil
 }
 
-// greet prints what to try.
+// greet prints the cluster's addresses and example commands.
 func greet(w io.Writer, servers []*server.Server, cfg *server.Config) error {
 	first, last := servers[0].HTTPAddr(), servers[len(servers)-1].HTTPAddr()
 	curl, scheme := "curl", "http"
@@ -127,7 +129,8 @@ Ctrl-C stops these. Nothing is kept.
 	return err
 }
 
-// invocation returns the command that runs the program again. Go run keeps it in a directory of its own.
+// invocation returns the command that the user can type to run this program again. It recognizes "go run" by
+// the build directory in the executable's path.
 func invocation(program string) string {
 	if strings.Contains(filepath.ToSlash(program), "/go-build") {
 		return "go run ./cmd/thunderdb"

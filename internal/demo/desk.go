@@ -11,18 +11,18 @@ import (
 	"golang.org/x/term"
 )
 
-// desk is where a person sits: a terminal with a line that is written to, and begins with how it goes.
-// If it is no terminal, it is lines in and out. It is safe for concurrent use.
+// desk is the demo's text interface. On a terminal, it offers a line editor whose prompt shows live statistics.
+// Otherwise it reads and writes plain lines. It is safe for concurrent use.
 type desk struct {
 	in  io.Reader
 	out io.Writer
 
 	mu   sync.Mutex     // guards what follows
-	term *term.Terminal // nil while it is not open
+	term *term.Terminal // nil unless the terminal is in raw mode
 }
 
-// open takes the terminal, if it is one, until the function that it returns is called. Meanwhile
-// Ctrl-C is a key, and no signal.
+// open puts the terminal, if there is one, into raw mode until the returned function is called. In raw mode,
+// Ctrl-C arrives as input instead of raising a signal.
 func (d *desk) open() (end func()) {
 	in, ok := d.in.(*os.File)
 	out, isFile := d.out.(*os.File)
@@ -59,7 +59,7 @@ func (d *desk) say(format string, args ...any) {
 	_, _ = fmt.Fprintf(out, format+"\n", args...)
 }
 
-// prompt draws what stands before the line that is written.
+// prompt replaces the prompt and redraws the input line.
 func (d *desk) prompt(text string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -70,17 +70,17 @@ func (d *desk) prompt(text string) {
 		_ = d.term.SetSize(width, height)
 	}
 	d.term.SetPrompt(text)
-	_, _ = d.term.Write(nil) // which draws it
+	_, _ = d.term.Write(nil) // An empty write redraws the line.
 }
 
-// lines returns the lines that are written. On a terminal they end by Ctrl-C or Ctrl-D; otherwise
-// they never do, for a program without input is not to end by that.
+// lines returns a channel of input lines. On a terminal, Ctrl-C or Ctrl-D closes it. Otherwise it is never
+// closed, so that a demo without standard input keeps running.
 func (d *desk) lines() <-chan string {
 	lines := make(chan string)
 	d.mu.Lock()
 	terminal := d.term
 	d.mu.Unlock()
-	go func() { // it ends with the process, for nothing interrupts a read
+	go func() { // A read cannot be interrupted, so this goroutine may run until the process exits.
 		if terminal == nil {
 			for scan := bufio.NewScanner(d.in); scan.Scan(); {
 				lines <- scan.Text()

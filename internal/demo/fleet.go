@@ -22,14 +22,14 @@ import (
 	"github.com/thunderdb/thunderdb/server"
 )
 
-// fleet is the nodes of demo --chaos, each a process of this program, with its store on disk. Its
-// methods are safe for concurrent use, but for newFleet, start and close.
+// fleet manages the nodes of demo --chaos. Each is a child process of this program with a disk store. All
+// methods except start and close are safe for concurrent use.
 type fleet struct {
-	page    string // host:port for the page; the nodes have the next ports
+	page    string // the web console's host:port; the nodes use the following ports
 	nodes   []*node
 	say     func(format string, args ...any)
 	running sync.WaitGroup
-	open    context.Context // It ends with close.
+	open    context.Context // canceled by close
 	cancel  context.CancelFunc
 
 	damaging    sync.Mutex // It is held while a store is damaged, and taken before a node's mu.
@@ -39,26 +39,26 @@ type fleet struct {
 // The states of a node.
 const (
 	nodeUp       = "up"
-	nodeStarting = "starting" // or just resumed or connected, and not yet ready
+	nodeStarting = "starting" // started, resumed or reconnected, but not ready yet
 	nodeKilled   = "killed"
 	nodePaused   = "paused"
 	nodeCut      = "cut"
 )
 
-// node is a process that demo-node runs in.
+// node is a child process that runs the demo-node command.
 type node struct {
 	cfg server.Config
-	log string // file
-	dir string // It holds the store.
+	log string // the path of the log file
+	dir string // the store's directory
 
 	mu     sync.Mutex // guards what follows
 	state  string
 	cmd    *exec.Cmd
-	orders io.WriteCloser // see RunNode
-	ended  chan struct{}  // the process has
+	orders io.WriteCloser // the process's standard input; see RunNode
+	ended  chan struct{}  // closed when the process has exited
 }
 
-// newFleet returns nodes that are not started, and keep what they have in dir.
+// newFleet configures count nodes that keep their stores and logs in dir. It does not start them.
 func newFleet(cfg server.Config, count int, dir string, say func(string, ...any)) (*fleet, error) {
 	http, err := newPorts("http", cfg.Listen.HTTP)
 	if err != nil {
@@ -67,7 +67,7 @@ func newFleet(cfg server.Config, count int, dir string, say func(string, ...any)
 	if http.first == 0 {
 		http, err = freePorts(http.host, 1+count)
 	} else {
-		err = http.claim(1 + count) // a node that is there would be taken for one of these
+		err = http.claim(1 + count) // An unrelated node on these ports would be mistaken for one of ours.
 	}
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func newFleet(cfg server.Config, count int, dir string, say func(string, ...any)
 		cfg.Listen.HTTP, cfg.Listen.Gossip, cfg.Listen.Peer = http.of(1+i), inner.of(i), inner.of(count+i)
 		store := filepath.Join(dir, cfg.Name)
 		cfg.Store.URL = "disk:" + store
-		if i > 0 { // the first founds the cluster
+		if i > 0 { // The first node bootstraps the cluster.
 			cfg.Cluster.Join = seeds
 		}
 		if err := cfg.Validate(); err != nil {
@@ -108,7 +108,7 @@ func (f *fleet) start(ctx context.Context) error {
 	for _, n := range f.nodes {
 		for n.status() != nodeUp {
 			if n.status() == nodeKilled {
-				return fmt.Errorf("%s failed to start", n.cfg.Name) // it was said why
+				return fmt.Errorf("%s failed to start", n.cfg.Name) // launch prints the reason.
 			}
 			if !sleep.For(ctx, pollEvery) {
 				return ctx.Err()
@@ -118,10 +118,10 @@ func (f *fleet) start(ctx context.Context) error {
 	return nil
 }
 
-// pollEvery is how often nodes that start are asked whether they are ready.
+// pollEvery is the interval between readiness checks of a starting node.
 const pollEvery = 50 * time.Millisecond
 
-// close ends all processes at once.
+// close kills all node processes and waits for them to exit.
 func (f *fleet) close() {
 	f.cancel()
 	f.damaging.Lock() // A fault in progress may still restart its node.
@@ -136,14 +136,14 @@ func (f *fleet) close() {
 	f.running.Wait()
 }
 
-// launch starts the process of a node, of which the caller holds mu.
+// launch starts a node's process. The caller holds n.mu.
 func (f *fleet) launch(n *node) error {
 	program, err := os.Executable()
 	if err != nil {
 		return err
 	}
 	cmd := exec.Command(program, NodeCommand)
-	cmd.SysProcAttr = apart()
+	cmd.SysProcAttr = ownProcessGroup()
 	if n.orders, err = cmd.StdinPipe(); err != nil {
 		return err
 	}
@@ -153,23 +153,23 @@ func (f *fleet) launch(n *node) error {
 	ended := make(chan struct{})
 	n.cmd, n.ended = cmd, ended
 	f.running.Go(func() {
-		_ = cmd.Wait() // it was killed, or its log says why it ended
+		_ = cmd.Wait() // Either it was killed, or its log explains the exit.
 		close(ended)
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		if n.cmd == cmd && n.state != nodeKilled {
 			n.state = nodeKilled
-			f.say("%s exited unexpectedly: %s", n.cfg.Name, n.lastWords())
+			f.say("%s exited unexpectedly: %s", n.cfg.Name, n.lastLogLine())
 		}
 	})
 	return json.NewEncoder(n.orders).Encode(n.cfg)
 }
 
-// awaitReady notes when a node that starts, or goes on, is ready.
+// awaitReady polls a starting or resumed node, and marks it as up once it is ready.
 func (f *fleet) awaitReady(n *node) {
 	c, err := client.Options{Timeout: time.Second, HTTP: nodehttp.Direct(nil)}.New(n.cfg.Listen.HTTP)
 	if err != nil {
-		return // its configuration was checked
+		return // This cannot happen, because newFleet has validated the address.
 	}
 	defer c.Close()
 	for n.status() == nodeStarting {
@@ -193,8 +193,8 @@ func (n *node) status() string {
 	return n.state
 }
 
-// lastWords returns the last line of its log.
-func (n *node) lastWords() string {
+// lastLogLine returns the last line of the node's log.
+func (n *node) lastLogLine() string {
 	text, err := os.ReadFile(n.log)
 	if err != nil {
 		return err.Error()
@@ -209,7 +209,7 @@ var (
 	errPointless = errors.New("nothing to do")
 )
 
-// acts returns what can be done to nodes on this system, beside heal.
+// acts returns the names of the faults that this operating system supports.
 func (f *fleet) acts() []string {
 	if canPause {
 		return []string{"kill", "pause", "cut", "damage"}
@@ -217,7 +217,8 @@ func (f *fleet) acts() []string {
 	return []string{"kill", "cut", "damage"}
 }
 
-// act does something to a node: one of acts, or heal, which undoes any but damage.
+// act applies an action to the named node: either a fault listed by acts, or "heal", which undoes every fault
+// except "damage".
 func (f *fleet) act(act, name string) error {
 	i := slices.IndexFunc(f.nodes, func(n *node) bool { return n.cfg.Name == name })
 	if i < 0 {
@@ -252,30 +253,30 @@ func (f *fleet) act(act, name string) error {
 	return err
 }
 
-// hurt reports whether something was done to the node. The caller holds mu.
-func (n *node) hurt() bool { return n.state != nodeUp && n.state != nodeStarting }
+// faulted reports whether the node is killed, paused or partitioned. The caller holds mu.
+func (n *node) faulted() bool { return n.state != nodeUp && n.state != nodeStarting }
 
 // pointless reports whether act would change nothing. The caller holds mu.
 func (n *node) pointless(act string) bool {
 	switch act {
 	case "heal":
-		return !n.hurt()
+		return !n.faulted()
 	case "kill":
 		return n.state == nodeKilled
 	}
-	return n.hurt()
+	return n.faulted()
 }
 
-// kill ends the process as a power cut does. The caller holds mu.
+// kill terminates the process without a graceful shutdown, and waits for it to exit. The caller holds mu.
 func (n *node) kill() {
 	n.state = nodeKilled
-	_ = n.cmd.Process.Kill() // it may have ended
+	_ = n.cmd.Process.Kill() // It may have exited already.
 	<-n.ended
 }
 
 func (n *node) order(o string) error { return json.NewEncoder(n.orders).Encode(o) }
 
-// heal has a node be as before. The caller holds mu.
+// heal restarts, resumes or reconnects a node, depending on its fault. The caller holds n.mu.
 func (f *fleet) heal(n *node) error {
 	var err error
 	switch n.state {
@@ -284,7 +285,7 @@ func (f *fleet) heal(n *node) error {
 	case nodePaused:
 		err = resume(n.cmd.Process)
 	case nodeCut:
-		err = n.order(orderMend)
+		err = n.order(orderReconnect)
 	}
 	if err != nil {
 		return err
@@ -294,11 +295,11 @@ func (f *fleet) heal(n *node) error {
 	return nil
 }
 
-// away returns the names of the nodes that something was done to.
+// away returns the names of the nodes that are killed, paused or partitioned.
 func (f *fleet) away() (names []string) {
 	for _, n := range f.nodes {
 		n.mu.Lock()
-		if n.hurt() {
+		if n.faulted() {
 			names = append(names, n.cfg.Name)
 		}
 		n.mu.Unlock()
@@ -306,7 +307,7 @@ func (f *fleet) away() (names []string) {
 	return names
 }
 
-// notice says so if more nodes are away than the cluster promises to do without.
+// notice returns a warning if more nodes are unavailable than the cluster tolerates, and "" otherwise.
 func (f *fleet) notice() string {
 	if len(f.away()) < 2 {
 		return ""

@@ -16,14 +16,14 @@ import (
 // NodeCommand is the command of this program that [RunChaos] runs for each node. It calls [RunNode].
 const NodeCommand = "demo-node"
 
-// What a node is told on its standard input.
+// The commands that a node process accepts on its standard input.
 const (
-	orderCut  = "cut"  // be cut off from the other nodes
-	orderMend = "mend" // be connected again
+	orderCut       = "cut"  // Simulate a network partition from the other nodes.
+	orderReconnect = "mend" // End the partition.
 )
 
-// RunNode runs a node until in ends, which it also does if who holds the other end is killed. in is JSON:
-// a server.Config, and then orders.
+// RunNode runs a node that is controlled through in, a JSON stream of one server.Config followed by commands.
+// The node shuts down at the end of the stream, so it does not outlive a parent process that is killed.
 func RunNode(ctx context.Context, in io.Reader, logger hclog.Logger) error {
 	orders := json.NewDecoder(in)
 	var cfg server.Config
@@ -39,7 +39,7 @@ func RunNode(ctx context.Context, in io.Reader, logger hclog.Logger) error {
 		return err
 	}
 	ctx, stop := context.WithCancel(ctx)
-	go func() { // it ends with the process
+	go func() { // This goroutine may block in a read until the process exits.
 		defer stop()
 		for {
 			var order string

@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// AddrError says that an address to listen at is no host:port.
+// AddrError reports a listen address that is not a valid host:port.
 type AddrError struct{ error }
 
 // anyPort lets the system choose a port on loopback.
@@ -43,10 +43,10 @@ func usualAddr(usual, http ports, nodes int) string {
 	return usual.of(0)
 }
 
-// ports are those of the nodes for one protocol.
+// ports is a range of consecutive ports for one protocol, with one port per node.
 type ports struct {
 	host  string
-	first int // 0 is any port for each node
+	first int // If it is 0, the system chooses each node's port.
 }
 
 func newPorts(flag, addr string) (p ports, err error) {
@@ -71,7 +71,7 @@ func (p ports) of(node int) string {
 	return net.JoinHostPort(p.host, strconv.Itoa(node))
 }
 
-// free returns nil if so many nodes can listen there, or why one cannot.
+// free checks that the ports for the given number of nodes are available, and returns the first listen error.
 func (p ports) free(nodes int) error {
 	for i := range nodes {
 		l, err := net.Listen("tcp", p.of(i))
@@ -83,7 +83,7 @@ func (p ports) free(nodes int) error {
 	return nil
 }
 
-// claim is free for --http. Its error names ports that are.
+// claim checks that the ports given by --http are available. If they are not, its error suggests a free range.
 func (p ports) claim(nodes int) error {
 	err := p.free(nodes)
 	if err == nil {
@@ -95,8 +95,8 @@ func (p ports) claim(nodes int) error {
 	return fmt.Errorf("--http: %w", err)
 }
 
-// freePorts returns so many free ports in a row. They are below those that systems give to
-// connections, which could take the port of a node that is killed.
+// freePorts finds count consecutive free ports. They lie below the ephemeral range, so that an outgoing
+// connection cannot take the port of a killed node before it restarts.
 func freePorts(host string, count int) (p ports, err error) {
 	for range 100 {
 		p = ports{host, 10_000 + rand.IntN(20_000)}
@@ -104,5 +104,5 @@ func freePorts(host string, count int) (p ports, err error) {
 			return p, nil
 		}
 	}
-	return p, err // there is no such host here
+	return p, err // The host is probably not a local address.
 }

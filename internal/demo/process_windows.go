@@ -9,8 +9,8 @@ import (
 // canPause says whether suspend and resume work.
 const canPause = false
 
-// apart has a process not get the Ctrl-C that is meant for this one.
-func apart() *syscall.SysProcAttr {
+// ownProcessGroup returns attributes that keep a child process from receiving the terminal's Ctrl-C.
+func ownProcessGroup() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP}
 }
 

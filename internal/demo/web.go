@@ -15,13 +15,12 @@ import (
 	"github.com/thunderdb/thunderdb/internal/demo/chaos"
 )
 
-// chaosDoc is GET /v1/chaos, which only demo --chaos has.
+// chaosDoc is the response to GET /v1/chaos, a route that exists only in demo --chaos.
 type chaosDoc struct {
 	Acknowledged int64 `json:"acknowledged"`
 	Lost         int64 `json:"lost"`
 	Refused      int64 `json:"refused"`
-	// RefusedSeconds is the longest that one request had to be repeated until it was done, since a
-	// node was hurt last.
+	// RefusedSeconds is the longest time that one request has taken, including retries, since the last fault.
 	RefusedSeconds float64           `json:"refused_seconds"`
 	Notice         string            `json:"notice"`
 	Acts           []string          `json:"acts"`
@@ -36,7 +35,7 @@ type chaosNode struct {
 	Damage string `json:"damage,omitempty"`
 }
 
-// noSniff has a browser trust Content-Type.
+// noSniff is the header that stops browsers from guessing a content type.
 const noSniff = "X-Content-Type-Options"
 
 // serve serves the console until stop is called.
@@ -49,13 +48,13 @@ func (d *chaosDemo) serve() (stop func(), err error) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = s.Serve(l) // until it is closed
+		_ = s.Serve(l) // It returns when stop closes the server.
 	}()
 	return func() { _ = s.Close(); <-ended }, nil
 }
 
-// handler answers itself what only this demo has, and has a node answer the rest. So the page and its
-// routes are there while all nodes are away.
+// handler serves the console and the /v1/chaos routes, and proxies all other requests to a node. The page and
+// its controls therefore keep working while all nodes are down.
 func (d *chaosDemo) handler() http.Handler {
 	own := http.NewServeMux()
 	own.HandleFunc("GET /v1/chaos", d.show)
@@ -65,7 +64,7 @@ func (d *chaosDemo) handler() http.Handler {
 	own.Handle("GET /console/", page)
 	return onlyOwnPages(func(w http.ResponseWriter, r *http.Request) {
 		if _, route := own.Handler(r); route == "" {
-			d.pass(w, r) // not by own, which changes paths such as /v1/kv/a//b
+			d.forward(w, r) // Bypass the mux, which would clean paths such as /v1/kv/a//b.
 			return
 		}
 		w.Header().Set(noSniff, "nosniff")
@@ -73,8 +72,8 @@ func (d *chaosDemo) handler() http.Handler {
 	})
 }
 
-// onlyOwnPages refuses what a page of another origin asks for: see httpapi/browser.go. Nodes do not
-// need to look again.
+// onlyOwnPages rejects cross-origin requests and unknown host names, as httpapi/browser.go does. The nodes
+// behind the proxy need not repeat these checks.
 func onlyOwnPages(next http.HandlerFunc) http.Handler {
 	var origins http.CrossOriginProtection
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -94,8 +93,8 @@ func onlyOwnPages(next http.HandlerFunc) http.Handler {
 	})
 }
 
-// pass has a node that is up answer.
-func (d *chaosDemo) pass(w http.ResponseWriter, r *http.Request) {
+// forward proxies a request to the first node that is up.
+func (d *chaosDemo) forward(w http.ResponseWriter, r *http.Request) {
 	i := slices.IndexFunc(d.fleet.nodes, func(n *node) bool { return n.status() == nodeUp })
 	if i < 0 {
 		refuse(w, http.StatusServiceUnavailable, "no node is up: heal one")
@@ -103,10 +102,10 @@ func (d *chaosDemo) pass(w http.ResponseWriter, r *http.Request) {
 	}
 	proxy := httputil.ReverseProxy{
 		Transport:     d.direct.Transport,
-		FlushInterval: -1, // at once
+		FlushInterval: -1, // Flush after every write.
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host, r.Out.Host = "http", d.fleet.nodes[i].cfg.Listen.HTTP, ""
-			for _, name := range []string{"Origin", "Sec-Fetch-Site"} { // judged here
+			for _, name := range []string{"Origin", "Sec-Fetch-Site"} { // onlyOwnPages has checked these.
 				r.Out.Header.Del(name)
 			}
 		},
@@ -132,7 +131,7 @@ func (d *chaosDemo) show(w http.ResponseWriter, _ *http.Request) {
 		doc.Nodes = append(doc.Nodes, shown)
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(doc) // who does not read it has gone
+	_ = json.NewEncoder(w).Encode(doc) // An error means that the client has disconnected.
 }
 
 func (d *chaosDemo) do(w http.ResponseWriter, r *http.Request) {
@@ -148,12 +147,12 @@ func (d *chaosDemo) do(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// refuse answers with an error as nodes do, by RFC 9457.
+// refuse sends an RFC 9457 problem document, the error format that nodes use.
 func refuse(w http.ResponseWriter, status int, detail string) {
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.Header().Set(noSniff, "nosniff")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(struct { // who does not read it has gone
+	_ = json.NewEncoder(w).Encode(struct { // An error means that the client has disconnected.
 		Title  string `json:"title"`
 		Status int    `json:"status"`
 		Detail string `json:"detail"`
