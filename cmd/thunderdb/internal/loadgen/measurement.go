@@ -8,7 +8,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// kind is one of the kinds of requests that are measured apart.
+// kind distinguishes reads from writes, which are measured separately.
 type kind int
 
 const (
@@ -17,24 +17,22 @@ const (
 	kinds
 )
 
-// maxLatency is the longest latency that is told apart, in microseconds:
-// beyond what a client waits.
+// maxLatency is the upper bound of the histograms, in microseconds. It exceeds the client's timeout.
 const maxLatency = 60_000_000
 
-// Measurement collects what a benchmark measures. It is safe for concurrent
-// use.
+// Measurement collects a benchmark's latencies and error counts. It is safe for concurrent use.
 type Measurement struct {
 	began time.Time
 
 	mu    sync.Mutex // guards what follows
 	took  time.Duration
 	kinds [kinds]tally
-	first error // of those that were counted as errors
+	first error // the error of the first failed request
 }
 
-// tally is what is known of one kind of requests.
+// tally holds the statistics of one kind of request.
 type tally struct {
-	latency        *hdrhistogram.Histogram // of what was answered, in microseconds
+	latency        *hdrhistogram.Histogram // latencies of successful requests and misses, in microseconds
 	errors, misses int64
 }
 
@@ -47,14 +45,14 @@ func NewMeasurement() *Measurement {
 	return m
 }
 
-// record counts a request that was answered after took.
+// record counts a successful request and its latency.
 func (m *Measurement) record(k kind, took time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.answered(k, took)
 }
 
-// miss counts one that was answered by: no such key.
+// miss counts a request whose key was not found, and its latency.
 func (m *Measurement) miss(k kind, took time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -67,7 +65,7 @@ func (m *Measurement) answered(k kind, took time.Duration) {
 	_ = m.kinds[k].latency.RecordValue(min(max(1, took.Microseconds()), maxLatency))
 }
 
-// fail counts one that failed.
+// fail counts a failed request, and keeps the first error.
 func (m *Measurement) fail(k kind, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -77,7 +75,7 @@ func (m *Measurement) fail(k kind, err error) {
 	}
 }
 
-// stop ends the time that throughput is reckoned over.
+// stop ends the interval over which throughput is calculated.
 func (m *Measurement) stop() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -94,11 +92,11 @@ type Result struct {
 	FirstError string `json:"first_error,omitempty"`
 }
 
-// Row is one row of the table. Requests are those that were answered;
-// Misses, the reads among them that found no value.
+// Row holds the results for reads, writes or both. Requests excludes Errors, but includes Misses, which are
+// reads that found no value.
 type Row struct {
 	Requests   int64   `json:"requests"`
-	Throughput float64 `json:"throughput"` // requests a second
+	Throughput float64 `json:"throughput"` // requests per second
 	P50        int64   `json:"p50_us"`
 	P99        int64   `json:"p99_us"`
 	P999       int64   `json:"p999_us"`
@@ -131,7 +129,7 @@ func (m *Measurement) Result() Result {
 	}
 	all := tally{latency: hdrhistogram.New(1, maxLatency, 3)}
 	for _, t := range m.kinds {
-		all.latency.Merge(t.latency) // same bounds: nothing is dropped
+		all.latency.Merge(t.latency) // The histograms have the same bounds, so no samples are dropped.
 		all.errors += t.errors
 		all.misses += t.misses
 	}
@@ -147,7 +145,7 @@ func (m *Measurement) Result() Result {
 	return d
 }
 
-// Err returns an error where more requests failed than were answered: that is no measurement.
+// Err returns an error if more requests failed than succeeded, which makes the results meaningless.
 func (m *Measurement) Err() error {
 	total := m.Result().Total
 	if total.Errors <= total.Requests {

@@ -1,4 +1,4 @@
-// Package loadgen puts reads and writes on a cluster, and measures their throughput and latency.
+// Package loadgen sends reads and writes to a cluster, and measures their throughput and latency.
 package loadgen
 
 import (
@@ -15,23 +15,23 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// Workload is the requests of a benchmark.
+// Workload describes the requests that a benchmark sends.
 type Workload struct {
-	ReadRatio   float64 // 0 to 1
-	ValueSize   int     // bytes
-	Keys        int     // at least 1
-	Zipf        float64 // 0 for uniform, else above 1
+	ReadRatio   float64 // the fraction of requests that are reads, from 0 to 1
+	ValueSize   int     // the size of each value in bytes
+	Keys        int     // the number of keys, at least 1
+	Zipf        float64 // the Zipf exponent of the key distribution (above 1), or 0 for uniform
 	Duration    time.Duration
-	Concurrency int // requests at once
+	Concurrency int // the number of concurrent requests
 }
 
-// benchKey returns the key of number i.
+// benchKey returns the i-th key.
 func benchKey(i int) string { return fmt.Sprintf("bench:%012d", i) }
 
-// values gives values of one size that differ, without making each anew.
+// values provides different values of one size without allocating, by slicing a shared buffer.
 type values struct {
 	size  int
-	bytes []byte // any size of them in a row is a value
+	bytes []byte // Each value is a window of size bytes in this buffer.
 }
 
 // spread is how many different values there are.
@@ -47,17 +47,17 @@ func newValues(size int) values {
 	return v
 }
 
-// at returns a value; whoever gets it only reads it.
+// at returns the i-th value. The caller must not modify it.
 func (v values) at(i int) []byte {
 	i %= spread
 	return v.bytes[i : i+v.size : i+v.size]
 }
 
-// benchRecords reads as the records of a workload, in the text format.
+// benchRecords is an io.Reader that generates a workload's keys and values in the text import format.
 type benchRecords struct {
 	keys   int
 	values values
-	next   int // the key after those in buf
+	next   int // the number of the next key to add to buf
 	buf    bytes.Buffer
 }
 
@@ -79,7 +79,7 @@ func (r *benchRecords) Read(p []byte) (int, error) {
 
 // Load stores every key of the workload, in bulk.
 func (w *Workload) Load(ctx context.Context, c *client.Client) error {
-	var first string // what was wrong with the first bad record
+	var first string // the error message of the first rejected record
 	records := &benchRecords{keys: w.Keys, values: newValues(w.ValueSize)}
 	totals, err := c.Import(ctx, client.Text, records, func(l client.BulkLine) {
 		first = cmp.Or(first, l.Error)
@@ -93,8 +93,8 @@ func (w *Workload) Load(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// Run puts the load on c until the duration is over or ctx ends, and records
-// it in m. Requests that ctx cut off are not recorded.
+// Run sends requests through c until the duration has passed or ctx is done, and records the results in m.
+// Requests that ctx interrupts are not recorded.
 func (w *Workload) Run(ctx context.Context, c *client.Client, m *Measurement) {
 	end := m.began.Add(w.Duration)
 	shared := newValues(w.ValueSize)
@@ -106,7 +106,7 @@ func (w *Workload) Run(ctx context.Context, c *client.Client, m *Measurement) {
 	m.stop()
 }
 
-// work sends one request after the other.
+// work is the loop of one worker, which sends requests sequentially until the time end.
 func (w *Workload) work(ctx context.Context, c *client.Client, shared values, end time.Time, m *Measurement) {
 	r := rand.New(rand.NewSource(rand.Int63()))
 	pick := w.picker(r)
@@ -135,9 +135,8 @@ func (w *Workload) work(ctx context.Context, c *client.Client, shared values, en
 	}
 }
 
-// picker returns a function that gives key numbers by the distribution asked
-// for. With a Zipf one, low numbers are the frequent ones; the hash of their
-// keys spreads them over the cluster.
+// picker returns a function that draws key numbers from the configured distribution. A Zipf distribution favors
+// low numbers, but hashing still spreads those keys across the cluster.
 func (w *Workload) picker(r *rand.Rand) func() int {
 	if w.Zipf == 0 {
 		return func() int { return r.Intn(w.Keys) }
