@@ -74,7 +74,8 @@ func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error
 		cfg.Name = fmt.Sprintf("n%d", i+1)
 		cfg.Cluster.New = i == 0 // A node that was added to an earlier demo may still be running.
 		cfg.Logger = logger.Named(cfg.Name)
-		cfg.Listen.HTTP, cfg.Listen.Redis = http.of(i), redis.of(i)
+		cfg.Listen.HTTP = http.of(i)
+		cfg.Listen.Redis = redis.of(i)
 		cfg.Listen.Sentinel = sentinel.of(i)
 		if cfg.Listen.RedisCluster != "" {
 			cfg.Listen.RedisCluster = cluster.of(i)
@@ -96,12 +97,14 @@ func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error
 // greet prints the cluster's addresses and example commands.
 func greet(w io.Writer, servers []*server.Server, cfg *server.Config) error {
 	first, last := servers[0].HTTPAddr(), servers[len(servers)-1].HTTPAddr()
-	curl, scheme := "curl", "http"
+	curl := "curl"
+	scheme := "http"
 	if cfg.Token != "" {
 		curl = `curl -H "Authorization: Bearer $THUNDERDB_TOKEN"`
 	}
 	if cfg.TLS.CA != "" {
-		curl, scheme = curl+" --cacert "+cfg.TLS.CA, "https"
+		curl = curl + " --cacert " + cfg.TLS.CA
+		scheme = "https"
 	}
 	_, redisPort, err := net.SplitHostPort(servers[0].RedisAddr())
 	if err != nil {

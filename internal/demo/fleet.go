@@ -83,7 +83,9 @@ func newFleet(cfg server.Config, count int, dir string, say func(string, ...any)
 	}
 	for i := range count {
 		cfg.Name = fmt.Sprintf("n%d", i+1)
-		cfg.Listen.HTTP, cfg.Listen.Gossip, cfg.Listen.Peer = http.of(1+i), inner.of(i), inner.of(count+i)
+		cfg.Listen.HTTP = http.of(1 + i)
+		cfg.Listen.Gossip = inner.of(i)
+		cfg.Listen.Peer = inner.of(count + i)
 		store := filepath.Join(dir, cfg.Name)
 		cfg.Store.URL = "disk:" + store
 		if i > 0 { // The first node bootstraps the cluster.
@@ -151,7 +153,8 @@ func (f *fleet) launch(n *node) error {
 		return err
 	}
 	ended := make(chan struct{})
-	n.cmd, n.ended = cmd, ended
+	n.cmd = cmd
+	n.ended = ended
 	f.running.Go(func() {
 		_ = cmd.Wait() // Either it was killed, or its log explains the exit.
 		close(ended)

@@ -104,7 +104,9 @@ func (d *chaosDemo) forward(w http.ResponseWriter, r *http.Request) {
 		Transport:     d.direct.Transport,
 		FlushInterval: -1, // Flush after every write.
 		Rewrite: func(r *httputil.ProxyRequest) {
-			r.Out.URL.Scheme, r.Out.URL.Host, r.Out.Host = "http", d.fleet.nodes[i].cfg.Listen.HTTP, ""
+			r.Out.URL.Scheme = "http"
+			r.Out.URL.Host = d.fleet.nodes[i].cfg.Listen.HTTP
+			r.Out.Host = ""
 			for _, name := range []string{"Origin", "Sec-Fetch-Site"} { // onlyOwnPages has checked these.
 				r.Out.Header.Del(name)
 			}

@@ -28,7 +28,8 @@ func (c *Cluster) Alter(name string) int {
 	c.purge(name, held)
 	for i := range held {
 		held[i].Version.Time--
-		held[i].Value, held[i].Deleted = []byte("altered"), false
+		held[i].Value = []byte("altered")
+		held[i].Deleted = false
 	}
 	if err := c.Store(name).Apply(context.Background(), held, nil); err != nil {
 		c.t.Fatalf("alter the store of %s: %v", name, err)
@@ -42,7 +43,8 @@ func (c *Cluster) entries(name string) []kv.Entry {
 	for p := range c.opts.Partitions {
 		err := c.Store(name).Scan(context.Background(), p, nil, func(e *kv.Entry) bool {
 			own := *e
-			own.Key, own.Value = bytes.Clone(e.Key), bytes.Clone(e.Value)
+			own.Key = bytes.Clone(e.Key)
+			own.Value = bytes.Clone(e.Value)
 			held = append(held, own)
 			return true
 		})

@@ -142,7 +142,8 @@ type Cluster struct {
 func New(t testing.TB, opts Options) *Cluster {
 	t.Helper()
 	simnet.SkipWhileListing(t) // only a cluster on the real clock gets here during a listing
-	if opts = opts.withDefaults(); opts.Seed == 0 {
+	opts = opts.withDefaults()
+	if opts.Seed == 0 {
 		opts.Seed = NextSeed(t)
 	}
 	c := &Cluster{

@@ -110,7 +110,8 @@ func (s *script) load(cmd command) (string, error) {
 // loadOne puts a new key, and reports whether the write was acknowledged.
 func (s *script) loadOne(name, need string) bool {
 	s.loaded++
-	key, value := fmt.Sprintf("key%d", s.loaded), fmt.Sprintf("value%d", s.loaded)
+	key := fmt.Sprintf("key%d", s.loaded)
+	value := fmt.Sprintf("value%d", s.loaded)
 	s.c.ledger.note(key, value, Unknown)
 	if s.c.Put(name, key, value, need) != nil {
 		return false

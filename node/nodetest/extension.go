@@ -25,7 +25,8 @@ type extended struct {
 
 func (e *extended) start() {
 	ctx, cancel := context.WithCancel(e.life.clients)
-	e.cancel, e.wait = cancel, e.begin(ctx, e.life.node)
+	e.cancel = cancel
+	e.wait = e.begin(ctx, e.life.node)
 }
 
 func (e *extended) stop() {

@@ -93,7 +93,8 @@ func (g *gossip) hear(p *pool, group []string, now time.Time) {
 			continue
 		}
 		p.met = true
-		other, seen := g.pools[name], p.known[name]
+		other := g.pools[name]
+		seen := p.known[name]
 		if p.facts.Cluster == "" && other.facts.Cluster != "" { // Every node is a seed of every other node.
 			p.facts.Cluster = membership.Newcomer(other.facts.Cluster)
 		}
@@ -138,7 +139,8 @@ func (g *gossip) goodbye(p *pool, now time.Time) {
 		}
 		for _, name := range group {
 			if seen := g.pools[name].known[p.name]; seen != nil {
-				seen.down, seen.lost = true, now
+				seen.down = true
+				seen.lost = now
 				g.pools[name].publish(now)
 			}
 		}

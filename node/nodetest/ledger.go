@@ -46,7 +46,8 @@ func (l *Ledger) note(key, value string, fate Fate) {
 	if _, again := l.fates[key]; !again {
 		l.keys = append(l.keys, key)
 	}
-	l.fates[key], l.values[key] = fate, value
+	l.fates[key] = fate
+	l.values[key] = value
 }
 
 // pick returns a random key and its expected state, or Unknown if the ledger is empty.
@@ -154,11 +155,13 @@ func (c *Cluster) checkKeys(name string, keys []string, fate Fate) error {
 		var failed []string
 		var why error
 		for i, r := range c.DoAll(context.Background(), name, ops) {
-			if wrong = c.ledger.checkRead(keys[i], fate, r); wrong != nil {
+			wrong = c.ledger.checkRead(keys[i], fate, r)
+			if wrong != nil {
 				return nil
 			}
 			if r.Err != nil && !errors.Is(r.Err, kv.ErrNotFound) {
-				failed, why = append(failed, keys[i]), r.Err
+				failed = append(failed, keys[i])
+				why = r.Err
 			}
 		}
 		keys = failed

@@ -106,7 +106,8 @@ func (w *writer) step(ctx context.Context) {
 		return
 	}
 	w.count++
-	key, value := fmt.Sprintf("load%d-w%d-%d", w.number, w.id, w.count), fmt.Sprintf("value %d", w.count)
+	key := fmt.Sprintf("load%d-w%d-%d", w.number, w.id, w.count)
+	value := fmt.Sprintf("value %d", w.count)
 	w.c.ledger.note(key, value, Unknown)
 	op := kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte(key), Value: []byte(value)}}
 	tries, err := w.write(ctx, &op, &w.report.Put)

@@ -105,7 +105,8 @@ func (s *script) block(text string) string {
 		if err != nil {
 			said += ErrorText(err)
 		}
-		if said = strings.TrimSpace(said); said != "" {
+		said = strings.TrimSpace(said)
+		if said != "" {
 			out += said + "\n"
 		}
 	}

@@ -19,7 +19,8 @@ const (
 	openingBalance = 100
 	tellers        = 3
 	// Each teller, and the auditor, pauses between two transactions.
-	transferPause, auditPause = 50 * time.Millisecond, 100 * time.Millisecond
+	transferPause = 50 * time.Millisecond
+	auditPause    = 100 * time.Millisecond
 )
 
 // BankCounts describes the transfers so far.
@@ -119,7 +120,8 @@ func (b *bank) run(ctx context.Context) error {
 }
 
 func (b *bank) transfer(ctx context.Context, dice *rand.Rand) {
-	from, amount := dice.IntN(accounts), 1+dice.Int64N(openingBalance/2)
+	from := dice.IntN(accounts)
+	amount := 1 + dice.Int64N(openingBalance/2)
 	to := (from + 1 + dice.IntN(accounts-1)) % accounts
 	result, err := b.send(ctx, client.Txn{
 		If:   []client.Condition{client.IfAtLeast(b.key(from), amount)},
@@ -148,8 +150,10 @@ func (b *bank) audit(ctx context.Context) error {
 func (b *bank) record(balances []client.BatchResult) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	c, fault := &b.counts, ""
-	c.Audits, c.Total = c.Audits+1, 0
+	c := &b.counts
+	fault := ""
+	c.Audits++
+	c.Total = 0
 	for i := range balances {
 		r := &balances[i]
 		balance, err := strconv.ParseInt(string(r.RawValue()), 10, 64)

@@ -74,7 +74,8 @@ func (w *writer) batch(ctx context.Context, numbers []int, op func(key string) c
 			if r := &results[i]; r.Status < 300 || r.Status == 404 {
 				done(w, numbers[i], r)
 			} else {
-				left, err = append(left, numbers[i]), r.Err()
+				left = append(left, numbers[i])
+				err = r.Err()
 			}
 		}
 		if err == nil {

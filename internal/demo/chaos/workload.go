@@ -88,7 +88,8 @@ const (
 // New creates a workload. Call Run to start it.
 func New(cfg Config) (*Workload, error) {
 	w := &Workload{cfg: cfg, limit: rate.NewLimiter(rate.Limit(cfg.Rate), cfg.Writers)}
-	cfg.Client.Tries, cfg.Client.Timeout = 1, tryFor
+	cfg.Client.Tries = 1
+	cfg.Client.Timeout = tryFor
 	for _, addr := range cfg.Addrs {
 		c, err := cfg.Client.New(addr)
 		if err != nil {
@@ -139,7 +140,8 @@ func (w *Workload) Run(ctx context.Context) error {
 func (w *writer) turn(ctx context.Context) error {
 	number := w.dice.IntN(len(w.records))
 	remove := w.dice.IntN(4) == 0
-	r, key := &w.records[number], w.key(number)
+	r := &w.records[number]
+	key := w.key(number)
 	if time.Now().Before(r.lingers) {
 		return nil
 	}
@@ -238,7 +240,8 @@ func (w *writer) sendWithRetry(ctx context.Context, send func(context.Context, *
 func (w *Workload) waited(d time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.counts.Wait, w.counts.Lately = max(w.counts.Wait, d), max(w.counts.Lately, d)
+	w.counts.Wait = max(w.counts.Wait, d)
+	w.counts.Lately = max(w.counts.Lately, d)
 }
 
 // Mark resets Counts.Lately. Call it when a fault is injected.
@@ -263,7 +266,8 @@ func (w *Workload) Counts() Counts {
 	for _, one := range w.writers {
 		if since := one.since.Load(); since != 0 {
 			waits := time.Since(time.Unix(0, since))
-			counts.Wait, counts.Lately = max(counts.Wait, waits), max(counts.Lately, waits)
+			counts.Wait = max(counts.Wait, waits)
+			counts.Lately = max(counts.Lately, waits)
 		}
 	}
 	return counts
