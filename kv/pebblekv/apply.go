@@ -20,21 +20,20 @@ import (
 )
 
 const (
-	// A call of Apply is committed in pieces of at most so many keys and bytes,
-	// so that what it takes of memory does not depend on its size. One entry
-	// may be larger.
+	// A large Apply call is split into pieces, each committed as one Pebble batch, so that its memory use is
+	// bounded. These are the limits of a piece. A single entry may exceed pieceBytes.
 	pieceKeys  = 4096
 	pieceBytes = 2 << 20
-	// bulkKeys is from how many keys on a piece is taken for a part of a load. It leaves the row
-	// cache to what clients use.
+	// bulkKeys is the number of keys at which a piece counts as a bulk write. Bulk writes bypass the row cache,
+	// so that they do not evict the entries that clients are using.
 	bulkKeys = 512
-	// overhead is about what an entry takes beside its key and value.
+	// overhead is the approximate size of an entry in bytes, excluding its key and value.
 	overhead = 64
 )
 
-// Apply implements [kv.Store]. Where ctx ends, it returns ctx's error between
-// two pieces of a large call; it does not end a wait for the disk. A value that
-// there is no room for does not keep it from the entries behind.
+// Apply implements [kv.Store]. A large call is committed in several batches. Apply checks ctx between them, but
+// cancellation does not interrupt a wait for the disk. If an entry is rejected with [kv.ErrFull], the remaining
+// entries are still attempted.
 func (s *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
 	clear(done)
 	e, err := s.enter(ctx)
@@ -51,51 +50,51 @@ func (s *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 	return b.apply(ctx)
 }
 
-// work is what one Apply works on, or one Purge: then the entries are keys and
-// versions only.
+// work holds the state and buffers of one write operation, such as an Apply or Purge call. For Purge, the
+// entries contain only keys and versions.
 type work struct {
 	*engine
 	entries []kv.Entry
-	done    []kv.Applied // of an Apply; may be nil
-	purged  []bool       // of a Purge; may be nil
+	done    []kv.Applied // the results of Apply; may be nil
+	purged  []bool       // the results of Purge; may be nil
 
-	purpose purpose         // of its values
+	purpose purpose         // decides how much of the disk reserve its values may use
 	caller  context.Context // It says whether the call belongs to a repair.
 
 	places  []place
-	locks   []uint32         // the stripes of a piece, sorted
-	key     []byte           // of the database, for the entry at hand
-	header  []byte           // its encoding up to the value
-	record  []byte           // one of its records in the change index
-	row     [maxRow]byte     // what the cache has of it
-	old     head             // the entry that it replaces
-	before  *pebble.Iterator // while reading, once it is needed
+	locks   []uint32         // the sorted indexes of the locked stripes
+	key     []byte           // the Pebble key of the current entry
+	header  []byte           // the current entry's encoding, without its value
+	record  []byte           // a buffer for an index record
+	row     [maxRow]byte     // a buffer for cache lookups
+	old     head             // the stored entry that the current one replaces
+	before  *pebble.Iterator // reads the stored entries; opened on first use
 	batch   *pebble.Batch
-	sent    bool      // the batch was, for it was not empty
+	sent    bool      // The batch was not empty, and was submitted to Pebble.
 	bulk    bool      // see bulkKeys
 	loading bool      // see load.go
-	ahead   bool      // the cache has a part of the batch, which is not committed yet
-	began   time.Time // of the batch
+	ahead   bool      // The cache contains writes of this batch that are not committed yet.
+	began   time.Time // when the batch was started
 	delta   counts
-	// These have the records of the expiry index, the changes and the lists. They go at the end of batch, because a
-	// memtable takes keys faster in order.
+	// These collect the updates of the expiry index, the change index and the entry lists (index.go). They are
+	// appended to batch last, because memtable inserts are faster in key order.
 	expiries, changed, listed pebble.Batch
-	// keyChanges has the records of the key index, which follow those.
+	// keyChanges collects the updates of the key index, which go at the very end of batch.
 	keyChanges []keyChange
-	// soonest is the first key that the piece adds to the index of expiries.
+	// soonest is the smallest key that the batch adds to the expiry index.
 	soonest []byte
-	full    error // the first refusal for want of room
-	unread  error // the first failure to read what is held
+	full    error // the first rejection for lack of disk space
+	readErr error // the first error from reading a stored entry
 
 	observed   observation
 	summarized sums.Record
 }
 
-// place is where an entry belongs.
+// place refers to an entry that is to be written, and caches what is needed to sort and lock it.
 type place struct {
-	of        *work // whose entry it is
-	index     int32 // in its entries
-	order     int32 // of that work among those of a group
+	of        *work // the operation that owns the entry
+	index     int32 // the entry's index in of.entries
+	order     int32 // the operation's order of arrival in its commit group
 	partition int32
 	stripe    uint32
 	prefix    uint64 // the first bytes of the key, which decide most comparisons
@@ -107,20 +106,19 @@ func (w *work) release() {
 	if cap(w.places) > 4*pieceKeys {
 		return // too large to be kept
 	}
-	w.engine, w.entries, w.done, w.purged, w.full, w.unread = nil, nil, nil, nil, nil, nil
+	w.engine, w.entries, w.done, w.purged, w.full, w.readErr = nil, nil, nil, nil, nil, nil
 	w.old = head{}
 	w.caller = nil
 	w.loading = false
 	works.Put(w)
 }
 
-// apply applies the entries.
 func (w *work) apply(ctx context.Context) error {
 	return w.inPieces(ctx, (*work).applyPiece)
 }
 
-// inPieces commits the entries, sorted by key and those of a key as they came,
-// in pieces.
+// inPieces sorts the entries, splits them into pieces of bounded size, and calls commit for each piece. Entries
+// with the same key keep their original order.
 func (w *work) inPieces(ctx context.Context, commit func(*work, []place) error) error {
 	if err := w.writable(); err != nil {
 		return err
@@ -145,12 +143,12 @@ func (w *work) inPieces(ctx context.Context, commit func(*work, []place) error) 
 			}
 			return err
 		}
-		if w.unread != nil && !errors.Is(w.unread, damage.ErrPartition) { // Damage fails only its own partition.
-			return w.unread
+		if w.readErr != nil && !errors.Is(w.readErr, damage.ErrPartition) { // Damage fails only its own partition.
+			return w.readErr
 		}
 		rest = rest[n:]
 	}
-	return cmp.Or(w.unread, w.full)
+	return cmp.Or(w.readErr, w.full)
 }
 
 // largeBytesOf returns the size of the large values that a piece writes or replaces.
@@ -172,7 +170,7 @@ func (w *work) entry(p place) *kv.Entry { return &w.entries[p.index] }
 
 func (p place) key() []byte { return p.of.entry(p).Key }
 
-// place finds the places of the entries, and sorts them.
+// place fills w.places with one element per entry, sorted by partition and key.
 func (w *work) place() {
 	w.places = w.places[:0]
 	for i := range w.entries {
@@ -208,8 +206,7 @@ func sortPlaces(places []place) {
 	})
 }
 
-// pieceLen returns how many of the places are one piece: all those of a key,
-// or none.
+// pieceLen returns how many leading places fit into one piece. It never splits the entries of one key.
 func (w *work) pieceLen(places []place) int {
 	size, keys := 0, 0
 	for n := 0; n < len(places); keys++ {
@@ -227,10 +224,10 @@ func (w *work) pieceLen(places []place) int {
 	return len(places)
 }
 
-// sizeOf returns about how many bytes an entry takes.
+// sizeOf estimates an entry's stored size in bytes, before compression.
 func sizeOf(e *kv.Entry) int64 { return int64(overhead + len(e.Key) + len(e.Value)) }
 
-// runLen returns how many of the places, from the first on, have its key.
+// runLen returns the number of leading places that have the same key.
 func runLen(places []place) int {
 	n := 1
 	for n < len(places) && places[n].prefix == places[0].prefix && bytes.Equal(places[n].key(), places[0].key()) {
@@ -239,8 +236,8 @@ func runLen(places []place) int {
 	return n
 }
 
-// applyKey offers entries of one key, in order, and puts the one that wins into
-// the batch.
+// applyKey compares the incoming entries of one key, in order, with the stored entry. If any of them supersedes
+// it, the newest is added to the batch.
 func (w *work) applyKey(places []place) error {
 	if places = w.passGate(places); len(places) == 0 {
 		return nil
@@ -250,11 +247,11 @@ func (w *work) applyKey(places []place) error {
 	old, err := w.held()
 	if err != nil {
 		for _, p := range places {
-			p.of.unread = cmp.Or(p.of.unread, err)
+			p.of.readErr = cmp.Or(p.of.readErr, err)
 		}
 		return nil
 	}
-	var now kv.Entry // what is held, as far as Supersedes needs it
+	var now kv.Entry // the newest entry so far; Supersedes does not need its value
 	if old != nil {
 		now = old.Entry
 	}
@@ -282,7 +279,8 @@ func (w *work) applyKey(places []place) error {
 	return w.stage(int(p.partition), old, winner)
 }
 
-// passGate returns those places of one key whose callers may use its partition, and fails the others.
+// passGate fails the writes to a key whose partition is closed because of damage, except those of a repair. It
+// returns the places that may proceed.
 func (w *work) passGate(places []place) []place {
 	partition := int(places[0].partition)
 	if !w.gate.IsClosed(partition) {
@@ -290,7 +288,7 @@ func (w *work) passGate(places []place) []place {
 	}
 	return slices.DeleteFunc(slices.Clone(places), func(p place) bool {
 		err := w.gate.Check(p.of.caller, partition)
-		p.of.unread = cmp.Or(p.of.unread, err)
+		p.of.readErr = cmp.Or(p.of.readErr, err)
 		return err != nil
 	})
 }
@@ -324,9 +322,8 @@ func (w *work) held() (*head, error) {
 	return &w.old, nil
 }
 
-// stage puts into the batch all that goes with one entry taking the place of
-// another. Either may be nil, but not both: there was none, or none is to be.
-// The key is in w.key.
+// stage replaces old with now in the batch, and updates the cache, counts and indexes to match. old is nil for
+// an insert, and now is nil for a removal, but one of them must be set. w.key holds the Pebble key.
 func (w *work) stage(partition int, old *head, now *kv.Entry) error {
 	encoded, err := w.stageEntry(now)
 	if err != nil {

@@ -98,7 +98,7 @@ func (c *entryCache) head(key []byte, buffer *[maxRow]byte) (head, bool) {
 	return h, err == nil
 }
 
-// entry is like head, but only returns a complete one.
+// entry returns a key's cached entry, but only if its value is cached too. The value aliases buffer.
 func (c *entryCache) entry(key []byte, buffer *[maxRow]byte) (head, bool) {
 	h, found := c.head(key, buffer)
 	if found && !h.complete() {

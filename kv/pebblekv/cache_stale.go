@@ -8,7 +8,8 @@ import "github.com/thunderdb/thunderdb/kv"
 // stalePartitions says for each partition whether its cached entries must be ignored. It is never modified.
 type stalePartitions []bool
 
-// invalidate makes the cache ignore some of all partitions. All keys must be locked.
+// invalidate makes the cache ignore the given partitions. all is the store's partition count. All keys must be
+// locked.
 func (c *entryCache) invalidate(partitions []int, all int) {
 	stale := make(stalePartitions, all)
 	if before := c.stale.Load(); before != nil {

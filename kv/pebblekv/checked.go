@@ -8,7 +8,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
-// checkedFS is a file system that has a table inspected when a read of it fails, and delays compactions that keep failing.
+// checkedFS is a file system that schedules an SSTable for inspection when reading it fails. It also delays
+// compactions that keep failing.
 type checkedFS struct {
 	vfs.FS
 	engine *engine

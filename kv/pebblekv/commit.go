@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// commitPiece does what becomes one batch of Pebble's, key by key.
+// commitPiece locks the keys of places, calls do for each key, and commits the result as one Pebble batch.
 func (w *work) commitPiece(places []place, do func(*work, []place) error) error {
 	defer w.unlock()
 	defer w.closeBatch()
@@ -17,16 +17,16 @@ func (w *work) commitPiece(places []place, do func(*work, []place) error) error 
 	return w.commit(!w.noSync)
 }
 
-// stagePiece locks the places' keys, and puts into a new batch what is done for
-// each key. The caller unlocks them and closes the batch, also after an error.
+// stagePiece locks the keys of places, starts a batch, and calls do for each key to fill it. The caller must
+// close the batch and unlock the keys, even after an error.
 func (w *work) stagePiece(places []place, do func(*work, []place) error) error {
 	w.lock(places)
 	w.begin(len(places))
 	return w.reading(func() error { return w.eachKey(places, do) })
 }
 
-// eachKey does something with the places of each key, in order: so a memtable takes each entry
-// right behind the one before.
+// eachKey calls do once per key, with all places of that key. It goes in sorted order, which makes memtable
+// inserts cheap.
 func (w *work) eachKey(places []place, do func(*work, []place) error) error {
 	for len(places) > 0 {
 		n := runLen(places)
@@ -38,7 +38,7 @@ func (w *work) eachKey(places []place, do func(*work, []place) error) error {
 	return nil
 }
 
-// lock takes the stripes of the places, in the order in which all do.
+// lock write-locks the stripes of places. It takes them in ascending order to avoid deadlocks.
 func (w *work) lock(places []place) {
 	for _, p := range places {
 		w.locks = append(w.locks, p.stripe)
@@ -57,7 +57,7 @@ func (w *work) unlock() {
 	w.locks = w.locks[:0]
 }
 
-// begin begins a batch of about so many keys.
+// begin starts a new batch. keys is the approximate number of keys that it will write.
 func (w *work) begin(keys int) {
 	w.bulk, w.began = keys >= bulkKeys, time.Now()
 	w.batch, w.delta, w.soonest = w.db.NewBatch(), counts{}, nil
@@ -70,7 +70,8 @@ func (w *work) indexBatches() [3]*pebble.Batch {
 	return [...]*pebble.Batch{&w.expiries, &w.changed, &w.listed}
 }
 
-// closeBatch ends a batch, committed or not, before its keys are unlocked.
+// closeBatch releases the batch, and clears the cache if that holds uncommitted writes. It must be called
+// before the keys are unlocked, whether or not the batch was committed.
 func (w *work) closeBatch() {
 	w.sums.End(&w.summarized, w.observed.committed)
 	w.notifyEnd()
@@ -81,12 +82,12 @@ func (w *work) closeBatch() {
 		w.cached.clear()
 	}
 	if w.batch != nil {
-		_ = w.batch.Close() // it only gives back its memory
+		_ = w.batch.Close() // Close only releases memory.
 		w.batch = nil
 	}
 }
 
-// commit commits the batch with the counts that it changes.
+// commit submits the batch, and waits until it is durable if sync is set.
 func (w *work) commit(sync bool) error {
 	if err := w.send(sync); err != nil {
 		return err
@@ -94,7 +95,8 @@ func (w *work) commit(sync bool) error {
 	return w.settle(sync)
 }
 
-// send lets Pebble show the batch, and write it to its log.
+// send adds the index, count and summary updates to the batch, and submits it to Pebble. The writes become
+// visible in Pebble, but send does not wait for the write-ahead log to be synced.
 func (w *work) send(sync bool) error {
 	for _, records := range w.indexBatches() {
 		if err := w.batch.Apply(records, nil); err != nil {
@@ -127,10 +129,11 @@ func (w *work) send(sync bool) error {
 	return nil
 }
 
-// settle waits until what was sent is synced, if it is to be.
+// settle completes a commit after send. It waits for the sync if one was requested, and updates the in-memory
+// counts.
 func (w *work) settle(sync bool) error {
 	if err := w.trusted(); err != nil {
-		// The sync may never come, or still use the batch.
+		// Abandon the batch without closing it. Its sync may never finish, and may still be using it.
 		w.batch = nil
 		return err
 	}
@@ -143,12 +146,12 @@ func (w *work) settle(sync bool) error {
 		}
 	}
 	w.ahead = false
-	// The counts are right also where the batch may not last: then this
-	// engine's are not used again.
+	// Updating the counts is safe even if the disk has just failed, because this engine and its counts are then
+	// discarded.
 	w.ledger.add(w.delta)
 	w.observed.committed = true
 	if w.soonest != nil {
-		w.sweep.lower(w.soonest) // now that a sweep can see it
+		w.sweep.lower(w.soonest) // Only now is the index key visible to a sweep.
 	}
 	return w.writable()
 }

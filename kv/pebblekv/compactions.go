@@ -28,7 +28,7 @@ func (b *compactionBackoff) ended(info pebble.CompactionInfo) {
 	switch {
 	case info.Err == nil:
 		b.failures = 0
-	case !noRoom(info.Err) && !errors.Is(info.Err, pebble.ErrCancelledCompaction):
+	case !isDiskFull(info.Err) && !errors.Is(info.Err, pebble.ErrCancelledCompaction):
 		b.until = time.Now().Add(b.delays.Delay(b.failures))
 		b.failures++
 	}
@@ -54,6 +54,6 @@ func (e *engine) listener() pebble.EventListener {
 				e.upkeep.note(unexplained(err))
 			}
 		},
-		DataCorruption: func(pebble.DataCorruptionInfo) {}, // The default ends the process.
+		DataCorruption: func(pebble.DataCorruptionInfo) {}, // The default handler exits the process.
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
-// DamageControl is how a node repairs the store. Other programs have no use for it.
+// DamageControl returns the interface through which a node repairs the store. Other programs do not need it.
 func (s *Store) DamageControl() damage.Control { return control{s} }
 
-// control is a store as its node's repair sees it.
+// control adds the methods that only the store's node uses, and keeps them out of Store's public API.
 type control struct{ *Store }
 
 var _ damage.LossControl = control{}

@@ -11,16 +11,16 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// counts is how many entries there are. Each batch that changes them carries
-// the change as a merge record, in one with the entries, so that what a crash
-// leaves of both agrees; their sum is read when the database is opened.
+// counts holds the number and size of the stored entries. Each batch writes its change to the counts as a merge
+// record, atomically with its entries, so both agree after a crash. The total is read when the database is
+// opened.
 type counts struct {
-	entries int64 // tombstones too
-	keys    int64 // entries that are no tombstones, expired ones too
-	bytes   int64 // of the keys and values of those
+	entries int64 // all entries, including tombstones
+	keys    int64 // entries other than tombstones, even if expired
+	bytes   int64 // the key and value bytes of the entries counted in keys
 }
 
-// countsSize is how many bytes encoded counts are.
+// countsSize is the size of encoded counts in bytes.
 const countsSize = 3 * 8
 
 var countsKey = []byte{prefixCounts}
@@ -53,8 +53,7 @@ func parseCounts(data []byte) (counts, error) {
 	}, nil
 }
 
-// replace changes c by what becomes of it when one entry takes another's place.
-// Either may be nil.
+// replace adjusts the counts for the replacement of old with now. Either may be nil.
 func (c *counts) replace(old *head, now *kv.Entry) {
 	if old != nil {
 		c.entries--
@@ -73,7 +72,7 @@ func (c *counts) live(e *kv.Entry, valueSize int, sign int64) {
 	}
 }
 
-// ledger is the counts of an open database.
+// ledger keeps the counts of an open database in memory. It is safe for concurrent use.
 type ledger struct {
 	mu  sync.Mutex // guards sum
 	sum counts
@@ -91,7 +90,8 @@ func (l *ledger) load() counts {
 	return l.sum
 }
 
-// countsMerger sums counts. Its name is on the disk.
+// countsMerger returns the Pebble merge operator that adds up counts. Its name is stored on disk, and must not
+// change.
 func countsMerger() *pebble.Merger {
 	return &pebble.Merger{
 		Name: "thunderdb.counts.1",

@@ -17,35 +17,32 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// How the store keeps from filling the disk:
+// The store follows these rules to avoid filling the disk:
 //
-//  1. A part of the file system, the reserve, is kept free of values: while no
-//     more is free, or a compaction had no room, a value gets ErrFull. What is
-//     in the reserve serves what goes on: writing the log into tables,
-//     compactions, deletions, metadata.
-//  2. Deletions take the reserve too, so they end at the last quarter of it,
-//     compactions at the last eighth, and purges, which make room, at the last
-//     sixteenth. Space that a compaction holds only temporarily counts as free
-//     for deletions, down to that sixteenth.
-//  3. The free space is asked for again after a quarter of what was above the
-//     reserve was written, and after a second, for others fill the disk too.
-//  4. What takes the last byte all the same breaks the guard, see guard.go; the
-//     store is then opened for reading only until there is room, see reopen.go.
-//  5. A join may use half of the reserve; see sizing.AllowHeadroom. A large store refuses
-//     values earlier, so that this headroom is at least a sixteenth of its data.
+//  1. It keeps some free space, the reserve, for flushes, compactions, deletions and metadata. Writes of values
+//     fail with ErrFull if they would use the reserve, or if a compaction recently ran out of space.
+//  2. Deletions must leave a quarter of the reserve free, and compactions an eighth. Purges free space, so they
+//     need leave only a sixteenth. For deletions, space that a compaction holds temporarily counts as free, as
+//     long as a sixteenth really remains.
+//  3. The measured free space is cached. It is measured again once a quarter of the space above the reserve has
+//     been written, or after a second, because other programs also use the disk.
+//  4. If the disk fills up anyway, the failed write breaks the guard (guard.go). The store is then reopened
+//     read-only until there is space again (reopen.go).
+//  5. A join may use half of the reserve; see sizing.AllowHeadroom. A large store refuses values earlier, so
+//     that this headroom is at least a sixteenth of its data.
 const (
 	maxReserve    = 512 << 20
-	reserveShare  = 5 // one of so many parts of the file system
+	reserveShare  = 5 // The reserve is at most 1/reserveShare of the file system.
 	headroomShare = 16
 	pollAge       = time.Second
 	shortAge      = 2 * time.Second
-	// written is how much an entry is written before its first compaction: into
-	// the log and into a table.
+	// written is how many times an entry is written before its first compaction: once to the write-ahead log,
+	// and once to an SSTable.
 	written = 2
 )
 
-// purpose is what is to be written. Its value is the part of the reserve, one of
-// so many, that must be left free by it.
+// purpose is a write's priority when disk space is low. A write with purpose p must leave 1/p of the reserve
+// free.
 type purpose int64
 
 const (
@@ -74,38 +71,40 @@ func purposeIn(ctx context.Context) purpose {
 	return forJoin
 }
 
-// room is what is free on the store's file system. It is safe for concurrent
-// use.
+// room tracks the free space on the store's file system. It is safe for concurrent use.
 type room struct {
 	fs  vfs.FS
 	dir string
 
-	credit atomic.Int64 // what may be written before the next question
-	asked  atomic.Int64 // when it was, in Unix nanoseconds
-	short  atomic.Int64 // until when a compaction's failure is remembered, too
+	credit     atomic.Int64 // the bytes that may be written before free space is measured again
+	measuredAt atomic.Int64 // the time of the last measurement, in Unix nanoseconds
+	// short is the time, in Unix nanoseconds, until which values are rejected because a compaction ran out of
+	// space.
+	short atomic.Int64
 
-	ledger atomic.Pointer[ledger] // of the open database
+	ledger atomic.Pointer[ledger] // the counts of the open database
 
 	wanted chan struct{} // receives when a write reaches the reserve
 
-	mu    sync.Mutex // guards what was answered last
+	mu    sync.Mutex // guards usage and known
 	usage vfs.DiskUsage
 	known bool
 }
 
 func newRoom(fs vfs.FS, dir string) *room {
 	r := &room{fs: fs, dir: dir, wanted: make(chan struct{}, 1)}
-	r.ask()
+	r.measure()
 	return r
 }
 
-// ask asks the file system. Where it has no answer, there is room.
-func (r *room) ask() (usage vfs.DiskUsage, known bool) {
+// measure queries the file system's usage, and renews the write credit. If the query fails, known is false and
+// the store assumes that there is enough space.
+func (r *room) measure() (usage vfs.DiskUsage, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	usage, err := r.fs.GetDiskUsage(r.dir)
 	r.usage, r.known = usage, err == nil && usage.TotalBytes > 0
-	r.asked.Store(time.Now().UnixNano())
+	r.measuredAt.Store(time.Now().UnixNano())
 	spare := int64(1) << 30
 	if r.known {
 		spare = int64(usage.AvailBytes) - r.kept(forValue, usage)
@@ -114,7 +113,7 @@ func (r *room) ask() (usage vfs.DiskUsage, known bool) {
 	return r.usage, r.known
 }
 
-// reserve returns how many bytes are kept free of values.
+// reserve returns the size in bytes of the free space that values may not use.
 func reserve(usage vfs.DiskUsage) int64 {
 	return int64(min(usage.TotalBytes/reserveShare, maxReserve))
 }
@@ -129,8 +128,7 @@ func (r *room) kept(what purpose, usage vfs.DiskUsage) int64 {
 	return kept
 }
 
-// total returns how large the file system is; a very large number where that is
-// not known.
+// total returns the size of the file system in bytes, or a very large number if it is unknown.
 func (r *room) total() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -143,17 +141,18 @@ func (r *room) total() int64 {
 // reserved returns the size of the reserve.
 func (r *room) reserved() int64 { return reserve(vfs.DiskUsage{TotalBytes: uint64(r.total())}) }
 
-// noteShort notes that a compaction had no room.
+// noteShort records that a compaction ran out of space, so that values are rejected for shortAge.
 func (r *room) noteShort() { r.short.Store(time.Now().Add(shortAge).UnixNano()) }
 
-// admit returns ErrFull where there is no room to write about so many bytes at a time.
+// admit returns ErrFull if writing about size bytes would leave less free space than the write's purpose
+// requires. at is the current time.
 func (r *room) admit(what purpose, size int64, at time.Time) error {
 	now := at.UnixNano()
 	short := now < r.short.Load()
-	if r.credit.Add(-written*size) >= 0 && now-r.asked.Load() < int64(pollAge) && !short {
+	if r.credit.Add(-written*size) >= 0 && now-r.measuredAt.Load() < int64(pollAge) && !short {
 		return nil
 	}
-	usage, known := r.ask()
+	usage, known := r.measure()
 	if !known {
 		return nil
 	}
@@ -167,15 +166,16 @@ func (r *room) admit(what purpose, size int64, at time.Time) error {
 	return fmt.Errorf("%w: %s", kv.ErrFull, r.describe())
 }
 
-// admit is [room.admit], except that it does not refuse a deletion because of a compaction in progress.
+// admit returns ErrFull if there is too little free space for a write. For a deletion, the space that running
+// compactions hold temporarily counts as free.
 func (e *engine) admit(what purpose, size int64, at time.Time) error {
 	err := e.room.admit(what, size, at)
 	if err == nil || what != forDeletion {
 		return err
 	}
-	// A compaction may grow or finish while the file system is asked, so it is measured on both sides.
+	// A compaction may grow or finish while free space is measured, so take its size both before and after.
 	before := e.temporaryBytes()
-	usage, known := e.room.ask()
+	usage, known := e.room.measure()
 	temporary := max(before, e.temporaryBytes())
 	left := int64(usage.AvailBytes) - written*size
 	if known && left >= e.room.kept(forPurge, usage) && left+temporary >= e.room.kept(forDeletion, usage) {
@@ -190,16 +190,17 @@ func (e *engine) temporaryBytes() int64 {
 	return m.Compact.InProgressBytes + int64(m.Table.Local.ZombieSize+m.Table.Local.ObsoleteSize)
 }
 
-// spares reports whether a compaction may write so many bytes.
+// spares reports whether there is enough free space for a compaction to write size bytes.
 func (r *room) spares(size int) bool {
-	usage, err := r.fs.GetDiskUsage(r.dir) // not ask: values get no credit by it
+	usage, err := r.fs.GetDiskUsage(r.dir) // Calling measure would also renew the write credit.
 	return err != nil || usage.TotalBytes == 0 ||
 		int64(usage.AvailBytes)-int64(size) >= reserve(usage)/int64(forUpkeep)
 }
 
-// Room implements [kv.Bounded]: what is free on the file system, but for the reserve.
+// Room implements [kv.Bounded]. It returns the free and total bytes of the file system, both excluding the
+// space reserved for deletes and compactions. Both are 0 if the file system does not report its usage.
 func (s *Store) Room() (free, total int64) {
-	usage, err := s.room.fs.GetDiskUsage(s.room.dir) // not ask: values get no credit by it
+	usage, err := s.room.fs.GetDiskUsage(s.room.dir) // Calling measure would also renew the write credit.
 	if err != nil {
 		return 0, 0
 	}
@@ -219,10 +220,10 @@ func (s *Store) Full() error {
 	return nil
 }
 
-// roomy reports whether so many bytes can be written. It tries, for a quota or the
-// number of files may forbid what the free space allows.
-func (r *room) roomy(size int64) bool {
-	if usage, known := r.ask(); known && int64(usage.AvailBytes) <= size {
+// probeWrite reports whether size bytes can be written. It writes a temporary file to find out, because a quota
+// or a lack of inodes can prevent writes despite free space.
+func (r *room) probeWrite(size int64) bool {
+	if usage, known := r.measure(); known && int64(usage.AvailBytes) <= size {
 		return false
 	}
 	path := r.fs.PathJoin(r.dir, trialName)
@@ -232,7 +233,7 @@ func (r *room) roomy(size int64) bool {
 	}
 	chunk := make([]byte, 64<<10)
 	for ; size > 0 && err == nil; size -= int64(len(chunk)) {
-		_, _ = rand.Read(chunk) // what compresses may take no room
+		_, _ = rand.Read(chunk) // A compressing file system would need no space for zeros.
 		_, err = f.Write(chunk)
 	}
 	if err == nil {
@@ -241,9 +242,9 @@ func (r *room) roomy(size int64) bool {
 	return errors.Join(err, f.Close(), r.fs.Remove(path)) == nil
 }
 
-// refusal is ErrFull with why nothing at all can be written.
+// refusal returns an ErrFull that explains why the file system accepts no writes.
 func (r *room) refusal() error {
-	usage, known := r.ask()
+	usage, known := r.measure()
 	if known && int64(usage.AvailBytes) <= reserve(usage) {
 		return fmt.Errorf("%w: %s", kv.ErrFull, r.describe())
 	}
@@ -251,9 +252,9 @@ func (r *room) refusal() error {
 		kv.ErrFull, r.dir, humanize.IBytes(usage.AvailBytes))
 }
 
-// describe says how full the disk is.
+// describe formats the free, total and reserved space for an error message.
 func (r *room) describe() string {
-	usage, _ := r.ask()
+	usage, _ := r.measure()
 	return fmt.Sprintf("the file system of %s has %s of %s left, and %s are reserved for deletes and compaction",
 		r.dir, humanize.IBytes(usage.AvailBytes), humanize.IBytes(usage.TotalBytes), humanize.IBytes(uint64(r.kept(forValue, usage))))
 }

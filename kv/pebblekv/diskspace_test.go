@@ -79,7 +79,7 @@ func TestDeletesContinueDuringACompaction(t *testing.T) {
 		{"more than the compaction's output is missing", limit - 4*pausedSize, kv.ErrFull},
 	} {
 		fs.free.Store(test.free)
-		s.room.ask()
+		s.room.measure()
 		entry.Version.Time++
 		if err := put(s, kv.Entry{Key: entry.Key, Version: entry.Version, Deleted: true}); !errors.Is(err, test.want) {
 			t.Errorf("%s: a delete returns %v, want %v", test.what, err, test.want)

@@ -22,8 +22,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/sums"
 )
 
-// engine is one opening of the database, from then until the disk fails or the
-// store is closed.
+// engine is one open instance of the Pebble database, with its caches and background tasks. It lasts until the
+// store is closed, or until the disk fails and the store replaces it with a new engine.
 type engine struct {
 	*config
 	db        *pebble.DB
@@ -32,7 +32,7 @@ type engine struct {
 	handles   *handleFS
 	tracker   *integrity.SyncTracker // It is nil if the engine is read-only.
 	room      *room
-	readOnly  bool // it was opened while the disk had no room
+	readOnly  bool // The disk was full when the engine was opened.
 	ledger    ledger
 	garbage   garbage
 	users     users
@@ -75,8 +75,8 @@ type engine struct {
 	groups groups
 }
 
-// openEngine opens the database, which may be new. Its error is a fault where
-// the disk failed, and otherwise one of kv's.
+// openEngine opens or creates the database. It returns a *fault if writing to the disk failed, and otherwise an
+// error that matches one of package kv's.
 func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engine, err error) {
 	e = &engine{
 		config: cfg, room: room, readOnly: readOnly, seed: maphash.MakeSeed(), users: newUsers(),
@@ -110,7 +110,7 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 	}
 	if err != nil {
 		e.stop()
-		_ = e.db.Close() // it was not used, and the error says why
+		_ = e.db.Close() // The earlier error is the one to report.
 		e.closeFiles()
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 func (e *engine) openDisk(known verified) error {
 	fs := e.databaseFS()
 	if e.readOnly {
-		// What it shows was not written into synced tables, as it is otherwise.
+		// A read-only open does not flush the logs to SSTables, so sync them before serving their entries.
 		if err := syncLogs(e.config); err != nil {
 			return err
 		}
@@ -147,7 +147,7 @@ func (e *engine) openDisk(known verified) error {
 			e.closeTracker()
 			return err
 		}
-		fs = tracker.Wrap(fs) // beneath the guard, which only pretends syncs once it is broken
+		fs = tracker.Wrap(fs) // It goes beneath the guard, so that it never records a sync that a broken guard has faked.
 	}
 	e.placement = newPlacement(fs, e.dirs)
 	e.handles = newHandleFS(e.placement, e.openTables)
@@ -157,7 +157,8 @@ func (e *engine) openDisk(known verified) error {
 	return nil
 }
 
-// recordSyncEvery bounds the writes whose damage cannot be told from a torn write after a power cut.
+// recordSyncEvery is how often the file SYNCED is synced. After a power failure, damage to writes newer than
+// the last such sync cannot be distinguished from a torn write.
 const recordSyncEvery = time.Second
 
 // keepRecordSynced syncs SYNCED until the engine is closed.
@@ -190,8 +191,7 @@ func (e *engine) startCache() {
 	e.background.Go(e.preloadAfterLoads)
 }
 
-// openDB opens the database itself. Pebble panics on some of what it cannot
-// have written.
+// openDB opens the Pebble database. Pebble panics on some malformed files, so a panic is reported as data loss.
 func (e *engine) openDB(known verified) (err error) {
 	path := e.path(databaseName)
 	defer func() {
@@ -228,7 +228,8 @@ func (e *engine) openDB(known verified) (err error) {
 	return nil
 }
 
-// load reads what is kept in memory. It needs no table if the logs had a checkpoint.
+// load reads the metadata and counts into memory. If the logs had a checkpoint, it succeeds even if the
+// SSTables are unreadable.
 func (e *engine) load(logged loggedState) error {
 	if logged.meta == nil {
 		return e.loadFromTables()
@@ -246,7 +247,8 @@ func (e *engine) load(logged loggedState) error {
 	return nil
 }
 
-// loadFromTables is load without a checkpoint. A node cannot vote without its metadata, so damage to that is a loss.
+// loadFromTables reads the metadata and counts from the database if the logs had no checkpoint. It reports
+// damage to them as data loss, because a node cannot vote without its metadata.
 func (e *engine) loadFromTables() (err error) {
 	e.meta, err = e.readAllMeta()
 	if err == nil {
@@ -270,8 +272,7 @@ func (e *engine) loadFromTables() (err error) {
 	return lost(e.path(databaseName), err)
 }
 
-// close waits until nobody uses the engine, and closes it. It may be called
-// several times.
+// close waits for all calls and background tasks to finish, and closes the database. It is idempotent.
 func (e *engine) close() error {
 	e.closing.Do(func() {
 		e.stop()
@@ -306,8 +307,8 @@ func (e *engine) writable() error {
 	return e.trusted()
 }
 
-// trusted returns an error where the disk has failed, and what was got from the
-// engine must not be passed on.
+// trusted returns an error if the disk has failed. Results obtained from the engine must then be discarded; see
+// guard.go.
 func (e *engine) trusted() error {
 	if f := e.disk.fault(); f != nil {
 		return unavailable(f)
@@ -315,20 +316,20 @@ func (e *engine) trusted() error {
 	return nil
 }
 
-// unavailable returns what calls return after a fault. It hides what the fault
-// wraps, but that the disk is full.
+// unavailable converts a disk error for callers: to ErrFull if the disk is full, and to ErrUnavailable
+// otherwise.
 func unavailable(err error) error {
-	if noRoom(err) {
+	if isDiskFull(err) {
 		return hiding(kv.ErrFull, err)
 	}
 	return hiding(kv.ErrUnavailable, err)
 }
 
-// hiding returns an error that is one of kv's and says why, but is not what
-// caused it: a file that is not found is no key that is not found.
+// hiding wraps err, an error of package kv, and appends only the text of cause. This keeps errors.Is from
+// matching the cause, so that a missing file cannot be mistaken for a missing key.
 func hiding(err, cause error) error { return fmt.Errorf("%w: %s", err, cause.Error()) }
 
-// mapError turns an error of Pebble's into one of kv's.
+// mapError converts a Pebble error to the matching error of package kv.
 func (e *engine) mapError(op string, err error) error {
 	if ferr := e.trusted(); ferr != nil {
 		return ferr
@@ -345,26 +346,25 @@ func (e *engine) mapError(op string, err error) error {
 	return hiding(kv.ErrUnavailable, fmt.Errorf("%s: %w", op, err))
 }
 
-// whatToDo is the advice for damage that the store cannot repair. A copy in place of a replica
-// would break what that has promised to the others.
-const whatToDo = "keep the damaged files, which may hold the only copy of some keys; " +
+// damageAdvice is the advice for damage that the store cannot repair. It warns against restoring a replica from a
+// copy, which would lack writes and votes that the replica has since acknowledged.
+const damageAdvice = "keep the damaged files, which may hold the only copy of some keys; " +
 	"if thunderdb status reports no problem with any other member, restart this node with an empty directory " +
 	"to rebuild it from the other replicas; restore a copy only on a single node"
 
-// plain returns the text of an error of Pebble's without the details for its own
-// log, which have lines of their own.
+// plain formats a Pebble error as a single line, without Pebble's internal corruption marker.
 func plain(err error) string {
 	return strings.ReplaceAll(strings.ReplaceAll(err.Error(), "\n<corruption detail carrier>", ""), "\n", "; ")
 }
 
-// corrupt returns ErrCorrupt with what is damaged and what to do.
+// corrupt returns an ErrCorrupt that describes the damage and advises the operator.
 func (c *config) corrupt(cause error) error {
-	return fmt.Errorf("%w: %s: stop the node of %s, and %s", kv.ErrCorrupt, plain(cause), c.dir, whatToDo)
+	return fmt.Errorf("%w: %s: stop the node of %s, and %s", kv.ErrCorrupt, plain(cause), c.dir, damageAdvice)
 }
 
-// users counts who uses an engine.
+// users is a reference count that keeps an engine open while calls are using it.
 type users struct {
-	n    atomic.Int64 // with retired added at the end
+	n    atomic.Int64 // the number of users, plus retired once the engine is closing
 	idle chan struct{}
 	once *sync.Once
 }
@@ -373,7 +373,7 @@ const retired = 1 << 40
 
 func newUsers() users { return users{idle: make(chan struct{}), once: new(sync.Once)} }
 
-// enter reports whether the engine may be used, until leave.
+// enter takes a reference, which the caller must release with leave. It returns false if the engine is closing.
 func (u *users) enter() bool {
 	if u.n.Add(1) >= retired {
 		u.leave()
@@ -388,10 +388,10 @@ func (u *users) leave() {
 	}
 }
 
-// several reports whether the engine has more users than one.
+// several reports whether more than one call is using the engine.
 func (u *users) several() bool { return u.n.Load() > 1 }
 
-// retire lets nobody in any more, and waits for those who are.
+// retire rejects new users, and waits for the current ones to leave.
 func (u *users) retire() {
 	if u.n.Add(retired) == retired {
 		u.once.Do(func() { close(u.idle) })

@@ -13,23 +13,23 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// sweepPiece is how many expired entries are made tombstones in one batch.
+// sweepPiece is the maximum number of expired entries that one batch turns into tombstones.
 const sweepPiece = 256
 
-// sweeper is how far Expire has come.
+// sweeper tracks the position of Expire in the expiry index.
 type sweeper struct {
-	mu sync.Mutex // serialises Expire
+	mu sync.Mutex // serializes calls of Expire
 
 	fromMu sync.Mutex // guards all below
-	// from is a key of the index before which there is none, so that nobody
-	// needs to walk again over what has been removed.
+	// from is a lower bound of all keys in the expiry index. Iterators start there, to skip the keys that
+	// earlier sweeps have deleted.
 	from []byte
-	// added is the first key that was added since begin, or nil. What the sweep
-	// has seen need not have it, also where it is behind from.
+	// added is the smallest index key added since begin, or nil. The current sweep may have missed it, so from
+	// must not advance past it.
 	added []byte
 }
 
-// lower notes that a key was added to the index.
+// lower records that key was added to the expiry index, and lowers the bound if necessary.
 func (s *sweeper) lower(key []byte) {
 	s.fromMu.Lock()
 	defer s.fromMu.Unlock()
@@ -41,17 +41,17 @@ func (s *sweeper) lower(key []byte) {
 	}
 }
 
-// bound returns where the index begins.
+// bound returns the key at which a scan of the expiry index can start.
 func (s *sweeper) bound() []byte {
 	s.fromMu.Lock()
 	defer s.fromMu.Unlock()
 	if s.from == nil {
 		return []byte{prefixExpiry}
 	}
-	return s.from // it is replaced as a whole
+	return s.from // The slice is never modified in place.
 }
 
-// begin returns where a sweep is to begin.
+// begin starts a sweep, and returns the index key to start at.
 func (s *sweeper) begin() []byte {
 	s.fromMu.Lock()
 	s.added = nil
@@ -59,7 +59,8 @@ func (s *sweeper) begin() []byte {
 	return s.bound()
 }
 
-// end notes that the key is the last that was removed since begin.
+// end finishes a sweep whose last removed index key was key. It advances the bound past that key, but not past
+// any key added since begin.
 func (s *sweeper) end(key []byte) {
 	s.fromMu.Lock()
 	defer s.fromMu.Unlock()
@@ -69,9 +70,8 @@ func (s *sweeper) end(key []byte) {
 	}
 }
 
-// stageExpiry puts into a batch how the index of expiries changes when an
-// entry takes the place of another. Either may be nil. It returns the key that it
-// adds, if any.
+// stageExpiry adds the expiry index updates for replacing old with now to batch. Either entry may be nil. It
+// returns the index key that it adds, if any.
 func stageExpiry(batch *pebble.Batch, partition int, old *head, now *kv.Entry) (added []byte, err error) {
 	indexed := func(e *kv.Entry) bool { return e != nil && !e.Deleted && e.Expires != 0 }
 	if old != nil && indexed(&old.Entry) && (!indexed(now) || old.Expires != now.Expires) {
@@ -87,10 +87,9 @@ func stageExpiry(batch *pebble.Batch, partition int, old *head, now *kv.Entry) (
 	return nil, nil
 }
 
-// Stats implements [kv.Counter]. It looks at the entries that have expired by
-// now and are no tombstones yet, so it takes the longer the more there are.
-// While the disk fails, and once the store is closed, it returns what it did
-// last.
+// Stats implements [kv.Counter]. Its cost grows with the number of expired entries that [Store.Expire] has not
+// yet turned into tombstones. While the disk is failing, and after Close, it returns its last successful
+// result.
 func (s *Store) Stats(now int64) kv.Stats {
 	var st kv.Stats
 	err := s.read(context.Background(), func(e *engine) (err error) {
@@ -105,7 +104,7 @@ func (s *Store) Stats(now int64) kv.Stats {
 	return s.last.stats
 }
 
-// lastStats is what Stats returned last.
+// lastStats caches the last successful result of Stats.
 type lastStats struct {
 	mu    sync.Mutex // guards stats
 	stats kv.Stats
@@ -132,7 +131,8 @@ func (e *engine) stats(now int64) (kv.Stats, error) {
 	}, nil
 }
 
-// expired iterates over the index of what has expired by now, from a bound on.
+// expired returns an iterator over the expiry index, starting at from, for the entries that have expired by
+// now.
 func (e *engine) expired(from []byte, now int64) (*pebble.Iterator, error) {
 	bound := []byte{prefixExpiry + 1}
 	if now < math.MaxInt64 {
@@ -148,8 +148,7 @@ func (e *engine) expired(from []byte, now int64) (*pebble.Iterator, error) {
 	return it, nil
 }
 
-// Expire implements [kv.Expirer]. It finds what has expired in an index, so it
-// costs nothing where nothing has.
+// Expire implements [kv.Expirer]. It finds expired entries through an index, so it is cheap if there are none.
 func (s *Store) Expire(ctx context.Context, now int64, budget int) (int, error) {
 	e, err := s.enter(ctx)
 	if err != nil {
@@ -171,7 +170,7 @@ func (s *Store) Expire(ctx context.Context, now int64, budget int) (int, error) 
 			return swept, err
 		}
 		budget -= len(due)
-		// The last one is synced, and with it those before.
+		// Only the last batch is synced, which also makes the earlier ones durable.
 		last := budget == 0 || len(due) < sweepPiece
 		n, err := e.sweepKeys(due, now, last && !e.noSync)
 		if err != nil {
@@ -186,7 +185,7 @@ func (s *Store) Expire(ctx context.Context, now int64, budget int) (int, error) 
 	return swept, nil
 }
 
-// due returns the first keys of the index that have expired by now.
+// due returns a limited number of expiry index keys whose time has passed, earliest first.
 func (e *engine) due(now int64, most int) ([][]byte, error) {
 	it, err := e.expired(e.sweep.begin(), now)
 	if err != nil {
@@ -203,8 +202,8 @@ func (e *engine) due(now int64, most int) ([][]byte, error) {
 	return due, e.trusted()
 }
 
-// sweepKeys makes tombstones of the entries that the keys of the index stand
-// for, where those are still there, and returns how many.
+// sweepKeys replaces the entries named by the given expiry index keys with tombstones, unless they were deleted
+// or got a new expiry meanwhile. It returns the number replaced.
 func (e *engine) sweepKeys(due [][]byte, now int64, sync bool) (int, error) {
 	w := works.Get().(*work)
 	defer w.release()
@@ -261,7 +260,7 @@ func (w *work) sweepKey(indexed []byte, now int64) (bool, error) {
 		return false, err
 	}
 	if old == nil || old.Deleted || old.Expires != expires {
-		// A write has removed this key of the index in between. A recount may have added it again.
+		// The index key is stale. A write has already deleted it, but a recount may have added it again.
 		return false, w.batch.Delete(indexed, nil)
 	}
 	if old.Live(now) {

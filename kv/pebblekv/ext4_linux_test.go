@@ -91,8 +91,8 @@ func (fs *ext4) config() config {
 // freezeFreeSpace makes a store admit small writes by the space that is free now. After cutPower, ext4 can
 // report that it is nearly full, and the store would then refuse a write without trying to sync it.
 func freezeFreeSpace(s *Store) {
-	s.room.ask()
-	s.room.asked.Add(int64(time.Hour))
+	s.room.measure()
+	s.room.measuredAt.Add(int64(time.Hour))
 }
 
 func TestPowerLossOnExt4KeepsAcknowledgedWrites(t *testing.T) {

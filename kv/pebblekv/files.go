@@ -9,11 +9,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// tunedFS is a file system that makes Pebble's writes cheaper: tables go through a buffer, and logs
-// into blocks that were written before.
+// tunedFS is a file system that makes Pebble's writes cheaper. It buffers writes to SSTables, and zero-fills
+// write-ahead logs in advance.
 type tunedFS struct {
 	vfs.FS
-	ahead int64 // by how many bytes a log is filled at once
+	ahead int64 // how many bytes of a log are zero-filled at a time
 }
 
 func (fs tunedFS) Unwrap() vfs.FS { return fs.FS }
@@ -33,7 +33,7 @@ func (fs tunedFS) Create(path string, category vfs.DiskWriteCategory) (vfs.File,
 	return f, nil
 }
 
-// ReuseForWrite is how Pebble makes a new log of an old one, which may be shorter.
+// ReuseForWrite recycles an old log as a new one. Zero-filling resumes if the new log outgrows the old file.
 func (fs tunedFS) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := fs.FS.ReuseForWrite(from, to, category)
 	if err != nil {
@@ -45,9 +45,9 @@ func (fs tunedFS) ReuseForWrite(from, to string, category vfs.DiskWriteCategory)
 	return f, nil
 }
 
-// filledFile is a log that is filled with zeros ahead of its end, as PostgreSQL's are. A file that
-// grows has its size saved by each sync, which doubles what that costs. Pebble takes zeros for the
-// end of a log, as it does with what is left in one that it reuses.
+// filledFile is a write-ahead log that is zero-filled ahead of the write position, as in PostgreSQL. Syncing a
+// file that has grown also has to save its size, which doubles the cost. Pebble treats zeros as the end of a
+// log, just like the stale data in a recycled one.
 type filledFile struct {
 	vfs.File
 	ahead                   int64
@@ -62,7 +62,8 @@ func (f *filledFile) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// SyncData fills the file if it has to grow anyway. That is not worth it for large writes.
+// SyncData syncs the log. If the file has grown anyway, it first zero-fills the next stretch, unless the writes
+// are so large that few syncs would benefit.
 func (f *filledFile) SyncData() error {
 	if f.written > f.filled && f.written-f.synced < f.ahead/16 {
 		for f.filled = f.written; f.filled < f.written+f.ahead; f.filled += int64(len(zeros)) {
@@ -75,13 +76,13 @@ func (f *filledFile) SyncData() error {
 	return f.File.SyncData()
 }
 
-// tableBuffer is how many bytes of a table are written at once. Pebble would write each 4 KiB, and
-// the guard would ask for the free space as often.
+// tableBuffer is the size of an SSTable's write buffer. Without it, Pebble would write 4 KiB at a time, and the
+// guard would check the free space just as often.
 const tableBuffer = 256 << 10
 
 var tableBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, tableBuffer) }}
 
-// bufferedFile is a new table. Pebble only appends to it, syncs it, and closes it once.
+// bufferedFile buffers the writes to a new SSTable. Pebble only appends to it, syncs it, and closes it once.
 type bufferedFile struct {
 	vfs.File
 	buffer *bufio.Writer

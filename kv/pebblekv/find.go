@@ -2,8 +2,8 @@ package pebblekv
 
 import "github.com/cockroachdb/pebble/v2"
 
-// reading lets do find what is held. Whose keys it finds are locked, so one view
-// of the database is true of all of them.
+// reading runs do, and then closes the iterator that its calls of find have shared. One iterator is valid for
+// all these lookups, because the keys are locked.
 func (w *work) reading(do func() error) error {
 	defer func() {
 		if w.before != nil {
@@ -14,11 +14,10 @@ func (w *work) reading(do func() error) error {
 	return do()
 }
 
-// find returns the encoded entry under w.key, which is valid until the next
-// find, and whether there is one.
+// find looks up w.key in Pebble, and returns the encoded entry, which is valid until the next call.
 //
-// It is not Pebble's Get, which does without the filters of the last level: of a
-// key that is new, which most are, that would read a block of a table.
+// It uses an iterator because Pebble's Get skips the Bloom filters of the last level. Get would therefore read
+// an SSTable block for each new key, and most keys looked up here are new.
 func (w *work) find() (data []byte, found bool, err error) {
 	if w.before == nil {
 		w.before, err = w.db.NewIter(&pebble.IterOptions{UseL6Filters: true, UpperBound: entryKeys.End})

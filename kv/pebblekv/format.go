@@ -18,9 +18,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
-// The directory of a store. FORMAT is written first under another name, and
-// gets its own once the database is there: without it, nothing was ever
-// acknowledged.
+// The files in a store's directory. A new store first writes FORMAT.new, and renames it to FORMAT once the
+// database exists. No write is acknowledged before that.
 const (
 	formatName   = "FORMAT"
 	unfinished   = "FORMAT.new"
@@ -30,7 +29,7 @@ const (
 	syncedName   = "SYNCED" // see integrity.SyncRecord
 	historyName  = "DAMAGE" // see incidents.go
 	keptName     = "damaged"
-	trialName    = "TRIAL" // there for a moment, see room.roomy
+	trialName    = "TRIAL" // a temporary file; see room.probeWrite
 
 	formatVersion = 1
 	formatTitle   = "ThunderDB disk store"
@@ -54,22 +53,23 @@ func formatText(version, partitions int) string {
 
 var errLaterFormat = errors.New("use the version that wrote it")
 
-// checkFormat refuses what is not what formatText wrote for these partitions.
+// checkFormat returns an error unless text is a valid FORMAT file with a supported version and the given number
+// of partitions.
 func checkFormat(path, text string, partitions int) error {
 	title, rest, _ := strings.Cut(text, "\n")
 	var version, had int
 	if title != formatTitle {
-		return fmt.Errorf("%w: %s is not a ThunderDB store marker: %s", kv.ErrCorrupt, path, whatToDo)
+		return fmt.Errorf("%w: %s is not a ThunderDB store marker: %s", kv.ErrCorrupt, path, damageAdvice)
 	}
 	if _, err := fmt.Sscanf(rest, "format %d\n", &version); err != nil || version < 1 {
-		return fmt.Errorf("%w: %s has no format version: %s", kv.ErrCorrupt, path, whatToDo)
+		return fmt.Errorf("%w: %s has no format version: %s", kv.ErrCorrupt, path, damageAdvice)
 	}
 	if version > formatVersion {
 		return fmt.Errorf("%s: the store has format %d, but this version supports only format %d: %w",
 			path, version, formatVersion, errLaterFormat)
 	}
 	if _, err := fmt.Sscanf(rest, "format %d\npartitions %d\n", &version, &had); err != nil {
-		return fmt.Errorf("%w: %s has no partition count: %s", kv.ErrCorrupt, path, whatToDo)
+		return fmt.Errorf("%w: %s has no partition count: %s", kv.ErrCorrupt, path, damageAdvice)
 	}
 	if had != partitions {
 		return fmt.Errorf("%s: the store has %d partitions, not %d: the count is fixed when a cluster is bootstrapped",
@@ -99,7 +99,8 @@ func (c *config) replaceFile(name, text string) error {
 	return c.syncDir(c.dir)
 }
 
-// prepare sees to it that there is a directory which is a store's. The directory is locked.
+// prepare checks that the directory contains a store, or initializes it if it is empty. The caller holds the
+// directory's lock.
 func (c *config) prepare() (dirState, error) {
 	text, err := readFile(c.fs, c.path(formatName))
 	if err != nil && !c.isFileDamage(err) {
@@ -108,7 +109,7 @@ func (c *config) prepare() (dirState, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return c.prepareUnformatted()
 	}
-	_ = c.fs.Remove(c.path(trialName)) // there where the process ended during a trial
+	_ = c.fs.Remove(c.path(trialName)) // A crash during room.probeWrite leaves this file behind.
 	withoutRepair := strings.Replace(text, repairLine, "", 1)
 	if err := checkFormat(c.path(formatName), withoutRepair, c.partitions); err != nil {
 		return c.restoreFormat(err)
@@ -140,7 +141,8 @@ func (c *config) restoreFormat(refusal error) (dirState, error) {
 	return sound, nil
 }
 
-// prepareUnformatted is prepare for a directory without FORMAT.
+// prepareUnformatted handles a directory without FORMAT. It starts a new store if the directory is empty or
+// only partly initialized, and otherwise tries to restore the file.
 func (c *config) prepareUnformatted() (dirState, error) {
 	names, err := c.fs.List(c.dir)
 	if err != nil {
@@ -157,7 +159,7 @@ func (c *config) prepareUnformatted() (dirState, error) {
 				c.dir, name))
 		}
 	}
-	// Its end was never acknowledged, so what was begun may go.
+	// A partly initialized store has never acknowledged a write, so its database can be deleted.
 	if err := c.fs.RemoveAll(c.path(databaseName)); err != nil {
 		return 0, unavailable(err)
 	}
@@ -167,7 +169,7 @@ func (c *config) prepareUnformatted() (dirState, error) {
 	return created, c.syncDir(c.dir)
 }
 
-// finish makes a new store one, when its database is there.
+// finish marks a new store as complete by renaming FORMAT.new to FORMAT. The database must exist.
 func (c *config) finish() error {
 	if err := c.fs.Rename(c.path(unfinished), c.path(formatName)); err != nil {
 		return unavailable(err)
@@ -175,7 +177,7 @@ func (c *config) finish() error {
 	return c.syncDir(c.dir)
 }
 
-// makeDir creates the store's directory so that it lasts.
+// makeDir creates the store's directory and any missing parents, and syncs them so that they survive a crash.
 func (c *config) makeDir() error {
 	var missing []string
 	for dir := c.dir; ; dir = c.fs.PathDir(dir) {
@@ -204,7 +206,7 @@ func (c *config) makeDir() error {
 		if err != nil {
 			return fmt.Errorf("disk store: %w", err)
 		}
-		c.dir = real // the lock knows directories by name
+		c.dir = real // Within a process, the lock identifies a directory by its path.
 	}
 	return nil
 }
@@ -220,30 +222,33 @@ func (c *config) syncDir(dir string) error {
 	return nil
 }
 
-// keepPrivate has nobody but this user look into the directory.
+// keepPrivate tries to make the directory accessible only to its owner.
 func (c *config) keepPrivate() {
 	if c.fs == vfs.Default {
-		_ = os.Chmod(c.dir, 0o700) // fails where it is another's, such as a volume, who decides who may
+		// This fails if another user owns the directory, as with a mounted volume. Its permissions are then up
+		// to that user.
+		_ = os.Chmod(c.dir, 0o700)
 	}
 }
 
-// advise returns an error of the operating system's with what to do, where that is known.
+// advise appends advice for the operator to common operating system errors.
 func (c *config) advise(err error) error {
 	switch {
 	case oserr.ReadOnlyDisk(err):
 		return fmt.Errorf("%w: mount it read-write; check the system log (dmesg on Linux), because the kernel remounts a failing disk read-only", err)
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w: %s", err, oserr.WriteAccessAdvice(runtime.GOOS, os.Getuid(), c.dir))
-	case noRoom(err):
+	case isDiskFull(err):
 		return fmt.Errorf("%w: free some disk space: a new store needs a few MiB", err)
 	}
 	return err
 }
 
-// lockDir keeps others away from the directory, and says who does.
+// lockDir locks the store's directory exclusively. If it is already locked, the error names the holder.
 func (c *config) lockDir() (io.Closer, error) {
 	lock, err := c.fs.Lock(c.path(lockName))
-	if cannot := (*fs.PathError)(nil); errors.As(err, &cannot) { // open it, so nobody has locked it
+	// A PathError means that the lock file could not be opened, not that another process holds it.
+	if cannot := (*fs.PathError)(nil); errors.As(err, &cannot) {
 		return nil, fmt.Errorf("disk store: %w", c.advise(err))
 	}
 	if err != nil {
@@ -254,14 +259,14 @@ func (c *config) lockDir() (io.Closer, error) {
 		return nil, fmt.Errorf("disk store: %s is in use %s: %w", c.dir, by, err)
 	}
 	host, _ := os.Hostname()
-	// It only makes another's error clearer.
+	// HOLDER only improves the error that other processes get, so a failure to write it is ignored.
 	_ = writeFile(c.fs, c.path(holderName), fmt.Sprintf("process %d on %s\n", os.Getpid(), host))
 	return lock, nil
 }
 
 func (c *config) unlockDir(lock io.Closer) error {
 	if c.dirs.check() == nil {
-		_ = c.fs.Remove(c.path(holderName)) // what is left of it does not matter
+		_ = c.fs.Remove(c.path(holderName)) // A leftover file is harmless.
 	}
 	c.dirs.release()
 	return lock.Close()
@@ -277,7 +282,7 @@ func readFile(f vfs.FS, path string) (string, error) {
 	return string(data), err
 }
 
-// writeFile writes a file that lasts, as soon as its directory does.
+// writeFile writes and syncs a file. The caller must sync the directory to make the file's name durable.
 func writeFile(f vfs.FS, path, text string) error {
 	file, err := f.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -299,8 +304,7 @@ func (c *config) openForSync(path string) (vfs.File, error) {
 	return c.fs.Open(path)
 }
 
-// syncLogs syncs what is in the database's logs, so that what is read from them
-// lasts.
+// syncLogs syncs the write-ahead logs, so that all entries replayed from them are durable.
 func syncLogs(c *config) error {
 	dir := c.path(databaseName)
 	names, err := c.fs.List(dir)
@@ -323,7 +327,8 @@ func syncLogs(c *config) error {
 	return nil
 }
 
-// mapOpen turns what Pebble says when it opens a database into what to do.
+// mapOpen classifies an error from pebble.Open. An I/O error is temporary, while any other means that data is
+// lost.
 func (e *engine) mapOpen(err error) error {
 	switch {
 	case errors.Is(err, errBroken) || e.disk.fault() != nil:
@@ -334,9 +339,8 @@ func (e *engine) mapOpen(err error) error {
 	return lost(e.path(databaseName), err)
 }
 
-// isIOError reports whether it was the operating system that failed, other than
-// by not finding a file.
+// isIOError reports whether err is a system call error other than a missing file.
 func isIOError(err error) bool {
-	var errno interface{ Temporary() bool } // as syscall.Errno has it
+	var errno interface{ Temporary() bool } // matches syscall.Errno
 	return errors.As(err, &errno) && !errors.Is(err, fs.ErrNotExist)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Get implements [kv.Store]. A key that is just being written is waited for as long as
-// ctx allows. An ErrUnavailable says that the disk failed, and an ErrCorrupt what is damaged.
+// Get implements [kv.Store]. If the key is being written, Get waits until that write has finished or ctx is
+// done. It returns [kv.ErrUnavailable] if the disk has failed, and [kv.ErrCorrupt] if the data is damaged.
 func (s *Store) Get(ctx context.Context, key, dst []byte) (entry kv.Entry, err error) {
 	err = s.read(ctx, func(e *engine) (err error) {
 		entry, err = e.get(ctx, key, dst)
@@ -20,14 +20,14 @@ func (s *Store) Get(ctx context.Context, key, dst []byte) (entry kv.Entry, err e
 	return entry, err
 }
 
-// GetCached is Get for a recently used entry, and never waits. It returns false if the entry is not
-// cached or is being written; the key may still exist.
+// GetCached returns a key's entry from the in-memory cache, with its value appended to dst[:0]. It never
+// blocks. It returns false if the entry is not cached or is being written, so the key may still exist.
 func (s *Store) GetCached(key, dst []byte) (kv.Entry, bool) {
 	return s.getCached(key, dst, true)
 }
 
-// GetCachedVersion is GetCached for a caller that needs no value. It finds many more entries, and
-// returns them without their Value.
+// GetCachedVersion returns a key's cached entry without its Value, and never blocks. It hits more often than
+// [Store.GetCached], because the cache holds many more versions than values.
 func (s *Store) GetCachedVersion(key []byte) (kv.Entry, bool) {
 	return s.getCached(key, nil, false)
 }
@@ -56,8 +56,8 @@ func (e *engine) getCached(key, dst []byte, withValue bool) (kv.Entry, bool) {
 	return cached.Entry, true
 }
 
-// cachedHead returns what the cache has of a key that is not being written. The value is a part of buffer, and may be
-// missing unless withValue is set.
+// cachedHead returns a key's cached entry, unless the key is being written. The value aliases buffer, and may
+// be missing unless withValue is set.
 func (e *engine) cachedHead(key []byte, withValue bool, buffer *[maxRow]byte) (cached head, found bool) {
 	parts := &e.stripes[e.stripe(key)].parts
 	if !parts.TryAcquire(1) {

@@ -7,57 +7,53 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Many callers that each write a little are served together:
+// Small concurrent writes are combined by group commit:
 //
-//  1. The first that comes leads a group, which others join until it is staged:
-//     those who are ready to run when it comes, and those who come while it waits
-//     for its turn. Nobody waits for more to come.
-//  2. The leader stages what all of them offer as one piece, sorted by key and
-//     those of a key as they came: with one view of what is held, one batch of
-//     Pebble's and one change of the counts.
-//  3. Its turn ends before the sync, so that the next group is staged meanwhile.
-//     It is told to all when the sync is done, and the keys are locked until then.
-//  4. An entry that there is no room for, or whose key's old entry cannot be read,
-//     fails its caller alone. What fails the batch fails all.
-//  5. What is large is staged by its own caller, beside the groups, and so is all
-//     of a store that does not sync: there is nothing to share.
+//  1. The first writer to arrive leads a group. Others join it while the leader yields the CPU once and waits
+//     for its turn to build a batch. No timer delays a group to let it grow.
+//  2. The leader sorts all entries by key, keeping the order of arrival within a key. It applies them with one
+//     iterator, one Pebble batch and one update of the counts.
+//  3. The leader's turn ends before the sync, so the next group can build its batch meanwhile. The keys stay
+//     locked until the sync completes, and all writers then get the result.
+//  4. If an entry does not fit on the disk, or its key's stored entry cannot be read, only its own writer gets
+//     the error. If the batch fails, all writers do.
+//  5. Large writes bypass the groups. So do all writes under NoSync, because there is no sync to share.
 const (
-	// A piece of at most so many keys and bytes is committed in a group.
+	// Only pieces within both limits use group commit.
 	smallKeys  = 32
 	smallBytes = 64 << 10
 )
 
-// groups is the groups of an engine.
+// groups coordinates an engine's group commits.
 type groups struct {
-	turns chan struct{} // holds one for each group that is being staged
+	turns chan struct{} // a semaphore that limits how many groups build a batch at once
 
-	mu   sync.Mutex // guards next, and who is in it
-	next *group     // the one that can be joined, or nil
+	mu   sync.Mutex // guards next and its contents
+	next *group     // the group that is open to new writers, or nil
 }
 
-// newGroups returns groups of which half as many are staged at once as there
-// are processors: the callers need the others.
+// newGroups lets one group per two CPUs build its batch at a time, which leaves the other CPUs to the callers.
 func newGroups() groups {
 	return groups{turns: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
 }
 
-// group is what is committed together.
+// group is a set of writes that are committed in one batch.
 type group struct {
 	places []place // not sorted
 	bytes  int64
-	order  int32         // of who joins next
+	order  int32         // the sequence number of the next writer to join
 	done   chan struct{} // closed when err is known
-	err    error         // of the batch
+	err    error         // the result of the commit
 }
 
-// join adds places of one caller, which take so many bytes, to a group. Who
-// leads it has to commit it.
+// join adds one writer's entries, whose total size is bytes, to the open group or to a new one. If leads is
+// true, the caller must commit the group.
 func (gs *groups) join(places []place, bytes int64) (g *group, leads bool) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
 	g = gs.next
 	if g == nil || len(g.places)+len(places) > pieceKeys || g.bytes+bytes > pieceBytes {
-		// Until the leader has said how it went, it went wrong.
+		// Start with an error, so that no writer sees success unless the leader reports it.
 		g, leads = &group{done: make(chan struct{}), err: kv.ErrUnavailable}, true
 		gs.next = g
 	}
@@ -70,7 +66,7 @@ func (gs *groups) join(places []place, bytes int64) (g *group, leads bool) {
 	return g, leads
 }
 
-// end lets nobody join a group any more.
+// end closes g to new writers.
 func (gs *groups) end(g *group) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
@@ -79,7 +75,7 @@ func (gs *groups) end(g *group) {
 	}
 }
 
-// applyPiece applies the entries at the places, in a group where they are few.
+// applyPiece commits the entries of places, through group commit if the piece is small.
 func (w *work) applyPiece(places []place) error {
 	w.detectLoad(len(places))
 	bytes := int64(0)
@@ -111,10 +107,10 @@ func (w *work) lead(g *group) {
 	}
 }
 
-// stageGroup stages a group when it is its turn.
+// stageGroup waits for a turn, closes the group, and builds and submits its batch without waiting for the sync.
 func (w *work) stageGroup(g *group) error {
 	if w.users.several() {
-		runtime.Gosched() // those who are ready to run may join
+		runtime.Gosched() // Let runnable writers join the group.
 	}
 	w.groups.turns <- struct{}{}
 	defer func() { <-w.groups.turns }()

@@ -192,7 +192,7 @@ func TestGroupRefusal(t *testing.T) {
 	deletion := func(key string) kv.Entry { return kv.Entry{Key: []byte(key), Version: version(1), Deleted: true} }
 
 	fs.free.Store(reserve(vfs.DiskUsage{TotalBytes: 8 << 20}) / 2) // there is room for deletions only
-	s.room.ask()
+	s.room.measure()
 	s.room.credit.Store(0)
 	offers := []offer{
 		{entries: []kv.Entry{deletion("a")}},

@@ -17,68 +17,63 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// What happens when the disk fails. Pebble ends the process, panics or waits
-// for ever where its log or its list of tables cannot be written. So it never
-// learns of it:
+// Pebble exits, panics or hangs if it cannot write its write-ahead log or its MANIFEST. The store therefore
+// hides such failures from Pebble, and handles them itself:
 //
-//  1. An engine is one opening of the database, and writes through a guard. The
-//     first change to the disk that fails breaks the guard, before Pebble goes
-//     on. From then on nothing of that engine reaches the disk any more: each
-//     change is dropped and said to be done. So the disk stays as it was at the
-//     failure, whatever Pebble does next, and Pebble can be closed in peace,
-//     without a goroutine left behind.
-//  2. Whoever has used an engine looks at its guard afterwards, and passes on
-//     nothing where it is broken: no acknowledgement, no value, no "not found".
-//     What broke the guard happened before anything was pretended, so what was
-//     got from an engine whose guard is whole is true.
-//  3. The store then opens the database anew, with a guard of its own, and what
-//     counts is what is on the disk: see reopen.go. Opening writes what it found
-//     in the log into tables and syncs them, so that also what a failed sync
-//     left in the kernel's cache is either on the disk or not shown.
-//  4. A table that a compaction has no room for is no fault, for Pebble drops
-//     it and goes on with the old ones: it gets that error, after a pause, for
-//     it tries again at once. The store takes no more values for a while. It gets
-//     it before the disk is full, so that the log has room meanwhile.
-//  5. A file that cannot be removed is none either, nor one that cannot be
-//     read: Pebble returns those errors to the reader. See suspects.go and deletions.go.
-//  6. Nor is a table that cannot be created because the directory is missing. Pebble
-//     gets that error after a pause, and reads go on. See placement.go.
+//  1. Each engine writes through a guard, which wraps the file system. The first write operation that fails
+//     breaks the guard before it returns to Pebble. A broken guard discards all further changes, and reports
+//     them as successful. The files thus stay as they were at the failure, and Pebble can be closed cleanly,
+//     without leaking goroutines.
+//  2. Every caller checks the guard after using the engine. If it is broken, the caller returns an error
+//     instead of an acknowledgment, a value or "not found". The guard breaks before it fakes any success, so a
+//     result is valid if the guard is still intact afterward.
+//  3. The store then reopens the database from its files, with a new guard; see reopen.go. Opening flushes the
+//     log to SSTables and syncs them. Data that a failed sync has left in the page cache is therefore either
+//     made durable or never served.
+//  4. A compaction that runs out of space does not break the guard, because Pebble discards its output and
+//     keeps the old tables. The guard returns that error after a pause, because Pebble retries immediately, and
+//     the store rejects values for a while. Compactions get the error before the disk is really full, which
+//     leaves space for the log.
+//  5. A failure to delete or read a file does not break the guard, because Pebble survives those errors. See
+//     suspects.go and deletions.go.
+//  6. Neither does a failure to create an SSTable because the directory is missing. Pebble gets that error
+//     after a pause, and reads continue. See placement.go.
 //
-// Pebble's Fatalf is called for the failures above, which cannot happen with a
-// guard, and for states that it thinks impossible. It breaks the guard and
-// returns, as in Pebble's own tests: whatever Pebble then does to itself, it
-// can harm neither the disk nor an answer.
+// Because the guard hides write failures, Pebble calls Fatalf only if one of its invariants is violated. Our
+// Fatalf breaks the guard and returns, as the logger in Pebble's own tests returns. Whatever Pebble does next
+// can affect neither the files nor a reply.
 
-// fault is a change to the disk that failed.
+// fault describes a failed write operation on the file system.
 type fault struct {
 	op, path string
 	err      error
-	sync     bool // it is unknown what of the earlier writes is on the disk
+	sync     bool // It is unknown which earlier writes have reached the disk.
 }
 
 func (f *fault) Error() string { return fmt.Sprintf("%s %s: %v", f.op, f.path, f.err) }
 func (f *fault) Unwrap() error { return f.err }
 
-// noRoom reports whether an error says that the disk is full.
-func noRoom(err error) bool {
+// isDiskFull reports whether err means that the disk is full.
+func isDiskFull(err error) bool {
 	return oserr.DiskFull(err) || errors.Is(err, kv.ErrFull)
 }
 
-// errBroken is what Pebble gets that would read through a broken guard.
+// errBroken is returned if Pebble tries to read a file through a broken guard.
 var errBroken = errors.New("the store is closed after a disk error")
 
-// guard implements [vfs.FS] by the one that it embeds, as the rules above say.
+// guard is a [vfs.FS] wrapper that hides write failures from Pebble, following the rules above.
 type guard struct {
 	vfs.FS
-	short func()         // called when a compaction had no room
-	spare func(int) bool // whether a compaction may write so many bytes; nil: it may
-	pause time.Duration  // of that compaction
-	// suspect, unless it is nil, is told of each table whose read has failed. failedReads paces those readers.
+	short func()         // called when a compaction runs out of space
+	spare func(int) bool // reports whether a compaction may write that many bytes; nil means always
+	pause time.Duration  // the delay before an error is returned to Pebble
+	// suspect, if set, is called with the path of each table that a read has found damaged. failedReads limits
+	// the rate of failing reads.
 	suspect     func(path string)
 	failedReads *rate.Limiter
 	ended       chan struct{} // closed when the guard breaks
 
-	writing sync.RWMutex // held for reading while something is changed
+	writing sync.RWMutex // read-locked during each write operation
 	broken  atomic.Pointer[fault]
 }
 
@@ -86,7 +81,7 @@ func newGuard(fs vfs.FS, short func(), pause time.Duration) *guard {
 	return &guard{FS: fs, short: short, pause: pause, ended: make(chan struct{}), failedReads: rate.NewLimiter(corruptRate, corruptRate)}
 }
 
-// fault returns what broke the guard, or nil.
+// fault returns the failure that broke the guard, or nil if the guard is intact.
 func (g *guard) fault() *fault { return g.broken.Load() }
 
 // fail breaks the guard, unless it is broken already.
@@ -102,17 +97,17 @@ func (g *guard) settle() {
 	defer g.writing.Unlock()
 }
 
-// compaction is what Pebble's compactions write.
+// compaction is the write category of the files that Pebble's compactions create.
 const compaction vfs.DiskWriteCategory = "pebble-compaction"
 
-// change makes a change to the disk and reports whether it was made. If it
-// was not, it must be pretended. The error is one that Pebble may know of.
+// change runs the write operation do. If made is false, the guard is broken, and the caller must fake success.
+// Otherwise err is the real result, which is safe to return to Pebble.
 func (g *guard) change(op, path string, category vfs.DiskWriteCategory, do func() error) (made bool, err error) {
 	made, err = g.attempt(op, path, category, do)
 	if err == nil {
 		return made, nil
 	}
-	if noRoom(err) {
+	if isDiskFull(err) {
 		g.short()
 	}
 	select {
@@ -135,20 +130,21 @@ func (g *guard) attempt(op, path string, category vfs.DiskWriteCategory, do func
 	if err == nil {
 		return true, nil
 	}
-	if noRoom(err) && category == compaction || isMissing(err) && isTable(path) {
+	if isDiskFull(err) && category == compaction || isMissing(err) && isTable(path) {
 		return false, err
 	}
 	g.fail(&fault{op: op, path: path, err: err, sync: op == "sync" || op == "close"})
 	return false, nil
 }
 
-// changeDir makes a change to a directory.
+// changeDir runs an operation that modifies a directory, and fakes success if the guard is broken.
 func (g *guard) changeDir(op, path string, do func() error) error {
 	_, err := g.change(op, path, "", do)
 	return err
 }
 
-// opened wraps the file that open opens for writing.
+// opened calls open, and wraps the file so that its writes are guarded. If the guard is broken, it returns a
+// file that discards all writes.
 func (g *guard) opened(op, path string, category vfs.DiskWriteCategory, open func() (vfs.File, error)) (vfs.File, error) {
 	var f vfs.File
 	made, err := g.change(op, path, category, func() (err error) {
@@ -220,13 +216,12 @@ func (g *guard) OpenDir(path string) (vfs.File, error) {
 	return &guardedFile{File: f, guard: g, path: path}, nil
 }
 
-// Lock does nothing: the store has locked its directory itself, for longer
-// than an engine lives.
+// Lock does nothing, because the store holds its own directory lock, which outlives each engine.
 func (g *guard) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
 func (g *guard) Unwrap() vfs.FS { return g.FS }
 
-// guardedFile is a file that is open for writing, or a directory.
+// guardedFile is a writable file or a directory whose writes and syncs go through the guard.
 type guardedFile struct {
 	vfs.File
 	guard    *guard
@@ -277,7 +272,7 @@ func (f *guardedFile) SyncTo(length int64) (full bool, err error) {
 	return full || !made, err
 }
 
-// Preallocate makes room ahead where there is some, and is no change.
+// Preallocate tries to reserve disk space. It is only an optimization, so a failure does not break the guard.
 func (f *guardedFile) Preallocate(offset, length int64) error {
 	if f.guard.fault() == nil {
 		_ = f.File.Preallocate(offset, length)
@@ -285,7 +280,7 @@ func (f *guardedFile) Preallocate(offset, length int64) error {
 	return nil
 }
 
-// Close closes the file also where the guard is broken.
+// Close closes the underlying file even if the guard is broken. An error breaks the guard.
 func (f *guardedFile) Close() error {
 	err := f.File.Close()
 	if err != nil {
@@ -294,7 +289,7 @@ func (f *guardedFile) Close() error {
 	return nil
 }
 
-// sink is a file that was not created.
+// sink stands in for a file that could not be created. It discards writes, and fails reads.
 type sink struct {
 	name string
 	size int64

@@ -79,7 +79,8 @@ func (s *tombstoneScan) advance(ctx context.Context, e *engine) error {
 	return nil
 }
 
-// withHead is like withEntry, but prefers the cache, and may omit the value.
+// withHead calls use with the entry under a Pebble key, if there is one. It tries the cache first, so the value
+// may be missing.
 func (e *engine) withHead(ctx context.Context, partition int, stored []byte, use func(*kv.Entry)) error {
 	entry, found := e.getCached(stored[entryHeader:], nil, false)
 	if !found {

@@ -134,7 +134,7 @@ func TestBuildLeavesTheReserveOfAFullDisk(t *testing.T) {
 	s := openIndexed(t, crashConfig(disk))
 	s.write(0, 0, 100, 8)
 	disk.free.Store(maxReserve - 1)
-	s.room.ask()
+	s.room.measure()
 	must(t, s.e.resetDerived(s.e.deleteDerived))
 	if err := s.e.build(t.Context(), 0); !errors.Is(err, kv.ErrFull) || countRecords(t, s.e, keyIndexSpan) > 0 {
 		t.Errorf("the build has used the reserve: %v", err)

@@ -8,13 +8,12 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// The keys of the database. All numbers are big-endian, so that their order is
-// that of the bytes:
+// The layout of the Pebble keys, by their first byte. All numbers are big-endian, so that they sort bytewise:
 //
 //	1                                 counts of all entries, see counts
 //	2 name                            metadata
 //	3 expiry partition key            one for each live entry that expires;
-//	                                  its value is the length of the entry's
+//	                                  its value is the size of the entry's key and value
 //	4 partition key                   the entries, encoded by kv.AppendEntry
 //	5                                 the lineage of this and all later keys, see derived.go
 //	5 partition key                   one for each timed entry, see isTimed
@@ -22,8 +21,8 @@ import (
 //	7 to 9                            the change index, see index.go
 //	10 and 11                         the key index, see keyindex.go
 //
-// A partition is 4 bytes and an expiry 8, with its sign turned. This is on
-// disks: a change of it is a new format, see format.go.
+// A partition takes 4 bytes. An expiry takes 8, with its sign bit flipped. This layout is stored on disk, so
+// changing it requires a new format version; see format.go.
 const (
 	prefixCounts    = 1
 	prefixMeta      = 2
@@ -43,8 +42,8 @@ func appendEntryKey(dst []byte, partition int, key []byte) []byte {
 	return append(dst, key...)
 }
 
-// appendExpiryTime appends the bound in the index before all that expires at that
-// moment or later.
+// appendExpiryTime appends the expiry index prefix for a time. It sorts before the keys of all entries that
+// expire at that time or later.
 func appendExpiryTime(dst []byte, expires int64) []byte {
 	dst = append(dst, prefixExpiry)
 	return binary.BigEndian.AppendUint64(dst, uint64(expires)^1<<63)
@@ -57,8 +56,7 @@ func expiryKey(expires int64, partition int, key []byte) []byte {
 	return append(dst, key...)
 }
 
-// parseExpiryKey returns what a key of the index consists of. The key is a part
-// of data.
+// parseExpiryKey decodes a key of the expiry index. The returned key aliases data.
 func parseExpiryKey(data []byte) (expires int64, partition int, key []byte, err error) {
 	if len(data) < expiryHeader {
 		return 0, 0, nil, fmt.Errorf("%w: a key of the expiry index has %d bytes", kv.ErrCorrupt, len(data))
@@ -70,13 +68,13 @@ func parseExpiryKey(data []byte) (expires int64, partition int, key []byte, err 
 
 // partitionEnd returns the exclusive upper bound of a partition's keys.
 func partitionEnd(partition int) []byte {
-	// One more than the largest partition there may be is below 1<<32.
+	// This cannot overflow, because a store has at most 1<<31 partitions.
 	return binary.BigEndian.AppendUint32([]byte{prefixEntries}, uint32(partition)+1)
 }
 
 func metaKey(name string) []byte { return append([]byte{prefixMeta}, name...) }
 
-// scratch is room for a key that is looked up, and for what the cache has of it.
+// scratch holds the reusable buffers of one lookup: for the Pebble key, and for the cached entry.
 type scratch struct {
 	key []byte
 	row [maxRow]byte

@@ -51,7 +51,7 @@ func (c *config) configureLevels(opts *pebble.Options, memory *cacheMemory, tota
 type levelFilter struct {
 	pebble.FilterPolicy
 	memory  *cacheMemory
-	divisor int64 // The level has about one in so many entries.
+	divisor int64 // The level holds about 1/divisor of all entries.
 }
 
 func (f levelFilter) NewWriter(kind pebble.FilterType) pebble.FilterWriter {

@@ -30,7 +30,7 @@ func (e *engine) keepMergingTables(pause time.Duration) {
 // tableMerger merges the small tables of an engine. Only one goroutine may use it.
 type tableMerger struct {
 	*engine
-	handled uint64 // So many tables had entered the level at the last successful step.
+	handled uint64 // the number of tables that had entered the level at the last successful step
 }
 
 func (m *tableMerger) step(ctx context.Context) error {

@@ -7,7 +7,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// A load is a series of large pieces from clients. Once it has doubled the store, its pieces skip work that would not pay:
+// A load is a series of bulk writes from clients. Once it has doubled the number of entries, its writes skip
+// work that would not pay off:
 //
 //  1. They write no change records. A scan for their changes reads at most twice as much as the index would.
 //  2. They do not cache the heads of new keys. The preload does that afterwards.
@@ -45,7 +46,8 @@ func (d *loadDetector) doubles(now time.Time, entries int64) bool {
 	return entries > 2*d.before+minLoad
 }
 
-// detectLoad sets w.loading for a piece of some keys. Transfers are no load, because their verification uses the index.
+// detectLoad sets w.loading if a piece with this many keys is part of a load. Transfers between nodes never
+// count as loads, because verifying them needs the change index.
 func (w *work) detectLoad(keys int) {
 	w.loading = false
 	if keys < bulkKeys || w.purpose != forValue {

@@ -28,7 +28,7 @@ func (l pebbleLog) Errorf(format string, args ...any) {
 	}
 }
 
-// Fatalf does not end the process: see guard.go.
+// Fatalf breaks the guard instead of exiting the process; see guard.go.
 func (l pebbleLog) Fatalf(format string, args ...any) {
 	err := fmt.Errorf(format, args...)
 	if l.disk.fault() == nil {
@@ -58,11 +58,12 @@ func (g *guard) paceFailedRead() {
 	}
 }
 
-// listener tells the log what Pebble meets in the background.
+// listener returns event handlers that log Pebble's background errors, and report corrupt tables for
+// inspection.
 func (g *guard) listener(log hclog.Logger) *pebble.EventListener {
 	var logged logthrottle.Throttle
 	return &pebble.EventListener{
-		BackgroundError: func(err error) { // Pebble's lock is held: this must not wait
+		BackgroundError: func(err error) { // Pebble holds its lock, so this must not block.
 			if g.fault() == nil && logged.Allow("upkeep") {
 				log.Warn("a flush or compaction failed and will be retried", "error", plain(err))
 			}

@@ -15,7 +15,7 @@ import (
 type cacheMemory struct {
 	blocks   *pebble.Cache
 	rowBytes atomic.Int64  // what the row cache has borrowed
-	entries  atomic.Int64  // of the store, as of the last flush
+	entries  atomic.Int64  // the store's entry count, as of the last flush
 	changed  chan struct{} // signals that the limit of the heads may have changed
 
 	mu       sync.Mutex // guards what follows
@@ -23,7 +23,7 @@ type cacheMemory struct {
 	releases []func() // each returns one step to the block cache
 }
 
-// borrowSteps is in how many steps the whole block cache would be borrowed.
+// Memory is borrowed in steps of 1/borrowSteps of the block cache.
 const borrowSteps = 256
 
 // dataPerIndex is about how many bytes of data a table has for each byte of its index.

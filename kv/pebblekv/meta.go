@@ -33,7 +33,7 @@ func (e *engine) loadMeta(name string) ([]byte, error) {
 	return bytes.Clone(data), e.trusted()
 }
 
-// SaveMeta implements [kv.Metadata]. It waits for the disk also with NoSync.
+// SaveMeta implements [kv.Metadata]. It always syncs, even if [Options].NoSync is set.
 func (s *Store) SaveMeta(ctx context.Context, name string, data []byte) error {
 	e, err := s.enter(ctx)
 	if err != nil {

@@ -21,51 +21,47 @@ import (
 
 // Options configures a [Store]. The zero value is ready to use.
 type Options struct {
-	// Partitions is how many partitions the keys are kept apart in; 0 means
-	// [kv.DefaultPartitions]. It must be the ring's number. The directory
-	// keeps it: Open refuses another one later.
+	// Partitions is the number of partitions, which must match the ring's. 0 means [kv.DefaultPartitions]. It
+	// is fixed when the store is created, and Open rejects a different number later.
 	Partitions int
-	// NoSync lets Apply return without waiting for the disk. What it has
-	// acknowledged then survives a crash of neither the process nor its
-	// machine, but what is lost is the newest only, and whole calls or parts of
-	// calls that were large.
+	// NoSync lets Apply return without waiting for the disk. A crash of the process or the machine can then
+	// lose acknowledged writes. Only the most recent writes are lost, and a call is lost as a whole unless it
+	// was large enough to be split into several batches.
 	NoSync bool
-	// CacheBytes is how much memory recently used entries and parts of tables may
-	// take; 0 means 64 MiB.
+	// CacheBytes is the memory for caching recently used entries and SSTable blocks. 0 means 64 MiB.
 	CacheBytes int64
-	// MemTableBytes is how much is gathered in memory before it becomes a table; 0
-	// means 8 MiB. Beside the cache the store takes up to about eight times that, for
-	// what is not yet in tables, and their filters.
+	// MemTableBytes is the size of a memtable, which buffers writes until they are flushed to an SSTable. 0
+	// means 8 MiB. In addition to the cache, the store uses up to about eight times this much memory for
+	// unflushed writes and Bloom filters.
 	MemTableBytes int64
-	// OpenTables is how many tables may be open as files, of which there is one for each
-	// few MiB; 0 means 1,000. The store has a few other files open, too.
+	// OpenTables limits the number of SSTable files that are kept open. 0 means 1,000. There is about one
+	// SSTable for every few MiB of data. The store also needs a few other file descriptors.
 	OpenTables int
 	// SetAside makes Open succeed for a store that may have lost acknowledged writes or metadata. It moves the
 	// files into the directory "damaged", and the store starts without entries. A node quarantines such a store.
 	SetAside bool
 	// FS is the file system; nil means the operating system's.
 	FS vfs.FS
-	// Logger tells what the store does by itself; nil means nobody wants to
-	// know.
+	// Logger receives messages about background work and disk failures. If it is nil, they are discarded.
 	Logger hclog.Logger
 }
 
 const (
 	defaultCache      = 64 << 20
 	defaultOpenTables = 1000
-	// defaultMemTable is little, for the log of it is replayed by Open after a crash.
+	// defaultMemTable is small because Open has to replay the unflushed writes after a crash.
 	defaultMemTable = 8 << 20
 	minMemTable     = 256 << 10
-	// stripeCount is how many locks the keys share. A writer holds its own
-	// until the disk has answered, so they are many more than writers.
+	// stripeCount is the number of key locks. A writer holds its locks until its sync completes, so there are
+	// far more locks than writers to keep collisions rare.
 	stripeCount = 1 << 15
 	// filterBits is the size of a table's Bloom filter for each key.
 	filterBits = 16
 )
 
-// config is what all engines of one store have in common.
+// config holds the settings and state that all engines of one store share.
 type config struct {
-	dir          string // of the store
+	dir          string // the store's directory
 	fs           vfs.FS
 	direct       directlog.FS // fs with faster syncs of logs, while the store is open; may be nil
 	partitions   int
@@ -81,7 +77,7 @@ type config struct {
 	indexReach   *atomic.Int64 // It is in nanoseconds, and 0 means the default.
 	meter        *readMeter
 	setAside     bool
-	// manualCompactions turns off those that Pebble starts itself. Only tests set it.
+	// manualCompactions disables Pebble's automatic compactions. Only tests set it.
 	manualCompactions bool
 	// skipDerived makes writes leave the derived records stale. Only a benchmark sets it.
 	skipDerived bool
@@ -93,16 +89,16 @@ type config struct {
 	tasks      *task.Set
 }
 
-// pace is how long a store waits for what.
+// pace holds a store's intervals and timeouts, so that tests can change them.
 type pace struct {
-	firstRetry, lastRetry time.Duration // between two tries to open it anew
-	roomCheck             time.Duration // between two looks for room where there is none
-	shortPause            time.Duration // of a compaction that had no room
-	readPatience          time.Duration // of a read for a store that is being opened anew
-	reclaimCheck          time.Duration // between two checks whether an idle store has space to free
-	placementCheck        time.Duration // between two checks that the files are still at their paths
-	verifyRest            time.Duration // at least, between two steps of the verification of summaries
-	verifyPeriod          time.Duration // at least, for a pass of that verification after the first
+	firstRetry, lastRetry time.Duration // the shortest and longest backoff between attempts to reopen
+	roomCheck             time.Duration // the interval between checks for free space on a full disk
+	shortPause            time.Duration // the pause after a compaction has run out of space
+	readPatience          time.Duration // how long a read waits for the store to reopen
+	reclaimCheck          time.Duration // the interval between checks for space to reclaim
+	placementCheck        time.Duration // the interval between checks that the files are still in place
+	verifyRest            time.Duration // the minimum pause between steps of summary verification
+	verifyPeriod          time.Duration // the minimum duration of each verification pass after the first
 }
 
 // retries returns the pauses between the failed attempts of a background task.
@@ -116,7 +112,7 @@ var usualPace = pace{
 	placementCheck: 250 * time.Millisecond, verifyRest: 10 * time.Second, verifyPeriod: scrubPeriod,
 }
 
-// config fills in what the options leave out.
+// config validates the options and applies their defaults.
 func (o Options) config(dir string) (config, error) {
 	c := config{
 		dir: dir, fs: o.FS, partitions: o.Partitions, noSync: o.NoSync, cache: o.CacheBytes,
@@ -135,7 +131,7 @@ func (o Options) config(dir string) (config, error) {
 		c.fs = vfs.Default
 	}
 	if c.fs == vfs.Default {
-		// The lock knows directories by name.
+		// Within a process, the lock identifies a directory by its path, so make that absolute.
 		abs, err := filepath.Abs(dir)
 		if err != nil {
 			return c, fmt.Errorf("disk store: %w", err)
@@ -177,7 +173,7 @@ func (c *config) closeDirect() {
 // largeBytes returns how many bytes of large values may be read at once, and as many written.
 func (c *config) largeBytes() int64 { return max(2*c.memTable, 4*pieceBytes) }
 
-// path returns that of a file of the store.
+// path returns the path of a file in the store's directory.
 func (c *config) path(name string) string { return c.fs.PathJoin(c.dir, name) }
 
 // memTableBytes returns the size of a memtable on a disk of a total size. It is smaller on a small disk, and
@@ -186,7 +182,7 @@ func (c *config) memTableBytes(total int64) int64 {
 	return min(c.memTable, max(minMemTable, total/64))
 }
 
-// pebble returns the options of a database on a file system.
+// pebble returns the Pebble options for an engine. total is the size of the file system in bytes.
 func (c *config) pebble(disk *guard, memory *cacheMemory, total int64, readOnly bool) *pebble.Options {
 	memTable := c.memTableBytes(total)
 	opts := &pebble.Options{
@@ -200,9 +196,8 @@ func (c *config) pebble(disk *guard, memory *cacheMemory, total int64, readOnly 
 		MemTableStopWritesThreshold: 4,
 		L0CompactionThreshold:       4,
 		DisableAutomaticCompactions: c.manualCompactions,
-		// Pebble is not to stop writes, for a full disk would make that last.
-		// Apply reads before it writes, so it becomes slower by itself where
-		// compactions do not keep up.
+		// Keep Pebble from stalling writes, because on a full disk the stall would never end. There is still
+		// backpressure: Apply reads before it writes, so it slows down if compactions fall behind.
 		L0StopWritesThreshold:      1000,
 		LBaseMaxBytes:              4 * memTable,
 		CompactionConcurrencyRange: func() (int, int) { return 1, 2 },

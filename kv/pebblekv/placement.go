@@ -24,7 +24,8 @@ import (
 //  3. Writes resume if the same files return.
 //  4. If only the log is missing, its writes are still in memory. The store flushes them, and resumes.
 
-// placement is the file system of one engine, beneath its guard. It is safe for concurrent use.
+// placement is a file system wrapper that detects deleted, moved or replaced files. Each engine has one beneath
+// its guard. It is safe for concurrent use.
 type placement struct {
 	vfs.FS
 	dirs *directories
@@ -193,7 +194,7 @@ func (s *Store) checkPlacement(ctx context.Context) error {
 	return s.withEngine(ctx, func(e *engine) error {
 		err := e.placement.check()
 		if missing := e.placement.missing.Load(); missing != nil {
-			if s.said.Allow("missing") {
+			if s.throttle.Allow("missing") {
 				s.cfg.log.Error("the files of the store were deleted, moved or replaced; it rejects all writes: see thunderdb status before you stop this node",
 					"path", missing.path)
 			}
@@ -206,7 +207,8 @@ func (s *Store) checkPlacement(ctx context.Context) error {
 	})
 }
 
-// replaceLog applies rule 4.
+// replaceLog recovers from a deleted write-ahead log by flushing the memtables (rule 4), and records the
+// incident.
 func (s *Store) replaceLog(ctx context.Context, e *engine, path string) error {
 	if err := e.flushMemTables(ctx); err != nil {
 		return fmt.Errorf("save the writes of %s: %w", path, err)

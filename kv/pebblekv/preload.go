@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	// preloadFactor is how many times the size of its cache a store may hold to be preloaded. Of a larger one,
-	// too much would be read for the few heads that fit.
+	// A store is preloaded only if it is at most preloadFactor times as large as its cache. For a larger store,
+	// the few heads that fit would not be worth the reads.
 	preloadFactor = 4
 	// preloadKeys is how many entries are read from one view of the database.
 	preloadKeys = 1024
-	// preloadRest is how many times as long the preload rests as it works, after opening. After a load it does not
-	// rest, because it does what the load has put off.
+	// preloadRest is the ratio of pause time to work time for the preload after opening. The preload after a
+	// bulk load does not pause, because it only does work that the load has deferred.
 	preloadRest = 3
 	// preloadDelay is how long a load must pause before the preload starts.
 	preloadDelay = 300 * time.Millisecond
@@ -62,7 +62,7 @@ func (e *engine) preload(rest int) {
 // view is an iterator over the entries as they were at one time.
 type view struct {
 	*pebble.Iterator
-	number uint64 // a stripe that a writer has unlocked since has at least this in lastView
+	number uint64 // A stripe written after the view was taken has lastView >= number.
 }
 
 func (e *engine) viewFrom(from []byte) (view, error) {

@@ -7,10 +7,9 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Purge implements [kv.Purger]. Like Apply, it returns ctx's error where ctx
-// ends between two pieces of a large call, and waits for the disk as Apply does.
-// On a full disk it is refused with ErrFull only once the store's reserve is
-// nearly used up, or while the store is open for reading only.
+// Purge implements [kv.Purger]. A large call is committed in several batches. Purge checks ctx between them,
+// but cancellation does not interrupt a wait for the disk. On a full disk, it returns [kv.ErrFull] only if the
+// reserved space is nearly exhausted or the store is read-only.
 func (s *Store) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error {
 	clear(purged)
 	e, err := s.enter(ctx)
@@ -37,8 +36,8 @@ func (w *work) reportPurged(index int32, purged bool) {
 	}
 }
 
-// purgeKey puts into the batch that a key's entry goes, where it has one of the
-// versions of places, which are of that key.
+// purgeKey adds the removal of a key's entry to the batch, if the stored version is one of those to purge. All
+// places must have the same key.
 func (w *work) purgeKey(places []place) error {
 	if places = w.passGate(places); len(places) == 0 {
 		return nil

@@ -162,7 +162,7 @@ func TestPurgeHasMoreRoom(t *testing.T) {
 		if free, total := s.Room(); free != max(0, test.free-kept) || total != 8<<20-kept {
 			t.Errorf("with %d bytes free of 8 MiB and %d kept, there is room for %d of %d", test.free, kept, free, total)
 		}
-		s.room.ask()
+		s.room.measure()
 		s.room.credit.Store(0)
 		for what, want := range map[purpose]bool{forValue: test.value, forDeletion: test.deletion, forPurge: test.purge} {
 			if err := s.room.admit(what, 100, time.Now()); (err == nil) != want || err != nil && !errors.Is(err, kv.ErrFull) {

@@ -154,7 +154,7 @@ func (e *engine) reclaimAll(ctx context.Context, failures *recurring) {
 	if err != nil {
 		e.log.Warn("cannot reclaim disk space", "dir", e.dir, "error", plain(err))
 		failures.note(unexplained(err))
-		if !noRoom(err) {
+		if !isDiskFull(err) {
 			sleep.For(ctx, e.pace.reclaimCheck)
 		}
 		return
@@ -164,12 +164,13 @@ func (e *engine) reclaimAll(ctx context.Context, failures *recurring) {
 	e.log.Info("reclaimed disk space", "dir", e.dir, "bytes", had)
 }
 
-// partStart returns the bound before all entries of a part.
+// partStart returns the lower bound of one of the reclaimParts key ranges.
 func (c *config) partStart(part int) []byte {
 	return appendEntryKey(nil, c.partitions*part/reclaimParts, nil)
 }
 
-// endOfPart is the [pebble.SpanPolicyFunc] by which a table ends where its part does.
+// endOfPart is a [pebble.SpanPolicyFunc] that splits SSTables at the boundaries of the reclaimParts key ranges,
+// and before the derived records.
 func (c *config) endOfPart(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
 	for part := 1; part < reclaimParts; part++ {
 		if end = c.partStart(part); bytes.Compare(first, end) < 0 {
@@ -269,7 +270,7 @@ func (c *config) reclaimSteps(tables []pebble.SSTableInfo, limit uint64) (steps 
 // could otherwise take the space that the compaction of their tables needs.
 func (e *engine) awaitReclaim(ctx context.Context) {
 	for waited := time.Duration(0); waited < maxReclaimWait && e.garbage.working.Load(); waited += e.pace.roomCheck {
-		if usage, known := e.room.ask(); !known || int64(usage.AvailBytes) >= reserve(usage)/2 {
+		if usage, known := e.room.measure(); !known || int64(usage.AvailBytes) >= reserve(usage)/2 {
 			return
 		}
 		if !sleep.For(ctx, e.pace.roomCheck) {

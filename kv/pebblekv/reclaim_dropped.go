@@ -15,7 +15,7 @@ const (
 	// droppedRemainder is the size on disk below which a dropped partition is not compacted. The estimate of an empty
 	// range includes a block of each level.
 	droppedRemainder = 32 << 10
-	// busyRest is how many times as long as a compaction has taken a busy store pauses after it.
+	// busyRest is the ratio of pause time to compaction time while the store is busy.
 	busyRest = 9
 )
 

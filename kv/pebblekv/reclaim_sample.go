@@ -76,7 +76,8 @@ type measurement struct{ read, live, entries int64 }
 
 func (m measurement) garbage() int64 { return m.read - m.live }
 
-// measureGarbage reads a range until it has enough, which it asks after every so many entries.
+// measureGarbage scans a key range to measure its garbage. It calls enough at intervals of the given number of
+// entries, and stops early if that returns true.
 func (e *engine) measureGarbage(ctx context.Context, keys pebble.KeyRange, every int64, enough func(measurement) bool) (m measurement, _ error) {
 	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: keys.Start, UpperBound: keys.End})
 	if err != nil {

@@ -12,21 +12,18 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// What the store does by itself after a failure of the disk:
+// The store recovers from a disk failure automatically:
 //
-//  1. Calls get ErrUnavailable, or ErrFull where the disk is full, and the
-//     database is opened anew, again and again until that succeeds.
-//  2. If it does not succeed for want of room, the database is opened for
-//     reading only: reads go on, and all writes get ErrFull. When there is room
-//     it is opened for writing again. That is not done after a sync that
-//     failed, for what the log holds may then not be on the disk, and reading
-//     it would show what may be lost.
-//  3. The engine that failed is closed behind: calls that use it end by
-//     themselves, with an error.
-//  4. If the disk has lost something that was synced, the store stays closed.
+//  1. It tries to reopen the database until that succeeds. Meanwhile, calls return ErrUnavailable, or ErrFull
+//     if the disk is full.
+//  2. If reopening fails for lack of space, it opens the database read-only: reads work, and writes return
+//     ErrFull. It reopens for writing once there is space. There is no read-only fallback if a sync has failed,
+//     because reads could then return log entries that are not durable.
+//  3. The failed engine is closed in the background. Calls that are still using it return an error.
+//  4. If the disk has lost data that was synced, the store stays closed.
 //  5. If the disk keeps failing after each reopening, the store waits longer each time.
 
-// openRoom is how many bytes opening takes beside a copy of the log.
+// openRoom is the disk space in bytes that opening needs, in addition to the space for flushing the log.
 const openRoom = 1 << 20
 
 // openEngine verifies and opens an existing database. The error is a *damage.LossError if that cannot be trusted.
@@ -51,14 +48,14 @@ func (s *Store) openEngine() (*engine, error) {
 	return e, err
 }
 
-// openVerified opens the database, for reading only if there is no space for more.
+// openVerified opens a database that has been verified. It falls back to read-only mode if the disk is full.
 func (s *Store) openVerified(known verified) (*engine, error) {
 	e, err := openEngine(&s.cfg, s.room, known, false)
 	var f *fault
 	if !errors.As(err, &f) {
 		return e, err
 	}
-	if noRoom(f) && !f.sync {
+	if isDiskFull(f) && !f.sync {
 		if e, rerr := openEngine(&s.cfg, s.room, known, true); rerr == nil {
 			if !s.full {
 				s.full = true
@@ -71,7 +68,8 @@ func (s *Store) openVerified(known verified) (*engine, error) {
 	return nil, unavailable(f)
 }
 
-// watch mends the store whenever the disk fails, until it is closed.
+// watch reopens the database after each disk failure, and triggers reclamation when space is low. It runs until
+// the store is closed.
 func (s *Store) watch(ctx context.Context) {
 	faults := recurring{task: task.New(ctx, s.cfg.log, task.Spec{Name: "writing to disk"})}
 	for {
@@ -85,18 +83,17 @@ func (s *Store) watch(ctx context.Context) {
 		case <-c.engine.disk.ended:
 			cause := unavailable(c.engine.disk.fault())
 			earlier := faults.note(unexplained(cause))
-			s.mend(ctx, c.engine, cause, earlier)
+			s.replaceEngine(ctx, c.engine, cause, earlier)
 		case <-s.room.wanted:
 			s.reclaim(c.engine)
 		case <-s.roomAgain(c.engine):
-			s.mend(ctx, c.engine, fmt.Errorf("%w: %s is being reopened for writing", kv.ErrFull, s.cfg.dir), 0)
+			s.replaceEngine(ctx, c.engine, fmt.Errorf("%w: %s is being reopened for writing", kv.ErrFull, s.cfg.dir), 0)
 		}
 	}
 }
 
-// roomAgain returns a channel from which can be received when it is time to
-// open for writing an engine that is open for reading only. Of others, nothing
-// ever is.
+// roomAgain returns a channel that is closed once there is enough space to reopen a read-only engine for
+// writing. For a writable engine it returns nil, which blocks forever.
 func (s *Store) roomAgain(e *engine) <-chan struct{} {
 	if !e.readOnly {
 		return nil
@@ -113,7 +110,7 @@ func (s *Store) roomAgain(e *engine) <-chan struct{} {
 				return
 			case <-time.After(backoff.Delay(n)):
 			}
-			if e.placement.present() == nil && s.room.roomy(need) {
+			if e.placement.present() == nil && s.room.probeWrite(need) {
 				close(again)
 				return
 			}
@@ -122,20 +119,20 @@ func (s *Store) roomAgain(e *engine) <-chan struct{} {
 	return again
 }
 
-// mend puts a new engine in the place of one, which is closed. The error is
-// what calls get meanwhile. earlier counts the recent faults before this one.
-func (s *Store) mend(ctx context.Context, old *engine, cause error, earlier int) {
+// replaceEngine closes old, and opens a new engine with retries. Calls fail with cause in the meantime. earlier
+// is the number of recent faults before this one, and determines the initial delay.
+func (s *Store) replaceEngine(ctx context.Context, old *engine, cause error, earlier int) {
 	if s.closed.Load() {
 		return
 	}
 	if !old.readOnly {
 		s.cfg.log.Error("the disk failed; reopening the store", "dir", s.cfg.dir, "error", cause)
 	}
-	// No more of it may reach the disk, and all that is read from it is void.
+	// Break the guard, so that the old engine writes nothing more and its results are discarded.
 	old.disk.fail(&fault{op: "use", path: s.cfg.dir, err: cause})
 	s.replace(&condition{err: cause})
 	s.work.Go(func() {
-		_ = old.close() // it is broken
+		_ = old.close() // The error would only repeat the fault.
 	})
 	old.disk.settle()
 	backoff := sleep.Backoff{First: s.cfg.pace.firstRetry, Max: s.cfg.pace.lastRetry}
@@ -156,7 +153,7 @@ func (s *Store) mend(ctx context.Context, old *engine, cause error, earlier int)
 			close(s.lost)
 			return
 		}
-		if s.said.Allow(err.Error()) {
+		if s.throttle.Allow(err.Error()) {
 			s.cfg.log.Error("cannot reopen the store; retrying", "dir", s.cfg.dir, "error", err)
 		}
 		s.replace(&condition{err: err, again: true})
@@ -168,10 +165,10 @@ func (s *Store) mend(ctx context.Context, old *engine, cause error, earlier int)
 	}
 }
 
-// install lets calls use an engine, unless the store was closed meanwhile.
+// install makes e the current engine, or closes it if the store was closed meanwhile.
 func (s *Store) install(e *engine) {
 	if old := s.replace(&condition{engine: e}); old.engine == e {
-		_ = e.close() // nobody has used it
+		_ = e.close() // It was never used.
 		return
 	}
 	if !e.readOnly {

@@ -32,7 +32,7 @@ func (c control) BeginRebuild(cluster string) error {
 			in.KeptBytes = c.cfg.keptTableBytes(in)
 		}
 	})
-	if noRoom(err) {
+	if isDiskFull(err) {
 		return c.ReleaseSetAside(true)
 	}
 	if err != nil {

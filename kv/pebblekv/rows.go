@@ -8,22 +8,21 @@ import (
 	"github.com/coocood/freecache"
 )
 
-// rowCache holds encoded entries by their keys; see [entryCache]. It takes its memory when it is first needed.
+// rowCache maps keys to encoded entries; see [entryCache]. It allocates its memory on the first put.
 type rowCache struct {
 	bytes     int64
-	allocated func() // called once
+	allocated func() // called once, when the memory is allocated
 	once      sync.Once
 	rows      atomic.Pointer[freecache.Cache]
-	salt      [8]byte // before each key, so that clients cannot choose keys of one hash
+	salt      [8]byte // a random key prefix, so that clients cannot force hash collisions
 }
 
 const (
-	// rowShare is the part of Options.CacheBytes that rows take, one of so many. Their index may
-	// take as much again.
+	// The row cache gets 1/rowShare of Options.CacheBytes. Its index may take as much again.
 	rowShare = 8
 	// maxRow is the size of the largest entry that is cached, in bytes.
 	maxRow = 4 << 10
-	// usualKey is up to how many bytes a salted key needs no allocation.
+	// usualKey is the size of the largest salted key that needs no allocation.
 	usualKey = 128
 )
 
@@ -33,7 +32,8 @@ func newRowCache(bytes int64, allocated func()) *rowCache {
 	return c
 }
 
-// noTime spares the cache a look at the clock. It evicts first what came first then.
+// noTime is a constant clock that saves freecache from reading the time. As a result, eviction is first in,
+// first out.
 type noTime struct{}
 
 func (noTime) Now() uint32 { return 0 }
@@ -42,7 +42,7 @@ func (c *rowCache) salted(room *[usualKey]byte, key []byte) []byte {
 	return append(append(room[:0], c.salt[:]...), key...)
 }
 
-// get copies the row of a key into room, if there is one.
+// get copies a key's encoded entry into the given buffer, if it is cached.
 func (c *rowCache) get(key []byte, room *[maxRow]byte) (row []byte, found bool) {
 	rows := c.rows.Load()
 	if rows == nil {
@@ -52,7 +52,7 @@ func (c *rowCache) get(key []byte, room *[maxRow]byte) (row []byte, found bool) 
 	return row, err == nil
 }
 
-// put replaces the row of a key. One that is too large leaves none.
+// put caches a key's encoded entry. If that is too large, it removes the key from the cache instead.
 func (c *rowCache) put(key, row []byte) {
 	if len(row) > maxRow {
 		c.remove(key)

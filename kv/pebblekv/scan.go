@@ -12,16 +12,15 @@ import (
 )
 
 const (
-	// scanAge is how long a scan keeps one view of the store, and with it the
-	// files that have become garbage meanwhile.
+	// scanAge is how long a scan uses one iterator before it opens a new one. An open iterator keeps obsolete
+	// SSTables from being deleted.
 	scanAge = time.Second
-	// scanCheck is after how many entries a scan looks at the clock and at ctx.
+	// scanCheck is the number of entries between checks of the clock and the context.
 	scanCheck = 32
 )
 
-// Scan implements [kv.Scanner]. It shows entries as soon as they are written,
-// which may be before they are sure to survive a crash. It returns ctx's error
-// where ctx ends meanwhile.
+// Scan implements [kv.Scanner]. Unlike [Store.Get], it may return entries that are written but not yet durable.
+// If ctx is done during the scan, it returns ctx's error.
 func (s *Store) Scan(ctx context.Context, partition int, from []byte, visit func(*kv.Entry) bool) error {
 	return s.ScanRange(ctx, partition, from, nil, visit)
 }
@@ -116,7 +115,7 @@ func (e *engine) scanSome(ctx context.Context, cursor *scanCursor, visit func(*k
 	return nil
 }
 
-// scanned returns the entry that an iterator stands at.
+// scanned decodes the entry at the iterator's position.
 func (e *engine) scanned(it *pebble.Iterator) (kv.Entry, error) {
 	data, err := it.ValueAndErr()
 	if err != nil {

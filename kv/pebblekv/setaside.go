@@ -20,7 +20,7 @@ import (
 func (s *Store) afterLoss(loss *damage.LossError) (*engine, error) {
 	loss.Replication = s.incidents.load().Replication
 	if !s.cfg.setAside {
-		return nil, fmt.Errorf("%w: %s", loss, whatToDo)
+		return nil, fmt.Errorf("%w: %s", loss, damageAdvice)
 	}
 	err := s.incidents.update(func(h *history) {
 		h.add(incident{Incident: damage.Incident{File: loss.File, Cause: loss.Cause, Whole: true}, Stage: stageFound})

@@ -26,42 +26,42 @@ var (
 	_ kv.Metadata = (*Store)(nil)
 )
 
-// Store is a [kv.Store] in a directory.
+// Store is a [kv.Store] that keeps its entries in a directory on disk. Create one with [Open]. It is safe for
+// concurrent use.
 type Store struct {
-	cfg  config
-	lock io.Closer
-	room *room
-	last lastStats
-	said *logthrottle.Throttle
-	full bool // it was said that the disk is; of who opens the database
+	cfg      config
+	lock     io.Closer
+	room     *room
+	last     lastStats
+	throttle *logthrottle.Throttle
+	full     bool // The full disk has been logged. Only the goroutine that opens engines uses this.
 
 	incidents *incidentLog
-	scrubbed  atomic.Pointer[time.Time] // It is nil before the first pass has ended.
+	scrubbed  atomic.Pointer[time.Time] // when the last scrub finished, or nil
 	lost      chan struct{}             // It is closed if reopening has found that writes are lost.
 
 	now    atomic.Pointer[condition]
 	closed atomic.Bool
 	stop   chan struct{}  // closed by Close
-	work   sync.WaitGroup // watch, and what it started
+	work   sync.WaitGroup // the store's background goroutines
 
 	mu sync.Mutex // guards changes of now
 }
 
-// condition is what a store is in: it has either an engine or an error that
-// calls return.
+// condition is the current state of a store: either a usable engine, or the error that calls return.
 type condition struct {
 	engine *engine
 	err    error
-	again  bool          // the store could not be opened anew, and is tried again and again
-	over   chan struct{} // closed when another takes its place
+	again  bool          // At least one attempt to reopen the database has failed.
+	over   chan struct{} // closed when this state is replaced
 }
 
-// Open opens the store in a directory, which is created where it does not
-// exist, and starts goroutines that look for damage and reopen it after a failure
-// of the disk; Close ends them. The error says what is wrong with the directory and what to
-// do; it is ErrCorrupt where what is in it is damaged, ErrFull where the disk
-// has no room even to open it for reading, and ErrUnavailable where the disk
-// does not work.
+// Open opens the store in dir, and creates the directory if necessary. It starts goroutines that check for
+// damage and reopen the database after disk failures. [Store.Close] stops them.
+//
+// An error describes the problem and how to fix it. It matches [kv.ErrCorrupt] if the store is damaged,
+// [kv.ErrFull] if the disk is too full even to open it read-only, and [kv.ErrUnavailable] if the disk is
+// failing.
 func Open(dir string, opts Options) (*Store, error) {
 	cfg, err := opts.config(dir)
 	if err != nil {
@@ -85,7 +85,7 @@ func open(cfg config) (*Store, error) {
 	cfg.dirs = new(directories)
 	cfg.tasks = new(task.Set)
 	s := &Store{
-		cfg: cfg, lock: lock, room: newRoom(cfg.fs, cfg.dir), said: new(logthrottle.Throttle),
+		cfg: cfg, lock: lock, room: newRoom(cfg.fs, cfg.dir), throttle: new(logthrottle.Throttle),
 		lost: make(chan struct{}), stop: make(chan struct{}),
 	}
 	e, err := s.openFirst()
@@ -110,13 +110,13 @@ func open(cfg config) (*Store, error) {
 	return s, nil
 }
 
-// openFirst opens the database, and makes it where the store is new.
+// openFirst opens the store's first engine, and creates the database if the store is new.
 func (s *Store) openFirst() (*engine, error) {
 	state, err := s.cfg.prepare()
 	if err != nil {
 		return nil, err
 	}
-	s.cfg.keepPrivate() // only now is it known to be a store's
+	s.cfg.keepPrivate() // Change permissions only once the directory is known to be a store.
 	var intact bool
 	s.incidents, intact, err = loadIncidents(&s.cfg, state == underRepair)
 	if err != nil {
@@ -149,8 +149,7 @@ func (s *Store) create() (*engine, error) {
 	return e, nil
 }
 
-// enter returns the engine that a call is to use. The caller must leave its
-// users.
+// enter returns the current engine with a reference held. The caller must release it with users.leave.
 func (s *Store) enter(ctx context.Context) (*engine, error) {
 	for {
 		c := s.now.Load()
@@ -168,8 +167,8 @@ func (s *Store) enter(ctx context.Context) (*engine, error) {
 	}
 }
 
-// read calls do with an engine, and once more where the disk became full under
-// it, for that need not keep anybody from reading.
+// read calls do with the current engine. If that fails because the disk has filled up, it waits briefly for the
+// store to reopen and retries, because a full disk should not prevent reads.
 func (s *Store) read(ctx context.Context, do func(e *engine) error) error {
 	c := s.now.Load()
 	err := s.readOnce(ctx, do)
@@ -204,14 +203,14 @@ func (s *Store) readOnce(ctx context.Context, do func(e *engine) error) error {
 	return do(e)
 }
 
-// unreadable returns what a read returns that met a full disk.
+// unreadable converts the ErrFull of a failed read to ErrUnavailable.
 func unreadable(err error) error { return hiding(kv.ErrUnavailable, err) }
 
 // Durable implements [kv.Durable].
 func (s *Store) Durable() bool { return !s.cfg.noSync }
 
-// Close implements [kv.Store]. It does not write what is in the log into
-// tables: Open does.
+// Close implements [kv.Store]. It does not flush the memtables. The next Open recovers their entries from the
+// write-ahead log.
 func (s *Store) Close() error {
 	if s.closed.Swap(true) {
 		return kv.ErrClosed
@@ -233,15 +232,15 @@ func (s *Store) Close() error {
 	return errors.Join(err, s.cfg.unlockDir(s.lock))
 }
 
-// replace puts a condition in the place of the present one, which it returns,
-// unless the store is closed.
+// replace makes c the store's state, and returns the previous state. If the store is closed, it changes nothing
+// and returns a state with c's engine.
 func (s *Store) replace(c *condition) (old *condition) {
 	c.over = make(chan struct{})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old = s.now.Load()
 	if old.err != nil && errors.Is(old.err, kv.ErrClosed) {
-		return &condition{engine: c.engine} // for the caller to close
+		return &condition{engine: c.engine} // The caller must close this engine.
 	}
 	s.now.Store(c)
 	close(old.over)

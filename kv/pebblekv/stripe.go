@@ -8,12 +8,12 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// stripe is a lock that many keys share. A writer holds those of its keys
-// from before it reads what is there until the disk has what it writes, for two
-// reasons: nobody else may write the key in between, and nobody may see it
-// before it is sure to last, for Pebble shows a batch before it is synced.
+// stripe is a read-write lock shared by all keys that hash to it. A writer holds it from before it reads the
+// old entry until its write is synced. That excludes other writers, and also hides the write until it is
+// durable, because Pebble makes a batch visible before syncing it.
 //
-// A reader, who holds one part of it, may give up: the disk may hang.
+// It is a semaphore so that a reader can stop waiting if the disk hangs. A reader takes one unit, and a writer
+// takes all.
 type stripe struct {
 	parts    semaphore.Weighted
 	lastView uint64 // the number of the latest [view] when a writer last unlocked; guarded by parts
@@ -30,7 +30,7 @@ func newStripes(n int) []stripe {
 }
 
 func (s *stripe) lock() {
-	_ = s.parts.Acquire(context.Background(), allParts) // fails only where its context ends
+	_ = s.parts.Acquire(context.Background(), allParts) // It cannot fail, because the context is never canceled.
 }
 
 func (s *stripe) unlock(view uint64) {
@@ -50,16 +50,16 @@ func (e *engine) lockAll() (unlock func()) {
 	}
 }
 
-// stripe returns the number of a key's lock.
+// stripe returns the index of a key's lock in e.stripes.
 func (e *engine) stripe(key []byte) uint32 {
 	return uint32(maphash.Bytes(e.seed, key)) & uint32(len(e.stripes)-1)
 }
 
-// readLock waits until what was written to a key lasts, and keeps it so until the
-// reader releases one part of what it returns. The error is ctx's.
+// readLock waits for any write to key to finish, and blocks further writes until the caller releases one unit
+// of the returned semaphore. It fails only if ctx is done.
 func (e *engine) readLock(ctx context.Context, key []byte) (*semaphore.Weighted, error) {
 	parts := &e.stripes[e.stripe(key)].parts
-	if parts.TryAcquire(1) { // without asking ctx, which may cost a timer
+	if parts.TryAcquire(1) { // The fast path avoids ctx.Done, which may start a timer.
 		return parts, nil
 	}
 	return parts, parts.Acquire(ctx, 1)

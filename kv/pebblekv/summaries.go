@@ -14,7 +14,7 @@ var _ derived.SummarySource = control{}
 // Summaries implements [derived.SummarySource].
 func (c control) Summaries() derived.Summaries { return summaries{c.Store} }
 
-// summaries is a store as the users of its summaries see it.
+// summaries implements [derived.Summaries] for a store.
 type summaries struct{ store *Store }
 
 // Summary implements [derived.Summaries].
@@ -68,7 +68,8 @@ func (s summaries) Expiring(ctx context.Context, until int64, visit func(key []b
 	})
 }
 
-// stageSummary is stageDerived for the summaries and the index of timed entries.
+// stageSummary updates the partition's summary and the index of timed entries for the replacement of old with
+// now. Either may be nil.
 func (w *work) stageSummary(partition int, old *head, now *kv.Entry) error {
 	var before, after derived.Head
 	if old != nil {
@@ -89,7 +90,8 @@ func (w *work) stageSummary(partition int, old *head, now *kv.Entry) error {
 	}
 }
 
-// dropSummary adds to the batch that a partition has no entries. All keys must be locked.
+// dropSummary adds the removal of a partition's summary and index records to the batch. All keys must be
+// locked.
 func (w *work) dropSummary(partition int) error {
 	w.summarized.Drop(partition)
 	if err := w.markEmptied(partition); err != nil {

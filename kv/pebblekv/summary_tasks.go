@@ -28,7 +28,8 @@ func (e *engine) startSummaryTasks() {
 	e.background.Go(e.keepJournalShort)
 }
 
-// runUpkeep is [task.Task.Run], but retries without a report after the errors that have their own.
+// runUpkeep runs step now and after each signal on wake, and retries failures with backoff. It reports errors
+// to t, except a full disk and damaged tables, which are reported elsewhere.
 func (e *engine) runUpkeep(t *task.Task, wake <-chan struct{}, step func(context.Context) error) {
 	for failures := 0; e.stopping.Err() == nil; {
 		err := step(e.stopping)
@@ -75,7 +76,7 @@ func (e *engine) buildAll(ctx context.Context, t *task.Task) (failed error) {
 		}
 		worked = true
 		err := resting(ctx, func() error { return e.build(ctx, partition) })
-		if noRoom(err) {
+		if isDiskFull(err) {
 			return cmp.Or(failed, err)
 		}
 		if unexplained(err) != nil {

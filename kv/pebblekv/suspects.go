@@ -119,7 +119,7 @@ func (s *Store) containDamage(ctx context.Context) {
 			continue
 		}
 		s.cfg.suspects.hindrance.Store(&err)
-		if ctx.Err() == nil && s.said.Allow("contain") {
+		if ctx.Err() == nil && s.throttle.Allow("contain") {
 			s.cfg.log.Warn("cannot isolate the damage to the store yet; will retry", "dir", s.cfg.dir, "error", err)
 		}
 		sleep.For(ctx, backoff.Delay(failures))

@@ -38,13 +38,14 @@ func (s *Store) withEngine(ctx context.Context, do func(*engine) error) error {
 
 // unlessFull returns nil for a full disk, which is reported with its own remedy, and any other error unchanged.
 func unlessFull(err error) error {
-	if noRoom(err) {
+	if isDiskFull(err) {
 		return nil
 	}
 	return err
 }
 
-// unexplained is like unlessFull, but also returns nil for a damaged table.
+// unexplained returns nil for a full disk or a damaged table, which are reported separately, and any other
+// error unchanged.
 func unexplained(err error) error {
 	explained := pebble.IsCorruptionError(err) || errors.Is(err, damage.ErrPartition)
 	if read, ok := errors.AsType[*integrity.ReadError](err); ok {

@@ -35,7 +35,8 @@ func lost(file string, cause error) error {
 	return &damage.LossError{File: file, Cause: plain(cause)}
 }
 
-// lostUnlessTransient is lost for an error of reading the file, if that means damage.
+// lostUnlessTransient converts an error from reading a file: to a *damage.LossError if the file is damaged or
+// missing, and to ErrUnavailable otherwise.
 func (c *config) lostUnlessTransient(file string, err error) error {
 	if !c.isFileDamage(err) {
 		return hiding(kv.ErrUnavailable, fmt.Errorf("read %s: %w", file, err))
