@@ -106,7 +106,12 @@ func (w *work) release() {
 	if cap(w.places) > 4*pieceKeys {
 		return // too large to be kept
 	}
-	w.engine, w.entries, w.done, w.purged, w.full, w.readErr = nil, nil, nil, nil, nil, nil
+	w.engine = nil
+	w.entries = nil
+	w.done = nil
+	w.purged = nil
+	w.full = nil
+	w.readErr = nil
 	w.old = head{}
 	w.caller = nil
 	w.loading = false
@@ -210,7 +215,8 @@ func sortPlaces(places []place) {
 func (w *work) pieceLen(places []place) int {
 	size, keys := 0, 0
 	for n := 0; n < len(places); keys++ {
-		next, largest := n+runLen(places[n:]), 0
+		next := n + runLen(places[n:])
+		largest := 0
 		for _, p := range places[n:next] {
 			e := w.entry(p)
 			largest = max(largest, int(sizeOf(e)))
@@ -239,7 +245,8 @@ func runLen(places []place) int {
 // applyKey compares the incoming entries of one key, in order, with the stored entry. If any of them supersedes
 // it, the newest is added to the batch.
 func (w *work) applyKey(places []place) error {
-	if places = w.passGate(places); len(places) == 0 {
+	places = w.passGate(places)
+	if len(places) == 0 {
 		return nil
 	}
 	p := places[0]
@@ -271,7 +278,8 @@ func (w *work) applyKey(places []place) error {
 			continue
 		}
 		p.of.report(p.index, kv.Applied{Held: e.Version, Was: now.Version})
-		now, winner = *e, e
+		now = *e
+		winner = e
 	}
 	if winner == nil {
 		return nil

@@ -59,8 +59,11 @@ func (w *work) unlock() {
 
 // begin starts a new batch. keys is the approximate number of keys that it will write.
 func (w *work) begin(keys int) {
-	w.bulk, w.began = keys >= bulkKeys, time.Now()
-	w.batch, w.delta, w.soonest = w.db.NewBatch(), counts{}, nil
+	w.bulk = keys >= bulkKeys
+	w.began = time.Now()
+	w.batch = w.db.NewBatch()
+	w.delta = counts{}
+	w.soonest = nil
 	for _, records := range w.indexBatches() {
 		records.Reset()
 	}
@@ -114,7 +117,8 @@ func (w *work) send(sync bool) error {
 	if err := w.sums.Begin(w.batch, &w.summarized); err != nil {
 		return w.mapError("write summaries", err)
 	}
-	if w.sent = !w.batch.Empty(); !w.sent {
+	w.sent = !w.batch.Empty()
+	if !w.sent {
 		return nil
 	}
 	var err error

@@ -103,7 +103,8 @@ func (r *room) measure() (usage vfs.DiskUsage, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	usage, err := r.fs.GetDiskUsage(r.dir)
-	r.usage, r.known = usage, err == nil && usage.TotalBytes > 0
+	r.usage = usage
+	r.known = err == nil && usage.TotalBytes > 0
 	r.measuredAt.Store(time.Now().UnixNano())
 	spare := int64(1) << 30
 	if r.known {

@@ -54,7 +54,8 @@ func (gs *groups) join(places []place, bytes int64) (g *group, leads bool) {
 	g = gs.next
 	if g == nil || len(g.places)+len(places) > pieceKeys || g.bytes+bytes > pieceBytes {
 		// Start with an error, so that no writer sees success unless the leader reports it.
-		g, leads = &group{done: make(chan struct{}), err: kv.ErrUnavailable}, true
+		g = &group{done: make(chan struct{}), err: kv.ErrUnavailable}
+		leads = true
 		gs.next = g
 	}
 	for _, p := range places {
@@ -102,7 +103,8 @@ func (w *work) lead(g *group) {
 	l.engine = w.engine
 	defer l.unlock()
 	defer l.closeBatch()
-	if g.err = l.stageGroup(g); g.err == nil {
+	g.err = l.stageGroup(g)
+	if g.err == nil {
 		g.err = l.settle(true)
 	}
 }

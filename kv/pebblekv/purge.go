@@ -19,7 +19,8 @@ func (s *Store) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error {
 	defer e.users.leave()
 	w := works.Get().(*work)
 	defer w.release()
-	w.engine, w.purged = e, purged
+	w.engine = e
+	w.purged = purged
 	w.entries = make([]kv.Entry, len(refs))
 	for i := range refs {
 		w.entries[i] = kv.Entry{Key: refs[i].Key, Version: refs[i].Version}
@@ -39,7 +40,8 @@ func (w *work) reportPurged(index int32, purged bool) {
 // purgeKey adds the removal of a key's entry to the batch, if the stored version is one of those to purge. All
 // places must have the same key.
 func (w *work) purgeKey(places []place) error {
-	if places = w.passGate(places); len(places) == 0 {
+	places = w.passGate(places)
+	if len(places) == 0 {
 		return nil
 	}
 	p := places[0]

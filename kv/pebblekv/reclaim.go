@@ -173,7 +173,8 @@ func (c *config) partStart(part int) []byte {
 // and before the derived records.
 func (c *config) endOfPart(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
 	for part := 1; part < reclaimParts; part++ {
-		if end = c.partStart(part); bytes.Compare(first, end) < 0 {
+		end = c.partStart(part)
+		if bytes.Compare(first, end) < 0 {
 			return pebble.SpanPolicy{}, end, nil
 		}
 	}
@@ -247,7 +248,8 @@ func (e *engine) flushMemTables(ctx context.Context) error {
 // tables of about limit bytes end.
 func (c *config) reclaimSteps(tables []pebble.SSTableInfo, limit uint64) (steps []pebble.KeyRange) {
 	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
-	start, size := []byte{0}, uint64(0)
+	start := []byte{0}
+	size := uint64(0)
 	for i := range tables {
 		size += tables[i].Size
 		last := tables[i].Largest.UserKey
@@ -261,7 +263,8 @@ func (c *config) reclaimSteps(tables []pebble.SSTableInfo, limit uint64) (steps 
 		}
 		end := append(bytes.Clone(last), 0)
 		steps = append(steps, pebble.KeyRange{Start: start, End: end})
-		start, size = end, 0
+		start = end
+		size = 0
 	}
 	return steps
 }
