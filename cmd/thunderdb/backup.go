@@ -14,7 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// targetHelp is what the commands about backups say of their TARGET.
+// targetHelp explains the TARGET argument in the help of the backup commands.
 const targetHelp = `TARGET is a directory or s3://BUCKET/PREFIX. For S3, set AWS_ACCESS_KEY_ID,
 AWS_SECRET_ACCESS_KEY and AWS_REGION, and AWS_ENDPOINT_URL for compatible services
 such as MinIO.`
@@ -72,7 +72,7 @@ func recordsOf(n int64) string {
 	return humanize.Comma(n) + " " + english.PluralWord(int(n), "record", "")
 }
 
-// openBackups returns the target that a command was given, and a client.
+// openBackups opens a backup target, and returns it with a client for the cluster.
 func openBackups(cmd *cobra.Command, target string) (backup.Target, *client.Client, error) {
 	at, err := backup.Open(target)
 	if err != nil {

@@ -41,7 +41,7 @@ key counts as a miss. Press Ctrl-C to print the results so far.`,
 		if err := checkBench(&w); err != nil {
 			return usageError{err}
 		}
-		// One try each: a repetition would hide an error in a latency.
+		// Disable retries, which would turn errors into high latencies.
 		return withClient(cmd, client.Options{Tries: 1}, func(c *client.Client) error {
 			return bench(cmd, &w, c, asJSON())
 		})
@@ -88,7 +88,7 @@ func checkBench(w *loadgen.Workload) error {
 	return nil
 }
 
-// benchLine says in a line what has been measured so far.
+// benchLine formats the results so far as a one-line progress report.
 func benchLine(d loadgen.Result) string {
 	return fmt.Sprintf("%.0f s  %s/s  p50 %s  p99 %s  %d errors", d.Seconds,
 		humanize.Comma(int64(d.Total.Throughput)), latency(d.Total.P50), latency(d.Total.P99), d.Total.Errors)
@@ -116,7 +116,7 @@ func printBench(w io.Writer, d loadgen.Result) error {
 	return err
 }
 
-// latency returns us microseconds in words, to three digits.
+// latency formats a number of microseconds with a unit and up to three significant digits.
 func latency(us int64) string {
 	if us < 1000 {
 		return strconv.FormatInt(us, 10) + " µs"

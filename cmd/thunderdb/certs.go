@@ -19,7 +19,7 @@ and replace the node's files. The node reloads them without a restart.`,
 		Example: `  thunderdb certs ca
   thunderdb certs node 10.0.0.1 10.0.0.2 10.0.0.3
   thunderdb certs client`,
-		Args: cobra.ArbitraryArgs, // judged by noCommand
+		Args: cobra.ArbitraryArgs, // noCommand rejects them.
 		RunE: noCommand,
 	}
 	dir := cmd.PersistentFlags().String("dir", "certs", "`DIR` for certificates and keys")
@@ -59,7 +59,7 @@ func newCACommand(dir *string) *cobra.Command {
 	}
 }
 
-// newCertCommand completes a command that makes a certificate.
+// newCertCommand adds the --out flag to cmd, and makes it issue a certificate by calling create.
 func newCertCommand(dir *string, cmd *cobra.Command, create func(d tlsconn.CertDir, name string, args []string) error) *cobra.Command {
 	out := cmd.Flags().String("out", cmd.Name(), "base name of the .crt and .key files")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

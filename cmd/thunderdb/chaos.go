@@ -15,20 +15,20 @@ import (
 	"github.com/thunderdb/thunderdb/internal/demo/chaos"
 )
 
-// trial is what thunderdb chaos was told to do.
+// trial holds the settings of one run of thunderdb chaos.
 type trial struct {
-	cfg      chaos.Config
-	duration time.Duration // 0 for until it is interrupted
-	hurtFor  time.Duration
-	harms    []harm
-	seed     int  // 0 for any
-	test     bool // the cluster is there to be hurt
+	cfg           chaos.Config
+	duration      time.Duration // 0 means until interrupted
+	faultDuration time.Duration
+	faults        []faultKind
+	seed          int  // 0 means a random seed
+	test          bool // The user has confirmed that this is a test cluster.
 }
 
 func newChaosCommand() *cobra.Command {
 	var t trial
 	var compose bool
-	kill, pause, cut := harm{name: "kill"}, harm{name: "pause"}, harm{name: "partition"}
+	kill, pause, cut := faultKind{name: "kill"}, faultKind{name: "pause"}, faultKind{name: "partition"}
 	cmd := &cobra.Command{
 		Use:   "chaos",
 		Short: "Inject faults into a test cluster and check for lost writes",
@@ -59,8 +59,8 @@ The exit code is 0 if no write was lost, 7 if any was, and 1 if the check was in
 	f.StringVar(&cut.do, "cut", "", "`COMMAND` that partitions a node from the others")
 	f.StringVar(&cut.undo, "mend", "", "`COMMAND` that heals the network partition")
 	f.BoolVar(&compose, "compose", false, "kill and pause with docker compose; service names must match node names")
-	t.hurtFor, t.duration = 5*time.Second, time.Minute
-	f.Var((*duration)(&t.hurtFor), "hurt-for", "approximate duration of each fault")
+	t.faultDuration, t.duration = 5*time.Second, time.Minute
+	f.Var((*duration)(&t.faultDuration), "hurt-for", "approximate duration of each fault")
 	f.Var((*duration)(&t.duration), "duration", "how long to write; 0 runs until Ctrl-C")
 	f.IntVar(&t.seed, "seed", 0, "seed for the sequence of faults (default: random)")
 	f.IntVar(&t.cfg.Keys, "keys", 10_000, "number of keys")
@@ -97,21 +97,21 @@ The exit code is 0 if no write was lost, 7 if any was, and 1 if the check was in
 	return cmd
 }
 
-// validate checks the flags, and keeps the harms that have commands.
-func (t *trial) validate(harms ...harm) error {
-	for _, h := range harms {
+// validate checks the flags, and enables the faults for which commands were given.
+func (t *trial) validate(faults ...faultKind) error {
+	for _, h := range faults {
 		if (h.do == "") != (h.undo == "") {
 			return fmt.Errorf("the %s fault needs one command to inject it and one to undo it: --kill and --start, --pause and --resume, --cut and --mend", h.name)
 		}
 		if h.do != "" {
-			t.harms = append(t.harms, h)
+			t.faults = append(t.faults, h)
 		}
 	}
 	switch {
 	case t.duration < 0:
 		return fmt.Errorf("--duration %s: must not be negative", t.duration)
-	case t.hurtFor <= 0:
-		return fmt.Errorf("--hurt-for %s: must be above 0", t.hurtFor)
+	case t.faultDuration <= 0:
+		return fmt.Errorf("--hurt-for %s: must be above 0", t.faultDuration)
 	case t.cfg.Writers < 1 || t.cfg.Keys < t.cfg.Writers || t.cfg.Rate < 1:
 		return errors.New("--writers and --rate must be at least 1, and --keys at least as many as --writers")
 	case !t.test:
@@ -120,13 +120,13 @@ func (t *trial) validate(harms ...harm) error {
 	return nil
 }
 
-// run writes and hurts nodes, then reads all keys and removes them. It says what happens on w.
+// run writes keys while injecting faults, and then verifies and removes the keys. It prints its progress to w.
 func (t *trial) run(ctx context.Context, c *client.Client, w *liveLine) (*chaos.Verdict, error) {
-	seen, err := lookAt(ctx, c)
+	seen, err := fetchStatus(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if len(t.harms) > 0 && !seen.well() {
+	if len(t.faults) > 0 && !seen.healthy() {
 		return nil, fmt.Errorf("faults are injected only into a healthy cluster: %s. See thunderdb status", waitsFor(seen, nil).What)
 	}
 	if t.seed == 0 {
@@ -141,10 +141,10 @@ func (t *trial) run(ctx context.Context, c *client.Client, w *liveLine) (*chaos.
 	defer load.Close()
 	w.say("writing keys that begin with %s (seed %d)", t.cfg.Prefix, t.seed)
 	began := time.Now()
-	hurts, failed := t.write(ctx, load, c, w)
+	injected, failed := t.write(ctx, load, c, w)
 	w.say("reading all keys")
 	v := chaos.Judge(ctx, load, time.Since(began), failed)
-	v.Seed, v.Hurts = t.seed, hurts
+	v.Seed, v.Hurts = t.seed, injected
 	if v.Error == "" {
 		last, cancel := chaos.LastWork(ctx)
 		defer cancel()
@@ -156,8 +156,9 @@ func (t *trial) run(ctx context.Context, c *client.Client, w *liveLine) (*chaos.
 	return v, nil
 }
 
-// write writes, and hurts nodes, until the time is over. It returns how often they were hurt.
-func (t *trial) write(ctx context.Context, load *chaos.Workload, c *client.Client, w *liveLine) (hurts int, err error) {
+// write runs the workload and injects faults until the duration has passed or ctx is done. It returns the
+// number of faults injected.
+func (t *trial) write(ctx context.Context, load *chaos.Workload, c *client.Client, w *liveLine) (injected int, err error) {
 	if t.duration > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, t.duration)
@@ -166,15 +167,15 @@ func (t *trial) write(ctx context.Context, load *chaos.Workload, c *client.Clien
 	defer w.follow(func() string { return chaos.Score(load.Counts()) })()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return load.Run(ctx) })
-	h := hurter{trial: t, dice: rand.New(rand.NewPCG(uint64(t.seed), 0)), client: c, load: load, out: w}
-	if len(t.harms) > 0 {
+	h := faultInjector{trial: t, dice: rand.New(rand.NewPCG(uint64(t.seed), 0)), client: c, load: load, out: w}
+	if len(t.faults) > 0 {
 		group.Go(func() error { return h.run(ctx) })
 	}
 	err = group.Wait()
 	return h.times, err
 }
 
-// exitBy returns what a command ends with.
+// exitBy converts a verdict to the command's exit code, or to nil for success.
 func exitBy(v *chaos.Verdict) error {
 	switch {
 	case v.Failed():

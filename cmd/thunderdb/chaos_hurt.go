@@ -16,11 +16,12 @@ import (
 	"github.com/thunderdb/thunderdb/internal/demo/chaos"
 )
 
-// harm is what is done to a node, and undone, by commands in which {} is its name.
-type harm struct{ name, do, undo string }
+// faultKind is a named pair of shell commands that inject and undo a fault. In both, {} stands for the node's
+// name.
+type faultKind struct{ name, do, undo string }
 
-// hurter hurts one node after the other.
-type hurter struct {
+// faultInjector injects random faults into one node at a time.
+type faultInjector struct {
 	*trial
 	dice   *rand.Rand
 	client *client.Client
@@ -29,56 +30,56 @@ type hurter struct {
 	times  int
 }
 
-// wellAgain is how long a cluster has until it is well after a node was hurt.
-const wellAgain = 10 * time.Minute
+// recoveryTimeout is how long the cluster may take to become healthy after a fault is undone.
+const recoveryTimeout = 10 * time.Minute
 
-// run hurts a node, undoes that, and waits until all is well, again and again until ctx ends. No
-// node stays hurt.
-func (h *hurter) run(ctx context.Context) error {
+// run repeatedly injects a fault, undoes it, and waits for the cluster to recover, until ctx is done. It undoes
+// the last fault even after cancellation.
+func (h *faultInjector) run(ctx context.Context) error {
 	names, err := h.members(ctx)
 	if err != nil {
 		return err
 	}
 	for h.sleep(ctx, 2*time.Second) {
-		name, how := names[h.dice.IntN(len(names))], h.harms[h.dice.IntN(len(h.harms))]
+		name, how := names[h.dice.IntN(len(names))], h.faults[h.dice.IntN(len(h.faults))]
 		h.out.say("%s %s", how.name, name)
 		h.load.Mark()
 		err := command(ctx, how.do, name)
 		if ctx.Err() == nil && err == nil {
 			h.times++
-			h.sleep(ctx, h.hurtFor)
+			h.sleep(ctx, h.faultDuration)
 		}
-		// Also if it was done half.
+		// Undo the fault even if its command failed, because it may have taken partial effect.
 		undone := command(context.WithoutCancel(ctx), how.undo, name)
 		if err := errors.Join(err, undone); err != nil && ctx.Err() == nil || undone != nil {
 			return fmt.Errorf("the fault on %s may still be active: %w", name, err)
 		}
 		h.out.say("%s is restored", name)
 		began := time.Now()
-		seen, err := awaitWell(ctx, wellAgain, h.out, func(ctx context.Context) (*look, error) { return lookAt(ctx, h.client) })
+		seen, err := awaitHealthy(ctx, recoveryTimeout, h.out, func(ctx context.Context) (*statusReport, error) { return fetchStatus(ctx, h.client) })
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
 			return err
-		case !seen.well():
-			return fmt.Errorf("the cluster has not recovered %s after %s was restored: %s", wellAgain, name, waitsFor(seen, nil).What)
+		case !seen.healthy():
+			return fmt.Errorf("the cluster has not recovered %s after %s was restored: %s", recoveryTimeout, name, waitsFor(seen, nil).What)
 		}
 		h.out.say("recovered after %s; the longest wait was %s", chaos.InSeconds(time.Since(began)), chaos.InSeconds(h.load.Counts().Lately))
 	}
 	return nil
 }
 
-// sleep waits for half of d to one and a half of it, and reports whether ctx lasted.
-func (h *hurter) sleep(ctx context.Context, d time.Duration) bool {
+// sleep waits for a random time between 0.5 and 1.5 times d. It returns false if ctx is done first.
+func (h *faultInjector) sleep(ctx context.Context, d time.Duration) bool {
 	return sleep.For(ctx, d/2+time.Duration(h.dice.Int64N(int64(d))))
 }
 
-// plain is what a name may be made of that goes into a command.
+// plain matches the node names that are safe to insert into a shell command.
 var plain = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
-// members returns the names of the nodes, in order.
-func (h *hurter) members(ctx context.Context) ([]string, error) {
+// members returns the sorted names of the cluster's members.
+func (h *faultInjector) members(ctx context.Context) ([]string, error) {
 	seen, err := h.client.Cluster(ctx)
 	if err != nil {
 		return nil, err
@@ -94,11 +95,11 @@ func (h *hurter) members(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// command runs a command line for a node.
+// command runs a shell command line, with {} replaced by a node's name.
 func command(ctx context.Context, line, name string) error {
 	line = strings.ReplaceAll(line, "{}", name)
 	cmd := shellCommand(ctx, line)
-	cmd.WaitDelay = time.Second // then it has left a process behind, such as a node, that has its output
+	cmd.WaitDelay = time.Second // A background process, such as a restarted node, may keep the output pipe open.
 	out, err := cmd.CombinedOutput()
 	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		return fmt.Errorf("%s: %w\n%s", line, err, out)

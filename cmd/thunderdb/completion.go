@@ -14,12 +14,12 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// addCompletion adds the command that prints a shell's script for completion, and says what
-// completes the flags and arguments of all commands of root that do not say it themselves.
+// addCompletion adds the completion command, and sets default completions for all flags and arguments that do
+// not define their own.
 func addCompletion(root *cobra.Command) {
 	root.InitDefaultCompletionCmd()
 	if completion, _, err := root.Find([]string{"completion"}); err == nil {
-		completion.Args, completion.RunE = cobra.ArbitraryArgs, noShell // judged there
+		completion.Args, completion.RunE = cobra.ArbitraryArgs, noShell // noShell rejects the arguments.
 		completion.Short = "Print a completion script for bash, fish, powershell or zsh"
 		completion.Example = "  source <(thunderdb completion bash)"
 	}
@@ -29,15 +29,15 @@ func addCompletion(root *cobra.Command) {
 		}
 		eachFlag(cmd, func(f *pflag.Flag) {
 			if complete := completionOf(f); complete != nil {
-				// The error says that there is one already.
+				// This fails only if the flag already has its own completion.
 				_ = cmd.RegisterFlagCompletionFunc(f.Name, complete)
 			}
 		})
 	})
 }
 
-// noShell is what completion for no shell, or for one that is not known, ends
-// in: its output would be run.
+// noShell returns a usage error for a missing or unknown shell name. Printing the help instead would be
+// harmful, because the shell executes this command's output.
 func noShell(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return usageError{errors.New("specify a shell: bash, fish, powershell or zsh")}
@@ -45,7 +45,7 @@ func noShell(cmd *cobra.Command, args []string) error {
 	return usageError{fmt.Errorf("no completion for %q: want bash, fish, powershell or zsh", strings.Join(args, " "))}
 }
 
-// completionOf returns what completes the value of a flag, nil for names of files.
+// completionOf returns the completion function for a flag's value, or nil to complete file names.
 func completionOf(f *pflag.Flag) cobra.CompletionFunc {
 	if c, ok := f.Value.(*choice); ok {
 		return cobra.FixedCompletions(c.words, cobra.ShellCompDirectiveNoFileComp)
@@ -56,16 +56,16 @@ func completionOf(f *pflag.Flag) cobra.CompletionFunc {
 	return cobra.NoFileCompletions
 }
 
-// completeFiles completes an argument by names of files.
+// completeFiles completes an argument as a file name.
 func completeFiles(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 	return nil, cobra.ShellCompDirectiveDefault
 }
 
-// completeLost completes the name of a member that is down, as the cluster at --addr has it.
+// completeLost completes the names of the members that the node at --addr reports as down.
 func completeLost(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), timelimit.Of(time.Second))
 	defer cancel()
-	if len(args) > 0 || bindEnv(cmd) != nil { // whoever presses Tab is not told of errors
+	if len(args) > 0 || bindEnv(cmd) != nil { // Completion never reports errors.
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	c, err := newClient(cmd, client.Options{Tries: 1})

@@ -45,7 +45,7 @@ func loadFile(ctx context.Context, s *server.Server, path string, logger hclog.L
 		defer func() { _ = os.Remove(path) }()
 	}
 	report := func(line int64, err error) { logger.Warn("not stored", "line", line, "error", err) }
-	var first *input // is read to its end for the checksum
+	var first *input // The checksum pass reads this input completely, so it has all warnings.
 	result, err := s.LoadOnce(ctx, server.Seed{Modified: info.ModTime(), Report: report, Open: func() (server.Records, error) {
 		in, err := openInput(path, "", nil)
 		if _, needsFlag := errors.AsType[usageError](err); needsFlag {
@@ -70,8 +70,8 @@ func loadFile(ctx context.Context, s *server.Server, path string, logger hclog.L
 	return result, err
 }
 
-// spool copies a pipe to a temporary file with the same extension, because a seed is read more
-// than once.
+// spool copies a pipe to a temporary file with the same extension, because the --data file is read more than
+// once.
 func spool(ctx context.Context, path string) (string, error) {
 	from, err := os.Open(path)
 	if err != nil {
@@ -102,7 +102,7 @@ func connectOwn(s *server.Server, cfg *server.Config) (*client.Client, error) {
 		return nil, err
 	}
 	if opts.TLS != nil {
-		opts.TLS.ServerName = tlsconn.NodeName // wherever it listens
+		opts.TLS.ServerName = tlsconn.NodeName // Every node certificate has this name, whatever the listen address.
 	}
 	opts.HTTP = nodehttp.Direct(opts.TLS)
 	return opts.New(s.HTTPAddr())

@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/server"
 )
 
-// maxDemoNodes bounds what one process is asked to hold.
+// maxDemoNodes is the upper limit of --nodes.
 const maxDemoNodes = 32
 
 func newDemoCommand() *cobra.Command {
@@ -47,7 +47,7 @@ and otherwise 0. Nodes cannot be paused on Windows.`,
 			}
 			process.LimitHeap(server.HeapLimit())
 			setLogging(cmd, &cfg, log)
-			// The nodes end one after the other, and would warn of each other.
+			// Suppress the warnings that nodes would log about each other as they shut down.
 			context.AfterFunc(cmd.Context(), func() { cfg.Logger.SetLevel(hclog.Error) })
 			return demoError(demo.Run(cmd.Context(), cfg, nodes, cmd.OutOrStdout()))
 		},
@@ -70,14 +70,14 @@ and otherwise 0. Nodes cannot be paused on Windows.`,
 	return cmd
 }
 
-// chaosCommand is demo --chaos. The nodes are on loopback, without a token or TLS.
+// chaosCommand runs demo --chaos. The nodes listen on loopback, without a token or TLS.
 func chaosCommand(cmd *cobra.Command, cfg server.Config, nodes int) error {
 	if nodes < 3 {
 		return usageError{fmt.Errorf("--nodes %d: with --chaos want at least 3, so that one can fail", nodes)}
 	}
 	v, err := demo.RunChaos(cmd.Context(), cfg, nodes, cmd.InOrStdin(), unescaped(cmd.OutOrStdout()))
 	if errors.Is(err, context.Canceled) {
-		return nil // it was stopped before it began
+		return nil // The demo was stopped during startup.
 	}
 	if err != nil {
 		return demoError(err)
@@ -99,7 +99,7 @@ func newDemoNodeCommand() *cobra.Command {
 	}
 }
 
-// demoError returns an error of package demo as the command ends with it.
+// demoError turns an invalid listen address into a usage error, and returns other errors unchanged.
 func demoError(err error) error {
 	if errors.As(err, new(demo.AddrError)) {
 		return usageError{err}

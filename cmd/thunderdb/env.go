@@ -11,10 +11,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// bindEnv sets each flag of cmd, its own and inherited ones, that the command
-// line did not set, from its environment variable where that is set and not
-// empty. It runs before every command: the root's PersistentPreRunE, which a
-// command must not replace by its own.
+// bindEnv sets the flags of cmd, including inherited ones, from their environment variables. It skips empty
+// variables, and flags that were given on the command line. The root's PersistentPreRunE calls it before every
+// command, so subcommands must not override that hook.
 func bindEnv(cmd *cobra.Command) error {
 	var errs []error
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
@@ -79,9 +78,8 @@ func trimList(f *pflag.Flag) error {
 	return list.Replace(items)
 }
 
-// strayEnv returns the variables of an environment that are named as those of flags
-// and are none's, as where one is misspelt. What Kubernetes sets for a service called
-// thunderdb is left out.
+// strayEnv returns the THUNDERDB_ variables in environ that match no flag, and are probably misspelled. It
+// ignores the variables that Kubernetes sets for a service named thunderdb.
 func strayEnv(root *cobra.Command, environ []string) (stray []string) {
 	known := map[string]bool{}
 	eachCommand(root, func(cmd *cobra.Command) {
@@ -97,7 +95,7 @@ func strayEnv(root *cobra.Command, environ []string) (stray []string) {
 	return stray
 }
 
-// envPrefix begins the environment variable of each flag.
+// envPrefix is the prefix of every flag's environment variable.
 const envPrefix = "THUNDERDB_"
 
 // envName returns the environment variable of a flag.

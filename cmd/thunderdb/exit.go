@@ -12,23 +12,22 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 )
 
-// The exit codes. What a command itself returns is a failure, unless it is a
-// usageError or says that a key was not found; whatever stops a command from
-// being run at all is a mistake in its usage.
+// The exit codes. An error returned by a command gives exitFailed, unless report maps it to a more specific
+// code. Any error that prevents a command from running gives exitUsage.
 const (
 	exitDone     = 0
 	exitFailed   = 1
 	exitUsage    = 2
 	exitNotFound = 3
 
-	// Those of status, and of status alone.
+	// These codes report the cluster's state for thunderdb status.
 	exitDegraded = 4
 	exitDown     = 5
 	exitSilent   = 6 // no node answers
 
-	exitLost = 7 // of chaos: an acknowledged write was lost
+	exitLost = 7 // chaos found that an acknowledged write was lost
 
-	exitConditionFailed = 8 // of txn
+	exitConditionFailed = 8 // a condition of txn did not hold
 )
 
 // exitMeanings describes each exit code, for the help and docs/reference/configuration.md.
@@ -55,23 +54,23 @@ func exitCodeHelp() string {
 	return text
 }
 
-// exitCode is what a command ends with that has said everything itself.
+// exitCode is an error that only sets the exit code. A command returns it after printing its own explanation.
 type exitCode int
 
 func (e exitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
-// usageError is a mistake in the command line that only the command noticed.
+// usageError marks a command line mistake that the command itself has detected, after cobra accepted it.
 type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
-// failure is an error that a command returned, when it was run.
+// failure marks an error that a running command has returned, as opposed to a parsing error from cobra.
 type failure struct{ error }
 
 func (e failure) Unwrap() error { return e.error }
 
-// markFailures makes every command under cmd, and cmd itself, return its
-// errors as failures, so that report can tell them from those of cobra.
+// markFailures wraps the errors of cmd and all its subcommands in failure, so that report can distinguish them
+// from cobra's errors.
 func markFailures(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -87,7 +86,7 @@ func markFailures(cmd *cobra.Command) {
 	}
 }
 
-// advice returns what to do about an error, "" where that is not known.
+// advice returns a hint on how to fix err, or "" if there is none.
 func advice(err error) string {
 	var s3 interface{ FromS3() }
 	switch {
@@ -101,7 +100,7 @@ func advice(err error) string {
 	return tlsAdvice(err)
 }
 
-// report prints err, what cmd ended with, and returns the exit code.
+// report prints the error that cmd has returned, if any, and returns the process's exit code.
 func report(stderr io.Writer, cmd *cobra.Command, err error) int {
 	if err == nil {
 		return exitDone
@@ -116,7 +115,7 @@ func report(stderr io.Writer, cmd *cobra.Command, err error) int {
 	if advice := advice(err); advice != "" {
 		text += "\n" + advice
 	}
-	// Where standard error is gone, only the exit code is left to tell.
+	// If standard error is closed, the exit code still reports the failure.
 	_, _ = fmt.Fprintln(stderr, fit(stderr, "thunderdb: "+text))
 	var failed failure
 	var usage usageError

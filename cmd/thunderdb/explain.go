@@ -59,5 +59,5 @@ func writeExplanation(w io.Writer, e *client.Explanation) error {
 	return table(w, rows)
 }
 
-// dash stands in for a cell that would be empty.
+// dash returns s, or "-" as a placeholder for an empty table cell.
 func dash(s string) string { return cmp.Or(s, "-") }

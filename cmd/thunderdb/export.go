@@ -34,11 +34,11 @@ TTLs, only Redis 7.4 and later load it, and export warns.`,
   thunderdb export --file dump.rdb`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			base, packing := splitPacking(file)
+			base, compression := splitCompression(file)
 			write := export
 			switch asRDB := formatOf(base, format.value) == formatRDB; {
-			case packing != "":
-				return usageError{fmt.Errorf("--file does not compress; pipe the output through gzip or zstd for a %s file", packing)}
+			case compression != "":
+				return usageError{fmt.Errorf("--file does not compress; pipe the output through gzip or zstd for a %s file", compression)}
 			case asRDB && file == "" && isTerminal(cmd.OutOrStdout()):
 				return usageError{errors.New("the rdb format is binary; redirect the output, or use --file")}
 			case asRDB:
@@ -69,7 +69,7 @@ TTLs, only Redis 7.4 and later load it, and export warns.`,
 	return cmd
 }
 
-// exportRDB is like export, in Redis's format.
+// exportRDB writes the records to out as a Redis RDB file. Progress and compatibility warnings go to stderr.
 func exportRDB(ctx context.Context, from exportSource, out, stderr io.Writer) error {
 	size := int64(-1)
 	if isTerminal(stderr) {
@@ -89,8 +89,8 @@ func exportRDB(ctx context.Context, from exportSource, out, stderr io.Writer) er
 	return err
 }
 
-// export writes the records to out, showing the progress on stderr unless it
-// would run into what out shows.
+// export writes the records to out as NDJSON. It shows a progress bar if stderr is a terminal, unless the
+// records go to a terminal too.
 func export(ctx context.Context, from exportSource, out, stderr io.Writer) error {
 	if isTerminal(out) || !isTerminal(stderr) {
 		return from.writeTo(ctx, out)
@@ -100,13 +100,12 @@ func export(ctx context.Context, from exportSource, out, stderr io.Writer) error
 	return from.writeTo(ctx, &lineCounter{w: out, bar: bar})
 }
 
-// expected returns how many records an export will have, about, or -1 where
-// that is not known.
+// expected estimates the number of records in an export. It returns -1 if there is no estimate.
 func expected(ctx context.Context, from exportSource) int64 {
 	if from.prefix != "" || from.oneDB {
 		return -1
 	}
-	// Who cannot say how much there is may still give it.
+	// Ignore errors, because the export may work even if the estimate does not.
 	state, err := from.client.Cluster(ctx)
 	if err != nil {
 		return -1
@@ -122,7 +121,7 @@ func expected(ctx context.Context, from exportSource) int64 {
 	return max(1, held/int64(max(1, min(ring.Replicas, len(ring.Members)))))
 }
 
-// lineCounter writes to w, showing on bar how many lines there were.
+// lineCounter is a writer that forwards to w, and reports the number of lines written to a progress bar.
 type lineCounter struct {
 	w     io.Writer
 	bar   *progress

@@ -17,9 +17,9 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// The kinds of flags, and the flags that several commands have.
+// This file defines custom flag types, and the flags that several commands share.
 
-// choice is a flag that takes one of a few words.
+// choice is a flag value that must be one of a fixed set of strings.
 type choice struct {
 	value string
 	words []string
@@ -37,12 +37,12 @@ func (c *choice) Set(s string) error {
 // String implements pflag.Value.
 func (c *choice) String() string { return c.value }
 
-// Type implements pflag.Value: what help shows for the value.
+// Type implements pflag.Value. The help shows it as the value's placeholder.
 func (c *choice) Type() string { return strings.Join(c.words, "|") }
 
 var _ pflag.Value = (*duration)(nil)
 
-// duration is a flag's duration, as in 90s or 12h. A number alone is seconds, as it is in requests.
+// duration is a flag value such as 90s or 12h. A plain integer means seconds, as in the HTTP API.
 type duration time.Duration
 
 // Set implements pflag.Value.
@@ -58,7 +58,7 @@ func (d *duration) Set(text string) error {
 	return nil
 }
 
-// String implements pflag.Value: 1h is not 1h0m0s.
+// String implements pflag.Value. It omits trailing zero units, giving 1h instead of 1h0m0s.
 func (d *duration) String() string {
 	if *d == 0 {
 		return "0"
@@ -73,16 +73,15 @@ func (d *duration) String() string {
 	return text
 }
 
-// Type implements pflag.Value: it stands in the help.
+// Type implements pflag.Value.
 func (d *duration) Type() string { return "duration" }
 
 var _ pflag.Value = (*byteSize)(nil)
 
-// byteSize is a flag's number of bytes, given with a unit such as 64MiB; 0 where
-// none was given.
+// byteSize is a flag value for a size such as 64MiB. It is 0 if the flag was not given.
 type byteSize int64
 
-// maxByteSize leaves room for sums.
+// maxByteSize is well below the int64 limit, so that adding to a size does not overflow.
 const maxByteSize = 1 << 62
 
 // Set implements pflag.Value.
@@ -103,11 +102,11 @@ func (s *byteSize) String() string {
 	return humanize.IBytes(uint64(*s))
 }
 
-// Type implements pflag.Value: it stands in the help.
+// Type implements pflag.Value.
 func (s *byteSize) Type() string { return "bytes" }
 
-// addConsistency gives cmd the flag --consistency and returns the options of
-// requests that it asks for, known once the command runs.
+// addConsistency adds the --consistency flag to cmd. After the flags are parsed, the returned function gives
+// the matching request options.
 func addConsistency(cmd *cobra.Command) func() []client.Option {
 	c := &choice{words: []string{string(client.One), string(client.Quorum), string(client.All)}}
 	cmd.Flags().Var(c, "consistency",
@@ -120,10 +119,10 @@ func addConsistency(cmd *cobra.Command) func() []client.Option {
 	}
 }
 
-// logFlags is what flags say of the log of nodes.
+// logFlags holds the flags that configure a node's log.
 type logFlags struct{ level, format choice }
 
-// newLogFlags returns them for a level that is the default.
+// newLogFlags returns log flags with the given default level.
 func newLogFlags(level string) *logFlags {
 	return &logFlags{
 		level:  choice{value: level, words: []string{"trace", "debug", "info", "warn", "error"}},
@@ -131,7 +130,7 @@ func newLogFlags(level string) *logFlags {
 	}
 }
 
-// logger writes to out in the format that was asked for.
+// logger returns a logger that writes to out with the selected level and format.
 func (l *logFlags) logger(out io.Writer) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{
 		Name: "thunderdb", Output: out,

@@ -11,17 +11,17 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// addHelp completes the help of root and all its commands: it fits the width, and names the
-// environment variables.
+// addHelp customizes the help and usage errors of root and all subcommands. The help is wrapped to maxColumns,
+// and names each flag's environment variable.
 func addHelp(root *cobra.Command) {
 	root.SetUsageFunc(printUsage)
 	root.SetFlagErrorFunc(flagUsageError)
 	root.SetHelpCommand(newHelpCommand())
 	eachCommand(root, func(cmd *cobra.Command) {
 		eachFlag(cmd, func(f *pflag.Flag) { f.Usage += " [$" + envName(f) + "]" })
-		if judge := cmd.Args; judge != nil {
+		if checkArgs := cmd.Args; checkArgs != nil {
 			cmd.Args = func(cmd *cobra.Command, args []string) error {
-				if judge(cmd, args) == nil {
+				if checkArgs(cmd, args) == nil {
 					return nil
 				}
 				return wrongArgs(cmd, args)
@@ -30,7 +30,7 @@ func addHelp(root *cobra.Command) {
 	})
 }
 
-// wrongArgs says that a command takes more arguments, or fewer.
+// wrongArgs returns the error for a command that got too many or too few arguments.
 func wrongArgs(cmd *cobra.Command, args []string) error {
 	unmarkNumbers(args)
 	name, wanted, some := strings.Cut(cmd.Use, " ")
@@ -43,8 +43,8 @@ func wrongArgs(cmd *cobra.Command, args []string) error {
 	return fmt.Errorf("%s takes %s, got %d arguments: quote values that contain spaces", name, wanted, len(args))
 }
 
-// printUsage prints how a command is used. Cobra's own text is too wide, and with a template for it
-// the program would be larger by a third: the linker would have to keep all methods.
+// printUsage prints a command's usage, because cobra's default text is too wide. It avoids a custom template,
+// which would keep the linker from dropping unused methods and make the binary a third larger.
 func printUsage(cmd *cobra.Command) error {
 	text := "Usage:\n  " + cmd.UseLine() + "\n"
 	if len(cmd.Aliases) > 0 {
@@ -75,12 +75,12 @@ func printUsage(cmd *cobra.Command) error {
 	return err
 }
 
-// usageOf returns the help of flags, if there are any.
+// usageOf returns a titled help section for flags, or "" if none is visible.
 func usageOf(title string, flags *pflag.FlagSet) string {
 	if !flags.HasAvailableFlags() {
 		return ""
 	}
-	const always = "[=true|false]" // is said of each that is on or off
+	const always = "[=true|false]" // This suffix of boolean flags only clutters the help.
 	text := flags.FlagUsagesWrapped(maxColumns)
 	return "\n" + title + "\n" + strings.ReplaceAll(text, always, strings.Repeat(" ", len(always)))
 }
@@ -93,14 +93,13 @@ func eachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
 	}
 }
 
-// eachFlag calls visit for each flag that cmd adds to those of the command above it.
+// eachFlag calls visit for each local and persistent flag that cmd defines.
 func eachFlag(cmd *cobra.Command, visit func(*pflag.Flag)) {
 	cmd.Flags().VisitAll(visit)
 	cmd.PersistentFlags().VisitAll(visit)
 }
 
-// newHelpCommand returns a help command that does not pass over names it does
-// not know.
+// newHelpCommand returns a help command that, unlike cobra's, fails for an unknown command name.
 func newHelpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [command]",
@@ -108,30 +107,31 @@ func newHelpCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			about, rest, err := cmd.Root().Find(args)
 			if err != nil || len(rest) > 0 {
-				return usageError{fmt.Errorf("no help for %q%s", strings.Join(args, " "), meant(cmd.Root(), args[0]))}
+				return usageError{fmt.Errorf("no help for %q%s", strings.Join(args, " "), suggestCommand(cmd.Root(), args[0]))}
 			}
 			return about.Help()
 		},
 	}
 }
 
-// noCommand is what thunderdb alone, or with a command it does not have, ends
-// in: help for whoever wonders, and exit code 2 for a script.
+// noCommand handles a missing or unknown subcommand. It prints the usage or suggests a similar command, and
+// results in exit code 2 so that scripts notice.
 func noCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		cmd.PrintErr(cmd.UsageString())
 		return exitCode(exitUsage)
 	}
-	return usageError{fmt.Errorf("unknown command %q%s", args[0], meant(cmd, args[0]))}
+	return usageError{fmt.Errorf("unknown command %q%s", args[0], suggestCommand(cmd, args[0]))}
 }
 
-// meant asks whether somebody has meant a command under cmd that is called alike, "" where none is.
-func meant(cmd *cobra.Command, name string) string {
+// suggestCommand returns a suffix for the error about an unknown subcommand, such as ": did you mean get?". It
+// returns "" if it has no suggestion.
+func suggestCommand(cmd *cobra.Command, name string) string {
 	if advice := commandAdvice(name); advice != "" && !cmd.HasParent() {
 		return ": " + advice
 	}
 	var names []string
-	for distance := 1; distance <= 2 && len(names) == 0; distance++ { // only the closest
+	for distance := 1; distance <= 2 && len(names) == 0; distance++ { // Suggest only the closest matches.
 		cmd.SuggestionsMinimumDistance = min(distance, len(name)-1)
 		names = cmd.SuggestionsFor(name)
 	}
@@ -141,7 +141,7 @@ func meant(cmd *cobra.Command, name string) string {
 	return ": did you mean " + strings.Join(names, " or ") + "?"
 }
 
-// flagUsageError says what to do about a flag that there is not.
+// flagUsageError adds a suggestion to the error for an unknown flag.
 func flagUsageError(cmd *cobra.Command, err error) error {
 	unknown := (*pflag.NotExistError)(nil)
 	if !errors.As(err, &unknown) {
@@ -152,24 +152,24 @@ func flagUsageError(cmd *cobra.Command, err error) error {
 	}
 	if letters := unknown.GetSpecifiedShortnames(); letters != "" {
 		name, _, _ := strings.Cut(letters, "=")
-		return fmt.Errorf("%w%s\nPut -- before an argument that starts with a dash, as in: %s -- -text", err, meantFlag(cmd, name), cmd.CommandPath())
+		return fmt.Errorf("%w%s\nPut -- before an argument that starts with a dash, as in: %s -- -text", err, suggestFlag(cmd, name), cmd.CommandPath())
 	}
-	if question := meantFlag(cmd, unknown.GetSpecifiedName()); question != "" {
+	if question := suggestFlag(cmd, unknown.GetSpecifiedName()); question != "" {
 		return fmt.Errorf("%w%s", err, question)
 	}
-	flags := &cobra.Command{} // cobra knows which of its commands are called alike
+	flags := &cobra.Command{} // Cobra suggests only similar commands, so present the flags as commands.
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		flags.AddCommand(&cobra.Command{Use: "--" + f.Name, Hidden: f.Hidden, Run: func(*cobra.Command, []string) {}})
 	})
-	return fmt.Errorf("%w%s", err, meant(flags, "--"+unknown.GetSpecifiedName()))
+	return fmt.Errorf("%w%s", err, suggestCommand(flags, "--"+unknown.GetSpecifiedName()))
 }
 
 // suggestFor is a flag annotation that lists what other programs call the flag.
 const suggestFor = "suggest-for"
 
-// meantFlag asks whether the user meant the long flag that has this name or is suggested for it, or
-// gives other advice. It returns "" if there is none.
-func meantFlag(cmd *cobra.Command, name string) string {
+// suggestFlag returns a suffix for the error about an unknown flag: the long flag that the user probably meant,
+// or other advice. It returns "" if it has no suggestion.
+func suggestFlag(cmd *cobra.Command, name string) string {
 	if flag := flagKnownAs(cmd, name); flag != "" {
 		return ": did you mean --" + flag + "?"
 	}

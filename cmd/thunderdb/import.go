@@ -114,7 +114,7 @@ type importer struct {
 // source checks that the flags apply to a source, and returns the function that imports it.
 func (i *importer) source(name, format string, tls tlsconn.CertFiles, stdin io.Reader) (func(context.Context) error, error) {
 	hasLayout := i.layout != (client.CSVLayout{})
-	switch base, _ := splitPacking(name); {
+	switch base, _ := splitCompression(name); {
 	case migrate.IsURL(name) && (hasLayout || format != "" && format != "rdb"):
 		return nil, usageError{errors.New("--format and the CSV flags do not apply to a Redis server")}
 	case migrate.IsURL(name):
@@ -149,12 +149,12 @@ func (i *importer) options() []client.Option {
 	return nil
 }
 
-// fromText loads in, showing bad lines and the progress on stderr.
+// fromText imports a text, CSV or JSON input, and shows rejected lines and progress on stderr.
 func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) error {
 	if c.DB() != 0 {
 		i.cmd.PrintErrf("importing into database %d, as %s says\n", c.DB(), databaseSetting(i.cmd))
 	}
-	// The bar measures the file, for only of that the end is known.
+	// Progress is measured in bytes of the file, because the number of records is not known in advance.
 	bar := newProgress(i.stderr, in.size)
 	layout := i.layout
 	layout.Delimiter = cmp.Or(layout.Delimiter, in.delimiter)
@@ -177,14 +177,13 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 	return i.report(totals, err)
 }
 
-// report prints what was loaded, and returns err, or an error where not
-// all of it was stored.
+// report prints the import's totals. It returns err, or a new error if any record was rejected.
 func (i *importer) report(totals client.BulkLine, err error) error {
 	if i.dryRun && errors.Is(err, client.ErrNoRoute) {
 		return fmt.Errorf("the node is too old for --dry-run; upgrade it: %w", err)
 	}
 	if err != nil && totals.Read == 0 {
-		return err // it has not begun
+		return err // Nothing was read, so there are no totals to print.
 	}
 	took, notStored := time.Since(i.began), "were not stored"
 	summary := fmt.Sprintf("%d read, %d stored, %d failed in %.2f s, %s records/s",

@@ -20,19 +20,19 @@ import (
 	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
-// input is what import reads: the records of a file, unpacked.
+// input reads the decompressed content of a file, or of standard input, for import.
 type input struct {
 	io.Reader
 	format client.Format
-	size   int64        // bytes of the file as it is packed; -1 where unknown
-	read   atomic.Int64 // bytes of it read so far
+	size   int64        // the file's size before decompression, or -1 if unknown
+	read   atomic.Int64 // the bytes read so far, before decompression
 	file   io.Closer    // nil for standard input
 
 	delimiter byte   // implied by the file name; 0 to detect it
 	unit      string // what positions in error reports count: "line" or "record"
 
 	converter *ingest.Converter // nil unless the file is JSON of another store
-	doubt     string            // says that text may be another kind of file; or ""
+	doubt     string            // a warning that the text may be in another format, or ""
 }
 
 // warnings describes what may have been misread or was dropped, once the input has been read.
@@ -46,8 +46,8 @@ func (in *input) warnings() []string {
 	return nil
 }
 
-// openInput opens the file called name, or stdin where it is "-". Format is
-// a value of --format, or "" for what the name and the content say.
+// openInput opens the named file, or stdin if name is "-". format is the value of --format. If it is empty, the
+// format is detected from the file's name and content.
 func openInput(name, format string, stdin io.Reader) (*input, error) {
 	in := &input{size: -1, unit: "line"}
 	raw := stdin
@@ -65,12 +65,12 @@ func openInput(name, format string, stdin io.Reader) (*input, error) {
 		}
 		raw = f
 	}
-	base, packing := splitPacking(name)
+	base, compression := splitCompression(name)
 	in.format = formatOf(base, format)
 	if name == "-" {
 		name = "standard input"
 	}
-	if err := in.unpack(raw, packing); err != nil {
+	if err := in.decompress(raw, compression); err != nil {
 		return nil, errors.Join(fmt.Errorf("decompress %s: %w", name, err), in.Close())
 	}
 	r := bufio.NewReader(charset.Sticky(in.Reader))
@@ -91,14 +91,14 @@ func openInput(name, format string, stdin io.Reader) (*input, error) {
 	return in, nil
 }
 
-// unpack makes in read what raw packs, and count what it reads of raw. Where the name does
-// not say how it is packed, its first bytes do.
-func (in *input) unpack(raw io.Reader, packing string) error {
+// decompress sets in.Reader to the decompressed content of raw, and counts the raw bytes in in.read.
+// compression is ".gz", ".zst", or "" to detect it from the first bytes.
+func (in *input) decompress(raw io.Reader, compression string) error {
 	counted := bufio.NewReaderSize(charset.Sticky(&countingReader{r: raw, n: &in.read}), 256<<10)
-	if packing == "" {
-		packing = packingBy(counted)
+	if compression == "" {
+		compression = detectCompression(counted)
 	}
-	switch packing {
+	switch compression {
 	case ".gz":
 		z, err := gzip.NewReader(counted)
 		if err != nil {
@@ -109,7 +109,7 @@ func (in *input) unpack(raw io.Reader, packing string) error {
 		if _, err := counted.Peek(1); errors.Is(err, io.EOF) {
 			return io.ErrUnexpectedEOF // the decoder would take it for an empty stream
 		}
-		// With one decoder it starts no goroutines, and need not be closed.
+		// With a concurrency of 1, the decoder starts no goroutines, and need not be closed.
 		z, err := zstd.NewReader(counted, zstd.WithDecoderConcurrency(1))
 		if err != nil {
 			return err
@@ -133,9 +133,9 @@ func (in *input) unwrapSnapshot() (err error) {
 	return err
 }
 
-// packingBy returns how what r gives is packed, "" where it is not.
-func packingBy(r *bufio.Reader) string {
-	begin, _ := r.Peek(4) // an error is met again by who reads on
+// detectCompression returns ".gz" or ".zst" if r starts with that format's magic number, and "" otherwise.
+func detectCompression(r *bufio.Reader) string {
+	begin, _ := r.Peek(4) // The next Read repeats any error.
 	switch {
 	case bytes.HasPrefix(begin, []byte("\x1f\x8b")):
 		return ".gz"
@@ -145,8 +145,8 @@ func packingBy(r *bufio.Reader) string {
 	return ""
 }
 
-// Close closes the file, and leaves alone what unpacks it: an import that
-// failed may still be reading.
+// Close closes the file. It does not close the decompressor, because a failed import may still be reading from
+// it.
 func (in *input) Close() error {
 	if in.file == nil {
 		return nil
@@ -154,8 +154,8 @@ func (in *input) Close() error {
 	return in.file.Close()
 }
 
-// splitPacking splits off the end of name, in lower case, that says how it is packed.
-func splitPacking(name string) (base, packing string) {
+// splitCompression converts name to lower case, and splits off a ".gz" or ".zst" extension if it has one.
+func splitCompression(name string) (base, compression string) {
 	name = strings.ToLower(name)
 	for _, end := range []string{".gz", ".zst"} {
 		if base, ok := strings.CutSuffix(name, end); ok {
@@ -165,8 +165,8 @@ func splitPacking(name string) (base, packing string) {
 	return name, ""
 }
 
-// formatOf returns the format called word, or where that is "" the one of a
-// file called name.
+// formatOf returns the format that word, the value of --format, selects. If word is empty, the extension of
+// name decides. The default is text.
 func formatOf(name, word string) client.Format {
 	if word == "" {
 		word = strings.TrimPrefix(filepath.Ext(name), ".")
@@ -182,7 +182,7 @@ func formatOf(name, word string) client.Format {
 	return client.Text
 }
 
-// countingReader adds what it reads to n.
+// countingReader adds the number of bytes that it reads to n.
 type countingReader struct {
 	r io.Reader
 	n *atomic.Int64

@@ -37,7 +37,7 @@ func (in *input) inspect(name, format string) error {
 	if bytes.IndexByte(line, 0) >= 0 {
 		return fmt.Errorf(`%s is not text; save it as UTF-8 ("CSV UTF-8" in a spreadsheet)`, name)
 	}
-	base, _ := splitPacking(name)
+	base, _ := splitCompression(name)
 	if strings.HasSuffix(base, ".tsv") && bytes.IndexByte(line, '\t') >= 0 {
 		in.delimiter = '\t'
 	}

@@ -40,7 +40,7 @@ Keys are written byte for byte; use -o json if they may contain line breaks.`,
 			return usageError{errors.New("--limit must not be negative")}
 		}
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
-			// The other commands' outputs are small: only this one needs a buffer.
+			// A listing can have many short lines, so buffer the output.
 			out := bufio.NewWriter(cmd.OutOrStdout())
 			selected.Prefix = prefixOf(args)
 			keys := c.Keys(cmd.Context(), selected.Prefix)
@@ -78,7 +78,8 @@ func printKeys(keys iter.Seq2[client.KeyInfo, error], emit func(*client.KeyInfo)
 	return nil
 }
 
-// sortKeys gives keys by their bytes, or the error that ended them alone.
+// sortKeys reads all keys into memory, and yields them in byte order. If the listing fails, it yields only the
+// error.
 func sortKeys(keys iter.Seq2[client.KeyInfo, error]) iter.Seq2[client.KeyInfo, error] {
 	return func(yield func(client.KeyInfo, error) bool) {
 		var all []client.KeyInfo
@@ -105,7 +106,7 @@ func keyPrinter(w io.Writer, asJSON, terminal bool) func(*client.KeyInfo) error 
 	}
 	return func(k *client.KeyInfo) error {
 		key := k.RawKey()
-		if terminal { // one line is one key
+		if terminal { // Keep each key on one line.
 			key = strings.ReplaceAll(key, "\n", `\n`)
 		}
 		_, err := io.WriteString(w, key+"\n")

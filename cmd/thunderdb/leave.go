@@ -44,7 +44,7 @@ In a Kubernetes StatefulSet, the node stays idle instead of exiting: scale down 
 			if len(addrs) != 1 {
 				return usageError{fmt.Errorf("--addr lists %d nodes: specify only the node to decommission", len(addrs))}
 			}
-			// What is asked again and again needs no second try.
+			// The command polls, so individual requests need no retries.
 			opts, err := withSecrets(cmd, client.Options{Tries: 1})
 			if err != nil {
 				return err
@@ -64,22 +64,22 @@ In a Kubernetes StatefulSet, the node stays idle instead of exiting: scale down 
 	return cmd
 }
 
-// departure is a node on its way out, as this command watches it.
+// departure decommissions a node, and tracks its progress until it has left.
 type departure struct {
-	db   *client.Client // of the node
-	opts client.Options // for the others
+	db   *client.Client // a client of the leaving node
+	opts client.Options // the options for clients of other members
 	out  io.Writer
 
-	every    time.Duration // how often is asked
-	patience time.Duration // how long the node's end may take, and the others to see it gone
+	every    time.Duration // the polling interval
+	patience time.Duration // how long to wait for the node to exit, and for others to notice
 
 	node   string
 	others witnesses
-	said   string    // the last message
+	said   string    // the last message printed
 	began  bool      // whether the node has been seen leaving
-	handed time.Time // since when the node says that it is out of the ring; zero: it does not
-	stayed time.Time // since when it is a member that is not leaving; zero: it is not
-	silent time.Time // since when the node does not answer, zero while it does
+	handed time.Time // when the node first reported that it had drained, or zero
+	stayed time.Time // since when it has been a member that is not leaving, or zero
+	silent time.Time // when the node stopped responding, or zero while it responds
 
 	rate   estimate.Estimator
 	change string // the last description of the rebalance, without the time left
@@ -87,14 +87,14 @@ type departure struct {
 
 // run makes the node leave, and waits until it has.
 func (d *departure) run(ctx context.Context) error {
-	if state, err := d.db.Cluster(ctx); err == nil { // else begin says what is wrong
-		d.remember(state) // a node that holds little may have ended before the first look
+	if state, err := d.db.Cluster(ctx); err == nil { // If the node is unreachable, begin reports that.
+		d.remember(state) // A node with little data may exit before the first poll.
 	}
 	if err := d.begin(ctx); err != nil {
 		return err
 	}
 	for {
-		gone, err := d.look(ctx)
+		gone, err := d.poll(ctx)
 		if gone {
 			d.say(d.node + " has left")
 		}
@@ -108,7 +108,7 @@ func (d *departure) run(ctx context.Context) error {
 	}
 }
 
-// begin asks the node to leave, until no other change is under way.
+// begin asks the node to leave, and retries while another rebalance is in progress.
 func (d *departure) begin(ctx context.Context) error {
 	for {
 		node, err := d.db.Leave(ctx)
@@ -123,7 +123,7 @@ func (d *departure) begin(ctx context.Context) error {
 	}
 }
 
-// waitingFor says what a node waits for that cannot leave yet.
+// waitingFor returns the message that explains why the node cannot start leaving yet.
 func waitingFor(err error) string {
 	text := "waiting for another rebalance to finish"
 	var p *client.Problem
@@ -133,7 +133,7 @@ func waitingFor(err error) string {
 	return text
 }
 
-// sayProgress describes the rebalance if that has changed. A new time left alone is not worth a line.
+// sayProgress prints the state of the rebalance, unless only the estimated time left has changed.
 func (d *departure) sayProgress(now time.Time, c *client.Change) {
 	left := d.rate.Observe(now, float64(c.BytesMoved), float64(c.BytesToMove)).Left
 	text := changing(c)
@@ -147,16 +147,16 @@ func (d *departure) sayProgress(now time.Time, c *client.Change) {
 	d.say(text)
 }
 
-// look reports whether the node is gone, and says how far it is. Its process ends
-// soon after it has handed over, and the others see it go soon after that; where
-// either takes too long, it counts as gone all the same.
-func (d *departure) look(ctx context.Context) (bool, error) {
+// poll prints the node's progress, and reports whether it has left. Normally the node exits soon after it has
+// drained, and the other members then notice. If that takes longer than d.patience, a drained node counts as
+// having left anyway.
+func (d *departure) poll(ctx context.Context) (bool, error) {
 	state, err := d.db.Cluster(ctx)
 	if err != nil {
-		return d.lookElsewhere(ctx, err)
+		return d.pollOthers(ctx, err)
 	}
 	if launch.HasProblem(state, problemkind.StoreOpening) { // It lists no members, whether or not it has drained.
-		return d.lookElsewhere(ctx, errors.New("it has restarted, and is opening its store"))
+		return d.pollOthers(ctx, errors.New("it has restarted, and is opening its store"))
 	}
 	d.silent = time.Time{}
 	d.remember(state)
@@ -169,7 +169,7 @@ func (d *departure) look(ctx context.Context) (bool, error) {
 	if d.handed.IsZero() && hasDrained(ctx, d.db, state, d.node) {
 		d.handed = time.Now()
 	}
-	// Where it is not leaving any more, it was started again.
+	// A drained node that is no longer listed as leaving has been restarted.
 	return !d.handed.IsZero() && (!isLeaving(state, d.node) || d.overdue(d.handed)), nil
 }
 
@@ -189,10 +189,11 @@ func (d *departure) hasGivenUp(state *client.Cluster) bool {
 	return d.handed.IsZero() && (d.began || d.overdue(d.stayed))
 }
 
-// lookElsewhere is look where the node does not answer: silence is its error.
-func (d *departure) lookElsewhere(ctx context.Context, silence error) (bool, error) {
+// pollOthers asks the other members whether the node has left, once the node itself has stopped responding.
+// silence is the error of the failed request to it.
+func (d *departure) pollOthers(ctx context.Context, silence error) (bool, error) {
 	if ctx.Err() != nil {
-		return false, nil // which is for the caller to say
+		return false, nil // The caller reports the cancellation.
 	}
 	if d.silent.IsZero() {
 		d.silent = time.Now()
@@ -218,7 +219,7 @@ func (d *departure) lookElsewhere(ctx context.Context, silence error) (bool, err
 	return false, nil
 }
 
-// overdue reports whether something that began then takes too long.
+// overdue reports whether more than d.patience has passed since began.
 func (d *departure) overdue(began time.Time) bool { return time.Since(began) > d.patience }
 
 // isOut reports whether the ring has settled without a node.
@@ -248,7 +249,7 @@ func hasDrained(ctx context.Context, c *client.Client, state *client.Cluster, no
 	return !slices.ContainsFunc(read.Members, func(m client.RingMember) bool { return m.Name == node })
 }
 
-// isLeaving reports whether a node is listed as one that leaves.
+// isLeaving reports whether the node's status is "leaving".
 func isLeaving(state *client.Cluster, node string) bool {
 	m := state.Member(node)
 	return m != nil && m.Status == "leaving"
@@ -292,12 +293,12 @@ func (d *departure) remember(state *client.Cluster) {
 	d.others = witnesses{addrs: append(alive, doubtful...), cluster: state.Name, ring: state.RingVersion}
 }
 
-// say prints a message that was not printed last.
+// say prints a message, unless it repeats the previous one.
 func (d *departure) say(text string) {
 	if text == d.said {
 		return
 	}
 	d.said = text
-	// Who cannot be told still gets the exit code.
+	// If the write fails, the exit code still reports the result.
 	_, _ = fmt.Fprintln(d.out, text)
 }

@@ -1,4 +1,5 @@
-// Command thunderdb runs a node of a ThunderDB cluster, and talks to one.
+// Command thunderdb runs ThunderDB nodes, and is the command line client for using and administering a cluster.
+// Run "thunderdb demo" to try it, or "thunderdb help" for a list of commands.
 package main
 
 import (

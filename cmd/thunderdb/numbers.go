@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// Negative numbers are arguments, as in add visits -2, but pflag takes them for flags. So they
-// pass it with a mark before them, which no argument of a process can have.
+// numberMark is prefixed to negative numbers, as in "add visits -2", so that pflag does not parse them as
+// flags. No real command line argument can contain a NUL byte.
 const numberMark = "\x00"
 
 var negative = regexp.MustCompile(`^-[0-9]`)
 
-// markNumbers returns args with the negative numbers marked that are arguments. Behind a flag
-// without a value, a number is that.
+// markNumbers returns a copy of args with numberMark before each negative positional argument. A number that
+// follows a flag without "=" is left alone, because it is taken to be that flag's value.
 func markNumbers(args []string) []string {
 	args = slices.Clone(args)
 	for i, arg := range args {
@@ -28,7 +28,7 @@ func markNumbers(args []string) []string {
 	return args
 }
 
-// unmarkNumbers takes the marks away.
+// unmarkNumbers removes numberMark from args, in place.
 func unmarkNumbers(args []string) {
 	for i, arg := range args {
 		args[i] = strings.TrimPrefix(arg, numberMark)

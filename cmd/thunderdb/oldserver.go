@@ -36,6 +36,6 @@ func blameOldServer(cmd *cobra.Command, err error) error {
 func serverTooOld(ctx context.Context, c *client.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(3*time.Second))
 	defer cancel()
-	_, err := lookAt(ctx, c)
+	_, err := fetchStatus(ctx, c)
 	return errors.Is(err, errServerTooOld)
 }

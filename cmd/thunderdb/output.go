@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// addOutput gives cmd the flag -o and returns whether JSON was asked for,
-// known once the command runs.
+// addOutput adds the -o flag to cmd. After the flags are parsed, the returned function reports whether JSON was
+// requested.
 func addOutput(cmd *cobra.Command) func() bool {
 	c := &choice{value: "text", words: []string{"text", "json"}}
 	cmd.Flags().VarP(c, "output", "o", "output format")

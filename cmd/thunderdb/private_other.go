@@ -2,5 +2,5 @@
 
 package main
 
-// keepPrivate does nothing: files are as private as their directory.
+// keepPrivate does nothing on systems without a umask, where files inherit their directory's permissions.
 func keepPrivate() {}

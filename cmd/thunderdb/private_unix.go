@@ -4,5 +4,5 @@ package main
 
 import "syscall"
 
-// keepPrivate has the files that this process makes be read by nobody but its user.
+// keepPrivate sets the umask so that new files are accessible only to their owner.
 func keepPrivate() { syscall.Umask(0o077) }

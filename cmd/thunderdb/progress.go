@@ -13,21 +13,21 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// progress shows how far a bulk load or an export is, where w is a terminal,
-// and in any case what it has to say meanwhile.
+// progress reports on an import, export or restore. It always prints messages, and also draws a progress bar if
+// w is a terminal.
 type progress struct {
 	w     io.Writer
-	bar   *progressbar.ProgressBar // nil where w is no terminal
+	bar   *progressbar.ProgressBar // nil if w is not a terminal
 	began time.Time
 	shown time.Time // when the bar was drawn last
 }
 
-// progressInterval is how long a bar stands before it is drawn again. The
-// bar's own throttle would drop every other half of an update.
+// progressInterval is the minimum time between redraws. The bar's built-in throttle is not used, because an
+// update takes two calls, and it would draw only one of them.
 const progressInterval = 100 * time.Millisecond
 
-// newProgress returns the progress towards total, in whatever unit; where that
-// is not known, it is -1 and the bar a spinner.
+// newProgress returns a progress display for total units of work. If total is -1, meaning unknown, it shows a
+// spinner.
 func newProgress(w io.Writer, total int64) *progress {
 	p := &progress{w: w, began: time.Now()}
 	if isTerminal(w) {
@@ -37,14 +37,14 @@ func newProgress(w io.Writer, total int64) *progress {
 			progressbar.OptionSetPredictTime(true),
 			progressbar.OptionSetWidth(20),
 			progressbar.OptionClearOnFinish(),
-			progressbar.OptionSetSpinnerChangeInterval(0), // else a goroutine of its own draws
+			progressbar.OptionSetSpinnerChangeInterval(0), // Otherwise the bar starts a goroutine to redraw itself.
 		)
 	}
 	return p
 }
 
-// update shows that done of the total are behind, with so many records, and so
-// many that failed.
+// update redraws the bar with done units of work completed, and with the counts of successful and failed
+// records.
 func (p *progress) update(done, records, failed int64) {
 	if p.bar == nil || time.Since(p.shown) < progressInterval {
 		return
@@ -59,12 +59,12 @@ func (p *progress) update(done, records, failed int64) {
 	_ = p.bar.Set64(done)
 }
 
-// message prints a line of its own.
+// message clears the bar, and prints text on its own line.
 func (p *progress) message(text string) {
 	if p.bar != nil {
 		_ = p.bar.Clear()
 	}
-	// What cannot be told is counted all the same, in the totals.
+	// If the write fails, the totals still count the failed records.
 	_, _ = fmt.Fprintln(p.w, text)
 }
 
@@ -75,28 +75,28 @@ func (p *progress) finish() {
 	}
 }
 
-// perSecond returns the rate of n in the time taken, in words.
+// perSecond formats the rate of n events during took, with thousands separators.
 func perSecond(n int64, took time.Duration) string {
 	return humanize.Comma(int64(float64(n) / max(took.Seconds(), 1e-3)))
 }
 
-// liveLine is a line at the bottom of a terminal that shows how something goes, below messages. If
-// there is no terminal, there are messages alone. It is safe for concurrent use.
+// liveLine keeps a status line at the bottom of a terminal, and prints messages above it. Without a terminal,
+// it prints only the messages. It is safe for concurrent use.
 type liveLine struct {
 	terminal bool
 
 	mu   sync.Mutex // guards what follows
 	w    io.Writer
-	line string // what is drawn
+	line string // the status line currently shown
 }
 
 func newLiveLine(w io.Writer) *liveLine { return &liveLine{w: w, terminal: isTerminal(w)} }
 
-// home goes to the start of the line, and clears it.
+// home is the escape sequence that moves the cursor to the start of the line and clears it.
 const home = "\r\x1b[K"
 
-// follow draws the line once a second, until the function that it returns is
-// called, which removes it.
+// follow redraws the status line with the result of line once a second. Calling stop ends that and erases the
+// line.
 func (l *liveLine) follow(line func() string) (stop func()) {
 	if !l.terminal {
 		return func() {}
@@ -119,7 +119,7 @@ func (l *liveLine) draw(line string) {
 	_, _ = io.WriteString(unescaped(l.w), home+escapeFor(l.w, line))
 }
 
-// Write prints whole lines as messages.
+// Write prints p above the status line. p must consist of complete lines.
 func (l *liveLine) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -130,7 +130,7 @@ func (l *liveLine) Write(p []byte) (int, error) {
 	return len(p), err
 }
 
-// say prints a message, with the time.
+// say prints a message with a timestamp.
 func (l *liveLine) say(format string, args ...any) {
 	_, _ = fmt.Fprintf(l, "%s %s\n", time.Now().Format("15:04:05"), fmt.Sprintf(format, args...))
 }

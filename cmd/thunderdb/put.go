@@ -59,7 +59,8 @@ as application/octet-stream.`,
 	return cmd
 }
 
-// putValue returns the value that args, one or none, stand for.
+// putValue returns the value to store: standard input if args is empty or "-", a file's content for "@FILE",
+// and otherwise the argument itself.
 func putValue(args []string, stdin io.Reader) ([]byte, error) {
 	if len(args) == 0 || args[0] == "-" {
 		value, err := io.ReadAll(stdin)
@@ -74,7 +75,7 @@ func putValue(args []string, stdin io.Reader) ([]byte, error) {
 	return []byte(args[0]), nil
 }
 
-// guessType returns the media type of value by the rule of bulk loads.
+// guessType returns the default media type for value, by the same rule as imports: text if it is valid UTF-8.
 func guessType(value []byte) string {
 	if utf8.Valid(value) {
 		return "text/plain; charset=utf-8"

@@ -64,14 +64,14 @@ func confirmPlan(cmd *cobra.Command, text, answer string, mustAsk bool) error {
 		if isTerminal(cmd.InOrStdin()) {
 			return ask(cmd, text, answer)
 		}
-		defer func() { _, _ = io.WriteString(out, text) }() // before the error
+		defer func() { _, _ = io.WriteString(out, text) }() // Show the plan before the error is printed.
 		return usageError{errors.New("cannot ask for confirmation without a terminal, so nothing was changed: pass --yes")}
 	}
 	_, err := io.WriteString(out, fit(out, text))
 	return err
 }
 
-// describe says in words what a plan changes.
+// describe explains a change of the replication factor for the confirmation prompt.
 func describe(p *client.ReplicasPlan) string {
 	if p.From == p.To {
 		return fmt.Sprintf("The replication factor is already %d.\n", p.To)

@@ -141,7 +141,7 @@ func parseMoment(text string) (time.Time, error) {
 
 const resumedCaveat = "this backup was resumed, and may contain parts of transactions unless the incremental backup after it is restored"
 
-// describeRestore says in words what a restore will do.
+// describeRestore explains what a restore will do, for the confirmation prompt.
 func describeRestore(b *backup.Backup, has backup.Content, prefix string, mode backup.Mode) string {
 	which, others := "", "Existing keys are left unchanged."
 	if prefix != "" {
@@ -167,8 +167,8 @@ func describeRestore(b *backup.Backup, has backup.Content, prefix string, mode b
 		b.Name, b.Cluster, b.Ended.UTC().Format(time.RFC3339), recordsOf(has.Records), which, expired, others)
 }
 
-// leftOut says why newer backups than the chosen one are not restored, as far as nobody has asked for
-// that by --at.
+// leftOut explains why backups newer than the chosen one are skipped. It omits those that the user has excluded
+// with --at.
 func leftOut(all []*backup.Backup, chosen *backup.Backup, at time.Time) (text string) {
 	for _, b := range all[slices.Index(all, chosen)+1:] {
 		switch {
@@ -184,7 +184,7 @@ func leftOut(all []*backup.Backup, chosen *backup.Backup, at time.Time) (text st
 	return text
 }
 
-// confirmRestore shows what will be done, and asks whether to go on.
+// confirmRestore prints the plan, and asks for confirmation unless --dry-run or --yes was given.
 func confirmRestore(cmd *cobra.Command, text string, dryRun, yes bool) error {
 	out := cmd.ErrOrStderr()
 	if !dryRun && !yes && isTerminal(cmd.InOrStdin()) {

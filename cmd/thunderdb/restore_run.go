@@ -52,14 +52,14 @@ func (r *restoreReport) advise(err error) error {
 	return fmt.Errorf("%w; for those above the value limit (%d), start all nodes with a larger --max-value or more memory", err, r.tooLarge)
 }
 
-// restore restores, showing what fails and the progress.
+// restore writes a backup's records to the cluster, and prints the progress, failures and totals.
 func restore(cmd *cobra.Command, c *client.Client, b *backup.Backup, has backup.Content, prefix string, mode backup.Mode) error {
 	began := time.Now()
 	report := restoreReport{bar: newProgress(cmd.ErrOrStderr(), max(1, has.Records))}
 	totals, err := b.Restore(cmd.Context(), c, prefix, mode, report.show)
 	report.finish()
 	if err != nil && totals.Read == 0 {
-		return err // it has not begun
+		return err // Nothing was read, so there are no totals to print.
 	}
 	_, printErr := fmt.Fprintf(cmd.OutOrStdout(), "%s restored, %s left unchanged, %s failed in %.2f s\n",
 		humanize.Comma(totals.Stored), humanize.Comma(totals.Existing), humanize.Comma(totals.Failed), time.Since(began).Seconds())

@@ -40,7 +40,7 @@ control characters are shown as escapes; output to a pipe or file is unchanged.
 			warnOfToken(cmd)
 			return bindEnv(cmd)
 		},
-		Args: cobra.ArbitraryArgs, // judged by noCommand
+		Args: cobra.ArbitraryArgs, // noCommand rejects them.
 		RunE: noCommand,
 	}
 	root.PersistentFlags().StringSlice("addr", []string{client.DefaultAddr},
@@ -66,7 +66,7 @@ control characters are shown as escapes; output to a pipe or file is unchanged.
 	return root
 }
 
-// addGroup adds commands to root that its help shows together.
+// addGroup adds commands to root, under a common heading in the help.
 func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 	root.AddGroup(&cobra.Group{ID: title, Title: title})
 	for _, cmd := range commands {
@@ -87,7 +87,7 @@ func newClusterClient(cmd *cobra.Command, opts client.Options) (*client.Client, 
 	if err != nil {
 		return nil, err
 	}
-	if len(addrs) == 0 || slices.Contains(addrs, "") { // a variable that is not set is not the default
+	if len(addrs) == 0 || slices.Contains(addrs, "") { // An unset shell variable must not select the default address.
 		return nil, usageError{errors.New("--addr is empty: specify a node as URL or host:port")}
 	}
 	if opts, err = withSecrets(cmd, opts); err != nil {

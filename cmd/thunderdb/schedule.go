@@ -10,13 +10,14 @@ import (
 	"github.com/thunderdb/thunderdb/server"
 )
 
-// backupFlags are those of serve.
+// backupFlags holds the flags of serve that configure scheduled backups.
 type backupFlags struct {
 	target      string
 	every, keep time.Duration
 }
 
-// schedule returns what they ask for, nil where that is nothing. Whoever runs it says for which node.
+// schedule validates the flags and returns the backup schedule, or nil if --backup was not given. runSchedule
+// fills in the fields that depend on the node.
 func (b *backupFlags) schedule() (*backup.Schedule, error) {
 	switch {
 	case b.every < time.Minute:
@@ -33,7 +34,7 @@ func (b *backupFlags) schedule() (*backup.Schedule, error) {
 	return &backup.Schedule{Target: to, Every: b.every, Keep: b.keep}, nil
 }
 
-// runSchedule makes backups through this node's own HTTP, once it is ready.
+// runSchedule waits until the node is ready, and then takes scheduled backups through its own HTTP API.
 func runSchedule(ctx context.Context, schedule *backup.Schedule, s *server.Server, cfg *server.Config) {
 	schedule.Logger = cfg.Logger.Named("backup")
 	schedule.Connect = func() (*client.Client, error) { return connectOwn(s, cfg) }

@@ -103,8 +103,9 @@ func useStandardPorts(f *pflag.FlagSet, l *server.Listen) {
 	}
 }
 
-// checkServe checks flags of which a zero or empty value would stand for a default in a
-// server.Config, and has the others say so.
+// checkServe rejects explicit empty or zero flag values that server.Config would silently replace with
+// defaults. It also converts an unset --replicas, and durations of 0 that mean never, to their server.Config
+// values.
 func checkServe(f *pflag.FlagSet, c *server.Cluster) error {
 	for _, name := range []string{"name", "http", "gossip", "peer", "store", "gossip-advertise", "peer-advertise", "http-advertise"} {
 		if f.Changed(name) && f.Lookup(name).Value.String() == "" {
@@ -138,8 +139,8 @@ func orNever(flag string, after *time.Duration) error {
 	return nil
 }
 
-// serve runs a node until ctx ends or it has left the cluster. Beside it loads a file into it, and
-// makes backups, where these are not "" and nil.
+// serve runs a node until ctx is done or the node has left the cluster. In the background, it imports the file
+// named by data and runs the backup schedule, if they are set.
 func serve(ctx context.Context, cfg server.Config, data string, schedule *backup.Schedule, stdout io.Writer) error {
 	if schedule != nil {
 		metrics := prometheus.NewRegistry()

@@ -16,10 +16,11 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
 
-// unanswered tells the lack of an answer apart from the problems that nodes report, which have no kind up to 0.6.0.
+// unanswered is the problem kind for a node that does not respond. It cannot be empty, because releases up to
+// 0.6.0 report all their problems with an empty kind.
 const unanswered = "unanswered"
 
-// errNoAnswer is returned by status where no node at --addr answers.
+// errNoAnswer is returned if no node at --addr responds to a status request.
 var errNoAnswer = errors.New("no node answers; is it running, and is this its --http address?")
 
 func newStatusCommand() *cobra.Command {
@@ -67,16 +68,16 @@ node that is idle after a leave or a cancelled join.`,
 			return usageError{errors.New("--allow-pending requires --wait")}
 		}
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
-			look := func(ctx context.Context) (*look, error) {
-				seen, err := lookAt(ctx, c)
+			fetch := func(ctx context.Context) (*statusReport, error) {
+				seen, err := fetchStatus(ctx, c)
 				if err == nil && *allowPending {
 					seen.state.Pending = nil
 				}
 				return seen, err
 			}
-			seen, err := look(cmd.Context())
+			seen, err := fetch(cmd.Context())
 			if *wait {
-				seen, err = awaitWell(cmd.Context(), timeout, cmd.ErrOrStderr(), look)
+				seen, err = awaitHealthy(cmd.Context(), timeout, cmd.ErrOrStderr(), fetch)
 			}
 			if err != nil {
 				return err
@@ -86,7 +87,7 @@ node that is idle after a leave or a cancelled join.`,
 			} else {
 				err = writeStatus(cmd.OutOrStdout(), &seen.state, time.Now())
 			}
-			if *wait && seen.well() {
+			if *wait && seen.healthy() {
 				warnOfSlowness(cmd.ErrOrStderr(), &seen.state)
 			}
 			if code := seen.exit(*wait); err == nil && code != exitDone {
@@ -98,14 +99,14 @@ node that is idle after a leave or a cancelled join.`,
 	return cmd
 }
 
-// look is what a node says of its cluster.
-type look struct {
-	doc   []byte // as it came
+// statusReport is one node's response to GET /v1/cluster.
+type statusReport struct {
+	doc   []byte // the raw JSON
 	state client.Cluster
 }
 
-// lookAt asks a node. The error is errNoAnswer where none answers.
-func lookAt(ctx context.Context, c *client.Client) (*look, error) {
+// fetchStatus requests the cluster's status. It returns errNoAnswer if no node responds.
+func fetchStatus(ctx context.Context, c *client.Client) (*statusReport, error) {
 	doc, err := c.Document(ctx, "/v1/cluster")
 	if answered := (*client.Problem)(nil); err != nil && (!errors.As(err, &answered) || fromGateway(answered)) {
 		return nil, fmt.Errorf("%w\n%w", errNoAnswer, err)
@@ -113,7 +114,7 @@ func lookAt(ctx context.Context, c *client.Client) (*look, error) {
 	if err != nil {
 		return nil, err
 	}
-	seen := &look{doc: doc}
+	seen := &statusReport{doc: doc}
 	if err := json.Unmarshal(doc, &seen.state); err != nil {
 		return nil, fmt.Errorf("decode /v1/cluster: %w", err)
 	}
@@ -128,10 +129,11 @@ func fromGateway(p *client.Problem) bool {
 	return p.Node == "" && (p.Status == http.StatusBadGateway || p.Status == http.StatusGatewayTimeout)
 }
 
-// exit returns the exit code. Who has waited in vain must not go on to the next node.
-func (l *look) exit(waited bool) int {
+// exit returns the exit code for this status. After --wait, it signals failure unless the cluster is healthy
+// and settled, so that a rolling restart does not continue with the next node.
+func (l *statusReport) exit(waited bool) int {
 	switch {
-	case waited && l.well(), !waited && l.state.State == client.StateOK:
+	case waited && l.healthy(), !waited && l.state.State == client.StateOK:
 		return exitDone
 	case l.state.State == client.StateOK, l.state.State == client.StateDegraded:
 		return exitDegraded
@@ -139,8 +141,9 @@ func (l *look) exit(waited bool) int {
 	return exitDown
 }
 
-// well reports whether all keys are fully replicated and no change is pending, so that a member may be stopped.
-func (l *look) well() bool {
+// healthy reports whether all keys are fully replicated and no change is pending, so that a member may be
+// stopped.
+func (l *statusReport) healthy() bool {
 	return launch.OKOrSlow(&l.state) && l.state.Settled && len(l.state.Pending) == 0
 }
 
@@ -156,21 +159,20 @@ func warnOfSlowness(w io.Writer, state *client.Cluster) {
 	}
 }
 
-// lookEvery is how often a cluster is looked at that is waited for. It is more than an
-// answer may be old.
-const lookEvery = 2 * time.Second
+// statusInterval is the polling interval of status --wait. It is longer than a node caches its status.
+const statusInterval = 2 * time.Second
 
-// awaitWell looks until all was well twice in a row: the first look may be older than what
-// was just done to a node. What it waits for is said on w: see reasons. When
-// timeout is over, 0 being never, it returns what was seen last.
-func awaitWell(ctx context.Context, timeout time.Duration, w io.Writer, at func(context.Context) (*look, error)) (*look, error) {
+// awaitHealthy polls until the cluster is healthy twice in a row, because the first report may predate a change
+// that was just made to a node. It prints the reasons for waiting to w. After timeout, where 0 means no limit,
+// it returns the last result.
+func awaitHealthy(ctx context.Context, timeout time.Duration, w io.Writer, at func(context.Context) (*statusReport, error)) (*statusReport, error) {
 	var late <-chan time.Time
 	if timeout > 0 {
 		timer := time.NewTimer(timeout)
 		defer timer.Stop()
 		late = timer.C
 	}
-	tick := time.NewTicker(lookEvery)
+	tick := time.NewTicker(statusInterval)
 	defer tick.Stop()
 	var said reasons
 	for before := false; ; {
@@ -181,13 +183,13 @@ func awaitWell(ctx context.Context, timeout time.Duration, w io.Writer, at func(
 		if err == nil && launch.IsIdle(&seen.state) { // Waiting would only delay the pod's preStop hook.
 			return seen, nil
 		}
-		well := err == nil && seen.well()
+		well := err == nil && seen.healthy()
 		if well && before {
 			return seen, nil
 		}
 		before = well
 		if !well {
-			said.tell(w, waitsFor(seen, err))
+			said.print(w, waitsFor(seen, err))
 		}
 		select {
 		case <-tick.C:
@@ -199,8 +201,8 @@ func awaitWell(ctx context.Context, timeout time.Duration, w io.Writer, at func(
 	}
 }
 
-// waitsFor returns what keeps a look from being well.
-func waitsFor(seen *look, err error) client.Fault {
+// waitsFor returns the first problem that keeps the cluster from counting as healthy.
+func waitsFor(seen *statusReport, err error) client.Fault {
 	if err != nil {
 		return client.Fault{Kind: unanswered, What: "no node answers"}
 	}
@@ -212,18 +214,18 @@ func waitsFor(seen *look, err error) client.Fault {
 	return client.Fault{Kind: problemkind.Rebalance, What: "a rebalance is in progress"}
 }
 
-// reasons is what was said to be waited for. Something new is said at once. What has lasted
-// for a while is said again, with what to do about it, but not for each second that it counts.
+// reasons prints why status --wait is still waiting. It prints a new problem immediately. It repeats a lasting
+// one with advice, but only occasionally, even if its text contains a counter that keeps changing.
 type reasons struct {
-	line    string       // It was printed last.
+	line    string       // the line printed last
 	problem client.Fault // It identifies the current problem, without the text, in which durations and counts change.
-	looks   int          // It counts how often that problem was seen.
+	looks   int          // the number of consecutive polls that saw this problem
 }
 
-// looksUntilAdvice is how often the same is seen before it is said again: half a minute.
-const looksUntilAdvice = 15
+// pollsUntilAdvice is the number of polls, about half a minute, before a lasting problem is printed again.
+const pollsUntilAdvice = 15
 
-func (r *reasons) tell(w io.Writer, p client.Fault) {
+func (r *reasons) print(w io.Writer, p client.Fault) {
 	if problem := (client.Fault{Kind: p.Kind, State: p.State, Node: p.Node}); problem != r.problem {
 		r.problem = problem
 		r.looks = 0
@@ -232,8 +234,8 @@ func (r *reasons) tell(w io.Writer, p client.Fault) {
 	if r.looks > 0 && p.Do != "" {
 		line += ". " + p.Do
 	}
-	if r.looks%looksUntilAdvice == 0 && line != r.line {
-		_, _ = fmt.Fprintf(w, "waiting: %s\n", line) // the exit code tells the rest
+	if r.looks%pollsUntilAdvice == 0 && line != r.line {
+		_, _ = fmt.Fprintf(w, "waiting: %s\n", line) // If this fails, the exit code still reports the result.
 		r.line = line
 	}
 	r.looks++

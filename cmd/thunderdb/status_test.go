@@ -91,12 +91,12 @@ func TestStatusShowsTheLastScrubOfDiskStores(t *testing.T) {
 func TestAwaitWell(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		well := &look{state: client.Cluster{State: "ok", Settled: true}}
-		moving := &look{state: client.Cluster{State: "ok"}}
-		down := &look{state: client.Cluster{State: "down", Problems: []client.Fault{{What: "n2 is down"}}}}
-		looks := []*look{well, nil, down, down, moving, well, well}
+		well := &statusReport{state: client.Cluster{State: "ok", Settled: true}}
+		moving := &statusReport{state: client.Cluster{State: "ok"}}
+		down := &statusReport{state: client.Cluster{State: "down", Problems: []client.Fault{{What: "n2 is down"}}}}
+		looks := []*statusReport{well, nil, down, down, moving, well, well}
 		var out bytes.Buffer
-		next := func(context.Context) (*look, error) {
+		next := func(context.Context) (*statusReport, error) {
 			seen := looks[0]
 			looks = looks[1:]
 			if seen == nil {
@@ -104,11 +104,11 @@ func TestAwaitWell(t *testing.T) {
 			}
 			return seen, nil
 		}
-		seen, err := awaitWell(t.Context(), time.Hour, &out, next)
+		seen, err := awaitHealthy(t.Context(), time.Hour, &out, next)
 		if want := "waiting: no node answers\nwaiting: n2 is down\nwaiting: a rebalance is in progress\n"; err != nil || seen != well || len(looks) > 0 || out.String() != want {
 			t.Errorf("%v, with %d looks left\n%swant\n%s", err, len(looks), &out, want)
 		}
-		seen, err = awaitWell(t.Context(), time.Minute, io.Discard, func(context.Context) (*look, error) { return down, nil })
+		seen, err = awaitHealthy(t.Context(), time.Minute, io.Discard, func(context.Context) (*statusReport, error) { return down, nil })
 		if seen != down || err != nil {
 			t.Errorf("after a minute: %+v, %v", seen, err)
 		}
@@ -121,9 +121,9 @@ func TestWaitsForLong(t *testing.T) {
 	var out strings.Builder
 	var said reasons
 	for look := range 20 {
-		said.tell(&out, client.Fault{Node: "n3", What: fmt.Sprintf("n3 has been down for %d seconds", 2*look+1), Do: "Start it."})
+		said.print(&out, client.Fault{Node: "n3", What: fmt.Sprintf("n3 has been down for %d seconds", 2*look+1), Do: "Start it."})
 	}
-	said.tell(&out, client.Fault{Node: "n4", What: "n4 has been down for 1 second", Do: "Start it."})
+	said.print(&out, client.Fault{Node: "n4", What: "n4 has been down for 1 second", Do: "Start it."})
 	want := "waiting: n3 has been down for 1 seconds\nwaiting: n3 has been down for 31 seconds. Start it.\nwaiting: n4 has been down for 1 second\n"
 	if out.String() != want {
 		t.Errorf("said\n%swant\n%s", &out, want)
@@ -144,7 +144,7 @@ func TestStatusExits(t *testing.T) {
 		{"degraded", false, true, exitDegraded},
 		{"down", false, false, exitDown},
 	} {
-		l := look{state: client.Cluster{State: c.state, Settled: c.settled}}
+		l := statusReport{state: client.Cluster{State: c.state, Settled: c.settled}}
 		if got := l.exit(c.waited); got != c.want {
 			t.Errorf("%+v: %d", c, got)
 		}

@@ -18,8 +18,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
-// writeStatus prints how a cluster is: what to do first, then who is in it, then what
-// nobody needs to act on.
+// writeStatus prints the cluster's status: first the problems and their remedies, then the members, and then
+// informational details.
 func writeStatus(w io.Writer, s *client.Cluster, now time.Time) error {
 	text := headline(s)
 	for i, p := range s.Problems {
@@ -31,7 +31,7 @@ func writeStatus(w io.Writer, s *client.Cluster, now time.Time) error {
 		}
 		text += strings.TrimSpace(fmt.Sprintf("%s: %s. %s", label, p.What, p.Do)) + "\n"
 	}
-	// The first word is coloured last, for colours have no width.
+	// Color the first word after wrapping, because escape sequences would count toward the line's width.
 	word, rest, _ := strings.Cut(fit(w, text), ":")
 	if _, err := fmt.Fprintln(unescaped(w), paint(word, colorOf(s.State), color.Bold)+":"+rest); err != nil {
 		return err
@@ -47,7 +47,7 @@ func writeStatus(w io.Writer, s *client.Cluster, now time.Time) error {
 	return nil
 }
 
-// colorOf returns the colour of a state of the cluster.
+// colorOf returns the display color for a cluster state.
 func colorOf(state string) color.Attribute {
 	switch state {
 	case client.StateOK:
@@ -58,7 +58,7 @@ func colorOf(state string) color.Attribute {
 	return color.FgRed
 }
 
-// writeMembers prints the table of members. Those that somebody may have to look after stand out.
+// writeMembers prints the table of members, and highlights those that need attention.
 func writeMembers(w io.Writer, members []client.Member, countsHidden bool) error {
 	if len(members) == 0 {
 		return nil
@@ -84,7 +84,7 @@ func writeMembers(w io.Writer, members []client.Member, countsHidden bool) error
 	return err
 }
 
-// headline says whether one may go on sleeping, why not, and what to type.
+// headline returns the first lines of the status: the cluster's state, its main problem, and the remedy.
 func headline(s *client.Cluster) string {
 	p := client.Fault{What: "all keys are available and fully replicated"}
 	if len(s.Problems) > 0 && s.Problems[0].Warning == "" {
@@ -135,7 +135,7 @@ func hasCounts(m *client.Member) bool {
 	return !m.Silent && (reportsUsage || !mayNotCount)
 }
 
-// details is what helps to understand a cluster, and asks for nothing.
+// details returns the informational lines at the end of the status, which require no action.
 func details(s *client.Cluster, now time.Time) string {
 	var lines []string
 	if s.Name != "" {
@@ -199,7 +199,7 @@ func lastScrubs(members []client.Member, now time.Time) (scrubs []string) {
 	return scrubs
 }
 
-// changing says in words how far a change of the ring is.
+// changing describes the progress of a rebalance, and anything that blocks it.
 func changing(c *client.Change) string {
 	text := fmt.Sprintf("rebalancing to ring version %d", c.To)
 	if c.BytesToMove > 0 {
@@ -214,5 +214,5 @@ func changing(c *client.Change) string {
 	return text
 }
 
-// bytesOf returns n bytes in words, such as 1.5 MiB.
+// bytesOf formats a size with a binary unit, such as 1.5 MiB.
 func bytesOf(n int64) string { return humanize.IBytes(uint64(max(0, n))) }

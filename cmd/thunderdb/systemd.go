@@ -13,15 +13,16 @@ import (
 	"github.com/thunderdb/thunderdb/server"
 )
 
-// A node that is not ready says so every reportEvery, and asks for patience from then on: so
-// TimeoutStartSec ends only a process that hangs, however long it takes to fill a node.
+// Until a node is ready, it reports to systemd at intervals of reportEvery, and each time extends the start
+// timeout by patience. TimeoutStartSec thus stops only a hung process, however long the node takes to receive
+// its data.
 const (
 	reportEvery = 10 * time.Second
 	patience    = time.Minute
 )
 
-// notifySystemd tells systemd how far a node is, if its unit is of Type=notify: ready once it
-// holds its copies, and stopping once ctx has ended. The error is that systemd does not hear it.
+// notifySystemd reports the node's state to systemd if it runs in a Type=notify unit: ready once it has its
+// data, and stopping once ctx is done. It returns an error if a notification cannot be sent.
 func notifySystemd(ctx context.Context, s starting) error {
 	if os.Getenv("NOTIFY_SOCKET") == "" {
 		return nil
@@ -32,7 +33,7 @@ func notifySystemd(ctx context.Context, s starting) error {
 	})
 }
 
-// starting is what systemd is told of a [server.Server].
+// starting is the part of [server.Server] that the systemd notifications need.
 type starting interface {
 	Ready() error
 	AwaitReady(context.Context) error

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/term"
 )
 
-// maxColumns is how wide what people read may be.
+// maxColumns is the maximum line width of help and messages.
 const maxColumns = 100
 
 // isTerminal reports whether a reader or writer is a terminal.
@@ -27,7 +27,8 @@ func isTerminal(rw any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// fit breaks the lines of a text that w is too narrow for, if it is a terminal: programs get them whole.
+// fit wraps text to the terminal's width and escapes control characters, if w is a terminal. Text for a pipe or
+// file is returned unchanged.
 func fit(w io.Writer, text string) string {
 	if !isTerminal(w) {
 		return text
@@ -43,7 +44,7 @@ func fit(w io.Writer, text string) string {
 	return strings.Join(lines, "\n")
 }
 
-// wrap breaks a line at spaces, so that each part has so many characters at most, if its words are that short.
+// wrap breaks a line at spaces into lines of at most columns characters. It does not split longer words.
 func wrap(line string, columns int) string {
 	var done strings.Builder
 	for utf8.RuneCountInString(line) > columns {
@@ -60,10 +61,10 @@ func wrap(line string, columns int) string {
 	return done.String() + line
 }
 
-// paint colours a text of standard output where that is a terminal and NO_COLOR is not set.
+// paint colors text if standard output is a terminal and NO_COLOR is not set.
 func paint(text string, as ...color.Attribute) string { return color.New(as...).Sprint(text) }
 
-// ago says how long something is past, as in 12 s ago.
+// ago formats the time elapsed since at, such as "12 s ago".
 func ago(at, now time.Time) string {
 	past := max(0, now.Sub(at))
 	switch {
@@ -77,19 +78,18 @@ func ago(at, now time.Time) string {
 	return fmt.Sprintf("%d days ago", past/(24*time.Hour))
 }
 
-// errNotConfirmed is returned where a question was not answered as it had to
-// be.
+// errNotConfirmed is returned if the user does not confirm at a prompt.
 var errNotConfirmed = errors.New("not confirmed: nothing was done")
 
-// ask prints a warning, and returns nil where the line that is typed then is
-// word. Ctrl-C is an answer, too.
+// ask prints a warning, and prompts the user to confirm by typing word. Any other answer, or Ctrl-C, returns
+// errNotConfirmed.
 func ask(cmd *cobra.Command, warning, word string) error {
 	out := cmd.ErrOrStderr()
 	if _, err := fmt.Fprintf(out, "%s\nType %q to continue: ", fit(out, warning), word); err != nil {
 		return err
 	}
 	typed := make(chan error, 1)
-	go func() { // it may end with the process, for nothing interrupts a read
+	go func() { // A read cannot be interrupted, so this goroutine may run until the process exits.
 		line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
 		switch {
 		case err != nil && !errors.Is(err, io.EOF):
@@ -105,7 +105,7 @@ func ask(cmd *cobra.Command, warning, word string) error {
 	case err := <-typed:
 		return err
 	case <-cmd.Context().Done():
-		_, _ = fmt.Fprintln(out) // the error begins a line
+		_, _ = fmt.Fprintln(out) // Start a new line for the error.
 		return errNotConfirmed
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/server"
 )
 
-// The flags of all commands for TLS. Nodes and clients have the same.
+// The names of the global TLS flags, which apply to both nodes and client commands.
 const (
 	tlsCA   = "tls-ca"
 	tlsCert = "tls-cert"
@@ -28,20 +28,20 @@ func addTLSFlags(f *pflag.FlagSet) {
 	f.String(tlsKey, "", "`FILE` with the private key for --tls-cert")
 }
 
-// tlsFiles returns the files that a command was given.
+// tlsFiles returns the paths given by the TLS flags.
 func tlsFiles(cmd *cobra.Command) (files tlsconn.CertFiles, err error) {
 	for name, file := range map[string]*string{tlsCA: &files.CA, tlsCert: &files.Cert, tlsKey: &files.Key} {
 		if *file, err = cmd.Flags().GetString(name); err != nil {
 			return files, err
 		}
 		if *file == "" && cmd.Flags().Changed(name) {
-			return files, usageError{fmt.Errorf("--%s is empty", name)} // and not a wish to speak without
+			return files, usageError{fmt.Errorf("--%s is empty", name)} // An empty path must not silently disable TLS.
 		}
 	}
 	return files, nil
 }
 
-// setSecrets gives a node the token and the files that a command was given.
+// setSecrets copies the token and TLS flags into a node's configuration.
 func setSecrets(cmd *cobra.Command, cfg *server.Config) error {
 	token, err := nodeTokenOf(cmd)
 	if err != nil {
@@ -52,7 +52,7 @@ func setSecrets(cmd *cobra.Command, cfg *server.Config) error {
 	return err
 }
 
-// withSecrets gives a client the token and the files that a command was given.
+// withSecrets returns opts with the token and the TLS configuration from the command's flags.
 func withSecrets(cmd *cobra.Command, opts client.Options) (client.Options, error) {
 	token, err := tokenOf(cmd)
 	if err != nil {
@@ -67,7 +67,7 @@ func withSecrets(cmd *cobra.Command, opts client.Options) (client.Options, error
 	return opts, err
 }
 
-// clientTLS returns how a client speaks TLS, nil if there are no files for it.
+// clientTLS builds a client's TLS configuration from files. It returns nil if no files are given.
 func clientTLS(files tlsconn.CertFiles) (*tls.Config, error) {
 	if files == (tlsconn.CertFiles{}) {
 		return nil, nil
@@ -93,7 +93,7 @@ func clientTLS(files tlsconn.CertFiles) (*tls.Config, error) {
 	return cfg, nil
 }
 
-// tlsAdvice returns what to do about an error of TLS, "" for others.
+// tlsAdvice returns a hint on how to fix a TLS error, or "" for any other error.
 func tlsAdvice(err error) string {
 	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
 		return "pass the node's CA certificate with --tls-ca"

@@ -12,14 +12,14 @@ import (
 	"github.com/thunderdb/thunderdb/server"
 )
 
-// tokenFlag is the flag of all commands that says it, and tokenUsage its help.
+// The name and help text of the global --token flag.
 const (
 	tokenFlag  = "token"
 	tokenUsage = "authentication token, as `SECRET` or @FILE. For rotation, FILE may list one token per line: nodes accept all of them and commands send the first"
 )
 
-// warnOfToken says so where the command line holds the token itself. It is called before the
-// environment sets flags.
+// warnOfToken prints a warning if the token appears literally on the command line, where other users can see
+// it. It must run before bindEnv sets flags from the environment.
 func warnOfToken(cmd *cobra.Command) {
 	if f := cmd.Flag(tokenFlag); f != nil && f.Changed && f.Value.String() != "" && !strings.HasPrefix(f.Value.String(), "@") {
 		cmd.PrintErrln("thunderdb: --token is visible to other users in the process list; use THUNDERDB_TOKEN or --token @FILE")
@@ -29,7 +29,7 @@ func warnOfToken(cmd *cobra.Command) {
 // insecureUsage is the help of --insecure.
 const insecureUsage = "allow non-loopback addresses without --token; anyone who can connect can read and change all data"
 
-// tokenOf returns the token that a command shows to nodes, "" for none.
+// tokenOf returns the token with which a command authenticates, or "" if there is none.
 func tokenOf(cmd *cobra.Command) (string, error) {
 	token, err := cmd.Flags().GetString(tokenFlag)
 	if err != nil || token == "" {
@@ -51,7 +51,8 @@ func tokenOf(cmd *cobra.Command) (string, error) {
 	return shown, nil
 }
 
-// nodeTokenOf returns what a server.Config has for its Token: a node reads the file itself.
+// nodeTokenOf validates --token, and returns its raw value for server.Config. It leaves @FILE unresolved,
+// because the node reads the file itself.
 func nodeTokenOf(cmd *cobra.Command) (string, error) {
 	if _, err := tokenOf(cmd); err != nil {
 		return "", err
