@@ -28,7 +28,9 @@ type trial struct {
 func newChaosCommand() *cobra.Command {
 	var t trial
 	var compose bool
-	kill, pause, cut := faultKind{name: "kill"}, faultKind{name: "pause"}, faultKind{name: "partition"}
+	kill := faultKind{name: "kill"}
+	pause := faultKind{name: "pause"}
+	cut := faultKind{name: "partition"}
 	cmd := &cobra.Command{
 		Use:   "chaos",
 		Short: "Inject faults into a test cluster and check for lost writes",
@@ -59,7 +61,8 @@ The exit code is 0 if no write was lost, 7 if any was, and 1 if the check was in
 	f.StringVar(&cut.do, "cut", "", "`COMMAND` that partitions a node from the others")
 	f.StringVar(&cut.undo, "mend", "", "`COMMAND` that heals the network partition")
 	f.BoolVar(&compose, "compose", false, "kill and pause with docker compose; service names must match node names")
-	t.faultDuration, t.duration = 5*time.Second, time.Minute
+	t.faultDuration = 5 * time.Second
+	t.duration = time.Minute
 	f.Var((*duration)(&t.faultDuration), "hurt-for", "approximate duration of each fault")
 	f.Var((*duration)(&t.duration), "duration", "how long to write; 0 runs until Ctrl-C")
 	f.IntVar(&t.seed, "seed", 0, "seed for the sequence of faults (default: random)")
@@ -69,8 +72,10 @@ The exit code is 0 if no write was lost, 7 if any was, and 1 if the check was in
 	f.BoolVar(&t.test, "yes-this-is-a-test-cluster", false, "confirm that the cluster may be loaded and disrupted (required)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if compose {
-			kill.do, kill.undo = "docker compose kill {}", "docker compose start {}"
-			pause.do, pause.undo = "docker compose pause {}", "docker compose unpause {}"
+			kill.do = "docker compose kill {}"
+			kill.undo = "docker compose start {}"
+			pause.do = "docker compose pause {}"
+			pause.undo = "docker compose unpause {}"
 		}
 		if err := t.validate(kill, pause, cut); err != nil {
 			return usageError{err}
@@ -144,7 +149,8 @@ func (t *trial) run(ctx context.Context, c *client.Client, w *liveLine) (*chaos.
 	injected, failed := t.write(ctx, load, c, w)
 	w.say("reading all keys")
 	v := chaos.Judge(ctx, load, time.Since(began), failed)
-	v.Seed, v.Hurts = t.seed, injected
+	v.Seed = t.seed
+	v.Hurts = injected
 	if v.Error == "" {
 		last, cancel := chaos.LastWork(ctx)
 		defer cancel()

@@ -41,7 +41,8 @@ func (h *faultInjector) run(ctx context.Context) error {
 		return err
 	}
 	for h.sleep(ctx, 2*time.Second) {
-		name, how := names[h.dice.IntN(len(names))], h.faults[h.dice.IntN(len(h.faults))]
+		name := names[h.dice.IntN(len(names))]
+		how := h.faults[h.dice.IntN(len(h.faults))]
 		h.out.say("%s %s", how.name, name)
 		h.load.Mark()
 		err := command(ctx, how.do, name)

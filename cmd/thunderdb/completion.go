@@ -19,7 +19,8 @@ import (
 func addCompletion(root *cobra.Command) {
 	root.InitDefaultCompletionCmd()
 	if completion, _, err := root.Find([]string{"completion"}); err == nil {
-		completion.Args, completion.RunE = cobra.ArbitraryArgs, noShell // noShell rejects the arguments.
+		completion.Args = cobra.ArbitraryArgs
+		completion.RunE = noShell // noShell rejects the arguments.
 		completion.Short = "Print a completion script for bash, fish, powershell or zsh"
 		completion.Example = "  source <(thunderdb completion bash)"
 	}

@@ -25,7 +25,8 @@ that, and asks for confirmation on a terminal.`,
   thunderdb delete --prefix session/ --dry-run
   thunderdb delete --start log/2024 --end log/2025`,
 	}
-	consistency, selected := addConsistency(cmd), addKeyRange(cmd)
+	consistency := addConsistency(cmd)
+	selected := addKeyRange(cmd)
 	cmd.Flags().StringVar(&selected.Prefix, "prefix", "", "delete all keys that start with `PREFIX`")
 	dryRun := cmd.Flags().Bool("dry-run", false, "only count the keys of the prefix or range")
 	yes := cmd.Flags().Bool("yes", false, "do not ask for confirmation if --prefix, --start or --end is empty")
@@ -35,7 +36,8 @@ that, and asks for confirmation on a terminal.`,
 	// Args runs before the environment is read, so a variable alone never starts a mass deletion.
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		dryRunGiven = *dryRun // THUNDERDB_DRY_RUN does not apply to a single key
-		if many = cmd.Flags().Changed("prefix") || cmd.Flags().Changed("start") || cmd.Flags().Changed("end"); many {
+		many = cmd.Flags().Changed("prefix") || cmd.Flags().Changed("start") || cmd.Flags().Changed("end")
+		if many {
 			given = *selected
 			return nil
 		}

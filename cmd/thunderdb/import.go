@@ -92,7 +92,9 @@ The exit code is 1 if any was rejected.`,
 				return err
 			}
 		}
-		i.stdout, i.stderr, i.began = cmd.OutOrStdout(), cmd.ErrOrStderr(), time.Now()
+		i.stdout = cmd.OutOrStdout()
+		i.stderr = cmd.ErrOrStderr()
+		i.began = time.Now()
 		return source(cmd.Context())
 	}
 	return cmd
@@ -185,7 +187,8 @@ func (i *importer) report(totals client.BulkLine, err error) error {
 	if err != nil && totals.Read == 0 {
 		return err // Nothing was read, so there are no totals to print.
 	}
-	took, notStored := time.Since(i.began), "were not stored"
+	took := time.Since(i.began)
+	notStored := "were not stored"
 	summary := fmt.Sprintf("%d read, %d stored, %d failed in %.2f s, %s records/s",
 		totals.Read, totals.Stored, totals.Failed, took.Seconds(), perSecond(totals.Stored, took))
 	if i.dryRun {

@@ -198,7 +198,8 @@ func (d *departure) pollOthers(ctx context.Context, silence error) (bool, error)
 	if d.silent.IsZero() {
 		d.silent = time.Now()
 	}
-	handed, heard := !d.handed.IsZero(), false
+	handed := !d.handed.IsZero()
+	heard := false
 	for _, addr := range d.others.addrs {
 		state, drained := d.ask(ctx, addr)
 		if state == nil {

@@ -143,7 +143,8 @@ const resumedCaveat = "this backup was resumed, and may contain parts of transac
 
 // describeRestore explains what a restore will do, for the confirmation prompt.
 func describeRestore(b *backup.Backup, has backup.Content, prefix string, mode backup.Mode) string {
-	which, others := "", "Existing keys are left unchanged."
+	which := ""
+	others := "Existing keys are left unchanged."
 	if prefix != "" {
 		which = fmt.Sprintf(" whose keys begin with %q", prefix)
 	}

@@ -22,12 +22,14 @@ func chooseBackup(ctx context.Context, c *client.Client, all []*backup.Backup, c
 		if err != nil {
 			return nil, nil, fmt.Errorf("identify this cluster: %w\n%w", err, ambiguousSource(all))
 		}
-		if cluster = defaultSource(all, ring.Cluster, at); cluster == "" {
+		cluster = defaultSource(all, ring.Cluster, at)
+		if cluster == "" {
 			return nil, nil, fmt.Errorf("this cluster (%s) has no backup that qualifies, and %w", ring.Cluster, ambiguousSource(all))
 		}
 	}
 	if cluster != "" {
-		if all = backup.OfCluster(all, cluster); len(backup.Clusters(all)) == 0 {
+		all = backup.OfCluster(all, cluster)
+		if len(backup.Clusters(all)) == 0 {
 			return nil, nil, fmt.Errorf("no backups of cluster %q; `thunderdb backups` lists the IDs%s", cluster, unreadableNote(all))
 		}
 	}

@@ -82,7 +82,8 @@ func (o *serveOptions) clusterFlags(f *pflag.FlagSet) {
 
 func (o *serveOptions) failureFlags(f *pflag.FlagSet) {
 	c := &o.cfg.Cluster
-	c.ForgetAfter, c.ReplaceAfter = time.Hour, time.Minute
+	c.ForgetAfter = time.Hour
+	c.ReplaceAfter = time.Minute
 	f.Var((*duration)(&c.ForgetAfter), "forget-after", "remove a member that has been down this long, if others can take over its replicas; 0 is never")
 	f.Var((*duration)(&c.ReplaceAfter), "replace-after", "let a joining node replace a member that has been down this long, if no data is lost; 0 is never")
 	f.StringSliceVar(&c.Replace, "replace", nil, "`NAME` of a permanently failed member that this new node replaces immediately; repeatable")
@@ -112,7 +113,8 @@ func (o *serveOptions) securityFlags(f *pflag.FlagSet) {
 
 func (o *serveOptions) scheduleFlags(f *pflag.FlagSet) {
 	b := &o.backups
-	b.every, b.keep = time.Hour, 7*24*time.Hour
+	b.every = time.Hour
+	b.keep = 7 * 24 * time.Hour
 	f.StringVar(&b.target, "backup", "", "back up the cluster to `TARGET`: a directory shared by all nodes, or s3://BUCKET/PREFIX. One of the nodes with this flag runs each backup")
 	f.Var((*duration)(&b.every), "backup-every", "interval between backups")
 	f.Var((*duration)(&b.keep), "backup-keep", "retention: delete older backups unless a newer one depends on them; the newest is always kept; 0 keeps all")

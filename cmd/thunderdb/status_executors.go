@@ -33,7 +33,8 @@ func executorLines(s *client.Cluster) (lines []string) {
 	if count := len(active); count > 0 {
 		const named = 5
 		slices.Sort(active)
-		if active = slices.Compact(active); len(active) > named {
+		active = slices.Compact(active)
+		if len(active) > named {
 			active = []string{english.Plural(len(active), "node", "")}
 		}
 		lines = []string{fmt.Sprintf("transaction executors: %d active, on %s", count, english.WordSeries(active, "and"))}

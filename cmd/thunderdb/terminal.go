@@ -51,7 +51,8 @@ func wrap(line string, columns int) string {
 		end := len(string([]rune(line)[:columns+1]))
 		space := strings.LastIndexByte(line[:end], ' ')
 		if space <= 0 {
-			if space = strings.IndexByte(line, ' '); space <= 0 {
+			space = strings.IndexByte(line, ' ')
+			if space <= 0 {
 				break
 			}
 		}

@@ -48,7 +48,10 @@ func setSecrets(cmd *cobra.Command, cfg *server.Config) error {
 		return err
 	}
 	files, err := tlsFiles(cmd)
-	cfg.Token, cfg.TLS.CA, cfg.TLS.Cert, cfg.TLS.Key = token, files.CA, files.Cert, files.Key
+	cfg.Token = token
+	cfg.TLS.CA = files.CA
+	cfg.TLS.Cert = files.Cert
+	cfg.TLS.Key = files.Key
 	return err
 }
 

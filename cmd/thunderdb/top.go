@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	maxTopLimit, maxSlowLogLimit = 100, 1000
-	minTopInterval               = 100 * time.Millisecond
+	maxTopLimit     = 100
+	maxSlowLogLimit = 1000
+	minTopInterval  = 100 * time.Millisecond
 )
 
 type topFlags struct {
@@ -46,9 +47,11 @@ On a terminal it refreshes until you press q or Ctrl-C. Otherwise it prints one 
 	cmd.Flags().BoolVar(&f.slowLog, "slowlog", false, "print the slow log of all nodes, newest first, and exit")
 	scopeEnv(cmd, "limit")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		show, maxLimit := f.showTop, maxTopLimit
+		show := f.showTop
+		maxLimit := maxTopLimit
 		if f.slowLog {
-			show, maxLimit = f.showSlowLog, maxSlowLogLimit
+			show = f.showSlowLog
+			maxLimit = maxSlowLogLimit
 		}
 		switch {
 		case f.limit < 1 && cmd.Flags().Changed("limit"), f.limit > maxLimit:

@@ -39,7 +39,8 @@ func oneLine(text string) string {
 func cutAt(text string, columns int) (head, rest string) {
 	for rest = text; rest != ""; {
 		_, next, width, _ := uniseg.FirstGraphemeClusterInString(rest, -1)
-		if columns -= width; columns < 0 {
+		columns -= width
+		if columns < 0 {
 			break
 		}
 		rest = next
@@ -66,7 +67,8 @@ func paragraph(text string, columns int) (lines []string) {
 		if space := strings.LastIndexByte(head, ' '); space > 0 && rest[0] != ' ' {
 			head = head[:space]
 		}
-		lines, text = append(lines, head), strings.TrimPrefix(text[len(head):], " ")
+		lines = append(lines, head)
+		text = strings.TrimPrefix(text[len(head):], " ")
 	}
 }
 
@@ -92,7 +94,8 @@ func (t *topTable) lines(columns int) []string {
 	if t.hidden > 0 {
 		rows[0][0] += fmt.Sprintf(" (%d of %d)", len(rows)-1, len(t.rows))
 	}
-	widths, total := make([]int, len(t.header)), gap*(len(t.header)-1)
+	widths := make([]int, len(t.header))
+	total := gap * (len(t.header) - 1)
 	for i := range widths {
 		for _, row := range rows {
 			widths[i] = max(widths[i], min(columns, uniseg.StringWidth(oneLine(row[i]))))

@@ -19,8 +19,11 @@ import (
 
 const (
 	// enterFullScreen switches to the alternate screen, hides the cursor and disables line wrapping.
-	enterFullScreen, leaveFullScreen  = "\x1b[?1049h\x1b[?25l\x1b[?7l", "\x1b[?7h\x1b[?25h\x1b[?1049l"
-	cursorHome, eraseLine, eraseBelow = "\x1b[H", "\x1b[K", "\x1b[J"
+	enterFullScreen = "\x1b[?1049h\x1b[?25l\x1b[?7l"
+	leaveFullScreen = "\x1b[?7h\x1b[?25h\x1b[?1049l"
+	cursorHome      = "\x1b[H"
+	eraseLine       = "\x1b[K"
+	eraseBelow      = "\x1b[J"
 
 	// resizeEvery is how often the window's size is checked. Windows has no signal for a change.
 	resizeEvery = 100 * time.Millisecond
@@ -58,13 +61,16 @@ func (l liveTop) run(ctx context.Context, in io.Reader, out io.Writer, first *cl
 	defer func() { _, _ = io.WriteString(unescaped(out), leaveFullScreen) }()
 	resize := time.NewTicker(resizeEvery)
 	defer resize.Stop()
-	state, drawn, prefix := topState{top: first}, window{}, enterFullScreen
+	state := topState{top: first}
+	drawn := window{}
+	prefix := enterFullScreen
 	for {
 		if w := windowOf(out); w != drawn {
 			if _, err := io.WriteString(unescaped(out), prefix+l.frame(state, w)); err != nil {
 				return err
 			}
-			drawn, prefix = w, ""
+			drawn = w
+			prefix = ""
 		}
 		select {
 		case <-ctx.Done():

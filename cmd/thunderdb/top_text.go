@@ -71,10 +71,12 @@ func nodeTable(nodes []client.NodeLoad) *topTable {
 }
 
 func largeKeyTable(top *client.Top) *topTable {
-	scanned, progress := 1.0, ""
+	scanned := 1.0
+	progress := ""
 	for _, n := range top.Nodes {
 		if !n.Missing && n.Scanned < scanned {
-			scanned, progress = n.Scanned, fmt.Sprintf(" (%d%% scanned)", int(100*n.Scanned))
+			scanned = n.Scanned
+			progress = fmt.Sprintf(" (%d%% scanned)", int(100*n.Scanned))
 		}
 	}
 	t := &topTable{header: []string{"LARGE KEY" + progress, "TYPE", "SIZE", "ELEMENTS"}, empty: "No large keys" + progress + "."}

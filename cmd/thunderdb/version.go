@@ -24,7 +24,8 @@ const versionFlag = "version"
 
 // addVersionFlag makes thunderdb --version the same as thunderdb version.
 func addVersionFlag(root *cobra.Command) {
-	asked, otherwise := root.Flags().Bool(versionFlag, false, "print the version"), root.RunE
+	asked := root.Flags().Bool(versionFlag, false, "print the version")
+	otherwise := root.RunE
 	root.RunE = func(cmd *cobra.Command, args []string) error {
 		if *asked {
 			return printVersion(cmd, args)
