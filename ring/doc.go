@@ -1,7 +1,9 @@
-// Package ring maps a key to the members that hold it.
+// Package ring maps a key to the cluster members that store it.
 //
-// It promises that two rings made of the same record, or of records that
-// differ only in the order of their members, hold the same table on every
-// machine: nothing in it depends on time, on chance, on the iteration order of
-// maps or on floating-point rounding.
+// Each key is hashed to a partition, and each partition is assigned to one or more members, called its
+// replicas. The first replica is the partition's owner. Describe the cluster in a [Record], and pass it to
+// [New]. Then use [Ring.Partition] and [Ring.Replicas] to locate a key.
+//
+// The assignment is deterministic. The same record gives the same assignment on every machine, whatever the
+// order of its members. It does not depend on time, randomness, map iteration order or floating-point rounding.
 package ring

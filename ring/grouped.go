@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// How the Grouped layout chooses followers. Owners and caps are those of table.go.
+// This file chooses the followers in the Grouped layout. See table.go for owners and caps.
 //
 //  1. Each pair of an owner and another member has a distance. Nearest pair first, the member
 //     follows as many of the owner's partitions as the zones and its cap allow.
@@ -22,7 +22,7 @@ import (
 // maxDistance is greater than every distance.
 const maxDistance = 1 << 32
 
-// grouper chooses the followers of a filler that has chosen the owners.
+// grouper chooses each partition's followers, after filler has chosen the owners.
 type grouper struct {
 	*filler
 	order    []int // all members, in their order on the circle

@@ -2,17 +2,20 @@ package ring
 
 import "slices"
 
-// Left returns how a ring is read once some of its members were given up, which gone
-// says of a storage identity. live is all versions that are, read among them; those
-// that came after the members were given up have another cluster identity. Of each
-// partition those count
+// Left returns the ring to read from after members were force-removed.
 //
-//   - who are left of its replicas under read, where all that a majority had is with
-//     them;
-//   - else all who are left of them under any version before the members were given up;
-//   - where nobody is, its replicas since then: it begins anew.
+// read is the ring version that reads would normally use. live holds all versions still in use, oldest first,
+// including read. The versions created since the removal have a different cluster ID than the earlier ones.
+// gone reports whether a storage ID was removed.
 //
-// The ring has the record of read, but for its members.
+// Each partition gets its replicas from the first rule that applies:
+//
+//   - If enough of its replicas in read survive to overlap every majority, it keeps those replicas.
+//   - If any of its replicas in the versions before the removal survive, it gets all of them, and a read must
+//     hear from each one.
+//   - Otherwise its data is lost. It starts empty on its replicas in the first version after the removal.
+//
+// The result has the same record as read, except for the members.
 func Left(read *Ring, live []*Ring, gone func(storage uint64) bool) *Ring {
 	now := live[len(live)-1].Cluster()
 	since := slices.IndexFunc(live, func(r *Ring) bool { return r.Cluster() == now })
@@ -41,7 +44,7 @@ func Left(read *Ring, live []*Ring, gone func(storage uint64) bool) *Ring {
 	return out
 }
 
-// take adds a partition's replicas under another ring, but for those that are gone.
+// take adds the replicas that partition p has in the ring from, skipping force-removed members.
 func (r *Ring) take(p int, from *Ring, gone func(storage uint64) bool) {
 	for _, at := range from.Replicas(p) {
 		m := from.rec.Members[at]

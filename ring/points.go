@@ -10,30 +10,30 @@ import (
 	"github.com/serialx/hashring"
 )
 
-// A member has many points on the circle of the hash ring, and a partition is
-// looked up at one place. Both are where the library's hash puts them. More
-// points make the members' arcs more alike; places that are evenly spread make
-// the count of partitions in an arc follow its length. So fewer members reach
-// their caps (see table.go), and a change of members moves little besides what
-// it must: measured on 100 members and one replica, a join moves 1.3 times
-// the ideal share in the mean, and 1.4 times where places are anywhere.
+// Members and partitions are placed on a consistent-hashing circle by the hashring library's hash function.
+// Each member has many points on the circle, and each partition has one position.
+//
+// More points make the members' shares of the circle more equal. Evenly spaced positions make the number of
+// partitions in an arc proportional to its length. As a result fewer members reach their caps (see table.go),
+// and a membership change moves little more data than necessary. With 100 members and one replica, a join moves
+// on average 1.3 times the ideal share, compared with 1.4 times for random positions.
 const (
 	// pointsPerWeight is how many points a member has for each unit of weight.
 	pointsPerWeight = 160
-	// maxPoints bounds the time to build a ring of very many or very heavy
-	// members: points are halved until there are no more. That moves a good
-	// part of all partitions, once, when 512 members of weight 1 are exceeded.
+	// maxPoints limits the total number of points, and thus the time to build a ring with many or heavily
+	// weighted members. Every member's points are halved until the total fits. Each halving moves a large share
+	// of the partitions. The first happens when the total weight exceeds 512.
 	maxPoints = 512 * pointsPerWeight
 )
 
-// circle answers which members are nearest to a partition.
+// circle is a consistent-hashing circle. It finds the members nearest to a partition.
 type circle struct {
 	ring   *hashring.HashRing
-	index  map[string]int // name to index in the members given
-	places []string       // of each partition, the key to look it up by
+	index  map[string]int // member index by name
+	places []string       // the lookup key of each partition
 }
 
-// newCircle places members of the given weights.
+// newCircle places the members on a circle, each with a number of points proportional to its weight.
 func newCircle(members []Member, weights []uint64, partitions int) *circle {
 	c := &circle{index: make(map[string]int, len(members))}
 	halvings := 0
@@ -50,22 +50,21 @@ func newCircle(members []Member, weights []uint64, partitions int) *circle {
 	return c
 }
 
-// known is the places of each number of partitions that there was a ring for: they are the same
-// whoever its members are, and to find them takes longer than all the rest.
-var known sync.Map
+// placesCache caches the result of places for each partition count. The result does not depend on the members,
+// and takes longer to compute than the rest of a ring.
+var placesCache sync.Map
 
 func placesOf(ring *hashring.HashRing, partitions int) []string {
-	if found, ok := known.Load(partitions); ok {
+	if found, ok := placesCache.Load(partitions); ok {
 		return found.([]string)
 	}
 	found := places(ring, partitions)
-	known.Store(partitions, found)
+	placesCache.Store(partitions, found)
 	return found
 }
 
-// places returns a key for each partition, such that the ring's hash spreads
-// them evenly: the circle is cut into as many segments as there are
-// partitions, and each gets the least number that is hashed into its segment.
+// places returns a lookup key for each partition, chosen so that the keys' hashes are evenly spaced. It divides
+// the circle into one segment per partition, and picks the smallest number that hashes into each segment.
 func places(ring *hashring.HashRing, partitions int) []string {
 	out := make([]string, partitions)
 	for n, left := 0, partitions; left > 0; n++ {
@@ -82,7 +81,7 @@ func places(ring *hashring.HashRing, partitions int) []string {
 // nearest returns the k members nearest to a partition, the nearest first. k
 // is at most the number of members.
 func (c *circle) nearest(partition, k int) []int {
-	// The library returns nothing at all where there are fewer than k.
+	// GetNodes returns nothing if there are fewer than k members.
 	names, _ := c.ring.GetNodes(c.places[partition], k)
 	return c.indexes(names)
 }

@@ -10,7 +10,7 @@ import (
 // MaxPartitions is the largest number of partitions that a ring may have.
 const MaxPartitions = 1 << 16
 
-// ErrInvalid is returned by [New] for a record that no ring can be made of.
+// ErrInvalid is returned by [New] and [Record.Validate] for an invalid record.
 var ErrInvalid = errors.New("invalid ring record")
 
 // Member is a node that holds part of the keys.
@@ -18,29 +18,30 @@ type Member struct {
 	// Name identifies the member. It is not empty, valid UTF-8, and unique in
 	// its record.
 	Name string `json:"name"`
-	// Storage is the identity of what the member keeps its entries in: a member
-	// that comes back under its name without them is another one. 0 says that
-	// it is not known; others are unique in their record.
+	// Storage is the ID of the member's store. A node that returns under the same name without its data has a
+	// new ID, and counts as a different member. Zero means unknown. Other values must be unique within a
+	// record.
 	Storage uint64 `json:"storage,string"`
 	// Weight is the member's share of the partitions relative to the other
 	// members' weights. It is at least 1.
 	Weight int `json:"weight"`
-	// Zone names what may fail together, such as a rack: the replicas of a
-	// partition are spread over zones. Members without one share the zone "".
+	// Zone is the member's failure domain, such as a rack. The replicas of a partition are spread across zones.
+	// All members with an empty Zone count as one zone.
 	Zone string `json:"zone"`
 }
 
-// Record is one version of a ring, as nodes agree on it and pass it on.
+// Record describes one version of a ring. Nodes agree on records and exchange them, and each node computes the
+// [Ring] locally.
 type Record struct {
-	// Version counts the rings of a cluster; the first is 1.
+	// Version is the ring's sequence number in its cluster, starting at 1.
 	Version uint64 `json:"version"`
-	// Cluster is the identity of the cluster.
+	// Cluster is the cluster ID.
 	Cluster string `json:"cluster"`
 	// Partitions is the number of slices of the hash space, 1 to
 	// [MaxPartitions]. It never changes in the life of a cluster.
 	Partitions int `json:"partitions"`
-	// Replicas is how many members are to hold each partition, at least 1. It
-	// may exceed the number of members; then all of them hold everything.
+	// Replicas is the replication factor, at least 1. If it exceeds the number of members, every member holds
+	// every partition.
 	Replicas int `json:"replicas"`
 	// Layout chooses the replicas other than the owner.
 	Layout Layout `json:"layout,omitempty"`
@@ -49,21 +50,21 @@ type Record struct {
 	Ungrouped []string `json:"ungrouped,omitempty"`
 	// Members has at least one member. Their order carries no meaning.
 	Members []Member `json:"members"`
-	// Cache says that the members' stores may evict what they hold. The founder
-	// decides it, and it never changes.
+	// Cache is true if the members' stores may evict entries. It is set when the cluster is bootstrapped, and
+	// never changes.
 	Cache bool `json:"cache,omitempty"`
-	// Removed is storage identities that are no members any more: at least those
-	// of older versions that are still live. None of them is among Members.
+	// Removed lists former members, including at least those that appear in older ring versions still in use.
+	// None of their storage IDs may appear in Members.
 	Removed []Removed `json:"removed,omitempty"`
 	// Cancels is the first of the versions before this one that were abandoned before
 	// any node read from them. It is 0 if this version cancels none.
 	Cancels uint64 `json:"cancels,omitempty"`
 }
 
-// Removed is a storage identity that is no member any more.
+// Removed identifies a former member by its storage ID.
 type Removed struct {
 	Storage uint64 `json:"storage,string"`
-	// Forgotten says that it is out without having handed over what it held.
+	// Forgotten is true if the member was removed without first transferring its data to other members.
 	Forgotten bool `json:"forgotten,omitempty"`
 }
 
@@ -75,8 +76,8 @@ func (rec Record) clone() Record {
 	return rec
 }
 
-// Validate returns an error unless a ring can be made of the record. It wraps
-// ErrInvalid and names the first fault.
+// Validate checks that the record describes a valid ring. The error wraps [ErrInvalid] and describes the first
+// problem found.
 func (rec Record) Validate() error {
 	switch {
 	case rec.Partitions < 1 || rec.Partitions > MaxPartitions:
@@ -117,7 +118,7 @@ func (rec Record) validateMembers() error {
 		case m.Name == "":
 			return fmt.Errorf("%w: member %d has no name", ErrInvalid, i)
 		case !utf8.ValidString(m.Name):
-			// JSON would carry another name to the other nodes.
+			// JSON encoding replaces invalid bytes, so other nodes would see a different name.
 			return fmt.Errorf("%w: member name %q is not UTF-8", ErrInvalid, m.Name)
 		case !utf8.ValidString(m.Zone):
 			return fmt.Errorf("%w: zone %q of member %q is not UTF-8", ErrInvalid, m.Zone, m.Name)

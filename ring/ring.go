@@ -11,17 +11,17 @@ import (
 type Ring struct {
 	rec      Record
 	index    map[string]int // name to index in rec.Members
-	storages map[uint64]int // storage identity to index in rec.Members
-	replicas int            // rec.Replicas, but no more than there are members
-	// table holds for each partition in turn its replicas, as indexes into
-	// rec.Members, the owner first.
+	storages map[uint64]int // storage ID to index in rec.Members
+	replicas int            // rec.Replicas, capped at the number of members
+	// table lists the replicas of all partitions consecutively, as indexes into rec.Members. Each partition's
+	// owner comes first.
 	table []int
-	// left and need are nil but for a ring that is [Left]: then these are the replicas
-	// of each partition, and how many of them are needed.
+	// left and need are set only in a ring returned by [Left]. They hold each partition's replicas and the size
+	// of its read quorum.
 	left  [][]int
 	need  []int
-	owned []int // partitions that each member owns
-	held  []int // partitions that each member holds, as owner or not
+	owned []int // number of partitions that each member owns
+	held  []int // number of partitions that each member holds, including those it owns
 }
 
 // New returns the ring that rec describes. It keeps no reference to rec's
@@ -47,7 +47,7 @@ func New(rec Record) (*Ring, error) {
 	return r, nil
 }
 
-// count fills owned and held.
+// count computes how many partitions each member owns and holds.
 func (r *Ring) count() {
 	r.owned, r.held = make([]int, len(r.rec.Members)), make([]int, len(r.rec.Members))
 	for p := range r.rec.Partitions {
@@ -60,25 +60,23 @@ func (r *Ring) count() {
 	}
 }
 
-// Record returns a copy of the record that the ring was made of. Its Replicas
-// are what was asked for, also where there are fewer members.
+// Record returns a copy of the record that the ring was built from. Its Replicas field is the requested
+// replication factor, even if the ring has fewer members.
 func (r *Ring) Record() Record { return r.rec.clone() }
 
 // Version returns the version of the ring's record.
 func (r *Ring) Version() uint64 { return r.rec.Version }
 
-// Cluster returns the identity of the cluster, as the record says it.
+// Cluster returns the cluster ID.
 func (r *Ring) Cluster() string { return r.rec.Cluster }
 
 // Partitions returns the number of partitions.
 func (r *Ring) Partitions() int { return r.rec.Partitions }
 
-// Members returns the members in the record's order. The slice is the ring's
-// own and must not be modified.
+// Members returns the members in the record's order. The caller must not modify the slice.
 func (r *Ring) Members() []Member { return r.rec.Members }
 
-// Index returns the index in Members of the member called name, -1 where
-// there is none.
+// Index returns the index in [Ring.Members] of the member with the given name, or -1 if there is none.
 func (r *Ring) Index(name string) int {
 	if i, ok := r.index[name]; ok {
 		return i
@@ -86,8 +84,7 @@ func (r *Ring) Index(name string) int {
 	return -1
 }
 
-// IndexOf returns the index in Members of the member with a storage identity,
-// -1 where there is none.
+// IndexOf returns the index in [Ring.Members] of the member with the given storage ID, or -1 if there is none.
 func (r *Ring) IndexOf(storage uint64) int {
 	if i, ok := r.storages[storage]; ok {
 		return i
@@ -95,17 +92,16 @@ func (r *Ring) IndexOf(storage uint64) int {
 	return -1
 }
 
-// Partition returns the partition of key, 0 up to Partitions.
+// Partition returns the partition that key belongs to, from 0 to Partitions()-1.
 func (r *Ring) Partition(key []byte) int { return kv.Partition(key, r.rec.Partitions) }
 
-// Copies returns how many replicas a partition has: as many as the record asks for,
-// or as there are members.
+// Copies returns the effective replication factor: Record.Replicas or the number of members, whichever is
+// smaller.
 func (r *Ring) Copies() int { return r.replicas }
 
-// Replicas returns the members that hold a partition, the owner first, as
-// indexes into Members: Copies of them, but fewer where some are gone for good, see
-// [Left]. The slice is the ring's own and must not be modified. It panics where there
-// is no such partition.
+// Replicas returns the members that hold a partition, as indexes into [Ring.Members], with the owner first.
+// There are [Ring.Copies] of them, except that the number can differ in a ring returned by [Left]. The caller
+// must not modify the slice. Replicas panics if the partition is out of range.
 func (r *Ring) Replicas(partition int) []int {
 	if r.left != nil {
 		return r.left[partition]
@@ -114,8 +110,8 @@ func (r *Ring) Replicas(partition int) []int {
 	return r.table[from : from+r.replicas : from+r.replicas]
 }
 
-// Majority returns how many of a partition's replicas have to answer a read, so that
-// one of them has whatever a majority was given.
+// Majority returns the size of a partition's read quorum: the number of replicas that a read must hear from to
+// see every write that a majority has stored.
 func (r *Ring) Majority(partition int) int {
 	if r.need != nil {
 		return r.need[partition]
@@ -123,8 +119,8 @@ func (r *Ring) Majority(partition int) int {
 	return r.replicas/2 + 1
 }
 
-// Holds reports whether a member, by its index in Members, is one of a
-// partition's replicas. No member has the index -1.
+// Holds reports whether a member is a replica of the partition. member is an index into [Ring.Members]. Holds
+// returns false for -1, so the result of [Ring.Index] can be passed unchecked.
 func (r *Ring) Holds(partition, member int) bool {
 	return slices.Contains(r.Replicas(partition), member)
 }
@@ -140,9 +136,9 @@ func (r *Ring) SameReplicas(other *Ring, partition int) bool {
 // Owner returns the index in Members of the owner of key's partition.
 func (r *Ring) Owner(key []byte) int { return r.Replicas(r.Partition(key))[0] }
 
-// Owned returns how many partitions a member owns, by its index in Members.
+// Owned returns the number of partitions that a member owns. member is an index into [Ring.Members].
 func (r *Ring) Owned(member int) int { return r.owned[member] }
 
-// Held returns how many partitions a member holds, as owner or not, by its
-// index in Members.
+// Held returns the number of partitions that a member holds, including those it owns. member is an index into
+// [Ring.Members].
 func (r *Ring) Held(member int) int { return r.held[member] }

@@ -4,12 +4,11 @@ import (
 	"slices"
 )
 
-// maxWeight is the greatest weight that is told from its neighbours. Where
-// there are greater ones, all weights are halved until none is.
+// maxWeight is the largest weight that is used at full precision. If any weight exceeds it, all weights are
+// halved until they fit.
 const maxWeight = 1 << 16
 
-// scaledWeights returns the members' weights, none above maxWeight and none
-// below 1.
+// scaledWeights returns the members' weights, scaled to the range from 1 to maxWeight.
 func scaledWeights(members []Member) []uint64 {
 	greatest := 0
 	for _, m := range members {
@@ -26,8 +25,8 @@ func scaledWeights(members []Member) []uint64 {
 	return weights
 }
 
-// unit is one partition in the arithmetic of shares, which is of fixed point so
-// that it is the same on every machine.
+// unit represents one partition in the fixed-point numbers used for shares. Unlike floating point, these give
+// the same result on every machine.
 const unit = 1 << 16
 
 // ownerCaps returns how many partitions each member may own.
@@ -36,9 +35,9 @@ func ownerCaps(weights []uint64, partitions int) []uint64 {
 	return caps(shares(all, weights, slices.Repeat([]uint64{all}, len(weights))))
 }
 
-// replicaCaps returns how many partitions each member should hold, as owner or
-// not. Where zones are of unequal weight, those of a light zone must hold more
-// than their weight says: each partition needs a replica there.
+// replicaCaps returns the maximum number of partitions that each member should hold, including those it owns.
+// Replicas are spread across zones, so the members of a zone with little total weight may have to hold more
+// than their weights suggest.
 func replicaCaps(weights []uint64, zones []int, partitions, replicas int) []uint64 {
 	count := slices.Max(zones) + 1
 	zoneWeights, members := make([]uint64, count), make([][]int, count)
@@ -64,10 +63,9 @@ func replicaCaps(weights []uint64, zones []int, partitions, replicas int) []uint
 	return out
 }
 
-// shareZones returns how many replicas each zone holds of all partitions. Each
-// partition's are dealt out in rounds, one to each zone that has a member
-// left. In the last round there may be more zones than replicas, and they
-// share what there is by weight.
+// shareZones returns each zone's share of all replicas, in fixed point (see unit). A partition's replicas are
+// assigned in rounds, one to each zone that still has an unused member. If the last round has more zones than
+// replicas, the zones share those replicas by weight.
 func shareZones(weights []uint64, sizes []int, partitions, replicas int) []uint64 {
 	out := make([]uint64, len(weights))
 	limits := make([]uint64, len(weights))
@@ -89,9 +87,8 @@ func shareZones(weights []uint64, sizes []int, partitions, replicas int) []uint6
 	return out
 }
 
-// shares divides total among weights in proportion, but gives none of them
-// more than its limit, and the others what that one cannot take. Shares are
-// rounded up.
+// shares divides total in proportion to weights, rounding up. A share that would exceed its limit is capped,
+// and the excess is divided among the other shares.
 func shares(total uint64, weights, limits []uint64) []uint64 {
 	out := make([]uint64, len(weights))
 	full := make([]bool, len(weights))
@@ -120,9 +117,9 @@ func shares(total uint64, weights, limits []uint64) []uint64 {
 	}
 }
 
-// caps returns the most partitions for each share: a sixteenth above it, and
-// 3.5 more, since small shares vary more. Less would have a change of members
-// move more; more would leave the balance asked of 100 members, 1.15.
+// caps converts each fair share to a maximum number of partitions. It allows 1/16 above the share, plus 3.5
+// partitions because small shares vary more. With tighter caps, a membership change would move more data. With
+// looser ones, a cluster of 100 members would miss the target of at most 1.15 times the fair share per member.
 func caps(shares []uint64) []uint64 {
 	out := make([]uint64, len(shares))
 	for i, s := range shares {

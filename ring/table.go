@@ -5,41 +5,39 @@ import (
 	"slices"
 )
 
-// How the table is filled.
+// This file assigns partitions to members. Each member has a cap, the most partitions that it should get (see
+// share.go).
 //
-//  1. Each partition is owned by the member nearest to it on the circle, as
-//     long as that member is below its cap.
-//  2. Each one left over is then owned by the nearest member that is still
-//     below its cap. So nobody yields a partition that it is nearest to in
-//     favour of one that was turned away elsewhere, and caps do not cascade.
-//  3. In the Scattered layout, further replicas follow, one a partition and
-//     then the next one: the nearest member below its cap, among those in the
-//     zones where the partition has fewest replicas so far. Zones come before
-//     caps. For the Grouped layout, see grouped.go.
-//  4. Where none of those is below its cap, the one with the least load for
-//     its weight takes it.
+//  1. Each partition is owned by the member nearest to it on the circle, if that member is below its cap.
+//  2. In a second pass, each remaining partition goes to the nearest member that is still below its cap. One
+//     member's overflow therefore never displaces a partition from its nearest member, and cannot cascade.
+//  3. In the Scattered layout, the other replicas are assigned in rounds of one per partition. Each goes to the
+//     nearest member below its cap, within the zones that have the fewest replicas of the partition so far.
+//     Zones take priority over caps. For the Grouped layout, see grouped.go.
+//  4. If all eligible members have reached their caps, the one with the lowest load per weight is chosen.
 
-// nearestAtFirst is how many more members than replicas are looked up for a
-// partition at first. It is seldom that more are needed.
+// nearestAtFirst is the number of spare candidates, beyond the replication factor, in a partition's first
+// lookup on the circle. More are rarely needed.
 const nearestAtFirst = 3
 
-// filler fills a table. Members are counted in the order of their names.
+// filler builds a partition table. It numbers the members in order of name, so that their order in the record
+// has no effect.
 type filler struct {
 	circle   *circle
-	original []int // index in the record of each member
+	original []int // each member's index in the record
 	weights  []uint64
-	zones    []int // of each member, counted from 0
+	zones    []int // each member's zone, numbered from 0
 	zoned    bool  // whether there are several zones
 	quota    zoneQuota
-	replicas int // columns of the table
+	replicas int // replicas per partition
 	table    []int
-	near     [][]int  // members nearest to each partition, as far as looked up
-	load     []uint64 // what each member has been given
-	caps     []uint64 // how much each member should have at most
+	near     [][]int  // the members nearest to each partition; extended on demand
+	load     []uint64 // number of partitions assigned to each member so far
+	caps     []uint64 // maximum load that each member should get
 }
 
-// fillTable returns the members of every partition in turn, as indexes into
-// rec.Members. replicas is the number of them, at most that of the members.
+// fillTable returns the replicas of all partitions consecutively, as indexes into rec.Members. replicas is the
+// number per partition, and must not exceed the number of members.
 func fillTable(rec Record, replicas int) []int {
 	f := newFiller(rec, replicas)
 	f.fillOwners()
@@ -99,7 +97,7 @@ func newFiller(rec Record, replicas int) *filler {
 	return f
 }
 
-// lookUp makes near[p] as long as k, or as there are members.
+// lookUp sets near[p] to the k members nearest to partition p, or to all members if there are fewer.
 func (f *filler) lookUp(p, k int) {
 	f.near[p] = f.circle.nearest(p, min(k, len(f.load)))
 }
@@ -131,8 +129,8 @@ func (f *filler) give(p, rank, member int) {
 	f.load[member]++
 }
 
-// choose returns the member that becomes the replica of the given rank of
-// partition p, whose earlier ones are chosen.
+// choose picks the replica of partition p at the given rank, where rank 0 is the owner. All lower ranks must
+// already be assigned.
 func (f *filler) choose(p, rank int) int {
 	held := f.table[p*f.replicas:][:rank]
 	fewest := f.fewest(held)
@@ -154,8 +152,7 @@ func (f *filler) choose(p, rank int) int {
 	}
 }
 
-// leastLoaded returns the allowed member with the least load for its weight,
-// the first of them in candidates.
+// leastLoaded returns the allowed candidate with the lowest load per weight. The earliest candidate wins a tie.
 func (f *filler) leastLoaded(candidates []int, allowed func(int) bool) int {
 	best := -1
 	for _, m := range candidates {
@@ -166,8 +163,8 @@ func (f *filler) leastLoaded(candidates []int, allowed func(int) bool) int {
 	return best
 }
 
-// fewest returns how many of held are in the zone that has fewest of them,
-// among the zones that have a member besides.
+// fewest returns the smallest number of the replicas in held that any zone has. It ignores zones with no unused
+// member.
 func (f *filler) fewest(held []int) int {
 	if !f.zoned {
 		return 0
@@ -184,7 +181,7 @@ func (f *filler) fewest(held []int) int {
 	return fewest
 }
 
-// inZone returns how many of held are in a zone.
+// inZone counts the members in held that belong to zone.
 func (f *filler) inZone(held []int, zone int) int {
 	n := 0
 	for _, m := range held {

@@ -2,9 +2,9 @@ package ring
 
 import "slices"
 
-// zoneQuota is the rule for zones, in a form that does not depend on the order in which a partition
-// gets its replicas. Every zone holds each replicas, or as many as it has members. Then extra
-// zones hold one more.
+// zoneQuota limits a partition's replicas per zone, regardless of the order in which they are assigned. The
+// field each is the number that every zone gets, if it has enough members. The field extra is the number of
+// zones that get one more.
 type zoneQuota struct{ each, extra int }
 
 // newZoneQuota returns the quota for members in the given zones, which are counted from 0.
