@@ -8,11 +8,11 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Partitions is how many partitions the rings have.
+// Partitions is the number of partitions in a ring returned by [New].
 const Partitions = 64
 
-// New returns a ring of members with these storage identities, named s1 and so on after them, of
-// which each partition has three.
+// New returns a ring with a replication factor of 3 and one member for each storage ID. Members are named after
+// their IDs: s1, s2 and so on.
 func New(t testing.TB, version uint64, storages ...uint64) *ring.Ring {
 	t.Helper()
 	rec := ring.Record{Version: version, Cluster: "c", Partitions: Partitions, Replicas: 3}
