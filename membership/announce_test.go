@@ -17,7 +17,7 @@ func TestLostMetadataUpdateIsRepeated(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n2.self.Store(&words{facts: facts, encoded: encoded})
+		n2.self.Store(&localMeta{facts: facts, encoded: encoded})
 		n1.wait(t, "the new zone of n2", func(v *View) bool {
 			seen, _ := v.Find("n2")
 			return seen.Zone == "moved"

@@ -9,7 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
 )
 
-// maxOffers bounds the offers that are remembered. Nodes repeat them.
+// maxOffers limits the size of answers.offers. Dropping offers is safe, because nodes repeat them.
 const maxOffers = 1024
 
 // answers holds what the seeds have told a node that has no ring. It is safe for concurrent use.
@@ -17,7 +17,8 @@ type answers struct {
 	mu sync.Mutex // guards the fields below
 	// by has an element for each address that a seed resolves to, or recently did.
 	by map[string]*answer
-	// offers says, by boot, when each node that has this one as a seed has last offered itself.
+	// offers holds the time of each node's latest offer, by boot ID. With an offer, a node that uses this one
+	// as a seed agrees to be counted toward bootstrapping a cluster.
 	offers map[uint64]time.Time
 	// candidate says that this node announces NodeMeta.Founding.
 	candidate bool
@@ -28,9 +29,10 @@ type answer struct {
 	stamp
 	// listed says that a seed still resolves to the address.
 	listed bool
-	// first and last are when the node has answered with this boot and cluster.
+	// first and last are the times of the first and the latest answer with this boot ID and cluster ID.
 	first, last time.Time
-	// informed is when it first answered this node as a candidate, or zero. Each exchange carries this node's metadata.
+	// informed is the time of the first answer since this node became a bootstrap candidate, or zero. That
+	// exchange told the seed of the candidacy, because each exchange carries this node's metadata.
 	informed time.Time
 }
 
@@ -144,8 +146,8 @@ func (a *answers) claims(timing *Timing, now time.Time) []bootstrap.Claim {
 	return claims
 }
 
-// validity returns how long a claim counts. That of a node with data outlasts its restart, or a gap in DNS. That
-// of a joining node only has to last until the next answer.
+// validity returns how long an answer that names a cluster stays valid. If the node has data, the answer must
+// outlast a restart or a gap in DNS. If it is only joining, the answer must last until the next one.
 func (a *answer) validity(timing *Timing) time.Duration {
 	nextAnswer := timing.Stream + timing.Silence + 2*timing.Join
 	if isAdmitted(a.cluster) {

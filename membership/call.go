@@ -31,8 +31,8 @@ import (
 const (
 	// callersPerRound is about how many members of a large cluster call in each round.
 	callersPerRound = 8
-	// callRounds is after how many rounds a call's connection times out. Calls overlap, so that one
-	// to a host that is rebooting does not delay the next.
+	// callRounds is the timeout of a call's connection, in rounds. Calls overlap, so that a call to a rebooting
+	// host does not delay the next one.
 	callRounds = 4
 )
 
@@ -106,8 +106,8 @@ func (p *Pool) call(message callMessage) {
 	}
 }
 
-// brief tells one of the running nodes what gossip does not show of the nodes without seeds: those that are
-// absent, and DNS names.
+// brief sends a random running node the information about seedless nodes that gossip does not carry: which of
+// them are absent, and their DNS names.
 func (p *Pool) brief(up []knownPeer) {
 	if len(up) == 0 {
 		return

@@ -33,7 +33,7 @@ type seedSearch struct {
 	absent []knownPeer
 }
 
-// newSeedSearch takes over its arguments.
+// newSeedSearch returns the state for one round of calls. It retains and modifies the slices passed to it.
 func newSeedSearch(first []firstNode, up, missing []knownPeer) *seedSearch {
 	s := &seedSearch{first: first, absent: missing}
 	s.running = slices.DeleteFunc(up, func(n knownPeer) bool { return slices.Contains(missing, n) })

@@ -2,15 +2,14 @@ package membership
 
 import "strings"
 
-// A cluster goes by an identity: what its founder drew, and behind a dot, once
-// members were given up by force, its generation.
+// A cluster ID is a random string chosen at bootstrap. After a forced removal of members, it is followed by a
+// dot and the cluster's generation.
 
-// anyGeneration stands behind the dot for a node that is on its way into a cluster:
-// it has no generation of its own yet.
+// anyGeneration is the suffix in the cluster ID of a joining node, which has no generation yet.
 const anyGeneration = ".*"
 
-// Newcomer returns what a node goes by that is to join a cluster, in whichever
-// generation that is.
+// Newcomer returns the cluster ID that a node announces while it is joining the given cluster. The result
+// matches every generation of that cluster; see [SameCluster].
 func Newcomer(cluster string) string { return family(cluster) + anyGeneration }
 
 func family(cluster string) string {
@@ -18,9 +17,10 @@ func family(cluster string) string {
 	return base
 }
 
-// SameCluster reports whether nodes that go by these identities may know of each
-// other: members of one generation of a cluster, and those who are to join it. Nodes
-// that know no cluster yet, "", are among themselves.
+// SameCluster reports whether nodes with the cluster IDs a and b may gossip with each other. Members need equal
+// IDs, including the generation, a suffix that changes with each forced removal. A joining node (see
+// [Newcomer]) matches any generation of its cluster. The empty ID of a node without a cluster matches only
+// itself.
 func SameCluster(a, b string) bool {
 	return a == b || family(a) == family(b) && (strings.HasSuffix(a, anyGeneration) || strings.HasSuffix(b, anyGeneration))
 }

@@ -42,8 +42,8 @@ func callInState(body []byte, boot uint64, self knownPeer) (callMessage, bool) {
 	return message, message.To == self && !message.From.invalid()
 }
 
-// unnamedCaller is the one wait for a cluster to say which node it expects at this address. It is safe
-// for concurrent use.
+// unnamedCaller tracks the wait for a cluster to say which node it expects at this address. A pool waits at
+// most once. It is safe for concurrent use.
 type unnamedCaller struct {
 	mu    sync.Mutex // guards until
 	until time.Time  // zero until the wait begins

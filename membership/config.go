@@ -18,57 +18,55 @@ import (
 	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
-// DefaultPort is the gossip port of a seed that is given without one.
+// DefaultPort is the gossip port used for a seed that specifies no port.
 const DefaultPort = "7946"
 
-// maxName is the longest name of a node, in bytes: it stands in every gossip
-// message about it.
+// maxName is the maximum length of a node name, in bytes. Names must be short because every gossip message
+// about a node contains its name.
 const maxName = 128
 
-// Config says who this node is and where it finds others.
+// Config holds the settings of a [Pool]: the node's identity, its addresses, and how it finds other nodes.
 type Config struct {
 	// Name identifies the node in the pool: 1 to 128 bytes of visible
 	// characters, none of them a slash or a comma.
 	Name string
-	// Listen is the host:port for gossip, UDP and TCP. The host is an IP or a
-	// name that resolves to one, and only that one is bound; "" means every
-	// interface. Port 0 means any.
+	// Listen is the host:port to bind for gossip, over both UDP and TCP. A host name is resolved to a single IP
+	// address. An empty host binds all interfaces, and port 0 picks a free port.
 	Listen string
-	// Advertise is the host that others reach this node at, an IP or a name;
-	// "" means the one that is bound, or where all are bound, the first private
-	// IP of the machine.
+	// Advertise is the IP address or host name at which other nodes reach this one. It defaults to the bound
+	// address, or to the machine's first private IP address if all interfaces are bound.
 	Advertise string
 	// AdvertisePort is the port at which others reach Listen, as behind NAT. 0 means the
 	// port that is bound.
 	AdvertisePort uint16
-	// Seeds are other nodes as host:port or host. A name may stand for many
-	// nodes; it is resolved anew at each attempt.
+	// Seeds are the addresses of nodes to join through, as host:port or host. A DNS name may resolve to several
+	// nodes, and is resolved again on each attempt.
 	Seeds []string
-	// Facts is what the node says of itself at first. Boot 0 means a NewBoot. The
-	// strings must leave room for the longest cluster identity.
+	// Facts is the node's initial metadata. If Boot is 0, it is set with [NewBoot]. The metadata must stay
+	// within its size limit even after Cluster has grown to [MaxCluster] bytes.
 	Facts NodeMeta
-	// Known is where the addresses of known nodes are kept over restarts, used while the
-	// pool runs; nil means nowhere.
+	// Known persists the addresses of known nodes across restarts. It is used only during [Pool.Run]. If it is
+	// nil, nothing is saved.
 	Known PeerStore
-	// Keys are what the nodes of the pool have in common. They may change while the pool
-	// runs. nil means that gossip is open to all.
+	// Keys holds the shared keys that encrypt and authenticate gossip. They may be rotated while the pool runs.
+	// Without keys, gossip is unencrypted and any node can join.
 	Keys *Keyring
 	// Key is the only gossip key if Keys is nil.
 	//
 	// Deprecated: Use Keys.
 	Key []byte
-	// Identify asks the node behind a peer address (NodeMeta.Peer) who it is. It
-	// tells a node that has this one's name from the trace of one that is gone.
-	// Where it is nil nobody is asked, and a name is free when the pool has
-	// declared its holder down.
+	// Identify returns the name and boot ID of the node at a peer address (NodeMeta.Peer). If gossip lists
+	// another node with this node's name, the pool calls it to distinguish a running duplicate from a stale
+	// entry. If it is nil, the pool waits until the other node is declared down.
 	Identify func(ctx context.Context, peerAddr string) (name string, boot uint64, err error)
-	// Cut says whether the node is cut off from all others at this moment; nil is never.
+	// Cut simulates a network partition: while it returns true, all gossip to and from this node is dropped. It
+	// may be nil.
 	Cut func() bool
-	// Logger is nil for silence.
+	// Logger receives the pool's log messages. If it is nil, they are discarded.
 	Logger hclog.Logger
 	Timing Timing
 
-	// lose, in tests, says which packets and connections to addr are lost.
+	// lose lets tests drop traffic. It reports whether to drop a packet or connection to addr.
 	lose func(addr string, packet bool) bool
 	// networkSetting lets simulations replace the operating system's network.
 	networkSetting //nolint:unused // Package socket reaches it through a promoted method.
@@ -81,38 +79,34 @@ type Config struct {
 //nolint:unused // See that field.
 type networkSetting = socket.NetworkSetting
 
-// Timing is how fast things happen. The zero values are for a local network: a
-// killed node is seen to be down 2 to 4 s later in a pool of up to four, and at
-// most 6 s after the first failed probe in a larger one.
+// Timing holds the intervals and timeouts of gossip. The defaults suit a local network. With them, a killed
+// node is declared down after 2 to 4 s in a pool of up to four nodes, and at most 6 s after the first failed
+// probe in a larger pool.
 type Timing struct {
-	// Probe is how often one other node is probed, each in its turn; 0 means
-	// 500 ms. A suspect has 4 × Probe (12 × where too few others confirm the
-	// suspicion; more in a pool of more than ten) to answer before it is down.
+	// Probe is the interval between probes, which go to the other nodes in turn; 0 means 500 ms. A suspect node
+	// is declared down unless it answers within 4 × Probe, or 12 × Probe if too few nodes confirm the
+	// suspicion. Both limits grow in pools of more than ten nodes.
 	Probe time.Duration
-	// ProbeTimeout is how long a probe's packet may take before the node is
-	// probed through others and by TCP, for the rest of Probe; 0 means 3/5 of
-	// Probe.
+	// ProbeTimeout is how long to wait for the reply to a UDP probe; 0 means 3/5 of Probe. For the rest of the
+	// Probe interval, the node is then probed over TCP and indirectly through other nodes.
 	ProbeTimeout time.Duration
-	// Gossip is how often news are passed on; 0 means 100 ms.
+	// Gossip is the interval at which updates are sent to other nodes; 0 means 100 ms.
 	Gossip time.Duration
-	// PushPull is how often everything is compared with one other node; 0 means
-	// 5 s.
+	// PushPull is the interval between full state exchanges with another node; 0 means 5 s.
 	PushPull time.Duration
-	// Stream is how long a connection may take, to open and for each use; 0
-	// means 5 s.
+	// Stream is the timeout for opening a TCP connection, and for each operation on it; 0 means 5 s.
 	Stream time.Duration
-	// Dead is for how long news still go to a node that is down, and how long
-	// one that is down and not in the ring stays in the view; 0 means 30 s.
+	// Dead is how long gossip is still sent to a node that is down. It is also how long such a node stays in
+	// the view if it is not a ring member. 0 means 30 s.
 	Dead time.Duration
-	// Join is how often seeds are tried until the node has joined, and for how
-	// long one that is silent is waited for where another answers. Members also call
-	// absent nodes this often. 0 means 500 ms.
+	// Join is the interval between attempts to reach the seeds until the node has joined, and how long each
+	// attempt waits for slow seeds. Members also call absent nodes at this interval. 0 means 500 ms.
 	Join time.Duration
-	// Rejoin is how often seeds and absent nodes are tried after that; 0 means
-	// 3 s.
+	// Rejoin is the interval between attempts to reach seeds and absent nodes after the node has joined; 0
+	// means 3 s.
 	Rejoin time.Duration
-	// Silence is how long all seeds must be silent before a founder or a member
-	// takes its name for free; 0 means 3 s.
+	// Silence is how long a bootstrapping node or a ring member waits for any seed to answer. After that, it
+	// assumes that no other node has its name. 0 means 3 s.
 	Silence time.Duration
 	// Identify is how long Config.Identify may take; 0 means 2 s.
 	Identify time.Duration
@@ -134,7 +128,7 @@ func (t Timing) withDefaults() Timing {
 	}
 }
 
-// validate checks what can be checked without the network.
+// validate checks the settings without using the network.
 func (c *Config) validate() error {
 	if err := CheckName(c.Name); err != nil {
 		return err
@@ -153,8 +147,8 @@ func (c *Config) validate() error {
 	return c.Facts.validate()
 }
 
-// CheckName returns an error that says why a node cannot have a name, nil where it
-// can.
+// CheckName returns an error unless name is a valid node name: 1 to 128 bytes of printable characters, without
+// spaces, slashes or commas.
 func CheckName(name string) error {
 	bad := func(r rune) bool {
 		return r == '/' || r == ',' || r == unicode.ReplacementChar || unicode.IsSpace(r) || !unicode.IsGraphic(r)
@@ -170,15 +164,13 @@ func CheckName(name string) error {
 	return nil
 }
 
-// CheckSeed returns an error that says why a seed is none, nil where it is
-// host:port or a host alone.
+// CheckSeed returns an error unless seed is a host or host:port.
 func CheckSeed(seed string) error {
 	_, _, err := splitSeed(seed)
 	return err
 }
 
-// CheckZone returns an error that says why a node cannot have a zone, nil where it
-// can.
+// CheckZone returns an error unless zone is valid UTF-8.
 func CheckZone(zone string) error {
 	if !utf8.ValidString(zone) {
 		return fmt.Errorf("%q is not UTF-8", zone)
@@ -186,8 +178,8 @@ func CheckZone(zone string) error {
 	return nil
 }
 
-// splitSeed splits host:port or host, which may be an IPv6 address with or
-// without brackets.
+// splitSeed splits a seed into host and port, using DefaultPort if it has no port. An IPv6 address without a
+// port may omit its brackets.
 func splitSeed(seed string) (host, port string, err error) {
 	bare := strings.TrimSuffix(strings.TrimPrefix(seed, "["), "]")
 	switch {

@@ -25,7 +25,7 @@ type contacts struct {
 // contact is the result of one gossip connection.
 type contact struct {
 	outcome netdiag.Outcome
-	stamp   stamp     // of the node that answered, if the outcome is netdiag.Answered
+	stamp   stamp     // the header of the answer, if the outcome is netdiag.Answered
 	probed  time.Time // when the service at the address was last identified, or zero
 }
 
@@ -54,11 +54,11 @@ func (c *contacts) retain(addrs map[string]bool) {
 const (
 	// probeTimeout bounds a connection that finds out what listens at an address.
 	probeTimeout = 2 * time.Second
-	// probeEvery is how long the result of that is reused.
+	// probeEvery is how long the result of identifyService is cached.
 	probeEvery = 30 * time.Second
 )
 
-// diagnose records why a stream did not deliver its stamp.
+// diagnose records why reading a stream's gossip header failed.
 func (s *stream) diagnose(err error) {
 	dialed := s.stop != nil
 	if protocol, ok := errors.AsType[protocolError](err); ok {

@@ -12,15 +12,13 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// memberlistConfig starts from memberlist's settings for a local network.
-// Differences, and why:
-//   - probes twice as often, and a suspicion ends after at most 3 times its
-//     shortest duration instead of 6: a killed node is noticed within seconds.
-//     Lost packets do no harm to that, for memberlist probes by TCP before it
-//     suspects;
-//   - push/pull every 5 s instead of 30 s: what gossip lost is made up for;
-//   - a name is free as soon as its holder is down;
-//   - no compression: the pool is small, its messages short.
+// memberlistConfig returns memberlist's LAN defaults with these changes:
+//   - Probes are twice as frequent, and the maximum suspicion timeout is 3 times the minimum instead of 6, so a
+//     killed node is detected within seconds. Packet loss causes no false alarms, because memberlist retries
+//     over TCP before it suspects a node.
+//   - Push/pull runs every 5 s instead of 30 s, to recover sooner from lost gossip.
+//   - A name can be reused as soon as its node is down.
+//   - Compression is off, because pools are small and messages are short.
 func (p *Pool) memberlistConfig() *memberlist.Config {
 	t := &p.cfg.Timing
 	c := memberlist.DefaultLANConfig()
@@ -42,19 +40,19 @@ func (p *Pool) memberlistConfig() *memberlist.Config {
 	c.Logger = memberlistLogger(p.log)
 	d := (*delegate)(p)
 	c.Delegate, c.Events, c.Alive, c.Merge, c.Conflict, c.Ping = d, d, d, d, d, d
-	// memberlist asks this when a probe's packet was not answered, and at no
-	// other time. Its own suspicions are not to be had: Node.State stays what
-	// it was when the node was met.
+	// memberlist calls this hook only when a UDP probe goes unanswered, so it serves to detect failed probes.
+	// memberlist does not expose its own suspicions: Node.State keeps the value that it had when the node was
+	// first seen.
 	c.DisableTcpPingsForNode = func(name string) bool {
-		p.table.doubt(name, time.Now())
+		p.table.noteMissedProbe(name, time.Now())
 		return false
 	}
 	return c
 }
 
-// suspicionProbes returns for how many probe intervals a suspect may stay silent. That is usual, except in
-// tests that relax the time limits and inject no partitions. There it is bounded, because a lost goodbye
-// must still be noticed.
+// suspicionProbes returns how many probe intervals a suspect may stay silent, which is normally the argument.
+// Tests that relax the time limits and inject no partitions get more. That number is capped, because a node
+// whose leave message is lost must still be declared down.
 func (p *Pool) suspicionProbes(usual int) int {
 	const longest = 60
 	if p.cfg.Cut != nil {
@@ -65,8 +63,8 @@ func (p *Pool) suspicionProbes(usual int) int {
 	return min(int(relaxed/probe), longest)
 }
 
-// delegate is what memberlist calls. It does so under its own locks: nothing
-// here waits, or calls memberlist.
+// delegate implements memberlist's callbacks. memberlist holds its own locks while it calls them, so they must
+// not block or call memberlist.
 type delegate Pool
 
 var (
@@ -78,16 +76,16 @@ var (
 	_ memberlist.PingDelegate     = (*delegate)(nil)
 )
 
-// NodeMeta returns what this node says of itself. It fits: see NodeMeta.encode.
+// NodeMeta returns this node's encoded metadata. NodeMeta.encode has already enforced the size limit.
 func (d *delegate) NodeMeta(int) []byte { return d.self.Load().encoded }
 
-// NotifyJoin takes in that a node is up.
-func (d *delegate) NotifyJoin(n *memberlist.Node) { d.see(n) }
+// NotifyJoin records that a node is up.
+func (d *delegate) NotifyJoin(n *memberlist.Node) { d.markUp(n) }
 
-// NotifyUpdate takes in that a node says something new.
-func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.see(n) }
+// NotifyUpdate records a node's new metadata.
+func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.markUp(n) }
 
-func (d *delegate) see(n *memberlist.Node) {
+func (d *delegate) markUp(n *memberlist.Node) {
 	if n.Name == d.cfg.Name {
 		d.gossiped.Store(new(n.Meta))
 		return
@@ -96,21 +94,21 @@ func (d *delegate) see(n *memberlist.Node) {
 	if err != nil {
 		return // NotifyAlive has refused it already
 	}
-	d.table.see(Node{Name: n.Name, Gossip: address(n), NodeMeta: facts}, time.Now())
+	d.table.markUp(Node{Name: n.Name, Gossip: address(n), NodeMeta: facts}, time.Now())
 	sleep.Wake(d.changed)
 }
 
-// NotifyLeave takes in that a node is down, or said goodbye.
+// NotifyLeave records that a node has failed or shut down.
 func (d *delegate) NotifyLeave(n *memberlist.Node) {
-	d.table.lose(n.Name, time.Now())
+	d.table.markDown(n.Name, time.Now())
 	sleep.Wake(d.changed)
 }
 
-// errCrowded is returned for a node that the pool has no room for.
+// errCrowded is the error for a node that is rejected because the pool is full.
 var errCrowded = fmt.Errorf("the gossip pool has reached its limit of %d nodes", maxNodes)
 
-// NotifyAlive refuses nodes of other clusters that one speaks of which has just come
-// from there, or from none; and those that there is no room for.
+// NotifyAlive rejects a node if its name or metadata is invalid, if the pool is full, or if it is not in this
+// cluster. A peer that has only just joined this cluster may still gossip about nodes outside it.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	if err := CheckName(n.Name); err != nil {
 		return err
@@ -132,8 +130,8 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	return nil
 }
 
-// NotifyMerge looks at what a node that was dialed, or has dialed, knows. A
-// newcomer stays out while its name is another's.
+// NotifyMerge inspects the node list received in a join, whichever side dialed. It rejects the merge if this
+// node has not joined yet and another node has its name.
 func (d *delegate) NotifyMerge(peers []*memberlist.Node) error {
 	met := false
 	for _, n := range peers {
@@ -149,50 +147,50 @@ func (d *delegate) NotifyMerge(peers []*memberlist.Node) error {
 		}
 	}
 	if met {
-		// Only now: nobody must think that all was said who is still speaking.
-		d.claims.meet()
+		// Record the contact only after checking the whole list. Otherwise keepJoining could conclude that the
+		// name is free just before a conflict is found.
+		d.claims.noteExchange()
 	}
 	return nil
 }
 
-// NotifyConflict takes in that two nodes claim one name.
+// NotifyConflict records a name conflict if it concerns this node's name.
 func (d *delegate) NotifyConflict(_, other *memberlist.Node) {
 	if other.Name == d.cfg.Name {
 		d.rival(other)
 	}
 }
 
-// rival takes in a claim on this node's name, and reports whether it is
-// another's. What an earlier run of this node left behind at the same address
-// is not: memberlist outbids it.
+// rival reports whether n, which has this node's name, is a different node, and if so records the conflict. An
+// entry left by an earlier run at the same address is no conflict, because memberlist supersedes it.
 func (d *delegate) rival(n *memberlist.Node) bool {
 	facts, err := decodeFacts(n.Meta)
 	self := (*Pool)(d)
 	if err != nil || facts.Boot == d.self.Load().facts.Boot || address(n) == self.Addr() {
 		return false
 	}
-	d.claims.contest(Node{Name: n.Name, Gossip: address(n), NodeMeta: facts})
+	d.claims.noteRival(Node{Name: n.Name, Gossip: address(n), NodeMeta: facts})
 	return true
 }
 
-// NotifyPingComplete takes in that a probe's packet was answered.
+// NotifyPingComplete records that a node answered a UDP probe.
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
-	d.table.hear(n.Name)
+	d.table.noteResponse(n.Name)
 }
 
-// AckPayload implements memberlist.PingDelegate; there is none.
+// AckPayload implements memberlist.PingDelegate. Acknowledgments carry no payload.
 func (d *delegate) AckPayload() []byte { return nil }
 
-// NotifyMsg implements memberlist.Delegate; nobody sends any.
+// NotifyMsg implements memberlist.Delegate. The pool does not use user messages.
 func (d *delegate) NotifyMsg([]byte) {}
 
-// GetBroadcasts implements memberlist.Delegate; there are none.
+// GetBroadcasts implements memberlist.Delegate. The pool has no broadcasts of its own.
 func (d *delegate) GetBroadcasts(int, int) [][]byte { return nil }
 
-// LocalState implements memberlist.Delegate; there is none.
+// LocalState implements memberlist.Delegate. The pool adds no state to a push/pull.
 func (d *delegate) LocalState(bool) []byte { return nil }
 
-// MergeRemoteState implements memberlist.Delegate; there is none.
+// MergeRemoteState implements memberlist.Delegate. There is no extra state to merge.
 func (d *delegate) MergeRemoteState([]byte, bool) {}
 
 // address returns the gossip host:port of a node.

@@ -10,17 +10,17 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// maxDials is how many addresses are dialed at a time.
+// maxDials is the maximum number of concurrent dials.
 const maxDials = 16
 
-// dialer has memberlist exchange all it knows with other nodes, each in its own
-// time: one that is silent keeps nobody from hearing the others.
+// dialer starts full state exchanges with other nodes. They run concurrently, so an unresponsive node does not
+// delay the others.
 type dialer struct {
 	ml      *memberlist.Memberlist
 	net     *transport
 	running *sync.WaitGroup
 	slots   chan struct{}
-	ended   chan struct{} // a dial has ended
+	ended   chan struct{} // signaled when a dial finishes
 
 	mu   sync.Mutex // guards busy
 	busy map[string]bool
@@ -38,7 +38,7 @@ func newDialer(ml *memberlist.Memberlist, net *transport, running *sync.WaitGrou
 	}
 }
 
-// dial begins to dial those of the addresses that are not being dialed.
+// dial starts a background state exchange with each address, unless one is already in progress.
 func (d *dialer) dial(addrs []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -50,8 +50,8 @@ func (d *dialer) dial(addrs []string) {
 		d.running.Go(func() {
 			d.slots <- struct{}{}
 			d.net.beacon(addr)
-			// It logs why it failed, and counts this node as a success: what
-			// came of it is seen by NotifyMerge.
+			// Join's result is not useful: it logs its own errors, and counts a connection to this node itself
+			// as a success. NotifyMerge sees the real outcome.
 			_, _ = d.ml.Join([]string{addr})
 			<-d.slots
 			d.mu.Lock()
@@ -62,8 +62,7 @@ func (d *dialer) dial(addrs []string) {
 	}
 }
 
-// wait returns when all dials have ended, but after limit at the latest, or
-// when ctx ends.
+// wait blocks until all dials have finished, limit has passed, or ctx is canceled.
 func (d *dialer) wait(ctx context.Context, limit time.Duration) {
 	late := time.After(limit)
 	for !d.idle() {

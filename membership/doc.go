@@ -1,10 +1,16 @@
-// Package membership keeps the pool: who is up, under which addresses, and a
-// few facts that each node says of itself.
+// Package membership uses gossip to track which nodes are up, their addresses, and a small amount of metadata
+// about each. The nodes that gossip with each other are called the pool. It includes nodes that are not members
+// of the ring, such as those waiting to join.
 //
-// It wraps hashicorp/memberlist (SWIM: Das, Gupta and Motivala, 2002, with the
-// extensions of Lifeguard: Dadgar et al., 2017) and promises beyond it: views
-// are immutable and may be asked for anywhere; nodes that were parted find each
-// other again however long it took; nodes of two clusters never mix; a second
-// node of a name is told so before it serves; and a node that comes back under
-// a new address takes its old place.
+// Create a [Pool] with [New], and call [Pool.Run]. [Pool.View] returns a snapshot of all nodes, [Pool.Watch]
+// signals changes, and [Pool.Update] changes this node's [NodeMeta].
+//
+// The package wraps hashicorp/memberlist, which implements SWIM (Das, Gupta and Motivala, 2002) with the
+// Lifeguard extensions (Dadgar et al., 2017). It adds these guarantees:
+//
+//   - Views are immutable, and can be read from any goroutine without blocking.
+//   - Nodes find each other again after a network partition, however long it lasts.
+//   - Nodes of different clusters never join the same pool.
+//   - A node whose name is already in use finds that out before it serves requests.
+//   - A node that restarts at a new address keeps its place in the pool.
 package membership

@@ -45,8 +45,9 @@ func (p *Pool) collectFindings(now time.Time) findings {
 	return findings{signs: signs, replies: p.answers.replies(timing)}
 }
 
-// Evidence returns what the view shows to its node, whose name is given, while that has no cluster. It is for
-// package topology, and the caller must not change the slices.
+// Evidence returns the observations from which a node without a cluster decides whether to join or bootstrap
+// one. name is the local node's name. Evidence is for package topology, and the caller must not change the
+// slices.
 func (v *View) Evidence(name string) *bootstrap.Evidence {
 	e := &bootstrap.Evidence{Signs: v.findings.signs, SeedAddrs: len(v.seeds), Contacts: v.network.Seeds, Foreign: v.foreign}
 	if at := slices.IndexFunc(v.incompatible, func(i Incompatible) bool { return i.Dialed }); at >= 0 {
@@ -86,8 +87,8 @@ func (v *View) replyOf(seed Seed) seedReply {
 	return seedReply{boot: seed.Boot, support: bootstrap.Confirming}
 }
 
-// offersItself reports whether this node tells its seeds that they may count it. It first saves the candidates
-// that it knows, so that it still waits for them after a restart.
+// offersItself reports whether this node lets its seeds count it toward bootstrapping a cluster. It must first
+// have saved the bootstrap candidates that it knows, so that it still waits for them after a restart.
 func (p *Pool) offersItself() bool {
 	isSaved := p.cfg.Known == nil || p.awaited.isSaved()
 	return isSaved && bootstrap.MayOffer(p.View().Evidence(p.cfg.Name))

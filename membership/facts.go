@@ -16,42 +16,40 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/storekind"
 )
 
-// ErrTooLong is returned for facts that do not fit into a gossip message.
+// ErrTooLong is returned if a node's metadata does not fit into a gossip message.
 var ErrTooLong = fmt.Errorf("node metadata exceeds %d bytes", memberlist.MetaMaxSize)
 
-// errBadFacts is returned for bytes that are not the facts of a node.
+// errBadFacts is returned if node metadata cannot be decoded.
 var errBadFacts = errors.New("invalid node metadata")
 
-// NodeMeta is what a node says of itself by gossip. All of it takes at most 512
-// bytes, of which the strings get about 430.
+// NodeMeta is the metadata that a node announces by gossip. Its encoding is limited to 512 bytes, which leaves
+// about 430 for the strings.
 type NodeMeta struct {
-	// Cluster is the identity of the cluster; "" while the node has none. At
-	// most 64 bytes.
+	// Cluster is the cluster ID, at most [MaxCluster] bytes long. It is empty until the node finds its cluster.
 	Cluster string
-	// Boot is new at each start of the process: see NewBoot. Later starts have
-	// larger ones.
+	// Boot is the boot ID, which identifies one run of the process. Later runs have larger IDs; see [NewBoot].
 	Boot uint64
-	// HTTP and Peer are the host:port that others reach its listeners at.
+	// HTTP and Peer are the advertised host:port addresses of the node's HTTP API and peer protocol.
 	HTTP, Peer string
-	// Ring is a ring version that it knows; 0 for none. In a large cluster, only a few members
-	// keep it current.
+	// Ring is a ring version that the node knows, or 0 if it has no ring. In a large cluster, only a few
+	// members keep it current.
 	Ring uint64
-	// Founding says that it may found a cluster and knows none yet.
+	// Founding is true if the node has no cluster yet and is a candidate to bootstrap one.
 	Founding bool
-	// Member says that it is in the ring.
+	// Member is true if the node is in the ring.
 	Member bool
-	// Leaving says that it is on its way out of the ring.
+	// Leaving is true if the node is draining in order to leave the ring.
 	Leaving bool
-	// Lasts says that what it holds is there when its process has ended.
+	// Lasts is true if the node's data survives a restart of its process.
 	Lasts bool
-	// Store is the number of its kind of store. Releases up to 0.6.0 leave it 0.
+	// Store is a numeric code for the node's kind of store. Releases up to 0.6.0 leave it 0.
 	Store uint8
-	// Weight is its share of the keys, relative to others.
+	// Weight is the node's share of the keys, relative to the other nodes' weights.
 	Weight int
 	Zone   string
-	// Software is the version of its binary.
+	// Software is the version of the node's binary.
 	Software string
-	// Storage is the identity of its store; 0 where a program says none.
+	// Storage is the ID of the node's store, or 0 if it announces none.
 	Storage uint64
 	// Ack, Sync and Done are gossiped if set, but package topology leaves them zero.
 	//
@@ -73,27 +71,27 @@ func (f *NodeMeta) mayPersist() bool { return storekind.Kind(f.Store).MayPersist
 // Levels are a node's feature levels, with Enabled <= Required <= Supported. All are 0 for
 // release 5c5d0bd.
 type Levels struct {
-	Supported uint32 // the highest that its build implements
-	Required  uint32 // it refuses peers that support less
-	Enabled   uint32 // all members require it, so its features may be used
+	Supported uint32 // the highest level that the node's build implements
+	Required  uint32 // the lowest level that the node's peers must support
+	Enabled   uint32 // the level that all members require, whose features may therefore be used
 	// Held says that the node keeps the cluster from rising above Required. Releases up to 0.6.0 never set it, and
 	// see a node that supports only Required.
 	Held bool
 }
 
-// bootRandom is how many of the lower bits of a boot are random. The others
-// last until 2109.
+// bootRandom is the number of random low bits in a boot ID. The remaining bits hold a timestamp, which
+// overflows in 2109.
 const bootRandom = 22
 
-// NewBoot returns a number for NodeMeta.Boot, never 0: the time in milliseconds
-// since 1970, and random bits, so that two nodes that start at the same time
-// differ. Where the clocks of two machines differ, "later" is by these clocks.
+// NewBoot returns a new, nonzero boot ID for NodeMeta.Boot. It combines the Unix time in milliseconds with
+// random bits, so that nodes which start at the same time get different IDs. The order of IDs from different
+// machines is only as accurate as their clocks.
 func NewBoot() uint64 {
 	return uint64(time.Now().UnixMilli())<<bootRandom | rand.Uint64N(1<<bootRandom)
 }
 
-// factsVersion begins the encoding. A later program may append fields without
-// changing it: what follows the known ones is skipped.
+// factsVersion is the first byte of encoded metadata. Later releases can append fields without changing it,
+// because the decoder ignores trailing bytes.
 const factsVersion = 1
 
 // The bits of the encoding's flags.
@@ -106,11 +104,12 @@ const (
 	flagHeld
 )
 
-// encode returns f as: the format's version, boot (8 bytes, big endian), ring
-// (uvarint), flags, weight (varint), and the strings cluster, http, peer, zone
-// and software, each after its length (uvarint). What older programs do not
-// know follows: storage (8 bytes, big endian), and ack, sync, done and the levels (uvarint).
-// The error is ErrTooLong.
+// encode serializes f, or returns ErrTooLong. The fields are, in order:
+//   - the format version, Boot (8 bytes, big endian), Ring (uvarint), the flags and Weight (varint);
+//   - Cluster, HTTP, Peer, Zone and Software, each prefixed with its length (uvarint);
+//   - fields that older releases may lack: Storage (8 bytes, big endian); Ack, Sync, Done, the three levels and
+//     Eviction (uvarints); ValueMiB and Store (one byte each);
+//   - if Levels.Held is set, the real Levels.Supported (uvarint).
 func (f *NodeMeta) encode() ([]byte, error) {
 	if len(f.Cluster) > MaxCluster {
 		return nil, fmt.Errorf("cluster ID of %d bytes, at most %d: %w", len(f.Cluster), MaxCluster, ErrTooLong)
@@ -163,8 +162,8 @@ func (f *NodeMeta) encode() ([]byte, error) {
 	return buf, nil
 }
 
-// validate finds out whether f can still be encoded once the node belongs to a
-// cluster, with whatever ring. The error is ErrTooLong, and names what is.
+// validate checks that f will still fit into a gossip message with the longest cluster ID and the highest ring
+// version. The error wraps ErrTooLong and names the field to shorten.
 func (f NodeMeta) validate() error {
 	if room := MaxCluster - len(f.Cluster); room > 0 {
 		f.Cluster += strings.Repeat("x", room)
@@ -206,9 +205,9 @@ func decodeFacts(buf []byte) (NodeMeta, error) {
 	f.Weight = int(weight)
 	for _, s := range []*string{&f.Cluster, &f.HTTP, &f.Peer, &f.Zone, &f.Software} {
 		*s = string(r.Bytes())
-		r.Failed = r.Failed || !utf8.ValidString(*s) // JSON would carry another text
+		r.Failed = r.Failed || !utf8.ValidString(*s) // JSON encoding would alter invalid UTF-8.
 	}
-	if len(r.Rest) > 0 { // an older program ends here
+	if len(r.Rest) > 0 { // The oldest encoding ends here.
 		f.Storage = r.Uint64()
 	}
 	for _, n := range []*uint64{&f.Ack, &f.Sync, &f.Done} {
@@ -216,14 +215,14 @@ func decodeFacts(buf []byte) (NodeMeta, error) {
 			*n = r.Uvarint()
 		}
 	}
-	if len(r.Rest) > 0 { // release 5c5d0bd ends here
+	if len(r.Rest) > 0 { // The encoding of release 5c5d0bd ends here.
 		f.Levels = Levels{Supported: uint32(r.Uvarint()), Required: uint32(r.Uvarint()), Enabled: uint32(r.Uvarint())}
 		f.Eviction = uint8(r.Uvarint())
 	}
-	if len(r.Rest) > 0 { // release 85f0f7e ends here
+	if len(r.Rest) > 0 { // The encoding of release 85f0f7e ends here.
 		f.ValueMiB = r.Byte()
 	}
-	if len(r.Rest) > 0 { // release 0.6.0 ends here
+	if len(r.Rest) > 0 { // The encoding of release 0.6.0 ends here.
 		f.Store = r.Byte()
 	}
 	if flags&flagHeld != 0 && len(r.Rest) > 0 {

@@ -124,7 +124,7 @@ func TestFactsThatAreNoText(t *testing.T) {
 func TestNamesOfOthers(t *testing.T) {
 	t.Parallel()
 	d := delegate{table: newTable()}
-	d.self.Store(&words{})
+	d.self.Store(&localMeta{})
 	meta, err := new(NodeMeta).encode()
 	if err != nil {
 		t.Fatal(err)

@@ -43,11 +43,11 @@ func TestForeignAreBounded(t *testing.T) {
 	t.Parallel()
 	table := newTable()
 	for i := range 2 * maxForeign {
-		if !table.meet(fmt.Sprint(i)) || table.meet(fmt.Sprint(i)) {
+		if !table.noteForeign(fmt.Sprint(i)) || table.noteForeign(fmt.Sprint(i)) {
 			t.Errorf("cluster %d is not new once", i)
 		}
 	}
-	if got := table.foreigners(); len(got) != maxForeign || got[len(got)-1] != fmt.Sprint(2*maxForeign-1) {
+	if got := table.foreignClusters(); len(got) != maxForeign || got[len(got)-1] != fmt.Sprint(2*maxForeign-1) {
 		t.Errorf("%q are remembered", got)
 	}
 }
@@ -193,8 +193,8 @@ func TestForgedGossipDoesNotFillTheLog(t *testing.T) {
 	a := newLab().start(t, "a", edits(member, into(&log)))
 	for i := range 1000 {
 		addr := fmt.Sprintf("10.0.%d.%d:7946", i/256, i%256)
-		a.net.gate.barred(addr, false)
-		a.net.gate.drop(addr, false, errOdd)
+		a.net.gate.wrongKey(addr, false)
+		a.net.gate.drop(addr, false, errMalformed)
 		a.net.gate.refused(fmt.Sprint(i), addr, false)
 	}
 	if lines := strings.Count(log.String(), "\n"); lines > 150 {

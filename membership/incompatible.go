@@ -40,7 +40,7 @@ func (i Incompatible) Advice() string {
 		"then start all on one version; with the memory store, import the export. See docs/reference/older-releases.md"
 }
 
-// protocolError is errBadStamp for a stamp of another gossip protocol.
+// protocolError is the error for a header with a different gossip protocol version. It wraps errBadStamp.
 type protocolError int
 
 func (e protocolError) Error() string {
@@ -85,7 +85,7 @@ func (s *sightings) current(now time.Time, nodes []Node) []Incompatible {
 
 // sight records and logs contact with an incompatible node.
 func (p *Pool) sight(addr string, dialed bool, protocol int) {
-	node := Incompatible{Addr: caller(addr, dialed), Protocol: protocol, Dialed: dialed}
+	node := Incompatible{Addr: displayAddr(addr, dialed), Protocol: protocol, Dialed: dialed}
 	p.sightings.add(node, time.Now())
 	sleep.Wake(p.changed)
 	if p.met.Allow("incompatible " + node.Addr) {

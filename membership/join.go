@@ -14,80 +14,72 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// How a node joins, and stays joined:
+// A node joins the pool, and stays in it, by these rules:
 //
-//  1. It dials every seed, and every node it knows that is not up once it knows its
-//     cluster (see seeds.go), again and again for as long as it runs. Names are
-//     resolved anew each time. It gives all of them Timing.Join to answer, and then
-//     goes by those that did: whoever comes later to say that the name is taken is
-//     heard all the same, by rule 4.
-//  2. Whoever answers says which nodes it knows. While one of them has this
-//     node's name, another boot and another address, and is not down, the
-//     newcomer stays out: nobody but the one dialed has heard of it, and that
-//     one keeps what it knew.
-//  3. Meanwhile the newcomer asks the node behind the holder's peer address who
-//     it is. If that is a living node of the name, the newcomer gives up. If
-//     not, the holder is a trace of one that is gone, most likely of an earlier
-//     run of this node at another address. It is down before long, and then
-//     the name is free.
-//     Where for Timing.Silence nobody but nodes of another key has answered, a
-//     newcomer gives up, too.
-//  4. Of two living nodes of the name that have both joined, one ends: the one
-//     in no ring where the other is in one; where both are, the one that
-//     started earlier. It was most likely held up for so long that it was
-//     declared down and replaced, and the others know its replacement. Each of
-//     the two decides for itself, by facts that only one can lose by.
+//  1. For as long as it runs, the node periodically dials its seeds, resolving their DNS names each time. Once
+//     it knows its cluster (see seeds.go), it also dials known nodes that are not up. It waits up to
+//     Timing.Join for answers, and proceeds with those that have arrived. Rule 4 handles a name conflict that
+//     is reported later.
+//  2. Each answer lists the nodes that its sender knows. The joining node stays out while a listed node that is
+//     not down has its name, but a different boot ID and address. Only the dialed node has heard of the joining
+//     node at that point, and it keeps its existing entry for the name.
+//  3. Meanwhile, the joining node calls Config.Identify on the conflicting node's peer address. If that node is
+//     running, the join fails. Otherwise the entry is stale, probably from an earlier run of this node at
+//     another address. It is soon declared down, which frees the name. A new node's join also fails if, for
+//     Timing.Silence, only nodes with a different gossip key have answered.
+//  4. If two running nodes with the same name have both joined, one of them exits. If only one is a ring
+//     member, the other exits. If both are, the one that started earlier exits: it was probably paused for so
+//     long that it was declared down and replaced, and the cluster now knows its replacement. Each node decides
+//     on its own, with a comparison that at most one of them can lose.
 
-// ErrDuplicateName is returned by Run when another node of this one's name is
-// in the pool.
+// ErrDuplicateName is returned by [Pool.Run] if another running node in the pool has this node's name.
 var ErrDuplicateName = errors.New("another node has this name")
 
-// errNameTaken keeps a newcomer out of a pool for now.
+// errNameTaken aborts a join attempt while another node has this node's name. The join is retried.
 var errNameTaken = errors.New("name taken by another node")
 
-// claims is what was heard of late from those who were dialed, and about who has this
-// node's name.
+// claims collects the results of recent dials and reports of name conflicts, for keepJoining to act on.
 type claims struct {
-	mu      sync.Mutex // guards met, barred and rival
-	met     bool       // some other node let us see what it knows
-	barred  string     // the address of one that was dialed and has another key
-	rival   *Node      // who has the name
-	changed chan struct{}
+	mu       sync.Mutex // guards met, wrongKey and rival
+	met      bool       // whether a state exchange with another node has succeeded
+	wrongKey string     // the address of a dialed node that has a different gossip key
+	rival    *Node      // another node that has this node's name
+	changed  chan struct{}
 }
 
-func (c *claims) meet() {
+func (c *claims) noteExchange() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.met = true
 }
 
-func (c *claims) bar(addr string) {
+func (c *claims) noteWrongKey(addr string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.barred = addr
+	c.wrongKey = addr
 }
 
-func (c *claims) contest(rival Node) {
+func (c *claims) noteRival(rival Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.rival = &rival
 	sleep.Wake(c.changed)
 }
 
-// take returns what was heard since it was called last.
-func (c *claims) take() (met bool, barred string, rival *Node) {
+// take returns and clears the results collected since the previous call.
+func (c *claims) take() (met bool, wrongKey string, rival *Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	met, barred, rival = c.met, c.barred, c.rival
-	c.met, c.barred, c.rival = false, "", nil
-	return met, barred, rival
+	met, wrongKey, rival = c.met, c.wrongKey, c.rival
+	c.met, c.wrongKey, c.rival = false, "", nil
+	return met, wrongKey, rival
 }
 
-// keepJoining does what this file says until ctx ends. Its error is nil,
-// ErrDuplicateName, ErrTwoClusters or ErrKey. Dials may still run when it returns.
+// keepJoining applies the rules at the top of this file until ctx is canceled, and then returns nil. It fails
+// with ErrDuplicateName, ErrTwoClusters or ErrKey. Dials may still be in progress when it returns.
 func (p *Pool) keepJoining(ctx context.Context, dialer *dialer) error {
-	quiet := time.Now() // since when nobody has spoken of the name
-	stranger := ""      // who was dialed last and has another key
+	quiet := time.Now() // the time of the last name conflict, or of the start
+	lastWrongKey := ""  // the last dialed address that had a different gossip key
 	for {
 		seeds := p.resolveAll(ctx)
 		p.table.resolve(p.describeSeeds(seeds))
@@ -100,18 +92,18 @@ func (p *Pool) keepJoining(ctx context.Context, dialer *dialer) error {
 		} else if found {
 			continue
 		}
-		met, barred, rival := p.claims.take()
-		stranger = cmp.Or(barred, stranger)
+		met, wrongKey, rival := p.claims.take()
+		lastWrongKey = cmp.Or(wrongKey, lastWrongKey)
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case rival != nil:
 			quiet = time.Now()
-			if err := p.settle(ctx, rival); err != nil {
+			if err := p.resolveNameConflict(ctx, rival); err != nil {
 				return err
 			}
-		case !p.joined.Load() && !met && stranger != "" && p.isNew() && time.Since(quiet) >= p.cfg.Timing.Silence:
-			return fmt.Errorf("join through %s: %w", stranger, ErrKey)
+		case !p.joined.Load() && !met && lastWrongKey != "" && p.isNew() && time.Since(quiet) >= p.cfg.Timing.Silence:
+			return fmt.Errorf("join through %s: %w", lastWrongKey, ErrKey)
 		case !p.joined.Load() && (met || p.alone(time.Since(quiet))):
 			p.joined.Store(true)
 			p.publish()
@@ -127,22 +119,22 @@ func (p *Pool) keepJoining(ctx context.Context, dialer *dialer) error {
 		case <-ctx.Done():
 			return nil
 		case <-p.claims.changed:
-			// A rival that does not go away must not keep us busy.
+			// Wait, so that a persistent name conflict does not cause a busy loop.
 			sleep.For(ctx, p.cfg.Timing.Join-time.Since(quiet))
 		case <-time.After(pause):
 		}
 	}
 }
 
-// isNew reports whether the node is in no ring yet. One that is goes on beside nodes
-// of another key: it may be those that are wrong.
+// isNew reports whether the node has no ring yet. Only a new node exits on a gossip key mismatch. A node with a
+// ring keeps running, because the other nodes may be the misconfigured ones.
 func (p *Pool) isNew() bool {
 	facts := &p.self.Load().facts
 	return !facts.Member && facts.Ring == 0
 }
 
-// alone reports whether the node may take its name for free although nobody
-// has told it so, having waited for so long.
+// alone reports whether the node may assume that its name is free although no other node has answered. waited
+// is how long it has waited for an answer.
 func (p *Pool) alone(waited time.Duration) bool {
 	absent, _ := p.table.addresses()
 	if len(p.cfg.Seeds) == 0 && (len(absent) == 0 || p.seeks()) {
@@ -152,33 +144,33 @@ func (p *Pool) alone(waited time.Duration) bool {
 	return (facts.Founding || facts.Member || facts.Ring > 0) && waited >= p.cfg.Timing.Silence
 }
 
-// settle deals with a rival for this node's name. Its error is
-// ErrDuplicateName.
-func (p *Pool) settle(ctx context.Context, rival *Node) error {
-	lives := p.lives(ctx, rival)
+// resolveNameConflict handles another node that has this node's name. It returns ErrDuplicateName if this node
+// must exit.
+func (p *Pool) resolveNameConflict(ctx context.Context, rival *Node) error {
+	running := p.isRunning(ctx, rival)
 	yields := !p.joined.Load() || outranks(&rival.NodeMeta, &p.self.Load().facts)
 	switch {
-	case lives && yields:
+	case running && yields:
 		return p.duplicateError(rival)
-	case lives && p.logged.Allow("duplicate"):
+	case running && p.logged.Allow("duplicate"):
 		p.log.Error("duplicate node name: stop one of the two nodes if neither exits automatically",
 			"name", p.cfg.Name, "addr", p.Addr(), "other_addr", rival.Gossip, "other_peer", rival.Peer)
-	case !lives && yields && p.logged.Allow("ghost"):
+	case !running && yields && p.logged.Allow("ghost"):
 		p.log.Info("an unresponsive node has this node's name; waiting until it is declared down",
 			"name", p.cfg.Name, "other_addr", rival.Gossip)
 	}
 	return nil
 }
 
-// outranks reports whether a joined node yields its name to a rival: see rule
-// 4. It never holds both ways round.
+// outranks reports whether rival wins a name conflict against self, which has already joined (rule 4). Two
+// nodes never outrank each other.
 func outranks(rival, self *NodeMeta) bool {
 	return rival.Member && (!self.Member || rival.Boot > self.Boot)
 }
 
-// lives reports whether the node that a claim speaks of is there, in the same
-// life. Of a later one there will be claims of its own.
-func (p *Pool) lives(ctx context.Context, rival *Node) bool {
+// isRunning reports whether the rival answers at its peer address with the same name and boot ID. If it has
+// restarted, the new process causes a separate conflict.
+func (p *Pool) isRunning(ctx context.Context, rival *Node) bool {
 	if p.cfg.Identify == nil || rival.Peer == "" {
 		return false
 	}
@@ -192,9 +184,8 @@ func (p *Pool) lives(ctx context.Context, rival *Node) bool {
 	return name == p.cfg.Name && boot == rival.Boot
 }
 
-// targets returns the addresses to dial now: those of the seeds
-// alone while this node knows no cluster; then of absent nodes, too, and, once it has
-// joined, none that is known to be up.
+// targets returns the addresses to dial in this round. A node without a cluster dials only its seeds. A node
+// with a cluster also dials the nodes it knows, but once it has joined, it skips all that are up.
 //
 // A dial exchanges the state of all nodes. So a node that knows its cluster samples maxDials seeds and
 // as many others, and in a large pool only about maxDials nodes look for the absent ones in each round.
@@ -204,8 +195,8 @@ func (p *Pool) targets(seeds []string) []string {
 		addrs = nil
 		clear(present)
 	} else if !p.joined.Load() {
-		// One that is up may have been met by gossip, after a dial that broke
-		// before it said what it knows.
+		// Also dial the nodes that are up. This node may know them only from gossip, if an earlier dial failed
+		// before their node list arrived.
 		addrs = slices.AppendSeq(addrs, maps.Keys(present))
 		clear(present)
 	}

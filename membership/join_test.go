@@ -93,9 +93,9 @@ func TestNodeKnownByGossipIsAskedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	p.table.see(Node{Name: "a", Gossip: seed}, time.Now())
-	p.table.see(Node{Name: "c", Gossip: other}, time.Now())
-	p.self.Store(&words{facts: NodeMeta{Cluster: "red"}})
+	p.table.markUp(Node{Name: "a", Gossip: seed}, time.Now())
+	p.table.markUp(Node{Name: "c", Gossip: other}, time.Now())
+	p.self.Store(&localMeta{facts: NodeMeta{Cluster: "red"}})
 	all := p.resolveAll(t.Context())[0]
 	got := p.targets(all)
 	slices.Sort(got)
@@ -182,12 +182,12 @@ func TestDialsDoNotGrowWithThePool(t *testing.T) {
 	t.Parallel()
 	const size, absent = 1000, 10
 	p := &Pool{table: newTable(), net: new(transport)}
-	p.self.Store(&words{facts: NodeMeta{Cluster: "red"}})
+	p.self.Store(&localMeta{facts: NodeMeta{Cluster: "red"}})
 	var addrs []string
 	for i := range size {
 		n := Node{Name: fmt.Sprint("n", i), Gossip: fmt.Sprint("127.0.0.1:", i+1)}
 		addrs = append(addrs, n.Gossip)
-		p.table.see(n, time.Time{})
+		p.table.markUp(n, time.Time{})
 	}
 	if got := p.targets(addrs[:1]); len(got) != 1+maxDials || got[0] != addrs[0] {
 		t.Errorf("a joining node dials %v, want its seed and %d others", got, maxDials)
@@ -198,7 +198,7 @@ func TestDialsDoNotGrowWithThePool(t *testing.T) {
 
 	p.joined.Store(true)
 	for i := range absent {
-		p.table.lose(fmt.Sprint("n", i), time.Time{})
+		p.table.markDown(fmt.Sprint("n", i), time.Time{})
 	}
 	dials := 0
 	for range 3 * size { // three rounds of all nodes

@@ -9,34 +9,34 @@ import (
 	"sync/atomic"
 )
 
-// Keyring has the keys of a pool, which only its nodes know. Gossip is encrypted with the
-// first (AES-256-GCM), and read where it is with any of them. Who has none of them stays out.
-// A Keyring without keys is for gossip that is open to all. Its methods are safe for
-// concurrent use.
+// Keyring holds the secret keys that the nodes of a pool share. Outgoing gossip is encrypted with the first
+// key, using AES-256-GCM, and incoming gossip may use any of the keys. Nodes without a matching key are
+// rejected. An empty Keyring disables encryption, so that any node can join. It is safe for concurrent use.
 //
-// memberlist's own would not do: a key cannot be removed from it while it is used, and what
-// has come must be readable before memberlist gets it, see message.go.
+// The pool does not use memberlist's keyring, because keys cannot be removed from it while it is in use, and
+// because the pool must decrypt and validate messages before memberlist receives them.
 type Keyring struct {
-	keys atomic.Pointer[[]key] // nil, or not empty
+	keys atomic.Pointer[[]key] // nil if there are no keys; never an empty slice
 }
 
-// KeySize is how many bytes a key has.
+// KeySize is the length of a gossip key in bytes.
 const KeySize = 32
 
-// sealOverhead is by how much encryption makes a message longer: a nonce, and a tag.
+// sealOverhead is the number of bytes that encryption adds to a message, for the nonce and the authentication
+// tag.
 const sealOverhead = 12 + 16
 
-// key is one key. The zero key encrypts nothing.
+// key is a gossip encryption key. The zero value leaves messages unencrypted.
 type key struct {
 	mark keyMark
 	aead cipher.AEAD
 }
 
-// keyMark tells keys apart without giving them away; it is zero where there is none.
+// keyMark is a fingerprint that identifies a key without revealing it. It is zero for unencrypted gossip.
 type keyMark [8]byte
 
-// Set replaces all keys, each of KeySize bytes. An empty one stands for none: gossip that is
-// not encrypted is taken then, and is sent where it is the first.
+// Set replaces all keys. Each must be [KeySize] bytes long, or empty. An empty key makes the pool accept
+// unencrypted gossip. If the first key is empty, the pool also sends its gossip unencrypted.
 func (r *Keyring) Set(keys ...[]byte) error {
 	var next []key
 	for _, secret := range keys {
@@ -68,7 +68,7 @@ func (r *Keyring) Set(keys ...[]byte) error {
 	return nil
 }
 
-// all returns the keys; where there is none, the zero key.
+// all returns the keys, or just the zero key if the keyring is empty.
 func (r *Keyring) all() []key {
 	if keys := r.keys.Load(); keys != nil {
 		return *keys
@@ -76,7 +76,7 @@ func (r *Keyring) all() []key {
 	return []key{{}}
 }
 
-// find returns the key that has a mark, nil where there is none.
+// find returns the key with the given fingerprint, or nil.
 func (r *Keyring) find(mark keyMark) *key {
 	keys := r.all()
 	for i := range keys {
@@ -87,7 +87,8 @@ func (r *Keyring) find(mark keyMark) *key {
 	return nil
 }
 
-// seal appends a message to dst, encrypted. The stamp before it cannot be changed then.
+// seal encrypts message and appends it to dst. It also authenticates the message's header, so that the receiver
+// detects any change to it.
 func (k *key) seal(dst, message []byte, under *stamp) []byte {
 	if k.aead == nil {
 		return append(dst, message...)
@@ -95,14 +96,14 @@ func (k *key) seal(dst, message []byte, under *stamp) []byte {
 	return k.aead.Seal(dst, nil, message, under.append(nil))
 }
 
-// open is the reverse of seal. The error is errOdd.
+// open decrypts and authenticates a message produced by seal. The error wraps errMalformed.
 func (k *key) open(sealed []byte, under *stamp) ([]byte, error) {
 	if k.aead == nil {
 		return sealed, nil
 	}
 	message, err := k.aead.Open(nil, nil, sealed, under.append(nil))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errOdd, err)
+		return nil, fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	return message, nil
 }

@@ -13,15 +13,15 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
-// PeerStore is where a pool keeps what it wants to know again after a restart.
+// PeerStore persists the addresses of known nodes, so that a pool can find them again after a restart.
 type PeerStore interface {
-	// Load returns what was saved last, nil where nothing was.
+	// Load returns the most recently saved data, or nil if nothing has been saved.
 	Load() ([]byte, error)
-	// Save replaces what is saved. It may take its time.
+	// Save replaces the saved data. It is called in the background, and may block.
 	Save(data []byte) error
 }
 
-// knownPeer is one node that was met.
+// knownPeer is the name and gossip address of a node.
 type knownPeer struct {
 	Name   string `json:"name"`
 	Gossip string `json:"gossip"`
@@ -111,11 +111,11 @@ func (p *Pool) recall() savedHeader {
 		return savedHeader{}
 	}
 	loaded, header, err := loadKnown(p.cfg.Known)
-	if err != nil { // the seeds still do, so it is no reason not to start
+	if err != nil { // This is not fatal, because the node can still join through its seeds.
 		p.log.Warn("cannot load the saved peer addresses", "error", err)
 	}
 	delete(loaded, p.cfg.Name)
-	if len(loaded) > 0 { // The copy of a single node affects no other.
+	if len(loaded) > 0 { // A copied store is harmless if its node has no peers.
 		p.noteMove(header.Address)
 	}
 	p.table.recall(loaded)

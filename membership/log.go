@@ -11,8 +11,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 )
 
-// expected are parts of memberlist's lines that say nothing that an operator
-// could act upon, or that this package says better itself.
+// expected holds substrings of the memberlist log lines that are demoted to debug level. These lines either
+// need no action from an operator, or repeat what this package logs more clearly.
 var expected = [][]byte{
 	[]byte("[INFO]"),
 	[]byte("Conflicting address"),
@@ -27,19 +27,18 @@ var expected = [][]byte{
 	[]byte("Failed push/pull merge"),
 	[]byte("Push/Pull with"),
 	[]byte("Got ping for unexpected node"),
-	[]byte("Was able to connect to"), // packets are lost now and then
+	[]byte("Was able to connect to"), // Occasional packet loss is normal.
 	[]byte("Binding to public address without encryption"),
 }
 
-// quiet passes memberlist's log lines on: the expected ones as debug lines, and others
-// of one kind once in a while, for what others send must not fill the log.
+// quiet filters memberlist's log. It demotes expected lines to debug level, and rate-limits the rest so that
+// remote senders cannot flood the log.
 type quiet struct {
 	to   io.Writer
-	rest *logthrottle.Lines // which go there, too
+	rest *logthrottle.Lines // rate-limits unexpected lines, and writes to the same destination
 }
 
-// memberlistLogger returns a logger for memberlist that ends in log, with the
-// level that each line begins with.
+// memberlistLogger adapts an hclog.Logger for memberlist. Each line's prefix determines its level.
 func memberlistLogger(to hclog.Logger) *log.Logger {
 	w := to.StandardWriter(&hclog.StandardLoggerOptions{InferLevels: true})
 	return log.New(quiet{to: w, rest: &logthrottle.Lines{To: w}}, "", 0)

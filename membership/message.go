@@ -10,33 +10,33 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// memberlist makes room for what a message claims to hold, inflates what is
-// compressed, and starts a goroutine for whoever wants a third node probed. So each
-// message is looked at before memberlist gets it, and what no node of this program
-// sends is dropped, also where there is a key: it is known to all clients.
+// memberlist trusts its input: it allocates as much memory as a message declares, decompresses payloads, and
+// starts a goroutine for every indirect probe request. The pool therefore validates each message first, and
+// drops any that a ThunderDB node would not send. Encrypted gossip is validated too, because clients that have
+// the cluster token can derive the key.
 
 const (
-	// maxNodes is how many nodes a pool may have: a cluster of 1000, and as many that
-	// come, or have gone and are not forgotten yet.
+	// maxNodes is the maximum size of a pool. It allows for 1000 members, plus 1000 nodes that are joining or
+	// have recently left.
 	maxNodes = 2000
-	// maxState is the most bytes that memberlist says of one node: 131 for its name, 515
-	// for its facts, 18 for its address, and 64 for all else with the names of the fields.
+	// maxState is the maximum size of one node's entry in a push/pull, in bytes: 131 for the name, 515 for the
+	// metadata, 18 for the address, and 64 for the other fields and all field names.
 	maxState = 728
-	// minState is the fewest: the names of the fields take 42.
+	// minState is the minimum size of a node's entry, in bytes. The field names alone take 42.
 	minState = 48
-	// maxMessage is the size in bytes of the longest message on a stream, 1.4 MB: a
-	// push/pull of maxNodes, and its header and encryption.
+	// maxMessage is the maximum size of a TCP message, about 1.4 MB. It fits a push/pull of maxNodes nodes,
+	// with its header and encryption overhead.
 	maxMessage = maxNodes*maxState + 256
-	// maxAnswer is that of the longest which is no push/pull.
+	// maxAnswer is the maximum size in bytes of a TCP message other than a push/pull.
 	maxAnswer = 4 << 10
-	// maxPacket is that of the longest packet. memberlist fills them up to 1400 bytes.
+	// maxPacket is the maximum size of a UDP packet, in bytes. memberlist sends at most 1400.
 	maxPacket = 2 << 10
-	// maxErrands is how many times a second this node probes others because a third one
-	// asks for it. In a pool of maxNodes of which a third is down, it is asked twice.
-	maxErrands = 100
+	// maxIndirectProbes is the number of indirect probe requests that this node serves per second. Even in a
+	// pool of maxNodes with a third of the nodes down, it receives only about two per second.
+	maxIndirectProbes = 100
 )
 
-// The messages of memberlist, by their first byte.
+// These are memberlist's message types. The type is the first byte of a message.
 const (
 	pingMsg byte = iota
 	indirectPingMsg
@@ -54,38 +54,38 @@ const (
 	errorMsg
 )
 
-// errOdd is returned for messages that no node of this program sends.
-var errOdd = errors.New("malformed gossip message")
+// errMalformed is the error for a message that no ThunderDB node would send.
+var errMalformed = errors.New("malformed gossip message")
 
-// inspector looks at messages. It is safe for concurrent use.
+// inspector validates incoming messages before memberlist sees them. It is safe for concurrent use.
 type inspector struct {
-	errands *rate.Limiter
-	goodbye func(name string) // is called for a node that has announced its shutdown
+	indirectProbes *rate.Limiter
+	goodbye        func(name string) // is called for a node that has announced its shutdown
 }
 
 func newInspector(goodbye func(name string)) *inspector {
-	return &inspector{errands: rate.NewLimiter(maxErrands, maxErrands), goodbye: goodbye}
+	return &inspector{indirectProbes: rate.NewLimiter(maxIndirectProbes, maxIndirectProbes), goodbye: goodbye}
 }
 
-// packet returns an error for a packet that memberlist is not to get.
+// packet validates a UDP packet, and returns an error if it must be dropped.
 func (i *inspector) packet(body []byte) error {
 	if len(body) > 5 && body[0] == crcMsg {
 		body = body[5:]
 	}
 	if len(body) == 0 || body[0] != compoundMsg {
-		return i.news(body)
+		return i.packetPart(body)
 	}
-	// The number of parts, the length of each in two bytes, and the parts.
+	// A compound message holds the number of parts, a two-byte length for each part, and then the parts.
 	if len(body) < 2 || len(body) < 2+2*int(body[1]) {
-		return fmt.Errorf("truncated: %w", errOdd)
+		return fmt.Errorf("truncated: %w", errMalformed)
 	}
 	lengths, parts := body[2:2+2*int(body[1])], body[2+2*int(body[1]):]
 	for ; len(lengths) > 0; lengths = lengths[2:] {
 		n := int(binary.BigEndian.Uint16(lengths))
 		if n > len(parts) {
-			return fmt.Errorf("truncated: %w", errOdd)
+			return fmt.Errorf("truncated: %w", errMalformed)
 		}
-		if err := i.news(parts[:n]); err != nil {
+		if err := i.packetPart(parts[:n]); err != nil {
 			return err
 		}
 		parts = parts[n:]
@@ -93,10 +93,10 @@ func (i *inspector) packet(body []byte) error {
 	return nil
 }
 
-// news is packet for one that is not made of others.
-func (i *inspector) news(body []byte) error {
+// packetPart validates a single, non-compound message from a UDP packet.
+func (i *inspector) packetPart(body []byte) error {
 	if len(body) == 0 {
-		return fmt.Errorf("empty: %w", errOdd)
+		return fmt.Errorf("empty: %w", errMalformed)
 	}
 	switch body[0] {
 	case pingMsg, ackMsg, nackMsg, suspectMsg, aliveMsg:
@@ -105,45 +105,45 @@ func (i *inspector) news(body []byte) error {
 		i.goodbyeInNews(body)
 		return nil
 	case indirectPingMsg:
-		if i.errands.Allow() {
+		if i.indirectProbes.Allow() {
 			return nil
 		}
-		return fmt.Errorf("more than %d indirect probe requests per second: %w", maxErrands, errOdd)
+		return fmt.Errorf("more than %d indirect probe requests per second: %w", maxIndirectProbes, errMalformed)
 	}
-	return fmt.Errorf("message of type %d in a packet: %w", body[0], errOdd)
+	return fmt.Errorf("message of type %d in a packet: %w", body[0], errMalformed)
 }
 
-// message returns an error for the message of a stream that memberlist is not to get.
+// message validates a message received over TCP, and returns an error if it must be dropped.
 func (i *inspector) message(body []byte) error {
 	switch {
 	case len(body) == 0:
-		return fmt.Errorf("empty: %w", errOdd)
+		return fmt.Errorf("empty: %w", errMalformed)
 	case body[0] == pushPullMsg:
 		i.goodbyesInState(body)
 		return checkPushPull(body[1:])
 	case body[0] != pingMsg && body[0] != ackMsg && body[0] != errorMsg:
-		return fmt.Errorf("message of type %d on a stream: %w", body[0], errOdd)
+		return fmt.Errorf("message of type %d on a stream: %w", body[0], errMalformed)
 	case len(body) > maxAnswer:
-		return fmt.Errorf("message of type %d with %d bytes: %w", body[0], len(body), errOdd)
+		return fmt.Errorf("message of type %d with %d bytes: %w", body[0], len(body), errMalformed)
 	}
 	return nil
 }
 
-// checkPushPull compares what the header of a push/pull claims with what follows it.
+// checkPushPull checks that the sizes declared in a push/pull header are plausible for the message's length.
 func checkPushPull(body []byte) error {
-	var claims struct { // as memberlist has them
+	var claims struct { // The fields match memberlist's header.
 		Nodes        int
 		UserStateLen int
 		Join         bool
 	}
 	d := codec.NewDecoderBytes(body, new(codec.MsgpackHandle))
 	if err := d.Decode(&claims); err != nil {
-		return fmt.Errorf("%w: %w", errOdd, err)
+		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	rest := len(body) - d.NumBytesRead()
 	if claims.Nodes < 0 || claims.Nodes > min(maxNodes, rest/minState) || claims.UserStateLen != 0 {
 		return fmt.Errorf("header claims %d nodes and %d extra bytes in a message of %d bytes: %w",
-			claims.Nodes, claims.UserStateLen, rest, errOdd)
+			claims.Nodes, claims.UserStateLen, rest, errMalformed)
 	}
 	return nil
 }

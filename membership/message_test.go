@@ -82,7 +82,7 @@ func TestWhatMemberlistDoesNotGet(t *testing.T) {
 			look = i.packet
 		}
 		err := look(c.body)
-		if ok := err == nil; ok != c.ok || !ok && !errors.Is(err, errOdd) {
+		if ok := err == nil; ok != c.ok || !ok && !errors.Is(err, errMalformed) {
 			t.Errorf("%s, packet %v: %v", c.what, c.packet, err)
 		}
 	}
@@ -93,12 +93,12 @@ func TestErrandsAreFew(t *testing.T) {
 	t.Parallel()
 	i := newInspector(func(string) {})
 	done := 0
-	for range 1000 * maxErrands {
+	for range 1000 * maxIndirectProbes {
 		if i.packet([]byte{indirectPingMsg, 0}) == nil {
 			done++
 		}
 	}
-	if done < maxErrands || done > 100*maxErrands {
+	if done < maxIndirectProbes || done > 100*maxIndirectProbes {
 		t.Errorf("%d requests were let through at once", done)
 	}
 }
@@ -190,7 +190,7 @@ func TestNoRoomForLongStreams(t *testing.T) {
 	t.Parallel()
 	lab := newLab()
 	a := lab.start(t, "a", func(c *Config) { c.Timing.Stream = time.Hour })
-	if !a.net.room.TryAcquire(maxHeld) {
+	if !a.net.buffers.TryAcquire(maxHeld) {
 		t.Fatal("some is taken")
 	}
 	b := lab.start(t, "b", seeds(a.Addr()))
@@ -218,7 +218,7 @@ func TestPoolHasRoomForMembers(t *testing.T) {
 		if err := (*delegate)(a).NotifyAlive(&memberlist.Node{Name: name, Meta: facts}); err != nil {
 			t.Fatal(err)
 		}
-		a.table.see(Node{Name: name}, time.Now())
+		a.table.markUp(Node{Name: name}, time.Now())
 	}
 	for name, want := range map[string]error{"n0": nil, "member": nil, "another": errCrowded} {
 		if err := (*delegate)(a).NotifyAlive(&memberlist.Node{Name: name, Meta: facts}); !errors.Is(err, want) {
@@ -234,11 +234,11 @@ func FuzzMessages(f *testing.F) {
 	f.Add([]byte("\x06\x83\xa5Nodes\x01\xacUserStateLen\x00\xa4Join\xc3" + strings.Repeat("x", minState)))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		i := newInspector(func(string) {})
-		if err := i.packet(body); err != nil && !errors.Is(err, errOdd) {
+		if err := i.packet(body); err != nil && !errors.Is(err, errMalformed) {
 			t.Errorf("packet: %v", err)
 		}
 		err := i.message(body)
-		if err != nil && !errors.Is(err, errOdd) {
+		if err != nil && !errors.Is(err, errMalformed) {
 			t.Errorf("stream: %v", err)
 		}
 		if err != nil || body[0] != pushPullMsg {

@@ -183,11 +183,11 @@ func TestNobodyYieldsToAnEarlierLife(t *testing.T) {
 	defer p.Close()
 	p.joined.Store(true)
 	rival := Node{Name: "a", NodeMeta: NodeMeta{Boot: 2, Member: true, Peer: "a:7947"}}
-	if err := p.settle(t.Context(), &rival); err != nil {
+	if err := p.resolveNameConflict(t.Context(), &rival); err != nil {
 		t.Error(err)
 	}
 	rival.Boot = 3
-	if err := p.settle(t.Context(), &rival); !errors.Is(err, ErrDuplicateName) {
+	if err := p.resolveNameConflict(t.Context(), &rival); !errors.Is(err, ErrDuplicateName) {
 		t.Errorf("%v, want ErrDuplicateName", err)
 	}
 }

@@ -20,9 +20,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
 )
 
-// Pool is this node's place in the gossip pool, and its view of it. Its
-// methods may be called at any time and from any goroutine, also in answer to
-// a change of the view: none waits for memberlist.
+// Pool runs gossip for the local node, and tracks the state of the other nodes. Its methods are safe for
+// concurrent use. They do not wait for memberlist, so they can be called in response to a view change.
 type Pool struct {
 	cfg     Config
 	log     hclog.Logger
@@ -31,7 +30,7 @@ type Pool struct {
 	claims  claims
 	answers answers
 	logged  logthrottle.Throttle
-	met     logthrottle.Throttle // what was said of strangers
+	met     logthrottle.Throttle // rate-limits log messages about rejected nodes
 
 	sightings sightings
 	awaited   *awaitedNodes
@@ -45,26 +44,25 @@ type Pool struct {
 	lastCall     atomic.Pointer[receivedCall]
 	followedCall atomic.Pointer[bootstrap.Call]
 
-	self     atomic.Pointer[words]  // replaced whole, by Update alone
-	gossiped atomic.Pointer[[]byte] // the metadata that memberlist has for this node
+	self     atomic.Pointer[localMeta] // replaced as a whole, and only by Update
+	gossiped atomic.Pointer[[]byte]    // the metadata that memberlist has for this node
 	view     atomic.Pointer[View]
 	joined   atomic.Bool
 	writing  sync.Mutex // serializes Update and publish
 	watchers watchers
 
-	changed   chan struct{} // the table changed
-	announced chan struct{} // self changed
+	changed   chan struct{} // signaled when the table changes
+	announced chan struct{} // signaled when this node's metadata changes
 }
 
-// words are what this node says of itself.
-type words struct {
+// localMeta is this node's metadata, together with its encoding.
+type localMeta struct {
 	facts   NodeMeta
 	encoded []byte
 }
 
-// New returns the pool of one node, with its listener open but nothing read
-// from it before Run. Run releases it when it returns; where Run is never
-// called, Close does.
+// New returns a pool that contains only the local node. It binds the gossip port, but reads nothing from it
+// until [Pool.Run] is called. Run releases the port when it returns. If Run is never called, call [Pool.Close].
 func New(cfg Config) (*Pool, error) {
 	cfg.Timing = cfg.Timing.withDefaults()
 	if err := cfg.validate(); err != nil {
@@ -99,7 +97,7 @@ func New(cfg Config) (*Pool, error) {
 		announced: make(chan struct{}, 1),
 	}
 	p.claims.changed = make(chan struct{}, 1)
-	p.self.Store(&words{facts: cfg.Facts, encoded: encoded})
+	p.self.Store(&localMeta{facts: cfg.Facts, encoded: encoded})
 	p.net, err = listen(&cfg, log, gate{
 		own: func() stamp {
 			facts := &p.self.Load().facts
@@ -109,10 +107,10 @@ func New(cfg Config) (*Pool, error) {
 
 		answered: p.answers.note,
 		asked:    p.answers.noteOffer,
-		barred:   p.bar,
+		wrongKey: p.noteWrongKey,
 		refused:  p.refuse,
 		drop:     p.drop,
-		heard:    p.table.hear,
+		heard:    p.table.noteResponse,
 		received: p.table.receive,
 		goodbye:  p.table.noteGoodbye,
 
@@ -123,21 +121,21 @@ func New(cfg Config) (*Pool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gossip on %s: %w", cfg.Listen, err)
 	}
-	p.table.tried(p.counted(make([][]string, len(cfg.Seeds)))) // nobody was found yet
+	p.table.setSeeds(p.counted(make([][]string, len(cfg.Seeds)))) // No seed has answered yet.
 	p.publish()
 	return p, nil
 }
 
-// Close releases a pool that was not run, and is not to be. After Run has
-// returned it does nothing; while Run runs it must not be called.
-func (p *Pool) Close() { _ = p.net.Shutdown() } // nil always
+// Close releases the gossip port of a pool that will not be run. It must not be called during [Pool.Run], and
+// has no effect after Run has returned.
+func (p *Pool) Close() { _ = p.net.Shutdown() } // Shutdown never fails.
 
-// View returns the pool as it is known now; never nil. What Update changed is
-// in it already.
+// View returns the current snapshot of the pool, which is never nil. It reflects all completed calls of
+// [Pool.Update].
 func (p *Pool) View() *View { return p.view.Load() }
 
-// Watch returns a channel that is signalled after each new view, and what ends
-// that. Signals do not pile up: after one, look at the newest view.
+// Watch returns a channel that is signaled whenever the view changes, and a function that stops the watch.
+// Signals are coalesced, so call [Pool.View] after each one to get the latest state.
 func (p *Pool) Watch() (changed <-chan struct{}, stop func()) { return p.watchers.add() }
 
 // Addr returns the gossip ip:port that this node announces.
@@ -146,9 +144,8 @@ func (p *Pool) Addr() string { return p.net.advertise.String() }
 // ListenAddr returns the ip:port that is bound.
 func (p *Pool) ListenAddr() string { return p.net.tcp.Addr().String() }
 
-// Keep names the members of the cluster, as far as this node's caller is sure of
-// them: of other nodes that are down the pool remembers nothing after a while, and
-// does not look for them any more.
+// Keep sets the names of the cluster's known members, which the pool remembers and keeps dialing for as long as
+// they are down. Any other node is forgotten after it has been down for Timing.Dead.
 func (p *Pool) Keep(members []string) {
 	set := make(map[string]bool, len(members))
 	for _, name := range members {
@@ -157,13 +154,15 @@ func (p *Pool) Keep(members []string) {
 	p.table.keep(set)
 }
 
-// Joined reports whether this node's name was found free, so that it may
-// serve: another node has let it in; or it knows of none to ask; or it may
-// found a cluster or is in the ring, and all that it knows of are silent.
+// Joined reports whether this node has established that no other node uses its name, and may therefore serve
+// requests. That happens in any of these cases:
+//   - It has exchanged state with another node, and found no conflict.
+//   - It knows of no other node to ask.
+//   - It is a ring member or a bootstrap candidate, and no node has answered for Timing.Silence.
 func (p *Pool) Joined() bool { return p.joined.Load() }
 
-// Update changes what this node says of itself, and has it gossiped. The error
-// is ErrTooLong, and then nothing has changed. change must not call the pool.
+// Update applies change to this node's metadata, and gossips the result. If the result is too large, it returns
+// [ErrTooLong] and changes nothing. change must not call the pool's methods.
 func (p *Pool) Update(change func(*NodeMeta)) error {
 	p.writing.Lock()
 	defer p.writing.Unlock()
@@ -176,14 +175,13 @@ func (p *Pool) Update(change func(*NodeMeta)) error {
 	if err != nil {
 		return fmt.Errorf("update node metadata: %w", err)
 	}
-	p.self.Store(&words{facts: facts, encoded: encoded})
+	p.self.Store(&localMeta{facts: facts, encoded: encoded})
 	p.publishLocked()
 	sleep.Wake(p.announced)
 	return nil
 }
 
-// publish makes a view of what is known, and tells the watchers if it differs
-// from the last.
+// publish builds a view from the current state, and notifies the watchers if it differs from the previous view.
 func (p *Pool) publish() {
 	p.writing.Lock()
 	defer p.writing.Unlock()
@@ -206,8 +204,8 @@ func (p *Pool) publishLocked() {
 		self.Status = facts.status()
 	}
 	nodes = append(nodes, self)
-	others := slices.DeleteFunc(p.table.foreigners(), func(other string) bool { return SameCluster(other, facts.Cluster) })
-	next := NewView(nodes, others...).WithSeeds(p.table.found())
+	others := slices.DeleteFunc(p.table.foreignClusters(), func(other string) bool { return SameCluster(other, facts.Cluster) })
+	next := NewView(nodes, others...).WithSeeds(p.table.foundSeeds())
 	next.incompatible = p.sightings.current(time.Now(), nodes)
 	next.network = p.observe(nodes, facts.Cluster)
 	next.network.Stopped = stopped
@@ -226,7 +224,7 @@ func (p *Pool) publishLocked() {
 	}
 }
 
-// logChanges says which nodes came and went. Only the failure of a member is a warning.
+// logChanges logs the nodes that came up or went down between two views. Only a member's failure is a warning.
 func (p *Pool) logChanges(old, next *View) {
 	for _, n := range next.nodes {
 		switch was, known := old.Find(n.Name); {
@@ -255,13 +253,12 @@ func (p *Pool) logChanges(old, next *View) {
 	}
 }
 
-// refuse takes in that a node of another cluster was met, and says so now and
-// then.
+// refuse records contact with a node of another cluster, and logs it at a limited rate.
 func (p *Pool) refuse(cluster, addr string, dialed bool) {
-	if p.table.meet(cluster) {
+	if p.table.noteForeign(cluster) {
 		sleep.Wake(p.changed)
 	}
-	at := caller(addr, dialed)
+	at := displayAddr(addr, dialed)
 	switch {
 	case p.seeks() && p.isStarting(), p.unnamed.pending():
 		// The cluster may turn out to be this node's own.
@@ -278,44 +275,45 @@ func (p *Pool) refuse(cluster, addr string, dialed bool) {
 	}
 }
 
-// bar takes in that a node of another key was met, and says so now and then.
-func (p *Pool) bar(addr string, dialed bool) {
+// noteWrongKey records contact with a node that has a different gossip key, and logs it at a limited rate.
+func (p *Pool) noteWrongKey(addr string, dialed bool) {
 	if dialed {
-		p.claims.bar(addr)
+		p.claims.noteWrongKey(addr)
 	}
-	if at := caller(addr, dialed); p.met.Allow("barred " + at) {
+	if at := displayAddr(addr, dialed); p.met.Allow("barred " + at) {
 		p.log.Warn("refused a node with a different gossip key: all nodes of a cluster need the same token", "addr", p.Addr(), "other_addr", at)
 	}
 }
 
-// drop takes in that something was not given to memberlist, and says so now and then
-// where that may be an attack.
+// drop logs that an incoming message was dropped. Causes that may indicate an attack get a rate-limited
+// warning, and the rest are logged at debug level.
 func (p *Pool) drop(addr string, dialed bool, why error) {
-	at := caller(addr, dialed)
-	if !errors.Is(why, errOdd) && !errors.Is(why, errBusy) {
+	at := displayAddr(addr, dialed)
+	if !errors.Is(why, errMalformed) && !errors.Is(why, errBusy) {
 		p.log.Debug("gossip stream interrupted", "other_addr", at, "error", why)
 	} else if p.met.Allow("dropped " + at) {
 		p.log.Warn("dropped gossip", "addr", p.Addr(), "other_addr", at, "error", why)
 	}
 }
 
-// caller returns what is worth telling of an address: who calls does it from a port
-// that is another each time.
-func caller(addr string, dialed bool) string {
+// displayAddr returns a remote address for use in reports. It omits the port if the other node made the
+// contact, because source ports vary.
+func displayAddr(addr string, dialed bool) string {
 	if host, _, err := net.SplitHostPort(addr); err == nil && !dialed {
 		return host
 	}
 	return addr
 }
 
-// Run takes part in the pool until ctx ends, and then says goodbye, so that
-// others need not find out: this node is down in their views, and keeps
-// whatever place it has in the ring. The error is nil then, ErrDuplicateName
-// where another node has this one's name, ErrTwoClusters where a newcomer's seeds do
-// not belong together, ErrKey where it finds only nodes of another key, or that of
-// memberlist's start.
+// Run gossips with the other nodes until ctx is canceled. It then announces the shutdown and returns nil. The
+// other nodes mark this node as down without waiting for failure detection, but it keeps its place in the ring.
+//
+// Run fails if memberlist cannot start, or with one of these errors:
+//   - [ErrDuplicateName] if another node has this node's name;
+//   - [ErrTwoClusters] if a new node's seeds belong to different clusters;
+//   - [ErrKey] if a new node finds only nodes with a different gossip key.
 func (p *Pool) Run(ctx context.Context) error {
-	defer func() { _ = p.net.Shutdown() }() // nil always
+	defer func() { _ = p.net.Shutdown() }() // Shutdown never fails.
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -334,7 +332,7 @@ func (p *Pool) Run(ctx context.Context) error {
 	working.Go(func() { p.keepCalling(ctx) })
 	working.Go(func() {
 		<-ctx.Done()
-		p.net.hangUp() // so that nobody need wait for a dial
+		p.net.hangUp() // Abort dials in progress, so that they do not delay the shutdown.
 	})
 	dialer := newDialer(ml, p.net, &working)
 	working.Go(func() { p.keepRefuting(ctx, dialer) })
@@ -342,8 +340,8 @@ func (p *Pool) Run(ctx context.Context) error {
 	cancel()
 	working.Wait()
 	if err == nil && p.joined.Load() {
-		// A node whose name is another's must not: its goodbye would be taken
-		// for that one's.
+		// Announce the shutdown only if this node owns its name. Otherwise the announcement would mark the real
+		// owner as down.
 		if lerr := ml.Leave(10 * p.cfg.Timing.Gossip); lerr != nil {
 			p.log.Debug("goodbye", "error", lerr)
 		}
@@ -351,9 +349,9 @@ func (p *Pool) Run(ctx context.Context) error {
 	return errors.Join(err, ml.Shutdown())
 }
 
-// follow publishes views and announces this node's words, until ctx ends.
+// follow publishes new views and gossips changes of this node's metadata, until ctx is canceled.
 func (p *Pool) follow(ctx context.Context, ml *memberlist.Memberlist) {
-	// Suspicion and forgetting come with time alone.
+	// A timer is needed because nodes become suspect or expire without any event.
 	tick := time.NewTimer(sleep.Aligned(p.cfg.Timing.Probe))
 	defer tick.Stop()
 	for {

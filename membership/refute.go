@@ -27,7 +27,7 @@ func (p *Pool) keepRefuting(ctx context.Context, dialer *dialer) {
 	}
 }
 
-// suspect records that another node holds a node to be suspect or down.
+// suspect records that another node has reported the named node as suspect or down.
 func (t *table) suspect(name string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

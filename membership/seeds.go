@@ -14,28 +14,25 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
 )
 
-// How a node finds its cluster:
+// A node finds its cluster by these rules:
 //
-//  1. Who knows no cluster calls its seeds and nobody else. It gossips with others that
-//     know none. Members that call it, because one of theirs was at its address before
-//     it, learn no more than that it is none of them. The exception is in call.go.
-//  2. Each stream begins with the cluster that its sender belongs to. So seeds that are
-//     members say which is theirs, and from then on the node goes by that one as a
-//     Newcomer: it is let in there, and nowhere else. What others know of a cluster is
-//     hearsay: there may be none any more. The exception is Pool.vouchesForCluster.
-//  3. Seeds of two clusters are a mistake that only people can put right: the node
-//     ends.
+//  1. A node without a cluster dials only its seeds, and gossips only with other nodes that have no cluster.
+//     Members of some cluster may dial it because one of them used to have its address. They learn only that it
+//     is not in their cluster. For the exception, see call.go.
+//  2. Each stream starts with the sender's cluster ID. When a seed that is a ring member answers, the node
+//     adopts that ID (see Newcomer), and from then on can join only that cluster. An ID from a nonmember is not
+//     trusted, because its cluster may no longer exist. For the exception, see Pool.vouchesForCluster.
+//  3. If the seeds belong to different clusters, the node exits, because an operator must correct them.
 //
 // Package bootstrap decides what follows from the answers; see evidence.go.
 
-// ErrTwoClusters is returned by Run where a newcomer's seeds belong to different
-// clusters.
+// ErrTwoClusters is returned by [Pool.Run] if a new node's seeds belong to different clusters.
 var ErrTwoClusters = errors.New("the seeds belong to different clusters")
 
-// Seed is an address that a node which knows no cluster was told to join by.
+// Seed is one address from Config.Seeds, as seen by a node that is still looking for its cluster.
 type Seed struct {
-	Addr string // ip:port, or the seed as it was given where it stands for nothing
-	Boot uint64 // of the node there that has this one for a seed, see NodeMeta; 0 for none
+	Addr string // ip:port, or the seed as configured if it does not resolve
+	Boot uint64 // boot ID of the node at Addr if that node also uses this one as a seed, or else 0
 }
 
 // seeks reports whether the node knows no cluster yet.
@@ -47,7 +44,7 @@ func (p *Pool) recognize(seeds [][]string) (found bool, err error) {
 	if !p.isNew() || p.cfg.Facts.Cluster != "" {
 		return false, nil
 	}
-	p.table.tried(p.counted(seeds))
+	p.table.setSeeds(p.counted(seeds))
 	p.publish()
 	evidence := p.View().Evidence(p.cfg.Name)
 	// A view has no claims once the node is joining, but a slow seed may still name a second cluster.
@@ -100,7 +97,7 @@ func (p *Pool) ofOwnFamily(addrs []string) []string {
 	return ours
 }
 
-// counted returns the seeds as a founder counts them: each address once.
+// counted returns the distinct seed addresses, which are counted when deciding whether to bootstrap a cluster.
 func (p *Pool) counted(seeds [][]string) []Seed {
 	var out []Seed
 	for i, addrs := range seeds {
@@ -120,7 +117,7 @@ func (p *Pool) counted(seeds [][]string) []Seed {
 	return slices.Compact(out)
 }
 
-// resolveAll returns every ip:port that each seed stands for now.
+// resolveAll resolves all seeds concurrently, and returns the ip:port addresses of each.
 func (p *Pool) resolveAll(ctx context.Context) [][]string {
 	out := make([][]string, len(p.cfg.Seeds))
 	var resolving sync.WaitGroup
@@ -136,7 +133,7 @@ func (p *Pool) resolveAll(ctx context.Context) [][]string {
 	return out
 }
 
-// resolve returns every ip:port that a seed stands for now.
+// resolve returns the ip:port addresses that a seed currently resolves to.
 func (p *Pool) resolve(ctx context.Context, seed string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -148,8 +145,7 @@ func (p *Pool) resolve(ctx context.Context, seed string) ([]string, error) {
 	return out, err
 }
 
-// ResolveSeed returns every address that a seed stands for, with lookup as the resolver of its
-// host. It is for package server.
+// ResolveSeed returns all addresses of a seed, using lookup to resolve its host. It is for package server.
 func ResolveSeed(ctx context.Context, seed string, lookup func(ctx context.Context, host string) ([]netip.Addr, error)) ([]netip.AddrPort, error) {
 	host, service, err := splitSeed(seed)
 	if err != nil {

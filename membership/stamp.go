@@ -7,49 +7,49 @@ import (
 	"io"
 )
 
-// ErrForeign is what contact with a node of another cluster ends with. It is
-// logged; Run does not return it, for the seed may be put right.
+// ErrForeign is the error for a peer that belongs to another cluster. [Pool.Run] logs it instead of returning
+// it, because the seed may still be corrected.
 var ErrForeign = errors.New("node of another cluster")
 
-// errBadStamp is returned for packets and streams that no node of this program
-// sent.
+// errBadStamp is the error for a packet or stream that does not start with a valid ThunderDB gossip header.
 var errBadStamp = errors.New("not ThunderDB gossip")
 
-// ErrKey is what contact with a node ends with whose key is not in the Keyring, or that
-// has none where this one has. Run returns it where a node that is in no ring finds
-// nobody else to join: it must not take those for silent that it cannot understand.
+// ErrKey is the error for a peer whose gossip key is not in the [Keyring], or that uses no key although one is
+// required. [Pool.Run] returns it if a node without a ring finds only such peers, because the node must not
+// conclude that it is alone.
 var ErrKey = errors.New("node with a different gossip key")
 
-// stamp is what every packet, and each direction of a stream, begins with: two
-// constant bytes, flags in one, the length of the cluster in one, the mark of the key,
-// the sender's boot (8 bytes, big endian), and the cluster. What comes from another
-// cluster, or has another key, is dropped at the door: memberlist's own delegates could
-// refuse its nodes, but not its news that a node of some name, which we may have too,
-// is dead.
+// stamp is the header at the start of every packet, and of each direction of a stream. It consists of one byte
+// each for the magic number, version, flags and length of the cluster ID, followed by the key's fingerprint,
+// the sender's boot ID (8 bytes, big endian) and the cluster ID.
+//
+// The header lets the transport drop messages with a different cluster ID or key before memberlist sees them.
+// memberlist's delegates could reject another cluster's nodes, but not its reports of dead nodes, whose names
+// may also exist in this cluster.
 type stamp struct {
 	key     keyMark
-	boot    uint64 // see NodeMeta
-	cluster string // whom the sender belongs to, and means; see NodeMeta
-	asks    bool   // the sender knows no cluster, and this is one of its seeds
-	member  bool   // see NodeMeta and Pool.vouchesForCluster
+	boot    uint64 // the sender's NodeMeta.Boot
+	cluster string // the sender's NodeMeta.Cluster
+	asks    bool   // whether the sender has no cluster, and offers itself to this seed; see Pool.offersItself
+	member  bool   // whether the sender is a ring member, or answers as one; see Pool.vouchesForCluster
 }
 
 const (
 	stampMagic   = 0xdb
 	stampVersion = 4
-	stampHead    = 4 + len(keyMark{}) + 8 // bytes before the cluster
+	stampHead    = 4 + len(keyMark{}) + 8 // size of the fixed part, which precedes the cluster ID
 )
 
-// The flags of a stamp.
+// These are the bits of the header's flags byte.
 const (
 	stampAsks = 1 << iota
 	stampMember
 )
 
-// MaxCluster is how many bytes the identity of a cluster has at most.
+// MaxCluster is the maximum length of a cluster ID, in bytes.
 const MaxCluster = 64
 
-// append appends the stamp to dst.
+// append appends the encoded header to dst.
 func (s *stamp) append(dst []byte) []byte {
 	var flags byte
 	if s.asks {
@@ -64,8 +64,7 @@ func (s *stamp) append(dst []byte) []byte {
 	return append(dst, s.cluster...)
 }
 
-// cutStamp returns the stamp of a packet and what follows it. The error is
-// errBadStamp.
+// cutStamp splits a packet into its header and payload. The error wraps errBadStamp.
 func cutStamp(packet []byte) (s stamp, rest []byte, err error) {
 	if len(packet) < stampHead {
 		return s, nil, fmt.Errorf("packet of %d bytes: %w", len(packet), errBadStamp)
@@ -82,8 +81,7 @@ func cutStamp(packet []byte) (s stamp, rest []byte, err error) {
 	return s, rest[n:], nil
 }
 
-// readStamp takes a stamp off a stream. The error is errBadStamp or the
-// stream's.
+// readStamp reads a header from a stream. It returns errBadStamp for an invalid header, or the reader's error.
 func readStamp(r io.Reader) (s stamp, err error) {
 	var buf [stampHead + MaxCluster]byte
 	if _, err := io.ReadFull(r, buf[:stampHead]); err != nil {
@@ -101,7 +99,7 @@ func readStamp(r io.Reader) (s stamp, err error) {
 	return s, nil
 }
 
-// begin reads the head of a stamp, and returns the length of the cluster.
+// begin decodes the fixed part of a header, and returns the length of the cluster ID that follows.
 func (s *stamp) begin(head []byte) (int, error) {
 	n := int(head[3])
 	if head[0] == stampMagic && head[1] != stampVersion {

@@ -13,34 +13,33 @@ import (
 )
 
 const (
-	// maxStreams is how many streams others may have open at once. Each lasts for two
-	// Timing.Stream at most.
+	// maxStreams is the maximum number of concurrent incoming streams. Each lasts at most 2 × Timing.Stream.
 	maxStreams = 512
-	// maxHeld is how many bytes of their messages are held at once. A push/pull of 100
-	// nodes takes 30 KB, so that all of them may come at the same time; of 1000 nodes,
-	// who finds no room tries again.
+	// maxHeld limits the total bytes buffered for messages received on streams. In a pool of 100 nodes, a
+	// push/pull takes 30 KB, so all nodes can send one at once. In a pool of 1000, some may be rejected and
+	// must retry.
 	maxHeld = 16 << 20
-	// heldStep is for how many bytes of a message there is room before as many have come. The
-	// first of them do not count: strangers, who are known only when all has come, could keep
-	// nodes out otherwise. A push/pull of 50 nodes needs no more.
+	// heldStep is the initial size of a message's buffer in bytes, enough for a push/pull of 50 nodes. It does
+	// not count toward maxHeld. A sender is authenticated only after its whole message has arrived, so
+	// unauthenticated senders could otherwise use up the limit and lock out real nodes.
 	heldStep = 16 << 10
 )
 
-// stream is a connection with one message in each direction, as memberlist has them.
-// Each begins with a stamp and the length of the message (4 bytes, big endian). It is
-// read by one goroutine and written by one, as memberlist does.
+// stream is a gossip connection over TCP. memberlist sends one message in each direction, and stream prefixes
+// it with a header (see stamp) and its length (4 bytes, big endian). It supports one reading and one writing
+// goroutine, which is all that memberlist needs.
 type stream struct {
 	net.Conn
 	t          *transport
-	addr, name string      // name is that of the node dialed, where it is known
-	stop       func() bool // nil where it was accepted
-	began      bool        // the stamp was written
+	addr, name string      // the remote address, and the dialed node's name if known
+	stop       func() bool // unregisters the close on shutdown; nil for an incoming connection
+	began      bool        // whether the header has been written
 
-	received bool // the message was read, or err says why not
+	received bool // whether receive has run; its result is in message or err
 	message  bytes.Reader
 	err      error
 
-	held int64 // of t.room
+	held int64 // bytes reserved from t.buffers
 }
 
 // Write implements net.Conn.
@@ -63,9 +62,8 @@ func (s *stream) Write(body []byte) (int, error) {
 	return len(body), nil
 }
 
-// Read implements net.Conn. Its error is ErrForeign on a stream from another
-// cluster, and ErrKey on one from a node of another key. Nothing is read before the whole
-// message has come and was found to be one.
+// Read implements net.Conn. It returns no data until the whole message has arrived and been validated. It fails
+// with ErrForeign if the peer is in another cluster, and with ErrKey if the peer has a different gossip key.
 func (s *stream) Read(buf []byte) (int, error) {
 	if !s.received {
 		s.received = true
@@ -87,7 +85,7 @@ func (s *stream) receive() error {
 	key := s.t.keys.find(theirs.key)
 	if key == nil {
 		s.record(contact{outcome: netdiag.OtherKey})
-		s.t.gate.barred(s.addr, dialed)
+		s.t.gate.wrongKey(s.addr, dialed)
 		return s.refuse(fmt.Errorf("%s: %w", s.addr, ErrKey))
 	}
 	body, err := s.body()
@@ -103,7 +101,7 @@ func (s *stream) receive() error {
 	}
 	s.t.gate.overheard(&theirs, body)
 	s.record(contact{outcome: netdiag.Answered, stamp: theirs})
-	if err := s.t.gate.judge(&theirs, s.addr, dialed); err != nil {
+	if err := s.t.gate.checkCluster(&theirs, s.addr, dialed); err != nil {
 		return s.refuse(err)
 	}
 	// An empty answer is a refusal. If the clusters agree and the keys differ, the other node does not know this one's key.
@@ -131,17 +129,17 @@ func (s *stream) record(result contact) {
 	}
 }
 
-// refuse tells the other side whom it has met. memberlist hangs up without a word, and the
-// other side would not know why. It loses nothing but that when this fails.
+// refuse sends this node's header with an empty message, so that the peer can tell why it was rejected.
+// memberlist would just close the connection. A write error is ignored, because only the explanation is lost.
 func (s *stream) refuse(why error) error {
 	_, _ = s.Write(nil)
 	return why
 }
 
-// errBusy is what a stream ends with for whose message there is no room.
+// errBusy is the error for a stream that is dropped because maxStreams or maxHeld was reached.
 var errBusy = errors.New("too many concurrent gossip streams")
 
-// body reads the message. Its length is only a claim: room is made as it comes.
+// body reads a length-prefixed message. The length is untrusted, so the buffer grows only as data arrives.
 func (s *stream) body() ([]byte, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(s.Conn, head[:]); err != nil {
@@ -149,13 +147,13 @@ func (s *stream) body() ([]byte, error) {
 	}
 	size := binary.BigEndian.Uint32(head[:])
 	if size > maxMessage {
-		return nil, fmt.Errorf("a message of %d bytes, at most %d: %w", size, maxMessage, errOdd)
+		return nil, fmt.Errorf("a message of %d bytes, at most %d: %w", size, maxMessage, errMalformed)
 	}
 	var body []byte
 	for from := 0; from < int(size); from = len(body) {
 		step := min(int(size)-from, max(heldStep, from))
 		if from > 0 {
-			if !s.t.room.TryAcquire(int64(step)) {
+			if !s.t.buffers.TryAcquire(int64(step)) {
 				return nil, errBusy
 			}
 			s.held += int64(step)
@@ -168,9 +166,9 @@ func (s *stream) body() ([]byte, error) {
 	return body, nil
 }
 
-// Close implements net.Conn. It is called by who reads, or where nobody does.
+// Close implements net.Conn. It must not be called concurrently with Read.
 func (s *stream) Close() error {
-	s.t.room.Release(s.held)
+	s.t.buffers.Release(s.held)
 	s.held = 0
 	if s.stop != nil {
 		s.stop()

@@ -10,34 +10,32 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
-// table is what is known of the other nodes, from memberlist's events.
+// table holds the state of the other nodes, built from memberlist's events.
 //
-// memberlist hands out pointers to nodes that it goes on changing under a lock
-// of its own, so each event's node is copied here while that lock is held, and
-// memberlist is never asked for its members. No method of the table calls
-// anything that could wait, so it may be used inside memberlist's callbacks.
+// memberlist returns pointers to nodes that it keeps modifying under its own lock. The pool therefore never
+// asks it for its member list, and instead copies each node during a callback, while that lock is held. The
+// table's methods make no blocking calls, so they are safe to use in those callbacks.
 type table struct {
 	mu     sync.Mutex // guards all below
 	nodes  map[string]*record
 	byBoot map[uint64]*record // the same records, as of the last snapshot
-	loaded map[string]string  // gossip addresses by name, of nodes of the last run not met yet
-	// foreign is the other clusters that were met, the latest last.
+	loaded map[string]string  // gossip addresses by name, for saved nodes not yet seen in this run
+	// foreign holds the IDs of the other clusters that this node has encountered, oldest first.
 	foreign  []string
 	seeds    []Seed          // see Pool.recognize
 	resolved []netdiag.Seed  // the seeds' latest addresses, without outcomes
-	members  map[string]bool // by name, whom to know though they are down; nil before keep
+	members  map[string]bool // names of the nodes to remember while they are down; nil until keep is called
 }
 
 // maxForeign is how many other clusters are remembered.
 const maxForeign = 16
 
-// record is one node of a table.
+// record is the table's entry for one node.
 type record struct {
-	node  Node // without Status
+	node  Node // Status is unset; snapshot computes it.
 	up    bool
 	since time.Time // when up last changed
-	// doubt is when a probe of the node's went unanswered; zero since it was
-	// last heard of.
+	// doubt is the time of the first unanswered probe since the node last responded, or zero if there is none.
 	doubt time.Time
 	// suspected is when this node or another was last known to suspect it; see refute.go.
 	suspected time.Time
@@ -50,7 +48,7 @@ func newTable() *table {
 	return &table{nodes: make(map[string]*record), byBoot: make(map[uint64]*record)}
 }
 
-// recall takes in the gossip addresses, by name, of nodes of an earlier life.
+// recall adds the gossip addresses that an earlier run saved, keyed by node name.
 func (t *table) recall(loaded map[string]string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -60,8 +58,8 @@ func (t *table) recall(loaded map[string]string) {
 	t.loaded = loaded
 }
 
-// see takes in a node that is up.
-func (t *table) see(n Node, now time.Time) {
+// markUp records that a node is up, with its current address and metadata.
+func (t *table) markUp(n Node, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.loaded, n.Name)
@@ -73,16 +71,16 @@ func (t *table) see(n Node, now time.Time) {
 	r.node = n
 }
 
-// hasRoom reports whether a node may be taken in: members of the ring always, and
-// others as long as there are no more than maxNodes.
+// hasRoom reports whether the table can accept a node. Known nodes and ring members are always accepted, and
+// others only while the table has fewer than maxNodes entries.
 func (t *table) hasRoom(name string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.nodes) < maxNodes || t.nodes[name] != nil || t.members[name]
 }
 
-// lose takes in that a node is down.
-func (t *table) lose(name string, now time.Time) {
+// markDown records that a node is down.
+func (t *table) markDown(name string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if r := t.nodes[name]; r != nil && r.up {
@@ -92,8 +90,8 @@ func (t *table) lose(name string, now time.Time) {
 	}
 }
 
-// doubt takes in that a node did not answer a probe's packet.
-func (t *table) doubt(name string, now time.Time) {
+// noteMissedProbe records that a node did not answer a UDP probe.
+func (t *table) noteMissedProbe(name string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.nodes[name]
@@ -108,8 +106,8 @@ func (t *table) doubt(name string, now time.Time) {
 	}
 }
 
-// hear takes in a sign of life.
-func (t *table) hear(name string) {
+// noteResponse records that a node has responded, so that it is no longer suspect.
+func (t *table) noteResponse(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if r := t.nodes[name]; r != nil {
@@ -118,9 +116,8 @@ func (t *table) hear(name string) {
 	}
 }
 
-// meet takes in that a node of another cluster was met, and reports whether that
-// is new.
-func (t *table) meet(cluster string) bool {
+// noteForeign records contact with another cluster, and reports whether that cluster was unknown.
+func (t *table) noteForeign(cluster string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if slices.Contains(t.foreign, cluster) {
@@ -133,15 +130,15 @@ func (t *table) meet(cluster string) bool {
 	return true
 }
 
-// tried notes who was found at the seeds.
-func (t *table) tried(seeds []Seed) {
+// setSeeds records which nodes were found at the seed addresses.
+func (t *table) setSeeds(seeds []Seed) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.seeds = seeds
 }
 
-// found returns who was found at the seeds.
-func (t *table) found() []Seed {
+// foundSeeds returns the seeds recorded by setSeeds.
+func (t *table) foundSeeds() []Seed {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.seeds
@@ -161,15 +158,15 @@ func (t *table) resolvedSeeds() []netdiag.Seed {
 	return t.resolved
 }
 
-// foreigners returns the other clusters that were met.
-func (t *table) foreigners() []string {
+// foreignClusters returns the IDs of the other clusters that this node has encountered.
+func (t *table) foreignClusters() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Clone(t.foreign)
 }
 
-// keep notes of which nodes to know also when they are down, and forgets others
-// that were not met since this node started.
+// keep sets the nodes to remember while they are down. It discards the saved addresses of all other nodes that
+// have not been seen in this run.
 func (t *table) keep(members map[string]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -177,7 +174,7 @@ func (t *table) keep(members map[string]bool) {
 	maps.DeleteFunc(t.loaded, func(name, _ string) bool { return !members[name] })
 }
 
-// stays reports whether a node is to be known for as long as it is down.
+// stays reports whether a node remains in the table however long it is down.
 func (t *table) stays(r *record) bool {
 	if t.members == nil {
 		return r.node.Member
@@ -185,16 +182,16 @@ func (t *table) stays(r *record) bool {
 	return t.members[r.node.Name]
 }
 
-// rules is what a snapshot of a table depends on.
+// rules holds the parameters of table.snapshot.
 type rules struct {
-	cluster string        // nodes of others are left out
-	grace   time.Duration // how old a doubt must be to make a suspect
-	keep    time.Duration // how long a node stays that is down and was not in the ring
+	cluster string        // this node's cluster ID; nodes of other clusters are dropped
+	grace   time.Duration // time from a missed probe until the node is suspect
+	keep    time.Duration // how long to remember a nonmember that is down
 	probe   time.Duration // Timing.Probe
 }
 
-// snapshot returns the nodes with their status, in no order, and drops those
-// for good that are gone or foreign. stopped is netdiag.Gossip.Stopped.
+// snapshot returns the nodes with their status, unsorted, and the names of those that recently shut down
+// gracefully. It first deletes expired nodes and nodes of other clusters from the table.
 func (t *table) snapshot(now time.Time, by rules) (out []Node, stopped []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -225,8 +222,8 @@ func (t *table) snapshot(now time.Time, by rules) (out []Node, stopped []string)
 	return out, stopped
 }
 
-// addresses returns the last gossip addresses of all nodes that are known and not
-// up, and present those of the others.
+// addresses returns the last known gossip addresses of the nodes that are not up (absent), and of those that
+// are (present).
 func (t *table) addresses() (absent []string, present map[string]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -241,8 +238,7 @@ func (t *table) addresses() (absent []string, present map[string]bool) {
 	return slices.AppendSeq(absent, maps.Values(t.loaded)), present
 }
 
-// known returns all nodes with an address, sorted by name: what a peers file
-// holds.
+// known returns the name and address of every known node, sorted by name, for saving in the PeerStore.
 func (t *table) known() []knownPeer {
 	t.mu.Lock()
 	defer t.mu.Unlock()

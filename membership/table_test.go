@@ -15,8 +15,8 @@ func TestWhoIsRemembered(t *testing.T) {
 	table := newTable()
 	table.recall(map[string]string{"loaded": "10.0.0.4:1", "removed": "10.0.0.5:1"})
 	for name, says := range map[string]bool{"member": true, "forgotten": true, "guest": false} {
-		table.see(Node{Name: name, Gossip: name, NodeMeta: NodeMeta{Member: says}}, now)
-		table.lose(name, now)
+		table.markUp(Node{Name: name, Gossip: name, NodeMeta: NodeMeta{Member: says}}, now)
+		table.markDown(name, now)
 	}
 	names := func(at time.Time) (known []string) {
 		table.snapshot(at, by)

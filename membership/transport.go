@@ -22,10 +22,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
-// transport carries memberlist's packets by UDP and its streams by TCP, on one
-// port of one address or of all. memberlist's own is not used because it opens
-// its sockets and starts its goroutines together, cannot give up a dial, and
-// binds every interface when it is given a name.
+// transport carries memberlist's packets over UDP and its streams over TCP, on the same port. It replaces
+// memberlist's own transport, which starts goroutines as soon as it opens its sockets, cannot cancel a dial,
+// and binds all interfaces when given a host name.
 type transport struct {
 	log       hclog.Logger
 	network   socket.Network
@@ -34,44 +33,46 @@ type transport struct {
 	advertise netip.AddrPort
 	gate      gate
 	keys      *Keyring
-	cut       func() bool                         // nil where it never is
-	lose      func(addr string, packet bool) bool // nil, but in tests
+	cut       func() bool                         // Config.Cut; may be nil
+	lose      func(addr string, packet bool) bool // set only in tests
 	inspector *inspector
 	contacts  contacts
-	callers   socket.ConnLimit // the connections that others have opened
-	room      *budget.Budget   // for the messages of streams
+	callers   socket.ConnLimit // limits incoming connections
+	buffers   *budget.Budget   // limits the memory for messages received on streams
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
-	ctx     context.Context // of dials and of streams dialed
+	ctx     context.Context // canceled by hangUp to abort dials and outgoing streams
 	hangUp  context.CancelFunc
 	closed  chan struct{}
 	once    sync.Once
 	running sync.WaitGroup
 }
 
-// gate decides who may pass. Its functions are called by many goroutines.
+// gate holds the callbacks through which the transport filters traffic and reports events to the pool. They are
+// called concurrently.
 type gate struct {
-	own      func() stamp                              // this node's, but for the key
-	answered func(addr string, said stamp)             // a node that was dialed says whose it is
-	asked    func(boot uint64)                         // a node that knows no cluster has this one for a seed
-	barred   func(addr string, dialed bool)            // contact with a node of another key
-	refused  func(cluster, addr string, dialed bool)   // contact with a node of another cluster
-	drop     func(addr string, dialed bool, why error) // what came from there is not for memberlist
-	heard    func(name string)                         // a sign of life of a node that was dialed by name
-	received func(boot uint64, now time.Time)          // a UDP packet from a node of this cluster
-	goodbye  func(name string)                         // a node has announced its shutdown
+	own      func() stamp                              // returns this node's header, without the key fingerprint
+	answered func(addr string, said stamp)             // reports the header that a dialed node answered with
+	asked    func(boot uint64)                         // reports a node without a cluster that uses this one as a seed
+	wrongKey func(addr string, dialed bool)            // reports a node with a different gossip key
+	refused  func(cluster, addr string, dialed bool)   // reports a node of another cluster
+	drop     func(addr string, dialed bool, why error) // reports a dropped message
+	heard    func(name string)                         // reports a response from a node that was dialed by name
+	received func(boot uint64, now time.Time)          // reports a UDP packet from a node of this cluster
+	goodbye  func(name string)                         // reports that a node has announced its shutdown
 
 	offersItself func() bool // see Pool.offersItself
 
-	incompatible func(addr string, dialed bool, protocol int) // contact with another gossip protocol
+	incompatible func(addr string, dialed bool, protocol int) // reports a node with another gossip protocol
 
-	called    func(cluster string, message callMessage) (reply callMessage) // a call from any cluster
-	overheard func(theirs *stamp, body []byte)                              // any other message from any cluster
+	called    func(cluster string, message callMessage) (reply callMessage) // handles a call from any cluster; see call.go
+	overheard func(theirs *stamp, body []byte)                              // reports any other message from any cluster
 }
 
-// judge returns nil where a node with this stamp may pass, else ErrForeign.
-func (g *gate) judge(theirs *stamp, addr string, dialed bool) error {
+// checkCluster reports a received header to the pool, and returns ErrForeign unless the sender is in this
+// node's cluster.
+func (g *gate) checkCluster(theirs *stamp, addr string, dialed bool) error {
 	ours := g.own()
 	switch {
 	case dialed:
@@ -115,7 +116,7 @@ func listen(cfg *Config, log hclog.Logger, gate gate) (*transport, error) {
 		keys:    cfg.Keys,
 		cut:     cfg.Cut,
 		lose:    cfg.lose,
-		room:    budget.New(maxHeld),
+		buffers: budget.New(maxHeld),
 		packets: make(chan *memberlist.Packet),
 		streams: make(chan net.Conn),
 		closed:  make(chan struct{}),
@@ -136,7 +137,7 @@ func listen(cfg *Config, log hclog.Logger, gate gate) (*transport, error) {
 	return t, nil
 }
 
-// advertised returns the address that others are told.
+// advertised returns the IP address to announce to other nodes.
 func advertised(network socket.Network, host string, bound netip.Addr) (netip.Addr, error) {
 	if host != "" {
 		return resolveOne(network, host)
@@ -158,7 +159,7 @@ func advertised(network socket.Network, host string, bound netip.Addr) (netip.Ad
 	return ip, nil
 }
 
-// resolveOne returns the IP that host is or stands for, IPv4 before IPv6.
+// resolveOne resolves host to a single IP address, preferring IPv4.
 func resolveOne(network socket.Network, host string) (netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -177,13 +178,13 @@ func resolveOne(network socket.Network, host string) (netip.Addr, error) {
 	return ips[0], nil
 }
 
-// start begins to receive.
+// start launches the goroutines that receive streams and packets.
 func (t *transport) start() {
 	t.running.Go(t.accept)
 	t.running.Go(t.receive)
 }
 
-// accept hands over streams until the listener is closed.
+// accept passes incoming connections to memberlist until the listener is closed.
 func (t *transport) accept() {
 	backoff := sleep.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 	failures := 0
@@ -191,7 +192,7 @@ func (t *transport) accept() {
 	for {
 		conn, err := t.tcp.Accept()
 		if err != nil {
-			// Out of file descriptors, say: it may get better.
+			// The error may be temporary, such as running out of file descriptors.
 			select {
 			case <-t.closed:
 				return
@@ -215,15 +216,15 @@ func (t *transport) accept() {
 		select {
 		case t.streams <- s:
 		case <-t.closed:
-			_ = s.Close() // nobody is left to serve it
+			_ = s.Close() // The transport is shutting down.
 			return
 		}
 	}
 }
 
-// receive hands over packets until the socket is closed.
+// receive passes valid UDP packets to memberlist until the socket is closed.
 func (t *transport) receive() {
-	buf := make([]byte, stampHead+MaxCluster+maxPacket+1) // more is cut off
+	buf := make([]byte, stampHead+MaxCluster+maxPacket+1) // Longer packets are truncated, and then rejected.
 	for {
 		n, from, err := t.udp.ReadFromUDPAddrPort(buf)
 		now := time.Now()
@@ -253,7 +254,7 @@ func (t *transport) receive() {
 		}
 		t.gate.received(theirs.boot, now)
 		packet := &memberlist.Packet{
-			Buf:       append([]byte(nil), body...), // memberlist keeps it
+			Buf:       append([]byte(nil), body...), // Copied because memberlist retains it.
 			From:      net.UDPAddrFromAddrPort(from),
 			Timestamp: now,
 		}
@@ -265,15 +266,15 @@ func (t *transport) receive() {
 	}
 }
 
-// admit returns what a packet says, nil where memberlist is not to get it.
+// admit decrypts and validates a packet. It returns the payload, or nil if memberlist should not receive it.
 func (t *transport) admit(theirs *stamp, sealed []byte, from string) []byte {
 	key := t.keys.find(theirs.key)
 	if key == nil {
-		t.gate.barred(from, false)
+		t.gate.wrongKey(from, false)
 		return nil
 	}
 	if len(sealed) > maxPacket {
-		t.gate.drop(from, false, fmt.Errorf("a packet of more than %d bytes: %w", maxPacket, errOdd))
+		t.gate.drop(from, false, fmt.Errorf("a packet of more than %d bytes: %w", maxPacket, errMalformed))
 		return nil
 	}
 	body, err := key.open(sealed, theirs)
@@ -286,8 +287,8 @@ func (t *transport) admit(theirs *stamp, sealed []byte, from string) []byte {
 		return nil
 	}
 	t.gate.overheard(theirs, body)
-	if t.gate.judge(theirs, from, false) != nil {
-		return nil // judge has logged it
+	if t.gate.checkCluster(theirs, from, false) != nil {
+		return nil // checkCluster has logged the rejection.
 	}
 	if err := t.inspector.packet(body); err != nil {
 		t.gate.drop(from, false, err)
@@ -296,13 +297,13 @@ func (t *transport) admit(theirs *stamp, sealed []byte, from string) []byte {
 	return body
 }
 
-// Shutdown implements memberlist.Transport: it closes the sockets and waits
-// for what start began. It may be called more than once.
+// Shutdown implements memberlist.Transport. It closes the sockets, and waits for the receiving goroutines to
+// exit. It may be called more than once.
 func (t *transport) Shutdown() error {
 	t.once.Do(func() {
 		t.hangUp()
 		close(t.closed)
-		_ = t.tcp.Close() // all that was to be read is lost anyway
+		_ = t.tcp.Close() // Errors do not matter, because unread data is discarded anyway.
 		_ = t.udp.Close()
 	})
 	t.running.Wait()
@@ -352,10 +353,10 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	return t.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
 }
 
-// isCut reports whether nothing is sent or received.
+// isCut reports whether Config.Cut currently simulates a network partition.
 func (t *transport) isCut() bool { return t.cut != nil && t.cut() }
 
-// loses reports whether a packet or connection to addr is lost.
+// loses reports whether fault injection drops a packet or connection to addr.
 func (t *transport) loses(addr string, packet bool) bool {
 	return t.isCut() || t.lose != nil && t.lose(addr, packet)
 }
@@ -367,7 +368,7 @@ func (t *transport) dial(addr string, timeout time.Duration) (net.Conn, error) {
 	return t.network.Dial(ctx, addr)
 }
 
-// errLost is what a dial that is lost ends with.
+// errLost is the error for a dial that fault injection has dropped.
 var errLost = errors.New("connection lost")
 
 // DialAddressTimeout implements memberlist.NodeAwareTransport.

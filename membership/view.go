@@ -8,10 +8,10 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
-// Status is what the pool makes of a node.
+// Status is the state of a node, as seen by the local node.
 type Status string
 
-// The statuses, as they stand in the contract with users.
+// These are the possible statuses. Their string values are part of the public API.
 const (
 	// Alive is a member of the ring that is up.
 	Alive Status = "alive"
@@ -20,17 +20,16 @@ const (
 	Suspect Status = "suspect"
 	// Down is a node that was up and is no longer.
 	Down Status = "down"
-	// Joining is a node that is up and not in the ring, or one that has not
-	// found out yet whether its name is free.
+	// Joining is a node that is up but not in the ring, or that has not yet confirmed that its name is unique.
 	Joining Status = "joining"
-	// Leaving is a node that is up and says that it leaves.
+	// Leaving is a node that is up and has announced that it is leaving the ring.
 	Leaving Status = "leaving"
 )
 
 // Node is one node of the pool.
 type Node struct {
 	Name   string
-	Gossip string // host:port of its gossip; the host is an IP
+	Gossip string // gossip address, as ip:port
 	NodeMeta
 	Status Status
 	// Facts equals NodeMeta in the nodes of a View.
@@ -41,10 +40,10 @@ type Node struct {
 
 func (n *Node) identity() knownPeer { return knownPeer{Name: n.Name, Gossip: n.Gossip} }
 
-// View is what the pool looked like at one moment. It never changes.
+// View is an immutable snapshot of the pool. It is safe for concurrent use.
 type View struct {
-	nodes   []Node   // sorted by name, each name once
-	foreign []string // sorted, each once
+	nodes   []Node   // sorted by name, without duplicates
+	foreign []string // IDs of other clusters, sorted and without duplicates
 	seeds   []Seed
 
 	incompatible []Incompatible
@@ -52,8 +51,8 @@ type View struct {
 	findings     findings
 }
 
-// NewView returns a view of nodes, whose names differ, and of the identities of
-// other clusters that were met. It keeps both slices, and sorts them.
+// NewView returns a view of the given nodes, which must have distinct names. foreign lists the IDs of other
+// clusters that were encountered. NewView sorts both slices in place and retains them.
 func NewView(nodes []Node, foreign ...string) *View {
 	slices.SortFunc(nodes, func(a, b Node) int { return strings.Compare(a.Name, b.Name) })
 	slices.Sort(foreign)
@@ -61,14 +60,14 @@ func NewView(nodes []Node, foreign ...string) *View {
 	return &View{nodes: nodes, foreign: foreign}
 }
 
-// WithSeeds returns a view that shows the same, and seeds.
+// WithSeeds returns a copy of the view with the given seeds.
 func (v *View) WithSeeds(seeds []Seed) *View {
 	next := *v
 	next.seeds = seeds
 	return &next
 }
 
-// WithNetwork returns a view that shows the same, and network.
+// WithNetwork returns a copy of the view with the given network diagnostics.
 func (v *View) WithNetwork(network netdiag.Gossip) *View {
 	next := *v
 	next.network = network
@@ -83,19 +82,18 @@ func (v *View) Network() *netdiag.Gossip { return &v.network }
 // must not change them.
 func (v *View) Incompatible() []Incompatible { return v.incompatible }
 
-// Seeds returns who was found at the seeds of a node that knows no cluster, this node
-// included where it is one of them. The caller must not change them.
+// Seeds returns the seed addresses that this node tried while looking for its cluster, and the nodes found
+// there. That includes this node if it is one of its own seeds. The caller must not modify the slice.
 func (v *View) Seeds() []Seed { return v.seeds }
 
-// Equal reports whether two views show the same.
+// Equal reports whether two views have the same contents.
 func (v *View) Equal(o *View) bool {
 	return slices.Equal(v.nodes, o.nodes) && slices.Equal(v.foreign, o.foreign) && slices.Equal(v.seeds, o.seeds) &&
 		slices.Equal(v.incompatible, o.incompatible) && v.network.Equal(&o.network) && v.findings.equal(&o.findings)
 }
 
-// Foreign returns the identities of the other clusters of which this node has met
-// nodes since it started, the latest few, sorted. The caller must not change
-// them.
+// Foreign returns the sorted IDs of up to 16 other clusters that this node has most recently encountered since
+// it started. The caller must not modify the slice.
 func (v *View) Foreign() []string { return v.foreign }
 
 // Nodes returns all nodes, this one included, sorted by name. The caller must
@@ -104,7 +102,7 @@ func (v *View) Nodes() []Node { return v.nodes }
 
 // Find returns the node of that name, and whether there is one.
 func (v *View) Find(name string) (Node, bool) {
-	// By index, for a Node is large, and slices.BinarySearchFunc copies one at each step.
+	// Search by index, because slices.BinarySearchFunc would copy a large Node at each step.
 	i, ok := sort.Find(len(v.nodes), func(i int) int { return strings.Compare(name, v.nodes[i].Name) })
 	if !ok {
 		return Node{}, false
@@ -112,7 +110,7 @@ func (v *View) Find(name string) (Node, bool) {
 	return v.nodes[i], true
 }
 
-// status returns what a node that is up looks like from its own words.
+// status derives the status of a running node from its metadata.
 func (f *NodeMeta) status() Status {
 	switch {
 	case f.Leaving:

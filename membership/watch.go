@@ -6,13 +6,13 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// watchers are the channels of those who wait for new views.
+// watchers holds the channels to signal when the view changes.
 type watchers struct {
 	mu    sync.Mutex // guards chans
 	chans map[chan struct{}]struct{}
 }
 
-// add returns a new channel and what removes it again.
+// add registers a new channel, and returns it with a function that unregisters it.
 func (w *watchers) add() (<-chan struct{}, func()) {
 	ch := make(chan struct{}, 1)
 	w.mu.Lock()
