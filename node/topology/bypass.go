@@ -8,22 +8,23 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 )
 
-// How a change goes on while members are down (docs/design/topology.md):
+// A rebalance can copy data while members are down (see docs/design/topology.md):
 //
-//  1. A member that waits for none but those puts up its fence, and synchronizes. They may
-//     only be cut off, and still write under the old version. But a write needs a majority of
-//     the old replicas. So it is copied, or a fence refuses it.
-//  2. Reads move, and versions are dropped, only with all members. So none misses a version.
-//  3. A new member is not [State.Filled] before. It cannot stand in for a replica of the old version.
+//  1. If a member is waiting only for members that are down, it raises its fence and starts to synchronize.
+//     Those members may just be behind a network partition, and still write under the old version. That is
+//     safe: a write needs a majority of the old replicas, so it is either copied or rejected by a fence.
+//  2. Switching reads and dropping old versions still wait for all members, so no member misses a version.
+//  3. Until then, a new member is not [State.Filled], and cannot substitute for a replica of the old version.
 //
-// No write depends on who is really down. Members wait for acknowledgements so that the fence
-// does not fail requests that are running.
+// Safety does not depend on which members are really down. Members normally wait for acknowledgments only so
+// that the fence does not fail requests in flight.
 
-// bypassAfter is how long a change waits for members that are down. A node that has just started
-// may not have heard of all that are up.
+// bypassAfter is how long a rebalance waits for members that are down before it starts copying without them.
+// The delay gives a newly started node time to discover all running members.
 const bypassAfter = 2 * time.Second
 
-// bypass does what can be done of a change that waits only for members that are down.
+// bypass raises the fence, which lets synchronization start, once a rebalance has waited for bypassAfter only
+// for members that are down.
 func (d *driver) bypass(ctx context.Context, view *membership.View) {
 	s := d.State()
 	if s == nil || s.Own().Sync >= s.Version() || !d.waitsForDown(s, view) {
@@ -38,8 +39,8 @@ func (d *driver) bypass(ctx context.Context, view *membership.View) {
 	}
 }
 
-// waitsForDown reports whether this node takes part in a change that waits for no member that is
-// up. A node that is cut off from a majority does not know that.
+// waitsForDown reports whether this node takes part in a rebalance that is waiting only for members that are
+// down. It returns false unless a majority is up, because this node may be the one that is isolated.
 func (d *driver) waitsForDown(s *State, view *membership.View) bool {
 	return !s.Settled() && s.Confirmed && s.hardState.takesPart() && d.survey(s, view).Majority() &&
 		!slices.ContainsFunc(s.awaited(), d.nodes(s, view).IsUp)

@@ -25,7 +25,7 @@ func (k *Keeper) compacts() bool {
 type delta struct {
 	ring.Record
 	Drop   []string `json:"drop,omitempty"` // the names of the members that are gone or changed
-	Digest string   `json:"digest"`         // of the whole record
+	Digest string   `json:"digest"`         // digest of the complete record
 }
 
 var errBadDelta = errors.New("a ring delta does not match the previous version")
@@ -63,7 +63,8 @@ func (d *delta) apply(base *ring.Record) (*ring.Record, error) {
 	return &r, nil
 }
 
-// withDeltas returns in with its Records, which follow base, as Deltas if that is possible.
+// withDeltas returns a copy of the message with its Records encoded as Deltas, starting from base. If that is
+// not possible, it returns the message unchanged.
 func (in Knowledge) withDeltas(base *ring.Record) Knowledge {
 	var deltas []delta
 	for i := range in.Records {
@@ -77,8 +78,9 @@ func (in Knowledge) withDeltas(base *ring.Record) Knowledge {
 	return in
 }
 
-// withRuns returns in with the progress of the given members in Runs. A run is four uvarints: the
-// number of consecutive members, and their Ack, Sync and Done. The sender stays in Progress too.
+// withRuns returns a copy of the message with the given members' progress run-length encoded in Runs. A run is
+// four uvarints: the number of consecutive members, and their Ack, Sync and Done. The sender also stays in
+// Progress.
 func (in Knowledge) withRuns(members []ring.Member) Knowledge {
 	all := in.Progress
 	in.Progress = maps.Clone(all)

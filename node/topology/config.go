@@ -14,119 +14,118 @@ import (
 var (
 	// ErrNoRing is returned while this node knows no ring.
 	ErrNoRing = errors.New("no ring is known yet")
-	// ErrRemoved is returned by [Keeper.Run] when this node's store is out of the ring for
-	// good. Its entries count no more. The store must be emptied, and take a new identity.
+	// ErrRemoved is returned by [Keeper.Run] when this node's store has been permanently removed from the ring.
+	// Its entries are obsolete. To rejoin, the store must be emptied and given a new storage ID.
 	ErrRemoved = errors.New("this node was removed from the cluster")
-	// ErrForsaken is returned by [Keeper.Run] of a node that holds nothing yet, and has met
-	// no member of its cluster for long. There may be none any more, or only members that
-	// were given up by force. With a new storage identity, the node can ask its seeds again.
+	// ErrForsaken is returned by [Keeper.Run] if a joining node that holds no data has not reached any member
+	// of its cluster for a long time. The cluster may be gone, or the remaining nodes may have been
+	// force-removed. The node can start over from its seeds with a new storage ID.
 	ErrForsaken = errors.New("no member of the cluster to join is reachable")
-	// ErrSetBack is returned by [Keeper.Run] when the store has an older state than others
-	// remember, for example after a backup was restored. Writes that it has acknowledged may
-	// be missing, so the node must not take part. People have to decide whether its entries
-	// are still needed.
+	// ErrSetBack is returned by [Keeper.Run] when the store is older than other nodes remember it, for example
+	// after it was restored from a backup. It may lack writes that it has acknowledged, so the node must not
+	// serve as a replica. An operator must decide whether its entries are still needed.
 	ErrSetBack = errors.New("this node's store was rolled back to an older state")
-	// ErrMemberUp is returned by [Keeper.Forget] of a member that is up.
+	// ErrMemberUp is returned by [Keeper.Forget] if the member is still up.
 	ErrMemberUp = planner.ErrMemberUp
-	// ErrNoMember is returned by [Keeper.Forget] of a name that no member has.
+	// ErrNoMember is returned by [Keeper.Forget] if no member has the given name.
 	ErrNoMember = planner.ErrNoMember
-	// ErrTooFew is returned if a majority of the members is gone, or if too few replicas of a
-	// partition would be left to find all writes.
+	// ErrTooFew is returned if no majority of the members is available, or if a change would leave a partition
+	// with too few replicas to find all acknowledged writes.
 	ErrTooFew = planner.ErrTooFew
 	// ErrLastMember is returned if no member would be left.
 	ErrLastMember = planner.ErrLastMember
-	// ErrBusy is returned while another change of the ring is under way.
+	// ErrBusy is returned while another topology change is in progress.
 	ErrBusy = planner.ErrBusy
-	// ErrBlocked is returned if a change would wait for a member that is down, or one under
-	// way does.
+	// ErrBlocked is returned if the requested change, or one already in progress, has to wait for a member that
+	// is down.
 	ErrBlocked = planner.ErrBlocked
 )
 
-// Pool is what a keeper needs of the gossip pool. It is safe for concurrent use.
+// Pool is the subset of [membership.Pool] that a [Keeper] uses. It must be safe for concurrent use.
 type Pool interface {
 	View() *membership.View
 	Watch() (changed <-chan struct{}, stop func())
 	Update(change func(*membership.NodeMeta)) error
 	Joined() bool
-	// Keep names the members of the cluster, some of them more than once. The pool may stop
-	// looking for other nodes that are down.
+	// Keep sets the names of the cluster's members, which may contain duplicates. The pool may stop dialing any
+	// other node that is down.
 	Keep(members []string)
 }
 
-// Asker asks another node a question, over the peer protocol. The node has the same name as
-// in the pool. It is safe for concurrent use.
+// Asker sends a request to another node over the peer protocol, and decodes the reply into out. node is the
+// receiver's name in the gossip pool, and question is the request type. It must be safe for concurrent use.
 type Asker interface {
 	Ask(ctx context.Context, node, question string, in, out any) error
 }
 
-// Data is what a keeper needs done to this node's entries. Its methods may be called at the
-// same time.
+// Data copies and deletes this node's entries on behalf of a [Keeper]. Its methods may be called concurrently.
 type Data interface {
 	// Empty removes all entries of the partitions from the store. No request for them is
 	// admitted before it has returned nil.
 	Empty(ctx context.Context, partitions []int) error
 
-	// Compare does the tasks: it brings each partition up to what the sources hold. When it
-	// returns nil, the result is durable, and requests that were admitted before the call
-	// have ended. This node has a fence for the version already. There may be no tasks,
-	// because this node is the only source that it needs. After an error it may be called
-	// again with the same version and other tasks, and then goes on where it was.
+	// Compare synchronizes the partition of each task by copying missing and newer entries from its source
+	// replicas. When it returns nil, the copied entries are durable, and all requests admitted before the call
+	// have finished.
+	//
+	// The keeper raises this node's fence to version before the call. tasks may be empty if this node is the
+	// only source that it needs. After an error, Compare may be called again with the same version and
+	// different tasks, and should then resume where it stopped.
 	Compare(ctx context.Context, version uint64, tasks []Task) error
 
-	// Clean removes entries of partitions that this node does not hold any more. Before that,
-	// it gives every current replica what it lacks. It is called in the background, and again
-	// after an error. It must end soon after ctx has, because the node may be about to hold
-	// such a partition again. If s is Merging, it also reconciles the partitions that this node
-	// holds with their other replicas.
+	// Clean deletes partitions that this node no longer holds, after sending their current replicas any entries
+	// that they lack. If [State.Merging] is true, it also reconciles the partitions that this node does hold
+	// with their other replicas.
+	//
+	// Clean runs in the background, and is retried after an error. It must return promptly when ctx is
+	// canceled, because one of the partitions may be about to move back to this node.
 	Clean(ctx context.Context, s *State, partitions []int) error
 }
 
-// Task is a partition to compare, and with whom.
+// Task names a partition to synchronize, and the replicas to copy it from.
 type Task struct {
 	Partition int
-	Groups    []Group // in order of versions
+	Groups    []Group // the sources, ordered by ring version
 	// Optional means that every acknowledged write reaches a majority of the new replicas even
 	// without this task. A node whose store is full may skip it.
 	Optional bool
 }
 
-// Group is the other replicas of a partition under one version.
+// Group lists the replicas from which a partition can be copied in one ring version.
 type Group struct {
 	Version uint64
-	Need    int           // of Members, at least 1
-	Members []ring.Member // this node not among them; those that are up come first
+	Need    int           // how many of Members must be copied from, at least 1
+	Members []ring.Member // the replicas other than this node, with those that are up first
 }
 
-// Config says what a keeper is for.
+// Config holds the settings of a [Keeper].
 type Config struct {
-	Name string // of this node
-	// Storage is the identity of this node's store. It is lost with the store, and not 0.
+	Name string // this node's name
+	// Storage is the ID of this node's store. It must not be 0, and must change if the store loses its
+	// contents.
 	Storage uint64
-	// Founder says that this node may found a cluster. It does after a majority of its seeds
-	// has been up, and in no cluster, for FoundingWait; see founding.go. Its store must be
-	// empty.
+	// Founder allows this node to bootstrap a cluster. It does so once a majority of its seeds have been up
+	// without a cluster for FoundingWait. Its store must be empty.
 	Founder      bool
 	FoundingWait time.Duration
-	// Expect is how many nodes, this one included, must be up and in no cluster before this node
-	// founds one. 0 leaves that to the seeds.
+	// Expect is how many nodes, including this one, must be up without a cluster before this node bootstraps
+	// one. With 0, only the seeds are counted.
 	Expect int
-	// Partitions is the number of partitions of the cluster. This node's store is made for
-	// it. 0 means kv.DefaultPartitions.
+	// Partitions is the cluster's partition count, which this node's store must also use. 0 means
+	// [kv.DefaultPartitions].
 	Partitions int
-	// Replicas is the number of replicas in a cluster that this node founds. 0 means
-	// DefaultReplicas.
+	// Replicas is the replication factor to use if this node bootstraps the cluster. 0 means [DefaultReplicas].
 	Replicas int
-	// Cache says that this node's store may evict entries. All members of a cluster are alike
-	// in that.
+	// Cache is true if this node's store may evict entries. All members of a cluster must have the same value.
 	Cache bool
-	// ForgetAfter is how long a member may be down before it is forgotten by itself, if
-	// enough others are up to take over its copies. 0 means for ever.
+	// ForgetAfter is how long a member may be down before it is removed automatically, provided that enough
+	// members are up to take over its replicas. 0 disables this.
 	ForgetAfter time.Duration
-	// ReplaceAfter is how long a member may be down before a new node takes its place, if
-	// nothing is lost by that. The new node waits until then. 0 means that nobody waits, and
-	// nobody is replaced.
+	// ReplaceAfter is how long a member may be down before a new node replaces it, provided that no data is
+	// lost. The new node waits until then. With 0, new nodes join without waiting, and replace no member
+	// automatically.
 	ReplaceAfter time.Duration
-	// Replace names members that are down. This node takes their places as soon as it joins.
+	// Replace names failed members for this node to replace as soon as it joins.
 	Replace []string
 	// Stopping reports whether this node is shutting down. Dial connects to a peer address, to tell a process
 	// that has exited from one that cannot be reached. Both may be nil.
@@ -138,6 +137,5 @@ type Config struct {
 	Tick time.Duration
 }
 
-// DefaultReplicas is the number of replicas of each partition, unless the founder says
-// otherwise.
+// DefaultReplicas is the replication factor of a new cluster if Config.Replicas is 0.
 const DefaultReplicas = 3

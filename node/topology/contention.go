@@ -8,17 +8,17 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// rankDelay is how much longer each member waits than the one before it, by name, before it
-// proposes a record.
+// rankDelay staggers proposals. Members are ordered by name, and each waits this much longer than the previous
+// one before it proposes a record.
 const rankDelay = 500 * time.Millisecond
 
 // contention counts the proposals of one caller that other proposals have interrupted.
 type contention struct {
-	version uint64 // of the ring that the proposals were to replace
+	version uint64 // the ring version that the proposals tried to replace
 	losses  int
 }
 
-// follow forgets the losses once their vote is decided.
+// follow resets the count of lost proposals when the ring version has changed.
 func (c *contention) follow(s *State) {
 	if c.version != s.Version() {
 		*c = contention{version: s.Version()}
@@ -32,8 +32,8 @@ func (c *contention) delay() time.Duration {
 	return sleep.Backoff{First: rankDelay, Max: changeTimeout}.Delay(c.losses)
 }
 
-// giveWay waits after a loss until the vote is decided, or for the delay. A random pause then separates the
-// members that have waited together. The only error is that of ctx.
+// giveWay backs off after a lost proposal, until the next version is decided or c.delay has passed. It then
+// adds a random pause, so that waiting members do not all retry at once. It fails only if ctx is done.
 func (k *Keeper) giveWay(ctx context.Context, c *contention) error {
 	limited, cancel := context.WithTimeout(ctx, c.delay())
 	defer cancel()

@@ -17,7 +17,7 @@ func (k *Keeper) discardCancelled(ctx context.Context) error {
 		return fmt.Errorf("wait for partition cleanup: %w", err)
 	}
 	defer k.deletion.release()
-	partitions := k.State().cancelledPartitions() // None can return while this node has k.deletion.
+	partitions := k.State().cancelledPartitions() // No partition can move back here while k.deletion is held.
 	if err := k.empty(ctx, partitions); err != nil {
 		return err
 	}

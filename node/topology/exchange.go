@@ -10,13 +10,13 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/ask"
 )
 
-// The questions that keepers put to each other, see [Keeper.Answers].
+// These are the types of request that keepers send each other; see [Keeper.Answers].
 const (
-	askExchange = "ring-exchange" // Knowledge both ways
-	askPrepare  = "ring-prepare"  // the two phases of a vote
+	askExchange = "ring-exchange" // exchange Knowledge in both directions
+	askPrepare  = "ring-prepare"  // Paxos phase 1; askAccept is phase 2
 	askAccept   = "ring-accept"
-	askChange   = "ring-change" // to propose a change: a leave, a forget
-	askForce    = "ring-force"  // to adopt a record that nobody voted on
+	askChange   = "ring-change" // ask a member to propose a change, such as a leave or a removal
+	askForce    = "ring-force"  // deliver the record of a forced removal, which is adopted without a vote
 )
 
 const (
@@ -46,7 +46,7 @@ func timeoutOf(question string) time.Duration {
 	}
 }
 
-// knowledge returns what this keeper knows.
+// knowledge returns this node's ring state as a message for other nodes.
 func (k *Keeper) knowledge() Knowledge {
 	out := Knowledge{
 		Storage: k.cfg.Storage, Cache: k.cfg.Cache, Held: k.Leftovers() == HoldLeftovers,
@@ -60,7 +60,7 @@ func (k *Keeper) knowledge() Knowledge {
 	return out
 }
 
-// learn takes over what another keeper knows.
+// learn merges the ring state received from another node into this node's state.
 func (k *Keeper) learn(ctx context.Context, in *Knowledge) error {
 	if in.Lacks {
 		return errLacks
@@ -76,8 +76,8 @@ func (k *Keeper) learn(ctx context.Context, in *Knowledge) error {
 	return nil
 }
 
-// Answers returns the functions that answer other keepers, by the name of the question.
-// Questions and answers are JSON.
+// Answers returns the handlers for requests from other nodes' keepers, keyed by request type. Requests and
+// replies are encoded as JSON.
 func (k *Keeper) Answers() map[string]func(context.Context, json.RawMessage) (any, error) {
 	return map[string]func(context.Context, json.RawMessage) (any, error){
 		askExchange: answer(k.exits.answerExchange),
@@ -91,7 +91,7 @@ func (k *Keeper) Answers() map[string]func(context.Context, json.RawMessage) (an
 	}
 }
 
-// answer makes an answer of a function that takes a decoded question.
+// answer wraps a typed handler in a function that first decodes the JSON request.
 func answer[In, Out any](do func(context.Context, *In) (Out, error)) func(context.Context, json.RawMessage) (any, error) {
 	return func(ctx context.Context, raw json.RawMessage) (any, error) {
 		in := new(In)
@@ -113,14 +113,16 @@ func (k *Keeper) answerExchange(ctx context.Context, in *Knowledge) (Knowledge, 
 	return k.reply(in), nil
 }
 
-// lacks returns the answer to a node that has named records which are not known here.
+// lacks builds the reply to a message that refers to records this node does not have. The reply identifies the
+// records that it does have, so that the sender can send the rest.
 func (k *Keeper) lacks() Knowledge {
 	out := k.knowledge().named()
 	out.Progress, out.Runs, out.Lacks = nil, nil, true
 	return out
 }
 
-// reply returns what this keeper knows, for a node that has told what it knows.
+// reply builds the response to a received message: this node's ring state, without the records that the sender
+// already has.
 func (k *Keeper) reply(in *Knowledge) Knowledge {
 	out := k.knowledge()
 	if out.version() != in.version() {
@@ -132,16 +134,16 @@ func (k *Keeper) reply(in *Knowledge) Knowledge {
 	return out.named()
 }
 
-// Refresh tells a node what is known here of the ring, and learns what it knows. If that
-// brings partitions here, Refresh waits for the users of older states under which this node
-// held them. So a user of an older state has to release it first.
+// Refresh exchanges ring state with the named node. If that assigns new partitions to this node, Refresh waits
+// for the requests that may still use them under an older [State]. To avoid a deadlock, the caller must first
+// release any older State that it has acquired.
 func (k *Keeper) Refresh(ctx context.Context, node string) error {
 	_, err := k.exchange(ctx, node, k.knowledge().named())
 	return err
 }
 
-// exchange tells a node something, with records named if it probably has them, and returns what
-// the node knows.
+// exchange sends ring state to a node, and merges and returns its reply. The message may refer to records by
+// version only. If the node lacks them, exchange sends them in a second request.
 func (k *Keeper) exchange(ctx context.Context, node string, in Knowledge) (Knowledge, error) {
 	var out Knowledge
 	err := k.ask(ctx, node, askExchange, in, &out)
@@ -158,7 +160,7 @@ func (k *Keeper) exchange(ctx context.Context, node string, in Knowledge) (Knowl
 	return out, nil
 }
 
-// ask asks a node a question.
+// ask sends a request to a node, with the timeout for that request type.
 func (k *Keeper) ask(ctx context.Context, node, question string, in, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, timeoutOf(question))
 	defer cancel()

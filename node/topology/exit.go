@@ -46,7 +46,7 @@ const (
 // exitVoter calls and answers the votes on exits. It is safe for concurrent use.
 type exitVoter struct {
 	keeper *Keeper
-	// exiting is the mark of rule 1.
+	// exiting is set while this node asks for permission to exit, and stays set if it gets it (rule 1).
 	exiting atomic.Bool
 	// withdrawing has capacity 1, and is full during a withdrawal. A shutdown can overlap a leave.
 	withdrawing chan struct{}

@@ -14,9 +14,9 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/planner"
 )
 
-// forceByFirst has the first member that is up give up those that are down. Nobody votes on
-// that. If several nodes were asked at once, as by a script, each would begin a generation of
-// its own, and they would be strangers to each other.
+// forceByFirst delegates a forced removal to the first member that is up. A forced removal involves no vote. If
+// several nodes each carried one out, for example because a script asked them all, each would start its own
+// generation and the cluster would split.
 func (k *Keeper) forceByFirst(ctx context.Context, name string) error {
 	if _, err := k.gatherKnowledge(ctx); err != nil {
 		return err
@@ -27,8 +27,8 @@ func (k *Keeper) forceByFirst(ctx context.Context, name string) error {
 	return k.force(ctx, name)
 }
 
-// force gives up all members that are down, if the one called name still is a member. This
-// node adopts the new generation last, because it is a stranger to the old one then.
+// force force-removes all members that are down, provided that the named node is still a member. This node
+// adopts the new generation last, because afterward it can no longer talk to nodes of the old one.
 func (k *Keeper) force(ctx context.Context, name string) error {
 	if err := k.proposing.Acquire(ctx, 1); err != nil {
 		return err
@@ -38,7 +38,7 @@ func (k *Keeper) force(ctx context.Context, name string) error {
 	nodes := k.nodes(k.State(), k.pool.View())
 	hasReturned := nodes.Regrouping && nodes.MayBeUp(m)
 	if !there || hasReturned {
-		return nil // another call has come first, and who is left may not be met again yet
+		return nil // An earlier call did the removal, and gossip may not have rediscovered all survivors yet.
 	}
 	view, err := k.gatherKnowledge(ctx)
 	if err != nil {
@@ -54,8 +54,8 @@ func (k *Keeper) force(ctx context.Context, name string) error {
 	in.Records = append(slices.Clone(s.hardState.Records), record)
 	k.logger.Warn("force-removing the members that are down", "version", record.Version,
 		"cluster", record.Cluster, "members", len(record.Members))
-	// Once others have adopted the record, this node has to as well, whoever has asked
-	// for it and waits no more.
+	// Once other nodes have adopted the record, this node must adopt it too, even if the caller has stopped
+	// waiting.
 	ctx = context.WithoutCancel(ctx)
 	err = k.spreadForce(ctx, view, &in)
 	if uerr := k.update(ctx, func(h *hardState) error { return h.merge(&in) }); uerr != nil {
@@ -67,8 +67,9 @@ func (k *Keeper) force(ctx context.Context, name string) error {
 	return nil
 }
 
-// gatherKnowledge learns what all other nodes know that are up, and returns who is. A node
-// that has just died counts as up until gossip notices. So it tries until all have answered.
+// gatherKnowledge exchanges ring state with all other nodes that are up, and returns the gossip view that it
+// used. It retries until all of them answer, because a node that has just failed appears up until gossip
+// notices.
 func (k *Keeper) gatherKnowledge(ctx context.Context) (*membership.View, error) {
 	for failures := 0; ; {
 		view := k.pool.View()
@@ -80,14 +81,14 @@ func (k *Keeper) gatherKnowledge(ctx context.Context) (*membership.View, error) 
 	}
 }
 
-// spreadForce tells all nodes that are up of the new generation. That includes those that gossip shows as newcomers:
-// one may have become bound to the old generation since, and could then never learn the new one.
+// spreadForce sends the new generation to all nodes that are up. That includes nodes that gossip shows as still
+// joining: one may have become bound to the old generation since, and could then never learn the new one.
 func (k *Keeper) spreadForce(ctx context.Context, view *membership.View, in *Knowledge) error {
 	required := k.mustLearn(view, in)
-	tell := func(ctx context.Context, n membership.Node) error {
+	notify := func(ctx context.Context, n membership.Node) error {
 		switch {
 		case slices.Contains(required, n.Name):
-			return k.tellForce(ctx, n.Name, in)
+			return k.sendForce(ctx, n.Name, in)
 		case n.Name != k.cfg.Name && planner.Up(n):
 			ctx, cancel := context.WithTimeout(ctx, askTimeout)
 			defer cancel()
@@ -95,7 +96,7 @@ func (k *Keeper) spreadForce(ctx context.Context, view *membership.View, in *Kno
 		}
 		return nil
 	}
-	return errors.Join(each(ctx, view.Nodes(), tell)...)
+	return errors.Join(each(ctx, view.Nodes(), notify)...)
 }
 
 // mustLearn returns the reachable nodes, and the other nodes that are up and that the new generation admits.
@@ -110,9 +111,10 @@ func (k *Keeper) mustLearn(view *membership.View, in *Knowledge) []string {
 	return names
 }
 
-// tellForce tells a node of the new generation. The answer may not come: a node that knows it
-// is a stranger at once.
-func (k *Keeper) tellForce(ctx context.Context, name string, in *Knowledge) error {
+// sendForce sends the new generation to a node, with up to three attempts. A node that adopts it immediately
+// leaves this node's generation, so its reply may be lost. Its disappearance from gossip therefore counts as
+// success.
+func (k *Keeper) sendForce(ctx context.Context, name string, in *Knowledge) error {
 	var err error
 	for failures := 0; failures < 3; {
 		if err = k.ask(ctx, name, askForce, in, nil); err == nil || ctx.Err() != nil {
@@ -126,8 +128,8 @@ func (k *Keeper) tellForce(ctx context.Context, name string, in *Knowledge) erro
 	return fmt.Errorf("%s: %w", name, err)
 }
 
-// successor returns the identity of a later generation of the cluster that was met, "" if
-// none was. Either this node was given up, or it will be told in a moment.
+// successor returns the ID of a later generation of this cluster that gossip has encountered, or "". If there
+// is one, this node has either been force-removed, or is about to receive the new generation's record.
 func (k *Keeper) successor(s *State) string {
 	for _, cluster := range k.pool.View().Foreign() {
 		if cluster != s.Cluster() && follows(s.Cluster(), cluster) {
@@ -137,8 +139,8 @@ func (k *Keeper) successor(s *State) string {
 	return ""
 }
 
-// reachable returns the other nodes of this cluster that are up. Gossip may still show a member as a
-// newcomer. It stays a member of the next generation, so it has to be told.
+// reachable returns the other nodes of this cluster that are up. That includes members that gossip still shows
+// as joining, because they will be in the next generation and must receive its record.
 func (k *Keeper) reachable(view *membership.View) []string {
 	var out []string
 	h := k.hardState()
@@ -150,16 +152,16 @@ func (k *Keeper) reachable(view *membership.View) []string {
 	return out
 }
 
-// The identity of a cluster is a random text that its founder drew, such as "1f". Each time
-// members are given up by force, a generation begins: its number stands after a dot, then a
-// random text for it and for those before it, as in "1f.3-aa-bb". So two parts of a cluster
-// that have both gone on without the other are two clusters from then on.
+// A cluster ID starts as a random string chosen at bootstrap, such as "1f". Each forced removal begins a new
+// generation. The ID then has a dot, the generation number, and a random tag for each forced removal so far, as
+// in "1f.3-aa-bb". If two parts of a cluster force-remove each other, they get different tags, and are separate
+// clusters from then on.
 
-// generation is an identity, taken apart.
+// generation is a parsed cluster ID.
 type generation struct {
-	base   string   // what the founder drew
-	number int      // 1 at first; 0 if the identity is none of ours: it follows nothing
-	draws  []string // of the latest generations, the last one's last
+	base   string   // the random string chosen at bootstrap
+	number int      // starts at 1; 0 for a malformed ID, which is the successor of no other
+	tags   []string // the random tags of the most recent generations, oldest first
 }
 
 func generationOf(cluster string) generation {
@@ -169,31 +171,30 @@ func generationOf(cluster string) generation {
 	}
 	parts := strings.Split(rest, "-")
 	number, _ := strconv.Atoi(parts[0])
-	return generation{base: base, number: number, draws: parts[1:]}
+	return generation{base: base, number: number, tags: parts[1:]}
 }
 
 func (g generation) String() string {
-	return fmt.Sprintf("%s.%d-%s", g.base, g.number, strings.Join(g.draws, "-"))
+	return fmt.Sprintf("%s.%d-%s", g.base, g.number, strings.Join(g.tags, "-"))
 }
 
-// drawn returns what was drawn for a generation, this one or an earlier one; "" if that is
-// not known any more.
-func (g generation) drawn(number int) string {
-	at := len(g.draws) - 1 - (g.number - number)
-	if at < 0 || at >= len(g.draws) {
+// tag returns the random tag of the generation with the given number, or "" if the ID does not contain it.
+func (g generation) tag(number int) string {
+	at := len(g.tags) - 1 - (g.number - number)
+	if at < 0 || at >= len(g.tags) {
 		return ""
 	}
-	return g.draws[at]
+	return g.tags[at]
 }
 
-// nextGeneration returns the identity of the next generation of a cluster. It holds as many
-// draws as there is room for.
+// nextGeneration returns the cluster ID for the next generation. It drops the oldest tags if the ID would be
+// too long.
 func nextGeneration(cluster string) string {
 	g := generationOf(cluster)
 	g.number++
-	g.draws = append(g.draws, draw(3))
-	for len(g.String()) > membership.MaxCluster && len(g.draws) > 1 {
-		g.draws = g.draws[1:]
+	g.tags = append(g.tags, randomHex(3))
+	for len(g.String()) > membership.MaxCluster && len(g.tags) > 1 {
+		g.tags = g.tags[1:]
 	}
 	return g.String()
 }
@@ -211,13 +212,13 @@ func follows(a, b string) bool {
 	if from.base != to.base || from.number >= to.number {
 		return false
 	}
-	known := to.drawn(from.number)
-	return known == "" || known == from.drawn(from.number)
+	known := to.tag(from.number)
+	return known == "" || known == from.tag(from.number)
 }
 
-// draw returns n random bytes in hexadecimal.
-func draw(n int) string {
+// randomHex returns n random bytes in hexadecimal.
+func randomHex(n int) string {
 	id := make([]byte, n)
-	_, _ = rand.Read(id) // never fails: see its documentation
+	_, _ = rand.Read(id) // crypto/rand.Read never returns an error.
 	return hex.EncodeToString(id)
 }

@@ -8,30 +8,29 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Forget removes the member called name from the ring. It is down for good, or on its way
-// out, and nobody waits for it any more.
+// Forget removes the named member from the ring without draining it. Use it for a member that is permanently
+// down, including one that had begun to leave. Rebalances then stop waiting for that member.
 //
 // Without force, the members that are up must be a majority and have every acknowledged write.
 // With force, all members that are down are removed. If that condition does not hold, the writes
 // that only they have are lost, and the others begin a new generation of the cluster.
 //
-// The error is ErrNoRing, ErrNoMember, ErrMemberUp, ErrTooFew without force, ErrBusy if other
-// changes keep coming first, kv.ErrFull if the change does not fit, or that of ctx. A new generation
-// begins regardless of space, because nothing else ends the outage.
+// The error is ErrNoRing, ErrNoMember, ErrMemberUp, ErrTooFew (only without force), ErrBusy if concurrent
+// changes keep winning, kv.ErrFull if the remaining members lack space, or the error of ctx. A new generation
+// begins regardless of space, because nothing else would end the outage.
 func (k *Keeper) Forget(ctx context.Context, name string, force bool) error {
 	s := k.State()
 	if s == nil {
 		return ErrNoRing
 	}
-	maker := k.maker()
-	if maker == "" && force && s.holds() { // this node is on its way out, and now all that there is
+	member := k.chooseProposer()
+	if member == "" && force && s.holds() { // This node was leaving, but is now the only survivor.
 		return k.force(ctx, name)
 	}
-	return k.request(ctx, maker, changeQuestion{Forget: name, Force: force})
+	return k.request(ctx, member, changeQuestion{Forget: name, Force: force})
 }
 
-// find returns the member called name of the newest live version that has one, if it is not
-// forgotten.
+// find looks up a member by name in the live versions, newest first. It does not return forgotten members.
 func find(s *State, name string) (ring.Member, bool) {
 	return ringrules.FindMember(s.Live, s.Forgotten, name)
 }
@@ -51,21 +50,21 @@ func (d *driver) postpones(ctx context.Context, s *State, record *ring.Record) b
 	return err != nil
 }
 
-// Absence is a member that is down.
+// Absence describes a member that is down.
 type Absence struct {
 	Since time.Time // when this node first saw it down
-	// Forgotten is when it is forgotten by itself; zero if it is not.
+	// Forgotten is when the member will be removed automatically, or zero if no removal is scheduled.
 	Forgotten time.Time
 
-	said bool // that it is not forgotten was logged
-	// replaced says that it is forgotten because a new node takes its place. Otherwise it would
-	// be at late, or not at all if that is zero.
+	warned bool // whether the warning that it cannot be removed has been logged
+	// replaced is true if Forgotten is the time at which a new node replaces the member. late is then the time
+	// at which it would be removed without a replacement, or zero for never.
 	replaced bool
 	late     time.Time
 }
 
-// Absent returns the members that are down, by storage identity, while this node is a member
-// and may propose changes. The caller must not change the map.
+// Absent returns the members that are down, keyed by storage ID. The result is kept current only while this
+// node is a member that may propose changes. The caller must not modify the map.
 func (k *Keeper) Absent() map[uint64]Absence {
 	if absent := k.absent.Load(); absent != nil {
 		return *absent
@@ -73,7 +72,7 @@ func (k *Keeper) Absent() map[uint64]Absence {
 	return nil
 }
 
-// watchDown notes since when members are down, and when they are to be forgotten.
+// watchDown records how long each member has been down, and schedules its automatic removal.
 func (d *driver) watchDown(s *State, v *survey) {
 	now := time.Now()
 	// The timers restart after an outage, because its members tend to return one shortly after another.
@@ -87,18 +86,18 @@ func (d *driver) watchDown(s *State, v *survey) {
 			a.Since = now
 		}
 		a.Forgotten, a.replaced = time.Time{}, false
-		// Others can take over its copies if as many are up as each partition needs. A member
-		// on its way out has been replaced already.
+		// The member can be spared if at least as many members are up as the replication factor, or if it is
+		// already leaving, in which case its partitions have been reassigned.
 		if spared := s.Ring.IndexOf(m.Storage) < 0 || v.Up >= s.Ring.Copies(); d.cfg.ForgetAfter > 0 && spared && v.Removable(m.Storage) {
 			a.Forgotten = latest(a.Since, d.counted).Add(d.cfg.ForgetAfter)
-		} else if d.cfg.ForgetAfter > 0 && !a.said && now.Sub(a.Since) >= d.cfg.ForgetAfter {
+		} else if d.cfg.ForgetAfter > 0 && !a.warned && now.Sub(a.Since) >= d.cfg.ForgetAfter {
 			d.logger.Warn("a member is still down but is not removed, because too few nodes are up to take over its replicas; start it or a replacement with the same kind of --store",
 				"member", m.Name, "down_for", now.Sub(a.Since).Round(time.Second))
-			a.said = true
+			a.warned = true
 		}
 		absent[m.Storage] = a
 	}
-	d.line(s, v, absent)
+	d.updateQueue(s, v, absent)
 	d.absent.Store(&absent)
 }
 

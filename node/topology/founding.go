@@ -15,11 +15,11 @@ import (
 
 // This file supplies package bootstrap with the node's settings and timers, and carries out a decision to create a cluster.
 
-// noticeAfter is how much longer than FoundingWait a node looks for a cluster before it says
-// why it has none.
+// noticeAfter is the extra time, beyond Config.FoundingWait, after which a node logs why it has no cluster yet.
 const noticeAfter = 2 * time.Second
 
-// Unfounded says why a node is in no cluster and will not found one, and what people can do.
+// Unfounded is an error that explains why a node has neither joined nor bootstrapped a cluster. Why is the
+// reason, and Do is advice for the operator.
 type Unfounded struct {
 	Why, Do string
 	// Action is the first remedy in Do. It is for package health.
@@ -28,7 +28,8 @@ type Unfounded struct {
 
 func (u *Unfounded) Error() string { return u.Why + ". " + u.Do }
 
-// Unfounded returns an [Unfounded] if that is so, else nil.
+// Unfounded returns an [*Unfounded] error if something prevents this node from joining or bootstrapping a
+// cluster, and otherwise nil.
 func (k *Keeper) Unfounded() error {
 	view := k.pool.View()
 	if self, _ := view.Find(k.cfg.Name); self.Cluster == "" || k.Leftovers() == HoldLeftovers {
@@ -49,7 +50,8 @@ func (k *Keeper) unfounded(self *membership.Node, view *membership.View) error {
 	return &Unfounded{Why: explanation.Why, Do: explanation.Do, Action: bootstrap.Remedy(reason, evidence)}
 }
 
-// bootstrapTimers holds since when the inputs of the decision have been as they are. It is immutable.
+// bootstrapTimers records when the seed addresses last changed, and when this node became a bootstrap
+// candidate. It is immutable.
 type bootstrapTimers struct {
 	seeds      []membership.Seed
 	seedsSince time.Time
@@ -61,7 +63,7 @@ func (t *bootstrapTimers) hasSeeds(view *membership.View) bool {
 	return slices.EqualFunc(t.seeds, view.Seeds(), func(a, b membership.Seed) bool { return a.Addr == b.Addr })
 }
 
-// updateTimers restarts the timers whose subject has changed.
+// updateTimers restarts the corresponding timer if the seed addresses or this node's candidacy have changed.
 func (k *Keeper) updateTimers(view *membership.View, candidate bool) {
 	last := cmp.Or(k.timers.Load(), &bootstrapTimers{seedsSince: time.Now()})
 	next := &bootstrapTimers{seeds: view.Seeds(), seedsSince: time.Now()}
@@ -117,12 +119,12 @@ func (d *driver) prepare(view *membership.View) (creates bool) {
 	return decision.Action == bootstrap.Create
 }
 
-// found writes version 1 of the ring.
-func (d *driver) found(ctx context.Context, view *membership.View) {
+// createCluster bootstraps a cluster by saving ring version 1, with this node as its only member.
+func (d *driver) createCluster(ctx context.Context, view *membership.View) {
 	self, _ := view.Find(d.cfg.Name)
 	record := ring.Record{
 		Version:    1,
-		Cluster:    draw(8),
+		Cluster:    randomHex(8),
 		Partitions: d.cfg.Partitions,
 		Replicas:   d.cfg.Replicas,
 		Layout:     firstLayout(view),
@@ -132,7 +134,7 @@ func (d *driver) found(ctx context.Context, view *membership.View) {
 	d.logger.Info("bootstrapping a cluster", "cluster", record.Cluster, "layout", record.Layout)
 	err := d.update(ctx, func(h *hardState) error {
 		if h.hi() > 0 {
-			return nil // it has learned of a ring meanwhile
+			return nil // This node has received a ring in the meantime.
 		}
 		h.Records, h.Read = []ring.Record{record}, 1
 		h.raise(Progress{Ack: 1, Sync: 1, Done: 1})
@@ -143,26 +145,26 @@ func (d *driver) found(ctx context.Context, view *membership.View) {
 	}
 }
 
-// forsaken returns ErrForsaken if this node holds nothing, and has met no member for long. It
-// has to forget what it was told of the ring then. If all members have lost their stores, it
-// would keep the others from founding a new cluster. If they were given up by force, it
-// belongs to those who go on.
+// forsaken returns ErrForsaken if this node holds no data and has seen no member for twice FoundingWait. The
+// node must then discard its ring state. If all members have lost their stores, that state would prevent them
+// from bootstrapping a new cluster. If they were force-removed, the node should join the new generation
+// instead.
 func (d *driver) forsaken(view *membership.View) error {
 	if d.cfg.FoundingWait == 0 || d.leaving.Load() || d.meetsMember(view) {
-		d.lonely = time.Time{}
+		d.isolated = time.Time{}
 		return nil
 	}
-	if d.lonely.IsZero() {
-		d.lonely = time.Now()
+	if d.isolated.IsZero() {
+		d.isolated = time.Now()
 	}
-	if time.Since(d.lonely) < 2*d.cfg.FoundingWait {
+	if time.Since(d.isolated) < 2*d.cfg.FoundingWait {
 		return nil
 	}
 	return ErrForsaken
 }
 
-// meetsMember reports whether this node is a member, or sees one that is up and not
-// Overtaken. A node that knows no cluster misses none.
+// meetsMember reports whether this node is a member, or sees a running member of a generation that has not been
+// superseded. It also returns true if the node has no cluster yet.
 func (d *driver) meetsMember(view *membership.View) bool {
 	s := d.State()
 	if s == nil {

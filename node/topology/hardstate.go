@@ -10,17 +10,17 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// hardState is all that a node knows of ring versions and must not forget. Its methods are
-// pure functions. Keeper.update saves and publishes what they change.
+// hardState is the ring state that a node must persist. Its methods only compute in memory. Keeper.update saves
+// and publishes their changes.
 type hardState struct {
-	Storage  uint64              `json:"storage,string"` // whose it is
-	Records  []ring.Record       `json:"records"`        // of the live and cancelled versions, in order
+	Storage  uint64              `json:"storage,string"` // this node's storage ID
+	Records  []ring.Record       `json:"records"`        // the live and canceled versions, oldest first
 	Read     uint64              `json:"read"`           // the version that reads use
-	Progress map[uint64]Progress `json:"numbers"`        // of this node, and of members of live versions
-	Fence    uint64              `json:"seal"`           // the highest version that was compared for here
-	Vote     acceptor            `json:"vote"`           // on the version after the newest
-	// Clean is the partitions that this node held under a dropped version, holds
-	// under none that is live, and has not deleted yet.
+	Progress map[uint64]Progress `json:"numbers"`        // by storage ID, for this node and the members of live versions
+	Fence    uint64              `json:"seal"`           // the highest version whose synchronization has begun here
+	Vote     acceptor            `json:"vote"`           // the Paxos state for the next version
+	// Clean lists the partitions that await deletion: this node held them in a dropped version, and holds them
+	// in no live one.
 	Clean []int `json:"clean,omitempty"`
 	// Merge says that the store has recovered entries that other replicas may lack. They are sent
 	// there during the next cleanup, and no partition in Clean is emptied before that.
@@ -48,13 +48,14 @@ func (h *hardState) hi() uint64 {
 	return h.newest().Version
 }
 
-// newest returns the record of the newest version, of which there is one.
+// newest returns the record of the newest version. Records must not be empty.
 func (h *hardState) newest() *ring.Record { return &h.Records[len(h.Records)-1] }
 
 // own returns the progress of this node.
 func (h *hardState) own() Progress { return h.Progress[h.Storage] }
 
-// clone returns a copy to be changed. Records are shared: they never change.
+// clone returns a copy that can be modified. The contents of the records are shared, because they are
+// immutable.
 func (h *hardState) clone() *hardState {
 	out := *h
 	out.Records = slices.Clone(h.Records)
@@ -66,14 +67,15 @@ func (h *hardState) clone() *hardState {
 	return &out
 }
 
-// equal reports whether two hard states say the same. One was made from the other.
+// equal reports whether two hard states are equal. One must be derived from the other, because records are
+// compared only by version number or pointer.
 func (h *hardState) equal(o *hardState) bool {
-	return h.sameButOthers(o) && maps.Equal(h.Progress, o.Progress)
+	return h.equalIgnoringPeers(o) && maps.Equal(h.Progress, o.Progress)
 }
 
-// sameButOthers is equal, whatever they say of the progress of other nodes. That alone need not
-// be saved: those who have made it tell it again.
-func (h *hardState) sameButOthers(o *hardState) bool {
+// equalIgnoringPeers reports whether two hard states differ at most in the progress of other nodes. Such a
+// change need not be saved, because those nodes send their progress again.
+func (h *hardState) equalIgnoringPeers(o *hardState) bool {
 	return h.sameVersions(o) && h.Read == o.Read && h.Fence == o.Fence && h.Vote == o.Vote &&
 		h.own() == o.own() && slices.Equal(h.Clean, o.Clean) && h.Merge == o.Merge && h.Backfill == o.Backfill && h.Veto == o.Veto
 }
@@ -81,15 +83,15 @@ func (h *hardState) sameButOthers(o *hardState) bool {
 // sameVersions reports whether the same versions are live.
 func (h *hardState) sameVersions(o *hardState) bool { return h.lo() == o.lo() && h.hi() == o.hi() }
 
-// merge adds what another node knows. The error is ErrSetBack if that node remembers more of
-// this one than it does itself. There is an error, too, if the two cannot belong to one
-// cluster. After an error h may be changed in part.
+// merge adds the records and progress received from another node. It returns ErrSetBack if they show that this
+// node's store was rolled back. It also fails if the two nodes cannot be in the same cluster. After an error, h
+// may be partly modified.
 func (h *hardState) merge(in *Knowledge) error {
 	records, err := h.recordsOf(in)
 	if err != nil {
 		return err
 	}
-	// Most messages only name versions that are live here, and drop none.
+	// Skip the checks in the common case, in which the message neither adds nor drops a version.
 	if len(records) > 0 && (len(in.Records)+len(in.Deltas) > 0 || in.version() > h.hi() || records[0].Version > h.lo()) {
 		if err := check(records); err != nil {
 			return err
@@ -121,7 +123,7 @@ func (h *hardState) mergeRecords(records []ring.Record) error {
 		if !follows(older.Cluster, newer.Cluster) {
 			return fmt.Errorf("ring of cluster %s offered to a node of cluster %s", last.Cluster, h.newest().Cluster)
 		}
-		if h.givenUp(records) {
+		if h.isForceRemovedBy(records) {
 			return fmt.Errorf("cluster %s has become %s without this node", h.newest().Cluster, last.Cluster)
 		}
 		if h.missed(records) {
@@ -129,7 +131,8 @@ func (h *hardState) mergeRecords(records []ring.Record) error {
 		}
 	}
 	if first > h.hi()+1 || h.hi() == 0 {
-		// Only who is a member of no live version can have missed any.
+		// There is a gap before the received records. Only a node that is in no live version can miss versions,
+		// so it is safe to start over from these.
 		h.Records = slices.Clone(records)
 	}
 	for _, r := range records {
@@ -137,7 +140,7 @@ func (h *hardState) mergeRecords(records []ring.Record) error {
 			h.Records = append(h.Records, r)
 		}
 	}
-	// That another node has dropped a version says that all were done with it.
+	// If the sender has dropped a version, all members are done with it, so this node can drop it too.
 	h.drop(first)
 	if h.Vote.Version <= h.hi() {
 		h.Vote = acceptor{}
@@ -148,8 +151,8 @@ func (h *hardState) mergeRecords(records []ring.Record) error {
 	return nil
 }
 
-// drop makes a version the oldest live one, if it is known. It also drops the progress of
-// nodes that are members of no live version any more.
+// drop discards the records older than version, but always keeps the newest. It also discards the progress of
+// other nodes that are no longer in any live version.
 func (h *hardState) drop(version uint64) {
 	for len(h.Records) > 1 && h.lo() < version {
 		h.Records = h.Records[1:]
@@ -194,19 +197,20 @@ func (h *hardState) record(version uint64) *ring.Record {
 	return &h.Records[version-h.lo()]
 }
 
-// isMember reports whether a storage identity is a member of a live version.
+// isMember reports whether a storage ID belongs to a member of a live version.
 func (h *hardState) isMember(storage uint64) bool {
 	return slices.ContainsFunc(h.Records, func(r ring.Record) bool { return ringrules.HasMember(&r, storage) && !h.isCancelled(r.Version) })
 }
 
-// takesPart reports whether this node has progress to report.
+// takesPart reports whether this node takes part in rebalances: it is in a live version, and has not been
+// forgotten.
 func (h *hardState) takesPart() bool {
 	_, forgotten := h.removed(h.Storage)
 	return !forgotten && h.isMember(h.Storage)
 }
 
-// check returns an error unless records are consecutive versions of one cluster with one
-// number of partitions, and the stores of all members are known.
+// check returns an error unless the records are valid, consecutive versions of one cluster with the same
+// partition count, and every member has a storage ID.
 func check(records []ring.Record) error {
 	for i := range records {
 		r := &records[i]
@@ -230,8 +234,8 @@ func check(records []ring.Record) error {
 	return nil
 }
 
-// checkPartitions returns an error unless the ring has as many partitions as this node's
-// store is made for.
+// checkPartitions returns an error if the ring's partition count differs from want, the count of this node's
+// store.
 func (h *hardState) checkPartitions(want int) error {
 	if h.hi() == 0 || h.newest().Partitions == want {
 		return nil

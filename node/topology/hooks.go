@@ -18,8 +18,8 @@ type hooks struct {
 	damaged   func(partition int) bool
 }
 
-// Manage names what moves entries when the ring changes. It is called once, before Run and before
-// other nodes are answered.
+// Manage sets the [Data] that moves entries during a rebalance. Call it once, before [Keeper.Run] and before
+// serving requests from other nodes.
 func (k *Keeper) Manage(data Data) { k.data = data }
 
 // BeforeServing sets a check that runs once a majority has answered, before the state becomes

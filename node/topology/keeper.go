@@ -19,43 +19,43 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Keeper keeps a node's knowledge of the ring up to date. Its methods are safe for concurrent
-// use.
+// Keeper maintains a node's ring state, and carries out topology changes together with the other nodes'
+// keepers. Its methods are safe for concurrent use.
 type Keeper struct {
 	cfg    Config
-	meta   kv.Metadata // of the node's store; nil if it keeps none
+	meta   kv.Metadata // persists the ring state; nil if the store keeps no metadata
 	pool   Pool
 	asker  Asker
 	clock  *kv.Clock
 	logger hclog.Logger
-	// newRing is ring.New. The nodes of a large simulation share their rings.
+	// newRing is ring.New, except in large simulations, which replace it to share rings between nodes.
 	newRing func(ring.Record) (*ring.Ring, error)
 
 	hooks
 	states
-	deletion  deletion                   // of who deletes entries, those of partitions that are about to come here included
-	proposing *semaphore.Weighted        // of 1: of who proposes a record
-	met       Ballot                     // the highest ballot that stood in its way; of who is proposing
-	heard     sync.Map                   // by storage identity, the newest ring version that it has told of
+	deletion  deletion                   // held while deleting entries, including when emptying incoming partitions
+	proposing *semaphore.Weighted        // a lock, held while proposing a record
+	rival     Ballot                     // the highest ballot that defeated the last failed proposal; guarded by proposing
+	heard     sync.Map                   // maps each peer's storage ID to the ring version that it last reported
 	syncing   atomic.Pointer[syncResult] // how the last attempt to sync ended; see Hindrance
 	discarded uint64                     // the last version for which discardCancelled has run; only keepSyncing uses it
 	absent    atomic.Pointer[map[uint64]Absence]
-	leftovers atomic.Int32 // a Leftovers
+	leftovers atomic.Int32 // holds a Leftovers value
 	rejected  rejections
 	exits     exitVoter
 	queue     atomic.Pointer[Queue]
 	timers    atomic.Pointer[bootstrapTimers] // used while this node knows no cluster
 
-	poke       chan struct{}        // capacity 1: look again now
-	fatal      chan error           // capacity 1: what Run is to end with
-	leaving    atomic.Bool          // Leave was called
-	left       chan struct{}        // closed when this node is out for good
+	poke       chan struct{}        // wakes Run; capacity 1
+	fatal      chan error           // delivers an error for Run to return; capacity 1
+	leaving    atomic.Bool          // whether this node is leaving the cluster
+	left       chan struct{}        // closed when this node has finished leaving
 	markLeft   func()               // closes left, once
-	complaints logthrottle.Throttle // see complain
+	complaints logthrottle.Throttle // rate-limits the messages of complain
 }
 
-// New returns a keeper that knows no ring. It saves what it learns in meta, unless that is
-// nil. Load makes it remember, and Run learn; Manage comes before Run.
+// New returns a keeper without a ring. The keeper persists its state in meta, unless meta is nil. Call
+// [Keeper.Load] to restore the saved state and [Keeper.Manage] to connect the store, and then [Keeper.Run].
 func New(cfg Config, meta kv.Metadata, pool Pool, asker Asker, clock *kv.Clock, logger hclog.Logger) *Keeper {
 	cfg.Partitions = cmp.Or(cfg.Partitions, kv.DefaultPartitions)
 	cfg.Replicas = cmp.Or(cfg.Replicas, DefaultReplicas)
@@ -63,7 +63,7 @@ func New(cfg Config, meta kv.Metadata, pool Pool, asker Asker, clock *kv.Clock, 
 	k := &Keeper{
 		cfg: cfg, meta: meta, pool: pool, asker: asker, clock: clock, logger: logger, newRing: ring.New,
 		states:    states{first: make(chan struct{}), changing: semaphore.NewWeighted(1)},
-		deletion:  deletion{place: semaphore.NewWeighted(1)},
+		deletion:  deletion{lock: semaphore.NewWeighted(1)},
 		proposing: semaphore.NewWeighted(1),
 		poke:      make(chan struct{}, 1),
 		fatal:     make(chan error, 1),
@@ -76,8 +76,7 @@ func New(cfg Config, meta kv.Metadata, pool Pool, asker Asker, clock *kv.Clock, 
 	return k
 }
 
-// hardState returns what the current state was made of, an empty one if there is no state. It
-// must not be changed.
+// hardState returns the current hard state, which is empty if no ring is known. The caller must not modify it.
 func (k *Keeper) hardState() *hardState {
 	if s := k.State(); s != nil {
 		return s.hardState
@@ -85,16 +84,18 @@ func (k *Keeper) hardState() *hardState {
 	return &hardState{Storage: k.cfg.Storage}
 }
 
-// Behind tells the keeper that somebody knows a newer ring version. It looks for it at once.
+// Behind notifies the keeper that another node has a newer ring version, so that it looks for that version
+// immediately. It does not block.
 func (k *Keeper) Behind() {
 	sleep.Wake(k.poke)
 }
 
-// Fence puts up the fence for version v: from now on this node refuses requests of nodes that
-// do not know v. It is called before anything is compared for v, which must be known. When it
-// returns nil, the fence is durable, and [Keeper.State] shows it. It waits for nobody: writes
-// that were admitted before may still be running, and the caller has to wait for them before
-// it reads what is to be compared.
+// Fence makes this node reject requests from nodes that do not know ring version v. It must be called before
+// any data is synchronized for v, and fails if this node does not know v. When it returns nil, the fence is
+// durable and visible in [Keeper.State].
+//
+// Fence does not wait for writes that were admitted earlier. The caller must wait for them before it reads the
+// data to synchronize.
 func (k *Keeper) Fence(ctx context.Context, v uint64) error {
 	err := k.update(ctx, func(h *hardState) error {
 		if v > h.hi() {
@@ -109,27 +110,27 @@ func (k *Keeper) Fence(ctx context.Context, v uint64) error {
 	return nil
 }
 
-// Left is closed after [Keeper.Leave], when this node is out of the ring and nobody needs it
-// any more. Then it may end.
+// Left returns a channel that is closed when [Keeper.Leave] has completed: this node is out of the ring, no
+// other node needs it, and it may shut down.
 func (k *Keeper) Left() <-chan struct{} { return k.left }
 
 const (
-	// tick is how often a keeper looks again at what it could not complete. Changes in
-	// the pool are acted upon at once.
+	// tick is the interval at which a keeper retries unfinished work. Changes in the gossip pool are handled
+	// immediately.
 	tick = 250 * time.Millisecond
-	// maxPause is the longest pause before what has failed is tried again.
+	// maxPause is the maximum backoff between retries.
 	maxPause = 5 * time.Second
 )
 
-// retry does something whenever a state asks for it, until ctx ends. After a failure it
-// pauses, but only until there is a newer ring version.
-func (k *Keeper) retry(ctx context.Context, spec task.Spec, what string, asked func(*State) bool, do func(context.Context, *State) error) {
+// retry calls do whenever the current state satisfies needed, until ctx is canceled. After a failure, it logs
+// the message what and backs off. A new ring version cuts the backoff short.
+func (k *Keeper) retry(ctx context.Context, spec task.Spec, what string, needed func(*State) bool, do func(context.Context, *State) error) {
 	outcomes := task.New(ctx, k.logger, spec)
 	for failures := 0; ctx.Err() == nil; {
-		if failures > 0 && !asked(k.State()) {
+		if failures > 0 && !needed(k.State()) {
 			outcomes.Report(nil)
 		}
-		s, err := k.Wait(ctx, asked)
+		s, err := k.Wait(ctx, needed)
 		if err != nil {
 			return
 		}
@@ -147,7 +148,7 @@ func (k *Keeper) retry(ctx context.Context, spec task.Spec, what string, asked f
 	}
 }
 
-// pause waits after a failure, longer after each one in a row.
+// pause sleeps for a backoff that grows with *failures, and increments that count.
 func (k *Keeper) pause(ctx context.Context, failures *int) {
 	sleep.For(ctx, k.backoff().Delay(*failures))
 	*failures++
@@ -157,25 +158,25 @@ func (k *Keeper) backoff() sleep.Backoff {
 	return sleep.Backoff{First: k.cfg.tick(), Max: min(256*k.cfg.tick(), maxPause)}
 }
 
-// complain logs an error that may pass, at most once a minute for each kind.
+// complain logs a possibly transient error, at most once a minute for each message. It ignores a nil error.
 func (k *Keeper) complain(what string, err error) {
 	if err != nil && k.complaints.Allow(what) {
 		k.logger.Info(what, "reason", err)
 	}
 }
 
-// deletion is the right to delete entries of this node's store. It may be held in the
-// background. Then the holder has to give way to those who cannot go on without it.
+// deletion is a preemptible lock that must be held to delete entries from this node's store. Background cleanup
+// is canceled when more urgent work needs the lock.
 type deletion struct {
-	place *semaphore.Weighted // of 1
+	lock *semaphore.Weighted // the lock itself, with capacity 1
 
-	mu      sync.Mutex         // guards what follows
-	waiting int                // who preempt, and do not have the right yet
-	stop    context.CancelFunc // of what is deleted in the background; nil: nothing is
+	mu      sync.Mutex         // guards the fields below
+	waiting int                // number of preempt calls that are waiting for the lock
+	stop    context.CancelFunc // cancels the background holder; may be nil
 }
 
-// preempt takes the right, and stops whoever holds it in the background. The error is that of
-// ctx. After it release has to be called.
+// preempt cancels any background holder, and acquires the lock. It fails only if ctx is done. On success, the
+// caller must call release.
 func (d *deletion) preempt(ctx context.Context) error {
 	d.mu.Lock()
 	d.waiting++
@@ -183,20 +184,20 @@ func (d *deletion) preempt(ctx context.Context) error {
 		d.stop()
 	}
 	d.mu.Unlock()
-	err := d.place.Acquire(ctx, 1)
+	err := d.lock.Acquire(ctx, 1)
 	d.mu.Lock()
 	d.waiting--
 	d.mu.Unlock()
 	return err
 }
 
-// release gives the right back.
-func (d *deletion) release() { d.place.Release(1) }
+// release releases the lock acquired by preempt.
+func (d *deletion) release() { d.lock.Release(1) }
 
-// background takes the right until the context that it returns ends: then somebody preempts.
-// The error is that of ctx. After it end has to be called.
+// background acquires the lock for background work, and returns a context that is canceled when preempt is
+// called. It fails only if ctx is done. On success, the caller must call end to release the lock.
 func (d *deletion) background(ctx context.Context) (preempted context.Context, end func(), err error) {
-	if err := d.place.Acquire(ctx, 1); err != nil {
+	if err := d.lock.Acquire(ctx, 1); err != nil {
 		return nil, nil, err
 	}
 	preempted, stop := context.WithCancel(ctx)

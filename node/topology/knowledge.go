@@ -10,63 +10,65 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// A record has a kilobyte for each ten members, and members talk several times in each change. So
-// a member gets a record once:
+// A record takes about 1 KB per ten members, and members exchange several messages in each topology change. To
+// save bandwidth, each member normally receives a record only once:
 //
-//  1. It gets the record when it is asked to accept it.
-//  2. Other messages only name records. A record that is named is decided. An acceptor sees by
-//     the digest whether it is the one that it has accepted.
-//  3. A node that lacks a record says what it has, and is sent the rest.
+//  1. The record is sent in the Paxos accept request.
+//  2. Other messages only "name" records, by version and digest. Only decided records are named. An acceptor
+//     uses the digest to check whether the decided record is the one that it accepted.
+//  3. A node that lacks a named record replies with the versions that it has, and is sent the rest.
 //  4. A node that has the previous version gets only the difference (compact.go).
 
-// Knowledge is what one keeper tells another.
+// Knowledge is the message in which keepers exchange their ring versions and rebalance progress.
 type Knowledge struct {
-	Storage uint64 `json:"storage,string"` // of the sender
+	Storage uint64 `json:"storage,string"` // the sender's storage ID
 	Cache   bool   `json:"cache,omitempty"`
-	// Named, and then Records or Deltas, are the versions that are live for the sender. Each may be empty.
+	// Named identifies the sender's live versions that the receiver should already have. The later ones follow
+	// in full in Records, or as differences in Deltas. Each of the three may be empty.
 	Named    versions            `json:"named,omitzero"`
 	Records  []ring.Record       `json:"records,omitempty"`
 	Deltas   []delta             `json:"deltas,omitempty"`
-	Accepted string              `json:"accepted,omitempty"` // the digest of what it has accepted as the next record
+	Accepted string              `json:"accepted,omitempty"` // digest of the sender's accepted proposal for the next version
 	Progress map[uint64]Progress `json:"numbers,omitempty"`
-	Runs     []byte              `json:"runs,omitempty"` // more progress: of the newest version's members
-	Clock    uint64              `json:"clock"`          // its highest reading so far
-	// Brief says that Progress is that of the sender and the receiver alone, and that the answer
-	// may be so, too. Who was refused needs that of all, to see that reads have moved on.
+	Runs     []byte              `json:"runs,omitempty"` // run-length encoded progress of the newest version's members
+	Clock    uint64              `json:"clock"`          // the sender's highest HLC timestamp so far
+	// Brief is true if Progress covers only the sender and the receiver, and the reply may do the same. A node
+	// whose request was rejected leaves it false, because it needs all members' progress to see that reads have
+	// switched versions.
 	Brief bool `json:"brief,omitempty"`
-	// Lacks says that the sender does not have the records that were named to it, and has
-	// learned nothing.
+	// Lacks is set in a reply if the request named records that the replying node does not have. That node has
+	// then ignored the request.
 	Lacks bool `json:"lacks,omitempty"`
-	// Held says that the sender must not be admitted yet: see HoldLeftovers.
+	// Held is true if the sender is quarantined, and must not be admitted yet; see [HoldLeftovers].
 	Held bool `json:"held,omitempty"`
 	// Merging is [State.Merging] of the sender.
 	Merging bool `json:"merging,omitempty"`
 
-	compact bool   // see Keeper.compacts
-	digest  string // of the last of Records, if it is known
+	compact bool   // whether to use the encodings of compact.go
+	digest  string // cached digest of the last of Records, or ""
 }
 
-// versions names the records of consecutive ring versions.
+// versions identifies a range of consecutive ring versions without including their records.
 type versions struct {
-	Cluster string `json:"cluster"` // that the last one is of
+	Cluster string `json:"cluster"` // the cluster ID of version To
 	From    uint64 `json:"from"`
 	To      uint64 `json:"to"`
-	// Digest is that of the last one. Older software sends none, and cannot take records beside
-	// named ones.
+	// Digest is the digest of version To. Older releases omit it, and cannot handle a message that has both
+	// named and full records.
 	Digest string `json:"digest,omitempty"`
 }
 
-// digest tells a record from others that were proposed for its version. It is "" for nil.
+// digest returns a hash that distinguishes a record from other proposals for the same version, or "" for nil.
 func digest(r *ring.Record) string {
 	if r == nil {
 		return ""
 	}
 	sum := sha256.New()
-	_ = json.NewEncoder(sum).Encode(r) // neither a record nor a hash makes it fail
+	_ = json.NewEncoder(sum).Encode(r) // Encoding a record into a hash cannot fail.
 	return hex.EncodeToString(sum.Sum(nil)[:16])
 }
 
-// version returns the newest ring version in it, 0 if there is none.
+// version returns the newest ring version in the message, or 0 if there is none.
 func (in *Knowledge) version() uint64 {
 	if len(in.Records) == 0 {
 		return in.Named.To + uint64(len(in.Deltas))
@@ -74,16 +76,18 @@ func (in *Knowledge) version() uint64 {
 	return in.Records[len(in.Records)-1].Version
 }
 
-// between returns the same with the progress of two members alone. It comes before naming.
+// between returns a brief copy of the message, with only the progress of the storage IDs a and b. Call it
+// before named or naming.
 func (in Knowledge) between(a, b uint64) Knowledge {
 	in.Progress, in.Brief = map[uint64]Progress{a: in.Progress[a], b: in.Progress[b]}, true
 	return in
 }
 
-// named returns the same for a node that has the records.
+// named returns a copy of the message that only names its records, for a receiver that already has them all.
 func (in Knowledge) named() Knowledge { return in.naming(len(in.Records)) }
 
-// naming returns the form that is sent to a node that has the first n records. None is named yet.
+// naming returns a copy of the message for a receiver that has the first n records. It names those, and
+// includes the rest. The message must not name any records yet.
 func (in Knowledge) naming(n int) Knowledge {
 	if in.compact && !in.Brief && len(in.Records) > 0 {
 		in = in.withRuns(in.Records[len(in.Records)-1].Members)
@@ -103,7 +107,8 @@ func (in Knowledge) naming(n int) Knowledge {
 	return in
 }
 
-// beyond returns the same with those records named that another node has said it has.
+// beyond returns a copy of the message for the node that sent said. It includes only the records that this
+// receiver lacks, and names the others.
 func (in Knowledge) beyond(said *Knowledge) Knowledge {
 	for n := len(in.Records); n > 0; n-- {
 		if d := digest(&in.Records[n-1]); d == said.Named.Digest || d == said.Accepted {
@@ -113,11 +118,12 @@ func (in Knowledge) beyond(said *Knowledge) Knowledge {
 	return in.naming(0)
 }
 
-// errLacks is returned if one node has only named records that the other does not have.
+// errLacks is returned if a message names records that its receiver does not have.
 var errLacks = errors.New("the request refers to unknown ring versions")
 
-// recordsOf returns the records that another node names and tells, without named ones that were
-// dropped here. A version has one record in a cluster, so its own are as good.
+// recordsOf reconstructs the sender's records from a message. It takes named records from this node's own
+// state, which is safe because a cluster has only one record per version. It omits those that this node has
+// dropped.
 func (h *hardState) recordsOf(in *Knowledge) ([]ring.Record, error) {
 	named, known := in.Named, hardState{Records: h.Records}
 	if accepted := h.Vote.Record; accepted != nil && named.To == h.hi()+1 && named.Digest == digest(accepted) {

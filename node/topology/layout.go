@@ -49,7 +49,7 @@ func (k *Keeper) SetLayout(ctx context.Context, layout ring.Layout) error {
 	if p, err := k.draft(k.State(), planner.SetLayout{Layout: layout}); err != nil || p.Empty() {
 		return err
 	}
-	return k.request(ctx, k.maker(), changeQuestion{Layout: &layout})
+	return k.request(ctx, k.chooseProposer(), changeQuestion{Layout: &layout})
 }
 
 // PlanLayout returns what SetLayout would do now. It has the same errors, but does not check the space.

@@ -10,10 +10,12 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/planner"
 )
 
-// Leave hands over what this node holds and takes it out of the ring. It returns nil when the
-// node is out and nobody needs it any more; Left tells that, too. The error is ErrLastMember
-// for the only member, ErrNoRing if no ring is known, or wraps that of ctx: then the node may
-// still get out. There is an error, too, if the rebalance is cancelled. Run must be running.
+// Leave drains this node and removes it from the ring. [Keeper.Run] must be running. Leave returns nil once the
+// node is out and no other node needs it, which also closes the channel of [Keeper.Left].
+//
+// It fails with ErrLastMember if this is the only member, ErrNoRing if no ring is known, and kv.ErrFull if the
+// other members lack space. It also fails if the rebalance is canceled. If ctx is done, the error wraps
+// ctx.Err, and the node may still leave afterward.
 func (k *Keeper) Leave(ctx context.Context) error {
 	if k.State() == nil {
 		return ErrNoRing
@@ -33,10 +35,10 @@ func (k *Keeper) Leave(ctx context.Context) error {
 		if waitsToJoin && !k.exits.withdraw(ctx) {
 			continue // It has been admitted meanwhile, and has to drain.
 		}
-		if s.Self < 0 { // on its way out, unless all others are lost: then it is a member again
+		if s.Self < 0 { // The node is leaving. It can still become a member again if all others are lost.
 			removedFrom = s.Cluster()
 			if !removed {
-				k.markLeft() // it never was one, or the ring has changed again since
+				k.markLeft() // It was never a member, or the ring has changed again since its removal.
 			}
 			k.Behind()
 			select {
@@ -69,7 +71,8 @@ func (k *Keeper) Leave(ctx context.Context) error {
 
 var errLeaveCancelled = errors.New("the rebalance was cancelled")
 
-// stay takes back that this node leaves.
+// stay clears this node's leaving status after a failed Leave, and returns the error to report. ended is the
+// context's error, or nil.
 func (k *Keeper) stay(err, ended error) error {
 	if ended != nil && !errors.Is(err, ended) {
 		err = fmt.Errorf("%w: %w", ended, err)
@@ -78,9 +81,8 @@ func (k *Keeper) stay(err, ended error) error {
 	return errors.Join(fmt.Errorf("leave: %w", err), k.pool.Update(func(f *membership.NodeMeta) { f.Leaving = false }))
 }
 
-// MayLeave returns nil if this node may leave now, leaves already, or is no member. The
-// errors are ErrNoRing, and those of the change: ErrLastMember, ErrBusy, ErrBlocked and
-// ErrTooFew.
+// MayLeave returns nil if this node can start to leave now, is already leaving, or is not a member. Otherwise
+// it returns ErrNoRing, ErrLastMember, ErrBusy, ErrBlocked or ErrTooFew.
 func (k *Keeper) MayLeave() error {
 	if k.leaving.Load() {
 		return nil
@@ -89,7 +91,8 @@ func (k *Keeper) MayLeave() error {
 	return err
 }
 
-// CheckLeave is [Keeper.MayLeave] with the space check, which fails with kv.ErrFull.
+// CheckLeave runs the checks of [Keeper.MayLeave], and also returns kv.ErrFull if the other members lack space
+// for this node's data.
 func (k *Keeper) CheckLeave(ctx context.Context) error {
 	s := k.State()
 	if s == nil || k.leaving.Load() || IgnoresSpace(ctx) {

@@ -7,40 +7,40 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Single-decree Paxos (Lamport, "Paxos made simple", 2001), one instance for
-// each ring version: its acceptors are the members of the version before, by
-// storage identity, and what is chosen is the version's record. Nodes pass on
-// records that are decided, and nothing is voted on once one is known.
+// This file implements single-decree Paxos (Lamport, "Paxos Made Simple", 2001). Each ring version has its own
+// instance, which chooses that version's record. The acceptors are the members of the previous version,
+// identified by storage ID. A node that knows the decided record passes it on, and no longer votes on that
+// version.
 
-// Ballot numbers an attempt to have a record decided.
+// Ballot is a Paxos ballot number. It identifies one attempt to decide a ring version.
 type Ballot struct {
 	Round   uint64 `json:"round"`
-	Storage uint64 `json:"storage,string"` // whose attempt it is
+	Storage uint64 `json:"storage,string"` // the proposer's storage ID, which breaks ties
 }
 
-// compare orders ballots. All are greater than the zero one.
+// compare orders ballots by round, and then by storage ID. The zero Ballot is the lowest.
 func (b Ballot) compare(o Ballot) int {
 	return cmp.Or(cmp.Compare(b.Round, o.Round), cmp.Compare(b.Storage, o.Storage))
 }
 
-// acceptor is what a member must remember of a vote.
+// acceptor is the state that a Paxos acceptor must persist.
 type acceptor struct {
-	Version  uint64       `json:"version"` // voted on
+	Version  uint64       `json:"version"` // the ring version being decided
 	Promised Ballot       `json:"promised"`
 	Accepted Ballot       `json:"accepted"`
-	Record   *ring.Record `json:"record,omitempty"` // accepted with Accepted
+	Record   *ring.Record `json:"record,omitempty"` // the record accepted in ballot Accepted
 }
 
 // vote is an acceptor's answer.
 type vote struct {
 	OK       bool         `json:"ok"`
-	Promised Ballot       `json:"promised"` // the highest ballot met
+	Promised Ballot       `json:"promised"` // the highest ballot that the acceptor has promised
 	Accepted Ballot       `json:"accepted"`
 	Record   *ring.Record `json:"record,omitempty"`
 }
 
-// votes reports whether this node is an acceptor of version v. It prepares the acceptor's
-// state.
+// votes reports whether this node is an acceptor for version v. If so, it initializes h.Vote for v when
+// necessary.
 func (h *hardState) votes(v uint64) bool {
 	if h.hi() == 0 || v != h.hi()+1 || !ringrules.HasMember(h.newest(), h.Storage) {
 		return false
@@ -77,20 +77,20 @@ func (h *hardState) accept(v uint64, b Ballot, record *ring.Record) vote {
 	return vote{OK: true, Promised: b}
 }
 
-// ballot returns a ballot that this node has not used before. It is greater than those that
-// it has promised, and than one that was met.
-func (h *hardState) ballot(met Ballot) Ballot {
-	return Ballot{Round: max(h.Vote.Promised.Round, met.Round) + 1, Storage: h.Storage}
+// ballot returns a ballot that this node has not used before. It is higher than rival, and than any ballot that
+// this node has promised.
+func (h *hardState) ballot(rival Ballot) Ballot {
+	return Ballot{Round: max(h.Vote.Promised.Round, rival.Round) + 1, Storage: h.Storage}
 }
 
-// proposer is one attempt to have the record of a version decided.
+// proposer holds the state of one Paxos attempt to decide a ring version.
 type proposer struct {
 	version  uint64
 	ballot   Ballot
-	base     *ring.Record // the version before, whose members vote
-	record   *ring.Record // proposed: its own, or what may have been decided already
-	best     Ballot       // that record was accepted with, zero for its own
-	met      Ballot       // the highest one that stood in its way
+	base     *ring.Record // the previous version, whose members are the acceptors
+	record   *ring.Record // the value to propose: this node's own, or one that an acceptor has already accepted
+	best     Ballot       // the ballot in which record was accepted, or zero if it is this node's own
+	rival    Ballot       // the highest ballot reported in a rejection
 	promised map[uint64]bool
 	accepted map[uint64]bool
 }
@@ -102,11 +102,11 @@ func newProposer(base *ring.Record, ballot Ballot, record *ring.Record) *propose
 	}
 }
 
-// onPromise takes a member's answer to prepare. It must not be called any more when the
-// members are asked to accept.
+// onPromise records an acceptor's reply to a prepare request. It must not be called after the accept phase has
+// begun.
 func (p *proposer) onPromise(from uint64, v vote) {
 	if !v.OK {
-		p.meet(v.Promised)
+		p.noteRival(v.Promised)
 		return
 	}
 	p.promised[from] = true
@@ -115,28 +115,27 @@ func (p *proposer) onPromise(from uint64, v vote) {
 	}
 }
 
-// onAccept takes a member's answer to accept.
+// onAccept records an acceptor's reply to an accept request.
 func (p *proposer) onAccept(from uint64, v vote) {
 	if !v.OK {
-		p.meet(v.Promised)
+		p.noteRival(v.Promised)
 		return
 	}
 	p.accepted[from] = true
 }
 
-func (p *proposer) meet(b Ballot) {
-	if b.compare(p.met) > 0 {
-		p.met = b
+func (p *proposer) noteRival(b Ballot) {
+	if b.compare(p.rival) > 0 {
+		p.rival = b
 	}
 }
 
-// mayAccept reports whether a majority has promised. Then the members are asked to accept
-// record.
+// mayAccept reports whether a majority has promised, so that the accept phase can begin.
 func (p *proposer) mayAccept() bool {
 	return ringrules.Majority(p.base, func(m ring.Member) bool { return p.promised[m.Storage] })
 }
 
-// decided reports whether record is decided.
+// decided reports whether a majority has accepted the record.
 func (p *proposer) decided() bool {
 	return ringrules.Majority(p.base, func(m ring.Member) bool { return p.accepted[m.Storage] })
 }

@@ -15,7 +15,8 @@ import (
 
 // This file collects the inputs of package planner, which builds every record after a cluster's first.
 
-// regroupTime is how long gossip may take to meet the members of a new generation again. A refusal of planner.Forget states it.
+// regroupTime is how long gossip may take to rediscover the members after a forced removal. An error message of
+// planner.Forget quotes this value.
 const regroupTime = 30 * time.Second
 
 // planningRings returns the ring versions as the planner takes them.
@@ -27,7 +28,7 @@ func (s *State) planningRings(build func(ring.Record) (*ring.Ring, error)) plann
 	return rings
 }
 
-// nodes returns what this node knows of the nodes without asking them.
+// nodes returns the planner's information about the nodes, from local state only.
 func (k *Keeper) nodes(s *State, view *membership.View) planner.Nodes {
 	return planner.Nodes{
 		Name:        k.cfg.Name,

@@ -9,14 +9,15 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Progress is how far a member is with changes of the ring: three versions. They only
-// rise, so messages about them may arrive late, twice and in any order.
+// Progress holds the highest ring version for which a member has completed each step of a rebalance. The
+// counters never decrease, so messages that carry them may safely be delayed, duplicated or reordered.
 type Progress struct {
-	// Ack: it knows this version, and no request runs that it admitted under an older one.
+	// Ack is the newest version that the member has acknowledged: it knows the version, and has finished all
+	// requests admitted under older ones.
 	Ack uint64 `json:"ack"`
-	// Sync: it holds what this version assigns to it.
+	// Sync is the newest version for which the member has copied all its partitions.
 	Sync uint64 `json:"sync"`
-	// Done: it knows that all have synced this version, and reads from it.
+	// Done is the newest version to which the member has switched its reads, after all members synchronized it.
 	Done uint64 `json:"done"`
 }
 
@@ -24,7 +25,7 @@ func acked(p Progress) uint64  { return p.Ack }
 func synced(p Progress) uint64 { return p.Sync }
 func done(p Progress) uint64   { return p.Done }
 
-// merge returns the greater of each version.
+// merge returns the maximum of each counter.
 func (p Progress) merge(o Progress) Progress {
 	return Progress{Ack: max(p.Ack, o.Ack), Sync: max(p.Sync, o.Sync), Done: max(p.Done, o.Done)}
 }
@@ -45,8 +46,8 @@ func (h *hardState) members(v uint64) iter.Seq[ring.Member] {
 	}
 }
 
-// behind returns the members of all live versions up to v that have not taken a step for v
-// yet. Nobody waits for those that are forgotten.
+// behind returns the members of the live versions up to v that have not completed the given step for v. It
+// omits forgotten members.
 func (h *hardState) behind(v uint64, step func(Progress) uint64) []ring.Member {
 	var out []ring.Member
 	seen := map[uint64]bool{}
@@ -61,7 +62,8 @@ func (h *hardState) behind(v uint64, step func(Progress) uint64) []ring.Member {
 	return out
 }
 
-// all reports whether no member is behind.
+// all reports whether every member of the live versions up to v has completed the given step for v. It ignores
+// forgotten members.
 func (h *hardState) all(v uint64, step func(Progress) uint64) bool {
 	for m := range h.members(v) {
 		if step(h.Progress[m.Storage]) < v {
@@ -73,10 +75,10 @@ func (h *hardState) all(v uint64, step func(Progress) uint64) bool {
 	return true
 }
 
-// awaited returns the members that are behind with the next step for the newest version.
+// awaited returns the members that have yet to complete the current step for the newest version.
 func (h *hardState) awaited() []ring.Member {
 	first := acked
-	if h.Fence >= h.hi() { // comparing has begun, maybe before all have acknowledged
+	if h.Fence >= h.hi() { // Synchronization has begun, possibly before all members have acknowledged.
 		first = func(p Progress) uint64 { return min(p.Ack, p.Sync) }
 	}
 	for _, step := range []func(Progress) uint64{first, synced, done} {
@@ -100,7 +102,7 @@ func (h *hardState) allSynced(v uint64) bool {
 // toSync returns the version that this node has to sync next, 0 if there is none yet. It waits
 // until all have acknowledged that version, unless the fence is up here already; see bypass.go.
 func (h *hardState) toSync() uint64 {
-	v := max(h.own().Sync, h.Read) + 1 // of what all have synced already, nothing is this node's
+	v := max(h.own().Sync, h.Read) + 1 // Versions up to h.Read are already fully synchronized.
 	for h.isCancelled(v) {
 		v++
 	}
@@ -113,9 +115,9 @@ func (h *hardState) toSync() uint64 {
 	return v
 }
 
-// base returns the oldest version whose replicas are compared with: the one that reads
-// use, for its replicas have all that was acknowledged before it. Where members were
-// given up by force since, it is the oldest live one, for they may have had that alone.
+// base returns the oldest version whose replicas are sources for synchronization. That is normally the read
+// version, because its replicas have all earlier acknowledged writes. After a forced removal it is the oldest
+// live version, because the read version's only copies of a write may have been on the removed members.
 func (h *hardState) base() uint64 {
 	if h.recovering() {
 		return h.lo()
@@ -123,15 +125,15 @@ func (h *hardState) base() uint64 {
 	return h.Read
 }
 
-// recovering reports whether members were given up by force since the version that reads use.
+// recovering reports whether reads still use a version from before a forced removal.
 func (h *hardState) recovering() bool {
 	read := h.record(h.Read)
 	return read != nil && read.Cluster != h.newest().Cluster
 }
 
-// advance draws all conclusions from what is known: it moves reads to a newer version, and drops
-// versions that nobody reads any more. A member of an older version says later that it is done,
-// when its requests have ended; see states.finished.
+// advance acts on the members' progress: it switches reads to a newer version, and drops the versions that no
+// node reads anymore. If this node is in an older version, it reports Done only later, when its requests have
+// finished; see states.finished.
 func (h *hardState) advance() {
 	for v := h.hi(); v > h.Read; v-- {
 		if h.allSynced(v) && h.all(v, acked) {
@@ -168,12 +170,12 @@ func (h *hardState) memberBefore(v uint64) bool {
 	return false
 }
 
-// raise raises this node's own progress.
+// raise advances this node's progress counters to at least p.
 func (h *hardState) raise(p Progress) { h.Progress[h.Storage] = h.own().merge(p) }
 
-// Waiting returns the names of the members that a change of the ring waits for: those
-// that are behind with the step that is to be done next, oldest version first. Where no
-// change is under way, it is the members that are down, if so many are that none can begin.
+// Waiting returns the names of the members that hold up a topology change. During a rebalance, these are the
+// members that have not completed the current step, starting with those of the oldest version. Otherwise they
+// are the members that are down, but only if no majority is up to begin a change.
 func (k *Keeper) Waiting(view *membership.View) []string {
 	s := k.State()
 	if s == nil {

@@ -11,32 +11,31 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// errOvertaken is returned if another record was decided, or may be.
+// errOvertaken is returned if a competing proposal has won, or may still win.
 var errOvertaken = errors.New("a concurrent topology change was committed first")
 
-// voteQuestion is what an acceptor is asked. It names what the proposer knows, so that
-// both vote on the same version.
+// voteQuestion is a Paxos prepare or accept request. It includes the proposer's ring state, so that the
+// acceptor can catch up and vote on the same version.
 type voteQuestion struct {
 	Knowledge
 	Version uint64       `json:"version"`
 	Ballot  Ballot       `json:"ballot"`
-	Record  *ring.Record `json:"record,omitempty"` // to be accepted
-	Delta   *delta       `json:"delta,omitempty"`  // instead of Record
+	Record  *ring.Record `json:"record,omitempty"` // the proposed record, in an accept request
+	Delta   *delta       `json:"delta,omitempty"`  // a compact alternative to Record
 	// WantsDelta asks for an accepted record as voteAnswer.Delta.
 	WantsDelta bool `json:"wantsDelta,omitempty"`
 }
 
-// voteAnswer is the answer. An acceptor that knows the version does not vote, and has its
-// record in Knowledge.
+// voteAnswer is the reply to a voteQuestion. If the acceptor knows that the version is decided, it does not
+// vote, and returns the decided record in Knowledge.
 type voteAnswer struct {
 	Knowledge
 	Vote  vote   `json:"vote"`
-	Delta *delta `json:"delta,omitempty"` // instead of Vote.Record
+	Delta *delta `json:"delta,omitempty"` // a compact alternative to Vote.Record
 }
 
-// propose has the record that follows the newest version decided. The error is errOvertaken
-// if another record is decided, or may be, and ErrTooFew if a majority of the members does
-// not answer.
+// propose runs one round of Paxos to make record the next ring version. It returns errOvertaken if a competing
+// proposal has won or may still win, and ErrTooFew if no majority of the members answers.
 func (k *Keeper) propose(ctx context.Context, s *State, record ring.Record) error {
 	if err := k.proposing.Acquire(ctx, 1); err != nil {
 		return err
@@ -69,7 +68,7 @@ func (k *Keeper) propose(ctx context.Context, s *State, record ring.Record) erro
 	k.introduce(ctx, p)
 	err = k.update(ctx, func(h *hardState) error {
 		if h.hi() != p.base.Version {
-			return nil // others have learned it, and told us
+			return nil // Another node has already sent the decided record.
 		}
 		return h.merge(&Knowledge{Records: append(slices.Clone(h.Records), *p.record)})
 	})
@@ -79,12 +78,12 @@ func (k *Keeper) propose(ctx context.Context, s *State, record ring.Record) erro
 	return err
 }
 
-// introduce tells new members of the decided record that takes them in. This node does it
-// before it uses the record, because its writes need them then. Who does not answer learns of
-// it later, as all nodes do.
+// introduce sends a decided record to the members that it adds. The proposer does this before adopting the
+// record, because from then on its writes need those members. A member that does not answer gets the record
+// later, in a regular exchange.
 func (k *Keeper) introduce(ctx context.Context, p *proposer) {
 	told := k.knowledge()
-	if told.version() < p.version { // else somebody has told this node already
+	if told.version() < p.version { // Otherwise this node has already received the record.
 		told.Records = append(slices.Clone(told.Records), *p.record)
 	}
 	nodes := k.nodes(k.State(), k.pool.View())
@@ -99,8 +98,8 @@ func (k *Keeper) introduce(ctx context.Context, p *proposer) {
 	}
 }
 
-// beginVote makes a ballot, and has this node promise it first. So it never uses one twice,
-// also not after a restart.
+// beginVote picks a ballot, and saves this node's own promise for it before contacting other nodes. The node
+// therefore never reuses a ballot, even after a restart.
 func (k *Keeper) beginVote(ctx context.Context, s *State, record *ring.Record) (*proposer, error) {
 	var p *proposer
 	err := k.update(ctx, func(h *hardState) error {
@@ -108,12 +107,12 @@ func (k *Keeper) beginVote(ctx context.Context, s *State, record *ring.Record) (
 			return errOvertaken
 		}
 		if err := record.Validate(); err != nil {
-			return err // once decided, it would be for ever
+			return err // An invalid record could never be taken back once it is decided.
 		}
 		if err := h.saveVeto(record); err != nil {
 			return err
 		}
-		p = newProposer(h.newest(), h.ballot(k.met), record)
+		p = newProposer(h.newest(), h.ballot(k.rival), record)
 		own := h.prepare(p.version, p.ballot)
 		if !own.OK {
 			return fmt.Errorf("only a member of ring %d can propose the next version", h.hi())
@@ -124,17 +123,18 @@ func (k *Keeper) beginVote(ctx context.Context, s *State, record *ring.Record) (
 	return p, err
 }
 
-// undecided returns why an attempt has failed.
+// undecided returns the error for a failed Paxos attempt, and remembers the ballot that the next one must
+// exceed.
 func (k *Keeper) undecided(p *proposer) error {
-	k.met = p.met
-	if k.hardState().hi() >= p.version || p.met != (Ballot{}) {
+	k.rival = p.rival
+	if k.hardState().hi() >= p.version || p.rival != (Ballot{}) {
 		return errOvertaken
 	}
 	return fmt.Errorf("%w: a majority of ring %d does not answer", ErrTooFew, p.base.Version)
 }
 
-// gather asks all other members at once. It takes their answers until they are enough, or
-// until this node learns that the version is decided.
+// gather sends a prepare or accept request to all other running members in parallel, and passes each vote to
+// take. It stops when enough returns true, or when this node learns that the version is decided.
 func (k *Keeper) gather(ctx context.Context, question string, p *proposer, take func(uint64, vote), enough func() bool) {
 	if enough() {
 		return
@@ -177,7 +177,7 @@ func (k *Keeper) gather(ctx context.Context, question string, p *proposer, take 
 	})
 }
 
-// askVote asks a member for its vote, and learns what it knows.
+// askVote requests a member's vote, and merges the ring state in its reply.
 func (k *Keeper) askVote(ctx context.Context, m ring.Member, question string, in voteQuestion) (voteAnswer, error) {
 	var out voteAnswer
 	in.Knowledge = in.between(in.Storage, m.Storage).named()
@@ -218,7 +218,7 @@ func (k *Keeper) answerAccept(ctx context.Context, in *voteQuestion) (voteAnswer
 	})
 }
 
-// answerVote learns what the proposer knows, and then votes.
+// answerVote merges the proposer's ring state, and then calls cast to vote.
 func (k *Keeper) answerVote(ctx context.Context, in *voteQuestion, cast func(*hardState) (vote, error)) (voteAnswer, error) {
 	err := k.learn(ctx, &in.Knowledge)
 	if errors.Is(err, errLacks) {

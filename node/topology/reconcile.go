@@ -11,8 +11,8 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// reconcile proposes the next version if the ring differs from what it should be. It waits a
-// tick for more nodes, so that those that come together join together.
+// reconcile proposes a new ring version if members need to be added, removed or updated. It first waits for a
+// tick, so that nodes which arrive together join in one version.
 func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View) {
 	v := d.survey(s, view)
 	d.watchDown(s, v)
@@ -36,7 +36,7 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 	if time.Since(d.wanted) < wait {
 		return
 	}
-	d.wanted = time.Now() // the next attempt is as far away
+	d.wanted = time.Now() // Restart the wait for the next attempt.
 	err := d.proposeWanted(ctx, s, c)
 	if errors.Is(err, errOvertaken) {
 		d.contention.losses++
@@ -66,16 +66,16 @@ func (d *driver) proposeWanted(ctx context.Context, s *State, c planner.Reconcil
 	return nil
 }
 
-// wants returns what the next record should do: take in nodes that are up, forget members
-// that have been down for too long or have lost their entries, and take over new weights and
-// zones. While a change is under way, it wants only what makes that go on.
+// wants returns the changes that the next version should make: admitting running nodes, forgetting members that
+// have been down too long or have lost their stores, and applying new weights and zones. During a rebalance, it
+// returns only changes that unblock that rebalance.
 func (d *driver) wants(s *State, v *survey) planner.Reconcile {
 	var c planner.Reconcile
 	for _, m := range v.Down {
 		a := d.Absent()[m.Storage]
 		overdue := !a.Forgotten.IsZero() && !time.Now().Before(a.Forgotten)
-		// Its node is back with another store, so it cannot hand over what it held any more.
-		// Who comes back to a place in the newest ring replaces itself.
+		// A leaving member that has restarted with a different store can no longer drain, so it is forgotten.
+		// If it is still in the newest ring, it joins as its own replacement instead.
 		n, _ := v.view.Find(m.Name)
 		lost := s.Ring.IndexOf(m.Storage) < 0 && planner.Up(n) && n.Storage != 0 && n.Storage != m.Storage
 		if (overdue || lost) && v.Removable(m.Storage) {
@@ -88,7 +88,7 @@ func (d *driver) wants(s *State, v *survey) planner.Reconcile {
 		}
 	}
 	c.Alter = d.altered(s, v)
-	open := d.opens(s, v, c.Forget)
+	open := d.allowsJoins(s, v, c.Forget)
 	for _, m := range v.Admissible {
 		admit := open
 		if at := s.Ring.Index(m.Name); at >= 0 { // this removes its former store, which may only be unmounted
@@ -101,15 +101,16 @@ func (d *driver) wants(s *State, v *survey) planner.Reconcile {
 	return c
 }
 
-// A member may come back with another weight or zone than the ring has. Then the ring changes.
-// That begins when no member has gone or come for a while. So there is one change if all
-// members are restarted in turn, and none if one of them does not stay up.
+// If a member restarts with a different weight or zone, the ring is updated, but only after the membership has
+// been stable for some time. A rolling restart therefore causes a single rebalance, and a member that keeps
+// crashing causes none.
 
-// steadyAfter is that while. It is longer than it takes a node to be ready again.
+// steadyAfter is how long the membership must be stable before new weights and zones are applied. It is longer
+// than a node needs to restart.
 const steadyAfter = 30 * time.Second
 
-// altered returns members that are up with another weight or zone than they have in the ring,
-// as they should be in it; none as long as that may change.
+// altered returns the running members whose weight or zone differs from the ring's, with their new settings. It
+// returns nil until the membership has been stable for steadyAfter.
 func (d *driver) altered(s *State, v *survey) []ring.Member {
 	if !s.Settled() || v.Leaving || !v.Routine() || !slices.Equal(v.Altered, d.altering) {
 		d.altering, d.steady = v.Altered, time.Now()

@@ -41,7 +41,7 @@ type Rejection struct {
 	Member   ring.Member       `json:"member"`
 	Shortage forecast.Shortage `json:"shortage"`
 
-	version  uint64 // of the ring that the change was to replace
+	version  uint64 // the ring version that the change would have replaced
 	received time.Time
 }
 
@@ -58,11 +58,13 @@ func (r *Rejection) applies(view *membership.View) bool {
 type rejectionNotice struct {
 	Version    uint64      `json:"version"`
 	Rejections []Rejection `json:"rejections"`
-	// Wanted identifies the change of which nothing fits. It is "" for a requested change.
+	// Wanted is the fingerprint of an automatic change that was rejected entirely. It is "" for a change that
+	// an operator requested.
 	Wanted string `json:"wanted,omitempty"`
 }
 
-// newRejectionNotice returns the notice of what a proposal for the version after s has rejected.
+// newRejectionNotice returns a notice of the changes that the planner rejected while planning the version after
+// s.
 func newRejectionNotice(s *State, p *planner.Proposal) rejectionNotice {
 	notice := rejectionNotice{Version: s.Version()}
 	for _, r := range p.Rejections {

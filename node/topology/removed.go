@@ -7,19 +7,19 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// A record names a removed identity only while that is a member of a live version. Yet its node
-// may return at any time, with entries that were deleted since. It does not take part again:
+// Records list a removed storage ID only while it is in a live version. But its node may return at any later
+// time, with entries that have since been deleted. Two rules keep it from rejoining with them:
 //
-//  1. A node saves progress of its own with the first version that it takes part in, and keeps
-//     it. So it knows that it was a member, and sees that newer records do not name it.
-//  2. A proposer tells a new node the ring before it takes it in, and refuses one that answers
-//     with progress of its own (Keeper.askJoiners).
+//  1. A node saves its own progress from the first version that it takes part in, and never discards it. So it
+//     knows that it was a member, and notices when newer records omit it.
+//  2. Before admitting a node, a proposer exchanges ring state with it, and rejects it if it reports progress
+//     of its own (Keeper.askJoiners).
 //
-// A node that was taken in and forgotten before it knew has neither voted nor synchronized. It may
-// join as it is.
+// A node that was admitted and then forgotten without learning of either has not voted or synchronized, so it
+// may join with the same store.
 
-// removed reports whether the newest record names an identity as removed, and whether it was
-// forgotten: it is out before it has handed over its entries.
+// removed reports whether the newest record lists a storage ID as removed, and whether it was forgotten, that
+// is, removed without being drained.
 func (h *hardState) removed(storage uint64) (removed, forgotten bool) {
 	if len(h.Records) == 0 {
 		return false, false
@@ -35,17 +35,16 @@ func (h *hardState) removed(storage uint64) (removed, forgotten bool) {
 // wasMember reports whether this node has ever taken part in a version.
 func (h *hardState) wasMember() bool { return h.own() != Progress{} }
 
-// wasMember reports the same of the sender.
+// wasMember reports whether the sender has ever taken part in a ring version.
 func (in *Knowledge) wasMember() bool { return in.Progress[in.Storage] != Progress{} }
 
 // pruned reports whether this node was removed, and the newest record does not name it any more.
 func (h *hardState) pruned() bool { return h.wasMember() && !ringrules.Mentions(h.newest(), h.Storage) }
 
-// givenUp reports whether records forget this node, which holds partitions, in a later
-// generation of the cluster. It must not take them over then: a forgotten node empties its
-// store, and this one may have what nobody else has. A newer record that does not name it at all
-// may follow one that has forgotten it.
-func (h *hardState) givenUp(records []ring.Record) bool {
+// isForceRemovedBy reports whether records from a later generation remove this node while it holds partitions.
+// The node must not adopt them, because a forgotten node empties its store, which may have the only copy of
+// some writes. A newer record that omits the node also counts, because it may follow the one that removed it.
+func (h *hardState) isForceRemovedBy(records []ring.Record) bool {
 	if !h.takesPart() {
 		return false
 	}
@@ -55,8 +54,8 @@ func (h *hardState) givenUp(records []ring.Record) bool {
 	return at >= 0 && records[at].Cluster != h.newest().Cluster
 }
 
-// missed reports whether records have this node for a member, though a change was completed
-// without it. That waits for all members. So its store is an old copy.
+// missed reports whether records list this node as a member, and show a completed rebalance that it knows
+// nothing about. A rebalance waits for all members, so this node's store must have been rolled back.
 func (h *hardState) missed(records []ring.Record) bool {
 	return h.wasMember() && records[0].Version > h.hi() &&
 		slices.ContainsFunc(records, func(r ring.Record) bool { return ringrules.HasMember(&r, h.Storage) })

@@ -12,40 +12,41 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// A change of the ring cannot end while a member is down. So no node joins while one is: it may
-// be back at once, as after a restart. A member that is down for [Config.ReplaceAfter] loses
-// its place to a new node on two conditions:
+// A rebalance cannot finish while a member is down. New nodes therefore wait to join, because the member may
+// only be restarting. Once it has been down for [Config.ReplaceAfter], a new node replaces it if both
+// conditions hold:
 //
-//   - the members that are up have every acknowledged write;
-//   - as many nodes have come as are given up. If one node comes while a zone is down, the
-//     copies of the whole zone should not be made elsewhere.
+//   - The members that are up have every acknowledged write.
+//   - There are at least as many new nodes as members to replace. Adding one node during a zone outage should
+//     not cause the whole zone's replicas to be rebuilt elsewhere.
 //
-// Otherwise the new node goes on waiting, and people have to decide. The same holds for a
-// change that takes in a node, and waits for a member that has died since.
+// Otherwise the new node keeps waiting until an operator intervenes. The same rules apply if a member fails
+// during a rebalance that adds a node.
 //
 // In a large cluster some members are always down (ringrules.IsRoutineChurn). Nodes join regardless, and the
 // change completes once each member has been up for its steps. Only members that have been down for
 // [Config.ReplaceAfter] count as ones to replace.
 
-// Queue is new nodes that cannot join, and a change of the ring that cannot end, because
-// members are down.
+// Queue describes the joins and the rebalance that are blocked because members are down.
 type Queue struct {
-	New  []string // who waits to join, by name; none if only a change waits
-	Down []string // whom they wait for, by name
-	// Ends is when those lose their places. It is zero if they do not; Why says the reason.
+	New  []string // names of the nodes waiting to join; empty if only a rebalance is blocked
+	Down []string // names of the members that are down and cause the wait
+	// Ends is when the members in Down will be replaced. If they cannot be, it is zero and Why gives the
+	// reason.
 	Ends time.Time
 	Why  error
 }
 
-// errFewCome is why a member keeps its place though it is down and a node waits.
-var errFewCome = errors.New("more members are down than there are replacement nodes")
+// errFewReplacements is the Queue.Why for a replacement that needs more new nodes.
+var errFewReplacements = errors.New("more members are down than there are replacement nodes")
 
-// Queue returns who waits for members that are down, nil if nobody does or this node is no
-// member.
+// Queue describes what is waiting for members that are down. It returns nil if nothing is waiting, or if this
+// node is not a member.
 func (k *Keeper) Queue() *Queue { return k.queue.Load() }
 
-// line finds out who waits for members that are down, and when those lose their places.
-func (d *driver) line(s *State, v *survey, absent map[uint64]Absence) {
+// updateQueue recomputes the result of Keeper.Queue. If the members that are down can be replaced, it schedules
+// their removal in absent.
+func (d *driver) updateQueue(s *State, v *survey, absent map[uint64]Absence) {
 	q := &Queue{}
 	for _, n := range v.Candidates {
 		if s.Ring.Index(n.Name) < 0 {
@@ -64,7 +65,7 @@ func (d *driver) line(s *State, v *survey, absent map[uint64]Absence) {
 		q.Down = append(q.Down, m.Name)
 		q.Ends = latest(q.Ends, latest(absent[m.Storage].Since, d.counted).Add(d.cfg.ReplaceAfter))
 	}
-	q.Why = keepsPlaces(s, v, away, len(q.New))
+	q.Why = checkReplaceable(s, v, away, len(q.New))
 	if q.Why != nil {
 		q.Ends = time.Time{}
 	}
@@ -90,16 +91,17 @@ func (d *driver) onlyReplaced(storage uint64) bool {
 	return a.replaced && (a.late.IsZero() || time.Now().Before(a.late))
 }
 
-// keepsPlaces returns why members that are down keep their places, nil if they do not.
-func keepsPlaces(s *State, v *survey, away []ring.Member, come int) error {
-	for _, m := range s.Ring.Members() { // those that a change under way takes in
+// checkReplaceable returns an error if the members in away cannot be replaced automatically. newNodes is the
+// number of nodes waiting to join.
+func checkReplaceable(s *State, v *survey, away []ring.Member, newNodes int) error {
+	for _, m := range s.Ring.Members() { // Also count the nodes that the current rebalance adds.
 		if s.Read.IndexOf(m.Storage) < 0 {
-			come++
+			newNodes++
 		}
 	}
-	for _, m := range s.Read.Members() { // but for those who have replaced somebody
+	for _, m := range s.Read.Members() { // Subtract those that have already replaced a member.
 		if s.Ring.IndexOf(m.Storage) < 0 && s.Forgotten(m.Storage) {
-			come--
+			newNodes--
 		}
 	}
 	switch {
@@ -107,14 +109,14 @@ func keepsPlaces(s *State, v *survey, away []ring.Member, come int) error {
 		return planner.ErrNoMajority
 	case slices.ContainsFunc(away, func(m ring.Member) bool { return !v.Removable(m.Storage) }):
 		return fmt.Errorf("%w: the members that are up may lack acknowledged writes", ErrTooFew)
-	case come < len(away):
-		return errFewCome
+	case newNodes < len(away):
+		return errFewReplacements
 	}
 	return nil
 }
 
-// away returns the members that are down, by name, without those that are back with another
-// store.
+// away returns the members that are down, sorted by name. It omits those whose node has restarted with a
+// different store.
 func (v *survey) away() []ring.Member {
 	out := slices.DeleteFunc(slices.Clone(v.Down), func(m ring.Member) bool {
 		n, _ := v.view.Find(m.Name)
@@ -124,16 +126,17 @@ func (v *survey) away() []ring.Member {
 	return out
 }
 
-// opens reports whether new nodes may join now: no change is under way, and the next one
-// would have to wait for nobody but members that it forgets, or whose absence is routine.
-func (d *driver) opens(s *State, v *survey, forget []uint64) bool {
+// allowsJoins reports whether new nodes may join now. No rebalance may be in progress. If Config.ReplaceAfter
+// is set, all members that are down must also be in forget, unless their number is routine for the cluster's
+// size.
+func (d *driver) allowsJoins(s *State, v *survey, forget []uint64) bool {
 	return s.Settled() && (d.cfg.ReplaceAfter == 0 || v.Routine() || !slices.ContainsFunc(v.away(), func(m ring.Member) bool {
 		return !slices.Contains(forget, m.Storage)
 	}))
 }
 
-// A node can be told whose place to take, see [Config.Replace]. It does not wait then, and
-// joins in the change that forgets that member.
+// With [Config.Replace], an operator names the member that a new node replaces. The node then does not wait,
+// and joins in the same ring version that removes that member.
 
 // takePlaces replaces the members in [Config.Replace], until ctx ends. This node may already have
 // been admitted, if their failure has not been detected yet. A node that returns under a member's
@@ -157,7 +160,8 @@ func (k *Keeper) takePlaces(ctx context.Context) {
 	}
 }
 
-// takePlace asks for a member's place until this node has it, or cannot have it.
+// takePlace requests that this node replace the named member. It retries until that succeeds or proves
+// impossible.
 func (k *Keeper) takePlace(ctx context.Context, name string) {
 	for failures := 0; ctx.Err() == nil; k.pause(ctx, &failures) {
 		s := k.State()
@@ -171,7 +175,7 @@ func (k *Keeper) takePlace(ctx context.Context, name string) {
 			return
 		case errors.Is(err, kv.ErrFull):
 			k.complain("cannot replace "+name, err)
-		case !errors.Is(err, ErrMemberUp) && ctx.Err() == nil: // that one may have died just now
+		case !errors.Is(err, ErrMemberUp) && ctx.Err() == nil: // A member that seems up may have only just failed.
 			k.complain("cannot replace "+name, fmt.Errorf("%w; thunderdb forget %s --force removes it anyway, and may lose writes", err, name))
 		}
 	}

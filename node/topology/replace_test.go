@@ -142,7 +142,7 @@ func TestOneNewcomerReplacesNoZone(t *testing.T) {
 		w.kill("n5")
 		w.start("n6", false)
 		w.pass(10 * time.Minute)
-		if q := w.places["n1"].keeper.Queue(); q == nil || !errors.Is(q.Why, errFewCome) {
+		if q := w.places["n1"].keeper.Queue(); q == nil || !errors.Is(q.Why, errFewReplacements) {
 			t.Errorf("who waits is %+v", q)
 		}
 		w.start("n7", false)

@@ -8,22 +8,23 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// ReplicaPlan is the replicas that the operations on a partition deal with: those of
-// the ring version that is read first, the owner leading, then those that only
-// other live versions have. They are counted in this order in masks.
+// ReplicaPlan lists the replicas and quorums for an operation on one partition. Members starts with the
+// replicas in the read version, owner first, followed by those that appear only in other live versions. Bit i
+// of a quorum mask refers to Members[i].
 type ReplicaPlan struct {
-	Members []*ring.Member // of the rings, which never change
-	Self    int            // this node's place in members, -1 where it is none
-	// Read is those that a read asks, and how many have to answer.
+	Members []*ring.Member // pointers into the rings; must not be modified
+	Self    int            // this node's index in Members, or -1 if it is not a replica
+	// Read specifies which replicas a read may ask, and how many must answer.
 	Read quorum.Group
-	// Write is those that have to hold a write, or what a read returns.
+	// Write has a quorum for each live version. A write must reach all these quorums, and so must an entry that
+	// a read returns.
 	Write quorum.Joint
-	N     int // how many replicas the newest ring has
+	N     int // the effective replication factor of the newest ring
 }
 
-// ReplicasOf returns the replicas of a partition under a state, and how many of
-// them have to answer where asked, as in [kv.Op.Need], says so. Its error is
-// kv.ErrBadNeed.
+// ReplicasOf returns the replicas and quorums of a partition in state s. asked is the requested number of
+// replies, as in [kv.Op.Need], and self is this node's storage ID. It returns [kv.ErrBadNeed] if asked is
+// invalid for the replication factor.
 func ReplicasOf(s *State, partition, asked int, self uint64) (ReplicaPlan, error) {
 	r := ReplicaPlan{Self: -1, Members: make([]*ring.Member, 0, 4), Write: make(quorum.Joint, len(s.Live))}
 	of := r.add(s, s.Read, partition)
@@ -51,8 +52,8 @@ func ReplicasOf(s *State, partition, asked int, self uint64) (ReplicaPlan, error
 	return r, nil
 }
 
-// add adds a ring's replicas of a partition, but for those that were given up, and
-// returns which they are.
+// add adds a partition's replicas in the given ring to r.Members, and returns their mask. It skips
+// force-removed members.
 func (r *ReplicaPlan) add(s *State, of *ring.Ring, partition int) quorum.Mask {
 	var mask quorum.Mask
 	members, gaveUp := of.Members(), s.GaveUp(of)
@@ -64,7 +65,7 @@ func (r *ReplicaPlan) add(s *State, of *ring.Ring, partition int) quorum.Mask {
 	return mask
 }
 
-// place returns where a member stands, adding it where it is new.
+// place returns the index of m in r.Members, appending it if necessary.
 func (r *ReplicaPlan) place(m *ring.Member) int {
 	for i, known := range r.Members {
 		if known.Storage == m.Storage {
@@ -94,6 +95,5 @@ func (r *ReplicaPlan) UseSurvivors(s *State) (changed bool) {
 	return changed
 }
 
-// Certain reports whether those who answer are enough that a read meets every
-// acknowledged write.
+// Certain reports whether the read quorum is a majority, so that a read sees every acknowledged write.
 func (r *ReplicaPlan) Certain() bool { return r.Read.Need >= quorum.Majority(r.Read.Of.Count()) }

@@ -8,24 +8,23 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// MaxReplicas is the largest number of replicas that a cluster may be given.
+// MaxReplicas is the highest supported replication factor.
 const MaxReplicas = planner.MaxReplicas
 
-// SetReplicas changes how many replicas each partition has, 1 to MaxReplicas. It returns when
-// that is decided; the replicas are made or given up after that. The error is ErrNoRing,
-// ErrBusy, ErrBlocked, ErrTooFew, kv.ErrFull if the change does not fit, or that of ctx.
+// SetReplicas changes the replication factor to a value from 1 to [MaxReplicas]. It returns once the new ring
+// is decided, and the data is copied or deleted afterward. The error is ErrNoRing, ErrBusy, ErrBlocked,
+// ErrTooFew, kv.ErrFull if the members lack space, or the error of ctx.
 func (k *Keeper) SetReplicas(ctx context.Context, replicas int) error {
 	if k.State() == nil {
 		return ErrNoRing
 	}
-	return k.request(ctx, k.maker(), changeQuestion{Replicas: replicas})
+	return k.request(ctx, k.chooseProposer(), changeQuestion{Replicas: replicas})
 }
 
-// Plan is what another number of replicas, or another layout, would change.
+// Plan describes the effect of changing the replication factor or the layout.
 type Plan struct {
-	Ring *ring.Ring // the next one, or the present one if nothing changes
-	// Made and Dropped is how many copies of partitions come to members, and how many
-	// they give up.
+	Ring *ring.Ring // the resulting ring, which is the current one if nothing changes
+	// Made and Dropped are the numbers of partition replicas that would be created and deleted.
 	Made, Dropped int
 }
 
@@ -34,7 +33,7 @@ func (k *Keeper) PlanReplicas(replicas int) (Plan, error) {
 	return k.countMoves(planner.SetReplicas{Replicas: replicas})
 }
 
-// countMoves returns the draft of an intent as a Plan.
+// countMoves plans a change without checking space, and counts the replicas that it would create and delete.
 func (k *Keeper) countMoves(intent planner.Intent) (Plan, error) {
 	s := k.State()
 	p, err := k.draft(s, intent)

@@ -12,27 +12,26 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// People ask for a change of the ring: a node leaves, a member is forgotten, or the number
-// of replicas or the layout changes. A member makes the change. Here is how it is asked, and how
-// its errors come back.
+// This file handles the changes that an operator requests: a leave, a removal, or a new replication factor or
+// layout. Only a member can propose a change, so a request may have to be forwarded to one, and its error sent
+// back.
 
-// attempts is how often a change is proposed.
+// attempts is the maximum number of times that a change is proposed while competing proposals keep winning.
 const attempts = 8
 
 // changeQuestion asks a member to make a change.
 type changeQuestion struct {
 	Knowledge
-	Leave  uint64 `json:"leave,string"`     // who asks to go; 0: nobody
-	Forget string `json:"forget,omitempty"` // the name of the member to forget; "": none
+	Leave  uint64 `json:"leave,string"`     // storage ID of the member that wants to leave, or 0
+	Forget string `json:"forget,omitempty"` // name of the member to forget, or ""
 	Force  bool   `json:"force,omitempty"`
 	// CheckSpace refuses a change that does not fit. Older releases, which cannot override that, do not set it.
 	CheckSpace bool `json:"checkSpace,omitempty"`
-	// Heir is the storage identity of a new node that takes the place of the forgotten
-	// member; 0: none does.
+	// Heir is the storage ID of the node that replaces the forgotten member, or 0 if there is none.
 	Heir uint64 `json:"heir,string,omitempty"`
-	// Replicas is how many each partition is to have; 0: as before.
+	// Replicas is the new replication factor, or 0 to keep the current one.
 	Replicas int `json:"replicas,omitempty"`
-	// Layout is the new layout; nil: as before.
+	// Layout is the new layout, or nil to keep the current one.
 	Layout *ring.Layout `json:"layout,omitempty"`
 	// Cancel is the ring version to cancel, or 0.
 	Cancel uint64 `json:"cancel,omitempty"`
@@ -53,8 +52,8 @@ func (in *changeQuestion) intent() planner.Intent {
 	return planner.SetReplicas{Replicas: in.Replicas}
 }
 
-// request has the member called name make a change; it is "" if none is up. The error is
-// ErrTooFew then, or that of the change.
+// request asks the named member, which may be this node, to carry out a change. An empty name means that no
+// member is up, and results in ErrTooFew.
 func (k *Keeper) request(ctx context.Context, name string, in changeQuestion) error {
 	switch name {
 	case k.cfg.Name:
@@ -65,7 +64,7 @@ func (k *Keeper) request(ctx context.Context, name string, in changeQuestion) er
 	target, was := find(k.State(), in.Forget)
 	err := k.askChange(ctx, name, in)
 	if was && !k.State().countsOn(target.Storage) {
-		return nil // who begins a new generation of the cluster for that may not answer any more
+		return nil // The removal succeeded, although the reply may be lost if it began a new generation.
 	}
 	return err
 }
@@ -130,9 +129,9 @@ func nameMember(intent planner.Intent, err error) error {
 	return err
 }
 
-// maker returns the member that makes the changes which this node is asked for: itself if it is one, and otherwise
-// the first that is up.
-func (k *Keeper) maker() string {
+// chooseProposer returns the name of the member that should propose a requested change: this node if it is a
+// member, and otherwise the first member that is up.
+func (k *Keeper) chooseProposer() string {
 	if k.State().Self >= 0 {
 		return k.cfg.Name
 	}
@@ -183,14 +182,14 @@ func (k *Keeper) proposeUntil(ctx context.Context, build func(*State) (ring.Reco
 	}
 }
 
-// refusals are the names under which errors travel between nodes.
+// refusals maps the error codes used on the wire to their sentinel errors.
 var refusals = map[string]error{
 	"member-up": ErrMemberUp, "no-member": ErrNoMember, "too-few": ErrTooFew, "not-cancellable": ErrNotCancellable,
 	"last-member": ErrLastMember, "busy": ErrBusy, "no-ring": ErrNoRing,
 	"blocked": ErrBlocked, "disabled": feature.ErrDisabled, "full": kv.ErrFull,
 }
 
-// refusal is an error as it travels. The zero value is none.
+// refusal is the wire form of an error. The zero value means success.
 type refusal struct {
 	Code string `json:"code,omitempty"`
 	Text string `json:"text,omitempty"`
@@ -199,7 +198,7 @@ type refusal struct {
 func (r *refusal) Error() string { return r.Text }
 func (r *refusal) Unwrap() error { return refusals[r.Code] }
 
-// refuse returns an error as it travels.
+// refuse converts an error, which may be nil, to its wire form.
 func refuse(err error) refusal {
 	if err == nil {
 		return refusal{}

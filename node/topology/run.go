@@ -13,9 +13,12 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Run keeps the knowledge of the ring up to date until ctx ends. It learns from other nodes,
-// founds a cluster if it may, takes part in changes, and proposes them when it is this node's
-// turn. The error is nil then, or wraps ErrRemoved, ErrForsaken or ErrSetBack.
+// Run keeps the ring state up to date until ctx is canceled, and then returns nil. It exchanges state with
+// other nodes, bootstraps a cluster if permitted, takes part in rebalances, and proposes changes when it is
+// this node's turn.
+//
+// It returns early with an error that wraps ErrRemoved, ErrForsaken or ErrSetBack, or if a check before joining
+// or serving fails (see [Keeper.BeforeServing]).
 func (k *Keeper) Run(ctx context.Context) error {
 	k.announce()
 	changed, stop := k.pool.Watch()
@@ -29,7 +32,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	d.working.Go(func() { k.keepSyncing(ctx) })
 	d.working.Go(func() { k.keepCleaning(ctx) })
 	d.working.Go(func() { k.keepVetoing(ctx) })
-	if s := k.State(); s == nil || !s.Filled { // a member that restarts with the flag replaces nobody
+	if s := k.State(); s == nil || !s.Filled { // An established member ignores Config.Replace when it restarts.
 		d.working.Go(func() { k.takePlaces(ctx) })
 	}
 	defer func() {
@@ -57,32 +60,32 @@ func (k *Keeper) Run(ctx context.Context) error {
 	}
 }
 
-// driver is the part of a keeper that acts. Only Run's goroutine uses it.
+// driver holds the state of the keeper's main loop. Only Run's goroutine modifies it.
 type driver struct {
 	*Keeper
 	began    time.Time
-	lonely   time.Time     // since when it has met no member, though it is none itself; zero: it has
-	wanted   time.Time     // since when there is something to propose; zero: there is not
-	counted  time.Time     // since when there has been no outage, for absences to count
-	stalled  time.Time     // since when a change waits only for members that are down; zero: it does not
-	altering []ring.Member // see altered
-	steady   time.Time     // since when that and the members have been as they are
+	isolated time.Time     // when this nonmember lost contact with all members, or zero
+	wanted   time.Time     // when the wait before the next proposal began, or zero if no change is needed
+	counted  time.Time     // when the removal timers were last restarted, for example by an outage
+	stalled  time.Time     // when the rebalance became blocked only by members that are down, or zero
+	altering []ring.Member // the members with a pending change of weight or zone; see altered
+	steady   time.Time     // when altering or the membership last changed
 
 	contention contention // delays proposals after others have interrupted them
 	shortage   shortage
 
 	acks, proposals *task.Task
 
-	surveyed *survey        // the latest
-	working  sync.WaitGroup // what Run has started
+	surveyed *survey        // the cached result of survey
+	working  sync.WaitGroup // the goroutines that Run has started
 	contacts contacts
-	talking  int             // how many talks are under way
-	talked   chan talkResult // those that have ended
-	asked    time.Time       // when members were last asked at random
+	talking  int             // number of exchanges in flight
+	talked   chan talkResult // results of finished exchanges
+	asked    time.Time       // when randomly chosen members were last polled
 }
 
-// step does what there is to do now. What fails is tried again at the next tick. An error
-// ends Run.
+// step runs one iteration of the main loop. Work that fails is retried at the next tick. step returns only
+// fatal errors, which stop Run.
 func (d *driver) step(ctx context.Context) error {
 	view := d.pool.View()
 	creates := d.prepare(view)
@@ -90,7 +93,7 @@ func (d *driver) step(ctx context.Context) error {
 		return err
 	}
 	if !d.pool.Joined() {
-		return nil // the name may be another's, and with it the place in the ring
+		return nil // Another node may own this name, and therefore its place in the ring.
 	}
 	d.acks.Report(d.ack(ctx))
 	if err := d.review(ctx); err != nil {
@@ -98,12 +101,12 @@ func (d *driver) step(ctx context.Context) error {
 	}
 	d.bypass(ctx, view)
 	d.talk(ctx, view)
-	if err := d.out(view); err != nil {
+	if err := d.checkRemoved(view); err != nil {
 		return err
 	}
 	switch s := d.State(); {
 	case s == nil && creates:
-		d.found(ctx, view)
+		d.createCluster(ctx, view)
 	case s != nil && s.Self >= 0 && s.Confirmed:
 		d.reconcile(ctx, s, view)
 		d.supersede(ctx, s, view)
@@ -113,7 +116,7 @@ func (d *driver) step(ctx context.Context) error {
 	return nil
 }
 
-// ack acknowledges the newest version that it can, and reports the one that this node is done with.
+// ack advances this node's Ack and Done counters as far as the requests in flight allow.
 func (d *driver) ack(ctx context.Context) error {
 	reached := Progress{Ack: d.ackable(), Done: d.finished()}
 	if d.exits.exiting.Load() { // This comes second, so that a vote covers what was reached; see exit.go.
@@ -130,8 +133,9 @@ func (d *driver) ack(ctx context.Context) error {
 	return err
 }
 
-// out finds out whether this node is out of the ring, and nobody needs it any more.
-func (d *driver) out(view *membership.View) error {
+// checkRemoved checks whether this node is out of the ring and no longer needed. If so, it completes a pending
+// Leave, or returns ErrRemoved if the node was forgotten or is not leaving.
+func (d *driver) checkRemoved(view *membership.View) error {
 	s := d.State()
 	if s == nil || d.exits.exiting.Load() { // An exiting node may have asked for its removal.
 		return nil
@@ -148,16 +152,16 @@ func (d *driver) out(view *membership.View) error {
 	case !s.hardState.pruned() && (!removed || needed):
 		return nil
 	case !d.leaving.Load():
-		return ErrRemoved // an earlier process has left, or was forgotten long ago
+		return ErrRemoved // The node left in an earlier run, or was forgotten long ago.
 	}
 	d.markLeft()
 	return nil
 }
 
-// review publishes a new state when something beside the hard state has changed. Either a
-// majority of the newest version's members has said that it knows no newer one. Or a later
-// generation of the cluster was met: then this node serves nothing any more, because writes
-// that it acknowledged would be missing there.
+// review publishes a new State when Confirmed or Overtaken changes, since neither is part of the hard state.
+// The state becomes confirmed when a majority of the newest version's members report that same version. It is
+// overtaken when gossip finds a later generation of the cluster. The node then stops serving, because that
+// generation would not have the writes that it acknowledged.
 func (d *driver) review(ctx context.Context) error {
 	s := d.State()
 	if s == nil {

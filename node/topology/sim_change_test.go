@@ -81,12 +81,12 @@ func (n *simNode) propose(what func() planner.Change) {
 
 // proposeRecord begins the vote on a record.
 func (n *simNode) proposeRecord(record ring.Record) {
-	var met Ballot
+	var rival Ballot
 	if n.prop != nil {
-		met = n.prop.met
+		rival = n.prop.rival
 	}
 	n.update(func(h *hardState) error {
-		n.prop, n.asked = newProposer(h.newest(), h.ballot(met), &record), false
+		n.prop, n.asked = newProposer(h.newest(), h.ballot(rival), &record), false
 		n.prop.onPromise(n.id, h.prepare(n.prop.version, n.prop.ballot))
 		return h.saveVeto(&record)
 	})

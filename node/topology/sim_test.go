@@ -162,7 +162,7 @@ func (n *simNode) update(change func(*hardState) error) {
 		}
 	}
 	n.led = next
-	if !next.sameButOthers(old) {
+	if !next.equalIgnoringPeers(old) {
 		n.saved = next
 	}
 	if next.Read > old.Read && old.hi() > 0 && n.led.takesPart() {

@@ -15,33 +15,31 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// State is what a node knows of the ring at one moment. It never changes, except for the
-// count of its users. A node that is no member yet has one, too.
+// State is a snapshot of a node's ring versions and rebalance progress. It is immutable, apart from an internal
+// reference count. A node that has not been admitted yet can also have a State.
 type State struct {
 	Ring *ring.Ring // the newest live version
-	// Read is the version that reads use. If members were given up by force since, it is as
-	// [ring.Left] returns it: the replicas that are left answer for the others, and a
-	// partition without any begins anew.
+	// Read is the version that reads use. If members have been force-removed since that version, it is the
+	// result of [ring.Left]: reads use the surviving replicas, and a partition without any starts empty.
 	Read *ring.Ring
 	Live []*ring.Ring // all live versions, oldest first, without cancelled ones; the last is Ring
-	// Self is this node's index in Ring's members, -1 if it is none of them. It may be a
-	// member of older live versions all the same.
+	// Self is this node's index in Ring.Members, or -1 if it is not in Ring. In that case it may still be a
+	// member of older live versions.
 	Self int
-	// Fence is the highest version for which partitions were compared here, or are about to be.
-	// Requests of nodes that do not know it are refused.
+	// Fence is the highest version for which synchronization has begun on this node, or is about to. Requests
+	// from nodes that do not know that version are rejected.
 	Fence uint64
 	// Progress is the progress of this node and of the members of all live versions, by
 	// storage identity. It must not be changed.
 	Progress map[uint64]Progress
-	// Confirmed says that a majority of the newest version's members has said, since this
-	// process began, that it knows no newer one, and that this node is not Overtaken. Only
-	// then does a node serve requests.
+	// Confirmed is true if the node may serve requests. That requires that Overtaken is empty, and that at some
+	// point since this process started, a majority of the newest version's members knew no newer version.
 	Confirmed bool
-	// Filled says that this node holds what it is a replica of. Either a ring that it is in
-	// has settled since this process began, or it was in the ring that was read before.
+	// Filled is true once this node has received the data of its partitions. Either it has been in a settled
+	// ring since this process started, or it was in the read version at startup.
 	Filled bool
-	// Overtaken is the identity of a later generation of the cluster that was met, "" if none
-	// was. Its members have gone on by force without this node.
+	// Overtaken is the ID of a later generation of the cluster that gossip has found, or "". Such a generation
+	// results from a forced removal that left this node behind.
 	Overtaken string
 	// Deprecated: Use Fence, which has the same value.
 	Seal uint64
@@ -52,17 +50,16 @@ type State struct {
 	rings     []*ring.Ring // one for each of hardState.Records
 	reminder  reminder
 	forcedAt  time.Time            // when this process saw the generation begin, or zero
-	digest    string               // of the newest record
+	digest    string               // digest of the newest record
 	awaited   func() []ring.Member // hardState.awaited, computed once
 	gone      func(storage uint64) bool
 	drained   func()        // called when users reaches zero
 	replaced  chan struct{} // closed when a newer state takes over
-	users     atomic.Int64  // requests admitted, and one more while it is current
+	users     atomic.Int64  // reference count: one per request in flight, plus one while this state is current
 	idle      chan struct{} // closed when users reaches zero
 }
 
-// newState returns the state of a node called name. The rings are made of the hard state's
-// records, of which there is at least one.
+// newState builds the State of the named node. rings has one ring for each of h.Records, and must not be empty.
 func newState(name string, h *hardState, rings []*ring.Ring, drained func()) *State {
 	s := &State{
 		Ring:      rings[len(rings)-1],
@@ -91,7 +88,7 @@ func newState(name string, h *hardState, rings []*ring.Ring, drained func()) *St
 	return s
 }
 
-// Member returns the member of a live ring version with a storage identity, or nil.
+// Member returns the member with the given storage ID in any live version, or nil.
 func (s *State) Member(storage uint64) *ring.Member {
 	for _, live := range s.Live {
 		if at := live.IndexOf(storage); at >= 0 {
@@ -101,19 +98,19 @@ func (s *State) Member(storage uint64) *ring.Member {
 	return nil
 }
 
-// Holds reports whether an identity is a replica of a partition under a live ring version.
+// Holds reports whether the store with the given ID is a replica of the partition in any live version.
 func (s *State) Holds(storage uint64, partition int) bool {
 	return slices.ContainsFunc(s.Live, func(live *ring.Ring) bool { return isReplica(live, storage, partition) })
 }
 
-// Reads reports whether an identity is a replica of a partition under the version that is read,
-// and so may coordinate the operations on its keys.
+// Reads reports whether the store with the given ID is a replica of the partition in the read version. Its node
+// may then coordinate operations on the partition's keys.
 func (s *State) Reads(storage uint64, partition int) bool {
 	return isReplica(s.Read, storage, partition)
 }
 
-// Coordinates reports whether an identity may count the votes of a partition's replicas: it is one of them under
-// the version that is read, or a newer one.
+// Coordinates reports whether the node with the given storage ID may count the votes of a partition's replicas.
+// It must be one of those replicas in the read version or a newer one.
 func (s *State) Coordinates(storage uint64, partition int) bool {
 	return s.Reads(storage, partition) || slices.ContainsFunc(s.Live, func(live *ring.Ring) bool {
 		return live.Version() > s.Read.Version() && isReplica(live, storage, partition)
@@ -131,7 +128,7 @@ func isReplica(r *ring.Ring, storage uint64, partition int) bool {
 	return at >= 0 && r.Holds(partition, at)
 }
 
-// Cluster returns the identity of the cluster.
+// Cluster returns the cluster ID of the newest version.
 func (s *State) Cluster() string { return s.Ring.Cluster() }
 
 // Version returns the number of the newest ring version.
@@ -140,48 +137,46 @@ func (s *State) Version() uint64 { return s.Ring.Version() }
 // Oldest returns the number of the oldest live version.
 func (s *State) Oldest() uint64 { return s.Live[0].Version() }
 
-// Settled reports whether one version is live. Then no change is under way.
+// Settled reports whether exactly one version is live, which means that no rebalance is in progress.
 func (s *State) Settled() bool { return len(s.Live) == 1 }
 
 // members yields the members of all live versions, some of them more than once.
 func (s *State) members() iter.Seq[ring.Member] { return s.hardState.members(s.Version()) }
 
-// Own returns how far this node is.
+// Own returns this node's rebalance progress.
 func (s *State) Own() Progress { return s.hardState.own() }
 
-// Forgotten reports whether a storage identity was removed before it has handed over its
-// entries.
+// Forgotten reports whether the member with the given storage ID was removed without being drained.
 func (s *State) Forgotten(storage uint64) bool { return s.gone != nil && s.gone(storage) }
 
-// GaveUp reports whether members were given up by force since a version. Its forgotten
-// replicas are not needed for a majority any more.
+// GaveUp reports whether members have been force-removed since ring r. If so, the forgotten replicas of r no
+// longer count toward its quorums.
 func (s *State) GaveUp(r *ring.Ring) bool { return r.Cluster() != s.Cluster() }
 
-// Bound reports whether this node belongs to the cluster for good. As long as it holds
-// nothing, and has not found a majority of the members, it may still go on to a later
-// generation.
+// Bound reports whether this node is committed to its generation of the cluster. A node that holds no data and
+// has not yet reached a majority of the members can still join a later generation instead.
 func (s *State) Bound() bool { return s.Confirmed || s.Overtaken != "" || s.holds() }
 
 // holds reports whether this node is a member of a live version, and so has entries.
 func (s *State) holds() bool { return s.Member(s.hardState.Storage) != nil }
 
-// RefusesWrite reports whether this node, as a replica, must refuse a write of a node that
-// knows no newer version than known. There are two reasons: partitions were compared here for
-// a newer version, so the write could be missed; or all versions that the sender writes under
-// were dropped.
+// RefusesWrite reports whether this replica must reject a write from a coordinator whose newest ring version is
+// known. It must if synchronization for a newer version has begun here, because the copy could miss the write,
+// or if all of the coordinator's versions have been dropped.
 func (s *State) RefusesWrite(known uint64) bool {
 	return s.Fence > known || s.Oldest() > known
 }
 
-// RefusesRead reports the same for a read, which uses one version. It is refused also if this
-// node is done with a newer one, because others may write without the replicas of the older
-// one.
+// RefusesRead reports whether this replica must reject a read. known is the coordinator's newest ring version,
+// and used is the version that it reads from. The read is rejected if known is below the fence, or if used has
+// been dropped. It is also rejected if this node is done with a newer version, because writes may then bypass
+// the replicas of the older one.
 func (s *State) RefusesRead(known, used uint64) bool {
 	return s.Fence > known || s.Oldest() > used || s.Own().Done > used
 }
 
-// acquire counts a user in. It returns false if the state has been replaced and has no users
-// any more.
+// acquire adds a reference to the state. It returns false if the state has been replaced and its last reference
+// released.
 func (s *State) acquire() bool {
 	for {
 		n := s.users.Load()
@@ -194,7 +189,7 @@ func (s *State) acquire() bool {
 	}
 }
 
-// Release counts out a user that [Keeper.Acquire] counted in.
+// Release releases a state returned by [Keeper.Acquire]. Call it exactly once for each Acquire.
 func (s *State) Release() {
 	if s.users.Add(-1) == 0 {
 		close(s.idle)
@@ -202,7 +197,7 @@ func (s *State) Release() {
 	}
 }
 
-// busy reports whether it has users. One that has none never has any again.
+// busy reports whether the state is still referenced. Once it returns false, it always will.
 func (s *State) busy() bool { return s.users.Load() > 0 }
 
 // states holds the current state, and older ones that still have users.
@@ -210,21 +205,21 @@ type states struct {
 	now   atomic.Pointer[State] // nil while no ring is known
 	first chan struct{}         // closed when the first ring is adopted
 
-	mu      sync.Mutex // guards retired, and now against those who look at both
+	mu      sync.Mutex // guards retired, and keeps now consistent with it
 	retired []*State   // older states that may still have users
 
-	// Who changes the state has changing: it saves it first, which may take its time, but
-	// waits for neither a request nor another of these.
-	changing          *semaphore.Weighted // of 1
-	confirmed, filled bool                // see State; of who is changing
+	// changing is the lock that serializes state changes. Its holder may wait for the store to save the state,
+	// but must not wait for a request or for the keeper's other semaphores.
+	changing          *semaphore.Weighted // capacity 1
+	confirmed, filled bool                // see State.Confirmed and State.Filled; changed under the lock above
 }
 
-// State returns what is known of the ring, nil if nothing is.
+// State returns the current ring state, or nil if no ring is known.
 func (ss *states) State() *State { return ss.now.Load() }
 
-// Acquire returns the current state and counts the caller in as its user, who must call
-// Release. It returns nil if no ring is known. A node acknowledges a newer version only when
-// older states have no users any more. So coordinate each write between Acquire and Release.
+// Acquire returns the current state and marks it as in use until the caller calls [State.Release]. It returns
+// nil if no ring is known. A node acknowledges a new ring version only after all older states are released, so
+// a coordinator must hold a state for the whole duration of each write.
 func (ss *states) Acquire() *State {
 	for {
 		s := ss.now.Load()
@@ -234,8 +229,8 @@ func (ss *states) Acquire() *State {
 	}
 }
 
-// Wait returns the first state for which enough holds, beginning with the current one. The
-// error wraps that of ctx, and ErrNoRing if no ring is known.
+// Wait blocks until enough returns true for the current state, and returns that state. If ctx is done first,
+// the error wraps ctx.Err, and also ErrNoRing if no ring is known.
 func (ss *states) Wait(ctx context.Context, enough func(*State) bool) (*State, error) {
 	next := ss.first
 	for {
@@ -257,7 +252,7 @@ func (ss *states) Wait(ctx context.Context, enough func(*State) bool) (*State, e
 	}
 }
 
-// replace makes a state the current one, and returns the one before.
+// replace makes next the current state, and returns the previous one, or nil.
 func (ss *states) replace(next *State) (old *State) {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
@@ -291,7 +286,7 @@ func (ss *states) finished() uint64 {
 	return ss.lowestInUse(func(s *State) uint64 { return s.Read.Version() })
 }
 
-// lowestInUse returns the lowest number of the current state and of the older ones that have users.
+// lowestInUse returns the minimum of number(s) over the current state and all older states still in use.
 func (ss *states) lowestInUse(number func(*State) uint64) uint64 {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
@@ -308,7 +303,7 @@ func (ss *states) lowestInUse(number func(*State) uint64) uint64 {
 	return lowest
 }
 
-// drain waits until the older states for which which holds have no users any more.
+// drain waits until every replaced state that matches the predicate has been released.
 func (ss *states) drain(ctx context.Context, which func(*State) bool) error {
 	for {
 		ss.mu.Lock()

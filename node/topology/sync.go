@@ -18,9 +18,9 @@ import (
 
 // keepSyncing synchronizes each version when it is due, until ctx ends.
 func (k *Keeper) keepSyncing(ctx context.Context) {
-	asked := func(s *State) bool { return s.hardState.toSync() > 0 }
+	needed := func(s *State) bool { return s.hardState.toSync() > 0 }
 	spec := task.Spec{Name: "copying partitions", Impact: task.HasOwnRule} // See Hindrance.
-	k.retry(ctx, spec, "cannot copy partitions for the rebalance yet", asked, func(ctx context.Context, s *State) error {
+	k.retry(ctx, spec, "cannot copy partitions for the rebalance yet", needed, func(ctx context.Context, s *State) error {
 		downBefore := k.downMembers(s)
 		result := syncResult{version: s.Version(), err: k.sync(ctx, s)}
 		if isOutage(result.err) {
@@ -55,9 +55,9 @@ func (k *Keeper) isUp(m ring.Member) bool {
 	return planner.Nodes{Storage: k.cfg.Storage, View: k.pool.View()}.IsUp(m)
 }
 
-// Hindrance returns the error that keeps this node from doing its part in a change of the
-// ring, nil if none does. A new ring version or the return of a member outdates the error, because the next attempt
-// may take long to succeed.
+// Hindrance returns the error that prevents this node from copying its partitions in a rebalance, or nil. The
+// error is cleared by a new ring version or the return of a member, because the next attempt may take a long
+// time to succeed.
 func (k *Keeper) Hindrance() error {
 	if last := k.syncing.Load(); last != nil && last.version == k.hardState().hi() && !slices.ContainsFunc(last.down, k.isUp) {
 		return last.err
@@ -65,9 +65,9 @@ func (k *Keeper) Hindrance() error {
 	return nil
 }
 
-// sync does what the next version asks of this node, and reports it. It ends with an error
-// when a newer version comes, to begin again: a source may have been forgotten. It also begins again
-// after reads have moved, because the former replicas may then delete their data.
+// sync copies the data that this node needs for the next version, and then advances its Sync counter. It
+// aborts, to be retried, if a newer version arrives, because a source may have been forgotten. It also aborts
+// if reads switch versions, because the former replicas may then delete their data.
 func (k *Keeper) sync(ctx context.Context, s *State) error {
 	v := s.hardState.toSync()
 	if err := k.discardCancelled(ctx); err != nil {
@@ -116,13 +116,14 @@ func (k *Keeper) CleanAgain(ctx context.Context, partitions []int) error {
 	})
 }
 
-// toClean reports whether there are such partitions, and they may be deleted.
+// toClean reports whether this node has partitions to delete or entries to merge, and may do so now.
 func (s *State) toClean() bool {
 	serves := s.Confirmed && s.Self >= 0 && !s.Backfilling()
 	return s.Settled() && serves && (len(s.hardState.Clean) > 0 || s.Merging())
 }
 
-// clean deletes them. It looks at the state again when nobody else deletes.
+// clean deletes the partitions that this node no longer holds. It rereads the state after acquiring the
+// deletion lock.
 func (k *Keeper) clean(ctx context.Context, _ *State) error {
 	preempted, end, err := k.deletion.background(ctx)
 	if err != nil {
@@ -133,24 +134,23 @@ func (k *Keeper) clean(ctx context.Context, _ *State) error {
 	if !s.toClean() {
 		return nil
 	}
-	// Reads that were admitted while it was a replica.
+	// Wait for the reads that were admitted while this node was still a replica.
 	if err := k.drain(preempted, func(old *State) bool { return old.Oldest() < s.Oldest() }); err != nil {
 		return err
 	}
-	partitions := s.hardState.Clean // none of which becomes this node's before deletion is free
+	partitions := s.hardState.Clean // None of them can move back here while the deletion lock is held.
 	if err := k.data.Clean(preempted, s, partitions); err != nil {
 		return err
 	}
-	return k.update(ctx, func(h *hardState) error { // which brings nothing, so it needs no deletion
+	return k.update(ctx, func(h *hardState) error { // This update gains no partitions, so it does not take the deletion lock.
 		h.Clean, h.Merge = without(h.Clean, partitions), false
 		return nil
 	})
 }
 
-// plan returns what a node has to compare to synchronize the last of the live versions. The
-// first is the hard state's base. Sources that are up come first. Members that the newest
-// record forgets are no sources, unless they are up: they keep their entries until one
-// version is live. They come last. damaged may be nil.
+// plan returns the tasks with which the node self synchronizes the last version in live. The first version in
+// live must be hardState.base. Sources that are up come first. Forgotten members come last, and are used only
+// if they are up; they keep their entries until the rebalance finishes. damaged may be nil.
 func plan(self uint64, live []*ring.Ring, newest *ring.Record, up func(ring.Member) bool, damaged func(partition int) bool) []Task {
 	to, gone := live[len(live)-1], ringrules.Forgotten(newest)
 	at := to.IndexOf(self)
@@ -171,8 +171,8 @@ func plan(self uint64, live []*ring.Ring, newest *ring.Record, up func(ring.Memb
 				g.Need = min(1, len(g.Members))
 			}
 			if from.Cluster() != newest.Cluster {
-				// Members were given up by force since: whoever is left is all there is,
-				// also for a version that was decided before that.
+				// Members were force-removed after this version, so the survivors must suffice. That holds even
+				// if the target version was decided before the removal.
 				g.Need = min(g.Need, len(g.Members))
 				if lostQuorum(p, live, gone) { // Any one survivor may have the last copy of a write.
 					g.Need = max(g.Need, len(g.Members)-countGone(g.Members, gone))
@@ -233,7 +233,8 @@ func optional(self uint64, p int, live []*ring.Ring, newest *ring.Record) bool {
 	return true
 }
 
-// group returns the other replicas of a partition under a version.
+// group returns the sources for partition p in one ring version, and how many of them are needed for a read
+// quorum. This node is not listed, but counts toward the quorum if it is a replica.
 func group(self uint64, p int, from *ring.Ring, gone func(uint64) bool, up func(ring.Member) bool) Group {
 	replicas := from.Replicas(p)
 	g := Group{Version: from.Version(), Need: ringrules.ReadQuorum(len(replicas))}

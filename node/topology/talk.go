@@ -10,67 +10,69 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 )
 
-// Who tells whom of progress:
+// Members spread their rebalance progress by these rules:
 //
-//  1. In a small cluster each member tells all others. So does a node that is not confirmed yet,
-//     or is no member of the newest version.
-//  2. In a larger one a member tells only the relay: the first member by name that is up. The
-//     relay tells everybody when all have taken a step.
-//  3. A member that waits also asks some others, for there may be members that do not reach each
-//     other.
+//  1. In a small cluster, each member sends its progress to all others. In a cluster of any size, so does a
+//     node that is not confirmed yet, or is not in the newest version.
+//  2. In a larger cluster, a member reports only to the relay, which is the first running member by name. The
+//     relay notifies all members when all have completed a step.
+//  3. A waiting member also polls a few others, because some members may be unable to reach each other.
 //
-// Progress only rises, and is true whoever passes it on. So members need not agree on the relay,
-// and one that fails costs only time.
+// Progress never decreases, and is valid no matter which node passes it on. Members therefore need not agree on
+// the relay, and a failed relay causes only a delay.
 
 const (
-	// maxTalks is how many nodes are talked to at once.
+	// maxTalks is the maximum number of concurrent background exchanges.
 	maxTalks = 8
-	// asked is how many nodes are asked at random at each tick, while a change is under way or
-	// the ring is not confirmed.
-	asked = 3
-	// smallCluster is up to how many members do without a relay: each talks to all at once.
+	// fanout is the number of random nodes polled at each tick, during a rebalance or while the ring is
+	// unconfirmed.
+	fanout = 3
+	// smallCluster is the size of the largest cluster that needs no relay, because a member can contact all
+	// others at once.
 	smallCluster = maxTalks + 1
-	// relayPatience is how long a member waits for the relay before it asks.
+	// relayPatience is how long a member waits for an update from the relay before it polls.
 	relayPatience = time.Second
-	// relayAskers is about how many members ask the relay in that time. More members wait longer.
+	// relayAskers is roughly the most members that poll the relay per relayPatience. In larger clusters,
+	// members wait proportionally longer.
 	relayAskers = 25
 )
 
-// contacts is what became of talks with other nodes, by their names.
+// contacts tracks the exchanges with each other node, by name.
 type contacts map[string]contact
 
 type contact struct {
-	busy   bool      // a talk is under way
-	told   mark      // what the node knows of this one
-	failed time.Time // when the last talk failed; zero: it did not
+	busy   bool      // whether an exchange is in flight
+	told   mark      // the state that was last delivered to the node
+	failed time.Time // when the last exchange failed, or zero if it succeeded
 }
 
-// mark is what others are told at once when it changes.
+// mark summarizes the part of this node's state whose changes are sent to other nodes immediately.
 type mark struct {
 	hi, lo uint64
 	own    Progress
-	// acked says that all have acknowledged hi; only the relay tells that. That all have taken
-	// the other steps shows in own and lo.
+	// acked is true if all members have acknowledged version hi. Only the relay sets it. The other steps need
+	// no flag, because their completion changes own or lo.
 	acked bool
 }
 
 func markOf(h *hardState) mark { return mark{hi: h.hi(), lo: h.lo(), own: h.own()} }
 
-// relayMarkOf is markOf for the relay.
+// relayMarkOf returns the relay's mark, which also records whether all members have acknowledged the newest
+// version.
 func relayMarkOf(h *hardState) mark {
 	m := markOf(h)
 	m.acked = h.all(h.hi(), acked)
 	return m
 }
 
-// scope is whose progress a talk is about.
+// scope selects whose progress an exchange carries.
 type scope int
 
 const (
-	ofBoth   scope = iota // of the two that talk
-	tellsAll              // of all members, in the question
-	relays                // the same, from the relay
-	asksAll               // of all members, in the answer
+	ofBoth   scope = iota // only the progress of the sender and the receiver
+	tellsAll              // all members' progress, in the request
+	relays                // all members' progress, in a request from the relay
+	asksAll               // all members' progress, in the reply
 )
 
 // forget drops nodes that the pool does not know any more.
@@ -81,11 +83,12 @@ func (c contacts) forget(view *membership.View) {
 	})
 }
 
-// talk exchanges knowledge with nodes that know a newer ring, and by the rules above.
+// talk starts the exchanges that are due: with nodes that gossip a newer ring version, and those required by
+// the rules at the top of this file.
 func (d *driver) talk(ctx context.Context, view *membership.View) {
 	s := d.State()
 	v := d.survey(s, view)
-	for _, name := range sample(v.ahead, asked) {
+	for _, name := range sample(v.ahead, fanout) {
 		d.talkTo(ctx, name, ofBoth)
 	}
 	switch {
@@ -97,8 +100,8 @@ func (d *driver) talk(ctx context.Context, view *membership.View) {
 	}
 }
 
-// talkToAll talks to all members that do not know this node's progress, and now and then to some
-// others. One of these is told the progress of all.
+// talkToAll sends this node's progress to every member that lacks it. During a rebalance or while the ring is
+// unconfirmed, it also polls a few random members at each tick, and sends one of them all members' progress.
 func (d *driver) talkToAll(ctx context.Context, s *State, others []string) {
 	for _, name := range others {
 		if d.talking < maxTalks && !d.hasTold(s, name) {
@@ -110,14 +113,14 @@ func (d *driver) talkToAll(ctx context.Context, s *State, others []string) {
 	}
 	d.asked = time.Now()
 	about := tellsAll
-	for _, name := range sample(others, asked) {
+	for _, name := range sample(others, fanout) {
 		d.talkTo(ctx, name, about)
 		about = ofBoth
 	}
 }
 
-// talkByRelay tells the relay of this node's progress, or does the relay's work. While a change
-// lasts, it asks the relay and one other member how far all are.
+// talkByRelay sends this node's progress to the relay, or updates all members if this node is the relay. During
+// a rebalance, it also periodically polls the relay and one random member for all members' progress.
 func (d *driver) talkByRelay(ctx context.Context, s *State, others []string) {
 	relay := d.firstUp()
 	if relay == d.cfg.Name {
@@ -153,15 +156,15 @@ func sample(names []string, n int) []string {
 	return out
 }
 
-// hasTold reports whether a node knows this node's progress. A node that takes no part has
-// none.
+// hasTold reports whether the named node has received this node's current progress. It returns true if there is
+// no progress to report.
 func (d *driver) hasTold(s *State, name string) bool {
 	_, takesPart := s.Progress[d.cfg.Storage]
 	return !takesPart || d.contacts[name].told == markOf(s.hardState)
 }
 
-// talkTo exchanges knowledge with a node in the background, unless it does so already or has
-// just failed to.
+// talkTo starts a background exchange with a node. It does nothing if one is already in flight or has just
+// failed, or if maxTalks is reached.
 func (d *driver) talkTo(ctx context.Context, name string, about scope) {
 	c := d.contacts[name]
 	if c.busy || d.talking == maxTalks || time.Since(c.failed) < d.cfg.tick() {
@@ -171,7 +174,7 @@ func (d *driver) talkTo(ctx context.Context, name string, about scope) {
 	d.contacts[name] = c
 	d.talking++
 	d.working.Go(func() {
-		h := d.hardState() // first, so that no less is told than is noted
+		h := d.hardState() // Read this first, so that the mark is never newer than the message.
 		told, in := markOf(h), d.knowledge()
 		switch about {
 		case ofBoth, asksAll:
@@ -184,19 +187,19 @@ func (d *driver) talkTo(ctx context.Context, name string, about scope) {
 		}
 		_, err := d.exchange(ctx, name, in.named())
 		if ctx.Err() == nil {
-			d.talked <- talkResult{name, told, err} // there is room for maxTalks
+			d.talked <- talkResult{name, told, err} // This never blocks, because the channel's capacity is maxTalks.
 		}
 	})
 }
 
-// talkResult is how a talk with a node has ended.
+// talkResult is the outcome of a background exchange.
 type talkResult struct {
 	with string
 	told mark
 	err  error
 }
 
-// note remembers how a talk has ended.
+// note records the outcome of a background exchange.
 func (d *driver) note(t talkResult) {
 	d.talking--
 	if t.err != nil {

@@ -17,17 +17,16 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// update is the only way in which what this node knows of the ring changes. It changes a
-// copy, draws all conclusions from it, empties partitions that come to this node, saves the
-// copy, and then publishes it to requests, gossip and other nodes. After an error nothing has
-// changed.
+// update is the only function that changes the hard state. It applies change to a copy, advances the rebalance,
+// empties any partitions that this node gains, and saves the copy. It then publishes the result to requests,
+// gossip and other nodes. On error, the state is unchanged.
 //
-// Partitions are emptied before the version that brings them is known here, because after
-// that others may write to them. That may have to wait for requests, and those may wait for
-// another update. So k.changing is not held meanwhile, and change is called again afterwards:
-// what is known may have changed, and more partitions may come. k.deletion is held from
-// before the first partition is emptied until the new version is published. Every update that
-// brings partitions needs it, so what was emptied stays empty.
+// Gained partitions must be emptied before the new version is published, because other nodes may write to them
+// afterward. Emptying may wait for requests, which may in turn wait for another update, so k.changing is
+// released meanwhile. The state may have changed by then and bring more partitions, so change is called again.
+//
+// k.deletion is held from before the first partition is emptied until the new version is published. Every
+// update that gains partitions needs that lock, so the emptied partitions stay empty.
 func (k *Keeper) update(ctx context.Context, change func(*hardState) error) error {
 	gained, err := k.try(ctx, change, nil)
 	if err != nil || len(gained) == 0 {
@@ -51,8 +50,8 @@ func (k *Keeper) update(ctx context.Context, change func(*hardState) error) erro
 	}
 }
 
-// try is update, unless that brings partitions that are not among the emptied ones. Then it
-// returns them, and nothing has changed.
+// try makes one attempt to apply, save and publish a change. If this node would gain partitions that are not in
+// emptied, it changes nothing and returns those partitions.
 func (k *Keeper) try(ctx context.Context, change func(*hardState) error, emptied []int) (gained []int, err error) {
 	if err := k.changing.Acquire(ctx, 1); err != nil {
 		return nil, fmt.Errorf("update the ring state: %w", err)
@@ -67,7 +66,7 @@ func (k *Keeper) try(ctx context.Context, change func(*hardState) error, emptied
 	if s := k.State(); s != nil {
 		before = s.rings
 	}
-	if next.sameButOthers(old) {
+	if next.equalIgnoringPeers(old) {
 		k.publish(next, before)
 		return nil, nil
 	}
@@ -92,7 +91,7 @@ func (k *Keeper) try(ctx context.Context, change func(*hardState) error, emptied
 	return nil, nil
 }
 
-// changed returns a changed copy of a hard state.
+// changed applies change to a copy of old, and validates and advances the result. An ErrSetBack also stops Run.
 func (k *Keeper) changed(old *hardState, change func(*hardState) error) (*hardState, error) {
 	next := old.clone()
 	if err := change(next); err != nil {
@@ -100,7 +99,7 @@ func (k *Keeper) changed(old *hardState, change func(*hardState) error) (*hardSt
 			err = fmt.Errorf("%w: the node must rejoin under a new storage identity, or with an empty store", err)
 			select {
 			case k.fatal <- err:
-			default: // Run ends already
+			default: // Run already has a fatal error pending.
 			}
 		}
 		return nil, err
@@ -112,8 +111,8 @@ func (k *Keeper) changed(old *hardState, change func(*hardState) error) (*hardSt
 	return next, nil
 }
 
-// empty empties partitions that this node holds under no live version. The caller has
-// k.deletion.
+// empty deletes all entries of the given partitions, which this node must not hold in any live version. The
+// caller must hold k.deletion.
 func (k *Keeper) empty(ctx context.Context, partitions []int) error {
 	// Requests may still use them under a version that was dropped or cancelled.
 	h := k.hardState()
@@ -139,7 +138,7 @@ func cleanAfter(h *hardState, rings []*ring.Ring, lost []int) []int {
 	return without(slices.Compact(all), holdings(h.Storage, rings))
 }
 
-// build makes rings of records. It takes those that are known already from known.
+// build returns a ring for each record, reusing the rings in known that have the same version.
 func build(records []ring.Record, known []*ring.Ring, newRing func(ring.Record) (*ring.Ring, error)) ([]*ring.Ring, error) {
 	rings := make([]*ring.Ring, len(records))
 	for i := range records {
@@ -157,7 +156,7 @@ func build(records []ring.Record, known []*ring.Ring, newRing func(ring.Record) 
 	return rings, nil
 }
 
-// publish makes a hard state the current state. The caller has k.changing.
+// publish builds a State from h, and makes it current. The caller must hold k.changing.
 func (k *Keeper) publish(h *hardState, rings []*ring.Ring) {
 	if invariant.Enabled {
 		checkTransition(k.hardState(), h)
@@ -189,7 +188,7 @@ func (k *Keeper) publish(h *hardState, rings []*ring.Ring) {
 	if old == nil || old.Confirmed != next.Confirmed || !old.hardState.sameVersions(h) {
 		k.keepMembers(next)
 	}
-	k.Behind() // there may be more to do
+	k.Behind() // Wake Run, because the new state may give it more work.
 }
 
 // AwaitRequests returns once every request that has acquired a state before the call has released it.
@@ -205,7 +204,7 @@ func (k *Keeper) AwaitRequests(ctx context.Context) error {
 	return k.drain(ctx, func(s *State) bool { return slices.Contains(earlier, s) })
 }
 
-// logChange logs what has become of the ring.
+// logChange logs the notable differences between two states. old may be nil.
 func (k *Keeper) logChange(old, next *State) {
 	if next.Overtaken != "" && (old == nil || old.Overtaken != next.Overtaken) {
 		k.logger.Error("this node was force-removed and has stopped serving; "+
@@ -237,15 +236,13 @@ func (k *Keeper) logChange(old, next *State) {
 	}
 }
 
-// moved returns the partitions that a storage identity gains and loses between two sets of
-// rings.
+// moved returns the partitions that the store self gains and loses between two sets of rings.
 func moved(self uint64, from, to []*ring.Ring) (gained, lost []int) {
 	before, after := holdings(self, from), holdings(self, to)
 	return without(after, before), without(before, after)
 }
 
-// holdings returns the partitions that a storage identity holds under any of the rings, in
-// order.
+// holdings returns the sorted partitions that the store self holds in any of the rings.
 func holdings(self uint64, rings []*ring.Ring) []int {
 	var out []int
 	for _, r := range rings {
@@ -260,7 +257,7 @@ func holdings(self uint64, rings []*ring.Ring) []int {
 	return slices.Compact(out)
 }
 
-// without returns all but some. The latter are in order.
+// without returns a copy of its first argument without the elements of the second, which must be sorted.
 func without(all, some []int) []int {
 	return slices.DeleteFunc(slices.Clone(all), func(p int) bool {
 		_, found := slices.BinarySearch(some, p)
@@ -269,9 +266,9 @@ func without(all, some []int) []int {
 }
 
 const (
-	// savedName is what a hard state is saved under in the node's store.
+	// savedName is the metadata key of the hard state in the node's store.
 	savedName = "ring"
-	// saveTimeout bounds one attempt to save it.
+	// saveTimeout limits one attempt to save the hard state.
 	saveTimeout = 5 * time.Second
 	savedFormat = 1
 )
@@ -281,10 +278,9 @@ type savedHead struct {
 	Format int `json:"format"`
 }
 
-// Load reads what an earlier process over the same store knew of the ring, and tells the
-// pool. It is called before Run, if at all. It ignores what was saved under another identity
-// of the store. The error says that the store cannot be read, holds something else, or
-// belongs to a cluster with another number of partitions.
+// Load restores the ring state saved in the store, and announces it to the gossip pool. It must not be called
+// after [Keeper.Run]. It ignores state that was saved under a different storage ID. It fails if the state is
+// unreadable, corrupt or in an unsupported format, or has a different partition count.
 func (k *Keeper) Load(ctx context.Context) error {
 	if k.meta == nil {
 		return nil
@@ -334,7 +330,7 @@ func SavedCluster(ctx context.Context, meta kv.Metadata) string {
 	return saved.newest().Cluster
 }
 
-// checkSaved returns an error unless a hard state can have been saved.
+// checkSaved validates a hard state that was loaded from the store.
 func (h *hardState) checkSaved() error {
 	switch {
 	case h.Storage == 0:
@@ -354,7 +350,7 @@ func (h *hardState) encode() ([]byte, error) {
 	}{savedHead{savedFormat}, h})
 }
 
-// save keeps a hard state in the node's store, so that a later process keeps its promises.
+// save writes the hard state to the node's store, so that the node honors its promises after a restart.
 func (k *Keeper) save(ctx context.Context, h *hardState) error {
 	if k.meta == nil {
 		return nil
@@ -371,7 +367,7 @@ func (k *Keeper) save(ctx context.Context, h *hardState) error {
 	return nil
 }
 
-// announce tells the pool which ring this node knows.
+// announce updates this node's gossip metadata with its cluster ID, ring version and membership.
 func (k *Keeper) announce() {
 	s := k.State()
 	err := k.pool.Update(func(f *membership.NodeMeta) {
@@ -396,7 +392,7 @@ func (k *Keeper) announce() {
 // which often follow the zones.
 func (s *State) gossipsVersion() bool {
 	n := len(s.Ring.Members())
-	return n <= smallCluster || s.Self < 0 || s.Self%(n/asked) == 0
+	return n <= smallCluster || s.Self < 0 || s.Self%(n/fanout) == 0
 }
 
 // keepMembers tells the pool who the members are, once a majority has confirmed the ring.

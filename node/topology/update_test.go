@@ -114,7 +114,7 @@ func TestPartitionsAreEmptiedOnce(t *testing.T) {
 		p := &place{name: "n1", meta: w.newStore(), data: newShelf(w), storage: 1}
 		k := w.run(p, false)
 		in := &Knowledge{Records: []ring.Record{record(1, "c", "n1", "n2")}}
-		if err := k.deletion.place.Acquire(w.t.Context(), 1); err != nil {
+		if err := k.deletion.lock.Acquire(w.t.Context(), 1); err != nil {
 			t.Fatal(err)
 		}
 		learned := make(chan error)
@@ -145,7 +145,7 @@ func TestDeletionGivesWay(t *testing.T) {
 				k := w.places["n1"].keeper
 				w.places["n1"].data.linger = true
 				if waits {
-					if err := k.deletion.place.Acquire(w.t.Context(), 1); err != nil {
+					if err := k.deletion.lock.Acquire(w.t.Context(), 1); err != nil {
 						t.Fatal(err)
 					}
 				}
