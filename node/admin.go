@@ -13,10 +13,10 @@ import (
 
 // Errors of topology changes.
 var (
-	ErrMemberUp   = topology.ErrMemberUp   // Forget of a member that is up
-	ErrNoMember   = topology.ErrNoMember   // Forget of a node that is not a member
+	ErrMemberUp   = topology.ErrMemberUp   // the member to forget is still up
+	ErrNoMember   = topology.ErrNoMember   // the node to forget is not a member
 	ErrTooFew     = topology.ErrTooFew     // the change would lose a majority, or acknowledged writes
-	ErrLastMember = topology.ErrLastMember // Leave of the only member
+	ErrLastMember = topology.ErrLastMember // the only member cannot leave
 	ErrBusy       = topology.ErrBusy       // another topology change is in progress
 	ErrBlocked    = topology.ErrBlocked    // the ring cannot change while a member is down
 )
@@ -30,11 +30,12 @@ var (
 	ErrResume    = recovery.ErrResume    // restart under the former storage ID; see Node.Handoff
 )
 
-// Leave starts to drain this node, unless it is already draining. Status shows the progress, and Left the
-// end. Its errors are ErrLastMember, ErrTooFew, ErrBusy, ErrBlocked, kv.ErrFull, peer.ErrLate and ErrNotReady.
+// Leave starts to drain this node, unless it is already draining. [Node.Status] shows the progress, and
+// [Node.Left] signals completion. Its errors are ErrLastMember, ErrTooFew, ErrBusy, ErrBlocked, kv.ErrFull,
+// peer.ErrLate and ErrNotReady.
 func (n *Node) Leave(ctx context.Context) error { return n.admin.Leave(ctx) }
 
-// Left is closed when this node has left the ring permanently, and its process may exit.
+// Left returns a channel that is closed when this node has left the ring permanently, and its process may exit.
 func (n *Node) Left() <-chan struct{} { return n.keeper.Left() }
 
 // Needed returns nil if losing this node and its store now would lose no data. Otherwise the error
@@ -52,10 +53,11 @@ func (n *Node) Forget(ctx context.Context, name string, force bool) error {
 	return n.admin.Forget(ctx, name, force)
 }
 
-// Recover takes the next step toward serving the keys that are left after too many stores lost
-// data for an automatic rebuild. It deletes nothing. It returns nil if there is nothing left to
-// do, ErrBusy if it has to be called again, and ErrBlocked if members are unavailable, because
-// they may have newer data. With force it continues without them.
+// Recover brings a cluster back into service with its remaining keys, after too many stores have lost data for
+// an automatic rebuild. Each call performs one step, and deletes nothing.
+//
+// It returns nil when the recovery is complete, and ErrBusy if it must be called again. It returns ErrBlocked
+// if members are unavailable, because they may have newer data. With force, it continues without them.
 func (n *Node) Recover(ctx context.Context, force bool) error {
 	if err := n.recovery.Recover(ctx, force); err != nil {
 		return err
@@ -79,7 +81,7 @@ func Reset(ctx context.Context, store kv.Store, name string, partitions int) err
 	return recovery.ResetStore(ctx, store, name, partitions)
 }
 
-// MaxReplicas is the largest number of replicas that a cluster may be given.
+// MaxReplicas is the highest supported replication factor.
 const MaxReplicas = topology.MaxReplicas
 
 // ReplicasPlan is the effect of changing the replication factor.

@@ -24,11 +24,11 @@ import (
 // retried here: its coordinator sends the same entry to the replicas of the newer ring.
 type dispatch struct {
 	n       *Node
-	s       *topology.State // of the last try
+	s       *topology.State // the ring state of the last attempt
 	ops     []kv.Op
 	results []kv.Result
 	tickets tickets
-	room    int // see peer.Call
+	room    int // the size limit for values read; see peer.Call.Room
 
 	failed   []uint64          // the storage identities of coordinators that were unavailable
 	own      map[int]kv.Result // this node's failures as coordinator, by operation
@@ -38,7 +38,7 @@ type dispatch struct {
 
 // run performs the operations at the given indexes, which ascend for each key.
 func (d *dispatch) run(ctx context.Context, todo []int) {
-	for len(todo) > 0 { // even if ctx has ended, because each operation needs a result
+	for len(todo) > 0 { // Continue even if ctx is done, because each operation needs a result.
 		d.s = d.n.keeper.State()
 		parts := d.assign(todo)
 		d.tickets.issue(d.n, d.s, d.ops, todo)
@@ -55,8 +55,9 @@ func (d *dispatch) start(ctx context.Context, todo []int) {
 	d.run(ctx, todo)
 }
 
-// savesRoundTrip reports whether operations are quorum reads of which some would go to a distant coordinator. A single
-// read goes there anyway, because a coordinator asks another replica if one is late.
+// savesRoundTrip reports whether reading directly from the replicas would save a round trip: the operations are
+// all quorum reads, and some would go to a distant coordinator. It returns false for a single read, which
+// benefits from the coordinator asking another replica if one is late.
 func (d *dispatch) savesRoundTrip(todo []int) bool {
 	if len(todo) < 2 || d.n.self.Distances.Usual() == 0 || d.s.Read.Copies() < 2 {
 		return false
@@ -256,7 +257,7 @@ func waves(ops []kv.Op, todo []int) [][]int {
 		}
 		all[p.wave], last[string(ops[i].Key)] = append(all[p.wave], i), place{i, p.wave}
 	}
-	for _, wave := range all { // a coordinator shares rounds among neighbors of one kind
+	for _, wave := range all { // Sort by kind, because a coordinator batches adjacent operations of one kind.
 		slices.SortStableFunc(wave, func(a, b int) int { return cmp.Compare(class(a), class(b)) })
 	}
 	return all

@@ -1,12 +1,15 @@
-// Package node is one node of the cluster. It routes each operation to a replica of its key, which then
-// coordinates it, and retries the operation if that is safe.
+// Package node implements one node of a ThunderDB cluster. It routes each operation to a replica of its key,
+// which coordinates it, and retries the operation if that is safe.
 //
-// It guarantees that
+// Create a [Node] with [New], start it with [Node.Run], and submit operations with [Node.Do] or [Node.DoAll].
+// To embed ThunderDB in a program, use package server, which also sets up the store, gossip and listeners.
 //
-//   - an acknowledged write is stored on a quorum under every live version of the ring, of which a
-//     rebalance has several;
+// A node guarantees that:
+//
+//   - an acknowledged write is stored on a quorum in every ring version that is in use (there are several
+//     during a rebalance);
 //   - a read returns the newest write that was acknowledged before it began, or a later one;
-//   - an unknown outcome is an error, never a missing key or a success.
+//   - an unknown outcome is reported as an error, never as a missing key or a success.
 //
 // # The path of a PUT
 //

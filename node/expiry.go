@@ -1,4 +1,5 @@
 package node
 
-// Passed returns up to when a majority of the clocks allows expired data to be removed, in Unix milliseconds.
+// Passed returns a time, in Unix milliseconds, that a majority of the members' clocks have reached. Data that
+// has expired by then may be removed.
 func (s Substrate) Passed() int64 { return s.n.clock.Passed() }

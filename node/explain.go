@@ -15,7 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// ReplicaState is what one replica of a key holds.
+// ReplicaState describes one replica of a key, and the entry that it stores.
 type ReplicaState struct {
 	Name  string
 	HTTP  string
@@ -25,7 +25,7 @@ type ReplicaState struct {
 	Version kv.Version
 }
 
-// Explanation says where a key lives.
+// Explanation describes where a key is stored: its partition, owner and replicas, and the ring version.
 type Explanation struct {
 	Partition int
 	Owner     string
@@ -39,7 +39,7 @@ const (
 	stateDeleted = "deleted"
 	stateExpired = "expired"
 	stateAbsent  = "absent"
-	stateUnknown = "unknown" // it did not answer
+	stateUnknown = "unknown" // The replica did not answer.
 )
 
 // Explain returns a key's replicas and their entries: first the owner, then the other replicas that are
@@ -59,7 +59,7 @@ func (n *Node) Explain(ctx context.Context, key []byte) (Explanation, error) {
 		Partition: p, Owner: to.Members[0].Name, Ring: s.Version(),
 		Replicas: make([]ReplicaState, len(to.Members)),
 	}
-	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(time.Second)) // a slower replica is unknown
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(time.Second)) // Slower replicas are reported as unknown.
 	defer cancel()
 	key = slices.Clone(key)
 	var asking sync.WaitGroup

@@ -19,18 +19,19 @@ const AllDatabases = namespace.All
 type ListRequest struct {
 	Prefix []byte
 	Cursor string // from the previous page, or "" for the first
-	From   int    // the first partition
+	From   int    // the partition to start at
 	// Since, in Unix milliseconds, selects the entries written from then on, and returns deleted and
 	// expired keys as tombstones. 0 selects all live keys.
 	Since  int64
 	Limit  int  // entries per page
 	Bytes  int  // approximate size of a page's keys and values; 0 means the maximum, 1 MiB
 	Values bool // include the values
-	// Retain asks the cluster to keep tombstones, so that a later listing can continue from this one.
-	// On a page after the first, it renews that for the tombstones since Previous, if that is set.
+	// Retain asks the cluster to keep tombstones, so that a later listing can return the changes since this
+	// one. On pages after the first, it extends the retention of the tombstones written since Previous, if that
+	// is set.
 	Retain bool
-	// Previous is when that earlier listing began, if Since was set before it to catch delayed
-	// writes. Tombstones that were purged before then do not cause ErrSince.
+	// Previous is the start time of the listing that this one continues. Set it if Since is earlier than that,
+	// to catch delayed writes. Tombstones that were purged before Previous do not cause ErrSince.
 	Previous int64
 	// Expiring adds to a listing with Since the keys that can change without a new version: those
 	// that expire from then on, and those in use by a transaction.
@@ -49,10 +50,10 @@ type ListRequest struct {
 // Page is a page of a listing. An empty page need not be the last.
 type Page struct {
 	Entries  []Listed
-	Cursor   string // requests the next page
+	Cursor   string // the ListRequest.Cursor for the next page
 	Next     int    // the first partition of the next page
 	Complete bool   // whether this page is the last
-	Position uint64 // of the next page; see ByPosition
+	Position uint64 // the position at which the next page starts; see ByPosition
 }
 
 // Listed is one key of a listing. Size is the length of its value, even if values were not requested.

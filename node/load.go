@@ -15,8 +15,8 @@ type Record struct {
 	Line        int64 // its position in the input, for reports
 	Key, Value  []byte
 	ContentType string
-	Expires     int64 // as in kv.Entry
-	Need        int   // as in kv.Op
+	Expires     int64 // the expiry time, as in kv.Entry
+	Need        int   // the consistency level, as in kv.Op
 	Create      bool  // skip the record if its key exists
 	// Version, with Create, is the exported version, which the record keeps if that is safe. With the
 	// zero Version it gets a new one.
@@ -26,7 +26,8 @@ type Record struct {
 	Store func(ctx context.Context, cond *kv.Condition) error
 }
 
-// ErrContinued is returned by a [Record.Store] that a later load will finish. It is not counted.
+// ErrContinued is returned by [Record.Store] if a later load will finish the record. Such a record counts as
+// neither stored nor failed.
 var ErrContinued = bulk.ErrContinued
 
 // Failure is a record that may not have been stored.
@@ -47,8 +48,9 @@ func (n *Node) Load(ctx context.Context, report func(Failure)) *Load {
 	return &Load{n.loader.Start(ctx, func(f bulk.Failure) { report(Failure(f)) })}
 }
 
-// Add copies a record, and waits if its owner is behind. It rejects the record with ErrNotReady, ctx's
-// error, or peer.ErrLate after a long pause of this process. Every accepted record is counted.
+// Add queues a copy of a record, and blocks if the node that owns its key cannot keep up. It fails with
+// ErrNotReady, ctx's error, or peer.ErrLate after a long pause of this process. The outcome of every accepted
+// record is reflected in the counters.
 func (l *Load) Add(record Record) error { return l.load.Add(bulk.Record(record)) }
 
 // Close waits for the outcome of every record. Its error is ctx's.
@@ -63,7 +65,7 @@ func (l *Load) Failed() int64 { return l.load.Failed.Load() }
 // Existing returns how many records with Create have been skipped so far.
 func (l *Load) Existing() int64 { return l.load.Existing.Load() }
 
-// Seed is a file for [Node.LoadOnce].
+// Seed is a file of initial data for [Node.LoadOnce].
 type Seed struct {
 	// ID identifies the content, for example by its checksum.
 	ID string

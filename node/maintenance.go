@@ -21,7 +21,8 @@ func (m maintenanceCalls) Purge(ctx context.Context, s *topology.State, refs []k
 	return purged
 }
 
-// PurgeChecked is Purge that also returns the first error. Package maintenance prefers it.
+// PurgeChecked purges tombstones, and unlike Purge also returns the first error. Package maintenance prefers
+// it.
 func (m maintenanceCalls) PurgeChecked(ctx context.Context, s *topology.State, refs []kv.Ref) (int, error) {
 	return m.n.coordinator.Purge(ctx, s, refs)
 }

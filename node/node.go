@@ -62,10 +62,11 @@ var (
 // Config configures a node. A zero duration or count selects the default.
 type Config struct {
 	Name string // unique in the cluster
-	Boot uint64 // as in gossip; it increases with each start
+	Boot uint64 // the boot ID announced in gossip; see membership.NewBoot
 	// Ring configures the node's part in the ring. New sets its Name, Storage and Cache.
 	Ring topology.Config
-	// Others says that the node is meant to be one of several, so running alone is under-replication.
+	// Others is true if the node is meant to be one of several. Status then reports the cluster as degraded
+	// while the node runs alone.
 	Others bool
 	// Quarantine protects entries that the store holds without a ring state: the node neither
 	// bootstraps with them nor deletes them, unless a healthy majority can rebuild the store. See
@@ -88,7 +89,8 @@ type Config struct {
 	OutageGrace time.Duration
 	// HintDir, if set, is where earlier releases kept hints. It is deleted.
 	HintDir string
-	// Functions holds the functions of Updates by name. All nodes must have the same.
+	// Functions holds the functions that kv.Update operations can call, by name. It must be the same on all
+	// nodes.
 	Functions map[string]kv.Func
 	// ReturnsValue reports whether the answer of an Update may be as large as its key's value. Other Updates of a
 	// large value can share one write. If it is nil, any answer may be that large.
@@ -143,10 +145,11 @@ func (cfg *Config) applyDefaults() {
 	cfg.TombstoneGrace = cmp.Or(cfg.TombstoneGrace, maintenance.DefaultGrace)
 }
 
-// Node is one node. Its methods are safe for concurrent use.
+// Node is one node of a cluster. It stores replicas, and accepts operations on any key. Its methods are safe
+// for concurrent use.
 type Node struct {
 	cfg    Config
-	id     uint64 // the storage ID, in the versions of the writes that it coordinates
+	id     uint64 // the storage ID, which is part of the version of each write that this node coordinates
 	logger hclog.Logger
 	memory peer.Memory
 
@@ -199,7 +202,7 @@ type Node struct {
 	calling    sync.WaitGroup // the connections to other nodes, which hangUp closes
 	hangUp     func()         // set by Run
 
-	// ticketExpired is when a write of this node last came too late for its ticket, or nil.
+	// ticketExpired is when one of this node's writes last failed because its ticket had expired, or nil.
 	ticketExpired atomic.Pointer[time.Time]
 }
 
@@ -391,7 +394,8 @@ func (n *Node) identity() peer.Identity {
 	}
 }
 
-// Now returns the time that decides expiry. A node that has just started asks the others first.
+// Now returns the current time as used for key expiry. A node that has just started first compares its clock
+// with the other nodes' clocks.
 func (n *Node) Now() time.Time {
 	n.clock.Await()
 	return time.UnixMilli(n.clock.Now())
@@ -400,7 +404,7 @@ func (n *Node) Now() time.Time {
 // Name returns the node's name.
 func (n *Node) Name() string { return n.cfg.Name }
 
-// Ring returns the ring whose replicas are read, or nil if none is known.
+// Ring returns the ring version that reads use, or nil if none is known.
 func (n *Node) Ring() *ring.Ring {
 	s := n.keeper.State()
 	if s == nil {

@@ -11,18 +11,21 @@ import (
 // NotificationLayer sends keyspace notifications. Package server provides it; other programs do not implement it.
 type NotificationLayer interface {
 	replica.Notifier
-	// Prepare and Report enclose each batch of a bulk load. Prepare may modify the operations.
+	// Prepare is called before each batch of a bulk load, and may modify its operations. Report is called
+	// afterward.
 	Prepare(ops []kv.Op)
 	Report(ops []kv.Op, result func(i int) *kv.Result)
-	// Reports returns whether the expiry of a key at a Unix millisecond is to be announced.
+	// Reports returns whether to send a notification for a key that expires at the given time, in Unix
+	// milliseconds.
 	Reports(expires int64) bool
-	// Receive takes a kv.Publish with a content type, which those of clients lack. It must not block.
+	// Receive handles an internal Pub/Sub message, which unlike a client's message has a content type. It must
+	// not block.
 	Receive(message *kv.Op)
 	// Dropped reports a key that the executor has deleted to free memory.
 	Dropped(key []byte)
 }
 
-// NotificationSubstrate is the node as its notification layer uses it.
+// NotificationSubstrate exposes the node operations that a [NotificationLayer] needs.
 type NotificationSubstrate struct{ WatchSubstrate }
 
 // AttachNotifications adds the notification layer. It must be called before Run and before any operation.
@@ -33,7 +36,7 @@ func (n *Node) AttachNotifications(layer NotificationLayer) NotificationSubstrat
 	return NotificationSubstrate{WatchSubstrate{n}}
 }
 
-// PublishTo is [Node.Publish] for one member, which may be this node.
+// PublishTo delivers Pub/Sub messages to a single member, which may be this node.
 func (s NotificationSubstrate) PublishTo(ctx context.Context, member string, messages []kv.Op) error {
 	call := peer.Call{Lane: peer.Messages, Ops: messages, Results: make([]kv.Result, len(messages))}
 	if member == s.cfg.Name {
@@ -47,7 +50,8 @@ func (s NotificationSubstrate) PublishTo(ctx context.Context, member string, mes
 	return client.Do(ctx, &call)
 }
 
-// Passed returns a time that a majority of the clocks has reached. It advances about once a second.
+// Passed returns a time, in Unix milliseconds, that a majority of the members' clocks have reached. It advances
+// about once a second.
 func (s NotificationSubstrate) Passed() int64 { return s.clock.Passed() }
 
 // Partitions returns the number of partitions.
@@ -59,12 +63,13 @@ func (s NotificationSubstrate) Coordinates(key []byte) bool {
 	return len(replicas) > 0 && replicas[0] == s.cfg.Name
 }
 
-// Peek is [Substrate.Peek].
+// Peek returns a key's entry in the local store. It does not count as an access for eviction.
 func (s NotificationSubstrate) Peek(ctx context.Context, key []byte) (kv.Entry, error) {
 	return Substrate{s.Node}.Peek(ctx, key)
 }
 
-// ScanStore visits the entries that this node's own store holds of a partition, if it can list them.
+// ScanStore calls visit for each entry of a partition in the local store. It does nothing unless the store is a
+// [kv.Scanner].
 func (s NotificationSubstrate) ScanStore(ctx context.Context, partition int, visit func(*kv.Entry) bool) error {
 	if scanner, ok := s.store.(kv.Scanner); ok {
 		return scanner.Scan(ctx, partition, nil, visit)

@@ -12,15 +12,15 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// publishTimeout is how long other nodes have to take a small message.
+// publishTimeout is how long Publish waits for other nodes. Large messages get additional time.
 const publishTimeout = 2 * time.Second
 
-// Publish gives messages, each a kv.Publish, to who subscribes to their channels: at this node, and
-// at all others that are up. It returns for each how many got it. Subscribers get those of one
-// call, and of one call after the other, in their order.
+// Publish delivers Pub/Sub messages, each a [kv.Publish] operation, to their channels' subscribers on all nodes
+// that are up. It returns the number of subscribers that received each message. Messages arrive in order, both
+// within one call and across consecutive calls.
 //
-// A message is sent once. Whoever subscribes at a node that is not reached, or does not take it in
-// time, does not get it, and is not counted.
+// Delivery is at most once. Subscribers on a node that is unreachable or too slow are not counted, and may miss
+// the message.
 func (n *Node) Publish(ctx context.Context, messages []kv.Op) []int {
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(publishTimeout)+timelimit.ForTransfer(coordinator.BytesOf(messages)))
 	defer cancel()

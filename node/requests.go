@@ -15,7 +15,7 @@ import (
 // requests is the request path as the packages under internal use it.
 type requests struct{ n *Node }
 
-// DoAll is [Node.DoAll] without the owners.
+// DoAll runs operations through [Node.DoAll], and returns only their results.
 func (r requests) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
 	results := make([]kv.Result, len(ops))
 	for i, reply := range r.n.DoAll(ctx, ops) {
@@ -72,7 +72,7 @@ func (r requests) MajorityUp(key []byte) bool { return r.n.router.majorityUp(key
 
 // PromiseFloor implements [bulk.Writer].
 func (r requests) PromiseFloor(ctx context.Context) uint64 {
-	ctx, cancel := context.WithTimeout(ctx, glanceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, firstQueryTimeout)
 	defer cancel()
 	floors, _, _ := member.AskAll[uint64](ctx, &r.n.self, replica.FloorQuestion, nil) // a silent replica is repaired later
 	return slices.Max(append(slices.Collect(maps.Values(floors)), r.n.replica.PromiseFloor()))

@@ -25,8 +25,8 @@ const (
 	// resolveTimeout bounds how much later a client gets its error if no majority answers.
 	resolveTimeout  = 3 * time.Second
 	maxInquiryPause = time.Second
-	// glanceTimeout bounds the first queries, which must not wait for a replica that is paused.
-	glanceTimeout = 100 * time.Millisecond
+	// firstQueryTimeout limits the first queries, which must not wait for a replica that is paused.
+	firstQueryTimeout = 100 * time.Millisecond
 )
 
 // resolution determines the outcomes of a dispatch's failed writes, as package attempt describes.
@@ -36,18 +36,18 @@ type resolution struct {
 	barriers map[string]kv.Version // by key, once they are stored
 }
 
-// resolve gives each of the sent operations whose outcome is unknown its real result, or
-// peer.ErrNotSent. One that cannot be resolved keeps its error.
+// resolve determines the outcome of each sent operation for which it is unknown. It sets the real result if the
+// write was applied, and peer.ErrNotSent if not. An operation that cannot be resolved keeps its error.
 func (d *dispatch) resolve(ctx context.Context, sent []int) {
 	r := resolution{dispatch: d, barriers: map[string]kv.Version{}}
-	above, unanswered := map[int]kv.Version{}, false // what each barrier must reach
+	above, unanswered := map[int]kv.Version{}, false // the minimum barrier version for each operation
 	for _, i := range sent {
 		result := &d.results[i]
 		ticket, ok := attempt.TicketOf(&d.ops[i])
 		if !ok || !coordinator.UnknownOutcome(result.Err) {
 			continue
 		}
-		if !errors.Is(result.Err, peer.ErrUnavailable) { // only attempt.ErrContended has travelled
+		if !errors.Is(result.Err, peer.ErrUnavailable) { // A remote coordinator's error arrives as only attempt.ErrContended.
 			result.Err = fmt.Errorf("%w: %w", peer.ErrUnavailable, result.Err)
 		}
 		// A coordinator that has answered will use no other version than the one it names.
@@ -65,13 +65,13 @@ func (d *dispatch) resolve(ctx context.Context, sent []int) {
 	ctx, cancel := timelimit.WithProgress(ctx, resolveTimeout, d.n.transport.LastTransferOfAny) // a barrier rewrites the value
 	defer cancel()
 	if unanswered { // if a majority has the write, the key needs no new version
-		r.inquire(ctx, glanceTimeout)
+		r.inquire(ctx, firstQueryTimeout)
 	}
 	r.storeBarriers(ctx, above)
 	// The barrier may still be on its way to a replica whose log is needed.
 	for pause := time.Duration(0); len(r.open) > 0 && pause < maxInquiryPause && ctx.Err() == nil; pause = 2*pause + 5*time.Millisecond {
 		time.Sleep(pause)
-		r.inquire(ctx, glanceTimeout+2*pause)
+		r.inquire(ctx, firstQueryTimeout+2*pause)
 	}
 }
 
@@ -98,14 +98,14 @@ func (r *resolution) storeBarriers(ctx context.Context, above map[int]kv.Version
 	r.open = slices.DeleteFunc(r.open, func(i int) bool { return r.barriers[string(r.ops[i].Key)].IsZero() })
 }
 
-// testimony is one replica's log.
-type testimony struct {
+// replicaLog is one replica's answer to a query of its write log.
+type replicaLog struct {
 	attempt.Report
 	storage uint64
 	elapsed time.Duration // see attempt.Witness
 }
 
-func (t testimony) witness(m *ring.Member, key []byte, barrier kv.Version) attempt.Witness {
+func (t replicaLog) witness(m *ring.Member, key []byte, barrier kv.Version) attempt.Witness {
 	var flushes replica.FlushTimes
 	flushes.Merge(t.Flushes)
 	return attempt.Witness{
@@ -132,12 +132,12 @@ func (r *resolution) inquire(ctx context.Context, timeout time.Duration) {
 			asked[m.Storage] = m
 		}
 	}
-	answers, heard := make(chan testimony, len(asked)), map[uint64]testimony{}
+	answers, heard := make(chan replicaLog, len(asked)), map[uint64]replicaLog{}
 	n, issued := r.n, r.tickets.issued
 	for _, m := range asked {
 		n.background.Go(func() {
 			report := readLog(ctx, n, m, query)
-			answers <- testimony{report, m.Storage, time.Since(issued)}
+			answers <- replicaLog{report, m.Storage, time.Since(issued)}
 		})
 	}
 	for len(r.open) > 0 && len(heard) < len(asked) {
@@ -191,7 +191,7 @@ func replicasUnder(rings []*ring.Ring, key []byte) (members []*ring.Member, quor
 }
 
 // decide closes the operations for which the logs heard so far suffice.
-func (r *resolution) decide(rings []*ring.Ring, heard map[uint64]testimony) {
+func (r *resolution) decide(rings []*ring.Ring, heard map[uint64]replicaLog) {
 	byKey := map[string]*attempt.Evidence{}
 	r.open = slices.DeleteFunc(r.open, func(i int) bool {
 		op, key := &r.ops[i], string(r.ops[i].Key)

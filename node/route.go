@@ -25,7 +25,7 @@ type Reply struct {
 // Reply.Err is as in [kv.Result], or ErrNotReady, peer.ErrLate, ErrBadNeed or ctx's error. Do does not
 // retain op, its bytes or dst.
 func (n *Node) Do(ctx context.Context, op *kv.Op, dst []byte) Reply {
-	if n.mayBeLegacy(op.Key) { // only DoAll handles those
+	if n.mayBeLegacy(op.Key) { // Only DoAll handles keys in the legacy format.
 		reply := n.DoAll(ctx, []kv.Op{*op})[0]
 		reply.Entry.Value = append(dst[:0], reply.Entry.Value...)
 		return reply
@@ -57,7 +57,8 @@ func (n *Node) Do(ctx context.Context, op *kv.Op, dst []byte) Reply {
 
 var onlyFirst = []int{0}
 
-// doOne is a dispatch whose first try allocates nothing. It returns the ring state that it used last.
+// doOne sends a single operation to its coordinator, and retries it if necessary. The first attempt allocates
+// nothing. It returns the ring state of the last attempt.
 func (n *Node) doOne(ctx context.Context, s *topology.State, c *coordinator.CallOfOne, dst []byte) *topology.State {
 	op := &c.Ops[0]
 	var t tickets
@@ -111,7 +112,7 @@ func (n *Node) DoAll(ctx context.Context, ops []kv.Op) []Reply {
 	b.results = slices.Grow(b.results, len(ops))[:len(ops)]
 	results := b.results
 	if slices.ContainsFunc(ops, func(op kv.Op) bool { return op.Verb.IsWrite() }) {
-		b.ops = append(b.ops, ops...) // for the tickets
+		b.ops = append(b.ops, ops...) // Copy the operations, because issuing tickets modifies them.
 		ops = b.ops
 	}
 	s, err := n.doAll(ctx, ops, results, tickets{}, n.layer)

@@ -93,7 +93,7 @@ func (r *router) rankOf(m *ring.Member) rank {
 func (r *router) ownRank() rank {
 	s := r.self.Keeper.State()
 	switch {
-	case !s.Confirmed, s.Backfilling(), r.barred() != nil:
+	case !s.Confirmed, s.Backfilling(), r.checkWritable() != nil:
 		return unfit
 	case r.self.Peers.Slowness() != nil:
 		return slow
@@ -114,8 +114,9 @@ func (r *router) majorityUp(key []byte) bool {
 	return plan.Write.Reached(up)
 }
 
-// barred returns why this node should not coordinate writes: its store is stalled, or too full to save the clock.
-func (r *router) barred() error { return cmp.Or(r.stall.Stalled(), r.clock.Full()) }
+// checkWritable returns an error if this node should not coordinate writes, because its store is stalled or too
+// full to save the clock.
+func (r *router) checkWritable() error { return cmp.Or(r.stall.Stalled(), r.clock.Full()) }
 
 // noCoordinator returns the error of an operation that all its replicas have failed to coordinate.
 // last is the error of the last attempt. A node whose disk is completely full declines to coordinate.

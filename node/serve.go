@@ -21,7 +21,7 @@ func (n *Node) Serve(ctx context.Context, call *peer.Call) {
 		n.replica.Serve(ctx, call)
 		return
 	}
-	if err := n.router.barred(); err != nil && call.Lane == peer.Writes { // The sender will try another replica.
+	if err := n.router.checkWritable(); err != nil && call.Lane == peer.Writes { // The sender will try another replica.
 		kv.FailAll(call.Results, peer.NotSent(fmt.Errorf("%s: %w: %w", n.cfg.Name, peer.ErrUnavailable, err)))
 		return
 	}

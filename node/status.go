@@ -58,27 +58,27 @@ func (n *Node) StoreHangs() time.Duration {
 	return 0
 }
 
-// Slow reports whether other members do this node's work where they can, because it is much slower than
-// they are, or recently was. It remains a replica.
+// Slow reports whether this node is, or recently was, much slower than the other members. They then take over
+// as much of its work as they can, but it remains a replica.
 func (n *Node) Slow() bool { return n.peers.Slowness() != nil }
 
-// ClockOffset returns how far this node's clock is ahead of the others': see
-// [clock.Clock.Offset].
+// ClockOffset returns how far this node's clock is ahead of the other members' clocks, or a negative duration
+// if it is behind. See [clock.Clock.Offset].
 func (n *Node) ClockOffset() time.Duration { return n.clock.Offset() }
 
 // ClockSkew returns the largest difference between this node's clock and another member's.
 func (n *Node) ClockSkew() time.Duration { return n.clock.LargestSkew() }
 
-// MemberState is one node of the cluster, as the node asked sees it.
+// MemberState describes one node of the cluster in a [Status].
 type MemberState struct {
 	Name, HTTP, Peer, Gossip string
 	Status                   string // alive, suspect, down, joining or leaving
 	Weight                   int
 	Zone                     string
-	Partitions               int // that it owns
-	Held                     int // partitions that it is a replica of
+	Partitions               int // number of partitions that it owns
+	Held                     int // number of partitions that it stores, including those it owns
 	Keys, Bytes              int64
-	Version                  string // of its binary
+	Version                  string // software version
 	Trouble                  string // why its store is unusable, or ""
 	Lacks                    string // why it is missing writes, or ""
 	Silent                   bool   // it did not answer, so its statistics are unknown
@@ -87,7 +87,7 @@ type MemberState struct {
 	// Eviction is the eviction policy, and Evicted counts the keys evicted since the node started.
 	Eviction string
 	Evicted  int64
-	// These are as in health.Work.
+	// These are the request, repair and storage statistics of [health.Work].
 	Requests, RequestMicros, Repaired int64
 	StoreBytes, StoreLimit            int64
 	Tombstones                        int64 // deleted and expired keys that still take space
@@ -125,9 +125,9 @@ func storeDamage(d *health.Damage) StoreDamage {
 // StoreDamage returns the damage to this node's store. It does not wait for the disk.
 func (n *Node) StoreDamage() StoreDamage { return storeDamage(n.healer.Report()) }
 
-// Status is the state of the cluster, as the node asked sees it.
+// Status is the state of the cluster, as seen by the node that reports it.
 type Status struct {
-	// State is the worst state among Problems, which are sorted worst first, or OK.
+	// State is the worst state among Problems, or OK if there are none. Problems is sorted worst first.
 	State    health.State
 	Problems []health.Problem
 
@@ -196,10 +196,10 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 	return out, nil
 }
 
-// outside is Status for a node that has no ring.
+// outside builds the Status of a node that has no ring yet.
 func (n *Node) outside(view *membership.View, held map[string]health.Stats) Status {
 	out := Status{State: health.Down}
-	if !view.Network().Starting { // Until then, a cluster that has contacted this node is probably its own.
+	if !view.Network().Starting { // During startup, a cluster that has contacted this node is probably its own.
 		out.Foreign = view.Foreign()
 	}
 	v := health.View{Self: n.cfg.Name, Pool: view, Stats: held, Now: time.Now()}
@@ -216,7 +216,7 @@ func (n *Node) outside(view *membership.View, held map[string]health.Stats) Stat
 			answered = true
 		}
 	}
-	if answered { // one is enough to join
+	if answered { // One responsive node is enough to join through.
 		silent = nil
 	}
 	out.Problems = []health.Problem{health.Outside(n.cfg.Name, time.Since(n.self.Started), n.keeper.Unfounded(), silent)}
@@ -244,8 +244,9 @@ type Upkeep struct {
 	Hints    int64 // hints that this node holds for other members
 	Repaired int64 // entries that this node has repaired since it started, on any replica
 	Purged   int64 // tombstones removed from its store since it started
-	// OldestPromise is since when some key has had an unfinished conditional write, or zero. That blocks
-	// its repair on this node. Writes that were interrupted before the node restarted are not included.
+	// OldestPromise is the start time of the oldest unfinished conditional write, or zero. Such a write blocks
+	// the repair of its key on this node. Writes that were interrupted before the node restarted are not
+	// included.
 	OldestPromise time.Time
 	// Compares reports whether this node runs anti-entropy. Compared is when its last complete and
 	// successful round began, or zero.
@@ -257,7 +258,7 @@ type Upkeep struct {
 	UnderReplicated int
 }
 
-// Upkeep returns what this node knows without asking others.
+// Upkeep returns this node's maintenance metrics, without contacting other nodes.
 func (n *Node) Upkeep() Upkeep {
 	s := n.keeper.State()
 	if s == nil {

@@ -13,9 +13,10 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// How long a coordinator has to give a write its version. A barrier may move the hybrid clocks that
-// far ahead. A write that is late and gets no extension is sent again with a longer window, and finally
-// without a ticket, so that overload or a wrong clock cannot block it.
+// These constants define a ticket's window, the time within which a coordinator must assign the write's
+// version. A barrier may move the hybrid clocks that far ahead. A write that is late and gets no extension is
+// sent again with a longer window, and finally without a ticket, so that overload or a wrong clock cannot block
+// it.
 const (
 	ticketWindow      = 400 * time.Millisecond
 	ticketWindowPerOp = 200 * time.Microsecond
@@ -32,7 +33,7 @@ const (
 type tickets struct {
 	off      bool
 	expiries int
-	issued   time.Time // the last ones
+	issued   time.Time // when the latest tickets were issued
 }
 
 // issue replaces the tickets of the operations at the given indexes. Only writes at the default

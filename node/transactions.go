@@ -30,7 +30,7 @@ type TransactionLayer interface {
 	Receive(ctx context.Context, message []byte) ([]byte, error)
 }
 
-// Substrate is the node as its transaction layer uses it.
+// Substrate exposes the node operations that a [TransactionLayer] needs.
 type Substrate struct{ n *Node }
 
 // Attach adds the transaction layer. It must be called before Run and before any operation.
@@ -56,7 +56,7 @@ type slowPeerUser interface {
 	FindSlowPeersWith(isSlow func(name string) bool)
 }
 
-// DoAll is [Node.DoAll] on entries as they are stored. It may modify ops.
+// DoAll runs operations on the stored entries, bypassing the transaction layer. It may modify ops.
 func (s Substrate) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
 	results := make([]kv.Result, len(ops))
 	if _, err := s.n.doAll(ctx, ops, results, tickets{}, nil); err != nil {
@@ -65,7 +65,8 @@ func (s Substrate) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
 	return results
 }
 
-// List is [Node.List] that leaves claims in place. It also lists internal keys, as database 16.
+// List returns a page of the stored entries, without resolving transactions' claims. Unlike [Node.List], it
+// also lists internal keys, as database 16.
 func (s Substrate) List(ctx context.Context, req ListRequest) (Page, error) {
 	return pageOf(s.n.lister.Stored(ctx, keyspace.ListRequest(req), true))
 }
@@ -78,7 +79,7 @@ func (s Substrate) Peek(ctx context.Context, key []byte) (kv.Entry, error) {
 // Now returns the time for expiry, in Unix milliseconds.
 func (s Substrate) Now() int64 { return s.n.clock.Now() }
 
-// PinTombstones is [Node.PinTombstones].
+// PinTombstones asks the cluster to keep new tombstones until release is called; see [Node.PinTombstones].
 func (s Substrate) PinTombstones() (since int64, release func()) { return s.n.PinTombstones() }
 
 // CountRequests records client operations that have not passed through [Node.DoAll], and have just finished.
@@ -87,7 +88,7 @@ func (s Substrate) CountRequests(ops int, began time.Time) { s.n.monitor.CountRe
 // Name returns the node's name.
 func (s Substrate) Name() string { return s.n.cfg.Name }
 
-// Room is [Node.Room].
+// Room returns the store's free and total capacity in bytes, or zeros if unknown.
 func (s Substrate) Room() (free, total int64) { return s.n.Room() }
 
 // WriteLatency returns how long a durable write to the node's store has taken in the last seconds.
@@ -99,8 +100,8 @@ func (s Substrate) Slowness() *slowness.Verdict { return s.n.peers.Slowness() }
 // Cache returns the eviction controls of the node's store, or nil if it has no eviction policy.
 func (s Substrate) Cache() evict.Cache { return s.n.eviction.Cache }
 
-// Enabled returns nil if all members support transactions, and otherwise feature.ErrDisabled or
-// ErrNotReady. Unless it is asked to wait, it does not allow for a negotiation in progress.
+// Enabled returns nil if all members support transactions, and otherwise feature.ErrDisabled or ErrNotReady. If
+// wait is true, it first waits for a feature level negotiation that is in progress.
 func (s Substrate) Enabled(wait bool) error {
 	switch _, err := s.n.self.State(); {
 	case err != nil || s.n.levels.Enabled(feature.Transactions):
@@ -123,7 +124,7 @@ func (s Substrate) Members() (names []string) {
 	return names
 }
 
-// Ring returns the ring that the node reads under, or nil if it has none.
+// Ring returns the ring version that reads use, or nil if the node is not ready.
 func (s Substrate) Ring() *ring.Ring {
 	state, err := s.n.self.State()
 	if err != nil {
@@ -156,7 +157,8 @@ func (s Substrate) Send(ctx context.Context, name string, urgent bool, message [
 	return s.SendOn(ctx, name, 0, message)
 }
 
-// SendOn is Send for a message that is not urgent. It waits only for earlier messages on its channel.
+// SendOn sends a message that is not urgent, and returns the answer. The message waits only for earlier
+// messages on the same channel.
 func (s Substrate) SendOn(ctx context.Context, name string, channel uint8, message []byte) ([]byte, error) {
 	return s.send(ctx, name, peer.Call{Lane: peer.Transactions, Channel: channel}, message)
 }
@@ -179,7 +181,7 @@ func (d *dispatch) runWave(ctx context.Context, wave []int, layer TransactionLay
 	}
 	plain := wave
 	if slices.ContainsFunc(wave, func(i int) bool { return layer.Expects(&d.ops[i]) }) {
-		diverted := map[string]bool{} // all that follow on a key go the same way
+		diverted := map[string]bool{} // Once an operation goes to the layer, later ones on its key do too.
 		plain = slices.DeleteFunc(slices.Clone(wave), func(i int) bool {
 			if op := &d.ops[i]; !diverted[string(op.Key)] && !layer.Expects(op) {
 				return false

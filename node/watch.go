@@ -22,7 +22,7 @@ type WatchLayer interface {
 	Answer(ctx context.Context, request json.RawMessage) (any, error)
 }
 
-// WatchSubstrate is the node as its watch layer uses it.
+// WatchSubstrate exposes the node operations that a [WatchLayer] needs.
 type WatchSubstrate struct{ *Node }
 
 // AttachWatches adds the watch layer. It must be called before Run and before any operation.
@@ -44,8 +44,8 @@ func (s WatchSubstrate) Enabled() error {
 	return s.CheckFeature(feature.Watch, "a watch")
 }
 
-// Members returns all members, including those that are down, joining or leaving. Without any
-// tolerated of them, every write quorum still has a member.
+// Members returns all members, including those that are down, joining or leaving. tolerated is how many of them
+// a watcher can miss while still hearing from at least one member of every write quorum.
 func (s WatchSubstrate) Members() (names []string, tolerated int) {
 	state, err := s.self.State()
 	if err != nil {
@@ -86,7 +86,8 @@ func (s WatchSubstrate) History() (cluster string, inCursors bool) {
 // Evicts reports whether the node has an eviction policy.
 func (s WatchSubstrate) Evicts() bool { return s.eviction.Cache != nil }
 
-// LastBackdated returns about when a load last kept old versions or a recovery ended, in Unix milliseconds, or 0.
+// LastBackdated returns the approximate time at which entries with old versions last appeared, through a bulk
+// load or a recovery. The result is in Unix milliseconds, or 0 for never.
 func (s WatchSubstrate) LastBackdated(ctx context.Context) (int64, error) {
 	reply := s.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: derived.BackdatedKey()}}, nil)
 	if errors.Is(reply.Err, kv.ErrNotFound) {
