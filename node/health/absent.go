@@ -13,18 +13,18 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// lapse is in which way a member does not do its part.
+// lapse is the reason why a member is unavailable, or present if it is available.
 type lapse int
 
 const (
 	present   lapse = iota
-	gone            // it is down
-	emptied         // its node is back with another store
-	forgotten       // others take over what it held
-	departed        // it is down, and only this node's outdated ring still has it
-	silent          // it does not answer
-	hanging         // its store does not
-	starting        // it does not serve yet, or no more
+	gone            // The member is down.
+	emptied         // Its node has restarted with a different store.
+	forgotten       // It was removed, and other members are taking over its partitions.
+	departed        // It is down, and only this node's outdated ring still lists it.
+	silent          // It is up in gossip, but does not answer.
+	hanging         // Its store is unresponsive or unusable.
+	starting        // It is not serving, because it is starting or stopping.
 )
 
 // kind returns the kind of problem for a member that is not present.
@@ -44,7 +44,7 @@ func (l lapse) kind() string {
 	return problemkind.MemberStarting
 }
 
-// lapseOf returns how a member does not do its part.
+// lapseOf returns why a member is unavailable, or present if it is available.
 func (v *View) lapseOf(m *ring.Member) lapse {
 	seen, known := v.Pool.Find(m.Name)
 	st, answered := v.Stats[m.Name]
@@ -74,7 +74,7 @@ func isDown(pool *membership.View, name string) bool {
 	return !known || seen.Status == membership.Down
 }
 
-// away returns the members of live ring versions that do not do their part, each once.
+// away returns the unavailable members of all live ring versions, without duplicates.
 func (v *View) away() []*ring.Member {
 	var out []*ring.Member
 	seen := map[uint64]bool{}
@@ -82,8 +82,8 @@ func (v *View) away() []*ring.Member {
 		members := r.Members()
 		for i := range members {
 			m := &members[i]
-			givenUp := v.State.GaveUp(r) && v.State.Forgotten(m.Storage) // nobody counts on it any more
-			if !seen[m.Storage] && !givenUp && v.lapseOf(m) != present {
+			forceRemoved := v.State.GaveUp(r) && v.State.Forgotten(m.Storage) // No quorum needs such a member.
+			if !seen[m.Storage] && !forceRemoved && v.lapseOf(m) != present {
 				out = append(out, m)
 			}
 			seen[m.Storage] = true
@@ -92,7 +92,7 @@ func (v *View) away() []*ring.Member {
 	return out
 }
 
-// Coverage returns how the partitions are served by the members that do their part, and can read them.
+// Coverage returns the availability of the partitions, counting only undamaged replicas on available members.
 func (v *View) Coverage() Coverage {
 	if len(v.away()) == 0 && len(v.damagedMembers()) == 0 {
 		return Coverage{copies: v.State.Read.Copies()}
@@ -100,7 +100,8 @@ func (v *View) Coverage() Coverage {
 	return v.coverage(v.isClosed)
 }
 
-// coverage is Coverage without the replicas for which closed holds.
+// coverage computes the availability of the partitions. It excludes unavailable members, and the replicas for
+// which closed returns true.
 func (v *View) coverage(closed func(m *ring.Member, partition int) bool) Coverage {
 	holds := func(m *ring.Member) bool { return v.lapseOf(m) == present || v.waitsToExit(m) }
 	c := coverEach(v.State, func(m *ring.Member, p int) bool { return holds(m) && !closed(m, p) })
@@ -123,8 +124,7 @@ func (v *View) returned(m *ring.Member) bool {
 	return v.lapseOf(m) == forgotten && UpIn(v.Pool)(m) && answered && st.Trouble == ""
 }
 
-// absences finds members that do not do their part, and whether all keys are served
-// without them.
+// absences reports each unavailable member, or a single outage if some keys cannot be served without them.
 func (v *View) absences() []Problem {
 	away := v.away()
 	if len(away) == 0 {
@@ -145,13 +145,13 @@ func (v *View) absences() []Problem {
 			exiting = append(exiting, v.advise(p, m))
 			continue
 		}
-		p := Problem{Kind: v.lapseOf(m).kind(), State: Degraded, Node: m.Name, What: fmt.Sprintf("%s %s; %s", m.Name, v.how(m), effect)}
+		p := Problem{Kind: v.lapseOf(m).kind(), State: Degraded, Node: m.Name, What: fmt.Sprintf("%s %s; %s", m.Name, v.describeLapse(m), effect)}
 		out = append(out, v.advise(p, m))
 	}
 	return append(out, exiting...) // They may be waiting for the others.
 }
 
-// outage is that some partitions are not served.
+// outage builds the problem for partitions that have no quorum because the members in away are unavailable.
 func (v *View) outage(away []*ring.Member, unserved int) Problem {
 	if v.isConnecting() {
 		return v.connecting()
@@ -172,8 +172,8 @@ func (v *View) outage(away []*ring.Member, unserved int) Problem {
 		if isDown(v.Pool, m.Name) { // a removed member still has its data
 			stopped = append(stopped, m.Name)
 		}
-		if m.Name != v.Self || v.lapseOf(m) != starting || len(away) == 1 { // else it waits for the others
-			how = append(how, m.Name+" "+v.how(m))
+		if m.Name != v.Self || v.lapseOf(m) != starting || len(away) == 1 { // Omit this node if it only waits for the others.
+			how = append(how, m.Name+" "+v.describeLapse(m))
 		}
 	}
 	p := Problem{
@@ -201,8 +201,8 @@ func (v *View) outage(away []*ring.Member, unserved int) Problem {
 	return p
 }
 
-// how says of a member what it does instead of its part.
-func (v *View) how(m *ring.Member) string {
+// describeLapse returns a phrase such as "is down" that says why a member is unavailable.
+func (v *View) describeLapse(m *ring.Member) string {
 	switch v.lapseOf(m) {
 	case gone:
 		if a, known := v.Down[m.Storage]; known {
@@ -232,8 +232,8 @@ func (v *View) how(m *ring.Member) string {
 	return "is not serving (" + v.Stats[m.Name].Waits + ")"
 }
 
-// advise gives p the first remedy for any of the members that are away. If none needs one, p ends
-// when they have started, or have been replaced by a rebalance.
+// advise sets p's advice to the first that applies to any of the unavailable members. If none needs action, p
+// is expected to resolve when they have started, or when a rebalance has replaced them.
 func (v *View) advise(p Problem, away ...*ring.Member) Problem {
 	var tasks []task
 	for _, m := range away {
@@ -250,12 +250,12 @@ func (v *View) advise(p Problem, away ...*ring.Member) Problem {
 	return p.endedBy(tasks...)
 }
 
-// adviceFor says what to do about a member that does not do its part. There is no advice if a background
-// task deals with it.
+// adviceFor returns the advice for an unavailable member. It is empty if a background task will resolve the
+// problem.
 func (v *View) adviceFor(m *ring.Member) remedy.Advice {
 	switch v.lapseOf(m) {
 	case gone:
-		return v.revive(m, remedy.StartIt(m.Name))
+		return v.adviceForDown(m, remedy.StartIt(m.Name))
 	case silent:
 		if v.isRefused(m.Name) {
 			return remedy.Manual(remedy.ResolveOther, "Upgrade "+m.Name+" first.")
@@ -275,9 +275,9 @@ func (v *View) adviceFor(m *ring.Member) remedy.Advice {
 	return remedy.Advice{}
 }
 
-// revive says what to do about a member that is down. start is the remedy that starts it, which must name the member
-// if the problem is about another node.
-func (v *View) revive(m *ring.Member, start remedy.Remedy) remedy.Advice {
+// adviceForDown returns the advice for a member that is down. start is the remedy that starts it, which must
+// name the member if the problem is about another node.
+func (v *View) adviceForDown(m *ring.Member, start remedy.Remedy) remedy.Advice {
 	if damaged := v.needingAbsentSources(); damaged != nil {
 		keep := remedy.Advise("%v. Do not remove or replace it before %v has repaired its damaged partitions.", start, damaged.Name)
 		return keep.Then(recoverWithoutSources())
@@ -287,7 +287,7 @@ func (v *View) revive(m *ring.Member, start remedy.Remedy) remedy.Advice {
 	intact := v.State.Intact(UpIn(v.Pool))
 	if isAwaited && intact && v.Queue.Why == nil {
 		wait := remedy.Manual(remedy.Wait, "wait")
-		return remedy.Advise("%v, or %v: %v it in %v.", start, wait, replaces(v.Queue.New), inWords(v.Queue.Ends.Sub(v.Now)))
+		return remedy.Advise("%v, or %v: %v it in %v.", start, wait, replaces(v.Queue.New), formatDuration(v.Queue.Ends.Sub(v.Now)))
 	}
 	if v.mayBeRestarting(m.Name) {
 		return awaitRestart(start)
@@ -310,7 +310,7 @@ func (v *View) revive(m *ring.Member, start remedy.Remedy) remedy.Advice {
 	if a.Forgotten.IsZero() || !v.removalFits(m) {
 		return remedy.Advise("%v. If it is permanently lost, start a replacement: %v", start, v.replacement(m.Name))
 	}
-	return remedy.Advise("%v, or run %v. It will be removed automatically in %v.", start, forget, inWords(a.Forgotten.Sub(v.Now)))
+	return remedy.Advise("%v, or run %v. It will be removed automatically in %v.", start, forget, formatDuration(a.Forgotten.Sub(v.Now)))
 }
 
 // replaces names the candidates for replacing a member, followed by the verb.

@@ -11,8 +11,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// ClockOffset is the range in which the difference between a node's clock and the observer's lies.
-// It is positive if the node is ahead, and as wide as the measurement took.
+// ClockOffset bounds the difference between a node's clock and the observer's. Positive values mean that the
+// node is ahead. The width of the range is the duration of the measurement.
 type ClockOffset struct{ Min, Max time.Duration }
 
 // Beyond returns how far a clock is certainly ahead of another one, or behind it if negative.
@@ -91,7 +91,7 @@ func (v *View) futureTimestamps(nodes []string) (out []Problem) {
 				What: fmt.Sprintf("the timestamps of %s are %s its clock, which was set back", name, DescribeOffset(ahead)),
 				Advice: remedy.Manual(remedy.Wait,
 					fmt.Sprintf("Leave the clock correct: this ends in %s, and a restart does not shorten it. "+
-						"Until then, bulk loads and flushes can miss the keys that it writes. To end it sooner, replace the node (docs/operate/change-the-cluster.md).", inWords(ahead))),
+						"Until then, bulk loads and flushes can miss the keys that it writes. To end it sooner, replace the node (docs/operate/change-the-cluster.md).", formatDuration(ahead))),
 			})
 		}
 	}

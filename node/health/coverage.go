@@ -7,20 +7,22 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Coverage is how the partitions are served by the members that do their part.
+// Coverage summarizes the availability and redundancy of a cluster's partitions.
 type Coverage struct {
 	Unserved int  // partitions that cannot be read or written at the default consistency
-	Lacking  int  // those that lack a replica
-	copies   int  // how many each has at least, of those that reads ask
-	spare    bool // whether any one more may be away, and all be served
+	Lacking  int  // partitions with at least one unavailable replica
+	copies   int  // the fewest available replicas of any partition, in the ring that reads use
+	spare    bool // whether every partition would keep its quorums after one more failure
 }
 
-// Cover judges all partitions by the replicas that requests deal with.
+// Cover computes the availability of all partitions, from the read and write quorums of s. here reports whether
+// a member is available.
 func Cover(s *topology.State, here func(*ring.Member) bool) Coverage {
 	return coverEach(s, func(m *ring.Member, _ int) bool { return here(m) })
 }
 
-// coverEach is Cover for members that may vote on only some of their partitions.
+// coverEach computes the availability of all partitions. votes reports whether a member's replica of a
+// partition counts toward quorums.
 func coverEach(s *topology.State, votes func(m *ring.Member, partition int) bool) Coverage {
 	out := Coverage{copies: s.Read.Copies(), spare: true}
 	for p := range s.Ring.Partitions() {
@@ -37,15 +39,16 @@ func coverEach(s *topology.State, votes func(m *ring.Member, partition int) bool
 	return out
 }
 
-// voters describes the replicas of a partition that vote.
+// voters summarizes the available replicas of a partition.
 type voters struct {
-	read       int  // It counts those that reads ask.
-	incomplete bool // Some replica of a live ring does not vote.
+	read       int  // number of available replicas in the ring that reads use
+	incomplete bool // whether any replica in a live ring is unavailable
 }
 
-// coverPartition also returns how many more replicas the partition can do without. That is negative if it has no quorum.
+// coverPartition summarizes a partition's available replicas, and returns how many more it can lose. That
+// number is negative if it has no quorum.
 func coverPartition(s *topology.State, partition int, votes func(*ring.Member) bool) (found voters, spare int) {
-	to, _ := topology.ReplicasOf(s, partition, 0, 0) // the default consistency always can be asked for
+	to, _ := topology.ReplicasOf(s, partition, 0, 0) // The default consistency is always valid.
 	var up quorum.Mask
 	for i, m := range to.Members {
 		if votes(m) {
@@ -62,8 +65,8 @@ func coverPartition(s *topology.State, partition int, votes func(*ring.Member) b
 	return found, spare
 }
 
-// UpIn returns what tells by gossip alone whether a member is there, with the store that
-// the ring knows.
+// UpIn returns a function that reports whether the gossip view shows a member as up, with the same storage ID
+// as in the ring.
 func UpIn(view *membership.View) func(*ring.Member) bool {
 	return func(m *ring.Member) bool {
 		seen, known := view.Find(m.Name)

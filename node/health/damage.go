@@ -93,12 +93,12 @@ func (v *View) conditionOf(m *ring.Member, partition int) healplan.Condition {
 	return healplan.Intact
 }
 
-// prospect is whether the damaged partitions of one member can be repaired.
+// prospect describes whether the damaged partitions of one member can be repaired.
 type prospect struct {
-	verdict     healplan.Verdict // It is the worst of any partition.
-	partitions  int              // It counts those with that verdict.
-	obstacles   []string         // It names the members that stand in their way.
-	unavailable int              // It counts the partitions without a quorum.
+	verdict     healplan.Verdict // the worst verdict of any partition
+	partitions  int              // number of partitions with that verdict
+	obstacles   []string         // names of the members that block their repair
+	unavailable int              // number of partitions without a quorum
 }
 
 func (v *View) prospectOf(m *ring.Member) prospect {
@@ -195,8 +195,8 @@ func (v *View) fullRepairers() (full []string) {
 	return slices.Compact(full)
 }
 
-// adviseWaiting completes the problem of a member whose repair needs others. Those that are up but do not do their
-// part have problems of their own, with the remedy.
+// adviseWaiting completes the problem of a member whose repair is waiting for other members. Members that are
+// up but not serving are reported separately, with their own advice.
 func (v *View) adviseWaiting(p Problem, awaited []string) Problem {
 	if v.needingAbsentSources() == nil { // A removed member matters only as a source.
 		awaited = slices.DeleteFunc(slices.Clone(awaited), v.hasDeparted)
@@ -210,7 +210,7 @@ func (v *View) adviseWaiting(p Problem, awaited []string) Problem {
 		return p
 	}
 	if m := v.memberDown(stopped); m != nil && v.needingAbsentSources() == nil {
-		p.Advice = v.revive(m, remedy.Start(m.Name)) // Its removal also ends the wait, and loses nothing.
+		p.Advice = v.adviceForDown(m, remedy.Start(m.Name)) // Its removal also ends the wait, and loses nothing.
 		return p
 	}
 	start := remedy.Advise("%v; the repair then needs no action. Do not empty the store of %v or of any other member.", remedy.Start(stopped...), p.Node)
@@ -275,7 +275,7 @@ func (v *View) adviseLost(obstacles []string) remedy.Advice {
 	return remedy.Advise("Do not empty any store. %v", run)
 }
 
-// exactShare is shareOfKeys with enough digits for one partition.
+// exactShare formats a number of partitions as a percentage of the keys, with decimals if it is below 1%.
 func exactShare(partitions, all int) string {
 	if 100*partitions >= all {
 		return shareOfKeys(partitions, all)

@@ -15,9 +15,10 @@ import (
 
 // This file reports topology changes that do not fit, and zones that do not protect the data.
 
-// Space returns what a node's statistics say about its space. Where they leave doubt, it favors a change.
+// Space converts a node's statistics into the input for a space forecast. Uncertain figures are estimated
+// optimistically, so that they do not block a topology change.
 func (st Stats) Space(seen *membership.Node) forecast.Store {
-	const largestHeadroom = 8 // Small stores have an eighth of their size, and large ones less.
+	const largestHeadroom = 8 // A small store's headroom is an eighth of its size, and a large one's is less.
 	uncompressed := sizing.Uncompressed(st.Keys+st.Tombstones, st.Bytes)
 	return forecast.Store{
 		Storage:      seen.Storage,

@@ -49,7 +49,7 @@ func survivors(r *ring.Ring, partition int, up func(*ring.Member) bool) (count i
 	return count
 }
 
-// shareOfKeys describes the keys of some of all partitions, such as "5% of the keys".
+// shareOfKeys formats a number of partitions as a share of the keys, such as "5% of the keys".
 func shareOfKeys(partitions, all int) string {
 	if partitions == all {
 		return "all keys"

@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Exhausted reports whether a store with so many free and total bytes counts as full.
+// Exhausted reports whether a store with the given free and total bytes counts as full.
 func Exhausted(free, total int64) bool { return free < min(total/100, 1<<20) }
 
 // full reports whether the node's store refuses new values.
@@ -50,7 +50,7 @@ func (v *View) fullStores() []Problem {
 	}
 	remedies := remedy.Advise("%v", remedy.MoreSpace(full...))
 	for _, m := range v.away() {
-		p.What += fmt.Sprintf(", and %s %s", m.Name, v.how(m))
+		p.What += fmt.Sprintf(", and %s %s", m.Name, v.describeLapse(m))
 		if v.lapseOf(m) == gone {
 			remedies = remedy.Advise("%v, or %v", remedies, remedy.Start(m.Name))
 		}

@@ -1,5 +1,8 @@
-// Package health judges the state of a cluster by what one node sees of it: what is wrong, and
-// what to do about it. It asks nobody and changes nothing.
+// Package health diagnoses a cluster from one node's point of view. It reports what is wrong, and advises the
+// operator what to do, as shown by the status command.
+//
+// Fill in a [View] with the ring state, the gossip view and each node's [Stats], and call [View.Problems].
+// [Worst] reduces the result to a single [State]. The package contacts no nodes and has no side effects.
 package health
 
 import (
@@ -18,32 +21,32 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// State says in one word whether anybody has to do something.
+// State summarizes the health of a cluster in one word.
 type State string
 
-// The states, as they stand in the contract with users.
+// These are the possible states. Their string values are part of the public API.
 const (
-	// OK: all keys are available and fully replicated.
+	// OK means that all keys are available and fully replicated.
 	OK State = "ok"
-	// Degraded: every key is served, but copies are missing, or no other node may be
-	// lost.
+	// Degraded means that all keys are available, but replicas are missing or the cluster cannot tolerate
+	// another failure.
 	Degraded State = "degraded"
-	// Down: some keys cannot be read, or cannot be written.
+	// Down means that some keys cannot be read or cannot be written.
 	Down State = "down"
 )
 
 // Severity returns 0 for OK, 1 for Degraded and 2 for Down.
 func (s State) Severity() int { return max(0, slices.Index([]State{OK, Degraded, Down}, s)) }
 
-// Problem is one reason why the state is not OK. One whose own State is OK needs no action,
-// unless it is a warning.
+// Problem is one finding about a cluster's health, with advice. A problem whose State is OK is informational
+// and needs no action, unless Warning is set.
 type Problem struct {
 	// Kind identifies the problem for programs, such as "member_down". docs/reference/errors.md lists the kinds.
 	Kind  string
-	State State  // what it makes of the cluster
-	Node  string // that it is about; "" where it is about none, or several
-	What  string // is wrong, in a sentence
-	// Do is the advice: sentences, with the command, and with the remedies that lose no data first.
+	State State  // the cluster state that this problem causes
+	Node  string // the affected node, or "" unless there is exactly one
+	What  string // a sentence that describes the problem
+	// Do is the advice for the operator, including the commands to run. Remedies that lose no data come first.
 	// It is "" only if the problem is Transient or its State is OK.
 	Do string
 	// Transient means that the problem is known to end without any action; see transient.go.
@@ -55,34 +58,34 @@ type Problem struct {
 	Advice remedy.Advice `json:"-"`
 }
 
-// View is what a node sees of its cluster at one moment. What is wrong with that, its
-// methods find: a pure function of it.
+// View is a snapshot of the cluster as seen by one node. Its methods derive their diagnoses from these fields
+// alone.
 type View struct {
-	Self  string // the node's name
+	Self  string // the name of the observing node
 	State *topology.State
 	Pool  *membership.View
-	// Stats is what the nodes have answered, by name. Who has not is not in it.
+	// Stats holds each node's statistics, by name. Nodes that did not answer are missing.
 	Stats map[string]Stats
-	// Down is the members that are, by storage identity, as far as that is known.
+	// Down holds the members that are known to be down, by storage ID.
 	Down map[uint64]topology.Absence
 	Now  time.Time
-	// Queue is who waits to join for members that are down; nil: nobody.
+	// Queue describes the joins that are blocked by members that are down, or is nil.
 	Queue *topology.Queue
 	// Rejections lists the changes that wait because they do not fit.
 	Rejections []topology.Rejection
-	// Expects says that the node was told of others, by --join or --replicas: alone it
-	// lacks them.
+	// Expects is true if --join or --replicas shows that the node is meant to have peers. Running alone then
+	// counts as degraded.
 	Expects bool
-	Change  *Change // nil where none is under way
+	Change  *Change // the rebalance in progress, or nil
 }
 
-// Problems returns what is wrong, the worst first.
+// Problems returns the cluster's problems, worst first.
 func (v *View) Problems() []Problem {
 	var out []Problem
 	for _, find := range []func(*View) []Problem{
 		(*View).overtaken, (*View).skewedClocks, (*View).damages, (*View).rejectedJoins, (*View).absences, (*View).fullStores,
 		(*View).stuckRebalance, (*View).lacks, (*View).slowMembers,
-		(*View).tooFew, (*View).catchingUp, (*View).missed, (*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered, (*View).versions,
+		(*View).tooFew, (*View).catchingUp, (*View).missed, (*View).hindrances, (*View).moving, (*View).pendingJoins, (*View).altered, (*View).versions,
 		(*View).unreadableKeys, (*View).overloaded,
 	} {
 		out = append(out, find(v)...)
@@ -99,7 +102,8 @@ func worstFirst(problems []Problem) []Problem {
 	return problems
 }
 
-// Worst returns the state that problems make, which come worst first.
+// Worst returns the worst state among problems, which must be sorted worst first. It returns OK if there are
+// none.
 func Worst(problems []Problem) State {
 	if len(problems) == 0 {
 		return OK
@@ -107,7 +111,7 @@ func Worst(problems []Problem) State {
 	return problems[0].State
 }
 
-// overtaken finds that the node asked was given up by force.
+// overtaken reports a problem if this node was force-removed.
 func (v *View) overtaken() []Problem {
 	if v.State.Overtaken == "" {
 		return nil
@@ -180,10 +184,9 @@ func (v *View) tooFew() []Problem {
 	}}
 }
 
-// lacks finds members that do not hold all that they are replicas of, and say why. Another
-// node is no remedy then: the ring cannot change before they have what they lack, unless
-// one takes the place of the only such member. Where there are several, stopping one may
-// leave a key with a single copy that nobody else has room for.
+// lacks reports the members that say they are missing data. It does not advise adding a node, because a
+// rebalance cannot finish until they have that data. It suggests a replacement only if a single member is
+// affected. With several, stopping one could leave a key with one copy and no space elsewhere for another.
 func (v *View) lacks() []Problem {
 	var out []Problem
 	for _, m := range v.State.Ring.Members() {
@@ -216,16 +219,16 @@ func (v *View) lacks() []Problem {
 	return out
 }
 
-// since returns in words how long ago something was, such as 4 minutes.
-func (v *View) since(t time.Time) string { return inWords(v.Now.Sub(t)) }
+// since formats the time elapsed since t, such as "4 minutes".
+func (v *View) since(t time.Time) string { return formatDuration(v.Now.Sub(t)) }
 
-// inWords returns a duration in words, such as 4 minutes.
-func inWords(d time.Duration) string {
+// formatDuration formats a duration for operators, such as "4 minutes".
+func formatDuration(d time.Duration) string {
 	from := time.Unix(0, 0)
 	return humanize.CustomRelTime(from, from.Add(max(d, time.Second)), "", "", magnitudes)
 }
 
-// magnitudes are those of humanize, without a direction.
+// magnitudes are the units for formatDuration. Unlike humanize's defaults, they omit "ago" and "from now".
 var magnitudes = []humanize.RelTimeMagnitude{
 	{D: 2 * time.Second, Format: "1 second", DivBy: 1},
 	{D: 2 * time.Minute, Format: "%d seconds", DivBy: time.Second},
@@ -234,11 +237,10 @@ var magnitudes = []humanize.RelTimeMagnitude{
 	{D: 1<<63 - 1, Format: "%d days", DivBy: humanize.Day},
 }
 
-// list returns names in words: at most five of them.
+// list joins names for use in a sentence, showing at most five.
 func list(names []string) string { return remedy.ListNames(names) }
 
-// Settled reports whether every member holds all that it is a replica of, and nobody is
-// about to come or go.
+// Settled reports whether all members are available and have all their data, and no node is joining or leaving.
 func (v *View) Settled() bool {
 	if v.Change != nil || len(v.away()) > 0 || len(v.candidates()) > 0 || len(v.damagedMembers()) > 0 {
 		return false
@@ -254,13 +256,13 @@ func (v *View) Settled() bool {
 // connectTime is how long a node that has just started may take to connect to the others.
 const connectTime = 5 * time.Second
 
-// Outside is that a node has been waiting for a cluster for a while, and why. See
-// [topology.Keeper.Unfounded]. If none of the nodes that it sees answers it, silent is their
-// names.
+// Outside builds the problem for a node that has no cluster yet. since is how long it has waited, and unfounded
+// is the result of [topology.Keeper.Unfounded]. silent names the nodes that it sees in gossip, but only if none
+// of them answers it.
 func Outside(node string, since time.Duration, unfounded error, silent []string) Problem {
 	p := Problem{
 		Kind: problemkind.NoCluster, State: Down, Node: node,
-		What: fmt.Sprintf("%s has been waiting for a cluster for %s", node, inWords(since)),
+		What: fmt.Sprintf("%s has been waiting for a cluster for %s", node, formatDuration(since)),
 	}
 	if why := (*topology.Unfounded)(nil); errors.As(unfounded, &why) {
 		p.What += ": " + why.Why

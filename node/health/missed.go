@@ -71,7 +71,7 @@ func (v *View) fullTargetOf(s *Stalls) string {
 func undeliverable(from string, s *Stalls) Problem {
 	p := Problem{
 		Kind: problemkind.HintsStalled, State: Degraded, Node: s.HintTarget,
-		What: fmt.Sprintf("%s has been unable to deliver missed writes to %s for %s", from, s.HintTarget, inWords(s.Hints)),
+		What: fmt.Sprintf("%s has been unable to deliver missed writes to %s for %s", from, s.HintTarget, formatDuration(s.Hints)),
 		Advice: remedy.Manual(remedy.Investigate,
 			fmt.Sprintf("Check the log and the store of %s, and that %s can reach its --peer address.", s.HintTarget, from), s.HintTarget),
 	}

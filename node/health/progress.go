@@ -16,19 +16,20 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Progress is how many copies of partitions a change of the ring brings to new places, and
-// about how many are there.
+// Progress is the progress of a rebalance. Todo is the total number of partition replicas to copy to new
+// members, and Done estimates how many have been copied.
 type Progress struct {
 	version    uint64
 	Todo, Done float64
 }
 
-// ProgressOf returns the progress towards the newest version. Each member counts with the bytes that it has to
-// receive. If it does not report them, each of its new partitions is assumed to have size bytes.
+// ProgressOf estimates the progress of the rebalance to the newest ring version, from the nodes' statistics in
+// held. Members are weighted by the bytes that they must receive. For a member that does not report those, each
+// new partition is assumed to have size bytes.
 func ProgressOf(s *topology.State, held map[string]Stats, size float64) Progress {
 	out := Progress{version: s.Version()}
 	size = max(1, size)
-	var total, done float64 // Their unit is size.
+	var total, done float64 // Both are in multiples of size.
 	for at, m := range s.Ring.Members() {
 		brings := float64(gainedBy(s, at))
 		out.Todo += brings
@@ -70,8 +71,8 @@ func gainedBy(s *topology.State, member int) (partitions int) {
 	return partitions
 }
 
-// Later returns what is to be shown after p: of one change it never gets less, though a
-// node may not answer for a while.
+// Later returns the progress to display, given the previous value p and a new measurement. Within one rebalance
+// the result never decreases, even if a node temporarily fails to answer.
 func (p Progress) Later(now Progress) Progress {
 	if p.version == now.version && p.Todo == now.Todo {
 		now.Done = max(now.Done, p.Done)
@@ -79,8 +80,8 @@ func (p Progress) Later(now Progress) Progress {
 	return now
 }
 
-// CopySize returns about how many bytes the copy of a partition transfers, as far as the members
-// that hold them have answered.
+// CopySize estimates the bytes transferred to copy one partition, from the statistics of the members that have
+// answered.
 func CopySize(r *ring.Ring, held map[string]Stats) float64 {
 	bytes, copies := int64(0), 0
 	for at, m := range r.Members() {
@@ -129,7 +130,7 @@ func (v *View) refilled(name string) string {
 	return fmt.Sprintf(" (%v)", measured.Estimate())
 }
 
-// hindrances finds members that cannot do their part in a change of the ring.
+// hindrances reports the members whose errors block the rebalance, other than for lack of space.
 func (v *View) hindrances() []Problem {
 	if v.Change == nil {
 		return nil
@@ -147,8 +148,8 @@ func (v *View) hindrances() []Problem {
 	return out
 }
 
-// moving tells who is being filled, and who hands over what it holds. Where somebody is
-// away, that says it.
+// moving reports a rebalance in progress. It reports nothing if a member is unavailable, because absences
+// covers that case.
 func (v *View) moving() []Problem {
 	if v.Change == nil || len(v.away()) > 0 {
 		return nil
@@ -174,7 +175,7 @@ func (v *View) purpose() string {
 	return "a rebalance is in progress"
 }
 
-// joining returns the names of the members that a change of the ring brings in.
+// joining returns the names of the members that the current rebalance adds.
 func (v *View) joining() []string {
 	var out []string
 	for _, m := range v.State.Ring.Members() {
@@ -195,8 +196,8 @@ func (v *View) candidates() (names []string) {
 	return names
 }
 
-// newcomers says what the candidates wait for, unless rejectedJoins does.
-func (v *View) newcomers() []Problem {
+// pendingJoins reports what each joining node is waiting for. It skips the nodes that rejectedJoins reports.
+func (v *View) pendingJoins() []Problem {
 	var out []Problem
 	for _, name := range v.candidates() {
 		p := Problem{Kind: problemkind.JoinPending, State: OK, Node: name, What: name + " is up and about to join"}

@@ -55,7 +55,7 @@ func (v *View) oldCopyWarning(names []string, verb, advice string) []Problem {
 	return []Problem{{
 		Kind: problemkind.OldCopy, State: OK, Warning: "store", Node: names[0],
 		What: fmt.Sprintf("%s %s on %s, found %s ago: %s had seen a later state of %s",
-			list(names), verb, copies, inWords(max(time.Second, first.FoundAgo)), first.Witness, names[0]),
+			list(names), verb, copies, formatDuration(max(time.Second, first.FoundAgo)), first.Witness, names[0]),
 		Advice: remedy.Manual(remedy.CheckDisk, advice, names...),
 	}}
 }

@@ -11,56 +11,57 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/witness"
 )
 
-// Stats is what a node holds, and how far it is with fetching what a change of the
-// ring brings it.
+// Stats is a node's report about itself: the size of its data, its rebalance progress, and any faults.
 type Stats struct {
-	Keys   int64  `json:"keys"`             // alive
-	Bytes  int64  `json:"bytes"`            // of their keys and values
-	Hints  int64  `json:"hints,omitempty"`  // that it keeps for others
-	To     uint64 `json:"to,omitempty"`     // the ring version that it has last fetched for
-	Coming int64  `json:"coming,omitempty"` // partitions that it has yet to fetch for it
-	Moved  int64  `json:"moved,omitempty"`  // bytes that it has fetched
-	// Copying is how much of its new or damaged partitions has arrived. It is zero for an earlier release.
+	Keys   int64  `json:"keys"`             // number of live keys
+	Bytes  int64  `json:"bytes"`            // total size of the live keys and their values
+	Hints  int64  `json:"hints,omitempty"`  // number of hints held for other members
+	To     uint64 `json:"to,omitempty"`     // the ring version for which the node last copied data
+	Coming int64  `json:"coming,omitempty"` // partitions still to copy for version To
+	Moved  int64  `json:"moved,omitempty"`  // bytes copied so far
+	// Copying is the progress of copying the node's new or damaged partitions. It is zero for an earlier
+	// release.
 	Copying copying.Report `json:"copying,omitzero"`
-	// Hindrance is what keeps it from doing its part in a change of the ring.
+	// Hindrance is the error that blocks the node's part of a rebalance, or "".
 	Hindrance string `json:"hindrance,omitempty"`
-	// TransferFull says that the Hindrance is a lack of space in its own store.
+	// TransferFull is true if Hindrance is a lack of space in the node's own store.
 	TransferFull bool `json:"transfer_full,omitempty"`
-	// Trouble is why it does without its store; "" where it does not.
+	// Trouble explains why the node cannot use its store, or is "" if the store works.
 	Trouble string `json:"trouble,omitempty"`
-	// Lacks is why it does not hold all that it is a replica of; "" where it does.
+	// Lacks explains why the node is missing some of its data, or is "" if it has all of it.
 	Lacks string `json:"lacks,omitempty"`
-	// CatchingUp says that the cause of Lacks has gone, so that repair ends it.
+	// CatchingUp is true if the cause of Lacks is resolved, so that repair will restore the missing data.
 	CatchingUp bool `json:"catching_up,omitempty"`
-	// Full says whether its store refuses new values. It is nil for an earlier release.
+	// Full reports whether the node's store rejects new values. It is nil for an earlier release.
 	Full *bool `json:"full,omitempty"`
-	// Unwritable says that its store has no space even for the node's own state.
+	// Unwritable is true if the store has no space even for the node's own state.
 	Unwritable bool `json:"unwritable,omitempty"`
-	// Waits is why it does not serve; "" where it does.
+	// Waits explains why the node is not serving requests, or is "" if it is serving.
 	Waits string `json:"waits,omitempty"`
-	// Stopping says that it is shutting down.
+	// Stopping is true if the node is shutting down.
 	Stopping bool `json:"stopping,omitempty"`
-	// Former holds the storage IDs of the latest members that it knows to have left or been removed, or is nil.
-	// It is a pointer so that Stats stays comparable.
+	// Former holds the storage IDs of members that recently left or were removed, as far as the node knows, or
+	// is nil. It is a pointer so that Stats stays comparable.
 	Former *[]uint64 `json:"former,omitempty"`
-	// Stalls is nil for an earlier release.
+	// Stalls is how long the node's background tasks have made no progress. It is nil for an earlier release.
 	Stalls *Stalls `json:"stalls,omitempty"`
-	// Clock is measured by the node that collects the reports. It is nil if that has failed.
+	// Clock is the node's clock offset, as measured by the node that collects the reports. It is nil if the
+	// measurement failed.
 	Clock *ClockOffset `json:"-"`
-	// Future is how far its timestamps are ahead of its clock, if that is unusual.
+	// Future is how far the node's HLC timestamps are ahead of its clock. It is set only if the gap is unusual.
 	Future time.Duration `json:"future,omitempty"`
-	// Quarantine is set from when its store lost data until it is a member again.
+	// Quarantine is set from the time that the node's store loses data until the node is a member again.
 	Quarantine Quarantine `json:"quarantine,omitempty"`
-	// Rollback is nil unless its store was once found to be an old copy.
+	// Rollback is nil unless the node's store was once found to be an old copy.
 	Rollback *witness.Report `json:"rollback,omitempty"`
-	// Backfilling says that it has resumed on a rolled-back store, and needs all other replicas before it serves.
+	// Backfilling is true if the node has resumed on a rolled-back store, and must copy from all other replicas
+	// before it serves.
 	Backfilling bool `json:"backfilling,omitempty"`
-	// Damage is nil if its store detects no damage.
+	// Damage describes damaged files. It is nil if the node's store does not detect damage.
 	Damage *Damage `json:"damage,omitempty"`
-	// Unchecked says that hints are lost which this node kept, and that it has not
-	// compared its copies with the others' since.
+	// Unchecked is true if the node has lost hints, and has not completed an anti-entropy repair since.
 	Unchecked bool `json:"unchecked,omitempty"`
-	// Repair is the progress of its current round of anti-entropy repair, or zero.
+	// Repair is the progress of the node's current round of anti-entropy repair, or zero.
 	Repair progress.Estimate `json:"repair,omitzero"`
 	// StoreFree and StoreSize are the store's free and total capacity in bytes, or 0 if unknown.
 	StoreFree int64 `json:"store_free,omitempty"`
@@ -69,33 +70,33 @@ type Stats struct {
 	Tombstones int64 `json:"tombstones,omitempty"`
 	// Evicted counts the keys evicted since the node started.
 	Evicted int64 `json:"evicted,omitempty"`
-	// Network is what it has found wrong with its seeds and links, or nil.
+	// Network describes the faults that the node has found in its seeds and links, or is nil.
 	Network *netdiag.Report `json:"network,omitempty"`
-	// Slow is why other members do its work, or nil.
+	// Slow explains why the node counts as much slower than its peers, or is nil.
 	Slow *slowness.Verdict `json:"slow,omitempty"`
-	// Tasks lists its background tasks that keep failing. It is nil if none does, and for an earlier release.
+	// Tasks lists the node's background tasks that keep failing. It is nil if none does, and for an earlier
+	// release.
 	Tasks *taskreport.Report `json:"tasks,omitempty"`
 	Work
 	Process
 }
 
-// Work is what a node has done since it began, and how much its store takes.
+// Work holds a node's activity counters since it started, and the size of its store.
 type Work struct {
-	Requests   int64 `json:"requests,omitempty"`    // operations on keys that clients have asked it for
-	Micros     int64 `json:"micros,omitempty"`      // that these took, each counted in full
-	Repaired   int64 `json:"repaired,omitempty"`    // entries that it has mended, here or elsewhere
-	StoreBytes int64 `json:"store_bytes,omitempty"` // of memory or disk
-	StoreLimit int64 `json:"store_limit,omitempty"` // up to which these can grow, 0 where that is not known
+	Requests   int64 `json:"requests,omitempty"`    // key operations requested by clients
+	Micros     int64 `json:"micros,omitempty"`      // sum of their latencies, in microseconds
+	Repaired   int64 `json:"repaired,omitempty"`    // entries that the node has repaired, on any replica
+	StoreBytes int64 `json:"store_bytes,omitempty"` // memory or disk space used by the store
+	StoreLimit int64 `json:"store_limit,omitempty"` // upper limit for StoreBytes, or 0 if unknown
 }
 
-// Change is a change of the ring that is under way.
+// Change describes a rebalance in progress. To is its target ring version.
 type Change struct {
 	To         uint64
-	WaitingFor []string // names of the nodes that it waits for
-	// Reasons is, by name, what keeps some of these from going on; nil where none
-	// has said so.
+	WaitingFor []string // names of the nodes that the rebalance is waiting for
+	// Reasons holds the errors that block nodes in WaitingFor, by name. It is nil if none has reported one.
 	Reasons map[string]string
-	// BytesToMove is about how much the nodes that answer fetch for it in all, and
-	// BytesMoved how much of it they have.
+	// BytesToMove estimates the total bytes to copy, and BytesMoved how many have been copied. Both cover only
+	// the nodes that answered.
 	BytesToMove, BytesMoved int64
 }

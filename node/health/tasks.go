@@ -68,7 +68,7 @@ func failingTask(failures []taskFailure) Problem {
 	p := Problem{
 		Kind: problemkind.TaskFailing, State: Degraded, Node: worst.node,
 		What: fmt.Sprintf("%s has been failing on %s for %s%s: %s",
-			taskreport.Redact(worst.Task), worst.node, inWords(worst.For), also, taskreport.Redact(worst.Error)),
+			taskreport.Redact(worst.Task), worst.node, formatDuration(worst.For), also, taskreport.Redact(worst.Error)),
 		Advice: remedy.Manual(remedy.Investigate, advice, worst.node),
 	}
 	if worst.Minor {

@@ -35,10 +35,10 @@ type Stalls struct {
 
 // task is the background work that normally ends a problem.
 type task struct {
-	node     string        // whose log tells about it
+	node     string        // the node that runs the task, and whose log has details
 	reported bool          // false if the node runs a release that does not report progress
-	idle     time.Duration // since its last progress
-	limit    time.Duration // of idle
+	idle     time.Duration // time since the task last made progress
+	limit    time.Duration // the idle time after which the task counts as stalled
 }
 
 func (t task) progressing() bool { return t.reported && t.idle < t.limit }
@@ -61,7 +61,7 @@ func (v *View) startup(name string) task {
 	return v.taskOf(name, stallAfter, func(s *Stalls) time.Duration { return s.Startup })
 }
 
-// rebalance progresses as long as it does on any node that it waits for.
+// rebalance returns the rebalance as a task. It counts as making progress if any node that it waits for does.
 func (v *View) rebalance() task {
 	idle := func(s *Stalls) time.Duration { return s.Rebalance }
 	best := v.taskOf(v.Self, stallAfter, idle)
@@ -103,7 +103,7 @@ func (p Problem) endedBy(tasks ...task) Problem {
 	t := tasks[at]
 	switch {
 	case t.reported:
-		p.Advice = remedy.Advise("There has been no progress for %v. %v", inWords(t.idle), investigate(t.node))
+		p.Advice = remedy.Advise("There has been no progress for %v. %v", formatDuration(t.idle), investigate(t.node))
 	case p.State != OK:
 		text := fmt.Sprintf("If this persists, check the log of %s, which does not report its progress.", t.node)
 		p.Advice = remedy.Manual(remedy.Investigate, text, t.node)

@@ -116,7 +116,7 @@ func (v *View) expiring(nodes []string, expiry func(Process) time.Time, subject,
 	}
 	var out []Problem
 	for _, at := range slices.SortedFunc(maps.Keys(affected), time.Time.Compare) {
-		when := "expires in " + inWords(at.Sub(v.Now))
+		when := "expires in " + formatDuration(at.Sub(v.Now))
 		if at.Before(v.Now) {
 			when = "expired " + v.since(at) + " ago"
 		}
