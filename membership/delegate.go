@@ -39,7 +39,12 @@ func (p *Pool) memberlistConfig() *memberlist.Config {
 	c.UDPBufferSize -= stampHead + MaxCluster + sealOverhead
 	c.Logger = memberlistLogger(p.log)
 	d := (*delegate)(p)
-	c.Delegate, c.Events, c.Alive, c.Merge, c.Conflict, c.Ping = d, d, d, d, d, d
+	c.Delegate = d
+	c.Events = d
+	c.Alive = d
+	c.Merge = d
+	c.Conflict = d
+	c.Ping = d
 	// memberlist calls this hook only when a UDP probe goes unanswered, so it serves to detect failed probes.
 	// memberlist does not expose its own suspicions: Node.State keeps the value that it had when the node was
 	// first seen.

@@ -70,8 +70,12 @@ func (c *claims) noteRival(rival Node) {
 func (c *claims) take() (met bool, wrongKey string, rival *Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	met, wrongKey, rival = c.met, c.wrongKey, c.rival
-	c.met, c.wrongKey, c.rival = false, "", nil
+	met = c.met
+	wrongKey = c.wrongKey
+	rival = c.rival
+	c.met = false
+	c.wrongKey = ""
+	c.rival = nil
 	return met, wrongKey, rival
 }
 

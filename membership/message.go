@@ -79,7 +79,8 @@ func (i *inspector) packet(body []byte) error {
 	if len(body) < 2 || len(body) < 2+2*int(body[1]) {
 		return fmt.Errorf("truncated: %w", errMalformed)
 	}
-	lengths, parts := body[2:2+2*int(body[1])], body[2+2*int(body[1]):]
+	lengths := body[2 : 2+2*int(body[1])]
+	parts := body[2+2*int(body[1]):]
 	for ; len(lengths) > 0; lengths = lengths[2:] {
 		n := int(binary.BigEndian.Uint16(lengths))
 		if n > len(parts) {

@@ -108,7 +108,8 @@ func (s *stamp) begin(head []byte) (int, error) {
 	if head[0] != stampMagic || head[2] > stampAsks|stampMember || n > MaxCluster {
 		return 0, fmt.Errorf("begins with % x: %w", head[:4], errBadStamp)
 	}
-	s.asks, s.member = head[2]&stampAsks != 0, head[2]&stampMember != 0
+	s.asks = head[2]&stampAsks != 0
+	s.member = head[2]&stampMember != 0
 	s.boot = binary.BigEndian.Uint64(head[4+copy(s.key[:], head[4:]):])
 	return n, nil
 }

@@ -44,7 +44,8 @@ type stream struct {
 
 // Write implements net.Conn.
 func (s *stream) Write(body []byte) (int, error) {
-	own, key := s.t.gate.own(), &s.t.keys.all()[0]
+	own := s.t.gate.own()
+	key := &s.t.keys.all()[0]
 	own.key = key.mark
 	// Nodes that are known already are dialed by name.
 	dialsSeed := s.stop != nil && s.name == ""

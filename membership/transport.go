@@ -330,7 +330,8 @@ func (t *transport) WriteTo(body []byte, addr string) (time.Time, error) {
 	if t.loses(addr, true) {
 		return time.Now(), nil
 	}
-	own, key := t.gate.own(), &t.keys.all()[0]
+	own := t.gate.own()
+	key := &t.keys.all()[0]
 	own.key = key.mark
 	packet := own.append(make([]byte, 0, stampHead+MaxCluster+len(body)+sealOverhead))
 	_, err = t.udp.WriteToUDPAddrPort(key.seal(packet, body, &own), to)

@@ -77,7 +77,8 @@ func (d *dispatch) savesRoundTrip(todo []int) bool {
 // An operation that has failed at all its replicas keeps its error.
 func (d *dispatch) assign(todo []int) [][]int {
 	members := d.s.Read.Members()
-	ranks, parts := make([]rank, len(members)), make([][]int, len(members))
+	ranks := make([]rank, len(members))
+	parts := make([][]int, len(members))
 	for at := range members {
 		ranks[at] = tried
 		if !slices.Contains(d.failed, members[at].Storage) {
@@ -105,7 +106,8 @@ func (d *dispatch) assign(todo []int) [][]int {
 // sendAll runs all parts concurrently. This node's own runs on the caller's goroutine, because its
 // calls are deep and a new stack would have to grow.
 func (d *dispatch) sendAll(ctx context.Context, parts [][]int) {
-	members, inline := d.s.Read.Members(), -1
+	members := d.s.Read.Members()
+	inline := -1
 	var others sync.WaitGroup
 	for at, part := range parts {
 		switch {
@@ -159,9 +161,11 @@ func (d *dispatch) review(ctx context.Context, parts [][]int) (again []int) {
 		for _, i := range part {
 			switch err := d.results[i].Err; {
 			case errors.Is(err, peer.ErrStale):
-				refusal, d.results[i].Err = err, peer.NotSent(member.Unclear(err))
+				refusal = err
+				d.results[i].Err = peer.NotSent(member.Unclear(err))
 			case errors.Is(err, attempt.ErrExpired):
-				expired, d.results[i].Err = true, peer.NotSent(member.Unclear(err))
+				expired = true
+				d.results[i].Err = peer.NotSent(member.Unclear(err))
 			case !elsewhere(&d.ops[i], err):
 				continue
 			case errors.Is(err, attempt.ErrContended):
@@ -177,9 +181,11 @@ func (d *dispatch) review(ctx context.Context, parts [][]int) (again []int) {
 	}
 	if refusal != nil {
 		_ = d.n.self.LearnFrom(ctx, refusal) // if that node has gone, the next try goes around it
-		d.refusals, d.failed = d.refusals+1, nil
+		d.refusals++
+		d.failed = nil
 	}
-	if d.retries++; ctx.Err() != nil || d.refusals > member.MaxRefused || contention && !coordinator.BackOff(ctx, d.retries, 0) {
+	d.retries++
+	if ctx.Err() != nil || d.refusals > member.MaxRefused || contention && !coordinator.BackOff(ctx, d.retries, 0) {
 		return nil
 	}
 	again = d.keepOrder(sent, again)
@@ -216,7 +222,8 @@ func (d *dispatch) keepOrder(sent, again []int) (todo []int) {
 	for _, i := range sent {
 		key := string(d.ops[i].Key)
 		if _, retried := slices.BinarySearch(again, i); repeated[key] || retried && lastRun[key] <= i {
-			todo, repeated[key] = append(todo, i), true
+			todo = append(todo, i)
+			repeated[key] = true
 		}
 	}
 	return todo
@@ -255,7 +262,8 @@ func waves(ops []kv.Op, todo []int) [][]int {
 		if p.wave == len(all) {
 			all = append(all, nil)
 		}
-		all[p.wave], last[string(ops[i].Key)] = append(all[p.wave], i), place{i, p.wave}
+		all[p.wave] = append(all[p.wave], i)
+		last[string(ops[i].Key)] = place{i, p.wave}
 	}
 	for _, wave := range all { // Sort by kind, because a coordinator batches adjacent operations of one kind.
 		slices.SortStableFunc(wave, func(a, b int) int { return cmp.Compare(class(a), class(b)) })

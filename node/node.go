@@ -243,7 +243,9 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 			n.upkeep.Wake()
 		}
 	})
-	cfg.Ring.Name, cfg.Ring.Storage, cfg.Ring.Cache = cfg.Name, n.id, recovery.Evicts(store)
+	cfg.Ring.Name = cfg.Name
+	cfg.Ring.Storage = n.id
+	cfg.Ring.Cache = recovery.Evicts(store)
 	cfg.Ring.Stopping = n.self.Stopping.Load
 	cfg.Ring.Dial = cfg.Dial
 	n.keeper = topology.New(cfg.Ring, meta, pool, n.peers, n.hlc, logger.Named("topology"))
@@ -318,7 +320,9 @@ func (n *Node) openReplica(ctx context.Context, meta kv.Metadata, fixedGrace boo
 
 // assemble creates the components that need the replica.
 func (n *Node) assemble() {
-	self, cfg, path := &n.self, &n.cfg, requests{n}
+	self := &n.self
+	cfg := &n.cfg
+	path := requests{n}
 	n.transport = coordinator.NewTransport(self, n.replica, n.stall)
 	n.eviction = space.Evictor{Self: self, Cache: evict.CacheOf(n.store), Replica: n.replica, Send: n.transport.Call}
 	n.lister = keyspace.Lister{

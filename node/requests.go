@@ -29,9 +29,13 @@ func (r requests) HasExecutor() bool { return r.n.layer != nil }
 
 // ReadClaimed implements [keyspace.Reader].
 func (r requests) ReadClaimed(ctx context.Context, keys ...[]byte) []kv.Result {
-	ops, results, all := make([]kv.Op, len(keys)), make([]kv.Result, len(keys)), make([]int, len(keys))
+	ops := make([]kv.Op, len(keys))
+	results := make([]kv.Result, len(keys))
+	all := make([]int, len(keys))
 	for i, key := range keys {
-		ops[i], results[i].Err, all[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}, claim.ErrClaimed, i
+		ops[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}
+		results[i].Err = claim.ErrClaimed
+		all[i] = i
 	}
 	r.n.layer.Complete(ctx, ops, results, all)
 	return results

@@ -40,7 +40,8 @@ type resolution struct {
 // write was applied, and peer.ErrNotSent if not. An operation that cannot be resolved keeps its error.
 func (d *dispatch) resolve(ctx context.Context, sent []int) {
 	r := resolution{dispatch: d, barriers: map[string]kv.Version{}}
-	above, unanswered := map[int]kv.Version{}, false // the minimum barrier version for each operation
+	above := map[int]kv.Version{} // the minimum barrier version for each operation
+	unanswered := false
 	for _, i := range sent {
 		result := &d.results[i]
 		ticket, ok := attempt.TicketOf(&d.ops[i])
@@ -51,8 +52,10 @@ func (d *dispatch) resolve(ctx context.Context, sent []int) {
 			result.Err = fmt.Errorf("%w: %w", peer.ErrUnavailable, result.Err)
 		}
 		// A coordinator that has answered will use no other version than the one it names.
-		if above[i] = result.Entry.Version; above[i].IsZero() {
-			above[i], unanswered = kv.Version{Time: ticket.Limit}, true
+		above[i] = result.Entry.Version
+		if above[i].IsZero() {
+			above[i] = kv.Version{Time: ticket.Limit}
+			unanswered = true
 		}
 		result.Entry = (kv.Entry{})
 		if d.n.router.majorityUp(d.ops[i].Key) {
@@ -122,18 +125,22 @@ func (r *resolution) inquire(ctx context.Context, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	rings := slices.Concat(r.s.Live, now.Live)
-	query, asked := attempt.Query{Floor: math.MaxUint64}, map[uint64]*ring.Member{}
+	query := attempt.Query{Floor: math.MaxUint64}
+	asked := map[uint64]*ring.Member{}
 	for _, i := range r.open {
 		ticket, _ := attempt.TicketOf(&r.ops[i])
-		query.Keys, query.IDs = append(query.Keys, attempt.KeyHash(r.ops[i].Key)), append(query.IDs, ticket.ID)
+		query.Keys = append(query.Keys, attempt.KeyHash(r.ops[i].Key))
+		query.IDs = append(query.IDs, ticket.ID)
 		query.Floor = min(query.Floor, ticket.Floor)
 		members, _ := replicasUnder(rings, r.ops[i].Key)
 		for _, m := range members {
 			asked[m.Storage] = m
 		}
 	}
-	answers, heard := make(chan replicaLog, len(asked)), map[uint64]replicaLog{}
-	n, issued := r.n, r.tickets.issued
+	answers := make(chan replicaLog, len(asked))
+	heard := map[uint64]replicaLog{}
+	n := r.n
+	issued := r.tickets.issued
 	for _, m := range asked {
 		n.background.Go(func() {
 			report := readLog(ctx, n, m, query)
@@ -181,7 +188,8 @@ func replicasUnder(rings []*ring.Ring, key []byte) (members []*ring.Member, quor
 			m := &r.Members()[at]
 			place := slices.IndexFunc(members, func(known *ring.Member) bool { return known.Storage == m.Storage })
 			if place < 0 {
-				place, members = len(members), append(members, m)
+				place = len(members)
+				members = append(members, m)
 			}
 			group.Of = group.Of.With(place)
 		}
@@ -194,7 +202,8 @@ func replicasUnder(rings []*ring.Ring, key []byte) (members []*ring.Member, quor
 func (r *resolution) decide(rings []*ring.Ring, heard map[uint64]replicaLog) {
 	byKey := map[string]*attempt.Evidence{}
 	r.open = slices.DeleteFunc(r.open, func(i int) bool {
-		op, key := &r.ops[i], string(r.ops[i].Key)
+		op := &r.ops[i]
+		key := string(r.ops[i].Key)
 		if byKey[key] == nil {
 			members, quorums := replicasUnder(rings, op.Key)
 			witnesses := make([]attempt.Witness, len(members))
@@ -206,7 +215,8 @@ func (r *resolution) decide(rings []*ring.Ring, heard map[uint64]replicaLog) {
 		verdict, result := byKey[key].Decide(op)
 		switch verdict {
 		case attempt.Applied:
-			copies, versions := r.s.Ring.Copies(), byKey[key].Aliases(result.Entry.Version)
+			copies := r.s.Ring.Copies()
+			versions := byKey[key].Aliases(result.Entry.Version)
 			result.Receipt = kv.Receipt{N: copies, Need: quorum.Majority(copies), Answered: quorum.Majority(copies), Ring: r.s.Version()}
 			result.Entry.Version = versions[len(versions)-1]
 			r.results[i] = result
@@ -215,7 +225,8 @@ func (r *resolution) decide(rings []*ring.Ring, heard map[uint64]replicaLog) {
 			// A claim contains the version that it replaces. Over an alias, that would take the key's version back.
 			if op.If != nil && !claim.Is(&op.Entry) {
 				condition := *op.If
-				condition.Match, condition.NoneMatch = byKey[key].Aliases(condition.Match...), byKey[key].Aliases(condition.NoneMatch...)
+				condition.Match = byKey[key].Aliases(condition.Match...)
+				condition.NoneMatch = byKey[key].Aliases(condition.NoneMatch...)
 				op.If = &condition
 			}
 		case attempt.Unknown:

@@ -71,7 +71,8 @@ func (n *Node) doOne(ctx context.Context, s *topology.State, c *coordinator.Call
 		n.transport.Forward(ctx, s, &members[at], &c.Call)
 	}
 	if !coordinator.Final(c.Results[0].Err) {
-		d, parts := dispatch{n: n, s: s, ops: c.Ops, results: c.Results, tickets: t}, make([][]int, len(members))
+		d := dispatch{n: n, s: s, ops: c.Ops, results: c.Results, tickets: t}
+		parts := make([][]int, len(members))
 		parts[at] = []int{0}
 		d.run(ctx, d.review(ctx, parts))
 		s = d.s
@@ -98,7 +99,8 @@ func (b *batchBuffer) free() {
 	if len(b.results) <= maxPooled {
 		clear(b.ops)
 		clear(b.results)
-		b.ops, b.results = b.ops[:0], b.results[:0]
+		b.ops = b.ops[:0]
+		b.results = b.results[:0]
 		batchBuffers.Put(b)
 	}
 }

@@ -39,7 +39,8 @@ const (
 // the best rank. If here is set, it prefers this node unless that is slow, and then a fit replica that is nearer.
 // It returns -1 if all were tried.
 func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(at int) rank) int {
-	replicas, members := s.Read.Replicas(p), s.Read.Members()
+	replicas := s.Read.Replicas(p)
+	members := s.Read.Members()
 	if here {
 		for _, at := range replicas {
 			if members[at].Storage != r.self.ID {
@@ -50,7 +51,8 @@ func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(
 			}
 		}
 	}
-	best, lowest := -1, tried
+	best := -1
+	lowest := tried
 	for _, at := range replicas {
 		if got := rankOf(at); got < lowest {
 			best = at

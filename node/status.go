@@ -184,7 +184,9 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 			seen = membership.Node{Name: m.Name, Status: membership.Down}
 		}
 		state := memberState(&v, seen)
-		state.Weight, state.Zone, state.Partitions = m.Weight, m.Zone, s.Ring.Owned(at)
+		state.Weight = m.Weight
+		state.Zone = m.Zone
+		state.Partitions = s.Ring.Owned(at)
 		state.Held = s.Ring.Held(at)
 		out.Members = append(out.Members, state)
 	}
@@ -271,7 +273,8 @@ func (n *Node) Upkeep() Upkeep {
 	up.OldestPromise = n.replica.Promises.Oldest()
 	_, up.Purged = n.replica.Collected()
 	if repairs, ok := n.upkeep.Repairs(); ok {
-		up.Compares, up.Compared = s.Ring.Copies() > 1, repairs.Sound
+		up.Compares = s.Ring.Copies() > 1
+		up.Compared = repairs.Sound
 	}
 	return up
 }

@@ -168,7 +168,8 @@ func (s Substrate) send(ctx context.Context, name string, call peer.Call, messag
 	if err != nil {
 		return nil, peer.NotSent(err)
 	}
-	call.Ops, call.Results = []kv.Op{{Verb: kv.Message, Entry: kv.Entry{Value: message}}}, make([]kv.Result, 1)
+	call.Ops = []kv.Op{{Verb: kv.Message, Entry: kv.Entry{Value: message}}}
+	call.Results = make([]kv.Result, 1)
 	err = client.DoWhileResponsive(ctx, &call)
 	return call.Results[0].Entry.Value, cmp.Or(err, call.Results[0].Err)
 }
@@ -186,7 +187,8 @@ func (d *dispatch) runWave(ctx context.Context, wave []int, layer TransactionLay
 			if op := &d.ops[i]; !diverted[string(op.Key)] && !layer.Expects(op) {
 				return false
 			}
-			diverted[string(d.ops[i].Key)], d.results[i].Err = true, claim.ErrClaimed
+			diverted[string(d.ops[i].Key)] = true
+			d.results[i].Err = claim.ErrClaimed
 			return true
 		})
 	}

@@ -52,7 +52,8 @@ func (r *Ring) take(p int, from *Ring, gone func(storage uint64) bool) {
 			continue
 		}
 		if _, known := r.storages[m.Storage]; !known {
-			r.index[m.Name], r.storages[m.Storage] = len(r.rec.Members), len(r.rec.Members)
+			r.index[m.Name] = len(r.rec.Members)
+			r.storages[m.Storage] = len(r.rec.Members)
 			r.rec.Members = append(r.rec.Members, m)
 		}
 		if at := r.storages[m.Storage]; !r.Holds(p, at) {

@@ -49,7 +49,8 @@ func New(rec Record) (*Ring, error) {
 
 // count computes how many partitions each member owns and holds.
 func (r *Ring) count() {
-	r.owned, r.held = make([]int, len(r.rec.Members)), make([]int, len(r.rec.Members))
+	r.owned = make([]int, len(r.rec.Members))
+	r.held = make([]int, len(r.rec.Members))
 	for p := range r.rec.Partitions {
 		for rank, m := range r.Replicas(p) {
 			if rank == 0 {

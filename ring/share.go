@@ -40,7 +40,8 @@ func ownerCaps(weights []uint64, partitions int) []uint64 {
 // than their weights suggest.
 func replicaCaps(weights []uint64, zones []int, partitions, replicas int) []uint64 {
 	count := slices.Max(zones) + 1
-	zoneWeights, members := make([]uint64, count), make([][]int, count)
+	zoneWeights := make([]uint64, count)
+	members := make([][]int, count)
 	for m, zone := range zones {
 		zoneWeights[zone] += weights[m]
 		members[zone] = append(members[zone], m)
@@ -106,7 +107,9 @@ func shares(total uint64, weights, limits []uint64) []uint64 {
 			}
 			out[i] = (total*w + open - 1) / open
 			if out[i] >= limits[i] {
-				out[i], full[i], again = limits[i], true, true
+				out[i] = limits[i]
+				full[i] = true
+				again = true
 				taken += limits[i]
 			}
 		}

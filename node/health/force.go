@@ -14,7 +14,8 @@ func (v *View) forceAdvice(name string) remedy.Advice {
 
 // forceLoss says what is lost if all members that are down are removed.
 func (v *View) forceLoss() string {
-	up, r := UpIn(v.Pool), v.State.Read
+	up := UpIn(v.Pool)
+	r := v.State.Read
 	if v.State.Intact(func(m *ring.Member) bool { return up(m) && len(v.closed(m)) == 0 }) {
 		return "That removes all of them; the other members have every acknowledged write."
 	}

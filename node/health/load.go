@@ -42,21 +42,27 @@ type Loads map[string]*Load
 // An executor is saturated if commands run for saturatedRunning of the time, or if it is busy with
 // anything and requests wait long. The alert in deploy/prometheus uses the second rule.
 const (
-	saturatedRunning, saturatedBusy, saturatedWait = 0.6, 0.9, 50 * time.Millisecond
-	noticedWaiters                                 = 0.3
-	dominantPart                                   = 0.75 // of all executors' work, above which the cluster's commands count as one executor's
-	named                                          = 3    // commands in a warning
+	saturatedRunning = 0.6
+	saturatedBusy    = 0.9
+	saturatedWait    = 50 * time.Millisecond
+	noticedWaiters   = 0.3
+	dominantPart     = 0.75 // of all executors' work, above which the cluster's commands count as one executor's
+	named            = 3    // commands in a warning
 )
 
 // Warnings reports the saturated executors, and the nodes on which requests wait for memory.
 func (all Loads) Warnings() (out []Problem) {
-	running, waiting := map[string]float64{}, map[string]float64{}
+	running := map[string]float64{}
+	waiting := map[string]float64{}
 	var finished, allRunning float64
 	var unfinished []string
 	for _, l := range all {
-		unfinished, allRunning = append(unfinished, l.Unfinished...), allRunning+l.ExecutorRunning+l.LongRunning
+		unfinished = append(unfinished, l.Unfinished...)
+		allRunning += l.ExecutorRunning
+		allRunning += l.LongRunning
 		for command, share := range l.ExecutorCommands {
-			running[command], finished = running[command]+share, finished+share
+			running[command] += share
+			finished += share
 		}
 		for command, share := range l.MemoryCommands {
 			waiting[command] += share

@@ -83,7 +83,8 @@ func (p Progress) Later(now Progress) Progress {
 // CopySize estimates the bytes transferred to copy one partition, from the statistics of the members that have
 // answered.
 func CopySize(r *ring.Ring, held map[string]Stats) float64 {
-	bytes, copies := int64(0), 0
+	bytes := int64(0)
+	copies := 0
 	for at, m := range r.Members() {
 		if st, answered := held[m.Name]; answered {
 			bytes += copying.Size(st.Keys+st.Tombstones, st.Bytes)

@@ -77,7 +77,8 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 	awaited := false // whether a member is down that has not been removed
 	for _, m := range holders(s) {
 		if isDown(view, m.Name) {
-			down, awaited = append(down, m.Name), awaited || !s.Forgotten(m.Storage)
+			down = append(down, m.Name)
+			awaited = awaited || !s.Forgotten(m.Storage)
 		}
 	}
 	var names []string
@@ -97,7 +98,8 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 	}
 	slices.Sort(names)
 	slices.Sort(down)
-	names, down = slices.Compact(names), slices.Compact(down)
+	names = slices.Compact(names)
+	down = slices.Compact(down)
 	v := View{State: s, Pool: view, Stats: stats}
 	p := Problem{
 		Kind: problemkind.DataLoss, State: state,

@@ -24,7 +24,8 @@ func (v *View) versions() []Problem {
 		// Any host can contact a node. But a single node that is contacted has probably been
 		// upgraded out of that cluster.
 		if !other.Dialed && len(v.State.Ring.Members()) > 1 {
-			p.State, p.Warning = OK, "version"
+			p.State = OK
+			p.Warning = "version"
 		}
 		out = append(out, p)
 	}

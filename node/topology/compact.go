@@ -32,11 +32,13 @@ var errBadDelta = errors.New("a ring delta does not match the previous version")
 
 // diff returns the delta from base to r, or nil if no delta reproduces the order of r's members.
 func diff(base, r *ring.Record) *delta {
-	d, rest := &delta{Record: *r, Digest: digest(r)}, r.Members
+	d := &delta{Record: *r, Digest: digest(r)}
+	rest := r.Members
 	d.Members = nil
 	for _, m := range base.Members {
 		for len(rest) > 0 && rest[0].Name < m.Name {
-			d.Members, rest = append(d.Members, rest[0]), rest[1:]
+			d.Members = append(d.Members, rest[0])
+			rest = rest[1:]
 		}
 		if len(rest) > 0 && rest[0] == m {
 			rest = rest[1:]
@@ -72,9 +74,11 @@ func (in Knowledge) withDeltas(base *ring.Record) Knowledge {
 		if d == nil {
 			return in
 		}
-		base, deltas = &in.Records[i], append(deltas, *d)
+		base = &in.Records[i]
+		deltas = append(deltas, *d)
 	}
-	in.Records, in.Deltas = nil, deltas
+	in.Records = nil
+	in.Deltas = deltas
 	return in
 }
 
@@ -103,7 +107,8 @@ func (in Knowledge) withRuns(members []ring.Member) Knowledge {
 // mergeRuns merges the progress that withRuns has encoded for members of a live version.
 func (h *hardState) mergeRuns(runs []byte, members []ring.Member) error {
 	for r := (wire.Reader{Rest: runs}); len(r.Rest) > 0; {
-		count, p := r.Uvarint(), Progress{Ack: r.Uvarint(), Sync: r.Uvarint(), Done: r.Uvarint()}
+		count := r.Uvarint()
+		p := Progress{Ack: r.Uvarint(), Sync: r.Uvarint(), Done: r.Uvarint()}
 		if r.Failed || count > uint64(len(members)) {
 			return errors.New("malformed progress in a topology message")
 		}

@@ -18,7 +18,8 @@ func (k *Keeper) answerUnlessHeld(ctx context.Context, in *Knowledge) (Knowledge
 		return out, err
 	}
 	// Without a majority nobody is admitted, and a forced removal needs every node's answer.
-	s, view := k.State(), k.pool.View()
+	s := k.State()
+	view := k.pool.View()
 	if (s == nil || k.nodes(s, view).MajorityUp(s.hardState.newest())) && !slices.ContainsFunc(view.Nodes(), func(n membership.Node) bool {
 		return n.Storage == in.Storage && n.Levels.Supported > 0
 	}) {

@@ -54,7 +54,10 @@ func (k *Keeper) knowledge() Knowledge {
 	}
 	if s := k.State(); s != nil {
 		h := s.hardState
-		out.Records, out.digest, out.Accepted, out.Progress = h.Records, s.digest, digest(h.Vote.Record), h.Progress
+		out.Records = h.Records
+		out.digest = s.digest
+		out.Accepted = digest(h.Vote.Record)
+		out.Progress = h.Progress
 		out.Merging = h.Merge
 	}
 	return out
@@ -117,7 +120,9 @@ func (k *Keeper) answerExchange(ctx context.Context, in *Knowledge) (Knowledge, 
 // records that it does have, so that the sender can send the rest.
 func (k *Keeper) lacks() Knowledge {
 	out := k.knowledge().named()
-	out.Progress, out.Runs, out.Lacks = nil, nil, true
+	out.Progress = nil
+	out.Runs = nil
+	out.Lacks = true
 	return out
 }
 
@@ -148,7 +153,8 @@ func (k *Keeper) exchange(ctx context.Context, node string, in Knowledge) (Knowl
 	var out Knowledge
 	err := k.ask(ctx, node, askExchange, in, &out)
 	if err == nil && out.Lacks {
-		in, out = k.knowledge().beyond(&out), Knowledge{}
+		in = k.knowledge().beyond(&out)
+		out = Knowledge{}
 		err = k.ask(ctx, node, askExchange, in, &out)
 	}
 	if err == nil {

@@ -79,16 +79,19 @@ func (d *driver) watchDown(s *State, v *survey) {
 	if d.counted.IsZero() || !v.Intact() && !v.Routine() {
 		d.counted = now
 	}
-	before, absent := d.Absent(), map[uint64]Absence{}
+	before := d.Absent()
+	absent := map[uint64]Absence{}
 	for _, m := range v.Down {
 		a, known := before[m.Storage]
 		if !known {
 			a.Since = now
 		}
-		a.Forgotten, a.replaced = time.Time{}, false
+		a.Forgotten = time.Time{}
+		a.replaced = false
 		// The member can be spared if at least as many members are up as the replication factor, or if it is
 		// already leaving, in which case its partitions have been reassigned.
-		if spared := s.Ring.IndexOf(m.Storage) < 0 || v.Up >= s.Ring.Copies(); d.cfg.ForgetAfter > 0 && spared && v.Removable(m.Storage) {
+		spared := s.Ring.IndexOf(m.Storage) < 0 || v.Up >= s.Ring.Copies()
+		if d.cfg.ForgetAfter > 0 && spared && v.Removable(m.Storage) {
 			a.Forgotten = latest(a.Since, d.counted).Add(d.cfg.ForgetAfter)
 		} else if d.cfg.ForgetAfter > 0 && !a.warned && now.Sub(a.Since) >= d.cfg.ForgetAfter {
 			d.logger.Warn("a member is still down but is not removed, because too few nodes are up to take over its replicas; start it or a replacement with the same kind of --store",

@@ -136,7 +136,8 @@ func (d *driver) createCluster(ctx context.Context, view *membership.View) {
 		if h.hi() > 0 {
 			return nil // This node has received a ring in the meantime.
 		}
-		h.Records, h.Read = []ring.Record{record}, 1
+		h.Records = []ring.Record{record}
+		h.Read = 1
 		h.raise(Progress{Ack: 1, Sync: 1, Done: 1})
 		return nil
 	})

@@ -109,7 +109,8 @@ func (h *hardState) merge(in *Knowledge) error {
 }
 
 func (h *hardState) mergeRecords(records []ring.Record) error {
-	first, last := records[0].Version, records[len(records)-1]
+	first := records[0].Version
+	last := records[len(records)-1]
 	if len(h.Records) > 0 {
 		for _, r := range records {
 			if mine := h.record(r.Version); mine != nil && !sameRecord(mine, &r) {

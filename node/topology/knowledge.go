@@ -79,7 +79,8 @@ func (in *Knowledge) version() uint64 {
 // between returns a brief copy of the message, with only the progress of the storage IDs a and b. Call it
 // before named or naming.
 func (in Knowledge) between(a, b uint64) Knowledge {
-	in.Progress, in.Brief = map[uint64]Progress{a: in.Progress[a], b: in.Progress[b]}, true
+	in.Progress = map[uint64]Progress{a: in.Progress[a], b: in.Progress[b]}
+	in.Brief = true
 	return in
 }
 
@@ -125,7 +126,8 @@ var errLacks = errors.New("the request refers to unknown ring versions")
 // state, which is safe because a cluster has only one record per version. It omits those that this node has
 // dropped.
 func (h *hardState) recordsOf(in *Knowledge) ([]ring.Record, error) {
-	named, known := in.Named, hardState{Records: h.Records}
+	named := in.Named
+	known := hardState{Records: h.Records}
 	if accepted := h.Vote.Record; accepted != nil && named.To == h.hi()+1 && named.Digest == digest(accepted) {
 		known.Records = append(slices.Clone(h.Records), *accepted)
 	}

@@ -42,7 +42,10 @@ func (k *Keeper) Leftovers() Leftovers {
 
 // AwaitCluster makes the keeper wait for its cluster however long no member answers, instead of
 // returning ErrForsaken or bootstrapping. It is called before Run.
-func (k *Keeper) AwaitCluster() { k.cfg.Founder, k.cfg.FoundingWait = false, 0 }
+func (k *Keeper) AwaitCluster() {
+	k.cfg.Founder = false
+	k.cfg.FoundingWait = 0
+}
 
 // toEmpty returns the partitions to empty before next takes effect, given those that this node
 // gains. It schedules a merge in next if the node is admitted with entries that it must keep.
@@ -52,7 +55,8 @@ func (k *Keeper) toEmpty(next *hardState, rings []*ring.Ring, gained []int) []in
 	case policy == DiscardLeftovers:
 		return allPartitions(k.cfg.Partitions)
 	default:
-		next.Merge, next.Clean = true, allPartitions(k.cfg.Partitions)
+		next.Merge = true
+		next.Clean = allPartitions(k.cfg.Partitions)
 	}
 	forgotten := ringrules.Forgotten(next.newest())
 	return slices.DeleteFunc(gained, func(p int) bool {

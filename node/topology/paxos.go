@@ -73,7 +73,9 @@ func (h *hardState) accept(v uint64, b Ballot, record *ring.Record) vote {
 	if b.compare(a.Promised) < 0 {
 		return vote{Promised: a.Promised}
 	}
-	a.Promised, a.Accepted, a.Record = b, b, record
+	a.Promised = b
+	a.Accepted = b
+	a.Record = record
 	return vote{OK: true, Promised: b}
 }
 
@@ -111,7 +113,8 @@ func (p *proposer) onPromise(from uint64, v vote) {
 	}
 	p.promised[from] = true
 	if v.Record != nil && v.Accepted.compare(p.best) > 0 {
-		p.best, p.record = v.Accepted, v.Record
+		p.best = v.Accepted
+		p.record = v.Record
 	}
 }
 

@@ -183,7 +183,8 @@ func (k *Keeper) askVote(ctx context.Context, m ring.Member, question string, in
 	in.Knowledge = in.between(in.Storage, m.Storage).named()
 	err := k.ask(ctx, m.Name, question, &in, &out)
 	if err == nil && out.Lacks {
-		in.Knowledge, out = k.knowledge().beyond(&out.Knowledge), voteAnswer{}
+		in.Knowledge = k.knowledge().beyond(&out.Knowledge)
+		out = voteAnswer{}
 		err = k.ask(ctx, m.Name, question, &in, &out)
 	}
 	if err != nil {
@@ -229,7 +230,8 @@ func (k *Keeper) answerVote(ctx context.Context, in *voteQuestion, cast func(*ha
 	}
 	var out voteAnswer
 	err = k.update(ctx, func(h *hardState) (err error) {
-		if out.Vote, err = cast(h); out.Vote.Record != nil && in.WantsDelta {
+		out.Vote, err = cast(h)
+		if out.Vote.Record != nil && in.WantsDelta {
 			out.Delta = diff(h.newest(), out.Vote.Record)
 		}
 		return err

@@ -113,7 +113,8 @@ const steadyAfter = 30 * time.Second
 // returns nil until the membership has been stable for steadyAfter.
 func (d *driver) altered(s *State, v *survey) []ring.Member {
 	if !s.Settled() || v.Leaving || !v.Routine() || !slices.Equal(v.Altered, d.altering) {
-		d.altering, d.steady = v.Altered, time.Now()
+		d.altering = v.Altered
+		d.steady = time.Now()
 	}
 	if !v.AltersRing || time.Since(d.steady) < steadyAfter {
 		return nil

@@ -71,7 +71,9 @@ func (d *driver) updateQueue(s *State, v *survey, absent map[uint64]Absence) {
 	}
 	for _, m := range away {
 		if a := absent[m.Storage]; q.Why == nil && (a.Forgotten.IsZero() || q.Ends.Before(a.Forgotten)) {
-			a.late, a.replaced, a.Forgotten = a.Forgotten, true, q.Ends
+			a.late = a.Forgotten
+			a.replaced = true
+			a.Forgotten = q.Ends
 			absent[m.Storage] = a
 		}
 	}

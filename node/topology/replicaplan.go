@@ -38,7 +38,8 @@ func ReplicasOf(s *State, partition, asked int, self uint64) (ReplicaPlan, error
 		wanted, enough := quorum.Need(asked, live.Copies())
 		r.Write[i] = quorum.Group{Of: of, Need: min(wanted, of.Count())}
 		if i == len(s.Live)-1 {
-			r.N, ok = live.Copies(), ok && enough
+			r.N = live.Copies()
+			ok = ok && enough
 		}
 	}
 	if !ok {
@@ -56,7 +57,8 @@ func ReplicasOf(s *State, partition, asked int, self uint64) (ReplicaPlan, error
 // force-removed members.
 func (r *ReplicaPlan) add(s *State, of *ring.Ring, partition int) quorum.Mask {
 	var mask quorum.Mask
-	members, gaveUp := of.Members(), s.GaveUp(of)
+	members := of.Members()
+	gaveUp := s.GaveUp(of)
 	for _, at := range of.Replicas(partition) {
 		if m := &members[at]; !gaveUp || !s.Forgotten(m.Storage) {
 			mask = mask.With(r.place(m))
@@ -89,7 +91,8 @@ func (r *ReplicaPlan) UseSurvivors(s *State) (changed bool) {
 	}
 	for i, g := range r.Write {
 		if left := g.Of & survivors; left != 0 && 2*left.Count() == g.Of.Count() {
-			r.Write[i], changed = quorum.Group{Of: left, Need: left.Count()}, true
+			r.Write[i] = quorum.Group{Of: left, Need: left.Count()}
+			changed = true
 		}
 	}
 	return changed

@@ -49,7 +49,8 @@ func (k *Keeper) Run(ctx context.Context) error {
 		case err := <-k.fatal:
 			return err
 		case t := <-d.talked:
-			for d.note(t); len(d.talked) > 0; {
+			d.note(t)
+			for len(d.talked) > 0 {
 				d.note(<-d.talked)
 			}
 		case <-changed:

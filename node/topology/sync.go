@@ -143,7 +143,8 @@ func (k *Keeper) clean(ctx context.Context, _ *State) error {
 		return err
 	}
 	return k.update(ctx, func(h *hardState) error { // This update gains no partitions, so it does not take the deletion lock.
-		h.Clean, h.Merge = without(h.Clean, partitions), false
+		h.Clean = without(h.Clean, partitions)
+		h.Merge = false
 		return nil
 	})
 }
@@ -152,7 +153,8 @@ func (k *Keeper) clean(ctx context.Context, _ *State) error {
 // live must be hardState.base. Sources that are up come first. Forgotten members come last, and are used only
 // if they are up; they keep their entries until the rebalance finishes. damaged may be nil.
 func plan(self uint64, live []*ring.Ring, newest *ring.Record, up func(ring.Member) bool, damaged func(partition int) bool) []Task {
-	to, gone := live[len(live)-1], ringrules.Forgotten(newest)
+	to := live[len(live)-1]
+	gone := ringrules.Forgotten(newest)
 	at := to.IndexOf(self)
 	if at < 0 {
 		return nil

@@ -175,7 +175,8 @@ func (d *driver) talkTo(ctx context.Context, name string, about scope) {
 	d.talking++
 	d.working.Go(func() {
 		h := d.hardState() // Read this first, so that the mark is never newer than the message.
-		told, in := markOf(h), d.knowledge()
+		told := markOf(h)
+		in := d.knowledge()
 		switch about {
 		case ofBoth, asksAll:
 			n, _ := d.pool.View().Find(name)

@@ -77,7 +77,8 @@ func (k *Keeper) try(ctx context.Context, change func(*hardState) error, emptied
 	live := next.live(rings)
 	gained, lost := moved(k.cfg.Storage, old.live(before), live)
 	gained = without(k.toEmpty(next, live, gained), emptied)
-	if founds := old.hi() == 0 && next.hi() == 1 && len(next.newest().Members) == 1; len(gained) > 0 && !founds {
+	bootstraps := old.hi() == 0 && next.hi() == 1 && len(next.newest().Members) == 1
+	if len(gained) > 0 && !bootstraps {
 		return gained, nil
 	}
 	next.Clean = cleanAfter(next, live, lost)
@@ -382,7 +383,8 @@ func (k *Keeper) announce() {
 		if f.Ring == 0 || s.gossipsVersion() {
 			f.Ring = s.Version()
 		}
-		f.Founding, f.Member = false, s.Self >= 0 && s.Confirmed
+		f.Founding = false
+		f.Member = s.Self >= 0 && s.Confirmed
 	})
 	k.complain("cannot announce the ring version", err)
 }
