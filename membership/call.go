@@ -36,7 +36,7 @@ const (
 	callRounds = 4
 )
 
-// keepCalling applies rules 1 to 3 until ctx is cancelled.
+// keepCalling applies rules 1 to 3 until ctx is canceled.
 func (p *Pool) keepCalling(ctx context.Context) {
 	var calling sync.WaitGroup
 	defer calling.Wait()

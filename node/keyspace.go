@@ -30,8 +30,9 @@ type ListRequest struct {
 	// one. On pages after the first, it extends the retention of the tombstones written since Previous, if that
 	// is set.
 	Retain bool
-	// Previous is the start time of the listing that this one continues. Set it if Since is earlier than that,
-	// to catch delayed writes. Tombstones that were purged before Previous do not cause ErrSince.
+	// Previous is the start time of the listing that this one continues. It is needed if Since was set to an
+	// earlier time in order to catch delayed writes. Tombstones that were purged before Previous do not cause
+	// ErrSince.
 	Previous int64
 	// Expiring adds to a listing with Since the keys that can change without a new version: those
 	// that expire from then on, and those in use by a transaction.

@@ -18,8 +18,8 @@ type Record struct {
 	Expires     int64 // the expiry time, as in kv.Entry
 	Need        int   // the consistency level, as in kv.Op
 	Create      bool  // skip the record if its key exists
-	// Version, with Create, is the exported version, which the record keeps if that is safe. With the
-	// zero Version it gets a new one.
+	// Version is the version that the record had when it was exported. With Create, the record keeps it if that
+	// is safe. If Version is zero, the record gets a new one.
 	Version kv.Version
 	// Store is set instead of Value for a large collection. It stores the record if cond is nil or
 	// holds, and is valid until the next record is read.
@@ -42,7 +42,7 @@ type Failure struct {
 // Call Add and Close from one goroutine; the counters are safe for concurrent use.
 type Load struct{ load *bulk.Load }
 
-// Load begins a bulk load. It calls report, from any goroutine, for each record that fails. Cancelling
+// Load begins a bulk load. It calls report, from any goroutine, for each record that fails. Canceling
 // ctx fails the records that are not stored yet.
 func (n *Node) Load(ctx context.Context, report func(Failure)) *Load {
 	return &Load{n.loader.Start(ctx, func(f bulk.Failure) { report(Failure(f)) })}

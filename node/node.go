@@ -62,8 +62,8 @@ var (
 // Config configures a node. A zero duration or count selects the default.
 type Config struct {
 	Name string // unique in the cluster
-	Boot uint64 // the boot ID announced in gossip; see membership.NewBoot
-	// Ring configures the node's part in the ring. New sets its Name, Storage and Cache.
+	Boot uint64 // the boot ID announced in gossip, which increases with each start
+	// Ring configures the node's part in the ring. New sets its Name, Storage, Cache, Stopping and Dial.
 	Ring topology.Config
 	// Others is true if the node is meant to be one of several. Status then reports the cluster as degraded
 	// while the node runs alone.
@@ -72,7 +72,8 @@ type Config struct {
 	// bootstraps with them nor deletes them, unless a healthy majority can rebuild the store. See
 	// [Node.Recover].
 	Quarantine bool
-	// IgnoreSpace lets the node join, or change its weight or zone, even if that does not fit.
+	// IgnoreSpace lets the node join, or change its weight or zone, even if the members lack space for the
+	// rebalance.
 	IgnoreSpace bool
 	// HoldFeatureLevel keeps the cluster at its feature level, so that an upgrade can be rolled back. A new cluster
 	// still starts at the highest level.

@@ -158,7 +158,7 @@ func (r *resolution) inquire(ctx context.Context, timeout time.Duration) {
 	}
 }
 
-// knowsRingsAfter reports whether all ring versions after the given one are live: none was dropped or cancelled.
+// knowsRingsAfter reports whether all ring versions after the given one are live: none was dropped or canceled.
 func knowsRingsAfter(s *topology.State, version uint64) bool {
 	for _, live := range s.Live {
 		if live.Version() == version+1 {

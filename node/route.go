@@ -105,8 +105,9 @@ func (b *batchBuffer) free() {
 	}
 }
 
-// DoAll runs operations and returns their replies in order. Those on one key run in order; the others
-// are independent, also in failure. Each coordinator gets its operations in one call.
+// DoAll runs a batch of operations, and returns their replies in the same order. Operations on the same key run
+// in order. Those on different keys run, and may fail, independently. Each coordinator gets its operations in
+// one call.
 func (n *Node) DoAll(ctx context.Context, ops []kv.Op) []Reply {
 	defer n.monitor.CountRequests(len(ops), time.Now())
 	b := batchBuffers.Get().(*batchBuffer)

@@ -13,7 +13,7 @@ import (
 
 // This file is the API for health and statistics. Packages monitor and member collect them.
 
-// Stopping makes the node report that it is not ready. It keeps serving until Run's context is cancelled.
+// Stopping makes the node report that it is not ready. It keeps serving until Run's context is canceled.
 func (n *Node) Stopping() { n.self.Stopping.Store(true) }
 
 // Serves returns nil if the node is in the ring and runs operations, using other replicas if its store

@@ -14,7 +14,7 @@ const (
 	Grouped Layout = "grouped"
 )
 
-// ParseLayout returns the layout that [Layout.String] calls name.
+// ParseLayout returns the layout with the given name, which must be "grouped" or "scattered".
 func ParseLayout(name string) (Layout, error) {
 	for _, l := range []Layout{Scattered, Grouped} {
 		if l.String() == name {

@@ -15,8 +15,7 @@ var ErrInvalid = errors.New("invalid ring record")
 
 // Member is a node that holds part of the keys.
 type Member struct {
-	// Name identifies the member. It is not empty, valid UTF-8, and unique in
-	// its record.
+	// Name identifies the member. It must be a nonempty UTF-8 string that is unique within the record.
 	Name string `json:"name"`
 	// Storage is the ID of the member's store. A node that returns under the same name without its data has a
 	// new ID, and counts as a different member. Zero means unknown. Other values must be unique within a
@@ -56,8 +55,8 @@ type Record struct {
 	// Removed lists former members, including at least those that appear in older ring versions still in use.
 	// None of their storage IDs may appear in Members.
 	Removed []Removed `json:"removed,omitempty"`
-	// Cancels is the first of the versions before this one that were abandoned before
-	// any node read from them. It is 0 if this version cancels none.
+	// Cancels, if not 0, cancels a rebalance: the versions from Cancels to Version-1 are abandoned. No node has
+	// read from them.
 	Cancels uint64 `json:"cancels,omitempty"`
 }
 

@@ -52,8 +52,8 @@ func (d *Damage) File() string {
 	return ""
 }
 
-// AffectsKeys reports whether partitions are closed or the store is set aside. Other damage, as to the expiry index,
-// needs no replica.
+// AffectsKeys reports whether the damage has taken partitions, or the whole store, out of service. Other
+// damage, such as to the expiry index, can be repaired without another replica.
 func (d *Damage) AffectsKeys() bool { return len(d.Partitions) > 0 || d.setAside() != nil }
 
 // closed returns the partitions on which a member does not vote.

@@ -28,8 +28,8 @@ type State string
 const (
 	// OK means that all keys are available and fully replicated.
 	OK State = "ok"
-	// Degraded means that all keys are available, but replicas are missing or the cluster cannot tolerate
-	// another failure.
+	// Degraded means that all keys are available, but replicas are missing or there is another fault, such as a
+	// blocked rebalance.
 	Degraded State = "degraded"
 	// Down means that some keys cannot be read or cannot be written.
 	Down State = "down"

@@ -15,8 +15,8 @@ import (
 
 // Load describes the last five to ten seconds of a node. Commands are named without their keys.
 type Load struct {
-	// Executor is set for a node that runs transactions, with the share of the time in which it was busy, and a
-	// request's mean wait for it.
+	// Executor is true if the node runs transactions. ExecutorBusy is the fraction of the time that its
+	// executor was busy, and ExecutorWait is the mean time that a request waited for it.
 	Executor     bool          `json:"executor,omitempty"`
 	ExecutorBusy float64       `json:"executor_busy,omitempty"`
 	ExecutorWait time.Duration `json:"executor_wait,omitempty"`
@@ -46,7 +46,7 @@ const (
 	saturatedBusy    = 0.9
 	saturatedWait    = 50 * time.Millisecond
 	noticedWaiters   = 0.3
-	dominantPart     = 0.75 // of all executors' work, above which the cluster's commands count as one executor's
+	dominantPart     = 0.75 // share of all executors' work above which one executor is blamed for all commands
 	named            = 3    // commands in a warning
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// discardCancelled deletes the partitions that this node has received only for cancelled versions. The next
+// discardCancelled deletes the partitions that this node has received only for canceled versions. The next
 // transfer may need their space. Every acknowledged write is in the live versions, so nothing is handed over.
 // The normal cleanup still follows, for late writes and for stores that cannot delete a partition.
 func (k *Keeper) discardCancelled(ctx context.Context) error {

@@ -15,7 +15,7 @@
 //	          ring 1   |          rings 1 and 2 are live            |  ring 2
 //	-------------------+---------------+---------------+------------+-----------
 //	step      vote     |  acknowledge  |  synchronize  |  done      |  clean up
-//	writes    ring 1   |  a majority of ring 1, and one of ring 2   |  ring 2
+//	writes    ring 1   |  majorities in both ring 1 and ring 2      |  ring 2
 //	reads     ring 1   |  ring 1       |  ring 1       |  ring 2    |  ring 2
 //
 // The steps are:
@@ -24,9 +24,9 @@
 //     store before it adopts ring 2.
 //   - Acknowledge: a member reports "ack 2" once it knows ring 2 and has finished all requests that began under
 //     ring 1 alone.
-//   - Synchronize: each replica copies the entries that it lacks from the replicas in ring 1, and reports "sync
-//     2". From this step on, replicas reject requests from nodes that know only ring 1. This is called the
-//     fence.
+//   - Synchronize: each replica copies the entries that it lacks from the replicas in ring 1, and reports
+//     "sync 2". From this step on, replicas reject requests from nodes that know only ring 1. This is called
+//     the fence.
 //   - Done: once all members have reported "sync 2", each switches its reads to ring 2, and reports "done 2"
 //     when its earlier requests have finished. When all are done, ring 1 is dropped.
 //   - Clean up: n1, n2 and n3 delete the partitions that they no longer hold.

@@ -11,9 +11,9 @@ import (
 // Forget removes the named member from the ring without draining it. Use it for a member that is permanently
 // down, including one that had begun to leave. Rebalances then stop waiting for that member.
 //
-// Without force, the members that are up must be a majority and have every acknowledged write.
-// With force, all members that are down are removed. If that condition does not hold, the writes
-// that only they have are lost, and the others begin a new generation of the cluster.
+// Without force, the members that are up must be a majority and have every acknowledged write. With force, all
+// members that are down are removed even if that is not the case. Any writes that only the removed members have
+// are then lost, and the survivors begin a new generation of the cluster.
 //
 // The error is ErrNoRing, ErrNoMember, ErrMemberUp, ErrTooFew (only without force), ErrBusy if concurrent
 // changes keep winning, kv.ErrFull if the remaining members lack space, or the error of ctx. A new generation

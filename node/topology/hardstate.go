@@ -190,7 +190,7 @@ func (h *hardState) mergeMember(storage uint64, p Progress) error {
 	return nil
 }
 
-// record returns the record of a live or cancelled version, or nil.
+// record returns the record of a live or canceled version, or nil.
 func (h *hardState) record(version uint64) *ring.Record {
 	if version < h.lo() || version > h.hi() || h.hi() == 0 {
 		return nil

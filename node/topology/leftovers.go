@@ -29,7 +29,8 @@ const (
 	MergeLeftovers
 )
 
-// SetLeftovers sets the policy. It has no effect once this node has been admitted.
+// SetLeftovers sets the policy for the entries that are already in the store. It has no effect once this node
+// has been admitted.
 func (k *Keeper) SetLeftovers(l Leftovers) { k.leftovers.Store(int32(l)) }
 
 // Leftovers returns the policy in effect, which is NoLeftovers once this node has been admitted.
@@ -40,8 +41,8 @@ func (k *Keeper) Leftovers() Leftovers {
 	return Leftovers(k.leftovers.Load())
 }
 
-// AwaitCluster makes the keeper wait for its cluster however long no member answers, instead of
-// returning ErrForsaken or bootstrapping. It is called before Run.
+// AwaitCluster makes the keeper wait indefinitely for its cluster, instead of returning ErrForsaken or
+// bootstrapping a new one. Call it before Run.
 func (k *Keeper) AwaitCluster() {
 	k.cfg.Founder = false
 	k.cfg.FoundingWait = 0
@@ -92,7 +93,8 @@ func (s *State) Merging() bool { return s.hardState.Merge }
 // other replicas before it counts toward a quorum.
 func (s *State) Backfilling() bool { return s.hardState.Backfill }
 
-// EndBackfill records durably that this node has copied those entries.
+// EndBackfill durably records that this node has caught up with the other replicas, which clears
+// [State.Backfilling].
 func (k *Keeper) EndBackfill(ctx context.Context) error {
 	return k.update(ctx, func(h *hardState) error {
 		h.Backfill = false
@@ -124,7 +126,7 @@ func (s *State) Checkpoint() (json.RawMessage, error) {
 	return h.encode()
 }
 
-// Resume saves a checkpoint as the store's ring state. A keeper with the same storage identity
+// Resume saves a checkpoint as the store's ring state. A keeper with the same storage ID
 // continues from it and breaks no promise about the ring, although the store may have lost writes.
 func Resume(ctx context.Context, meta kv.Metadata, checkpoint json.RawMessage) error {
 	if err := meta.SaveMeta(ctx, savedName, checkpoint); err != nil {

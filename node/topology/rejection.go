@@ -34,7 +34,7 @@ const (
 	RejectedSettings = RejectionKind(planner.RejectedSettings)
 )
 
-// Rejection is a change that has not begun because it does not fit.
+// Rejection is a topology change that has not begun because the members lack space for it.
 type Rejection struct {
 	Kind RejectionKind `json:"kind"`
 	// Member is the node that would join, change or be removed.
@@ -111,7 +111,8 @@ func (rs *rejections) defers(s *State, c *planner.Reconcile) bool {
 	return time.Since(rs.checked) < recheckAfter && rs.wanted == fingerprint(s, c)
 }
 
-// Rejections returns the joins, automatic removals, weights and zones that wait because they do not fit.
+// Rejections returns the joins, automatic removals, and weight or zone changes that are blocked by a lack of
+// space.
 func (k *Keeper) Rejections() []Rejection {
 	version := k.hardState().hi()
 	view := k.pool.View()

@@ -38,7 +38,7 @@ func (h *hardState) wasMember() bool { return h.own() != Progress{} }
 // wasMember reports whether the sender has ever taken part in a ring version.
 func (in *Knowledge) wasMember() bool { return in.Progress[in.Storage] != Progress{} }
 
-// pruned reports whether this node was removed, and the newest record does not name it any more.
+// pruned reports whether this node was removed, and the newest record does not name it anymore.
 func (h *hardState) pruned() bool { return h.wasMember() && !ringrules.Mentions(h.newest(), h.Storage) }
 
 // isForceRemovedBy reports whether records from a later generation remove this node while it holds partitions.

@@ -78,10 +78,10 @@ func (r *ReplicaPlan) place(m *ring.Member) int {
 	return len(r.Members) - 1
 }
 
-// UseSurvivors changes the write quorum of each ring that has lost exactly half of its replicas to
-// all of the other half, and reports whether there is such a ring. These survivors intersect every
-// majority, so they can rewrite a key's current value (internal/model/ringmodel/survivors.go). They must
-// not acknowledge new values. r must be a plan of s.
+// UseSurvivors adjusts the plan for rings that have lost exactly half of the partition's replicas, and reports
+// whether there are any. The write quorum of such a ring becomes all of its surviving replicas. They intersect
+// every majority, so they can rewrite a key's current value (internal/model/ringmodel/survivors.go), but must
+// not acknowledge new values. r must have been computed from s.
 func (r *ReplicaPlan) UseSurvivors(s *State) (changed bool) {
 	var survivors quorum.Mask
 	for i, m := range r.Members {

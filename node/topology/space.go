@@ -10,7 +10,7 @@ import (
 
 type ignoreSpaceKey struct{}
 
-// IgnoreSpace returns a context under which a requested change begins even if it does not fit.
+// IgnoreSpace returns a context under which a requested change begins even if the members lack space for it.
 func IgnoreSpace(ctx context.Context) context.Context {
 	return context.WithValue(ctx, ignoreSpaceKey{}, true)
 }

@@ -30,7 +30,7 @@ type State struct {
 	// from nodes that do not know that version are rejected.
 	Fence uint64
 	// Progress is the progress of this node and of the members of all live versions, by
-	// storage identity. It must not be changed.
+	// storage ID. It must not be changed.
 	Progress map[uint64]Progress
 	// Confirmed is true if the node may serve requests. That requires that Overtaken is empty, and that at some
 	// point since this process started, a majority of the newest version's members knew no newer version.
@@ -160,9 +160,9 @@ func (s *State) Bound() bool { return s.Confirmed || s.Overtaken != "" || s.hold
 // holds reports whether this node is a member of a live version, and so has entries.
 func (s *State) holds() bool { return s.Member(s.hardState.Storage) != nil }
 
-// RefusesWrite reports whether this replica must reject a write from a coordinator whose newest ring version is
-// known. It must if synchronization for a newer version has begun here, because the copy could miss the write,
-// or if all of the coordinator's versions have been dropped.
+// RefusesWrite reports whether this replica must reject a write. known is the coordinator's newest ring
+// version. The write is rejected if synchronization for a newer version has begun here, because the copy could
+// miss it. It is also rejected if all of the coordinator's versions have been dropped.
 func (s *State) RefusesWrite(known uint64) bool {
 	return s.Fence > known || s.Oldest() > known
 }

@@ -103,7 +103,7 @@ func (k *Keeper) sync(ctx context.Context, s *State) error {
 	})
 }
 
-// keepCleaning deletes partitions that this node does not hold any more, until ctx ends.
+// keepCleaning deletes partitions that this node does not hold anymore, until ctx ends.
 func (k *Keeper) keepCleaning(ctx context.Context) {
 	k.retry(ctx, task.Spec{Name: "cleanup after the rebalance"}, "cannot clean up after the rebalance yet", (*State).toClean, k.clean)
 }

@@ -75,7 +75,7 @@ const (
 	asksAll               // all members' progress, in the reply
 )
 
-// forget drops nodes that the pool does not know any more.
+// forget drops nodes that the pool does not know anymore.
 func (c contacts) forget(view *membership.View) {
 	maps.DeleteFunc(c, func(name string, _ contact) bool {
 		_, known := view.Find(name)

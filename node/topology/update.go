@@ -115,7 +115,7 @@ func (k *Keeper) changed(old *hardState, change func(*hardState) error) (*hardSt
 // empty deletes all entries of the given partitions, which this node must not hold in any live version. The
 // caller must hold k.deletion.
 func (k *Keeper) empty(ctx context.Context, partitions []int) error {
-	// Requests may still use them under a version that was dropped or cancelled.
+	// Requests may still use them under a version that was dropped or canceled.
 	h := k.hardState()
 	hasEnded := func(r *ring.Ring) bool { return r.Version() < h.lo() || h.isCancelled(r.Version()) }
 	err := k.drain(ctx, func(s *State) bool { return slices.ContainsFunc(s.Live, hasEnded) })
