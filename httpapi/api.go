@@ -8,87 +8,78 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Node is what a Server serves. Its methods are safe for concurrent use, before the
-// node is ready too. The errors of package node that are named may be wrapped.
+// Node is the cluster node that a Server exposes. Its methods must be safe for concurrent use, even before the
+// node is ready. The errors named below may be wrapped, so match them with errors.Is.
 type Node interface {
-	// Do performs op. The value of a Get is appended to dst[:0], or it is other
-	// memory that stays as it is. Once Do has returned, whatever the error,
-	// nothing but the reply refers to op, its bytes or dst any more: they are
-	// used again.
+	// Do performs op. A Get returns its value either appended to dst[:0], or in other memory that is never
+	// modified. The caller reuses op, its byte slices and dst, so after Do returns, even with an error, only the
+	// reply may refer to them.
 	Do(ctx context.Context, op *kv.Op, dst []byte) node.Reply
-	// DoAll performs ops and returns a reply for each, in their order. Those of
-	// one key take effect in order. Nothing else is promised of the whole.
+	// DoAll performs ops and returns their replies in the same order. Operations on the same key take effect in
+	// order. The batch is not atomic, and operations on different keys may run in any order.
 	DoAll(ctx context.Context, ops []kv.Op) []node.Reply
-	// Load begins a bulk load that ends early when ctx does. It calls report,
-	// from any goroutine, for every record that was added and could not be
-	// stored, and no more once Close has returned. report may block.
+	// Load starts a bulk load, which is aborted if ctx is done. It calls report for every added record that could
+	// not be stored. report may block and may run on any goroutine, but is never called after the load's Close
+	// has returned.
 	Load(ctx context.Context, report func(node.Failure)) Load
 
-	// List returns a page of the whole cluster's keys. The error is node.ErrBadCursor,
-	// kv.ErrNoScan, node.ErrNotReady, or one of reaching a peer.
+	// List returns one page of the cluster's keys. It fails with node.ErrBadCursor, kv.ErrNoScan,
+	// node.ErrNotReady, or the error from an unreachable peer.
 	List(ctx context.Context, req node.ListRequest) (node.Page, error)
-	// Snapshot calls visit for the live entries that this node holds, each once,
-	// until visit returns false. The entry is valid during visit only.
+	// Snapshot calls visit once for each live entry on this node, until visit returns false. The entry is valid
+	// only during the call.
 	Snapshot(ctx context.Context, visit func(*kv.Entry) bool) error
 
-	// Status returns the state of the cluster as this node sees it, also where it is in
-	// none yet.
+	// Status returns this node's view of the cluster. It works even before the node has joined one.
 	Status(ctx context.Context) (node.Status, error)
-	// Explain asks every replica of a key what it holds of it. One that does
-	// not answer is no error.
+	// Explain asks every replica of a key which version it holds. It succeeds even if some do not respond.
 	Explain(ctx context.Context, key []byte) (node.Explanation, error)
-	// Ring returns the ring that requests are routed by, or nil where none is
-	// known yet.
+	// Ring returns the ring used to route requests, or nil if none is known yet.
 	Ring() *ring.Ring
-	// NextRing returns the ring that a change leads to, or nil where none is under way.
+	// NextRing returns the target ring of the rebalance in progress, or nil if there is none.
 	NextRing() *ring.Ring
-	// Serves returns nil when the node runs operations, else an error with the reason.
+	// Serves returns nil if the node accepts operations, or an error that says why it does not.
 	Serves() error
-	// Ready returns nil when the node serves and has its part of the data; else an
-	// error with the reasons.
+	// Ready returns nil if the node accepts operations and has its share of the data, or an error that says what
+	// is missing.
 	Ready() error
-	// Reaches returns nil when enough others are there to read and write some keys at
-	// the default consistency; else an error.
+	// Reaches returns an error unless enough members are reachable to read and write at least some keys at the
+	// default consistency level.
 	Reaches() error
-	// Started returns nil once the node has joined and holds its copies, whatever becomes of
-	// the others or of its store after that; else an error with the reasons.
+	// Started returns nil once the node has joined and received its data, even if other members or its own store
+	// fail later. Until then, the error says what the node is waiting for.
 	Started() error
 	// Name returns the name of this node.
 	Name() string
-	// HTTPAddr returns the address of a member's HTTP listener, "" where it is
-	// not known.
+	// HTTPAddr returns the address of a member's HTTP listener, or "" if it is unknown.
 	HTTPAddr(member string) string
 
-	// Leave makes this node hand over what it holds and leave. It returns as
-	// soon as that is under way; where it is already, it does nothing. The error
-	// is node.ErrLastMember, node.ErrTooFew, node.ErrBusy, node.ErrBlocked or
-	// node.ErrNotReady.
+	// Leave decommissions this node: it transfers its data to the other members and leaves the cluster. Leave
+	// returns as soon as that has started, and does nothing if the node is already leaving. It fails with
+	// node.ErrLastMember, node.ErrTooFew, node.ErrBusy, node.ErrBlocked or node.ErrNotReady.
 	Leave(ctx context.Context) error
-	// Forget removes a member that is down, and returns when that is decided;
-	// with force, where a majority is gone too. The error is node.ErrMemberUp,
-	// node.ErrNoMember, node.ErrTooFew, node.ErrLastMember, node.ErrBusy or
-	// node.ErrNotReady.
+	// Forget removes a member that is down, and returns once the cluster has agreed on the removal. With force,
+	// it proceeds even if a majority of the members is down. It fails with node.ErrMemberUp, node.ErrNoMember,
+	// node.ErrTooFew, node.ErrLastMember, node.ErrBusy or node.ErrNotReady.
 	Forget(ctx context.Context, name string, force bool) error
-	// SetReplicas changes how many copies each key is to have, 1 to node.MaxReplicas, and
-	// returns when that is decided; PlanReplicas says what that would change. The error is
-	// node.ErrTooFew, node.ErrBusy, node.ErrBlocked or node.ErrNotReady.
+	// SetReplicas sets the replication factor, from 1 to node.MaxReplicas, and returns once the cluster has
+	// agreed on the change. PlanReplicas previews the change without making it. They fail with node.ErrTooFew,
+	// node.ErrBusy, node.ErrBlocked or node.ErrNotReady.
 	SetReplicas(ctx context.Context, replicas int) error
 	PlanReplicas(ctx context.Context, replicas int) (node.ReplicasPlan, error)
 }
 
-// Load is one bulk load under way. Its methods but Close are safe for
-// concurrent use.
+// Load is a bulk load in progress. All methods except Close are safe for concurrent use.
 type Load interface {
-	// Add takes a record, copying its bytes. It blocks while too much waits. An
-	// error means that the load as a whole cannot go on; what becomes of single
-	// records is reported elsewhere.
+	// Add queues a copy of a record, and blocks while the queue is full. An error means that the whole load has
+	// failed. Failures of single records go to the report function passed to Node.Load.
 	Add(rec node.Record) error
-	// Stored, Failed and Existing count the records that were decided so far. Existing are
-	// those that were to be created, and were left out.
+	// Stored, Failed and Existing count the records completed so far. Existing counts the create-only records
+	// that were skipped because their key already had a value.
 	Stored() int64
 	Failed() int64
 	Existing() int64
-	// Close waits until every record taken is decided, and stored or reported.
-	// An error means that this cannot be said of all.
+	// Close waits until every added record has been processed and every failure reported. An error means that the
+	// outcome of some records is unknown.
 	Close() error
 }

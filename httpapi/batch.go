@@ -31,7 +31,7 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) error {
 	}
 	session := s.open(w, r, &b.room)
 	defer session.Close()
-	if err := session.ReserveBatch(s.mostOps(&b, '{')); err != nil {
+	if err := session.ReserveBatch(s.maxOps(&b, '{')); err != nil {
 		return err
 	}
 	ops, err := s.readBatch(elements)
@@ -63,14 +63,14 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) error {
 	return out.Flush()
 }
 
-// mostOps returns an upper bound of the operations in a body, each of which contains the byte mark.
-func (s *Server) mostOps(b *body, mark byte) int {
+// maxOps returns an upper bound of the operations in a body, each of which contains the byte mark.
+func (s *Server) maxOps(b *body, mark byte) int {
 	return min(s.limits.BatchOps, bytes.Count(b.bytes, []byte{mark}))
 }
 
 // readBatch decodes the operations of a batch.
 func (s *Server) readBatch(elements *json.Decoder) ([]kv.Op, error) {
-	elements.DisallowUnknownFields() // or an expiry could get lost
+	elements.DisallowUnknownFields() // Otherwise a misspelled ttl would be silently ignored.
 	if begin, err := elements.Token(); err != nil || begin != json.Delim('[') {
 		return nil, errors.New("want a JSON array of operations")
 	}
@@ -99,8 +99,8 @@ func endsEarly(d *json.Decoder, err error) bool {
 	return syntax && len(bytes.TrimSpace(rest)) == 0
 }
 
-// plainType returns err without the names of Go's types, where it is about those: an
-// operation is an object of strings.
+// plainType rewrites a JSON type error so that it names no Go types, and returns other errors unchanged. It
+// relies on a batch operation being an object whose fields are all strings.
 func plainType(err error) error {
 	wrong := (*json.UnmarshalTypeError)(nil)
 	switch {
@@ -113,7 +113,7 @@ func plainType(err error) error {
 	return fmt.Errorf("%s: want a JSON string, not a %s", name, wrong.Value)
 }
 
-// endOfJSON returns an error unless what is left to decode is end, alone.
+// endOfJSON returns an error unless the delimiter end is the only remaining input.
 func endOfJSON(d *json.Decoder, end json.Delim) error {
 	if token, err := d.Token(); err != nil || token != end {
 		return fmt.Errorf("the JSON does not end with %s", end)
@@ -128,7 +128,7 @@ func endOfJSON(d *json.Decoder, end json.Delim) error {
 func (s *Server) readBatchOp(elements *json.Decoder) (kv.Op, error) {
 	var e struct {
 		client.BatchOp
-		TTL *string `json:"ttl"` // an empty one is an error
+		TTL *string `json:"ttl"` // A pointer, so that an empty string can be rejected.
 	}
 	if err := plainType(elements.Decode(&e)); err != nil {
 		return kv.Op{}, err

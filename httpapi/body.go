@@ -11,21 +11,22 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 )
 
-// usualBody is the first step of memory for a body of unknown length.
+// usualBody is the size, in bytes, that is reserved first for a body of unknown length.
 const usualBody = 2 << 20
 
-// body is memory for the body of a request.
+// body is a buffered request body and its memory reservation.
 type body struct {
-	bytes   []byte // what was read; its memory may be there before
+	bytes   []byte // The data read so far. The buffer may be preallocated.
 	room    room
-	arrived bool // it counts as in flight
+	arrived bool // The body is complete, so the request counts as in flight.
 }
 
-// grow gives b more memory, for at most most bytes in all. What is above small is taken
-// for all of them at once, when some of them have come: a client that announces much and
-// sends nothing must not cost much, and two that have half of theirs each must not wait for
-// each other. A body of unknown length takes its memory in two steps, because most are far
-// below the limit.
+// grow enlarges b's buffer, up to a total of most bytes.
+//
+// It reserves nothing until the body outgrows clientmem.Small, so a client that announces a large body and sends
+// nothing costs little. It then reserves the full size at once, because two requests with partial reservations
+// could wait for each other. A body of unknown length reserves in two steps, because most are far below the
+// limit.
 func (s *Server) grow(r *http.Request, b *body, most int) error {
 	size := min(most, max(clientmem.Small, 2*len(b.bytes)))
 	if r.ContentLength < 0 && size <= usualBody {
@@ -43,7 +44,7 @@ func (s *Server) grow(r *http.Request, b *body, most int) error {
 	return nil
 }
 
-// release is called when a request is done with its body.
+// release frees a body's memory reservation, and stops counting its request as in flight.
 func (s *Server) release(b *body) {
 	s.memory.Free(&b.room)
 	if b.arrived {
@@ -51,17 +52,15 @@ func (s *Server) release(b *body) {
 	}
 }
 
-// readBody reads the whole body of a request into b, whose memory it uses
-// where that is enough. A body above limit bytes is refused with 413, and
-// before any of it is read where its length is announced; what names it there.
-// Other errors are the request's, too. The caller releases b, whatever the
-// error.
+// readBody reads a request's whole body into b, reusing b's buffer if it is large enough. A body of more than
+// limit bytes is rejected with 413, without being read if Content-Length gives its size. The argument what names
+// the body in that error. Every error is suitable for the client. The caller must release b, even after an error.
 func (s *Server) readBody(r *http.Request, b *body, what string, limit int) error {
 	announced := r.ContentLength
 	if announced > int64(limit) {
 		return validate.TooLarge(what, announced, limit)
 	}
-	most := limit + 1 // one more, to see that there is more
+	most := limit + 1 // The extra byte detects a body over the limit.
 	if announced >= 0 {
 		most = int(announced)
 	}
@@ -85,10 +84,10 @@ func (s *Server) readBody(r *http.Request, b *body, what string, limit int) erro
 	if len(b.bytes) > limit {
 		return validate.TooLarge(what, -1, limit)
 	}
-	if r.ContentLength != 0 { // else it was there before
+	if r.ContentLength != 0 { // serve has already counted a request without a body.
 		b.arrived = true
 		if !s.enter() {
-			return s.turnAway()
+			return s.rejectOverLimit()
 		}
 	}
 	return nil

@@ -8,19 +8,19 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 )
 
-// A page on the web can have a browser send requests to nodes that only the browser's machine
-// reaches. So a page must not
+// Any web page can make a browser send requests to nodes that are reachable only from the browser's machine. The
+// checks in this file prevent four attacks by such a page:
 //
-//   - change anything: see http.CrossOriginProtection. What it reads across origins, the
-//     browser keeps from it.
-//   - load a value as one of its own scripts, style sheets or images, which would tell it what
-//     the value holds.
-//   - have its own name lead to a node, by DNS rebinding, and so be of one origin with it.
-//     Then the name is in Host.
-//   - be stored as a value, and run on the node's origin when somebody opens that.
+//   - Cross-origin writes, which http.CrossOriginProtection rejects. The browser itself hides the responses to
+//     cross-origin reads.
+//   - Loading a value as a script, style sheet or image, which would leak its contents.
+//   - DNS rebinding, in which the page's host name resolves to a node so that both share an origin. The Host
+//     header then contains that name.
+//   - Stored cross-site scripting, in which the page is saved as a value and runs on the node's origin when a
+//     user opens it.
 
-// sandbox are the header lines by which a browser runs nothing of a value, and gives it to no
-// page of another origin.
+// sandbox holds the header lines that stop a browser from running scripts in a value, and from exposing the value
+// to pages of other origins.
 var sandbox = []byte("Content-Security-Policy: sandbox\r\nCross-Origin-Resource-Policy: same-origin\r\n")
 
 // isProxiedConsole reports whether a request is from the console behind a proxy that replaced

@@ -26,18 +26,16 @@ import (
 // bulkParams are the query parameters of an import.
 var bulkParams = []string{"db", "r", "w", "consistency", "versions", "half_duplex", "import", "verbatim"}
 
-// bulk serves POST /v1/bulk and bulkCheckPath. It reads records and hands them to the node as
-// fast as that takes them, and answers meanwhile. Nothing is kept but what is
-// under way: a node that is slow slows the reading of the body, and so does a
-// client that does not read its errors, until its time is up.
+// bulk serves POST /v1/bulk and bulkCheckPath. It passes records to the node as it reads them, while it streams
+// the response. Only records in flight are buffered, so a slow node slows the upload. So does a client that does
+// not read the response, until the stream timeout expires.
 //
-// Only a load of which every record was decided ends with a line that says
-// done.
+// The last line of the response says "done" only if every record was processed.
 func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
-	in := &patientReader{body: r.Body, controller: http.NewResponseController(w), timeout: s.timeouts.Stream}
+	in := &timeoutReader{body: r.Body, controller: http.NewResponseController(w), timeout: s.timeouts.Stream}
 	kept := room{Conn: httpconn.Of(r)}
 	defer s.memory.Free(&kept)
-	ctx, cancel := loading(r)
+	ctx, cancel := loadContext(r)
 	defer cancel()
 	answer := s.newBulkAnswer(w, cancel)
 	answer.dry = r.URL.Path == bulkCheckPath
@@ -64,12 +62,12 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	if kv.Late(s.deadline(r)) {
 		return peer.ErrLate
 	}
-	terms, err := s.readTerms(r, grantOf(w))
+	options, err := s.parseBulkOptions(r, grantOf(w))
 	if err != nil {
 		return err
 	}
 	memory := streamBytes
-	if terms.halfDuplex {
+	if options.halfDuplex {
 		memory += maxHeld
 	}
 	if err := s.take(httpconn.Context(r), &kept, memory); err != nil {
@@ -77,43 +75,43 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	}
 	s.loads.Add(1)
 	defer s.loads.Add(-1)
-	// Where this is not supported, the answer waits for the body's end.
+	// Without full-duplex support, the response is delayed until the body has been read.
 	_ = in.controller.EnableFullDuplex()
-	if terms.halfDuplex {
+	if options.halfDuplex {
 		answer.awaitBody(in, r.ContentLength)
 	}
 	w.Header()["Content-Type"] = valueNDJSON
 
-	var beside sync.WaitGroup
-	defer beside.Wait()
+	var background sync.WaitGroup
+	defer background.Wait()
 	if answer.dry {
 		answer.load = &dryLoad{ctx: ctx, service: s.service, report: answer.report}
 	} else {
 		answer.load = s.node.Load(ctx, answer.report)
 	}
 	loads, loaded := context.WithCancel(ctx)
-	beside.Go(func() { answer.tellProgress(loads) })
-	line, err := s.readRecords(r, parser, terms, answer)
+	background.Go(func() { answer.reportProgress(loads) })
+	line, err := s.readRecords(r, parser, options, answer)
 	loaded()
-	beside.Wait()
+	background.Wait()
 	if errors.Is(err, client.ErrMediaType) && !answer.started() {
 		return err
 	}
 	return answer.end(line, err)
 }
 
-// bulkTerms is what holds for all records of a load.
-type bulkTerms struct {
+// bulkOptions holds the options that apply to every record of a bulk load.
+type bulkOptions struct {
 	by       *auth.Grant
-	need     int  // as in kv.Op
-	create   bool // keys that have a value are left alone
-	versions bool // records keep theirs
+	need     int  // The number of replicas that must acknowledge, as in kv.Op.
+	create   bool // Skip keys that already have a value.
+	versions bool // Keep the records' versions instead of assigning new ones.
 
-	halfDuplex bool // respond only after the whole body has arrived
+	halfDuplex bool // Respond only after the whole body has arrived.
 }
 
-func (s *Server) readTerms(r *http.Request, by *auth.Grant) (bulkTerms, error) {
-	t := bulkTerms{by: by, create: r.Header["If-None-Match"] != nil} // it is *: see harmless
+func (s *Server) parseBulkOptions(r *http.Request, by *auth.Grant) (bulkOptions, error) {
+	t := bulkOptions{by: by, create: r.Header["If-None-Match"] != nil} // checkWriteHeaders allows only "*" here.
 	var err error
 	if t.need, err = s.bulkNeed(r); err != nil {
 		return t, err
@@ -130,22 +128,21 @@ func (s *Server) readTerms(r *http.Request, by *auth.Grant) (bulkTerms, error) {
 	if !t.create {
 		return t, invalid("versions=true requires If-None-Match: *, because an old version cannot overwrite a value")
 	}
-	return t, by.Check(auth.Admin) // what has an old version hides from backups of changes
+	return t, by.Check(auth.Admin) // Incremental backups miss entries written with old versions.
 }
 
-// loading returns the context of a load. It lasts as long as its client sends, where that
-// has not said for how long it waits.
-func loading(r *http.Request) (context.Context, context.CancelFunc) {
+// loadContext returns the context for a bulk load. It has a deadline only if the client sent ThunderDB-Timeout.
+func loadContext(r *http.Request) (context.Context, context.CancelFunc) {
 	if asked, err := parseTimeout(r.Header); err == nil && asked > 0 {
 		return context.WithDeadline(httpconn.Context(r), httpconn.Arrival(r, asked/100).Add(asked))
 	}
 	return context.WithCancel(httpconn.Context(r))
 }
 
-// readRecords hands all records to the load, with what every one of them has, and closes it. It
-// returns the line at which it ended, and nil where that was the last; otherwise the rest of the
-// body is never read, and the connection cannot be used for another request.
-func (s *Server) readRecords(r *http.Request, parser records.Parser, terms bulkTerms, answer *bulkAnswer) (line int64, err error) {
+// readRecords applies options to each record, adds it to the load, and finally closes the load. It returns the
+// number of the line at which it stopped. If an error stops it early, the rest of the body is never read, so the
+// connection cannot be reused.
+func (s *Server) readRecords(r *http.Request, parser records.Parser, options bulkOptions, answer *bulkAnswer) (line int64, err error) {
 	whole := false
 	defer func() {
 		if !whole {
@@ -153,13 +150,13 @@ func (s *Server) readRecords(r *http.Request, parser records.Parser, terms bulkT
 		}
 		err = cmp.Or(err, answer.load.Close())
 	}()
-	rec := node.Record{Need: terms.need, Create: terms.create}
+	rec := node.Record{Need: options.need, Create: options.create}
 	for {
 		err := parser.Next(&rec)
 		if err == nil {
-			err = ingest.BadLine(terms.by.CheckKey(namespace.ClientKey(rec.Key)))
+			err = ingest.BadLine(options.by.CheckKey(namespace.ClientKey(rec.Key)))
 		}
-		if !terms.versions {
+		if !options.versions {
 			rec.Version = kv.Version{}
 		}
 		switch {
@@ -184,17 +181,17 @@ func (s *Server) readRecords(r *http.Request, parser records.Parser, terms bulkT
 	}
 }
 
-// patientReader gives each read of a body as long as a stream may stand still.
-type patientReader struct {
+// timeoutReader reads a streamed request body, and applies the timeout to each read separately.
+type timeoutReader struct {
 	body       io.Reader
 	controller *http.ResponseController
 	timeout    time.Duration
-	failed     error // returned in place of io.EOF if body is only what arrived before an error
+	failed     error // Replaces io.EOF if body is a buffered copy that an error cut short.
 }
 
-// Read passes on what comes.
-func (p *patientReader) Read(b []byte) (int, error) {
-	// A request that knows no deadlines, such as a test's, needs none.
+// Read implements io.Reader.
+func (p *timeoutReader) Read(b []byte) (int, error) {
+	// This fails harmlessly if deadlines are not supported, as in tests.
 	_ = p.controller.SetReadDeadline(time.Now().Add(p.timeout))
 	n, err := p.body.Read(b)
 	switch {
@@ -205,6 +202,6 @@ func (p *patientReader) Read(b []byte) (int, error) {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return n, fmt.Errorf("the request body stalled for %v", p.timeout)
 	}
-	// Not wrapped: no other error may be taken for the end.
+	// The error is not wrapped, so that callers cannot mistake it for the end of the input.
 	return n, errors.New("read the body: " + err.Error())
 }

@@ -20,33 +20,33 @@ import (
 )
 
 const (
-	// progressInterval is half of what clients are promised.
+	// progressInterval is the time between progress lines. Clients are guaranteed one per second.
 	progressInterval = 500 * time.Millisecond
-	// maxBulkError is how much of an error is told, in bytes. It may quote the record.
+	// maxBulkError limits the bytes of an error message, which may quote a long record.
 	maxBulkError = 8 << 10
 )
 
-// bulkAnswer is what a bulk load is answered with while it goes on: a line for each record
-// that was not stored, and the counts now and then.
+// bulkAnswer streams the response to a bulk load: one line for each record that was not stored, and periodic
+// lines with the counts so far.
 type bulkAnswer struct {
 	load      Load
-	read, bad atomic.Int64 // records; those of them that were not right
+	read, bad atomic.Int64 // the number of records read, and how many of them were invalid
 
 	metrics *metrics
 	sizes   *service.Sizes
-	counted client.BulkLine // what the metrics have
-	dry     bool            // nothing is stored, so the metrics do not change
+	counted client.BulkLine // the counts already added to the metrics
+	dry     bool            // a dry run, which does not change the metrics
 
-	cancel context.CancelFunc // ends the load
-	mu     sync.Mutex         // guards what follows
+	cancel context.CancelFunc // aborts the load
+	mu     sync.Mutex         // guards the fields below
 	out    *bufio.Writer
 	flush  func() error
 	held   *heldLines // not nil while the response must not start
 	begun  bool       // a line has been written to out
-	err    error      // why nothing can be answered any more
+	err    error      // the first write error, after which nothing more is sent
 }
 
-// bulkError is the line of the answer for a record that was not stored.
+// bulkError is the response line for a record that was not stored.
 type bulkError struct {
 	Line  int64     `json:"line"`
 	Error string    `json:"error"`
@@ -56,22 +56,22 @@ type bulkError struct {
 }
 
 func (s *Server) newBulkAnswer(w http.ResponseWriter, cancel context.CancelFunc) *bulkAnswer {
-	to := s.patient(w)
+	to := s.newTimeoutWriter(w)
 	return &bulkAnswer{
 		metrics: s.metrics, sizes: s.service.Sizes, cancel: cancel,
 		out: bufio.NewWriter(to), flush: to.controller.Flush,
 	}
 }
 
-// report tells the client of a record that was not stored. It waits for a client that does
-// not read, and does nothing once it cannot be reached.
+// report sends the error line for a record that was not stored. It blocks while the client is not reading, and
+// sends nothing after a write has failed.
 func (a *bulkAnswer) report(f node.Failure) {
 	if !a.dry {
 		a.sizes.Note("import", f.Err)
 	}
-	text, until := failure{err: f.Err, write: true, acked: f.Answered > 0, until: over(f.Until)}.describe()
+	text, until := failure{err: f.Err, write: true, acked: f.Answered > 0, until: latestTimestamp(f.Until)}.describe()
 	line := bulkError{Line: f.Line, Error: text[:min(len(text), maxBulkError)], Until: until, TooLarge: exceedsValueLimit(f.Err)}
-	_ = a.write(line, false) // it ends the load
+	_ = a.write(line, false) // write aborts the load if it fails.
 }
 
 // exceedsValueLimit reports whether a record failed only because of a limit that --max-value raises.
@@ -82,20 +82,20 @@ func exceedsValueLimit(err error) bool {
 
 // warn sends a warning about the input's layout. Its counts are 0.
 func (a *bulkAnswer) warn(message string) {
-	_ = a.write(client.BulkLine{Warning: message}, false) // a failure ends the load
+	_ = a.write(client.BulkLine{Warning: message}, false) // write aborts the load if it fails.
 }
 
-// tellProgress writes the counts at an interval, until ctx ends.
-func (a *bulkAnswer) tellProgress(ctx context.Context) {
+// reportProgress sends the counts every progressInterval until ctx is done.
+func (a *bulkAnswer) reportProgress(ctx context.Context) {
 	for range sleep.Ticks(ctx, progressInterval) {
-		_ = a.write(a.progress(), true) // it ends the load
+		_ = a.write(a.progress(), true) // write aborts the load if it fails.
 	}
 }
 
-// progress returns what has come of the load so far.
+// progress returns the load's current counts, and updates the metrics.
 func (a *bulkAnswer) progress() client.BulkLine {
 	now := client.BulkLine{
-		// In this order, so that no more is stored than was read.
+		// Read is loaded last, so that Stored never exceeds it.
 		Stored:   a.load.Stored(),
 		Failed:   a.load.Failed() + a.bad.Load(),
 		Existing: a.load.Existing(),
@@ -110,8 +110,8 @@ func (a *bulkAnswer) progress() client.BulkLine {
 	return now
 }
 
-// end writes the last line: the totals or, where err is not nil, why there are
-// none and at which line the load ended. Its own error is one of writing.
+// end writes the last line of the response, and returns any write error. The line has the totals if err is nil.
+// Otherwise it has err and the input line at which the load was aborted.
 func (a *bulkAnswer) end(line int64, err error) error {
 	a.release()
 	totals := a.progress()
@@ -122,8 +122,8 @@ func (a *bulkAnswer) end(line int64, err error) error {
 	return a.write(totals, true)
 }
 
-// write writes a line, and hands on all that was written where that is asked for. Where it
-// fails, it ends the load, and fails from then on.
+// write encodes one response line, and optionally flushes the response. A failure aborts the load, and all later
+// calls return the same error.
 func (a *bulkAnswer) write(line any, flush bool) error {
 	text, err := json.Marshal(line)
 	a.mu.Lock()
@@ -158,14 +158,15 @@ func (a *bulkAnswer) started() bool {
 	return a.begun
 }
 
-// broken returns why nothing can be answered any more, or nil.
+// broken returns the error that interrupted the response, or nil.
 func (a *bulkAnswer) broken() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.err
 }
 
-// addLarge adds a record that has Store. It counts as read in the request that decides it.
+// addLarge adds a record that is written by its own Store function. Such a record may span several requests, and
+// counts as read only in the last one.
 func (a *bulkAnswer) addLarge(rec node.Record) error {
 	store := rec.Store
 	rec.Store = func(ctx context.Context, cond *kv.Condition) error {

@@ -29,7 +29,7 @@ func (h *heldLines) add(line []byte) {
 
 // awaitBody delays the response until release is called. A small body is read ahead
 // instead, so that all its errors can be listed.
-func (a *bulkAnswer) awaitBody(in *patientReader, length int64) {
+func (a *bulkAnswer) awaitBody(in *timeoutReader, length int64) {
 	if length < 0 || length > maxHeld {
 		a.held = new(heldLines)
 		return

@@ -67,8 +67,8 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 	return s.writeJSON(w, doc)
 }
 
-// leaveCluster serves POST /v1/cluster/leave. The node leaves by itself from
-// then on, and its process ends: who wants to wait for that asks /v1/cluster.
+// leaveCluster serves POST /v1/cluster/leave. The node then drains in the background and exits. Clients can poll
+// /v1/cluster to wait for that.
 func (s *Server) leaveCluster(w http.ResponseWriter, r *http.Request) error {
 	if err := s.changeTopology(r, s.node.Leave); err != nil {
 		return err
@@ -77,8 +77,8 @@ func (s *Server) leaveCluster(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// forceMeans is what whoever is refused for want of a majority has to know.
-const forceMeans = "start the members that are down, which loses nothing; as a last resort, force=true (thunderdb forget --force) removes this member " +
+// forceAdvice is the advice added to the error when a member cannot be removed because a majority is down.
+const forceAdvice = "start the members that are down, which loses nothing; as a last resort, force=true (thunderdb forget --force) removes this member " +
 	"and every other member that is down; keys and writes that only they hold are lost, " +
 	"and they can rejoin only with an empty store"
 
@@ -94,7 +94,7 @@ func (s *Server) forgetMember(w http.ResponseWriter, r *http.Request) error {
 	}
 	err = s.changeTopology(r, func(ctx context.Context) error { return s.node.Forget(ctx, name, force) })
 	if errors.Is(err, node.ErrTooFew) && !force {
-		err = fmt.Errorf("%w; %s", err, forceMeans)
+		err = fmt.Errorf("%w; %s", err, forceAdvice)
 	}
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (s *Server) forgetMember(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// replicasOf returns the number of replicas that a request names.
+// replicasOf parses the replication factor in a request's path.
 func replicasOf(r *http.Request) (int, error) {
 	return parseReplicas(strings.TrimPrefix(r.URL.Path, "/v1/cluster/replicas/"))
 }
@@ -194,19 +194,19 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) error {
 	defer ctx.End()
 	request := r.Context()
 	locate := sync.OnceValue(func() client.Executor { return s.service.Transactions.LocateKey(request, db, key) })
-	go locate() // as in clusterStatus
-	told, err := s.node.Explain(ctx, db.Key(key))
+	go locate() // Concurrently, so that a silent member does not delay the request twice.
+	explanation, err := s.node.Explain(ctx, db.Key(key))
 	if err != nil {
 		return failure{err: err, key: key}
 	}
 	doc := client.Explanation{
-		Partition: told.Partition, Owner: told.Owner,
-		Replicas: make([]client.Replica, len(told.Replicas)), RingVersion: told.Ring,
+		Partition: explanation.Partition, Owner: explanation.Owner,
+		Replicas: make([]client.Replica, len(explanation.Replicas)), RingVersion: explanation.Ring,
 	}
 	doc.Key, doc.KeyB64 = textOrBytes(key)
 	home := locate()
 	doc.Journal, doc.Executor, doc.ExecutorState = home.Journal, home.Node, home.State
-	for i, replica := range told.Replicas {
+	for i, replica := range explanation.Replicas {
 		doc.Replicas[i] = client.Replica{
 			Name: replica.Name, Addr: replica.HTTP, Alive: replica.Alive, State: replica.State,
 		}
@@ -218,7 +218,7 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) error {
 	return s.writeJSON(w, doc)
 }
 
-// pathKey returns the key that follows prefix in a request's path, checked.
+// pathKey extracts and validates the key that follows prefix in a request's path.
 func (s *Server) pathKey(r *http.Request, prefix string) ([]byte, error) {
 	key := []byte(strings.TrimPrefix(r.URL.Path, prefix))
 	return key, validate.Key(key, s.limits.Key)

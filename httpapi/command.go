@@ -53,7 +53,7 @@ func (s *Server) runCommand(w http.ResponseWriter, r *http.Request) error {
 	}
 	reply, wrote, err := session.Command([]byte(`{"result":`), args)
 	if err != nil {
-		return failure{err: err, write: wrote, acked: wrote, until: over(session.Deadline())}
+		return failure{err: err, write: wrote, acked: wrote, until: latestTimestamp(session.Deadline())}
 	}
 	return s.writeAs(w, valueJSON, append(reply, "}\n"...))
 }
@@ -71,7 +71,7 @@ func (s *Server) parseDatabase(query url.Values) (namespace.ID, error) {
 	if !query.Has("db") {
 		return 0, nil
 	}
-	text, err := alike("db is given twice", query["db"])
+	text, err := singleValue("db is given twice", query["db"])
 	if err != nil {
 		return 0, err
 	}

@@ -8,13 +8,13 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Preconditions, as RFC 9110 (sections 8.8.3 and 13) has them:
+// Preconditions follow RFC 9110, sections 8.8.3 and 13:
 //
-//   - If-Match compares strongly: a weak tag matches nothing, but see restoreETags.
-//   - If-None-Match compares weakly: W/"v" matches "v".
-//   - A tag that is well formed and no version of ours matches nothing.
-//   - What is not a list of tags, or *, alone, is refused.
-//   - If-Match is judged before If-None-Match.
+//   - If-Match uses strong comparison, so a weak tag matches nothing. restoreETags makes an exception.
+//   - If-None-Match uses weak comparison, so W/"v" matches "v".
+//   - A well-formed tag that is not a ThunderDB version matches nothing.
+//   - A header that is neither a list of tags nor a single * is rejected.
+//   - If-Match is evaluated before If-None-Match.
 
 var errBadETag = invalid(`want * or a list of entity tags in double quotes`)
 
@@ -41,8 +41,8 @@ func parseCondition(h http.Header, c *kv.Condition) (bool, error) {
 	return true, nil
 }
 
-// parseTags returns the versions that a list of entity tags names, without the
-// weak ones where the comparison is strong; or any, where the list is *.
+// parseTags returns the versions in a list of entity tags. If strong is set, it skips weak tags. any is true if
+// the list is "*".
 func parseTags(lines []string, strong bool) (versions []kv.Version, any bool, err error) {
 	list := strings.Join(lines, ",")
 	if strings.Trim(list, " \t") == "*" {
@@ -55,7 +55,7 @@ func parseTags(lines []string, strong bool) (versions []kv.Version, any bool, er
 			return nil, false, errBadETag
 		}
 		found = true
-		// A version has one text, and so a tag is ours only as we write it.
+		// ParseVersion accepts only the canonical form, so comparing versions is the same as comparing tags.
 		if v, err := kv.ParseVersion(tag); err == nil && (!weak || !strong) {
 			versions = append(versions, v)
 		}
@@ -71,8 +71,7 @@ func parseTags(lines []string, strong bool) (versions []kv.Version, any bool, er
 	return versions, false, nil
 }
 
-// cutTag cuts the entity tag that s begins with, and returns what stands
-// between its quotes.
+// cutTag parses the entity tag at the start of s. It returns the text between the quotes, and the rest of s.
 func cutTag(s string) (tag string, weak bool, after string, ok bool) {
 	s, weak = strings.CutPrefix(s, "W/")
 	if s == "" || s[0] != '"' {

@@ -12,25 +12,24 @@ import (
 
 // Config holds the settings of a Server. Its zero value is ready to use.
 type Config struct {
-	// Software is the version of this binary, told in the metrics; "" is
-	// "unknown".
+	// Software is the binary's version, as reported in the metrics. The default is "unknown".
 	Software string
-	// Accepts reports whether a token is that of who may do everything. Where it takes "", so
-	// may requests without a token, or with one that is not known; nil is for all requests.
-	// It is not asked for requests of health.
+	// Accepts reports whether token is the cluster token, which grants full access. If it accepts "", requests
+	// with a missing or unknown token get full access too. A nil Accepts disables authentication. It is not
+	// called for health checks.
 	Accepts func(token string) bool
-	// Clients has tokens for less, where there is an Accepts; nil is none.
+	// Clients optionally holds tokens with limited permissions. It is ignored if authentication is disabled.
 	Clients *Clients
-	// KnownHost reports whether a request's Host, port included, names the server; nil is
-	// true for all. Others are refused, but for those of health.
+	// KnownHost reports whether a Host header, including its port, names this server. Requests for other hosts
+	// are rejected, except health checks. If it is nil, all hosts are allowed.
 	KnownHost func(host string) bool
 	Limits    Limits
 	Timeouts  Timeouts
-	// Memory is what requests may hold while their clients send and read: bodies, answers,
-	// long headers and lines; nil is 1 GiB. What is small does not count. What the node is
-	// reading for them takes up to half as much beside it.
+	// Memory is the budget for data that is buffered while clients send or read it: request bodies, responses,
+	// long headers and long lines. Small buffers are not counted. Reads in progress in the node can use up to 50%
+	// more. The default is 1 GiB.
 	Memory *budget.Budget
-	// Now is the clock that a TTL counts from; nil is time.Now.
+	// Now is the clock that converts a TTL to an expiry time. The default is time.Now.
 	Now func() time.Time
 	// Token is the token that requests must send if Accepts is nil.
 	//
@@ -38,16 +37,16 @@ type Config struct {
 	Token string
 }
 
-// Limits bounds what one request, and all of them together, may take. A zero
-// field stands for its default; a negative one is refused.
+// Limits bounds the size and number of requests. A zero field selects the default, and a negative one is an
+// error.
 type Limits struct {
 	Key        int // bytes of a key; 1,024 by default
 	Value      int // bytes of a value; 1 MiB by default
 	BatchOps   int // operations in a batch; 10,000 by default
 	BatchBytes int // bytes of a batch's body, and of POST /put; 16 MiB by default
-	InFlight   int // requests served at once, bulk loads and health checks aside; 4,096 by default
-	// Connections is how many may be open. Above it those are closed that have waited for
-	// their clients longest. 65,536 by default.
+	InFlight   int // concurrent requests, excluding bulk loads and health checks; 4,096 by default
+	// Connections limits the open connections. Above the limit, the server closes the connections that have
+	// waited longest for their clients. The default is 65,536.
 	Connections int
 	Header      int // bytes of a request's line and headers; 64 KiB by default
 	// BodyBytes is the size of Config.Memory if that is nil.
@@ -56,17 +55,16 @@ type Limits struct {
 	BodyBytes int
 }
 
-// Timeouts bounds how long things take. A zero field stands for its default; a
-// negative one is refused.
+// Timeouts holds a Server's time limits. A zero field selects the default, and a negative one is an error.
 type Timeouts struct {
-	// Read is how long a request, its body included, may take to arrive; 30 s
-	// by default. It does not bind streams.
+	// Read limits the time to receive a request, including its body. It does not apply to streams. The default is
+	// 30 s.
 	Read time.Duration
-	// Request is how long the cluster may take for an operation before it is
-	// answered with 504; 10 s by default.
+	// Request limits the time that the cluster spends on an operation, after which the client gets 504. The
+	// default is 10 s.
 	Request time.Duration
-	// Write is how long after its arrival a request may take to be answered in
-	// full; 60 s by default. It does not bind streams.
+	// Write limits the time from a request's arrival to the end of its response. It does not apply to streams.
+	// The default is 60 s.
 	Write time.Duration
 	// Stream is how long a bulk load, an export or a snapshot may make no
 	// progress at all; 60 s by default.
@@ -74,11 +72,10 @@ type Timeouts struct {
 	// Idle is how long a connection may wait for its next request; 2 min by
 	// default.
 	Idle time.Duration
-	// Age is how long a connection is used: it outlives the certificates that it began
-	// with. The next answer says that it is the last. 10 min by default.
+	// Age limits a connection's lifetime, so that it cannot remain in use long after certificates are rotated.
+	// The first response after this age has "Connection: close". The default is 10 min.
 	Age time.Duration
-	// Drain is how long requests in flight may go on when the server stops;
-	// 10 s by default.
+	// Drain is how long requests in flight may continue during shutdown. The default is 10 s.
 	Drain time.Duration
 }
 

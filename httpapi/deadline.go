@@ -18,7 +18,8 @@ func (s *Server) open(w http.ResponseWriter, r *http.Request, kept *room) *servi
 	return session
 }
 
-// openWith is open with another context. A long listing uses the request's own, which ends if the client leaves.
+// openWith opens a request's session under ctx. Long listings pass r.Context(), so that they stop if the client
+// disconnects.
 func (s *Server) openWith(ctx context.Context, w http.ResponseWriter, r *http.Request, kept *room) *service.Session {
 	kept.Conn = httpconn.Of(r)
 	session := s.service.Open(ctx, kept, grantOf(w))
@@ -26,7 +27,7 @@ func (s *Server) openWith(ctx context.Context, w http.ResponseWriter, r *http.Re
 	return session
 }
 
-// deadline returns the context of a request that does not use a session. Its caller ends it.
+// deadline returns a context with the timeout of a request that has no session. The caller must call End.
 func (s *Server) deadline(r *http.Request) *httpconn.Timeout {
 	from, timeout := s.timeLimit(r)
 	return httpconn.NewTimeout(httpconn.Context(r), from, timeout)
@@ -36,7 +37,7 @@ func (s *Server) deadline(r *http.Request) *httpconn.Timeout {
 // machine, because the process may have been paused since.
 func (s *Server) timeLimit(r *http.Request) (from time.Time, timeout time.Duration) {
 	timeout = s.timeouts.Request
-	if asked, err := parseTimeout(r.Header); err == nil && asked > 0 { // checked before
+	if asked, err := parseTimeout(r.Header); err == nil && asked > 0 { // parseNeeds reports an invalid header.
 		timeout = min(timeout, asked)
 	}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
@@ -45,8 +46,7 @@ func (s *Server) timeLimit(r *http.Request) (from time.Time, timeout time.Durati
 	return from, timeout
 }
 
-// parseTimeout returns how long a client waits for its answer, 0 where it does not
-// say.
+// parseTimeout returns the duration in the ThunderDB-Timeout header, or 0 if the header is absent.
 func parseTimeout(h http.Header) (time.Duration, error) {
 	given := h[requestTimeout]
 	if len(given) == 0 {
@@ -59,9 +59,10 @@ func parseTimeout(h http.Header) (time.Duration, error) {
 	return timeout, nil
 }
 
-// over returns when a write is over that has a deadline: what is written then is newer.
-// Until its deadline it may get its stamp, from a node whose clock may be ahead.
-func over(deadline time.Time) time.Time {
+// latestTimestamp returns an upper bound on the timestamp of a write with the given deadline: the deadline plus
+// the maximum clock skew, rounded up. Any write made after that time gets a newer version. A zero deadline is
+// returned unchanged.
+func latestTimestamp(deadline time.Time) time.Time {
 	if deadline.IsZero() {
 		return deadline
 	}

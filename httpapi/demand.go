@@ -9,17 +9,17 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 )
 
-// demand is a header that changes what a write means. One that is not honoured is
-// refused and never ignored: who sends a part of a value, or asks for a write only if
-// nothing has changed, must not be told that the write was done.
-type demand struct {
-	onKeys bool   // honoured by PUT, PATCH and DELETE of a key
-	beside string // a header beside which RFC 9110, section 13.1, has this one ignored
-	advice string
+// writeHeader describes a request header that changes the meaning of a write. If the route does not support the
+// header, the request is rejected. Ignoring it would report success for a partial or conditional write that was
+// not performed as the client asked.
+type writeHeader struct {
+	onKeys      bool   // PUT, PATCH and DELETE of a key support the header.
+	ignoredWith string // The header is ignored if this other header is present (RFC 9110, section 13.1).
+	advice      string
 }
 
-// demands returns them by their canonical names.
-func demands() map[string]demand {
+// writeHeaders returns the headers that change the meaning of a write, by canonical name.
+func writeHeaders() map[string]writeHeader {
 	const (
 		whole     = "partial writes are not supported; send the whole value"
 		tag       = "dates are too coarse for a conditional write; send the ETag in "
@@ -27,7 +27,7 @@ func demands() map[string]demand {
 		method    = "method overrides are not supported; use the HTTP method itself"
 		condition = "preconditions apply only to PUT, PATCH and DELETE of /v1/kv/, and If-None-Match: * to " + bulkPath
 	)
-	return map[string]demand{
+	return map[string]writeHeader{
 		"Content-Range": {advice: whole},
 		"Range":         {advice: whole},
 		"Content-Encoding": {advice: "encoded request bodies are not supported. " +
@@ -35,8 +35,8 @@ func demands() map[string]demand {
 
 		"If-Match":            {onKeys: true, advice: condition},
 		"If-None-Match":       {onKeys: true, advice: condition},
-		"If-Unmodified-Since": {beside: "If-Match", advice: tag + "If-Match"},
-		"If-Modified-Since":   {beside: "If-None-Match", advice: tag + "If-None-Match"},
+		"If-Unmodified-Since": {ignoredWith: "If-Match", advice: tag + "If-Match"},
+		"If-Modified-Since":   {ignoredWith: "If-None-Match", advice: tag + "If-None-Match"},
 
 		requestTTL:          {onKeys: true, advice: "applies only to PUT and PATCH of /v1/kv/; elsewhere, set ttl on each record"},
 		"Thunderdb-Expires": {advice: "set the expiry with ThunderDB-TTL"},
@@ -52,12 +52,12 @@ func demands() map[string]demand {
 	}
 }
 
-// checkDemands returns an error for a write that asks for what is not done here. onKey
-// says that it is a PUT, PATCH or DELETE of a key.
-func (s *Server) checkDemands(r *http.Request, onKey bool) error {
+// checkWriteHeaders returns an error if a write has a header that its route does not support. onKey is true for a PUT,
+// PATCH or DELETE of a key.
+func (s *Server) checkWriteHeaders(r *http.Request, onKey bool) error {
 	for name, values := range r.Header {
-		d, found := s.demands[name]
-		if !found || onKey && d.onKeys || r.Header[d.beside] != nil || harmless(r, name, values) {
+		d, found := s.writeHeaders[name]
+		if !found || onKey && d.onKeys || r.Header[d.ignoredWith] != nil || isSupportedValue(r, name, values) {
 			continue
 		}
 		kind := client.ErrBadRequest
@@ -69,14 +69,14 @@ func (s *Server) checkDemands(r *http.Request, onKey bool) error {
 	return nil
 }
 
-// harmless reports whether a demand asks for no more than what is done anyway.
-func harmless(r *http.Request, name string, values []string) bool {
+// isSupportedValue reports whether a normally unsupported header has a value that the route can honor.
+func isSupportedValue(r *http.Request, name string, values []string) bool {
 	switch value := strings.Join(values, ","); name {
-	case "If-None-Match": // of each record
+	case "If-None-Match": // A bulk load applies it to each record.
 		return value == "*" && r.URL.Path == bulkPath
 	case "Content-Encoding":
 		return value == "" || strings.EqualFold(value, "identity")
-	case "Content-Range": // curl -C - says so of a whole file
+	case "Content-Range": // "curl -C -" sends a range that covers the whole file.
 		return value == fmt.Sprintf("bytes 0-%d/%d", r.ContentLength-1, r.ContentLength)
 	}
 	return false

@@ -26,22 +26,20 @@ import (
 )
 
 const (
-	// exportPage is how many entries an export asks for at a time. It is as many as a node
-	// examines for it: where only some are wanted, what is found beyond a page is thrown away.
+	// exportPage is the number of entries that an export requests at a time. It equals the number that a node
+	// scans per request, because matches that do not fit in the page would be discarded.
 	exportPage = 10_000
 	// minExportPage is the size at which a page that has timed out is not tried again.
 	minExportPage = 32
-	// sinceOverlap is how much older than what is asked for the changes of an export may be.
-	// A write is stamped before it is there: by up to the time of an operation, and by
-	// another node's clock.
+	// sinceOverlap is how far before the requested time an incremental export starts. A write can become visible
+	// later than its timestamp, by up to the operation's timeout plus the clock skew.
 	sinceOverlap = 10 * time.Minute
 	// extendHoldEvery is how often a running export asks the cluster again to keep tombstones.
 	extendHoldEvery = time.Minute
 )
 
-// export serves GET /v1/export. An export that cannot go on breaks the
-// connection, so that what came of it is not taken for all. A proxy may hide the break, so
-// clients can also ask for an end marker.
+// export serves GET /v1/export. If the export fails midway, it aborts the connection, so that the client does not
+// mistake the output for a complete export. A proxy may hide that, so clients can also request an end marker.
 func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	query, err := parseQuery(r.URL)
 	if err != nil {
@@ -255,14 +253,14 @@ func (x *exporter) reportDamage() error {
 	return fmt.Errorf("%v. %s The first error: %w", &report, unreadable.Advice, x.firstDamage)
 }
 
-// parseSince returns from when on an export has all changes, in Unix milliseconds, and 0 where it
-// has the live entries.
+// parseSince returns the start of an incremental export in Unix milliseconds, including sinceOverlap. It returns
+// 0 for a full export.
 func parseSince(query url.Values) (int64, error) {
 	given, ok := query["since"]
 	if !ok {
 		return 0, nil
 	}
-	text, err := alike("since is given twice", given)
+	text, err := singleValue("since is given twice", given)
 	if err != nil {
 		return 0, err
 	}

@@ -6,10 +6,10 @@ import (
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 )
 
-// checkFraming refuses a request with two answers to where its body ends: a Content-Length beside
-// Transfer-Encoding, or Transfer-Encoding in HTTP/1.0. net/http ignores one of them, and a proxy
-// may have gone by that. Then what follows is no request of the proxy's (RFC 9112, section 6.1),
-// so nothing may, nor where it is not known whether there are two.
+// checkFraming prevents request smuggling (RFC 9112, section 6.1). It rejects a request whose body length is
+// ambiguous, because it has Transfer-Encoding together with Content-Length or in HTTP/1.0. net/http ignores one
+// of these headers, but a proxy may have used it, and would then disagree on where the next request starts. So
+// the connection is closed as well, even if the ambiguity merely cannot be ruled out.
 func checkFraming(w http.ResponseWriter, r *http.Request) error {
 	ignored := "Content-Length"
 	fault := "Content-Length conflicts with Transfer-Encoding; send only one"

@@ -10,9 +10,9 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// Response headers have the very names that are to stand on the wire:
-// http.Header's methods would turn ThunderDB-Node into Thunderdb-Node. Names
-// of request headers are canonical, as net/http leaves them.
+// Response header names are spelled exactly as they are sent. Assign them to the map directly, because
+// http.Header's methods would turn ThunderDB-Node into Thunderdb-Node. Request header names are in net/http's
+// canonical form.
 const (
 	headerNode     = "ThunderDB-Node"
 	headerOwner    = "ThunderDB-Owner"
@@ -48,8 +48,8 @@ var (
 	valueProblem = []string{"application/problem+json"}
 )
 
-// expiresFormat is how ThunderDB-Expires reads: RFC 3339 in UTC with
-// milliseconds. An HTTP date would round what is stored to the second.
+// expiresFormat is the format of ThunderDB-Expires: RFC 3339 in UTC, with milliseconds. An HTTP date would lose
+// the milliseconds.
 const expiresFormat = "2006-01-02T15:04:05.000Z"
 
 // appendETag appends the strong entity tag of a version.
@@ -104,8 +104,8 @@ func appendCount(dst []byte, name string, n int64) []byte {
 	return strconv.AppendInt(dst, n, 10)
 }
 
-// appendReply appends the header lines that come from a reply and, where e is
-// not nil, from the entry that it is about.
+// appendReply appends the header lines for a reply's owner and receipt. If e is not nil, it also appends the
+// entry's ETag, modification time and expiry.
 func appendReply(dst []byte, reply *node.Reply, write bool, e *kv.Entry) []byte {
 	if reply.Owner != "" {
 		dst = appendLine(dst, headerOwner, reply.Owner)
@@ -131,11 +131,10 @@ func appendReply(dst []byte, reply *node.Reply, write bool, e *kv.Entry) []byte 
 	return dst
 }
 
-// lineEnd ends a header line.
 const lineEnd = "\r\n"
 
-// appendLine appends a header line. Control characters in its value, which
-// could end it, become spaces.
+// appendLine appends a header line. It replaces control characters in the value with spaces, to prevent header
+// injection.
 func appendLine(dst []byte, name, value string) []byte {
 	dst = append(dst, name...)
 	dst = append(dst, ": "...)

@@ -2,14 +2,13 @@ package httpapi
 
 import "net/http"
 
-// live serves GET /livez: that it is answered says it all.
+// live serves GET /livez, which always succeeds.
 func (s *Server) live(w http.ResponseWriter, _ *http.Request) error {
 	return s.writeProbe(w, nil)
 }
 
-// ready serves GET /readyz, whether clients should come here: 200, or 503 with what the
-// node waits for. With ?r=1 it is about those who read with r=1, for whom no other node
-// has to be there.
+// ready serves GET /readyz. It returns 200 if clients should use this node, and otherwise 503 with the reason.
+// With ?r=1, other nodes need not be reachable, which suits clients that read from one replica.
 func (s *Server) ready(w http.ResponseWriter, r *http.Request) error {
 	err := s.node.Ready()
 	if err == nil && r.URL.Query().Get("r") != "1" {
@@ -18,8 +17,8 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) error {
 	return s.writeProbe(w, err)
 }
 
-// started serves GET /startupz, whether the node has joined and been filled: 200, or 503
-// with what it waits for.
+// started serves GET /startupz. It returns 200 once the node has joined and received its data, and otherwise 503
+// with the reason.
 func (s *Server) started(w http.ResponseWriter, _ *http.Request) error {
 	return s.writeProbe(w, s.node.Started())
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/top"
 )
 
-// holders tells top which clients hold memory.
+// holders returns the functions that list the clients that hold memory, for /v1/top.
 func (s *Server) holders() service.Holders {
 	return service.Holders{Protocol: "HTTP", Connections: s.connections, Lasting: s.unreadEvents, Refusals: s.watchWaits}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 )
 
-// writeJSON answers with 200 and a document.
+// writeJSON sends a JSON document with status 200.
 func (s *Server) writeJSON(w http.ResponseWriter, document any) error {
 	body, err := marshal(document)
 	if err != nil {
@@ -31,8 +31,8 @@ func marshal(document any) ([]byte, error) {
 	return body.Bytes(), nil
 }
 
-// textOrBytes returns b for the two members of a document that a key or value
-// may stand in: the first where it is UTF-8, else the second.
+// textOrBytes returns b as a string if it is valid UTF-8, and otherwise as bytes. The results fill a pair of JSON
+// fields such as key and key_b64.
 func textOrBytes(b []byte) (string, []byte) {
 	if utf8.Valid(b) {
 		return string(b), nil
@@ -40,14 +40,14 @@ func textOrBytes(b []byte) (string, []byte) {
 	return "", b
 }
 
-// writeAs answers with 200 and a body. It returns nil, for handlers to return.
+// writeAs sends body with status 200. It always returns nil, so that a handler can return its result.
 func (s *Server) writeAs(w http.ResponseWriter, contentType []string, body []byte) error {
 	w.Header()["Content-Type"] = contentType
 	s.write(w, body)
 	return nil
 }
 
-// readJSON reads the body of a batch into b, and returns a decoder of it. what is as for readBody.
+// readJSON reads a batch's body into b, and returns a decoder for it. The argument what names the body in errors.
 func (s *Server) readJSON(r *http.Request, b *body, what string) (*json.Decoder, error) {
 	if err := s.readBody(r, b, what, s.limits.BatchBytes); err != nil {
 		return nil, err

@@ -20,24 +20,24 @@ import (
 // bytes.
 const maxKept = 64 << 10
 
-// exchange is what serving one request for one key needs. It is used again.
+// exchange holds the state and buffers of a single-key request. Exchanges are pooled.
 type exchange struct {
 	op        kv.Op
 	condition kv.Condition
 	key       []byte
-	body      body // of a PUT or PATCH
+	body      body // the body of a PUT or PATCH
 	needs     service.Needs
 	db        namespace.ID
-	session   *service.Session // nil until the request is read
-	header    []byte           // lines that a reply gives
-	selects   bool             // a GET is not simply for the value
+	session   *service.Session // nil until the request has been parsed
+	header    []byte           // the response header lines built from the reply
+	selects   bool             // true for a GET with a precondition or a Range header
 
-	typ collection.Type // what a PUT stores
+	typ collection.Type // the data type that a PUT stores
 }
 
 var exchanges = sync.Pool{New: func() any { return &exchange{body: body{bytes: make([]byte, 0, 4<<10)}} }}
 
-// free makes x ready for its next use.
+// free releases x's session and memory, and returns x to the pool.
 func (s *Server) free(x *exchange) {
 	if x.session != nil {
 		x.session.Close()
@@ -62,7 +62,7 @@ func (s *Server) onKey(verb kv.Verb, serve func(http.ResponseWriter, *http.Reque
 		if err == nil {
 			err = serve(w, r, x)
 		}
-		if err != nil { // it is answered here, for it may refer to x
+		if err != nil { // Respond before x is freed, because the error may refer to its buffers.
 			f := asFailure(err)
 			f.key = x.key
 			s.fail(w, r, f)
@@ -71,7 +71,7 @@ func (s *Server) onKey(verb kv.Verb, serve func(http.ResponseWriter, *http.Reque
 	}
 }
 
-// readKeyRequest sets x to what requests of all methods have in common.
+// readKeyRequest validates the key, and parses the request's headers and query parameters into x.
 func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 	if err := validate.Key(x.key, s.limits.Key); err != nil {
 		return err
@@ -80,7 +80,7 @@ func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	if query == nil && plain(r.Header) {
+	if query == nil && hasOnlyCommonHeaders(r.Header) {
 		return nil
 	}
 	if x.needs, err = parseNeeds(r.Header, query); err != nil {
@@ -101,11 +101,11 @@ func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 	if conditional {
 		x.op.If = &x.condition
 	}
-	if err := s.checkDemands(r, true); err != nil {
+	if err := s.checkWriteHeaders(r, true); err != nil {
 		return err
 	}
 	if query.Has("type") && x.op.Verb == kv.Put {
-		name, err := alike("type is given twice", query["type"])
+		name, err := singleValue("type is given twice", query["type"])
 		if err != nil {
 			return err
 		}
@@ -120,9 +120,9 @@ func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 	return err
 }
 
-// plain reports whether a request has only headers that most have, and that change
-// nothing of what it means: one look at each takes less time than to ask for all others.
-func plain(h http.Header) bool {
+// hasOnlyCommonHeaders reports whether all headers are common ones that set no option. This fast path is cheaper
+// than looking up every header that does set one.
+func hasOnlyCommonHeaders(h http.Header) bool {
 	for name := range h {
 		switch name {
 		case "Accept", "Accept-Encoding", "Authorization", "Connection", "Content-Length", "Content-Type", "User-Agent":
@@ -147,11 +147,11 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 		if err := s.readBody(r, &x.body, "JSON", s.service.DocumentLimit(jsonvalue.Expansion*s.limits.Value)); err != nil {
 			return err
 		}
-		importing, cancel := loading(r)
+		importing, cancel := loadContext(r)
 		defer cancel()
 		reply = s.sessionOf(w, r, x).PutCollection(importing, x.op, x.typ, x.body.bytes)
 	}
-	if err := s.tell(w, r, x, reply); err != nil {
+	if err := s.setReplyHeaders(w, r, x, reply); err != nil {
 		return err
 	}
 	if reply.Existed {
@@ -162,9 +162,9 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 	return nil
 }
 
-// deleteKey serves DELETE of a key, which is no error where the key is absent.
+// deleteKey serves DELETE of a key. Deleting a missing key succeeds.
 func (s *Server) deleteKey(w http.ResponseWriter, r *http.Request, x *exchange) error {
-	if err := s.tell(w, r, x, s.do(w, r, x)); err != nil {
+	if err := s.setReplyHeaders(w, r, x, s.do(w, r, x)); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
@@ -174,7 +174,7 @@ func (s *Server) deleteKey(w http.ResponseWriter, r *http.Request, x *exchange) 
 // getKey serves GET and HEAD of a key.
 func (s *Server) getKey(w http.ResponseWriter, r *http.Request, x *exchange) error {
 	reply := s.do(w, r, x)
-	if err := s.tell(w, r, x, reply); err != nil {
+	if err := s.setReplyHeaders(w, r, x, reply); err != nil {
 		return err
 	}
 	typeName, err := jsonvalue.Render(&reply.Entry)
@@ -208,14 +208,14 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request, x *exchange) *node.R
 	return s.sessionOf(w, r, x).Do(&x.op)
 }
 
-// tell sets the headers that come from a reply, and returns its failure.
-func (s *Server) tell(w http.ResponseWriter, r *http.Request, x *exchange, reply *node.Reply) error {
+// setReplyHeaders sets the response headers from a reply, and returns the reply's error, if any.
+func (s *Server) setReplyHeaders(w http.ResponseWriter, r *http.Request, x *exchange, reply *node.Reply) error {
 	e := &reply.Entry
 	if reply.Err != nil {
 		code, _ := errclass.Of(reply.Err, false)
-		judged := code.Status == http.StatusNotFound || code.Status == http.StatusPreconditionFailed
+		describesKey := code.Status == http.StatusNotFound || code.Status == http.StatusPreconditionFailed
 		switch {
-		case !judged: // something went wrong, and e says nothing of the key
+		case !describesKey: // The operation failed, so e does not describe the key.
 			e = nil
 		case e.Deleted:
 			w.Header()[headerDeleted] = []string{"true"}
@@ -232,10 +232,10 @@ func (s *Server) tell(w http.ResponseWriter, r *http.Request, x *exchange, reply
 	return nil
 }
 
-// maxSniffed is the size in bytes up to which net/http counts a body itself.
+// maxSniffed is the largest body, in bytes, for which net/http sets Content-Length automatically.
 const maxSniffed = 2048
 
-// writeValue writes an entry's value and what stands with it in the header.
+// writeValue sends an entry's value with its Content-Type and Content-Length.
 func (s *Server) writeValue(w http.ResponseWriter, r *http.Request, e *kv.Entry) {
 	h := w.Header()
 	h["Content-Type"] = contentType(e)
@@ -249,7 +249,7 @@ func (s *Server) writeValue(w http.ResponseWriter, r *http.Request, e *kv.Entry)
 	}
 }
 
-// contentType returns the header that says what an entry's value is.
+// contentType returns the Content-Type header for an entry's value.
 func contentType(e *kv.Entry) []string {
 	if e.ContentType == "" {
 		return valueBinary

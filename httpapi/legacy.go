@@ -23,14 +23,13 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// The routes of the Python project that ThunderDB grew out of. There, keys are
-// strings and values JSON:
+// This file serves the API of the Python project that preceded ThunderDB, in which keys are strings and values
+// are JSON:
 //
-//   - A JSON string is stored as its text, with service.TextType; any other JSON value
-//     as the JSON that was sent, with application/json.
-//   - What is stored as application/json and is JSON is given out as it is, all
-//     else as a JSON string.
-//   - What is not UTF-8 cannot be given out.
+//   - A JSON string is stored unquoted, as service.TextType. Any other JSON value is stored verbatim, as
+//     application/json.
+//   - Valid JSON stored as application/json is returned verbatim. Any other value is returned as a JSON string.
+//   - Keys and values that are not UTF-8 cannot be returned.
 
 // legacyGet serves GET /get/{key}.
 func (s *Server) legacyGet(w http.ResponseWriter, r *http.Request) error {
@@ -68,11 +67,10 @@ func doLegacy(w http.ResponseWriter, r *http.Request, session *service.Session, 
 	return reply, nil
 }
 
-// errNotText is answered when a key or value cannot stand in JSON.
+// errNotText is the error for a key or value that JSON cannot represent.
 var errNotText = validate.Errorf(client.ErrNotText, "the key or its value is not UTF-8; use GET /v1/kv/ for binary data")
 
-// appendPair appends a member of a JSON object. It reports whether it could:
-// not where the key or value is not UTF-8.
+// appendPair appends a key and its value as a member of a JSON object. It returns false if either is not UTF-8.
 func appendPair(dst, key []byte, e *kv.Entry) ([]byte, bool) {
 	if !utf8.Valid(key) || !utf8.Valid(e.Value) {
 		return dst, false
@@ -85,11 +83,11 @@ func appendPair(dst, key []byte, e *kv.Entry) ([]byte, bool) {
 	return jsonvalue.AppendText(dst, e.Value), true
 }
 
-// maxNesting is how deep JSON may be that is given out as such. Clients have limits: Python's
-// is about 1,000, and one value above it would keep them from a whole snapshot.
+// maxNesting is the maximum depth of JSON that is returned verbatim rather than as a string. Python's parser
+// fails at a depth of about 1,000, so one deeper value would make a whole snapshot unreadable.
 const maxNesting = 500
 
-// nesting returns how many arrays and objects stand within each other in doc, which is JSON.
+// nesting returns the maximum depth of arrays and objects in doc, which must be valid JSON.
 func nesting(doc []byte) int {
 	deepest, depth, quoted := 0, 0, false
 	for i := 0; i < len(doc); i++ {
@@ -153,10 +151,10 @@ func (s *Server) legacyDelete(w http.ResponseWriter, r *http.Request) error {
 	return err
 }
 
-// unstored is the problem of pairs that were not all stored.
+// unstored is the error response to a batch in which some writes failed.
 type unstored struct {
 	client.Problem
-	Keys []string `json:"keys"` // that were not, or may not have been
+	Keys []string `json:"keys"` // the keys whose writes failed or have an unknown outcome
 }
 
 // legacyBatch serves POST /batch.
@@ -173,7 +171,7 @@ func (s *Server) legacyBatch(w http.ResponseWriter, r *http.Request) error {
 	}
 	session := s.open(w, r, &b.room)
 	defer session.Close()
-	if err := session.ReserveBatch(s.mostOps(&b, ':')); err != nil {
+	if err := session.ReserveBatch(s.maxOps(&b, ':')); err != nil {
 		return err
 	}
 	ops, err := s.readPairs(pairs, grantOf(w))
@@ -187,7 +185,7 @@ func (s *Server) legacyBatch(w http.ResponseWriter, r *http.Request) error {
 			return
 		}
 		f := failureOf(op, reply, session)
-		f.key = nil // all of them are named below
+		f.key = nil // doc.Keys lists all failed keys instead.
 		p := s.problem(r, f)
 		if doc.Keys == nil {
 			doc.Problem = p
@@ -210,8 +208,7 @@ func (s *Server) legacyPing(w http.ResponseWriter, r *http.Request) error {
 	return s.writeAs(w, valueJSON, []byte(`{"service":"node","status":"OK"}`))
 }
 
-// readPairs returns the operations that store the pairs of a JSON object, in
-// its order. A name that stands in it twice makes two.
+// readPairs returns one Put for each member of a JSON object, in order. A duplicate name yields another Put.
 func (s *Server) readPairs(pairs *json.Decoder, by *auth.Grant) ([]kv.Op, error) {
 	if begin, err := pairs.Token(); err != nil || begin != json.Delim('{') {
 		return nil, errors.New("want a JSON object")
@@ -236,38 +233,37 @@ func (s *Server) readPairs(pairs *json.Decoder, by *auth.Grant) ([]kv.Op, error)
 	return ops, endOfJSON(pairs, json.Delim('}'))
 }
 
-// badPair is why one pair of an object cannot be stored.
+// badPair is the error for an invalid or forbidden pair in a JSON object.
 type badPair struct {
-	index int    // from 0
-	key   []byte // nil where it could not be read
+	index int    // zero-based position in the object
+	key   []byte // nil if the key could not be parsed
 	err   error
 }
 
 func (e *badPair) Error() string { return fmt.Sprintf("pair %d: %v", e.index, e.err) }
 func (e *badPair) Unwrap() error { return e.err }
 
-// maxToldKey is how long a key may be that a problem carries, in bytes: clients
-// need not read a problem of any length.
-const maxToldKey = 4 << 10
+// maxProblemKey is the longest key, in bytes, that an error response includes. Clients may limit how much of an
+// error they read.
+const maxProblemKey = 4 << 10
 
-// refusedPairs returns the error of a request whose body is at fault, before any of it was
-// stored.
+// refusedPairs wraps the error for a body that was rejected before anything was stored.
 func refusedPairs(err error) error {
 	f := failure{err: validate.BadRequest(fmt.Errorf("nothing was stored: %w", err))}
-	if pair := (*badPair)(nil); errors.As(err, &pair) && len(pair.key) <= maxToldKey {
+	if pair := (*badPair)(nil); errors.As(err, &pair) && len(pair.key) <= maxProblemKey {
 		f.key = pair.key
 	}
 	return f
 }
 
-// readPair returns the operation that stores the next pair, and its key with
-// an error of the rest.
+// readPair decodes the next pair into a Put. If only the value is invalid, the operation returned with the error
+// still has its key.
 func (s *Server) readPair(pairs *json.Decoder) (kv.Op, error) {
 	name, err := pairs.Token()
 	if err != nil {
 		return kv.Op{}, fmt.Errorf("name of a pair: %w", err)
 	}
-	key, _ := name.(string) // a decoder takes nothing else there
+	key, _ := name.(string) // The decoder accepts only strings as names.
 	op := kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte(key), ContentType: jsonType}}
 	var value json.RawMessage
 	if err := pairs.Decode(&value); err != nil {
@@ -284,9 +280,9 @@ func (s *Server) readPair(pairs *json.Decoder) (kv.Op, error) {
 	return op, nil
 }
 
-// legacySnapshot serves GET /snapshot: the pairs that this node holds or,
-// with ?scope=cluster, all, as one JSON object. How many were left out, since
-// they are not UTF-8 or too large, is known at the end only: ThunderDB-Skipped is a trailer.
+// legacySnapshot serves GET /snapshot. It returns this node's pairs as one JSON object, or the whole cluster's
+// with ?scope=cluster. It skips pairs that are too large or not UTF-8. Their number is known only at the end, so
+// ThunderDB-Skipped is a trailer.
 func (s *Server) legacySnapshot(w http.ResponseWriter, r *http.Request) error {
 	query, err := parseQuery(r.URL)
 	scope := query.Get("scope")
@@ -323,8 +319,8 @@ func (s *Server) legacySnapshot(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// snapshotOfNode adds what this node holds. It first takes room for the largest entry that
-// there may be: while one is visited, it cannot wait.
+// snapshotOfNode adds this node's entries to shot. It first reserves memory for the largest possible entry,
+// because it must not wait for memory during the scan.
 func (s *Server) snapshotOfNode(r *http.Request, session *service.Session, shot *snapshot) error {
 	if err := session.Hold(service.PageCopies * s.limits.Value); err != nil {
 		return err
@@ -336,14 +332,14 @@ func (s *Server) snapshotOfNode(r *http.Request, session *service.Session, shot 
 	return cmp.Or(err, shot.err)
 }
 
-// snapshot is a JSON object under way.
+// snapshot streams key-value pairs as one JSON object.
 type snapshot struct {
 	stream    *stream
 	now       func() time.Time
-	separator string // before the next pair
+	separator string // the text to write before the next pair
 	skipped   int
 	large     [][]byte // the keys of large collections, which are added last
-	err       error    // of the last add
+	err       error    // the error from the last call of add
 }
 
 func (shot *snapshot) add(stored *kv.Entry) error {
@@ -387,7 +383,7 @@ func (shot *snapshot) addLarge(session *service.Session) error {
 	return nil
 }
 
-// finish ends the object, and sends the rest.
+// finish closes the JSON object and flushes the response.
 func (shot *snapshot) finish() error {
 	end := "}\n"
 	if shot.separator == "{" {

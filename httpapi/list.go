@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// pageMax is the most keys in a page of GET /v1/keys.
+// pageMax is the maximum number of keys in a page of GET /v1/keys.
 const pageMax = 10_000
 
 // pageBuffer holds the JSON of a page until it is sent.

@@ -9,26 +9,27 @@ import (
 	"github.com/thunderdb/thunderdb/internal/service"
 )
 
-// What a request holds for as long as its client likes comes out of one budget,
-// Config.Memory, by the rules of package clientmem: its body, its headers and half a line of a load
-// until they are whole. Its session holds the answer until that is read.
+// Buffers whose lifetime depends on the client are charged to Config.Memory, under the rules of package
+// clientmem. They hold bodies, incomplete headers and incomplete lines of a bulk load. A response is charged to
+// its session until the client has read it.
 const (
-	// bodyCopies is how often a body is in memory at most: as it came, decoded, and on
-	// its way to other nodes.
+	// bodyCopies is the maximum number of copies of a body in memory: as received, decoded, and encoded for other
+	// nodes.
 	bodyCopies = 3
-	// headerCopies is the same of headers, of which net/http makes strings and a map, and
-	// httpconn keeps what came.
+	// headerCopies is the memory used per byte of headers. net/http builds strings and a map from them, and
+	// httpconn keeps the raw bytes.
 	headerCopies = 4
-	// replyCopies is how often a value is in memory in a JSON response: stored, encoded, and while that grows.
+	// replyCopies is the number of copies of a value needed for a JSON response: the stored value, its encoding,
+	// and one more while the buffer grows.
 	replyCopies = 3
-	// streamBytes is about what a bulk load takes as long as its lines are short.
+	// streamBytes is the approximate memory use of a bulk load with short lines.
 	streamBytes = 1 << 20
 )
 
-// room is what a request has taken of the budget.
+// room is a request's reservation in the memory budget.
 type room = clientmem.Room
 
-// take gives a request n bytes more, and waits for them no longer than for an operation.
+// take reserves n more bytes for a request, waiting at most for the request timeout.
 func (s *Server) take(ctx context.Context, r *room, n int) error {
 	if !s.memory.Take(ctx, r, n) {
 		return service.ErrMemory
@@ -47,7 +48,7 @@ func (s *Server) reserver(r *http.Request, kept *room) func(n int) error {
 	}
 }
 
-// admitHeader takes room for long headers, of which net/http makes strings and a map.
+// admitHeader reserves the memory to parse long request headers. done releases it.
 func (s *Server) admitHeader(ctx context.Context, c *httpconn.Conn) (done func(), ok bool) {
 	kept := &room{Conn: c}
 	if s.take(ctx, kept, headerCopies*s.limits.Header) != nil {

@@ -14,7 +14,7 @@ import (
 type metrics struct {
 	requests *prometheus.CounterVec   // by route, method and code
 	seconds  *prometheus.HistogramVec // by route and method
-	// records of bulk loads, by what became of them
+	// stored and failed count the records of bulk loads.
 	stored, failed prometheus.Counter
 }
 
@@ -46,12 +46,11 @@ func newMetrics(registry *prometheus.Registry, software string, inFlight func() 
 	}
 }
 
-// endpoint is a route and a method, whose metrics are looked up once.
+// endpoint caches the metrics for one route and method.
 type endpoint struct {
 	metrics       *metrics
 	route, method string
-	// seconds is there from its first use on, so that what is never asked for
-	// makes no time series; the same goes for codes.
+	// seconds and codes are set on first use, so that unused endpoints create no time series.
 	seconds atomic.Pointer[prometheus.Observer]
 	// codes holds the counter of a status below 600 at
 	// (status/100)*codesPerClass + status%100.
@@ -61,8 +60,8 @@ type endpoint struct {
 // codesPerClass is more than the last two digits of any status we use.
 const codesPerClass = 32
 
-// endpointMethods are the methods with metrics of their own; all others share
-// "other", so that clients cannot make labels up.
+// endpointMethods lists the values of the method label. Any other method counts as "other", so that clients
+// cannot create arbitrary labels.
 var endpointMethods = []string{
 	http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPatch, http.MethodPost, http.MethodDelete, "other",
 }
@@ -76,7 +75,7 @@ func (m *metrics) endpoints(route string) map[string]*endpoint {
 	return all
 }
 
-// pick returns the endpoint that counts a method.
+// pick returns the endpoint for a method, falling back to "other".
 func pick(all map[string]*endpoint, method string) *endpoint {
 	if e := all[method]; e != nil {
 		return e

@@ -16,8 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 )
 
-// ServeHTTP answers one request. What concerns all of them is done here and in serve,
-// in the order in which it stands there.
+// ServeHTTP implements http.Handler. It routes, authorizes and serves a request, and records it in the metrics.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	to := &response{ResponseWriter: w, route: s.route(r)}
 	now := time.Now()
@@ -36,7 +35,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case err != nil && to.status != 0:
 		s.logger.Debug("response aborted", "path", r.URL.Path, "error", err)
 		if !r.ProtoAtLeast(1, 1) {
-			conn.Reset() // without chunks a connection's end is the body's
+			conn.Reset() // HTTP/1.0 has no chunks, so a normal close would look like a complete body.
 		}
 		panic(http.ErrAbortHandler)
 	case err != nil && isEventSource(to.route, r):
@@ -58,7 +57,7 @@ func clientLeft(r *http.Request, err error) bool {
 	return errors.Is(err, context.Canceled) && !closedByServer
 }
 
-// serve calls the handler that a request is for, where it may.
+// serve runs the checks that all routes share, and then calls the request's handler.
 func (s *Server) serve(w *response, r *http.Request) error {
 	if err := checkFraming(w, r); err != nil {
 		return err
@@ -68,14 +67,14 @@ func (s *Server) serve(w *response, r *http.Request) error {
 	}
 	var err error
 	if w.grant, err = s.authorize(w.route, r); err != nil {
-		w.route = s.noRoute() // who shows no token learns nothing, also not from the metrics
+		w.route = s.noRoute() // Reveal nothing about routes to unauthenticated clients, even in metrics.
 		return err
 	}
-	if r.ContentLength == 0 || !hasBody(r.Method) { // else see readBody
+	if r.ContentLength == 0 || !hasBody(r.Method) { // readBody admits requests that have a body.
 		admitted := s.enter()
 		defer s.leave()
 		if !admitted && !w.route.urgent {
-			return s.turnAway()
+			return s.rejectOverLimit()
 		}
 	}
 	if r, err = withQueryKey(w, r); err != nil {
@@ -95,7 +94,7 @@ func (s *Server) serve(w *response, r *http.Request) error {
 		err = checkWriteParams(r, w.route, do.params)
 	}
 	if err == nil && writes && w.route.prefix != keyPrefix {
-		err = s.checkDemands(r, false)
+		err = s.checkWriteHeaders(r, false)
 	}
 	if err != nil {
 		return err
@@ -105,13 +104,13 @@ func (s *Server) serve(w *response, r *http.Request) error {
 	}
 	err = do.handle(w, r)
 	if do.needs == auth.Admin {
-		s.recordAct(w.grant, r, err)
+		s.logAdminRequest(w.grant, r, err)
 	}
 	return err
 }
 
-// recordAct logs who has changed the cluster, or may have.
-func (s *Server) recordAct(by *auth.Grant, r *http.Request, err error) {
+// logAdminRequest writes an audit log line for an admin request that succeeded or has an unknown outcome.
+func (s *Server) logAdminRequest(by *auth.Grant, r *http.Request, err error) {
 	what := "a client changed the cluster"
 	if err != nil {
 		if _, unknown := errclass.Of(err, false); !unknown {
@@ -127,8 +126,8 @@ func hasBody(method string) bool {
 	return method == http.MethodPut || method == http.MethodPost || method == http.MethodPatch
 }
 
-// authorize returns what a request may do by the token that it shows, or an error where it
-// shows none that is known.
+// authorize returns the permissions of a request's bearer token. It fails if a required token is missing or
+// unknown.
 func (s *Server) authorize(to *route, r *http.Request) (*auth.Grant, error) {
 	if s.accepts == nil || to.public {
 		return auth.Anonymous, nil
@@ -147,52 +146,51 @@ func (s *Server) authorize(to *route, r *http.Request) (*auth.Grant, error) {
 	return nil, validate.Errorf(client.ErrUnauthorized, "a token is required; send Authorization: Bearer TOKEN")
 }
 
-// enter counts a request that has arrived: one with a body when that is there. It reports
-// whether there is a place for it. leave is to be called either way.
+// enter counts a request as in flight, and reports whether it is within the limit. The caller must call leave in
+// either case. A request with a body enters only once the body has arrived.
 func (s *Server) enter() bool { return s.inFlight.Add(1) <= int64(s.limits.InFlight) }
 
 func (s *Server) leave() { s.inFlight.Add(-1) }
 
-// turnAway counts a request for which there is no place, and returns its error.
-func (s *Server) turnAway() error {
+// rejectOverLimit counts a request that exceeds the in-flight limit, and returns the error for it.
+func (s *Server) rejectOverLimit() error {
 	s.service.Top.TurnedAway.Add(1)
 	return errTooMany
 }
 
-// errTooMany is answered when the limit of requests in flight is reached.
+// errTooMany is returned when the limit of requests in flight is reached.
 var errTooMany = validate.Errorf(client.ErrOverloaded, "too many requests in flight")
 
-// response remembers whether and with what status it was begun.
+// response wraps an http.ResponseWriter to record the request's route, permissions and status.
 type response struct {
 	http.ResponseWriter
 	route  *route
-	grant  *auth.Grant // nil before the client is known
-	status int         // 0 before
+	grant  *auth.Grant // nil until the client is authenticated
+	status int         // 0 until the response starts
 	// abandoned is set if the request has failed because its client left.
 	abandoned bool
 }
 
-// WriteHeader passes the status on.
+// WriteHeader implements http.ResponseWriter.
 func (w *response) WriteHeader(status int) {
 	w.status = cmp.Or(w.status, status)
 	w.ResponseWriter.WriteHeader(status)
 }
 
-// Write passes p on.
+// Write implements http.ResponseWriter.
 func (w *response) Write(p []byte) (int, error) {
 	w.status = cmp.Or(w.status, http.StatusOK)
 	return w.ResponseWriter.Write(p)
 }
 
-// Unwrap is what http.ResponseController asks for.
+// Unwrap gives http.ResponseController access to the underlying writer.
 func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// finish counts and logs a request. Where its handler has panicked, it answers 500 or,
-// when the response was begun, breaks the connection, so that half of it is not taken for
-// the whole.
+// finish records a request in the metrics and the debug log. If the handler panicked, it sends status 500, or
+// aborts the connection if the response has started, so that a partial response does not look complete.
 func (s *Server) finish(w *response, r *http.Request, start time.Time) {
 	if p := recover(); p != nil {
-		defer s.rescue(w, r, w.status != 0, p)
+		defer s.handlePanic(w, r, w.status != 0, p)
 		w.status = cmp.Or(w.status, http.StatusInternalServerError)
 	}
 	status := cmp.Or(w.status, http.StatusOK) // what net/http sends for a handler that wrote nothing
@@ -207,8 +205,8 @@ func (s *Server) finish(w *response, r *http.Request, start time.Time) {
 	}
 }
 
-// rescue ends a request whose handler panicked with p.
-func (s *Server) rescue(w http.ResponseWriter, r *http.Request, begun bool, p any) {
+// handlePanic logs a handler's panic p, and fails the request. begun is true if the response has started.
+func (s *Server) handlePanic(w http.ResponseWriter, r *http.Request, begun bool, p any) {
 	if p == http.ErrAbortHandler { //nolint:errorlint // it is compared as net/http does
 		panic(p)
 	}

@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// openAPI describes the interface to programs.
+// openAPI is the OpenAPI specification of the HTTP API.
 //
 //go:embed openapi.yaml
 var openAPI []byte

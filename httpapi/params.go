@@ -14,8 +14,8 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// requestExpiry returns the expiry that a request asks for by header, by
-// parameter, or by both alike; 0 is never.
+// requestExpiry returns the expiry time set by the ThunderDB-TTL header or the ttl parameter, or 0 for none. If
+// both are present, they must be equal.
 func (s *Server) requestExpiry(h http.Header, query url.Values) (int64, error) {
 	given := h[requestTTL]
 	if asked, ok := query["ttl"]; ok {
@@ -24,16 +24,16 @@ func (s *Server) requestExpiry(h http.Header, query url.Values) (int64, error) {
 	if len(given) == 0 {
 		return 0, nil
 	}
-	ttl, err := alike("conflicting TTLs", given)
+	ttl, err := singleValue("conflicting TTLs", given)
 	if err != nil {
 		return 0, err
 	}
 	return s.service.Expiry(ttl)
 }
 
-// alike returns the value of what is given once, or several times alike; else an error that
-// begins with fault.
-func alike(fault string, given []string) (string, error) {
+// singleValue returns the value of a header or parameter that may be repeated. If the values differ, it returns an
+// error that starts with fault. given must not be empty.
+func singleValue(fault string, given []string) (string, error) {
 	for _, again := range given {
 		if again != given[0] {
 			return "", invalid("%s: %q and %q", fault, given[0], again)
@@ -42,20 +42,19 @@ func alike(fault string, given []string) (string, error) {
 	return given[0], nil
 }
 
-// parseCount returns a parameter that counts from 1 to limit, or absent where
-// it is not given.
+// parseCount parses an integer parameter between 1 and limit. It returns absent if the parameter is missing.
 func parseCount(query url.Values, name string, absent, limit int) (int, error) {
 	given, ok := query[name]
 	if !ok {
 		return absent, nil
 	}
-	text, err := alike(name+" is given twice", given)
+	text, err := singleValue(name+" is given twice", given)
 	if err != nil {
 		return 0, err
 	}
 	n, err := strconv.Atoi(text)
 	switch {
-	case (err != nil || n < 1 || n > limit) && limit == math.MaxInt32: // as good as none
+	case (err != nil || n < 1 || n > limit) && limit == math.MaxInt32: // There is no practical upper limit.
 		return 0, invalid("%s=%q: want a number from 1", name, text)
 	case err != nil || n < 1 || n > limit:
 		return 0, invalid("%s=%q: want a number from 1 to %d", name, text, limit)
@@ -63,7 +62,7 @@ func parseCount(query url.Values, name string, absent, limit int) (int, error) {
 	return n, nil
 }
 
-// parseQuery returns the parameters of a request, nil where there are none.
+// parseQuery returns a URL's query parameters, or nil if it has none.
 func parseQuery(u *url.URL) (url.Values, error) {
 	if u.RawQuery == "" {
 		return nil, nil
@@ -75,12 +74,12 @@ func parseQuery(u *url.URL) (url.Values, error) {
 	return query, nil
 }
 
-// parseSwitch returns a parameter that is true or false, and false where it is absent.
+// parseSwitch parses a boolean parameter, which defaults to false.
 func parseSwitch(query url.Values, name string) (bool, error) {
 	if !query.Has(name) {
 		return false, nil
 	}
-	text, err := alike(name+" is given twice", query[name])
+	text, err := singleValue(name+" is given twice", query[name])
 	if err != nil {
 		return false, err
 	}
@@ -91,12 +90,12 @@ func parseSwitch(query url.Values, name string) (bool, error) {
 	return on, nil
 }
 
-// How many replicas must take part is asked for by the header
-// ThunderDB-Consistency or the parameter consistency, for whatever the request does, or by
-// the parameters r for what it reads and w for what it writes, which win over both.
-// Whether there are as many replicas is for the node to judge.
+// The ThunderDB-Consistency header or the consistency parameter sets how many replicas must respond to both reads
+// and writes. The parameter r overrides that for reads, and w for writes. The node checks whether that many
+// replicas exist.
 
-// parseNeeds returns what a request asks for. Its error is also that of a timeout.
+// parseNeeds returns how many replicas a request requires for reads and writes. It also validates
+// ThunderDB-Timeout.
 func parseNeeds(h http.Header, query url.Values) (n service.Needs, err error) {
 	if _, err := parseTimeout(h); err != nil {
 		return n, err
@@ -124,8 +123,8 @@ func levelOfParameter(value string) string {
 	return level
 }
 
-// parseLevel returns the need of a request's level, which may be given several times
-// alike, and 0 if it has none.
+// parseLevel converts a request's consistency level to a kv.Op.Need, or returns 0 if no level is set. Repeated
+// levels must be equal.
 func parseLevel(h http.Header, query url.Values) (int, error) {
 	name := "ThunderDB-Consistency"
 	levels := slices.Clip(h[requestConsistency])
@@ -138,7 +137,7 @@ func parseLevel(h http.Header, query url.Values) (int, error) {
 	if len(levels) == 0 {
 		return 0, nil
 	}
-	level, err := alike(name+" is given twice", levels)
+	level, err := singleValue(name+" is given twice", levels)
 	if err != nil {
 		return 0, err
 	}
@@ -149,7 +148,7 @@ func parseLevel(h http.Header, query url.Values) (int, error) {
 	return need, nil
 }
 
-// requestNeeds is parseNeeds of a request that has no other parameters.
+// requestNeeds parses a request's query, and returns how many replicas it requires for reads and writes.
 func requestNeeds(r *http.Request) (service.Needs, error) {
 	query, err := parseQuery(r.URL)
 	if err != nil {
@@ -158,8 +157,8 @@ func requestNeeds(r *http.Request) (service.Needs, error) {
 	return parseNeeds(r.Header, query)
 }
 
-// bulkNeed returns the need of a bulk load's records. The node would refuse
-// each of them by itself, where there are not as many replicas.
+// bulkNeed returns how many replicas must acknowledge each record of a bulk load. It fails early if there are not
+// that many, because the node would otherwise reject every record separately.
 func (s *Server) bulkNeed(r *http.Request) (int, error) {
 	n, err := requestNeeds(r)
 	if err != nil {
@@ -171,7 +170,7 @@ func (s *Server) bulkNeed(r *http.Request) (int, error) {
 	return n.Write, nil
 }
 
-// parseForce returns the parameter force of a request that has no others.
+// parseForce parses a request's query, and returns its force parameter.
 func parseForce(r *http.Request) (bool, error) {
 	query, err := parseQuery(r.URL)
 	if err != nil {

@@ -14,13 +14,14 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// The names of the functions that a PATCH asks for.
+// The names of the update functions that PATCH uses.
 const (
 	funcAdd    = "add"
 	funcAppend = "append"
 )
 
-// Functions returns what the node of a [Server] has to know: see node.Config.
+// Functions returns the update functions that implement PATCH. They must be registered in the node.Config of the
+// node behind a [Server].
 func Functions() map[string]kv.Func {
 	return map[string]kv.Func{funcAdd: onStrings(kv.Add), funcAppend: onStrings(kv.Append)}
 }
@@ -35,7 +36,7 @@ func (s *Server) patchKey(w http.ResponseWriter, r *http.Request, x *exchange) e
 		return validate.BadRequest(err)
 	}
 	reply := s.do(w, r, x)
-	if err := s.tell(w, r, x, reply); err != nil {
+	if err := s.setReplyHeaders(w, r, x, reply); err != nil {
 		return err
 	}
 	if len(reply.Entry.Value) == 0 || grantOf(w).Check(auth.Read) != nil {
@@ -45,7 +46,7 @@ func (s *Server) patchKey(w http.ResponseWriter, r *http.Request, x *exchange) e
 	return s.writeAs(w, valueText, reply.Entry.Value)
 }
 
-// readChange returns the change that a document asks for.
+// readChange parses the JSON body of a PATCH.
 func readChange(doc []byte) (*kv.Change, error) {
 	doc, err := jsonvalue.CheckText(doc)
 	if err != nil {
@@ -60,7 +61,7 @@ func readChange(doc []byte) (*kv.Change, error) {
 	return ChangeOf(&p)
 }
 
-// ChangeOf returns the change that p asks for.
+// ChangeOf converts p to a kv.Change. It fails unless p sets exactly one operation.
 func ChangeOf(p *client.Patch) (*kv.Change, error) {
 	var all []kv.Change
 	ask := func(name string, arg []byte) { all = append(all, kv.Change{Func: name, Args: [][]byte{arg}}) }

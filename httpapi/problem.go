@@ -17,7 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// urnPrefix begins the type of every problem; its code follows.
+// urnPrefix, followed by an error code, forms the type of a problem document.
 const urnPrefix = "urn:thunderdb:problem:"
 
 // classify returns the code for a failure, and whether it is a write with an unknown outcome.
@@ -43,24 +43,24 @@ func Meaning(err error, acked bool) (means error, unclear bool) {
 	return code.Err, unknown
 }
 
-// invalid returns an error that is answered with 400 and its text.
+// invalid formats an error that is sent to the client with status 400.
 func invalid(format string, args ...any) error {
 	return validate.Invalid(format, args...)
 }
 
-// failure is an error with what else a problem tells of it.
+// failure is an error with the details needed for its problem document.
 type failure struct {
 	err   error
-	key   []byte    // nil where no key is concerned
-	write bool      // whether it was to change something
-	acked bool      // whether a replica has acknowledged that
-	until time.Time // how long a write may still be begun: see until
+	key   []byte    // nil if the error is not about one key
+	write bool      // whether the operation was a write
+	acked bool      // whether any replica acknowledged the write
+	until time.Time // the latest timestamp that the write can still get
 }
 
 func (f failure) Error() string { return f.err.Error() }
 func (f failure) Unwrap() error { return f.err }
 
-// asFailure returns the failure that err is, or a new one.
+// asFailure returns the failure in err's chain, or wraps err in a new one.
 func asFailure(err error) failure {
 	if f := (failure{}); errors.As(err, &f) {
 		return f
@@ -68,14 +68,14 @@ func asFailure(err error) failure {
 	return failure{err: err}
 }
 
-// failureOf returns the failure of an operation of a session.
+// failureOf builds a failure from the reply to a failed operation.
 func failureOf(op *kv.Op, reply *node.Reply, session *service.Session) failure {
 	write := op.Verb.IsWrite()
-	return failure{err: reply.Err, key: op.Key, write: write, acked: write && reply.Receipt.Answered > 0, until: over(session.Deadline())}
+	return failure{err: reply.Err, key: op.Key, write: write, acked: write && reply.Receipt.Answered > 0, until: latestTimestamp(session.Deadline())}
 }
 
-// ownTitle are errors of which the table's title, which is about replicas,
-// would say the wrong thing.
+// ownTitle lists the errors that use their own text as the problem's title. The title of client.ErrUnavailable
+// would wrongly blame the replicas.
 func ownTitle() []error {
 	return []error{node.ErrNotReady, peer.ErrLate, peer.ErrClock, kv.ErrClockCeiling}
 }
@@ -112,8 +112,7 @@ func (s *Server) problem(r *http.Request, f failure) client.Problem {
 	return p
 }
 
-// withoutTitle returns what an error's text says beyond the title that stands
-// before it.
+// withoutTitle removes title from the start or end of an error's text, so that a problem does not repeat it.
 func withoutTitle(text, title string) string {
 	if text == title {
 		return ""
@@ -121,7 +120,7 @@ func withoutTitle(text, title string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(text, title+": "), ": "+title)
 }
 
-// fail answers with the problem of an error. Nothing may have been written before.
+// fail sends err as a problem document. The response must not have started.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	p := s.problem(r, asFailure(err))
 	s.writeProblem(w, p.Status, p.Code, p)
@@ -148,7 +147,7 @@ func (s *Server) writeProblem(w http.ResponseWriter, status int, code string, do
 	s.write(w, append(body, '\n'))
 }
 
-// write writes body. That the client has gone is for the debug log only.
+// write sends body. A failure means that the client has disconnected, so it is logged only at debug level.
 func (s *Server) write(w http.ResponseWriter, body []byte) {
 	if _, err := w.Write(body); err != nil {
 		s.logger.Debug("response not written", "error", err)

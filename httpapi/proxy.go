@@ -37,7 +37,7 @@ func withQueryKey(w *response, r *http.Request) (*http.Request, error) {
 		return r, err
 	}
 	w.Header()[headerQueryKey] = valueTrue
-	key, err := alike("key is given twice", query["key"])
+	key, err := singleValue("key is given twice", query["key"])
 	r = r.Clone(r.Context())
 	r.URL.Path = w.route.prefix + key
 	r.URL.RawPath = ""

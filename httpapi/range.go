@@ -122,7 +122,7 @@ func (k *keyRange) deletePages(session *service.Session, dryRun bool) (client.De
 		}
 		if err != nil {
 			wrote := !dryRun && doc.Count > 0
-			return doc, failure{err: err, write: wrote, acked: wrote, until: over(session.Deadline())}
+			return doc, failure{err: err, write: wrote, acked: wrote, until: latestTimestamp(session.Deadline())}
 		}
 		k.Cursor = page.Cursor
 		if page.Complete || time.Now().After(stop) {

@@ -15,10 +15,10 @@ type RecordSource struct {
 	Layout client.CSVLayout // applies to CSV only
 }
 
-// ReadRecords parses trusted input with the formats and limits of POST /v1/bulk. It calls add for
-// each valid record, whose bytes are valid only during the call, and reject for each invalid one.
-// A large collection is a record with Store.
-// warn receives remarks about the layout. It stops at the first error of add or of the input.
+// ReadRecords parses trusted input with the formats and limits of POST /v1/bulk. It calls add for each valid
+// record, whose bytes are valid only during the call, and reject for each invalid one. A large collection is
+// passed as one record with its Store function set. warn receives warnings about the layout. Parsing stops at the
+// first error from add or from the input.
 func (s *Server) ReadRecords(
 	in RecordSource, add func(node.Record) error, reject func(node.Failure), warn func(string),
 ) error {

@@ -17,7 +17,7 @@ type Clients auth.Clients
 // nothing changes.
 func (c *Clients) Set(text []byte) error { return (*auth.Clients)(c).Set(text) }
 
-// grantOf returns the grant of the client that w answers.
+// grantOf returns the permissions of the client that sent w's request.
 func grantOf(w http.ResponseWriter) *auth.Grant { return w.(*response).grant }
 
 // whoAmI serves GET /v1/whoami.
@@ -32,7 +32,7 @@ func (s *Server) whoAmI(w http.ResponseWriter, _ *http.Request) error {
 func checkRequest(g *auth.Grant, to *route, needs auth.Permission, r *http.Request) error {
 	err := g.Check(needs)
 	switch {
-	case err != nil, g.Prefix == nil, needs&(auth.Read|auth.Write) == 0, to.judges:
+	case err != nil, g.Prefix == nil, needs&(auth.Read|auth.Write) == 0, to.checksKeys:
 		return err
 	case to.hasKey:
 		return g.CheckKey([]byte(strings.TrimPrefix(r.URL.Path, to.prefix)))
@@ -40,7 +40,7 @@ func checkRequest(g *auth.Grant, to *route, needs auth.Permission, r *http.Reque
 	return g.CheckAllKeys()
 }
 
-// Grant is what a client may do, for programs that serve clients over another protocol.
+// Grant holds a client's permissions. It lets programs enforce them when serving another protocol.
 type Grant struct{ grant *auth.Grant }
 
 // Authorize returns the grant for a token, and false if the token is unknown. accepts and clients

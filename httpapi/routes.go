@@ -14,18 +14,18 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// keyPrefix begins the paths of most requests by far. They do not go through the router, for
-// that costs about as much as their work.
+// keyPrefix is the path prefix of single-key requests, which are by far the most common. They bypass the router,
+// which would cost about as much as serving them.
 const keyPrefix = "/v1/kv/"
 
-// bulkPath is that of bulk loads.
+// bulkPath is the path for bulk loads.
 const bulkPath = "/v1/bulk"
 
-// handler serves a request, or returns why not. Where it has begun to answer by then, the
-// connection breaks, so that what came of the answer is not taken for all.
+// handler serves a request, or returns an error for the client. If the response has already started, an error
+// aborts the connection, so that the partial response does not look complete.
 type handler func(w http.ResponseWriter, r *http.Request) error
 
-// action is what a route does for a method, and the right that a client needs for it.
+// action is the handler for one method of a route, with the permission that it requires.
 type action struct {
 	needs  auth.Permission
 	handle handler
@@ -38,7 +38,7 @@ func write(needs auth.Permission, h handler, params ...string) action {
 	return action{needs: needs, handle: h, params: params}
 }
 
-// methods are the actions of a route.
+// methods maps a route's HTTP methods to their actions.
 type methods map[string]action
 
 func get(needs auth.Permission, h handler) methods {
@@ -61,19 +61,18 @@ func post(needs auth.Permission, h handler, params ...string) methods {
 	return methods{http.MethodPost: write(needs, h, params...)}
 }
 
-// route is a path with what it does for each method. A path that ends in
-// {key} or another name stands for all that begin so.
+// route is a path and its handlers. A path that ends in a placeholder, such as {key}, matches by prefix.
 type route struct {
-	path    string
-	methods methods
-	public  bool // needs no token
-	urgent  bool // is served however much is in flight: who watches over the node has to hear from it
-	judges  bool // its handlers judge which keys a client may use: see grant
+	path       string
+	methods    methods
+	public     bool // No token is required.
+	urgent     bool // The in-flight limit does not apply, so that monitoring works under overload.
+	checksKeys bool // The handlers, rather than checkRequest, check which keys the client may access.
 
-	databases bool // its handlers read ?db=
+	databases bool // The handlers accept ?db=.
 
-	prefix    string // the path before its name, "" where it has none
-	hasKey    bool   // its name is a key
+	prefix    string // The path before the placeholder, or "" if there is no placeholder.
+	hasKey    bool   // The placeholder is {key}.
 	endpoints map[string]*endpoint
 }
 
@@ -87,21 +86,21 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 			http.MethodPatch:  write(auth.Write, s.onKey(kv.Update, s.patchKey), "db", "r", "w", "consistency", "ttl"),
 			http.MethodDelete: write(auth.Write, s.onKey(kv.Delete, s.deleteKey), "db", "r", "w", "consistency", "ttl"),
 		}},
-		{path: "/v1/keys", judges: true, databases: true, methods: methods{
+		{path: "/v1/keys", checksKeys: true, databases: true, methods: methods{
 			http.MethodGet: read(auth.Read, s.listKeys), http.MethodHead: read(auth.Read, s.listKeys),
 			http.MethodDelete: write(auth.Write, s.deleteKeys, deletionParams...),
 		}},
-		{path: "/v1/batch", methods: post(auth.Read|auth.Write, s.batch, "r", "w", "consistency"), judges: true},
-		{path: "/v1/txn", methods: post(auth.Read|auth.Write, s.runTxn, "db", "r", "w", "consistency"), judges: true, databases: true},
-		{path: commandPath, methods: post(auth.Read|auth.Write, s.runCommand, "db", "r", "w", "consistency"), judges: true, databases: true},
-		{path: commandCheckPath, methods: post(auth.Read|auth.Write, s.runCommand, "db", "r", "w", "consistency", "dry_run"), judges: true, databases: true},
-		{path: bulkPath, methods: post(auth.Write, s.bulk, bulkParams...), judges: true, databases: true},
-		{path: bulkCheckPath, methods: post(auth.Write, s.bulk, append([]string{"dry_run"}, bulkParams...)...), judges: true, databases: true},
-		{path: "/v1/imports", judges: true, methods: methods{
+		{path: "/v1/batch", methods: post(auth.Read|auth.Write, s.batch, "r", "w", "consistency"), checksKeys: true},
+		{path: "/v1/txn", methods: post(auth.Read|auth.Write, s.runTxn, "db", "r", "w", "consistency"), checksKeys: true, databases: true},
+		{path: commandPath, methods: post(auth.Read|auth.Write, s.runCommand, "db", "r", "w", "consistency"), checksKeys: true, databases: true},
+		{path: commandCheckPath, methods: post(auth.Read|auth.Write, s.runCommand, "db", "r", "w", "consistency", "dry_run"), checksKeys: true, databases: true},
+		{path: bulkPath, methods: post(auth.Write, s.bulk, bulkParams...), checksKeys: true, databases: true},
+		{path: bulkCheckPath, methods: post(auth.Write, s.bulk, append([]string{"dry_run"}, bulkParams...)...), checksKeys: true, databases: true},
+		{path: "/v1/imports", checksKeys: true, methods: methods{
 			http.MethodGet: read(auth.Read, s.listImports), http.MethodPost: write(auth.Write, s.recordImport),
 		}},
-		{path: "/v1/export", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.export))}, judges: true},
-		{path: watchPath, methods: methods{http.MethodGet: read(auth.Read, s.watchKeys)}, judges: true, databases: true},
+		{path: "/v1/export", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.export))}, checksKeys: true},
+		{path: watchPath, methods: methods{http.MethodGet: read(auth.Read, s.watchKeys)}, checksKeys: true, databases: true},
 		{path: "/v1/explain/{key}", methods: get(auth.Read, s.explain), databases: true},
 		{path: "/v1/cluster", methods: get(auth.Metrics, s.clusterStatus), urgent: true},
 		{path: "/v1/cluster/leave", methods: post(auth.Admin, s.leaveCluster, ignoreSpaceParam)},
@@ -114,8 +113,8 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 			http.MethodGet: read(auth.Metrics, s.planLayout), http.MethodPost: write(auth.Admin, s.setLayout, ignoreSpaceParam),
 		}},
 		{path: "/v1/cluster/plan", methods: get(auth.Metrics, s.planChange)},
-		{path: "/v1/top", methods: get(auth.Read|auth.Admin, s.showTop), judges: true, urgent: true},
-		{path: "/v1/slowlog", methods: get(auth.Read|auth.Admin, s.showSlowLog), judges: true, urgent: true},
+		{path: "/v1/top", methods: get(auth.Read|auth.Admin, s.showTop), checksKeys: true, urgent: true},
+		{path: "/v1/slowlog", methods: get(auth.Read|auth.Admin, s.showSlowLog), checksKeys: true, urgent: true},
 		{path: "/v1/cluster/cancel", methods: post(auth.Admin, s.cancelRebalance)},
 		{path: "/v1/ring", methods: get(auth.Metrics, s.ringTable)},
 		{path: "/v1/whoami", methods: get(auth.Metrics, s.whoAmI)},
@@ -128,9 +127,9 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: "/metrics", methods: get(auth.Metrics, serveMetrics(registry)), urgent: true},
 
 		{path: "/get/{key}", methods: get(auth.Read, s.legacyGet)},
-		{path: "/put", methods: post(auth.Write, s.legacyPut, "r", "w", "consistency"), judges: true},
+		{path: "/put", methods: post(auth.Write, s.legacyPut, "r", "w", "consistency"), checksKeys: true},
 		{path: "/delete/{key}", methods: methods{http.MethodDelete: write(auth.Write, s.legacyDelete, "r", "w", "consistency")}},
-		{path: "/batch", methods: post(auth.Write, s.legacyBatch, "r", "w", "consistency"), judges: true},
+		{path: "/batch", methods: post(auth.Write, s.legacyBatch, "r", "w", "consistency"), checksKeys: true},
 		{path: "/snapshot", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.legacySnapshot))}},
 		{path: "/ping", methods: probe(s.legacyPing), urgent: true},
 
@@ -149,11 +148,11 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 	return all
 }
 
-// noRoute is in place of a path that there is not.
+// noRoute is the route label for requests that match no path.
 const noRoute = "none"
 
-// route returns the route of a request, the last one where there is none. A path has to
-// stand in the request as it does in the route, without percent-encoding.
+// route returns a request's route, or s.noRoute() if none matches. The fixed part of a path must match literally,
+// without percent-encoding.
 func (s *Server) route(r *http.Request) *route {
 	if strings.HasPrefix(cmp.Or(r.URL.RawPath, r.URL.Path), keyPrefix) {
 		return &s.routes[0]
@@ -167,7 +166,7 @@ func (s *Server) route(r *http.Request) *route {
 	return s.noRoute()
 }
 
-// ServeHTTP is what the router asks for. Server.serve calls the handlers.
+// ServeHTTP exists only so that a route can be registered with the router. Server.serve calls the real handlers.
 func (*route) ServeHTTP(http.ResponseWriter, *http.Request) {}
 
 func (s *Server) noRoute() *route { return &s.routes[len(s.routes)-1] }

@@ -10,8 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// selects reports whether a read is not simply for the value, but has a condition or is
-// for a part.
+// selects reports whether a read has a precondition or a Range header.
 func selects(h http.Header) bool {
 	for _, name := range []string{"If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since", "Range"} {
 		if h[name] != nil {
@@ -21,20 +20,20 @@ func selects(h http.Header) bool {
 	return false
 }
 
-// writeSelected answers a read that selects, as RFC 9110 has it in sections 13 and 14:
-// with 200, 206, 304, 412 or 416.
+// writeSelected responds to a conditional or range read with 200, 206, 304, 412 or 416, following RFC 9110,
+// sections 13 and 14.
 func (s *Server) writeSelected(w http.ResponseWriter, r *http.Request, e *kv.Entry) error {
 	for _, name := range []string{"If-Match", "If-None-Match"} {
-		if lines := r.Header[name]; len(lines) > 1 { // http.ServeContent would read the first
+		if lines := r.Header[name]; len(lines) > 1 { // http.ServeContent reads only the first line.
 			r.Header[name] = []string{strings.Join(lines, ", ")}
 		}
 	}
 	if !strings.HasPrefix(r.Header.Get("Range"), "bytes=") {
-		r.Header.Del("Range") // other units are to be ignored
+		r.Header.Del("Range") // The RFC requires unknown range units to be ignored.
 	}
 	part := &selection{to: w, header: http.Header{"Content-Type": contentType(e), "Etag": {service.ETag(e.Version)}}}
-	// Of several parts, the last may still be read when this returns: the entry's memory
-	// is used again by then.
+	// For a multipart range, ServeContent's goroutine may still read the value after this function returns, when
+	// the entry's buffer is reused.
 	value := bytes.Clone(e.Value)
 	http.ServeContent(part, r, "", e.Version.Wall(), bytes.NewReader(value))
 	switch part.status {
@@ -46,8 +45,9 @@ func (s *Server) writeSelected(w http.ResponseWriter, r *http.Request, e *kv.Ent
 	return nil
 }
 
-// selection is the response as http.ServeContent sees it. Of its headers, those are passed
-// on that are not there yet, and an error is left to a problem.
+// selection is the http.ResponseWriter passed to http.ServeContent. It forwards only the content and range
+// headers, because the others are already set. It discards error responses, so that the caller can send a problem
+// document instead.
 type selection struct {
 	to     http.ResponseWriter
 	header http.Header

@@ -1,9 +1,11 @@
-// Package httpapi serves clients over HTTP: it turns requests into operations
-// of a node and errors into status codes.
+// Package httpapi implements ThunderDB's HTTP API. It translates requests into operations on a [Node], and errors
+// into status codes and problem documents.
 //
-// It promises that an error never looks like a success: a write that may or may
-// not have been stored says so, and a stream that breaks ends without its
-// last line. It decides nothing about data; package service does.
+// Create a [Server] with [New], and run it with [Server.Serve]. To embed a complete node, use package server
+// instead. To call the API, use package client.
+//
+// A failure never looks like a success. If a write's outcome is unknown, the response says so, and an interrupted
+// stream lacks its final line. The rules about keys and values are in package internal/service.
 //
 // A PUT of a key passes through routes.go (its path and permissions) and key.go, which parses it and calls
 // [service.Session.Do]. The comment of package internal/service has the next steps.
@@ -32,8 +34,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/service/lineage"
 )
 
-// Server answers clients. It is an http.Handler, and answers from the moment
-// it is made: while the node is not ready, with 503.
+// Server is an http.Handler that serves the HTTP API. It can be used as soon as it is created, and responds with
+// 503 until the node is ready.
 type Server struct {
 	limits   Limits
 	timeouts Timeouts
@@ -42,30 +44,30 @@ type Server struct {
 	service  *service.Service
 	receipts *lineage.Receipts
 
-	name     string
-	accepts  func(token string) bool // Config.Accepts
-	clients  *auth.Clients
-	known    func(host string) bool // Config.KnownHost
-	origins  http.CrossOriginProtection
-	head     []byte // the header lines of every response
-	logger   hclog.Logger
-	demands  map[string]demand
-	metrics  *metrics
-	console  http.Handler
-	routes   []route     // the one of keys first
-	router   *mux.Router // to all others
-	inFlight atomic.Int64
-	loads    atomic.Int64 // bulk loads under way, which inFlight leaves out
-	watches  atomic.Int64 // open watches, which it leaves out too
-	conns    socket.ConnLimit
-	memory   *clientmem.Memory
+	name         string
+	accepts      func(token string) bool // Config.Accepts
+	clients      *auth.Clients
+	known        func(host string) bool // Config.KnownHost
+	origins      http.CrossOriginProtection
+	head         []byte // the header lines of every response
+	logger       hclog.Logger
+	writeHeaders map[string]writeHeader
+	metrics      *metrics
+	console      http.Handler
+	routes       []route     // all routes, starting with /v1/kv/{key}
+	router       *mux.Router // matches the routes other than /v1/kv/{key}
+	inFlight     atomic.Int64
+	loads        atomic.Int64 // bulk loads in progress, not counted in inFlight
+	watches      atomic.Int64 // open watches, not counted in inFlight
+	conns        socket.ConnLimit
+	memory       *clientmem.Memory
 
 	stopping   context.Context // done once the server drains
 	beginDrain context.CancelFunc
 }
 
-// New returns a server of n. It registers its metrics with registry, which is for one
-// server only, and answers /metrics with all that is registered there. It starts nothing.
+// New returns a server for n, without starting any goroutines. The server adds its metrics to registry, and
+// exposes the whole registry at /metrics. Each server needs its own registry.
 func New(cfg Config, n Node, logger hclog.Logger, registry *prometheus.Registry) (*Server, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -74,13 +76,13 @@ func New(cfg Config, n Node, logger hclog.Logger, registry *prometheus.Registry)
 	s := &Server{
 		limits: cfg.Limits, timeouts: cfg.Timeouts, now: cfg.Now,
 		node: n, name: n.Name(), accepts: cfg.Accepts, clients: (*auth.Clients)(cfg.Clients), known: cfg.KnownHost, logger: logger,
-		demands: demands(), console: console.Handler(), memory: clientmem.New(cfg.Memory, cfg.Timeouts.Request),
+		writeHeaders: writeHeaders(), console: console.Handler(), memory: clientmem.New(cfg.Memory, cfg.Timeouts.Request),
 	}
 	s.stopping, s.beginDrain = context.WithCancel(context.Background())
 	s.service = service.New(service.Config{
 		Limits: service.Limits{
 			Key: s.limits.Key, Value: s.limits.Value, Keys: s.limits.BatchOps,
-			Reply: max(int(s.memory.Size()/16), 2*s.limits.Value), // it is not streamed
+			Reply: max(int(s.memory.Size()/16), 2*s.limits.Value), // A reply is buffered in full.
 		},
 		Memory: s.memory, InFlight: &s.inFlight, Timeout: s.timeouts.Request, Now: cfg.Now, Logger: logger,
 	}, n)
@@ -95,14 +97,14 @@ func New(cfg Config, n Node, logger hclog.Logger, registry *prometheus.Registry)
 	return s, nil
 }
 
-// Serve answers the connections of l until ctx ends. Then it closes l, lets
-// requests in flight finish for the drain timeout at most, and cuts off those
-// that have not by then, which is an error. It returns when all handlers have.
+// Serve serves connections from l until ctx is done. It then closes l, and gives requests in flight up to
+// Timeouts.Drain to finish. If any remain, it aborts them and returns an error. It returns only after all
+// handlers have returned.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
-	// Requests outlive ctx: they are drained. stop is for those that are cut off.
+	// Requests outlive ctx so that they can drain. stop cancels any that remain afterward.
 	requests, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	var connections sync.WaitGroup // their goroutines, which run the handlers, and relieve
+	var connections sync.WaitGroup // Tracks each connection's goroutine, and the one that runs Relieve.
 	server := s.httpServer(requests, &connections)
 	l = &onceClosed{Listener: l, close: sync.OnceValue(l.Close)}
 	served := make(chan error, 1)
@@ -135,13 +137,13 @@ type onceClosed struct {
 
 func (l *onceClosed) Close() error { return l.close() }
 
-// listener returns l as httpServer needs it.
+// listener wraps l to return the *httpconn.Conn connections that httpServer requires.
 func (s *Server) listener(l net.Listener) net.Listener {
 	return httpconn.Listener{Listener: l, Admit: s.admitHeader}
 }
 
-// httpServer returns a server whose requests end with ctx, and whose
-// connections are counted.
+// httpServer returns an http.Server that derives request contexts from ctx, and tracks its open connections in
+// connections.
 func (s *Server) httpServer(ctx context.Context, connections *sync.WaitGroup) *http.Server {
 	return &http.Server{
 		Handler:        s,
@@ -163,7 +165,7 @@ func (s *Server) httpServer(ctx context.Context, connections *sync.WaitGroup) *h
 				connections.Done()
 			}
 		},
-		// Every path is ours, "OPTIONS *" too.
+		// Handle "OPTIONS *" like any other request.
 		DisableGeneralOptionsHandler: true,
 	}
 }
@@ -181,7 +183,7 @@ func (s *Server) drain(ctx context.Context, server *http.Server) error {
 		return nil
 	}
 	left := s.inFlight.Load() + s.loads.Load()
-	if left == 0 { // who is still sending, or waits for memory, has had nothing done
+	if left == 0 { // The remaining requests are still arriving or waiting for memory, and have had no effect.
 		return server.Close()
 	}
 	return fmt.Errorf("drain http: %d requests aborted: %w", left, errors.Join(err, server.Close()))

@@ -9,23 +9,23 @@ import (
 	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
-// streamBuffer is how much of a streamed response is gathered, in bytes.
+// streamBuffer is the buffer size of a streamed response, in bytes.
 const streamBuffer = 64 << 10
 
-// stream is a response of any length. What it has gathered is sent at the end by out.Flush.
+// stream is a buffered response of unbounded length. The caller must finish it with out.Flush.
 type stream struct {
 	out  *bufio.Writer
-	line []byte // for use by whoever writes
+	line []byte // a scratch buffer for building the next line
 }
 
-// newStream returns a stream into w of a media type.
+// newStream sets the response's Content-Type, and returns a stream that writes to w.
 func (s *Server) newStream(w http.ResponseWriter, contentType []string) *stream {
 	w.Header()["Content-Type"] = contentType
-	return &stream{out: bufio.NewWriterSize(s.patient(w), streamBuffer)}
+	return &stream{out: bufio.NewWriterSize(s.newTimeoutWriter(w), streamBuffer)}
 }
 
-// writeLine writes a line that was made in st.line. What a long one took is let go, for the
-// next may have to wait.
+// writeLine writes a line that was built in st.line, and keeps its buffer for reuse. A large buffer is dropped,
+// so that it is not held while waiting for the next line.
 func (st *stream) writeLine(line []byte) error {
 	_, err := st.out.Write(line)
 	st.line = ingest.Reuse(line)
@@ -49,21 +49,20 @@ func (s *Server) heartbeat(w http.ResponseWriter, st *stream) func() error {
 	}
 }
 
-// patientWriter gives each write of a response as long as a stream may stand
-// still.
-type patientWriter struct {
+// timeoutWriter writes a streamed response, and applies the timeout to each write separately.
+type timeoutWriter struct {
 	http.ResponseWriter
 	controller *http.ResponseController
 	timeout    time.Duration
 }
 
-func (s *Server) patient(w http.ResponseWriter) patientWriter {
-	return patientWriter{w, http.NewResponseController(w), s.timeouts.Stream}
+func (s *Server) newTimeoutWriter(w http.ResponseWriter) timeoutWriter {
+	return timeoutWriter{w, http.NewResponseController(w), s.timeouts.Stream}
 }
 
-// Write passes b on.
-func (p patientWriter) Write(b []byte) (int, error) {
-	// A response that knows no deadlines, such as a test's, needs none.
+// Write implements io.Writer.
+func (p timeoutWriter) Write(b []byte) (int, error) {
+	// This fails harmlessly if deadlines are not supported, as in tests.
 	_ = p.controller.SetWriteDeadline(time.Now().Add(p.timeout))
 	return p.ResponseWriter.Write(b)
 }

@@ -28,7 +28,7 @@ func (s *Server) runTxn(w http.ResponseWriter, r *http.Request) error {
 	session.Copies = replyCopies
 	reply, writes, err := session.Txn(b.bytes)
 	if err != nil {
-		return failure{err: err, write: writes, until: over(session.Deadline())}
+		return failure{err: err, write: writes, until: latestTimestamp(session.Deadline())}
 	}
 	return s.writeAs(w, valueJSON, reply)
 }

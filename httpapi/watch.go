@@ -77,7 +77,7 @@ func (s *Server) watchKeys(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	// Watches last indefinitely, so they have their own limit, and leave requests theirs.
+	// Watches last indefinitely, so they have their own limit and do not count as requests in flight.
 	s.leave()
 	defer s.enter()
 	defer s.watches.Add(-1)
@@ -128,7 +128,7 @@ type eventStream struct {
 }
 
 func (st *eventStream) run(ctx context.Context, r *http.Request) error {
-	_ = http.NewResponseController(st.w).SetReadDeadline(time.Time{}) // a response without deadlines needs none
+	_ = http.NewResponseController(st.w).SetReadDeadline(time.Time{}) // This fails harmlessly if deadlines are not supported.
 	defer context.AfterFunc(ctx, st.end)()
 	var events []watch.Event
 	for {
