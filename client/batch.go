@@ -64,7 +64,7 @@ func (c *Client) Batch(ctx context.Context, ops []BatchOp, opts ...Option) ([]Ba
 		return nil, fmt.Errorf("batch: encode: %w", err)
 	}
 	r := &request{method: http.MethodPost, path: "/v1/batch", body: body}
-	r.ask(append(opts[:len(opts):len(opts)], ContentType("application/json")))
+	r.applyOptions(append(opts[:len(opts):len(opts)], ContentType("application/json")))
 	for i := range ops {
 		r.write = r.write || ops[i].Op != "get"
 	}

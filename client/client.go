@@ -52,12 +52,12 @@ type Options struct {
 type Client struct {
 	http  *http.Client
 	nodes []*endpoint
-	next  atomic.Uint32 // the node that the next request goes to first
+	next  atomic.Uint32 // the round-robin counter that selects a request's first node
 
 	router *router // nil without RouteToOwner
 
 	token        string        // "" for none
-	timeout      time.Duration // 0 where only the context ends a try
+	timeout      time.Duration // the limit for each attempt, or 0 for none
 	db           int
 	tries        int
 	repeatWrites bool
@@ -114,11 +114,11 @@ func (c *Client) Close() {
 	c.http.CloseIdleConnections()
 }
 
-// httpClient returns base, or where it is nil one that suits many small
-// requests to few nodes, so that it does not follow redirects.
-func httpClient(base *http.Client, byTLS *tls.Config) *http.Client {
+// httpClient returns a copy of base that does not follow redirects unless base sets CheckRedirect. If base is
+// nil, it uses a client tuned for many small requests to a few nodes.
+func httpClient(base *http.Client, tlsConfig *tls.Config) *http.Client {
 	if base == nil {
-		base = nodehttp.Client(byTLS, http.ProxyFromEnvironment)
+		base = nodehttp.Client(tlsConfig, http.ProxyFromEnvironment)
 	}
 	h := *base
 	if h.CheckRedirect == nil {
@@ -129,18 +129,18 @@ func httpClient(base *http.Client, byTLS *tls.Config) *http.Client {
 
 var errAddr = errors.New("expected host:port or a URL such as https://host:port/path")
 
-// parseAddr returns the node at addr, which may leave it out whether it speaks TLS.
-func parseAddr(addr string, byTLS bool) (*endpoint, error) {
+// parseAddr parses a host:port or a URL. If addr has no scheme, useTLS selects https instead of http.
+func parseAddr(addr string, useTLS bool) (*endpoint, error) {
 	switch {
 	case strings.Contains(addr, "://"):
-	case byTLS:
+	case useTLS:
 		addr = "https://" + addr
 	default:
 		addr = "http://" + addr
 	}
 	u, err := url.Parse(addr)
 	if err != nil {
-		return nil, errAddr // the parser's own text speaks of URLs, not of addresses
+		return nil, errAddr // The parser's error would quote a URL that the user never typed.
 	}
 	if u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || strings.ContainsAny(addr, "?#") {
 		return nil, errAddr

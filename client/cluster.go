@@ -23,7 +23,7 @@ func (c *Client) Explain(ctx context.Context, key string) (*Explanation, error) 
 	return c.ExplainIn(ctx, c.db, key)
 }
 
-// ExplainIn is [Client.Explain] for a key of any database.
+// ExplainIn returns the partition, replicas and versions of a key in database db. See [Client.Explain].
 func (c *Client) ExplainIn(ctx context.Context, db int, key string) (*Explanation, error) {
 	var doc Explanation
 	r := &request{method: http.MethodGet, path: "/v1/explain/"}
@@ -63,7 +63,7 @@ func (c *Client) Leave(ctx context.Context) (node string, err error) {
 	if len(c.nodes) != 1 {
 		return "", fmt.Errorf("leave: the client has %d addresses; give only the address of the node to decommission", len(c.nodes))
 	}
-	// To be told twice does no harm, so this is no write.
+	// The request is idempotent, so it is not marked as a write and can be retried.
 	r := &request{method: http.MethodPost, path: "/v1/cluster/leave"}
 	r.applyIgnoreSpace(ctx)
 	err = c.send(ctx, r, func(resp *http.Response) error {

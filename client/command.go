@@ -33,7 +33,7 @@ func (c *Client) Command(ctx context.Context, db int, args []string, opts ...Opt
 		return nil, fmt.Errorf("run command: %w", err)
 	}
 	r := &request{method: http.MethodPost, path: "/v1/command", body: body}
-	r.ask(append(opts[:len(opts):len(opts)], ContentType("application/json")))
+	r.applyOptions(append(opts[:len(opts):len(opts)], ContentType("application/json")))
 	r.addQuery("db=" + strconv.Itoa(db))
 	r.write, r.conditional = true, true
 	var reply struct {

@@ -11,7 +11,7 @@ type KeyInfo struct {
 	Key     string     `json:"key,omitempty"`
 	KeyB64  []byte     `json:"key_b64,omitempty"`
 	ETag    string     `json:"etag"`
-	Size    int        `json:"size"` // bytes of the value
+	Size    int        `json:"size"` // the value's size in bytes
 	Expires *time.Time `json:"expires,omitempty"`
 	Type    string     `json:"type,omitempty"` // as in Item
 }
@@ -237,8 +237,8 @@ type Identity struct {
 
 // Cluster is the state of a cluster: GET /v1/cluster.
 type Cluster struct {
-	State           string  `json:"state"`    // the worst of Problems
-	Problems        []Fault `json:"problems"` // the worst first
+	State           string  `json:"state"`    // the most severe state among Problems
+	Problems        []Fault `json:"problems"` // most severe first
 	Name            string  `json:"name"`     // empty until the node has joined
 	RingVersion     uint64  `json:"ring_version"`
 	Settled         bool    `json:"settled"` // fully replicated, with no member joining or leaving
@@ -288,9 +288,8 @@ type LayoutPlan struct {
 	BytesToCopy int64  `json:"bytes_to_copy"` // estimate
 }
 
-// Ring is the whole partition table: GET /v1/ring. The partition of a key is
-// its xxhash64 modulo Partitions; Table[partition] lists the members that hold
-// it as indexes into Members, the owner first.
+// Ring is the partition table, as returned by [Client.Ring]. A key's partition is its xxhash64 modulo Partitions.
+// Table[partition] lists the partition's replicas as indexes into Members, starting with the owner.
 type Ring struct {
 	Version    uint64       `json:"version"`
 	Cluster    string       `json:"cluster"`

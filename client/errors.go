@@ -23,27 +23,26 @@ var (
 	ErrNotModified = errors.New("not modified")
 )
 
-// maxProblem is how much of an error's body is read, in bytes; maxDetail how
-// much of one that is no Problem is passed on.
+// maxProblem limits the bytes read from an error response. maxDetail limits the bytes of a plain-text error that
+// are copied to Problem.Detail.
 const (
 	maxProblem = 64 << 10
 	maxDetail  = 500
 )
 
-// maxRetryAfter bounds what a node may ask for, so that one with a broken
-// clock does not stop its clients for good.
+// maxRetryAfter caps Retry-After, so that a node with a wrong clock cannot stall its clients indefinitely.
 const maxRetryAfter = time.Minute
 
-// readProblem returns the error that resp stands for. Its Type is empty where
-// the body was no Problem: the answer of a HEAD, or of a proxy.
+// readProblem converts an error response to a Problem. Its Type is empty if the body was not a problem document,
+// as in a response to HEAD or from a proxy.
 func readProblem(resp *http.Response) *Problem {
-	// A body that breaks off is as good as none: the status stands.
+	// If the body is truncated, the status code still identifies the error.
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxProblem))
 	mediaType, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	var p Problem
 	if mediaType == "application/problem+json" && json.Unmarshal(body, &p) == nil {
 		p.Status = resp.StatusCode
-		p.Type = cmp.Or(p.Type, "about:blank") // what its absence means: RFC 9457, section 3.1.1
+		p.Type = cmp.Or(p.Type, "about:blank") // The default in RFC 9457, section 3.1.1.
 		if p.Title == "" {
 			p.Title = title(resp.StatusCode)
 		}
@@ -58,7 +57,7 @@ func readProblem(resp *http.Response) *Problem {
 		p.Detail = strings.ToValidUTF8(text[:min(len(text), maxDetail)], "\uFFFD")
 	}
 	for _, c := range Codes() {
-		// Anything on the web answers 404; only a node's own means a key.
+		// Any web server can return 404. It means "key not found" only if it comes from a node.
 		if c.Status == p.Status && (c.Status != http.StatusNotFound || p.Node != "") {
 			p.Code, p.Retryable = c.Name, c.Retryable
 			if p.Detail == "" {
@@ -73,7 +72,7 @@ func readProblem(resp *http.Response) *Problem {
 	return &p
 }
 
-// title returns the status code in words.
+// title formats a status code as text, such as "not found (404)".
 func title(status int) string {
 	if text := http.StatusText(status); text != "" {
 		return strings.ToLower(text) + " (" + strconv.Itoa(status) + ")"
@@ -81,8 +80,8 @@ func title(status int) string {
 	return "status " + strconv.Itoa(status)
 }
 
-// retryAfter returns how long the value of a Retry-After header (RFC 9110,
-// section 10.2.3), in seconds or as a date, asks to wait.
+// retryAfter parses a Retry-After header, which holds seconds or a date (RFC 9110, section 10.2.3). It returns at
+// most maxRetryAfter, and 0 for an invalid value.
 func retryAfter(value string, now time.Time) time.Duration {
 	if s, err := strconv.ParseUint(value, 10, 31); err == nil {
 		return min(time.Duration(s)*time.Second, maxRetryAfter)

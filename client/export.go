@@ -119,7 +119,7 @@ func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.H
 		if err := use(resp.Header, records); err != nil || errors.Is(records.err, io.EOF) {
 			return err
 		}
-		return records.err // even if use ignored it
+		return records.err // Report a read error even if use ignored it.
 	})
 	if err != nil && errors.Is(context.Cause(ctx), errStalled) {
 		err = errStalled

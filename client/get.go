@@ -12,10 +12,10 @@ import (
 // Item is a value with its metadata.
 type Item struct {
 	Value       []byte // nil after Head
-	Size        int64  // bytes of the value
+	Size        int64  // the value's size in bytes
 	ContentType string
 	ETag        string    // quotes included, ready for IfMatch
-	Modified    time.Time // to the second
+	Modified    time.Time // the time of the last write, truncated to seconds
 	Expires     time.Time // zero if the key has no TTL
 	Owner       string    // the node that owns the key
 	Receipt     string    // replica counts: n=3; r=2; answered=2; ...
@@ -70,10 +70,10 @@ func (c *Client) read(ctx context.Context, r *request) (*Item, error) {
 	return &item, nil
 }
 
-// itemOf returns what the headers of resp say.
+// itemOf builds an Item, without its value, from the response headers.
 func itemOf(resp *http.Response) Item {
 	h := resp.Header
-	// Times that cannot be read, or are not there, are zero.
+	// A missing or invalid time is left zero.
 	modified, _ := http.ParseTime(h.Get("Last-Modified"))
 	expires, _ := time.Parse(time.RFC3339Nano, h.Get("ThunderDB-Expires"))
 	return Item{
@@ -88,7 +88,7 @@ func itemOf(resp *http.Response) Item {
 	}
 }
 
-// maxPrealloc bounds the memory taken on a Content-Length's word alone.
+// maxPrealloc limits how much is allocated in advance for a body, because Content-Length may be wrong.
 const maxPrealloc = 8 << 20
 
 // readBody returns the whole body of resp, never nil.

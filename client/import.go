@@ -23,7 +23,7 @@ const (
 	NDJSON Format = "application/x-ndjson" // one Record per line, as ExportTo writes them
 )
 
-// maxBulkLine bounds a line of what a bulk load answers, in bytes.
+// maxBulkLine is the maximum length of a line in a bulk load's response, in bytes.
 const maxBulkLine = 1 << 20
 
 // Import stores the records in input and returns the totals. It reads input once, in constant
@@ -52,8 +52,8 @@ func (c *Client) Import(
 		format, input = NDJSON, newCSVConverter(input, settings.CSVLayout, progress)
 	}
 	up := newUpload(input)
-	// The transport waits for a Read of the body even when ctx has ended, and
-	// input may be a terminal that gives nothing.
+	// The transport waits for a pending Read of the body even after ctx is done, and input may be a terminal that
+	// blocks forever.
 	stop := context.AfterFunc(ctx, up.abandon)
 	defer stop()
 	defer up.abandon()
@@ -62,7 +62,7 @@ func (c *Client) Import(
 	if settings.ImportDryRun {
 		r.path += "/check"
 	}
-	r.ask(append(opts[:len(opts):len(opts)], ContentType(string(format))))
+	r.applyOptions(append(opts[:len(opts):len(opts)], ContentType(string(format))))
 	if format.is(Text) {
 		r.addQuery("verbatim=true") // the caller has chosen the format
 	}
@@ -112,7 +112,8 @@ func (c *Client) sendBulk(ctx context.Context, r *request, progress *importProgr
 
 var errNoTotals = errors.New("the response was truncated before the totals; run the import again")
 
-// readBulk reads what a bulk load answers until the totals.
+// readBulk reads a bulk load's response up to its final line. It passes the other lines to report, and keeps the
+// latest counts in totals.
 func readBulk(body io.Reader, totals *BulkLine, report func(BulkLine)) error {
 	lines := bufio.NewScanner(body)
 	lines.Buffer(nil, maxBulkLine)
@@ -129,7 +130,7 @@ func readBulk(body io.Reader, totals *BulkLine, report func(BulkLine)) error {
 			*totals = line
 		}
 		if line.Done && line.Error != "" {
-			return errors.New(line.Error) // of the load as a whole
+			return errors.New(line.Error) // The whole load failed.
 		}
 		if line.Done {
 			return nil
@@ -142,8 +143,8 @@ func readBulk(body io.Reader, totals *BulkLine, report func(BulkLine)) error {
 	return errNoTotals
 }
 
-// upload is the body of a bulk load. It begins to read its input when it is
-// read itself, so that a node that cannot be reached costs nothing of it.
+// upload is the request body of a bulk load. It consumes no input until its first Read, so the request can be
+// retried on another node if connecting fails.
 type upload struct {
 	input io.Reader
 	pr    *io.PipeReader
@@ -151,7 +152,7 @@ type upload struct {
 
 	start   sync.Once
 	started atomic.Bool
-	failed  atomic.Pointer[error] // why input could not be read on
+	failed  atomic.Pointer[error] // the error from reading input, if any
 }
 
 func newUpload(input io.Reader) *upload {
@@ -164,7 +165,7 @@ func newUpload(input io.Reader) *upload {
 func (u *upload) Read(p []byte) (int, error) {
 	u.start.Do(func() {
 		u.started.Store(true)
-		go u.copy() // ends with the input, or when the pipe is closed
+		go u.copy() // Exits at the end of the input, or when the pipe is closed.
 	})
 	return u.pr.Read(p)
 }
@@ -174,7 +175,7 @@ func (u *upload) copy() {
 	for {
 		n, err := u.input.Read(buf)
 		if _, werr := u.pw.Write(buf[:n]); werr != nil {
-			return // abandoned
+			return // abandon has closed the pipe.
 		}
 		if err == nil {
 			continue
@@ -187,13 +188,13 @@ func (u *upload) copy() {
 	}
 }
 
-// abandon ends every Read, under way or to come.
+// abandon makes all pending and future Reads fail.
 func (u *upload) abandon() { _ = u.pr.Close() }
 
-// begun reports whether anything may have been read of the input.
+// begun reports whether any input may have been consumed.
 func (u *upload) begun() bool { return u.started.Load() }
 
-// readError returns why the input could not be read on, or nil.
+// readError returns the error from reading the input, or nil.
 func (u *upload) readError() error {
 	if err := u.failed.Load(); err != nil {
 		return *err

@@ -35,7 +35,7 @@ type csvConverter struct {
 	progress *importProgress
 	out      bytes.Buffer
 	encoder  *json.Encoder // writes to out
-	written  int64         // lines
+	written  int64         // the number of lines written
 	err      error
 }
 

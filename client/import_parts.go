@@ -34,9 +34,9 @@ type importParts struct {
 	ndjson     bool
 	canPut     bool   // a record may be stored by Put instead
 	limit      int    // bytes per request; lowered when the proxy rejects one
-	sent       int64  // lines
+	sent       int64  // the number of lines sent
 	unfinished int64  // the last line sent if it is a collection's part that has More, or 0
-	open       Record // that part
+	open       Record // the record on that line
 }
 
 func (p *importParts) run(ctx context.Context, input *upload) error {
@@ -80,7 +80,7 @@ func (p *importParts) rejectUnfinished() {
 	p.unfinished = 0
 }
 
-// followParts takes note of the collections that lines, which were just sent, continue and leave open.
+// followParts tracks which multi-part collection the lines just sent continue or leave unfinished.
 func (p *importParts) followParts(lines []byte) {
 	const space = " \t\r\n"
 	lines = bytes.TrimRight(lines, space)

@@ -34,7 +34,7 @@ func (c *Client) RecordImport(ctx context.Context, record FinishedImport) error 
 		return fmt.Errorf("record the import: %w", err)
 	}
 	r := &request{method: http.MethodPost, path: "/v1/imports", body: body, write: true}
-	r.ask([]Option{ContentType("application/json")})
+	r.applyOptions([]Option{ContentType("application/json")})
 	if err := c.send(ctx, r, func(*http.Response) error { return nil }); err != nil {
 		return fmt.Errorf("record the import: %w", err)
 	}

@@ -2,10 +2,9 @@ package client
 
 import "unicode/utf8"
 
-// escapeKey returns key as it stands in a path: every byte but the unreserved
-// ones of RFC 3986, section 2.3, is percent-encoded, slashes too. Keys that
-// consist of dots are encoded whole, for a path segment of dots means
-// something to whatever stands in between.
+// escapeKey encodes key as one path segment. It percent-encodes every byte, including slashes, except the
+// unreserved characters of RFC 3986, section 2.3. It also encodes the keys "." and "..", which proxies would
+// otherwise resolve as relative paths.
 func escapeKey(key string) string {
 	const digits = "0123456789ABCDEF"
 	dots := key == "." || key == ".."
@@ -25,8 +24,7 @@ func unreserved(c byte) bool {
 		c == '-' || c == '.' || c == '_' || c == '~'
 }
 
-// encode returns text as JSON documents carry it: as it is where it is UTF-8,
-// else as bytes, which become base64.
+// encode returns text as a string if it is valid UTF-8, and otherwise as bytes, which JSON encodes in base64.
 func encode(text string) (*string, []byte) {
 	if utf8.ValidString(text) {
 		return &text, nil

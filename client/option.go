@@ -80,11 +80,11 @@ func KeepVersions() Option { return func(s *Settings) { s.KeepVersions = true } 
 // not permitted, and counts the others as stored. Nodes that lack this check return [ErrNoRoute].
 func ImportDryRun() Option { return func(s *Settings) { s.ImportDryRun = true } }
 
-// keyRequest returns a request about one key.
+// keyRequest builds a request for /v1/kv/{key}.
 func keyRequest(method, key string, opts []Option) *request {
 	r := &request{method: method, path: "/v1/kv/", key: key}
 	r.setKey(key)
-	r.ask(opts)
+	r.applyOptions(opts)
 	return r
 }
 
@@ -95,8 +95,8 @@ func settingsOf(opts []Option) (s Settings) {
 	return s
 }
 
-// ask has a request say what its options ask for.
-func (r *request) ask(opts []Option) {
+// applyOptions sets the request's headers and query from opts.
+func (r *request) applyOptions(opts []Option) {
 	if len(opts) == 0 {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 // Patch is the body of a PATCH of a key: exactly one of its fields is set.
 type Patch struct {
 	Add       *int64  `json:"add,omitempty"`
-	Append    *string `json:"append,omitempty"` // text
+	Append    *string `json:"append,omitempty"` // UTF-8 text; use AppendB64 for binary data
 	AppendB64 []byte  `json:"append_b64,omitempty"`
 }
 

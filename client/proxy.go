@@ -57,9 +57,8 @@ func (r *request) setKey(key string) {
 	}
 }
 
-// tryQueryKey is try for a request with a queryKey. An older node ignores the parameter and
-// rejects the empty key without doing anything, so the request is then repeated with the key
-// in the path.
+// tryQueryKey makes one attempt with the key in the query. An older node ignores the parameter and rejects the
+// empty key without doing anything, so the request is then repeated with the key in the path.
 func (c *Client) tryQueryKey(ctx context.Context, n *endpoint, r request, use func(*http.Response) error) *failure {
 	key, oldNode := r.queryKey, false
 	r.queryKey = ""

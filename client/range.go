@@ -36,7 +36,7 @@ func (c *Client) SortedKeys(ctx context.Context, r KeyRange, limit int) iter.Seq
 	})
 }
 
-// SortedKeyPage is [Client.KeyPage] for a range, in sorted order.
+// SortedKeyPage returns one page of a range's keys in sorted order. cursor and limit are as in [Client.KeyPage].
 func (c *Client) SortedKeyPage(ctx context.Context, r KeyRange, cursor string, limit int) (*KeyPage, error) {
 	q := r.query(cursor)
 	q.Set("sort", "true")

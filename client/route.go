@@ -153,7 +153,7 @@ func (t *routes) healthy(cluster string, m RingMember) *endpoint {
 		return nil
 	}
 	at := slices.Index(t.ring.Members, m)
-	if at < 0 || t.members[at] == nil || t.members[at].rests.Load() > t.loaded.UnixNano() {
+	if at < 0 || t.members[at] == nil || t.members[at].avoidUntil.Load() > t.loaded.UnixNano() {
 		return nil
 	}
 	return t.members[at]
@@ -163,8 +163,8 @@ func (t *routes) healthy(cluster string, m RingMember) *endpoint {
 // there. Seen from the client, the address can belong to another cluster, or to an unrelated service,
 // which must not get the token.
 func (o *router) verify(ctx context.Context, cluster string, m RingMember) *endpoint {
-	byTLS := slices.ContainsFunc(o.c.nodes, func(n *endpoint) bool { return n.scheme == "https" })
-	n, err := parseAddr(m.HTTP, byTLS)
+	useTLS := slices.ContainsFunc(o.c.nodes, func(n *endpoint) bool { return n.scheme == "https" })
+	n, err := parseAddr(m.HTTP, useTLS)
 	if err != nil {
 		return nil
 	}

@@ -18,27 +18,26 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// maxDrain is how much of an answer nobody wants is read, so that its
-// connection can be used again.
+// maxDrain is the maximum number of unread response bytes that are discarded to keep a connection reusable.
 const maxDrain = 64 << 10
 
-// request is what is sent to a node, perhaps several times.
+// request describes an API call, which may take several attempts.
 type request struct {
 	method string
 	path   string // escaped
 	query  string // escaped
 	header http.Header
 	body   []byte
-	// upload, where it is not nil, is sent instead of body, and once only.
+	// upload, if set, is streamed instead of body. It can be sent only once.
 	upload *upload
-	// write says that the request may change something.
+	// write is true if the request may modify data or the cluster.
 	write bool
-	// conditional says that what it does depends on what the key holds, so that a second
-	// try would meet the effect of the first.
+	// conditional is true if the result depends on the key's current value, so that a retry could see the effect
+	// of an earlier attempt.
 	conditional bool
-	// stream says that the answer takes its time, and is used as it comes.
+	// stream is true if the response is consumed as it arrives, without a timeout.
 	stream bool
-	// anonymous says that the token is not sent.
+	// anonymous omits the token.
 	anonymous bool
 
 	key      string            // the only key that the request is about, or ""
@@ -47,16 +46,16 @@ type request struct {
 	inspect  func(http.Header) // if not nil, sees the response headers whatever the status
 }
 
-// failure is why a try failed, and what that allows.
+// failure describes a failed attempt, and whether it can be retried.
 type failure struct {
 	err     error
-	again   bool          // another try may succeed, if it does no harm
-	unclear bool          // the request may have been carried out
-	after   time.Duration // how long the node wants to be left alone
+	again   bool          // A retry may succeed. Client.repeatable decides whether it is safe.
+	unclear bool          // The request may have been applied.
+	after   time.Duration // The delay from the Retry-After header.
 }
 
-// send sends r to one node after the other, until one gives an answer below
-// 300 (or 304) and use has read it.
+// send sends r, retrying on other nodes while that is safe. It passes a response with status 2xx or 304 to use,
+// and succeeds if use does.
 func (c *Client) send(ctx context.Context, r *request, use func(*http.Response) error) error {
 	if c.router != nil && r.key != "" {
 		return c.router.send(ctx, r, use)
@@ -64,17 +63,17 @@ func (c *Client) send(ctx context.Context, r *request, use func(*http.Response) 
 	return c.sendTo(ctx, c.nodes, r, use)
 }
 
-// sendTo is send with the nodes to choose from.
+// sendTo sends r to the given nodes in turn, until an attempt succeeds or may not be retried.
 func (c *Client) sendTo(ctx context.Context, nodes []*endpoint, r *request, use func(*http.Response) error) error {
 	if err := ctx.Err(); err != nil {
-		return err // and nothing is unclear
+		return err // Nothing was sent, so this is never ErrUnclear.
 	}
 	start := slices.Index(nodes, r.first)
 	if start < 0 {
 		start = int(c.next.Add(1)-1) % len(nodes)
 	}
 	var last *failure
-	unclear := false // whether any try may have been carried out
+	unclear := false // Whether any attempt may have been applied.
 	for attempt := range c.tries {
 		n, wait := pick(nodes, start, attempt, time.Now())
 		if wait > 0 && !sleep.BeforeRetry(ctx, wait) {
@@ -87,17 +86,16 @@ func (c *Client) sendTo(ctx context.Context, nodes []*endpoint, r *request, use 
 		if !last.again || ctx.Err() != nil {
 			break
 		}
-		n.note(time.Now(), last.after)
+		n.recordFailure(time.Now(), last.after)
 		if !c.repeatable(r, last) {
 			break
 		}
 	}
-	return ended(ctx, last.err, r.write && unclear)
+	return finalError(ctx, last.err, r.write && unclear)
 }
 
-// ended returns err, what the last try ended with, so that it tells too that
-// ctx ended, and what is unclear.
-func ended(ctx context.Context, err error, unclear bool) error {
+// finalError wraps the last attempt's error with ctx.Err() if ctx is done, and with ErrUnclear if unclear is set.
+func finalError(ctx context.Context, err error, unclear bool) error {
 	if end := ctx.Err(); end != nil && !errors.Is(err, end) {
 		err = fmt.Errorf("%w: %w", end, err)
 	}
@@ -107,7 +105,7 @@ func ended(ctx context.Context, err error, unclear bool) error {
 	return err
 }
 
-// repeatable reports whether r can be sent again after f without harm.
+// repeatable reports whether it is safe to retry r after the failure f.
 func (c *Client) repeatable(r *request, f *failure) bool {
 	switch {
 	case r.upload != nil && r.upload.begun():
@@ -118,7 +116,7 @@ func (c *Client) repeatable(r *request, f *failure) bool {
 	return c.repeatWrites && !r.conditional && !r.stream
 }
 
-// try sends r to n, once.
+// try makes one attempt to send r to n. It returns nil on success.
 func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*http.Response) error) *failure {
 	if r.queryKey != "" {
 		return c.tryQueryKey(ctx, n, *r, use)
@@ -129,7 +127,7 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)
 		defer cancel()
 	}
-	// broken is a failure of the connection, under way or while connecting.
+	// broken converts a dial or connection error to a failure.
 	broken := func(err error) *failure {
 		if whole.Err() == nil && ctx.Err() != nil {
 			err = fmt.Errorf("no answer within %s: %w", c.timeout, ctx.Err())
@@ -148,13 +146,14 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	if end, ok := ctx.Deadline(); ok && r.write && !r.stream {
-		// The node begins nothing once this try is over, and its answer has time to come.
+		// Keep the node from starting the write after this attempt has timed out, and leave 10% of the time for
+		// the response.
 		left := time.Until(end) * 9 / 10
 		req.Header.Set("ThunderDB-Timeout", max(left, time.Millisecond).Round(time.Millisecond).String())
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		var wrapped *url.Error // repeats the method and the whole URL
+		var wrapped *url.Error // Unwrap it, because it repeats the method and the whole URL.
 		if errors.As(err, &wrapped) {
 			err = wrapped.Err
 		}
@@ -168,19 +167,19 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 		r.inspect(resp.Header)
 	}
 	if resp.StatusCode >= 300 && resp.StatusCode != http.StatusNotModified {
-		f := refused(resp)
+		f := responseFailure(resp)
 		f.again = f.again || !r.write && resp.StatusCode == http.StatusBadGateway // the node behind a proxy is down
 		return f
 	}
 	if err := use(resp); err != nil {
 		f := broken(err)
-		f.again = !r.stream // of a stream, part has been used already
+		f.again = !r.stream // A stream cannot be retried after part of it was consumed.
 		return f
 	}
 	return nil
 }
 
-// build returns r as it is sent to n.
+// build creates the HTTP request that sends r to n.
 func (r *request) build(ctx context.Context, n *endpoint) (*http.Request, error) {
 	path, err := url.PathUnescape(n.base + r.path)
 	if err != nil {
@@ -197,12 +196,11 @@ func (r *request) build(ctx context.Context, n *endpoint) (*http.Request, error)
 	if err != nil {
 		return nil, fmt.Errorf("make request: %w", err)
 	}
-	// net/http sends RawPath byte for byte where it is a valid encoding of
-	// Path, and cleans neither.
+	// net/http sends RawPath verbatim if it is a valid encoding of Path, and does not normalize either.
 	req.URL.Path, req.URL.RawPath, req.URL.RawQuery = path, n.base+r.path, r.query
 	for name, values := range r.header {
 		for _, value := range values {
-			if !httpguts.ValidHeaderFieldValue(value) { // net/http would say so as if it had tried
+			if !httpguts.ValidHeaderFieldValue(value) { // net/http's own error would look like a connection failure.
 				return nil, fmt.Errorf("%w: %s %q is not a valid header value", ErrBadRequest, name, value)
 			}
 		}
@@ -211,7 +209,7 @@ func (r *request) build(ctx context.Context, n *endpoint) (*http.Request, error)
 	return req, nil
 }
 
-// drain reads what little is left of an answer.
+// drain discards the rest of a response that is not a stream, so that its connection can be reused.
 func (r *request) drain(body io.Reader) {
 	if !r.stream {
 		// An error only means that the connection is not used again.
@@ -227,14 +225,13 @@ func beforeSending(err error) bool {
 	return errors.As(err, &op) && op.Op == "dial" || errors.As(err, &cert)
 }
 
-// refused is the failure of an answer that is an error.
-func refused(resp *http.Response) *failure {
+// responseFailure converts an error response to a failure.
+func responseFailure(resp *http.Response) *failure {
 	p := readProblem(resp)
 	f := &failure{err: p, unclear: p.Applied != ""}
 	f.again = resp.StatusCode == http.StatusTooManyRequests ||
 		resp.StatusCode == http.StatusServiceUnavailable
-	// Anything may have happened behind a server that broke down, or behind a
-	// proxy that speaks for a node.
+	// The outcome is unknown after an internal error, or after a 5xx response from a proxy.
 	if resp.StatusCode >= 500 && (p.Type == "" || errors.Is(p, ErrInternal)) {
 		f.unclear = true
 	}

@@ -116,8 +116,8 @@ func (c *Client) Txn(ctx context.Context, t Txn) (*TxnResult, error) {
 	return c.txn(ctx, doc, slices.ContainsFunc(t.Then, writes) || slices.ContainsFunc(t.Else, writes))
 }
 
-// TxnJSON is [Client.Txn] for a transaction in JSON, which the node validates. It is always treated as
-// a write.
+// TxnJSON runs a transaction that is already encoded as JSON, which the node validates. It is always treated as a
+// write. See [Client.Txn].
 func (c *Client) TxnJSON(ctx context.Context, doc []byte) (*TxnResult, error) {
 	return c.txn(ctx, doc, true)
 }

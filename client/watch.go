@@ -74,7 +74,7 @@ func (o *WatchOptions) query() string {
 	return q.Encode()
 }
 
-// watchSilence is three heartbeats.
+// watchSilence is how long a watch waits for data before it reconnects. It equals three heartbeat intervals.
 const watchSilence = 15 * time.Second
 
 var (
@@ -108,10 +108,10 @@ func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, 
 				return
 			}
 			if ctx.Err() != nil || !f.again || !started && attempt+1 >= c.tries {
-				yield(Event{}, fmt.Errorf("watch %q: %w", opts.Key+opts.Prefix, ended(ctx, f.err, false)))
+				yield(Event{}, fmt.Errorf("watch %q: %w", opts.Key+opts.Prefix, finalError(ctx, f.err, false)))
 				return
 			}
-			n.note(time.Now(), f.after)
+			n.recordFailure(time.Now(), f.after)
 		}
 	}
 }
