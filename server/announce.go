@@ -40,7 +40,7 @@ const (
 
 // announcement is the addresses at which others are told to reach a node.
 type announcement struct {
-	gossip     netip.AddrPort // its port is 0 if that is the one which is bound
+	gossip     netip.AddrPort // port 0 means the port that the listener is bound to
 	peer, http string         // host:port
 	redis      string         // host:port, or "" if there is no listener or no address for it
 	sentinel   string         // likewise
@@ -219,7 +219,7 @@ func (a *announcer) noAddress(at netip.AddrPort) error {
 	return fmt.Errorf("%s: no private IP address to advertise to other nodes: set %s", at, a.setting("Listen.Advertise"))
 }
 
-// meansLoopback reports whether a host that resolves to loopback says so.
+// meansLoopback reports whether host names loopback explicitly, rather than merely resolving to it.
 func meansLoopback(host string) bool {
 	return strings.EqualFold(host, "localhost") || net.ParseIP(host) != nil
 }

@@ -30,18 +30,18 @@ func (c *Client) Batch(ctx context.Context, ops []client.BatchOp, opts ...client
 			r.ValueB64 = detached(r.ValueB64)
 			if reply.Err != nil {
 				s.Sizes.Note("embedded", reply.Err)
-				r.Error = told(ctx, reply.Err, op.Verb.IsWrite(), reply.Receipt.Answered > 0).Error()
+				r.Error = clientError(ctx, reply.Err, op.Verb.IsWrite(), reply.Receipt.Answered > 0).Error()
 			}
 			results = append(results, r)
 		})
 	})
 	if err != nil {
-		return nil, fmt.Errorf("batch: %w", told(ctx, err, false, false))
+		return nil, fmt.Errorf("batch: %w", clientError(ctx, err, false, false))
 	}
 	return results, nil
 }
 
-// batchOp returns the operation for an element of a batch, whose options are those of all.
+// batchOp converts one element of a batch to an operation, and applies the options of the whole batch.
 func batchOp(s *service.Session, e client.BatchOp, asked client.Settings) (kv.Op, error) {
 	if asked.IfMatch != nil || asked.IfNoneMatch != nil {
 		return kv.Op{}, validate.Invalid("IfMatch and IfNoneMatch do not apply to a batch")

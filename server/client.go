@@ -28,14 +28,14 @@ import (
 // times out after 10 seconds, or a little more for a large transaction. It is safe for concurrent use.
 type Client struct {
 	mu      sync.RWMutex // held for reading by each call, so that the node's shutdown waits for it
-	node    *node.Node   // nil while it does not run
+	node    *node.Node   // nil while the node is not running
 	service *service.Service
 }
 
 // maxTimeout limits a call to the node, whatever its context allows.
 const maxTimeout = skew.Timeout
 
-// serve directs calls to a node until ctx ends, and returns when all have.
+// serve directs calls to n until ctx is done, and then waits for the calls in flight.
 func (c *Client) serve(ctx context.Context, n *node.Node, s *service.Service) error {
 	c.set(n, s)
 	<-ctx.Done()
@@ -52,7 +52,7 @@ func (c *Client) set(n *node.Node, s *service.Service) {
 
 var errNotRunning = fmt.Errorf("%w: the node is not running", node.ErrNotReady)
 
-// ready returns nil if the node serves and holds its part of the data, and otherwise what it waits for.
+// ready returns nil if the node is serving and has its share of the data, or an error that says why not.
 func (c *Client) ready() error {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -91,7 +91,7 @@ func (c *Client) Get(ctx context.Context, key string, opts ...client.Option) (*c
 	e := &reply.Entry
 	typeName, err := jsonvalue.Render(e)
 	if err != nil {
-		return nil, fmt.Errorf("get %q: %w", key, told(ctx, err, false, false))
+		return nil, fmt.Errorf("get %q: %w", key, clientError(ctx, err, false, false))
 	}
 	item := &client.Item{
 		Value: e.Value, Size: int64(len(e.Value)), ContentType: cmp.Or(e.ContentType, service.BinaryType),
@@ -127,7 +127,7 @@ func (c *Client) Append(ctx context.Context, key string, data []byte, opts ...cl
 	return err
 }
 
-// patch returns what the change answers that p asks for.
+// patch applies p to key atomically, and returns the update's result, such as the new sum.
 func (c *Client) patch(ctx context.Context, key string, p client.Patch, opts []client.Option) ([]byte, error) {
 	change, err := httpapi.ChangeOf(&p)
 	if err != nil {
@@ -160,9 +160,9 @@ func (c *Client) do(ctx context.Context, op *kv.Op, opts []client.Option) (reply
 		return reply.Err
 	})
 	if err != nil {
-		err = told(ctx, err, op.Verb.IsWrite(), reply.Receipt.Answered > 0)
+		err = clientError(ctx, err, op.Verb.IsWrite(), reply.Receipt.Answered > 0)
 	} else if selector != nil {
-		err = selects(selector, &reply.Entry)
+		err = checkReadCondition(selector, &reply.Entry)
 	}
 	if err != nil {
 		return reply, fmt.Errorf("%s %q: %w", op.Verb, op.Key, err)

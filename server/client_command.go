@@ -31,7 +31,7 @@ func (c *Client) Command(ctx context.Context, db int, args []string, opts ...cli
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("run command: %w", told(ctx, err, wrote, wrote))
+		return nil, fmt.Errorf("run command: %w", clientError(ctx, err, wrote, wrote))
 	}
 	return reply, nil
 }
@@ -60,7 +60,7 @@ func (c *Client) Txn(ctx context.Context, t client.Txn) (*client.TxnResult, erro
 		return json.Unmarshal(doc, &result)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("transaction: %w", told(ctx, err, writes, false))
+		return nil, fmt.Errorf("transaction: %w", clientError(ctx, err, writes, false))
 	}
 	return &result, nil
 }

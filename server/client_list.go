@@ -48,7 +48,7 @@ func listAs[T any](ctx context.Context, c *Client, asked node.ListRequest, conve
 			})
 			if err != nil {
 				var none T
-				yield(none, fmt.Errorf("list keys %q: %w", req.Prefix, told(ctx, err, false, false)))
+				yield(none, fmt.Errorf("list keys %q: %w", req.Prefix, clientError(ctx, err, false, false)))
 				return
 			}
 			for i := range page.Entries {

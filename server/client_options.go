@@ -14,9 +14,9 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// What options and ETags mean for a node, and what its errors mean for a client.
+// This file translates client options and ETags into node operations, and node errors into client errors.
 
-// settings returns what options ask for.
+// settings collects opts into a client.Settings.
 func settings(opts []client.Option) (s client.Settings) {
 	for _, opt := range opts {
 		opt(&s)
@@ -24,7 +24,7 @@ func settings(opts []client.Option) (s client.Settings) {
 	return s
 }
 
-// apply gives an operation and its session what the options ask for.
+// apply sets the content type, expiry and precondition of op, and the session's consistency level, from s.
 func apply(session *service.Session, op *kv.Op, s *client.Settings) (err error) {
 	op.ContentType = cmp.Or(op.ContentType, s.ContentType)
 	if s.TTL != nil {
@@ -59,7 +59,7 @@ func need(count *int, level client.Consistency) (int, error) {
 	return 0, validate.Invalid("unknown consistency level %q", level)
 }
 
-// precondition returns the precondition that options ask for, nil where there is none.
+// precondition converts the IfMatch and IfNoneMatch options to a condition, or returns nil if neither is set.
 func precondition(s *client.Settings) (*kv.Condition, error) {
 	if s.IfMatch == nil && s.IfNoneMatch == nil {
 		return nil, nil
@@ -71,8 +71,8 @@ func precondition(s *client.Settings) (*kv.Condition, error) {
 	return c, errors.Join(err, noneErr)
 }
 
-// versions returns the versions that ETags stand for, or any for "*". One that no version
-// has matches nothing.
+// versions parses ETags into versions, and sets any if one of them is "*". It skips a quoted tag that is not a
+// valid version, so that tag matches nothing.
 func versions(etags []string) (found []kv.Version, any bool, err error) {
 	for _, tag := range etags {
 		text, quoted := strings.CutPrefix(tag, `"`)
@@ -89,8 +89,8 @@ func versions(etags []string) (found []kv.Version, any bool, err error) {
 	return found, any, nil
 }
 
-// selects judges the condition of a read by what was found.
-func selects(c *kv.Condition, e *kv.Entry) error {
+// checkReadCondition evaluates a read's precondition against the entry that was read.
+func checkReadCondition(c *kv.Condition, e *kv.Entry) error {
 	if match := (kv.Condition{Match: c.Match, Matches: c.Matches, MatchAny: c.MatchAny}); !match.Holds(e, 0) {
 		return client.ErrPrecondition
 	}
@@ -100,10 +100,9 @@ func selects(c *kv.Condition, e *kv.Entry) error {
 	return nil
 }
 
-// told returns an error of the node as a client has it: the one of package client that HTTP
-// would answer with, and client.ErrUnclear as well where a write may have been done. acked
-// says that a replica has done it.
-func told(ctx context.Context, err error, write, acked bool) error {
+// clientError wraps a node's error so that it matches the sentinel that the HTTP client would return. It also
+// matches client.ErrUnclear if a write may have been applied. acked is true if a replica acknowledged the write.
+func clientError(ctx context.Context, err error, write, acked bool) error {
 	means, unclear := httpapi.Meaning(err, acked)
 	err = fault{err, means}
 	if end := ctx.Err(); end != nil {
@@ -115,7 +114,7 @@ func told(ctx context.Context, err error, write, acked bool) error {
 	return err
 }
 
-// fault reads as an error of the node, and is the one of package client that it means.
+// fault has the text of a node's error, but unwraps to the corresponding sentinel of package client.
 type fault struct {
 	error
 	means error

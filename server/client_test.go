@@ -170,11 +170,11 @@ func TestClientOfANodeThatDoesNotRun(t *testing.T) {
 // What was refused by a store that is closed was certainly not written, as HTTP says too.
 func TestClientOfAClosedStore(t *testing.T) {
 	t.Parallel()
-	err := told(t.Context(), fmt.Errorf("apply: %w", kv.ErrClosed), true, false)
+	err := clientError(t.Context(), fmt.Errorf("apply: %w", kv.ErrClosed), true, false)
 	if !errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrUnclear) {
 		t.Error(err)
 	}
-	if err := told(t.Context(), kv.ErrClosed, true, true); !errors.Is(err, client.ErrUnclear) {
+	if err := clientError(t.Context(), kv.ErrClosed, true, true); !errors.Is(err, client.ErrUnclear) {
 		t.Errorf("though a replica has it: %v", err)
 	}
 }

@@ -35,7 +35,7 @@ func (c *Client) Watch(ctx context.Context, asked client.WatchOptions) iter.Seq2
 				return
 			}
 			stopped := errors.Is(err, watch.ErrStopped)
-			err = told(ctx, err, false, false)
+			err = clientError(ctx, err, false, false)
 			if started && !stopped && (errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrTimeout) || errors.Is(err, client.ErrOverloaded)) {
 				sleep.For(ctx, rewatchPause)
 				err = ctx.Err()

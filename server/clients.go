@@ -12,11 +12,11 @@ import (
 	"github.com/thunderdb/thunderdb/httpapi"
 )
 
-// clientsFile is the file that Config.Tokens names.
+// clientsFile is the file of client tokens named by Config.Tokens.
 type clientsFile struct {
 	setting string // the name of Config.Tokens in messages
-	name    string // "" where there is none
-	text    []byte // what it held at first
+	name    string // the file's path, or "" if none is configured
+	text    []byte // the file's contents at startup
 	clients httpapi.Clients
 }
 
@@ -35,8 +35,8 @@ func readClients(name, setting string) (*clientsFile, error) {
 	return f, nil
 }
 
-// withoutName returns the error of a file without its name: who takes Config.Tokens for
-// Config.Token has a token there.
+// withoutName removes the path from a file error. If the user confused Config.Tokens with Config.Token, the path
+// is a secret.
 func withoutName(err error) error {
 	if of := (*fs.PathError)(nil); errors.As(err, &of) {
 		return fmt.Errorf("cannot %s the file: %w", of.Op, of.Err)
@@ -44,7 +44,7 @@ func withoutName(err error) error {
 	return err
 }
 
-// follow takes over what the file holds whenever that changes, until ctx ends.
+// follow reloads the file whenever it changes, until ctx is done.
 func (f *clientsFile) follow(ctx context.Context, logger hclog.Logger) {
 	if f.name == "" {
 		return

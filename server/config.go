@@ -210,7 +210,7 @@ type Limits struct {
 const (
 	// MaxReplicas is the highest replication factor.
 	MaxReplicas = node.MaxReplicas
-	// maxValue is the largest Limits.Value: a value is in memory while it travels.
+	// maxValue is the upper bound for Limits.Value. Values are buffered in memory, not streamed.
 	maxValue = 64 << 20
 )
 
@@ -223,7 +223,7 @@ func (c Config) Validate() error {
 // withDefaults returns c with its zero fields filled.
 func (c Config) withDefaults() (Config, error) {
 	if c.Name == "" {
-		c.Name, _ = os.Hostname() // "" is refused below
+		c.Name, _ = os.Hostname() // On failure, check rejects the empty name.
 	}
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
@@ -249,7 +249,7 @@ func trimAll(list []string) (trimmed []string) {
 	return trimmed
 }
 
-// check returns what is wrong with a configuration whose defaults are filled.
+// check validates a configuration after its defaults have been applied.
 func (c *Config) check() error {
 	if err := membership.CheckName(c.Name); err != nil {
 		return fmt.Errorf("%s: %w", c.setting("Name"), err)

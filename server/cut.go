@@ -6,7 +6,7 @@ import (
 	"net"
 )
 
-// errCut is why a connection to another node has ended, or was not made: see Config.Cut.
+// errCut is the error for dialing or using a peer connection while Config.Cut simulates a partition.
 var errCut = errors.New("simulated network partition")
 
 // dialPeer connects to another node.
@@ -37,7 +37,7 @@ type cuttableListener struct {
 	cut func() bool
 }
 
-// Accept waits for the next connection.
+// Accept implements net.Listener.
 func (l *cuttableListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
@@ -46,17 +46,16 @@ func (l *cuttableListener) Accept() (net.Conn, error) {
 	return &cuttable{Conn: c, cut: l.cut}, nil
 }
 
-// cuttable is a connection that carries nothing while the node is cut off, and breaks if it is
-// used then.
+// cuttable is a connection that closes and fails if it is used during a simulated network partition.
 type cuttable struct {
 	net.Conn
 	cut func() bool
 }
 
-// NetConn returns what is beneath: see package socket.
+// NetConn returns the underlying connection, so that package socket can reach its file descriptor.
 func (c *cuttable) NetConn() net.Conn { return c.Conn }
 
-// Read reads what has come.
+// Read implements net.Conn.
 func (c *cuttable) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if c.cut() {
@@ -66,7 +65,7 @@ func (c *cuttable) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write sends b.
+// Write implements net.Conn.
 func (c *cuttable) Write(b []byte) (int, error) {
 	if c.cut() {
 		_ = c.Close()

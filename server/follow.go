@@ -9,9 +9,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/task"
 )
 
-// follow has set take what the file of a setting holds whenever that changes, until ctx ends. At
-// first that is held. Where set refuses it, what the file held before stays in force. The log has
-// the facts that set returns.
+// follow calls set with a file's contents whenever they change, until ctx is done. held is the contents already
+// loaded, and setting names the file in messages. If set fails, the previous contents stay in effect. Otherwise
+// the key-value pairs that it returns are logged.
 func follow(
 	ctx context.Context, logger hclog.Logger, setting, file string, held []byte, set func(text []byte) (facts []any, err error),
 ) {

@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// knownHost returns what tells whether the Host of a request names this node. A web page
-// whose own name leads here (DNS rebinding) could do everything otherwise, for its requests
-// and the node are of one origin then. Unless the node is open, all names are let through: no
-// page knows the token.
+// knownHost returns a function that reports whether a Host header names this node. This prevents DNS rebinding,
+// in which a web page's host name resolves to the node and gives the page same-origin access. open reports
+// whether the node accepts requests without a token. If it does not, every host is allowed, because the page does
+// not know the token.
 func (c *Config) knownHost(open func() bool) func(host string) bool {
 	machine, _ := os.Hostname()
 	listens, _, _ := net.SplitHostPort(c.Listen.HTTP)
 	names := map[string]bool{}
-	// Who sends no Host is no browser.
+	// An empty Host is safe, because browsers always send one.
 	for _, name := range append([]string{"", "localhost", machine, c.Name, listens, c.Listen.Advertise}, c.Listen.AllowHost...) {
 		names[strings.ToLower(name)] = true
 	}

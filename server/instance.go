@@ -14,12 +14,12 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// start is what an instance of a node begins with.
+// start holds the settings and shared state from which an instance is created.
 type start struct {
 	Config
 	memory  memoryPlan
-	secret  *secret          // of Config.Token
-	clients *httpapi.Clients // of Config.Tokens
+	secret  *secret          // loaded from Config.Token
+	clients *httpapi.Clients // loaded from Config.Tokens
 	seeder  *seeder          // shared by all instances
 	// join replaces the seeds and bootstrap settings of Config.Cluster, because a restart may change them.
 	join assembly.Join
@@ -36,15 +36,15 @@ type start struct {
 // restarts continues as a new instance; see restart.go.
 type instance struct {
 	start
-	tls        *tlsconn.TLS // nil for none
-	http, peer net.Listener // beneath TLS
-	redis      net.Listener // the same, nil where nothing listens for Redis's protocol
-	sentinel   net.Listener // beneath TLS; nil without Listen.Sentinel
-	cluster    net.Listener // beneath TLS; nil without Listen.RedisCluster
-	standby    net.Listener // likewise
+	tls        *tlsconn.TLS // nil if TLS is disabled
+	http, peer net.Listener // All listeners are plain TCP, and are wrapped in TLS when served.
+	redis      net.Listener // nil without Listen.Redis
+	sentinel   net.Listener // nil without Listen.Sentinel
+	cluster    net.Listener // nil without Listen.RedisCluster
+	standby    net.Listener // nil without Listen.RedisCluster
 	boot       uint64       // see membership.NodeMeta
 	pool       *membership.Pool
-	known      keepsake
+	known      peerStore
 	newStore   bool // no node had used the store; set only with defaultName
 
 	bound     bound
@@ -145,7 +145,7 @@ func (i *instance) fixedGossipAddr() netip.AddrPort {
 	return own
 }
 
-// facts returns what this node says of itself by gossip, as far as that is known before the store is open.
+// facts returns the part of this node's gossip metadata that is known before the store is open.
 func (i *instance) facts() membership.NodeMeta {
 	return membership.NodeMeta{
 		Boot: i.boot, HTTP: i.announced.http, Peer: i.announced.peer, Store: uint8(i.Store.announcedKind()),
@@ -153,7 +153,7 @@ func (i *instance) facts() membership.NodeMeta {
 	}
 }
 
-// identify asks the node behind a peer address who it is.
+// identify asks the node at a peer address for its name and boot ID.
 func (i *instance) identify(ctx context.Context, addr string) (string, uint64, error) {
 	name, boot, _, err := peer.Identify(ctx, peer.ClientConfig{
 		Self: peer.Identity{Name: i.Name, Secrets: i.secret.peerSecrets}, Dial: i.dialPeer,
@@ -161,7 +161,7 @@ func (i *instance) identify(ctx context.Context, addr string) (string, uint64, e
 	return name, boot, err
 }
 
-// open opens the store, which may take its time, and puts the node together.
+// open opens the store, which can be slow, and assembles the node.
 func (i *instance) open(ctx context.Context) error {
 	err := i.whileOpening(ctx, func() error { return i.openStore(ctx) })
 	if err != nil {
@@ -210,7 +210,7 @@ func (i *instance) run(ctx context.Context, local *Client) error {
 	)
 }
 
-// close closes what was opened; the listeners may be closed already.
+// close releases the listeners, gossip pool and store. Listeners that are already closed are ignored.
 func (i *instance) close() {
 	for _, l := range []net.Listener{i.http, i.peer, i.redis, i.sentinel, i.cluster, i.standby} {
 		if l != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
-// check returns what is wrong with addresses, and takes the brackets from an IPv6 address.
+// check validates the addresses, and strips the brackets from an IPv6 address in Advertise.
 func (l *Listen) check(name settingNames) error {
 	for _, a := range l.all() {
 		if _, _, err := splitPort(a.addr); err != nil {
@@ -43,7 +43,7 @@ func (l *Listen) check(name settingNames) error {
 	return l.checkRedisCluster(name)
 }
 
-// address is one that a field of Listen says.
+// address is the name and value of one field of Listen.
 type address struct{ field, addr string }
 
 func (l *Listen) all() []address {
@@ -91,7 +91,7 @@ func addrOf(l net.Listener) netip.AddrPort {
 	return netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 }
 
-// listenAt opens the listener that a field of Listen names.
+// listenAt opens a TCP listener on addr. field is the Listen field to name in errors.
 func (c *Config) listenAt(field, addr string) (net.Listener, error) {
 	l, err := socket.Listen(addr)
 	if err != nil {
@@ -100,8 +100,7 @@ func (c *Config) listenAt(field, addr string) (net.Listener, error) {
 	return socket.DirectListener{TCPListener: l.(*net.TCPListener)}, nil
 }
 
-// listenFault returns why nobody can listen at the address that a field names, with what
-// to do where that is known.
+// listenFault wraps a listen error with the setting's name and, for common causes, advice.
 func (c *Config) listenFault(field, addr string, err error) error {
 	advice := ""
 	switch {
@@ -121,8 +120,8 @@ func (c *Config) listenFault(field, addr string, err error) error {
 
 var errHasPort = errors.New("want a host without a port")
 
-// advertisedHost returns the host that Listen.Advertise names, an IP without brackets or a name,
-// "" where it is left out. The error says why others could not reach a node there.
+// advertisedHost validates an advertised host, and returns it as a name or an IP address without brackets. Empty
+// text is allowed. It rejects values that other nodes could not connect to, such as wildcard addresses.
 func advertisedHost(text string) (string, error) {
 	if text == "" {
 		return "", nil

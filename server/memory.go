@@ -20,33 +20,32 @@ import (
 const (
 	mib = 1 << 20
 	gib = 1 << 30
-	// maxInFlight is how many requests are served at once, however much memory there is.
+	// maxInFlight caps the number of concurrent requests, regardless of the available memory.
 	maxInFlight = 4096
 )
 
-// memoryPlan says who may take how much of the memory that a node has. All of it is on
-// Go's heap, the entries of a store in memory and the cache of one on disk included.
-// The zero memoryPlan bounds nothing.
+// memoryPlan divides a node's memory among its components. Sizes are in bytes. Everything is on the Go heap,
+// including the memory store's entries and the disk store's cache. The zero value sets no limits.
 type memoryPlan struct {
-	Limit       int64 // of the container, or what the machine has
-	Heap        int64 // what Go may take: GOMEMLIMIT
-	Store       int64 // entries in memory; the cache of a store on disk
-	MemTable    int64 // what a store on disk gathers before it writes a table, of which it has several
-	Requests    int64 // what requests of clients hold
-	Work        int64 // what scripts, transactions and their replies hold; see workMemory
-	Peers       int64 // what requests of other nodes hold
-	Connections int   // of clients
-	OpenTables  int   // of a store on disk
+	Limit       int64 // total memory, by default that of the container or machine
+	Heap        int64 // the Go runtime's limit (GOMEMLIMIT)
+	Store       int64 // the memory store's capacity, or the disk store's cache
+	MemTable    int64 // the size of each of the disk store's memtables
+	Requests    int64 // the budget for client requests
+	Work        int64 // the budget for scripts, transactions and their replies; see workMemory
+	Peers       int64 // the budget for requests from other nodes
+	Connections int   // the maximum number of client connections
+	OpenTables  int   // the maximum number of SSTables that the disk store keeps open
 }
 
-// planMemory shares out limit bytes. heap is GOMEMLIMIT where the user has set it, else 0.
+// planMemory divides limit bytes among the node's components. heap is GOMEMLIMIT if that is set, and otherwise 0.
 //
-// The store comes first. What requests and peers get is half of what is left, for the
-// garbage collector needs some room to work in.
+// The store is sized first. Client and peer requests together get only half of the remainder, because the garbage
+// collector needs headroom.
 func planMemory(limit, heap int64, store *Store) (memoryPlan, error) {
 	const (
-		fixed = 40 * mib // the runtime, the ring, gossip, and connections that do nothing
-		least = 8 * mib  // what requests get, however small the container
+		fixed = 40 * mib // overhead of the runtime, the ring, gossip and idle connections
+		least = 8 * mib  // the minimum budget for requests
 	)
 	p := memoryPlan{Limit: limit, Heap: heapOf(limit)}
 	if heap > 0 {
@@ -66,7 +65,7 @@ func planMemory(limit, heap int64, store *Store) (memoryPlan, error) {
 		taken = p.Store
 	case storeDisk:
 		p.MemTable = min(32*mib, limit/64)
-		tables := 6 * p.MemTable                      // those that fill, wait and are written
+		tables := 6 * p.MemTable                      // the active memtable, and those queued or being flushed
 		usual := min(limit/8, max(192*mib, p.Heap/6)) // less than an eighth only under a low GOMEMLIMIT
 		p.Store = cmp.Or(store.DiskCache, usual)
 		if most := max(usual, p.Heap-tables-max(80*mib, p.Heap/4)); p.Store > most {
@@ -82,7 +81,7 @@ func planMemory(limit, heap int64, store *Store) (memoryPlan, error) {
 	return p, nil
 }
 
-// plan shares out the memory that a node may take.
+// plan computes the node's memory plan from its configuration and the system's limits.
 func (c *Config) plan() (memoryPlan, error) {
 	limit, heap := c.Limits.Memory, c.Limits.Memory
 	if limit == 0 {
@@ -92,7 +91,7 @@ func (c *Config) plan() (memoryPlan, error) {
 		}
 	}
 	if limit == 0 {
-		return memoryPlan{Store: c.Store.DiskCache}, nil // nothing is known of this system's memory
+		return memoryPlan{Store: c.Store.DiskCache}, nil // The system's memory size is unknown.
 	}
 	p, err := planMemory(limit, heap, &c.Store)
 	if err != nil {
@@ -102,15 +101,15 @@ func (c *Config) plan() (memoryPlan, error) {
 		}
 		return p, fmt.Errorf("%s %s: %w", c.setting(field), humanize.IBytes(uint64(p.Store)), err)
 	}
-	// What is left is for other nodes. So however many clients come, and however large the
-	// store is, each can open what it needs.
+	// Clients get at most half of the file descriptors, and the store a quarter. The rest are for peer
+	// connections, so none of the three can starve the others.
 	p.Connections = min(p.Connections, process.FileLimit()/2)
 	p.OpenTables = min(4000, process.FileLimit()/4)
 	return p, p.check(c.Limits.Value, c.setting)
 }
 
-// systemMemory returns how many bytes the container has, or else the machine; 0 where that
-// is not known.
+// systemMemory returns the machine's memory in bytes, or the container's limit if that is lower. It returns 0 if
+// the size is unknown.
 func systemMemory() int64 {
 	limit, err := memlimit.FromSystem()
 	if err != nil {
@@ -126,12 +125,12 @@ func systemMemory() int64 {
 // 0 if the available memory is unknown. Nodes respect that limit but never set it.
 func HeapLimit() int64 { return heapOf(systemMemory()) }
 
-// heapOf returns how much of the memory Go may take. Beside the heap there are the program
-// itself and what the kernel keeps for it.
+// heapOf returns the Go memory limit for a total of limit bytes. It leaves space for the executable and for the
+// kernel's memory for the process.
 func heapOf(limit int64) int64 { return max(0, limit-min(gib, limit/8)-16*mib) }
 
-// check refuses values that are too large to travel through so little memory: a value is
-// there several times while it is written.
+// check rejects a maximum value size above a quarter of the request budget, because a write holds several copies
+// of its value.
 func (p *memoryPlan) check(value int64, setting settingNames) error {
 	if most := p.Requests / 4; p.Limit > 0 && value > most {
 		return fmt.Errorf("%s %s: with %s of memory in this container or machine, the maximum value size is %s",
@@ -149,16 +148,16 @@ func (p *memoryPlan) limits() httpapi.Limits {
 	return l
 }
 
-// ofClients returns the plan for clients of one protocol, where they come by two or by one: each
-// gets half then.
-func (p memoryPlan) ofClients(two bool) memoryPlan {
+// perProtocol returns the plan for one client protocol. If two is set, HTTP and Redis are both served, and each
+// gets half of the request memory and connections.
+func (p memoryPlan) perProtocol(two bool) memoryPlan {
 	if two {
 		p.Requests, p.Connections = p.Requests/2, p.Connections/2
 	}
 	return p
 }
 
-// budgetOf returns a budget of what a plan says, nil where there is no plan.
+// budgetOf returns a budget of the given size, or nil if the size is 0 because there is no plan.
 func budgetOf(bytes int64) *budget.Budget {
 	if bytes == 0 {
 		return nil
@@ -166,7 +165,7 @@ func budgetOf(bytes int64) *budget.Budget {
 	return budget.New(bytes)
 }
 
-// log tells what was planned.
+// log writes the plan to the log.
 func (p *memoryPlan) log(logger hclog.Logger) {
 	size := func(n int64) string { return humanize.IBytes(uint64(n)) }
 	logger.Info("memory", "limit", size(p.Limit), "heap", size(p.Heap), "store", size(p.Store),

@@ -23,7 +23,7 @@ func (i *instance) registerMetrics(registry *prometheus.Registry) {
 	registry.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		holdings(n), evictions(n), readiness(n), upkeep(n.Upkeep), condition(n.Status), networkMetrics(n),
+		storeMetrics(n), evictions(n), readiness(n), maintenanceMetrics(n.Upkeep), clusterMetrics(n.Status), networkMetrics(n),
 		transactionMetrics(local.Transactions.Stats), workMetrics(local.Transactions.Memory().Stats), watchMetrics(local.Watches.Stats),
 		certificateExpiry(i.tls), sizeMetrics(local), overloadMetrics(local), storeLatency(i.process.Substrate.WriteLatency),
 	)
@@ -41,10 +41,11 @@ func (i *instance) registerMetrics(registry *prometheus.Registry) {
 	}
 }
 
-// metrics are told by one call, so that they fit together and cost no more than one.
+// metrics is a Prometheus collector that gets several values from one call, so that they are consistent with each
+// other and cheap to collect.
 type metrics struct {
-	told []metric
-	tell func() ([]float64, error) // a value for each; NaN leaves it out
+	descs   []metric
+	collect func() ([]float64, error) // returns one value per metric, or NaN to omit that metric
 }
 
 type metric struct {
@@ -62,19 +63,19 @@ func counter(name, help string) metric {
 
 // Describe implements [prometheus.Collector].
 func (m *metrics) Describe(to chan<- *prometheus.Desc) {
-	for _, one := range m.told {
+	for _, one := range m.descs {
 		to <- one.Desc
 	}
 }
 
 // Collect implements [prometheus.Collector].
 func (m *metrics) Collect(to chan<- prometheus.Metric) {
-	values, err := m.tell()
+	values, err := m.collect()
 	if err != nil {
-		to <- prometheus.NewInvalidMetric(m.told[0].Desc, err)
+		to <- prometheus.NewInvalidMetric(m.descs[0].Desc, err)
 		return
 	}
-	for i, one := range m.told {
+	for i, one := range m.descs {
 		if !math.IsNaN(values[i]) {
 			to <- prometheus.MustNewConstMetric(one.Desc, one.kind, values[i])
 		}
@@ -89,8 +90,9 @@ func oneIf(is bool) float64 {
 	return 0
 }
 
-// holdings is what a node holds. The store may be a server that does not answer.
-func holdings(n *node.Node) *metrics {
+// storeMetrics describes the contents and capacity of a node's store. It omits the capacity if that is unknown,
+// as when a remote store does not respond.
+func storeMetrics(n *node.Node) *metrics {
 	return &metrics{[]metric{
 		gauge("thunderdb_keys", "Live keys that this node holds."),
 		gauge("thunderdb_tombstones", "Deleted and expired keys that still take space on this node."),
@@ -150,8 +152,8 @@ func networkMetrics(n *node.Node) *metrics {
 	}}
 }
 
-// upkeep is a node's care for its replicas.
-func upkeep(told func() node.Upkeep) *metrics {
+// maintenanceMetrics describes a node's rebalancing, hinted handoff, repair and tombstone collection.
+func maintenanceMetrics(stats func() node.Upkeep) *metrics {
 	return &metrics{[]metric{
 		gauge("thunderdb_ring_changing", "1 while a rebalance is in progress, else 0."),
 		gauge("thunderdb_hints", "Writes queued on this node for hinted handoff."),
@@ -160,8 +162,8 @@ func upkeep(told func() node.Upkeep) *metrics {
 		gauge("thunderdb_last_comparison_timestamp_seconds",
 			"Unix start time of this node's last successful anti-entropy round; 0 if there was none."),
 	}, func() ([]float64, error) {
-		now := told()
-		compared := math.NaN() // there is nobody to compare with
+		now := stats()
+		compared := math.NaN() // Omitted if there are no other replicas to compare with.
 		switch {
 		case now.Compares && now.Compared.IsZero():
 			compared = 0
@@ -226,20 +228,20 @@ func watchMetrics(stats func() watch.Stats) *metrics {
 	}}
 }
 
-// condition is how the cluster is, as this node sees it: what status says.
-func condition(status func(context.Context) (node.Status, error)) *metrics {
-	told := []metric{
+// clusterMetrics describes the cluster's health as this node sees it, from the same data as the status command.
+func clusterMetrics(status func(context.Context) (node.Status, error)) *metrics {
+	descs := []metric{
 		gauge("thunderdb_cluster_state", "Cluster state as this node sees it: 0 ok, 1 degraded, 2 down."),
 		gauge("thunderdb_unserved_partitions", "Partitions whose keys cannot be read or written, as this node sees it."),
 		gauge("thunderdb_under_replicated_partitions", "Partitions that lack a replica, as this node sees it."),
 	}
 	statuses := []membership.Status{membership.Alive, membership.Suspect, membership.Down, membership.Joining, membership.Leaving}
 	for _, is := range statuses {
-		told = append(told, metric{prometheus.GaugeValue, prometheus.NewDesc(
+		descs = append(descs, metric{prometheus.GaugeValue, prometheus.NewDesc(
 			"thunderdb_members", "Nodes of the cluster by status, as this node sees them.", nil, prometheus.Labels{"status": string(is)})})
 	}
-	return &metrics{told, func() ([]float64, error) {
-		now, err := status(context.Background()) // which asks the others for a second at most
+	return &metrics{descs, func() ([]float64, error) {
+		now, err := status(context.Background()) // It waits at most a second for the other members.
 		values := []float64{float64(now.State.Severity()), float64(now.Unserved), float64(now.UnderReplicated)}
 		for _, is := range statuses {
 			members := 0

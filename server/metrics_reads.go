@@ -2,7 +2,7 @@ package server
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// readCounter is the control of a disk store.
+// readCounter gives access to a disk store's read statistics.
 type readCounter interface {
 	BytesRead() (prompt, paced int64)
 }

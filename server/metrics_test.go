@@ -16,12 +16,12 @@ import (
 func TestUpkeepMetrics(t *testing.T) {
 	t.Parallel()
 	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(condition(func(context.Context) (node.Status, error) {
+	registry.MustRegister(clusterMetrics(func(context.Context) (node.Status, error) {
 		return node.Status{
 			State: health.Down, UnderReplicated: 3, Unserved: 2,
 			Members: []node.MemberState{{Status: "alive"}, {Status: "down"}, {Status: "alive"}},
 		}, nil
-	}), upkeep(func() node.Upkeep {
+	}), maintenanceMetrics(func() node.Upkeep {
 		return node.Upkeep{Changing: true, Hints: 8, Repaired: 21, Purged: 34, Compares: true, Compared: time.UnixMilli(12_500)}
 	}))
 	want := `# HELP thunderdb_cluster_state Cluster state as this node sees it: 0 ok, 1 degraded, 2 down.

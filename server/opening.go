@@ -20,13 +20,13 @@ import (
 	"github.com/thunderdb/thunderdb/redisapi"
 )
 
-// errOpening is why a node that opens its store is not ready.
+// errOpening is returned to clients while the store is being opened.
 var errOpening = fmt.Errorf("%w: the store is being opened", node.ErrNotReady)
 
-// whileOpening answers clients while do opens the store, so that whoever watches
-// the process hears from it from its first moment: it lives, and is not ready.
+// whileOpening serves clients while do opens the store, so that health checks see a node that is live but not
+// ready from the moment it starts.
 func (i *instance) whileOpening(ctx context.Context, do func() error) error {
-	return i.answerWhile(ctx, newOpening(i.Name, i.Store.shown()), do)
+	return i.answerWhile(ctx, newOpening(i.Name, i.Store.redacted()), do)
 }
 
 // clientBackend is what the HTTP and Redis servers need of a node.
@@ -66,14 +66,14 @@ func (i *instance) answerWhile(ctx context.Context, b clientBackend, do func() e
 	return err
 }
 
-// lend has a listener served until ctx ends. What it returns waits for that, and makes the
-// listener as it was.
+// lend runs serve on l until ctx is done, without letting it close l. giveBack waits for serve to return, and
+// makes l usable again.
 func (i *instance) lend(ctx context.Context, l net.Listener, serve func(context.Context, net.Listener) error) (giveBack func() error) {
 	tcp := l.(socket.DirectListener)
 	served := make(chan error, 1)
 	go func() { served <- serve(ctx, i.tls.Clients(&borrowed{DirectListener: tcp})) }()
 	return func() error {
-		// A client that was cut off is no reason not to start.
+		// Having to disconnect a client must not prevent startup.
 		if cut := <-served; cut != nil {
 			i.Logger.Debug("a client was disconnected when the store opened", "error", cut)
 		}
@@ -99,7 +99,7 @@ func closeConnections(ctx context.Context, l net.Listener) error {
 	return l.Close()
 }
 
-// borrowed is a listener that is given back and not closed.
+// borrowed wraps a listener for a temporary server, which must not close the socket.
 type borrowed struct {
 	socket.DirectListener
 	returned atomic.Bool
@@ -114,13 +114,13 @@ func (b *borrowed) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// Close ends Accept, and nothing else.
+// Close interrupts Accept, but leaves the socket open.
 func (b *borrowed) Close() error {
 	b.returned.Store(true)
 	return b.SetDeadline(time.Unix(1, 0))
 }
 
-// opening is what there is of a node whose store is being opened.
+// opening stands in for the node while its store is being opened.
 type opening struct {
 	unavailable
 	store string
@@ -131,7 +131,7 @@ func newOpening(name, store string) opening {
 	return opening{unavailable: unavailable{name: name, err: errOpening}, store: store, since: time.Now()}
 }
 
-// Status says what the node waits for.
+// Status reports that the node is down because it is still opening its store.
 func (o opening) Status(context.Context) (node.Status, error) {
 	advice := remedy.Manual(remedy.Wait, "Wait, or check the disk or storage server: recovering a large store after a crash takes minutes.")
 	return node.Status{State: health.Down, Problems: []health.Problem{{

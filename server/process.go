@@ -28,7 +28,7 @@ func (c *Cluster) firstJoin() assembly.Join {
 
 // processConfig returns the settings of the instance's process. The store must be open.
 func (i *instance) processConfig() assembly.Config {
-	clients := i.memory.ofClients(i.servesRedis())
+	clients := i.memory.perProtocol(i.servesRedis())
 	i.httpMemory = budgetOf(clients.Requests)
 	i.redisMemory = budgetOf(clients.Requests)
 

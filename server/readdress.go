@@ -32,8 +32,8 @@ type reannouncement struct {
 func (*reannouncement) Error() string { return assembly.ErrReannounce.Error() }
 func (*reannouncement) Unwrap() error { return assembly.ErrReannounce }
 
-// adoptStore takes over what the store knows better than the configuration: the node's name, unless
-// one was given, and which nodes it has to be reached by. It returns a reannouncement if that changes anything.
+// adoptStore loads the node's saved name, unless one was configured, and the saved addresses of its peers. It
+// returns a reannouncement if they change the name or address to announce.
 func (i *instance) adoptStore(ctx context.Context) error {
 	if i.previous != nil {
 		return nil
@@ -161,7 +161,7 @@ func (i *instance) addressLost(n *network) error {
 		"a node that listens on 0.0.0.0 and advertises no host follows such a change automatically", i.announced.gossip.Addr(), current, setting)
 }
 
-// parseAddrs returns those of the texts that are an ip:port.
+// parseAddrs parses ip:port addresses, and skips invalid ones.
 func parseAddrs(texts []string) (addrs []netip.AddrPort) {
 	for _, text := range texts {
 		if addr, err := netip.ParseAddrPort(text); err == nil {

@@ -54,7 +54,7 @@ func (i *instance) restart(ctx context.Context, cause error) (*start, error) {
 		i.Logger.Info("another node uses the host name; joining under another name", "name", next.Name)
 	}
 	if decision.Warning != "" {
-		i.Logger.Warn(decision.Warning, "name", i.Name, "store", i.Store.shown(), "error", cause)
+		i.Logger.Warn(decision.Warning, "name", i.Name, "store", i.Store.redacted(), "error", cause)
 	}
 
 	if decision.Store == assembly.KeepStore {
@@ -117,7 +117,7 @@ func (i *instance) openStore(ctx context.Context) (err error) {
 // have taken one.
 const portPatience = 30 * time.Second
 
-// nextInstance is newInstance for the result of restart.
+// nextInstance creates the instance that follows a restart, waiting up to portPatience for its ports.
 func nextInstance(ctx context.Context, from start) (_ *instance, err error) {
 	ctx, cancel := context.WithTimeout(ctx, portPatience)
 	defer cancel()
@@ -126,12 +126,12 @@ func nextInstance(ctx context.Context, from start) (_ *instance, err error) {
 			err = errors.Join(err, from.previous.store.Close())
 		}
 	}()
-	for told := false; ; told = true {
+	for warned := false; ; warned = true {
 		i, err := newInstance(from)
 		if !oserr.AddressInUse(err) {
 			return i, err
 		}
-		if !told {
+		if !warned {
 			from.Logger.Warn("a listen port is in use by another process; waiting for it", "error", err)
 		}
 		if !sleep.For(ctx, 100*time.Millisecond) {

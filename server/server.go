@@ -149,11 +149,11 @@ func (s *Server) Run(ctx context.Context) error {
 	ctx, _ = task.Collect(ctx) // The node also reports the tasks of the server and of the store.
 	i := s.first
 	i.memory.log(i.Logger)
-	following, stop := context.WithCancel(context.WithoutCancel(ctx)) // requests come until the end
-	var beside sync.WaitGroup
-	beside.Go(func() { s.first.secret.follow(following, s.first.Logger) })
-	beside.Go(func() { s.clients.follow(following, s.first.Logger) })
-	defer beside.Wait()
+	following, stop := context.WithCancel(context.WithoutCancel(ctx)) // Keep reloading tokens during shutdown.
+	var background sync.WaitGroup
+	background.Go(func() { s.first.secret.follow(following, s.first.Logger) })
+	background.Go(func() { s.clients.follow(following, s.first.Logger) })
+	defer background.Wait()
 	defer stop()
 	for {
 		next, err := s.runInstance(ctx, i)
@@ -161,7 +161,7 @@ func (s *Server) Run(ctx context.Context) error {
 			return err
 		}
 		if i, err = nextInstance(ctx, *next); err != nil {
-			if ctx.Err() != nil { // it was stopped while it waited
+			if ctx.Err() != nil { // The node was stopped while waiting to restart.
 				return nil
 			}
 			return err
@@ -174,7 +174,7 @@ func (s *Server) Run(ctx context.Context) error {
 func (s *Server) runInstance(ctx context.Context, i *instance) (*start, error) {
 	defer i.close()
 	if err := i.open(ctx); err != nil {
-		if ctx.Err() != nil { // It was stopped before it began.
+		if ctx.Err() != nil { // The node was stopped during startup.
 			return nil, nil
 		}
 		return i.restart(ctx, err)
@@ -182,8 +182,8 @@ func (s *Server) runInstance(ctx context.Context, i *instance) (*start, error) {
 	i.Logger.Info("serving", "name", i.Name, "http", i.http.Addr().String(), "peer", i.peer.Addr().String(), "version", Version())
 	i.warnOfSharedRedisPort()
 	meanwhile, stop := context.WithCancel(ctx)
-	var beside sync.WaitGroup
-	beside.Go(func() {
+	var background sync.WaitGroup
+	background.Go(func() {
 		if s.AwaitReady(meanwhile) == nil {
 			i.Logger.Info("ready", "name", i.Name, "url", s.URL())
 			i.warnReplicas()
@@ -191,7 +191,7 @@ func (s *Server) runInstance(ctx context.Context, i *instance) (*start, error) {
 	})
 	err := i.run(ctx, &s.client)
 	stop()
-	beside.Wait()
+	background.Wait()
 	switch {
 	case errors.Is(err, membership.ErrKey):
 		err = fmt.Errorf("%w: all nodes of a cluster need the same %s", err, i.setting("Token"))
@@ -201,8 +201,8 @@ func (s *Server) runInstance(ctx context.Context, i *instance) (*start, error) {
 	return i.restart(ctx, err)
 }
 
-// warnReplicas says where a node was told another number of replicas than its cluster has:
-// it is the founder's word alone.
+// warnReplicas warns if Cluster.Replicas differs from the cluster's replication factor. The setting takes effect
+// only on the node that bootstraps the cluster.
 func (i *instance) warnReplicas() {
 	asked, r := i.Cluster.Replicas, i.process.Node.Ring()
 	if asked == 0 || r == nil || r.Record().Replicas == asked {

@@ -4,7 +4,7 @@ package server
 // its path, such as "Listen.HTTP".
 type settingNames func(field string) string
 
-// setting is the settingNames that c.FlagNames selects.
+// setting returns a field's name for messages: its flag if c.FlagNames is set, and otherwise its path in Config.
 func (c *Config) setting(field string) string {
 	if flag, ok := flagOf[field]; ok && c.FlagNames {
 		return flag

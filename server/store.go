@@ -21,7 +21,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv/rediskv"
 )
 
-// The kinds of store, as Store.URL begins.
+// The kinds of store, identified by the prefix of Store.URL.
 const (
 	storeMemory    = "memory"
 	storeDisk      = "disk:"
@@ -33,7 +33,7 @@ const (
 // storeCustom is the kind of a store from Config.OpenStore. Once the defaults are filled, only that has no URL.
 const storeCustom = "Config.OpenStore"
 
-// kind returns which kind of store is asked for, "" where there is none such.
+// kind returns the kind of store that URL selects, or "" if it is not recognized.
 func (s *Store) kind() string {
 	switch s.URL {
 	case "":
@@ -66,7 +66,7 @@ func (s *Store) announcedKind() storekind.Kind {
 	return storekind.Unknown
 }
 
-// check checks what can be checked without opening anything.
+// check validates the store's settings without opening files or connections.
 func (s *Store) check(setting settingNames) error {
 	var err error
 	switch s.kind() {
@@ -86,13 +86,13 @@ func (s *Store) check(setting settingNames) error {
 		return s.fault(err, setting)
 	}
 	if s.NoSync && s.kind() != storeDisk {
-		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.NoSync"), setting("Store.URL"), s.shown())
+		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.NoSync"), setting("Store.URL"), s.redacted())
 	}
 	if s.Salvage && s.kind() != storeDisk {
-		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.Salvage"), setting("Store.URL"), s.shown())
+		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.Salvage"), setting("Store.URL"), s.redacted())
 	}
 	if s.DiskCache != 0 && s.kind() != storeDisk {
-		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.DiskCache"), setting("Store.URL"), s.shown())
+		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.DiskCache"), setting("Store.URL"), s.redacted())
 	}
 	if s.DiskCache > 0 && s.DiskCache < mib {
 		return fmt.Errorf("%s %s: want at least 1MiB", setting("Store.DiskCache"), humanize.IBytes(uint64(s.DiskCache)))
@@ -109,18 +109,18 @@ func (s *Store) checkEviction(setting settingNames) error {
 		return fmt.Errorf("%s: %w", setting("Store.Eviction"), err)
 	}
 	if policy != evict.None && s.kind() != storeMemory {
-		return fmt.Errorf("%s %s is for %s memory, not for %s", setting("Store.Eviction"), policy, setting("Store.URL"), s.shown())
+		return fmt.Errorf("%s %s is for %s memory, not for %s", setting("Store.Eviction"), policy, setting("Store.URL"), s.redacted())
 	}
 	return nil
 }
 
-// checkMaxMemory returns an error where no store could have that limit.
+// checkMaxMemory returns an error if MaxMemory is set for another kind of store, or the memory store rejects it.
 func (s *Store) checkMaxMemory(setting settingNames) error {
 	if s.MaxMemory == 0 {
 		return nil
 	}
 	if s.kind() != storeMemory {
-		return fmt.Errorf("%s is for %s memory, not for %s", setting("Store.MaxMemory"), setting("Store.URL"), s.shown())
+		return fmt.Errorf("%s is for %s memory, not for %s", setting("Store.MaxMemory"), setting("Store.URL"), s.redacted())
 	}
 	store, err := s.openMemory(s.MaxMemory)
 	if err != nil {
@@ -133,7 +133,7 @@ func (s *Store) openMemory(bytes int64) (*memorykv.Store, error) {
 	return memorykv.New(memorykv.Options{MaxBytes: bytes, Eviction: s.Eviction})
 }
 
-// nodeStore is what a node needs of its store, whichever it is.
+// nodeStore is the interface that a node requires of every store.
 type nodeStore interface {
 	kv.Store
 	kv.Metadata
@@ -146,10 +146,10 @@ func (i *instance) openBackend(ctx context.Context, s *Store) (nodeStore, error)
 	var store nodeStore
 	var err error
 	var wait waiting
-	telling, stop := context.WithCancel(ctx)
-	var told sync.WaitGroup
-	told.Go(func() { wait.tell(telling, logger, s.shown()) })
-	defer told.Wait()
+	logging, stop := context.WithCancel(ctx)
+	var background sync.WaitGroup
+	background.Go(func() { wait.logPeriodically(logging, logger, s.redacted()) })
+	defer background.Wait()
 	defer stop()
 	switch s.kind() {
 	case storeMemory:
@@ -172,11 +172,10 @@ func (i *instance) openBackend(ctx context.Context, s *Store) (nodeStore, error)
 	return store, nil
 }
 
-// dir returns the directory of a store on disk.
+// dir returns the disk store's directory.
 func (s *Store) dir() string { return strings.TrimPrefix(s.URL, storeDisk) }
 
-// hintDir returns where earlier versions kept the hints of a node whose store is on disk,
-// "" of any other.
+// hintDir returns the directory in which earlier releases kept hints, or "" unless the store is on disk.
 func (s *Store) hintDir() string {
 	if s.kind() != storeDisk {
 		return ""
@@ -194,16 +193,16 @@ func (i *instance) storeIsPersistent() bool {
 	return i.Store.kind() != storeMemory
 }
 
-// fault returns an error that names the store as it was asked for.
+// fault prefixes err with the store's setting and its redacted URL.
 func (s *Store) fault(err error, setting settingNames) error {
 	if s.kind() == storeCustom {
-		return fmt.Errorf("%s: %w", s.shown(), err)
+		return fmt.Errorf("%s: %w", s.redacted(), err)
 	}
-	return fmt.Errorf("%s %s: %w", setting("Store.URL"), s.shown(), err)
+	return fmt.Errorf("%s %s: %w", setting("Store.URL"), s.redacted(), err)
 }
 
-// shown returns what was asked for without a password.
-func (s *Store) shown() string {
+// redacted returns the store's URL with its credentials redacted, for use in messages.
+func (s *Store) redacted() string {
 	if s.kind() == storeCustom {
 		return storeCustom
 	}
@@ -211,21 +210,21 @@ func (s *Store) shown() string {
 	if at < 0 || s.kind() == storeDisk {
 		return s.URL
 	}
-	return s.kind() + "***" + s.URL[at:] // also where it is misspelt
+	return s.kind() + "***" + s.URL[at:] // This also redacts a URL with a misspelled scheme.
 }
 
-// peersName is what the addresses of known nodes are saved under.
+// peersName is the metadata key for the addresses of known nodes.
 const peersName = "peers"
 
-// keepsakeTimeout bounds one access to a keepsake.
-const keepsakeTimeout = 5 * time.Second
+// peerStoreTimeout limits the time to load or save the addresses of known nodes.
+const peerStoreTimeout = 5 * time.Second
 
-// keepsake is a membership.PeerStore in a node's store, which is open when the pool runs.
-type keepsake struct{ meta kv.Metadata }
+// peerStore implements membership.PeerStore with the store's metadata. meta is set before the gossip pool runs.
+type peerStore struct{ meta kv.Metadata }
 
 // Load implements membership.PeerStore.
-func (k *keepsake) Load() ([]byte, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timelimit.Of(keepsakeTimeout))
+func (k *peerStore) Load() ([]byte, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timelimit.Of(peerStoreTimeout))
 	defer cancel()
 	data, err := k.meta.LoadMeta(ctx, peersName)
 	if errors.Is(err, kv.ErrNotFound) {
@@ -235,8 +234,8 @@ func (k *keepsake) Load() ([]byte, error) {
 }
 
 // Save implements membership.PeerStore.
-func (k *keepsake) Save(data []byte) error {
-	ctx, cancel := context.WithTimeout(context.Background(), timelimit.Of(keepsakeTimeout))
+func (k *peerStore) Save(data []byte) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timelimit.Of(peerStoreTimeout))
 	defer cancel()
 	return k.meta.SaveMeta(ctx, peersName, data)
 }

@@ -20,7 +20,7 @@ type TLS struct {
 	Optional bool
 }
 
-// check returns what is wrong beside a token.
+// check validates the TLS settings, which require all three files and a cluster token.
 func (t *TLS) check(token string, name settingNames) error {
 	switch {
 	case *t == TLS{}:
@@ -33,7 +33,7 @@ func (t *TLS) check(token string, name settingNames) error {
 	return nil
 }
 
-// open reads the files. It returns nil for no TLS.
+// open loads the certificates and key. It returns nil if TLS is disabled.
 func (t *TLS) open(logger hclog.Logger) (*tlsconn.TLS, error) {
 	if *t == (TLS{}) {
 		return nil, nil

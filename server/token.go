@@ -20,11 +20,11 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 )
 
-// A cluster has one token, or several while it is replaced: clients show it to nodes, and by
-// it nodes know each other. Nodes never send it, nor what follows from it.
+// A cluster has one token, or several during a rotation. Clients send it to authenticate. Nodes authenticate each
+// other with keys derived from it, and never send the token or those keys.
 
-// tokenPattern is what may stand in a header behind Bearer (RFC 6750, section
-// 2.1). Shorter ones could be guessed by who listens to gossip.
+// tokenPattern is the syntax of a bearer token (RFC 6750, section 2.1), with a minimum length. A shorter token
+// could be brute-forced from captured gossip.
 var tokenPattern = regexp.MustCompile(`^[A-Za-z0-9._~+/-]{16,}=*$`)
 
 // CheckToken returns an error unless token is a valid cluster token: at least 16 letters,
@@ -41,15 +41,15 @@ func CheckToken(token string) error {
 	return errors.New("want at least 16 letters, digits or -._~+/ characters; generate a token with: openssl rand -hex 32")
 }
 
-// checkOpen returns an error where a node may not go without a token: others than this
-// machine reach it, and nobody has said that they may read and change everything.
+// checkOpen returns an error if the node must not run without a token, because it listens on a non-loopback
+// address and Insecure is not set.
 func (c *Config) checkOpen() error {
 	if c.Insecure {
 		return nil
 	}
 	for _, a := range c.Listen.all() {
 		at, err := net.ResolveTCPAddr("tcp", a.addr)
-		if err != nil || at.IP.IsLoopback() { // what is wrong with a name is said where it is used
+		if err != nil || at.IP.IsLoopback() { // A name that does not resolve is reported when the listener is opened.
 			continue
 		}
 		return fmt.Errorf("%s %s: without %[3]s, anyone who can reach this address can read and change all data. "+
@@ -60,15 +60,15 @@ func (c *Config) checkOpen() error {
 }
 
 const (
-	// tokenFile is what a Config.Token begins with that names a file.
+	// tokenFile is the prefix that marks Config.Token as a file name.
 	tokenFile = "@"
-	// noToken is the line of such a file that stands for no token. By it a cluster that has
-	// none gets one while it runs.
+	// noToken is the line in a token file that allows access without a token. It lets a running cluster enable
+	// authentication without downtime.
 	noToken = "none"
 )
 
-// readTokens returns the tokens that a Config.Token stands for, and what the file held. Among
-// them "" stands for no token.
+// readTokens resolves a Config.Token value to a list of tokens, in which "" means that no token is required. If
+// the value names a file, text is the file's contents.
 func readTokens(token string) (all []string, text []byte, err error) {
 	file, isFile := strings.CutPrefix(token, tokenFile)
 	switch {
@@ -86,8 +86,8 @@ func readTokens(token string) (all []string, text []byte, err error) {
 	return all, text, nil
 }
 
-// parseTokens returns the tokens in a text, one a line, as readTokens does. The error has no
-// token in it.
+// parseTokens parses a file with one token per line, and returns "" for the line "none". Its errors never contain
+// a token.
 func parseTokens(text []byte) (all []string, err error) {
 	number := 0
 	for line := range strings.Lines(string(charset.Normalize(text))) {
@@ -121,25 +121,24 @@ func ClientToken(token string) (string, error) {
 	return all[0], nil
 }
 
-// secret is what the nodes of a cluster have in common: the tokens of Config.Token, and what
-// follows from them.
+// secret holds the cluster's tokens and the keys derived from them.
 type secret struct {
 	from      string       // Config.Token
-	setting   string       // its name in messages
-	text      []byte       // what its file held at first, nil where there is none
-	checkOpen func() error // of the Config
+	setting   string       // the name of Config.Token in messages
+	text      []byte       // the token file's contents at startup, or nil if there is no file
+	checkOpen func() error // Config.checkOpen
 	accepted  atomic.Pointer[accepted]
 	gossip    membership.Keyring
 }
 
-// accepted is what is in force. No token is an empty one in each list.
+// accepted holds the tokens currently in effect. An empty element in either list means "no token".
 type accepted struct {
 	tokens [][]byte
-	peers  [][]byte // what nodes prove to each other that they know
-	open   bool     // whether no token is among them
+	peers  [][]byte // the keys with which nodes authenticate each other
+	open   bool     // whether access without a token is allowed
 }
 
-// newSecret returns the secret of cfg.Token.
+// newSecret loads the tokens from cfg.Token and derives their keys.
 func newSecret(cfg Config) (*secret, error) {
 	all, text, err := readTokens(cfg.Token)
 	if err != nil {
@@ -149,7 +148,7 @@ func newSecret(cfg Config) (*secret, error) {
 	return s, s.set(all)
 }
 
-// set replaces all tokens. What is connected stays so.
+// set replaces all tokens. It does not close established connections.
 func (s *secret) set(all []string) error {
 	next := accepted{open: slices.Contains(all, "")}
 	if next.open {
@@ -167,7 +166,7 @@ func (s *secret) set(all []string) error {
 	return s.gossip.Set(keys...)
 }
 
-// follow takes over what the file holds whenever that changes, until ctx ends.
+// follow reloads the token file whenever it changes, until ctx is done.
 func (s *secret) follow(ctx context.Context, logger hclog.Logger) {
 	if s.text == nil {
 		return
@@ -181,32 +180,30 @@ func (s *secret) follow(ctx context.Context, logger hclog.Logger) {
 	})
 }
 
-// peerSecrets returns what nodes prove to each other that they know.
+// peerSecrets returns the keys with which nodes authenticate each other.
 func (s *secret) peerSecrets() [][]byte { return s.accepted.Load().peers }
 
-// open reports whether whoever reaches the node may read and change everything.
+// open reports whether clients have full access without a token.
 func (s *secret) open() bool { return s.accepted.Load().open }
 
-// check returns what Config.Accepts is to be in the packages that serve clients.
-func (s *secret) check() func(shown string) bool {
+// check returns the Config.Accepts function for httpapi and redisapi, or nil if no token is configured.
+func (s *secret) check() func(presented string) bool {
 	if s.from == "" {
 		return nil
 	}
 	return s.accepts
 }
 
-// accepts reports whether a client shows one of the tokens. How long it takes does not tell
-// how much of it is right.
-func (s *secret) accepts(shown string) bool {
+// accepts reports whether a client's token is one of the cluster tokens. It compares in constant time.
+func (s *secret) accepts(presented string) bool {
 	right := 0
 	for _, token := range s.accepted.Load().tokens {
-		right |= subtle.ConstantTimeCompare([]byte(shown), token)
+		right |= subtle.ConstantTimeCompare([]byte(presented), token)
 	}
 	return right == 1
 }
 
-// derive returns the secret that nodes have in common for one purpose, 32 bytes; none for no
-// token.
+// derive returns a 32-byte key for one purpose, using HMAC-SHA256. It returns nil for an empty token.
 func derive(token, purpose string) []byte {
 	if token == "" {
 		return nil

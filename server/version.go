@@ -28,7 +28,7 @@ func buildID() string {
 		return ""
 	}
 	for _, dep := range info.Deps {
-		if dep.Path == module { // another program has a node in it
+		if dep.Path == module { // ThunderDB is embedded in another program.
 			return cmp.Or(dep.Replace, dep).Version
 		}
 	}

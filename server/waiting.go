@@ -11,20 +11,19 @@ import (
 )
 
 const (
-	// firstWait is how long a store may take to open before the log says so, and
-	// nextWait when it does again.
+	// A store that is slow to open is logged after firstWait, and then every nextWait.
 	firstWait = time.Second
 	nextWait  = 5 * time.Second
 )
 
-// waiting is why a store is not open yet, as it says by the way.
+// waiting holds the latest error from a store that is still trying to connect.
 type waiting struct{ why atomic.Pointer[error] }
 
-// note notes why the last attempt has failed.
+// note records the error from the latest attempt.
 func (w *waiting) note(err error) { w.why.Store(&err) }
 
-// tell tells the log what is waited for, until ctx ends.
-func (w *waiting) tell(ctx context.Context, logger hclog.Logger, store string) {
+// logPeriodically warns that the store is not open yet, with the latest error, until ctx is done.
+func (w *waiting) logPeriodically(ctx context.Context, logger hclog.Logger, store string) {
 	for began, next := time.Now(), firstWait; ; next = nextWait {
 		if !sleep.For(ctx, next) {
 			return

@@ -21,7 +21,7 @@ func TestWaitingIsTold(t *testing.T) {
 		w.note(errors.New("connection refused"))
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		w.tell(ctx, hclog.New(&hclog.LoggerOptions{Output: &log}), "redis://db")
+		w.logPeriodically(ctx, hclog.New(&hclog.LoggerOptions{Output: &log}), "redis://db")
 		lines := strings.Split(strings.TrimSpace(log.String()), "\n")
 		if len(lines) != 2 || !strings.Contains(lines[0], `redis://db for=1s error="connection refused"`) {
 			t.Errorf("%d lines: %s", len(lines), &log)
