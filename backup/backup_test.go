@@ -280,7 +280,7 @@ func TestOtherCluster(t *testing.T) {
 	if b := backUp(t, db, at, false); b.After != whole.Name {
 		t.Errorf("after the first of its own, it has the changes since %q", b.After)
 	}
-	if founded("1f.3-aa-bb") != founded("1f") {
+	if clusterIDOf("1f.3-aa-bb") != clusterIDOf("1f") {
 		t.Error("a cluster that has given up members by force is taken for another")
 	}
 }

@@ -17,32 +17,33 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Manifest says what a backup consists of. It is written last: a backup without one is not whole.
+// Manifest describes a backup and lists its files. It is written last, so a backup without one is incomplete.
 type Manifest struct {
 	Format     int    `json:"format"`
-	Cluster    string `json:"cluster"`    // its name, which nobody else has
-	Partitions int    `json:"partitions"` // by which its records are sorted
-	// Began and Ended are by the cluster's clock.
+	Cluster    string `json:"cluster"`    // the cluster's unique name
+	Partitions int    `json:"partitions"` // the partition count, which determines the order of records
+	// Began and Ended are the backup's start and end times, by the cluster's clock.
 	Began time.Time `json:"began"`
 	Ended time.Time `json:"ended"`
-	// After is the name of the backup since which this one has the changes; "" where it has all.
+	// After names the base of an incremental backup. It is "" for a full backup.
 	After string `json:"after,omitempty"`
 	Files []File `json:"files"`
 }
 
-// File is a part of a backup: records as NDJSON, packed by zstd.
+// File describes one of a backup's data files, which hold NDJSON records compressed with zstd.
 type File struct {
 	Name    string `json:"name"`
 	Records int64  `json:"records"` // a collection counts in the file with its last part
 	Bytes   int64  `json:"bytes"`
-	SHA256  string `json:"sha256"` // of its bytes, in hexadecimal digits
+	SHA256  string `json:"sha256"` // the checksum of the compressed file, in hexadecimal
 }
 
-// Backup is one that was found at a target, or has just been made there.
+// Backup is a full or incremental backup at a target, as returned by [List] or [Save].
 type Backup struct {
 	Name string `json:"name"`
 	Manifest
-	// Fault is why it cannot be restored, "" where it can. Only [Verify] reads its files.
+	// Fault explains why the backup cannot be restored, or is "" if no problem is known. [List] checks only the
+	// manifest and that the files exist, while [Verify] also reads them.
 	Fault string `json:"fault,omitempty"`
 	// Invalid is set by [Verify] to the number of its own records that a restore would report and skip.
 	Invalid int64 `json:"invalid,omitempty"`
@@ -54,7 +55,7 @@ type Backup struct {
 	irregular  atomic.Value // *irregular, once Check has succeeded
 	target     Target
 	onlyDB     *int    // set by OnlyDatabase
-	after      *Backup // that it has the changes since, nil where it has all
+	after      *Backup // the base of an incremental backup; nil for a full one
 	understood bool    // its manifest was parsed and has a known format
 	denied     bool    // its manifest, or that of a base, cannot be read for lack of permission
 	resumed    bool
@@ -63,10 +64,10 @@ type Backup struct {
 const (
 	format       = 1
 	manifestName = "manifest.json"
-	// nameFormat is that of the folder of a backup: when it began, in UTC.
+	// nameFormat is the time layout of a backup's folder name, which is its start time in UTC.
 	nameFormat = "20060102T150405.000000Z"
-	// askedAtOnce is how many files are read or written at once.
-	askedAtOnce = 8
+	// maxConcurrentRequests limits the number of concurrent requests to a target.
+	maxConcurrentRequests = 8
 	// manyFiles is the size of the backups whose manifests are read one at a time, because they can take megabytes.
 	manyFiles = 2000
 )
@@ -92,7 +93,7 @@ func parseName(name string) (time.Time, bool) {
 // fileName returns the name of a backup's nth data file, counting from 1.
 func fileName(n int) string { return fmt.Sprintf("%06d.ndjson.zst", n) }
 
-// Records returns how many records the backup's own files have, deletions included.
+// Records returns the number of records in this backup, including deletions but excluding its base backups.
 func (b *Backup) Records() (n int64) {
 	for i := range b.Files {
 		n += b.Files[i].Records
@@ -100,7 +101,7 @@ func (b *Backup) Records() (n int64) {
 	return n
 }
 
-// Size returns how many bytes the backup's own files have.
+// Size returns the compressed size of this backup in bytes, excluding its base backups.
 func (b *Backup) Size() (n int64) {
 	for i := range b.Files {
 		n += b.Files[i].Bytes
@@ -108,7 +109,7 @@ func (b *Backup) Size() (n int64) {
 	return n
 }
 
-// chain returns the backups that this one consists of, itself first and the whole one last.
+// chain returns b followed by its base backups, ending with the full backup.
 func (b *Backup) chain() (all []*Backup) {
 	for ; b != nil; b = b.after {
 		all = append(all, b)
@@ -122,8 +123,7 @@ func (b *Backup) root() *Backup {
 	return chain[len(chain)-1]
 }
 
-// List returns the backups at a target, the oldest first, those with a Fault included. Other files
-// there are left alone.
+// List returns the backups at a target, oldest first, including those with a Fault. It ignores unrelated files.
 func List(ctx context.Context, at Target) ([]*Backup, error) {
 	names, err := at.List(ctx)
 	if err != nil {
@@ -141,7 +141,7 @@ func List(ctx context.Context, at Target) ([]*Backup, error) {
 	}
 	all := make([]*Backup, 0, len(found))
 	reading, readCtx := errgroup.WithContext(ctx)
-	reading.SetLimit(askedAtOnce)
+	reading.SetLimit(maxConcurrentRequests)
 	var readingLarge sync.Mutex
 	for _, b := range found {
 		all = append(all, b)
@@ -162,7 +162,7 @@ func List(ctx context.Context, at Target) ([]*Backup, error) {
 		return nil, err
 	}
 	slices.SortFunc(all, func(a, b *Backup) int { return cmp.Compare(a.Name, b.Name) })
-	for _, b := range all { // which come after those that they need
+	for _, b := range all { // A base sorts before the backups that depend on it.
 		if b.Fault != "" || b.After == "" {
 			continue
 		}
@@ -184,8 +184,8 @@ func List(ctx context.Context, at Target) ([]*Backup, error) {
 // brokenBase is the Fault of an incremental backup whose base cannot be restored.
 func brokenBase(name string) string { return "its base backup " + name + " is missing or damaged" }
 
-// readManifest reads the manifest, and sets Fault where something is wrong with it. files are those
-// that there are. The error is one of reading.
+// readManifest loads and validates the manifest. files is the set of all files at the target. A missing,
+// forbidden or invalid manifest sets Fault, and only other read errors are returned.
 func (b *Backup) readManifest(ctx context.Context, files map[string]bool) error {
 	text, err := b.target.Get(ctx, b.Name+"/"+manifestName)
 	switch {
@@ -200,7 +200,7 @@ func (b *Backup) readManifest(ctx context.Context, files map[string]bool) error 
 		return fmt.Errorf("read the manifest of backup %s: %w", b.Name, err)
 	}
 	strict := json.NewDecoder(bytes.NewReader(text))
-	strict.DisallowUnknownFields() // one wrong letter in "after", and changes would pass for everything
+	strict.DisallowUnknownFields() // A corrupted "after" key would make an incremental backup look like a full one.
 	err = strict.Decode(&b.Manifest)
 	b.understood = err == nil && b.Format == format
 	switch {
@@ -221,15 +221,15 @@ func (b *Backup) readManifest(ctx context.Context, files map[string]bool) error 
 	return nil
 }
 
-// ErrNone is returned by Choose where there is no backup to restore.
+// ErrNone is returned by [Choose] if there is no backup to restore.
 var ErrNone = errors.New("no backup can be restored")
 
-// maxAhead is how far ahead of this machine's clock a backup may be that nobody has asked for by its
-// time: behind that, a clock was wrong when it was made, and it may be older than others.
+// maxAhead is how far in the future a backup may have ended and still be chosen automatically. Beyond that, a
+// clock must have been wrong, so the backup may really be older than others.
 const maxAhead = time.Hour
 
-// Choose returns the newest backup that was complete at a moment, or by now where that is zero.
-// If several clusters share the target, filter with [OfCluster] first.
+// Choose returns the newest restorable backup that was complete at the given time. The zero time means now. If
+// several clusters share the target, filter with [OfCluster] first.
 func Choose(all []*Backup, at time.Time) (*Backup, error) {
 	text, clock := "", ""
 	if at.IsZero() {

@@ -140,7 +140,7 @@ func unusedName(b *Backup, known []*Backup) string {
 func (s *saver) removeStopped(ctx context.Context, known []*Backup) {
 	for _, b := range known {
 		c := b.readCheckpoint(ctx)
-		stopped := c != nil && c.Stopped && founded(c.Cluster) == founded(s.ring.Cluster)
+		stopped := c != nil && c.Stopped && clusterIDOf(c.Cluster) == clusterIDOf(s.ring.Cluster)
 		if stopped && ctx.Err() == nil {
 			_ = b.remove(ctx)
 		}
@@ -156,7 +156,7 @@ type cloner interface {
 func (b *Backup) copyFiles(ctx context.Context, from *Backup) error {
 	defer progress.Of(ctx).Start(stepAdopt, 0, from.Size())()
 	copying, copyCtx := errgroup.WithContext(ctx)
-	copying.SetLimit(askedAtOnce)
+	copying.SetLimit(maxConcurrentRequests)
 	for i := range from.Files {
 		copying.Go(func() error { return b.copyFile(copyCtx, from, &from.Files[i]) })
 	}

@@ -7,10 +7,10 @@ import (
 
 // ClusterID returns the ID of the cluster that the backup was taken from, or "" if its manifest
 // cannot be read. Unlike the name in the manifest, it does not change when members are force-removed.
-func (b *Backup) ClusterID() string { return founded(b.Cluster) }
+func (b *Backup) ClusterID() string { return clusterIDOf(b.Cluster) }
 
-// founded returns a cluster's name without the suffix that force-removing members adds.
-func founded(cluster string) string {
+// clusterIDOf returns a cluster's name without the suffix that force-removing members adds.
+func clusterIDOf(cluster string) string {
 	name, _, _ := strings.Cut(cluster, ".")
 	return name
 }
@@ -29,6 +29,6 @@ func Clusters(all []*Backup) (ids []string) {
 // is unknown because their manifest cannot be read.
 func OfCluster(all []*Backup, cluster string) []*Backup {
 	return slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool {
-		return b.Cluster != "" && b.ClusterID() != founded(cluster)
+		return b.Cluster != "" && b.ClusterID() != clusterIDOf(cluster)
 	})
 }

@@ -13,8 +13,8 @@ import (
 	"syscall"
 )
 
-// dir is a directory as a Target. It is made when something is put there, if the one that it is in
-// exists: what is not mounted must not be taken for it.
+// dir is a Target in a local directory. The first Put creates the directory but not its parents, so that backups
+// fail instead of going to the wrong disk if a volume is not mounted.
 type dir string
 
 // List implements Target.

@@ -11,21 +11,21 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/progress"
 )
 
-// LeaseKey is the key by which the nodes of a cluster agree on the one that makes its backups. Its
-// value is a [State], and says how they go.
+// LeaseKey is the key of the lease that elects one node to take a cluster's scheduled backups. Its value is a
+// [State] in JSON.
 const LeaseKey = "thunderdb/backup"
 
 const (
-	// leaseTTL is how long the lease of a node lasts that does not renew it.
+	// leaseTTL is how long the lease lasts unless it is renewed.
 	leaseTTL   = 30 * time.Second
 	renewEvery = leaseTTL / 6
 )
 
-// State is who makes the backups, and what came of it.
+// State names the node that takes the scheduled backups, and gives its latest result.
 type State struct {
 	Node  string    `json:"node"`
-	Last  time.Time `json:"last,omitzero"`   // when the last good backup began
-	Error string    `json:"error,omitempty"` // why there is no newer one
+	Last  time.Time `json:"last,omitzero"`   // the start time of the last successful backup
+	Error string    `json:"error,omitempty"` // the error from the latest attempt, if it failed
 	// Running is set while the node works on a backup, so that a long retry is not duplicated.
 	Running bool `json:"running,omitempty"`
 }
@@ -47,9 +47,9 @@ func (l *lease) step() progress.Step {
 	return progress.Step{Name: l.Step, Estimate: progress.Estimate{Share: l.Share, Left: time.Duration(l.SecondsLeft) * time.Second}}
 }
 
-// acquire gives the lease to the node that mine names, for leaseTTL from now on, if no other node
-// has it. It returns the state of the node that has it, and the zero lease if that is not known.
-// With takeOver, it also takes the lease from an idle holder that reports an error.
+// acquire takes or renews the lease for mine.Node for leaseTTL, unless another node holds it. With takeOver, it
+// also takes the lease from an idle holder that reports an error. It returns the holder's lease, or the zero
+// value if the holder is unknown.
 func acquire(ctx context.Context, db *client.Client, mine lease, takeOver bool) (lease, error) {
 	value, err := json.Marshal(mine)
 	if err != nil {
@@ -71,7 +71,7 @@ func acquire(ctx context.Context, db *client.Client, mine lease, takeOver bool) 
 		unless = client.IfMatch(item.ETag)
 	}
 	_, err = db.Put(ctx, LeaseKey, value, unless, client.TTL(leaseTTL), client.ContentType("application/json"))
-	if errors.Is(err, client.ErrPrecondition) { // another was faster
+	if errors.Is(err, client.ErrPrecondition) { // Another node won the race.
 		return lease{}, nil
 	}
 	if err != nil {

@@ -88,10 +88,10 @@ func TestScheduleEndsAChainThatRetentionFoundDamaged(t *testing.T) {
 		Target: at, Every: time.Minute, Keep: time.Hour,
 		Connect: func() (*client.Client, error) { return db, nil }, Logger: hclog.NewNullLogger(),
 	}
-	if _, err := s.attend(t.Context()); !errors.Is(err, ErrDamaged) {
+	if _, err := s.saveAndPrune(t.Context()); !errors.Is(err, ErrDamaged) {
 		t.Fatalf("got %v, want retention to find the damage", err)
 	}
-	_, err := s.attend(t.Context())
+	_, err := s.saveAndPrune(t.Context())
 	must(t, err)
 	if newest(t, at).root().Name == large.Name {
 		t.Error("the retry succeeded, but the newest backup is still damaged")

@@ -11,22 +11,22 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// ErrDamaged is returned for a file that is not as it was written.
+// ErrDamaged is returned if a backup file has been corrupted or modified.
 var ErrDamaged = errors.New("the file is damaged")
 
-// reader reads the records of a backup's own files, in their order. It has one packed file at a time
-// in memory.
+// reader reads one backup's records in order, excluding its base backups. It holds one compressed file in memory
+// at a time.
 type reader struct {
 	from   *Backup
-	files  []File         // that are left
-	text   *zstd.Decoder  // of the file that is read
-	lines  *bufio.Scanner // of text; nil before the first file
-	now    record         // the last that was read
-	number int64          // of now, from 1
+	files  []File         // the files not opened yet
+	text   *zstd.Decoder  // decompresses the current file
+	lines  *bufio.Scanner // splits text into lines; nil before the first file
+	now    record         // the current record
+	number int64          // the current record's position, counting from 1
 	ended  bool
 }
 
-// newReader returns a reader whose text the caller must close.
+// newReader returns a reader for b. The caller must call Close on its text field.
 func newReader(b *Backup) (*reader, error) {
 	text, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
 	return &reader{from: b, files: b.Files, text: text}, err
@@ -55,13 +55,13 @@ func (r *reader) next(ctx context.Context) error {
 	return nil
 }
 
-// open reads a file, and checks it.
+// open loads a file, verifies its checksum, and starts decompressing it.
 func (r *reader) open(ctx context.Context, f *File) error {
-	packed, err := r.from.readFile(ctx, f)
+	compressed, err := r.from.readFile(ctx, f)
 	if err != nil {
 		return err
 	}
 	r.lines = bufio.NewScanner(r.text)
-	r.lines.Buffer(nil, math.MaxInt) // a line is as long as a value may be
-	return r.text.Reset(bytes.NewReader(packed))
+	r.lines.Buffer(nil, math.MaxInt) // A line holds a whole value, so it can be very long.
+	return r.text.Reset(bytes.NewReader(compressed))
 }

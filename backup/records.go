@@ -11,13 +11,13 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// record is a line of a backup.
+// record is a parsed line of a backup.
 type record struct {
-	line      []byte // without its line break; valid until the next one is read
-	partition int    // of the key
+	line      []byte // without the newline; valid until the next record is read
+	partition int    // the key's partition
 	key       string // in stored form, by which backups are sorted
 	deleted   bool
-	expires   time.Time // zero is never
+	expires   time.Time // zero if the key never expires
 	// A large collection takes several lines. part counts them from 1, and all but the last have more.
 	part int
 	more bool
@@ -39,9 +39,9 @@ var (
 	errRepeated = errors.New("the backup has another record of this key")
 )
 
-// parseRecord reads a line of a backup that has so many partitions.
+// parseRecord parses a line of a backup. partitions is the partition count from its manifest.
 func parseRecord(line []byte, partitions int) (record, error) {
-	var doc struct { // what client.Record has, without the value: that is passed on as it stands
+	var doc struct { // A subset of client.Record. The value is passed on without being decoded.
 		Key     *string      `json:"key"`
 		KeyB64  []byte       `json:"key_b64"`
 		DB      namespace.ID `json:"db"`

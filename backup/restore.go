@@ -14,10 +14,10 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 )
 
-// Content is what a backup has of the keys with a prefix.
+// Content holds the counts of records that [Backup.Check] found under a key prefix.
 type Content struct {
-	Records int64 // keys with a value
-	Expired int64 // and those whose value has expired since
+	Records int64 // live keys
+	Expired int64 // keys that have expired since the backup
 	Invalid int64 // records that cannot be restored; those without a readable key count for every prefix
 }
 
@@ -29,8 +29,8 @@ func (b *Backup) OnlyDatabase(db int) *Backup {
 	}
 }
 
-// Check reads the whole backup, with those that it consists of, and says what it has of the keys
-// with a prefix. The error is ErrDamaged where it is not as it was written.
+// Check reads the backup and all its base backups, and counts the keys that start with prefix. It returns
+// [ErrDamaged] if a file is corrupted.
 func (b *Backup) Check(ctx context.Context, prefix string) (Content, error) {
 	known := b.surveyed()
 	for {
@@ -60,8 +60,8 @@ func (b *Backup) Check(ctx context.Context, prefix string) (Content, error) {
 	}
 }
 
-// values calls visit for each value of a key with a prefix, and is otherwise like read. It skips the
-// lease, which says who made the backup.
+// values reads the backup's chain, and calls visit for each record under prefix, except deletions and the backup
+// lease. See read for known and the result.
 func (b *Backup) values(ctx context.Context, prefix string, known *irregular, visit func(r *record, expired bool) error) (*irregular, error) {
 	now := time.Now()
 	return b.read(ctx, known, func(r *record) error {
@@ -83,21 +83,21 @@ func (b *Backup) values(ctx context.Context, prefix string, known *irregular, vi
 type Mode int
 
 const (
-	// Missing stores values as new writes, and leaves keys alone that have a value by now.
+	// Missing restores only the keys that do not exist in the cluster, and gives them new versions.
 	Missing Mode = iota
-	// Overwrite stores all values as new writes.
+	// Overwrite restores all keys, replacing any current values, and gives them new versions.
 	Overwrite
-	// KeepVersions is Missing, but values keep their versions: see [client.KeepVersions]. The next
-	// backup of the cluster is then a full one.
+	// KeepVersions restores only missing keys, with their original versions; see [client.KeepVersions]. The
+	// cluster's next backup is then a full one.
 	KeepVersions
 )
 
-// Restore stores the values of the keys with a prefix in a cluster, with their content types and
-// expiry, and returns the totals. What has expired since is left out. Keys that are left alone are
-// counted as Existing; no key is ever deleted. Records that fail are counted and reported as
-// [client.Client.Import] does, with the key at the start of the error.
+// Restore writes the keys that start with prefix to a cluster, with their content types and expiry times, and
+// returns the totals. It omits expired keys, and never deletes a key. Keys skipped because they already exist
+// count as Existing.
 //
-// So are the backup's invalid records, after all others.
+// Failed records are counted and passed to report as in [client.Client.Import], with the key at the start of the
+// error. The backup's invalid records are reported last, in the same way.
 //
 // Restore calls Check unless that has succeeded before. After an error Restore may be called again.
 func (b *Backup) Restore(

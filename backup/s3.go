@@ -24,17 +24,17 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// s3 is a bucket as a Target, or what begins with a prefix in it.
+// s3 is a Target in an S3 bucket, optionally under a prefix.
 type s3 struct {
 	client   *minio.Client
 	endpoint s3Endpoint
 	bucket   string
-	prefix   string        // "" or with a slash at its end
+	prefix   string        // empty, or ends in a slash
 	stall    time.Duration // stallTimeout, except in tests
 }
 
-// openS3 returns the target that BUCKET/PREFIX names. Where it is, and who asks, comes from the
-// variables, files and services that AWS's own programs use.
+// openS3 returns the target for BUCKET/PREFIX. The endpoint and credentials come from the standard AWS sources:
+// environment variables, the credentials file and IAM.
 func openS3(text string) (Target, error) {
 	bucket, prefix, _ := strings.Cut(text, "/")
 	if bucket == "" {
@@ -128,7 +128,7 @@ func (s *s3) Remove(ctx context.Context, name string) error {
 		return err
 	}
 	removing, ctx := errgroup.WithContext(ctx)
-	removing.SetLimit(askedAtOnce)
+	removing.SetLimit(maxConcurrentRequests)
 	for rest := range found {
 		if rest != "" && !strings.HasPrefix(rest, "/") {
 			continue
@@ -142,7 +142,7 @@ func (s *s3) Remove(ctx context.Context, name string) error {
 	return removing.Wait()
 }
 
-// outageError marks a failure of S3 that may pass.
+// outageError marks an S3 failure that may be temporary.
 type outageError struct{ error }
 
 func (e outageError) Unwrap() error { return e.error }

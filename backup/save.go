@@ -166,7 +166,7 @@ func (s *saver) list(ctx context.Context) ([]*Backup, error) {
 		return nil, err
 	}
 	ids := Clusters(all)
-	hasOwn := slices.Contains(ids, founded(s.ring.Cluster))
+	hasOwn := slices.Contains(ids, clusterIDOf(s.ring.Cluster))
 	switch denied := checkAccess(all); {
 	case denied != nil && hasOwn:
 		warning.Add(ctx, denied.Error())
@@ -279,8 +279,8 @@ func (b *Backup) discard(ctx context.Context) {
 	_ = b.remove(ctx)
 }
 
-// nameOf returns the name of a backup that began at a moment, which clocks of clusters tell to the
-// millisecond. The digits behind that are drawn: two may begin at once.
+// nameOf returns the name for a backup that started at began. The cluster reports that time in milliseconds, so
+// random microseconds are added to distinguish backups that start together.
 func nameOf(began time.Time) string {
 	return began.Add(time.Duration(rand.IntN(1000)) * time.Microsecond).UTC().Format(nameFormat)
 }
@@ -293,8 +293,7 @@ func (b *Backup) writeManifest(ctx context.Context) error {
 	return b.put(ctx, manifestName, append(text, '\n'))
 }
 
-// remove removes a backup, its manifest first: without that, one that is half removed is known as
-// such.
+// remove deletes a backup. It deletes the manifest first, so that a partly deleted backup appears unfinished.
 func (b *Backup) remove(ctx context.Context) error {
 	if d, ok := b.target.(dir); ok && d.isLink(b.Name) {
 		return d.Remove(ctx, b.Name) // only the link: the files are outside the target

@@ -19,14 +19,15 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/warning"
 )
 
-// Schedule makes backups regularly. Of all nodes of a cluster that run one, a single one does, as
-// long as it is up and succeeds; otherwise another takes over. If two do for a moment, that harms nothing.
+// Schedule takes backups periodically. If several nodes of a cluster run one, a lease elects a single node to
+// take the backups. Another takes over if that node goes down or keeps failing. A brief overlap is harmless.
 type Schedule struct {
 	Target Target
-	Every  time.Duration // from the begin of one to that of the next
-	Keep   time.Duration // as in Prune; 0 is for ever
-	Node   string        // whose it is: unique in the cluster
-	// Connect returns a client of the cluster. It is called for each use, for tokens may change.
+	Every  time.Duration // the interval between the starts of consecutive backups
+	Keep   time.Duration // the retention period, as in Prune; 0 keeps backups forever
+	Node   string        // this node's name, which must be unique in the cluster
+	// Connect returns a new client for the cluster, which the Schedule closes. It is called for each use, because
+	// tokens can be rotated.
 	Connect func() (*client.Client, error)
 	Logger  hclog.Logger
 
@@ -39,14 +40,14 @@ type Schedule struct {
 	// holderOK is when renew last saw a new lease holder or one without an error.
 	holderOK time.Time
 	running  atomic.Bool      // work is in progress
-	tracker  progress.Tracker // follows that work
+	tracker  progress.Tracker // the progress of that work
 
-	mu       sync.Mutex         // guards what follows
-	state    State              // of the node that makes the backups, as far as this one knows
+	mu       sync.Mutex         // guards the fields below
+	state    State              // the lease holder's last known state
 	started  time.Time          // when Run was called
 	leaseErr error              // from the last attempt to read or renew the lease
-	step     progress.Step      // of the lease holder, as of the last renewal
-	cancel   context.CancelFunc // of the latest work, or nil
+	step     progress.Step      // the lease holder's progress at the last renewal
+	cancel   context.CancelFunc // cancels the latest work; may be nil
 }
 
 const (
@@ -59,12 +60,12 @@ const (
 	logEvery = time.Minute
 )
 
-// Run makes backups until ctx ends, while no other node does.
+// Run competes for the lease, and takes backups while it holds it. It returns when ctx is done.
 func (s *Schedule) Run(ctx context.Context) {
 	s.mu.Lock()
 	s.started = time.Now()
 	s.mu.Unlock()
-	turns := make(chan struct{}, 1) // gets one each time that the lease is renewed
+	turns := make(chan struct{}, 1) // Signaled each time the lease is renewed.
 	var working sync.WaitGroup
 	working.Go(func() {
 		for range turns {
@@ -86,7 +87,7 @@ func (s *Schedule) Run(ctx context.Context) {
 	working.Wait()
 }
 
-// renew asks for the lease, and reports whether this node has it.
+// renew tries to acquire or extend the lease, and reports whether this node holds it.
 func (s *Schedule) renew(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, renewEvery)
 	defer cancel()
@@ -109,7 +110,7 @@ func (s *Schedule) renew(ctx context.Context) (bool, error) {
 	if now.Node != before.Node {
 		s.Logger.Info("backup lease holder changed", "node", now.Node)
 	}
-	if now.Node != s.Node || before.Node != s.Node { // else this node may know more by now
+	if now.Node != s.Node || before.Node != s.Node { // A continuing holder's own state may be newer than the lease.
 		s.set(func(state *State) { *state = now.State })
 	}
 	s.mu.Lock()
@@ -121,7 +122,7 @@ func (s *Schedule) renew(ctx context.Context) (bool, error) {
 	return now.Node == s.Node, nil
 }
 
-// State returns how the backups go, as far as this node knows.
+// State returns the status of the scheduled backups, as last seen by this node.
 func (s *Schedule) State() State {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,7 +135,7 @@ func (s *Schedule) set(change func(*State)) {
 	change(&s.state)
 }
 
-// work makes a backup if one is due.
+// work runs a backup if one is due, records the result, and schedules the next attempt.
 func (s *Schedule) work(ctx context.Context) {
 	inherited := s.State().Error != "" && !s.failed
 	if time.Now().Before(s.next) && !inherited {
@@ -145,7 +146,7 @@ func (s *Schedule) work(ctx context.Context) {
 	ctx, finish := s.startWork(ctx)
 	defer finish()
 	var warnings warning.List
-	wait, err := s.attend(warnings.Attach(ctx))
+	wait, err := s.saveAndPrune(warnings.Attach(ctx))
 	for _, text := range warnings.All() {
 		s.Logger.Warn("the backup target needs attention", "problem", text)
 	}
@@ -181,8 +182,8 @@ func (s *Schedule) startWork(ctx context.Context) (_ context.Context, finish fun
 	}
 }
 
-// attend makes a backup if one is due, and returns how long it is until the next one.
-func (s *Schedule) attend(ctx context.Context) (time.Duration, error) {
+// saveAndPrune takes a backup if one is due, applies retention, and returns the time until the next backup.
+func (s *Schedule) saveAndPrune(ctx context.Context) (time.Duration, error) {
 	b, taken, err := s.saveIfDue(ctx)
 	if err == nil && taken && s.Keep > 0 {
 		b, err = s.pruneBesideBackups(ctx, b)

@@ -56,7 +56,7 @@ func TestBackupsContinueDuringSlowRetention(t *testing.T) {
 		Target: at, Every: time.Millisecond, Keep: time.Hour,
 		Connect: func() (*client.Client, error) { return db, nil }, Logger: hclog.NewNullLogger(),
 	}
-	_, err := s.attend(t.Context())
+	_, err := s.saveAndPrune(t.Context())
 	must(t, err)
 	if all, err := List(t.Context(), at); err != nil || len(all) < 3 || time.Since(all[0].Began) > wholeEvery {
 		t.Errorf("the target has %v, want only new backups: %v", all, err)

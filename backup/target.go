@@ -7,20 +7,19 @@ import (
 	"strings"
 )
 
-// Target is where backups are kept, as files whose names have slashes in them. Its methods are
-// safe for concurrent use.
+// Target stores the files of backups under slash-separated names. Its methods must be safe for concurrent use.
 type Target interface {
 	// List returns the names of all files, in any order.
 	List(ctx context.Context) ([]string, error)
-	// Get returns what a file has.
+	// Get returns a file's contents.
 	Get(ctx context.Context, name string) ([]byte, error)
-	// Put makes or replaces a file: as a whole or not at all, whatever breaks off.
+	// Put creates or replaces a file atomically, so that an interruption never leaves a partial file.
 	Put(ctx context.Context, name string, data []byte) error
-	// Remove removes a file, or all whose names begin with name and a slash.
+	// Remove deletes the named file, or all files whose names start with name + "/".
 	Remove(ctx context.Context, name string) error
 }
 
-// Open returns the target that text names: s3://BUCKET/PREFIX, or a directory. It contacts nobody.
+// Open returns the target for s3://BUCKET/PREFIX or a directory path. It does not access the target.
 func Open(text string) (Target, error) {
 	scheme, rest, isURL := strings.Cut(text, "://")
 	switch {
