@@ -1,6 +1,5 @@
-// Package console is the page that a node shows to people: files for a browser, and how they are
-// served. It knows nothing of the node. What the page shows it asks the API for, at the address
-// that it came from.
+// Package console embeds ThunderDB's web console, and serves its static files through [Handler]. The package does
+// not depend on the node: the page gets all its data from the HTTP API at the address that served it.
 //
 // The page uses plain ES modules, so that building it needs no second toolchain.
 package console
@@ -19,12 +18,12 @@ import (
 //go:embed index.html *.js style.css icon.svg
 var files embed.FS
 
-// policy has a browser load nothing but these files, run no script that stands in the page, and
-// refuse to turn any text into HTML. Values are of the same origin as the page.
+// policy is the Content-Security-Policy. It allows only same-origin resources, and forbids inline scripts and
+// parsing strings as HTML. It must be strict, because stored values share the console's origin.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// hello is for programs, which have no use for the page.
+// hello is the plain-text response to GET / for clients such as curl.
 const hello = `This is a ThunderDB node. In a browser, this address shows its console.
 
   curl -X PUT -d 'good morning' %[1]s/v1/kv/greeting
@@ -32,29 +31,29 @@ const hello = `This is a ThunderDB node. In a browser, this address shows its co
   curl %[1]s/v1/cluster
 `
 
-// file is one file as it is sent.
+// file is an embedded file with its Content-Type and ETag.
 type file struct {
 	body       []byte
 	kind, etag string
 }
 
-// Handler returns what serves the page at / and its files in /console/. A program, which
-// does not ask for HTML, gets a few lines of text at /. Whoever serves it has to add
-// X-Content-Type-Options: nosniff, as the API does to all that it answers.
+// Handler serves the console at / and its assets under /console/. A client that does not ask for HTML gets a
+// short usage text at /. The caller must add the header "X-Content-Type-Options: nosniff", as package httpapi
+// does for every response.
 func Handler() http.Handler {
-	// That of the machine may be wrong, and a browser runs no script of another type.
+	// Do not rely on the system's MIME table. It may be wrong, and browsers reject scripts with the wrong type.
 	kinds := map[string]string{
 		".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8",
 		".svg": "image/svg+xml",
 	}
 	served := map[string]file{}
-	entries, _ := files.ReadDir(".") // what is embedded is there
+	entries, _ := files.ReadDir(".") // Reading embedded files cannot fail.
 	for _, entry := range entries {
 		body, _ := files.ReadFile(entry.Name())
 		served["/console/"+entry.Name()] = file{body, kinds[path.Ext(entry.Name())], fmt.Sprintf(`"%x"`, sha256.Sum256(body))}
 	}
 	page := served["/console/index.html"]
-	delete(served, "/console/index.html") // its links are for /
+	delete(served, "/console/index.html") // Its relative links work only from /.
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		found, ok := served[r.URL.Path]
 		if r.URL.Path == "/" {
