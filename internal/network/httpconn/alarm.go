@@ -7,26 +7,24 @@ import (
 	"time"
 )
 
-// alarmStep is how often an alarm rings at least while it is wanted later than
-// that. It is no longer than the shortest timeout that is used all the time,
-// so that the next such timeout finds the alarm set early enough.
+// alarmStep is the furthest ahead that rearm sets a socket's deadline. It is no longer than the shortest timeout
+// in regular use, so the next such timeout does not have to move the deadline earlier.
 const alarmStep = 10 * time.Second
 
-// alarm is one of the two deadlines of a Conn. net/http moves them seven times
-// a request, mostly further away, and each time the runtime moves a timer. An
-// alarm is left to ring too early instead: whoever hears it looks whether it
-// was meant, and sets it again if not.
+// alarm is a Conn's read or write deadline, applied lazily. net/http changes the deadlines seven times per
+// request, usually to a later time, and each change would update a runtime timer. An alarm keeps the earlier
+// deadline on the socket instead. If that expires, the read or write calls tooEarly, and retries.
 type alarm struct {
 	arm   func(time.Time) error
 	made  time.Time
-	exact bool // it never rings too early: what it ends cannot be tried again
+	exact bool // Apply every deadline immediately, because a call that timed out cannot be retried.
 
-	mu     sync.Mutex // guards what follows
-	wanted time.Time  // zero is never, here and below
-	armed  time.Time  // what arm was told last
+	mu     sync.Mutex // guards the fields below
+	wanted time.Time  // the deadline that the caller requested; zero for none
+	armed  time.Time  // the deadline currently set on the socket; zero for none
 }
 
-// set makes the alarm ring at t, and not before.
+// set changes the requested deadline to t, and updates the socket only if necessary.
 func (a *alarm) set(t time.Time) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -36,15 +34,15 @@ func (a *alarm) set(t time.Time) error {
 	a.wanted = t
 	switch {
 	case t.IsZero() || !a.armed.After(t) && a.armed.After(a.made):
-		return nil // it will ring early enough
+		return nil // The socket's deadline is already early enough.
 	case t.After(a.made) && !a.armed.IsZero() && !a.armed.After(a.made):
-		return a.rearm(time.Now()) // it rings, for net/http wanted to end a read
+		return a.rearm(time.Now()) // Replace the past deadline with which net/http interrupted a read.
 	}
 	a.armed = t
 	return a.arm(t)
 }
 
-// rearm makes the alarm ring no later than wanted. mu is held.
+// rearm sets the socket's deadline to wanted, but at most alarmStep from now. The caller must hold mu.
 func (a *alarm) rearm(now time.Time) error {
 	a.armed = a.wanted
 	if a.wanted.Sub(now) > alarmStep {
@@ -53,8 +51,8 @@ func (a *alarm) rearm(now time.Time) error {
 	return a.arm(a.armed)
 }
 
-// tooEarly reports whether err is a timeout that was not wanted yet. If so the
-// alarm is set again, and what failed can be tried again.
+// tooEarly reports whether err is a timeout that occurred before the requested deadline. If so, it extends the
+// socket's deadline, and the caller should retry.
 func (a *alarm) tooEarly(err error) bool {
 	if a.exact || !errors.Is(err, os.ErrDeadlineExceeded) {
 		return false

@@ -1,5 +1,5 @@
-// Package httpconn is the fast path under net/http. On its connections a small request costs
-// little more than its work. Each connection knows whether its client still sends and reads.
+// Package httpconn wraps client connections to reduce net/http's overhead per request. It also tracks whether
+// each client is still sending and reading, so that stalled clients can be disconnected.
 package httpconn
 
 import (
@@ -16,18 +16,17 @@ import (
 	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
-// Listener makes a Conn of each connection that it accepts. The http.Server that it is
-// for has NewContext for its ConnContext, and calls Conn.Follow in its ConnState.
+// Listener wraps each accepted connection in a Conn. An http.Server that uses it must set ConnContext to
+// NewContext, and call Conn.Follow from ConnState.
 type Listener struct {
 	net.Listener
-	// Admit is asked once for a request whose headers are long, before more of them is
-	// read than net/http has a buffer for. It returns what is to be called when the
-	// request was answered; false refuses it with 429. ctx ends with the connection. nil
-	// admits all.
+	// Admit, if not nil, is called once for a request whose headers exceed net/http's 4 KiB buffer, before the
+	// rest is read. If it returns false, the request is rejected with 429. Otherwise done is called after the
+	// response. ctx is canceled when the connection closes.
 	Admit func(ctx context.Context, c *Conn) (done func(), ok bool)
 }
 
-// Accept waits for the next connection.
+// Accept implements net.Listener, and returns a *Conn.
 func (l Listener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil {
@@ -38,34 +37,33 @@ func (l Listener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// Conn is a client's connection. Of a request that came by none, it is nil: then its
-// methods that httpapi calls do nothing, but for AddHeader.
+// Conn is a client connection. [Of] returns nil for a request that did not arrive through a Listener, so the
+// methods that handlers call accept a nil receiver. They then do nothing, except for AddHeader.
 //
-// It relies on what net/http does on purpose: it buffers a response, so that
-// the write that begins it holds its whole status line, and has flushed the
-// one before by then.
+// Conn relies on net/http's buffering: the first write of a response contains the whole status line, and the
+// previous response has been flushed by then.
 type Conn struct {
 	net.Conn
-	header []byte // lines for the next response; for the goroutine that serves
-	space  []byte // for a write with them
+	header []byte // extra header lines for the next response; used only by the serving goroutine
+	space  []byte // scratch buffer for inserting those lines
 
-	// served ends when the connection is closed, or the server gives up what it has
-	// not answered. It is the connection's own, for all calls wait in it.
+	// served is canceled when the connection closes or the server aborts its remaining requests. Each connection
+	// has its own, because every call waits on it.
 	served context.Context
 	end    context.CancelFunc
 
 	reading, writing alarm
-	deaf             atomic.Bool  // nothing more is read
+	readsStopped     atomic.Bool  // set by StopReading
 	watch            atomic.Int32 // see SkipWatch
 	progress
 
-	// What follows is for the goroutine that serves.
-	admit   func(context.Context, *Conn) (done func(), ok bool) // Listener.Admit
-	done    func()                                              // what that has returned for this request
-	stage   stage
-	head    []byte       // of the request that comes or is served; empty where it is not known
-	asked   int          // bytes that were read since the last one was answered
-	emptied [2]time.Time // when the last two reads began that took all that had come, the latest first
+	// Only the serving goroutine uses the fields below.
+	admit        func(context.Context, *Conn) (done func(), ok bool) // Listener.Admit
+	done         func()                                              // returned by admit for the current request
+	stage        stage
+	head         []byte       // the current request's raw line and headers; empty if unknown
+	requestBytes int          // bytes read since the last response
+	emptied      [2]time.Time // start times of the last two reads that drained the socket, latest first
 }
 
 func newConn(c net.Conn) *Conn {
@@ -74,16 +72,16 @@ func newConn(c net.Conn) *Conn {
 	made := &Conn{
 		Conn:    c,
 		reading: alarm{arm: c.SetReadDeadline, made: now},
-		writing: alarm{arm: c.SetWriteDeadline, made: now, exact: byTLS}, // after a timeout, TLS writes nothing more
+		writing: alarm{arm: c.SetWriteDeadline, made: now, exact: byTLS}, // A write timeout breaks a TLS connection for good.
 	}
-	made.still.Store(now.UnixNano())
+	made.lastProgress.Store(now.UnixNano())
 	return made
 }
 
 // connKey is the key of a request's *Conn in its context.
 type connKey struct{}
 
-// NewContext is for http.Server.ConnContext.
+// NewContext stores conn in the context, so that [Of] can find it. Use it as http.Server.ConnContext.
 func NewContext(ctx context.Context, conn net.Conn) context.Context {
 	c, ok := conn.(*Conn)
 	if !ok {
@@ -93,13 +91,13 @@ func NewContext(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// Of returns the connection that a request came by, nil where no Listener accepted it.
+// Of returns a request's connection, or nil if it was not accepted by a Listener.
 func Of(r *http.Request) *Conn {
 	c, _ := r.Context().Value(connKey{}).(*Conn)
 	return c
 }
 
-// Age returns how old the connection is at a time.
+// Age returns the time from accepting the connection until now.
 func (c *Conn) Age(now time.Time) time.Duration {
 	if c == nil {
 		return 0
@@ -107,14 +105,13 @@ func (c *Conn) Age(now time.Time) time.Duration {
 	return now.Sub(c.reading.made)
 }
 
-// ByTLS reports whether a Write that has timed out was the last one.
+// ByTLS reports whether the connection uses TLS, in which case it cannot be written to after a write timeout.
 func (c *Conn) ByTLS() bool { return c.writing.exact }
 
-// Context returns a context for what a request began: unlike the request's own, it
-// does not end when the client has nothing more to send. That may be all that the
-// client says by it, as nc -N does, and a write that is half done is better ended.
-// What takes any number of pages keeps to the request's context: nothing else would
-// end it for a client that is gone.
+// Context returns the context for a request's operations. Unlike r.Context(), it is not canceled when the client
+// stops sending. The client may have only half-closed the connection, as "nc -N" does, and it is better to finish
+// a write that has started. Unbounded work such as an export should use r.Context(), because nothing else would
+// stop it if the client is gone.
 func Context(r *http.Request) context.Context {
 	if c := Of(r); c != nil {
 		return c.served
@@ -122,11 +119,12 @@ func Context(r *http.Request) context.Context {
 	return r.Context()
 }
 
-// Arrival is [Conn.Arrival] of the connection that a request came by.
+// Arrival returns when a request's last bytes arrived. See [Conn.Arrival].
 func Arrival(r *http.Request, slack time.Duration) time.Time { return Of(r).Arrival(slack) }
 
-// Arrival returns when the last bytes came, or up to slack before, which may spare a system call;
-// a time long ago where the client has given up what it asked for.
+// Arrival returns when the last bytes reached this machine. The result may be up to slack too early, if that
+// saves a system call. If the client has abandoned its request, the result is far in the past, so that the
+// request times out.
 func (c *Conn) Arrival(slack time.Duration) time.Time {
 	return c.ArrivalUnderLoad(slack, func(socket.State) bool { return false })
 }
@@ -138,7 +136,7 @@ func (c *Conn) ArrivalUnderLoad(slack time.Duration, explainsDelay func(socket.S
 		return now
 	}
 	if before := c.emptied[1]; now.Sub(before) < slack {
-		return before // what was read last had not come by then
+		return before // The latest data arrived after this time.
 	}
 	state := socket.Of(c.Conn)
 	if state.GivenUp() && !explainsDelay(state) {
@@ -147,7 +145,7 @@ func (c *Conn) ArrivalUnderLoad(slack time.Duration, explainsDelay func(socket.S
 	return now.Add(-state.Waited)
 }
 
-// Follow takes in that net/http has gone on: a request was read, or answered.
+// Follow records a state change reported by net/http. Call it from http.Server.ConnState.
 func (c *Conn) Follow(state http.ConnState) {
 	switch state {
 	case http.StateNew:
@@ -155,23 +153,23 @@ func (c *Conn) Follow(state http.ConnState) {
 	case http.StateActive:
 		c.stage = serving
 		c.used.Store(true)
-		c.still.Store(0)
+		c.lastProgress.Store(0)
 	case http.StateIdle:
-		c.stage, c.head, c.asked = answered, c.head[:0], 0
+		c.stage, c.head, c.requestBytes = answered, c.head[:0], 0
 		c.watch.Store(watchUndecided)
 		fallthrough
-	case http.StateClosed: // the stage stays: net/http's read in the background may not have ended
-		c.still.Store(time.Now().UnixNano())
+	case http.StateClosed: // Leave stage unchanged, because net/http's background read may still use it.
+		c.lastProgress.Store(time.Now().UnixNano())
 		if c.done != nil {
 			c.done()
-			c.done, c.head = nil, nil // which is long
+			c.done, c.head = nil, nil // Drop the buffer that the long headers enlarged.
 		}
 	}
 }
 
-// AddHeader adds lines, each of which ends with \r\n, to the header of the response that is
-// written next. net/http copies, sorts and checks each header of its own, which for the nine
-// of a GET takes longer than the GET. w is that response, for where c is nil.
+// AddHeader adds raw header lines, each ending in \r\n, to the next response. This bypasses net/http, whose
+// copying, sorting and validation of a GET's nine headers takes longer than the GET itself. If c is nil, the
+// lines are set on w instead.
 func (c *Conn) AddHeader(w http.ResponseWriter, lines []byte) {
 	if c != nil {
 		c.header = append(c.header, lines...)
@@ -194,7 +192,7 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 		c.stage++
 	}
 	if !t.IsZero() && t.Before(c.reading.made) && c.watch.Load() == watchSkipped {
-		return nil // it is meant to interrupt the background read, which will not wait
+		return nil // net/http wants to interrupt its background read, but SkipWatch keeps that from blocking.
 	}
 	return c.reading.set(t)
 }
@@ -202,9 +200,8 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 // SetWriteDeadline sets the time after which Write fails, zero for never.
 func (c *Conn) SetWriteDeadline(t time.Time) error { return c.writing.set(t) }
 
-// CloseWrite ends the sending half, where there are halves: net/http does so
-// before it closes a connection whose client is still sending, which would
-// otherwise lose the answer.
+// CloseWrite half-closes the connection, if that is supported. net/http calls it before closing a connection
+// whose client is still sending, because the client could otherwise lose the response.
 func (c *Conn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
@@ -212,46 +209,43 @@ func (c *Conn) CloseWrite() error {
 	return nil
 }
 
-// StopReading makes Read find the end from now on. So the connection is closed
-// after the response under way, and net/http, which looks for the end of a
-// request's body after its handler, does not wait for it.
+// StopReading makes all later reads return io.EOF. net/http then does not wait for the rest of the request body,
+// and closes the connection after the current response.
 func (c *Conn) StopReading() {
 	if c != nil {
-		c.deaf.Store(true)
+		c.readsStopped.Store(true)
 	}
 }
 
-// lingering is how long a client that may still be sending has to read its
-// answer: what comes once the connection is closed makes its kernel drop what
-// it did not read yet. It is net/http's time for the same.
-const lingering = 500 * time.Millisecond
+// lingerTime is how long a client that may still be sending has to read its response. Data that arrives after the
+// close triggers a reset, which makes the client's kernel discard unread data. net/http uses the same delay.
+const lingerTime = 500 * time.Millisecond
 
-// Close ends the connection; where the client may still be sending, the sending
-// half at once and the other one later. It does not wait: net/http calls it
-// under the lock of the whole server too.
+// Close closes the connection. After StopReading, the client may still be sending, so Close half-closes at once
+// and finishes in the background. It must not block, because net/http may call it with the server's lock held.
 func (c *Conn) Close() error {
 	if c.end != nil {
 		c.end()
 	}
-	if c.deaf.Load() && c.CloseWrite() == nil {
-		time.AfterFunc(lingering, func() { _ = c.Conn.Close() }) // nobody is left to tell
+	if c.readsStopped.Load() && c.CloseWrite() == nil {
+		time.AfterFunc(lingerTime, func() { _ = c.Conn.Close() }) // There is no caller to report an error to.
 		return nil
 	}
 	return c.Conn.Close()
 }
 
-// Reset breaks the connection, and the client sees that. Close is still to be called: by TLS,
-// it would tell the client that this is the end.
+// Reset aborts the connection with a TCP reset, so that the client sees an error. The caller must still call
+// Close, but only afterward, because with TLS, Close signals a clean end of the stream.
 func (c *Conn) Reset() {
 	if c == nil {
 		return
 	}
 	if tcp := socket.TCP(c.Conn); tcp != nil {
-		_ = errors.Join(tcp.SetLinger(0), tcp.Close()) // fails only where it is closed already
+		_ = errors.Join(tcp.SetLinger(0), tcp.Close()) // This fails only if it is already closed.
 	}
 }
 
-// tooBusy is answered to headers that are not admitted.
+// tooBusy is the response to a request that Listener.Admit rejects.
 const tooBusy = "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 1\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 
 // The states of net/http's background read for one request.
@@ -269,11 +263,11 @@ func (c *Conn) SkipWatch() {
 	}
 }
 
-// Read reads what has come.
+// Read implements net.Conn. It also tracks the client's progress, and calls Listener.Admit for long headers.
 func (c *Conn) Read(p []byte) (int, error) {
-	// net/http looks in the background whether the client is still there: while it is served, and
-	// also later if the body was not read to its end.
-	if c.deaf.Load() { // the stage may be changing
+	// net/http detects a disconnect with a one-byte read in the background. That read runs during the handler,
+	// and can outlast it if the body was not fully read.
+	if c.readsStopped.Load() { // Check this first, because stage may then be changing concurrently.
 		return 0, io.EOF
 	}
 	if len(p) == 1 && c.stage == serving {
@@ -282,10 +276,10 @@ func (c *Conn) Read(p []byte) (int, error) {
 		}
 		return c.receive(p)
 	}
-	if c.admit != nil && c.done == nil && c.stage != serving && c.asked >= 4<<10 {
+	if c.admit != nil && c.done == nil && c.stage != serving && c.requestBytes >= 4<<10 {
 		var ok bool
 		if c.done, ok = c.admit(c.served, c); !ok {
-			_, _ = c.send([]byte(tooBusy)) // the connection ends either way
+			_, _ = c.send([]byte(tooBusy)) // The connection closes even if this fails.
 			return 0, io.EOF
 		}
 	}
@@ -294,20 +288,20 @@ func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.receive(p)
 	c.reads.Add(-1)
 	c.keep(p[:n])
-	if n > 0 && n < len(p) && !c.ByTLS() { // which may have more
+	if n > 0 && n < len(p) && !c.ByTLS() { // With TLS, a short read does not prove that the socket is drained.
 		c.emptied[0], c.emptied[1] = began, c.emptied[0]
 	}
-	c.asked += n
-	if c.moved += n; c.moved >= moveBytes {
+	c.requestBytes += n
+	if c.moved += n; c.moved >= minProgressBytes {
 		c.moved = 0
-		c.still.Store(0)
+		c.lastProgress.Store(0)
 	}
 	return n, err
 }
 
 func (c *Conn) receive(p []byte) (int, error) {
 	for {
-		if c.deaf.Load() {
+		if c.readsStopped.Load() {
 			return 0, io.EOF
 		}
 		n, err := c.Conn.Read(p)
@@ -317,12 +311,12 @@ func (c *Conn) receive(p []byte) (int, error) {
 	}
 }
 
-// Write sends p, with the lines that wait after its status line.
+// Write sends p. If p starts a response, it inserts the lines from AddHeader after the status line.
 func (c *Conn) Write(p []byte) (int, error) {
 	if len(c.header) == 0 || !beginsResponse(p) {
 		return c.send(p)
 	}
-	c.still.Store(0) // the client had nothing to read before
+	c.lastProgress.Store(0) // Time spent waiting for the response does not count as a stall.
 	line := bytes.IndexByte(p, '\n') + 1
 	c.space = append(c.space[:0], p[:line]...)
 	c.space = append(c.space, c.header...)
@@ -343,7 +337,7 @@ func beginsResponse(p []byte) bool {
 	return len(p) > len(version) && string(p[:len("HTTP/1.")]) == version[:len("HTTP/1.")] && p[len(version)] != '1'
 }
 
-// sendStep is how much is sent at once, so that it is seen whether the client reads.
+// sendStep is the maximum size of one write, so that a client's progress is visible during a large response.
 const sendStep = 64 << 10
 
 // send writes all of p.
@@ -354,8 +348,8 @@ func (c *Conn) send(p []byte) (sent int, err error) {
 		step := p[sent:min(len(p), sent+sendStep)]
 		n, err := c.Conn.Write(step)
 		sent += n
-		if n >= moveBytes {
-			c.still.Store(0)
+		if n >= minProgressBytes {
+			c.lastProgress.Store(0)
 		}
 		if err == nil && sent == len(p) || err != nil && !c.writing.tooEarly(err) {
 			return sent, err

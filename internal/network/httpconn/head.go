@@ -5,29 +5,28 @@ import (
 	"strings"
 )
 
-// stage is how far net/http is with the requests of a connection.
+// stage is net/http's progress in reading a connection's current request.
 type stage int
 
 const (
-	unfollowed stage = iota // it is not net/http that reads
-	answered                // no request is under way
-	// waiting begins with the first deadline after that, by which the next request is to come.
-	// What net/http reads then begins it, but for three bytes at most that it may have already.
+	unfollowed stage = iota // The connection is not served by net/http.
+	answered                // No request is in progress.
+	// waiting starts when net/http sets the read deadline for the next request's arrival. The next bytes read are
+	// the start of that request, except for up to three that net/http may have buffered.
 	waiting
-	heading // begins with the second deadline, by which the rest of the head is to come
-	serving // a request has come whole, but for its body
+	heading // net/http has set a second deadline, for the rest of the headers.
+	serving // The headers are complete, although the body may not be.
 )
 
-// keep takes in what was read: where the next request begins with it, or with what is kept.
+// keep saves p if it belongs to the headers of a request whose start was seen.
 func (c *Conn) keep(p []byte) {
 	if c.stage == waiting || c.stage == heading && len(c.head) > 0 {
 		c.head = append(c.head, p...)
 	}
 }
 
-// Names reports whether the head of the request that is served names a field, also where
-// net/http has deleted it. It is not known of one that was sent before the last answer: nothing
-// tells where in the connection that began.
+// Names reports whether the current request was sent with a header field, even if net/http has since removed it.
+// known is false for a pipelined request, because its start in the byte stream is unknown.
 func (c *Conn) Names(field string) (named, known bool) {
 	if c == nil {
 		return false, false

@@ -7,34 +7,34 @@ import (
 	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
-// progress says how a client gets on, for who has to choose whom to cut off.
+// progress tracks a client's activity, so that the server can choose which clients to disconnect.
 type progress struct {
-	reads  atomic.Int32 // calls that wait for what the client sends
-	writes atomic.Int32 // calls that wait for it to read
-	queued atomic.Bool  // a request waits for memory
-	held   atomic.Int64 // bytes of memory
-	used   atomic.Bool  // a request has come
-	still  atomic.Int64 // since when nothing has moved, in Unix nanoseconds; 0 is just now
-	moved  int          // bytes read that do not count as a move yet
+	reads        atomic.Int32 // reads waiting for the client to send
+	writes       atomic.Int32 // writes waiting for the client to read
+	queued       atomic.Bool  // whether a request is waiting for memory
+	held         atomic.Int64 // bytes of memory reserved for the client
+	used         atomic.Bool  // whether any request has arrived
+	lastProgress atomic.Int64 // the last progress in Unix nanoseconds, or 0 for "just now"
+	moved        int          // bytes read toward the next minProgressBytes
 }
 
-// moveBytes is how much a client has to send or to read at least to get on.
-const moveBytes = 16 << 10
+// minProgressBytes is the minimum that a client must send or read for it to count as progress.
+const minProgressBytes = 16 << 10
 
 var _ socket.Client = (*Conn)(nil)
 
-// Hold takes in that requests hold n bytes more for the client, or fewer.
+// Hold records that n more bytes are reserved for the client. A negative n records a release.
 func (c *Conn) Hold(n int) {
 	if c != nil {
 		c.held.Add(int64(n))
-		c.still.Store(0) // it may have waited for long
+		c.lastProgress.Store(0) // Time spent waiting for memory does not count as a stall.
 	}
 }
 
-// Held returns the sum of the calls of Hold.
+// Held returns the bytes currently reserved for the client.
 func (c *Conn) Held() int { return int(c.held.Load()) }
 
-// Queue takes in whether a request of the client waits for memory.
+// Queue records whether one of the client's requests is waiting for memory.
 func (c *Conn) Queue(waits bool) {
 	if c != nil {
 		c.queued.Store(waits)
@@ -43,7 +43,7 @@ func (c *Conn) Queue(waits bool) {
 
 // WaitsSince implements socket.Client.
 func (c *Conn) WaitsSince() (nanoseconds int64, waits bool) {
-	return c.stillSince(), c.reads.Load() > 0 || c.writes.Load() > 0 || c.queued.Load()
+	return c.idleSince(), c.reads.Load() > 0 || c.writes.Load() > 0 || c.queued.Load()
 }
 
 // ActiveSince reports whether a request is waiting or being served, or the client has made progress after t.
@@ -52,22 +52,21 @@ func (c *Conn) ActiveSince(t time.Time) bool {
 	return !waits || since > t.UnixNano() || socket.Unread(c.Conn) > 0
 }
 
-// Unused reports whether no request has come yet.
+// Unused reports whether the connection has yet to receive a request.
 func (c *Conn) Unused() bool { return !c.used.Load() }
 
-// Stalled reports whether the client keeps what others may want, memory or a place among the
-// requests in flight, and has moved nothing since a time; or has hung up while it waited for
-// memory.
+// Stalled reports whether the client holds memory or an in-flight slot, but has made no progress since the given
+// time. It is also true if the client disconnected while waiting for memory.
 func (c *Conn) Stalled(since time.Time) bool {
 	if c.queued.Load() && socket.Of(c.Conn).GivenUp() {
 		return true
 	}
 	keeps := c.writes.Load() > 0 || c.held.Load() > 0 && c.reads.Load() > 0
-	return keeps && c.stillSince() < since.UnixNano()
+	return keeps && c.idleSince() < since.UnixNano()
 }
 
-// Cut ends the connection for a client that stands still. What it has not read is
-// dropped, also by the kernel.
+// Cut disconnects a stalled client. If the client holds memory, Cut resets the connection, so that the kernel
+// also discards its unsent data.
 func (c *Conn) Cut() {
 	if c.held.Load() > 0 {
 		c.Reset()
@@ -75,13 +74,13 @@ func (c *Conn) Cut() {
 	_ = c.Close()
 }
 
-// stillSince returns since when nothing has moved. Who moves says no time, which would
-// take some: the first that looks notes it.
-func (c *Conn) stillSince() int64 {
-	if since := c.still.Load(); since != 0 {
+// idleSince returns the time of the client's last progress, in Unix nanoseconds. To avoid reading the clock,
+// reads and writes only store 0, and the next call of idleSince fills in the time.
+func (c *Conn) idleSince() int64 {
+	if since := c.lastProgress.Load(); since != 0 {
 		return since
 	}
 	now := time.Now().UnixNano()
-	c.still.CompareAndSwap(0, now)
-	return now // not what is there by now: that is 0 where the client has just moved again
+	c.lastProgress.CompareAndSwap(0, now)
+	return now // Do not reload the field, because new progress may have reset it to 0.
 }

@@ -18,7 +18,7 @@ func TestMovingIsNotStalled(t *testing.T) {
 			case <-stop:
 				return
 			default:
-				c.still.Store(0)
+				c.lastProgress.Store(0)
 			}
 		}
 	}()

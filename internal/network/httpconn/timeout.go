@@ -6,30 +6,28 @@ import (
 	"time"
 )
 
-// Timeout is a context that passes its parent on and ends after a time, at
-// the latest. It is context.WithTimeout for work that mostly ends before it
-// looks at its context: no timer runs until Done is called.
+// Timeout is a context like that of context.WithTimeout, but it starts no timer until Done is called. This makes
+// it cheap for operations that usually finish without waiting.
 type Timeout struct {
 	context.Context
 	timeout time.Duration
-	from    time.Time // that it counts from, where that is not zero
+	from    time.Time // when the timeout starts; zero means on first use
 
-	mu     sync.Mutex // guards all below
-	at     time.Time  // zero before the first call
+	mu     sync.Mutex // guards the fields below
+	at     time.Time  // the deadline; zero until it is first needed
 	timed  context.Context
-	cancel context.CancelFunc // not nil when timed is not
+	cancel context.CancelFunc // set together with timed
 	ended  bool
 }
 
-// NewTimeout returns a context that counts from a time or, where that is zero, from the
-// first call of Deadline or Done. Its caller calls End.
+// NewTimeout returns a context that expires timeout after from. If from is zero, the timeout starts at the first
+// call of Deadline or Done. The caller must call End.
 func NewTimeout(parent context.Context, from time.Time, timeout time.Duration) *Timeout {
 	return &Timeout{Context: parent, from: from, timeout: timeout}
 }
 
-// Next returns the context of what the same request asks for next, which has as long
-// again. Where this one is over by more than that, so is the next: the process was
-// stopped meanwhile.
+// Next returns a context with a fresh timeout for the same request's next operation. If t has expired, the new
+// timeout counts from t's deadline, so a request cannot resume after the process was paused for a long time.
 func (t *Timeout) Next() *Timeout {
 	from := time.Now()
 	if at, _ := t.Deadline(); at.Before(from) {
@@ -38,7 +36,7 @@ func (t *Timeout) Next() *Timeout {
 	return NewTimeout(t.Context, from, t.timeout)
 }
 
-// End releases what the context holds. Whoever still waits for it is let go.
+// End cancels the context and releases its timer.
 func (t *Timeout) End() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -52,11 +50,11 @@ func (t *Timeout) End() {
 func (t *Timeout) Deadline() (time.Time, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.fix(), true
+	return t.deadlineLocked(), true
 }
 
-// fix sets the moment at which the context ends. The caller holds mu.
-func (t *Timeout) fix() time.Time {
+// deadlineLocked returns the deadline, and computes it on the first call. The caller must hold mu.
+func (t *Timeout) deadlineLocked() time.Time {
 	if t.at.IsZero() {
 		t.at = t.from.Add(t.timeout)
 		if t.from.IsZero() {
@@ -69,12 +67,12 @@ func (t *Timeout) fix() time.Time {
 	return t.at
 }
 
-// Done returns a channel that is closed when the context ends.
+// Done implements context.Context. The first call starts the timer.
 func (t *Timeout) Done() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.timed == nil {
-		t.timed, t.cancel = context.WithDeadline(t.Context, t.fix())
+		t.timed, t.cancel = context.WithDeadline(t.Context, t.deadlineLocked())
 		if t.ended {
 			t.cancel()
 		}
@@ -91,7 +89,7 @@ func Cancelled(ctx context.Context) <-chan struct{} {
 	return ctx.Done()
 }
 
-// Err returns why the context has ended, or nil.
+// Err implements context.Context.
 func (t *Timeout) Err() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -108,14 +106,14 @@ func (t *Timeout) Err() error {
 	return nil
 }
 
-// Value asks the context with the timer where there is one, so that the
-// context package recognises it as its own and needs no goroutine for it.
+// Value implements context.Context. It delegates to the timer's context if that exists, so that package context
+// can propagate cancellation to child contexts without starting a goroutine.
 func (t *Timeout) Value(key any) any {
 	t.mu.Lock()
-	asked := t.Context
+	ctx := t.Context
 	if t.timed != nil {
-		asked = t.timed
+		ctx = t.timed
 	}
 	t.mu.Unlock()
-	return asked.Value(key)
+	return ctx.Value(key)
 }
