@@ -22,10 +22,10 @@ func Client(config *tls.Config, proxy func(*http.Request) (*url.URL, error)) *ht
 		TLSClientConfig:       config,
 		TLSHandshakeTimeout:   timelimit.Of(3 * time.Second),
 		MaxIdleConnsPerHost:   256,
-		IdleConnTimeout:       30 * time.Second, // below what a node allows
+		IdleConnTimeout:       30 * time.Second, // Shorter than the node's idle timeout.
 		DisableCompression:    true,
 		ForceAttemptHTTP2:     false,    // An import needs HTTP/1.1 full duplex.
-		WriteBufferSize:       64 << 10, // a whole chunk of an import in one piece
+		WriteBufferSize:       64 << 10, // Fits a whole chunk of an import.
 		ReadBufferSize:        16 << 10,
 		ResponseHeaderTimeout: 0, // Callers set a timeout, and an import may be long.
 	}}
@@ -57,13 +57,12 @@ func isLocal(ctx context.Context, host string) bool {
 	return false
 }
 
-// dial connects to a node, so that closing the connection drops what it still has to send. Otherwise,
-// if the network is cut, the system goes on trying to send a write that was given up, and the node may
-// carry it out minutes later.
+// dial connects to a node with lingering disabled, so that Close discards unsent data. Otherwise the kernel would
+// keep retransmitting an abandoned write during a network partition, and the node could apply it minutes later.
 func dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: timelimit.Of(3 * time.Second)}).DialContext(ctx, network, addr)
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // it fails if the connection has ended
+		_ = tcp.SetLinger(0) // This fails only if the connection is closed.
 	}
 	return conn, err
 }
