@@ -20,10 +20,10 @@ func (e protocolError) Error() string { return "ERR Protocol error: " + string(e
 const ErrTooLarge = Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 
 const (
-	maxLine = 64 << 10 // bytes of an inline command
-	maxHead = 32       // bytes of a line that says how much follows
+	maxLine = 64 << 10 // the maximum length of an inline command
+	maxHead = 32       // the maximum length of an array or bulk string header
 
-	keptArgs = 1 << 10 // arguments that a reader keeps room for
+	keptArgs = 1 << 10 // the largest argument slice that a reader keeps for reuse
 
 	// Redis's limits for unauthenticated clients.
 	unauthenticatedArgs  = 10
@@ -46,16 +46,16 @@ type Reader struct {
 	Unauthenticated bool // apply Redis's tighter limits for such clients
 
 	buf      []byte
-	from, to int      // what has come and was not returned is buf[from:to]
-	args     [][]byte // of the requests that were returned since more was read
+	from, to int      // buf[from:to] has been read but not yet returned
+	args     [][]byte // the arguments of the requests returned since the last Fill
 
-	// Those are about the request that begins at from.
-	at      int    // how much of it was parsed
-	left    int    // arguments that it lacks
-	size    int    // bytes of the next argument, -1 where that is not known
-	skip    int    // bytes of an argument that is dropped which are still to come
-	dropped error  // why it is skipped, if it is
-	ends    []span // its arguments, counted from from
+	// The fields below describe the partly parsed request at buf[from].
+	at      int    // bytes parsed so far
+	left    int    // arguments still to parse
+	size    int    // the next argument's size, or -1 if it is not known yet
+	skip    int    // bytes of a discarded argument that remain to be skipped
+	dropped error  // why the request is being discarded, or nil
+	ends    []span // the parsed arguments, as offsets from the request's start
 }
 
 type span struct{ begin, end int }
@@ -186,13 +186,13 @@ func (r *Reader) Fill(src io.Reader) error {
 	return r.More(src)
 }
 
-// end goes on behind a request.
+// end advances past the current request.
 func (r *Reader) end() {
 	r.from += r.at
 	r.at, r.dropped, r.ends = 0, nil, r.ends[:0]
 }
 
-// argument parses the next argument, and reports whether it has come whole.
+// argument parses the next argument, and reports whether it is complete.
 func (r *Reader) argument() (done bool, err error) {
 	if r.size < 0 && r.skip == 0 {
 		size, ok, err := r.head('$', "invalid bulk length", "too big bulk count string")
@@ -214,16 +214,16 @@ func (r *Reader) argument() (done bool, err error) {
 			r.size = size
 		}
 	}
-	come := r.to - r.from - r.at
+	available := r.to - r.from - r.at
 	if r.skip > 0 {
-		n := min(r.skip, come)
+		n := min(r.skip, available)
 		r.from, r.at, r.ends = r.from+r.at+n, 0, r.ends[:0]
 		if r.skip -= n; r.skip == 0 {
 			r.left--
 		}
 		return r.skip == 0, nil
 	}
-	if come < r.size+2 {
+	if available < r.size+2 {
 		return false, nil
 	}
 	r.ends = append(r.ends, span{r.at, r.at + r.size})
@@ -239,7 +239,8 @@ func (r *Reader) exempt() bool {
 		r.Exempt(r.buf[r.from+r.ends[0].begin:r.from+r.ends[0].end], len(r.ends))
 }
 
-// head parses a line that says how much follows, and reports whether it has come.
+// head parses an array or bulk string header, such as *3 or $5. ok is false if the line is incomplete. invalid
+// and endless are the error messages for a malformed and an overlong line.
 func (r *Reader) head(mark byte, invalid, endless string) (n int, ok bool, err error) {
 	rest := r.buf[r.from+r.at : r.to]
 	if len(rest) > 0 && rest[0] != mark {
@@ -260,7 +261,7 @@ func (r *Reader) head(mark byte, invalid, endless string) (n int, ok bool, err e
 	return n, true, nil
 }
 
-// atoi is strconv.Atoi for the short numbers that lengths are, without an allocation.
+// atoi parses a decimal integer of up to 10 digits without allocating.
 func atoi(digits []byte) (n int, ok bool) {
 	negative := len(digits) > 0 && digits[0] == '-'
 	if negative {
@@ -288,8 +289,8 @@ func printable(c byte) string {
 	return string(rune(c))
 }
 
-// inline returns the words of a line, nothing where it has not come whole: then at says how
-// much of it was looked at.
+// inline parses an inline command into its arguments. If the line is incomplete, it returns nil, and records in
+// r.at how much it has scanned.
 func (r *Reader) inline() ([][]byte, error) {
 	rest := r.buf[r.from:r.to]
 	end := bytes.IndexByte(rest[r.at:], '\n')
@@ -302,55 +303,56 @@ func (r *Reader) inline() ([][]byte, error) {
 	line := rest[:r.at+end]
 	r.from += len(line) + 1
 	r.at = 0
-	words, ok := splitWords(bytes.TrimSuffix(line, []byte("\r")))
+	args, ok := splitArgs(bytes.TrimSuffix(line, []byte("\r")))
 	if !ok {
 		return nil, protocolError("unbalanced quotes in request")
 	}
-	return words, nil
+	return args, nil
 }
 
-// splitWords splits a line as redis-cli does: "in quotes" \n, \x0a and the like stand for
-// bytes, 'in these' only \'. It reports whether each quote ends, before a space or the end.
-func splitWords(line []byte) (words [][]byte, ok bool) {
+// splitArgs splits a line into arguments as redis-cli does. Double quotes allow escapes such as \n and \x0a,
+// while single quotes allow only \'. ok is false unless every quote is closed, and followed by white space or the
+// end of the line.
+func splitArgs(line []byte) (args [][]byte, ok bool) {
 	const space = " \t\n\r\v\f\x00"
 	for {
 		if line = bytes.TrimLeft(line, space); len(line) == 0 {
-			return words, true
+			return args, true
 		}
-		var word []byte
+		var arg []byte
 		for len(line) > 0 && bytes.IndexByte([]byte(space), line[0]) < 0 {
 			c := line[0]
 			line = line[1:]
 			if c != '"' && c != '\'' {
-				word = append(word, c)
+				arg = append(arg, c)
 				continue
 			}
-			if word, line, ok = unquote(word, line, c); !ok || len(line) > 0 && bytes.IndexByte([]byte(space), line[0]) < 0 {
+			if arg, line, ok = unquote(arg, line, c); !ok || len(line) > 0 && bytes.IndexByte([]byte(space), line[0]) < 0 {
 				return nil, false
 			}
 		}
-		if word == nil {
-			word = []byte{}
+		if arg == nil {
+			arg = []byte{}
 		}
-		words = append(words, word)
+		args = append(args, arg)
 	}
 }
 
-// unquote appends to word what stands before the closing quote, and returns what is behind it.
-func unquote(word, line []byte, quote byte) (_, rest []byte, ok bool) {
+// unquote appends the unescaped text up to the closing quote to arg, and also returns the rest of the line.
+func unquote(arg, line []byte, quote byte) (_, rest []byte, ok bool) {
 	for len(line) > 0 {
 		c := line[0]
 		line = line[1:]
 		switch {
 		case c == quote:
-			return word, line, true
+			return arg, line, true
 		case c != '\\' || len(line) == 0, quote == '\'' && line[0] != '\'':
-			word = append(word, c)
+			arg = append(arg, c)
 			continue
 		}
 		if quote == '"' && len(line) >= 3 && line[0] == 'x' {
 			if b, err := strconv.ParseUint(string(line[1:3]), 16, 8); err == nil {
-				word, line = append(word, byte(b)), line[3:]
+				arg, line = append(arg, byte(b)), line[3:]
 				continue
 			}
 		}
@@ -358,7 +360,7 @@ func unquote(word, line []byte, quote byte) (_, rest []byte, ok bool) {
 		if at := bytes.IndexByte([]byte("nrtba"), c); at >= 0 && quote == '"' {
 			c = "\n\r\t\b\a"[at]
 		}
-		word = append(word, c)
+		arg = append(arg, c)
 	}
 	return nil, nil, false
 }

@@ -106,7 +106,7 @@ func NullArray() Value { return Value{kind: kindNullArray} }
 // Encoded returns a reply that Append has encoded, typically on another node.
 func Encoded(resp3 []byte) Value { return Value{kind: kindEncoded, data: resp3} }
 
-// EncodedParts is Encoded for a reply that [Chunks] has split.
+// EncodedParts returns a reply from the encoded parts that [Chunks] has produced.
 func EncodedParts(head []byte, tail [][]byte) Value {
 	v := Encoded(head)
 	for _, part := range tail {

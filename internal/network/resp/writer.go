@@ -198,7 +198,7 @@ func (w *Writer) Set(n int) { w.aggregate('~', n, n) }
 // Push starts an out-of-band message of n elements.
 func (w *Writer) Push(n int) { w.aggregate('>', n, n) }
 
-// aggregate starts a RESP3 type that RESP2 represents as an array of so many elements.
+// aggregate starts a RESP3 aggregate type, or the equivalent array in RESP2.
 func (w *Writer) aggregate(marker byte, n, elements int) {
 	if w.RESP3 {
 		w.header(marker, int64(n))
