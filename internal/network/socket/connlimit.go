@@ -13,23 +13,21 @@ import (
 
 // The code in connlimit*.go bounds how many connections are open at a listener.
 
-// ConnLimit are connections that others have opened. Where there are too many, the oldest
-// are closed of the host that has most: so one host cannot keep the others out. Where no
-// host has many, they are the oldest of all. The zero ConnLimit is empty, and safe for
-// concurrent use.
+// ConnLimit limits the number of accepted connections. Above the limit, it closes the oldest connections of the
+// host that has the most, so that one host cannot lock out the others. If no host has many, it closes the oldest
+// overall. The zero value is ready to use, and it is safe for concurrent use.
 type ConnLimit struct {
-	mu      sync.Mutex         // guards what follows
-	open    map[net.Conn]int64 // to its number
-	entered int64              // the number of the last one
+	mu      sync.Mutex         // guards the fields below
+	open    map[net.Conn]int64 // each connection's sequence number
+	entered int64              // the last sequence number assigned
 }
 
-// Client is a connection that knows what its client does. It is judged by that, and not
-// by its age.
+// Client is a connection that tracks its client's activity. ConnLimit ranks it by idle time instead of by age.
 type Client interface {
-	// WaitsSince returns since when the server has waited for the client, in Unix
-	// nanoseconds; and false where it does not, for then the connection stays.
+	// WaitsSince returns when the server started waiting for the client, in Unix nanoseconds. If the server is
+	// not waiting, it returns false, and the connection is not evicted.
 	WaitsSince() (nanoseconds int64, waits bool)
-	// Cut closes the connection at once, whatever the client has not read.
+	// Cut closes the connection immediately, even if the client has not read everything.
 	Cut()
 }
 
@@ -39,17 +37,17 @@ type Evictable interface {
 	Evict()
 }
 
-// Enter takes in a connection, so that there are at most most. It returns those that it
-// has closed for that. Leave is to be called for each that has entered, closed or not.
-func (c *ConnLimit) Enter(conn net.Conn, most int) (closed []net.Conn) {
+// Enter registers a connection. If that exceeds limit, it closes some connections and returns them. The caller
+// must call Leave for every registered connection, including those closed here.
+func (c *ConnLimit) Enter(conn net.Conn, limit int) (closed []net.Conn) {
 	c.mu.Lock()
 	if c.open == nil {
 		c.open = make(map[net.Conn]int64)
 	}
 	c.entered++
 	c.open[conn] = c.entered
-	if len(c.open) > most {
-		closed = c.oldest(most)
+	if len(c.open) > limit {
+		closed = c.oldest(limit)
 	}
 	for _, other := range closed {
 		delete(c.open, other)
@@ -62,20 +60,20 @@ func (c *ConnLimit) Enter(conn net.Conn, most int) (closed []net.Conn) {
 		case Client:
 			client.Cut()
 		default:
-			_ = other.Close() // whoever serves it sees that
+			_ = other.Close() // The goroutine that serves it gets an error.
 		}
 	}
 	return closed
 }
 
-// Leave takes out a connection. It does nothing where that has not entered.
+// Leave unregisters a connection. It ignores one that is not registered.
 func (c *ConnLimit) Leave(conn net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.open, conn)
 }
 
-// All returns the connections. While they are looked at, none can enter or leave.
+// All iterates over the registered connections. Enter and Leave block during the iteration.
 func (c *ConnLimit) All() iter.Seq[net.Conn] {
 	return func(yield func(net.Conn) bool) {
 		c.mu.Lock()
@@ -84,29 +82,29 @@ func (c *ConnLimit) All() iter.Seq[net.Conn] {
 	}
 }
 
-// patience is how long a request has to arrive that is on its way when its server ends.
+// patience is how long a server that is shutting down waits for requests that are already in transit.
 const patience = 200 * time.Millisecond
 
-// CloseUnused closes, in a moment, the connections that are unused then. It is for an
-// http.Server that is to be shut down: Shutdown waits up to five seconds for those on which
-// nothing was asked yet, and HTTP clients dial more connections than they use.
+// CloseUnused closes the connections that are still unused after a short delay. Call it before
+// http.Server.Shutdown, which would wait up to five seconds for connections that never carried a request. HTTP
+// clients often open such spare connections.
 func (c *ConnLimit) CloseUnused(unused func(net.Conn) bool) {
 	time.AfterFunc(patience, func() {
 		for conn := range c.All() {
 			if unused(conn) {
-				_ = conn.Close() // nobody waits for it
+				_ = conn.Close()
 			}
 		}
 	})
 }
 
-// oldest returns the connections to close where most are allowed. The caller holds mu.
-func (c *ConnLimit) oldest(most int) (conns []net.Conn) {
+// oldest selects the connections to close when limit is exceeded. The caller must hold mu.
+func (c *ConnLimit) oldest(limit int) (conns []net.Conn) {
 	type aged struct {
 		net.Conn
-		since int64 // a time or, where all are of another kind than Client, a number
+		since int64 // the start of the wait for a Client, and otherwise the sequence number
 	}
-	var all, crowd []aged // crowd is from the host that has most
+	var all, crowd []aged // crowd holds the connections of the host that has the most.
 	byHost := make(map[netip.Addr][]aged)
 	for conn, since := range c.open {
 		if client, ok := conn.(Client); ok {
@@ -121,14 +119,14 @@ func (c *ConnLimit) oldest(most int) (conns []net.Conn) {
 			crowd = byHost[host]
 		}
 	}
-	many := most / 32
+	many := limit / 32
 	if len(crowd) <= many {
 		crowd = all
 	}
 	slices.SortFunc(crowd, func(a, b aged) int { return cmp.Compare(a.since, b.since) })
 	count := 1
-	if most >= 1024 {
-		count += many // for it takes a while to look at all
+	if limit >= 1024 {
+		count += many // Close a batch, because scanning all connections is slow.
 	}
 	for _, old := range crowd[:min(len(crowd), count)] {
 		conns = append(conns, old.Conn)
@@ -136,8 +134,7 @@ func (c *ConnLimit) oldest(most int) (conns []net.Conn) {
 	return conns
 }
 
-// Host returns the address at the other end of a TCP connection, without its port; of
-// others the zero address.
+// Host returns the remote IP address of a TCP connection, or the zero address for any other connection.
 func Host(conn net.Conn) netip.Addr {
 	if tcp, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
 		return tcp.AddrPort().Addr().Unmap()

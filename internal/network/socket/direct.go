@@ -5,9 +5,9 @@ import (
 	"net"
 )
 
-// Direct returns a connection that behaves like c, and makes its small reads and writes without
-// telling Go's scheduler. They never block. But the scheduler cannot know that: it wakes a thread to
-// watch each one, and another to take over if it lasts 20 µs.
+// Direct wraps c so that small reads and writes use raw system calls, which bypass Go's scheduler. These calls
+// never block, but the scheduler cannot know that. It would wake a thread to monitor each call, and another to
+// take over if the call lasted 20 µs.
 //
 // It returns c itself unless that is a TCP connection on Linux.
 //
@@ -22,16 +22,16 @@ func Direct(c net.Conn) net.Conn {
 	return c
 }
 
-// Dial connects to a host:port by TCP. The connection is [Direct].
+// Dial opens a TCP connection to host:port, and wraps it with [Direct].
 func Dial(ctx context.Context, addr string) (net.Conn, error) {
 	c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	return Direct(c), err
 }
 
-// DirectListener makes each connection that it accepts [Direct].
+// DirectListener wraps each accepted connection with [Direct].
 type DirectListener struct{ *net.TCPListener }
 
-// Accept waits for the next connection.
+// Accept implements net.Listener.
 func (l DirectListener) Accept() (net.Conn, error) {
 	c, err := l.TCPListener.Accept()
 	return Direct(c), err

@@ -14,11 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// directBytes is how much a system call may copy that the scheduler is not told of.
+// directBytes is the largest read or write that bypasses the scheduler.
 const directBytes = 64 << 10
 
-// directConn is what [Direct] returns. It waits in Go's poller like any connection, so deadlines
-// and Close work as always.
+// directConn is a TCP connection that uses raw system calls. It still waits in Go's network poller, so deadlines
+// and Close work as usual.
 type directConn struct {
 	*net.TCPConn
 	in, out transfer
@@ -35,7 +35,7 @@ func direct(c *net.TCPConn) net.Conn {
 	return d
 }
 
-// NetConn returns the connection beneath, for [TCP].
+// NetConn returns the underlying connection, for [TCP].
 func (c *directConn) NetConn() net.Conn { return c.TCPConn }
 
 func (c *directConn) Read(p []byte) (int, error) {
@@ -65,7 +65,7 @@ func (c *directConn) run(t *transfer, p []byte) (int, error) {
 	t.bytes = nil
 	switch {
 	case err != nil:
-		err = errors.Unwrap(err) // of a net.OpError with another Op
+		err = errors.Unwrap(err) // Strip the poller's net.OpError, which names the wrong operation.
 	case t.errno != 0:
 		err = os.NewSyscallError(t.op, t.errno)
 	default:
@@ -74,15 +74,15 @@ func (c *directConn) run(t *transfer, p []byte) (int, error) {
 	return t.done, &net.OpError{Op: t.op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 
-// transfer is the read or the write of a connection. It is kept, so that none allocates.
+// transfer holds the state of a connection's current read or write. It is reused to avoid allocations.
 type transfer struct {
 	op   string
-	poll func(try func(fd uintptr) bool) error // calls try whenever the socket is ready, until it is over
+	poll func(try func(fd uintptr) bool) error // calls try whenever the socket is ready, until it returns true
 	try  func(fd uintptr) (over bool)
 
-	mu    sync.Mutex // held during a transfer; guards what follows
+	mu    sync.Mutex // held during a transfer; guards the fields below
 	bytes []byte
-	done  int // of bytes
+	done  int // bytes transferred so far
 	errno syscall.Errno
 }
 

@@ -4,6 +4,6 @@ package socket
 
 import "net"
 
-// direct changes nothing. The race detector needs package net's own reads and writes: by them it
-// learns what has happened before what.
+// direct returns c unchanged. Race builds use this version on Linux too, because the race detector derives
+// happens-before edges from package net's reads and writes.
 func direct(c *net.TCPConn) net.Conn { return c }

@@ -1,9 +1,9 @@
 // Package socket adds to package net what a node needs from the operating system's network: limits on connections,
 // replaceable sockets for gossip, and details of TCP connections.
 //
-// [Of] asks the kernel how long something has waited on a TCP connection, because the process may have been stopped
-// when it arrived. [Direct] makes small reads and writes cheaper. Both need Linux. On other systems, Of reports no
-// wait, and Direct saves nothing.
+// [Of] asks the kernel how long ago data arrived on a TCP connection, because the process may have been paused
+// since. [Direct] makes small reads and writes cheaper. Both need Linux. On other systems, Of reports no wait,
+// and Direct saves nothing.
 package socket
 
 import (
@@ -11,18 +11,18 @@ import (
 	"time"
 )
 
-// State is what has become of a connection.
+// State is the kernel's view of a TCP connection.
 type State struct {
-	// Waited is how long ago the last bytes came, whether they were read or not.
+	// Waited is the time since data last arrived, whether or not it has been read.
 	Waited time.Duration
-	// HungUp says that the other end sends no more: it has closed the connection, or
-	// its sending half.
+	// HungUp is set if the peer has closed or half-closed the connection.
 	HungUp bool
-	// ClosedAtOnce is set if it is known to have done so right after its last bytes.
+	// ClosedAtOnce is set if the peer is known to have hung up right after sending its last data.
 	ClosedAtOnce bool
-	// Stayed is how long after its last bytes it hung up, or 0 if that is unknown.
+	// Stayed is the time between the peer's last data and its hang-up, or 0 if that is unknown.
 	Stayed time.Duration
-	// Aborted is set if it has reset a connection on which this end has sent nothing. The time of that is unknown.
+	// Aborted is set if the peer reset the connection before this end sent anything. The time of the reset is
+	// unknown.
 	Aborted bool
 }
 
@@ -37,8 +37,7 @@ func Of(c net.Conn) State {
 	return State{}
 }
 
-// TCP returns the TCP connection that c is, or that is beneath it, as beneath TLS; nil if there
-// is none.
+// TCP unwraps layers such as TLS, and returns the underlying TCP connection, or nil if there is none.
 func TCP(c net.Conn) *net.TCPConn {
 	for {
 		over, ok := c.(interface{ NetConn() net.Conn })
@@ -51,7 +50,7 @@ func TCP(c net.Conn) *net.TCPConn {
 	return tcp
 }
 
-// GivenUp reports whether who has sent something does not wait for its answer any more,
-// as far as that can be told: it has lain here for a while, and the other end has hung
-// up. Some hang up their sending half at once and wait all the same.
+// GivenUp reports whether the client has probably abandoned its request: it has hung up, and the request arrived
+// at least a second ago. A hang-up alone is not enough, because some clients half-close right after sending and
+// still wait for the response.
 func (s State) GivenUp() bool { return s.HungUp && s.Waited >= time.Second }

@@ -31,13 +31,13 @@ func ofTCP(c *net.TCPConn) State {
 	_ = raw.Control(func(fd uintptr) { s = ofDescriptor(fd) }) // A closed connection has the zero State.
 	if s.Waited >= time.Second {
 		if several, err := c.MultipathTCP(); several || err != nil {
-			return State{} // this is about one path, and the bytes may have come by another
+			return State{} // TCP_INFO covers one Multipath TCP subflow, but data may have arrived on another.
 		}
 	}
 	return s
 }
 
-// ofDescriptor bypasses Go's scheduler, as [Direct] does.
+// ofDescriptor reads a socket's TCP_INFO with a raw system call, for the reason given at [Direct].
 func ofDescriptor(fd uintptr) State {
 	var info unix.TCPInfo
 	size := uint32(unix.SizeofTCPInfo)
