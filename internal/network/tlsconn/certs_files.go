@@ -6,24 +6,23 @@ import (
 	"fmt"
 )
 
-// The code in certs*.go makes the certificates of a cluster, and reads them.
+// The code in certs*.go creates and loads a cluster's certificates.
 //
-// A cluster has a certificate authority (CA) of its own. A certificate of it belongs to a node
-// if it carries NodeName, else to a client.
+// Each cluster has its own certificate authority (CA). A certificate that the CA has signed identifies a node if
+// it contains NodeName, and otherwise a client.
 
-// NodeName is the DNS name by which a certificate says that it is a node's. Nodes dial each
-// other by it, so their certificates need not name their addresses. No public CA vouches for a
-// name below .internal.
+// NodeName is the DNS name that marks a certificate as a node's. Nodes verify this name when they connect to each
+// other, so their certificates need not list their addresses. No public CA issues certificates under .internal.
 const NodeName = "node.thunderdb.internal"
 
-// CertFiles names files in PEM.
+// CertFiles holds the paths of PEM files.
 type CertFiles struct {
-	CA   string // one or more CAs: a certificate is good if any of them has signed it
-	Cert string // a certificate, followed by those between it and the CA
-	Key  string // its private key
+	CA   string // one or more trusted CA certificates
+	Cert string // the certificate, followed by any intermediates
+	Key  string // the certificate's private key
 }
 
-// ReadCA returns the certificates in the file CA.
+// ReadCA loads the trusted certificates from f.CA.
 func (f CertFiles) ReadCA() (*x509.CertPool, error) {
 	text, err := readPEM(f.CA, "certificate")
 	if err != nil {
@@ -36,7 +35,7 @@ func (f CertFiles) ReadCA() (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// ReadPair returns the certificate in the file Cert with its key.
+// ReadPair loads the certificate and private key from f.Cert and f.Key.
 func (f CertFiles) ReadPair() (tls.Certificate, error) {
 	cert, err := readPEM(f.Cert, "certificate")
 	if err != nil {
@@ -53,7 +52,8 @@ func (f CertFiles) ReadPair() (tls.Certificate, error) {
 	return pair, nil
 }
 
-// ReadNode returns the certificate of a node, and the CA, if that vouches for it as a node's.
+// ReadNode loads a node's certificate and the CA pool. It fails unless the certificate is valid for a node under
+// that CA.
 func (f CertFiles) ReadNode() (tls.Certificate, *x509.CertPool, error) {
 	ca, err := f.ReadCA()
 	if err != nil {
@@ -63,15 +63,15 @@ func (f CertFiles) ReadNode() (tls.Certificate, *x509.CertPool, error) {
 	if err != nil {
 		return tls.Certificate{}, nil, err
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, der := range pair.Certificate[1:] {
-		if cert, err := x509.ParseCertificate(der); err == nil { // else what needs it fails below
-			between.AddCert(cert)
+		if cert, err := x509.ParseCertificate(der); err == nil { // Verify fails below if it needs a malformed one.
+			intermediates.AddCert(cert)
 		}
 	}
-	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} { // a node is both
+	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} { // A node both accepts and dials.
 		_, err := pair.Leaf.Verify(x509.VerifyOptions{
-			DNSName: NodeName, Roots: ca, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{use},
+			DNSName: NodeName, Roots: ca, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{use},
 		})
 		if err != nil {
 			return tls.Certificate{}, nil, fmt.Errorf("%s is not a valid node certificate for the CA in %s: %w", f.Cert, f.CA, err)

@@ -18,14 +18,14 @@ import (
 	"time"
 )
 
-// For how many years a CA is good, and a certificate that it signs.
+// The validity periods, in years, of a CA and of the certificates that it signs.
 const (
 	yearsOfCA   = 10
 	yearsOfCert = 1
 )
 
-// CertDir is a directory with the certificates of a cluster, each as NAME.crt and NAME.key, and
-// its token. The CA is called ca. Files that exist are never overwritten.
+// CertDir is a directory that holds a cluster's token and certificates. Each certificate is stored as NAME.crt
+// and NAME.key, and the CA's name is "ca". Existing files are never overwritten.
 type CertDir string
 
 // Files returns the files of the certificate called name.
@@ -33,12 +33,12 @@ func (d CertDir) Files(name string) CertFiles {
 	return CertFiles{CA: d.path("ca.crt"), Cert: d.path(name + ".crt"), Key: d.path(name + ".key")}
 }
 
-// Token returns the file of the token.
+// Token returns the path of the token file.
 func (d CertDir) Token() string { return d.path("token") }
 
 func (d CertDir) path(name string) string { return filepath.Join(string(d), name) }
 
-// MakeCA makes the directory, a CA and a token.
+// MakeCA creates the directory, a CA and a cluster token.
 func (d CertDir) MakeCA() error {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return err
@@ -55,8 +55,8 @@ func (d CertDir) MakeCA() error {
 	return os.WriteFile(d.Token(), []byte(rand.Text()+rand.Text()+"\n"), 0o600)
 }
 
-// MakeNode makes the certificate of one or more nodes, which clients reach at hosts, IPs or
-// names, and at localhost.
+// MakeNode creates a node certificate, which several nodes may share. It is valid for localhost and for hosts,
+// the IP addresses or DNS names that clients connect to.
 func (d CertDir) MakeNode(name string, hosts []string) error {
 	node := template(name, yearsOfCert)
 	node.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
@@ -76,7 +76,7 @@ func (d CertDir) MakeNode(name string, hosts []string) error {
 	return d.sign(name, node)
 }
 
-// MakeClient makes the certificate of a client.
+// MakeClient creates a client certificate.
 func (d CertDir) MakeClient(name string) error {
 	client := template(name, yearsOfCert)
 	client.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
@@ -93,7 +93,8 @@ func template(name string, years int) *x509.Certificate {
 	}
 }
 
-// sign makes a certificate that the CA in the directory vouches for.
+// sign creates a key and a certificate signed by the directory's CA. The certificate expires no later than the
+// CA.
 func (d CertDir) sign(name string, cert *x509.Certificate) error {
 	ca, err := d.Files("ca").ReadPair()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -108,7 +109,8 @@ func (d CertDir) sign(name string, cert *x509.Certificate) error {
 	return d.make(name, cert, ca.Leaf, ca.PrivateKey)
 }
 
-// make writes a new key and its certificate, which a parent signs with its key; nil is the new one.
+// make generates a key, and writes it with its certificate. signer is parent's private key, or nil for a
+// self-signed certificate.
 func (d CertDir) make(name string, cert, parent *x509.Certificate, signer crypto.PrivateKey) error {
 	files := d.Files(name)
 	if err := absent(files.Cert, files.Key); err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
-// conn is a connection by TLS. An accepted one may turn out to be plain, if TLS is optional.
+// conn is a TLS connection. If TLS is optional, an accepted connection may turn out to be plaintext.
 //
 // It must not expose the handshake methods of tls.Conn. From Go 1.27, net/http calls them, and
 // would consume the first byte before begin has seen it.
@@ -20,8 +20,8 @@ type conn struct {
 	net.Conn // It is the same connection as the field secure.
 	secure   *tls.Conn
 	under    *peeked
-	accepted *TLS        // nil once it is known how the other end speaks; of who reads
-	plain    atomic.Bool // under is used without TLS
+	accepted *TLS        // nil once the protocol has been detected; used only by the reader
+	plain    atomic.Bool // whether the connection is plaintext
 }
 
 // ConnectionState returns the state of TLS. An accepted connection has none before its first Read.
@@ -30,21 +30,21 @@ func (c *conn) ConnectionState() tls.ConnectionState { return c.secure.Connectio
 // NetConn returns the connection below TLS.
 func (c *conn) NetConn() net.Conn { return c.under }
 
-// peeked is a TCP connection of which the first byte was read already.
+// peeked is a TCP connection that replays the byte consumed for protocol detection, and limits the size of the
+// handshake.
 type peeked struct {
 	net.Conn
 	first []byte
-	taken int // bytes that have come since TLS last had something for who reads
+	taken int // bytes received since TLS last returned application data
 }
 
-// maxHandshake is how many bytes others may send in which there is nothing to read but the words
-// of TLS. It keeps up to 256 KiB of them, before it knows who sends them. A certificate has 1 KiB,
-// or one more for each hundred addresses.
+// maxHandshake limits the bytes that a peer may send without any application data. crypto/tls alone would buffer
+// up to 256 KiB for an unauthenticated peer. A certificate takes about 1 KiB, plus 1 KiB per hundred addresses.
 const maxHandshake = 32 << 10
 
 var errHandshake = fmt.Errorf("the TLS handshake exceeds %d bytes; use a shorter certificate chain or fewer host names", maxHandshake)
 
-// Read returns the first byte before what follows.
+// Read returns the peeked byte first, and then reads from the connection.
 func (p *peeked) Read(b []byte) (int, error) {
 	if len(p.first) > 0 {
 		n := copy(b, p.first)
@@ -62,7 +62,7 @@ func (p *peeked) Read(b []byte) (int, error) {
 // NetConn returns the TCP connection.
 func (p *peeked) NetConn() net.Conn { return p.Conn }
 
-// Read reads what has come.
+// Read implements net.Conn. On an accepted connection, the first call performs the handshake.
 func (c *conn) Read(b []byte) (int, error) {
 	if c.accepted != nil {
 		if err := c.begin(); err != nil {
@@ -80,11 +80,12 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// recordHandshake is the first byte of TLS (RFC 8446, section 5.1), and of no HTTP.
+// recordHandshake is the first byte of a TLS connection (RFC 8446, section 5.1). No HTTP request starts with it.
 const recordHandshake = 22
 
-// begin finds out how the other end speaks, and makes the handshake. If nothing comes in time,
-// it can be called again. Other errors are io.EOF: nobody can be told.
+// begin detects from the first byte whether the peer uses TLS, and if so performs the handshake. It may be called
+// again if reading that byte times out. Later failures are logged and returned as io.EOF, because the caller
+// could not send an error response.
 func (c *conn) begin() error {
 	var first [1]byte
 	if _, err := io.ReadFull(c.under.Conn, first[:]); err != nil {
@@ -110,16 +111,16 @@ func (c *conn) begin() error {
 	return io.EOF
 }
 
-// needsTLS is the answer to HTTP without TLS. Nodes log its first line.
+// needsTLS is the response to a plaintext HTTP request. A node that receives it logs its first line.
 const needsTLS = "HTTP/1.1 400 This port requires TLS\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" +
 	"This port requires TLS: use https://, or pass --tls-ca to the thunderdb command.\n"
 
-// redisNeedsTLS is the same to a client that speaks Redis's protocol, whose requests begin with *.
+// redisNeedsTLS is the response to a plaintext Redis request, which starts with *.
 const redisNeedsTLS = "-ERR this port requires TLS\r\n"
 
-// refuse tells a client that has begun with a byte which is none of TLS.
+// refuse tells a plaintext client that TLS is required, in the protocol that its first byte suggests.
 func (c *conn) refuse(first byte) error {
-	// If something was left unread, the kernel would drop the answer.
+	// Closing with unread input would reset the connection, and the client could lose the response.
 	_, _ = c.under.Conn.Read(make([]byte, 16<<10))
 	answer := needsTLS
 	if first == '*' {
@@ -129,7 +130,7 @@ func (c *conn) refuse(first byte) error {
 	return errors.New("the client did not use TLS")
 }
 
-// Write sends b.
+// Write implements net.Conn.
 func (c *conn) Write(b []byte) (int, error) {
 	if c.plain.Load() {
 		return c.under.Write(b)
@@ -137,13 +138,13 @@ func (c *conn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// Close ends the connection.
+// Close implements net.Conn.
 func (c *conn) Close() error {
 	defer c.cutSoon().Stop()
-	return c.Conn.Close() // of a plain one, too: TLS says nothing if there was no handshake
+	return c.Conn.Close() // This also suits plaintext, because TLS sends no alert without a handshake.
 }
 
-// CloseWrite ends the sending half.
+// CloseWrite half-closes the connection.
 func (c *conn) CloseWrite() error {
 	if c.plain.Load() {
 		return c.under.Conn.(interface{ CloseWrite() error }).CloseWrite()
@@ -152,10 +153,10 @@ func (c *conn) CloseWrite() error {
 	return c.secure.CloseWrite()
 }
 
-// farewell is how long it may take to tell the other end that the connection ends. TLS would
-// wait 5 s if that reads nothing, and whoever closes a connection may hold a lock.
-const farewell = 50 * time.Millisecond
+// closeNotifyTimeout limits the time to send the TLS close_notify alert. crypto/tls would wait 5 s for a peer that is not
+// reading, and the caller of Close may hold a lock.
+const closeNotifyTimeout = 50 * time.Millisecond
 
 func (c *conn) cutSoon() *time.Timer {
-	return time.AfterFunc(farewell, func() { _ = c.under.Close() }) // it is of no more use
+	return time.AfterFunc(closeNotifyTimeout, func() { _ = c.under.Close() }) // This interrupts a blocked alert.
 }

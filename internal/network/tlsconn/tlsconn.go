@@ -1,8 +1,7 @@
-// Package tlsconn protects the connections of a node, to clients and to other nodes, by TLS
-// 1.3.
+// Package tlsconn secures a node's client and peer connections with TLS 1.3.
 //
-// Files are read again when they change, so certificates are replaced without a restart. A
-// node knows other nodes by NodeName in their certificates.
+// Certificate files are reloaded when they change, so they can be rotated without a restart. Nodes recognize each
+// other by the NodeName in their certificates.
 //
 // The package also creates and reads a cluster's certificates; see certs_files.go.
 package tlsconn
@@ -23,44 +22,43 @@ import (
 	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
-// Config says how a node speaks TLS.
+// Config holds a node's TLS settings.
 type Config struct {
 	Files CertFiles
-	// ClientAuth says that clients need a certificate of the CA.
+	// ClientAuth requires clients to present a certificate signed by the CA.
 	ClientAuth bool
-	// Optional says that others may speak without TLS: clients, and nodes in both directions.
+	// Optional also allows plaintext, both from clients and to and from other nodes.
 	Optional bool
 	Logger   hclog.Logger
 }
 
-// TLS makes the connections of a node. A nil TLS protects nothing: it makes plain ones. It is
-// safe for concurrent use.
+// TLS dials and accepts a node's connections. A nil *TLS uses plaintext. It is safe for concurrent use.
 type TLS struct {
-	cfg    Config
-	logged logthrottle.Throttle // by host; "" is for the files
-	held   atomic.Pointer[held]
+	cfg         Config
+	logged      logthrottle.Throttle // keyed by remote host, or by "" for reload errors
+	credentials atomic.Pointer[credentials]
 
-	reading sync.Mutex // guards what follows, and is held while the files are read
-	looked  time.Time  // when they were read last
-	warned  time.Time  // that the certificate expires soon
+	reading    sync.Mutex // held while the files are reloaded; guards the fields below
+	lastReload time.Time  // the time of the last reload attempt
+	warned     time.Time  // the time of the last expiry warning
 }
 
-// held is what the files held when they were right last.
-type held struct {
+// credentials holds the certificate and TLS configurations from the last successful load of the files.
+type credentials struct {
 	cert                  *x509.Certificate
 	caExpiry              time.Time
 	clients, peers, dials *tls.Config
 }
 
-// New reads the files.
+// New loads and validates the certificate files.
 func New(cfg Config) (*TLS, error) {
 	t := &TLS{cfg: cfg}
-	held, err := t.read()
-	t.held.Store(held)
+	loaded, err := t.read()
+	t.credentials.Store(loaded)
 	return t, err
 }
 
-func (t *TLS) read() (*held, error) {
+func (t *TLS) read() (*credentials, error) {
 	pair, ca, err := t.cfg.Files.ReadNode()
 	if err != nil {
 		return nil, err
@@ -68,9 +66,9 @@ func (t *TLS) read() (*held, error) {
 	base := &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{"http/1.1"}, Certificates: []tls.Certificate{pair},
 		ClientCAs: ca, RootCAs: ca, ServerName: NodeName,
-		SessionTicketsDisabled: true, // whoever comes back shows a certificate again
+		SessionTicketsDisabled: true, // Verify certificates on every new connection.
 	}
-	h := &held{cert: pair.Leaf, clients: base.Clone(), peers: base.Clone(), dials: base}
+	h := &credentials{cert: pair.Leaf, clients: base.Clone(), peers: base.Clone(), dials: base}
 	if h.caExpiry, err = t.cfg.Files.CAExpiry(); err != nil {
 		return nil, err
 	}
@@ -84,22 +82,21 @@ func (t *TLS) read() (*held, error) {
 	return h, nil
 }
 
-// rereadPause is how long files are not read again: many may connect at once.
+// rereadPause is the minimum time between reloads, so that a burst of connections reads the files only once.
 const rereadPause = time.Second
 
-// current returns what the files hold now. While that is wrong, for example because only one
-// of them has been replaced yet, it is what they held before. If a disk hangs, only one
-// connection waits for it.
-func (t *TLS) current() *held {
+// current reloads the files if that is due, and returns the latest valid credentials. Invalid files, as in the
+// middle of a rotation, leave the previous credentials in effect. A hanging disk blocks only one caller.
+func (t *TLS) current() *credentials {
 	if t.reading.TryLock() {
 		defer t.reading.Unlock()
-		if now := time.Now(); now.Sub(t.looked) >= rereadPause {
-			t.looked = now
+		if now := time.Now(); now.Sub(t.lastReload) >= rereadPause {
+			t.lastReload = now
 			t.reread()
 			t.warn(now)
 		}
 	}
-	return t.held.Load()
+	return t.credentials.Load()
 }
 
 func (t *TLS) reread() {
@@ -110,7 +107,7 @@ func (t *TLS) reread() {
 		}
 		return
 	}
-	last := t.held.Swap(next)
+	last := t.credentials.Swap(next)
 	if !next.cert.Equal(last.cert) {
 		t.cfg.Logger.Info("reloaded the certificate", "until", next.cert.NotAfter)
 	}
@@ -119,9 +116,9 @@ func (t *TLS) reread() {
 	}
 }
 
-// warn says once a day that the certificate expires soon.
+// warn logs a daily warning during the last tenth of the certificate's lifetime.
 func (t *TLS) warn(now time.Time) {
-	cert := t.held.Load().cert
+	cert := t.credentials.Load().cert
 	soon := cert.NotAfter.Add(-cert.NotAfter.Sub(cert.NotBefore) / 10)
 	if now.After(soon) && now.Sub(t.warned) > 24*time.Hour {
 		t.warned = now
@@ -129,23 +126,23 @@ func (t *TLS) warn(now time.Time) {
 	}
 }
 
-// Clients returns a listener for clients by what l accepts.
+// Clients wraps l with TLS for client connections.
 func (t *TLS) Clients(l net.Listener) net.Listener {
 	if t == nil {
 		return l
 	}
-	return t.listener(l, func(h *held) *tls.Config { return h.clients })
+	return t.listener(l, func(h *credentials) *tls.Config { return h.clients })
 }
 
-// Peers returns a listener for other nodes by what l accepts.
+// Peers wraps l with TLS for connections from other nodes, which must present a node certificate.
 func (t *TLS) Peers(l net.Listener) net.Listener {
 	if t == nil {
 		return l
 	}
-	return t.listener(l, func(h *held) *tls.Config { return h.peers })
+	return t.listener(l, func(h *credentials) *tls.Config { return h.peers })
 }
 
-func (t *TLS) listener(l net.Listener, of func(*held) *tls.Config) net.Listener {
+func (t *TLS) listener(l net.Listener, of func(*credentials) *tls.Config) net.Listener {
 	return &listener{Listener: l, tls: t, config: &tls.Config{
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return of(t.current()), nil },
 	}}
@@ -157,7 +154,7 @@ type listener struct {
 	config *tls.Config
 }
 
-// Accept waits for the next connection. The handshake is made by who reads from it first.
+// Accept implements net.Listener. The handshake is deferred to the connection's first Read.
 func (l *listener) Accept() (net.Conn, error) {
 	accepted, err := l.Listener.Accept()
 	if err != nil {
@@ -179,7 +176,7 @@ func (t *TLS) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err = secure.HandshakeContext(ctx); err == nil {
 		return &conn{Conn: secure, secure: secure, under: under}, nil
 	}
-	_ = dialed.Close() // never used
+	_ = dialed.Close()
 	if plain := (tls.RecordHeaderError{}); t.cfg.Optional && errors.As(err, &plain) {
 		return socket.Dial(ctx, addr)
 	}

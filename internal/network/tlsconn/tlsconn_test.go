@@ -279,7 +279,7 @@ func TestFilesAreReadAgain(t *testing.T) {
 	// serves reports whether clients of the old and of the next CA are served, who trust both.
 	serves := func() [2]bool {
 		node.reading.Lock()
-		node.looked = time.Time{} // long ago
+		node.lastReload = time.Time{} // long ago
 		node.reading.Unlock()
 		addr := serve(t, node.Clients)
 		var is [2]bool
@@ -317,14 +317,14 @@ func TestCloseDoesNotWait(t *testing.T) {
 	d := cluster(t)
 	node := opened(t, Config{Files: d.Files("node")})
 	synctest.Test(t, func(t *testing.T) {
-		for _, cfg := range []*tls.Config{node.held.Load().dials, node.held.Load().clients} {
-			cfg.Time = func() time.Time { return node.held.Load().cert.NotBefore } // not that of the bubble
+		for _, cfg := range []*tls.Config{node.credentials.Load().dials, node.credentials.Load().clients} {
+			cfg.Time = func() time.Time { return node.credentials.Load().cert.NotBefore } // not that of the bubble
 		}
 		here, there := net.Pipe()
-		client := tls.Client(there, node.held.Load().dials)
+		client := tls.Client(there, node.credentials.Load().dials)
 		go func() { _ = client.Handshake() }()
 		under := &peeked{Conn: here}
-		secure := tls.Server(under, node.held.Load().clients)
+		secure := tls.Server(under, node.credentials.Load().clients)
 		c := &conn{Conn: secure, secure: secure, under: under, accepted: node}
 		_ = c.SetReadDeadline(time.Now().Add(time.Second))
 		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
