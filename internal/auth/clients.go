@@ -40,7 +40,7 @@ func (c *Clients) find(token string) *Grant {
 	if all == nil {
 		return nil
 	}
-	var space [128]byte // spares an allocation
+	var space [128]byte // A stack buffer avoids an allocation.
 	return (*all)[sha256.Sum256(append(space[:0], token...))]
 }
 
