@@ -1,5 +1,4 @@
-// Package charset reads text as UTF-8, also where it was saved in UTF-16, as Windows
-// does.
+// Package charset reads text as UTF-8, converting it from the UTF-16 that Windows programs often write.
 package charset
 
 import (
@@ -9,12 +8,11 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-// Mark is the byte order mark in UTF-8. Files may begin with it, and it is no part of
-// their text.
+// Mark is the UTF-8 byte order mark. It may start a file, but is not part of the text.
 const Mark = "\ufeff"
 
-// NewReader returns a reader of what r has. Where that begins with the byte order mark of
-// UTF-16, it comes in UTF-8 and without the mark; anything else comes as it is.
+// NewReader returns a reader that converts r to UTF-8 if r starts with a UTF-16 byte order mark, and drops that
+// mark. Any other input passes through unchanged.
 func NewReader(r io.Reader) io.Reader { return &reader{from: bufio.NewReader(Sticky(r))} }
 
 type reader struct {
