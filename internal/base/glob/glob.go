@@ -3,11 +3,11 @@ package glob
 
 import "bytes"
 
-// Match reports whether a whole text fits a pattern of Redis: * is any bytes, ? is one, [a-c]
-// and [^a-c] are one of some or of all others, and \ takes the special meaning from what
-// follows. It takes no longer than the product of the two lengths.
+// Match reports whether all of text matches a Redis glob pattern. In the pattern, * matches any sequence of
+// bytes, ? matches one byte, [a-c] and [^a-c] match one byte inside or outside a set, and \ escapes the next
+// byte. It runs in O(len(pattern) * len(text)) time.
 func Match(pattern, text []byte) bool {
-	var star, again []byte // what follows the last *, and what it began with; nil before any
+	var star, again []byte // The pattern after the last *, and the text to backtrack to. Both are nil before any *.
 	for {
 		switch {
 		case len(pattern) > 0 && pattern[0] == '*':
@@ -25,12 +25,12 @@ func Match(pattern, text []byte) bool {
 		if len(again) == 0 {
 			return false
 		}
-		again = again[1:] // the last * takes one more
+		again = again[1:] // Backtrack, letting the last * match one more byte.
 		pattern, text = star, again
 	}
 }
 
-// matchOne reports whether c fits what a pattern begins with, and returns what follows that.
+// matchOne matches c against the first element of pattern, and returns the rest of the pattern.
 func matchOne(pattern []byte, c byte) (rest []byte, ok bool) {
 	switch {
 	case pattern[0] == '?':
@@ -43,7 +43,8 @@ func matchOne(pattern []byte, c byte) (rest []byte, ok bool) {
 	return pattern[1:], pattern[0] == c
 }
 
-// matchClass is matchOne behind a [. One without an end goes to the end of the pattern.
+// matchClass matches c against a character class, and returns the rest of the pattern. pattern starts after the
+// opening bracket. An unclosed class extends to the end of the pattern.
 func matchClass(pattern []byte, c byte) (rest []byte, ok bool) {
 	not := len(pattern) > 0 && pattern[0] == '^'
 	if not {
