@@ -5,8 +5,8 @@ import (
 	"io"
 )
 
-// Lines passes on the lines that a library logs, each written at once: those of one kind at
-// most once within Pause.
+// Lines throttles a library's log output. It forwards each kind of message at most once per Pause. Every Write
+// must be one complete line.
 type Lines struct {
 	To io.Writer
 
@@ -21,10 +21,9 @@ func (l *Lines) Write(line []byte) (int, error) {
 	return l.To.Write(line)
 }
 
-// kindOf returns what a line has in common with others that tell the same of somebody
-// else.
+// kindOf returns the constant start of a log message, without details such as addresses or names.
 func kindOf(line []byte) string {
-	_, text, _ := bytes.Cut(line, []byte(": ")) // after the name of the library
+	_, text, _ := bytes.Cut(line, []byte(": ")) // Skip the library's name.
 	if end := bytes.IndexAny(text, ":'(="); end >= 0 {
 		text = text[:end]
 	}

@@ -8,22 +8,21 @@ import (
 )
 
 const (
-	// Pause is how long the same is not logged again.
+	// Pause is the minimum time between repeats of a message.
 	Pause = time.Minute
-	// maxLogged is how many different things are logged within Pause: strangers may be able
-	// to make up ever new ones, such as addresses.
+	// maxLogged limits the distinct messages per Pause, because unauthenticated clients could cause any number of
+	// them, for example by changing their address.
 	maxLogged = 100
 )
 
-// Throttle knows what was logged lately. The zero Throttle knows of nothing, and is
-// safe for concurrent use.
+// Throttle rate-limits log messages by name. The zero value is ready to use, and it is safe for concurrent use.
 type Throttle struct {
 	mu     sync.Mutex // guards logged
 	logged map[string]time.Time
 }
 
-// Allow reports whether what is named may be logged: not within Pause after the last
-// time that it was allowed, and not where maxLogged others were since.
+// Allow reports whether the named message may be logged now. It returns false if the same name, or maxLogged
+// other names, were allowed within the last Pause.
 func (t *Throttle) Allow(name string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
