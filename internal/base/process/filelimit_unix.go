@@ -8,7 +8,7 @@ import "golang.org/x/sys/unix"
 func FileLimit() int {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return 1 << 10 // the least that is usual
+		return 1 << 10 // A conservative, common default.
 	}
 	return int(min(limit.Cur, 1<<30))
 }

@@ -10,35 +10,36 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// The code in heaptune*.go sets the garbage collector for a process that runs a node.
+// The code in heaptune*.go tunes the garbage collector for a process that runs a node.
 //
-// Go lets a heap grow to twice what is live before it collects. That suits no node. One with few
-// entries would collect a hundred times a second. One with many would take twice their memory,
-// though they have no pointers and cost the collector next to nothing. So a process that serves
+// By default, Go collects when the heap has grown to twice the live data. A node with few entries would then
+// collect a hundred times per second. A node with many would use twice their memory, although entries contain no
+// pointers and are almost free to scan. So a server process:
 //
-//   - keeps to the memory there is, unless GOMEMLIMIT is set;
-//   - collects when there is as much garbage as heap.headroom says, unless GOGC is set;
-//   - and then also gives the headroom back to the system while it is quiet.
+//   - stays within the available memory, unless GOMEMLIMIT is set;
+//   - collects when the garbage reaches heap.headroom, unless GOGC is set;
+//   - returns that headroom to the operating system while idle, again unless GOGC is set.
 //
-// These settings are the whole process's, so package server leaves them to its program.
+// These settings affect the whole process, so package server leaves them to the main program.
 
 const (
 	minHeadroom = 32 << 20 // bytes
-	// quietBytes is what a quiet process allocates in quietTime at most.
+	// A process counts as idle if it allocates at most quietBytes during quietTime.
 	quietBytes = 16 << 20
 	quietTime  = 10 * time.Second
-	// quietCPU is the most of its CPU limit that it uses. With a low limit, even an overloaded process allocates little.
+	// quietCPU is the largest fraction of its CPU limit that an idle process uses. Allocations alone are not
+	// enough, because under a low limit even an overloaded process allocates little.
 	quietCPU = 0.5
 )
 
-// LimitHeap has the garbage collector keep to so many bytes; 0 is no limit.
+// LimitHeap sets the runtime's soft memory limit in bytes. It does nothing if limit is 0 or GOMEMLIMIT is set.
 func LimitHeap(limit int64) {
 	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(limit)
 	}
 }
 
-// TuneHeap sets when the garbage collector runs, until ctx ends.
+// TuneHeap keeps adjusting the garbage collector's target until ctx is done. It returns at once if GOGC is set.
 func TuneHeap(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
@@ -51,7 +52,7 @@ func cpuTime() time.Duration {
 	return time.Duration(user + system)
 }
 
-// process is what is tuned. Tests have one of their own.
+// process holds the runtime functions that tune uses, so that tests can replace them.
 type process struct {
 	read           func() heap
 	cpuTime        func() time.Duration
@@ -62,7 +63,7 @@ type process struct {
 }
 
 func (p process) tune(ctx context.Context) {
-	var resume func() // of huge pages; nil while the process is busy
+	var resume func() // Re-enables huge pages. It is nil while the process is busy.
 	before, since := p.read(), time.Now()
 	cpuBefore := p.cpuTime()
 	percent := 0
@@ -95,10 +96,10 @@ func (p process) tune(ctx context.Context) {
 
 // heap is the state of Go's heap, in bytes.
 type heap struct {
-	live      uint64 // after the last collection
-	scanned   uint64 // what a collection has to read: stacks, and objects with pointers
-	held      uint64 // live, garbage, and free but not given back
-	allocated uint64 // since the start
+	live      uint64 // reachable at the last collection
+	scanned   uint64 // scanned by each collection: stacks, and objects with pointers
+	held      uint64 // live data, garbage, and free memory not yet returned to the OS
+	allocated uint64 // the total since the process started
 }
 
 func readHeap() heap {
@@ -113,11 +114,11 @@ func readHeap() heap {
 	}
 }
 
-// headroom returns how much garbage may gather: the more, the more a collection costs.
+// headroom returns how many bytes of garbage may accumulate. It grows with the cost of a collection.
 func (h heap) headroom() uint64 { return max(minHeadroom, h.live/8, min(h.live, h.scanned)) }
 
-// percent returns the headroom as a value of GOGC. Go counts a heap as 4 MiB at least.
+// percent converts the headroom to a GOGC value. The runtime treats the heap as at least 4 MiB.
 func (h heap) percent() int { return int(100 * h.headroom() / max(h.live, 4<<20)) }
 
-// wasteful reports whether enough could be given back to be worth a collection.
+// wasteful reports whether enough memory could be returned to the OS to justify a collection.
 func (h heap) wasteful() bool { return h.held > h.live+h.live/64+1<<20 }

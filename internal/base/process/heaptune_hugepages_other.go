@@ -2,5 +2,5 @@
 
 package process
 
-// pauseHugePages does nothing where the kernel makes none by itself.
+// pauseHugePages does nothing, because transparent huge pages are specific to Linux.
 func pauseHugePages() (resume func()) { return func() {} }
