@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// For reports whether it waited for all of d.
+// For sleeps for d, and returns false if ctx is done first.
 func For(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -17,7 +17,8 @@ func For(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// BeforeRetry is For, except that it fails at once if the deadline of ctx would pass during the wait.
+// BeforeRetry sleeps for d, and returns false if ctx is done first. It returns false at once if ctx's deadline
+// would pass during the wait.
 func BeforeRetry(ctx context.Context, d time.Duration) bool {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= d {
 		return false
