@@ -9,42 +9,39 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// This file tells when a file holds something else than before.
-
-// watchInterval is how often a file is read.
+// watchInterval is how often WatchFile polls.
 const watchInterval = time.Second
 
-// WatchFile calls changed with what a file holds, or why it cannot be read, whenever that is
-// another than before, until ctx ends. At first, before is last. An error of changed is the
-// failure of a task until the next change.
+// WatchFile calls changed whenever a file's contents change or the file becomes unreadable, until ctx is done.
+// last is the contents that the caller already has. An error from changed is reported as a task failure until the
+// next change.
 //
-// It reads the file again and again: that works on any file system, and also where a link
-// is changed, as Kubernetes does. What is to count has to be there twice in a row, for a file
-// may be half written.
+// It polls, because that works on every file system, and also when a symbolic link is swapped, as Kubernetes
+// does. A change counts only once two consecutive reads agree, because the file may be partly written.
 func WatchFile(ctx context.Context, name string, last []byte, changed func(text []byte, err error) error) {
 	reloads := New(ctx, nil, Spec{Name: "reloading a file", Impact: Warns})
 	var failure error
-	told := fileState{text: last}
-	before := told
+	reported := fileState{text: last}
+	before := reported
 	for range sleep.Ticks(ctx, watchInterval) {
 		var now fileState
 		now.text, now.err = os.ReadFile(name)
-		if now.is(before) && !now.is(told) {
+		if now.is(before) && !now.is(reported) {
 			failure = changed(now.text, now.err)
-			told = now
+			reported = now
 		}
 		before = now
 		reloads.Report(failure)
 	}
 }
 
-// fileState is what reading a file has come to.
+// fileState is the result of reading a file.
 type fileState struct {
 	text []byte
 	err  error
 }
 
-// is reports whether s is as good as other: one error is like another.
+// is reports whether two reads had the same result. It treats all errors as equal.
 func (s fileState) is(other fileState) bool {
 	return (s.err == nil) == (other.err == nil) && bytes.Equal(s.text, other.text)
 }
