@@ -1,5 +1,5 @@
-// Package budget bounds the memory that many requests hold together. A [Budget] is shared by any users, and a [Gate]
-// admits large values.
+// Package budget limits the total memory that concurrent requests hold. A [Budget] is a shared pool of bytes, and
+// a [Gate] controls the admission of large values.
 package budget
 
 import (
@@ -12,12 +12,11 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
 )
 
-// Budget is an amount of memory of which parts are taken and given back. Who comes
-// first is served first, so that large parts do not wait for ever behind small ones.
-// A nil *Budget has no bound. It is safe for concurrent use.
+// Budget is a pool of bytes that callers acquire and release. Waiters are served in FIFO order, so small requests
+// cannot starve large ones. A nil *Budget is unlimited. It is safe for concurrent use.
 //
-// Who holds a part must not wait for another: two who do so would wait for each other.
-// Ask for all at once, or ask for more by TryAcquire.
+// A caller that holds memory must not wait for more, because two such callers could deadlock. Acquire everything
+// at once, or use TryAcquire for the rest.
 type Budget struct {
 	size int64
 	room *semaphore.Weighted
@@ -25,12 +24,12 @@ type Budget struct {
 	used, peak atomic.Int64
 }
 
-// New returns a budget of so many bytes.
+// New returns a budget of the given size.
 func New(bytes int64) *Budget {
 	return &Budget{size: bytes, room: semaphore.NewWeighted(bytes)}
 }
 
-// Size returns how many bytes the budget has, 0 where it has no bound.
+// Size returns the budget's capacity in bytes, or 0 if it is unlimited.
 func (b *Budget) Size() int64 {
 	if b == nil {
 		return 0
@@ -38,9 +37,8 @@ func (b *Budget) Size() int64 {
 	return b.size
 }
 
-// Acquire takes n bytes, and waits for them as long as ctx lasts. The error wraps that
-// of ctx. Who asks for more than there is gets all of it, once nobody else has any; who
-// asks for nothing waits for nobody.
+// Acquire reserves n bytes, waiting until they are free or ctx is done. The error wraps ctx.Err(). A request
+// above the capacity waits for the whole budget and takes it. A request for 0 bytes never waits.
 func (b *Budget) Acquire(ctx context.Context, n int64) error {
 	if b == nil || n == 0 {
 		return nil
@@ -52,8 +50,8 @@ func (b *Budget) Acquire(ctx context.Context, n int64) error {
 	return nil
 }
 
-// TryAcquire takes n bytes if they are there and nobody waits, and reports whether it has.
-// Nothing is always there.
+// TryAcquire reserves n bytes without waiting, and reports whether it succeeded. It fails if too little is free
+// or other callers are waiting. A request for 0 bytes always succeeds.
 func (b *Budget) TryAcquire(n int64) bool {
 	if b == nil || n == 0 {
 		return true
@@ -88,10 +86,10 @@ func (b *Budget) TakePeak() int64 {
 	return b.peak.Swap(b.used.Load())
 }
 
-// Wanted reports whether anybody waits for a part.
+// Wanted reports whether any caller is waiting in Acquire.
 func (b *Budget) Wanted() bool { return b != nil && !b.room.TryAcquire(0) }
 
-// Release gives back n bytes that one call has taken.
+// Release frees the n bytes reserved by one call of Acquire or TryAcquire.
 func (b *Budget) Release(n int64) {
 	if b != nil && n != 0 {
 		used := b.used.Add(-min(n, b.size))
