@@ -1,14 +1,13 @@
-// Package clientmem shares out the memory that a node holds for as long as its clients like: large
-// requests until they are answered, and answers until they are read. The rule for all of it:
+// Package clientmem limits the memory whose lifetime depends on clients: large requests until they are answered,
+// and responses until they are read. The rules are:
 //
-//   - What is small is free, so that most requests never ask.
-//   - Who needs more waits for it.
-//   - The clients of one address get half of it at most, so that one attacker does not keep all
-//     others waiting.
-//   - While somebody waits, clients are cut off that hold something and have neither sent nor
-//     read anything to speak of for StallPatience.
+//   - Small buffers are not counted, so most requests reserve nothing.
+//   - A request that needs more waits until it is available.
+//   - The clients at one IP address get at most half of the total, so that one attacker cannot block all others.
+//   - While any request is waiting, clients that hold memory and have made almost no progress for StallPatience
+//     are disconnected.
 //
-// What clients hold between their requests is in a [Ledger] instead.
+// Memory that clients hold between requests is tracked in a [Ledger] instead.
 package clientmem
 
 import (
@@ -26,63 +25,62 @@ import (
 )
 
 const (
-	// Small is how many bytes of a request or an answer are free.
+	// Small is the size, in bytes, up to which a request or response needs no reservation.
 	Small = 16 << 10
-	// StallPatience is how long a client may stand still while others wait for what it holds.
+	// StallPatience is how long a client may make no progress while others wait for the resources that it holds.
 	StallPatience = 2 * time.Second
 
 	reliefStep = 250 * time.Millisecond
 )
 
-// Memory is what clients share. It is safe for concurrent use.
+// Memory is a budget shared among clients. It is safe for concurrent use.
 type Memory struct {
 	all      *budget.Budget
 	patience time.Duration
-	waiting  atomic.Int64 // rooms that wait
+	waiting  atomic.Int64 // calls of Take that are waiting
 	short    atomic.Int64 // see Shortages
 
-	// Largest is about the values that are read for the clients.
+	// Largest tracks the size of the values recently read for clients.
 	Largest Largest
 
 	mu     sync.Mutex // guards byHost
 	byHost map[netip.Addr]*share
 }
 
-// share is that of one address.
+// share is the budget for the clients at one IP address.
 type share struct {
 	*budget.Budget
 	host  netip.Addr
-	users int // rooms that belong to it
+	users int // the number of Rooms that use it
 }
 
-// Room is what a request, or a connection, has taken of a Memory. Its zero value but for Conn is
-// ready to use, by one goroutine at a time.
+// Room is the reservation of one request or connection in a Memory. Only Conn needs to be set before use. It is
+// not safe for concurrent use.
 type Room struct {
-	Conn   *httpconn.Conn // whose client it is for; nil in tests
+	Conn   *httpconn.Conn // the client's connection; may be nil
 	taken  int
-	failed time.Time // when it last waited in vain
-	served time.Time // when it last got memory after a wait
-	share  *share    // of its address; nil while nothing is taken
+	failed time.Time // when a wait for memory last failed
+	served time.Time // when a wait for memory last succeeded
+	share  *share    // the budget of the client's address; nil while nothing is reserved
 }
 
-// Taken returns how many bytes the room has.
+// Taken returns the number of bytes reserved.
 func (r *Room) Taken() int { return r.taken }
 
-// WaitedPast reports whether the room has waited for memory that it got only after t.
+// WaitedPast reports whether a successful wait for memory ended after t.
 func (r *Room) WaitedPast(t time.Time) bool { return r.served.After(t) }
 
-// New returns a memory that takes its bytes from a budget. Who needs more waits for patience at
-// most.
+// New returns a Memory that draws on the budget all. patience is the longest that Take waits.
 func New(all *budget.Budget, patience time.Duration) *Memory {
 	return &Memory{all: all, patience: patience, byHost: map[netip.Addr]*share{}}
 }
 
-// Size returns how many bytes there are for all clients.
+// Size returns the total capacity in bytes.
 func (m *Memory) Size() int64 { return m.all.Size() }
 
-// Take gives a room n bytes more, and reports whether it has them. It waits for them as long as
-// ctx and the patience last; only for a moment where the room has some already, for two such could
-// wait for each other. If such a room has just waited in vain, it does not wait again.
+// Take reserves n more bytes for r, and reports whether it succeeded. It waits until ctx is done or the time
+// limit passed to New expires. If r already holds memory, it waits at most StallPatience, because two such
+// callers could deadlock, and it does not wait at all if its last wait has just failed.
 func (m *Memory) Take(ctx context.Context, r *Room, n int) bool {
 	if ok := m.TryTake(r, n); ok || r.taken > 0 && time.Since(r.failed) < m.patience {
 		return ok
@@ -107,10 +105,10 @@ func (m *Memory) Take(ctx context.Context, r *Room, n int) bool {
 	return true
 }
 
-// Shortages returns a counter that grows while rooms wait, and when one has waited in vain.
+// Shortages returns a counter that increases while requests wait for memory, and whenever a wait fails.
 func (m *Memory) Shortages() int64 { return m.short.Load() }
 
-// TryTake is Take where nobody has to wait.
+// TryTake reserves n more bytes for r without waiting, and reports whether it succeeded.
 func (m *Memory) TryTake(r *Room, n int) bool { return m.take(r, n, (*budget.Budget).TryAcquire) }
 
 func (m *Memory) take(r *Room, n int, acquire func(*budget.Budget, int64) bool) bool {
@@ -128,8 +126,8 @@ func (m *Memory) take(r *Room, n int, acquire func(*budget.Budget, int64) bool) 
 	return true
 }
 
-// price returns what n bytes more are of a budget for who has taken some: who has all of it
-// may hold any number.
+// price returns how much to charge to b when a reservation of taken bytes grows by n. The total charge is capped
+// at b's size, so a reservation that holds the whole budget can grow freely.
 func price(b *budget.Budget, taken, n int) int64 {
 	return min(int64(taken+n), b.Size()) - min(int64(taken), b.Size())
 }
@@ -139,10 +137,10 @@ func (r *Room) add(n int) {
 	r.Conn.Hold(n)
 }
 
-// Free gives back all that a room has.
+// Free releases all of r's memory.
 func (m *Memory) Free(r *Room) { m.Give(r, r.taken) }
 
-// Give gives back n bytes of it; none where n is below 0.
+// Give releases n bytes of r's memory. It does nothing unless n is positive.
 func (m *Memory) Give(r *Room, n int) {
 	if n <= 0 {
 		return
@@ -156,7 +154,7 @@ func (m *Memory) Give(r *Room, n int) {
 	m.leave(r)
 }
 
-// join gives a room the share of its client's address, where it has none.
+// join attaches r to the budget of its client's address, unless it is already attached.
 func (m *Memory) join(r *Room) {
 	if r.share != nil {
 		return
@@ -174,7 +172,7 @@ func (m *Memory) join(r *Room) {
 	r.share.users++
 }
 
-// leave takes the share from a room that has taken nothing of it, or nothing any more.
+// leave detaches r from its address's budget if r holds no memory, and deletes a budget that has no users left.
 func (m *Memory) leave(r *Room) {
 	if r.taken > 0 {
 		return
@@ -187,9 +185,9 @@ func (m *Memory) leave(r *Room) {
 	r.share = nil
 }
 
-// Relieve cuts clients off that stand still while others wait for what they take: memory, or what
-// scarce reports. It returns when ctx ends. All clients of conns have the methods of an
-// httpconn.Conn.
+// Relieve disconnects stalled clients whenever requests are waiting for memory, or scarce reports that another
+// resource is exhausted. It runs until ctx is done. Every connection in conns must have the Stalled and Cut
+// methods of httpconn.Conn.
 func (m *Memory) Relieve(ctx context.Context, conns *socket.ConnLimit, scarce func() bool) {
 	for range sleep.Ticks(ctx, reliefStep) {
 		m.Largest.fade()
