@@ -86,10 +86,10 @@ func (p *Table) plain(line []byte) bool {
 
 // ambiguous reports whether an unquoted key suggests that the default delimiter is wrong.
 func (p *Table) ambiguous(key []byte) bool {
-	return !p.told && (bytes.IndexByte(key, ';') >= 0 || bytes.IndexByte(key, '\t') >= 0)
+	return !p.knownSeparator && (bytes.IndexByte(key, ';') >= 0 || bytes.IndexByte(key, '\t') >= 0)
 }
 
-// record reads a record that begins with piece.
+// record parses the record whose first line is piece. ends is false if that line exceeds the size limit.
 func (p *Table) record(line int64, piece []byte, ends bool) error {
 	if !ends {
 		return p.lines.skip()
@@ -100,7 +100,7 @@ func (p *Table) record(line int64, piece []byte, ends bool) error {
 	}
 	err := p.feed(piece)
 	if err == nil && p.quoted {
-		err = p.goOn(line, p.lines.most-len(piece))
+		err = p.readContinuation(line, p.lines.most-len(piece))
 	}
 	if err != nil {
 		return err
@@ -111,15 +111,14 @@ func (p *Table) record(line int64, piece []byte, ends bool) error {
 	return checkText(p.text)
 }
 
-// goOn reads the rest of a record whose first line, number first, ended within
-// quotes. The rest has at most most bytes. Where the quotes turn out to be
-// wrong, the first line alone is bad, and the next is read anew.
+// readContinuation reads the remaining lines of a record whose first line ended inside quotes. first is that line's number,
+// and most limits the remaining bytes. If the quoting turns out to be invalid, only the first line is rejected,
+// and the input is rewound to the line after it.
 //
-// However hostile the input, no line is read more than three times: of the
-// lines that a record went on over, each but the last has an even number of
-// quotes, as it began and ended within them. When it is read anew, it begins
-// outside of them, and so ends there: none of these goes on over others.
-func (p *Table) goOn(first int64, most int) error {
+// Even with hostile input, no line is read more than three times. Every continuation line except the last starts
+// and ends inside quotes, so it has an even number of them. After a rewind it starts outside quotes, so it also
+// ends outside, and cannot begin another multi-line record.
+func (p *Table) readContinuation(first int64, most int) error {
 	p.lines.hold()
 	for p.quoted {
 		piece, _, err := p.lines.piece()
@@ -138,7 +137,7 @@ func (p *Table) goOn(first int64, most int) error {
 	return nil
 }
 
-// feed reads a line of the record.
+// feed parses one line of the current record into fields.
 func (p *Table) feed(line []byte) error {
 	for {
 		if !p.quoted {
@@ -188,18 +187,18 @@ func (p *Table) feed(line []byte) error {
 	}
 }
 
-// afterQuote returns why c may not follow a closing quote.
+// afterQuote returns the error for an unexpected byte c after a closing quote.
 func (p *Table) afterQuote(c byte) error {
 	switch {
 	case c == '\r':
 		return ErrReturn
-	case !p.told && (c == ';' || c == '\t'):
+	case !p.knownSeparator && (c == ';' || c == '\t'):
 		return ErrSeparator
 	}
 	return ErrAfterQuote
 }
 
-// endField ends a column.
+// endField completes the current field, and keeps it if it is the key or value.
 func (p *Table) endField() {
 	if p.columns == p.keyAt {
 		p.key = p.text[p.start:]

@@ -18,7 +18,7 @@ const (
 
 // LoggedKey is a key that was sent as one or more lines.
 type LoggedKey struct {
-	Line    int64 // the first
+	Line    int64 // the number of the key's first line
 	DB      int
 	Name    []byte
 	InParts bool

@@ -48,7 +48,7 @@ func (l Layout) names() []string {
 // shape is a Layout resolved against a file.
 type shape struct {
 	separator      byte
-	told           bool  // the separator is known, rather than the default
+	knownSeparator bool  // the separator is known, rather than the default
 	skip           int64 // last line before the data
 	declared       int64 // line of a concatenated file's sep= declaration, which its header may follow
 	width          int   // columns per row
@@ -62,11 +62,11 @@ func (p *Table) detect() error {
 	if err := p.layout.Check(); err != nil {
 		return err
 	}
-	p.shape = shape{separator: cmp.Or(p.layout.Delimiter, ','), told: p.layout.Delimiter != 0, width: 2, valueAt: 1}
+	p.shape = shape{separator: cmp.Or(p.layout.Delimiter, ','), knownSeparator: p.layout.Delimiter != 0, width: 2, valueAt: 1}
 	rows, named := p.sample()
-	if !p.told {
+	if !p.knownSeparator {
 		p.separator = guessDelimiter(rows)
-		p.told = p.separator != ','
+		p.knownSeparator = p.separator != ','
 	}
 	for i := range rows {
 		rows[i].cells = split(rows[i].text, p.separator)
@@ -100,7 +100,7 @@ func (p *Table) useHeader(rows []sampleRow, at int) error {
 	if err := p.selectColumns(header.cells); err != nil {
 		return fmt.Errorf("header on line %d (%.200q): %w", header.line, header.text, err)
 	}
-	p.skip, p.told = header.line, true
+	p.skip, p.knownSeparator = header.line, true
 	for _, row := range rows[:at] {
 		p.warn(fmt.Sprintf("skipped line %d (%.60q) above the header", row.line, row.text))
 	}
@@ -176,14 +176,14 @@ func (p *Table) nextFile(line int64, piece []byte) bool {
 	}
 	text := sampleText(piece)
 	if delimiter, ok := declaredDelimiter(text); ok {
-		p.separator, p.told, p.declared = delimiter, true, line
+		p.separator, p.knownSeparator, p.declared = delimiter, true, line
 		return true
 	}
 	delimiter, ok := p.namedHeader(text, string(p.separator)+delimiters)
 	if !ok || p.selectColumns(split(text, delimiter)) != nil {
 		return false
 	}
-	p.separator, p.told = delimiter, true
+	p.separator, p.knownSeparator = delimiter, true
 	return true
 }
 

@@ -13,29 +13,29 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/charset"
 )
 
-// BufferSize is the size that a reader of lines begins with, in bytes.
+// BufferSize is the initial size of the buffer of a Lines, in bytes.
 const BufferSize = 128 << 10
 
-// Lines cuts an input into lines, in memory that does not grow with it.
+// Lines splits an input into lines, using memory that is independent of the input's size.
 type Lines struct {
-	from   io.Reader
-	room   func(bytes int) error // is asked for more memory than BufferSize; nil is no bound
-	most   int                   // about how many bytes the longest line has that is kept whole
-	number int64                 // of the line last returned, from 1
+	from    io.Reader
+	reserve func(bytes int) error // reserves memory beyond BufferSize; may be nil
+	most    int                   // the approximate maximum line length in bytes
+	number  int64                 // the number of the last line returned, counting from 1
 
 	buf        []byte
-	begin, end int   // of what buf holds that was not returned yet
-	within     bool  // what was returned last did not end its line
-	marked     bool  // what was returned last began with a byte order mark, and so a file
-	holding    bool  // what is returned is kept too, for rewind
-	held       int   // how many bytes before begin are
-	err        error // why from gives no more
+	begin, end int   // buf[begin:end] has been read but not yet returned
+	within     bool  // whether the last piece stopped in the middle of a line
+	marked     bool  // whether the last line began with a byte order mark, and so starts a file
+	holding    bool  // whether returned lines are kept for rewind
+	held       int   // the number of bytes kept before begin
+	err        error // the error that stopped reading, including io.EOF
 }
 
 // NewLines returns a reader for lines of up to about most bytes. If reserve is not nil, it is
 // called before the buffer grows, and with a negative number when the buffer shrinks.
 func NewLines(from io.Reader, reserve func(bytes int) error, most int) *Lines {
-	return &Lines{from: from, room: reserve, most: most, buf: make([]byte, BufferSize)}
+	return &Lines{from: from, reserve: reserve, most: most, buf: make([]byte, BufferSize)}
 }
 
 // Number returns the number of the last line read, from 1.
@@ -52,13 +52,13 @@ func (l *Lines) failure() error {
 	return l.err
 }
 
-// lineCopies is how often a long line is in memory: as it came, and as a record.
+// lineCopies is the number of copies of a long line in memory: the raw line and the parsed record.
 const lineCopies = 2
 
-// resize gives the buffer another size. What it holds stays.
+// resize changes the size of the buffer and its memory reservation, keeping the contents.
 func (l *Lines) resize(size int) error {
-	if l.room != nil {
-		if err := l.room(lineCopies * (size - len(l.buf))); err != nil {
+	if l.reserve != nil {
+		if err := l.reserve(lineCopies * (size - len(l.buf))); err != nil {
 			return err
 		}
 	}
@@ -76,24 +76,22 @@ func Reuse(space []byte) []byte {
 	return space[:0]
 }
 
-// piece returns the next line with its end or, where it is above the limit,
-// some of it, and then the rest in one or more pieces; ends says that the line
-// ends with it. A piece is valid until the next call. The error is
-// io.EOF at the input's end, or the input's.
+// piece returns the next line, including its line ending. A line over the limit is returned in several pieces,
+// and ends is true only for the last. A piece is valid until the next call. The error is io.EOF or a read error.
 //
-// A byte order mark is left out. It may stand within the input, too, where files were put
-// together; but not where a line is held, as part of a value.
+// Byte order marks are removed from the start of every line, because the input may be concatenated files. They
+// are kept during a hold, when the line is part of a quoted value.
 func (l *Lines) piece() (piece []byte, ends bool, err error) {
 	begins := !l.within && !l.holding
 	piece, ends, err = l.next()
 	if begins {
-		text := bytes.TrimLeft(piece, charset.Mark) // some programs put one before another
+		text := bytes.TrimLeft(piece, charset.Mark) // Some programs write more than one mark.
 		l.marked, piece = len(text) < len(piece), text
 	}
 	return piece, ends, err
 }
 
-// next is piece with the marks.
+// next returns the next line, or the next piece of a long line, without removing byte order marks.
 func (l *Lines) next() (piece []byte, ends bool, err error) {
 	if !l.within {
 		l.number++
@@ -106,7 +104,7 @@ func (l *Lines) next() (piece []byte, ends bool, err error) {
 		switch {
 		case errors.Is(l.err, io.EOF) && scanned > 0:
 			return l.cut(scanned), true, nil
-		case l.err != nil: // what came last may be half a line
+		case l.err != nil: // Do not return the buffered data, which may be a truncated line.
 			return nil, false, l.err
 		case scanned > l.most:
 			piece = l.cut(scanned)
@@ -117,7 +115,7 @@ func (l *Lines) next() (piece []byte, ends bool, err error) {
 	}
 }
 
-// cut returns the next n bytes, which end a line.
+// cut consumes the next n bytes, and marks the line as complete.
 func (l *Lines) cut(n int) []byte {
 	piece := l.buf[l.begin : l.begin+n]
 	l.begin += n
@@ -128,13 +126,13 @@ func (l *Lines) cut(n int) []byte {
 	return piece
 }
 
-// hold keeps what comes from here on until rewind or release is called.
+// hold starts keeping the returned lines in the buffer, until rewind or release is called.
 func (l *Lines) hold() { l.holding, l.held = true, 0 }
 
-// release ends hold.
+// release discards the lines kept since hold.
 func (l *Lines) release() { l.holding, l.held = false, 0 }
 
-// rewind ends hold and goes back to where it began, after line number.
+// rewind returns to the position of the hold call, and stops holding. number is the last line read before it.
 func (l *Lines) rewind(number int64) {
 	l.begin -= l.held
 	l.number, l.within = number, false
@@ -152,8 +150,8 @@ func (l *Lines) fill() {
 		if l.err = l.resize(2 * len(l.buf)); l.err != nil {
 			return
 		}
-	case len(l.buf) > BufferSize && l.end < BufferSize/2: // the long line is over
-		_ = l.resize(BufferSize) // less is always there
+	case len(l.buf) > BufferSize && l.end < BufferSize/2: // The long line has been consumed.
+		_ = l.resize(BufferSize) // Shrinking cannot fail.
 	}
 	n, err := l.from.Read(l.buf[l.end:])
 	l.end += n
@@ -185,8 +183,8 @@ var (
 	ErrLongLine = BadLine(errors.New("the line exceeds the maximum record size"))
 )
 
-// checkText returns an error for what is no text, such as a file in another character set.
-// Text in UTF-16 without a byte order mark may be valid UTF-8, but has zeros.
+// checkText returns ErrCharset unless b is UTF-8 without NUL bytes. UTF-16 without a byte order mark can be valid
+// UTF-8, but contains NULs.
 func checkText(b []byte) error {
 	if !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0 {
 		return ErrCharset
@@ -194,7 +192,8 @@ func checkText(b []byte) error {
 	return nil
 }
 
-// checkLine is checkText for a line without its end.
+// checkLine rejects a line that is not UTF-8 text or contains a carriage return. The line ending must have been
+// removed.
 func checkLine(line []byte) error {
 	if bytes.IndexByte(line, '\r') >= 0 {
 		return ErrReturn
@@ -202,8 +201,7 @@ func checkLine(line []byte) error {
 	return checkText(line)
 }
 
-// Line returns the next line without its end; ErrLongLine, having skipped it,
-// where it is above the limit.
+// Line returns the next line without its line ending. It skips a line over the limit, and returns ErrLongLine.
 func (l *Lines) Line() ([]byte, error) {
 	piece, ends, err := l.piece()
 	if err != nil {
@@ -215,7 +213,7 @@ func (l *Lines) Line() ([]byte, error) {
 	return nil, l.skip()
 }
 
-// skip reads on to the end of a line, and returns ErrLongLine for it.
+// skip discards the rest of the current line, and returns ErrLongLine or a read error.
 func (l *Lines) skip() error {
 	for {
 		_, ends, err := l.piece()
@@ -228,8 +226,7 @@ func (l *Lines) skip() error {
 	}
 }
 
-// trimEnd returns a line without its end, which is \n or \r\n, or has more \r where that
-// was put in twice.
+// trimEnd removes a trailing \n and all \r before it. Converting a file to CRLF twice leaves more than one \r.
 func trimEnd(line []byte) []byte {
 	if n := len(line); n > 0 && line[n-1] == '\n' {
 		line = line[:n-1]
@@ -240,8 +237,7 @@ func trimEnd(line []byte) []byte {
 	return line
 }
 
-// Blank reports whether a line has nothing but white space, or the Ctrl-Z that ends a
-// file of DOS.
+// Blank reports whether a line contains only white space or Ctrl-Z, the DOS end-of-file marker.
 func Blank(line []byte) bool {
 	for _, c := range line {
 		if c != ' ' && c != '\t' && c != '\r' && c != '\n' && c != 0x1a {

@@ -47,7 +47,7 @@ func (p *Table) sample() (rows []sampleRow, named bool) {
 		text, continued := sampleText(piece), quoted
 		quoted = quoted != (strings.Count(text, `"`)%2 == 1)
 		if delimiter, ok := declaredDelimiter(text); ok && len(rows) == 0 {
-			p.separator, p.told, p.skip = delimiter, true, p.lines.number
+			p.separator, p.knownSeparator, p.skip = delimiter, true, p.lines.number
 			continue
 		}
 		if continued || strings.Trim(text, delimiters+"\" \x1a") == "" {
@@ -56,11 +56,11 @@ func (p *Table) sample() (rows []sampleRow, named bool) {
 		}
 		rows, apart = append(rows, sampleRow{line: p.lines.number, text: text, apart: apart}), false
 		candidates := delimiters
-		if p.told {
+		if p.knownSeparator {
 			candidates = string(p.separator)
 		}
 		if delimiter, ok := p.namedHeader(text, candidates); ok {
-			p.separator, p.told = delimiter, true
+			p.separator, p.knownSeparator = delimiter, true
 			return rows, true
 		}
 	}
