@@ -69,8 +69,7 @@ func appendExpiry(dst []byte, expires int64) []byte {
 	return append(dst, '"')
 }
 
-// appendMember appends a member called name where b is text, else one called
-// name_b64.
+// appendMember appends b as the JSON field name if it is UTF-8, and otherwise in base64 as name_b64.
 func appendMember(dst []byte, name string, b []byte) []byte {
 	dst = append(dst, '"')
 	dst = append(dst, name...)

@@ -11,10 +11,10 @@ import (
 // kindChecker fails before the first record if the input is another kind of file than its format says.
 type kindChecker struct {
 	Parser
-	lines   *ingest.Lines // those of Parser
+	lines   *ingest.Lines // the input that Parser reads
 	text    bool          // the format is client.Text
 	warn    func(string)
-	checked bool // or no check is wanted
+	checked bool // the check is done, or disabled
 }
 
 func (c *kindChecker) Next(rec *node.Record) error {

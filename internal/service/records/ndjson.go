@@ -18,23 +18,22 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// jsonParser reads a client.Record a line. Most members are strings,
-// which makes for a parser several times as fast as encoding/json; and unlike
-// that, it takes no text that it would have to change.
+// jsonParser parses one client.Record per line. It exploits that most fields are strings, and is several times
+// faster than encoding/json. It also rejects invalid Unicode, which encoding/json would silently replace.
 type jsonParser struct {
 	lines   *ingest.Lines
 	service *service.Service
 	reserve func(bytes int) error
-	db      namespace.ID               // for the records that name none
+	db      namespace.ID               // the default database
 	warn    func(string)               // nil after the first warning
-	members [len(recordMembers)][]byte // nil where absent, in the order of recordMembers
-	space   []byte                     // for strings that do not stand in the line as they are
-	typ     string                     // the last content type, for most records have the same
-	isJSON  bool                       // the member value is not a string, and is kept as JSON
-	piece   piece                      // of the last record
+	members [len(recordMembers)][]byte // field values in the order of recordMembers; nil if absent
+	space   []byte                     // scratch buffer for unescaped and base64-decoded strings
+	typ     string                     // the last content type, cached because it rarely changes
+	isJSON  bool                       // whether the "value" field is raw JSON rather than a string
+	piece   piece                      // set if the last record is part of a large collection
 }
 
-// recordMembers are the members of a record.
+// recordMembers lists the JSON field names of a record.
 var recordMembers = [...]string{"key", "key_b64", "value", "value_b64", "content_type", "expires", "ttl", "version", memberTypeB64: "content_type_b64", memberType: "type", memberElements: "elements", memberDB: "db", memberPart: "part", memberMore: "more"}
 
 const (
@@ -110,7 +109,7 @@ func (p *jsonParser) onlyContentTypeIsBinary() bool {
 	return true
 }
 
-// record sets rec to what the members say.
+// record fills rec from the parsed fields.
 func (p *jsonParser) record(rec *node.Record) (err error) {
 	m := &p.members
 	if rec.Key, err = p.choose("key", m[0], m[1]); err != nil {
@@ -213,7 +212,8 @@ func (p *jsonParser) collection(rec *node.Record, t collection.Type) (err error)
 	return err
 }
 
-// choose returns what stands in one of the two members for text and bytes.
+// choose returns the contents of a text field or of its base64 variant, such as key and key_b64. Exactly one must
+// be present.
 func (p *jsonParser) choose(name string, text, b64 []byte) ([]byte, error) {
 	switch {
 	case text != nil && b64 != nil:
@@ -231,7 +231,7 @@ func (p *jsonParser) choose(name string, text, b64 []byte) ([]byte, error) {
 	return p.space[from:], nil
 }
 
-// object sets p's members to those of the JSON object that line is.
+// object parses line as a JSON object into p.members.
 func (p *jsonParser) object(line []byte) error {
 	p.members, p.space = [len(recordMembers)][]byte{}, p.space[:0]
 	p.isJSON = false
@@ -263,7 +263,7 @@ func endOfObject(rest []byte) error {
 	return nil
 }
 
-// member reads the member that rest begins with, and returns what follows.
+// member parses the name and value at the start of rest, and returns the remaining input.
 func (p *jsonParser) member(rest []byte) ([]byte, error) {
 	if len(rest) == 0 {
 		return nil, errNotObject
@@ -331,7 +331,7 @@ func memberIndex(name []byte) int {
 	return -1
 }
 
-// text cuts the string that rest begins with. It is not nil.
+// text parses the JSON string at the start of rest. On success, text is not nil, even for an empty string.
 func (p *jsonParser) text(rest []byte) (text, after []byte, err error) {
 	if len(rest) == 0 || rest[0] != '"' {
 		return nil, nil, errNotString
@@ -357,7 +357,7 @@ func (p *jsonParser) text(rest []byte) (text, after []byte, err error) {
 	}
 }
 
-// plainLength returns how many bytes of s stand for themselves in a string.
+// plainLength returns the number of bytes before the first quote, backslash or control character in s.
 func plainLength(s []byte) int {
 	for i, c := range s {
 		if c == '"' || c == '\\' || c < ' ' {
@@ -367,8 +367,8 @@ func plainLength(s []byte) int {
 	return len(s)
 }
 
-// unescape appends what the escape stands for that s begins with after its
-// backslash, and returns what follows.
+// unescape decodes one escape sequence into p.space, and returns the remaining input. s starts after the
+// backslash.
 func (p *jsonParser) unescape(s []byte) ([]byte, error) {
 	const names, meanings = `"\/bfnrt`, "\"\\/\b\f\n\r\t"
 	if len(s) == 0 {
@@ -391,7 +391,7 @@ func (p *jsonParser) unescape(s []byte) ([]byte, error) {
 	return nil, errBadEscape
 }
 
-// skipSpace returns s without the white space that it begins with.
+// skipSpace removes leading JSON white space.
 func skipSpace(s []byte) []byte {
 	for len(s) > 0 && (s[0] == ' ' || s[0] == '\t' || s[0] == '\r' || s[0] == '\n') {
 		s = s[1:]
@@ -399,7 +399,7 @@ func skipSpace(s []byte) []byte {
 	return s
 }
 
-// cutByte cuts c and the white space around it from the beginning of s.
+// cutByte removes a leading c and the white space after it. It returns false if s does not start with c.
 func cutByte(s []byte, c byte) ([]byte, bool) {
 	if len(s) == 0 || s[0] != c {
 		return s, false

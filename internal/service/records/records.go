@@ -30,7 +30,8 @@ type Parser interface {
 type Options struct {
 	Format client.Format
 	Layout client.CSVLayout
-	// DB is the database of the records that name none. Unless it is 0, Warn hears of the first that names another.
+	// DB is the database for records that do not name one. If it is not 0, the first record that names another
+	// database causes a warning.
 	DB namespace.ID
 	// Reserve takes memory for long lines, and releases it if called with a negative number. It may be nil.
 	Reserve func(bytes int) error
