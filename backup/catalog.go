@@ -129,7 +129,8 @@ func List(ctx context.Context, at Target) ([]*Backup, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list the backups: %w", err)
 	}
-	found, files := map[string]*Backup{}, map[string]bool{}
+	found := map[string]*Backup{}
+	files := map[string]bool{}
 	filesIn := map[string]int{}
 	for _, name := range names {
 		files[name] = true
@@ -231,9 +232,11 @@ const maxAhead = time.Hour
 // Choose returns the newest restorable backup that was complete at the given time. The zero time means now. If
 // several clusters share the target, filter with [OfCluster] first.
 func Choose(all []*Backup, at time.Time) (*Backup, error) {
-	text, clock := "", ""
+	text := ""
+	clock := ""
 	if at.IsZero() {
-		at, clock = time.Now().Add(maxAhead), ", which is in the future by the clock of this machine"
+		at = time.Now().Add(maxAhead)
+		clock = ", which is in the future by the clock of this machine"
 	}
 	for _, b := range slices.Backward(all) {
 		switch {

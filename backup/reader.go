@@ -39,7 +39,8 @@ func (r *reader) next(ctx context.Context) error {
 			return fmt.Errorf("backup %s: %w", r.from.Name, r.lines.Err())
 		}
 		if len(r.files) == 0 {
-			r.now, r.ended = record{}, true
+			r.now = record{}
+			r.ended = true
 			return nil
 		}
 		if err := r.open(ctx, &r.files[0]); err != nil {

@@ -98,7 +98,8 @@ func (s *Schedule) renew(ctx context.Context) (bool, error) {
 	defer db.Close()
 	before := s.State()
 	mine := before // a previous holder's error stays visible until this node succeeds
-	mine.Node, mine.Running = s.Node, s.running.Load()
+	mine.Node = s.Node
+	mine.Running = s.running.Load()
 	takeOver := before.Node != s.Node && before.Error != "" && time.Since(s.holderOK) > takeOverAfter
 	now, err := acquire(ctx, db, newLease(mine, s.tracker.Current()), takeOver)
 	if err != nil || now.Node == "" {
@@ -156,9 +157,11 @@ func (s *Schedule) work(ctx context.Context) {
 	text := ""
 	if err != nil {
 		s.Logger.Error("backup failed; retrying in a minute", "error", err)
-		wait, text = retryAfter, err.Error()
+		wait = retryAfter
+		text = err.Error()
 	}
-	s.next, s.failed = time.Now().Add(wait), err != nil
+	s.next = time.Now().Add(wait)
+	s.failed = err != nil
 	s.set(func(state *State) { state.Error = text })
 }
 

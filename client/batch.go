@@ -43,7 +43,8 @@ func (r *BatchResult) Err() error {
 	p := &Problem{Title: title(r.Status), Status: r.Status, Detail: r.Error, Until: r.Until}
 	for _, c := range Codes() {
 		if c.Status == r.Status {
-			p.Code, p.Retryable = c.Name, c.Retryable
+			p.Code = c.Name
+			p.Retryable = c.Retryable
 			break
 		}
 	}

@@ -59,7 +59,8 @@ func readProblem(resp *http.Response) *Problem {
 	for _, c := range Codes() {
 		// Any web server can return 404. It means "key not found" only if it comes from a node.
 		if c.Status == p.Status && (c.Status != http.StatusNotFound || p.Node != "") {
-			p.Code, p.Retryable = c.Name, c.Retryable
+			p.Code = c.Name
+			p.Retryable = c.Retryable
 			if p.Detail == "" {
 				p.Title = c.Err.Error()
 			}

@@ -49,7 +49,8 @@ func (c *Client) Import(
 	progress := &importProgress{report: report}
 	settings := settingsOf(opts)
 	if format.is(CSV) && (proxied || settings.CSVLayout != CSVLayout{}) {
-		format, input = NDJSON, newCSVConverter(input, settings.CSVLayout, progress)
+		format = NDJSON
+		input = newCSVConverter(input, settings.CSVLayout, progress)
 	}
 	up := newUpload(input)
 	// The transport waits for a pending Read of the body even after ctx is done, and input may be a terminal that

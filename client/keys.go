@@ -29,7 +29,8 @@ func (c *Client) Keys(ctx context.Context, prefix string) iter.Seq2[KeyInfo, err
 // pages iterates over the first limit keys of a listing, or over all if limit is 0.
 func pages(limit int, fetch func(cursor string, left int) (*KeyPage, error)) iter.Seq2[KeyInfo, error] {
 	return func(yield func(KeyInfo, error) bool) {
-		cursor, left := "", cmp.Or(limit, math.MaxInt)
+		cursor := ""
+		left := cmp.Or(limit, math.MaxInt)
 		for {
 			page, err := fetch(cursor, left)
 			if err != nil {
@@ -37,7 +38,8 @@ func pages(limit int, fetch func(cursor string, left int) (*KeyPage, error)) ite
 				return
 			}
 			for _, k := range page.Keys {
-				if left--; !yield(k, nil) || left == 0 {
+				left--
+				if !yield(k, nil) || left == 0 {
 					return
 				}
 			}

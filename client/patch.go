@@ -48,7 +48,8 @@ func (c *Client) Append(ctx context.Context, key string, data []byte, opts ...Op
 
 func (c *Client) patch(ctx context.Context, key string, p Patch, opts []Option, use func(*http.Response) error) (err error) {
 	r := keyRequest(http.MethodPatch, key, opts)
-	r.write, r.conditional = true, true
+	r.write = true
+	r.conditional = true
 	if r.body, err = json.Marshal(p); err != nil {
 		return err
 	}

@@ -197,7 +197,9 @@ func (r *request) build(ctx context.Context, n *endpoint) (*http.Request, error)
 		return nil, fmt.Errorf("make request: %w", err)
 	}
 	// net/http sends RawPath verbatim if it is a valid encoding of Path, and does not normalize either.
-	req.URL.Path, req.URL.RawPath, req.URL.RawQuery = path, n.base+r.path, r.query
+	req.URL.Path = path
+	req.URL.RawPath = n.base + r.path
+	req.URL.RawQuery = r.query
 	for name, values := range r.header {
 		for _, value := range values {
 			if !httpguts.ValidHeaderFieldValue(value) { // net/http's own error would look like a connection failure.

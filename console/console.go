@@ -63,7 +63,8 @@ func Handler() http.Handler {
 				_, _ = fmt.Fprintf(w, hello, r.Host)
 				return
 			}
-			found, ok = page, true
+			found = page
+			ok = true
 		}
 		if !ok {
 			http.NotFound(w, r)

@@ -38,9 +38,11 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return validate.BadRequest(err)
 	}
-	session.Needs, session.Copies = needs, 1+replyCopies
+	session.Needs = needs
+	session.Copies = 1 + replyCopies
 	w.Header()["Content-Type"] = valueJSON
-	out, separator := bufio.NewWriterSize(w, 32<<10), ""
+	out := bufio.NewWriterSize(w, 32<<10)
+	separator := ""
 	_ = out.WriteByte('[') // Flush returns the first error
 	err = session.DoAll(ops, func(op *kv.Op, reply *node.Reply) {
 		result := service.BatchResult(op, reply)

@@ -122,7 +122,8 @@ func (s *Server) parseBulkOptions(r *http.Request, by *auth.Grant) (bulkOptions,
 	if !r.URL.Query().Has("half_duplex") {
 		t.halfDuplex = viaProxy(r)
 	}
-	if t.versions, err = parseSwitch(r.URL.Query(), "versions"); !t.versions {
+	t.versions, err = parseSwitch(r.URL.Query(), "versions")
+	if !t.versions {
 		return t, err
 	}
 	if !t.create {

@@ -40,7 +40,9 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 		Pending: status.Pending, Foreign: status.Foreign, Members: make([]client.Member, len(status.Members)),
 	}
 	first, executors := locate()
-	doc.Executor, doc.ExecutorState, doc.Executors = first.Node, first.State, executors
+	doc.Executor = first.Node
+	doc.ExecutorState = first.State
+	doc.Executors = executors
 	for i, p := range status.Problems {
 		if p.Kind == problemkind.UnreadableKeys && grantOf(w).CheckListing(nil) != nil {
 			p.What = unreadable.Unnamed
@@ -129,7 +131,8 @@ func (s *Server) planReplicas(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if !seesCounts(w) {
-		p.BytesToCopy, p.BytesToFree = 0, 0
+		p.BytesToCopy = 0
+		p.BytesToFree = 0
 	}
 	return s.writeJSON(w, client.ReplicasPlan(p))
 }
@@ -205,14 +208,17 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) error {
 	}
 	doc.Key, doc.KeyB64 = textOrBytes(key)
 	home := locate()
-	doc.Journal, doc.Executor, doc.ExecutorState = home.Journal, home.Node, home.State
+	doc.Journal = home.Journal
+	doc.Executor = home.Node
+	doc.ExecutorState = home.State
 	for i, replica := range explanation.Replicas {
 		doc.Replicas[i] = client.Replica{
 			Name: replica.Name, Addr: replica.HTTP, Alive: replica.Alive, State: replica.State,
 		}
 		if !replica.Version.IsZero() {
 			written := replica.Version.Wall().UTC()
-			doc.Replicas[i].Version, doc.Replicas[i].Written = replica.Version.String(), &written
+			doc.Replicas[i].Version = replica.Version.String()
+			doc.Replicas[i].Written = &written
 		}
 	}
 	return s.writeJSON(w, doc)

@@ -139,7 +139,9 @@ type exporter struct {
 }
 
 func (x *exporter) run(r *http.Request, req node.ListRequest) error {
-	ctx, layer, partitions := r.Context(), x.session.Transactions, 1
+	ctx := r.Context()
+	layer := x.session.Transactions
+	partitions := 1
 	if layer != nil {
 		ring := x.server.node.Ring()
 		if ring == nil {
@@ -217,9 +219,11 @@ func (x *exporter) entry(ctx context.Context, shot *txn.Snapshot, e *node.Listed
 	if collection.TreeOf(&e.Entry) == 0 {
 		err = write(e, 0, false)
 	} else {
-		part, number := *e, 0
+		part := *e
+		number := 0
 		err = shot.Parts(ctx, &e.Entry, func(value []byte, more bool) error {
-			part.Value, number = value, number+1
+			part.Value = value
+			number++
 			return write(&part, number, more)
 		})
 	}

@@ -89,7 +89,9 @@ const maxNesting = 500
 
 // nesting returns the maximum depth of arrays and objects in doc, which must be valid JSON.
 func nesting(doc []byte) int {
-	deepest, depth, quoted := 0, 0, false
+	deepest := 0
+	depth := 0
+	quoted := false
 	for i := 0; i < len(doc); i++ {
 		switch c := doc[i]; {
 		case quoted && c == '\\':
@@ -190,7 +192,8 @@ func (s *Server) legacyBatch(w http.ResponseWriter, r *http.Request) error {
 		if doc.Keys == nil {
 			doc.Problem = p
 		} else if p.Applied != "" {
-			doc.Applied, doc.Until = p.Applied, p.Until
+			doc.Applied = p.Applied
+			doc.Until = p.Until
 		}
 		doc.Keys = append(doc.Keys, string(op.Key))
 	})
@@ -275,7 +278,8 @@ func (s *Server) readPair(pairs *json.Decoder) (kv.Op, error) {
 		if err := json.Unmarshal(value, &text); err != nil {
 			return op, fmt.Errorf("value: %w", err)
 		}
-		op.Value, op.ContentType = []byte(text), service.TextType
+		op.Value = []byte(text)
+		op.ContentType = service.TextType
 	}
 	return op, nil
 }
@@ -368,7 +372,8 @@ func (shot *snapshot) addLarge(session *service.Session) error {
 	session.Copies = replyCopies
 	for _, key := range shot.large {
 		reply := session.Do(&kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}})
-		switch reply.Entry.Key = key; {
+		reply.Entry.Key = key
+		switch {
 		case errors.Is(reply.Err, kv.ErrNotFound):
 		case errors.Is(reply.Err, kv.ErrTooLarge):
 			shot.skipped++

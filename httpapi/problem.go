@@ -104,7 +104,8 @@ func (s *Server) problem(r *http.Request, f failure) client.Problem {
 	p.Detail = withoutTitle(p.Detail, p.Title)
 	p.Key, p.KeyB64 = textOrBytes(f.key)
 	if unknown {
-		p.Applied, p.Until = "unknown", f.until
+		p.Applied = "unknown"
+		p.Until = f.until
 	}
 	if code.Status == http.StatusInternalServerError {
 		s.logger.Error("request failed", "method", r.Method, "path", p.Instance, "error", f.err)

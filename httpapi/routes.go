@@ -139,7 +139,8 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		rt := &all[i]
 		rt.endpoints = s.metrics.endpoints(rt.path)
 		if prefix, name, named := strings.Cut(rt.path, "{"); named {
-			rt.prefix, rt.hasKey = prefix, name == "key}"
+			rt.prefix = prefix
+			rt.hasKey = name == "key}"
 			s.router.PathPrefix(prefix).Handler(rt)
 		} else if rt.methods != nil {
 			s.router.Path(rt.path).Handler(rt)

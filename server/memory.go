@@ -55,7 +55,8 @@ func planMemory(limit, heap int64, store *Store) (memoryPlan, error) {
 	switch store.kind() {
 	case storeMemory:
 		most := max(16*mib, p.Heap-max(80*mib, p.Heap/8))
-		if p.Store = store.MaxMemory; p.Store == 0 {
+		p.Store = store.MaxMemory
+		if p.Store == 0 {
 			p.Store = min(limit/2, most)
 		}
 		if p.Store > most {
@@ -83,7 +84,8 @@ func planMemory(limit, heap int64, store *Store) (memoryPlan, error) {
 
 // plan computes the node's memory plan from its configuration and the system's limits.
 func (c *Config) plan() (memoryPlan, error) {
-	limit, heap := c.Limits.Memory, c.Limits.Memory
+	limit := c.Limits.Memory
+	heap := c.Limits.Memory
 	if limit == 0 {
 		limit = systemMemory()
 		if set := debug.SetMemoryLimit(-1); set < math.MaxInt64 {
@@ -152,7 +154,8 @@ func (p *memoryPlan) limits() httpapi.Limits {
 // gets half of the request memory and connections.
 func (p memoryPlan) perProtocol(two bool) memoryPlan {
 	if two {
-		p.Requests, p.Connections = p.Requests/2, p.Connections/2
+		p.Requests /= 2
+		p.Connections /= 2
 	}
 	return p
 }

@@ -104,7 +104,8 @@ func storeMetrics(n *node.Node) *metrics {
 		held := n.Stats()
 		free, size := math.NaN(), math.NaN()
 		if f, total := n.Room(); total > 0 {
-			free, size = float64(f), float64(total)
+			free = float64(f)
+			size = float64(total)
 		}
 		return []float64{float64(held.Keys), float64(max(0, held.Entries-held.Keys)), float64(held.Bytes), float64(held.Resident), free, size}, nil
 	}}

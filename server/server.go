@@ -204,7 +204,8 @@ func (s *Server) runInstance(ctx context.Context, i *instance) (*start, error) {
 // warnReplicas warns if Cluster.Replicas differs from the cluster's replication factor. The setting takes effect
 // only on the node that bootstraps the cluster.
 func (i *instance) warnReplicas() {
-	asked, r := i.Cluster.Replicas, i.process.Node.Ring()
+	asked := i.Cluster.Replicas
+	r := i.process.Node.Ring()
 	if asked == 0 || r == nil || r.Record().Replicas == asked {
 		return
 	}

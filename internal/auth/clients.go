@@ -47,7 +47,8 @@ func (c *Clients) find(token string) *Grant {
 // Set replaces all clients with those of a token file (see docs/operate/security.md). If a line is invalid,
 // nothing changes. The error quotes nothing, because a misplaced field may be a token.
 func (c *Clients) Set(text []byte) error {
-	all, names := grants{}, map[string]bool{}
+	all := grants{}
+	names := map[string]bool{}
 	number := 0
 	for line := range bytes.Lines(charset.Normalize(text)) {
 		number++
@@ -66,7 +67,8 @@ func (c *Clients) Set(text []byte) error {
 		if err != nil {
 			return fmt.Errorf("line %d: %w", number, err)
 		}
-		all[hash], names[g.Client] = g, true
+		all[hash] = g
+		names[g.Client] = true
 	}
 	c.grants.Store(&all)
 	return nil

@@ -55,7 +55,8 @@ func (p *Table) Next() (Row, error) {
 	}
 	p.text = Reuse(p.text)
 	for {
-		p.key, p.value = nil, nil
+		p.key = nil
+		p.value = nil
 		piece, ends, err := p.lines.piece()
 		line := p.lines.number
 		switch {
@@ -94,7 +95,10 @@ func (p *Table) record(line int64, piece []byte, ends bool) error {
 	if !ends {
 		return p.lines.skip()
 	}
-	p.columns, p.start, p.quoted, p.text = 0, 0, false, p.text[:0]
+	p.columns = 0
+	p.start = 0
+	p.quoted = false
+	p.text = p.text[:0]
 	if first, _, _ := bytes.Cut(piece, []byte{p.separator}); bytes.IndexByte(piece, '"') < 0 && p.ambiguous(first) {
 		return ErrSeparator
 	}

@@ -86,7 +86,8 @@ func (l *Lines) piece() (piece []byte, ends bool, err error) {
 	piece, ends, err = l.next()
 	if begins {
 		text := bytes.TrimLeft(piece, charset.Mark) // Some programs write more than one mark.
-		l.marked, piece = len(text) < len(piece), text
+		l.marked = len(text) < len(piece)
+		piece = text
 	}
 	return piece, ends, err
 }
@@ -135,7 +136,8 @@ func (l *Lines) release() { l.holding, l.held = false, 0 }
 // rewind returns to the position of the hold call, and stops holding. number is the last line read before it.
 func (l *Lines) rewind(number int64) {
 	l.begin -= l.held
-	l.number, l.within = number, false
+	l.number = number
+	l.within = false
 	l.release()
 }
 

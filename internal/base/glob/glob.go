@@ -51,13 +51,16 @@ func matchClass(pattern []byte, c byte) (rest []byte, ok bool) {
 		pattern = pattern[1:]
 	}
 	for len(pattern) > 0 && pattern[0] != ']' {
-		low, size := pattern[0], 1
+		low := pattern[0]
+		size := 1
 		if low == '\\' && len(pattern) > 1 {
-			low, size = pattern[1], 2
+			low = pattern[1]
+			size = 2
 		}
 		high := low
 		if size == 1 && len(pattern) > 2 && pattern[1] == '-' {
-			high, size = pattern[2], 3
+			high = pattern[2]
+			size = 3
 		}
 		ok = ok || min(low, high) <= c && c <= max(low, high)
 		pattern = pattern[size:]

@@ -64,7 +64,8 @@ type process struct {
 
 func (p process) tune(ctx context.Context) {
 	var resume func() // Re-enables huge pages. It is nil while the process is busy.
-	before, since := p.read(), time.Now()
+	before := p.read()
+	since := time.Now()
 	cpuBefore := p.cpuTime()
 	percent := 0
 	for range sleep.Ticks(ctx, time.Second) {
@@ -89,7 +90,8 @@ func (p process) tune(ctx context.Context) {
 		case now.wasteful():
 			p.freeOSMemory()
 		}
-		before, since = now, time.Now()
+		before = now
+		since = time.Now()
 		cpuBefore = p.cpuTime()
 	}
 }

@@ -165,7 +165,8 @@ func (m *Memory) join(r *Room) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if r.share = m.byHost[host]; r.share == nil {
+	r.share = m.byHost[host]
+	if r.share == nil {
 		r.share = &share{Budget: budget.New(max(1, m.all.Size()/2)), host: host}
 		m.byHost[host] = r.share
 	}
@@ -179,7 +180,8 @@ func (m *Memory) leave(r *Room) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if r.share.users--; r.share.users == 0 {
+	r.share.users--
+	if r.share.users == 0 {
 		delete(m.byHost, r.share.host)
 	}
 	r.share = nil

@@ -155,14 +155,17 @@ func (c *Conn) Follow(state http.ConnState) {
 		c.used.Store(true)
 		c.lastProgress.Store(0)
 	case http.StateIdle:
-		c.stage, c.head, c.requestBytes = answered, c.head[:0], 0
+		c.stage = answered
+		c.head = c.head[:0]
+		c.requestBytes = 0
 		c.watch.Store(watchUndecided)
 		fallthrough
 	case http.StateClosed: // Leave stage unchanged, because net/http's background read may still use it.
 		c.lastProgress.Store(time.Now().UnixNano())
 		if c.done != nil {
 			c.done()
-			c.done, c.head = nil, nil // Drop the buffer that the long headers enlarged.
+			c.done = nil
+			c.head = nil // Drop the buffer that the long headers enlarged.
 		}
 	}
 }
@@ -292,7 +295,8 @@ func (c *Conn) Read(p []byte) (int, error) {
 		c.emptied[0], c.emptied[1] = began, c.emptied[0]
 	}
 	c.requestBytes += n
-	if c.moved += n; c.moved >= minProgressBytes {
+	c.moved += n
+	if c.moved >= minProgressBytes {
 		c.moved = 0
 		c.lastProgress.Store(0)
 	}

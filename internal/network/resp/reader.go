@@ -131,9 +131,12 @@ func (r *Reader) Skip(reason error) bool {
 	}
 	r.dropped = cmp.Or(r.dropped, reason)
 	if r.size >= 0 {
-		r.size, r.skip = -1, r.size+2
+		r.skip = r.size + 2
+		r.size = -1
 	}
-	r.from, r.at, r.ends = r.from+r.at, 0, r.ends[:0]
+	r.from += r.at
+	r.at = 0
+	r.ends = r.ends[:0]
 	return true
 }
 
@@ -160,7 +163,8 @@ func (r *Reader) Wants() int {
 func (r *Reader) Resize(size int) {
 	buf := make([]byte, size)
 	r.to = copy(buf, r.buf[r.from:r.to])
-	r.buf, r.from = buf, 0
+	r.buf = buf
+	r.from = 0
 	r.args = nil // they would keep the old buffer in memory
 }
 
@@ -180,8 +184,10 @@ func (r *Reader) Fill(src io.Reader) error {
 		r.to = copy(r.buf, r.buf[r.from:r.to])
 		r.from = 0
 	}
-	if r.args = r.args[:0]; cap(r.args) > keptArgs {
-		r.args, r.ends = nil, slices.Clip(r.ends)
+	r.args = r.args[:0]
+	if cap(r.args) > keptArgs {
+		r.args = nil
+		r.ends = slices.Clip(r.ends)
 	}
 	return r.More(src)
 }
@@ -189,7 +195,9 @@ func (r *Reader) Fill(src io.Reader) error {
 // end advances past the current request.
 func (r *Reader) end() {
 	r.from += r.at
-	r.at, r.dropped, r.ends = 0, nil, r.ends[:0]
+	r.at = 0
+	r.dropped = nil
+	r.ends = r.ends[:0]
 }
 
 // argument parses the next argument, and reports whether it is complete.
@@ -207,9 +215,11 @@ func (r *Reader) argument() (done bool, err error) {
 		case r.dropped != nil:
 			r.skip = size + 2
 		case size > r.ArgBytes && !r.exempt():
-			r.dropped, r.skip = fmt.Errorf("%w: an argument has %d bytes, the limit is %d", ErrTooLarge, size, r.ArgBytes), size+2
+			r.dropped = fmt.Errorf("%w: an argument has %d bytes, the limit is %d", ErrTooLarge, size, r.ArgBytes)
+			r.skip = size + 2
 		case r.at+size > r.Bytes:
-			r.dropped, r.skip = fmt.Errorf("%w: the command exceeds the limit of %d bytes; split it", ErrTooLarge, r.Bytes), size+2
+			r.dropped = fmt.Errorf("%w: the command exceeds the limit of %d bytes; split it", ErrTooLarge, r.Bytes)
+			r.skip = size + 2
 		default:
 			r.size = size
 		}
@@ -217,8 +227,11 @@ func (r *Reader) argument() (done bool, err error) {
 	available := r.to - r.from - r.at
 	if r.skip > 0 {
 		n := min(r.skip, available)
-		r.from, r.at, r.ends = r.from+r.at+n, 0, r.ends[:0]
-		if r.skip -= n; r.skip == 0 {
+		r.from += r.at + n
+		r.at = 0
+		r.ends = r.ends[:0]
+		r.skip -= n
+		if r.skip == 0 {
 			r.left--
 		}
 		return r.skip == 0, nil
@@ -295,7 +308,8 @@ func (r *Reader) inline() ([][]byte, error) {
 	rest := r.buf[r.from:r.to]
 	end := bytes.IndexByte(rest[r.at:], '\n')
 	if end < 0 {
-		if r.at = len(rest); r.at > maxLine || r.Unauthenticated && r.at >= unauthenticatedBytes {
+		r.at = len(rest)
+		if r.at > maxLine || r.Unauthenticated && r.at >= unauthenticatedBytes {
 			return nil, protocolError("too big inline request")
 		}
 		return nil, nil
@@ -327,7 +341,8 @@ func splitArgs(line []byte) (args [][]byte, ok bool) {
 				arg = append(arg, c)
 				continue
 			}
-			if arg, line, ok = unquote(arg, line, c); !ok || len(line) > 0 && bytes.IndexByte([]byte(space), line[0]) < 0 {
+			arg, line, ok = unquote(arg, line, c)
+			if !ok || len(line) > 0 && bytes.IndexByte([]byte(space), line[0]) < 0 {
 				return nil, false
 			}
 		}
@@ -352,7 +367,8 @@ func unquote(arg, line []byte, quote byte) (_, rest []byte, ok bool) {
 		}
 		if quote == '"' && len(line) >= 3 && line[0] == 'x' {
 			if b, err := strconv.ParseUint(string(line[1:3]), 16, 8); err == nil {
-				arg, line = append(arg, byte(b)), line[3:]
+				arg = append(arg, byte(b))
+				line = line[3:]
 				continue
 			}
 		}

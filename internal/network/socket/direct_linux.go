@@ -30,8 +30,12 @@ func direct(c *net.TCPConn) net.Conn {
 		return c
 	}
 	d := &directConn{TCPConn: c}
-	d.in.op, d.in.poll, d.in.try = "read", raw.Read, d.in.receive
-	d.out.op, d.out.poll, d.out.try = "write", raw.Write, d.out.send
+	d.in.op = "read"
+	d.in.poll = raw.Read
+	d.in.try = d.in.receive
+	d.out.op = "write"
+	d.out.poll = raw.Write
+	d.out.try = d.out.send
 	return d
 }
 
@@ -60,7 +64,9 @@ func (c *directConn) Write(p []byte) (int, error) {
 func (c *directConn) run(t *transfer, p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.bytes, t.done, t.errno = p, 0, 0
+	t.bytes = p
+	t.done = 0
+	t.errno = 0
 	err := t.poll(t.try)
 	t.bytes = nil
 	switch {

@@ -47,7 +47,9 @@ func (d CertDir) MakeCA() error {
 		return err
 	}
 	ca := template("ThunderDB CA", yearsOfCA)
-	ca.IsCA, ca.BasicConstraintsValid, ca.MaxPathLenZero = true, true, true
+	ca.IsCA = true
+	ca.BasicConstraintsValid = true
+	ca.MaxPathLenZero = true
 	ca.KeyUsage = x509.KeyUsageCertSign
 	if err := d.make("ca", ca, ca, nil); err != nil {
 		return err

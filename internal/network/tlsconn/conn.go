@@ -92,7 +92,8 @@ func (c *conn) begin() error {
 		return err
 	}
 	t := c.accepted
-	c.under.first, c.accepted = first[:], nil
+	c.under.first = first[:]
+	c.accepted = nil
 	var err error
 	switch {
 	case first[0] == recordHandshake:

@@ -118,7 +118,8 @@ func (p *jsonParser) record(rec *node.Record) (err error) {
 	if err := p.value(rec); err != nil {
 		return err
 	}
-	rec.Expires, rec.Version = 0, kv.Version{}
+	rec.Expires = 0
+	rec.Version = kv.Version{}
 	if m[7] != nil {
 		if rec.Version, err = kv.ParseVersion(string(m[7])); err != nil {
 			return fmt.Errorf("version %w", err)
@@ -140,13 +141,15 @@ func (p *jsonParser) record(rec *node.Record) (err error) {
 	}
 	e := kv.Entry{Value: rec.Value, ContentType: rec.ContentType}
 	collection.SetKeyExpiry(&e, rec.Expires)
-	rec.Value, rec.Expires = e.Value, e.Expires
+	rec.Value = e.Value
+	rec.Expires = e.Expires
 	return err
 }
 
 // value sets the value and content type of rec.
 func (p *jsonParser) value(rec *node.Record) (err error) {
-	m, t := &p.members, collection.String
+	m := &p.members
+	t := collection.String
 	if m[memberType] != nil {
 		if t, err = service.ParseType(string(m[memberType])); err != nil {
 			return err
@@ -195,8 +198,10 @@ func (p *jsonParser) value(rec *node.Record) (err error) {
 
 // collection sets the value and content type of rec, or p.piece if the collection is large.
 func (p *jsonParser) collection(rec *node.Record, t collection.Type) (err error) {
-	doc, large := p.members[memberElements], p.piece.part > 0
-	rec.ContentType, rec.Value = t.ContentType(), nil
+	doc := p.members[memberElements]
+	large := p.piece.part > 0
+	rec.ContentType = t.ContentType()
+	rec.Value = nil
 	if large {
 		err = p.service.Transactions.Enabled()
 	} else {
@@ -204,10 +209,12 @@ func (p *jsonParser) collection(rec *node.Record, t collection.Type) (err error)
 	}
 	if e := (kv.Entry{Value: rec.Value, ContentType: rec.ContentType}); err == nil && collection.HasFieldTTLs(&e) &&
 		!collection.DropExpired(&e, p.service.Now().UnixMilli()) {
-		rec.Value, large = nil, true // only an import at the executor can skip it
+		rec.Value = nil
+		large = true // only an import at the executor can skip it
 	}
 	if large {
-		p.piece.typ, p.piece.doc = t, doc
+		p.piece.typ = t
+		p.piece.doc = doc
 	}
 	return err
 }
@@ -233,7 +240,8 @@ func (p *jsonParser) choose(name string, text, b64 []byte) ([]byte, error) {
 
 // object parses line as a JSON object into p.members.
 func (p *jsonParser) object(line []byte) error {
-	p.members, p.space = [len(recordMembers)][]byte{}, p.space[:0]
+	p.members = [len(recordMembers)][]byte{}
+	p.space = p.space[:0]
 	p.isJSON = false
 	rest, ok := cutByte(skipSpace(line), '{')
 	if !ok {
