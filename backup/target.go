@@ -11,7 +11,7 @@ import (
 type Target interface {
 	// List returns the names of all files, in any order.
 	List(ctx context.Context) ([]string, error)
-	// Get returns a file's contents.
+	// Get returns a file's contents. The error for a missing file must match fs.ErrNotExist.
 	Get(ctx context.Context, name string) ([]byte, error)
 	// Put creates or replaces a file atomically, so that an interruption never leaves a partial file.
 	Put(ctx context.Context, name string, data []byte) error

@@ -16,12 +16,13 @@ type Config struct {
 	Software string
 	// Accepts reports whether token is the cluster token, which grants full access. If it accepts "", requests
 	// with a missing or unknown token get full access too. A nil Accepts disables authentication. It is not
-	// called for health checks.
+	// called for the public routes: /livez, /readyz, /startupz, the console's files and the OpenAPI
+	// specification.
 	Accepts func(token string) bool
 	// Clients optionally holds tokens with limited permissions. It is ignored if authentication is disabled.
 	Clients *Clients
 	// KnownHost reports whether a Host header, including its port, names this server. Requests for other hosts
-	// are rejected, except health checks. If it is nil, all hosts are allowed.
+	// are rejected, except on the public routes. If it is nil, all hosts are allowed.
 	KnownHost func(host string) bool
 	Limits    Limits
 	Timeouts  Timeouts
