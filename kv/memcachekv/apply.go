@@ -174,8 +174,8 @@ func (b *batch) consider(ch *change, it item) {
 	now := kv.Entry{}
 	none := true
 	if data, ok := decodeItem(ch.name, it.value, ch.key); ok {
-		version, deleted, err := kv.Rank(data)
-		now.Version, now.Deleted = version, deleted
+		stored, err := kv.ParseEntry(data)
+		now = stored
 		none = err != nil // An unreadable item counts as absent, so a write replaces it.
 	}
 	for _, i := range ch.indices {

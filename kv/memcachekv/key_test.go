@@ -103,10 +103,12 @@ func TestCorruptItem(t *testing.T) {
 	st := open(t, Options{}, addrs...)
 	put(t, st, entry("k", 9))
 	name := itemKey(*st.servers[0].mark.Load(), []byte("k"))
-	set(t, addrs[0], name, "nonsense")
-	if _, err := st.Get(context.Background(), []byte("k"), nil); !errors.Is(err, kv.ErrCorrupt) {
-		t.Errorf("Get of nonsense: %v, want ErrCorrupt", err)
+	for _, text := range []string{"nonsense", "nonsense that is long enough for a version"} {
+		set(t, addrs[0], name, text)
+		if _, err := st.Get(context.Background(), []byte("k"), nil); !errors.Is(err, kv.ErrCorrupt) {
+			t.Errorf("Get of nonsense: %v, want ErrCorrupt", err)
+		}
+		put(t, st, entry("k", 1))
+		expect(t, st, entry("k", 1))
 	}
-	put(t, st, entry("k", 1))
-	expect(t, st, entry("k", 1))
 }
