@@ -82,11 +82,14 @@ func (c *Client) Ask(ctx context.Context, question string, in, out any) error {
 		return fmt.Errorf("ask %s of %s: %w", question, c.name, err)
 	}
 	answer, err := c.post(ctx, pathAsk+url.PathEscape(question), "application/json", body)
-	if err == nil && out != nil {
-		err = json.Unmarshal(answer, out)
-	}
-	if err != nil {
+	if err != nil { // It starts with the peer's name.
 		return fmt.Errorf("ask %s of %w", question, err)
+	}
+	if out == nil {
+		return nil
+	}
+	if err := json.Unmarshal(answer, out); err != nil {
+		return fmt.Errorf("ask %s of %s: %w", question, c.name, err)
 	}
 	return nil
 }

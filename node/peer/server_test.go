@@ -42,6 +42,9 @@ func TestAsk(t *testing.T) {
 		"unspeakable": jsonless(func(context.Context, []byte) (any, error) { return func() {}, nil }),
 	})
 	c, ctx := dialled(t, ClientConfig{}, addr), within(t, time.Hour)
+	if err := c.Ask(ctx, "double", document{}, new(int)); err == nil || !strings.Contains(err.Error(), "of "+c.name+": ") {
+		t.Errorf("the error for an undecodable reply does not name the peer: %v", err)
+	}
 	var got document
 	large := strings.Repeat("x", 1<<20)
 	if err := c.Ask(ctx, "double", document{21, large}, &got); err != nil || got.N != 42 || got.Text != large+large {
