@@ -116,10 +116,13 @@ func printBench(w io.Writer, d loadgen.Result) error {
 	return err
 }
 
-// latency formats a number of microseconds with a unit and up to three significant digits.
+// latency formats a number of microseconds with a unit. It shows decimals only up to three significant digits.
 func latency(us int64) string {
 	if us < 1000 {
 		return strconv.FormatInt(us, 10) + " µs"
+	}
+	if us >= 100_000 {
+		return fmt.Sprintf("%.0f ms", float64(us)/1000)
 	}
 	return strconv.FormatFloat(float64(us)/1000, 'g', 3, 64) + " ms"
 }

@@ -52,3 +52,12 @@ func TestAnInterruptedBenchmarkReports(t *testing.T) {
 		t.Errorf("document = %+v, want no errors", d)
 	}
 }
+
+func TestLatencyHasNoExponent(t *testing.T) {
+	t.Parallel()
+	for micros, want := range map[int64]string{999: "999 µs", 1234: "1.23 ms", 99_960: "100 ms", 999_600: "1000 ms", 1_234_000: "1234 ms"} {
+		if got := latency(micros); got != want {
+			t.Errorf("latency(%d) = %q, want %q", micros, got, want)
+		}
+	}
+}
