@@ -187,7 +187,7 @@ func (r *Reader) Fill(src io.Reader) error {
 	r.args = r.args[:0]
 	if cap(r.args) > keptArgs {
 		r.args = nil
-		r.ends = slices.Clip(r.ends)
+		r.ends = slices.Clone(r.ends) // This frees the unused capacity.
 	}
 	return r.More(src)
 }

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
+	"weak"
 )
 
 var testLimits = Limits{Args: 100, ArgBytes: 1000, Bytes: 3000}
@@ -173,4 +175,27 @@ func TestSkipDiscardsOneRequest(t *testing.T) {
 			t.Errorf("after %d bytes: got %q", split, got)
 		}
 	}
+}
+
+func TestIdleReaderFreesTheOffsetsOfManyArguments(t *testing.T) {
+	t.Parallel()
+	const count = 2 * keptArgs
+	request := fmt.Sprintf("*%d\r\n%s", count, strings.Repeat("$1\r\na\r\n", count))
+	r := NewReader(Limits{Args: count, ArgBytes: 1, Bytes: len(request)}, len(request))
+	src := strings.NewReader(request)
+	if err := r.Fill(src); err != nil {
+		t.Fatal(err)
+	}
+	if args, err := r.Next(); len(args) != count {
+		t.Fatalf("got %d arguments: %v", len(args), err)
+	}
+	offsets := weak.Make(&r.ends[:1][0])
+	if err := r.Fill(src); !errors.Is(err, io.EOF) {
+		t.Fatal(err)
+	}
+	runtime.GC()
+	if offsets.Value() != nil {
+		t.Error("the reader still holds the offsets")
+	}
+	runtime.KeepAlive(&r)
 }
