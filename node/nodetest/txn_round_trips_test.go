@@ -25,3 +25,11 @@ func TestTransactionsWaitForFewFsyncs(t *testing.T) {
 		c.expectAtMost(10, "MULTI", roundtrips.Load{Clients: 100, Each: 10})
 	})
 }
+
+func TestNearNodesTakeNoMoreRoundTripsForATransaction(t *testing.T) {
+	t.Parallel()
+	Bubble(t, func(t *testing.T) {
+		c := newTripCluster(t, tripLayout{roundTrip: 100 * time.Microsecond})
+		c.expectAtMost(6.2, "MULTI", roundtrips.Load{Clients: 1, Each: 30})
+	})
+}

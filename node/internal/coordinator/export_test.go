@@ -71,3 +71,8 @@ func (c *Coordinator) Resend(ctx context.Context, op kv.Op) error {
 	w.resendIfStale(ctx, a, results[:], peer.ErrStale)
 	return results[0].Err
 }
+
+// ReplicasAsked returns how many replicas a read of many keys would call.
+func (c *Coordinator) ReplicasAsked(reads []kv.Op) int {
+	return len(c.newBatchRead(c.Self.Keeper.State(), reads).callsByReplica())
+}
