@@ -27,13 +27,14 @@ const (
 	Put Verb = 2
 	// Delete replaces Key's entry with a tombstone.
 	Delete Verb = 3
-	// Apply stores the entry on a replica if it supersedes the stored one. The result's Entry.Version
-	// is the stored version afterwards. It fails with ErrConflict if a higher version was promised.
+	// Apply stores the entry on a replica if it supersedes the stored one. The result's Entry.Version is the stored
+	// version afterward. It fails with ErrConflict if the replica has accepted a Promise with a higher version.
 	Apply Verb = 4
 	// Promise makes a replica reject entries of Key below Version (the Paxos prepare phase). The result's
 	// Entry is the stored one, with its value. It fails with ErrConflict if a higher version was promised.
 	Promise Verb = 5
-	// Withdraw cancels the Promise of exactly Version. The sender must never apply an entry under it.
+	// Withdraw cancels the Promise that was made for exactly Version. The sender must never apply an entry with
+	// that version.
 	Withdraw Verb = 6
 	// Purge removes Key's entry from a replica if it has exactly Version, and leaves no tombstone.
 	Purge Verb = 7
@@ -42,9 +43,9 @@ const (
 	Update Verb = 8
 	// Publish sends Value to the subscribers of the channel Key, and stores nothing.
 	Publish Verb = 9
-	// Barrier stores Key's content on a majority under Version or a newer one, so that no older write
-	// can take effect. With the zero Version the key always gets a new one. The result's Entry.Version
-	// is the stored version.
+	// Barrier makes sure that a majority of replicas store Key's current content with Version or a newer one,
+	// so that no delayed older write can take effect. If Version is zero, the key always gets a new version.
+	// The result's Entry.Version is the stored version.
 	Barrier Verb = 10
 	// Trace asks a replica for the Tag with which it recently applied Version of Key. The result's
 	// Entry.Value is that tag, or empty.
@@ -69,7 +70,7 @@ func (v Verb) String() string {
 	return verbNames[v]
 }
 
-// All is the Op.Need that selects all replicas.
+// All is the value of Op.Need that requires an answer from every replica.
 const All = -1
 
 // Op is one operation on one key: a client's request, or a coordinator's request to a replica.
@@ -82,15 +83,16 @@ type Op struct {
 	//
 	//   - Get: the result may omit the value.
 	//   - Put, Delete: the coordinator does not read the key first, so Result.Existed is undefined.
-	//   - Put with If.NoneMatchAny: a bulk load's create, which may keep the given Version.
+	//   - Put with If.NoneMatchAny: a bulk load is creating the key, which may keep the given Version.
 	//   - Publish: the channel is sharded, as for SPUBLISH.
 	//   - Apply: other replicas already hold the entry, so this is a repair.
 	//   - Purge: the entry is obsolete, and is removed regardless of the GC threshold.
 	Blind bool
-	// If, unless nil, must hold for a Put, Delete or Update to take effect. For a Get, see Condition.Tombstones.
+	// If is an optional condition that must hold for a Put, Delete or Update to take effect. For its meaning in
+	// a Get, see Condition.Tombstones.
 	If *Condition
-	// Change is the function of an Update. On a Get it is never sent to other nodes, and names the
-	// function to run instead if the key is a large collection or in use by a transaction.
+	// Change is the function that an Update runs. In a Get, it names a function to run in place of the plain read if
+	// the key is a large collection or in use by a transaction. The Change of a Get is never sent to other nodes.
 	Change *Change
 	// Need is the number of replicas that must answer a read or acknowledge a write. 0 means a
 	// majority; see also All.
@@ -109,10 +111,10 @@ type Result struct {
 	// Existed reports whether the key had a live entry before a Put, Delete or Update. After an Apply
 	// it reports that the replica already had a newer entry, and so never stored this one.
 	Existed bool
-	// Computed reports that the Change of a Get has run. Entry then has only a Value, which is its answer.
+	// Computed reports that a Get ran its Op.Change. Only Entry.Value is then set, and holds the function's answer.
 	Computed bool
-	// Expired is the expiry time of the entry that a write has replaced, if that entry had expired. It is 0
-	// below feature level 2, and undefined after a Blind write.
+	// Expired is set if a write replaced an entry that had already expired, and holds that entry's expiry time.
+	// It is always 0 if the cluster's feature level is below 2, and is undefined after a Blind write.
 	Expired int64
 	// Receipt counts the replicas that took part. The coordinator fills it in.
 	Receipt Receipt
@@ -155,10 +157,12 @@ type Condition struct {
 	// expired. The zero Version then matches a key with no entry. On a Get, it requests the
 	// version of an expired entry, which is returned as a tombstone.
 	Tombstones bool
-	// Since, with Tombstones, is a Unix millisecond before Match was read. A key with no entry then
-	// matches any version, because its tombstone may have been purged. But if tombstones after
-	// Since may have been purged too, the coordinator fails the condition, and a Get returns a
-	// tombstone with a version that no write has.
+	// Since is used only with Tombstones. It is a time, in Unix milliseconds, from before the caller read the
+	// versions in Match. If it is set, a key with no entry matches any version, because the tombstone that the
+	// caller saw may have been purged.
+	//
+	// If tombstones newer than Since may have been purged too, a later write could go unnoticed. The
+	// coordinator then fails the condition, and a Get returns a tombstone whose version belongs to no write.
 	Since int64
 }
 

@@ -31,7 +31,7 @@ func Before(key, end []byte) bool { return len(end) == 0 || bytes.Compare(key, e
 // Range is the keys from Start up to, but not including, End. An empty End means no limit.
 type Range struct{ Start, End []byte }
 
-// PrefixRange returns the keys that start with prefix.
+// PrefixRange returns the range of all keys that start with prefix.
 func PrefixRange(prefix []byte) Range {
 	for i, b := range slices.Backward(prefix) {
 		if b != 0xff {
@@ -52,10 +52,10 @@ func (r Range) Intersect(other Range) Range {
 	return r
 }
 
-// Ranges is a set of keys: ranges that are sorted, disjoint and not empty.
+// Ranges is a set of keys, represented as sorted, disjoint and non-empty ranges.
 type Ranges []Range
 
-// Seek returns the first key of the set that is not below key, and false if there is none.
+// Seek returns the smallest key in the set that is >= key, or false if there is none.
 func (rs Ranges) Seek(key []byte) ([]byte, bool) {
 	for _, r := range rs {
 		if bytes.Compare(key, r.Start) < 0 {

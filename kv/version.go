@@ -16,16 +16,16 @@ type Version struct {
 	// Time is a hybrid logical clock timestamp (Kulkarni et al., 2014): Unix milliseconds in the upper 48
 	// bits, and a counter in the lower 16.
 	Time uint64
-	// Node breaks ties between versions of one Time. Its value is one of these:
+	// Node breaks ties between versions with the same Time. It holds one of these kinds of value:
 	//
 	//   - Writer: the random storage ID of the node that coordinated the write.
 	//   - Epoch: the epoch of the executor that committed the write in a transaction.
-	//   - Counter: a writer or an epoch plus a small offset, for successive writes that share a Time.
-	//     Batched and one-round updates use it, and so do transactions.
-	//   - Flush: 0. This is no write: the key has had no entry since Time, when its database was
-	//     flushed or its tombstone may have been purged. See [Version.Written].
-	//   - Eviction floor: one of the highest values, which also encodes the eviction scope. This is no
-	//     write either: a replica may have evicted the key's writes up to Time.
+	//   - Counter: a writer or an epoch plus a small offset, which orders successive writes that share a Time.
+	//     It is used by transactions, and by updates that are batched or take a single round trip.
+	//   - Flush: 0. Such a version does not identify a write. It means that the key has had no entry since
+	//     Time, when its database was flushed or its tombstone may have been purged. See [Version.Written].
+	//   - Eviction floor: one of the highest values, which also encodes which keys can be evicted. It does not
+	//     identify a write either, but means that a replica may have evicted the key's writes up to Time.
 	Node uint64
 }
 
@@ -40,8 +40,8 @@ func (v Version) Compare(w Version) int {
 // IsZero reports whether v is the zero Version, which stands for no entry and is older than every write.
 func (v Version) IsZero() bool { return v == Version{} }
 
-// Written reports whether v belongs to a write of one key. A key without an entry has the zero
-// Version, or the time of its database's last flush and no Node.
+// Written reports whether v comes from a write to the key, which is the case if Node is not 0. A key without an
+// entry has either the zero Version, or the time of its database's last flush with a Node of 0.
 func (v Version) Written() bool { return v.Node != 0 }
 
 // Wall returns the wall-clock part of v, to the millisecond.
