@@ -29,7 +29,7 @@ func (m *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 	return m.applyAll(entries, done, applyMode{excess: m.excess(ctx)})
 }
 
-// excess returns by how many bytes the writes under ctx may exceed the limit.
+// excess returns the number of bytes by which writes made with ctx may exceed the memory limit.
 func (m *Store) excess(ctx context.Context) int64 {
 	switch {
 	case !sizing.HeadroomAllowed(ctx):
@@ -42,8 +42,8 @@ func (m *Store) excess(ctx context.Context) int64 {
 
 // applyMode lifts restrictions for entries that a rebalance moves.
 type applyMode struct {
-	ignoreFloors bool  // see cache.Admit
-	excess       int64 // see Store.excess
+	ignoreFloors bool  // accept entries that are older than the eviction floor
+	excess       int64 // bytes by which the writes may exceed the memory limit
 }
 
 func (m *Store) applyAll(entries []kv.Entry, done []kv.Applied, mode applyMode) error {

@@ -9,7 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-const floorBytes = 8 * evict.Slices // per partition
+const floorBytes = 8 * evict.Slices // the memory used by one partition's eviction floors
 
 // cache is the state of a store that has an eviction policy. It implements [evict.Cache].
 type cache struct {
@@ -20,7 +20,7 @@ type cache struct {
 	// up to which writes may have been evicted.
 	floors  [][evict.Slices]atomic.Uint64
 	highest atomic.Uint64 // the maximum of all floors
-	added   atomic.Int64  // bytes of all new records so far; see tick
+	added   atomic.Int64  // total bytes added so far, which drives the eviction clock
 	bytes   atomic.Int64  // total size of the evictable records and their slots
 	evicted atomic.Int64
 	hand    hand
@@ -128,7 +128,8 @@ func (c *cache) Coldness(key []byte, now int64) (coldness float64, evictable boo
 	return c.coldness(new(c.m.dict.parse(s.arena.at(l))), u, now), true
 }
 
-// lookup finds a key in its locked shard. The usage is nil unless the record is evictable.
+// lookup returns the location of a key's record and its access statistics. u is nil unless the record is
+// evictable. The caller must hold the shard's lock.
 func (c *cache) lookup(s *shard, at place, key []byte) (l location, u *usage, found bool) {
 	sl := s.tables[at.table].find(&s.arena, at.tag, key)
 	if sl == nil {
@@ -171,7 +172,8 @@ func footprint(flags byte, size int) int64 {
 	return int64(size + bucketBytes/len(bucket{}))
 }
 
-// account records a change in the footprint of a key. c may be nil if there is no change.
+// account adds change to the number of evictable bytes. Growth also advances the eviction clock. c may be nil
+// if change is 0.
 func (c *cache) account(change int64) {
 	if change != 0 {
 		c.bytes.Add(change)

@@ -11,10 +11,10 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Eviction works on blocks: slabs, and large records with their own allocation. A hand visits the
-// blocks in turn, evicts the records that are at least as cold as a cutoff, and compacts the rest.
-// Evicting single records anywhere would leave holes in every slab, and free none. The cutoff is a
-// quantile of a random sample of the whole store.
+// Eviction works on blocks. A block is a slab, or a large record with its own allocation. Eviction visits the
+// blocks in turn, removes the records whose score (their coldness) reaches a cutoff, and compacts the rest.
+// Evicting individual records from anywhere would leave holes in every slab without freeing any. The cutoff is
+// a quantile of the scores in a random sample of the whole store.
 const (
 	samples = 128
 	// The cutoff selects the coldest 1/coldShare of the evictable bytes.
@@ -40,7 +40,7 @@ type hand struct {
 	cold   []kv.Entry // reused buffer
 }
 
-// keepHeadroom evicts ahead of demand, so that writes do not compact a full store for a few bytes.
+// keepHeadroom evicts before memory runs out, so that writes do not have to compact a full store to gain a few bytes.
 func (c *cache) keepHeadroom() { c.makeRoom(int(c.m.maxBytes/tableReserve) + 2*slabBytes) }
 
 // evictFor evicts records to make space for a write that needs lacking more bytes, and reports
@@ -157,7 +157,7 @@ func (c *cache) eachEvictable(data []byte, visit func(record, *usage)) {
 	}
 }
 
-// sample is a random record, which stands for all evictable bytes of its block.
+// sample is the eviction score of a random record, weighted by the evictable bytes in its block.
 type sample struct {
 	coldness float64
 	bytes    int

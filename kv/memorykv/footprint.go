@@ -9,7 +9,8 @@ import (
 
 var _ sizing.Measurer = (*Store)(nil)
 
-// Footprint estimates the memory of each partition, for the space check of topology changes.
+// Footprint estimates the memory used by each partition in held. The cluster uses it to check that a topology
+// change will fit.
 func (m *Store) Footprint(_ context.Context, held []int) (sizing.Footprint, error) {
 	excess := max(0, m.resident.Load()-m.maxBytes)
 	out := sizing.Footprint{
@@ -35,7 +36,8 @@ func (m *Store) Footprint(_ context.Context, held []int) (sizing.Footprint, erro
 	return out, nil
 }
 
-// tableSizes returns the memory of each table with its records. Records in slabs count with the shard's mean size.
+// tableSizes estimates the memory used by each hash table and its records. Records in slabs are assumed to have
+// the shard's mean record size.
 func (s *shard) tableSizes() (sizes []int64, hasSlab bool, err error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -61,7 +63,7 @@ func (s *shard) tableSizes() (sizes []int64, hasSlab bool, err error) {
 // meanBucketLoad is how many slots of a bucket are used, on average, in a table that has only grown.
 const meanBucketLoad = 6
 
-// largeRecords counts the records of a table that have their own memory.
+// largeRecords returns the number and total size of the table's records that have their own allocation.
 func (t *table) largeRecords(a *arena) (records, bytes int64) {
 	for _, b := range t.buckets() {
 		for _, s := range b {

@@ -15,17 +15,17 @@ const (
 	tickMask     = 1<<24 - 1
 	// halfLife is the number of ticks after which hit counts are halved.
 	halfLife = 8 * ticksPerFill
-	// reuseWeight is how much longer LRU keeps a key that has been read since it was created,
-	// so that a burst of writes does not flush the working set.
+	// reuseWeight is how many times longer LRU keeps a key that has been read since it was created, so that a
+	// burst of writes does not flush the working set.
 	reuseWeight = 4
-	// tombstoneWeight is how much sooner a tombstone is evicted than an unread value.
+	// tombstoneWeight is how many times faster a tombstone ages than a value that was never read.
 	tombstoneWeight = 16
 )
 
 // usage is the trailer of an evictable record: an 8-bit hit count and the 24-bit tick of the last access.
 type usage [4]byte
 
-// usageOf returns the usage of r, which was parsed from b, or nil if r is not evictable.
+// usageOf returns the access statistics of r, which was parsed from b, or nil if r is not evictable.
 func usageOf(b []byte, r *record) *usage {
 	if r.flags&flagUsage == 0 {
 		return nil
