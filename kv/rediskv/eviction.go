@@ -22,10 +22,10 @@ import (
 //
 //   - noeviction and volatile-* are safe. Entries never have a Redis TTL, and the lease has one
 //     only under noeviction.
-//   - allkeys-* is refused. An open store fails every call until the policy is changed back. If
-//     a server has evicted anything meanwhile, the store is then lost.
+//   - allkeys-* is refused. An open store fails every call until the policy is changed back. If a server has
+//     evicted anything meanwhile, the store fails permanently with kv.ErrLost.
 
-// eviction is what the store knows about its servers' policies.
+// eviction holds the latest known eviction policies and memory usage of the servers.
 type eviction struct {
 	last     policies               // the latest reading; used by Open, then only by Store.keep
 	fullest  atomic.Pointer[policy] // the server with the smallest share of free memory
@@ -54,7 +54,7 @@ func (s *Store) Room() (free, total int64) {
 	return max(0, p.limit-p.used), p.limit
 }
 
-// Footprint reports how many servers share the data, for the space check of topology changes.
+// Footprint reports how many servers share the data. The cluster uses it to check that a topology change will fit.
 func (s *Store) Footprint(context.Context, []int) (sizing.Footprint, error) {
 	return sizing.Footprint{Medium: sizing.Redis, Servers: int(s.eviction.servers.Load())}, nil
 }
@@ -74,7 +74,7 @@ func (p policy) fill() float64 {
 
 func (p policy) unsafe() bool { return strings.HasPrefix(p.name, "allkeys-") }
 
-// policies is keyed by server address.
+// policies maps each server's address to its memory settings.
 type policies map[string]policy
 
 func (ps policies) any(is func(policy) bool) bool {
@@ -113,7 +113,7 @@ func (s *Store) readPolicies(ctx context.Context) (policies, error) {
 	return all, err
 }
 
-// readPolicy tries INFO first, because managed services disable CONFIG.
+// readPolicy reads one server's memory settings. It tries INFO first, because managed services disable CONFIG.
 func readPolicy(send sender) (policy, error) {
 	info := &command{name: "INFO", args: []any{"memory", "stats"}}
 	send(info)
@@ -167,7 +167,7 @@ func (s *Store) watchPolicy(ctx context.Context, timeout time.Duration) bool {
 		s.log.Error("redis has an unsafe eviction policy; the store is unavailable until it is changed", "error", err)
 	}
 	if e.happened.Load() {
-		s.dropMeta(ctx) // so that the loss is also noticed after a restart of this process
+		s.dropMeta(ctx) // The missing metadata reveals the loss even if this process restarts.
 	}
 	return false
 }

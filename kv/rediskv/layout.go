@@ -12,8 +12,9 @@ import (
 const (
 	// formatVersion is the version of the layout that doc.go describes.
 	formatVersion = 1
-	// clusterGroups is the number of groups in a Redis Cluster. It is large enough to spread evenly over the
-	// Cluster's nodes, and small enough that a large batch has several entries per script call.
+	// clusterGroups is the number of groups that the partitions are divided into in a Redis Cluster. It is
+	// large enough to spread evenly over the Cluster's nodes, and small enough that a large batch has several
+	// entries per script call.
 	clusterGroups = 128
 	// slots is how many slots a Redis Cluster has.
 	slots = keyhash.Slots

@@ -13,7 +13,7 @@ import (
 // only together with all entries.
 func (s *Store) takeMarks(ctx context.Context, used bool) error {
 	if !s.target.cluster() {
-		return nil // A standalone server needs no marks, because it loses the beat along with the entries.
+		return nil // A standalone server loses all keys together, so the namespace's counter is enough.
 	}
 	s.lease.marks = make([]int64, len(s.layout.groups))
 	if used {

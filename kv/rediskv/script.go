@@ -192,9 +192,9 @@ end
 return {entries, keys, bytes}
 `
 
-// leaseBody acquires or renews the lease. KEYS are lease, format, beat and until. ARGV is the holder's name,
-// the lease's duration in milliseconds, the last known beat, and the format record for a new namespace. An
-// empty format means that the namespace must already exist.
+// leaseBody acquires or renews the lease. KEYS are lease, format, beat and until (see doc.go). ARGV is the
+// holder's name, the lease's duration in milliseconds, the last known renewal counter (the beat), and the
+// format record for a new namespace. An empty format means that the namespace must already exist.
 //
 // ARGV[5] is 1 if the server evicts nothing, and then the lease has a TTL. Otherwise it has none, because
 // volatile-* policies evict keys with a TTL, and it expires at the server time stored in until.
