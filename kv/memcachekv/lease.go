@@ -17,7 +17,7 @@ import (
 // time in whole seconds, so a lease may expire up to a second early.
 const (
 	defaultLeaseSeconds = 6
-	leaseMargin         = 2 * time.Second // A lease is no longer trusted this long before it expires.
+	leaseMargin         = 2 * time.Second // how long before its expiry a lease stops being trusted
 	renewEvery          = 1500 * time.Millisecond
 )
 
@@ -77,8 +77,8 @@ func (srv *server) release(ctx context.Context) error {
 	})
 }
 
-// watch periodically renews the server's lease and verifies its mark, until ctx is canceled or another
-// process takes the namespace.
+// watch periodically renews the server's lease and verifies its mark (key prefix), until ctx is canceled or
+// another process takes the namespace.
 func (srv *server) watch(ctx context.Context) {
 	unreachable := false
 	renewal := task.New(ctx, nil, task.Spec{Name: "renewing the lease in Memcached"})
@@ -131,7 +131,7 @@ func (srv *server) check(ctx context.Context, c *conn) error {
 	return nil
 }
 
-// renew extends the lease, or recreates it if it has expired, which lapsed reports. It reads the item and
+// renew extends the lease. If the lease has expired, renew recreates it and sets lapsed. It reads the item and
 // extends its TTL with one command, which works even on a full server.
 func (srv *server) renew(c *conn) (lapsed bool, err error) {
 	st := srv.store

@@ -118,7 +118,7 @@ func (srv *server) writeRecord(c *conn) error {
 	return errors.New("too many concurrent updates of the store record")
 }
 
-// roomBackoff is the pause before a write is repeated while it waits for memory that will soon be free.
+// roomBackoff sets the delay between attempts to write an item into memory that the server is about to free.
 var roomBackoff = sleep.Backoff{First: time.Millisecond, Max: 64 * time.Millisecond}
 
 // storeRecord replaces the stored record, whose CAS token is cas, with data. Memcached allocates the new item

@@ -20,7 +20,7 @@ const (
 	maxAttempts = 6
 )
 
-// retryBackoff limits the pauses from the second retry on. They add up to at most 0.3 s.
+// retryBackoff sets the maximum delay before each retry except the first. The delays add up to at most 0.3 s.
 var retryBackoff = sleep.Backoff{First: 20 * time.Millisecond, Max: 160 * time.Millisecond}
 
 // server holds the state and the connection pool of one Memcached server.
