@@ -34,8 +34,8 @@ type anchor struct {
 	fs   vfs.FS
 	path string
 	file vfs.File
-	// identifiable says that the file system has reported the same inode for the path and the file, and counts links.
-	// Otherwise only the existence of path is checked.
+	// identifiable is true if the file system reports usable inode numbers and link counts. Otherwise only the
+	// existence of path is checked.
 	identifiable bool
 }
 
@@ -49,7 +49,8 @@ func newAnchor(fileSystem vfs.FS, path string, file vfs.File) *anchor {
 	return a
 }
 
-// is reports whether other describes the open file. It asks each time, because some file systems renumber their files.
+// is reports whether other describes the open file. It does not cache the file's inode number, because some
+// file systems change it.
 func (a *anchor) is(other vfs.FileInfo) (bool, error) {
 	info, err := a.file.Stat()
 	if err != nil {
@@ -80,7 +81,7 @@ func (a *anchor) check() error {
 	return err
 }
 
-// deleted reports whether the file is known to have no name left, so that it cannot return.
+// deleted reports whether the file's last link is known to be gone, so that it cannot be moved back.
 func (a *anchor) deleted() bool {
 	info, err := a.file.Stat()
 	if err != nil {
@@ -90,8 +91,8 @@ func (a *anchor) deleted() bool {
 	return a.identifiable && deleted
 }
 
-// directories anchors the directories of a store and of its database while the store is open. It is safe for
-// concurrent use.
+// directories keeps the store's directory and Pebble's directory open, to detect if either is deleted, moved or
+// replaced. It is safe for concurrent use.
 type directories struct{ anchors atomic.Pointer[[]*anchor] }
 
 func (d *directories) hold(fileSystem vfs.FS, paths ...string) error {
@@ -107,7 +108,7 @@ func (d *directories) hold(fileSystem vfs.FS, paths ...string) error {
 	return nil
 }
 
-// check returns the first error of [anchor.check].
+// check verifies that each directory is still at its path, and returns the first error.
 func (d *directories) check() error {
 	anchors := d.anchors.Load()
 	if anchors == nil {

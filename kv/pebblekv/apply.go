@@ -59,7 +59,7 @@ type work struct {
 	purged  []bool       // the results of Purge; may be nil
 
 	purpose purpose         // decides how much of the disk reserve its values may use
-	caller  context.Context // It says whether the call belongs to a repair.
+	caller  context.Context // the call's context, which shows whether it is part of a repair
 
 	places  []place
 	locks   []uint32         // the sorted indexes of the locked stripes
@@ -71,8 +71,8 @@ type work struct {
 	before  *pebble.Iterator // reads the stored entries; opened on first use
 	batch   *pebble.Batch
 	sent    bool      // The batch was not empty, and was submitted to Pebble.
-	bulk    bool      // see bulkKeys
-	loading bool      // see load.go
+	bulk    bool      // The batch has at least bulkKeys keys.
+	loading bool      // The batch is part of a bulk load; see load.go.
 	ahead   bool      // The cache contains writes of this batch that are not committed yet.
 	began   time.Time // when the batch was started
 	delta   counts
@@ -104,7 +104,7 @@ var works = sync.Pool{New: func() any { return new(work) }}
 
 func (w *work) release() {
 	if cap(w.places) > 4*pieceKeys {
-		return // too large to be kept
+		return // Do not keep such a large buffer in the pool.
 	}
 	w.engine = nil
 	w.entries = nil
@@ -301,7 +301,7 @@ func (w *work) passGate(places []place) []place {
 	})
 }
 
-// held returns the head of the entry under w.key, or nil if there is none. It has no value, and is valid
+// held returns the entry stored under w.key without its value, or nil if there is none. The result is valid
 // until the next call.
 func (w *work) held() (*head, error) {
 	key := w.key[entryHeader:]
@@ -391,13 +391,13 @@ func (w *work) stageEntry(now *kv.Entry) (encoded []byte, err error) {
 	return op.Value, op.Finish()
 }
 
-// sizeBatch allocates the batch for an entry that is a piece by itself. Pebble would round its size up
-// to a power of two, which doubles it for a value at the limit.
+// sizeBatch preallocates an empty batch for an entry larger than pieceBytes. Pebble would round the buffer up
+// to a power of two, which doubles the memory needed for a value of the maximum size.
 func (w *work) sizeBatch(entryBytes int) error {
-	const otherBytes = 1 << 10 // the counts, and the lengths of the records
+	const otherBytes = 1 << 10 // space for the counts and the records' length prefixes
 	if entryBytes <= pieceBytes || !w.batch.Empty() {
 		return nil
 	}
-	const keyCopies = 8 // the entry, its old and new expiry, and its derived records
+	const keyCopies = 8 // The key appears in the entry, two expiry records and the derived records.
 	return w.batch.SetRepr(make([]byte, batchrepr.HeaderLen, entryBytes+keyCopies*len(w.key)+otherBytes))
 }

@@ -9,11 +9,12 @@ import (
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/keytable"
 )
 
-// entryCache holds recently used entries. Pebble finds an entry by a search in each memtable and level, and
-// every write has to find the entry that it replaces. There are three parts. The table of heads has each entry's
-// version and all else but its value, unless that is short. The row cache has fewer entries, with longer values.
-// A small table lists keys that were recently found absent, because a conditional write looks up a new key
-// several times. It is separate so that a flood of misses evicts no entries.
+// entryCache holds recently used entries. It matters because every write has to find the entry that it
+// replaces, and Pebble does that by searching each memtable and level.
+//
+// It has three parts. heads holds each entry's version and other metadata, and its value only if that is short. rows
+// holds fewer entries, with longer values. absent is a small table of keys that were recently found missing, because a
+// conditional write looks up a new key several times. It is separate so that a flood of misses evicts no entries.
 //
 // The cache may lack any entry, but never differs from the database:
 //
@@ -25,20 +26,20 @@ type entryCache struct {
 	heads  *keytable.Table
 	rows   *rowCache
 	absent *keytable.Table
-	stale  *atomic.Pointer[stalePartitions] // It holds nil if there are none.
+	stale  *atomic.Pointer[stalePartitions] // the partitions whose cached entries are invalid, or nil
 }
 
-// shortValue is the size of the longest value that is kept with its head.
+// shortValue is the size in bytes of the longest value that entryCache.heads stores.
 const shortValue = 64
 
-// absentShare is the fraction of Options.CacheBytes that absent keys may take: one part in this many.
+// The cache of absent keys may use 1/absentShare of Options.CacheBytes.
 const absentShare = 128
 
-// head is an entry whose Value may be missing.
+// head is an entry's metadata, together with its value if that is available.
 type head struct {
 	kv.Entry
-	size  int  // of the value
-	timed bool // see isTimed
+	size  int  // the length of the value, even if Value is omitted
+	timed bool // The entry is a transaction's claim or a hash with field TTLs.
 }
 
 func headOf(e *kv.Entry) head { return head{Entry: *e, size: len(e.Value), timed: isTimed(e)} }
@@ -46,16 +47,16 @@ func headOf(e *kv.Entry) head { return head{Entry: *e, size: len(e.Value), timed
 // complete reports whether Value is present.
 func (h *head) complete() bool { return len(h.Value) == h.size }
 
-// commonTypes are the content types that a head refers to by their index.
+// commonTypes lists the content types that the cache encodes as a one-byte index.
 var commonTypes = []string{
 	"", "application/octet-stream", "text/plain; charset=utf-8", "text/plain", "application/json", "application/x-www-form-urlencoded",
 }
 
-// timedHead is added to the first byte of an encoded head if the entry is timed.
+// timedHead is the flag for head.timed in the first byte of an encoded head.
 const timedHead = 0x80
 
-// appendHead encodes an entry for the table of heads: the index of a common content type or 0, the size of
-// the value, and the entry without a common content type or a long value.
+// appendHead encodes an entry for entryCache.heads. It writes an index into commonTypes (0 for other types),
+// the value's length, and then the entry, omitting a common content type and a long value.
 func appendHead(dst []byte, e *kv.Entry) []byte {
 	short := *e
 	typeIndex := max(0, slices.Index(commonTypes, e.ContentType))
@@ -74,7 +75,7 @@ func appendHead(dst []byte, e *kv.Entry) []byte {
 	return kv.AppendEntry(dst, &short)
 }
 
-// parseHead is the inverse of appendHead. The value is a part of data.
+// parseHead decodes the output of appendHead. The value aliases data.
 func parseHead(data []byte) (head, error) {
 	size, sizeBytes := binary.Uvarint(data[1:])
 	entry, err := kv.ParseEntry(data[1+sizeBytes:])
@@ -84,7 +85,7 @@ func parseHead(data []byte) (head, error) {
 	return head{Entry: entry, size: int(size), timed: data[0]&timedHead != 0}, err
 }
 
-// head returns the head of a key's entry, if that is cached. Its value is a part of buffer.
+// head returns a key's cached entry, whose value may be omitted. The value aliases buffer.
 func (c *entryCache) head(key []byte, buffer *[maxRow]byte) (head, bool) {
 	if c.isStale(key) {
 		return head{}, false
@@ -117,7 +118,8 @@ func (c *entryCache) row(key []byte, buffer *[maxRow]byte) (head, bool) {
 	return headOf(&entry), err == nil
 }
 
-// put caches an entry. encoded is its encoding, or nil if only the head is worth caching. put overwrites buffer.
+// put caches an entry. encoded is its full encoding, or nil if a long value is not worth caching. put uses
+// buffer as scratch space.
 func (c *entryCache) put(e *kv.Entry, encoded []byte, buffer *[maxRow]byte) {
 	c.revalidate(e.Key)
 	data := appendHead(buffer[:0], e)

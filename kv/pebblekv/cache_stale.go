@@ -21,13 +21,15 @@ func (c *entryCache) invalidate(partitions []int, all int) {
 	c.stale.Store(&stale)
 }
 
-// isStale must be asked before the key is looked up, because revalidate may run concurrently.
+// isStale reports whether the cached entries of key's partition must be ignored. Call it before looking up the
+// key, because revalidate may run concurrently.
 func (c *entryCache) isStale(key []byte) bool {
 	stale := c.stale.Load()
 	return stale != nil && (*stale)[kv.Partition(key, len(*stale))]
 }
 
-// revalidate makes the cache usable for a key. The caller holds its lock, which excludes invalidate.
+// revalidate clears the whole cache if key's partition is stale, so that the key can be cached again. The
+// caller must hold the key's lock, which keeps invalidate from running.
 func (c *entryCache) revalidate(key []byte) {
 	if c.isStale(key) {
 		c.clear()

@@ -13,7 +13,7 @@ import (
 type checkedFS struct {
 	vfs.FS
 	engine *engine
-	// damagedOptions is the path of an OPTIONS file that Pebble must see empty, or "".
+	// damagedOptions is the path of a damaged OPTIONS file, which is presented to Pebble as empty, or "".
 	damagedOptions string
 }
 
@@ -33,14 +33,14 @@ func (fs checkedFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) 
 		return nil, failure
 	}
 	f = integrity.Checked(f, path, fs.failed)
-	if _, err := f.Stat(); err != nil { // Pebble would leave the file open.
+	if _, err := f.Stat(); err != nil { // Check this here, because Pebble leaks the file if Stat fails.
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
 }
 
 func (fs checkedFS) failed(err *integrity.ReadError) {
-	if fs.engine.stopping.Err() != nil { // Pauses would delay closing.
+	if fs.engine.stopping.Err() != nil { // Throttling failed reads would delay the shutdown.
 		return
 	}
 	if integrity.IsDamage(err) {

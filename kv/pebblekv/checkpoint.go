@@ -11,25 +11,27 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// A node cannot vote without its metadata, and reading that needs every table that overlaps it, however old. So each
-// log starts with a checkpoint: a copy of all metadata, in a record that Pebble ignores.
+// A node cannot vote without its metadata, and reading the metadata from Pebble needs every SSTable that
+// overlaps it, however old. To survive damage to those, each write-ahead log starts with a checkpoint: a copy
+// of all metadata, in a record that Pebble ignores.
 //
-// The logs that are not yet flushed hold all writes since some moment, whichever release has made them. So a
-// checkpoint in them, with the writes that follow it, is never stale. It can only be absent: after an earlier release
-// has flushed it, after a crash between the start of a log and its checkpoint, or if it would have filled half a log
-// or the last free space. Then the tables must be readable.
+// The unflushed logs contain every write since some point in time, whichever release made them. Replaying a
+// checkpoint and the writes after it therefore always yields the current metadata. But the checkpoint may be
+// missing: an earlier release may have flushed its log, a crash may have prevented it, or it was skipped
+// because it would have filled half a log or the last free space. The SSTables must then be readable.
 
-// checkpointMagic starts a checkpoint. The encoding of a batch follows, which sets the counts and all metadata.
+// checkpointMagic is the prefix of a checkpoint. It is followed by an encoded Pebble batch that sets the counts
+// and all metadata.
 const checkpointMagic = "TDBMETA1"
 
-// loggedState is what the logs say about the metadata and the counts.
+// loggedState holds the metadata and counts recovered from the write-ahead logs.
 type loggedState struct {
 	meta map[string][]byte // It is nil if the logs have no checkpoint.
 	// counts is an estimate, because it lacks the batches that were being committed during the checkpoint.
 	counts counts
 }
 
-// replay applies a batch of a log.
+// replay updates the state with one batch from a write-ahead log.
 func (l *loggedState) replay(batch []byte) error {
 	for operations := batchrepr.Read(batch); ; {
 		kind, key, value, ok, err := operations.Next()
@@ -56,7 +58,7 @@ func (l *loggedState) apply(kind pebble.InternalKeyKind, key, value []byte) erro
 		return err
 	case kind == pebble.InternalKeyKindSet && bytes.HasPrefix(key, metaKeys.Start):
 		l.meta[string(key[1:])] = bytes.Clone(value)
-	default: // No release deletes metadata. If a later one does, only the tables know the result.
+	default: // No release deletes metadata. If a later one does, fall back to reading the SSTables.
 		*l = loggedState{}
 	}
 	return nil
@@ -65,7 +67,7 @@ func (l *loggedState) apply(kind pebble.InternalKeyKind, key, value []byte) erro
 // checkpoints tracks whether the newest log has a checkpoint.
 type checkpoints struct {
 	due    atomic.Bool
-	wanted chan struct{} // Its capacity is 1.
+	wanted chan struct{} // wakes keepCheckpointing; has a buffer of one
 }
 
 // request asks for a checkpoint. It does not wait.
@@ -86,7 +88,8 @@ func (e *engine) keepCheckpointing() {
 	}
 }
 
-// checkpoint writes a checkpoint if one is due. A failure breaks the guard, like that of any write to the log.
+// checkpoint copies the metadata and counts into the write-ahead log, if that was requested. A failure counts
+// as a disk fault, like any failed write to the log.
 func (e *engine) checkpoint() {
 	e.metaMu.RLock()
 	defer e.metaMu.RUnlock()

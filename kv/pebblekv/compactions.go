@@ -11,8 +11,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// compactionBackoff delays compactions after one has failed, because Pebble repeats those of level 0 at once. It is
-// safe for concurrent use.
+// compactionBackoff delays compactions after one has failed, because Pebble retries level 0 compactions
+// immediately. It is safe for concurrent use.
 type compactionBackoff struct {
 	delays sleep.Backoff
 
@@ -21,7 +21,8 @@ type compactionBackoff struct {
 	until    time.Time
 }
 
-// ended records the outcome of a compaction. The guard paces those that find the disk full.
+// ended updates the backoff after a compaction. It ignores a full disk, because the guard already delays those
+// retries.
 func (b *compactionBackoff) ended(info pebble.CompactionInfo) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -34,7 +35,7 @@ func (b *compactionBackoff) ended(info pebble.CompactionInfo) {
 	}
 }
 
-// wait returns when a compaction may write, or when ctx ends.
+// wait blocks until the backoff has elapsed or ctx is done.
 func (b *compactionBackoff) wait(ctx context.Context) {
 	b.mu.Lock()
 	left := time.Until(b.until)

@@ -24,7 +24,7 @@ func (c control) Gate() *damage.Gate { return c.cfg.gate }
 
 // Report implements [damage.Control].
 func (c control) Report() damage.Report {
-	scrubbed := c.scrubbed.Load() // This comes first, so that the incidents include those of that pass.
+	scrubbed := c.scrubbed.Load() // Load this first, so that the report includes all damage found by that scrub.
 	h := c.incidents.load()
 	report := damage.Report{Found: h.Found, Missing: c.missingPath()}
 	for _, in := range h.Incidents {
@@ -32,7 +32,7 @@ func (c control) Report() damage.Report {
 			continue
 		}
 		if in.retained() {
-			in.Kept = "" // The operator must not be told to delete them.
+			in.Kept = "" // Hide the path, so that the operator is not told to delete files still needed.
 		}
 		report.Incidents = append(report.Incidents, in.Incident)
 	}
@@ -72,7 +72,7 @@ func (c control) Repaired(partitions []int, epoch uint64) error {
 	return nil
 }
 
-// syncEntries makes all entries durable, also in a store that does not sync them otherwise.
+// syncEntries makes all entries durable, even if Options.NoSync is set.
 func (c control) syncEntries() error {
 	return c.readOnce(context.Background(), func(e *engine) error {
 		if err := e.writable(); err != nil {
@@ -140,7 +140,8 @@ func salvageEntries(ctx context.Context, files integrity.SalvageFiles, partition
 	return apply(batch)
 }
 
-// newestEntry chooses by version, because a compaction erases the sequence numbers of the oldest tables.
+// newestEntry returns the newest valid entry among the encoded values of one key. It compares versions, because
+// compactions erase Pebble's sequence numbers in the oldest tables.
 func newestEntry(values [][]byte) (newest kv.Entry, found bool) {
 	for _, value := range values {
 		entry, err := kv.ParseEntry(value)

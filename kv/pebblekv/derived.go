@@ -12,15 +12,17 @@ import (
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/sums"
 )
 
-// All keys after the entries are derived records, which only save scans. This file lists what maintains them.
+// All Pebble keys that sort after the entries are derived records: partition summaries (digests and counts) and
+// indexes. They exist only to avoid scans, and follow these rules:
 //
 //  1. They change in the same batch as the entries.
-//  2. They are all discarded if other code may have written to the store (lineage.go), or if one is unreadable. They
-//     have their own tables, so that their damage costs no entry.
+//  2. They are all discarded if another release or program may have written to the store (lineage.go), or if
+//     one is unreadable. They are kept in separate SSTables, so that damage to them loses no entries.
 //  3. They are then built again, partition by partition (summary_scan.go).
-//  4. Earlier releases never read them, but compact them. So they must not use the merger.
+//  4. Earlier releases never read them, but do compact them, so they must not use Pebble's merge operator.
 
-// derivedSpan returns the keys of the derived records. It leaves no gap after the last partition; see [extent].
+// derivedSpan returns the key range of the derived records. It starts right after the last partition, because
+// the ranges of an [extent] must have no gaps.
 func (c *config) derivedSpan() pebble.KeyRange {
 	return pebble.KeyRange{Start: partitionEnd(c.partitions - 1), End: derivedKeys.End}
 }
@@ -30,7 +32,7 @@ var (
 	derivedKeys = pebble.KeyRange{Start: []byte{prefixDerived}, End: []byte{0xff}}
 )
 
-// stageDerived adds to the batch how the derived records change when now replaces old. Either may be nil.
+// stageDerived adds the summary and index updates for replacing old with now to the batch. Either may be nil.
 func (w *work) stageDerived(partition int, old *head, now *kv.Entry) error {
 	switch {
 	case old == nil:
@@ -44,8 +46,8 @@ func (w *work) stageDerived(partition int, old *head, now *kv.Entry) error {
 	return w.stageSummary(partition, old, now)
 }
 
-// stageRebuilt adds the index keys of an existing entry to a batch. They are complete once its partition's summary
-// is built. The entry may have been replaced by now, so readers must check what an index names.
+// stageRebuilt indexes an existing entry during a rebuild. A partition's indexes are complete once its summary is
+// built. The entry may have been replaced meanwhile, so readers must check each entry that they find through an index.
 func (r *rereader) stageRebuilt(batch *pebble.Batch, partition int, entry *kv.Entry) error {
 	r.backfill.add(entry)
 	if !isTimed(entry) {
@@ -54,7 +56,7 @@ func (r *rereader) stageRebuilt(batch *pebble.Batch, partition int, entry *kv.En
 	return batch.Set(timedKey(partition, entry.Key), nil, nil)
 }
 
-// loadDerived reads the state of derived records that are valid.
+// loadDerived loads the change index's periods and the summaries. The stored records must be up to date.
 func (e *engine) loadDerived() error {
 	if err := e.periods.load(); err != nil {
 		return err
@@ -63,12 +65,13 @@ func (e *engine) loadDerived() error {
 	return e.sums.Load() // This is last, because it marks partitions as built.
 }
 
-// forgetDerived stops all use of the derived records, and calls remove to delete them. No write is in progress.
+// forgetDerived stops all use of the derived records, and calls remove to delete them. No write may be in progress.
 func (e *engine) forgetDerived(remove func() error) error {
 	return e.sums.Discard(func() error { return e.periods.discard(remove) })
 }
 
-// startDerived follows the deletion of all derived records, before any write. empty says that there are no entries.
+// startDerived triggers a rebuild of the derived records, or marks them as complete if the store is empty. Call
+// it after deleting them all, and before any write.
 func (e *engine) startDerived(empty bool) error {
 	if !empty {
 		sleep.Wake(e.builder.wanted)
@@ -79,7 +82,7 @@ func (e *engine) startDerived(empty bool) error {
 	return e.sums.Write(&record)
 }
 
-// openDerived loads the derived records, or discards them.
+// openDerived loads the derived records, or discards them if they are unreadable or may be stale.
 func (e *engine) openDerived() error {
 	e.sums = sums.New(e.db, prefixSummaries, e.commitDerived)
 	e.periods = newPeriodTable(e.db, e.horizonAt(time.Now()))
@@ -126,7 +129,8 @@ func (e *engine) deleteDerived() error {
 	return nil
 }
 
-// resetDerived starts the derived records afresh. remove must delete them all at once. No write is in progress.
+// resetDerived discards the derived records and starts rebuilding them. remove must delete them all at once. No
+// write may be in progress.
 func (e *engine) resetDerived(remove func() error) error {
 	if err := e.forgetDerived(remove); err != nil {
 		return err

@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// deviceOf identifies the file system of a directory across machines and containers. It returns "" if it cannot.
+// deviceOf returns an ID for the file system that holds dir, or "" on failure. The ID differs between machines,
+// but is the same in all containers on one machine.
 func deviceOf(dir string) string {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

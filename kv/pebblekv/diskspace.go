@@ -60,7 +60,7 @@ func (w *work) purposeOf(e *kv.Entry) purpose {
 	return max(w.purpose, forValue)
 }
 
-// purposeIn returns the purpose of the values that are written under ctx.
+// purposeIn returns the disk space priority of values that are written with ctx.
 func purposeIn(ctx context.Context) purpose {
 	switch {
 	case !sizing.HeadroomAllowed(ctx):
@@ -84,7 +84,7 @@ type room struct {
 
 	ledger atomic.Pointer[ledger] // the counts of the open database
 
-	wanted chan struct{} // receives when a write reaches the reserve
+	wanted chan struct{} // signaled when a write would use the reserved space
 
 	mu    sync.Mutex // guards usage and known
 	usage vfs.DiskUsage

@@ -14,20 +14,21 @@ import (
 
 // How a partition is dropped:
 //
-//  1. Its entries with a TTL are purged by key. The expiry index is not ordered by partition, and earlier releases take
-//     a record without an entry for corruption.
+//  1. Its entries with a TTL are purged one by one. The expiry index is not ordered by partition, and earlier
+//     releases treat an index record without an entry as corruption.
 //  2. One batch deletes its range, empties its summary, and subtracts that summary from the counts. Pebble's Excise
 //     could not be part of that batch.
 //  3. After a flush, Pebble deletes the tables inside the range. The reclaimer compacts the others; see reclaim_dropped.go.
 //  4. Its keys leave the key index in the background; see keyindex_prune.go.
 //
-// A partition that is small, closed or without a summary is left to the caller.
+// The caller must purge a partition key by key if it is small, is closed because of damage, or has no summary.
 const (
-	// minDropBytes is the size from which a partition is worth locking all keys and flushing.
+	// minDropBytes is the size of the smallest partition that is worth a range deletion, which has to lock all
+	// keys and flush the memtables.
 	minDropBytes = 256 << 10
 	// dropBatch is how many partitions are dropped in one batch.
 	dropBatch = 64
-	// dropRecordBytes is about what that batch takes for each.
+	// dropRecordBytes is the approximate size that each dropped partition adds to the batch.
 	dropRecordBytes = 256
 )
 
@@ -106,7 +107,8 @@ func (s *Store) purgeExpiring(ctx context.Context, partition int, expected int64
 	return nil
 }
 
-// deleteRanges performs step 2 for distinct partitions. It skips one that has got a new entry with a TTL.
+// deleteRanges deletes the given partitions, which must be distinct, in one batch (step 2). It skips any
+// partition that has received a new entry with a TTL.
 func (e *engine) deleteRanges(partitions []int) error {
 	defer e.lockAll()()
 	defer e.notifyUnknown(partitions)

@@ -43,7 +43,7 @@ type engine struct {
 	stopping   context.Context // done when the goroutines in background must return
 	stop       context.CancelFunc
 	background sync.WaitGroup
-	upkeep     recurring // It has the failures of Pebble's own background work.
+	upkeep     recurring // the failures of Pebble's flushes and compactions
 	backoff    compactionBackoff
 	undeleted  *pathSet
 
@@ -53,9 +53,10 @@ type engine struct {
 	memory   *cacheMemory
 	cached   entryCache
 	loads    loadDetector
-	uncached chan struct{} // It signals that a load has left new keys out of the cache.
-	// Pebble holds a large value in a block while it is read, and in a batch while it is written. These
-	// gates bound both. Only largeReads records sizes. A writer enters largeWrites before it locks its keys.
+	uncached chan struct{} // signaled when a bulk load has left new keys out of the cache
+	// largeReads and largeWrites limit the memory used by large values, which Pebble holds in a block during a
+	// read, and in a batch during a write. Only largeReads remembers the sizes of values. A writer enters
+	// largeWrites before it locks its keys.
 	largeReads, largeWrites *budget.Gate
 
 	metaMu      sync.RWMutex // guards meta; held while metadata is being saved
@@ -63,13 +64,13 @@ type engine struct {
 	checkpoints checkpoints
 	// estimated says that the counts could not be read when the engine was opened.
 	estimated bool
-	recountMu sync.Mutex // held while the counts are corrected; taken before the locks of keys
+	recountMu sync.Mutex // held while the counts are corrected; taken before any key lock
 
 	lineage lineage
 	sums    *sums.Book
 	periods *periodTable
 	builder builder
-	emptied chan struct{} // It receives when the key index needs pruning.
+	emptied chan struct{} // signaled when the key index needs pruning
 
 	sweep  sweeper
 	groups groups
@@ -161,7 +162,7 @@ func (e *engine) openDisk(known verified) error {
 // the last such sync cannot be distinguished from a torn write.
 const recordSyncEvery = time.Second
 
-// keepRecordSynced syncs SYNCED until the engine is closed.
+// keepRecordSynced periodically syncs the file SYNCED until the engine is closed.
 func (e *engine) keepRecordSynced() {
 	spec := task.Spec{Name: "sync of SYNCED", Warning: "cannot save " + syncedName + ", so damage to the newest writes may go unnoticed"}
 	task.New(e.stopping, e.log, spec).Run(task.Schedule{Every: recordSyncEvery}, func(context.Context) error { return e.tracker.Sync() })
@@ -175,7 +176,7 @@ func (e *engine) closeFiles() {
 
 func (e *engine) closeTracker() {
 	if e.tracker != nil {
-		_ = e.tracker.Close() // An older record is still true.
+		_ = e.tracker.Close() // If this fails, the previous content of SYNCED is still valid.
 	}
 }
 
@@ -236,11 +237,11 @@ func (e *engine) load(logged loggedState) error {
 	}
 	e.meta = logged.meta
 	e.ledger.sum = logged.counts
-	e.checkpoint() // Opening has flushed the previous one.
+	e.checkpoint() // Opening has flushed the log that held the previous checkpoint.
 	saved, err := e.readCounts(e.db)
 	if err != nil {
 		e.estimated = true
-		e.ledger.sum.keys = max(1, e.ledger.sum.keys) // The store must not be taken for an unused one.
+		e.ledger.sum.keys = max(1, e.ledger.sum.keys) // The store must not be mistaken for an empty one.
 		return e.trusted()
 	}
 	e.ledger.sum = saved
@@ -288,15 +289,16 @@ func (e *engine) close() error {
 	return e.closeErr
 }
 
-// abandonIfMissing breaks the guard of an engine whose files are missing. That releases the writers that wait for a flush.
+// abandonIfMissing marks the engine as failed if its files are missing. That unblocks writers that are waiting
+// for a flush.
 func (e *engine) abandonIfMissing() {
 	if missing := e.placement.missing.Load(); missing != nil {
 		e.disk.fail(&fault{op: "use", path: e.dir, err: missing})
 	}
 }
 
-// writable returns an error if a write cannot be made durable. Writers ask before they write, and again before
-// they acknowledge.
+// writable returns an error if a write cannot be made durable. Writers call it before they write, and again
+// before they acknowledge.
 func (e *engine) writable() error {
 	if err := e.placement.refusal(); err != nil {
 		return err

@@ -15,10 +15,11 @@ import (
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
-// emptyDamaged removes the keys of all new incidents from the database. They are removed from every level, so that
-// no older entry reappears. That includes intact entries, so their tables are first set aside by hard links.
+// emptyDamaged removes the key ranges affected by newly found damage from the database. It removes them from
+// every level, so that no older entry reappears. That also removes intact entries, so their SSTables are first
+// preserved as hard links.
 //
-// Only this goroutine adds such incidents, or advances them.
+// Only the goroutine that runs containDamage adds such incidents or advances their stage.
 func (s *Store) emptyDamaged(ctx context.Context, e *engine) error {
 	pending := s.incidents.load().tableIncidents()
 	if len(pending) == 0 {
@@ -48,16 +49,17 @@ func (s *Store) emptyDamaged(ctx context.Context, e *engine) error {
 		h.Reindex = h.Reindex || damaged.Expiry
 		for _, in := range h.tableIncidents() {
 			in.Stage = stageEmptied
-			if len(in.Closed) == 0 { // The store needs no other replica for this.
+			if len(in.Closed) == 0 { // No entries were lost, so nothing has to be copied from other replicas.
 				s.cfg.end(in)
 			}
 		}
 	})
 }
 
-// setTablesAside links the tables with keys of an incident's partitions into its directory.
+// setTablesAside preserves all SSTables that overlap an incident's partitions, by hard-linking them into the
+// incident's directory.
 func (s *Store) setTablesAside(ctx context.Context, e *engine, in *incident) error {
-	e.lockAll()() // Writes that passed the gate before it closed have ended now.
+	e.lockAll()() // Wait for the writes that started before the partitions were closed.
 	if err := e.flushMemTables(ctx); err != nil {
 		return e.mapError("flush", err)
 	}
@@ -84,7 +86,7 @@ func (s *Store) setTablesAside(ctx context.Context, e *engine, in *incident) err
 	})
 }
 
-// makeKeptDir durably creates a directory in the one for files that are set aside.
+// makeKeptDir durably creates dir, a subdirectory of "damaged".
 func (c *config) makeKeptDir(dir string) error {
 	if err := c.fs.MkdirAll(dir, 0o700); err != nil {
 		return unavailable(err)
@@ -105,7 +107,7 @@ func (e *engine) linkTables(ctx context.Context, dir string, spans []pebble.KeyR
 		complete := true
 		for _, t := range tables {
 			name := tableName(&t)
-			if !overlapsAny(&t, spans) || slices.Contains(missing, name) { // A file that is still listed is lost.
+			if !overlapsAny(&t, spans) || slices.Contains(missing, name) { // A missing file that Pebble still lists is lost.
 				continue
 			}
 			err := vfs.LinkOrCopy(e.fs, e.tablePath(&t), e.fs.PathJoin(dir, name))
@@ -133,13 +135,13 @@ func overlapsAny(t *pebble.SSTableInfo, spans []pebble.KeyRange) bool {
 	})
 }
 
-// excise removes an extent from the database, and writes the metadata again if it is part of that.
+// excise removes the key ranges of x from the database. If they include the metadata, it restores that from memory.
 //
-// Pebble reads the tables at the edges of each span. If it meets other damage there, that table becomes a suspect,
-// and the next attempt has a larger extent.
+// Pebble reads the SSTables at the edges of each range. If it finds more damage there, that table is queued for
+// inspection, and the next attempt removes a larger range.
 func (e *engine) excise(ctx context.Context, x extent) error {
 	defer e.lockAll()()
-	e.metaMu.RLock() // An excision can start a new log, whose checkpoint must not wait for it.
+	e.metaMu.RLock() // Only read-lock, because an excision can start a new log, which needs a checkpoint.
 	defer e.metaMu.RUnlock()
 	defer e.notifyUnknown(x.Closed)
 	defer e.cached.clear()
@@ -155,7 +157,7 @@ func (e *engine) excise(ctx context.Context, x extent) error {
 	if failed != nil {
 		return failed
 	}
-	return e.dropSummaries(x.Closed) // Until this is durable, they stay closed and are excised again.
+	return e.dropSummaries(x.Closed) // Until this is durable, the partitions stay closed and are excised again.
 }
 
 func (e *engine) exciseSpans(ctx context.Context, x extent) (failed error) {
@@ -167,8 +169,8 @@ func (e *engine) exciseSpans(ctx context.Context, x extent) (failed error) {
 	return failed
 }
 
-// unindex deletes the keys of closed partitions from the expiry index. Earlier releases would take them for corruption
-// after a rollback. It needs no lock, because nobody writes to these partitions yet.
+// unindex deletes the keys of damaged partitions from the expiry index. After a downgrade, an earlier release
+// would treat them as corruption. It needs no lock, because these partitions do not accept writes yet.
 func (e *engine) unindex(closed []int) error {
 	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: expirySpan.Start, UpperBound: expirySpan.End})
 	if err != nil {

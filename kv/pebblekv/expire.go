@@ -237,7 +237,7 @@ func (e *engine) sweepKeys(due [][]byte, now int64, sync bool) (int, error) {
 func (w *work) sweepEach(due [][]byte, now int64) (swept int, err error) {
 	const timeBytes = expiryHeader - partitionSize
 	byKey := func(a, b []byte) int { return bytes.Compare(a[timeBytes:], b[timeBytes:]) }
-	for _, d := range slices.SortedFunc(slices.Values(due), byKey) { // A memtable takes keys faster in order.
+	for _, d := range slices.SortedFunc(slices.Values(due), byKey) { // Memtable inserts are faster in key order.
 		did, err := w.sweepKey(d, now)
 		if err != nil {
 			return 0, err

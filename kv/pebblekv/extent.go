@@ -8,15 +8,16 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// extent is a set of the units in which the database is repaired. Their spans cover all keys without a gap. So the
-// extent of a bad block also covers the keys at which Pebble would seek into that block to cut a table.
+// extent describes which parts of the database need repair. The parts are the metadata, the expiry index, each
+// partition, and the derived records. Their key ranges cover the key space without gaps, so the extent of a bad
+// block includes every key at which Pebble would seek into that block to split its table.
 type extent struct {
-	// Metadata is the counts and the metadata, and Expiry is the expiry index.
+	// Metadata selects the counts and the metadata, and Expiry selects the expiry index.
 	Metadata bool `json:"metadata,omitempty"`
 	Expiry   bool `json:"expiry,omitempty"`
-	// Derived is all derived records.
+	// Derived selects all summaries and the other indexes.
 	Derived bool `json:"derived,omitempty"`
-	// Closed lists partitions in ascending order. It is never modified.
+	// Closed lists the affected partitions in ascending order. The slice is never modified.
 	Closed []int `json:"closed,omitempty"`
 }
 
@@ -33,7 +34,7 @@ func partitionSpan(partition int) pebble.KeyRange {
 	return span
 }
 
-// extentOf returns the units that have keys from first to last, including both.
+// extentOf returns the parts of the database that overlap the inclusive key range from first to last.
 func (c *config) extentOf(first, last []byte) extent {
 	if bytes.Compare(first, last) > 0 {
 		return extent{}
@@ -66,7 +67,7 @@ func (x extent) union(other extent) extent {
 	}
 }
 
-// without removes partitions, which must be in ascending order.
+// without returns a copy of x that omits the given partitions, which must be in ascending order.
 func (x extent) without(partitions []int) extent {
 	x.Closed = slices.DeleteFunc(slices.Clone(x.Closed), func(p int) bool {
 		_, found := slices.BinarySearch(partitions, p)
@@ -80,7 +81,7 @@ func (x extent) contains(other extent) bool {
 	return hasUnits && len(other.without(x.Closed).Closed) == 0
 }
 
-// spans returns the keys of an extent, with adjacent units merged.
+// spans returns the Pebble key ranges of x, with adjacent ranges merged.
 func (c *config) spans(x extent) (spans []pebble.KeyRange) {
 	add := func(span pebble.KeyRange) {
 		if last := len(spans) - 1; last >= 0 && bytes.Equal(spans[last].End, span.Start) {

@@ -51,7 +51,7 @@ func (fs tunedFS) ReuseForWrite(from, to string, category vfs.DiskWriteCategory)
 type filledFile struct {
 	vfs.File
 	ahead                   int64
-	synced, written, filled int64 // offsets
+	synced, written, filled int64 // the offsets up to which the file is synced, written and zero-filled
 }
 
 var zeros [16 << 10]byte

@@ -11,10 +11,11 @@ import (
 
 var _ sizing.Measurer = (*Store)(nil)
 
-// busyLogs is how many logs a store has while it receives a transfer.
+// busyLogs is the number of write-ahead logs that a store has while it receives partitions from other nodes.
 const busyLogs = 4
 
-// Footprint estimates the disk space of each partition, for the space check of topology changes. It reads no SSTable.
+// Footprint estimates the disk space used by each partition in held, without reading any SSTable. The cluster
+// uses it to check that a topology change will fit.
 func (s *Store) Footprint(ctx context.Context, held []int) (sizing.Footprint, error) {
 	out := sizing.Footprint{Medium: sizing.Disk}
 	usage, err := s.room.fs.GetDiskUsage(s.room.dir)
@@ -49,8 +50,8 @@ func (e *engine) reserveGrowth(usage vfs.DiskUsage) int64 {
 	return max(0, finalReserve-e.room.kept(forValue, usage))
 }
 
-// partitionSizes divides each SSTable among the held partitions that it spans. A large partition has
-// tables of its own, so this shows skew.
+// partitionSizes estimates each partition's size on disk, by dividing each SSTable's size evenly among the
+// partitions in held that it spans. A large partition fills whole tables, so the estimate reflects skew.
 func (e *engine) partitionSizes(held []int) ([]int64, error) {
 	levels, err := e.db.SSTables()
 	if err != nil {

@@ -33,15 +33,16 @@ const (
 
 	formatVersion = 1
 	formatTitle   = "ThunderDB disk store"
-	// repairLine follows the title during a repair. Earlier releases expect the version there.
+	// repairLine is the second line of FORMAT during a repair. Earlier releases expect the version there, so
+	// they refuse to open the store.
 	repairLine = "under repair\n"
 )
 
-// dirState is what FORMAT says about a directory.
+// dirState is the state of a store's directory, according to its FORMAT file.
 type dirState int
 
 const (
-	created dirState = iota // The database has yet to be made.
+	created dirState = iota // The store is new, and its database does not exist yet.
 	sound
 	underRepair
 )
@@ -120,8 +121,9 @@ func (c *config) prepare() (dirState, error) {
 	return sound, nil
 }
 
-// restoreFormat writes a damaged FORMAT again if SYNCED shows what it said. Otherwise it returns the refusal. A
-// FORMAT that names a later version is never replaced, because that release may have left SYNCED behind.
+// restoreFormat recreates a damaged FORMAT file if SYNCED confirms the number of partitions. Otherwise it
+// returns refusal. It never replaces a FORMAT with a later version, because that release may have left an
+// outdated SYNCED behind.
 func (c *config) restoreFormat(refusal error) (dirState, error) {
 	record, found := integrity.LoadSyncRecord(c.fs, c.path(syncedName))
 	if !found || record.Partitions != c.partitions || errors.Is(refusal, errLaterFormat) {

@@ -40,8 +40,8 @@ import (
 //     after a pause, and reads continue. See placement.go.
 //
 // Because the guard hides write failures, Pebble calls Fatalf only if one of its invariants is violated. Our
-// Fatalf breaks the guard and returns, as the logger in Pebble's own tests returns. Whatever Pebble does next
-// can affect neither the files nor a reply.
+// Fatalf breaks the guard and then returns, like the one in Pebble's own tests. Whatever Pebble does next can
+// affect neither the files nor a reply.
 
 // fault describes a failed write operation on the file system.
 type fault struct {
@@ -91,7 +91,8 @@ func (g *guard) fail(f *fault) {
 	}
 }
 
-// settle waits until the changes in progress have ended, and their faults are recorded. A broken guard makes no further ones.
+// settle waits until all write operations in progress have finished and recorded any fault. A broken guard
+// starts no new ones.
 func (g *guard) settle() {
 	g.writing.Lock()
 	defer g.writing.Unlock()
@@ -118,8 +119,8 @@ func (g *guard) change(op, path string, category vfs.DiskWriteCategory, do func(
 	}
 }
 
-// attempt makes a change unless the guard is broken. A failure breaks the guard, except that it returns the
-// errors of rules 4 and 6.
+// attempt runs the write operation do unless the guard is broken. It returns the error if a compaction ran out
+// of space or an SSTable's directory is missing (rules 4 and 6). Any other failure breaks the guard.
 func (g *guard) attempt(op, path string, category vfs.DiskWriteCategory, do func() error) (made bool, err error) {
 	g.writing.RLock()
 	defer g.writing.RUnlock()

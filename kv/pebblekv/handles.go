@@ -7,15 +7,17 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// handleFS opens each new table for reading at once, and hands that file to Pebble when it first asks. So the table
-// stays readable if its directory is deleted before; see placement.go. It is safe for concurrent use.
+// handleFS opens each new SSTable for reading as soon as it is created, and returns that handle when Pebble
+// first opens the table. The table thus stays readable even if its directory is deleted in between; see
+// placement.go. It is safe for concurrent use.
 type handleFS struct {
 	vfs.FS
-	// limit is how many tables may be open. A database with more needs all file descriptors for Pebble's cache.
+	// limit is the maximum number of open tables. If the database has more tables than that, no handles are
+	// held, because Pebble's file cache needs all descriptors.
 	limit int
 
 	mu     sync.Mutex          // guards what follows
-	tables map[string]struct{} // It has the paths of all tables. Pebble opens each when it starts.
+	tables map[string]struct{} // the paths of all tables, each of which Pebble opens at startup
 	held   map[string]vfs.File
 }
 

@@ -18,8 +18,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
-// The file DAMAGE records what the store has found damaged, and how far each repair is. It is outside the database
-// because that may be what is damaged. It holds a line of JSON and a line with the CRC-32 of that.
+// The file DAMAGE records each case of damage (an incident) and the progress of its repair. It is kept outside
+// the database, which may itself be damaged. It holds a line of JSON, followed by a line with its CRC-32.
 //
 // While an incident is open or a recount is due, FORMAT says so too. Earlier releases then refuse the store, instead of
 // serving its emptied partitions and wrong counts, and the loss of DAMAGE cannot go unnoticed.
@@ -30,30 +30,30 @@ const (
 	endedIncidents = 8
 )
 
-// stage is how far the repair of an incident is. Each stage is saved before the work of the next begins.
+// stage is the progress of an incident's repair. Each stage is saved before the work of the next begins.
 type stage string
 
 const (
-	// stageFound has changed no file yet.
+	// stageFound means that the damage is recorded, but no file has been changed yet.
 	stageFound stage = "found"
-	// stageKept has set the affected files aside.
+	// stageKept means that the affected files have been preserved in the directory "damaged".
 	stageKept stage = "kept"
-	// stageEmptied has removed the damaged keys from the database, or has created a new database.
+	// stageEmptied means that the damaged keys have been removed, or that a new database has been created.
 	stageEmptied stage = "emptied"
-	// stageQuarantined follows for a whole store, once its node has a new identity.
+	// stageQuarantined means that the whole database was replaced, and the node has taken a new identity.
 	stageQuarantined stage = "quarantined"
 )
 
-// incident is one damaged file. Its slices are never modified.
+// incident records one damaged file and the state of its repair. Its slices are never modified.
 type incident struct {
 	damage.Incident
 	Number int64 `json:"number"`
 	Stage  stage `json:"stage"`
-	// extent has the partitions that are still closed.
+	// extent holds the affected parts of the database. Partitions are removed from it as they are repaired.
 	extent
-	// Tables lists the tables in Kept, unless the whole database is there.
+	// Tables lists the SSTables preserved in the directory Kept. It is empty if the whole database was moved there.
 	Tables []integrity.SalvageTable `json:"tables,omitempty"`
-	// Salvaged says that entries were taken from Kept. It is then left to the operator.
+	// Salvaged is set if entries were recovered from the directory Kept. Deleting it is then left to the operator.
 	Salvaged bool `json:"salvaged,omitempty"`
 	// RebuiltBy is the ID of the cluster that is rebuilding the store, for as long as Kept is retained; see retain.go.
 	RebuiltBy string `json:"rebuilt_by,omitempty"`
@@ -76,7 +76,7 @@ type history struct {
 	Replication damage.Replication `json:"replication,omitempty"`
 	Found       int64              `json:"found,omitempty"`
 	Incidents   []incident         `json:"incidents,omitempty"`
-	// Recount says that the counts are wrong since an incident, and Reindex that the expiry index is incomplete.
+	// Recount is set if an incident has left the counts wrong, and Reindex if it has left the expiry index incomplete.
 	Recount bool `json:"recount,omitempty"`
 	Reindex bool `json:"reindex,omitempty"`
 }
@@ -112,7 +112,7 @@ func (h *history) tableIncidents() []*incident {
 // repairing reports whether a release that ignores DAMAGE would misread the store.
 func (h *history) repairing() bool { return h.Recount || len(h.where((*incident).open)) > 0 }
 
-// emptied returns the closed partitions that no incident has yet to empty.
+// emptied returns the closed partitions from which all damaged data has been removed, so that they can be refilled.
 func (h *history) emptied() []int {
 	var closed, pending extent
 	for _, in := range h.where((*incident).open) {
@@ -124,7 +124,7 @@ func (h *history) emptied() []int {
 	return closed.without(pending.Closed).Closed
 }
 
-// trim forgets the oldest incidents that have ended.
+// trim drops the oldest repaired incidents beyond endedIncidents, except those whose files are still retained.
 func (h *history) trim() {
 	excess := len(h.Incidents) - len(h.where((*incident).open)) - endedIncidents
 	h.Incidents = slices.DeleteFunc(h.Incidents, func(in incident) bool {
@@ -136,16 +136,18 @@ func (h *history) trim() {
 	})
 }
 
-// incidentLog is the history of a store, with the gate that follows from it. It is safe for concurrent use.
+// incidentLog maintains a store's damage history, and keeps the set of closed partitions in step with it. It is
+// safe for concurrent use.
 type incidentLog struct {
 	cfg     *config
-	current atomic.Pointer[history] // It is never modified.
+	current atomic.Pointer[history] // an immutable snapshot, which each update replaces
 
 	mu     sync.Mutex // guards marked, and changes of current and of the gate
 	marked bool       // FORMAT says that a repair is in progress.
 }
 
-// loadIncidents reads DAMAGE and closes its partitions. intact is false if open incidents may have been lost with it.
+// loadIncidents reads DAMAGE, and closes the partitions that still need repair. marked tells whether FORMAT
+// shows a repair in progress. intact is false if it does, but DAMAGE is missing or corrupt.
 func loadIncidents(cfg *config, marked bool) (l *incidentLog, intact bool, err error) {
 	l = &incidentLog{cfg: cfg, marked: marked}
 	h, found, err := readHistory(cfg)
@@ -192,7 +194,7 @@ func checksumLine(line string) string {
 // load returns the current history, which must not be modified.
 func (l *incidentLog) load() *history { return l.current.Load() }
 
-// changed returns a changed copy of the history. mu is held.
+// changed applies change to a copy of the history, and returns the copy. The caller must hold mu.
 func (l *incidentLog) changed(change func(*history)) *history {
 	next := *l.load()
 	next.Format = incidentsFormat
@@ -202,7 +204,8 @@ func (l *incidentLog) changed(change func(*history)) *history {
 	return &next
 }
 
-// note adds an incident and closes its partitions at once, even if the disk cannot save that. The next update does.
+// note adds an incident and closes its partitions in memory only, so it works even if the disk fails. The next
+// update saves the incident.
 func (l *incidentLog) note(in incident) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -210,7 +213,7 @@ func (l *incidentLog) note(in incident) {
 	l.current.Store(l.changed(func(h *history) { h.add(in) }))
 }
 
-// noteRecount makes a recount due, without saving that.
+// noteRecount records, in memory only, that the counts must be recomputed.
 func (l *incidentLog) noteRecount() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -259,7 +262,8 @@ func (c *config) keptDirOf(in *incident) string {
 	return c.keptDir(in.Number)
 }
 
-// highestKept returns the highest number of such a directory, so that a new history does not reuse one.
+// highestKept returns the highest incident number among the subdirectories of "damaged", so that a new history
+// does not reuse one.
 func (c *config) highestKept() (highest int64) {
 	names, _ := c.fs.List(c.path(keptName)) // It usually does not exist.
 	for _, name := range names {

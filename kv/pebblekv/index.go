@@ -10,7 +10,9 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// The index finds recent entries, tombstones and volatile entries; see derived.Index. Its keys are:
+// The change index finds recently written entries, tombstones, and volatile entries (those that have an expiry
+// or are claimed by a transaction); see derived.Index. It groups changes into time intervals called periods.
+// Its floor is the time from which it has all changes. Its Pebble keys are:
 //
 //	7                         the floor
 //	7 start                   the limit of a period; see index_periods.go
@@ -20,11 +22,11 @@ import (
 //
 // Times are Unix milliseconds. The rules are:
 //
-//  1. An entry's records are written in its batch, or by the build (index_build.go), under the lock of its key. A
-//     partition is covered once its summary is built.
+//  1. An entry's index records are written under its key's lock, either in the entry's own batch or by a
+//     rebuild (index_build.go). A partition is fully indexed once its summary is built.
 //  2. Changes are ordered by the time of their version, so it does not matter when an entry arrives.
-//  3. Each entry whose version is at or above the floor has a change record. The floor is raised, earlier in the log,
-//     before an entry is left out or a period is dropped. The clock only chooses when that happens.
+//  3. Each entry whose version is at or above the floor has a change record. Before a record is skipped or a
+//     period is dropped, a higher floor is written to the log. The clock only decides when that happens.
 //  4. A record may outlive its entry, so readers look up the entry. That saves a deletion for each overwrite.
 //  5. The time in a change record is rounded up, so that the record also serves the key's next versions.
 const (
@@ -32,14 +34,14 @@ const (
 	prefixChanges = 8
 	prefixLists   = 9
 
-	// changeResolution is the unit of rule 5, about half a minute.
+	// changeResolution is the granularity of the times in change records, in milliseconds: about 33 s (rule 5).
 	changeResolution = 1 << 15
 
 	timeSize   = 8
 	listHeader = 1 + partitionSize + 1
 )
 
-// entryList names the entries of a partition that are indexed regardless of their age.
+// entryList identifies one of a partition's two lists of entries that are indexed regardless of their age.
 type entryList byte
 
 const (
@@ -93,7 +95,7 @@ func (l entryList) span(partition int) pebble.KeyRange {
 	return pebble.KeyRange{Start: l.appendStart(nil, partition), End: (l + 1).appendStart(nil, partition)}
 }
 
-// appendRecord appends the key of an entry's record.
+// appendRecord appends the Pebble key under which e appears in the list.
 func (l entryList) appendRecord(dst []byte, partition int, e *kv.Entry) []byte {
 	dst = l.appendStart(dst, partition)
 	if l == tombstoneList {
@@ -102,7 +104,7 @@ func (l entryList) appendRecord(dst []byte, partition int, e *kv.Entry) []byte {
 	return append(dst, e.Key...)
 }
 
-// stageIndex adds to the batch how the index changes when one entry replaces another. Either may be nil.
+// stageIndex adds the change index updates for replacing old with now to the batch. Either may be nil.
 func (w *work) stageIndex(partition int, old *head, now *kv.Entry) error {
 	var was *kv.Entry
 	if old != nil {
@@ -131,12 +133,13 @@ func (w *work) stageIndex(partition int, old *head, now *kv.Entry) error {
 	return w.changed.Set(w.record[:keySize], w.record[keySize:], nil)
 }
 
-// recordedTime returns the latest time that the change record of a version serves.
+// recordedTime rounds a version's time up to the last millisecond that its change record covers.
 func recordedTime(millis int64) int64 {
 	return roundDown(millis, changeResolution) + changeResolution - 1
 }
 
-// sharesRecord reports whether the record of a key's earlier version also serves its next one, which is in period p.
+// sharesRecord reports whether the change record for a key's version at time earlier also covers its new
+// version at time next, so that no record has to be written. p is the period that contains next.
 func (t *periodTable) sharesRecord(p *period, earlier, next int64) bool {
 	if earlier == next {
 		return true
@@ -164,8 +167,8 @@ func (w *work) stageListed(list entryList, partition int, was, now *kv.Entry) er
 	return w.listed.Set(w.record, nil, nil)
 }
 
-// dropIndexes adds the deletion of a partition's lists to a batch that removes all its entries. Its change records
-// are dropped with their periods. All keys must be locked.
+// dropIndexes deletes a partition's lists of tombstones and volatile entries, as part of the batch that removes
+// all its entries. Its change records remain until their periods are dropped. All keys must be locked.
 func (w *work) dropIndexes(partition int) error {
 	lists := pebble.KeyRange{Start: tombstoneList.span(partition).Start, End: volatileList.span(partition).End}
 	if w.isEmpty(lists) { // Range deletions slow down reads until they are compacted.

@@ -11,19 +11,19 @@ import (
 // backfillKeys is how many keys a backfill locks at once.
 const backfillKeys = 128
 
-// backfill indexes existing entries. It reads each one again under its lock, because the record of a replaced entry
-// could overwrite that of its successor.
+// backfill indexes existing entries. It rereads each one under its key's lock, because the index record of an
+// outdated entry could otherwise overwrite the record of the current one.
 type backfill struct {
-	pending []kv.Entry // They have only keys.
+	pending []kv.Entry // the entries to index, with only Key set
 }
 
-// add notes an entry.
+// add queues an entry's key for the next commit.
 func (b *backfill) add(entry *kv.Entry) {
 	b.pending = append(b.pending, kv.Entry{Key: bytes.Clone(entry.Key)})
 }
 
-// commit writes the records of the noted entries, without a sync. The key index can be large, so they must not take
-// the reserve that a join needs to relieve a full store.
+// commit writes the index records of the queued entries, without a sync. The key index can be large, so these
+// writes may not use the reserved disk space, which a join needs to relieve a full store.
 func (b *backfill) commit(e *engine) error {
 	keys := b.pending
 	b.pending = nil

@@ -11,7 +11,7 @@ import (
 const (
 	// mergeBytes is about how much memory the buffered keys of one merge take.
 	mergeBytes = 256 << 10
-	// runBytes is the limit for one run.
+	// runBytes limits the memory for the buffered keys of one keyRun.
 	runBytes = 4 << 10
 	// keyOverhead is the memory that a buffered key takes in addition to its bytes.
 	keyOverhead = 24
@@ -20,20 +20,20 @@ const (
 // keyRun is a range of index records that consist of a common prefix and an entry's key.
 type keyRun struct {
 	prefix []byte
-	upper  []byte // The records end before this key.
-	least  uint64 // Records with a lower value are skipped.
+	upper  []byte // the exclusive upper bound of the records
+	least  uint64 // Records whose value, a time offset in the period, is lower are skipped.
 
-	keys    [][]byte // These keys have been read ahead.
-	drained bool     // No record follows them.
+	keys    [][]byte // the keys that have been read ahead
+	drained bool     // All of the run's records have been read.
 }
 
-// keyMerge yields the distinct keys of many runs in order. They share one iterator, which would otherwise pin a block
-// in each level for each run.
+// keyMerge merges many sorted runs, and yields each key once, in order. The runs share one iterator, because
+// separate iterators would each pin a block in every level.
 type keyMerge struct {
 	it      *pebble.Iterator
-	waiting []*keyRun // These runs have no buffered key.
+	waiting []*keyRun // the runs whose buffers must be refilled
 	ready   runHeap
-	lower   []byte // It is a buffer for the iterator's bound.
+	lower   []byte // a reused buffer for the iterator's lower bound
 }
 
 // seek returns the smallest key that is at least from, which must not decrease between calls.

@@ -10,34 +10,39 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// A reader seeks once in each period, and skips the older records of the first. So periods should be few and small,
-// and their length follows the write rate. The newest one grows in steps until it is full. Times are in milliseconds.
+// The change index is divided into time intervals called periods. A reader seeks once per period, and has to skip the
+// records in its first period that are too old. Periods should thus be both few and small, so their length adapts to
+// the write rate: the newest one is extended in steps until it is full. Times are in milliseconds.
 const (
 	periodStep = 1 << 7
-	// longestPeriod is about 17 minutes. Periods end at its multiples, so a version from the future gets its own.
+	// longestPeriod is about 17 minutes. Periods do not grow past a multiple of it, so a version far in the
+	// future starts a separate period.
 	longestPeriod = 1 << 20
-	// A period is full at periodBytes, plus as much again for every periodGrowth periods that exist.
+	// A period is full when its records reach periodBytes. That limit grows by periodBytes for every
+	// periodGrowth existing periods.
 	periodBytes  = 1 << 20
 	periodGrowth = 32
-	// After a pause of burstGap, one burstShare of that size is enough. This separates a load from later writes.
+	// After writes have paused for burstGap, a period counts as full at 1/burstShare of the usual size. This
+	// keeps a bulk load and later writes in separate periods.
 	burstGap   = 500
 	burstShare = 16
 	// maxPeriods bounds the memory of the index and its readers. It overrides the other limits.
 	maxPeriods = 2048
 )
 
-// period holds the change records of the versions from start to before limit.
+// period groups the change records of the versions whose time is in [start, limit).
 type period struct {
 	start   int64
-	limit   atomic.Int64 // It only grows.
-	written atomic.Int64 // It counts the bytes of records.
-	// rounded says that this engine has begun the period. An older one may have the exact times of 0.7.0.
+	limit   atomic.Int64 // the exclusive end time, which only increases
+	written atomic.Int64 // the bytes of records written to this period
+	// rounded is true if this engine created the period, so that its times are known to be rounded up. An older
+	// period may contain the exact times that release 0.7.0 wrote.
 	rounded bool
 }
 
-// coverage says what the index holds. It is replaced as a whole.
+// coverage describes the time range and the periods of the change index. Updates replace it with a copy.
 type coverage struct {
-	resets  int   // It counts how often this engine has discarded the index.
+	resets  int   // how many times this engine has discarded the index
 	floor   int64 // Versions before this time may have no record.
 	periods []*period
 }
@@ -66,13 +71,13 @@ func (c *coverage) mayGrow(p *period, millis int64) bool {
 
 func roundDown(millis, unit int64) int64 { return millis - millis%unit }
 
-// periodTable maintains the coverage of an engine's index. It is safe for concurrent use.
+// periodTable maintains the periods and the floor of the change index. It is safe for concurrent use.
 //
 // It writes each change to the log before it publishes it. It need not sync, because a batch that depends on the
 // change follows it in the log.
 type periodTable struct {
 	db *pebble.DB
-	// horizon is the time before which versions are not worth a record.
+	// horizon is the time before which versions are too old to start or extend a period.
 	horizon atomic.Int64
 
 	mu      sync.Mutex // guards changes of current, and of the limits of its periods
@@ -86,7 +91,7 @@ func newPeriodTable(db *pebble.DB, horizon int64) *periodTable {
 	return t
 }
 
-// load reads the saved coverage. After an error, discard must precede any write.
+// load reads the saved floor and periods. After an error, discard must be called before any write.
 func (t *periodTable) load() error {
 	it, err := t.db.NewIter(&pebble.IterOptions{LowerBound: floorKey, UpperBound: []byte{prefixPeriods + 1}})
 	if err != nil {
@@ -131,7 +136,8 @@ func (t *periodTable) periodOf(millis int64) (*period, error) {
 	}
 }
 
-// admit ensures that a time is in a period or below the floor.
+// admit handles a time that no period contains yet. It extends or creates a period, or raises the floor above
+// that time.
 func (t *periodTable) admit(millis int64) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -165,7 +171,7 @@ func (t *periodTable) admit(millis int64) error {
 	return nil
 }
 
-// extend raises the limit of a period. The caller holds mu.
+// extend moves a period's end to limit, and saves it. The caller must hold mu.
 func (t *periodTable) extend(p *period, limit int64) error {
 	if err := t.db.Set(periodKey(p.start), appendTime(nil, limit), pebble.NoSync); err != nil {
 		return err
@@ -174,7 +180,7 @@ func (t *periodTable) extend(p *period, limit int64) error {
 	return nil
 }
 
-// saveFloor saves and publishes a coverage whose periods are unchanged. The caller holds mu.
+// saveFloor saves c's floor, and makes c current. Its periods must be unchanged. The caller must hold mu.
 func (t *periodTable) saveFloor(c *coverage) error {
 	if err := t.db.Set(floorKey, appendTime(nil, c.floor), pebble.NoSync); err != nil {
 		return err

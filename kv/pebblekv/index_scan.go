@@ -16,10 +16,11 @@ import (
 
 var _ derived.Index = control{}
 
-// If many entries have changed, reading them in order is faster than looking each one up. So a scan regularly tries
-// that, and continues while the lookups that it saves pay for the unchanged entries that it reads.
+// If many entries have changed, reading all entries sequentially (a walk) is faster than looking up each
+// changed one. A scan therefore tries a walk at intervals, and continues it as long as the saved lookups
+// outweigh the cost of reading unchanged entries.
 const (
-	// lookupsPerWalk is the number of lookups between two attempts.
+	// lookupsPerWalk is the number of lookups between two attempts to read sequentially.
 	lookupsPerWalk = 32
 	// lookupCost is how many bytes of entries can be read in the time of one lookup.
 	lookupCost = 2 << 10
@@ -62,7 +63,7 @@ func (s *Store) scanChanges(ctx context.Context, partition int, from []byte, sca
 	})
 }
 
-// changeScan is a scan through the index. It stays valid if the store is reopened.
+// changeScan is the state of a scan for changed entries. It stays valid if the store is reopened.
 type changeScan struct {
 	scanCursor
 	end      []byte
@@ -71,7 +72,7 @@ type changeScan struct {
 	visit    func(*kv.Entry) bool
 }
 
-// offer visits an entry if it is wanted, and reports whether it was.
+// offer calls visit if the entry matches the scan's filter, and reports whether it matched.
 func (s *changeScan) offer(e *kv.Entry) bool {
 	wanted := e.Version.Time >= s.since || s.volatile && derived.Volatile(e)
 	if wanted {
@@ -115,7 +116,7 @@ func (s *changeScan) advance(ctx context.Context, e *engine) error {
 	}
 	taken := time.Now()
 	keys := keyMerge{it: it, waiting: s.runs(covered)}
-	lookups := len(keys.waiting) // The first seek in each run costs about as much.
+	lookups := len(keys.waiting) // The first seek in each run costs about as much as a lookup.
 	for s.more() {
 		if lookups < lookupsPerWalk {
 			lookups++
@@ -135,7 +136,7 @@ func (s *changeScan) advance(ctx context.Context, e *engine) error {
 	return e.trusted()
 }
 
-// visitNext offers the entry of the next key in the index.
+// visitNext looks up the next key from the index, and visits its entry if it matches the filter.
 func (s *changeScan) visitNext(ctx context.Context, e *engine, keys *keyMerge) error {
 	key, found, err := keys.seek(s.next[entryHeader:])
 	if err != nil {
@@ -153,7 +154,7 @@ func (s *changeScan) visitNext(ctx context.Context, e *engine, keys *keyMerge) e
 	return nil
 }
 
-// walk offers consecutive entries while enough of them are wanted.
+// walk reads entries sequentially, bypassing the index, for as long as enough of them match the filter.
 func (s *changeScan) walk(ctx context.Context, e *engine) error {
 	credit := int64(lookupCost)
 	err := e.scanSome(ctx, &s.scanCursor, func(entry *kv.Entry) bool {
@@ -164,13 +165,14 @@ func (s *changeScan) walk(ctx context.Context, e *engine) error {
 		}
 		return credit > 0 && !s.done
 	})
-	if credit <= 0 { // Only the walk has ended.
+	if credit <= 0 { // The walk gave up, so the scan continues through the index.
 		s.done = false
 	}
 	return err
 }
 
-// viewIndex returns an iterator over some keys of the index, and a coverage that is true of it.
+// viewIndex returns an iterator over a range of the change index, with the floor and periods that are valid for
+// that iterator.
 func (e *engine) viewIndex(ctx context.Context, partition int, keys pebble.KeyRange) (*pebble.Iterator, *coverage, error) {
 	before := e.periods.current.Load()
 	built := e.sums.Built(partition)
@@ -190,17 +192,18 @@ func (e *engine) viewIndex(ctx context.Context, partition int, keys pebble.KeyRa
 	return it, after, nil
 }
 
-// indexError converts a failure to read the index, which says nothing about the entries.
+// indexError converts a failure to read an index to derived.ErrNotCovered, because the entries may still be
+// readable. If the disk has failed, it returns that error instead.
 func (e *engine) indexError(err error) error {
 	return cmp.Or(e.trusted(), fmt.Errorf("%w: %s", derived.ErrNotCovered, plain(err)))
 }
 
-// withEntry calls use with the entry under a key of the database, if there is one. Unlike a seek, it reads no level
-// below the one that has the entry.
+// withEntry calls use with the entry under the Pebble key stored, if there is one. It uses Get, which unlike a
+// seek stops at the first level that has the key.
 func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, use func(*kv.Entry)) error {
 	data, closer, err := e.db.Get(stored)
 	if errors.Is(err, pebble.ErrNotFound) {
-		return cmp.Or(e.gate.Check(ctx, partition), e.trusted()) // The gate closes before entries are removed.
+		return cmp.Or(e.gate.Check(ctx, partition), e.trusted()) // A damaged partition is closed before it is emptied.
 	}
 	if err != nil {
 		return e.mapError("scan", err)

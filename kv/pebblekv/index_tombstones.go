@@ -36,7 +36,7 @@ func (c control) ScanTombstones(ctx context.Context, partition int, cursor []byt
 type tombstoneScan struct {
 	scanCursor
 	visit    func(*kv.Entry) bool
-	declined []byte // It is the cursor of the entry for which visit returned false, or nil.
+	declined []byte // the cursor of the entry for which visit returned false, or nil
 }
 
 // advance continues the scan until it is done or its view of the index is older than scanAge.

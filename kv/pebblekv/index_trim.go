@@ -13,13 +13,14 @@ import (
 
 // The oldest periods of the index are dropped:
 //
-//  1. When they are beyond its reach.
-//  2. When the change records take more than an indexShare of the tables. So much has then been written since those
-//     periods that a scan of the store is in proportion to it.
+//  1. When they are older than the retention time set by SetReach.
+//  2. When the change records take more than 1/indexShare of the SSTables' size. So much has then been written
+//     since those periods that a full scan is not much more expensive than using the index.
 //  3. When the disk is full. No changes are recorded until there is free space again.
 const (
 	indexShare = 8
-	// fullDiskLead is how far the horizon is ahead of the clock under rule 3. It lasts until the next check.
+	// fullDiskLead is how far into the future the recording of changes is suspended on a full disk (rule 3). It
+	// is long enough to last until the next check.
 	fullDiskLead = 10 * time.Second
 )
 
@@ -38,7 +39,7 @@ func (e *engine) horizonAt(now time.Time) int64 {
 
 // keepIndexTrimmed drops periods until the engine is closed.
 func (e *engine) keepIndexTrimmed() {
-	sleep.For(e.stopping, e.pace.reclaimCheck) // The node sets the reach after it has opened the store.
+	sleep.For(e.stopping, e.pace.reclaimCheck) // Give the node time to call SetReach after opening the store.
 	task.New(e.stopping, e.log, reclaimTask).Run(task.Schedule{Every: e.pace.reclaimCheck}, func(ctx context.Context) error {
 		if e.writable() != nil {
 			return task.ErrSkipped
@@ -47,7 +48,7 @@ func (e *engine) keepIndexTrimmed() {
 	})
 }
 
-// trimIndex drops the periods that are due, and frees their space unless it is negligible.
+// trimIndex drops the oldest periods according to the rules above, and compacts their range unless it is negligible.
 func (e *engine) trimIndex(ctx context.Context, now time.Time) error {
 	horizon := e.horizonAt(now)
 	e.periods.horizon.Store(horizon)
@@ -75,7 +76,8 @@ func (e *engine) trimIndex(ctx context.Context, now time.Time) error {
 	return e.db.Compact(ctx, dropped.Start, dropped.End, false)
 }
 
-// excessPeriods returns how many periods rule 2 drops. It leaves a quarter of the limit free for new records.
+// excessPeriods returns how many of the oldest periods to drop because the index is too large (rule 2).
+// Dropping them leaves a quarter of the size limit free for new records.
 func (e *engine) excessPeriods(periods []*period) (count int, err error) {
 	bytesFrom := func(i int) int64 {
 		size, failed := e.db.EstimateDiskUsage(appendChangeKey(nil, periods[i].start, 0, nil), []byte{prefixChanges + 1})

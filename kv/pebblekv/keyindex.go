@@ -12,15 +12,16 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// The key index has the keys of all partitions in one order; see derived.KeyIndex. Its records have no values:
+// The key index lists the keys of all partitions in a single sorted order; see derived.KeyIndex. Its records
+// have no values:
 //
 //	10 partition id    a partition that was emptied at once, and may have left records behind
 //	11 key             a key that has an entry
 //
 // The rules are:
 //
-//  1. A record is written with its key's first entry and deleted with its last, in the same batch. An overwrite costs
-//     nothing. The build adds the records of older entries, under the locks of their keys.
+//  1. A record is written in the batch that creates its key, and deleted in the batch that purges it. An
+//     overwrite costs nothing. A rebuild adds the records of existing entries, under their keys' locks.
 //  2. The index is used only while all partitions are built and none is damaged.
 //  3. The records of an emptied partition are deleted later (keyindex_prune.go), so readers look up each entry.
 //  4. Internal keys have no records. Transactions create and delete many, and rarely list them.
@@ -36,7 +37,7 @@ var (
 	internalKeys = internalRange()
 )
 
-// internalRange returns the keys that have no records.
+// internalRange returns the range of internal keys, which are not indexed.
 func internalRange() kv.Range {
 	_, end := namespace.Gap()
 	return kv.Range{Start: namespace.Internal.Key(nil), End: end}
@@ -70,15 +71,16 @@ type keyChange struct {
 	removed bool
 }
 
-// noteKey applies rule 1 to a key that gets its first entry or loses its last. The key's bytes must stay unchanged until
-// the batch is sent.
+// noteKey queues a key index update for a key that is created or purged (rule 1). The key's bytes must stay
+// unchanged until the batch is sent.
 func (w *work) noteKey(change keyChange) {
 	if hasKeyRecord(change.key) {
 		w.keyChanges = append(w.keyChanges, change)
 	}
 }
 
-// stageKeyChanges adds the noted changes to the batch. It sorts them, because a memtable takes keys faster in order.
+// stageKeyChanges adds the queued key index updates to the batch. It sorts them, because memtable inserts are
+// faster in key order.
 func (w *work) stageKeyChanges() (err error) {
 	slices.SortFunc(w.keyChanges, func(a, b keyChange) int { return bytes.Compare(a.key, b.key) })
 	for _, change := range w.keyChanges {
@@ -125,7 +127,8 @@ func (c control) ScanKeys(ctx context.Context, ranges kv.Ranges, visit func(key 
 	})
 }
 
-// viewKeyIndex returns an iterator over a complete index, or applies rule 2.
+// viewKeyIndex returns an iterator over the key index. It returns derived.ErrNotCovered if any partition is
+// damaged or not yet indexed (rule 2).
 func (e *engine) viewKeyIndex() (*pebble.Iterator, error) {
 	resets := e.periods.current.Load().resets
 	isUsable := func() bool { return e.sums.AllBuilt(e.partitions) && len(e.gate.Closed()) == 0 }

@@ -14,13 +14,15 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A partition that is dropped or excised loses its entries without anybody reading them, and its keys are spread over
-// the whole key index. So it leaves a marker, and one pass over the index prunes the records of all marked partitions.
-// Each marker has its own ID, so a partition that is emptied again during a pass gets another one.
+// Dropping or excising a partition removes its entries without reading them, and its keys are scattered over
+// the whole key index. The store therefore writes a marker, and later prunes the records of all marked
+// partitions in one pass over the index. Each marker has a unique ID, so a partition that is emptied again
+// during a pass stays marked for the next.
 
 var emptiedSpan = pebble.KeyRange{Start: []byte{prefixEmptied}, End: []byte{prefixEmptied + 1}}
 
-// markEmptied adds a partition's marker to the batch. The caller must wake the pruning after the commit.
+// markEmptied adds a marker to the batch, which requests that the partition's keys be pruned from the key
+// index. The caller must signal engine.emptied after the commit.
 func (w *work) markEmptied(partition int) error {
 	marker := binary.BigEndian.AppendUint32([]byte{prefixEmptied}, uint32(partition))
 	marker = binary.BigEndian.AppendUint64(marker, rand.Uint64())
@@ -31,7 +33,8 @@ func (e *engine) keepPruningKeyIndex() {
 	e.runUpkeep(task.New(e.stopping, e.log, reclaimTask), e.emptied, e.pruneKeyIndex)
 }
 
-// pruneKeyIndex makes one pass if there are markers, and then deletes them. It rests for as long as it works.
+// pruneKeyIndex removes the stale keys of all marked partitions from the key index, and then deletes the
+// markers. It pauses after each step for as long as the step took.
 func (e *engine) pruneKeyIndex(ctx context.Context) error {
 	marked := map[int]bool{}
 	done := e.db.NewBatch()
@@ -72,7 +75,7 @@ func (e *engine) pruneSlice(records pebble.KeyRange, marked map[int]bool) (next 
 	return next, e.updateRecords(keys, forDeletion, (*work).pruneKey)
 }
 
-// pruneKey deletes a key's record, unless the key has come back.
+// pruneKey removes a key from the key index, unless it has been written again.
 func (w *work) pruneKey(places []place) error {
 	key := places[0].key()
 	w.key = appendEntryKey(w.key[:0], int(places[0].partition), key)

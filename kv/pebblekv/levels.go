@@ -5,28 +5,29 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 )
 
-// Pebble keeps a record of every table in memory, and opens each at startup. So tables grow with the store: those of the
-// levels that only a large store has are larger. That must not make a lookup read more, which it does for each level:
+// Pebble keeps a record of every SSTable in memory, and opens each at startup. To limit their number, the deep
+// levels that only a large store uses have larger tables. A lookup reads from every level, so two rules keep
+// larger tables from making it read more:
 //
-//  1. The index of a large table is split into blocks of the size that the index of a small table has.
+//  1. The index of a large table is split into blocks, each as large as the whole index of a small table.
 //  2. A filter is one block. If the filters of a level cannot stay in the cache, reading one costs more than the data
 //     block that it saves. Tables with many keys then get a filter that matches everything.
 const (
 	// smallLevels is how many of the levels in use have small tables.
 	smallLevels = 4
-	// largeTableBytes is the size of the tables in the next level. It doubles in each of the last two. A compaction
-	// reads about eight tables of the lowest level, which fits into maxReserve.
+	// largeTableBytes is the table size in the first level after the small ones. It doubles in each of the last
+	// two levels. A compaction reads about eight tables of the lowest level, which fits into maxReserve.
 	largeTableBytes = 8 << 20
 	// levelGrowth is about how many times larger each level is than the one above.
 	levelGrowth = 10
-	// uncachedFilterKeys is the most keys whose filter is worth reading from disk.
+	// uncachedFilterKeys is the maximum number of keys for which a Bloom filter is worth reading from disk.
 	uncachedFilterKeys = 8 << 10
 )
 
-// allowsLargeTables reports whether a disk of a total size has the full reserve.
+// allowsLargeTables reports whether a disk of total bytes reserves enough space to compact large tables.
 func allowsLargeTables(total int64) bool { return total/reserveShare >= maxReserve }
 
-// configureLevels sets the sizes of tables, indexes and filters, for a disk of a total size.
+// configureLevels sets each level's table size, index block size and filter. total is the disk's size in bytes.
 func (c *config) configureLevels(opts *pebble.Options, memory *cacheMemory, total int64) {
 	small := c.memTableBytes(total) / 4
 	// Unlike Levels, TargetFileSizes counts only the levels in use.
@@ -47,7 +48,8 @@ func (c *config) configureLevels(opts *pebble.Options, memory *cacheMemory, tota
 	}
 }
 
-// levelFilter is the Bloom filter of a level. It applies rule 2.
+// levelFilter is a level's Bloom filter policy. It disables the filters of large tables if the level's filters
+// would not fit in the cache (rule 2).
 type levelFilter struct {
 	pebble.FilterPolicy
 	memory  *cacheMemory
@@ -68,7 +70,8 @@ type limitedFilter struct {
 	keys int
 }
 
-// matchAll is a filter in Pebble's format, so every release reads it: a line whose bits are all set, one probe, one line.
+// matchAll is a Bloom filter that matches every key. It is in Pebble's format, so every release can read it:
+// one byte with all bits set, then the number of probes (1) and the number of cache lines (1).
 const matchAll = "\xff" + "\x01" + "\x01\x00\x00\x00"
 
 func (f *limitedFilter) AddKey(key []byte) {

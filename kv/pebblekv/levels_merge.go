@@ -14,9 +14,11 @@ import (
 // A joining node receives its keys in order. Its tables overlap no others, so Pebble would move them to the lowest level
 // without merging them, and they would stay as small as they were flushed. So a large store merges them one level above.
 const (
-	// largeStore is about how many memtables fill the levels with small tables.
+	// largeStore is the store size, in memtables, at which merging starts. It is roughly the capacity of the
+	// levels that have small tables.
 	largeStore = 400
-	// A merge takes at least minMergedTables, and ends at mergedMemTables.
+	// A merge combines at least minMergedTables tables, and stops adding more once they are as large as
+	// mergedMemTables memtables.
 	minMergedTables = 4
 	mergedMemTables = 4
 )
@@ -60,8 +62,8 @@ func (m *tableMerger) step(ctx context.Context) error {
 	return unexplained(err)
 }
 
-// movableRuns returns ranges of adjacent upper tables that contain no lower table. Each has limit bytes, unless a lower
-// table follows it. Both levels are in key order, and the ranges include their ends.
+// movableRuns returns the inclusive key ranges of runs of adjacent tables in upper that overlap no table in
+// lower. A run ends once it has limit bytes, or at the next table in lower. Both levels must be in key order.
 func movableRuns(upper, lower []pebble.SSTableInfo, limit uint64) (runs []pebble.KeyRange) {
 	var run []pebble.SSTableInfo
 	var size uint64

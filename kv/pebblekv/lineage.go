@@ -7,14 +7,16 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// lineage identifies an unbroken series of openings by code that maintains the derived records.
+// lineage is a random ID that stays the same as long as the database is opened only by releases that maintain
+// the derived records. It detects that other code may have left those records stale.
 //
-// Whatever opens a database for writing first replaces its OPTIONS file, atomically and durably. This code copies the
-// lineage from the old file to the new one, and starts a new lineage if there was none. Earlier releases and other
-// programs drop it. The derived records are valid only if they name the current lineage.
+// Any program that opens a Pebble database for writing first replaces its OPTIONS file, atomically and durably. This
+// package copies the lineage from the old file to the new one, or generates one if there was none. Earlier releases
+// and other programs drop it. The derived records are valid only if the lineage stored with them is the current one.
 type lineage string
 
-// lineagePrefix includes the format of the derived records. Changing it makes releases discard each other's.
+// lineagePrefix includes the format version of the derived records. Releases with different prefixes discard
+// each other's derived records.
 const lineagePrefix = "delete-thunderdb-derived-2-"
 
 var (

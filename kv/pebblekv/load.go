@@ -11,26 +11,26 @@ import (
 // work that would not pay off:
 //
 //  1. They write no change records. A scan for their changes reads at most twice as much as the index would.
-//  2. They do not cache the heads of new keys. The preload does that afterwards.
+//  2. They do not cache new keys. The preload (preload.go) does that afterward.
 const (
-	// A load ends when it has taken loadGap to add minLoad entries.
+	// A load ends once it adds fewer than minLoad entries within loadGap.
 	loadGap = 10 * time.Second
 	minLoad = 1 << 15
-	// longestLoad ends one that never slows down, so that steady pipelined writes are indexed again.
+	// longestLoad limits the duration of a load, so that a steady stream of pipelined writes is indexed again.
 	longestLoad = 2 * time.Minute
-	// loadLead is how far the horizon of the index is kept ahead of the clock.
+	// loadLead is how far into the future each batch of a load suspends the recording of changes.
 	loadLead = 250 * time.Millisecond
 )
 
-// loadDetector finds the loads of an engine. It is safe for concurrent use.
+// loadDetector recognizes bulk loads. It is safe for concurrent use.
 type loadDetector struct {
 	mu          sync.Mutex // guards what follows
 	began, grew time.Time
-	// before counts the entries when the load began, and most counts them at the time grew.
+	// before and most are the store's entry counts at the times began and grew.
 	before, most int64
 }
 
-// doubles records a large piece, and reports whether its load has doubled the store.
+// doubles records a bulk write, and reports whether the current load has more than doubled the number of entries.
 func (d *loadDetector) doubles(now time.Time, entries int64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

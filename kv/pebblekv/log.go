@@ -37,14 +37,14 @@ func (l pebbleLog) Fatalf(format string, args ...any) {
 	l.disk.fail(&fault{op: "run", path: "pebble", err: err, sync: true})
 }
 
-// corruptPause is how long a failed read waits if more than corruptRate fail in a second. Pebble repeats the reads
-// for a compaction or for its statistics at once, and forever.
+// corruptPause is how long a failed read waits if more than corruptRate fail in a second. Without it, Pebble
+// would retry the reads for a compaction or for table statistics in a busy loop.
 const (
 	corruptPause = 100 * time.Millisecond
 	corruptRate  = 10
 )
 
-// noteDamage makes a table a suspect after a read of it has failed.
+// noteDamage queues a table for inspection after a failed read, and throttles the reader.
 func (g *guard) noteDamage(path string) {
 	if g.suspect != nil {
 		g.suspect(path)

@@ -16,11 +16,11 @@ type cacheMemory struct {
 	blocks   *pebble.Cache
 	rowBytes atomic.Int64  // what the row cache has borrowed
 	entries  atomic.Int64  // the store's entry count, as of the last flush
-	changed  chan struct{} // signals that the limit of the heads may have changed
+	changed  chan struct{} // signaled when the size limit of entryCache.heads may have changed
 
 	mu       sync.Mutex // guards what follows
 	borrowed int64
-	releases []func() // each returns one step to the block cache
+	releases []func() // one function per borrowed step, which returns it to the block cache
 }
 
 // Memory is borrowed in steps of 1/borrowSteps of the block cache.
@@ -69,7 +69,7 @@ func (m *cacheMemory) borrow(bytes int64) {
 	m.releases = m.releases[:steps]
 }
 
-// signal asks for the limit of the heads to be computed again. It does not wait.
+// signal requests that the size limit of entryCache.heads be recomputed. It does not block.
 func (m *cacheMemory) signal() {
 	select {
 	case m.changed <- struct{}{}:
@@ -77,19 +77,19 @@ func (m *cacheMemory) signal() {
 	}
 }
 
-// headLimit returns how many bytes the table of heads may take. Pebble takes its memtables out of the block
-// cache. The rest must hold the filters and indexes of the tables, or every miss would read several large blocks.
+// headLimit returns how many bytes entryCache.heads may use. Pebble charges its memtables to the block cache.
+// The rest must hold the SSTables' filters and indexes, or every miss would read several large blocks.
 func (m *cacheMemory) headLimit(memTables int64, stored counts) int64 {
-	const filterBytes = 2 * filterBits / 8 // for each entry, which may be in two levels
+	const filterBytes = 2 * filterBits / 8 // per entry, assuming that it appears in two levels
 	size := m.blocks.MaxSize()
 	needed := memTables + m.rowBytes.Load() + stored.entries*filterBytes + stored.bytes/dataPerIndex
 	return max(size/8, (size-needed)/8*7)
 }
 
-// limitHeads sets the limit of the table of heads for the current size of the database and its memtables.
+// limitHeads adjusts the size limit of entryCache.heads to the current size of the database and its memtables.
 func (e *engine) limitHeads() {
 	memTables := e.db.Metrics().MemTable
-	usual := 2 * e.memTableBytes(e.room.total()) // one is written, and one is flushed or kept for reuse
+	usual := 2 * e.memTableBytes(e.room.total()) // One memtable is active, and one is being flushed or kept for reuse.
 	reserved := max(usual, int64(memTables.Size+memTables.ZombieSize))
 	stored := e.ledger.load()
 	e.memory.entries.Store(stored.entries)

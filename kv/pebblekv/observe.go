@@ -9,11 +9,11 @@ func (s *Store) Observe(o kv.Observer) { s.cfg.observer.Store(&o) }
 
 // observation is what the observer has been told about one batch.
 type observation struct {
-	partitions []int // passed to Begin
+	partitions []int // the partitions that were passed to Observer.Begin
 	committed  bool
 }
 
-// notify reports that now replaces old in the batch. Either may be nil.
+// notify tells the observer that the batch replaces old with now. Either may be nil.
 func (w *work) notify(partition int, old *head, now *kv.Entry) {
 	o := w.observer.Load()
 	if o == nil {
@@ -46,7 +46,7 @@ func (c *config) notifyReopened() {
 	}
 }
 
-// notifyUnknown reports that partitions have changed in a way that the observer cannot follow.
+// notifyUnknown tells the observer that the partitions may have changed without calls to Changed.
 func (c *config) notifyUnknown(partitions []int) {
 	if o := c.observer.Load(); o != nil {
 		for _, p := range partitions {

@@ -55,7 +55,7 @@ const (
 	// stripeCount is the number of key locks. A writer holds its locks until its sync completes, so there are
 	// far more locks than writers to keep collisions rare.
 	stripeCount = 1 << 15
-	// filterBits is the size of a table's Bloom filter for each key.
+	// filterBits is the number of Bloom filter bits per key.
 	filterBits = 16
 )
 
@@ -63,28 +63,28 @@ const (
 type config struct {
 	dir          string // the store's directory
 	fs           vfs.FS
-	direct       directlog.FS // fs with faster syncs of logs, while the store is open; may be nil
+	direct       directlog.FS // a variant of fs that syncs logs faster, or nil
 	partitions   int
 	noSync       bool
 	cache        int64
 	memTable     int64
 	openTables   int
 	stripes      int    // a power of two
-	headHashMask uint64 // the bits of a key's hash that the table of heads uses; fewer make keys collide
+	headHashMask uint64 // a mask for the cache's key hashes, which tests narrow to force collisions
 	pace         pace
 	log          hclog.Logger
 	observer     *atomic.Pointer[kv.Observer]
-	indexReach   *atomic.Int64 // It is in nanoseconds, and 0 means the default.
+	indexReach   *atomic.Int64 // the change index's retention time in nanoseconds; 0 means the default
 	meter        *readMeter
 	setAside     bool
 	// manualCompactions disables Pebble's automatic compactions. Only tests set it.
 	manualCompactions bool
 	// skipDerived makes writes leave the derived records stale. Only a benchmark sets it.
 	skipDerived bool
-	// Each opening of the store gets its own values of what follows, which its engines share.
+	// The remaining fields are created each time the store is opened, and shared by its engines.
 	gate       *damage.Gate
 	suspects   *suspects
-	unverified *pathSet // It has the tables whose reads have failed for a reason other than damage.
+	unverified *pathSet // the tables whose reads have failed for a reason other than damage
 	dirs       *directories
 	tasks      *task.Set
 }
@@ -170,14 +170,15 @@ func (c *config) closeDirect() {
 	}
 }
 
-// largeBytes returns how many bytes of large values may be read at once, and as many written.
+// largeBytes returns the limit on the total size of large values being read at once. Writes have a separate
+// limit of the same size.
 func (c *config) largeBytes() int64 { return max(2*c.memTable, 4*pieceBytes) }
 
 // path returns the path of a file in the store's directory.
 func (c *config) path(name string) string { return c.fs.PathJoin(c.dir, name) }
 
-// memTableBytes returns the size of a memtable on a disk of a total size. It is smaller on a small disk, and
-// so are the tables, so that a flush or a compaction fits into the space that the store keeps free; see room.
+// memTableBytes returns the memtable size for a disk of total bytes. A small disk gets smaller memtables and
+// SSTables, so that a flush or a compaction fits into the reserved space; see diskspace.go.
 func (c *config) memTableBytes(total int64) int64 {
 	return min(c.memTable, max(minMemTable, total/64))
 }
@@ -207,10 +208,10 @@ func (c *config) pebble(disk *guard, memory *cacheMemory, total int64, readOnly 
 	opts.EventListener.WALCreated = func(pebble.WALCreateInfo) { memory.signal() } // a memtable is added
 	opts.EventListener.FlushEnd = func(pebble.FlushInfo) { memory.signal() }
 	opts.Experimental.SpanPolicyFunc = c.endOfPart
-	// Otherwise a flush would do the work of an excision, and repeat it forever if it met a bad block.
+	// Keep excisions out of flushes, because a flush would retry forever if it hit a bad block.
 	opts.Experimental.DisableIngestAsFlushable = func() bool { return true }
-	// Opening keeps every table that the MANIFEST has ever listed in memory. Pebble exceeds this size if it would
-	// otherwise write more snapshots than edits.
+	// Keep the MANIFEST small, because opening holds every table that it has ever listed in memory. Pebble
+	// exceeds this size if it would otherwise write more snapshots than edits.
 	opts.MaxManifestFileSize = c.memTable / 8
 	c.configureLevels(opts, memory, total)
 	return opts

@@ -16,8 +16,9 @@ import (
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
-// Writes to an open file succeed after it has been deleted, but no restart finds them. So the store checks that its
-// directories, its MANIFEST and its log are still at their paths: periodically, and before it changes a directory.
+// Writes to an open file still succeed after it has been deleted, but are lost on restart. The store therefore
+// checks that its directories, MANIFEST and write-ahead log are still at their paths. It does so periodically,
+// and before it modifies a directory.
 //
 //  1. While one is missing, all writes fail. Reads continue from the open files, which may be the only copy.
 //  2. No file is created, opened or deleted meanwhile, because its path may now belong to another store.
@@ -30,11 +31,11 @@ type placement struct {
 	vfs.FS
 	dirs *directories
 
-	missing    atomic.Pointer[missingError] // It names a directory or the MANIFEST.
-	missingLog atomic.Pointer[missingError] // It stays set until the log's writes are flushed.
+	missing    atomic.Pointer[missingError] // set while a directory or the MANIFEST is missing
+	missingLog atomic.Pointer[missingError] // set from the loss of a log until its writes are flushed
 
 	mu    sync.Mutex                     // guards files, and changes of missing
-	files map[*anchor]integrity.FileKind // It has the logs and MANIFESTs that are being written.
+	files map[*anchor]integrity.FileKind // the logs and MANIFESTs that are being written
 }
 
 func newPlacement(fileSystem vfs.FS, dirs *directories) *placement {
@@ -49,7 +50,7 @@ func (p *placement) refusal() error {
 	return nil
 }
 
-// check updates what is missing. Its error says that some path could not be checked.
+// check verifies all paths, and records which are missing. It returns an error only if a path could not be checked.
 func (p *placement) check() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -80,9 +81,9 @@ func (p *placement) checkFiles(wanted integrity.FileKind) (err error) {
 	return err
 }
 
-// present checks the paths, and returns a *missingError if rule 2 applies.
+// present checks the paths now, and returns a *missingError if a directory or the MANIFEST is missing.
 func (p *placement) present() error {
-	_ = p.check() // The periodic check reports that.
+	_ = p.check() // The periodic check reports such errors.
 	if missing := p.missing.Load(); missing != nil {
 		return missing
 	}
@@ -101,7 +102,7 @@ func (p *placement) deleted() bool {
 	return false
 }
 
-// change changes a directory, unless rule 2 applies.
+// change runs do, which modifies a directory, unless the store's files are missing (rule 2).
 func (p *placement) change(do func() error) error {
 	if err := p.present(); err != nil {
 		return err
@@ -112,7 +113,7 @@ func (p *placement) change(do func() error) error {
 	return nil
 }
 
-// create returns the new file that open makes, and anchors it if it is a log or a MANIFEST.
+// create calls open to create a file. If it is a log or a MANIFEST, its path is checked until it is closed.
 func (p *placement) create(path string, open func() (vfs.File, error)) (vfs.File, error) {
 	var f vfs.File
 	err := p.change(func() (err error) {
@@ -121,7 +122,8 @@ func (p *placement) create(path string, open func() (vfs.File, error)) (vfs.File
 	})
 	name, anchored := integrity.ParseFileName(p.PathBase(path))
 	if anchored && isMissing(err) && p.deleted() {
-		// An error would break the guard and end all reads. No further write is acknowledged.
+		// Fake success, because an error would fail the engine and stop all reads. This is safe, because no
+		// further write is acknowledged.
 		return &sink{name: name.String()}, nil
 	}
 	if err != nil || !anchored {
@@ -156,7 +158,8 @@ func (p *placement) Remove(path string) error {
 	return p.change(func() error { return p.FS.Remove(path) })
 }
 
-// Open checks only the directories, which needs no lock.
+// Open opens a file for reading, unless the store's directories are missing. It skips the checks of the log and
+// the MANIFEST, so that it needs no lock.
 func (p *placement) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := p.FS.Open(path, opts...)
 	if missing := p.dirs.check(); isMissing(missing) {

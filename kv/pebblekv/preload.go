@@ -22,7 +22,7 @@ const (
 	preloadDelay = 300 * time.Millisecond
 )
 
-// worthPreloading reports whether the table of heads should be filled after opening or after a load.
+// worthPreloading reports whether the cache should be warmed after opening or after a bulk load.
 func (e *engine) worthPreloading() bool {
 	stored := e.ledger.load()
 	return stored.entries > 0 && stored.bytes+stored.entries*overhead <= preloadFactor*e.cache
@@ -45,8 +45,9 @@ func (e *engine) preloadAfterLoads() {
 	}
 }
 
-// preload fills the free space in the table of heads, so that the first use of a key need not read it. It
-// stops at an error, which the next request for that entry gets too, and when a load begins.
+// preload fills the free space in entryCache.heads, so that the first use of a key needs no disk read. rest is
+// the ratio of pause time to work time. It stops if a bulk load begins. It also stops silently at an error,
+// which the next request for that entry will get.
 func (e *engine) preload(rest int) {
 	for from := []byte{prefixEntries}; from != nil && e.stopping.Err() == nil && len(e.uncached) == 0; {
 		began := time.Now()
@@ -71,8 +72,8 @@ func (e *engine) viewFrom(from []byte) (view, error) {
 	return view{Iterator: it, number: number}, err
 }
 
-// preloadView caches the first heads of a view, and closes it. It skips the keys that may have been written
-// since the view was taken. It returns the key at which to continue, or nil.
+// preloadView caches up to preloadKeys entries from v, and closes it. It skips the keys that may have been
+// written since v was created. It returns the key at which to continue, or nil.
 func (e *engine) preloadView(v view) (next []byte) {
 	defer e.meter.paced.finish(v.Iterator) // An error only ends the preload.
 	var data []byte

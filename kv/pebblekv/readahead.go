@@ -26,7 +26,7 @@ func (fs tunedFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
 type sequentialFile struct {
 	vfs.File
 	buffer     *[readAhead]byte
-	start, end int64 // the offsets that buffer holds
+	start, end int64 // the range of file offsets that buffer holds
 }
 
 func (f *sequentialFile) ReadAt(p []byte, offset int64) (int, error) {

@@ -8,16 +8,17 @@ import (
 
 // readMeter counts the bytes that a store reads, apart from compactions.
 type readMeter struct {
-	// prompt counts keys and values, also if they come from Pebble's caches. It omits what paced counts.
+	// prompt counts the key and value bytes of all reads that paced does not count, including those served from
+	// Pebble's caches.
 	prompt byteCounter
-	// paced counts the reads of the scrub, the verification of summaries and the preload.
+	// paced counts throttled background reads, such as the scrub, summary verification and cache preloading.
 	paced byteCounter
 }
 
 type byteCounter struct{ atomic.Int64 }
 
-// finish closes an iterator, and counts all that it has passed, including replaced and deleted keys. The caller
-// must have checked the iterator's error.
+// finish closes an iterator, and counts the bytes that it has read, including replaced and deleted keys. The
+// caller must have checked the iterator's error.
 func (c *byteCounter) finish(it *pebble.Iterator) {
 	stats := it.Stats().InternalStats
 	c.Add(int64(stats.KeyBytes + stats.ValueBytes))

@@ -24,14 +24,14 @@ import (
 //  3. A compaction writes its output before it frees its input, so both work in steps that fit the reserve.
 //  4. A failed step does not stop the later ones.
 const (
-	// garbageShare is the fraction of the store that must be garbage. On a full disk, half of the
-	// reserve is enough.
+	// Compaction is worthwhile once 1/garbageShare of the store is garbage. On a full disk, garbage amounting
+	// to half of the reserve is also enough.
 	garbageShare = 32
-	// reclaimParts is the number of key ranges that no SSTable crosses. On a small disk,
-	// overlapping tables would otherwise pull each other into one compaction.
+	// reclaimParts is the number of key ranges at whose boundaries SSTables are split. Otherwise overlapping
+	// tables could chain into one compaction that is too large for a small disk.
 	reclaimParts = 16
-	// stepShare is the fraction of the reserve that a step selects. Pebble adds the tables that
-	// overlap its edges.
+	// One compaction step selects tables with a total size of 1/stepShare of the reserve. Pebble adds the
+	// tables that overlap the edges of that range.
 	stepShare = 32
 	// maxReclaimWait is the longest that a batch of purges waits for space.
 	maxReclaimWait = time.Second
@@ -50,7 +50,7 @@ type garbage struct {
 	trimming  atomic.Bool   // The reclaimer is replacing the logs.
 	unblocked atomic.Bool   // Tables that could not be read are readable again.
 	dropped   atomic.Bool   // Dropped partitions may still take space.
-	urgent    chan struct{} // It receives when the disk is nearly full and there is enough garbage.
+	urgent    chan struct{} // signaled when the disk is nearly full and there is enough garbage
 }
 
 // replace records that one entry takes the place of another. Either may be nil, but not both.
@@ -88,7 +88,8 @@ func (e *engine) guessGarbage() {
 	stored := e.ledger.load()
 	excess := e.tableBytes() - stored.bytes - min(e.keyIndexBytes(), stored.size())
 	e.garbage.bytes.Store(max(0, excess))
-	// A smaller excess may be indexes, which must not cause a pass after every restart. The sample decides then.
+	// A smaller excess may just be the indexes, which must not trigger compaction after every restart. In that
+	// case, sampling decides; see reclaim_sample.go.
 	if shrunk := excess - stored.entries*overhead; shrunk >= e.tableBytes()/4 {
 		e.garbage.shrink(shrunk)
 	}
@@ -202,11 +203,11 @@ func (e *engine) compact(ctx context.Context) error {
 	return err
 }
 
-// reclaimPlan is the tables of a database at one time, divided into steps.
+// reclaimPlan divides the database's current SSTables into key ranges that are compacted one at a time.
 type reclaimPlan struct {
 	steps  []pebble.KeyRange
-	probes []pebble.KeyRange    // The sample reads the start of each.
-	upper  []pebble.SSTableInfo // These are the tables above the lowest level.
+	probes []pebble.KeyRange    // the ranges whose first entries are read to estimate garbage
+	upper  []pebble.SSTableInfo // the tables above the lowest level
 }
 
 // planReclaim flushes the memtables, which may hold the deletions, and divides all tables into steps.
@@ -244,8 +245,8 @@ func (e *engine) flushMemTables(ctx context.Context) error {
 	return e.trusted()
 }
 
-// reclaimSteps divides the tables' keys into ranges that each lie in one part, and in which
-// tables of about limit bytes end.
+// reclaimSteps divides the key space into ranges to compact one at a time. The tables that end in one range
+// total about limit bytes, and all belong to the same one of the reclaimParts key ranges.
 func (c *config) reclaimSteps(tables []pebble.SSTableInfo, limit uint64) (steps []pebble.KeyRange) {
 	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
 	start := []byte{0}

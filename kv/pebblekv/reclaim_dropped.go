@@ -22,7 +22,7 @@ const (
 // releaseDropped starts to free the space of partitions whose ranges were just deleted.
 func (e *engine) releaseDropped(ctx context.Context) error {
 	defer e.garbage.dropped.Store(true)
-	if e.room.admit(forValue, 0, time.Now()) != nil { // The reclaimer flushes and compacts all that it can.
+	if e.room.admit(forValue, 0, time.Now()) != nil { // The disk is full, so request a full compaction.
 		sleep.Wake(e.garbage.urgent)
 		if !e.room.spares(int(e.memTableBytes(e.room.total()))) {
 			return nil
@@ -34,10 +34,11 @@ func (e *engine) releaseDropped(ctx context.Context) error {
 	return nil
 }
 
-// droppedReclaim compacts the tables that dropped partitions share with others. It also runs under load, because a node
-// is often added to free space. It finds its work in the tables, and so continues after a restart. Only one goroutine may use it.
+// droppedReclaim compacts the tables that dropped partitions share with others. It runs even under load,
+// because a node is often added to free space. It finds dropped partitions from the SSTables' metadata, so it
+// resumes after a restart. Only one goroutine may use it.
 type droppedReclaim struct {
-	*idleReclaim // It has the clock, and measures the load.
+	*idleReclaim // provides the clock and the measurement of the write load
 
 	outcome *task.Task
 	nextTry time.Time
@@ -49,7 +50,7 @@ func newDroppedReclaim(idle *idleReclaim) *droppedReclaim {
 	return &droppedReclaim{idleReclaim: idle, outcome: task.New(e.stopping, e.log, reclaimTask)}
 }
 
-// compactIfDue does nothing unless partitions may have been dropped since its last success.
+// compactIfDue compacts the ranges of dropped partitions, if any may have been dropped since it last succeeded.
 func (r *droppedReclaim) compactIfDue(ctx context.Context) {
 	e := r.engine
 	due := e.garbage.dropped.Load() && !r.now().Before(r.nextTry) && e.placement.refusal() == nil
@@ -70,12 +71,13 @@ func (r *droppedReclaim) compactIfDue(ctx context.Context) {
 	}
 }
 
-// compactDropped returns errInterrupted, or else the first error.
+// compactDropped compacts the range of each dropped partition, with pauses in between. It returns
+// errInterrupted if it had to stop early, and otherwise the first error.
 func (r *droppedReclaim) compactDropped(ctx context.Context) error {
 	e := r.engine
 	partitions, failure := e.droppedPartitions()
 	for _, p := range partitions {
-		if !e.hasNoEntries(p) { // It has come back.
+		if !e.hasNoEntries(p) { // The partition has received new entries.
 			continue
 		}
 		span := partitionSpan(p)

@@ -16,19 +16,20 @@ import (
 
 // How an idle store frees space:
 //
-//  1. A pass is due when the data has shrunk by a garbageShare of the tables. Overwrites do not make
-//     it due: Pebble's own compactions keep up with them.
+//  1. A compaction pass is due when the data has shrunk by 1/garbageShare of the SSTables' size. Overwrites do
+//     not count, because Pebble's own compactions keep up with them.
 //  2. A pass reads each step's range to measure its garbage, and compacts it only if there is enough.
 //  3. After each step it pauses for as long as the step took. It stops when the store becomes
 //     busy, and resumes when the store is idle again.
-//  4. What was deleted before the store was opened is unknown, so it measures a sample once; see reclaim_sample.go.
+//  4. The amount deleted before the store was opened is unknown, so it is estimated once by sampling; see
+//     reclaim_sample.go.
 //  5. A failed pass is repeated after a growing delay, or when rule 1 makes another one due.
 const (
-	// idleRate is the most bytes per second that an idle store writes to its log.
+	// idleRate is the highest rate of log writes, in bytes per second, at which a store counts as idle.
 	idleRate = 256 << 10
 	// idleWindow is the shortest time over which that rate is measured.
 	idleWindow = time.Second
-	// rangeGarbageShare is the fraction of a range's size on disk that its garbage must reach.
+	// A range is compacted if its garbage is at least 1/rangeGarbageShare of its size on disk.
 	rangeGarbageShare = 16
 	// The delay after a failed pass grows from firstReclaimRetry to lastReclaimRetry.
 	firstReclaimRetry = time.Minute
@@ -50,7 +51,7 @@ const (
 // passProgress is how far an unfinished pass has come.
 type passProgress struct {
 	next    []byte // The keys before this one are done.
-	failure error  // This is the first error of a step.
+	failure error  // the first error of any step
 }
 
 // idleReclaim frees the space of an idle engine. Only one goroutine may use it.
@@ -64,8 +65,8 @@ type idleReclaim struct {
 	load     writeLoad
 	backlog  backlog
 	progress passProgress
-	failures int       // This counts the passes that have failed in a row.
-	retryAt  time.Time // The backlog waits until then.
+	failures int       // the number of consecutive failed passes
+	retryAt  time.Time // the earliest time to retry a failed pass
 }
 
 func newIdleReclaim(e *engine, now func() time.Time) *idleReclaim {
@@ -96,7 +97,7 @@ func (g *garbage) pause(ctx context.Context, d time.Duration) bool {
 // writeLoad is the latest measurement of how fast the log grows.
 type writeLoad struct {
 	since  time.Time
-	logged uint64 // This many bytes had been written to the log by then.
+	logged uint64 // the total bytes written to the log at the time since
 	idle   bool
 }
 
@@ -152,8 +153,8 @@ func (r *idleReclaim) check(ctx context.Context) {
 	}
 }
 
-// pass compacts the ranges that have enough garbage, and then trims the logs. It returns
-// errInterrupted, or else the first error.
+// pass compacts the ranges that have enough garbage, and then trims the logs. It returns errInterrupted if it
+// had to stop early, and otherwise the first error.
 func (r *idleReclaim) pass(ctx context.Context) error {
 	plan, err := r.engine.planReclaim(ctx)
 	if err != nil {

@@ -14,7 +14,7 @@ const (
 	// sampleSteps is how many places are measured after opening, and probeBytes is how much is read at each.
 	sampleSteps = 32
 	probeBytes  = 64 << 10
-	// maxUnsampled is the size of the largest store that is read completely instead.
+	// maxUnsampled is the size of the largest store whose garbage is measured completely instead of sampled.
 	maxUnsampled = 16 << 20
 )
 
@@ -32,12 +32,12 @@ func (r *idleReclaim) sample(ctx context.Context, plan reclaimPlan) (bool, error
 		if !r.rest(ctx, began) {
 			return false, errInterrupted
 		}
-		if err != nil { // The pass reports the error, and continues behind it.
+		if err != nil { // Request a full pass, which reports the error and continues with the other ranges.
 			return true, nil
 		}
 		shares += float64(found.garbage()) / float64(max(1, found.read))
 	}
-	// The garbage may not be compressed as the entries are.
+	// Scale by the compression ratio, because garbage may compress worse than the live entries.
 	compression := max(1, float64(e.scanBytes())/float64(max(1, e.tableBytes())))
 	return shares/sampleSteps*compression >= 1.0/rangeGarbageShare, nil
 }
@@ -71,7 +71,8 @@ func probesOf(tables []pebble.SSTableInfo) (probes []pebble.KeyRange) {
 	return probes
 }
 
-// measurement is what an iterator has read, and what it has returned. Its sizes are before compression.
+// measurement holds the bytes that an iterator has read, and the bytes and number of the live entries that it
+// has returned. Sizes are before compression.
 type measurement struct{ read, live, entries int64 }
 
 func (m measurement) garbage() int64 { return m.read - m.live }

@@ -52,7 +52,8 @@ func (s *Store) recount(ctx context.Context, e *engine) error {
 	})
 }
 
-// reindex adds a partition to the expiry index. A key whose entry has changed meanwhile is dropped when it is due.
+// reindex adds a partition's entries to the expiry index. If an entry changes meanwhile, its stale index record
+// is removed once its time has passed.
 func (e *engine) reindex(ctx context.Context, partition int) error {
 	defer e.sweep.lower(expirySpan.Start)
 	reader := rereader{engine: e, from: e.db}
@@ -73,7 +74,8 @@ func (e *engine) verifyCounts() error {
 	return nil
 }
 
-// sumOfSummaries is exact while all keys are locked. It returns false unless all summaries are built.
+// sumOfSummaries adds up the counts in all partitions' summaries. The result is exact while all keys are
+// locked. It returns false unless all summaries are built.
 func (e *engine) sumOfSummaries() (counts, bool) {
 	var sum counts
 	for partition := range e.partitions {
@@ -86,8 +88,8 @@ func (e *engine) sumOfSummaries() (counts, bool) {
 	return sum, true
 }
 
-// countFromSummaries sets the counts to the sum of the summaries, or returns [derived.ErrNotBuilt]. Clients go on writing,
-// because the correction is a difference.
+// countFromSummaries sets the counts to the sum of the summaries, or returns [derived.ErrNotBuilt]. It blocks
+// writes only briefly, because it applies the correction as a delta.
 func (e *engine) countFromSummaries() error {
 	e.recountMu.Lock()
 	defer e.recountMu.Unlock()

@@ -26,7 +26,7 @@ import (
 // openRoom is the disk space in bytes that opening needs, in addition to the space for flushing the log.
 const openRoom = 1 << 20
 
-// openEngine verifies and opens an existing database. The error is a *damage.LossError if that cannot be trusted.
+// openEngine verifies and opens an existing database. It returns a *damage.LossError if data may have been lost.
 func (s *Store) openEngine() (*engine, error) {
 	if err := s.cfg.dirs.check(); isMissing(err) { // Another store, or an older copy, may be in its place.
 		return nil, err
@@ -74,7 +74,7 @@ func (s *Store) watch(ctx context.Context) {
 	faults := recurring{task: task.New(ctx, s.cfg.log, task.Spec{Name: "writing to disk"})}
 	for {
 		c := s.now.Load()
-		if c.engine == nil { // closed
+		if c.engine == nil { // The store is closed.
 			return
 		}
 		select {

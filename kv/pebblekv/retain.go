@@ -41,7 +41,8 @@ func (c control) BeginRebuild(cluster string) error {
 	return c.makeRoomForRebuild(context.Background())
 }
 
-// RetainEntries implements [damage.LossControl]. The record comes first, so that a crash leaves no unknown files.
+// RetainEntries implements [damage.LossControl]. It records the incident before it links the files, so that a
+// crash leaves no untracked files.
 func (c control) RetainEntries(ctx context.Context, cluster string) error {
 	return c.readOnce(ctx, func(e *engine) error {
 		if err := e.writable(); err != nil {
@@ -85,13 +86,14 @@ func (c control) EndRebuild(cluster string) error {
 	})
 }
 
-// keepRoomForRebuild watches the free space until ctx ends.
+// keepRoomForRebuild periodically deletes the retained files if the rebuild needs their space, until ctx is done.
 func (s *Store) keepRoomForRebuild(ctx context.Context) {
 	spec := task.Spec{Name: "release of quarantined files", Warning: "cannot free the space of the files that were set aside; will retry"}
 	task.New(ctx, s.cfg.log, spec).Run(task.Schedule{Every: pollAge}, s.makeRoomForRebuild)
 }
 
-// makeRoomForRebuild deletes the retained files unless the store can grow to their size beside them.
+// makeRoomForRebuild deletes the retained old database, unless the disk has space for the new one to grow to
+// the same size.
 func (s *Store) makeRoomForRebuild(ctx context.Context) error {
 	retained := s.incidents.load().where((*incident).retained)
 	if len(retained) == 0 {

@@ -74,18 +74,19 @@ func (c *scanCursor) movePast(key []byte) {
 
 // scanSome visits entries and advances the cursor, until the scan is done or its view is older than scanAge.
 func (e *engine) scanSome(ctx context.Context, cursor *scanCursor, visit func(*kv.Entry) bool) error {
-	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: cursor.next, UpperBound: cursor.upper}) // it copies the bounds
+	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: cursor.next, UpperBound: cursor.upper}) // NewIter copies the bounds.
 	if err != nil {
 		return e.mapError("scan", err)
 	}
 	defer e.meter.prompt.finish(it)
-	// The gate closes before entries are removed, so a view that was taken before this check has them all.
+	// A damaged partition is closed before its entries are removed. If it is still open here, the iterator
+	// therefore sees all of them.
 	if err := e.gate.Check(ctx, cursor.partition); err != nil {
 		return err
 	}
 	taken := time.Now()
 	n := 0
-	var entry kv.Entry // escapes, so it is allocated once
+	var entry kv.Entry // This escapes to the heap, so it is declared outside the loop.
 	for ok := it.First(); ok; ok = it.Next() {
 		n++
 		if n%scanCheck == 0 {

@@ -12,10 +12,10 @@ import (
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
-// The scrub verifies the checksums of all tables, so that damage is repaired before another replica fails. It reads
-// past the block cache and the page cache, and decompresses no data.
+// The scrub verifies the checksums of all tables, so that damage is repaired before another replica fails. It
+// bypasses the block cache and the page cache, and decompresses no data.
 
-// scrubRate is the bytes per second that a pass reads.
+// scrubRate is the scrub's read rate in bytes per second.
 const scrubRate = 8 << 20
 
 // scrub verifies the tables that exist when it begins. It takes them in random order, so that a node that restarts
@@ -46,13 +46,15 @@ func (s *Store) awaitInspections(ctx context.Context) bool {
 	return true
 }
 
-// verifyTables makes the damaged tables suspects, and keeps those that it cannot read in the unverified set. It
-// returns the first error.
+// verifyTables verifies the checksums of the given tables, and queues the damaged ones for inspection. Tables
+// that it cannot read are added to config.unverified for a retry. It returns the first error.
 func (s *Store) verifyTables(ctx context.Context, paths []string) (failed error) {
 	inspector := s.cfg.inspector(true)
 	inspector.Read = &s.cfg.meter.paced.Int64
 	inspector.Limit = integrity.NewLimit(scrubRate)
-	var live []string // It is listed again when a table seems damaged. Many are compacted during a long pass.
+	// live lists the tables still in use. It is refreshed whenever a table seems damaged, because compactions
+	// delete many tables during a long pass.
+	var live []string
 	for _, path := range paths {
 		if _, used := slices.BinarySearch(live, path); live != nil && !used {
 			s.cfg.unverified.remove(path)
@@ -68,7 +70,7 @@ func (s *Store) verifyTables(ctx context.Context, paths []string) (failed error)
 			continue
 		}
 		s.cfg.unverified.remove(path)
-		if findings.Cause != nil { // It may also have been compacted meanwhile, which the inspection finds out.
+		if findings.Cause != nil { // The inspection checks whether a compaction has just deleted the table.
 			s.cfg.suspects.add(path, true)
 			if current, err := s.tablePaths(ctx); err == nil {
 				live = current
@@ -78,14 +80,14 @@ func (s *Store) verifyTables(ctx context.Context, paths []string) (failed error)
 	return failed
 }
 
-// keepReverifying retries the unverified tables until ctx ends.
+// keepReverifying retries the verification of tables that could not be read, until ctx is done.
 func (s *Store) keepReverifying(ctx context.Context) {
 	spec := task.Spec{Name: "scrub", Warning: "cannot verify the files of the store; will retry"}
 	schedule := task.Schedule{Wake: s.cfg.unverified.added, Retry: s.cfg.pace.retries()}
 	failing := false
 	task.New(ctx, s.cfg.log, spec).Run(schedule, func(ctx context.Context) error {
 		err := s.reverify(ctx)
-		if e := s.now.Load().engine; e != nil && failing && err == nil { // What has failed on these tables may work now.
+		if e := s.now.Load().engine; e != nil && failing && err == nil { // Failed compactions may succeed now.
 			e.upkeep.clear()
 			e.garbage.unblocked.Store(true)
 		}

@@ -38,9 +38,9 @@ func (s *Store) keepScrubbing(ctx context.Context) {
 // scrubSchedule decides when a pass is due. It is not safe for concurrent use.
 type scrubSchedule struct {
 	store *Store
-	began time.Time            // The last pass began at this time.
-	found int64                // The store had found this many damaged files at the last check.
-	files map[string]fileState // It has the tables of the last check, by path.
+	began time.Time            // when the last pass began
+	found int64                // the number of damaged files found as of the last check
+	files map[string]fileState // the state of each table at the last check, by path
 }
 
 // fileState is the metadata of a file.

@@ -12,11 +12,12 @@ import (
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
-// A database that may have lost recent writes or metadata is not opened again. With Options.SetAside, it is moved
-// to the directory of its incident, and a new one takes its place. That gets the metadata that can still be read, so
-// that the node finds its cluster. The entries stay where they are: other replicas usually make them redundant.
+// A database that may have lost recent writes or metadata is never opened again. With Options.SetAside, it is
+// moved into the directory "damaged", and a new database replaces it. Any readable metadata is copied over, so
+// that the node can find its cluster. The entries are not copied, because other replicas usually have them.
 
-// afterLoss returns the error of Open, or opens a new database if the options allow that.
+// afterLoss handles data loss found by Open. It replaces the database if Options.SetAside is set, and otherwise
+// returns the error with advice.
 func (s *Store) afterLoss(loss *damage.LossError) (*engine, error) {
 	loss.Replication = s.incidents.load().Replication
 	if !s.cfg.setAside {
@@ -74,8 +75,8 @@ func (s *Store) replaceDatabase() (*engine, error) {
 	return e, nil
 }
 
-// moveDatabase moves the database into the directory of an incident. If one is there already, the other is what an
-// interrupted attempt has created.
+// moveDatabase moves the database into the directory of an incident. If an interrupted attempt has already done
+// so, it instead deletes the replacement that this attempt created.
 func (c *config) moveDatabase(number int64) error {
 	dir := c.keptDir(number)
 	if err := c.makeKeptDir(dir); err != nil {
@@ -88,7 +89,7 @@ func (c *config) moveDatabase(number int64) error {
 	case err == nil:
 		err = c.fs.RemoveAll(from)
 	case errors.Is(err, fs.ErrNotExist):
-		if err = c.fs.MkdirAll(from, 0o700); err == nil { // The directory may be what is missing.
+		if err = c.fs.MkdirAll(from, 0o700); err == nil { // The database directory itself may be missing.
 			err = c.fs.Rename(from, to)
 		}
 	}

@@ -38,7 +38,7 @@ type Store struct {
 
 	incidents *incidentLog
 	scrubbed  atomic.Pointer[time.Time] // when the last scrub finished, or nil
-	lost      chan struct{}             // It is closed if reopening has found that writes are lost.
+	lost      chan struct{}             // closed if reopening finds that writes were lost
 
 	now    atomic.Pointer[condition]
 	closed atomic.Bool

@@ -16,7 +16,7 @@ import (
 // takes all.
 type stripe struct {
 	parts    semaphore.Weighted
-	lastView uint64 // the number of the latest [view] when a writer last unlocked; guarded by parts
+	lastView uint64 // the value of engine.views when a writer last unlocked; guarded by parts
 }
 
 const allParts = math.MaxInt64
@@ -38,7 +38,7 @@ func (s *stripe) unlock(view uint64) {
 	s.parts.Release(allParts)
 }
 
-// lockAll waits until no key is being read from the cache or written, and keeps it so until unlock is called.
+// lockAll locks all keys, which blocks writes and cached reads until unlock is called.
 func (e *engine) lockAll() (unlock func()) {
 	for i := range e.stripes {
 		e.stripes[i].lock()

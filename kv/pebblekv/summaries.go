@@ -90,8 +90,8 @@ func (w *work) stageSummary(partition int, old *head, now *kv.Entry) error {
 	}
 }
 
-// dropSummary adds the removal of a partition's summary and index records to the batch. All keys must be
-// locked.
+// dropSummary adds the removal of a partition's summary and per-partition indexes to the batch, and marks its
+// keys for pruning from the key index. All keys must be locked.
 func (w *work) dropSummary(partition int) error {
 	w.summarized.Drop(partition)
 	if err := w.markEmptied(partition); err != nil {

@@ -14,15 +14,17 @@ import (
 )
 
 const (
-	// One snapshot serves at most stepPartitions partitions, and no further one after stepBytes.
+	// One step reads at most stepPartitions partitions from its snapshot, and starts no further partition once
+	// it has read stepBytes.
 	stepPartitions = 64
 	stepBytes      = 8 << 20
-	// sliceBytes is how much is read with one iterator, which keeps replaced tables on the disk.
+	// sliceBytes limits how much is read with one iterator, because an open iterator keeps obsolete tables on disk.
 	sliceBytes = 1 << 20
 )
 
-// summarize builds or verifies the summary of first, and of the partitions before end that fit into the step. It
-// returns the partition at which to continue. The error is about first: a later partition that fails ends the step.
+// summarize builds or verifies the summaries of the partitions in [first, end), as many as fit into one step.
+// It returns the partition at which to continue. A failure to read partition first is returned, while a failure
+// in a later partition only ends the step.
 func (e *engine) summarize(ctx context.Context, first, end int, pause func(bytes int64)) (next int, err error) {
 	if err := e.admitUpkeep(); err != nil {
 		return first, err
@@ -64,8 +66,8 @@ func (e *engine) admitUpkeep() error {
 type rereader struct {
 	engine *engine
 	from   pebble.Reader
-	pause  func(bytes int64) // Unless it is nil, it follows the read of each slice.
-	bytes  int64             // It is the size of all entries read.
+	pause  func(bytes int64) // if not nil, called after each chunk of about sliceBytes
+	bytes  int64             // the total size of the entries read
 
 	backfill backfill
 }
@@ -94,7 +96,7 @@ func (r *rereader) summarize(ctx context.Context, scan *sums.Scan, partition int
 	return err
 }
 
-// read passes the entries of a partition to derive, and commits what that adds.
+// read calls derive for each entry of a partition, and commits the index records that it adds.
 func (r *rereader) read(ctx context.Context, partition int, derive deriver) error {
 	cursor := newScanCursor(partition, nil, nil)
 	for !cursor.done && ctx.Err() == nil {
@@ -113,7 +115,7 @@ func (r *rereader) read(ctx context.Context, partition int, derive deriver) erro
 			r.pause(r.bytes - before)
 		}
 	}
-	// An excision also removes entries from snapshots. The gate closes before that.
+	// An excision removes entries even from snapshots. It closes the partition first, so this check detects it.
 	return cmp.Or(ctx.Err(), r.engine.gate.Check(damage.Repairing(ctx), partition))
 }
 
@@ -153,7 +155,8 @@ func (r *rereader) counter() *byteCounter {
 	return &r.engine.meter.prompt
 }
 
-// commit applies index keys without a sync. They leave half of the disk's reserve to deletions.
+// commit writes a batch of index records without a sync. It must leave half of the reserved disk space free for
+// deletions.
 func (r *rereader) commit(batch *pebble.Batch) error {
 	e := r.engine
 	defer batch.Close()

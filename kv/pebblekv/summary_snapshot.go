@@ -41,7 +41,7 @@ type summarySnapshot struct {
 	engine    *engine
 	entries   *pebble.Snapshot
 	summaries map[int]derived.Summary
-	key       []byte // It is a buffer.
+	key       []byte // a reused buffer for Pebble keys
 }
 
 func (s *summarySnapshot) Summary(partition int) (derived.Summary, bool) {

@@ -13,13 +13,13 @@ import (
 
 // Three tasks of an engine maintain the summaries:
 //
-//  1. The build reads the partitions that have none. It rests for as long as it works.
-//  2. The verification rereads all partitions in turn, to find entries that changed without a batch of this store. It
-//     has the scrub's rate and rests, and saves its position. Once it has reached the last partition, it spreads each
-//     further pass over the scrub's period.
-//  3. The compaction keeps the journal short.
+//  1. The build scans the partitions that have no summary. It pauses after each step for as long as the step took.
+//  2. The verification rereads all partitions in turn, to find entries that changed other than through this
+//     store's writes. It is throttled like the scrub, and saves its position. Once it has reached the last
+//     partition, it spreads each further pass over scrubPeriod.
+//  3. The compaction keeps the journal of summary updates short; see package sums.
 
-// firstVerification is how many times pace.verifyRest the verification waits after opening.
+// firstVerification is the delay between opening and the first verification, in multiples of pace.verifyRest.
 const firstVerification = 6
 
 func (e *engine) startSummaryTasks() {
@@ -47,10 +47,10 @@ func (e *engine) runUpkeep(t *task.Task, wake <-chan struct{}, step func(context
 	}
 }
 
-// builder lets one step of the build run at a time.
+// builder serializes the steps that build summaries.
 type builder struct {
-	turn   chan struct{} // It is full during a step.
-	wanted chan struct{} // It receives when the summaries were discarded.
+	turn   chan struct{} // a semaphore of size one, held during a step
+	wanted chan struct{} // signaled when the summaries were discarded
 }
 
 func newBuilder() builder {
@@ -98,7 +98,8 @@ func resting(ctx context.Context, work func() error) error {
 	return err
 }
 
-// build returns when a partition's summary is built. A step that it has started outlives ctx.
+// build builds a partition's summary if needed, and waits for it. If ctx is done first, the current step
+// continues in the background.
 func (e *engine) build(ctx context.Context, partition int) error {
 	for !e.sums.Built(partition) {
 		select {
@@ -123,7 +124,7 @@ func (e *engine) build(ctx context.Context, partition int) error {
 	return e.trusted()
 }
 
-// buildStep builds a partition unless it is built, and with it some of those that follow.
+// buildStep builds the summary of partition first if it is missing, along with those of some following partitions.
 func (e *engine) buildStep(first int) error {
 	end := first
 	for end < min(first+stepPartitions, e.partitions) && !e.sums.Built(end) {
@@ -132,11 +133,11 @@ func (e *engine) buildStep(first int) error {
 	if end == first {
 		return nil
 	}
-	if err := e.room.admit(forValue, minMemTable, time.Now()); err != nil { // The step would read its entries in vain.
+	if err := e.room.admit(forValue, minMemTable, time.Now()); err != nil { // There is no space to save the result.
 		return err
 	}
 	_, err := e.summarize(e.stopping, first, end, nil)
-	if err != nil && e.stopping.Err() != nil { // The caller's context has not ended.
+	if err != nil && e.stopping.Err() != nil { // Do not report a shutdown as the caller's cancellation.
 		return hiding(kv.ErrUnavailable, err)
 	}
 	return err
@@ -147,7 +148,9 @@ func (e *engine) keepVerifying() {
 	t := task.New(ctx, e.log, task.Spec{
 		Name: "verification of summaries", Warning: "cannot verify the summaries of the store", Impact: task.Warns,
 	})
-	var perPartition time.Duration // It is 0 during the first pass, which corrects what a crash has left.
+	// perPartition is the minimum time per partition. It is 0 during the first pass, so that errors left by a
+	// crash are corrected quickly.
+	var perPartition time.Duration
 	for rest := firstVerification * e.pace.verifyRest; sleep.For(ctx, rest); {
 		first := e.sums.Position()
 		var paused time.Duration
@@ -169,7 +172,7 @@ func (e *engine) keepVerifying() {
 	}
 }
 
-// verifyStep verifies the next partitions. One that fails waits for the next pass.
+// verifyStep verifies the summaries of the next few partitions. A partition that fails is skipped until the next pass.
 func (e *engine) verifyStep(ctx context.Context, pause func(bytes int64)) error {
 	first := e.sums.Position()
 	next, failed := e.summarize(ctx, first, min(first+stepPartitions, e.partitions), pause)
@@ -195,12 +198,13 @@ func (e *engine) keepJournalShort() {
 	})
 }
 
-// compactJournal leaves half of the disk's reserve to deletions.
+// compactJournal replaces the journal of summary updates with the current summaries. It must leave half of the
+// reserved disk space free for deletions.
 func (e *engine) compactJournal() error {
 	return e.sums.Compact(func(bytes int) error { return e.room.admit(forJoin, int64(bytes), time.Now()) })
 }
 
-// reclaimJournal frees the disk space that the journal takes beyond the summaries.
+// reclaimJournal frees the disk space used by obsolete records in the journal of summary updates.
 func (e *engine) reclaimJournal(ctx context.Context) error {
 	start := []byte{prefixSummaries}
 	end := []byte{prefixSummaries + 1}

@@ -25,20 +25,20 @@ import (
 // A damaged table is handled by one goroutine, in these steps:
 //
 //  1. A failed read or the scrub (scrub.go) makes the table a suspect.
-//  2. All its blocks are verified. The partitions of the bad ones are closed (this file).
+//  2. All its blocks are verified. Partitions with keys in a bad block are closed to reads and writes (this file).
 //  3. The tables with keys of these partitions are set aside, and the partitions are cut out of the database
 //     (excise.go). Compactions no longer meet the damage, and the node can refill the partitions (control.go).
 //  4. The counts and the expiry index are rebuilt (recount.go).
 
-// suspects is the tables that await an inspection. It is safe for concurrent use.
+// suspects is the set of possibly damaged tables that await inspection. It is safe for concurrent use.
 type suspects struct {
-	added chan struct{} // Its capacity is 1.
+	added chan struct{} // signaled when a table is added; has a buffer of one
 	// hindrance is the error that keeps the last inspection or excision from completing, or nil.
 	hindrance atomic.Pointer[error]
 
 	mu      sync.Mutex      // guards what follows
-	byPath  map[string]bool // The value says that the damage was seen past the page cache.
-	repeats map[string]int  // See failsRepeatedly.
+	byPath  map[string]bool // true if the damage was seen by a read that bypassed the page cache
+	repeats map[string]int  // the number of calls to failsRepeatedly for each path
 }
 
 func newSuspects() *suspects {
@@ -61,7 +61,7 @@ func (s *suspects) list() map[string]bool {
 	return maps.Clone(s.byPath)
 }
 
-// hasUncached reports whether damage that was seen past the page cache awaits its inspection.
+// hasUncached reports whether any table awaiting inspection was reported by a read that bypassed the page cache.
 func (s *suspects) hasUncached() bool {
 	for _, uncached := range s.list() {
 		if uncached {
@@ -77,8 +77,9 @@ func (s *suspects) remove(path string) {
 	delete(s.byPath, path)
 }
 
-// failsRepeatedly records that a read has met a bad block that was cut out of its table. A read that began before
-// the cut does that once. If reads keep doing it, no part of the file can be used.
+// failsRepeatedly records that a read hit a bad block that was already excised, and reports whether that keeps
+// happening. A read that began before the excision can hit it once. Repeated failures mean that no part of the
+// file can be used.
 func (s *suspects) failsRepeatedly(path string) bool {
 	const tolerated = 3
 	s.mu.Lock()
@@ -87,10 +88,11 @@ func (s *suspects) failsRepeatedly(path string) bool {
 	return s.repeats[path] > tolerated
 }
 
-// errNewSuspect interrupts work that can wait.
+// errNewSuspect interrupts a recount, because inspecting a possibly damaged table is more urgent.
 var errNewSuspect = errors.New("another table is suspect")
 
-// containDamage runs steps 2 to 4 whenever there is a suspect, until ctx ends. It backs off after a failure.
+// containDamage inspects suspect tables, removes their damaged ranges and corrects the counts (steps 2 to 4),
+// until ctx is done. It backs off after a failure.
 func (s *Store) containDamage(ctx context.Context) {
 	backoff := sleep.Backoff{First: s.cfg.pace.roomCheck, Max: 30 * s.cfg.pace.lastRetry}
 	isolation := task.New(ctx, s.cfg.log, task.Spec{Name: "isolation of damage"})
@@ -114,7 +116,7 @@ func (s *Store) containDamage(ctx context.Context) {
 			select {
 			case <-ctx.Done():
 			case <-s.cfg.suspects.added:
-				sleep.For(ctx, s.cfg.pace.roomCheck) // Reads that fail for another reason must not keep it busy.
+				sleep.For(ctx, s.cfg.pace.roomCheck) // Avoid a busy loop if reads keep failing for another reason.
 			}
 			continue
 		}
@@ -182,7 +184,7 @@ func (s *Store) inspect(ctx context.Context, e *engine, path string, uncached bo
 	return nil
 }
 
-// extentOfRanges returns the extent of the keys in ranges that some tables use.
+// extentOfRanges returns the parts of the database that overlap ranges within the bounds of the given tables.
 func (c *config) extentOfRanges(tables []pebble.SSTableInfo, ranges []integrity.Range) (x extent) {
 	for _, t := range tables {
 		for _, r := range ranges {
@@ -227,15 +229,15 @@ func (c *config) inspector(uncached bool) integrity.Inspector {
 	return integrity.Inspector{Open: open, Options: readerOptions()}
 }
 
-// readerOptions returns the options for reading a table apart from its database.
+// readerOptions returns the options for reading an SSTable directly, without opening its database.
 func readerOptions() sstable.ReaderOptions {
 	opts := &pebble.Options{Merger: countsMerger()}
 	opts.EnsureDefaults()
 	return opts.MakeReaderOptions()
 }
 
-// checkDisk returns an error unless one of two small files can be read from the disk. A disk that fails every read
-// may be back in a moment with all its data.
+// checkDisk returns an error unless FORMAT or SYNCED can be read from the disk. This distinguishes a damaged
+// file from an outage of the whole disk, which may come back with all its data.
 func (c *config) checkDisk() error {
 	var err error
 	for _, name := range []string{formatName, syncedName} {

@@ -26,8 +26,8 @@ func (c control) TaskFailures() []task.Failure {
 	return c.cfg.tasks.TaskFailures()
 }
 
-// withEngine calls do for a background task. It does nothing while the store is being reopened, which is a task of
-// its own.
+// withEngine calls do with the current engine on behalf of a background task. It returns nil while the store is
+// being reopened, because the reopening task reports its own failures.
 func (s *Store) withEngine(ctx context.Context, do func(*engine) error) error {
 	if e, err := s.enter(ctx); err == nil {
 		defer e.users.leave()
@@ -57,11 +57,12 @@ func unexplained(err error) error {
 	return unlessFull(err)
 }
 
-// quietPeriod is longer than the 30 s for which Pebble avoids the tables of a failed compaction.
+// quietPeriod is the time without failures after which a task counts as recovered. It is longer than the 30 s
+// for which Pebble avoids the tables of a failed compaction.
 const quietPeriod = 45 * time.Second
 
-// recurring reports the failures of work that the store cannot repeat at will. It counts as working again after
-// quietPeriod without one. It is safe for concurrent use.
+// recurring reports the failures of work that the store cannot retry on demand, such as Pebble's compactions.
+// The work counts as recovered after quietPeriod without a failure. It is safe for concurrent use.
 type recurring struct {
 	task *task.Task
 
@@ -94,9 +95,9 @@ func (r *recurring) clear() {
 	r.task.Report(nil)
 }
 
-// pathSet is the files on which a task has work left. It is safe for concurrent use.
+// pathSet is a set of files that a background task still has to process. It is safe for concurrent use.
 type pathSet struct {
-	added chan struct{} // It receives when a new path is added.
+	added chan struct{} // signaled when a new path is added
 
 	mu    sync.Mutex // guards paths
 	paths map[string]struct{}

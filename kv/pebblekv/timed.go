@@ -14,7 +14,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// isTimed reports whether an entry is a claim or a hash with field TTLs. An index has the keys of these.
+// isTimed reports whether an entry is claimed by a transaction, or is a hash with field TTLs. Such entries are
+// indexed, because a node must find them after it starts.
 func isTimed(e *kv.Entry) bool {
 	if e.Deleted || collection.TypeOf(e.ContentType) == collection.String {
 		return false

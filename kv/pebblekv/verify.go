@@ -15,13 +15,13 @@ import (
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
-// Pebble deletes the tables that its MANIFEST does not name, and takes a bad record for the end of a file. So the
-// MANIFEST and the logs are verified before it opens them; see integrity.VerifySynced.
+// Pebble deletes the tables that its MANIFEST does not list, and treats a bad record as the end of a file. The
+// store therefore verifies the MANIFEST and the logs before Pebble opens them; see integrity.VerifySynced.
 
-// verified is what is known about a database before it is opened.
+// verified holds the results of checking a database's files before it is opened.
 type verified struct {
-	// files has the MANIFEST and the logs that it needs. It is empty for a new database, and for one that an
-	// earlier release has used last.
+	// files lists the MANIFEST and the logs that it needs. It is empty if the database is new, or was last used
+	// by an earlier release.
 	files  []integrity.SyncedFile
 	logged loggedState
 	// damagedOptions is the path of Pebble's OPTIONS file if that is damaged.
@@ -30,7 +30,7 @@ type verified struct {
 	lineage lineage
 }
 
-// lost returns the error for a file without which the database cannot be trusted.
+// lost returns a *damage.LossError for a damaged or missing file that the database cannot do without.
 func lost(file string, cause error) error {
 	return &damage.LossError{File: file, Cause: plain(cause)}
 }
@@ -47,8 +47,8 @@ func (c *config) lostUnlessTransient(file string, err error) error {
 	return lost(file, err)
 }
 
-// verifyDatabase returns a *damage.LossError if the database lacks something that was synced to it. That verdict is
-// final, so it must repeat: a disk that is coming back from a failure can fail single reads.
+// verifyDatabase returns a *damage.LossError if the database lacks data that was synced. That result is final,
+// so it is confirmed by a second check: a disk that is recovering from a failure can fail individual reads.
 func (c *config) verifyDatabase() (verified, error) {
 	known, err := c.verifyOnce()
 	if !errors.As(err, new(*damage.LossError)) {
@@ -82,8 +82,8 @@ func (c *config) verifyOnce() (verified, error) {
 	return known, err
 }
 
-// readOptions notes the lineage in Pebble's OPTIONS file, or that Pebble would refuse the file. Each opening writes
-// a new one.
+// readOptions reads Pebble's OPTIONS file, and records in known either its lineage or that it is damaged. The
+// store can still open in that case, because Pebble writes a new file each time.
 func (c *config) readOptions(path string, known *verified) error {
 	text, err := readFile(c.fs, path)
 	if err == nil {
