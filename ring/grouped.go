@@ -7,17 +7,19 @@ import (
 
 // This file chooses the followers in the Grouped layout. See table.go for owners and caps.
 //
-//  1. Each pair of an owner and another member has a distance. Nearest pair first, the member
-//     follows as many of the owner's partitions as the zones and its cap allow.
-//  2. That is done three times. At first a member is skipped unless it has capacity for half of the
-//     owner's partitions, or for all that it may follow. Then a quarter is enough, and then one
-//     partition. So small remainders of capacity are used last, and few owners are split.
+//  1. Each pair of an owner and another member has a distance. Pairs are visited nearest first, and the member
+//     becomes a follower for as many of the owner's partitions as the zones and its cap allow.
+//  2. Step 1 runs three times. The first pass skips a member unless it has capacity for half of the owner's
+//     partitions, or for all that it is eligible for. The second pass requires a quarter, and the third a
+//     single partition. Small remainders of capacity are thus used last, and most owners have the same
+//     followers for all their partitions.
 //  3. A partition that still lacks a follower gets the member with the least load for its
 //     weight. Zones come before caps.
 //  4. Members above their caps pass partitions on to members below them, if the zones allow it.
-//  5. The followers take turns at being first, so they share the work of an owner that is down.
+//  5. The order of the followers rotates from one partition to the next, so that they share the work of an
+//     owner that is down.
 //
-// All of this is a stored format: a change to any table needs a new Layout.
+// Nodes recompute the table from stored records, so any change to the results needs a new Layout.
 
 // maxDistance is greater than every distance.
 const maxDistance = 1 << 32
@@ -27,8 +29,8 @@ type grouper struct {
 	*filler
 	order    []int // all members, in their order on the circle
 	distance func(owner, member int) uint64
-	owned    [][]int // the partitions of each member
-	lacking  [][]int // the partitions of each member that need more followers
+	owned    [][]int // the partitions that each member owns
+	lacking  [][]int // by owner, the partitions that need more followers
 	held     [][]int // the replicas of each partition so far, as a slice of the table
 }
 
@@ -53,8 +55,9 @@ func newGrouper(f *filler) *grouper {
 	return g
 }
 
-// stepsAlong is the distance in a cluster without zones. Members of equal weight then follow their
-// predecessors on the circle, and a join changes only the followers of the owners just before it.
+// stepsAlong returns the distance function for a cluster without zones, which counts the steps from the owner
+// to the member in the given circular order. Members of equal weight then replicate their predecessors, and a
+// join changes only the followers of the owners just before the new member.
 func stepsAlong(order []int) func(owner, member int) uint64 {
 	n := len(order)
 	place := make([]int, n)
@@ -67,9 +70,9 @@ func stepsAlong(order []int) func(owner, member int) uint64 {
 	}
 }
 
-// hashOfPair is the distance in a cluster with zones. Zones do not alternate on the circle, so owners
-// compete for followers, and a joining member displaces a chain of them. These chains are shorter
-// if distances are independent of each other.
+// hashOfPair returns the distance function for a cluster with zones, which combines the hashes of the two
+// members. Zones do not alternate on the circle, so owners compete for followers, and a joining member causes a
+// chain of reassignments. These chains are shorter if distances are independent of each other.
 func hashOfPair(hashes []uint64) func(owner, member int) uint64 {
 	const multiplier = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
 	return func(owner, member int) uint64 {
@@ -96,9 +99,9 @@ type pair struct {
 	distance      uint64
 }
 
-// match visits all pairs, the nearest first. A member needs capacity for the given number of
-// quarters of the owner's partitions. Distances are taken in ranges that double, so that most pairs
-// of a large cluster are ruled out before they would be sorted.
+// match runs one pass of follower assignment over all owner-member pairs, nearest first. It skips a member
+// whose cap would limit it to less than quarters/4 of the owner's partitions. It processes distances in ranges
+// of doubling size, so that most pairs in a large cluster are ruled out without being sorted.
 func (g *grouper) match(quarters int) {
 	from := uint64(0)
 	to := maxDistance / uint64(len(g.order))
@@ -133,8 +136,8 @@ func (g *grouper) openPairs(from, to uint64) []pair {
 // capacity returns how many more partitions a member should hold. It is negative above the cap.
 func (g *grouper) capacity(member int) int { return int(g.caps[member]) - int(g.load[member]) }
 
-// follow gives a member as many of an owner's partitions as it can take. It gives none if the
-// member's cap would limit them to fewer than least.
+// follow makes member a follower of as many of the owner's partitions as it can take. least is a minimum count:
+// if the member's cap would keep it below that, it gets none.
 func (g *grouper) follow(owner, member, least int) {
 	var admitted []int
 	for _, p := range g.lacking[owner] {
@@ -159,7 +162,8 @@ func (g *grouper) add(p, member int) {
 	g.load[member]++
 }
 
-// exceedCaps completes the partitions that no member below its cap may follow.
+// exceedCaps assigns the followers that are still missing because all eligible members have reached their caps.
+// It picks the members with the lowest load per weight.
 func (g *grouper) exceedCaps() {
 	for p := range g.held {
 		for !g.complete(p) {
@@ -168,9 +172,10 @@ func (g *grouper) exceedCaps() {
 	}
 }
 
-// relieveFollowers replaces an owner's followers that are above their caps, until they no longer are.
+// relieveFollowers moves replicas of an owner's partitions from followers that exceed their caps to the nearest
+// members with spare capacity, as far as the zones allow.
 func (g *grouper) relieveFollowers(owner int) {
-	var nearest []int // all members; most owners never need them
+	var nearest []int // all members by distance; computed lazily, because most owners do not need it
 	for _, p := range g.owned[owner] {
 		held := g.held[p]
 		for rank := 1; rank < len(held); rank++ {
@@ -192,8 +197,8 @@ func (g *grouper) relieveFollowers(owner int) {
 	}
 }
 
-// rotateFollowers orders each partition's followers. The order depends only on the partition and
-// on who they are, so a rebalance does not reorder replicas that stay.
+// rotateFollowers orders each partition's followers. The order depends only on the partition and its set of
+// replicas, so a rebalance does not reorder the replicas of a partition that does not move.
 func (g *grouper) rotateFollowers() {
 	for p, held := range g.held {
 		followers := held[1:]

@@ -7,8 +7,8 @@ import "fmt"
 type Layout string
 
 const (
-	// Scattered chooses followers for each partition separately, so an owner replicates to most other
-	// members. It is the zero value, because records that name no layout have it.
+	// Scattered chooses followers for each partition separately, so an owner replicates to most other members.
+	// It is the zero value, and thus applies to records that specify no layout.
 	Scattered Layout = ""
 	// Grouped gives the partitions of one owner the same followers, as far as zones and balance allow.
 	Grouped Layout = "grouped"

@@ -126,8 +126,8 @@ func (r *Ring) Holds(partition, member int) bool {
 	return slices.Contains(r.Replicas(partition), member)
 }
 
-// SameReplicas reports whether a partition has the same replicas in both rings, by storage
-// identity and in the same order.
+// SameReplicas reports whether a partition has the same replicas in the same order in both rings. It compares
+// members by storage ID.
 func (r *Ring) SameReplicas(other *Ring, partition int) bool {
 	return slices.EqualFunc(r.Replicas(partition), other.Replicas(partition), func(a, b int) bool {
 		return r.rec.Members[a].Storage == other.rec.Members[b].Storage

@@ -2,10 +2,10 @@ package ring
 
 import "slices"
 
-// keepGroups turns a Scattered table into the Grouped table of a record with ungrouped members.
-// Each partition keeps its owner and its ungrouped replicas. Its other replicas are those that it
-// would have without these members, as far as they fit. So an ungrouped member only takes replicas
-// from the others when it joins.
+// keepGroups converts a Scattered table into the Grouped table for a record with ungrouped members. Each
+// partition keeps its owner and its replicas on ungrouped members. The remaining replicas come from the Grouped
+// table computed without those members, as far as the zones allow. A joining ungrouped member therefore only
+// takes replicas over from the others.
 func (f *filler) keepGroups(rec Record) {
 	ungrouped := func(m Member) bool { return slices.Contains(rec.Ungrouped, m.Name) }
 	base := Record{Partitions: rec.Partitions, Layout: Grouped}

@@ -29,7 +29,8 @@ func newZoneQuota(zones []int, replicas int) zoneQuota {
 	}
 }
 
-// admits reports whether a member may join the replicas in held.
+// admits reports whether member can become another replica of a partition whose current replicas are held. It
+// must not be one already, and its zone must stay within the quota.
 func (f *filler) admits(held []int, member int) bool {
 	if slices.Contains(held, member) {
 		return false
