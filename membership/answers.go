@@ -20,7 +20,7 @@ type answers struct {
 	// offers holds the time of each node's latest offer, by boot ID. With an offer, a node that uses this one
 	// as a seed agrees to be counted toward bootstrapping a cluster.
 	offers map[uint64]time.Time
-	// candidate says that this node announces NodeMeta.Founding.
+	// candidate is true while this node announces that it is about to bootstrap a cluster (NodeMeta.Founding).
 	candidate bool
 }
 
@@ -55,7 +55,7 @@ func (a *answers) list(addrs []string, since time.Time) {
 	maps.DeleteFunc(a.by, func(_ string, old *answer) bool { return !old.listed && old.last.Before(since) })
 }
 
-// note records the answer of a node that was dialed, if it is a seed.
+// note records the gossip header with which a dialed address answered. It ignores addresses that are not seeds.
 func (a *answers) note(addr string, said stamp) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -74,7 +74,8 @@ func (a *answers) note(addr string, said stamp) {
 	latest.stamp = said
 }
 
-// noteOffer records that a node has this one as a seed, and sees no sign of a cluster.
+// noteOffer records that the node with the given boot ID uses this one as a seed, and is willing to bootstrap a
+// cluster with it.
 func (a *answers) noteOffer(boot uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -84,7 +85,8 @@ func (a *answers) noteOffer(boot uint64) {
 	a.offers[boot] = time.Now()
 }
 
-// setCandidate records whether this node is a candidate. Each candidacy needs its own confirmations.
+// setCandidate records whether this node is a bootstrap candidate. A change discards the seeds' earlier
+// confirmations, because they apply to only one candidacy.
 func (a *answers) setCandidate(candidate bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -97,7 +99,8 @@ func (a *answers) setCandidate(candidate bool) {
 	}
 }
 
-// mutual returns the boot of the node at a seed's address if it has offered itself, and otherwise 0.
+// mutual returns the boot ID of the seed at addr if that node has offered to bootstrap a cluster with this one,
+// and otherwise 0.
 func (a *answers) mutual(addr string) uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -107,8 +110,9 @@ func (a *answers) mutual(addr string) uint64 {
 	return 0
 }
 
-// replies returns the replies of the seeds that have answered, by address. A seed merges this node's metadata
-// only after it has answered, so only an offer that comes well after that is a confirmation.
+// replies returns how far each seed that has answered supports a bootstrap, by address. A seed merges this
+// node's metadata only after it has answered. Its offer therefore confirms this node's candidacy only if it
+// arrives at least Timing.Silence after the exchange that announced the candidacy.
 func (a *answers) replies(timing *Timing) map[string]seedReply {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -156,8 +160,8 @@ func (a *answer) validity(timing *Timing) time.Duration {
 	return nextAnswer
 }
 
-// standing classifies an answer that names a cluster. An address that is no longer a seed is not dialed, so it
-// cannot lead this node into a cluster.
+// standing returns the seed's relation to the cluster that its answer names. An address that is no longer a
+// seed never counts as a member, because it is not dialed, and so this node could not join through it.
 func (a *answer) standing(timing *Timing) bootstrap.Standing {
 	switch {
 	case a.listed && a.member:

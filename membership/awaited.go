@@ -9,13 +9,14 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
 )
 
-// awaitedNodes holds the nodes that may have a ring, until this node is a member itself: the candidates, which announce
-// NodeMeta.Founding, and the members of a cluster that this node is joining. A node stays until it has restarted
-// without a cluster. The list is saved with the known peers. It is safe for concurrent use.
+// awaitedNodes tracks the nodes that may already have a ring, so that this node waits for them instead of
+// bootstrapping a second cluster. They are the bootstrap candidates (NodeMeta.Founding), and the members of a
+// cluster that this node is joining. A node is removed when it restarts without a cluster, and all are removed
+// once this node is a member. The list is saved with the known peers. It is safe for concurrent use.
 type awaitedNodes struct {
 	mu    sync.Mutex             // guards the fields below
 	nodes map[string]awaitedNode // by name
-	// silentSince has an element for each of the nodes that is not running.
+	// silentSince holds the time at which each awaited node was first found not to be running, by name.
 	silentSince map[string]time.Time
 	saved       []awaitedNode
 	// wasMember keeps the list empty after this node has left its cluster.
@@ -33,7 +34,7 @@ func newAwaitedNodes() *awaitedNodes {
 	return &awaitedNodes{nodes: make(map[string]awaitedNode)}
 }
 
-// add adds a node that gossip may not have shown yet, unless its name is known.
+// add adds a node, even if gossip has not reported it yet. It does nothing if the name is already listed.
 func (a *awaitedNodes) add(n awaitedNode) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -99,14 +100,14 @@ func (a *awaitedNodes) all() []awaitedNode {
 	return all
 }
 
-// noteSaved records which result of all is in the store.
+// noteSaved records that the given list of nodes has been written to the PeerStore.
 func (a *awaitedNodes) noteSaved(nodes []awaitedNode) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.saved = nodes
 }
 
-// isSaved reports whether the store has all of the nodes.
+// isSaved reports whether every awaited node has been written to the PeerStore.
 func (a *awaitedNodes) isSaved() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

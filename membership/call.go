@@ -13,10 +13,11 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
-// A node that has no seeds and has lost its store cannot find its cluster, so the cluster calls it:
+// A node that has no seeds and has lost its store cannot find its cluster. The members therefore send it calls,
+// which are messages that invite a node to rejoin:
 //
-//  1. Every Timing.Join, members call the nodes that are down, and the first nodes: those without
-//     seeds, and the members' own seeds. A call names the node and its gossip address.
+//  1. Every Timing.Join, members call the nodes that are down, and the "first nodes", which are the nodes
+//     without seeds and the members' own seeds. A call contains the receiver's name and gossip address.
 //  2. First nodes are called even while they seem up, because a restart can be faster than the
 //     failure detector. They are also called after they have left the ring, because a node with the
 //     memory store leaves whenever it stops. Members tell later members about them.
@@ -24,7 +25,8 @@ import (
 //     tell each other the DNS names of the nodes without seeds.
 //  4. A node without a cluster ignores a call unless the name and the gossip key are its own. Package
 //     bootstrap decides whether it joins the caller's cluster, which a node without seeds does at once.
-//  5. If a node without seeds has created a cluster in the meantime, both sides record a split.
+//  5. If a node without seeds has bootstrapped a new cluster in the meantime, both sides report that the
+//     cluster is split.
 //
 // This file is the caller's side, and called.go the receiver's.
 
@@ -36,7 +38,7 @@ const (
 	callRounds = 4
 )
 
-// keepCalling applies rules 1 to 3 until ctx is canceled.
+// keepCalling periodically invites absent and seedless nodes to rejoin (rules 1 to 3), until ctx is canceled.
 func (p *Pool) keepCalling(ctx context.Context) {
 	var calling sync.WaitGroup
 	defer calling.Wait()
@@ -98,7 +100,7 @@ func (p *Pool) callees() []knownPeer {
 	return slices.DeleteFunc(callees, func(n knownPeer) bool { return n.Gossip == p.Addr() })
 }
 
-// call sends a call over TCP, and records a split if the reply shows one.
+// call sends a call over TCP. If the receiver replies that it is in another cluster, it records the split.
 func (p *Pool) call(message callMessage) {
 	theirs, reply := p.net.exchange(message.To.Gossip, message, callRounds*p.cfg.Timing.Join)
 	if reply.Split {
@@ -121,7 +123,8 @@ func (p *Pool) brief(up []knownPeer) {
 	}
 }
 
-// connect opens a connection. It records no contact, because the regular dials diagnose the network.
+// connect opens a TCP connection. It does not record the outcome in t.contacts, because network diagnostics use
+// only the regular gossip dials.
 func (t *transport) connect(addr string, timeout time.Duration) (net.Conn, error) {
 	if t.loses(addr, false) {
 		return nil, errLost
@@ -129,8 +132,8 @@ func (t *transport) connect(addr string, timeout time.Duration) (net.Conn, error
 	return t.dial(addr, timeout)
 }
 
-// exchange sends a message on a new connection, and returns the reply with its stamp. Both are zero if
-// there is none.
+// exchange sends a call on a new connection, and returns the reply's header and message. Both are zero if no
+// reply arrives.
 func (t *transport) exchange(addr string, message callMessage, timeout time.Duration) (stamp, callMessage) {
 	conn, err := t.connect(addr, timeout)
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// callMessage is a call or its reply; see call.go. On the wire it is JSON after a memberlist message
-// without fields, so that releases which know no calls ignore it.
+// callMessage is an invitation to rejoin a cluster, or the reply to one; see call.go. It is encoded as JSON
+// appended to an empty memberlist message, so that releases without support for calls ignore it.
 type callMessage struct {
 	From knownPeer `json:"from"`
 	To   knownPeer `json:"to"`
@@ -20,7 +20,7 @@ type callMessage struct {
 // emptyMap is a map without elements in MessagePack.
 const emptyMap = 0x80
 
-// encode returns the message behind a memberlist message of the given type.
+// encode returns an empty memberlist message of the given type, followed by m as JSON.
 func (m *callMessage) encode(kind byte) []byte {
 	text, _ := json.Marshal(m) // Strings and booleans always encode.
 	return append([]byte{kind, emptyMap}, text...)
@@ -45,7 +45,7 @@ func decodeCall(body []byte) (callMessage, bool) {
 	return m, true
 }
 
-// invalid reports whether no node could have this name and address.
+// invalid reports whether the name or the address is malformed.
 func (k knownPeer) invalid() bool {
 	_, err := netip.ParseAddrPort(k.Gossip)
 	return err != nil || CheckName(k.Name) != nil

@@ -7,11 +7,12 @@ import (
 	"sync"
 )
 
-// This file applies rule 3 of call.go. The seeds are resolved in each round, because a node without seeds listens for
-// less than Timing.Rejoin, and DNS may list its new address only as it starts.
+// This file finds nodes that have returned at a new address (rule 3 in call.go). It resolves the seeds in every
+// round, because a node without seeds waits for a call for less than Timing.Rejoin, and DNS may list its new
+// address only when it starts.
 
-// callSeeds calls the nodes that may have moved to the current addresses of the seeds. up holds the other running
-// nodes. It starts its goroutines in calling.
+// callSeeds resolves the seeds, and sends calls to their addresses in case a known node has moved there. up
+// lists the other running nodes. The goroutines that it starts are added to the WaitGroup.
 func (p *Pool) callSeeds(ctx context.Context, up []knownPeer, calling *sync.WaitGroup) {
 	search := newSeedSearch(p.first.all(), append(slices.Clone(up), p.identity()), p.table.missing())
 	for _, seed := range search.seeds(p.cfg.Seeds) {
@@ -63,8 +64,9 @@ func (s *seedSearch) seeds(own []string) []string {
 	return seeds
 }
 
-// callees returns at most maxDials calls to those of a seed's addresses at which no node is known to run. They are
-// for the nodes that the seed has led to before, and then for a sample of the absent ones.
+// callees returns up to maxDials name-address pairs to call, given the addresses that a seed resolves to. It
+// skips the addresses of running nodes. It prefers the names of nodes that this seed has resolved to before,
+// and fills up with a random sample of absent nodes.
 func (s *seedSearch) callees(seed string, addrs []string) []knownPeer {
 	var likely, possible []knownPeer
 	for _, addr := range addrs {

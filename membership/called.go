@@ -8,9 +8,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
-// called applies rules 4 and 5 of call.go to a call from a node of cluster, and returns the reply. That the
-// call has arrived proves the address and the key. The announced address is not compared, because a node
-// with several interfaces may have guessed the wrong one.
+// called handles a call from a node of the given cluster (rules 4 and 5 in call.go), and returns the reply. It
+// checks only the receiver's name, because the call's arrival proves that the address and the key are right. It
+// ignores this node's advertised address, which may be a wrong guess on a host with several interfaces.
 func (p *Pool) called(cluster string, message callMessage) callMessage {
 	reply := callMessage{From: p.identity(), To: message.From}
 	own := p.self.Load().facts
@@ -35,7 +35,7 @@ type receivedCall struct {
 	at time.Time
 }
 
-// considerCall adds a call to the evidence, and follows it if package bootstrap says so.
+// considerCall records a call, and starts to join the caller's cluster if package bootstrap decides so.
 func (p *Pool) considerCall(call bootstrap.Call) {
 	p.lastCall.Store(&receivedCall{Call: call, at: time.Now()})
 	p.publish()

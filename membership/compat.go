@@ -7,11 +7,12 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// Releases up to d0a25a59 send no calls. But every Timing.Rejoin they offer their state to seeds and
-// missing members, and for Timing.Dead that state still lists a node that is down. A node without
-// seeds takes such an offer for a call. After any other gossip from a cluster, it waits for the offer.
+// Releases up to d0a25a59 send no calls (see call.go). But every Timing.Rejoin they start a push/pull with
+// their seeds and missing members, and its node list includes a failed node for Timing.Dead. A node without
+// seeds treats a push/pull that lists it as a call. If it receives any other gossip from a cluster, it waits
+// for such a push/pull.
 
-// overhear inspects gossip that is not a call.
+// overhear lets a node without seeds check ordinary gossip for signs that a cluster expects it to rejoin.
 func (p *Pool) overhear(theirs *stamp, body []byte) {
 	if !p.cfg.Facts.Seedless || !isAdmitted(theirs.cluster) || family(theirs.cluster) == family(p.self.Load().facts.Cluster) {
 		return
@@ -28,7 +29,8 @@ func (p *Pool) overhear(theirs *stamp, body []byte) {
 	sleep.Wake(p.changed)
 }
 
-// callInState returns a call to self if body is a push/pull that lists it. boot identifies the sender.
+// callInState converts a push/pull into a call. It returns false unless body lists both self and the sender,
+// which is identified by its boot ID.
 func callInState(body []byte, boot uint64, self knownPeer) (callMessage, bool) {
 	var message callMessage
 	for _, state := range listedNodes(body) {

@@ -27,8 +27,8 @@ const maxName = 128
 
 // Config holds the settings of a [Pool]: the node's identity, its addresses, and how it finds other nodes.
 type Config struct {
-	// Name identifies the node in the pool: 1 to 128 bytes of visible
-	// characters, none of them a slash or a comma.
+	// Name identifies the node, and must be unique in the pool. It consists of 1 to 128 bytes of printable
+	// characters, without spaces, slashes or commas.
 	Name string
 	// Listen is the host:port to bind for gossip, over both UDP and TCP. A host name is resolved to a single IP
 	// address. An empty host binds all interfaces, and port 0 picks a free port.
@@ -64,6 +64,7 @@ type Config struct {
 	Cut func() bool
 	// Logger receives the pool's log messages. If it is nil, they are discarded.
 	Logger hclog.Logger
+	// Timing overrides the default intervals and timeouts.
 	Timing Timing
 
 	// lose lets tests drop traffic. It reports whether to drop a packet or connection to addr.

@@ -98,10 +98,10 @@ func (t *transport) identifyService(addr string) netdiag.Outcome {
 	return outcome
 }
 
-// serviceOf tells from its answer to an HTTP request what kind of listener has sent it.
+// serviceOf identifies the kind of listener from its response to an HTTP request.
 func serviceOf(answer *bufio.Reader) netdiag.Outcome {
 	first, err := answer.Peek(1)
-	if err != nil || first[0] == stampMagic { // a gossip port may have been too slow before
+	if err != nil || first[0] == stampMagic { // It may be a gossip port that was only slow to answer.
 		return netdiag.Silent
 	}
 	if first[0] == '-' {

@@ -14,8 +14,8 @@ import (
 
 // memberlistConfig returns memberlist's LAN defaults with these changes:
 //   - Probes are twice as frequent, and the maximum suspicion timeout is 3 times the minimum instead of 6, so a
-//     killed node is detected within seconds. Packet loss causes no false alarms, because memberlist retries
-//     over TCP before it suspects a node.
+//     killed node is detected within seconds. Lost UDP packets alone cause no false alarms, because memberlist
+//     retries over TCP before it suspects a node.
 //   - Push/pull runs every 5 s instead of 30 s, to recover sooner from lost gossip.
 //   - A name can be reused as soon as its node is down.
 //   - Compression is off, because pools are small and messages are short.

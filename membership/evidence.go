@@ -8,16 +8,18 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
 )
 
-// This file reports what the pool has observed to package bootstrap, which has the rules.
+// This file passes the pool's observations to package bootstrap, which decides whether to join or create a
+// cluster.
 
-// findings is the part of a view that only a node without a cluster has.
+// findings holds a view's inputs for the bootstrap decision. It is empty once the node has a cluster.
 type findings struct {
 	signs bootstrap.Signs
-	// replies holds the replies of the seeds by address. It is nil in a view that no pool has made.
+	// replies holds the seeds' replies by address. It is nil unless the view was built by a Pool.
 	replies map[string]seedReply
 }
 
-// seedReply is the process that has answered at a seed's address, and its support if it is still running.
+// seedReply holds the boot ID of the process that answered at a seed's address, and how far it agrees to
+// bootstrap a cluster. The agreement counts only while that process is running.
 type seedReply struct {
 	boot    uint64
 	support bootstrap.Support
@@ -79,7 +81,8 @@ func (v *View) Evidence(name string) *bootstrap.Evidence {
 	return e
 }
 
-// replyOf returns a seed's reply. This node itself needs none, nor does a seed that was given to [View.WithSeeds].
+// replyOf returns a seed's recorded reply. If there is none, as for this node itself or a seed passed to
+// [View.WithSeeds], it returns a confirmation with the seed's boot ID.
 func (v *View) replyOf(seed Seed) seedReply {
 	if reply, found := v.findings.replies[seed.Addr]; found {
 		return reply
@@ -94,5 +97,6 @@ func (p *Pool) offersItself() bool {
 	return isSaved && bootstrap.MayOffer(p.View().Evidence(p.cfg.Name))
 }
 
-// overdue is how long a silent node counts as a sign of a cluster, unless it is known to have a durable store.
+// overdue returns how long an unresponsive node still counts as evidence that a cluster exists. The limit does
+// not apply to a node that is known to have a durable store.
 func (t *Timing) overdue() time.Duration { return 2 * t.Dead }

@@ -46,7 +46,8 @@ type NodeMeta struct {
 	Store uint8
 	// Weight is the node's share of the keys, relative to the other nodes' weights.
 	Weight int
-	Zone   string
+	// Zone is the node's failure domain, such as a rack.
+	Zone string
 	// Software is the version of the node's binary.
 	Software string
 	// Storage is the ID of the node's store, or 0 if it announces none.
@@ -55,27 +56,29 @@ type NodeMeta struct {
 	//
 	// Deprecated: Use topology.State.Progress.
 	Ack, Sync, Done uint64
-	Levels          Levels
-	// Eviction is the number of the node's eviction policy, or 0 if it never evicts.
+	// Levels holds the feature levels that the node supports, requires and has enabled.
+	Levels Levels
+	// Eviction is a numeric code for the node's eviction policy, or 0 if it never evicts.
 	Eviction uint8
 	// ValueMiB is the largest value that the node accepts, in MiB rounded down. Earlier releases leave it 0.
 	ValueMiB uint8
-	// Seedless says that the node has no seeds but itself. If it knows no cluster, it joins the one whose
-	// members call it by its name and gossip address. Earlier releases leave it false.
+	// Seedless is true if the node has no seeds other than itself. If such a node has no cluster, it rejoins
+	// the one whose members contact it under its name and gossip address. Earlier releases leave the field
+	// false.
 	Seedless bool
 }
 
 // mayPersist reports whether the node can return with its data after its process has exited.
 func (f *NodeMeta) mayPersist() bool { return storekind.Kind(f.Store).MayPersist(f.Lasts) }
 
-// Levels are a node's feature levels, with Enabled <= Required <= Supported. All are 0 for
-// release 5c5d0bd.
+// Levels holds a node's feature levels, which keep new formats out of use until a rolling upgrade has reached
+// all members. They satisfy Enabled <= Required <= Supported. All are 0 for release 5c5d0bd.
 type Levels struct {
 	Supported uint32 // the highest level that the node's build implements
 	Required  uint32 // the lowest level that the node's peers must support
 	Enabled   uint32 // the level that all members require, whose features may therefore be used
-	// Held says that the node keeps the cluster from rising above Required. Releases up to 0.6.0 never set it, and
-	// see a node that supports only Required.
+	// Held is true if the node prevents the cluster's feature level from rising above Required. Releases up to
+	// 0.6.0 never set it. To them, a held node appears to support only Required.
 	Held bool
 }
 

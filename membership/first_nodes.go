@@ -8,18 +8,18 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
-// maxFirstNodes bounds the first nodes. A cluster normally has one node without seeds, and a few seeds.
+// maxFirstNodes limits the size of firstNodes. A cluster normally has one node without seeds, and a few seeds.
 const maxFirstNodes = 8
 
-// firstNodes remembers the nodes that are called even after they have left the ring; see call.go. It
-// is safe for concurrent use.
+// firstNodes remembers the nodes that may be unable to find the cluster after a restart. Members keep inviting
+// them to rejoin, even after they have left the ring; see call.go. It is safe for concurrent use.
 type firstNodes struct {
 	mu    sync.Mutex // guards nodes
 	nodes []firstNode
 }
 
-// firstNode is a node without seeds, or else a seed of this node. A seed may run a release that does
-// not announce NodeMeta.Seedless, or may be restarted without its own seeds.
+// firstNode is either a node without seeds, or one of this node's seeds. Seeds are included because they may
+// run a release that does not announce NodeMeta.Seedless, or be restarted without seeds of their own.
 type firstNode struct {
 	knownPeer
 	// DNSName is the seed that has last resolved to the node, as in --join. It is empty if no DNS name has.
@@ -27,13 +27,13 @@ type firstNode struct {
 	seedless bool
 }
 
-// invalid reports whether no node could have this name, address and DNS name.
+// invalid reports whether the name, the address or the DNS name is malformed.
 func (n firstNode) invalid() bool {
 	return n.knownPeer.invalid() || n.DNSName != "" && CheckSeed(n.DNSName) != nil
 }
 
-// replaces reports whether n is the same node as old, perhaps after a restart. A node with seeds at another
-// address may only share its host name with one without seeds, which is therefore still called.
+// replaces reports whether n is the same node as old, perhaps after a restart. A node that has seeds never
+// replaces a seedless one at a different address, because the two may merely have the same host name.
 func (n firstNode) replaces(old firstNode) bool {
 	return n.Name == old.Name && (n.seedless || !old.seedless || n.Gossip == old.Gossip)
 }
@@ -49,7 +49,7 @@ func seedAt(seeds []netdiag.Seed, addr string) (dnsName string, found bool) {
 	return "", found
 }
 
-// update adds the first nodes among the running members, and brings the known ones up to date.
+// update adds the running members that are seedless or are seeds of this node, and refreshes existing entries.
 func (f *firstNodes) update(nodes []Node, seeds []netdiag.Seed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -69,7 +69,7 @@ func (f *firstNodes) update(nodes []Node, seeds []netdiag.Seed) {
 	}
 }
 
-// learn adds nodes without seeds that another member or an earlier run has known.
+// learn adds seedless nodes that were reported by another member or saved by an earlier run.
 func (f *firstNodes) learn(nodes []firstNode) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -57,7 +57,7 @@ type sightings struct {
 const (
 	// sightingAge is how long a sighting lasts. Seeds and absent members are dialed more often.
 	sightingAge = 15 * time.Second
-	// maxSightings bounds what unauthenticated senders can add.
+	// maxSightings limits the entries that unauthenticated senders can add.
 	maxSightings = 16
 )
 
@@ -93,9 +93,9 @@ func (p *Pool) sight(addr string, dialed bool, protocol int) {
 	}
 }
 
-// isFirstRelease reports whether a node of 87364f8 listens at addr. That release closes the
-// connection silently on today's stamp, but answers a stamp in its own format whose key it does
-// not know. The probe holds no secret, and is too short for later releases to take for a stamp.
+// isFirstRelease reports whether a node of release 0.1.0 (87364f8) listens at addr. That release silently
+// closes the connection when it receives the current gossip header, but answers a header in its own format with
+// an unknown key. The probe contains no secret, and is too short for later releases to mistake for a header.
 func (t *transport) isFirstRelease(addr string) bool {
 	var head [2]byte
 	t.probe(addr, append([]byte{stampMagic, firstReleaseGossip, 0}, "version?"...), func(answer io.Reader) {

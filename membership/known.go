@@ -27,8 +27,8 @@ type knownPeer struct {
 	Gossip string `json:"gossip"`
 }
 
-// savedPeer is an element of the saved list. The first has only the header, and releases that save
-// no format skip it because it has no address.
+// savedPeer is an element of the JSON list in the PeerStore. The first element holds only the header. Releases
+// that predate the header skip that element, because it has no address.
 type savedPeer struct {
 	knownPeer
 	savedHeader
@@ -46,7 +46,7 @@ type savedHeader struct {
 	Address netip.AddrPort `json:"address,omitzero"`
 }
 
-// sameState reports whether two headers agree in what can change while a pool runs.
+// sameState reports whether two headers are equal in the fields that can change while a pool runs.
 func (h *savedHeader) sameState(o *savedHeader) bool {
 	return slices.Equal(h.Seedless, o.Seedless) && slices.Equal(h.Awaited, o.Awaited) && h.Address == o.Address
 }
@@ -129,8 +129,9 @@ func (p *Pool) recall() savedHeader {
 	return header
 }
 
-// seeksSameCluster reports whether the node still looks for its cluster where it did with the former seeds. If an operator
-// has replaced them all, it has no reason to wait for the nodes that it met there.
+// seeksSameCluster reports whether the node still has one of the seeds of its previous run, or is still
+// seedless. If an operator has replaced all seeds, the node need not wait for the nodes that it found through
+// the old ones.
 func (p *Pool) seeksSameCluster(formerSeeds []string) bool {
 	if len(p.cfg.Seeds) == 0 {
 		return len(formerSeeds) == 0 && p.cfg.Facts.Seedless

@@ -11,7 +11,7 @@ import (
 
 // This file turns the pool's contacts into the diagnosis that [View.Network] returns.
 
-// observe returns what is known of the network. nodes are those of the next view.
+// observe collects the network diagnostics for the next view, which will contain the given nodes.
 func (p *Pool) observe(nodes []Node, cluster string) netdiag.Gossip {
 	var out netdiag.Gossip
 	out.NoUDP, out.OneWay = p.table.packetFaults(&p.cfg.Timing)
@@ -32,7 +32,7 @@ func (p *Pool) observe(nodes []Node, cluster string) netdiag.Gossip {
 		relevant[seed.Addr] = true
 		switch {
 		case seed.Addr == "":
-		case present[seed.Addr] && cluster != "": // it is not dialed any more
+		case present[seed.Addr] && cluster != "": // A seed that is up is no longer dialed.
 			seed.Outcome = netdiag.Answered
 		case seed.Addr == p.Addr():
 			seed.Outcome = netdiag.Answered
@@ -53,7 +53,8 @@ func (p *Pool) observe(nodes []Node, cluster string) netdiag.Gossip {
 	return out
 }
 
-// mismatches returns the missing nodes at whose addresses another token or gossip protocol was met, sorted by name.
+// mismatches returns the missing nodes whose addresses answered with a different gossip key or protocol
+// version, sorted by name.
 func (p *Pool) mismatches(incompatible []Incompatible) []netdiag.Mismatch {
 	var out []netdiag.Mismatch
 	for _, n := range p.table.missing() {
@@ -83,7 +84,8 @@ func (p *Pool) dialOutcome(n *Node) netdiag.Outcome {
 	return last.outcome
 }
 
-// describeSeeds returns an element for each of addrs, which holds the addresses of each seed.
+// describeSeeds returns a diagnostic entry for each seed address, and for each seed that does not resolve.
+// addrs[i] holds the addresses of Config.Seeds[i].
 func (p *Pool) describeSeeds(addrs [][]string) []netdiag.Seed {
 	var out []netdiag.Seed
 	for i, given := range p.cfg.Seeds {
@@ -97,14 +99,15 @@ func (p *Pool) describeSeeds(addrs [][]string) []netdiag.Seed {
 	return out
 }
 
-// isDNSName reports whether the addresses of a seed can change.
+// isDNSName reports whether a seed's host is a name other than localhost, so that its addresses can change.
 func isDNSName(seed string) bool {
 	host, _, _ := splitSeed(seed)
 	_, err := netip.ParseAddr(host)
 	return err != nil && !strings.EqualFold(host, "localhost")
 }
 
-// logWrongSeeds warns of seeds that can never work. Other seeds may hide that until they are down.
+// logWrongSeeds warns about seeds that point to the wrong port. The mistake could otherwise go unnoticed until
+// the working seeds are down.
 func (p *Pool) logWrongSeeds(old, next *View) {
 	for _, seed := range next.network.Seeds {
 		if seed.Outcome.WrongPort() && !slices.Contains(old.network.Seeds, seed) && p.logged.Allow("seed "+seed.Addr) {

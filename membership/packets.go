@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// memberlist hides the loss of UDP, because it repeats a failed probe over TCP. And a node whose
-// packets arrive while nothing reaches it looks like any node that is down. So the table records
-// whose packets arrive.
+// The table tracks the UDP packets received from each node, to detect two faults that memberlist hides. Blocked
+// UDP goes unnoticed because memberlist retries failed probes over TCP. A node that can send but not receive
+// looks like any node that is down.
 
-// missesForNoUDP is how many probes of a node must fail in a row, with no packet from it meanwhile,
-// before its UDP counts as lost. Random loss of a fifth of all packets practically never does that.
+// missesForNoUDP is the number of consecutive failed probes, with no packet received in between, after which
+// UDP to a node counts as blocked. Random loss of 20% of the packets almost never reaches it.
 const missesForNoUDP = 8
 
 // packets is the record of a node's UDP packets since it last came up or went down.
 type packets struct {
 	misses      int       // probes that have failed since the last packet
-	tcpOnly     bool      // the node has answered over TCP after missesForNoUDP of them
+	tcpOnly     bool      // whether the node has answered over TCP after missesForNoUDP failed probes
 	first, last time.Time // when packets arrived; zero if none has
 }
 
-// receive records a UDP packet from the process with that boot.
+// receive records a UDP packet from the process with the given boot ID.
 func (t *table) receive(boot uint64, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -36,9 +36,11 @@ func (t *table) receive(boot uint64, now time.Time) {
 	}
 }
 
-// packetFaults returns the lists NoUDP and OneWay of netdiag.Gossip.
+// packetFaults returns the sorted names of the nodes that answer only over TCP (noUDP), and of those whose
+// packets arrive although this node cannot reach them (oneWay).
 func (t *table) packetFaults(timing *Timing) (noUDP, oneWay []string) {
-	// A node that looks for this one sends a packet before each connection, which then times out.
+	// A node that keeps dialing this one sends a UDP packet before each attempt. If the attempts time out, one
+	// packet arrives per round.
 	round := timing.Stream + timing.Rejoin
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -34,10 +34,10 @@ type Pool struct {
 
 	sightings sightings
 	awaited   *awaitedNodes
-	move      atomic.Pointer[recordedMove] // is nil unless the store has moved
-	began     atomic.Pointer[time.Time]    // is nil until Run
+	move      atomic.Pointer[recordedMove] // nil unless the node has restarted at a new address
+	began     atomic.Pointer[time.Time]    // when Run started, or nil before that
 
-	// These are the state of calls; see call.go.
+	// These fields track the invitations to rejoin that members send to absent nodes; see call.go.
 	first        firstNodes
 	splits       splits
 	unnamed      unnamedCaller

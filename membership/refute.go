@@ -12,7 +12,7 @@ import (
 // a suspect over TCP: the first exchange delivers the suspicion, and the second brings the refutation.
 
 const (
-	// refuteProbes is for how many probe intervals a suspect is dialed.
+	// refuteProbes is the number of probe intervals during which a suspect is dialed.
 	refuteProbes = 4
 	// suspectsPerRound bounds the exchanges in each interval.
 	suspectsPerRound = 4

@@ -8,10 +8,10 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// This file tells a planned restart from a failure. That affects only logs and advice.
+// This file distinguishes planned restarts from failures. The distinction affects only logs and advice.
 //
-// A node that shuts down gracefully gossips that it is dead, which is its goodbye. memberlist reports
-// that to its delegate like any failure, so the inspector looks for goodbyes in the messages.
+// A node that shuts down gracefully gossips a "dead" message about itself, called a goodbye here. memberlist
+// reports that to its delegate like any failure, so the inspector looks for goodbyes in the raw messages.
 
 // restartGrace is how long a planned restart may take before the node counts as failed.
 const restartGrace = time.Minute
@@ -22,7 +22,7 @@ func (p *Pool) isStarting() bool {
 	return began == nil || time.Since(*began) < restartGrace
 }
 
-// goodbyeInNews reports the node of a deadMsg, if the message comes from that node.
+// goodbyeInNews records a graceful shutdown if body is a deadMsg that a node has sent about itself.
 func (i *inspector) goodbyeInNews(body []byte) {
 	var dead struct{ Node, From string } // The fields are memberlist's.
 	err := codec.NewDecoderBytes(body[1:], new(codec.MsgpackHandle)).Decode(&dead)
@@ -31,7 +31,7 @@ func (i *inspector) goodbyeInNews(body []byte) {
 	}
 }
 
-// goodbyesInState reports the nodes that a push/pull lists as having said goodbye.
+// goodbyesInState records a graceful shutdown for each node that a push/pull lists as having left.
 func (i *inspector) goodbyesInState(body []byte) {
 	for _, n := range listedNodes(body) {
 		if n.State == memberlist.StateLeft {
@@ -40,7 +40,7 @@ func (i *inspector) goodbyesInState(body []byte) {
 	}
 }
 
-// noteGoodbye records the goodbye of a node that is still up.
+// noteGoodbye records that a node has announced its shutdown. It ignores nodes that are already down.
 func (t *table) noteGoodbye(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -49,8 +49,9 @@ func (t *table) noteGoodbye(name string) {
 	}
 }
 
-// stoppedGracefully reports whether a node went down because of its goodbye, less than restartGrace ago.
-// memberlist ignores the goodbye of an earlier run, and takes at least four probes to detect a failure.
+// stoppedGracefully reports whether a node shut down gracefully less than restartGrace ago. It must have gone
+// down within four probe intervals of announcing that, which is faster than failure detection. An older
+// announcement came from an earlier run, and memberlist has ignored it.
 func (r *record) stoppedGracefully(now time.Time, probe time.Duration) bool {
 	saidGoodbye := r.since.Sub(r.goodbye) < 4*probe
 	return !r.up && saidGoodbye && now.Sub(r.since) < restartGrace

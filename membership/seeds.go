@@ -47,7 +47,8 @@ func (p *Pool) recognize(seeds [][]string) (found bool, err error) {
 	p.table.setSeeds(p.counted(seeds))
 	p.publish()
 	evidence := p.View().Evidence(p.cfg.Name)
-	// A view has no claims once the node is joining, but a slow seed may still name a second cluster.
+	// The view omits the seeds' cluster IDs once the node is joining, but a slow seed may still name a second
+	// cluster.
 	evidence.Claims = p.answers.claims(&p.cfg.Timing, time.Now())
 	decision := bootstrap.Decide(bootstrap.Self{}, evidence)
 	if decision.Reason == bootstrap.TwoClusters {
@@ -76,9 +77,10 @@ func (p *Pool) enter(decision bootstrap.Decision, call bootstrap.Call) (entered 
 	return entered
 }
 
-// vouchesForCluster reports whether this node sees another running node that has its cluster's ring. It then
-// answers as a seed like a member does. Without a majority it never becomes one, and the other empty nodes,
-// whose only seed it may be, could not return for a recovery.
+// vouchesForCluster reports whether this node sees another running node that has its cluster's ring. If so, it
+// presents itself as a member to the nodes that use it as a seed. This matters when the cluster has lost its
+// majority: this node cannot become a member then, and empty nodes that have no other seed could not otherwise
+// rejoin for a recovery.
 func (p *Pool) vouchesForCluster() bool {
 	return slices.ContainsFunc(p.View().Nodes(), func(n Node) bool {
 		return n.Name != p.cfg.Name && n.Status != Down && isAdmitted(n.Cluster)

@@ -12,9 +12,10 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
-// A split is reported until the node on its other side has joined this cluster, or for Timing.Dead after
-// the last call between them. An unreachable node may only be behind a network partition again, so
-// that extends the report, up to maxSplitSilence.
+// A split occurs when a seedless node bootstraps a new cluster while its old one still exists. It is reported
+// until the node on the other side has joined this cluster, or for Timing.Dead after the last call between
+// them. An unreachable node may only be behind a network partition, so the report is then extended, for up to
+// maxSplitSilence.
 
 const maxSplitSilence = time.Hour
 
@@ -45,7 +46,7 @@ type splits struct {
 
 type splitTimes struct {
 	met     time.Time // when a call last showed the split
-	renewed time.Time // the same, or when the other node was last found unreachable
+	renewed time.Time // the later of met and the last time that the other node was found unreachable
 }
 
 func (s *splits) add(split netdiag.Split, now time.Time) {
@@ -67,8 +68,8 @@ func (s *splits) extend(split netdiag.Split, now time.Time) {
 	}
 }
 
-// current returns the splits, sorted by address. It drops those that were last renewed before since,
-// and those whose node has restarted in this cluster, whose nodes are given.
+// current returns the splits, sorted by address. It first drops those that were last renewed before since, and
+// those whose other node is now an alive member in nodes.
 func (s *splits) current(nodes []Node, since time.Time) []netdiag.Split {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -28,9 +28,11 @@ const (
 
 // Node is one node of the pool.
 type Node struct {
+	// Name is the node's name, which is unique in the pool.
 	Name   string
 	Gossip string // gossip address, as ip:port
 	NodeMeta
+	// Status is the node's state, as seen by the local node.
 	Status Status
 	// Facts equals NodeMeta in the nodes of a View.
 	//
