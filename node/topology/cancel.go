@@ -18,11 +18,11 @@ import (
 // ErrNotCancellable is returned by [Keeper.Cancel] if no rebalance is in progress, or it cannot be undone.
 var ErrNotCancellable = planner.ErrNotCancellable
 
-// Cancel undoes the rebalance in progress, and describes the effects in sentences. A member that was leaving
-// stays, and nodes that were joining exit. Members that were forgotten stay out.
+// Cancel undoes the rebalance in progress, and returns sentences that describe the effects to an operator. A
+// member that was leaving stays, and nodes that were joining exit. Forgotten members are not restored.
 //
-// The error is ErrNotCancellable, ErrNoRing, ErrTooFew, ErrBusy, feature.ErrDisabled or that of ctx.
-// After ErrTooFew or that of ctx, the rebalance may still be cancelled later.
+// The error is ErrNotCancellable, ErrNoRing, ErrTooFew, ErrBusy, feature.ErrDisabled or ctx.Err. After
+// ErrTooFew or a context error, the cancellation may still take effect later.
 func (k *Keeper) Cancel(ctx context.Context) (effects []string, err error) {
 	s := k.State()
 	if s == nil {
@@ -47,7 +47,8 @@ func (k *Keeper) Cancel(ctx context.Context) (effects []string, err error) {
 	return undoneBy(s.hardState.newest(), k.hardState().newest()).effects(), nil
 }
 
-// vetoers returns the members that are up and may be able to cancel the newest version. Those that can cancel most come first.
+// vetoers returns the running members that may be able to cancel the newest version. Those that can cancel the
+// most versions come first.
 func (h *hardState) vetoers(isUp func(ring.Member) bool) []ring.Member {
 	members := slices.DeleteFunc(slices.Clone(h.newest().Members), func(m ring.Member) bool {
 		return !isUp(m) || h.cancellableBy(m.Storage) == 0
@@ -58,13 +59,15 @@ func (h *hardState) vetoers(isUp func(ring.Member) bool) []ring.Member {
 	return members
 }
 
-// isDismissed reports whether the newest version has cancelled this node's join, given that it was a member before.
+// isDismissed reports whether the newest version has canceled this node's join. The result is meaningful only
+// if the node was a member of the previous version.
 func (s *State) isDismissed() bool {
 	removed, forgotten := s.hardState.removed(s.hardState.Storage)
 	return s.hardState.newest().Cancels != 0 && removed && !forgotten
 }
 
-// keepVetoing proposes this node's veto until the next version is decided. It returns when ctx ends.
+// keepVetoing proposes this node's saved cancellation record, whenever it has one, until the next version is
+// decided. It returns when ctx is done.
 func (k *Keeper) keepVetoing(ctx context.Context) {
 	hasVeto := func(s *State) bool { return s.Confirmed && s.hardState.Veto != nil }
 	k.retry(ctx, task.Spec{Name: "cancelling the rebalance"}, "cannot cancel the rebalance yet", hasVeto, func(ctx context.Context, _ *State) error {

@@ -15,7 +15,7 @@ import (
 // A record and the table of progress both grow with the cluster, and every member needs them. The
 // lossless encodings in this file keep the size of a message almost independent of the cluster's.
 
-// compacts reports whether all peers understand these encodings.
+// compacts reports whether the cluster's feature level allows ring deltas and run-length encoded progress.
 func (k *Keeper) compacts() bool {
 	self, _ := k.pool.View().Find(k.cfg.Name)
 	return self.Levels.Enabled >= feature.CompactRing

@@ -10,8 +10,9 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/planner"
 )
 
-// answerUnlessHeld keeps members of release 5c5d0bd from admitting a held node. They ignore
-// Knowledge.Held, but admit only nodes that answer. A held node still learns the ring by asking.
+// answerUnlessHeld answers an exchange, but returns an error if this node is quarantined and the sender may run
+// release 5c5d0bd. That release ignores Knowledge.Held, and would admit any node that answers. A quarantined
+// node still learns the ring through its own requests.
 func (k *Keeper) answerUnlessHeld(ctx context.Context, in *Knowledge) (Knowledge, error) {
 	out, err := k.answerExchange(ctx, in)
 	if !out.Held {
@@ -28,8 +29,9 @@ func (k *Keeper) answerUnlessHeld(ctx context.Context, in *Knowledge) (Knowledge
 	return out, err
 }
 
-// deriveVote returns the exit vote of a node of release 0.6.0 or earlier, which does not know the question. Such a
-// node calls no vote itself, so it may exit at any moment once it is shutting down.
+// deriveVote infers the exit vote of a node of release 0.6.0 or earlier from its ring state and store report,
+// because it does not support askExitVote. Such a node asks for no permission itself, so it may exit at any
+// moment once it is shutting down.
 func (e *exitVoter) deriveVote(ctx context.Context, name string, stores func() forecast.Stores) (exitVote, error) {
 	said, err := e.keeper.exchange(ctx, name, e.keeper.knowledge().named())
 	if err != nil {

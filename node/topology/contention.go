@@ -25,8 +25,8 @@ func (c *contention) follow(s *State) {
 	}
 }
 
-// delay returns the time to allow for another member's vote. It doubles with each loss, so that it
-// soon exceeds the duration of a vote. Otherwise members with slow stores or links would
+// delay returns how long to let another member's Paxos round run undisturbed. It doubles with each lost
+// proposal, so that it soon exceeds the duration of a round. Otherwise members with slow stores or links would
 // interrupt each other forever.
 func (c *contention) delay() time.Duration {
 	return sleep.Backoff{First: rankDelay, Max: changeTimeout}.Delay(c.losses)

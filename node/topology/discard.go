@@ -25,7 +25,8 @@ func (k *Keeper) discardCancelled(ctx context.Context) error {
 	return nil
 }
 
-// cancelledPartitions returns what discardCancelled has to delete, in order.
+// cancelledPartitions returns the sorted partitions that this node holds only for canceled versions, and can
+// delete immediately.
 func (s *State) cancelledPartitions() []int {
 	h := s.hardState
 	if len(s.rings) == len(s.Live) || h.Merge || h.spansGenerations() {

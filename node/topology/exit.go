@@ -15,11 +15,12 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// A node whose store ends with its process may exit before it has drained only after a vote of the ring's members.
-// Package internal/model/exitmodel has a counterexample for each of rules 1 to 5, 7 and 8.
+// A node whose store does not survive a restart needs the members' vote to exit before it has drained. Package
+// internal/model/exitmodel shows what goes wrong without each of rules 1 to 5, 7 and 8.
 //
-//  1. The node marks itself as exiting before it asks, and a marked node never answers that it stays. So of two
-//     nodes, at least one sees the other. The mark is removed if the vote fails.
+//  1. The node marks itself as exiting before it asks for votes, and a marked node never answers that it will
+//     stay. If two nodes try to exit at once, at least one therefore sees the other's mark. The mark is removed
+//     if the vote fails.
 //  2. The members that stay must be a majority, and have a read quorum of every partition in every live version.
 //     A silent member counts only if its store is persistent. With three replicas or more, an exit must also leave
 //     a majority of them.
@@ -27,13 +28,13 @@ import (
 //  4. Before it proposes a version, a member asks those that it knows to be shutting down. The version must keep
 //     its majority and read quorums without the ones that no longer stay.
 //  5. A marked node acknowledges no version. So reads never move to one that its vote did not cover.
-//  6. If no node keeps running, the cluster is stopping and all may exit. That must be known of a majority: a node
-//     in a network partition hears no other either.
-//  7. A proposer asks the nodes that its version admits, because the ring might have no majority without them. A node
-//     that waits to join refuses once it is marked or shutting down, whatever its store.
-//  8. If such a node leaves, or loses its store by exiting, it first withdraws under rules 1 and 3. A proposal that it
-//     has already answered may admit it, so it also waits for a member that has fallen silent. If it is admitted, it
-//     drains like any member.
+//  6. If no node intends to keep running, the cluster is stopping and all may exit. A majority must be known to
+//     be stopping, because a node behind a network partition also sees no other running node.
+//  7. A proposer contacts the nodes that its version admits, because the new ring might have no majority
+//     without them. A joining node declines once it is marked or shutting down, whatever its kind of store.
+//  8. Before a joining node leaves, or loses its store by exiting, it withdraws under rules 1 and 3. A proposal
+//     that it has already answered may still admit it, so it also waits for members that have stopped
+//     responding. If it is admitted, it drains like any member.
 //
 // The vote is not a ring version, because a node that keeps its place must leave the ring settled, and older
 // releases take part too. A node that does not keep its place is then removed by an ordinary version.
@@ -43,12 +44,13 @@ const (
 	askRemoval  = "ring-exit"      // It takes the Knowledge of a node that may exit, and removes that node.
 )
 
-// exitVoter calls and answers the votes on exits. It is safe for concurrent use.
+// exitVoter requests votes on this node's exit, and answers other nodes' requests. It is safe for concurrent
+// use.
 type exitVoter struct {
 	keeper *Keeper
 	// exiting is set while this node asks for permission to exit, and stays set if it gets it (rule 1).
 	exiting atomic.Bool
-	// withdrawing has capacity 1, and is full during a withdrawal. A shutdown can overlap a leave.
+	// withdrawing is a lock that serializes calls of withdraw, because a shutdown can overlap with a leave.
 	withdrawing chan struct{}
 	// stopping holds the storage IDs of the nodes that have said that they are shutting down and will lose their stores.
 	// Each value is the Boot of that process.
@@ -70,7 +72,8 @@ func (e *exitVoter) request(ctx context.Context) error {
 	if e.exiting.Load() { // An earlier call has succeeded.
 		return nil
 	}
-	// A vote that cannot pass must not disturb those of other nodes, so a poll without the mark comes first.
+	// Poll once before marking this node as exiting, so that a vote that cannot pass does not make other nodes'
+	// votes fail.
 	trial := e.poll(ctx)
 	if err := trial.objection(); err != nil {
 		return err
@@ -118,10 +121,11 @@ func (e *exitVoter) answerRemoval(ctx context.Context, in *Knowledge) (refusal, 
 	return refuse(e.keeper.carryOut(ctx, planner.Exit{Storage: in.Storage})), nil
 }
 
-// checkProposal applies rules 4 and 7. The caller holds Keeper.proposing.
+// checkProposal returns an error if a proposed record depends on members or joining nodes that are exiting
+// (rules 4 and 7). The caller holds Keeper.proposing.
 func (e *exitVoter) checkProposal(ctx context.Context, record *ring.Record) error {
 	if record.Cancels != 0 {
-		return nil // It returns to a live version, and a veto must be able to pass.
+		return nil // A cancellation restores a live version, and must never be blocked.
 	}
 	if err := e.checkStopping(ctx, record); err != nil {
 		return err
@@ -129,7 +133,8 @@ func (e *exitVoter) checkProposal(ctx context.Context, record *ring.Record) erro
 	return e.confirmJoiners(ctx, record) // This comes last, to leave the least time for a crash.
 }
 
-// checkStopping applies rule 4.
+// checkStopping returns ErrBusy if the proposed ring would lack a majority or a read quorum without the members
+// that are exiting (rule 4).
 func (e *exitVoter) checkStopping(ctx context.Context, record *ring.Record) error {
 	k := e.keeper
 	view := k.pool.View()

@@ -24,17 +24,18 @@ type exitQuestion struct {
 	Stopping uint64 `json:"stopping,string"`
 }
 
-// exitVote is what a node says about itself.
+// exitVote is a node's reply to an exit poll, in which it describes its own state.
 type exitVote struct {
 	Storage uint64 `json:"storage,string"`
-	// Version is the newest ring version that it knows, and Proposing says that it is proposing the next.
+	// Version is the node's newest ring version. Proposing is true while it is proposing the next one.
 	Version   uint64 `json:"version"`
 	Proposing bool   `json:"proposing,omitempty"`
-	// Stopping and Leaving say that it will exit once it may. Exiting says that it may do so at any moment.
+	// Stopping and Leaving mean that the node is shutting down or draining, and will exit once that is safe.
+	// Exiting means that it may exit at any moment.
 	Stopping bool `json:"stopping,omitempty"`
 	Leaving  bool `json:"leaving,omitempty"`
 	Exiting  bool `json:"exiting,omitempty"`
-	// Damaged says that it has lost its copy of some partition.
+	// Damaged is true if the node has lost its replica of any partition.
 	Damaged bool `json:"damaged,omitempty"`
 }
 
@@ -45,7 +46,8 @@ func (e *exitVoter) shuttingDown() bool {
 
 func (e *exitVoter) answerVote(_ context.Context, in *exitQuestion) (exitVote, error) {
 	k := e.keeper
-	// The order matters. A proposal either sees the caller, or is reported as running, or has raised the version.
+	// The order of these steps matters. A concurrent proposal either sees that the caller is stopping, or shows
+	// up in the reply as Proposing or as a higher Version.
 	if in.Stopping != 0 {
 		e.noteStopping(in.Stopping)
 	}
@@ -83,7 +85,7 @@ func (e *exitVoter) hasReturned(storage uint64, seen membership.Node) bool {
 	return found && seen.Storage == storage && seen.Boot > boot.(uint64)
 }
 
-// poll asks the members of all live versions, and the nodes that are about to join.
+// poll collects exit votes from the members of all live versions, and from the nodes that are about to join.
 func (e *exitVoter) poll(ctx context.Context) exitTally {
 	k := e.keeper
 	if !e.isMember() {
@@ -107,7 +109,7 @@ func (e *exitVoter) poll(ctx context.Context) exitTally {
 	return tally
 }
 
-// askAll asks some nodes in parallel. This node may be one of them.
+// askAll requests the exit votes of the given nodes in parallel. This node may be one of them.
 func (e *exitVoter) askAll(ctx context.Context, view *membership.View, nodes []ring.Member) []voter {
 	stores := sync.OnceValue(func() forecast.Stores { return e.keeper.measure(ctx) })
 	opts := ask.Options[ring.Member]{Timeout: askTimeout}
@@ -158,7 +160,8 @@ func (e *exitVoter) askOne(ctx context.Context, m ring.Member, stores func() for
 	return vote, nil
 }
 
-// probeUnreachable marks the unreachable voters as ended whose machines answer that no process listens.
+// probeUnreachable dials each unreachable voter. If the connection is refused, its process has exited, so it is
+// marked as ended.
 func (e *exitVoter) probeUnreachable(ctx context.Context, view *membership.View, voters []voter) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

@@ -21,13 +21,13 @@ const (
 	answered
 )
 
-// voter is a node that was asked.
+// voter holds the result of polling one node.
 type voter struct {
 	member   ring.Member
 	presence presence
 	// vote is the zero value unless the node has answered.
 	vote exitVote
-	// self says that it is the node that has asked, and persistent that its store outlives its process.
+	// self is true for the polling node itself. persistent is true if the node's store survives a restart.
 	self, persistent bool
 }
 
@@ -40,7 +40,8 @@ func (v voter) stops() bool {
 	return v.self || v.presence == ended || v.vote.Stopping || v.vote.Leaving
 }
 
-// exitTally is the result of a poll. The zero value belongs to a node that the cluster does not count on.
+// exitTally is the result of an exit poll. The zero value allows the exit, and is used if this node is not a
+// member.
 type exitTally struct {
 	state  *State
 	voters []voter
@@ -76,8 +77,9 @@ func (t exitTally) objection() error {
 	return fmt.Errorf("%w: this node is not drained yet", ErrTooFew)
 }
 
-// staysAvailable reports whether the kept stores are a majority of each partition's replicas. Half of them would have
-// every write, but could not serve. Rings with two replicas are exempt, because no member of theirs could ever exit.
+// staysAvailable reports whether the stores in kept include a majority of each partition's replicas. Exactly
+// half would have every write, but could not serve requests. Rings with up to two replicas are exempt, because
+// none of their members could otherwise exit.
 func staysAvailable(live []*ring.Ring, kept map[uint64]bool) bool {
 	for _, r := range live {
 		for p := range r.Partitions() {
@@ -95,7 +97,8 @@ func staysAvailable(live []*ring.Ring, kept map[uint64]bool) bool {
 	return true
 }
 
-// changingRing returns a member that makes the vote fail under rule 3.
+// changingRing returns a member that is proposing or already knows a newer ring version, which makes the vote
+// fail (rule 3 in exit.go).
 func (t exitTally) changingRing() (name string, found bool) {
 	for _, v := range t.voters {
 		if v.vote.Proposing || v.vote.Version > t.state.Version() {
@@ -110,7 +113,8 @@ func (t exitTally) clusterContinues() bool {
 	return slices.ContainsFunc(t.voters, func(v voter) bool { return !v.stops() && v.presence != unreachable })
 }
 
-// clusterStops applies rule 6.
+// clusterStops reports whether the whole cluster is shutting down: no reachable node intends to keep running,
+// and a majority is known to be stopping (rule 6 in exit.go).
 func (t exitTally) clusterStops() bool {
 	stopping := 0
 	for _, v := range t.voters {

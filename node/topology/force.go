@@ -99,7 +99,8 @@ func (k *Keeper) spreadForce(ctx context.Context, view *membership.View, in *Kno
 	return errors.Join(each(ctx, view.Nodes(), notify)...)
 }
 
-// mustLearn returns the reachable nodes, and the other nodes that are up and that the new generation admits.
+// mustLearn returns the nodes that must receive the record of a forced removal: the other running nodes of this
+// cluster, and any running nodes that the new generation admits.
 func (k *Keeper) mustLearn(view *membership.View, in *Knowledge) []string {
 	names := k.reachable(view)
 	nodes := k.nodes(k.State(), view)

@@ -35,8 +35,8 @@ func find(s *State, name string) (ring.Member, bool) {
 	return ringrules.FindMember(s.Live, s.Forgotten, name)
 }
 
-// postpones reports whether the check of BeforeShrinking rejects a change, and then restarts the
-// timers. It does not apply during a rebalance, which may be waiting for the removal.
+// postpones reports whether the BeforeShrinking check rejects an automatic removal. If so, it restarts the
+// removal timers. The check is skipped during a rebalance, which may be waiting for the removal.
 func (d *driver) postpones(ctx context.Context, s *State, record *ring.Record) bool {
 	onlyRemoves := len(record.Members) < len(s.Ring.Members()) && len(ringrules.NewStores(s.Ring, record)) == 0
 	if d.mayShrink == nil || !s.Settled() || !onlyRemoves {

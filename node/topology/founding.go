@@ -76,7 +76,7 @@ func (k *Keeper) updateTimers(view *membership.View, candidate bool) {
 	k.timers.Store(next)
 }
 
-// bootstrapSelf returns this node's own input to the decision.
+// bootstrapSelf returns this node's settings and timers as input for bootstrap.Decide.
 func (k *Keeper) bootstrapSelf(self *membership.Node, view *membership.View) bootstrap.Self {
 	own := bootstrap.Self{
 		Name:        k.cfg.Name,
@@ -98,8 +98,8 @@ func (k *Keeper) bootstrapSelf(self *membership.Node, view *membership.View) boo
 	return own
 }
 
-// prepare tells the pool whether this node is a candidate, and reports whether it creates a cluster now. If it
-// stays without a cluster, it logs why.
+// prepare announces by gossip whether this node is a bootstrap candidate, and reports whether it should create
+// a cluster now. If the node remains without a cluster for long, it logs why.
 func (d *driver) prepare(view *membership.View) (creates bool) {
 	self, _ := view.Find(d.cfg.Name)
 	if d.State() != nil || self.Cluster != "" {

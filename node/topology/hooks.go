@@ -35,7 +35,8 @@ func (k *Keeper) RequireLevelWith(require func(context.Context, feature.Level) e
 	k.require = require
 }
 
-// MeasureWith sets the function that collects the nodes' space. Without it, every change fits. It is called before Run.
+// MeasureWith sets the function that collects the nodes' store sizes and free space. Without it, no change is
+// rejected for lack of space. Call it before Run.
 func (k *Keeper) MeasureWith(measure func(context.Context) forecast.Stores) { k.measure = measure }
 
 // CheckDamageWith sets the function that reports whether this node has lost its copy of a partition. It is

@@ -2,7 +2,7 @@ package topology
 
 import "github.com/thunderdb/thunderdb/internal/base/invariant"
 
-// This file has the checks of test builds. Callers guard them with invariant.Enabled.
+// This file checks invariants in builds with assertions. Callers guard the checks with invariant.Enabled.
 
 // checkTransition checks a hard state that is about to replace old. There are no exceptions: a node that is reset or
 // recovered starts again with a new Keeper.
@@ -30,7 +30,8 @@ func checkTransition(old, next *hardState) {
 	checkVote(old.Vote, next)
 }
 
-// checkProgress allows the counters of other nodes to be dropped once they are in no live version.
+// checkProgress checks that no progress counter decreases. Another node's counters may be dropped once it is in
+// no live version.
 func checkProgress(old, next *hardState) {
 	for storage, was := range old.Progress {
 		now, kept := next.Progress[storage]
@@ -43,7 +44,7 @@ func checkProgress(old, next *hardState) {
 	}
 }
 
-// checkVote allows a vote to be dropped once its version is decided.
+// checkVote checks that the acceptor's ballots do not decrease until their ring version is decided.
 func checkVote(was acceptor, next *hardState) {
 	if was.Version <= next.hi() {
 		return

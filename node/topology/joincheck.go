@@ -13,8 +13,9 @@ type joinChecker interface {
 	CheckJoin(ctx context.Context, members []ring.Member) error
 }
 
-// checkJoin stops a node that is unfit for the ring that it is told of, unless it has been admitted already. Members
-// admit a node only after it has accepted their ring, so this also protects those of earlier releases.
+// checkJoin makes Run fail if the pool finds that this node must not join the ring in a received message. It
+// does nothing once the node has been admitted. Members admit a node only after it has accepted their ring, so
+// the check also protects members of earlier releases.
 func (k *Keeper) checkJoin(ctx context.Context, in *Knowledge) error {
 	checker, checks := k.pool.(joinChecker)
 	known := k.hardState()

@@ -28,7 +28,7 @@ func firstLayout(view *membership.View) ring.Layout {
 	return ring.Grouped
 }
 
-// excludeOlderBuilds requires the feature level that the records need.
+// excludeOlderBuilds makes this node require feature.Layouts if any record has a layout other than Scattered.
 func (k *Keeper) excludeOlderBuilds(ctx context.Context, records []ring.Record) error {
 	namesLayout := func(r ring.Record) bool { return r.Layout != ring.Scattered }
 	if k.require == nil || !slices.ContainsFunc(records, namesLayout) {

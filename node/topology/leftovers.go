@@ -102,8 +102,7 @@ func (k *Keeper) EndBackfill(ctx context.Context) error {
 	})
 }
 
-// Intact reports whether the members for which healthy holds are a majority, and between them
-// have every acknowledged write.
+// Intact reports whether the healthy members form a majority, and together have every acknowledged write.
 func (s *State) Intact(healthy func(*ring.Member) bool) bool {
 	usable := map[uint64]bool{}
 	for _, r := range s.Live {

@@ -19,7 +19,7 @@ import (
 // planner.Forget quotes this value.
 const regroupTime = 30 * time.Second
 
-// planningRings returns the ring versions as the planner takes them.
+// planningRings converts the state's ring versions into the planner's input.
 func (s *State) planningRings(build func(ring.Record) (*ring.Ring, error)) planner.Rings {
 	rings := planner.Rings{Live: s.Live, Read: s.Read, Awaited: s.awaited(), Build: build}
 	if first := s.hardState.cancellableBy(s.hardState.Storage); first != 0 {
@@ -39,7 +39,8 @@ func (k *Keeper) nodes(s *State, view *membership.View) planner.Nodes {
 	}
 }
 
-// plan plans an intent, and asks the nodes for whatever the decision depends on.
+// plan computes the proposal for a change. If the planner needs store sizes or replies from joining nodes, plan
+// fetches them and runs it again.
 func (k *Keeper) plan(ctx context.Context, s *State, view *membership.View, intent planner.Intent) (planner.Proposal, error) {
 	rings := s.planningRings(k.newRing)
 	nodes := k.nodes(s, view)
@@ -62,7 +63,8 @@ func (k *Keeper) plan(ctx context.Context, s *State, view *membership.View, inte
 	}
 }
 
-// draft plans an intent as if every change fitted. It sends no messages, so the intent must not depend on joining nodes.
+// draft computes the proposal for a change without checking space. It contacts no nodes, so the change must not
+// depend on replies from joining nodes.
 func (k *Keeper) draft(s *State, intent planner.Intent) (planner.Proposal, error) {
 	if s == nil {
 		return planner.Proposal{}, ErrNoRing
@@ -70,7 +72,7 @@ func (k *Keeper) draft(s *State, intent planner.Intent) (planner.Proposal, error
 	return planner.Plan(s.planningRings(k.newRing), k.nodes(s, k.pool.View()), forecast.Stores{}, intent)
 }
 
-// askJoiners tells joining nodes the ring, and returns a reply for each, by storage ID.
+// askJoiners exchanges ring state with the joining nodes, and returns their replies by storage ID.
 func (k *Keeper) askJoiners(ctx context.Context, s *State, joining []ring.Member) map[uint64]planner.Reply {
 	exchange := func(ctx context.Context, m ring.Member) (Knowledge, error) {
 		if m.Storage == k.cfg.Storage {

@@ -31,7 +31,7 @@ type NodeIntent struct {
 	Capacity int64
 }
 
-// preview returns the planner's intent for the node with a storage ID.
+// preview converts the Intent into the planner's form. storage is this node's storage ID.
 func (in *Intent) preview(storage uint64) planner.Preview {
 	var assumed []planner.Assumption
 	for _, n := range in.Nodes {

@@ -47,7 +47,7 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 	d.complain("cannot change the topology yet", err)
 }
 
-// proposeWanted proposes as much of c as is possible and fits.
+// proposeWanted proposes those changes in c that are currently possible, and for which the members have space.
 func (d *driver) proposeWanted(ctx context.Context, s *State, c planner.Reconcile) error {
 	p, err := d.plan(ctx, s, d.pool.View(), c)
 	if err != nil {

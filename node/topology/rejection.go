@@ -27,7 +27,7 @@ const (
 // RejectionKind is the kind of change that was rejected.
 type RejectionKind string
 
-// The kinds of changes that the cluster starts itself.
+// These are the kinds of automatic change that can be rejected: a join, a removal, or a new weight or zone.
 const (
 	RejectedJoin     = RejectionKind(planner.RejectedJoin)
 	RejectedRemoval  = RejectionKind(planner.RejectedRemoval)
@@ -54,7 +54,7 @@ func (r *Rejection) applies(view *membership.View) bool {
 	return planner.Up(n) && planner.AsMember(&n) == r.Member
 }
 
-// rejectionNotice is the message between nodes.
+// rejectionNotice is the message that tells other nodes about changes rejected for lack of space.
 type rejectionNotice struct {
 	Version    uint64      `json:"version"`
 	Rejections []Rejection `json:"rejections"`
@@ -73,7 +73,7 @@ func newRejectionNotice(s *State, p *planner.Proposal) rejectionNotice {
 	return notice
 }
 
-// fingerprint identifies a change that the cluster starts itself.
+// fingerprint returns a string that identifies an automatic change to the current ring version.
 func fingerprint(s *State, c *planner.Reconcile) string {
 	return fmt.Sprint(s.Version(), c.Join, c.Forget, c.Alter)
 }

@@ -6,8 +6,9 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/planner"
 )
 
-// Renew returns once a ring version above after is decided, and proposes one that changes nothing if necessary. A member
-// of any release acknowledges that version only when its earlier requests have ended. Only a member can propose it.
+// Renew ensures that a ring version greater than after is decided, by proposing an unchanged ring if necessary.
+// This can serve as a barrier, because members of every release acknowledge a version only after their earlier
+// requests have finished. Only a member can propose the version.
 func (k *Keeper) Renew(ctx context.Context, after uint64) error {
 	return k.carryOut(ctx, planner.Renew{After: after})
 }

@@ -25,7 +25,8 @@ type changeQuestion struct {
 	Leave  uint64 `json:"leave,string"`     // storage ID of the member that wants to leave, or 0
 	Forget string `json:"forget,omitempty"` // name of the member to forget, or ""
 	Force  bool   `json:"force,omitempty"`
-	// CheckSpace refuses a change that does not fit. Older releases, which cannot override that, do not set it.
+	// CheckSpace asks the member to reject the change if there is not enough space. Older releases do not set
+	// it, because they have no way to override the check.
 	CheckSpace bool `json:"checkSpace,omitempty"`
 	// Heir is the storage ID of the node that replaces the forgotten member, or 0 if there is none.
 	Heir uint64 `json:"heir,string,omitempty"`

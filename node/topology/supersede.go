@@ -13,13 +13,15 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// A node normally joins after the rebalance in progress. If that lacks space, the node is the remedy,
-// so the member that lacks space cancels the rebalance and admits the node in one record.
+// A new node normally waits for the current rebalance to finish. But a rebalance that is stuck for lack of
+// space needs that node's capacity. The member that lacks space therefore supersedes the rebalance: it cancels
+// it and admits the node in a single record.
 
 const (
-	// stuckAfter is how long a transfer must lack space. Compaction or deletes may free some meanwhile.
+	// stuckAfter is how long a rebalance must lack space before it is superseded. Compaction or deletes may
+	// free some in the meantime.
 	stuckAfter = 10 * time.Second
-	// remindFor is how long the status names a command that a join has superseded.
+	// remindFor is how long the status reminds the operator of a command that was canceled to let a node join.
 	remindFor = time.Hour
 )
 
@@ -32,7 +34,8 @@ type shortage struct {
 // lacksSpace reports whether this node's last attempt to sync has failed for lack of space.
 func (k *Keeper) lacksSpace() bool { return errors.Is(k.Hindrance(), kv.ErrFull) }
 
-// supersede admits the nodes that wait for a rebalance for which this node lacks the space.
+// supersede cancels the rebalance and admits the waiting nodes, once this node has lacked the space to finish
+// it for stuckAfter.
 func (d *driver) supersede(ctx context.Context, s *State, view *membership.View) {
 	if !d.lacksSpace() || s.hardState.toSync() == 0 {
 		d.shortage = shortage{}
@@ -52,7 +55,7 @@ func (d *driver) supersede(ctx context.Context, s *State, view *membership.View)
 	}
 }
 
-// waitingNodes returns the candidates that would be additional members.
+// waitingNodes returns the nodes that are ready to join, except those that have the name of an existing member.
 func (d *driver) waitingNodes(s *State, v *survey) []ring.Member {
 	return slices.DeleteFunc(slices.Clone(v.Admissible), func(m ring.Member) bool {
 		_, nameTaken := find(s, m.Name)
@@ -73,7 +76,7 @@ func (d *driver) admitInstead(ctx context.Context, s *State, waiting []ring.Memb
 	return d.propose(ctx, s, p.Record)
 }
 
-// reminder names the commands that the newest version has superseded.
+// reminder lists the operator's commands that the newest version has canceled in order to admit a node.
 type reminder struct {
 	commands []string
 	until    time.Time

@@ -16,7 +16,8 @@ type survey struct {
 	oldest, newest *ring.Ring
 }
 
-// survey returns the survey of a view and a state, which is nil if no ring is known.
+// survey compares a gossip view with the live rings, reusing the previous result if neither has changed. s is
+// nil if no ring is known.
 func (d *driver) survey(s *State, view *membership.View) *survey {
 	v := d.surveyed
 	if v == nil || v.view != view || s != nil && (v.oldest != s.Live[0] || v.newest != s.Ring) {

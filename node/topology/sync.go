@@ -31,7 +31,7 @@ func (k *Keeper) keepSyncing(ctx context.Context) {
 	})
 }
 
-// syncResult is how an attempt to sync has ended, and the newest ring version when it began.
+// syncResult holds the outcome of a synchronization attempt, and the newest ring version at its start.
 type syncResult struct {
 	version uint64
 	err     error

@@ -8,9 +8,9 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// A record can cancel the versions just before it ([ring.Record.Cancels]). They are no longer live
-// for a node that knows it: they are in no quorum, nobody syncs them or waits for their members, and
-// the partitions that only they assign are deleted. That is safe because no node ever reads them
+// A record can cancel the versions just before it ([ring.Record.Cancels]). Once a node knows the record, those
+// versions are no longer live: it needs no quorum in them, does not synchronize them or wait for their members,
+// and deletes the partitions that only they assign to it. That is safe because no node ever reads from them
 // (internal/model/ringmodel/cancel.go):
 //
 //  1. Reads move to a version only after all of its members have synced it.
@@ -18,8 +18,8 @@ import (
 //     as its veto before any other node sees it, and then does not report them as synced.
 //  3. The veto ends only when the next version is decided, because another proposer may complete
 //     the vote. So the author keeps proposing the record, also after a restart.
-//  4. A sync counter skips cancelled versions. It counts only at a node that knows its version, and
-//     therefore the cancellation.
+//  4. A member's Sync counter skips canceled versions. Another node therefore trusts the counter only if it
+//     knows the version that the counter names, and thus any cancellation before it.
 //
 // The records of cancelled versions are kept until an older version is dropped, because their members
 // vote on the next record, and messages carry consecutive records.
@@ -39,8 +39,8 @@ func (h *hardState) live(rings []*ring.Ring) []*ring.Ring {
 	return slices.DeleteFunc(slices.Clone(rings), func(r *ring.Ring) bool { return h.isCancelled(r.Version()) })
 }
 
-// cancellableBy returns the first of the newest versions that a member can veto, or 0 if there is none.
-// Only the member itself knows for certain. The version before the result is live.
+// cancellableBy returns the oldest version that the given member can cancel together with all later ones, or 0
+// if it can cancel none. For another member the result may be outdated. The version before the result is live.
 func (h *hardState) cancellableBy(storage uint64) (first uint64) {
 	for v := h.hi(); v > h.Read && h.record(v).Cluster == h.newest().Cluster; v-- {
 		awaitsMember := ringrules.HasMember(h.record(v), storage) && h.Progress[storage].Sync < v
@@ -55,7 +55,8 @@ func (h *hardState) cancellableBy(storage uint64) (first uint64) {
 // spansGenerations reports whether a forced removal is in progress.
 func (h *hardState) spansGenerations() bool { return h.Records[0].Cluster != h.newest().Cluster }
 
-// saveVeto makes a record that this node is about to propose its veto, if the record cancels versions.
+// saveVeto records a cancellation in h.Veto before this node proposes it, which keeps the node from reporting
+// the affected versions as synchronized. It fails if it is too late to cancel them, and ignores other records.
 func (h *hardState) saveVeto(r *ring.Record) error {
 	if r.Cancels == 0 {
 		return nil

@@ -10,12 +10,13 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// This file keeps a node that waits to join from being admitted as it exits: rules 7 and 8 of exit.go.
+// This file prevents a joining node from being admitted while it is exiting (rules 7 and 8 in exit.go).
 //
 // A persistent node that shuts down after it has answered a proposal is a stopped member, and must be started again.
 
-// confirmJoiners applies rule 7. The replies that the record was planned with are not enough, because planning can
-// wait for silent nodes. The caller holds Keeper.proposing.
+// confirmJoiners returns ErrBusy unless every node that the record admits still answers (rule 7). The replies
+// collected during planning may be stale, because planning can wait for unresponsive nodes. The caller holds
+// Keeper.proposing.
 func (e *exitVoter) confirmJoiners(ctx context.Context, record *ring.Record) error {
 	s := e.keeper.State()
 	joining := slices.DeleteFunc(slices.Clone(record.Members), func(m ring.Member) bool { return s.Member(m.Storage) != nil })
@@ -28,7 +29,8 @@ func (e *exitVoter) confirmJoiners(ctx context.Context, record *ring.Record) err
 	return nil
 }
 
-// answerExchange fails if this node is shutting down before it has joined, because only a node that answers is admitted.
+// answerExchange handles an exchange of ring state. It returns an error if this node is shutting down before it
+// has joined, which keeps the sender from admitting it.
 func (e *exitVoter) answerExchange(ctx context.Context, in *Knowledge) (Knowledge, error) {
 	out, err := e.keeper.answerUnlessHeld(ctx, in)
 	if e.shuttingDown() && !e.keeper.hardState().wasMember() {
@@ -37,8 +39,9 @@ func (e *exitVoter) answerExchange(ctx context.Context, in *Knowledge) (Knowledg
 	return out, err
 }
 
-// withdraw applies rule 8, and reports whether this node may exit without a vote. That is false for a member, which
-// includes a node that is admitted during the call. It waits at most for the duration of one proposal.
+// withdraw abandons this node's pending join (rule 8), and reports whether the node may exit without a vote. It
+// returns false if the node is a member, or becomes one during the call. It waits at most for the duration of
+// one proposal.
 func (e *exitVoter) withdraw(ctx context.Context) bool {
 	e.withdrawing <- struct{}{}
 	defer func() { <-e.withdrawing }()
@@ -69,8 +72,8 @@ func (e *exitVoter) withdraw(ctx context.Context) bool {
 	}
 }
 
-// possibleProposer returns a member that may be admitting this node. That includes one that does not answer, unless it
-// has exited or has never been in contact with this node, which rule 7 requires of a proposer.
+// possibleProposer returns a member that may be about to admit this node. An unresponsive member counts too,
+// unless it has exited or has never contacted this node, which a proposer must do first (rule 7).
 func (e *exitVoter) possibleProposer(ctx context.Context, s *State) (name string, found bool) {
 	view := e.keeper.pool.View()
 	votes := exitTally{state: s, voters: e.askAll(ctx, view, s.Ring.Members())}
