@@ -68,9 +68,9 @@ func (n *Node) Recover(ctx context.Context, force bool) error {
 	return nil
 }
 
-// Handoff returns a function that prepares the reopened store for the node that succeeds this
-// one. cause is what Run returned: ErrLostStore, ErrSetBack, ErrForsaken or ErrResume. The
-// function deletes no entries, except from a cache, and can be called again after an error.
+// Handoff returns a function that prepares the reopened store for a new Node, after this one has failed. cause
+// is the error from Run: ErrLostStore, ErrSetBack, ErrForsaken or ErrResume. The function deletes no entries,
+// except from a cache, and can be called again after an error.
 func (n *Node) Handoff(cause error) func(context.Context, kv.Store) error {
 	return func(ctx context.Context, store kv.Store) error { return n.recovery.Handoff(ctx, cause, store) }
 }

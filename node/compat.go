@@ -35,7 +35,7 @@ func (n *Node) checkLevel(op *kv.Op) error {
 }
 
 // checkLevels fails the operations that some member cannot run yet, and returns the indexes of the others.
-// unescaped says that the keys will be stored as a member at level 0 stores them.
+// unescaped is true if the keys will be stored in the legacy format of feature level 0.
 func (n *Node) checkLevels(ops []kv.Op, results []kv.Result, unescaped bool) []int {
 	todo := make([]int, 0, len(ops))
 	for i := range ops {
@@ -64,8 +64,8 @@ func (n *Node) storedKey(key []byte) []byte {
 	return key
 }
 
-// exactlyOnce reports whether all members can decode tickets and traces. Otherwise writes carry none,
-// and one with an unknown outcome is not retried.
+// exactlyOnce reports whether all members support the write IDs and logs of package attempt. If not, writes are
+// sent without them, and a write with an unknown outcome is not retried.
 func (n *Node) exactlyOnce() bool { return n.levels.Enabled(feature.ExactlyOnce) }
 
 // doRaw runs an operation on a stored key, whatever the feature level.

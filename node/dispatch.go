@@ -36,7 +36,8 @@ type dispatch struct {
 	retries  int
 }
 
-// run performs the operations at the given indexes, which ascend for each key.
+// run performs and retries the operations at the indexes in todo. The indexes of operations on the same key
+// must be in ascending order.
 func (d *dispatch) run(ctx context.Context, todo []int) {
 	for len(todo) > 0 { // Continue even if ctx is done, because each operation needs a result.
 		d.s = d.n.keeper.State()
@@ -47,7 +48,8 @@ func (d *dispatch) run(ctx context.Context, todo []int) {
 	}
 }
 
-// start performs new operations at the given indexes, without a coordinator if they are reads that can be direct.
+// start performs operations that have not been tried yet. It sends reads directly to the replicas if that saves
+// a round trip, and everything else to the coordinators.
 func (d *dispatch) start(ctx context.Context, todo []int) {
 	if d.savesRoundTrip(todo) {
 		todo = d.n.coordinator.ReadDirectly(ctx, &peer.Call{Ops: d.ops, Results: d.results, Room: d.room}, todo)
@@ -73,8 +75,8 @@ func (d *dispatch) savesRoundTrip(todo []int) bool {
 	return forwards && d.n.router.ownRank() == fit
 }
 
-// assign divides operations among coordinators, indexed like the members of the ring that is read.
-// An operation that has failed at all its replicas keeps its error.
+// assign groups operations by coordinator. Element i of the result lists the operations for member i of
+// d.s.Read. An operation that has failed at all its replicas is left out, and keeps its error.
 func (d *dispatch) assign(todo []int) [][]int {
 	members := d.s.Read.Members()
 	ranks := make([]rank, len(members))
@@ -85,7 +87,7 @@ func (d *dispatch) assign(todo []int) [][]int {
 			ranks[at] = d.n.router.rankOf(&members[at])
 		}
 	}
-	// A read that comes with writes goes the same way, so that each coordinator is called once.
+	// In a batch with writes, reads are routed like writes, so that each coordinator is called only once.
 	here := !slices.ContainsFunc(todo, func(i int) bool { return d.ops[i].Verb != kv.Get })
 	for _, i := range todo {
 		at := d.n.router.coordinatorOf(d.s, d.s.Ring.Partition(d.ops[i].Key), here, func(at int) rank { return ranks[at] })
@@ -103,8 +105,8 @@ func (d *dispatch) assign(todo []int) [][]int {
 	return parts
 }
 
-// sendAll runs all parts concurrently. This node's own runs on the caller's goroutine, because its
-// calls are deep and a new stack would have to grow.
+// sendAll sends each coordinator its operations concurrently. The local operations run on the caller's
+// goroutine, because their call stack is deep and a new goroutine would have to grow its stack.
 func (d *dispatch) sendAll(ctx context.Context, parts [][]int) {
 	members := d.s.Read.Members()
 	inline := -1
@@ -180,7 +182,7 @@ func (d *dispatch) review(ctx context.Context, parts [][]int) (again []int) {
 		d.tickets.noteExpiry(d.n)
 	}
 	if refusal != nil {
-		_ = d.n.self.LearnFrom(ctx, refusal) // if that node has gone, the next try goes around it
+		_ = d.n.self.LearnFrom(ctx, refusal) // If that node is gone, the next attempt avoids it.
 		d.refusals++
 		d.failed = nil
 	}
@@ -235,9 +237,9 @@ func elsewhere(op *kv.Op, err error) bool {
 	return errors.Is(err, peer.ErrNotSent) || !op.Verb.IsWrite() && errors.Is(err, peer.ErrUnavailable)
 }
 
-// waves divides operations into groups that are dispatched one after another. Within a group, those
-// on one key are all reads, all plain writes or all dependent writes. They take the same path then,
-// so one is rarely retried while the next succeeds.
+// waves divides operations into groups that are dispatched one after another. Within a group, the operations on
+// one key are all reads, all plain writes, or all writes that depend on the old value. They therefore take the
+// same path, so it is rare that one needs a retry after a later one has succeeded.
 func waves(ops []kv.Op, todo []int) [][]int {
 	class := func(i int) opkind.Kind {
 		switch kind := opkind.Of(&ops[i]); {

@@ -7,13 +7,13 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// measuredPool is a pool whose [peer.Directory] publishes the distances of the peers in a table.
+// measuredPool adds a table to a pool, in which [peer.Directory] publishes the round-trip times to the peers.
 type measuredPool struct {
 	peer.Pool
 	table *distance.Table
 }
 
-// Distances returns the table.
+// Distances returns the table of round-trip times to the peers.
 func (p measuredPool) Distances() *distance.Table { return p.table }
 
 // distanceUser is a transaction layer that adapts to the round trip between nodes.

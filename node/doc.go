@@ -4,7 +4,7 @@
 // Create a [Node] with [New], start it with [Node.Run], and submit operations with [Node.Do] or [Node.DoAll].
 // To embed ThunderDB in a program, use package server, which also sets up the store, gossip and listeners.
 //
-// A node guarantees that:
+// At the default consistency, a node guarantees that:
 //
 //   - an acknowledged write is stored on a quorum in every ring version that is in use (there are several
 //     during a rebalance);

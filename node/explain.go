@@ -42,8 +42,9 @@ const (
 	stateUnknown = "unknown" // The replica did not answer.
 )
 
-// Explain returns a key's replicas and their entries: first the owner, then the other replicas that are
-// read, then those of other live rings. Its error is ErrNotReady.
+// Explain returns a key's replicas and the state of the key on each. The owner comes first, then the other
+// replicas that serve reads, and then any that only receive writes during a rebalance. It returns ErrNotReady
+// if no ring is known.
 func (n *Node) Explain(ctx context.Context, key []byte) (Explanation, error) {
 	s := n.keeper.State()
 	if s == nil {

@@ -2,7 +2,7 @@ package node
 
 import "github.com/thunderdb/thunderdb/internal/base/invariant"
 
-// checkMemoryReturned checks, in test builds, that a node that has stopped holds no part of its budgets.
+// checkMemoryReturned checks, in test builds, that a stopped node has released all its memory reservations.
 func (n *Node) checkMemoryReturned() {
 	for _, b := range []struct {
 		name string

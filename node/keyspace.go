@@ -34,9 +34,9 @@ type ListRequest struct {
 	// earlier time in order to catch delayed writes. Tombstones that were purged before Previous do not cause
 	// ErrSince.
 	Previous int64
-	// Expiring adds to a listing with Since the keys that can change without a new version: those
-	// that expire from then on, and those in use by a transaction.
-	// If Since is math.MaxInt64, only the live ones among them are listed.
+	// Expiring extends a listing that has Since set with the keys that can change without getting a new
+	// version: those that expire from Since on, and those in use by a transaction. If Since is math.MaxInt64,
+	// only the live keys among them are listed.
 	Expiring bool
 
 	// DB is a database number or AllDatabases.

@@ -21,8 +21,8 @@ type Record struct {
 	// Version is the version that the record had when it was exported. With Create, the record keeps it if that
 	// is safe. If Version is zero, the record gets a new one.
 	Version kv.Version
-	// Store is set instead of Value for a large collection. It stores the record if cond is nil or
-	// holds, and is valid until the next record is read.
+	// Store is set instead of Value for a large collection. It writes the record if cond is nil or is
+	// satisfied. It may be called only until the next record is read.
 	Store func(ctx context.Context, cond *kv.Condition) error
 }
 
@@ -49,11 +49,11 @@ func (n *Node) Load(ctx context.Context, report func(Failure)) *Load {
 }
 
 // Add queues a copy of a record, and blocks if the node that owns its key cannot keep up. It fails with
-// ErrNotReady, ctx's error, or peer.ErrLate after a long pause of this process. The outcome of every accepted
-// record is reflected in the counters.
+// ErrNotReady, ctx's error, or peer.ErrLate after a long pause of this process. Every accepted record is
+// eventually counted as stored, failed or existing, unless it ends with [ErrContinued].
 func (l *Load) Add(record Record) error { return l.load.Add(bulk.Record(record)) }
 
-// Close waits for the outcome of every record. Its error is ctx's.
+// Close waits until every record has been processed. It fails only if the load's context is done.
 func (l *Load) Close() error { return l.load.Close() }
 
 // Stored returns how many records have been acknowledged so far.
@@ -84,9 +84,9 @@ type SeedResult struct {
 	Stored, Failed int64
 }
 
-// LoadOnce loads a seed unless the cluster has already done so. It waits for a majority of the
-// members, and for any other node that is loading. After an error or failed records, another call
-// loads what is missing.
+// LoadOnce loads a file of initial data, unless the cluster has already loaded it. It waits for a majority of
+// the members, and for any other node that is loading. After an error or failed records, another call loads the
+// missing records.
 func (n *Node) LoadOnce(ctx context.Context, file Seed) (SeedResult, error) {
 	result, err := n.seeder.LoadOnce(ctx, bulk.SeedFile{
 		ID: file.ID, Modified: file.Modified, Report: func(f bulk.Failure) { file.Report(Failure(f)) },

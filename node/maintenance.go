@@ -7,7 +7,8 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// maintenanceCalls gives package maintenance the coordinator, which is created after it.
+// maintenanceCalls lets package maintenance call the coordinator. It goes through the node because the
+// coordinator is created after the Maintenance.
 type maintenanceCalls struct{ n *Node }
 
 // Settle implements [maintenance.Coordinator].

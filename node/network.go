@@ -17,13 +17,13 @@ func StoredName(ctx context.Context, meta kv.Metadata) (string, error) {
 	return recovery.SavedName(ctx, meta)
 }
 
-// Contact reports whether another node has confirmed that it reaches this node's peer address, and
-// when this node last began a check of a link that another node answered. Earlier releases answer,
-// but confirm nothing.
+// Contact returns the results of this node's connectivity checks. reached is true if another node has confirmed
+// that it can connect to this node's peer address. answered is the start time of the latest check that any node
+// answered. Earlier releases answer checks, but never confirm.
 func (n *Node) Contact() (reached bool, answered time.Time) { return n.links.Contact() }
 
-// NetworkFaults returns how many of this node's links it has found faulty, and how many of its seeds
-// answer for another cluster. The latter is at least 1 if this node has found its cluster split.
+// NetworkFaults returns the number of faulty links to other nodes, and the number of seeds that belong to
+// another cluster. foreignSeeds is at least 1 if this node has detected that its cluster is split.
 func (n *Node) NetworkFaults() (links, foreignSeeds int) {
 	report := n.links.Report()
 	if report == nil {

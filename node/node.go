@@ -49,7 +49,8 @@ var (
 	ErrFilling = monitor.ErrFilling
 	// ErrBadCursor is returned for a listing cursor that no node has issued.
 	ErrBadCursor = keyspace.ErrBadCursor
-	// ErrSince is returned for a listing of changes since a future time, or one whose deletions may be lost.
+	// ErrSince is returned if ListRequest.Since is in the future, or if deletions since then may no longer be
+	// known.
 	ErrSince = keyspace.ErrSince
 	// ErrCounting is returned by Count while members are still scanning their stores, as after a restart.
 	ErrCounting = keyspace.ErrCounting
@@ -85,8 +86,8 @@ type Config struct {
 	// TombstoneGrace is a fixed minimum time to keep tombstones. By default they are kept for
 	// 30 s, for 4 h after an export, and for a few seconds if a store is short of space.
 	TombstoneGrace time.Duration
-	// OutageGrace is how long tombstones are kept for a replica that is down, unless they crowd a
-	// store: four hours by default. Older writes that only this replica holds are then lost.
+	// OutageGrace is how long tombstones are kept for a replica that is down, unless they take too much of a
+	// store's space: four hours by default. After that, older writes that only this replica holds are lost.
 	OutageGrace time.Duration
 	// HintDir, if set, is where earlier releases kept hints. It is deleted.
 	HintDir string
@@ -111,7 +112,8 @@ type Config struct {
 	Wall func() time.Time
 	// Secrets, if set, returns the cluster's shared secrets; see peer.Identity.
 	Secrets func() [][]byte
-	// KnownHost is as in peer.ServerConfig.
+	// KnownHost reports whether the Host header of a peer request, including the port, names this node. It
+	// protects a cluster without a secret against DNS rebinding. If it is nil, all hosts are accepted.
 	KnownHost func(host string) bool
 	// Dial connects to a peer's listener: TCP by default.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
@@ -292,7 +294,7 @@ func (n *Node) openReplica(ctx context.Context, meta kv.Metadata, fixedGrace boo
 		return err
 	}
 	if index := derived.IndexOf(n.store); index != nil {
-		index.SetReach(cfg.TombstoneGrace) // Listings of changes reach no further.
+		index.SetReach(cfg.TombstoneGrace) // Listings of changes cannot go back further.
 	}
 	counter, _ := n.store.(kv.Counter)
 	if n.retention, err = retention.New(ctx, retention.Config{

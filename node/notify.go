@@ -50,8 +50,8 @@ func (s NotificationSubstrate) PublishTo(ctx context.Context, member string, mes
 	return client.Do(ctx, &call)
 }
 
-// Passed returns a time, in Unix milliseconds, that a majority of the members' clocks have reached. It advances
-// about once a second.
+// Passed returns a time, in Unix milliseconds, that a majority of the members' clocks have reached, or all
+// reachable clocks if those are fewer. It advances about once a second.
 func (s NotificationSubstrate) Passed() int64 { return s.clock.Passed() }
 
 // Partitions returns the number of partitions.

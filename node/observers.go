@@ -5,7 +5,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/replica"
 )
 
-// ObserveStore adds a function that follows each write to the local store, including a failed one. Observers
+// ObserveStore registers a function to call after each write to the local store, even a failed one. Observers
 // run in the order in which they were added, and must not block or retain the entries. ObserveStore must be
 // called before Run and before any operation. It is for package server.
 func (n *Node) ObserveStore(observe func(entries []kv.Entry)) {

@@ -17,6 +17,6 @@ func (n *Node) Preview(ctx context.Context, change topology.Intent) (Forecast, e
 	return n.admin.Preview(ctx, change)
 }
 
-// IgnoreSpace returns a context under which Leave, Forget, SetReplicas and SetLayout begin a change even if it
-// does not fit. Otherwise they refuse it with kv.ErrFull.
+// IgnoreSpace returns a context under which Leave, Forget, SetReplicas and SetLayout begin a change even if the
+// members lack space for it. Otherwise they reject it with kv.ErrFull.
 func IgnoreSpace(ctx context.Context) context.Context { return topology.IgnoreSpace(ctx) }

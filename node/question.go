@@ -9,7 +9,8 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// Question is a call between nodes that a layer above this package defines. In and Out are sent as JSON.
+// Question defines a remote procedure call between nodes, for packages built on top of this one. In is the
+// request type and Out the response type. Both are sent as JSON.
 type Question[In, Out any] struct {
 	// Name identifies the question in the peer protocol. No other question may have the same name.
 	Name string
@@ -47,7 +48,7 @@ type Asker[In, Out any] struct{ untyped untypedAsker }
 // Members returns the other nodes that are up and support the question's level.
 func (a Asker[In, Out]) Members() []string { return a.untyped.members() }
 
-// Ask returns another node's answer, which is nil only with an error.
+// Ask sends the request to the named node, and returns its response. The response is nil only on error.
 func (a Asker[In, Out]) Ask(ctx context.Context, member string, in *In) (*Out, error) {
 	out := new(Out)
 	if err := a.untyped.ask(ctx, member, in, out); err != nil {

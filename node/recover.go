@@ -8,8 +8,9 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// announceRecovery writes [derived.BackdatedKey] if a member has recovered since its last write. That member refuses
-// incremental exports itself, but its disk may be replaced before the next backup.
+// announceRecovery records a recovery cluster-wide by writing [derived.BackdatedKey], unless that key is newer
+// than the last recovery. The recovered member rejects incremental exports itself, but would forget to if its
+// disk were replaced before the next backup.
 func (n *Node) announceRecovery(ctx context.Context) error {
 	cluster, _ := n.retention.Cluster(ctx) // Without a quorum, nothing was recovered.
 	if cluster.Recovered == 0 || !n.levels.Enabled(feature.CursorHistory) {

@@ -12,7 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// requests is the request path as the packages under internal use it.
+// requests adapts the node's request path to the interfaces of the packages under internal.
 type requests struct{ n *Node }
 
 // DoAll runs operations through [Node.DoAll], and returns only their results.

@@ -22,7 +22,8 @@ import (
 )
 
 const (
-	// resolveTimeout bounds how much later a client gets its error if no majority answers.
+	// resolveTimeout limits the time spent on determining a write's outcome, which delays the client's error if
+	// no majority answers.
 	resolveTimeout  = 3 * time.Second
 	maxInquiryPause = time.Second
 	// firstQueryTimeout limits the first queries, which must not wait for a replica that is paused.
@@ -32,8 +33,8 @@ const (
 // resolution determines the outcomes of a dispatch's failed writes, as package attempt describes.
 type resolution struct {
 	*dispatch
-	open     []int                 // the operations whose outcome is still unknown
-	barriers map[string]kv.Version // by key, once they are stored
+	open     []int                 // the indexes of the operations whose outcome is still unknown
+	barriers map[string]kv.Version // the version of each stored barrier, by key; see storeBarriers
 }
 
 // resolve determines the outcome of each sent operation for which it is unknown. It sets the real result if the
@@ -67,7 +68,7 @@ func (d *dispatch) resolve(ctx context.Context, sent []int) {
 	}
 	ctx, cancel := timelimit.WithProgress(ctx, resolveTimeout, d.n.transport.LastTransferOfAny) // a barrier rewrites the value
 	defer cancel()
-	if unanswered { // if a majority has the write, the key needs no new version
+	if unanswered { // Query the logs first, because no barrier is needed if a majority has the write.
 		r.inquire(ctx, firstQueryTimeout)
 	}
 	r.storeBarriers(ctx, above)
@@ -78,7 +79,9 @@ func (d *dispatch) resolve(ctx context.Context, sent []int) {
 	}
 }
 
-// storeBarriers stores a barrier for each open key, and gives up the operations whose barrier fails.
+// storeBarriers rewrites each unresolved key with a version that supersedes the failed attempt, so that a
+// delayed write can no longer take effect. If this barrier fails, the operations on its key keep their unknown
+// outcome.
 func (r *resolution) storeBarriers(ctx context.Context, above map[int]kv.Version) {
 	d := dispatch{n: r.n}
 	index := map[string]int{}
@@ -198,7 +201,8 @@ func replicasUnder(rings []*ring.Ring, key []byte) (members []*ring.Member, quor
 	return members, quorums
 }
 
-// decide closes the operations for which the logs heard so far suffice.
+// decide sets the result of each unresolved operation whose outcome follows from the logs received so far, and
+// removes it from r.open.
 func (r *resolution) decide(rings []*ring.Ring, heard map[uint64]replicaLog) {
 	byKey := map[string]*attempt.Evidence{}
 	r.open = slices.DeleteFunc(r.open, func(i int) bool {
@@ -222,7 +226,9 @@ func (r *resolution) decide(rings []*ring.Ring, heard map[uint64]replicaLog) {
 			r.results[i] = result
 		case attempt.NotApplied:
 			r.results[i] = kv.Result{Err: peer.NotSent(r.results[i].Err)}
-			// A claim contains the version that it replaces. Over an alias, that would take the key's version back.
+			// A barrier gives an unchanged value a new version, an alias, which the retried condition must also
+			// recognize. Transaction claims are excluded: a claim contains the version that it replaces, so
+			// writing it over an alias would move the key's version backward.
 			if op.If != nil && !claim.Is(&op.Entry) {
 				condition := *op.If
 				condition.Match = byKey[key].Aliases(condition.Match...)

@@ -21,9 +21,9 @@ type Reply struct {
 	Owner string // the name of the key's owner, or "" if no ring is known
 }
 
-// Do runs one operation, here or on a replica of its key. A value that is read here is appended to dst[:0].
-// Reply.Err is as in [kv.Result], or ErrNotReady, peer.ErrLate, ErrBadNeed or ctx's error. Do does not
-// retain op, its bytes or dst.
+// Do runs one operation, forwarding it to a replica of its key if necessary. A value that is read locally is
+// appended to dst[:0]. Reply.Err is one of the errors of [kv.Result], or ErrNotReady, peer.ErrLate, ErrBadNeed
+// or ctx.Err. Do does not retain op, its byte slices or dst.
 func (n *Node) Do(ctx context.Context, op *kv.Op, dst []byte) Reply {
 	if n.mayBeLegacy(op.Key) { // Only DoAll handles keys in the legacy format.
 		reply := n.DoAll(ctx, []kv.Op{*op})[0]

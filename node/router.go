@@ -25,7 +25,7 @@ type router struct {
 	space *space.Tracker
 }
 
-// rank is how suitable a replica is as coordinator.
+// rank rates a replica's suitability as coordinator. Lower is better.
 type rank int
 
 const (
@@ -35,9 +35,9 @@ const (
 	tried      // it has failed this operation
 )
 
-// coordinatorOf chooses a partition's coordinator, as an index into the members of s.Read: the first replica of
-// the best rank. If here is set, it prefers this node unless that is slow, and then a fit replica that is nearer.
-// It returns -1 if all were tried.
+// coordinatorOf chooses a partition's coordinator, and returns its index in the members of s.Read, or -1 if all
+// replicas have been tried. It normally picks the first replica with the best rank. If here is true, as for
+// reads, it prefers this node unless it is slow, and otherwise the nearest healthy replica.
 func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(at int) rank) int {
 	replicas := s.Read.Replicas(p)
 	members := s.Read.Members()
@@ -72,7 +72,7 @@ func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(
 	return best
 }
 
-// rankOf returns fit, slow or unfit.
+// rankOf rates a member as coordinator from its current health. It never returns tried.
 func (r *router) rankOf(m *ring.Member) rank {
 	if m.Storage == r.self.ID {
 		return r.ownRank()

@@ -18,7 +18,8 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// The limit of incoming peer connections. A node opens six for operations and one for probes, plus those of its control calls.
+// Incoming peer connections are limited to connsOfNode per known node, but at least minConns, plus
+// distance.ExtraConns. A node opens six connections for operations, one for probes, and more for control calls.
 const (
 	minConns    = 512
 	connsOfNode = 16

@@ -82,7 +82,8 @@ type MemberState struct {
 	Trouble                  string // why its store is unusable, or ""
 	Lacks                    string // why it is missing writes, or ""
 	Silent                   bool   // it did not answer, so its statistics are unknown
-	// Store and Console are as in client.Member.
+	// Store is the kind of store, such as memory or disk. Console is the address at which browsers reach the
+	// member. Each is "" if unknown.
 	Store, Console string
 	// Eviction is the eviction policy, and Evicted counts the keys evicted since the node started.
 	Eviction string
@@ -150,8 +151,9 @@ type Status struct {
 	Members []MemberState
 }
 
-// Status returns this node's view of the cluster, or what it waits for if it has no ring. The error is
-// always nil; other implementations may return one.
+// Status returns the state of the cluster as this node sees it. If the node has no ring yet, the result
+// explains what it is waiting for. The error is always nil, and exists for other implementations of this
+// method.
 func (n *Node) Status(ctx context.Context) (Status, error) {
 	view := n.pool.View()
 	held := n.monitor.All(ctx)
@@ -246,9 +248,9 @@ type Upkeep struct {
 	Hints    int64 // hints that this node holds for other members
 	Repaired int64 // entries that this node has repaired since it started, on any replica
 	Purged   int64 // tombstones removed from its store since it started
-	// OldestPromise is the start time of the oldest unfinished conditional write, or zero. Such a write blocks
-	// the repair of its key on this node. Writes that were interrupted before the node restarted are not
-	// included.
+	// OldestPromise is the earliest time since which some key has continuously had an unfinished conditional
+	// write, or zero. Such a write blocks the repair of its key on this node. Writes that were interrupted
+	// before the node restarted are not included.
 	OldestPromise time.Time
 	// Compares reports whether this node runs anti-entropy. Compared is when its last complete and
 	// successful round began, or zero.

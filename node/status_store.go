@@ -10,7 +10,8 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// storeOf returns a node's kind of store. If gossip leaves that open, the ring or the node's report may settle it.
+// storeOf returns a node's kind of store. If gossip does not give the exact kind, it tries to infer it from the
+// node's statistics or the ring.
 func storeOf(v *health.View, name string) storekind.Kind {
 	kind := ringrules.StoreOf(v.Pool, name)
 	if kind != storekind.Persistent && kind != storekind.Unknown {
@@ -26,7 +27,7 @@ func storeOf(v *health.View, name string) storekind.Kind {
 	return kind
 }
 
-// logMixedStores logs the warnings about stores that do not go together, until ctx is cancelled.
+// logMixedStores warns about unsuitable combinations of store kinds among the members, until ctx is canceled.
 func (n *Node) logMixedStores(ctx context.Context) error {
 	newest := func() *ring.Ring { return cmp.Or(n.NextRing(), n.Ring()) }
 	ringrules.LogMixedStores(ctx, newest, n.pool.View, n.logger)

@@ -16,8 +16,9 @@ type writeThrottle struct {
 	space     *space.Tracker
 }
 
-// delays reports whether an operation should wait for tombstone collection. It does if it may store a
-// value, and tombstones crowd this node's store, or so many of the key's replicas that the rest are no quorum.
+// delays reports whether an operation should wait for tombstone collection. That applies to writes of values if
+// tombstones take too much space in this node's store, or on so many of the key's replicas that the others
+// cannot form a quorum.
 func (t *writeThrottle) delays(op *kv.Op) bool {
 	if op.Verb != kv.Put && op.Verb != kv.Update {
 		return false

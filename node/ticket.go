@@ -21,15 +21,16 @@ const (
 	ticketWindow      = 400 * time.Millisecond
 	ticketWindowPerOp = 200 * time.Microsecond
 	maxTickets        = 4
-	// ticketReadings is the window while the hybrid clock is ahead of the wall clock, as after a
-	// restart. Then it advances only by one for each write.
+	// ticketReadings is the window in HLC ticks. It applies while the HLC is ahead of the wall clock, as after
+	// a restart, because the HLC then advances by only one tick per write.
 	ticketReadings = 1 << 20
-	// longWindowsFor is how long after an expiry all of a node's tickets have the longest window. Under overload, each
-	// write would otherwise pass through the queues several times.
+	// longWindowsFor is how long a node issues tickets with the longest window after one has expired. Under
+	// overload, each write would otherwise pass through the queues several times.
 	longWindowsFor = 10 * time.Second
 )
 
-// tickets issues the tickets of one dispatch; see package attempt.
+// tickets issues the tickets for one dispatch. A ticket identifies one attempt at a write, and limits the
+// versions that it can get, so that its outcome can be determined later; see package attempt.
 type tickets struct {
 	off      bool
 	expiries int
@@ -64,8 +65,9 @@ func (t *tickets) issue(n *Node, s *topology.State, ops []kv.Op, which []int) {
 	}
 }
 
-// noteExpiry records that some of the last tickets have expired. Only an expiry that took time is a sign of load; a
-// quick one comes from a clock that is ahead.
+// noteExpiry records that a coordinator has rejected some of the latest tickets as expired. That counts as a
+// sign of overload only if ticketWindow has really passed. An earlier rejection comes from a clock that is
+// ahead.
 func (t *tickets) noteExpiry(n *Node) {
 	t.expiries++
 	if now := time.Now(); now.Sub(t.issued) >= ticketWindow {
@@ -73,7 +75,7 @@ func (t *tickets) noteExpiry(n *Node) {
 	}
 }
 
-// doublings returns how often the window of the tickets that are being issued is doubled.
+// doublings returns the number of times to double the window for new tickets.
 func (t *tickets) doublings(n *Node) int {
 	if last := n.ticketExpired.Load(); last != nil && t.issued.Sub(*last) < longWindowsFor {
 		return maxTickets - 1
@@ -81,14 +83,15 @@ func (t *tickets) doublings(n *Node) int {
 	return t.expiries
 }
 
-// ticketLimit returns the limit for a number of tickets whose window starts at a Unix millisecond.
+// ticketLimit returns the HLC timestamp at which the tickets for a batch of count operations expire. start is
+// the beginning of their window, in Unix milliseconds.
 func (n *Node) ticketLimit(start int64, count, doublings int) uint64 {
 	window := min((ticketWindow+time.Duration(count)*ticketWindowPerOp)<<doublings, attempt.MaxWindow)
 	return max(kv.Reading(start+window.Milliseconds()), n.hlc.Last()+ticketReadings<<doublings)
 }
 
-// ticketExtensions returns the control call that grants a new window. The window starts at the
-// coordinator's time if its clock is ahead of this node's.
+// ticketExtensions returns the control call with which a coordinator asks this node to extend its tickets. The
+// new window starts at the coordinator's time if its clock is ahead of this node's.
 func (n *Node) ticketExtensions() member.Call[attempt.ExtensionRequest, attempt.Extension] {
 	return member.Call[attempt.ExtensionRequest, attempt.Extension]{
 		Question: attempt.ExtendQuestion,

@@ -21,12 +21,12 @@ import (
 type TransactionLayer interface {
 	// Expects reports whether an operation should go to Complete without trying its key's replicas.
 	Expects(op *kv.Op) bool
-	// Complete replaces the results, among those at the given indexes, that need the executor.
-	// The indexes ascend for each key.
+	// Complete examines the operations at the indexes in which. It runs those that need a transaction executor,
+	// and replaces their results. The indexes of operations on the same key are in ascending order.
 	Complete(ctx context.Context, ops []kv.Op, results []kv.Result, which []int)
-	// CorrectCounts returns the result of count, corrected for claims.
+	// CorrectCounts calls count, and adjusts the result for keys that transactions have claimed.
 	CorrectCounts(ctx context.Context, count func() ([]KeyCount, error)) ([]KeyCount, error)
-	// Receive answers a message of [Substrate.Send].
+	// Receive handles a message that another node has sent with [Substrate.Send], and returns the reply.
 	Receive(ctx context.Context, message []byte) ([]byte, error)
 }
 
@@ -148,8 +148,8 @@ func (s Substrate) Replicas(key []byte) []string {
 	return slices.Concat(ranked[:]...)
 }
 
-// Send returns another node's answer to a message. An urgent message overtakes others, and must be
-// answered without waiting. The errors are those of [peer.Client.DoWhileResponsive].
+// Send sends a message to another node's transaction layer, and returns the reply. An urgent message overtakes
+// others, and its handler must not block. The errors are those of [peer.Client.DoWhileResponsive].
 func (s Substrate) Send(ctx context.Context, name string, urgent bool, message []byte) ([]byte, error) {
 	if urgent {
 		return s.send(ctx, name, peer.Call{Lane: peer.Messages}, message)
@@ -174,7 +174,8 @@ func (s Substrate) send(ctx context.Context, name string, call peer.Call, messag
 	return call.Results[0].Entry.Value, cmp.Or(err, call.Results[0].Err)
 }
 
-// runWave dispatches operations, and lets the layer, if any, complete them before the next wave.
+// runWave dispatches one group of operations from waves. The transaction layer, if any, then completes those on
+// keys that transactions have claimed.
 func (d *dispatch) runWave(ctx context.Context, wave []int, layer TransactionLayer) {
 	if layer == nil {
 		d.start(ctx, wave)

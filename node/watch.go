@@ -18,7 +18,7 @@ const watchQuestion = "watch"
 // WatchLayer reports changes to watchers. Package server provides it; other programs do not implement it.
 type WatchLayer interface {
 	replica.Observer
-	// Answer answers a call of [WatchSubstrate.Ask].
+	// Answer handles a request that another node has sent with [WatchSubstrate.Ask].
 	Answer(ctx context.Context, request json.RawMessage) (any, error)
 }
 
@@ -71,11 +71,11 @@ func (s WatchSubstrate) Ask(ctx context.Context, member string, in, out any) err
 	return s.peers.Ask(ctx, member, watchQuestion, in, out)
 }
 
-// Flushes returns when each database was last flushed.
+// Flushes returns the HLC timestamp of each database's last flush, or 0 if it was never flushed.
 func (s WatchSubstrate) Flushes() [namespace.Databases]uint64 { return s.replica.FlushTimes() }
 
-// History returns the cluster's ID, or "" if it is unknown, and whether all members can resume from
-// cursors that identify it.
+// History returns the cluster ID, or "" if it is unknown. inCursors reports whether all members support watch
+// cursors that identify their cluster.
 func (s WatchSubstrate) History() (cluster string, inCursors bool) {
 	if state := s.keeper.State(); state != nil {
 		cluster = state.Cluster()
