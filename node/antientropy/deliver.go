@@ -8,7 +8,8 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/admission"
 )
 
-// deliver offers entries to a replica. It returns the state of each, unless it returns an error.
+// deliver writes entries to a replica, and returns whether each was stored, is no longer needed or is still
+// pending. The states may be missing if there is an error.
 func deliver(ctx context.Context, to Replica, entries []kv.Entry) ([]admission.Delivery, error) {
 	if d, ok := to.(admission.Deliverer); ok {
 		return d.Deliver(ctx, entries)

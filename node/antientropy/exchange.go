@@ -63,7 +63,7 @@ type exchange struct {
 	pair       *recent.Pair // It is nil if the replicas cannot compare recent entries.
 	onCompared func()       // It is nil, or called once for each partition that was compared.
 
-	// refusedDeletions has those keys of moved.Refused whose entries are tombstones.
+	// refusedDeletions holds the keys in moved.Refused whose entries are tombstones.
 	refusedDeletions [][]byte
 }
 
@@ -136,7 +136,7 @@ func (x *exchange) compare(ctx context.Context, chunk []int) {
 	}
 }
 
-// walkOne walks a partition and records the result.
+// walkOne compares one partition entry by entry, and records its success or failure.
 func (x *exchange) walkOne(ctx context.Context, d *difference) {
 	switch err := x.walk(ctx, d); {
 	case errors.Is(err, damage.ErrPartition): // The replica has answered, and may read the next partition.
@@ -149,7 +149,7 @@ func (x *exchange) walkOne(ctx context.Context, d *difference) {
 	}
 }
 
-// finish records that the streams have been given all differences of a partition.
+// finish records that a partition has been compared, and all its differences are queued for copying.
 func (x *exchange) finish(ctx context.Context, partition int) {
 	x.failing = 0
 	x.walked = append(x.walked, partition)

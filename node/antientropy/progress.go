@@ -13,8 +13,9 @@ type step struct {
 	partitions []int
 }
 
-// stepsOf divides a round. The replicas alternate, so that the work is spread evenly over the round even if only one
-// of them is behind. start, in [0,1), chooses the first partitions, so that nodes seldom copy the same entries at once.
+// stepsOf divides a repair round into steps. It alternates between the remote replicas, so that the work is
+// spread evenly even if only one of them is behind. start, in [0,1), selects the partitions to begin with, so
+// that nodes rarely copy the same entries at the same time.
 func stepsOf(pairs []Pair, start float64) []step {
 	var layers [][]step
 	for _, pair := range pairs {
@@ -29,7 +30,8 @@ func stepsOf(pairs []Pair, start float64) []step {
 	return slices.Concat(slices.Concat(layers[first:], layers[:first])...)
 }
 
-// roundProgress counts the comparisons of a round, one for each partition and replica. The zero value is no round.
+// roundProgress counts the comparisons of a round, one for each partition and replica. The zero value means
+// that no round is in progress.
 type roundProgress struct {
 	done, total int
 	estimator   progress.Estimator

@@ -11,18 +11,20 @@ import (
 // errHopeless stops the search for recent differences. The exchange has recorded the cause.
 var errHopeless = errors.New("the exchange cannot continue")
 
-// difference is a partition whose digests are not alike.
+// difference describes a partition whose digests differ between the two replicas, or are unknown.
 type difference struct {
 	recent.Difference
 	ofA, ofB *Digest
 }
 
-// explicable reports whether recent entries may account for the difference. An empty replica is filled by a walk.
+// explicable reports whether comparing only recent writes might resolve the difference. That requires both
+// digests to be known and nonempty. An empty replica needs a full copy.
 func (d *difference) explicable() bool {
 	return d.ofA.Known() && d.ofB.Known() && !d.ofA.Empty() && !d.ofB.Empty()
 }
 
-// exchangeRecent moves the recent entries that account for differences, and removes their buckets from those.
+// exchangeRecent tries to resolve differences by copying only recently written entries. It removes each bucket
+// that it resolves from its difference.
 func (x *exchange) exchangeRecent(ctx context.Context, differences ...*difference) {
 	var open []*recent.Difference
 	for _, d := range differences {
@@ -33,7 +35,7 @@ func (x *exchange) exchangeRecent(ctx context.Context, differences ...*differenc
 	if len(open) == 0 {
 		return
 	}
-	// After an error, the remaining buckets are walked. The walk reports a fault that persists.
+	// The error can be ignored: the remaining buckets are compared in full, which reports any lasting fault.
 	_ = x.pair.Explain(ctx, open, func(f recent.Finding) error {
 		if err := x.merge(ctx, listed(f.Partition, f.A), listed(f.Partition, f.B)); err != nil {
 			return err
@@ -46,7 +48,7 @@ func (x *exchange) exchangeRecent(ctx context.Context, differences ...*differenc
 		}
 		return nil
 	})
-	x.settle(ctx) // A walk may take long.
+	x.settle(ctx) // Flush now, because the full comparisons that follow may take a long time.
 }
 
 // listed returns a cursor over entries that are sorted by key.
@@ -54,7 +56,8 @@ func listed(partition int, entries []kv.Entry) *cursor {
 	return &cursor{partition: partition, only: recent.AllBuckets, page: entries, end: true}
 }
 
-// walkInTurn walks a large partition, unless another exchange has repaired it meanwhile.
+// walkInTurn waits a limited time for other exchanges to finish with a large partition, and then compares it
+// entry by entry if it still differs.
 func (x *exchange) walkInTurn(ctx context.Context, d *difference) {
 	release := x.pair.TakeTurn(ctx, d.Partition)
 	defer release()

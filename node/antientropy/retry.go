@@ -18,7 +18,7 @@ var retryBackoff = sleep.Backoff{First: 4 * time.Second, Max: 8 * time.Second}
 // persists or has gone.
 type failures struct {
 	task        *task.Task
-	unreadable  map[int]bool // Their digests could not be computed.
+	unreadable  map[int]bool // partitions whose digests could not be computed
 	unexchanged map[int]bool
 	cause       error // It is nil if there is nothing to retry.
 	retries     int
@@ -47,14 +47,14 @@ func (f *failures) add(set *map[int]bool, err error, partitions []int) {
 	}
 }
 
-// take starts an attempt, and returns the partitions that have failed.
+// take marks the start of a new attempt. It returns and clears the sets of failed partitions.
 func (f *failures) take() (unreadable, unexchanged map[int]bool) {
 	old := *f
 	*f = failures{task: old.task, retries: old.retries, began: time.Now()}
 	return old.unreadable, old.unexchanged
 }
 
-// report ends an attempt.
+// report marks the end of an attempt, and reports its outcome to the task.
 func (f *failures) report() {
 	f.took = time.Since(f.began)
 	f.task.Report(f.cause)

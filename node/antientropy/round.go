@@ -345,7 +345,8 @@ func (r *Repairer) repair(ctx context.Context, pair Pair, partitions []int, onCo
 				r.failed.addUnexchanged(fmt.Errorf("exchange with %s: %w", remote.Name(), err), partitions)
 				r.logFailure(ctx, "anti-entropy repair failed; will retry", err, "peer", remote.Name())
 			}
-			// The refused deletions may be what would free the replica's space. A value would get a new version in vain.
+			// Report only the rejected tombstones, which may free space on the replica. Rewriting a rejected
+			// value with a new version would not help.
 			if ofOneEntry(err) && len(x.refusedDeletions) > 0 {
 				r.work.Refused(ctx, x.refusedDeletions)
 			}
