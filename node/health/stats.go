@@ -96,7 +96,7 @@ type Change struct {
 	WaitingFor []string // names of the nodes that the rebalance is waiting for
 	// Reasons holds the errors that block nodes in WaitingFor, by name. It is nil if none has reported one.
 	Reasons map[string]string
-	// BytesToMove estimates the total bytes to copy, and BytesMoved how many have been copied. Both cover only
-	// the nodes that answered.
+	// BytesToMove estimates the total bytes to copy, and BytesMoved how many have been copied. Both are derived
+	// from the reports of the nodes that answered.
 	BytesToMove, BytesMoved int64
 }
