@@ -92,8 +92,8 @@ func newMajority(own *kv.Clock) *majority {
 // it differs from a majority of the members' clocks by more than kv.MaxAhead. Then it is their time.
 func (c *Clock) Now() int64 { return c.majority.now() }
 
-// Passed returns a time that has certainly passed, in Unix milliseconds. Values that expired before it may be
-// removed permanently.
+// Passed returns a time, in Unix milliseconds, that a majority of the members' clocks have reached, or all
+// reachable clocks if those are fewer. Values that have expired by then may be removed permanently.
 func (c *Clock) Passed() int64 { return c.majority.passed.Load() }
 
 // Await blocks until the other members' clocks have been polled once, for at most a second. Call it before
