@@ -93,11 +93,11 @@ func (s *Server) readBatch(elements *json.Decoder) ([]kv.Op, error) {
 	return ops, endOfJSON(elements, json.Delim(']'))
 }
 
-// endsEarly reports whether err says that the input has ended before the next element. From Go 1.27,
-// Decoder.More is true there.
+// endsEarly reports whether a decoding error means that the input ended before the next element. Since Go 1.27,
+// Decoder.More returns true for such truncated input.
 func endsEarly(d *json.Decoder, err error) bool {
 	_, syntax := errors.AsType[*json.SyntaxError](err)
-	rest, _ := io.ReadAll(d.Buffered()) // It is in memory.
+	rest, _ := io.ReadAll(d.Buffered()) // Reading from memory cannot fail.
 	return syntax && len(bytes.TrimSpace(rest)) == 0
 }
 

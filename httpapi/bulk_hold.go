@@ -10,7 +10,8 @@ import (
 // nginx stops forwarding a request body as soon as the response starts. So a half-duplex
 // import gets no response until its whole body has arrived.
 
-// maxHeld is the extra memory of a half-duplex import in bytes, for its body or its errors.
+// maxHeld is the number of extra bytes that a half-duplex import may buffer, for either its request body or its
+// delayed error lines.
 const maxHeld = 1 << 20
 
 // heldLines is the part of a response that waits for the end of the request body.

@@ -20,7 +20,7 @@ import (
 
 // clusterStatus serves GET /v1/cluster.
 func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
-	s.service.AwaitStartup(r.Context()) // Other urgent routes do not wait for it.
+	s.service.AwaitStartup(r.Context()) // Server.serve skips this wait for urgent routes.
 	ctx := s.deadline(r)
 	defer ctx.End()
 	// The executors are located concurrently, so that a silent member does not delay the request twice.
@@ -53,7 +53,7 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 	doc.Problems = append(doc.Problems, s.service.Transactions.OutageWarnings()...)
 	if c := status.Change; c != nil {
 		change := client.Change(*c)
-		change.WaitingFor = append([]string{}, c.WaitingFor...) // [] and not null
+		change.WaitingFor = append([]string{}, c.WaitingFor...) // Encode an empty list as [], not null.
 		doc.Change = &change
 	}
 	if at := status.LastRepair; !at.IsZero() {

@@ -19,9 +19,10 @@ import (
 
 const (
 	commandPath = "/v1/command"
-	// commandCheckPath is a route of its own, because an older node would ignore a parameter and run the command.
+	// commandCheckPath describes a command without running it. It is a separate route, because an older node would
+	// ignore a dry-run parameter and run the command.
 	commandCheckPath = commandPath + "/check"
-	// maxCommandArgs is the same limit as on a Redis connection.
+	// maxCommandArgs limits the number of arguments of a command. Redis connections have the same limit.
 	maxCommandArgs = 1 << 20
 )
 

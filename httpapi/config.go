@@ -45,7 +45,7 @@ type Limits struct {
 	Value      int // bytes of a value; 1 MiB by default
 	BatchOps   int // operations in a batch; 10,000 by default
 	BatchBytes int // bytes of a batch's body, and of POST /put; 16 MiB by default
-	InFlight   int // concurrent requests, excluding bulk loads and health checks; 4,096 by default
+	InFlight   int // concurrent requests; 4,096 by default; bulk loads and health checks are exempt
 	// Connections limits the open connections. Above the limit, the server closes the connections that have
 	// waited longest for their clients. The default is 65,536.
 	Connections int

@@ -12,8 +12,8 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// A client with a prefix may see the cluster's health and load, but not how many keys it holds, or
-// how large they are.
+// A client whose token is restricted to a key prefix may see the cluster's health and load, but not the number or
+// size of its keys.
 
 func seesCounts(w http.ResponseWriter) bool { return grantOf(w).CheckAllKeys() == nil }
 

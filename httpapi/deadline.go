@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// open returns the session of a request, which the caller closes. kept is the request's share of memory.
+// open starts a session for a request, and charges its memory to kept. The caller must close the session.
 func (s *Server) open(w http.ResponseWriter, r *http.Request, kept *room) *service.Session {
 	session := s.openWith(httpconn.Context(r), w, r, kept)
 	session.Timed(r.Method, w.(*response).route.path)
@@ -33,8 +33,8 @@ func (s *Server) deadline(r *http.Request) *httpconn.Timeout {
 	return httpconn.NewTimeout(httpconn.Context(r), from, timeout)
 }
 
-// timeLimit returns a request's timeout. If the request may write, that counts from its arrival at this
-// machine, because the process may have been paused since.
+// timeLimit returns a request's timeout and the time from which it counts. For a request that may write, that is
+// its arrival at this machine, because the process may have been paused since. For reads, from is zero.
 func (s *Server) timeLimit(r *http.Request) (from time.Time, timeout time.Duration) {
 	timeout = s.timeouts.Request
 	if asked, err := parseTimeout(r.Header); err == nil && asked > 0 { // parseNeeds reports an invalid header.

@@ -29,7 +29,8 @@ const (
 	// exportPage is the number of entries that an export requests at a time. It equals the number that a node
 	// scans per request, because matches that do not fit in the page would be discarded.
 	exportPage = 10_000
-	// minExportPage is the size at which a page that has timed out is not tried again.
+	// minExportPage is the smallest page size. A page that times out is retried with fewer entries, down to this
+	// size.
 	minExportPage = 32
 	// sinceOverlap is how far before the requested time an incremental export starts. A write can become visible
 	// later than its timestamp, by up to the operation's timeout plus the clock skew.
@@ -65,7 +66,8 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	session := s.openWith(r.Context(), w, r, new(room))
 	defer session.Close()
 	x := exporter{server: s, session: session, stream: s.newStream(w, valueNDJSON), versions: versions, heartbeat: func() error { return nil }}
-	// Below the feature level of transactions, an upgrade may still move keys to other partitions.
+	// Resuming relies on partition numbers. Until transactions are enabled, an upgrade may still move keys to
+	// other partitions.
 	if req.Since == 0 && session.Transactions.Enabled() == nil {
 		if err := s.applyResume(r, &req); err != nil {
 			return err
@@ -82,7 +84,7 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 		x.heartbeat = s.heartbeat(w, x.stream)
 	}
 	err = x.run(r, req)
-	// An intact collection can look damaged if the snapshot has not lasted.
+	// An intact collection can look damaged if the snapshot was lost, so other errors take precedence.
 	isDamaged := len(x.damaged) > 0 && (err == nil || isDamage(err))
 	switch {
 	case isDamaged:
@@ -237,7 +239,7 @@ func (x *exporter) entry(ctx context.Context, shot *txn.Snapshot, e *node.Listed
 		found.Value = bytes.Clone(e.Value)
 		x.damaged = append(x.damaged, found)
 	}
-	if shot.Frozen() { // It then checks whether the collection has changed.
+	if shot.Frozen() { // A frozen snapshot needs the error, to check whether the collection has changed.
 		return err
 	}
 	return nil
@@ -247,7 +249,7 @@ func isDamage(err error) bool {
 	return errors.Is(err, collection.ErrInvalid) || errors.Is(err, kv.ErrRefused)
 }
 
-// reportDamage makes status name the damaged keys, and returns the export's error.
+// reportDamage records the damaged keys for the cluster status, and returns the export's error.
 func (x *exporter) reportDamage() error {
 	var report unreadable.Report
 	for i := range x.damaged {

@@ -11,7 +11,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
-// serveReceipt handles an export's [backupproto.ReceiptHeader], and reports whether that completes the request.
+// serveReceipt handles an export's [backupproto.ReceiptHeader]. A backup uses receipts to prove that the cluster
+// has not been rolled back since the previous backup; see package lineage. done is true if the request only saves
+// a receipt, so that nothing is to be exported.
 func (s *Server) serveReceipt(w http.ResponseWriter, r *http.Request, session *service.Session) (done bool, err error) {
 	text := r.Header.Get(backupproto.ReceiptHeader)
 	if text == "" {
@@ -26,7 +28,7 @@ func (s *Server) serveReceipt(w http.ResponseWriter, r *http.Request, session *s
 	}
 	switch err := session.Transactions.Enabled(); {
 	case session.Transactions == nil, errors.Is(err, feature.ErrDisabled):
-		return false, nil // At that feature level, there are no internal keys.
+		return false, nil // Receipts are internal keys, which this feature level lacks.
 	case err != nil:
 		return false, err
 	}

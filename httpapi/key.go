@@ -192,7 +192,7 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 	return nil
 }
 
-// sessionOf opens the session of an exchange.
+// sessionOf opens x.session with the request's database and consistency level, and returns it.
 func (s *Server) sessionOf(w http.ResponseWriter, r *http.Request, x *exchange) *service.Session {
 	x.session = s.open(w, r, &x.body.room)
 	x.session.DB = x.db

@@ -52,12 +52,13 @@ type endpoint struct {
 	route, method string
 	// seconds and codes are set on first use, so that unused endpoints create no time series.
 	seconds atomic.Pointer[prometheus.Observer]
-	// codes holds the counter of a status below 600 at
-	// (status/100)*codesPerClass + status%100.
+	// codes caches the request counter for each status code below 600, at index (status/100)*codesPerClass +
+	// status%100.
 	codes [6 * codesPerClass]atomic.Pointer[prometheus.Counter]
 }
 
-// codesPerClass is more than the last two digits of any status we use.
+// codesPerClass is the number of cached counters per status class, such as 400 to 431. Other codes are looked up
+// each time.
 const codesPerClass = 32
 
 // endpointMethods lists the values of the method label. Any other method counts as "other", so that clients

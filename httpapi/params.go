@@ -113,8 +113,8 @@ func parseNeeds(h http.Header, query url.Values) (n service.Needs, err error) {
 	return n, err
 }
 
-// levelOfParameter returns the level that a value of the parameter consistency means. It accepts the
-// names that other stores have for the default guarantee.
+// levelOfParameter normalizes a value of the consistency parameter. It maps names that other databases use, such
+// as "strong", to "quorum".
 func levelOfParameter(value string) string {
 	level := strings.ToLower(value)
 	if slices.Contains([]string{"default", "strong", "consistent", "linearizable", "majority"}, level) {

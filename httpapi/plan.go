@@ -22,7 +22,7 @@ import (
 
 const (
 	ignoreSpaceParam = "ignore_space"
-	// maxPlannedNodes bounds the time and memory of a preview.
+	// maxPlannedNodes limits the nodes listed in a plan request, to bound its time and memory.
 	maxPlannedNodes = 256
 )
 
@@ -85,7 +85,8 @@ func (s *Server) planChange(w http.ResponseWriter, r *http.Request) error {
 	return s.writeJSON(w, doc)
 }
 
-// parseIntent rejects unknown parameters, because it would otherwise report that some other change fits.
+// parseIntent parses the topology change to preview. It rejects unknown parameters, because ignoring one would
+// preview a different change from the one intended.
 func parseIntent(query url.Values) (in topology.Intent, err error) {
 	var changes []string
 	for _, name := range slices.Sorted(maps.Keys(query)) {

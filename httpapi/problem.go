@@ -35,9 +35,8 @@ func (f failure) describe() (text string, until time.Time) {
 	return f.Error(), time.Time{}
 }
 
-// Meaning returns the error of package client that corresponds to an error of the node, and
-// whether a write that failed with it may have been applied. acked says that a replica
-// acknowledged the write.
+// Meaning maps a node's error to the corresponding sentinel error of package client. unclear reports whether a
+// write that failed with err may still have been applied. Set acked if any replica acknowledged the write.
 func Meaning(err error, acked bool) (means error, unclear bool) {
 	code, unknown := errclass.Of(err, acked)
 	return code.Err, unknown
@@ -95,7 +94,7 @@ func (s *Server) problem(r *http.Request, f failure) client.Problem {
 			break
 		}
 	}
-	if errors.Is(f.err, feature.ErrDisabled) { // its code's title blames the store
+	if errors.Is(f.err, feature.ErrDisabled) { // The default title would wrongly blame the store.
 		p.Title = feature.ErrDisabled.Error()
 	}
 	if errors.Is(f.err, service.ErrFailed) {

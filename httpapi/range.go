@@ -15,10 +15,10 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// keyRange is the keys that a request on /v1/keys selects.
+// keyRange describes the keys that a request to /v1/keys selects.
 type keyRange struct {
 	node.ListRequest
-	pattern []byte // empty for all keys
+	pattern []byte // a glob pattern, or empty to match all keys
 }
 
 // filter removes the keys that do not match the pattern.
@@ -50,7 +50,8 @@ func (s *Server) parseRange(query url.Values, by *auth.Grant) (keyRange, error) 
 // deletionParams are the query parameters of DELETE /v1/keys.
 var deletionParams = []string{"db", "prefix", "match", "start", "end", "cursor", "dry_run", "w", "consistency"}
 
-// parseDeletion is strict, because a misspelled parameter would delete more than intended.
+// parseDeletion parses the query of DELETE /v1/keys. It rejects unknown parameters, because ignoring a misspelled
+// one would delete more than intended.
 func (s *Server) parseDeletion(u *url.URL, by *auth.Grant) (req keyRange, dryRun bool, err error) {
 	query, err := parseQuery(u)
 	if err != nil {

@@ -10,12 +10,13 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 )
 
-// This file names the request that a client may have meant by an unknown path or method.
+// This file builds the errors for unknown paths and methods, which suggest the request that the client probably
+// meant.
 
 const (
-	// anyKey stands for a key that the request does not reveal.
+	// anyKey is the placeholder in a suggestion if the intended key is unknown.
 	anyKey = "{key}"
-	// maxEchoedKey is the length of the longest key that advice repeats.
+	// maxEchoedKey is the maximum length of a key that is quoted in a suggestion.
 	maxEchoedKey = 128
 )
 
@@ -50,8 +51,8 @@ func withoutVersion(path string) string {
 	return path
 }
 
-// similarRoute returns the route that has this path apart from its version, or that does what other systems
-// do at the path. It returns nil if there is none.
+// similarRoute returns the route that the client probably meant, or nil. It ignores version prefixes, and
+// recognizes the paths of other systems, such as /healthz.
 func similarRoute(routes []route, path string) *route {
 	synonyms := map[string]string{
 		"health": "readyz", "healthz": "readyz", "ready": "readyz",
@@ -86,7 +87,7 @@ func guessKey(path string) string {
 	return path
 }
 
-// keyAdvice names the request on a key that is closest to a method. The key is percent-encoded.
+// keyAdvice suggests the /v1/kv/ request that best matches method. key must be percent-encoded.
 func keyAdvice(method, key string) string {
 	if len(key) > maxEchoedKey {
 		key = anyKey
@@ -103,7 +104,8 @@ func keyAdvice(method, key string) string {
 	return "to read a key, use GET " + path
 }
 
-// request returns a method and the path of the route. The method is the preferred one, if the route has it.
+// request formats an example request for the route, such as "GET /v1/ring". It uses the preferred method if the
+// route supports it.
 func (rt *route) request(preferred string) string {
 	for _, method := range []string{preferred, http.MethodGet, http.MethodPost, http.MethodDelete} {
 		if _, ok := rt.methods[method]; ok {

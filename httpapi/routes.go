@@ -45,7 +45,7 @@ func get(needs auth.Permission, h handler) methods {
 	return methods{http.MethodGet: read(needs, h), http.MethodHead: read(needs, h)}
 }
 
-// probe also accepts OPTIONS, which is the default method of HAProxy's health checks.
+// probe returns the methods of a health check route. They include OPTIONS, which HAProxy uses by default.
 func probe(h handler) methods {
 	m := get(auth.Metrics, h)
 	m[http.MethodOptions] = m[http.MethodGet]

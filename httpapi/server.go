@@ -40,7 +40,7 @@ type Server struct {
 	limits   Limits
 	timeouts Timeouts
 	now      func() time.Time
-	node     Node // for the cluster's routes, and bulk loads
+	node     Node // used directly for cluster routes and bulk loads
 	service  *service.Service
 	receipts *lineage.Receipts
 
@@ -62,7 +62,7 @@ type Server struct {
 	conns        socket.ConnLimit
 	memory       *clientmem.Memory
 
-	stopping   context.Context // done once the server drains
+	stopping   context.Context // canceled when shutdown starts
 	beginDrain context.CancelFunc
 }
 

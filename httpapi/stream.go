@@ -38,7 +38,7 @@ const heartbeatInterval = 5 * time.Second
 // heartbeat returns a function that sends a blank line, at most once per heartbeatInterval. An
 // export that matches few keys would otherwise be silent for its whole scan.
 func (s *Server) heartbeat(w http.ResponseWriter, st *stream) func() error {
-	w.Header()["X-Accel-Buffering"] = []string{"no"} // or nginx would hold the lines back
+	w.Header()["X-Accel-Buffering"] = []string{"no"} // Otherwise nginx would buffer the heartbeats.
 	last := s.now()
 	return func() error {
 		if s.now().Sub(last) < heartbeatInterval {

@@ -25,7 +25,8 @@ import (
 
 const watchPath = "/v1/watch"
 
-// grantAge is how long a watch may go on after its token is revoked.
+// grantAge is how long a watch trusts its last authorization, and so how long it may send events after its token
+// is revoked.
 const grantAge = time.Second
 
 const (
@@ -35,10 +36,11 @@ const (
 	lastWrite = time.Second
 )
 
-// eventBuffers holds *bufio.Writer, so that an idle watch needs none.
+// eventBuffers pools *bufio.Writer values, so that an idle watch holds no buffer.
 var eventBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, eventBuffer) }}
 
-// parseWatch is strict, because a misspelled parameter would watch all keys.
+// parseWatch parses the options of GET /v1/watch. It rejects unknown parameters, because ignoring a misspelled one
+// could watch all keys.
 func parseWatch(r *http.Request) (opts client.WatchOptions, err error) {
 	query, err := parseQuery(r.URL)
 	if err != nil {
@@ -50,7 +52,7 @@ func parseWatch(r *http.Request) (opts client.WatchOptions, err error) {
 			return opts, invalid("unknown or repeated parameter %q: want %s", name, strings.Join(known, ", "))
 		}
 	}
-	// A browser reconnects with the original URL, so its header is the newer cursor.
+	// A browser reconnects with the original URL, so Last-Event-ID overrides the cursor parameter.
 	opts = client.WatchOptions{Key: query.Get("key"), Prefix: query.Get("prefix"), Cursor: cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("cursor"))}
 	if query.Has("key") && opts.Key == "" {
 		return opts, invalid("key is empty; to watch all keys, omit it")
@@ -87,7 +89,7 @@ func (s *Server) watchKeys(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	defer context.AfterFunc(s.stopping, func() { cancel(watch.ErrStopped) })()
-	if s.service.Watches == nil { // a node that is opening its store has none yet, and its clients must retry
+	if s.service.Watches == nil { // The node may still be opening its store. Return a retryable error then.
 		if err := s.node.Ready(); err != nil {
 			return err
 		}
@@ -190,7 +192,8 @@ func (st *eventStream) authorize() error {
 	return st.permitted()
 }
 
-// Write sends b in pieces, so that a slow client's progress shows.
+// Write sends b in chunks and reports progress after each, so that a slow client is not mistaken for a stalled
+// one.
 func (st *eventStream) Write(b []byte) (written int, err error) {
 	if !st.begun {
 		st.begun = true
@@ -218,7 +221,8 @@ func (st *eventStream) extendDeadline() {
 	}
 }
 
-// end limits all further writes, so that a stalled client neither delays a shutdown nor keeps its events in memory.
+// end sets a short, final write deadline, so that a stalled client neither delays shutdown nor keeps its events in
+// memory.
 func (st *eventStream) end() {
 	st.mu.Lock()
 	defer st.mu.Unlock()

@@ -15,9 +15,10 @@ import (
 //
 // All others are ignored, such as trace_id, and options such as raw or stale that concern only reads.
 
-// foreignOption is a group of parameters with the same equivalent here.
+// foreignOption is a group of query parameters from other systems or routes, which are rejected with the same
+// advice.
 type foreignOption struct {
-	names  string // separated by spaces, and folded as by foldName
+	names  string // space-separated parameter names, normalized by foldName
 	advice string
 	// neutral lists the values that ask for the default behavior.
 	neutral []string
@@ -79,8 +80,8 @@ var foreignOptions = []foreignOption{
 	{names: "ns namespace partition", advice: "separate keys with db or a key prefix", neutral: []string{"", "default"}},
 }
 
-// checkWriteParams returns an error for a parameter that must not be ignored. accepted lists those
-// that the action reads.
+// checkWriteParams returns an error if a write has an unsupported query parameter that is unsafe to ignore.
+// accepted lists the parameters that the handler supports.
 func checkWriteParams(r *http.Request, to *route, accepted []string) error {
 	query, err := parseQuery(r.URL)
 	if err != nil || len(query) == 0 {
