@@ -54,8 +54,8 @@ func (t *session) next(calls []wireCall) (c wireCall, rest []wireCall) {
 	return c, rest
 }
 
-// servedTogether returns how many of the first operations may be served at once. Writes of both kinds go
-// together, so that they can share their rounds.
+// servedTogether returns how many leading operations may form one batch. Reads are never mixed with writes.
+// Conditional and plain writes are, so that they can share round trips to the replicas.
 func servedTogether(ops []kv.Op) int {
 	isRead := kindOf(&ops[0]) == reading
 	limit := maxFrameOps
@@ -241,14 +241,14 @@ func (t *session) flush(last bool) error {
 
 // holdsTooMuch reports whether the session must not keep its memory for the next frame.
 func (t *session) holdsTooMuch() bool {
-	if t.role == extraConn { // Together, they could hold the whole budget.
+	if t.role == extraConn { // There are enough extra connections to exhaust the budget.
 		return t.held > 0
 	}
 	size := t.server.cfg.Memory.of(t.lane).Size()
 	return size > 0 && t.held > size/8
 }
 
-// endReply completes a reply frame with this node's state.
+// endReply fills in a reply frame's header: the clocks, and whether this node is partitioned or slow.
 func (t *session) endReply(frame []byte, last bool) {
 	cfg := &t.server.cfg
 	endReply(frame, cfg.Clock.Last(), cfg.Clock.Now(), last)

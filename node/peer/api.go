@@ -50,7 +50,7 @@ const (
 	ReplicaWrites Lane = 3
 	// Messages carries Pub/Sub messages. Nodes that predate this lane reject it, and receive no messages.
 	Messages Lane = 4
-	// Transactions carries requests to the executor; see feature.Transactions.
+	// Transactions carries requests to the node that executes transactions; see feature.Transactions.
 	Transactions Lane = 5
 )
 
@@ -74,9 +74,9 @@ type Call struct {
 	Ops        []kv.Op
 	// Results must have the same length as Ops. Serving the call fills it in.
 	Results []kv.Result
-	// Room limits the total size of the values in Results, in bytes; 0 means no limit. The first read is served
-	// regardless of its size, and later reads that do not fit fail with ErrLater. The limit also applies to
-	// writes that return values: none is performed after the first ErrLater.
+	// Room is a soft limit on the total size of the values in Results, in bytes; 0 means no limit. The first read
+	// is served regardless of its size. Once the limit is reached, the remaining reads fail with ErrLater. The
+	// limit also applies to writes that return values: none is performed after the first ErrLater.
 	Room int
 }
 
@@ -111,8 +111,8 @@ type ScanRequest struct {
 	// rebalance.
 	Compare uint64
 
-	// Ranges, if not empty, replaces Prefix, enables Order, and asks for ScanPage.Flushed. Release
-	// 5c5d0bd rejects it. Prefix may then hold a hint that lets the node omit unchanged entries.
+	// Ranges, if not empty, selects the keys in place of Prefix, which may then hold a hint that lets the node
+	// omit unchanged entries. Order and ScanPage.Flushed apply only to such scans. Release 5c5d0bd rejects them.
 	Ranges kv.Ranges
 	Order  ScanOrder
 }
@@ -124,11 +124,12 @@ type ScanPage struct {
 	// examined. The scan is complete once NextPartition >= ScanRequest.Until.
 	NextPartition int
 	NextFrom      []byte
-	// Bound, if not empty, is the key from which a scan ByKey has left entries out.
+	// Bound, if not empty, is the exclusive upper bound of a ByKey page. Keys from Bound on were omitted.
 	Bound []byte
 	// Flushed has the replica's flush time of each database. It is empty if there was no flush.
 	Flushed []uint64
-	// Mark is the replica's highest collection mark after a scan of Ranges, or 0.
+	// Mark is the replica's highest GC mark (see replica.Replica.Mark), or 0. It is set only if the request has
+	// Ranges.
 	Mark uint64
 }
 

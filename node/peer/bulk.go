@@ -19,7 +19,7 @@ import (
 // headerWithhold, in the handshake of a stream, asks the peer to withhold large values.
 const headerWithhold = "Thunderdb-Withhold"
 
-// onlyReads reports whether the calls of a lane can be repeated.
+// onlyReads reports whether the lane carries only reads, which are safe to repeat.
 func (l Lane) onlyReads() bool { return l == Reads || l == ReplicaReads }
 
 // isBulk reports whether a call of the given size takes the bulk connection.
@@ -27,14 +27,16 @@ func isBulk(call *Call, size int) bool {
 	return call.Bulk || size >= timelimit.LargeTransfer && call.Lane != Transactions
 }
 
-// withhold replaces a result that has a large value. No other result with ErrLater has Existed set.
+// withhold replaces a result that has a large value with a marker, which tells the client to retry on the bulk
+// connection. The marker is ErrLater with Existed set, a combination that no other result has.
 func withhold(r *kv.Result) {
 	if len(r.Entry.Value) >= timelimit.VeryLargeTransfer {
 		*r = kv.Result{Err: ErrLater, Existed: true}
 	}
 }
 
-// repetition returns the call to make if the peer has withheld a value of a finished one, and otherwise nil.
+// repetition returns a copy of a completed call for the bulk connection if the peer withheld any value. Otherwise
+// it returns nil.
 func repetition(call *Call) *Call {
 	isWithheld := func(r kv.Result) bool { return r.Existed && errors.Is(r.Err, ErrLater) }
 	if call.Bulk || !call.Lane.onlyReads() || !slices.ContainsFunc(call.Results, isWithheld) {
@@ -45,8 +47,8 @@ func repetition(call *Call) *Call {
 	return &again
 }
 
-// timeout returns how long a call may take if its context has no deadline. A peer that is silent fails it
-// much sooner.
+// timeout returns how long a call may take if its context has no deadline. A call to an unresponsive peer fails
+// much sooner, after ClientConfig.Stall.
 func (c *Client) timeout(call *Call) time.Duration {
 	size := callSize(call)
 	if call.Bulk && call.Lane.onlyReads() {

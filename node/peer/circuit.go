@@ -16,7 +16,7 @@ const (
 // further failure, and then allows one attempt. Any reply closes it. The zero value is closed.
 type circuit struct {
 	err      error // the last failure; nil while closed
-	failures int   // It counts the failures since the last answer.
+	failures int   // number of failures since the last reply
 	until    time.Time
 }
 

@@ -38,8 +38,8 @@ type Client struct {
 	full    error       // preallocated error for a full queue
 
 	suspected   atomic.Int64 // the client's age when the peer was last found unresponsive; see Suspect
-	failed      atomic.Int64 // its age when a connection last failed
-	transferred atomic.Int64 // its age when a transfer last made progress; see progress.go
+	failed      atomic.Int64 // the client's age when a connection last failed
+	transferred atomic.Int64 // the client's age when a large transfer last made progress; see progress.go
 	reports     cutOffReports
 	slow        atomic.Bool // whether the peer reports that it is slow; see Slow
 	timing      probeTiming
@@ -66,7 +66,7 @@ func NewClient(cfg ClientConfig, name, addr string, storage uint64) *Client {
 
 // Do performs a call on the peer. If it returns nil, call.Results holds the outcome of each operation.
 // Otherwise the outcomes are unknown, the results must be ignored, and the error is one of:
-//   - ErrUnavailable: the peer was unreachable or shut down, or the call was still queued at its deadline
+//   - ErrUnavailable: the peer was unreachable, the connection broke, or the call was still queued at its deadline
 //   - ErrForeign: a different node answered at the peer's address
 //   - ErrOverloaded: the queue stayed full until the deadline (replica lanes fail without waiting)
 //   - kv.ErrTooLarge: an operation exceeds the maximum frame size
@@ -78,7 +78,8 @@ func (c *Client) Do(ctx context.Context, call *Call) error {
 	return c.complete(ctx, call, c.doOnce(ctx, call))
 }
 
-// complete returns the error of a call that has ended with err. It first fetches any values that were withheld.
+// complete finishes a call whose first attempt returned err. If the peer withheld large values, it repeats the
+// call on the bulk connection.
 func (c *Client) complete(ctx context.Context, call *Call, err error) error {
 	if err != nil {
 		return err
@@ -101,7 +102,7 @@ func (c *Client) doOnce(ctx context.Context, call *Call) error {
 	if p == nil {
 		return err
 	}
-	// The call's own timer is reused, so it costs less than one of ctx.
+	// Waiting on the call's pooled timer is cheaper than making ctx create one.
 	if p.endsWithin(time.Until(deadline), httpconn.Cancelled(ctx)) {
 		return c.calls.put(p)
 	}
@@ -150,7 +151,7 @@ func (c *Client) begin(ctx context.Context, call *Call, deadline time.Time) (*pe
 		return nil, err
 	}
 	if s != nil {
-		runtime.Gosched() // runnable goroutines may add their calls to the frame, which costs much more than a call
+		runtime.Gosched() // Let other goroutines add their calls first, because a frame costs much more than a call.
 		s.transmit()
 	}
 	return p, nil
@@ -188,7 +189,7 @@ func (c *Client) abandon(ctx context.Context, p *pending) error {
 func (c *Client) Silent(now time.Time) time.Duration {
 	age, longest := c.age(now), time.Duration(0)
 	for _, l := range c.lanes.all() {
-		if !l.carriesTimedProbes() { // No request waits behind those.
+		if !l.carriesTimedProbes() { // A late probe delays no request.
 			longest = max(longest, l.silent(age))
 		}
 	}
@@ -199,7 +200,8 @@ func (c *Client) Silent(now time.Time) time.Duration {
 // replica rejects calls from such a peer with [ErrClock].
 func (c *Client) Ahead() bool { return c.ahead.Load() }
 
-// age returns how old the client is at now, in nanoseconds; never 0.
+// age converts now to nanoseconds since the client was created. The result is never 0, so that 0 can mean "never"
+// in timestamps.
 func (c *Client) age(now time.Time) int64 { return 1 + int64(now.Sub(c.born)) }
 
 // check returns an error if a call is invalid, or has an operation that is too large for a frame.

@@ -51,8 +51,9 @@ type Identity struct {
 	// Levels returns the node's feature levels; nil means all 0. It is called for every connection and every
 	// frame served.
 	Levels func() membership.Levels
-	// Witness, if set, exchanges notes with each peer before anything else, and refuses all peers once it has found that
-	// the store is an old copy. Only package node can set it.
+	// Witness, if set, detects that this node's store was rolled back to an old copy. It compares saved positions
+	// with each peer during the handshake. After it finds a rollback, all peer traffic is rejected. Only package
+	// node can set it.
 	Witness *witness.Witness
 	// Secret is the only secret if Secrets is nil.
 	//
@@ -69,8 +70,8 @@ type ClientConfig struct {
 	Clock  *kv.Clock    // If nil, a new clock is used.
 	Logger hclog.Logger // If nil, nothing is logged.
 	Dial   DialFunc     // If nil, plain TCP is used.
-	// Removed, if set, reports whether the ring is known not to contain a store. A [Directory] does not
-	// count its node when it looks for a majority.
+	// Removed, if set, reports whether the node with a storage ID is known to be outside the ring. A [Directory]
+	// ignores such nodes when it checks that a majority is reachable.
 	Removed func(storage uint64) bool
 
 	// Timeout is the deadline of a call whose context has none; 0 means 10 s. A large call gets more time.
@@ -163,7 +164,7 @@ func (cfg ServerConfig) withDefaults() ServerConfig {
 	setDefault(&cfg.Stall, timelimit.Of(defaultStall))
 	setDefault(&cfg.Drain, defaultDrain)
 	if cfg.Directory == nil {
-		cfg.Directory = new(Directory) // It never finds the node slow.
+		cfg.Directory = new(Directory) // An empty directory never reports the node as slow.
 	}
 	if cfg.Conns == nil {
 		cfg.Conns = func() int { return defaultConns }

@@ -32,8 +32,8 @@ func (d *Directory) setCutOff(cutOff bool) {
 	}
 }
 
-// reachability is what a directory has observed of its members, in intervals of probeEvery. Intervals are
-// counted, not measured: this process may be the one that was paused.
+// reachability tracks how long each member has been unresponsive. Each check adds probeEvery instead of the
+// elapsed time, so that a pause of this process is not blamed on the members.
 type reachability struct {
 	removed func(storage uint64) bool // see ClientConfig.Removed
 	members map[*Client]*observed
@@ -45,7 +45,8 @@ type observed struct {
 	silent time.Duration // how long a reply has been outstanding
 }
 
-// check ends an interval, and reports whether the node is cut off. It sends no probes in a healthy cluster.
+// check runs every probeEvery, and reports whether this node fails to reach a majority. It probes unresponsive
+// members, and sends nothing in a healthy cluster.
 func (r *reachability) check(links map[string]*link, now time.Time) bool {
 	members, reached, probeAll := 1, 1, false
 	r.silent += probeEvery
@@ -77,7 +78,8 @@ func (r *reachability) check(links map[string]*link, now time.Time) bool {
 	return reached <= members/2
 }
 
-// counts reports whether a link leads to a member. The last gossip of a node that is gone may still call it one.
+// counts reports whether a link's node counts toward the majority. Stale gossip may still describe a removed node
+// as a member.
 func (r *reachability) counts(l *link) bool {
 	return l.member && (r.removed == nil || !r.removed(l.storage))
 }
@@ -99,8 +101,9 @@ func (r *reachability) observe(c *Client, now time.Time) *observed {
 	return o
 }
 
-// cutOffReports holds the client's age at the first and the last of consecutive replies in which the
-// peer said that it is cut off. first is 0 if its last reply did not.
+// cutOffReports tracks a run of consecutive replies in which the peer reported that it cannot reach a majority.
+// first and last are the times of the run's ends, as returned by Client.age. first is 0 if the latest reply had no
+// such report.
 type cutOffReports struct{ first, last atomic.Int64 }
 
 func (r *cutOffReports) note(cutOff bool, age int64) {
@@ -112,8 +115,8 @@ func (r *cutOffReports) note(cutOff bool, age int64) {
 	}
 }
 
-// CutOff reports whether the peer's last reply said that it reaches no majority of the members, while
-// this node does.
+// CutOff reports whether the peer's last reply said that it cannot reach a majority of the members. It returns
+// false if this node cannot reach a majority either.
 func (c *Client) CutOff() bool {
 	return c.reports.first.Load() != 0 && (c.cfg.cutOff == nil || !c.cfg.cutOff.Load())
 }

@@ -2,7 +2,8 @@ package peer
 
 import "github.com/thunderdb/thunderdb/node/internal/distance"
 
-// distancesOf returns the table in which a pool's directory publishes its distances. The pool of package node has one.
+// distancesOf returns the pool's table of round-trip times to peers, or a new table if the pool has none. The pool
+// of package node has one.
 func distancesOf(pool Pool) *distance.Table {
 	if measured, ok := pool.(interface{ Distances() *distance.Table }); ok {
 		return measured.Distances()

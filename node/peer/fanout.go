@@ -12,7 +12,7 @@ import (
 // Fanout starts calls to several peers, without a goroutine or a timer for each. The zero value is ready to
 // use. It is not safe for concurrent use.
 type Fanout struct {
-	idle []*stream // reserved by Add, until Send
+	idle []*stream // idle streams that Add has reserved and Send must transmit on
 }
 
 // Add queues a call. The caller must call Send before it waits for anything.
@@ -48,7 +48,8 @@ func (f *Fanout) Add(c *Client, call *Call, deadline time.Time, done func(error)
 	return err
 }
 
-// Send sends the calls that found their connections idle. The others follow the frames in flight.
+// Send transmits the added calls whose connections were idle. Calls on busy connections are sent automatically
+// after the frame in flight.
 func (f *Fanout) Send() {
 	if len(f.idle) > 0 {
 		runtime.Gosched() // see Client.begin

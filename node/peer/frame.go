@@ -27,8 +27,8 @@ const (
 	// growStep limits the first allocation for a frame's body, in bytes. The length prefix is not trusted, so
 	// the buffer grows further only as data arrives.
 	growStep = 1 << 20
-	// writeStep is how many bytes are written under one deadline, which is at least half a stall time away.
-	// That allows for timelimit.MinTransferRate.
+	// writeStep is the number of bytes written under one deadline, which is at least half the stall timeout away.
+	// It is small enough for a link as slow as timelimit.MinTransferRate.
 	writeStep = 96 << 10
 )
 
@@ -99,7 +99,8 @@ func hasFrame(r *bufio.Reader) bool {
 	return uint64(r.Buffered()-lengthSize) >= uint64(binary.BigEndian.Uint32(head))
 }
 
-// maxArrival is how far the arrival of a frame may fall behind timelimit.MinTransferRate.
+// maxArrival is the time allowed for receiving a frame, in addition to the time that its bytes take at
+// timelimit.MinTransferRate.
 const maxArrival = 30 * time.Second
 
 // stallReader detects a sender that stalls in the middle of a frame. Between begin and end, a read fails if no

@@ -21,7 +21,7 @@ type lane struct {
 	c       *Client
 	id      Lane
 	channel uint8
-	bulk    bool // see bulk.go
+	bulk    bool // whether the lane is for large calls; see bulk.go
 
 	// These times are for Client.Silent. They are in nanoseconds since the client was created.
 	asked atomic.Int64 // when the lane last became busy; 0 while it is idle

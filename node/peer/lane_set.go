@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// laneSet holds a client's lanes: channel 0 of each, in order, and then the other channels and bulk
-// connections that calls have used. It is safe for concurrent use.
+// laneSet holds a client's lanes. The first laneCount elements are the default lanes, indexed by Lane. Lanes for
+// other channels and for bulk calls are appended on first use. It is safe for concurrent use.
 type laneSet struct {
 	lanes atomic.Pointer[[]*lane]
 

@@ -20,7 +20,8 @@ func levelOf(h http.Header) uint32 {
 	return uint32(level)
 }
 
-// acceptsLevel returns ErrForeign if a peer that supports a level is too old for this node.
+// acceptsLevel returns ErrForeign if level, the highest that the peer supports, is below the feature level that
+// this node requires.
 func (id *Identity) acceptsLevel(peer string, level uint32) error {
 	if required := id.Levels().Required; level < required {
 		return fmt.Errorf("%w: the cluster requires feature level %d, and the version on %s supports %d: upgrade it",

@@ -14,7 +14,8 @@ import (
 //     sender cannot rely on its writes, because the kernel of a paused peer still takes them.
 //  2. Those replies count as progress, and so do the bytes of a large request, reply or scan.
 
-// reportProgress applies rule 1 to the current frame until stop is called.
+// reportProgress sends a heartbeat every probeEvery while the current frame is arriving or being served (rule 1),
+// until stop is called.
 func (t *session) reportProgress() (stop func()) {
 	stopped := make(chan struct{})
 	var reporting sync.WaitGroup

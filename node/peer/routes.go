@@ -53,7 +53,7 @@ func (s *Server) guard(next http.HandlerFunc) http.HandlerFunc {
 			return
 		}
 		err := receiveNote(r.Header, &s.cfg.Self)
-		addNote(w.Header(), &s.cfg.Self, storageOf(r.Header, headerStorage)) // The caller may be an even older copy.
+		addNote(w.Header(), &s.cfg.Self, storageOf(r.Header, headerStorage)) // Send it even after an error, because the caller may be rolled back too.
 		if err != nil {
 			fail(w, statusOf(err), err)
 			return

@@ -11,8 +11,8 @@ const (
 	// ByKey selects the smallest keys of all partitions scanned; see ScanPage.Bound. They are still
 	// returned in the order of (partition, key).
 	ByKey ScanOrder = 1
-	// ByHash is ByPartition with the key's ScanHash, big-endian, in front of every key in From,
-	// NextFrom and the entries. A position in this order fits into an integer.
+	// ByHash orders entries by partition and then by [ScanHash], so that a cursor fits in an integer. Every key in
+	// From, NextFrom and the entries is prefixed with its big-endian hash.
 	ByHash ScanOrder = 2
 )
 
@@ -22,7 +22,7 @@ const ScanHashSize = 4
 // ScanHash orders the keys of a partition for ByHash.
 func ScanHash(key []byte) uint32 { return uint32(xxhash.Sum64(key) >> 32) }
 
-// Key returns the stored key, given the key of an entry in a page of this order.
+// Key returns the stored key for a key from a scan page. It strips the hash prefix if the order is ByHash.
 func (o ScanOrder) Key(key []byte) []byte {
 	if o == ByHash {
 		return key[min(ScanHashSize, len(key)):]

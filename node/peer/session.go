@@ -42,7 +42,7 @@ type session struct {
 	peer        string // the name of the caller
 	wantStorage uint64 // the storage ID that the caller expects, or 0 for any
 	level       uint32 // the feature level that the caller supports
-	withholds   bool   // see bulk.go
+	withholds   bool   // whether large values are left for the bulk connection; see bulk.go
 	conn        net.Conn
 	end         time.Time // when the connection reaches its maximum age
 	from        stallReader

@@ -9,8 +9,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 )
 
-// A slow node answers often enough to escape the suspicion of suspect.go. It is handled like a node that is
-// cut off, so that there is one verdict on it, and not one for each observer:
+// A slow node still responds often enough to pass the checks in suspect.go. As in cutoff.go, the node diagnoses
+// itself, so that all its peers act on the same verdict:
 //
 //  1. Each node times its probes of a few members, and compares its delays with theirs (slow_probe.go).
 //  2. While it finds itself slow, each of its replies says so. Callers then prefer other nodes.
@@ -23,14 +23,15 @@ const transferEffect = 2 * time.Second
 type ownSpeed struct {
 	verdict atomic.Pointer[slowness.Verdict] // It is nil while the node is healthy.
 	delays  atomic.Pointer[slowness.Delays]  // It is nil before the first measurement.
-	doubt   chan struct{}                    // It is signalled when a call or a probe is late.
+	doubt   chan struct{}                    // It is signaled when a call or a probe is late, to make probes more frequent.
 	uploads uploads
 }
 
 // Slow reports whether the peer's last reply said that it is much slower than the other members.
 func (c *Client) Slow() bool { return c.slow.Load() }
 
-// noteSlow records what a reply says. It writes the flag only if that changes, because all requests read it.
+// noteSlow records whether a reply reported the peer as slow. It writes the flag only on a change, to avoid cache
+// contention with the requests that read it.
 func (c *Client) noteSlow(slow bool) {
 	if c.slow.Load() != slow {
 		c.slow.Store(slow)
@@ -41,8 +42,8 @@ func (c *Client) noteSlow(slow bool) {
 // slow node. It is for package node, and the caller must not change the result.
 func (d *Directory) Slowness() *slowness.Verdict { return d.speed.verdict.Load() }
 
-// WatchSpeed keeps [Directory.Slowness] current until ctx ends. storeLatency returns how long a small durable
-// write takes at present. recovered is called just before the node gets its work back.
+// WatchSpeed keeps [Directory.Slowness] up to date until ctx is done. storeLatency returns the current latency of
+// a small durable write. recovered is called just before the node stops reporting itself as slow.
 func (d *Directory) WatchSpeed(ctx context.Context, storeLatency func() time.Duration, recovered func()) error {
 	p := prober{d: d, storeLatency: storeLatency}
 	var tracker slowness.Tracker
@@ -91,7 +92,7 @@ func (d *Directory) transferring(now time.Time) bool {
 	return d.speed.uploads.recent(now)
 }
 
-// uploads tracks the large replies that a node sends, which its clients know nothing about.
+// uploads tracks the large replies that this node's Server sends. Client.LastTransfer does not cover them.
 type uploads struct {
 	mu     sync.Mutex // It guards the fields below.
 	active int

@@ -7,7 +7,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 )
 
-// cpuMeter measures how much of its CPU limit the process uses. The zero value is ready for one goroutine.
+// cpuMeter measures how much of its CPU limit the process uses. The zero value is ready to use. It is not safe for
+// concurrent use.
 type cpuMeter struct {
 	readings []cpuReading // They span the last slowness.Window, oldest first.
 	usage    slowness.CPUUsage
@@ -35,7 +36,7 @@ func (m *cpuMeter) measure(now time.Time) slowness.CPUUsage {
 		Used:  (latest.used - first.used).Seconds() / max(1, now.Sub(first.at).Seconds()),
 		Limit: latest.limit,
 	}
-	for _, r := range m.readings { // If a quota has just been raised, the window's delays are those of the old one.
+	for _, r := range m.readings { // Use the lowest limit, because the delays may predate a raised quota.
 		m.usage.Limit = min(m.usage.Limit, r.limit)
 	}
 	return m.usage

@@ -25,13 +25,13 @@ const (
 	comparedPeers = 3
 	// routineProbeEvery is the shortest interval between rounds of probes while nothing is late.
 	routineProbeEvery = time.Second
-	// routineJitter is the most that is added to that interval. It spans the pauses that are too short for
-	// suspect.go, so that the rounds do not keep falling between periodic ones.
+	// routineJitter is the maximum random delay added to that interval. It keeps probes from always falling
+	// between periodic pauses that are too short for suspect.go to detect.
 	routineJitter = suspectAfter
 	// doubtFor is how long probes stay frequent, at most probeEvery apart, after a late call or probe.
 	doubtFor = 3 * time.Second
-	// knownLateSeconds is the number of late seconds after which a link is known to be slow, and no longer
-	// triggers frequent probes.
+	// knownLateSeconds is the number of seconds that must each have a late probe before a link is known to be
+	// slow. Such a link no longer triggers frequent probes.
 	knownLateSeconds = 3
 )
 
@@ -43,10 +43,11 @@ type prober struct {
 	cpu, store slowness.Series
 	usage      cpuMeter
 	compared   []*Client
-	doubted    time.Time // It is when something was last late.
+	doubted    time.Time // when a call, probe or round was last late
 }
 
-// awaitRound waits for the next round, and records how late that begins. It returns false if ctx has ended.
+// awaitRound waits for the next round of probes, and records how late it woke up as a measure of CPU contention.
+// It returns false if ctx is done.
 func (p *prober) awaitRound(ctx context.Context) bool {
 	pause := rand.N(probeEvery) // A fixed interval could keep step with the period of a CPU quota.
 	var doubt <-chan struct{}
@@ -90,7 +91,7 @@ func (p *prober) measure(now time.Time) slowness.Measurements {
 	p.store.Add(now, latency, slowness.IsLate(latency))
 	p.compared = p.d.nextMembers()
 	m := slowness.Measurements{CPU: p.cpu.Summary(now), Store: p.store.Summary(now)}
-	if m.CPU.Mean > 0 { // A simulated clock has no delay to explain, and its runs must not depend on the machine.
+	if m.CPU.Mean > 0 { // This is false in simulations, which must not depend on real CPU usage.
 		m.Usage = p.usage.measure(now)
 	}
 	for _, c := range p.compared {
@@ -164,7 +165,7 @@ func (d *Directory) receiveTimedProbe(c *Client, reply []byte) {
 		return // The peer has refused the probe, or has measured nothing yet.
 	}
 	now := time.Now()
-	excused := d.Slowness() == nil && d.transferring(now) // A transfer neither causes a verdict nor ends one.
+	excused := d.Slowness() == nil && d.transferring(now) // A large transfer must not make a healthy node look slow, or a slow one healthy.
 	if late := c.timing.record(now, reported, excused); late {
 		d.noteLate(c, now)
 	}
@@ -189,7 +190,7 @@ func (s *ownSpeed) probeReply() []byte {
 	if delays == nil {
 		return nil
 	}
-	reply, _ := json.Marshal(delays) // It has only numbers.
+	reply, _ := json.Marshal(delays) // Encoding numbers cannot fail.
 	return reply
 }
 
@@ -223,7 +224,8 @@ func (t *probeTiming) end() {
 	t.inFlight = false
 }
 
-// record takes the reply to the probe in flight, and reports whether it counts as late.
+// record adds the round-trip time of the probe in flight, and stores the delays that the peer reported. It reports
+// whether the probe was late, which an excused one never is.
 func (t *probeTiming) record(now time.Time, reported slowness.Delays, excused bool) (late bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -242,7 +244,7 @@ func (t *probeTiming) lateSeconds(now time.Time) int {
 	return t.delays.Summary(now).LateSeconds
 }
 
-// addTo adds the link and the peer's delays to m, if the peer has answered recently.
+// addTo adds the link's measured delays and the peer's reported delays to m, if the peer has responded recently.
 func (t *probeTiming) addTo(m *slowness.Measurements, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

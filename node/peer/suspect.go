@@ -15,9 +15,9 @@ import (
 // that lane is busy, it uses the lane of messages, which does not wait for the store at all.
 const (
 	probeEvery = 100 * time.Millisecond
-	// suspectAfter is how long a probed peer may send nothing on any lane.
+	// suspectAfter is how long a probed peer may stay silent on all lanes before it becomes suspect.
 	suspectAfter = 500 * time.Millisecond
-	// suspectFor is how long it is avoided then, unless it is heard from.
+	// suspectFor is how long a suspect peer is avoided, unless data arrives from it sooner.
 	suspectFor = 10 * time.Second
 )
 
@@ -48,11 +48,11 @@ func (c *Client) doOnceWhileResponsive(ctx context.Context, call *Call) error {
 	if p == nil {
 		return err
 	}
-	// Intervals are counted, not measured: this process may be the one that was paused.
+	// Count intervals instead of elapsed time, so that a pause of this process is not blamed on the peer.
 	for heard, silent := c.lastHeard(), time.Duration(0); silent < suspectAfter && (silent == 0 || !c.Suspect(time.Now())); {
 		interrupted := httpconn.Cancelled(ctx)
 		if time.Until(deadline) <= probeEvery {
-			interrupted = ctx.Done() // Most calls end long before, and so need no timer for their deadline.
+			interrupted = ctx.Done() // Done may start a timer, so call it only near the deadline.
 		}
 		if p.endsWithin(probeEvery, interrupted) {
 			return c.calls.put(p)
@@ -135,7 +135,8 @@ func (c *Client) lastHeard() (age int64) {
 	return age
 }
 
-// probe makes a running peer send something. Nobody waits for the reply, which may be a refusal.
+// probe sends a small read to check that the peer is running, and does not wait. Any reply, even an error, updates
+// lastHeard.
 func (c *Client) probe() {
 	for _, lane := range [...]Lane{ReplicaReads, Messages} {
 		if c.lanes.all()[lane].asked.Load() == 0 {

@@ -21,14 +21,15 @@ import (
 // Concurrent calls can thus overtake each other, as they can on a bulk connection. The operations of one call stay
 // in order, because a call is in one frame at a time.
 const (
-	// windowFrames is the most frames that a lane has in flight.
+	// windowFrames is the maximum number of frames in flight per lane.
 	windowFrames = 8
-	// windowPause is the duration of rule 4.
+	// windowPause is how long a lane avoids extra connections after a failure (rule 4).
 	windowPause = 2 * time.Second
 	// extraBufferSize replaces bufferSize at both ends of an extra connection, whose frames are small.
 	extraBufferSize = 16 << 10
 
-	// headerExtra marks the handshake of an extra connection. In an answer, it says that those are accepted.
+	// headerExtra marks the handshake of an extra connection. In a response, it says that the server accepts extra
+	// connections.
 	headerExtra = "Thunderdb-Extra"
 )
 
@@ -47,7 +48,8 @@ func (r role) bufferSize() int {
 	return bufferSize
 }
 
-// acceptsExtra reports whether the server's limits allow for extra connections, as only those of a node do.
+// acceptsExtra reports whether the server accepts extra connections. Only a server with a Directory, as in a full
+// node, allows for them in its connection limit.
 func (s *Server) acceptsExtra() bool {
 	table := s.cfg.Directory.cfg.distances
 	return table != nil && table.ExtraConnsPerPeer() > 0
@@ -68,13 +70,13 @@ func (s *stream) speaksForLane() bool {
 // window holds the extra connections of a lane. The lane's mu guards it.
 type window struct {
 	streams     []*stream // The first idle one is used, so that the last ones time out when the load falls.
-	opening     int       // It counts the handshakes in progress.
+	opening     int       // number of handshakes in progress
 	pausedUntil time.Time
 
 	frameTime distance.BatchTime
-	lastSent  time.Time   // It is when any connection of the lane last took a frame.
-	pacer     *time.Timer // It is nil until a frame has been paced.
-	pacing    bool        // It says that pacer is set.
+	lastSent  time.Time   // when any of the lane's connections last started a frame
+	pacer     *time.Timer // sends a delayed frame; created on first use
+	pacing    bool        // whether pacer is running
 }
 
 // overlaps reports whether the lane should use extra connections now. The caller holds mu.
@@ -86,7 +88,8 @@ func (l *lane) overlaps(now time.Time) bool {
 	return healthy && l.stream.acceptsExtra && !now.Before(l.window.pausedUntil)
 }
 
-// waits returns how long and how often a frame waits without load. The lanes that keep their order have no waits.
+// waits estimates a frame's latency on an unloaded cluster, as the duration of one network or disk wait and the
+// number of such waits in series. It returns zeros for lanes that must preserve order, which never overlap frames.
 func (l *lane) waits() (wait time.Duration, rounds int) {
 	table := l.c.cfg.distances
 	link := &l.c.distance
@@ -98,13 +101,13 @@ func (l *lane) waits() (wait time.Duration, rounds int) {
 	case Reads:
 		return table.ReadWait(link), 2
 	case Writes:
-		return table.WriteWait(link), 4 // These are the hop, an earlier write of the key, prepare and accept.
+		return table.WriteWait(link), 4 // The rounds are forwarding, an earlier write of the key, prepare and accept.
 	}
 	return 0, 0
 }
 
-// dueExtra returns an idle extra connection that may send now. If there is none, it arranges for one and returns
-// nil. The caller holds mu.
+// dueExtra returns an idle extra connection that may send now. Otherwise it returns nil, and may open a new
+// connection or start the pacing timer. The caller holds mu.
 func (l *lane) dueExtra(now time.Time) *stream {
 	if !l.overlaps(now) {
 		return nil
@@ -162,7 +165,7 @@ func (l *lane) sendPaced() {
 // extraContinues reports whether an extra connection that has just become idle takes the next frame. If the
 // connection is no longer wanted, it closes. The caller holds mu.
 func (l *lane) extraContinues(s *stream, now time.Time) bool {
-	if s.retired || l.c.spareConns() < 0 { // A share shrinks when the cluster grows.
+	if s.retired || l.c.spareConns() < 0 { // The per-peer connection limit falls when the cluster grows.
 		s.retire(now)
 		return false
 	}
@@ -214,7 +217,8 @@ func (l *lane) extraRefused() {
 	l.window.pause(time.Now())
 }
 
-// attachExtra adds s to the window. It begins in flight, because its reader looks at the queue first.
+// attachExtra adds s to the window. It marks s as in flight, so that no caller uses it before its reader has
+// checked the queue.
 func (l *lane) attachExtra(s *stream) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -234,7 +238,8 @@ func (l *lane) detachExtra(s *stream) {
 	l.window.streams = slices.DeleteFunc(l.window.streams, func(other *stream) bool { return other == s })
 }
 
-// extraEnded fails the calls that were in flight on a closed connection. The queued ones use the others.
+// extraEnded fails the calls that were in flight on a closed extra connection. Queued calls move on to the
+// remaining connections.
 func (l *lane) extraEnded(s *stream, err error) {
 	now := time.Now()
 	var failed []*pending
@@ -252,7 +257,8 @@ func (l *lane) extraEnded(s *stream, err error) {
 	l.fail(failed, err)
 }
 
-// pause applies rule 4. Whatever has broken one connection may have silently broken the idle ones too.
+// pause retires all extra connections, and suspends their use for windowPause (rule 4). Whatever broke one
+// connection may have silently broken the idle ones too.
 func (w *window) pause(now time.Time) {
 	w.pausedUntil = now.Add(windowPause)
 	for _, s := range w.streams {

@@ -5,17 +5,19 @@ import (
 	"net/http"
 )
 
-// headerWitness carries the note of [Identity.Witness], in requests and answers. Releases up to 0.6.0 ignore it.
+// headerWitness carries the note with which [Identity.Witness] detects a rolled-back store, in requests and
+// responses. Releases up to 0.6.0 ignore it.
 const headerWitness = "Thunderdb-Witness"
 
-// addNote adds the note for the peer with a storage ID.
+// addNote adds to h the witness note for the peer whose storage ID is to.
 func addNote(h http.Header, self *Identity, to uint64) {
 	if note := self.Witness.Note(to); note != "" {
 		h.Set(headerWitness, note)
 	}
 }
 
-// receiveNote returns ErrUnavailable if this node's store is known to be an old copy.
+// receiveNote passes the peer's note in h to the witness. It returns ErrUnavailable if this node's store is known
+// to have been rolled back.
 func receiveNote(h http.Header, self *Identity) error {
 	if err := self.Witness.Receive(header(h, headerFrom), storageOf(h, headerStorage), h.Get(headerWitness)); err != nil {
 		return rolledBack(self, err)
