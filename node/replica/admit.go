@@ -9,14 +9,16 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/admission"
 )
 
-// admitter gathers the inputs of [admission.Admit] for one batch of entries. Its user holds their latches.
+// admitter decides which entries of a batch may be stored, using [admission.Admit]. The caller must hold the latch
+// for their keys.
 type admitter struct {
 	r *Replica
-	// purpose is added to that of each operation.
+	// purpose is combined with each operation's own purpose.
 	purpose admission.Purpose
-	// promised says that a key may have a promise.
+	// promised is true if any of the keys may have a Paxos promise.
 	promised bool
-	// late says that an entry may be below a GC threshold. The user then also holds thresholds.dropping, shared.
+	// late is true if any entry may be below a GC threshold. The caller must then also read-lock
+	// thresholds.dropping.
 	late bool
 }
 
@@ -48,8 +50,8 @@ func (a admitter) admit(ctx context.Context, ops []kv.Op, results []kv.Result, a
 	}
 }
 
-// decide applies the rule to the current bounds, which it leaves in b. It skips the lookup of bounds that are known
-// to be below the entry.
+// decide fills b with the key's promise, flush time, promise floor and GC threshold, and calls [admission.Admit].
+// It skips looking up bounds that are known to be below the entry's version.
 func (a admitter) decide(op *kv.Op, held admission.Held, b *admission.Bounds) admission.Outcome {
 	r := a.r
 	if a.promised {
@@ -68,7 +70,8 @@ func (a admitter) decide(op *kv.Op, held admission.Held, b *admission.Bounds) ad
 	return admission.Admit(&op.Entry, held, b, a.purpose|admission.PurposeOf(op))
 }
 
-// readAhead reads the key of the first operation, and in the same call those that later ones will need.
+// readAhead reads the stored version of the first operation's key into reads. To save calls to the store, it also
+// reads the keys of later operations whose decisions will need them.
 func (a admitter) readAhead(ctx context.Context, ops []kv.Op, reads []*kv.Result) {
 	var gets []kv.Op
 	var at []int

@@ -9,8 +9,8 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 )
 
-// SearchLog returns the recent applies of some keys. It waits for those in progress, which the
-// store may have taken before one that is logged already.
+// SearchLog returns the recent writes of the queried keys, or an empty report if the store is stalled. It waits
+// for writes in progress, because the store may have applied one of them before a write that is already logged.
 func (r *Replica) SearchLog(q attempt.Query) (report attempt.Report) {
 	if r.stall.Stalled() == nil {
 		flushes := r.FlushTimes()
@@ -28,11 +28,11 @@ func (r *Replica) answerAttempts(_ context.Context, raw json.RawMessage) (any, e
 	return r.SearchLog(q), nil
 }
 
-// traces performs kv.Trace operations.
+// traces serves kv.Trace operations, which look up a key and version in the log of recent writes.
 func (r *Replica) traces(ops []kv.Op, results []kv.Result) {
 	for i := range ops {
 		op, trace := &ops[i], &results[i].Entry.Value
-		if *trace = r.Log.Trace(op.Key, op.Version); *trace == nil { // it may be visible and not logged yet
+		if *trace = r.Log.Trace(op.Key, op.Version); *trace == nil { // The write may be readable but not yet logged.
 			r.latch.exclusive([]uint64{attempt.KeyHash(op.Key)}, func() { *trace = r.Log.Trace(op.Key, op.Version) })
 		}
 	}

@@ -14,7 +14,7 @@ type cachedGetter interface {
 	GetCachedVersion(key []byte) (kv.Entry, bool)
 }
 
-// getCached returns as much of a cached entry as an operation needs.
+// getCached returns the cached entry for op's key, with its value only if op needs that.
 func (r *Replica) getCached(op *kv.Op, dst []byte) (kv.Entry, bool) {
 	if opkind.WantsValue(op) {
 		return r.cached.GetCached(op.Key, dst)

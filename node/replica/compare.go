@@ -33,11 +33,11 @@ type Local struct {
 	side
 	r       *Replica
 	purpose admission.Purpose              // It is combined with each entry's own purpose.
-	refills bool                           // It may use damaged partitions.
-	prepare func(context.Context, []kv.Op) // It is nil, or as in [Replica.Refilling].
+	refills bool                           // It allows access to damaged partitions.
+	prepare func(context.Context, []kv.Op) // It optionally tags writes; see [Replica.Refilling].
 }
 
-// access returns the context for the store.
+// access returns the context for calls to the store, which permits access to damaged partitions if l repairs them.
 func (l *Local) access(ctx context.Context) context.Context {
 	if l.refills {
 		return damage.Repairing(ctx)
@@ -110,7 +110,8 @@ func (l *Local) do(ctx context.Context, lane peer.Lane, ops []kv.Op) []kv.Result
 	return results
 }
 
-// Versions returns the replica's entries for the keys of refs, without values, and with marks.
+// Versions returns the replica's entries for the keys of refs, without values. Each result also carries its
+// partition's mark; see [AnswerOf].
 func (l *Local) Versions(ctx context.Context, refs []kv.Ref) []kv.Result {
 	results := make([]kv.Result, len(refs))
 	l.r.readMarked(l.access(ctx), opsFor(refs, readVersion), results, 0)
@@ -125,10 +126,11 @@ func (l *Local) Threshold(partition int) uint64 {
 	return l.r.thresholds.of(partition)
 }
 
-// ActiveMark returns the active mark of a partition.
+// ActiveMark returns the mark that is in effect for a partition; see [Replica.Mark].
 func (l *Local) ActiveMark(partition int) uint64 { return l.r.marks.of[partition].active.Load() }
 
-// Mark saves a mark for partitions, or activates it.
+// Mark saves the HLC timestamp time as the mark of partitions or, if activate is set, puts that saved mark into
+// effect; see [Replica.Mark].
 func (l *Local) Mark(ctx context.Context, ring, time uint64, partitions []int, activate bool) error {
 	return l.r.mark(ctx, markRequest{ring, time, partitions, activate})
 }
@@ -212,7 +214,7 @@ func (s *side) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, err
 	return held, promised
 }
 
-// Discard removes exactly these versions, which a mark has made obsolete.
+// Discard removes exactly the versions in refs, which another replica has shown to be obsolete; see [Obsolete].
 func (s *side) Discard(ctx context.Context, refs []kv.Ref) error {
 	for _, r := range s.do(ctx, peer.ReplicaWrites, opsFor(refs, opkind.NewDiscard)) {
 		if r.Err != nil {

@@ -16,8 +16,9 @@ func (r *Replica) enabled(level feature.Level) bool {
 	return r.levels != nil && r.levels.Enabled(level)
 }
 
-// Release 85f0f7e saves promises in pages, and also reads the list. A page is a format byte, and for
-// each promise its version (16 bytes), the key's length (uvarint) and the key.
+// promisePages lists the metadata keys under which release 85f0f7e saves promises. That release can also read the
+// list in promise_store.go. A page is a format byte followed by, for each promise, its version (16 bytes), the
+// key's length (uvarint) and the key.
 var promisePages = [...]string{"promisesA", "promisesB", "promisesC", "promisesD", "promisesE", "promisesF", "promisesG", "promisesH"}
 
 const pageFormat = 1
@@ -55,14 +56,15 @@ func clearPages(ctx context.Context, meta kv.Metadata) (err error) {
 	return err
 }
 
-// UsesMarks reports whether this replica takes part in collection by a majority. If so, it stores
-// nothing below its GC thresholds.
+// UsesMarks reports whether this replica takes part in tombstone collection that needs only a majority of the
+// replicas; see [Replica.Mark]. If so, it stores nothing below its GC thresholds.
 func (r *Replica) UsesMarks() bool {
 	return r.thresholds != nil && (r.marks.highest.Load() > 0 || r.enabled(feature.MajorityCollection))
 }
 
-// coverRefillFloor raises the ceiling to the floor of refilled partitions, while the node may return to 0.4.0 or 0.5.0.
-// Those releases load only the ceiling. It stays within maxCeilingLead of passed, which is in Unix milliseconds.
+// coverRefillFloor raises the saved promise ceiling to the floor of repaired partitions, as long as the node may
+// be downgraded to 0.4.0 or 0.5.0. Those releases load only the ceiling. The floor is capped at maxCeilingLead
+// after passed, a time in Unix milliseconds that a majority of the clocks has reached.
 func (r *Replica) coverRefillFloor(ctx context.Context, floor uint64, passed int64) error {
 	if r.enabled(feature.RefillFloors) || !r.enabled(feature.PromiseCeiling) {
 		return nil

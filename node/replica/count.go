@@ -17,7 +17,7 @@ import (
 // CountQuestion names the control call that counts keys. It takes a CountRequest and returns a CountAnswer.
 const CountQuestion = "count"
 
-// CountRequest has the ring versions of a peer.Call.
+// CountRequest asks a replica to count its keys. Ring and Read are the sender's ring versions; see peer.Call.
 type CountRequest struct {
 	Ring uint64 `json:"ring"`
 	Read uint64 `json:"read"`
@@ -39,7 +39,7 @@ type CountAnswer struct {
 // A countRecord is the partition, the database and the fields of a census.Tally, little-endian.
 type countRecord [5]uint32
 
-// countPatience is how long a replica scans for one request.
+// countPatience is how long a count request waits for the scan before it returns CountAnswer.Pending.
 const countPatience = 3 * time.Second
 
 // Count counts the keys in this node's store.
@@ -106,7 +106,7 @@ func (r *Replica) answerSlotCount(ctx context.Context, raw json.RawMessage) (any
 	return counts, err
 }
 
-// Each calls visit for the answer's tallies.
+// Each calls visit with the counts of each partition and database that has keys.
 func (a *CountAnswer) Each(visit func(partition, db int, t census.Tally)) {
 	var r countRecord
 	for rest := a.Encoded; len(rest) >= 4*len(r); {

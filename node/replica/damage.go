@@ -17,8 +17,9 @@ import (
 // IsDamaged reports whether the store has closed a partition because it is damaged.
 func (r *Replica) IsDamaged(partition int) bool { return r.gate.IsClosed(partition) }
 
-// BeginRefill drops what this replica has claimed about the lost entries of damaged partitions, and keeps what it has
-// promised about them.
+// BeginRefill prepares damaged partitions to be copied again from other replicas. It discards the state that
+// describes their lost entries: digests, marks, GC thresholds and the write log. It raises their promise floor, so
+// that earlier Paxos promises are still honored.
 func (r *Replica) BeginRefill(ctx context.Context, partitions []int) error {
 	// A promise ends when its entry is stored. That entry may be lost here, and still on its way to another replica.
 	floor, err := r.refills.raise(ctx, partitions, max(r.Promises.ceiling.Load(), r.flushes.hlc.Last()+1))
@@ -30,8 +31,9 @@ func (r *Replica) BeginRefill(ctx context.Context, partitions []int) error {
 	}
 	r.flushes.hlc.Observe(floor)
 	r.floor.raise(partitions, floor)
-	// Unlike the floor, a promise also refuses the entry that the sources agree on. An invited one must go on doing
-	// so, because the drain may not have waited for its round.
+	// Drop the promises that the floor covers, because unlike the floor they would also reject the entry that the
+	// source replicas agree on. Keep invited promises (see isInvited), because the repair may not have waited for
+	// their Paxos rounds to finish.
 	r.Promises.dropIf(func(key []byte, made promise) bool { return !made.invited && r.floorCovers(partitions, key, made) })
 	r.Log.Forget()
 	for _, p := range partitions {
@@ -57,8 +59,8 @@ func (r *Replica) isInvited(op *kv.Op) bool {
 	})
 }
 
-// promiseIfInvited gives the promises that have failed because of damage, if they invite this replica. It answers
-// with what the repair has copied so far.
+// promiseIfInvited retries the prepare requests that failed on a damaged partition, if their coordinator knows of
+// the damage; see isInvited. The results hold whatever the repair has copied so far.
 func (r *Replica) promiseIfInvited(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result) {
 	for i := range ops {
 		if errors.Is(results[i].Err, damage.ErrPartition) && r.isInvited(&ops[i]) {
@@ -68,8 +70,8 @@ func (r *Replica) promiseIfInvited(ctx context.Context, ring uint64, ops []kv.Op
 	}
 }
 
-// Refilling returns [Replica.Local] for the repair of damaged partitions. Before entries are applied, prepare may
-// set the tags of their operations.
+// Refilling returns a [Local] that can access damaged partitions, in order to repair them. incoming is described
+// at [Replica.Local]. If prepare is not nil, it is called before each batch of writes and may set their tags.
 func (r *Replica) Refilling(incoming bool, prepare func(context.Context, []kv.Op)) *Local {
 	l := r.Local(incoming)
 	l.refills = true
@@ -77,7 +79,8 @@ func (r *Replica) Refilling(incoming bool, prepare func(context.Context, []kv.Op
 	return l
 }
 
-// TagRecovered marks entries that may be the last copy, which neither a GC threshold nor a promise floor refuses.
+// TagRecovered tags writes whose entries may be the last surviving copy. The tag exempts them from GC thresholds
+// and promise floors.
 func TagRecovered(_ context.Context, ops []kv.Op) {
 	for i := range ops {
 		ops[i].Tag = []byte(attempt.Recovered)
@@ -86,7 +89,7 @@ func TagRecovered(_ context.Context, ops []kv.Op) {
 
 // Salvage stores the entries of damaged partitions that the store can still read from its damaged files.
 func (r *Replica) Salvage(ctx context.Context, partitions []int) error {
-	// A recovery has too few sources for the round that would end an invited promise.
+	// Drop invited promises too, because too few replicas are left for the Paxos round that would resolve them.
 	r.Promises.dropIf(func(key []byte, made promise) bool { return r.floorCovers(partitions, key, made) })
 	local := r.Refilling(true, TagRecovered)
 	return r.damage.Salvage(ctx, partitions, func(entries []kv.Entry) error {

@@ -11,7 +11,8 @@ import (
 	"github.com/thunderdb/thunderdb/node/antientropy"
 )
 
-// A partition's digest comes from the store's summary. It comes from the trees, which need a scan, only if:
+// A partition's digest normally comes from a summary that the store maintains. The in-memory hash trees, which
+// take a scan to build, are used only if:
 //
 //   - the store keeps no summaries,
 //   - it cannot build this one, for example because its disk is full, or
@@ -71,10 +72,11 @@ func (d *digester) stored(ctx context.Context, partition int) antientropy.Digest
 	return digest
 }
 
-// isEarly reports whether a tombstone with this expiry should still be a value.
+// isEarly reports whether a tombstone's expiry time is still more than earlyTolerance in the future, which means
+// that a wrong clock expired the value early.
 func (d *digester) isEarly(expires int64) bool { return expires > d.now()+earlyTolerance }
 
-// rebuildUnknown scans the partitions that the trees do not know. It modifies the slice.
+// rebuildUnknown builds the hash trees of those partitions that have none. It overwrites the partitions slice.
 func (d *digester) rebuildUnknown(ctx context.Context, partitions []int) error {
 	unknown, err := d.trees.RebuildEmpty(ctx, d.store, slices.DeleteFunc(partitions, d.trees.Known))
 	if err != nil {
@@ -88,7 +90,8 @@ func (d *digester) rebuildUnknown(ctx context.Context, partitions []int) error {
 	return nil
 }
 
-// rebuild scans a partition. If its early tombstones are gone, it makes the summary usable again.
+// rebuild scans a partition to build its hash tree. If no prematurely expired entries remain, it also refreshes
+// the store's summary, so that later digests need no scan.
 func (d *digester) rebuild(ctx context.Context, partition int) error {
 	var latestEnded int64
 	err := d.trees.Rebuild(ctx, partition, func(visit func(*kv.Entry) bool) error {
@@ -106,7 +109,7 @@ func (d *digester) rebuild(ctx context.Context, partition int) error {
 		return nil
 	}
 	if s, built := d.summaries.Summary(partition); built && d.isEarly(s.LatestEnded) {
-		_ = d.summaries.Verify(ctx, partition) // If it fails, the trees serve until the store's own verification.
+		_ = d.summaries.Verify(ctx, partition) // On failure, the trees are used until the store verifies it later.
 	}
 	return nil
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// applyEssential offers a full store essential entries again, now with its headroom. A
-// journal's head is accepted even if those have used it up. Its caller holds latch.
+// applyEssential retries the essential writes that failed with kv.ErrFull, and lets them use the store's reserved
+// space. The head record of a transaction journal is accepted even if that reserve is exhausted. The caller holds
+// latch.
 func (r *Replica) applyEssential(ctx context.Context, ops []kv.Op, results []kv.Result) {
 	r.applyRefused(ctx, sizing.AllowHeadroom, func(op *kv.Op) bool { return r.essential(ctx, op) }, ops, results)
 	r.applyRefused(ctx, sizing.RequireWrite, isJournalHead, ops, results)
@@ -25,7 +26,8 @@ func isJournalHead(op *kv.Op) bool {
 	return id == namespace.Internal && bytes.HasPrefix(name, []byte(claim.HeadName))
 }
 
-// applyRefused repeats, under a marked context, the selected operations that lacked space.
+// applyRefused retries the selected operations that failed with kv.ErrFull. mark wraps the context to relax the
+// store's space limit.
 func (r *Replica) applyRefused(
 	ctx context.Context, mark func(context.Context) context.Context, selected func(*kv.Op) bool, ops []kv.Op, results []kv.Result,
 ) {
@@ -46,11 +48,11 @@ func (r *Replica) applyRefused(
 	}
 }
 
-// essential reports whether a full store takes an entry into its headroom:
+// essential reports whether a write may use the reserved space of a full store. One of these must hold:
 //
-//   - It belongs to a transaction or an urgent collection.
-//   - It is a restamp in a cache. That completes a write which only a minority has stored. Once all replicas
-//     refuse a write, the transaction executor evicts large collections.
+//   - It belongs to a transaction or to urgent tombstone collection.
+//   - It rewrites an entry with a new timestamp, in a store that evicts. That completes a write which only a
+//     minority has stored. Once all replicas refuse a write, the transaction executor evicts large collections.
 //   - It is an update that shrinks its value. If only one store refused a pop, no other replica might make up for it.
 func (r *Replica) essential(ctx context.Context, op *kv.Op) bool {
 	if claim.Essential(&op.Entry) || string(op.Tag) == attempt.Headroom {
@@ -69,8 +71,8 @@ func (r *Replica) essential(ctx context.Context, op *kv.Op) bool {
 	return false
 }
 
-// refills reports whether a collection that began during a rebalance is repairing a partition that
-// has since moved away.
+// refills reports whether ops would write to a partition that this node no longer replicates, on behalf of an
+// urgent tombstone collection that started during a rebalance.
 func refills(s *topology.State, ops []kv.Op) bool {
 	for i := range ops {
 		if string(ops[i].Tag) == attempt.Headroom && s.Settled() && (s.Self < 0 || !s.Ring.Holds(s.Ring.Partition(ops[i].Key), s.Self)) {

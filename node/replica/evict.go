@@ -15,13 +15,13 @@ import (
 // Notifier is told of the entries that can expire, and of evictions. Its methods must not block or retain
 // their arguments.
 type Notifier interface {
-	// Stored follows each write to the store, including a failed one.
+	// Stored is called after each write to the store, even a failed one.
 	Stored(entries []kv.Entry)
-	// Evicted gets an entry's key, version, expiry and whether it was a tombstone.
+	// Evicted is called for each evicted entry. e has its key, version, expiry and Deleted flag.
 	Evicted(e kv.Entry)
 }
 
-// AllowEviction lets the store evict, or stops it. The store must have an eviction policy.
+// AllowEviction enables or disables eviction. The store must have an eviction policy.
 func (r *Replica) AllowEviction(allow bool) {
 	if !allow {
 		r.cache.Enable(nil)
@@ -44,7 +44,8 @@ func (r *Replica) evicted(e kv.Entry) {
 	}
 }
 
-// Floor returns the eviction floor of a key, or the zero Version.
+// Floor returns a key's eviction floor: the version up to which the store may have evicted the key. It returns the
+// zero Version if there is none.
 func (r *Replica) Floor(key []byte) kv.Version {
 	if r.cache == nil {
 		return kv.Version{}
@@ -52,7 +53,8 @@ func (r *Replica) Floor(key []byte) kv.Version {
 	return r.cache.Floor(key)
 }
 
-// highestFloor returns the first millisecond from which no write was evicted, as Version.Time, or 0.
+// highestFloor returns an HLC timestamp one millisecond above the newest evicted write, or 0 if nothing was
+// evicted.
 func (r *Replica) highestFloor() uint64 {
 	if r.cache == nil || r.cache.HighestFloor() == 0 {
 		return 0
@@ -110,7 +112,7 @@ func (r *Replica) Evict(ctx context.Context, ref kv.Ref) error {
 	p := kv.Partition(ref.Key, r.partitions)
 	r.trees.Begin(p)
 	defer r.trees.End(p)
-	e, _ := r.store.Get(ctx, ref.Key, nil) // it only counts if the purge finds that version
+	e, _ := r.store.Get(ctx, ref.Key, nil) // e is used only if the purge finds that version.
 	var purged [1]bool
 	err := r.store.(kv.Purger).Purge(ctx, []kv.Ref{ref}, purged[:])
 	if purged[0] {

@@ -10,17 +10,18 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// A restarted replica does not know which keys it has promised. So the saved ceiling becomes its
-// promise floor, which acts as a promise for every key. An entry that a majority holds may pass it:
-// each prepare round that this replica took part in has seen that entry or a newer one.
+// To avoid an fsync per Paxos promise, a replica saves only a ceiling above the promised ballots. After a restart
+// it does not know which keys it has promised, so the ceiling becomes its promise floor, which acts as a promise
+// for every key. An entry that a majority holds is exempt: each prepare round that this replica took part in has
+// seen that entry or a newer one.
 
 // maxCeilingLead is how far a ballot may be ahead of a majority of the clocks and still raise the
 // ceiling. Otherwise one wrong clock could make restarted replicas refuse all writes.
 const maxCeilingLead = 3 * time.Second
 
-// promiseFloor is the floors of a process, as times of versions. A floor of 0 refuses nothing.
+// promiseFloor holds each partition's promise floor as an HLC timestamp. A floor of 0 rejects nothing.
 type promiseFloor struct {
-	highest atomic.Uint64   // It is at least every floor of this process.
+	highest atomic.Uint64   // an upper bound on all floors since the process started
 	of      []atomic.Uint64 // by partition
 }
 
@@ -39,9 +40,10 @@ func (f *promiseFloor) raise(partitions []int, time uint64) {
 	}
 }
 
-// loadFloor derives the floor from the ceiling. Ring states are saved before they are used, so it
-// applies to every partition for which the ceiling has covered a promise that still counts.
-// Partitions that were refilled after damage also keep the floor that they got then.
+// loadFloor sets the promise floors at startup. The saved ceiling becomes the floor of each partition that this
+// node replicates in the oldest live ring. Ring states are saved before they are used, so this includes every
+// partition in which a promise still relies on the ceiling. Partitions that were repaired after damage also keep
+// the floor from that repair.
 func (r *Replica) loadFloor(hlc *kv.Clock) {
 	s := r.keeper.State()
 	var established []int
@@ -61,7 +63,8 @@ func (r *Replica) loadFloor(hlc *kv.Clock) {
 	}
 }
 
-// coveredByCeiling reports whether a promise may rely on the ceiling, instead of being listed.
+// coveredByCeiling reports whether the saved ceiling can make a promise durable. Otherwise the promise must be
+// saved individually.
 func (r *Replica) coveredByCeiling(s *topology.State, op *kv.Op) bool {
 	return r.enabled(feature.PromiseCeiling) && op.Version.Time <= kv.Reading(r.clock.Passed()+maxCeilingLead.Milliseconds()) &&
 		s.Established(s.Ring.Partition(op.Key))

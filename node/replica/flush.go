@@ -48,7 +48,8 @@ func (f *FlushTimes) Covers(key []byte, v kv.Version) bool {
 const (
 	flushesName = "flushes" // in the store's metadata
 	flushesWhat = "the flush times"
-	// maxFlushAhead allows for the HLC of a restarted node, which is ahead of its wall clock.
+	// maxFlushAhead is how far a flush time may be ahead of this node's wall clock. It allows for a restarted
+	// node, whose HLC runs ahead.
 	maxFlushAhead = 6 * time.Second
 	// purgePatience is how long a flush waits for its purge, so that a full store has space again.
 	purgePatience = time.Second
@@ -59,12 +60,12 @@ type flushRecord struct {
 	Purged bool       `json:"purged,omitempty"`
 }
 
-// flushes is a replica's state of flushes.
+// flushes holds a replica's flush times, and tracks the purging of flushed entries.
 type flushes struct {
 	meta  kv.Metadata // nil if the store has none
 	hlc   *kv.Clock
 	times atomic.Pointer[FlushTimes] // nil before the first flush
-	wake  chan struct{}              // for PurgeFlushed
+	wake  chan struct{}              // wakes PurgeFlushed
 	pause pause
 	// leftover says that a scan has met a flushed entry since the last purge. Release 0.6.0 could leave one behind, and
 	// so can a store's server that performs a write after it has timed out.
@@ -74,7 +75,8 @@ type flushes struct {
 	purged chan struct{} // closed and reset to nil when no flushed entry is left
 }
 
-// lock uses a channel because it is held across I/O, where a mutex would stop a simulation's clock.
+// lock acquires f.saving. That is a channel because it is held across I/O, and waiting for a mutex would stop a
+// simulation's clock.
 func (f *flushes) lock() (unlock func()) {
 	f.saving <- struct{}{}
 	return func() { <-f.saving }
@@ -202,7 +204,8 @@ const (
 	FlushQuestion        = "flush"
 )
 
-// FlushRequest is a step of a flush. The zero value only asks for the replica's flush times.
+// FlushRequest is the request for either phase of a flush. Passing the zero value to [Replica.Flush] only fetches
+// the replica's flush times.
 type FlushRequest struct {
 	ID    uint64     `json:"id"` // identifies the flush attempt
 	Ring  uint64     `json:"ring"`
@@ -212,9 +215,10 @@ type FlushRequest struct {
 // FlushAnswer is the reply to a FlushRequest.
 type FlushAnswer struct {
 	Times FlushTimes `json:"times"`
-	// Clock is at least the time of every version that the replica has stored or promised.
+	// Clock is an upper bound on the timestamps that the replica has stored or promised.
 	Clock uint64 `json:"clock"`
-	// Paused says that the attempt's pause lasted until the replica had applied the flush times.
+	// Paused is true if the pause that [Replica.PrepareFlush] started was still in effect when the replica applied
+	// the flush times.
 	Paused bool `json:"paused,omitempty"`
 }
 
@@ -228,7 +232,8 @@ func (r *Replica) Flush(ctx context.Context, req FlushRequest) (FlushAnswer, err
 	if err != nil {
 		return FlushAnswer{}, err
 	}
-	// Checked last: a new replica that fences this one from now on will fetch the flush.
+	// Check the ring after saving the flush, so that a new replica that fences this one later will fetch the
+	// flush.
 	if s := r.keeper.State(); s != nil && s.RefusesWrite(req.Ring) {
 		return FlushAnswer{}, Stale(r.name, s)
 	}

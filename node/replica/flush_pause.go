@@ -17,16 +17,16 @@ import (
 // until they know the flush time. They also pause the reads that validate a transaction, which would
 // otherwise find some of its keys flushed and others not. Plain reads and writes continue.
 
-// maxPause ends the pause of a flush whose coordinator has failed.
+// maxPause limits how long reads stay paused, in case the flush's coordinator fails.
 const maxPause = 2 * time.Second
 
 type pause struct {
 	highest atomic.Uint64 // the time of the newest version stored or promised
-	active  atomic.Bool   // pending is not empty
+	active  atomic.Bool   // whether pending has any elements
 
 	mu      sync.Mutex               // guards all below
-	pending map[uint64]chan struct{} // by attempt; closed when it ends
-	ended   uint64                   // the last attempt to end, whose start may arrive late
+	pending map[uint64]chan struct{} // by attempt ID; each channel is closed when its pause ends
+	ended   uint64                   // ID of the last attempt to end, so that a delayed begin is ignored
 }
 
 func (p *pause) begin(id uint64) {
@@ -43,7 +43,7 @@ func (p *pause) begin(id uint64) {
 	time.AfterFunc(maxPause, func() { p.end(id) })
 }
 
-// end reports whether the pause was still active.
+// end finishes the pause of a flush attempt, and reports whether it was still active.
 func (p *pause) end(id uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -89,7 +89,8 @@ func (r *Replica) pausesReads(ops ...kv.Op) bool {
 		slices.ContainsFunc(ops, func(op kv.Op) bool { return opkind.Validates(&op) })
 }
 
-// PrepareFlush starts a pause and reports this replica's clock.
+// PrepareFlush is the first phase of a flush. It pauses the reads that conditional writes and transactions depend
+// on, and returns this replica's clock, from which the coordinator chooses the flush time.
 func (r *Replica) PrepareFlush(ctx context.Context, req FlushRequest) (FlushAnswer, error) {
 	if r.census == nil {
 		return FlushAnswer{}, kv.ErrNoScan

@@ -46,7 +46,7 @@ func (r *Replica) completeFlush(ctx context.Context) error {
 	if purged == nil && !f.leftover.Load() {
 		return nil
 	}
-	r.latch.wait() // for writes that were admitted before the flush
+	r.latch.wait() // Wait for writes that were admitted before the flush.
 	if err := r.purgeFlushed(ctx, times); err != nil {
 		return err
 	}

@@ -29,9 +29,10 @@ func (r *recentSaves) add(began time.Time) {
 	r.last = time.Since(began)
 }
 
-// WriteLatency returns the mean duration of the last seconds' metadata saves, or 0 for a store that never
-// waits. One is made every second and synced like any write, so it needs no traffic and costs clients
-// nothing. A save that hangs or keeps failing counts with its age, once that raises the mean.
+// WriteLatency returns the mean duration of the metadata saves in the last five seconds, or 0 for a store that
+// never blocks. The node makes such a save every second and syncs it like any write, so the measurement needs no
+// client traffic. A save that hangs or keeps failing is included with its duration so far, if that raises the
+// mean.
 func (d *StallDetector) WriteLatency() time.Duration {
 	d.recent.mu.Lock()
 	defer d.recent.mu.Unlock()

@@ -17,18 +17,18 @@ import (
 // value that a majority has stored or ever will, and none that was deleted. A key that is missing
 // under an active mark therefore has no value below it; see [Obsolete].
 //
-// A mark is saved first, and activated once the other replicas of the pass have saved it too. So
-// replicas that are equally complete never outrank each other. A restart activates saved marks.
+// A mark is saved first, and activated once the other replicas in the GC pass have saved it too. That keeps a
+// replica from declaring the entries of an equally complete one obsolete. A restart activates saved marks.
 
 const (
-	marksName = "marks" // in the store's metadata: a varint for each partition, or nothing
+	marksName = "marks" // metadata key; the value is empty or has one varint per partition
 	// markQuestion names the control call that saves or activates marks. It takes a markRequest.
 	markQuestion = "mark"
 )
 
 type partitionMark struct {
 	saved, active atomic.Uint64
-	changed       atomic.Uint64 // marks.changes at the last change
+	changed       atomic.Uint64 // the value of marks.changes when this partition's marks last changed
 	seen          atomic.Uint64 // the highest active mark that another replica has answered with
 }
 
@@ -77,7 +77,8 @@ func (m *marks) lock() (unlock func()) {
 	return func() { <-m.saving }
 }
 
-// set announces the change before it makes it; see addMarks.
+// set updates a partition's marks. It advances the change counter first, so that a concurrent read detects the
+// update; see Replica.addMark.
 func (m *marks) set(p int, saved, active uint64) {
 	if invariant.Enabled {
 		m.of[p].checkChange(saved, active)
@@ -147,7 +148,7 @@ func (r *Replica) SaveMarks(ctx context.Context, ring uint64, to map[int]uint64)
 // ActivateMarks puts saved marks into effect.
 func (r *Replica) ActivateMarks(ring uint64, to map[int]uint64) error {
 	defer r.marks.lock()()
-	defer r.latch.enter()() // a sync that fences this replica sees them, or they are refused
+	defer r.latch.enter()() // A concurrent Fence either waits for this change or prevents it.
 	if s := r.keeper.State(); s.RefusesWrite(ring) {
 		return Stale(r.name, s)
 	}

@@ -21,11 +21,12 @@ func AnswerOf(replica int, r *kv.Result, full bool) quorum.Answer {
 // of a flush, or an eviction floor.
 func Missing(e *kv.Entry) bool { return !e.Version.Written() || evict.IsFloor(e.Version) }
 
-// Obsolete reports whether one answer proves that the entry in another was deleted, or can never
-// reach a majority. passed is a Unix millisecond that a majority of the clocks has reached.
+// Obsolete reports whether the answer by proves that the entry in held was deleted, or can never reach a majority.
+// That requires that by has no entry, although its mark is above the entry's version; see [Replica.Mark]. passed
+// is a time in Unix milliseconds that a majority of the clocks has reached.
 //
-// A value under an equal mark is not obsolete: the other store has lost it. Entries below a flush
-// or an eviction floor follow the rules of those.
+// A live value is not obsolete if its own replica's mark is at least as high, because the other store must then
+// have lost it. Entries below a flush time or an eviction floor are left to the rules for flushes and eviction.
 func Obsolete(held, by *quorum.Answer, passed int64) bool {
 	e := &held.Entry
 	return Missing(&by.Entry) && !Missing(e) && e.Version.Time < by.Mark && e.Version.Compare(by.Entry.Version) > 0 &&
@@ -45,14 +46,15 @@ func (r *Replica) readMarked(ctx context.Context, ops []kv.Op, results []kv.Resu
 		}
 	}
 	for i, below := range asked {
-		if below == r.removedBelow(ops[i].Key) { // Otherwise it may not describe what was read.
+		if below == r.removedBelow(ops[i].Key) { // A bound that changed during the read may not apply to its result.
 			opkind.ReportPurgeTime(&results[i].Entry, below)
 		}
 	}
 	r.finishCacheReads(ops, results)
 }
 
-// askedThresholds returns removedBelow for the reads that ask for it, and 0 for the others. It returns nil if none does.
+// askedThresholds returns, for each read that requests it, the timestamp below which its key may have been purged
+// or evicted. The other elements are 0. It returns nil if no read requests one.
 func (r *Replica) askedThresholds(ops []kv.Op) (asked []uint64) {
 	for i := range ops {
 		if !opkind.AsksPurgeTime(&ops[i]) {
@@ -71,9 +73,9 @@ func (r *Replica) removedBelow(key []byte) uint64 {
 	return max(r.PurgedBelow(key), r.Floor(key).Time+1)
 }
 
-// addMark adds its mark to the result of a read: the active one if the key is missing, else the
-// saved one. It returns false if the mark has changed since marks.changes was before, because it
-// may not describe what was read then.
+// addMark adds the partition's mark to the result of a read: the active mark if the key is missing, and otherwise
+// the saved one. before is the value of marks.changes from before the read. addMark returns false if the mark has
+// changed since, in which case the read must be repeated.
 func (r *Replica) addMark(op *kv.Op, result *kv.Result, before uint64) bool {
 	if r.marks.highest.Load() == 0 || result.Err != nil && !errors.Is(result.Err, kv.ErrNotFound) || r.Disabled == gcrule.Outrank {
 		result.Receipt.Ring = 0
@@ -105,7 +107,7 @@ func (r *Replica) PurgedBelow(key []byte) uint64 {
 func (r *Replica) discard(ctx context.Context, purger kv.Purger, refs []kv.Ref) error {
 	count, err := r.purgeRefs(ctx, purger, refs)
 	r.thresholds.purged.Add(count)
-	for _, ref := range refs { // they may be values
+	for _, ref := range refs { // Discarded entries may be live values, which affect the key counts.
 		r.census.WrittenKey(kv.Partition(ref.Key, r.partitions), ref.Key)
 	}
 	return err

@@ -66,7 +66,7 @@ func (r *Replica) Empty(ctx context.Context, partitions []int) error {
 	if err := r.refills.lift(ctx, partitions); err != nil {
 		return err
 	}
-	return r.damage.Repaired(partitions, epoch) // No vote relies on what they have held.
+	return r.damage.Repaired(partitions, epoch) // No quorum relies on their old entries, so no repair is needed.
 }
 
 // forgetOutdated truncates the store if it may have stale entries in any of the partitions.

@@ -40,8 +40,8 @@ type Promises struct {
 type promise struct {
 	version, under kv.Version
 	given          time.Time
-	opened         time.Time // when this process gave the first of the promises that this one replaces
-	single         bool      // no floor would cover it, or one below it, so it is saved in the list
+	opened         time.Time // when this process gave the first of the key's consecutive promises
+	single         bool      // saved individually, because the ceiling does not cover it or one that it replaced
 	marked         bool      // it is overdue whatever its age; see MarkOverdue
 	invited        bool      // it, or one that it replaces, was given while the partition was damaged
 }
@@ -113,7 +113,7 @@ func (p *Promises) dropIfFulfilled(key []byte, held kv.Version) {
 	}
 }
 
-// dropIf ends the promises that a floor has replaced.
+// dropIf removes the promises for which isReplaced reports that a promise floor now covers them.
 func (p *Promises) dropIf(isReplaced func(key []byte, made promise) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -143,8 +143,8 @@ func (p *Promises) dropFulfilled(entries []kv.Entry, applied []kv.Applied) {
 	}
 }
 
-// Oldest returns the earliest time since which a key has been promised without a break. It is zero if
-// there is no promise, other than those of an earlier process.
+// Oldest returns the earliest time since which some key has continuously had an outstanding promise. It ignores
+// promises loaded at startup, and returns the zero time if there are no others.
 func (p *Promises) Oldest() time.Time {
 	p.mu.RLock()
 	defer p.mu.RUnlock()

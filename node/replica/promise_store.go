@@ -17,8 +17,8 @@ const (
 	// ceilingStep is how far a new ceiling is above the ballot that needs it. A larger step saves
 	// fsyncs, but a restarted replica then refuses more of the writes that it has missed.
 	ceilingStep = 250 * time.Millisecond
-	// On a slow store the step lasts for savesPerStep saves, up to maxCeilingStep. Otherwise a new ceiling
-	// would be outdated once it is saved, and every prepare would wait for a save.
+	// On a slow store the step grows to savesPerStep times the duration of a save, up to maxCeilingStep. Otherwise
+	// a new ceiling would be outdated once it is saved, and every prepare would wait for a save.
 	savesPerStep   = 5
 	maxCeilingStep = 1500 * time.Millisecond
 )
@@ -58,9 +58,9 @@ func loadPromises(ctx context.Context, meta kv.Metadata, now time.Time) (*Promis
 	return p, nil
 }
 
-// save returns once the promises that were given so far would be honored after a restart. covered is
-// the highest ballot time that the ceiling must cover, and single says that others need the list.
-// Concurrent calls share a write, and most calls need none.
+// save makes the promises given so far durable. covered is the highest ballot time that the ceiling must cover.
+// single is true if some promises must be saved individually, in the list. Concurrent calls share a write, and
+// most calls need none.
 func (p *Promises) save(ctx context.Context, covered uint64, single bool) error {
 	if p.meta == nil || !single && covered < p.ceiling.Load() {
 		return nil

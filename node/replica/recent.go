@@ -22,8 +22,8 @@ type recentRequest struct {
 	recent.Request
 }
 
-// Recent returns the means to compare the replica by its recent entries. It is for package antientropy. A remote
-// replica has them only after a call of Digests.
+// Recent returns the handle with which package antientropy compares only recently written entries. For a remote
+// replica, it is usable only after a call to Digests.
 func (s *side) Recent() recent.Side { return s.recent }
 
 func (r *Replica) newRecentSource() *recent.Source {
@@ -50,7 +50,7 @@ func (r *Replica) answerRecent(ctx context.Context, raw json.RawMessage) (any, e
 	if err := json.Unmarshal(raw, &in); err != nil {
 		return nil, fmt.Errorf("read %s: %w", recentQuestion, err)
 	}
-	if in.Turn == nil { // A turn reads nothing, and must be released even if the ring has changed.
+	if in.Turn == nil { // Turn requests read no entries, and must work even if the ring has changed.
 		s, err := r.beginScan(ctx, in.Ring, in.Read, in.Compare, bystander)
 		if err != nil {
 			return nil, err

@@ -24,7 +24,7 @@ type recoveryRecord struct {
 	Time   int64 `json:"time"`
 }
 
-// recovery is a replica's state for continuing from a store that has lost data.
+// recovery records when the replica last resumed service after a loss of data.
 type recovery struct {
 	meta kv.Metadata  // nil if the store has none
 	last atomic.Int64 // Unix milliseconds
@@ -40,8 +40,9 @@ func (r *recovery) load(ctx context.Context, cfg *Config) error {
 	return cmp.Or(feature.CheckFormat(saved.Format, recoveryFormat), err)
 }
 
-// Recovered returns when the last recovery ended in Unix milliseconds, the current time during
-// one, or 0. The store may lack tombstones and GC thresholds from before then.
+// Recovered returns when the last recovery from data loss ended, in Unix milliseconds. It returns the current time
+// during a recovery, and 0 if there has been none. The store may lack tombstones and GC thresholds from before
+// that time.
 func (r *Replica) Recovered() int64 {
 	if s := r.keeper.State(); s != nil && s.Merging() {
 		return r.clock.Now()
@@ -65,8 +66,9 @@ func (r *Replica) MarkRecovered(ctx context.Context) error {
 	return kv.SaveJSON(ctx, r.recovery.meta, recoveryName, recoveryWhat, recoveryRecord{recoveryFormat, now})
 }
 
-// RecoveryTarget returns a member's replica as the target of recovered entries, which may be the last copy. They are
-// exempt from its GC thresholds and promise floors. It can also be read during its backfill.
+// RecoveryTarget returns a member's replica for writing recovered entries. They may be the last surviving copy, so
+// they are exempt from its GC thresholds and promise floors. The returned replica can be read even while it is
+// catching up after a rollback.
 func (r *Replica) RecoveryTarget(peers *peer.Directory, s *topology.State, m *ring.Member) *Remote {
 	target := NewRemote(peers, s, m)
 	if r.enabled(feature.RecoveredEntries) {
@@ -83,7 +85,8 @@ const (
 	bystander
 )
 
-// roleIn returns bystander for the reads of a [Replica.RecoveryTarget]. Before those are tagged, any read may be one.
+// roleIn returns bystander for reads made through [Replica.RecoveryTarget], and voter for other calls. Until
+// feature.RecoveredEntries is enabled those reads have no tag, so it returns bystander for all reads.
 func (r *Replica) roleIn(call *peer.Call) role {
 	if call.Lane != peer.ReplicaReads || len(call.Ops) == 0 {
 		return voter

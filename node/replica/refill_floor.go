@@ -10,14 +10,15 @@ import (
 )
 
 // A partition that is refilled after damage gets a promise floor above every ballot that this replica has promised.
-// The floor is saved by itself, because the ceiling covers neither incoming partitions nor ballots that are far ahead.
+// The floor is saved separately, because the ceiling covers neither incoming partitions nor ballots that are far
+// ahead.
 
 const (
 	refillFloorName = "refills" // in the store's metadata
 	refillFloorWhat = "the promise floor of repaired partitions"
 )
 
-// savedRefills is the record in the store.
+// savedRefills is the saved list of repaired partitions, with their promise floor.
 type savedRefills struct {
 	Partitions []int  `json:"partitions,omitempty"`
 	Floor      uint64 `json:"floor,string"`
@@ -25,7 +26,8 @@ type savedRefills struct {
 	Farthest uint64 `json:"farthest,string"`
 }
 
-// refillFloor is safe for concurrent use.
+// refillFloor persists the promise floor of partitions that were repaired after damage. It is safe for concurrent
+// use.
 type refillFloor struct {
 	meta   kv.Metadata
 	saving chan struct{} // It guards saved; see flushes.lock.
@@ -53,7 +55,7 @@ func resetRefillFloor(ctx context.Context, meta kv.Metadata) error {
 	return kv.SaveJSON(ctx, meta, refillFloorName, refillFloorWhat, savedRefills{})
 }
 
-// update saves a changed record, unless change returns false.
+// update calls change on a copy of the record, and saves the copy if change returns true.
 func (f *refillFloor) update(ctx context.Context, change func(*savedRefills) bool) error {
 	f.saving <- struct{}{}
 	defer func() { <-f.saving }()
@@ -69,7 +71,7 @@ func (f *refillFloor) update(ctx context.Context, change func(*savedRefills) boo
 	return nil
 }
 
-// raise saves and returns a floor for partitions that is at least time.
+// raise adds partitions to the record, and raises the floor to at least time. It saves and returns the new floor.
 func (f *refillFloor) raise(ctx context.Context, partitions []int, time uint64) (floor uint64, err error) {
 	err = f.update(ctx, func(s *savedRefills) bool {
 		s.Floor = max(s.Floor, s.Farthest+1, time)
@@ -91,8 +93,8 @@ func (f *refillFloor) lift(ctx context.Context, partitions []int) error {
 	})
 }
 
-// noteFarBallots saves the highest of the ballots that the clock does not cover. That is rare: it takes a key whose
-// version came from a clock that was far ahead.
+// noteFarBallots saves the highest of the ballots if it is ahead of this node's HLC, so that the floor of a later
+// repair covers it. This is rare: it takes a key whose version came from a clock that was far ahead.
 func (r *Replica) noteFarBallots(ctx context.Context, promises []kv.Op) error {
 	var highest uint64
 	for i := range promises {

@@ -81,7 +81,7 @@ func (r *Remote) Digests(ctx context.Context, partitions []int) ([]antientropy.D
 	return out.Digests, err
 }
 
-// Threshold returns the GC threshold of a partition, as in Thresholds.
+// Threshold returns the GC threshold that Digests has fetched for a partition, or 0.
 func (r *Remote) Threshold(partition int) uint64 { return r.Thresholds[partition] }
 
 // ActiveMark returns the active mark of a partition as of the last call of Digests.
@@ -112,7 +112,8 @@ func (r *Remote) RaiseThresholds(ctx context.Context, time uint64, partitions []
 	return client.Ask(ctx, thresholdQuestion, thresholdRequest{Ring: r.state.Version(), Time: time, Partitions: partitions}, nil)
 }
 
-// Versions returns the replica's entries for the keys of refs, without values, and with marks.
+// Versions returns the replica's entries for the keys of refs, without values. Each result also carries its
+// partition's mark; see [AnswerOf].
 func (r *Remote) Versions(ctx context.Context, refs []kv.Ref) []kv.Result {
 	return r.do(ctx, peer.ReplicaReads, opsFor(refs, readVersion))
 }

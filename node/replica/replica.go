@@ -48,11 +48,11 @@ type Replica struct {
 	stall      *StallDetector
 	durable    bool           // whether the store is durable; see kv.Durable
 	batches    kv.BatchGetter // the store, or nil if it lacks this interface
-	cached     cachedGetter   // likewise
+	cached     cachedGetter   // the store, or nil if it lacks this interface
 	retries    bool           // whether the store retries requests to its server after a lost response
 	cache      evict.Cache    // nil without an eviction policy
 	damage     damage.Control // nil if the store detects no damage
-	gate       *damage.Gate   // likewise
+	gate       *damage.Gate   // blocks access to damaged partitions; nil if damage is nil
 	keeper     *topology.Keeper
 	clock      *clock.Clock
 	trees      *antientropy.Trees // nil if the store cannot be scanned
@@ -63,13 +63,13 @@ type Replica struct {
 	// cover all later writes.
 	latch      latch
 	fenced     atomic.Uint64 // the newest ring version that Fence was called for
-	Served     atomic.Int64  // calls of Serve
+	Served     atomic.Int64  // number of calls handled by Serve and ServeCached
 	flushes    *flushes
 	purges     *purgeLog
 	recovery   *recovery
 	census     *census.Census // nil if the store cannot be scanned
 	Observer   Observer       // may be nil; set before the first operation
-	Notifier   Notifier       // likewise
+	Notifier   Notifier       // may be nil; set before the first operation
 	Lacks      Lacks
 	Promises   *Promises
 	floor      *promiseFloor
@@ -79,14 +79,14 @@ type Replica struct {
 	thresholds *thresholds    // nil if the store cannot purge tombstones, or evicts entries itself
 	marks      *marks
 	levels     interface{ Enabled(level uint32) bool } // may be nil
-	Disabled   gcrule.Rule                             // only in tests
+	Disabled   gcrule.Rule                             // a GC safety rule that a test has turned off
 
-	discarded *budget.Gate // see getVersion
+	discarded *budget.Gate // limits the memory of values that getVersion reads and discards
 }
 
 // Observer is told of changes to the store. Its methods must not block or retain their arguments.
 type Observer interface {
-	// Applied follows each write to the store, including a failed one.
+	// Applied is called after each write to the store, even a failed one.
 	Applied(entries []kv.Entry, applied []kv.Applied)
 	Evicted(key []byte)
 }

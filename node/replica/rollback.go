@@ -10,11 +10,12 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// This check remains for members of 0.6.0 and earlier. Later ones use node/internal/witness.
+// This file detects a store that was rolled back to an old copy, with the help of members that run 0.6.0 or
+// earlier. Later releases use node/internal/witness.
 //
-// The log has the purges for which every replica in that ring version had durably saved a higher GC
-// threshold. So a replica at the same ring version without such a threshold was rolled back.
-// Comparing thresholds would prove nothing: they also differ after a rebalance or a failed pass.
+// Each replica logs the purges for which every replica in that ring version had durably saved a higher GC
+// threshold. So a replica at the same ring version without such a threshold was rolled back. Comparing the
+// thresholds directly would prove nothing, because they also differ after a rebalance or a failed GC pass.
 
 // PurgesQuestion is the name of the control call that returns a replica's Purges.
 const PurgesQuestion = "purges"

@@ -51,7 +51,8 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 	c.keyIndex = derived.KeyIndexOf(r.store)
 	r.locate(ctx, &c)
 	err := c.collectAll(ctx, scanner)
-	// The index names flushed keys until they are purged. A walk skips many of those faster than lookups do.
+	// The key index lists flushed keys until they are purged. If it yielded nothing else, scan the partitions
+	// instead, which skips such keys faster.
 	if onlyFlushed := c.leftover && len(c.page.Entries) == 0; err == nil && onlyFlushed && c.page.Bound != nil {
 		c = withoutIndex
 		err = c.collectAll(ctx, scanner)
@@ -92,21 +93,22 @@ const scanPatience = 500 * time.Millisecond
 // collector builds the page for a scan request.
 type collector struct {
 	req      peer.ScanRequest
-	index    derived.Index // It may be nil.
+	index    derived.Index // the store's change index, or nil
 	page     peer.ScanPage
 	filter   derived.Filter
 	examined int
-	skipped  int // These are the bytes of the values that the filter has rejected.
+	skipped  int // total size of the values that the filter has rejected
 	bytes    int
 	full     bool
 	flushed  *FlushTimes
 	leftover bool // The scan has skipped a flushed entry.
 	began    time.Time
-	// unsorted is the first entry that keepSmallest may drop. sortKey is a buffer for ByHash.
+	// unsorted is the index of the first entry that keepSmallest may reorder or drop. sortKey is a scratch buffer
+	// for the hash-prefixed keys of peer.ByHash.
 	unsorted int
 	sortKey  []byte
 
-	keyIndex derived.KeyIndex // It may be nil.
+	keyIndex derived.KeyIndex // the store's key index, or nil
 	// located, unless it is nil, has all keys that the page may need, sorted within each partition.
 	located map[int][][]byte
 }
@@ -236,7 +238,8 @@ func (c *collector) visit(partition int, e *kv.Entry, size int) bool {
 	return true
 }
 
-// offer adds an entry that smaller keys may displace. It returns false if key is already too large.
+// offer adds an entry to a sorted page, from which smaller keys may later displace it. It returns false if key is
+// at or beyond the page's bound.
 func (c *collector) offer(partition int, key []byte, e *kv.Entry, size int) bool {
 	if !kv.Before(key, c.page.Bound) {
 		return false
@@ -248,7 +251,8 @@ func (c *collector) offer(partition int, key []byte, e *kv.Entry, size int) bool
 	return true
 }
 
-// keepSmallest sorts the offered entries, and lowers the page's bound until they fit.
+// keepSmallest sorts the offered entries, and drops the largest keys until the page fits its limits. The last key
+// dropped becomes the page's bound.
 func (c *collector) keepSmallest() {
 	all := c.page.Entries
 	slices.SortFunc(all[c.unsorted:], func(a, b peer.ScanEntry) int { return bytes.Compare(a.Key, b.Key) })

@@ -23,15 +23,16 @@ const (
 	// An unsorted page takes at most maxLocated keys from the index, and locatedPerEntry for each entry that it may return.
 	maxLocated      = 2048
 	locatedPerEntry = 16
-	// wideFor is how long ranges with more keys are remembered, so that later pages do not read the index in vain.
+	// wideFor is how long a range that exceeded those limits is remembered, so that later pages skip the index.
 	wideFor = 10 * time.Second
 )
 
-// wideRanges remembers some of the ranges that have recently had too many keys. A wrong answer costs only
-// time. It is safe for concurrent use.
+// wideRanges caches the fingerprints of ranges that recently had too many keys for the key index to help. A wrong
+// result affects only performance. It is safe for concurrent use.
 type wideRanges [64]atomic.Uint64
 
-// fingerprintOf identifies ranges and a limit during the current period of wideFor.
+// fingerprintOf hashes ranges and limit together with the current time period, so that the result changes every
+// wideFor.
 func fingerprintOf(ranges kv.Ranges, limit int) uint64 {
 	text := binary.AppendVarint(nil, time.Now().UnixNano()/int64(wideFor))
 	text = binary.AppendVarint(text, int64(limit))
@@ -89,7 +90,7 @@ func (r *Replica) firstKeys(ctx context.Context, c *collector, limit int) (byPar
 	return byPartition, next
 }
 
-// lookUpRange visits the entries of a partition's located keys in a range.
+// lookUpRange looks up each key of c.located[p] that is in [from, end), and passes its entry to visit.
 func (c *collector) lookUpRange(ctx context.Context, p int, from, end []byte, visit visitor) error {
 	more := true
 	for _, key := range c.located[p] {
