@@ -58,7 +58,7 @@ func (c *Cluster) Member(name string) *Member {
 //
 // It returns [ErrLastMember] for the only member, [ErrBusy] during another rebalance, and
 // [ErrBlocked] or [ErrTooFew] if members that are down prevent the change.
-// It returns [ErrFull] if the change does not fit; see [IgnoreSpace].
+// It returns [ErrFull] if a member lacks the space for the change; see [IgnoreSpace].
 func (c *Client) Leave(ctx context.Context) (node string, err error) {
 	if len(c.nodes) != 1 {
 		return "", fmt.Errorf("leave: the client has %d addresses; give only the address of the node to decommission", len(c.nodes))
@@ -82,7 +82,7 @@ func (c *Client) Leave(ctx context.Context) (node string, err error) {
 // It returns [ErrMemberUp] if the member is up and [ErrNoMember] if it does not exist. It
 // returns [ErrTooFew] if a majority is down or acknowledged writes could be lost. With force
 // it proceeds in that case, and removes every member that is down.
-// It returns [ErrFull] if the change does not fit; see [IgnoreSpace].
+// It returns [ErrFull] if a member lacks the space for the change; see [IgnoreSpace].
 func (c *Client) Forget(ctx context.Context, name string, force bool) error {
 	return c.changeCluster(ctx, fmt.Sprintf("forget %q", name), "forget/"+escapeKey(name), force)
 }
@@ -96,7 +96,7 @@ func (c *Client) PlanReplicas(ctx context.Context, replicas int) (*ReplicasPlan,
 // committed; poll [Client.Cluster] for the progress of the rebalance. It returns [ErrBusy]
 // during another rebalance, and [ErrBlocked] or [ErrTooFew] if members that are down prevent
 // the change.
-// It returns [ErrFull] if the change does not fit; see [IgnoreSpace].
+// It returns [ErrFull] if a member lacks the space for the change; see [IgnoreSpace].
 func (c *Client) SetReplicas(ctx context.Context, replicas int) error {
 	return c.changeCluster(ctx, "replicas", fmt.Sprintf("replicas/%d", replicas), false)
 }

@@ -8,7 +8,7 @@ import (
 	"strconv"
 )
 
-// CommandCheck describes a command without running it: POST /v1/command/check.
+// CommandCheck is the response to POST /v1/command/check, which describes a command without running it.
 type CommandCheck struct {
 	Summary string `json:"summary"`
 	// Destructive is false only for reads, and for writes that remove no key or element.

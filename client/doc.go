@@ -12,7 +12,7 @@
 //
 // Create one [Client] and share it. Any node serves any key; list several for failover. Use
 // [Options] for a token, TLS and timeouts. Keys are 1 to 1,024 arbitrary bytes, and values are
-// limited to 1 to 16 MiB by default, by the nodes' memory.
+// limited in size. The default limit is between 1 and 16 MiB, depending on the nodes' memory.
 //
 // # Consistency
 //

@@ -13,7 +13,7 @@ type KeyInfo struct {
 	ETag    string     `json:"etag"`
 	Size    int        `json:"size"` // the value's size in bytes
 	Expires *time.Time `json:"expires,omitempty"`
-	Type    string     `json:"type,omitempty"` // as in Item
+	Type    string     `json:"type,omitempty"` // the data type; see [Item.Type]
 }
 
 // KeyPage is a page of a key listing. Only Complete marks the last page; earlier pages may be
@@ -58,7 +58,7 @@ type BulkLine struct {
 	Existing int64     `json:"existing,omitempty"`
 	Line     int64     `json:"line,omitempty"` // counts from 1
 	Error    string    `json:"error,omitempty"`
-	Until    time.Time `json:"until,omitzero"`    // as in Problem
+	Until    time.Time `json:"until,omitzero"`    // set if the write's outcome is unknown; see [Problem.Until]
 	Warning  string    `json:"warning,omitempty"` // a CSV row or column was skipped, or the input may be misread
 	Done     bool      `json:"done,omitempty"`
 	// TooLarge is set if the record was rejected for exceeding the node's value limit.
@@ -87,8 +87,8 @@ type BatchResult struct {
 	Value    *string   `json:"value,omitempty"`
 	ValueB64 []byte    `json:"value_b64,omitempty"`
 	Error    string    `json:"error,omitempty"`
-	Until    time.Time `json:"until,omitzero"` // as in Problem
-	Type     string    `json:"type,omitempty"` // as in Item
+	Until    time.Time `json:"until,omitzero"` // set if the write's outcome is unknown; see [Problem.Until]
+	Type     string    `json:"type,omitempty"` // the data type; see [Item.Type]
 }
 
 // Replica is the state of a key on one node.
@@ -110,7 +110,8 @@ type Explanation struct {
 	Owner       string    `json:"owner"`
 	Replicas    []Replica `json:"replicas"`
 	RingVersion uint64    `json:"ring_version"`
-	// Journal is the key's home among the transaction journals. Executor and ExecutorState describe it as in [Executor].
+	// Journal is the number of the transaction journal that the key belongs to. Executor and ExecutorState are the
+	// name and state of the node that runs that journal's transactions; see [Executor].
 	Journal       int           `json:"journal,omitempty"`
 	Executor      string        `json:"executor,omitempty"`
 	ExecutorState ExecutorState `json:"executor_state,omitempty"`
@@ -235,7 +236,7 @@ type Identity struct {
 	NoFlush bool `json:"no_flush,omitempty"`
 }
 
-// Cluster is the state of a cluster: GET /v1/cluster.
+// Cluster describes a cluster's health and members, as returned by [Client.Cluster].
 type Cluster struct {
 	State           string  `json:"state"`    // the most severe state among Problems
 	Problems        []Fault `json:"problems"` // most severe first

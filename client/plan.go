@@ -101,7 +101,7 @@ func (c *Client) Plan(ctx context.Context, change TopologyChange) (*Plan, error)
 type ignoreSpaceKey struct{}
 
 // IgnoreSpace returns a context under which [Client.Leave], [Client.Forget], [Client.SetReplicas] and [Client.SetLayout]
-// begin a change even if it does not fit. Otherwise they return [ErrFull] and change nothing.
+// begin a change even if a member lacks the space for it. Otherwise they return [ErrFull] and change nothing.
 func IgnoreSpace(ctx context.Context) context.Context {
 	return context.WithValue(ctx, ignoreSpaceKey{}, true)
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 )
 
-// Recover continues from the keys that are left after too many stores lost data for an automatic
+// Recover resumes service with the surviving keys, after too many stores lost data for an automatic
 // rebuild. It deletes nothing, and does nothing on a healthy cluster. Call it again while it
 // returns [ErrBusy]; nodes restart their listeners meanwhile. It returns [ErrBlocked] if members
 // are unavailable, unless force is set.

@@ -6,13 +6,14 @@ import (
 	"time"
 )
 
-// Top is what the cluster has been busy with during the last seconds: GET /v1/top. Each list starts with its
-// largest item. A token with a prefix sees only the keys within it, and the commands on those.
+// Top summarizes the cluster's load over the last few seconds, as returned by [Client.Top]. Each list except Nodes
+// starts with its largest item. A token that is restricted to a prefix sees only the keys with that prefix, and
+// the commands on them.
 type Top struct {
 	Time time.Time `json:"time"`
 	// Findings name the likely causes of slowness, the most likely first.
 	Findings     []Finding       `json:"findings"`
-	Nodes        []NodeLoad      `json:"nodes"` // by name
+	Nodes        []NodeLoad      `json:"nodes"` // sorted by name
 	HotKeys      []HotKey        `json:"hot_keys"`
 	LargeKeys    []LargeKey      `json:"large_keys"`
 	SlowCommands []SlowCommand   `json:"slow_commands"`
@@ -31,17 +32,18 @@ type NodeLoad struct {
 	// Missing means that the node did not answer or runs an earlier release. Only Name is set then.
 	Missing bool `json:"missing,omitempty"`
 
-	OpsPerSecond float64 `json:"ops_per_second"` // an estimate of the keys that its clients read and write
-	CPU          float64 `json:"cpu"`            // in cores
+	OpsPerSecond float64 `json:"ops_per_second"` // estimated keys read and written per second by its clients
+	CPU          float64 `json:"cpu"`            // CPU usage in cores
 	MemoryBytes  int64   `json:"memory_bytes"`
 	// MemoryWaiters counts the requests that are waiting for memory.
 	MemoryWaiters int `json:"memory_waiters"`
 	// StoreWriteMillis is the mean time of a write to its store, including one that is still in progress.
 	StoreWriteMillis float64 `json:"store_write_ms"`
 	Clients          int     `json:"clients"` // Redis connections
-	Blocked          int     `json:"blocked"` // those that wait in a blocking command
+	Blocked          int     `json:"blocked"` // Redis connections waiting in a blocking command
 
-	// Executor is set for each node that runs transactions. ExecutorBusy is the share of the time in which it does, from 0 to 1.
+	// Executor is true if the node runs transactions. ExecutorBusy is the fraction of time that it spends on them,
+	// from 0 to 1.
 	Executor     bool    `json:"executor,omitempty"`
 	ExecutorBusy float64 `json:"executor_busy,omitempty"`
 	// Scanned is the share of its store that has been searched for large keys, from 0 to 1.
@@ -67,19 +69,19 @@ func (k KeyName) RawKey() string {
 type HotKey struct {
 	KeyName
 	OpsPerSecond float64 `json:"ops_per_second"`
-	Share        float64 `json:"share"` // of all operations, from 0 to 1
+	Share        float64 `json:"share"` // the key's fraction of all operations, from 0 to 1
 }
 
 // LargeKey is a key whose value has at least 4 KiB. Elements is the length of a collection, as XLEN or HLEN
 // returns it, or 0 if the cluster did not count it in time.
 type LargeKey struct {
 	KeyName
-	Type     string `json:"type"` // as Redis's TYPE
+	Type     string `json:"type"` // the name that Redis's TYPE command returns
 	Bytes    int64  `json:"bytes"`
 	Elements int64  `json:"elements,omitempty"`
 }
 
-// Phases divides a request's duration, in milliseconds.
+// Phases breaks down where a request spent its time, in milliseconds.
 type Phases struct {
 	Memory   float64 `json:"memory_ms"`   // waiting for memory
 	Executor float64 `json:"executor_ms"` // waiting for the executor
@@ -89,15 +91,16 @@ type Phases struct {
 
 // Caller is the client of a request.
 type Caller struct {
-	Node       string `json:"node"`                  // to which it is connected
+	Node       string `json:"node"`                  // the node that the client is connected to
 	Client     string `json:"client,omitempty"`      // its address; empty without the admin permission, and for the embedded client
 	ClientName string `json:"client_name,omitempty"` // from CLIENT SETNAME
 }
 
-// SlowCommand sums up the recent slow calls of one command or script. Caller and KeyName are those of the longest.
+// SlowCommand summarizes the recent slow calls of one command or script. Caller and KeyName describe the slowest
+// call.
 type SlowCommand struct {
 	Command string `json:"command"`          // such as "EVALSHA", or "PUT /v1/kv/"
-	Script  string `json:"script,omitempty"` // its SHA-1
+	Script  string `json:"script,omitempty"` // the script's SHA-1
 	KeyName        // its first key, if any
 	Caller
 	Calls     int     `json:"calls"`
@@ -114,7 +117,7 @@ type BlockedClient struct {
 	Seconds float64 `json:"seconds"`
 }
 
-// SlowLog holds the slow requests of all nodes, the newest first: GET /v1/slowlog.
+// SlowLog holds the slow requests of all nodes, newest first, as returned by [Client.SlowLog].
 type SlowLog struct {
 	Entries []SlowEntry `json:"entries"`
 	Missing []string    `json:"missing,omitempty"` // the nodes that did not answer
