@@ -23,9 +23,9 @@ import (
 // Config configures a node. The zero value is a single node with the memory store, listening on
 // free loopback ports.
 type Config struct {
-	// Name identifies the node and must be unique in the cluster. The default is the name in the
-	// disk or custom store, if a node has used that before, and otherwise the host name. A joining node with the
-	// memory or disk store adds a suffix if another node has the host name.
+	// Name identifies the node and must be unique in the cluster. It defaults to the name saved in a disk or
+	// custom store, or else to the host name. A joining node with the memory or disk store adds a suffix if
+	// another node already uses the host name.
 	Name string
 	// Token is the cluster token. It authenticates nodes and fully privileged clients, and
 	// encrypts gossip. If it is empty, anyone who can reach the node has full access.
@@ -45,8 +45,9 @@ type Config struct {
 	// RedisPerKey makes MGET, MSET, DEL, UNLINK, EXISTS, TOUCH and LCS atomic only per key, which is faster.
 	// It applies to this node's clients, over any protocol.
 	RedisPerKey bool
-	// RedisCluster accepts Redis Cluster clients at Listen.Redis, where listings can then miss keys. Use
-	// Listen.RedisCluster instead. With both, Listen.Redis sends cluster clients there.
+	// RedisCluster accepts Redis Cluster clients at Listen.Redis, which can make key listings on that port
+	// incomplete. Prefer Listen.RedisCluster. If both are set, Listen.Redis directs cluster clients to
+	// Listen.RedisCluster.
 	RedisCluster bool
 	// NotifyKeyspaceEvents selects Redis keyspace notifications, such as "KEA", until CONFIG SET
 	// stores a value for the whole cluster.
@@ -102,13 +103,13 @@ type Listen struct {
 	// StandardPorts makes HTTP, Gossip and Peer default to the ports 8080, 7946 and 7947. If one of them
 	// is in use, a node with Cluster.Join takes 8081, 7956 and 7957, or the next such set that is free.
 	StandardPorts bool
-	// Sentinel is where the node is only a Redis Sentinel, conventionally on port 26379. It is
-	// disabled by default, and requires Redis.
+	// Sentinel is the address of a listener that serves only the Redis Sentinel protocol, conventionally on port
+	// 26379. It is disabled by default, and requires Listen.Redis.
 	Sentinel string
-	// RedisCluster is where the node is a server of a Redis Cluster. It is disabled by default.
+	// RedisCluster is the listen address for Redis Cluster clients. It is disabled by default.
 	RedisCluster string
-	// RedisStandby is where the node takes over the cluster clients of a failed node. The default is
-	// the port of RedisCluster plus 10000.
+	// RedisStandby is the listen address at which this node serves the Redis Cluster clients of a failed node. The
+	// default is the port of RedisCluster plus 10000.
 	RedisStandby string
 	// RedisClusterAdvertise and RedisStandbyAdvertise say where clients reach those two listeners, as behind
 	// NAT. Each is host:port, :port or a host. The host of the first is the default of the second.
@@ -120,8 +121,8 @@ type Listen struct {
 	// GossipAdvertise, PeerAdvertise and HTTPAdvertise say where others reach one listener, if that
 	// is not its port at Advertise, as behind NAT. Each is host:port, :port or a host.
 	GossipAdvertise, PeerAdvertise, HTTPAdvertise string
-	// ConsoleAdvertise is where the web consoles of all members link to for this node, if browsers cannot reach
-	// its advertised HTTP address. It is host:port, a host, or :port for the host in the browser's address bar.
+	// ConsoleAdvertise is the address that web consoles use in links to this node. Set it if browsers cannot reach
+	// the advertised HTTP address. It is host:port, a host, or :port for the host in the browser's address bar.
 	ConsoleAdvertise string
 	// AllowHost lists additional names to accept in the Host header, such as a proxy's. To
 	// prevent DNS rebinding, a node without a Token accepts only these, Name, Advertise, the
