@@ -409,7 +409,7 @@ func TestRetryable(t *testing.T) {
 		"BUSY Redis is busy running a script. You can only": true,
 	} {
 		if got := retryable(redis.Error(text)); got != want {
-			t.Errorf("passes(%q) = %v", text, got)
+			t.Errorf("retryable(%q) = %v", text, got)
 		}
 	}
 	if retryable(redis.ErrNil) || retryable(kv.ErrFull) || retryable(nil) {

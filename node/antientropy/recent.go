@@ -8,8 +8,8 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/recent"
 )
 
-// errHopeless stops the search for recent differences. The exchange has recorded the cause.
-var errHopeless = errors.New("the exchange cannot continue")
+// errMustStop stops the search for recent differences. The exchange has recorded the cause.
+var errMustStop = errors.New("the exchange cannot continue")
 
 // difference describes a partition whose digests differ between the two replicas, or are unknown.
 type difference struct {
@@ -41,7 +41,7 @@ func (x *exchange) exchangeRecent(ctx context.Context, differences ...*differenc
 			return err
 		}
 		if x.mustStop(ctx) {
-			return errHopeless
+			return errMustStop
 		}
 		if f.Last {
 			x.finish(ctx, f.Partition)

@@ -45,7 +45,7 @@ func (a *applying) free() {
 func (r *Replica) Apply(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result) {
 	held := r.latch.shared(ops)
 	defer r.latch.release(held)
-	if s := r.keeper.State(); s.RefusesWrite(ring) || refills(s, ops) {
+	if s := r.keeper.State(); s.RefusesWrite(ring) || writesMovedPartition(s, ops) {
 		kv.FailAll(results, Stale(r.name, s))
 		return
 	}

@@ -71,9 +71,9 @@ func (r *Replica) essential(ctx context.Context, op *kv.Op) bool {
 	return false
 }
 
-// refills reports whether ops would write to a partition that this node no longer replicates, on behalf of an
+// writesMovedPartition reports whether ops would write to a partition that this node no longer replicates, on behalf of an
 // urgent tombstone collection that started during a rebalance.
-func refills(s *topology.State, ops []kv.Op) bool {
+func writesMovedPartition(s *topology.State, ops []kv.Op) bool {
 	for i := range ops {
 		if string(ops[i].Tag) == attempt.Headroom && s.Settled() && (s.Self < 0 || !s.Ring.Holds(s.Ring.Partition(ops[i].Key), s.Self)) {
 			return true
