@@ -14,7 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/redis/roster"
 )
 
-// What clients say of themselves, and may know of each other.
+// This file has the CLIENT subcommands that name, configure and list connections.
 
 func clientID(c *conn, _ [][]byte) error {
 	c.subs.open() // another connection may redirect its invalidations here
@@ -45,7 +45,8 @@ func clientSetInfo(c *conn, args [][]byte) error {
 	return resp.Error("ERR Unrecognized option '" + string(args[2]) + "'")
 }
 
-// describe sets what a client says of itself.
+// describe stores text in field, which is one of the connection's attributes in CLIENT LIST, and replies OK. If
+// text has invalid characters, it returns the given error instead.
 func (c *conn) describe(field *string, text []byte, wrong resp.Error) error {
 	if !printableName(text) {
 		return wrong
@@ -62,7 +63,7 @@ func clientInfo(c *conn, _ [][]byte) error {
 	return nil
 }
 
-// parseClients returns which connections the words [TYPE type | ID id...] choose.
+// parseClients parses the arguments [TYPE type | ID id...] of CLIENT LIST into a filter for connections.
 func parseClients(words [][]byte) (chosen func(*conn) bool, err error) {
 	if len(words) == 0 {
 		return func(*conn) bool { return true }, nil
@@ -74,7 +75,7 @@ func parseClients(words [][]byte) (chosen func(*conn) bool, err error) {
 			return func(c *conn) bool { return !c.subscribes() }, nil
 		case "pubsub":
 			return (*conn).subscribes, nil
-		case "master", "replica", "slave": // other servers, which do not connect here
+		case "master", "replica", "slave": // A node has no Redis replication connections.
 			return func(*conn) bool { return false }, nil
 		}
 		return nil, resp.Error("ERR Unknown client type '" + string(words[1]) + "'")
@@ -99,7 +100,7 @@ func (c *conn) subscribes() bool {
 	return c.about.subscriptions != [kinds]int{}
 }
 
-// clientList is CLIENT LIST [TYPE type | ID id...], for all nodes.
+// clientList handles CLIENT LIST. It lists the clients of all nodes.
 func clientList(c *conn, args [][]byte) error {
 	if _, err := parseClients(args[2:]); err != nil {
 		return err
@@ -117,7 +118,7 @@ func clientList(c *conn, args [][]byte) error {
 // ranges. All IDs have 16 digits, and are exact as doubles.
 func firstClientID() int64 { return 1e15 + rand.Int64N(7e15) }
 
-// info returns the line of a connection in CLIENT LIST.
+// info formats the connection's line for CLIENT LIST and CLIENT INFO.
 func (c *conn) info() string {
 	// These fields describe the internals of Redis, but some clients fail without them.
 	const placeholders = "fd=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 tot-mem=0 events=r"
@@ -147,8 +148,8 @@ func (c *conn) info() string {
 		c.tx.received.Load()-1, unread, placeholders, a.last, c.tracking.active.redirectID(), a.lib, a.version, resp)
 }
 
-// onOrOff takes what concerns a memory policy that there is not: no client is cut off for it, and
-// no command changes what is known of a key's last use.
+// onOrOff accepts ON or OFF and does nothing. It handles the CLIENT subcommands that exist only for
+// compatibility, such as NO-EVICT and NO-TOUCH.
 func onOrOff(c *conn, args [][]byte) error {
 	if word := strings.ToUpper(string(args[2])); word != "ON" && word != "OFF" {
 		return command.ErrSyntax

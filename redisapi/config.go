@@ -28,7 +28,7 @@ func (s *Server) eviction() (policy string, evicted int64) {
 	return s.cfg.Eviction()
 }
 
-// setting is a row of CONFIG GET.
+// setting is a parameter that CONFIG GET reports.
 type setting struct{ name, value string }
 
 func (s *Server) settings() []setting {
@@ -67,7 +67,7 @@ func configGet(c *conn, args [][]byte) error {
 	return nil
 }
 
-// configSet is CONFIG SET parameter value [parameter value...]. It sets all parameters or none.
+// configSet handles CONFIG SET parameter value [parameter value...]. It sets all parameters or none.
 func configSet(c *conn, args [][]byte) error {
 	if err := c.grant.Check(auth.Admin); err != nil {
 		return command.Rejection(err)

@@ -7,7 +7,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 )
 
-// grantAge is how long a connection may go on after its token was taken away.
+// grantAge is the interval at which tokens are rechecked, and so the longest that a connection stays open after
+// its token is revoked.
 const grantAge = time.Second
 
 // authorize returns the grant for a token, or nil if the token is unknown.
@@ -15,7 +16,8 @@ func (s *Server) authorize(token string) *auth.Grant {
 	return auth.Authenticate(s.cfg.Accepts, (*auth.Clients)(s.cfg.Clients), token)
 }
 
-// admit has the client be the one with a token; "" is for who has shown none.
+// admit sets the connection's token and the permissions that it grants. The token is "" for a client that has
+// not authenticated.
 func (c *conn) admit(token string) {
 	grant := c.s.authorize(token)
 	c.mu.Lock()
@@ -23,8 +25,9 @@ func (c *conn) admit(token string) {
 	c.token, c.grant, c.session.Grant, c.in.Unauthenticated = token, grant, grant, grant == nil
 }
 
-// expel ends connections whose tokens give something else than they did, until ctx ends. Clients
-// connect again, and show what they have now. It asks by itself, for a client may only listen.
+// expel periodically closes the connections whose tokens were revoked or now grant different permissions, until
+// ctx is done. Their clients must reconnect and authenticate again. A check on each command would not be
+// enough, because a subscriber may never send another.
 func (s *Server) expel(ctx context.Context) {
 	if s.cfg.Accepts == nil {
 		return
@@ -37,7 +40,7 @@ func (s *Server) expel(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		grants := map[string]*auth.Grant{} // most connections show the same token
+		grants := map[string]*auth.Grant{} // Lookups are cached, because most connections use the same token.
 		for other := range s.conns.All() {
 			c := other.(*conn)
 			c.mu.Lock()

@@ -14,7 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/redis/command"
 )
 
-// What clients ask of the server itself before they work, or to show it to somebody.
+// This file has TIME, WAIT and INFO, which report on the server rather than on keys.
 
 func timeNow(c *conn, _ [][]byte) error {
 	now := c.s.cfg.Now()
@@ -24,8 +24,8 @@ func timeNow(c *conn, _ [][]byte) error {
 	return nil
 }
 
-// wait answers how many replicas have each acknowledged write at least, beside the first: they
-// have it before a client is told that it was done.
+// wait handles WAIT. It never blocks, because a write reaches a quorum before it is acknowledged. The reply is
+// the quorum size minus one, since Redis does not count the master as a replica.
 func wait(c *conn, args [][]byte) error {
 	if _, err := command.ParseInt(args[1]); err != nil {
 		return err
@@ -44,7 +44,7 @@ func wait(c *conn, args [][]byte) error {
 	return nil
 }
 
-// section is a part of INFO.
+// section is a named section of the INFO reply.
 type section struct {
 	name  string
 	lines func(c *conn) []string
@@ -91,17 +91,18 @@ func sections() []section {
 	}
 }
 
-// info is INFO [section...].
+// info handles INFO [section...].
 func info(c *conn, args [][]byte) error {
 	c.out.Verbatim(infoText(c, args[1:]))
 	return nil
 }
 
-// infoText also serves scripts, so the sections may use only the server, context and grant of c.
+// infoText formats the named sections of INFO. It is also called for scripts, so the sections may use only the
+// server, context and grant of c.
 func infoText(c *conn, names [][]byte) string {
 	var text strings.Builder
 	for _, s := range sections() {
-		inAll := s.name != "Sentinel" // with it, monitoring tools would take the node for a mere Sentinel
+		inAll := s.name != "Sentinel" // Monitoring tools that see this section mistake the node for a Sentinel.
 		byDefault := inAll && s.name != "Commandstats"
 		wanted := len(names) == 0 && byDefault || slices.ContainsFunc(names, func(arg []byte) bool {
 			word := strings.ToLower(string(arg))
@@ -121,7 +122,8 @@ func infoText(c *conn, names [][]byte) string {
 	return text.String()
 }
 
-// keysAbout returns how many keys the cluster has, where all their copies are there.
+// keysAbout estimates the number of keys in the cluster by dividing the sum of the members' counts by the
+// replication factor. The estimate is too low if replicas are missing, and 0 if the status is unavailable.
 func (c *conn) keysAbout() int64 {
 	ctx, cancel := context.WithTimeout(c.ctx, c.s.service.Timeout)
 	defer cancel()
@@ -137,7 +139,8 @@ func (c *conn) keysAbout() int64 {
 	return copies / int64(max(1, r.Copies()))
 }
 
-// infoTransactions describes the executor of journal 0, and then has a line for each journal that has one.
+// infoTransactions returns the name and state of journal 0's executor, followed by a line for each journal that
+// has an executor.
 func infoTransactions(c *conn) []string {
 	first, all := c.s.service.Transactions.Locate(c.ctx)
 	lines := []string{"executor:" + first.Node, "executor_state:" + string(first.State)}
@@ -150,7 +153,7 @@ func infoTransactions(c *conn) []string {
 // infoPersistence reports the values of a Redis server that has nothing to save, because stores use
 // neither snapshots nor an append-only file.
 func infoPersistence(c *conn) []string {
-	loading := "loading:0" // some clients wait for this before they begin
+	loading := "loading:0" // Some clients wait for this value before they send commands.
 	if c.s.loading() != nil {
 		loading = "loading:1"
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/redis/command"
 )
 
-// What COMMAND answers comes from the table.
+// This file has COMMAND and the HELP subcommands, whose replies are generated from the command table.
 
-// help says what there is of a command of two words.
+// help lists the subcommands of a command, as in CLIENT HELP.
 func help(c *conn, args [][]byte) error {
 	first := strings.ToLower(string(args[0]))
 	lines := []string{strings.ToUpper(first) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}
@@ -31,7 +31,7 @@ func commandCount(c *conn, _ [][]byte) error {
 	return nil
 }
 
-// commandAll is COMMAND.
+// commandAll handles COMMAND without arguments, which describes every command.
 func commandAll(c *conn, _ [][]byte) error {
 	c.out.Array(len(c.s.commands.Top))
 	for _, name := range c.s.commands.Top {
@@ -51,7 +51,7 @@ func commandInfo(c *conn, args [][]byte) error {
 	return nil
 }
 
-// describeCommand writes what COMMAND INFO says of a command, null where there is none.
+// describeCommand writes a command's entry in the COMMAND INFO reply, or null if the command is unknown.
 func (c *conn) describeCommand(name string) {
 	r, parts := c.s.commands.ByName[name], c.s.commands.Subcommands[name]
 	if r == nil && parts == nil {
@@ -91,9 +91,9 @@ func (c *conn) describeCommand(name string) {
 	c.out.Int(int64(keys.First))
 	c.out.Int(int64(keys.Last))
 	c.out.Int(int64(keys.Step))
-	c.out.Set(0)   // categories of access
+	c.out.Set(0)   // ACL categories
 	c.out.Array(0) // tips
-	c.out.Array(0) // more of the keys
+	c.out.Array(0) // key specifications
 	c.out.Array(len(parts))
 	for _, part := range parts {
 		c.describeCommand(part)
@@ -111,8 +111,8 @@ func (r *row) routingKeys() command.Keys {
 	return r.Keys
 }
 
-// commandList is COMMAND LIST [FILTERBY PATTERN pattern | MODULE name | ACLCAT category]. There are
-// no modules, and no categories.
+// commandList handles COMMAND LIST [FILTERBY PATTERN pattern | MODULE name | ACLCAT category]. The last two
+// filters match nothing, because a node has no modules or ACL categories.
 func commandList(c *conn, args [][]byte) error {
 	pattern := []byte("*")
 	if len(args) > 2 {

@@ -6,18 +6,20 @@ import (
 	"github.com/thunderdb/thunderdb/internal/service"
 )
 
-// A connection holds a large request in Config.Memory until it is answered, by the rules of package
-// clientmem. Its session holds the results in the same room.
+// A large request is charged to Config.Memory until it is answered (see package clientmem). The connection's
+// session charges the results to the same reservation, a clientmem.Room.
 const (
-	// small is the size of a connection's buffer. That much is free.
+	// small is the normal size of a connection's buffer. Memory up to this size is not charged to the budget.
 	small = clientmem.Small
-	// requestCopies is how often a request is in memory: as it arrived, and on its way to other nodes.
+	// requestCopies is the number of copies of a request in memory: one as received, and one to send to other
+	// nodes.
 	requestCopies = 2
-	// argBytes is what an argument takes beside its own bytes: it may be a key, with an operation and its result.
+	// argBytes is the overhead charged per argument, since each may be a key that needs an operation and a
+	// result.
 	argBytes = 512
 )
 
-// errMemory is the reply after waiting for memory in vain.
+// errMemory is the reply to a command that waited for memory and did not get it.
 var errMemory = command.Rejection(service.ErrMemory)
 
 // usage is a connection's share of Server.memory, in bytes. The transaction counts its queued commands itself.
@@ -26,7 +28,7 @@ type usage struct {
 	command int // for the arguments of a long command, or the keys that KEYS has found
 }
 
-// hold takes or releases memory, so that the room covers the connection's usage and extra bytes.
+// hold grows or shrinks the connection's memory reservation to its current usage plus extra bytes.
 func (c *conn) hold(extra int) error {
 	n := requestCopies*(c.in.Size()-small) + c.command + c.session.Held() + extra
 	if c.tx.bytes > small {
@@ -48,7 +50,7 @@ func (c *conn) resize(size int) error {
 	return nil
 }
 
-// weigh holds the memory for a command with many arguments.
+// weigh reserves memory for the overhead of a command with many arguments.
 func (c *conn) weigh(args [][]byte) error {
 	if len(args) <= maxOps {
 		return nil

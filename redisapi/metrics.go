@@ -11,10 +11,10 @@ import (
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 )
 
-// metrics tell what a server does. No label ever holds a key, or a word of a client.
+// metrics holds the server's Prometheus metrics. Labels never contain keys or other client input.
 type metrics struct {
 	seconds, connections *prometheus.Desc
-	errors               *prometheus.CounterVec // by command and first word
+	errors               *prometheus.CounterVec // by command and error code
 	dropped              prometheus.Counter
 }
 
@@ -32,17 +32,17 @@ func newMetrics() metrics {
 	}
 }
 
-// A command that took less than 1<<shortest nanoseconds, 65 µs, is in the first of its buckets. Each
-// further one is for twice as long, up to 8.6 s; what took longer is in the last.
+// These constants define the latency histogram. The first bucket counts calls under 1<<shortest nanoseconds (65
+// µs). Each further bucket doubles the bound, up to 8.6 s, and one extra bucket counts all slower calls.
 const (
 	shortest = 16
 	buckets  = 18
 )
 
-// tally is how long a command has taken.
+// tally holds the latency histogram and error counts of one command.
 type tally struct {
-	took           [buckets + 1]atomic.Uint64 // how often, by bucket
-	nanoseconds    atomic.Uint64              // in all
+	took           [buckets + 1]atomic.Uint64 // number of calls in each latency bucket
+	nanoseconds    atomic.Uint64              // total duration of all calls
 	denied, failed atomic.Uint64              // calls that got NOPERM, and other errors
 	atReset        atomic.Pointer[callCounts] // as of the last CONFIG RESETSTAT, which must not affect metrics
 }
@@ -73,7 +73,7 @@ func (t *tally) sinceReset() callCounts {
 	return callCounts{now.calls - old.calls, now.nanoseconds - old.nanoseconds, now.denied - old.denied, now.failed - old.failed, now.took}
 }
 
-// count records a command that was answered.
+// count records the latency and the error, if any, of a completed command.
 func (s *Server) count(r *row, took time.Duration, err error) {
 	r.tally.took[min(buckets, bits.Len64(uint64(took)>>shortest))].Add(1)
 	r.tally.nanoseconds.Add(uint64(took))
@@ -114,7 +114,7 @@ func (s *Server) Collect(to chan<- prometheus.Metric) {
 	to <- prometheus.MustNewConstMetric(s.metrics.connections, prometheus.GaugeValue, float64(open))
 }
 
-// collect tells of a command that somebody has used.
+// collect sends the command's latency histogram, unless the command has never been called.
 func (r *row) collect(desc *prometheus.Desc, to chan<- prometheus.Metric) {
 	count, upTo := uint64(0), make(map[float64]uint64, buckets)
 	for i := range r.tally.took {

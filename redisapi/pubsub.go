@@ -10,8 +10,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Who subscribes at any node gets what is published at any other: the node carries messages to all
-// others, and Deliver gives them to the subscribers here.
+// Pub/Sub is cluster-wide. The node that receives a PUBLISH forwards the message to the other nodes, and each
+// node's Deliver passes it to the local subscribers.
 
 // Deliver passes a message to this node's subscribers and returns how many received it. It is
 // meant for node.Config.Deliver.
@@ -21,7 +21,8 @@ func (s *Server) Deliver(message *kv.Op) int {
 		k = shards
 	}
 	var permitted func(*subscriber) bool
-	// Clients can subscribe to these without the permission, for the node's own events.
+	// Clients may subscribe to notification and invalidation channels without Pub/Sub permission, to receive
+	// the node's own events. So the permission is checked here for messages that are published to them.
 	if bytes.HasPrefix(message.Key, []byte(notifyPrefix)) || string(message.Key) == invalidationChannel {
 		permitted = func(who *subscriber) bool {
 			grant := who.grant()
@@ -46,7 +47,7 @@ func (c *conn) planPublish(r *row, args [][]byte) error {
 	return nil
 }
 
-// publishBatch runs and answers a batch of messages.
+// publishBatch publishes the batched messages, and replies to each command with its number of receivers.
 func (c *conn) publishBatch() {
 	var receivers []int
 	err := c.session.Guard(func() error {
@@ -62,12 +63,12 @@ func (c *conn) publishBatch() {
 	}
 }
 
-// subscribe is SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE.
+// subscribe returns the handler for SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE.
 func subscribe(k kind) func(*conn, [][]byte) error {
 	return func(c *conn, args [][]byte) error { return c.subs.subscribe(k, args[0], args[1:]) }
 }
 
-// unsubscribe is UNSUBSCRIBE, PUNSUBSCRIBE and SUNSUBSCRIBE.
+// unsubscribe returns the handler for UNSUBSCRIBE, PUNSUBSCRIBE or SUNSUBSCRIBE.
 func unsubscribe(k kind) func(*conn, [][]byte) error {
 	return func(c *conn, args [][]byte) error {
 		c.subs.unsubscribe(k, args[0], args[1:])

@@ -65,8 +65,8 @@ type transferrer interface {
 
 var _ transferrer = (*node.Node)(nil)
 
-// RunSentinel takes part in the choice of the nodes for Sentinel clients, until ctx ends. It is for
-// package server, which also calls it on nodes that serve no Redis clients.
+// RunSentinel takes part in choosing the nodes that Sentinel clients are directed to, until ctx is done. It is
+// meant for package server, which calls it even on nodes that serve no Redis clients.
 func (s *Server) RunSentinel(ctx context.Context) error {
 	if s.sentinel == nil {
 		return nil

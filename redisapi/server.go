@@ -1,5 +1,12 @@
-// Package redisapi serves a node to Redis clients over RESP2 and RESP3. It owns connections,
-// pipelines and Pub/Sub, and leaves everything on keys to package service.
+// Package redisapi serves a node to Redis clients over RESP2 and RESP3.
+//
+// Most programs should use package server, which sets up a complete node. To use this package directly, create
+// a [Server] with [New] and call [Server.Serve]. The node's configuration needs [Functions], and
+// [Server.Deliver] for Pub/Sub.
+//
+// # Implementation
+//
+// This package handles connections, pipelines and Pub/Sub. It delegates key operations to internal/service.
 //
 // A request passes through conn.go (dispatch), pipeline.go and sequence.go (ordering), the connection's
 // service.Session and retry.go (which errors clients may retry). table.go lists the server's own commands.
@@ -38,7 +45,8 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Node is what a Server serves: see httpapi.Node, which says what its methods promise.
+// Node is the part of [node.Node] that a Server uses. [httpapi.Node] documents the guarantees of the methods
+// that the two interfaces share.
 type Node interface {
 	Do(ctx context.Context, op *kv.Op, dst []byte) node.Reply
 	DoAll(ctx context.Context, ops []kv.Op) []node.Reply
@@ -47,8 +55,8 @@ type Node interface {
 	Ring() *ring.Ring
 	Serves() error
 	Reaches() error
-	// Publish gives messages to the Deliver of all nodes, and returns how many got each: see
-	// node.Node.
+	// Publish delivers Pub/Sub messages to the subscribers on all nodes, and returns the number of receivers of
+	// each message. See [node.Node.Publish].
 	Publish(ctx context.Context, messages []kv.Op) []int
 }
 
@@ -63,7 +71,8 @@ type Config struct {
 	Clients *httpapi.Clients
 	// Value is the maximum size of a value in bytes; 0 means 1 MiB.
 	Value int
-	// Connections limits open connections; 0 means 65,536. Above it, the longest idle are closed.
+	// Connections limits open connections; 0 means 65,536. Above the limit, the connections that have been idle
+	// longest are closed.
 	Connections int
 	// Memory is the budget for large requests and replies; nil means 1 GiB.
 	Memory *budget.Budget
@@ -83,18 +92,18 @@ type Config struct {
 	NotifyKeyspaceEvents string
 	// PublicSentinel lets clients without a token look up addresses with SENTINEL commands.
 	PublicSentinel bool
-	// Cluster gives the Redis port the commands of Redis Cluster, although it still serves any key. If the
-	// node has cluster ports, the slot map names those.
+	// Cluster enables the Redis Cluster commands on the Redis port, which still serves every key. If the node
+	// has cluster ports (see [Listeners]), the slot map directs clients to them.
 	Cluster bool
 }
 
 const (
-	maxArgs        = 1 << 20          // of a command
-	requestTimeout = 10 * time.Second // of each request to the node
+	maxArgs        = 1 << 20          // maximum number of arguments in a command
+	requestTimeout = 10 * time.Second // time limit for each request to the node
 )
 
-// Server answers clients. While the node is not ready, it answers with errors. Its metrics are
-// those of a prometheus.Collector.
+// Server serves Redis clients on behalf of a node. While the node is not ready, it replies with errors. It
+// implements [prometheus.Collector] to export its metrics.
 type Server struct {
 	cfg      Config
 	node     Node
@@ -106,9 +115,9 @@ type Server struct {
 	started  time.Time
 
 	sentinel         *discovery.Sentinel // nil if the node has none
-	sentinelCommands command.Index[*row] // those of the Sentinel port
-	eventSubscribers subscribers         // they receive only this node's Sentinel events
-	reportedReplica  atomic.Bool         // a connection may have discovery.sawReplica
+	sentinelCommands command.Index[*row] // the commands available on the Sentinel port
+	eventSubscribers subscribers         // subscribers that receive only this node's Sentinel events
+	reportedReplica  atomic.Bool         // whether any connection may have discovery.sawReplica set
 
 	subscribers subscribers
 	notifier    notifier
@@ -120,14 +129,14 @@ type Server struct {
 	draining atomic.Bool // see drain.go
 
 	conns  socket.ConnLimit
-	byID   sync.Map // of *conn
+	byID   sync.Map // maps client IDs to *conn
 	idBase int64
-	lastID atomic.Int64                  // of a connection, above idBase
-	ports  [standbyPort + 1]atomic.Int64 // of the listeners
+	lastID atomic.Int64                  // the most recent client ID, as an offset from idBase
+	ports  [standbyPort + 1]atomic.Int64 // the TCP port number of each listener
 	memory *clientmem.Memory
 }
 
-// New returns a server of n. It starts nothing.
+// New returns a Server for n. It starts no goroutines; call [Server.Serve] to accept clients.
 func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	if cfg.Value == 0 {
 		cfg.Value = 1 << 20
@@ -170,32 +179,37 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	return s
 }
 
-// Serve answers the connections of l until ctx ends. Then it closes l, answers the commands of busy
-// connections, for Config.Drain at most, and closes the connections. It returns when all are closed.
+// Serve accepts and serves connections on l until ctx is done. It then closes l, gives commands in flight up to
+// Config.Drain to finish, and closes the connections. It returns once all of them are closed.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	return s.ServeWithSentinel(ctx, l, nil)
 }
 
-// ServeWithSentinel is like Serve, and also answers on sentinelOnly as a Redis Sentinel, unless that is nil.
-// The listeners share tokens and limits. If one fails, both are closed.
+// ServeWithSentinel serves Redis clients on l, and acts as a Redis Sentinel on sentinelOnly, which may be nil.
+// The listeners share tokens and limits. It shuts down as [Server.Serve] does, when ctx is done or either
+// listener fails.
 func (s *Server) ServeWithSentinel(ctx context.Context, l, sentinelOnly net.Listener) error {
 	return s.ServeAll(ctx, Listeners{Redis: l, Sentinel: sentinelOnly})
 }
 
 // Listeners has a listener for each kind of client. Any may be nil.
 type Listeners struct {
+	// Redis accepts ordinary clients. On Sentinel, the server acts only as a Redis Sentinel.
 	Redis, Sentinel net.Listener
-	// Cluster and Standby follow the rules of Redis Cluster. They need a node of package server, which advertises them.
+	// Cluster accepts Redis Cluster clients, and Standby accepts the cluster clients of a failed node. Both
+	// require a node created by package server, which advertises their addresses.
 	Cluster, Standby net.Listener
 }
 
-// ServeAll answers on several listeners, which share tokens and limits. It stops as Serve does, or when one fails.
+// ServeAll serves clients on several listeners, which share tokens and limits. It shuts down as [Server.Serve]
+// does, when ctx is done or any listener fails.
 func (s *Server) ServeAll(ctx context.Context, l Listeners) error {
 	if s.shardMap == nil && (l.Cluster != nil || l.Standby != nil) {
 		return errors.New("serve Redis Cluster clients: the node advertises no ports for them")
 	}
 	byPort := []net.Listener{redisPort: l.Redis, sentinelPort: l.Sentinel, clusterPort: l.Cluster, standbyPort: l.Standby}
-	// Commands outlive ctx: they are drained. stop is for those that are cut off.
+	// Commands get their own context so that they can finish after ctx is done. stop cancels any that are still
+	// running after Config.Drain.
 	commands, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	var connections, beside sync.WaitGroup
@@ -226,8 +240,8 @@ func (s *Server) ServeAll(ctx context.Context, l Listeners) error {
 	return err
 }
 
-// acceptAll accepts connections until ctx ends or a listener fails, and closes the listeners. It skips nil ones.
-// The connections run under the context commands.
+// acceptAll accepts connections on the non-nil listeners until ctx is done or one fails, and then closes them
+// all. The accepted connections use commands as their context.
 func (s *Server) acceptAll(ctx, commands context.Context, byPort []net.Listener, connections *sync.WaitGroup) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for p, l := range byPort {
@@ -253,8 +267,8 @@ func (s *Server) acceptAll(ctx, commands context.Context, byPort []net.Listener,
 	return group.Wait()
 }
 
-// accept serves each connection, and returns the listener's error. A lack of file descriptors
-// is none: it waits for some.
+// accept serves each connection in its own goroutine until l fails, and returns that error. If the process is
+// out of file descriptors or a connection was aborted, it pauses and retries instead.
 func (s *Server) accept(ctx context.Context, l net.Listener, p port, connections *sync.WaitGroup) error {
 	for {
 		accepted, err := l.Accept()

@@ -8,11 +8,11 @@ import (
 	"github.com/thunderdb/thunderdb/internal/redis/command"
 )
 
-// protocolVersion is the version of Redis whose commands are spoken: clients choose by it what
-// they send.
+// protocolVersion is the Redis version that the server reports. Clients use it to decide which commands to
+// send.
 const protocolVersion = "7.4.0"
 
-// loading returns an error while the node does not serve.
+// loading returns a LOADING error if the node is not serving requests.
 func (s *Server) loading() error {
 	if s.node.Serves() != nil {
 		return command.ErrLoading
@@ -20,10 +20,10 @@ func (s *Server) loading() error {
 	return nil
 }
 
-// ping answers PONG where keys can be read and written through this node: load balancers and
-// pools of connections go by that.
+// ping handles PING. It fails unless keys can be read and written through this node, because load balancers and
+// connection pools use it as a health check.
 func ping(c *conn, args [][]byte) error {
-	if len(args) <= 2 && c.subs.listens() { // as a message looks
+	if len(args) <= 2 && c.subs.listens() { // A RESP2 subscriber expects the reply in the format of a message.
 		c.out.Array(2)
 		c.out.String("pong")
 		c.out.Bulk(slices.Concat(args[1:]...))
@@ -73,8 +73,8 @@ func authenticate(c *conn, args [][]byte) error {
 	return nil
 }
 
-// authorize takes a token, or a name and a token: that of the client in the file of tokens, or
-// default for the cluster's token.
+// authorize authenticates the connection with the arguments [username] token. The username must be the token's
+// name in the token file, or "default", which is accepted with any valid token.
 func (c *conn) authorize(args [][]byte) error {
 	token := string(args[len(args)-1])
 	grant := c.s.authorize(token)
@@ -85,7 +85,7 @@ func (c *conn) authorize(args [][]byte) error {
 	return nil
 }
 
-// hello is HELLO [2|3 [AUTH name token] [SETNAME name]].
+// hello handles HELLO [2|3 [AUTH name token] [SETNAME name]].
 func hello(c *conn, args [][]byte) error {
 	resp3 := c.out.RESP3
 	if len(args) > 1 {
@@ -159,7 +159,8 @@ func hello(c *conn, args [][]byte) error {
 
 const errClientName = resp.Error("ERR Client names cannot contain spaces, newlines or special characters.")
 
-// printableName reports whether a name of a connection can stand in CLIENT LIST.
+// printableName reports whether name has only printable ASCII and no spaces, as the format of CLIENT LIST
+// requires.
 func printableName(name []byte) bool {
 	for _, c := range name {
 		if c < '!' || c > '~' {

@@ -12,10 +12,12 @@ import (
 )
 
 const (
-	// maxUnread is how many bytes of messages may wait for a client, before the last of them. It is
-	// less on a small node, so that one client does not take the memory of all others.
+	// maxUnread limits the bytes queued for a subscriber, not counting the message being added. The limit is
+	// lower on a node with little memory, so that one client cannot use up the budget that all subscribers
+	// share.
 	maxUnread = 32 << 20
-	// nameBytes is about what a subscription takes beside the name of its channel.
+	// nameBytes is the approximate memory overhead of a subscription, in addition to its channel name or
+	// pattern.
 	nameBytes = 160
 
 	errSubscriptions      = resp.Error("OOM command not allowed: subscriptions have reached their share of the node's memory")
@@ -25,25 +27,25 @@ const (
 // subscriber is the part of a connection that receives messages.
 //
 // Messages arrive at any time, so they wait in a queue, and a separate goroutine writes them. Writing to the
-// connection requires the turn. The goroutine that serves the connection holds it except while it waits for
-// commands, so no message interrupts a reply.
+// connection requires the lock named turn. The goroutine that serves the connection holds that lock except
+// while it waits for commands, so no message interrupts a reply.
 //
 // Publishers never wait. A client that does not read its messages is disconnected.
 type subscriber struct {
 	c        *conn
-	names    [kinds]map[string]*subscribers // its subscriptions, each with its index; the turn guards them
-	charged  atomic.Int64                   // bytes for names
+	names    [kinds]map[string]*subscribers // maps each subscription to the index that lists it; guarded by turn
+	charged  atomic.Int64                   // bytes of memory charged for the subscriptions
 	progress atomic.Int64                   // when the client last read or had nothing to read, in Unix nanoseconds
 	turn     turn
-	wake     chan struct{} // something is in the queue; capacity 1
+	wake     chan struct{} // signals that the queue has messages; capacity 1
 	writing  sync.WaitGroup
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	queue   outbox
 	sending outbox
-	resp3   bool // how messages are encoded
-	gone    bool // it takes no more messages
-	cut     bool // it was disconnected because it did not read
+	resp3   bool // whether new messages are encoded as RESP3
+	gone    bool // whether the subscriber has stopped accepting messages
+	cut     bool // whether the client was disconnected for not reading its messages
 }
 
 // turn is a lock that may be held across I/O. Unlike a mutex, it lets simulated time pass meanwhile.
@@ -52,7 +54,8 @@ type turn chan struct{}
 func (t turn) Lock()   { t <- struct{}{} }
 func (t turn) Unlock() { <-t }
 
-// startSubscriber starts the goroutine that writes a connection's messages. The caller gets the turn.
+// startSubscriber starts the goroutine that writes a connection's messages. It returns with the subscriber's
+// turn lock held.
 func startSubscriber(c *conn) *subscriber {
 	s := &subscriber{c: c, turn: make(turn, 1), wake: make(chan struct{}, 1), resp3: c.out.RESP3}
 	s.turn.Lock()
@@ -62,7 +65,8 @@ func startSubscriber(c *conn) *subscriber {
 
 func (s *subscriber) memory() *clientmem.Ledger { return s.c.s.service.Ledger }
 
-// subscriptionBytes allows an eighth of the name for the allocator's rounding.
+// subscriptionBytes estimates a subscription's memory. It adds an eighth of the name's length for the
+// allocator's rounding.
 func subscriptionBytes(name string) int { return nameBytes + len(name) + len(name)/8 }
 
 // add subscribes to a channel or a pattern. A connection's first few subscriptions always succeed.
@@ -89,7 +93,7 @@ func (s *subscriber) add(k kind, name string, index *subscribers) error {
 	return nil
 }
 
-// remove undoes add.
+// remove unsubscribes from a channel or a pattern, and releases the subscription's memory.
 func (s *subscriber) remove(k kind, name string) {
 	index, known := s.names[k][name]
 	if !known {
@@ -105,7 +109,7 @@ func (s *subscriber) remove(k kind, name string) {
 	s.memory().Add(clientmem.Subscriptions, -size)
 }
 
-// removeAll ends all subscriptions.
+// removeAll removes all subscriptions.
 func (s *subscriber) removeAll() {
 	for k := range s.names {
 		for name := range s.names[k] {
@@ -119,7 +123,8 @@ func (s *subscriber) push(p *publication, head ...[]byte) bool {
 	return s.enqueue(func(to *outbox, resp3 bool) { to.appendMessage(s.memory(), resp3, head, p) })
 }
 
-// enqueue lets appendTo add to the queue, and reports whether the client is still there.
+// enqueue calls appendTo to add a message to the queue. It returns false instead if the client has
+// disconnected, or must be disconnected because its queue is full.
 func (s *subscriber) enqueue(appendTo func(to *outbox, resp3 bool)) bool {
 	s.mu.Lock()
 	unread := s.queue.size()
@@ -184,7 +189,7 @@ func (s *subscriber) write() {
 		s.turn.Lock()
 		messages := s.take()
 		if err := s.send(&messages); err != nil {
-			s.c.Reset() // which ends the other goroutine
+			s.c.Reset() // This also stops the goroutine that serves the connection.
 		}
 		s.written()
 		s.turn.Unlock()
@@ -224,7 +229,7 @@ func (w replyWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// resume takes the turn for commands that have arrived. Earlier messages precede their replies.
+// resume locks s.turn so that the connection can reply to new commands, and first writes the queued messages.
 func (s *subscriber) resume() {
 	s.turn.Lock()
 	s.catchUp()
@@ -234,12 +239,13 @@ func (s *subscriber) resume() {
 // connection speaks now.
 func (s *subscriber) catchUp() {
 	messages := s.take()
-	_ = messages.writeTo(replyWriter{s}) // which cannot fail
+	_ = messages.writeTo(replyWriter{s}) // A replyWriter never fails.
 	s.c.out.FlushIfFull()
 	s.written()
 }
 
-// take returns the messages that are to be written. The caller has the turn, and calls written.
+// take empties the queue and returns its messages. The caller must hold s.turn, and call written after sending
+// them.
 func (s *subscriber) take() outbox {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -249,7 +255,7 @@ func (s *subscriber) take() outbox {
 	return s.sending
 }
 
-// written releases the messages of take.
+// written releases the memory of the messages that take returned.
 func (s *subscriber) written() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -259,7 +265,8 @@ func (s *subscriber) written() {
 	s.sending.release(s.memory())
 }
 
-// end ends the subscriber of a connection that is closed.
+// end removes the subscriptions of a closed connection, and waits for the writer goroutine to exit. The caller
+// must hold s.turn, which end unlocks.
 func (s *subscriber) end() {
 	s.removeAll()
 	s.mu.Lock()

@@ -15,13 +15,15 @@ const channels, patterns, shards, kinds = roster.Channels, roster.Patterns, rost
 
 // subscribers indexes this node's subscriptions. It is safe for concurrent use.
 type subscribers struct {
-	mu     sync.RWMutex // guards what follows; a delivery holds it for reading
+	mu     sync.RWMutex // guards the fields below; read-locked while a message is delivered
 	byName [kinds]map[string]audience
-	// notified counts, for each database, the names that can match its keyspace notifications.
+	// notified counts, for each database, the subscribed channels and patterns that can match its keyspace
+	// notifications.
 	notified [namespace.Databases]int
 }
 
-// audience is the subscribers of one channel or pattern. Most have only one, which needs no map.
+// audience is the set of subscribers to one channel or pattern. The common case of a single subscriber needs no
+// map.
 type audience struct {
 	first  *subscriber // may be nil
 	others map[*subscriber]struct{}
@@ -34,7 +36,7 @@ func (a audience) size() int {
 	return 1 + len(a.others)
 }
 
-// count returns the number of subscribers that selected accepts, or of all if it is nil.
+// count returns the number of subscribers that pass the filter selected. A nil filter passes all.
 func (a audience) count(selected func(*subscriber) bool) (n int) {
 	if selected == nil {
 		return a.size()
@@ -50,8 +52,8 @@ func (a audience) count(selected func(*subscriber) bool) (n int) {
 	return n
 }
 
-// give queues a message for the subscribers that permitted accepts, or for all if it is nil, and returns how
-// many took it.
+// give queues a message for the subscribers that pass the filter permitted, and returns how many accepted it. A
+// nil filter passes all.
 func (a audience) give(permitted func(*subscriber) bool, p *publication, head ...[]byte) (taken int) {
 	offer := func(who *subscriber) {
 		if (permitted == nil || permitted(who)) && who.push(p, head...) {
@@ -89,7 +91,7 @@ func (s *subscribers) add(k kind, name string, who *subscriber) {
 	}
 }
 
-// remove undoes add. The subscription receives nothing once remove has returned.
+// remove unregisters a subscription. It receives nothing once remove has returned.
 func (s *subscribers) remove(k kind, name string, who *subscriber) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,7 +120,7 @@ func (s *subscribers) countNotified(k kind, name string, delta int) {
 	}
 }
 
-// databases returns the union of notifiedDatabases over all subscriptions.
+// databases returns a bit mask of the databases whose keyspace notifications can match a subscription.
 func (s *subscribers) databases() (databases uint) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -130,9 +132,9 @@ func (s *subscribers) databases() (databases uint) {
 	return databases
 }
 
-// deliverIf gives a message to the subscribers that permitted accepts, or to all if it is nil, and
-// returns how many took it. A client gets it, and counts, once for the channel and once for each
-// matching pattern.
+// deliverIf queues a message for the channel's subscribers that pass the filter permitted, and returns the
+// number of deliveries. A nil filter passes all. A client gets one delivery for its subscription to the
+// channel, and one for each matching pattern.
 func (s *subscribers) deliverIf(permitted func(*subscriber) bool, k kind, channel, message []byte) (taken int) {
 	if k != shards {
 		return s.deliverNamed(permitted, channel, "", message)
@@ -142,7 +144,8 @@ func (s *subscribers) deliverIf(permitted func(*subscriber) bool, k kind, channe
 	return s.byName[shards][string(channel)].give(permitted, &publication{data: message}, []byte("smessage"), channel)
 }
 
-// deliverNamed is deliverIf for a channel, and for the matching patterns that end in suffix.
+// deliverNamed queues a message for the permitted subscribers of a channel, and of the matching patterns that
+// end in suffix. It returns the number of deliveries.
 func (s *subscribers) deliverNamed(permitted func(*subscriber) bool, channel []byte, suffix string, message []byte) (taken int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -156,7 +159,8 @@ func (s *subscribers) deliverNamed(permitted func(*subscriber) bool, channel []b
 	return taken
 }
 
-// names calls add for the channels or patterns with subscribers that a query selects.
+// names calls add for each channel or pattern that matches q and has a subscriber that passes the filter
+// selected.
 func (s *subscribers) names(selected func(*subscriber) bool, q *roster.Query, add func(string)) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -182,7 +186,7 @@ func (s *subscribers) count(selected func(*subscriber) bool, k kind, channel []b
 	return n
 }
 
-// sizes returns how many channels, patterns and shard channels somebody listens to.
+// sizes returns the numbers of channels, patterns and shard channels that have subscribers.
 func (s *subscribers) sizes() (sizes [kinds]int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -91,7 +91,8 @@ func (s *subscriptions) indexFor(k kind, name []byte) (*subscribers, error) {
 	return nil, err
 }
 
-// announce tells the other nodes of changed subscriptions, unless those cannot receive their messages.
+// announce notifies the other nodes of changed subscriptions. It does nothing on the Sentinel port, whose
+// subscribers receive only local events.
 func (s *subscriptions) announce(k kind, names [][]byte) {
 	if s.c.port != sentinelPort {
 		s.c.s.service.Roster.Announce(s.c.ctx, k, names)
