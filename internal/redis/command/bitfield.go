@@ -6,19 +6,19 @@ import (
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 )
 
-// field is one step of BITFIELD.
+// field is one operation of a BITFIELD command.
 type field struct {
 	verb     string // GET, SET or INCRBY
 	signed   bool
-	width    int64 // bits
-	at       int64 // the first of them
-	n        int64 // to set or to add
-	overflow string
+	width    int64  // size in bits
+	at       int64  // offset of the first bit
+	n        int64  // value for SET, or increment for INCRBY
+	overflow string // WRAP, SAT or FAIL
 }
 
 const errFieldType = resp.Error("ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.")
 
-// parseFields reads the words behind the key of BITFIELD.
+// parseFields parses the arguments of BITFIELD that follow the key.
 func parseFields(args [][]byte) (fields []field, err error) {
 	overflow := "WRAP"
 	for len(args) > 0 {
@@ -62,7 +62,7 @@ func parseFields(args [][]byte) (fields []field, err error) {
 	return fields, nil
 }
 
-// get returns the number that a field of value holds.
+// get reads the field from value as an integer.
 func (f *field) get(value []byte) int64 {
 	n := uint64(0)
 	for i := range f.width {
@@ -71,7 +71,7 @@ func (f *field) get(value []byte) int64 {
 	return f.wrap(n)
 }
 
-// wrap returns the number that the lowest bits of n are in a field.
+// wrap truncates n to the field's width, and sign-extends the result if the field is signed.
 func (f *field) wrap(n uint64) int64 {
 	unused := 64 - f.width
 	if f.signed {
@@ -91,8 +91,8 @@ func (f *field) put(value []byte, n int64) {
 	}
 }
 
-// next returns what a SET or INCRBY leaves in a field that holds was; false where OVERFLOW FAIL
-// has it do nothing.
+// next returns the field's value after a SET or INCRBY, given its old value. It returns false if the result is
+// out of range and the overflow mode is FAIL.
 func (f *field) next(was int64) (int64, bool) {
 	low, high := int64(0), int64(1)<<(f.width-1)-1
 	if f.signed {
@@ -103,11 +103,11 @@ func (f *field) next(was int64) (int64, bool) {
 	var over, under bool
 	to := f.n
 	if f.verb == "INCRBY" {
-		over = f.n > 0 && uint64(f.n) > uint64(high-was) // which may take all 64 bits
+		over = f.n > 0 && uint64(f.n) > uint64(high-was) // The difference may need all 64 bits.
 		under = f.n < 0 && uint64(-f.n) > uint64(was-low)
 		to += was
 	} else {
-		over = f.n > high || !f.signed && f.n < 0 // as a number without a sign, it is large
+		over = f.n > high || !f.signed && f.n < 0 // An unsigned field treats a negative number as a very large one.
 		under = f.signed && f.n < low
 	}
 	switch {

@@ -21,11 +21,12 @@ func bitmapCommands() []Command {
 	}
 }
 
-// Bits are numbered from the highest of the first byte.
+// Bit 0 of a bitmap is the most significant bit of its first byte.
 
 const errBitOffset = resp.Error("ERR bit offset is not an integer or out of range")
 
-// maxBit is the highest offset that Redis accepts. A read allocates nothing, so it may go that far.
+// maxBit is the highest bit offset that Redis accepts. Reads may use any offset up to it, because they allocate
+// nothing. Writes are limited by writableBits.
 const maxBit = 1<<32 - 1
 
 // parseBit parses a bit offset. If width is not 0, #2 stands for the third field of that many bits.
@@ -51,7 +52,7 @@ func bitAt(value []byte, at int64) int64 {
 	return int64(value[at/8] >> (7 - at%8) & 1)
 }
 
-// grown returns a copy of value that has the bits below end.
+// grown returns a copy of value, padded with zeros to a length of at least end bits.
 func grown(value []byte, end int64) []byte {
 	long := make([]byte, max(int64(len(value)), (end+7)/8))
 	copy(long, value)
@@ -104,8 +105,8 @@ func setBits(ks Keyspace, key []byte, old *kv.Entry, value []byte) {
 	}
 }
 
-// bitRange returns the bits that the words START END and BYTE or BIT choose of a value. ordered
-// is as for within.
+// bitRange parses the arguments [start [end [BYTE|BIT]]], and returns the range of bits [from, to) that they
+// select in value. The function within explains ordered.
 func bitRange(value []byte, args [][]byte, ordered bool) (from, to int64, err error) {
 	first, last := int64(0), int64(-1)
 	if len(args) > 0 {
@@ -193,13 +194,13 @@ func bitPos(ks Keyspace, args [][]byte) resp.Value {
 			return resp.Int(at)
 		}
 	}
-	if wanted == 0 && len(args) < 5 && from < to { // behind the value are zeros, unless an end is given
+	if wanted == 0 && len(args) < 5 && from < to { // Without an end argument, the value counts as padded with zeros.
 		return resp.Int(to)
 	}
 	return resp.Int(-1)
 }
 
-// bitOp is BITOP operation destination key [key...].
+// bitOp handles BITOP operation destination key [key...].
 func bitOp(ks Keyspace, args [][]byte) resp.Value {
 	op, to, sources := strings.ToUpper(string(args[1])), args[2], args[3:]
 	switch {
@@ -225,7 +226,7 @@ func bitOp(ks Keyspace, args [][]byte) resp.Value {
 	return resp.Int(len(result))
 }
 
-// combine returns what an operation on all bits makes of values. Behind a shorter one are zeros.
+// combine applies a bitwise AND, OR, XOR or NOT to values. Shorter values are padded with zeros.
 func combine(op string, values [][]byte) []byte {
 	longest := 0
 	for _, value := range values {

@@ -19,10 +19,11 @@ const (
 	errDumpSum    = resp.Error("ERR DUMP payload version or checksum are wrong")
 	errDumpFormat = resp.Error("ERR Bad data format")
 
-	restorePayload = 3 // the index of that argument
+	restorePayload = 3 // index of RESTORE's payload argument
 )
 
-// IsPayload reports whether an argument of a command is serialized, and so may be larger than a value.
+// IsPayload reports whether the argument at index is the serialized payload of a RESTORE, which may exceed the
+// size limit for values.
 func IsPayload(name []byte, index int) bool {
 	return index == restorePayload && (bytes.EqualFold(name, []byte("restore")) || bytes.EqualFold(name, []byte("restore-asking")))
 }
@@ -100,8 +101,8 @@ func parseDump(ks Keyspace, payload []byte) (*kv.Entry, error) {
 	return &kv.Entry{Value: stored, ContentType: value.Type.ContentType()}, nil
 }
 
-// restore is RESTORE key ttl dump [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]. How often
-// or when a key was used is not kept.
+// restore handles RESTORE key ttl dump [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]. It validates
+// IDLETIME and FREQ but ignores their values, because entries store no access time or frequency.
 func restore(ks Keyspace, args [][]byte) resp.Value {
 	old := ks.Get(args[1])
 	replace, absolute, err := parseRestore(args[4:])
@@ -133,7 +134,7 @@ func restore(ks Keyspace, args [][]byte) resp.Value {
 }
 
 func parseRestore(options [][]byte) (replace, absolute bool, err error) {
-	var used string // IDLETIME or FREQ, which exclude each other
+	var used string // IDLETIME or FREQ; they are mutually exclusive
 	for len(options) > 0 {
 		word := strings.ToUpper(string(options[0]))
 		options = options[1:]

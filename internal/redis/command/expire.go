@@ -23,8 +23,9 @@ func expireCommands() []Command {
 	}
 }
 
-// parseExpiry returns the moment that a number stands for, in Unix milliseconds. unit is EX, PX,
-// EXAT or PXAT, as SET has them. The moment may be over, but not before 1970.
+// parseExpiry parses the argument of an expiry option, and returns the expiry time in Unix milliseconds. unit
+// names the option: EX, PX, EXAT or PXAT. The argument must be positive, but an absolute time may be in the
+// past.
 func parseExpiry(command, unit string, text []byte, now int64) (int64, error) {
 	n, err := ParseInt(text)
 	if err != nil {
@@ -41,7 +42,8 @@ func expiryError(command string) error {
 	return resp.Error("ERR invalid expire time in '" + command + "' command")
 }
 
-// moment returns the moment that n stands for, and false where it is beyond 64 bits.
+// moment converts n, the argument of EX, PX, EXAT or PXAT, to a time in Unix milliseconds. It returns false if
+// the result overflows an int64.
 func moment(unit string, n, now int64) (at int64, ok bool) {
 	if unit == "EX" || unit == "EXAT" {
 		if n > math.MaxInt64/1000 || n < math.MinInt64/1000 {
@@ -69,7 +71,8 @@ func setExpiry(ks Keyspace, key []byte, e *kv.Entry, expires int64) {
 	ks.Set(key, next)
 }
 
-// expire returns the handler of a command in the EXPIRE family. unit is as for parseExpiry.
+// expire returns the handler of a command in the EXPIRE family. unit is the equivalent option of SET: EX, PX,
+// EXAT or PXAT.
 func expire(command, unit string) Handler {
 	return func(ks Keyspace, args [][]byte) resp.Value {
 		old := ks.Get(args[1])

@@ -125,7 +125,7 @@ func objectRefCount(ks Keyspace, args [][]byte) resp.Value {
 	return resp.Int(1)
 }
 
-// objectFreq is the answer of Redis where its memory policy does not count how often keys are used.
+// objectFreq handles OBJECT FREQ. It replies like a Redis server whose eviction policy is not LFU.
 func objectFreq(ks Keyspace, args [][]byte) resp.Value {
 	e := ks.Get(args[2])
 	if e == nil {
@@ -145,7 +145,7 @@ func objectIdleTime(ks Keyspace, args [][]byte) resp.Value {
 	return resp.Int(max(0, ks.Now()-e.Version.Wall().UnixMilli()) / 1000)
 }
 
-// entryBytes is about what an entry takes beside its key and value.
+// entryBytes is the approximate overhead of an entry, in addition to its key and value.
 const entryBytes = 30
 
 func memoryUsage(ks Keyspace, args [][]byte) resp.Value {

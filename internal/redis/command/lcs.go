@@ -7,10 +7,10 @@ import (
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 )
 
-// lcsOptions are those of LCS, the longest common subsequence of two values.
+// lcsOptions holds the options of LCS, which finds the longest common subsequence of two values.
 type lcsOptions struct {
 	length, index, withLength bool
-	least                     int64 // bytes of a match that is shown
+	least                     int64 // MINMATCHLEN: shorter matches are omitted from the reply
 }
 
 func parseLCS(args [][]byte) (o lcsOptions, err error) {
@@ -86,8 +86,8 @@ func lcs(ks Keyspace, args [][]byte) resp.Value {
 	return resp.Map(resp.String("matches"), resp.Array(matches...), resp.String("len"), resp.Int(length))
 }
 
-// commonLengths returns how long the longest common subsequence of a[:i] and b[:j] is, at
-// i*(len(b)+1)+j.
+// commonLengths builds the dynamic programming table for LCS. Element i*(len(b)+1)+j is the length of the
+// longest common subsequence of a[:i] and b[:j].
 func commonLengths(a, b []byte) []uint32 {
 	width := len(b) + 1
 	table := make([]uint32, (len(a)+1)*width)
@@ -104,11 +104,11 @@ func commonLengths(a, b []byte) []uint32 {
 	return table
 }
 
-// matching is bytes that a and b have in common, from these on.
+// matching is a run of bytes that occurs in both values: at offset a in the first, and offset b in the second.
 type matching struct{ a, b, length int }
 
-// commonRuns returns what the longest common subsequence consists of, the last first. Where there
-// are several such, it chooses as Redis does.
+// commonRuns returns the contiguous runs that make up the longest common subsequence, in reverse order. If
+// several subsequences are equally long, it picks the same one as Redis.
 func commonRuns(a, b []byte, table []uint32) (runs []matching) {
 	width := len(b) + 1
 	i, j := len(a), len(b)

@@ -75,14 +75,14 @@ func add(ks Keyspace, key []byte, n int64) resp.Value {
 // overflows reports whether a+b does not fit into an int64.
 func overflows(a, b int64) bool { return b > 0 && a > math.MaxInt64-b || b < 0 && a < math.MinInt64-b }
 
-// floatBits is the precision of Redis's sums: that of a long double on x86.
+// floatBits is the mantissa size of an x86 long double, which Redis uses for floating-point increments.
 const floatBits = 64
 
-// maxExponent is that of a long double.
+// maxExponent is the largest binary exponent of an x86 long double.
 const maxExponent = 1 << 14
 
-// parseFloat reads a decimal number, nil where it is none. What is below a long double is 0:
-// nothing of it would show.
+// parseFloat parses a decimal number, or returns nil if text is invalid. A number too close to zero for a long
+// double becomes 0, because it could not affect the formatted result.
 func parseFloat(text []byte) *big.Float {
 	if len(text) > 5<<10 || bytes.ContainsAny(text, "_pP") {
 		return nil

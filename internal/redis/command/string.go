@@ -65,17 +65,16 @@ func get(ks Keyspace, args [][]byte) resp.Value {
 	return bulkOrNull(e)
 }
 
-// setOptions are those of SET and GETEX.
+// setOptions holds the options of SET and GETEX.
 type setOptions struct {
 	when    string // NX, XX, IFEQ or "" for always
-	equals  []byte // of IFEQ
+	equals  []byte // the value that IFEQ compares with
 	expiry  string // EX, PX, EXAT, PXAT, KEEPTTL, PERSIST or ""
-	expires int64  // of the first four, as in kv.Entry
+	expires int64  // expiry time in Unix milliseconds, from EX, PX, EXAT or PXAT; otherwise 0
 	get     bool
 }
 
-// parseSet reads the options of SET, or of GETEX where that is the command's name. now is in
-// Unix milliseconds.
+// parseSet parses the options of command, which is "set" or "getex". now is in Unix milliseconds.
 func parseSet(command string, args [][]byte, now int64) (o setOptions, err error) {
 	for len(args) > 0 {
 		word := strings.ToUpper(string(args[0]))
@@ -102,7 +101,7 @@ func parseSet(command string, args [][]byte, now int64) (o setOptions, err error
 			continue
 		}
 		if *into != "" && *into != word {
-			return o, ErrSyntax // the two contradict each other
+			return o, ErrSyntax // The option conflicts with an earlier one.
 		}
 		switch *into = word; word {
 		case "NX", "XX", "KEEPTTL", "PERSIST":
@@ -294,9 +293,9 @@ func getRange(ks Keyspace, args [][]byte) resp.Value {
 	return resp.Bulk(value[from:to])
 }
 
-// within returns the part of length bytes from first to last, both included, where those below
-// 0 count from the end. With ordered, two from the end have to be in order, also where both are
-// before the beginning.
+// within converts the inclusive indices first and last to a range [from, to), clamped to length. Negative
+// indices count from the end. If ordered is set, two negative indices with first > last always give an empty
+// range, even if both would be clamped to 0.
 func within(first, last, length int64, ordered bool) (from, to int64) {
 	if ordered && first < 0 && last < 0 && first > last {
 		return 0, 0
