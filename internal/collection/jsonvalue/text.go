@@ -33,7 +33,7 @@ func checkJSONText(doc []byte) error {
 		}
 		doc = doc[i+1:]
 		if doc[0] != 'u' {
-			doc = doc[1:] // what is escaped, perhaps a backslash
+			doc = doc[1:] // Skip the escaped character, which may itself be a backslash.
 			continue
 		}
 		_, n, err := CutUnicodeEscape(doc)
@@ -61,7 +61,7 @@ func CutUnicodeEscape(doc []byte) (char rune, n int, err error) {
 	return 0, 0, errSurrogate
 }
 
-// cutHex returns the number of the escape that doc begins with: u0041.
+// cutHex parses an escape such as u0041 at the start of doc, and returns its UTF-16 code unit.
 func cutHex(doc []byte) (rune, bool) {
 	if len(doc) < 5 || doc[0] != 'u' {
 		return 0, false
@@ -70,8 +70,8 @@ func cutHex(doc []byte) (rune, bool) {
 	return rune(n), err == nil
 }
 
-// TextOrBytes returns data for a pair of JSON members such as key and key_b64: the first if it is
-// text (see [IsText]), and otherwise the second.
+// TextOrBytes returns the values for a pair of JSON members such as key and key_b64. It returns data as the
+// string if it is text (see [IsText]), and as the byte slice otherwise. The other result is nil.
 func TextOrBytes(data []byte) (*string, []byte) {
 	if IsText(data) {
 		return new(string(data)), nil
