@@ -35,7 +35,8 @@ func (c *Client) Command(ctx context.Context, db int, args []string, opts ...Opt
 	r := &request{method: http.MethodPost, path: "/v1/command", body: body}
 	r.applyOptions(append(opts[:len(opts):len(opts)], ContentType("application/json")))
 	r.addQuery("db=" + strconv.Itoa(db))
-	r.write, r.conditional = true, true
+	r.write = true
+	r.conditional = true
 	var reply struct {
 		Result json.RawMessage `json:"result"`
 	}

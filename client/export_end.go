@@ -62,7 +62,8 @@ func (r *exportReader) Read(p []byte) (n int, err error) {
 			r.readLine()
 		}
 		copied := copy(p[n:], r.pending)
-		n, r.pending = n+copied, r.pending[copied:]
+		n += copied
+		r.pending = r.pending[copied:]
 	}
 	return n, nil
 }
@@ -85,7 +86,8 @@ func (r *exportReader) readLine() {
 		}
 	case !r.midLine && string(line) == "\n": // a heartbeat
 	case err == nil, errors.Is(err, bufio.ErrBufferFull):
-		r.pending, r.midLine = line, err != nil
+		r.pending = line
+		r.midLine = err != nil
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF) && (r.marked || r.midLine || len(line) > 0):
 		r.err = errTruncated
 	default:

@@ -22,7 +22,8 @@ func (c *Client) detectProxy(ctx context.Context) (node *endpoint, proxied bool)
 		node, _ = pick(c.nodes, start, attempt, time.Now())
 		reached := false
 		r := &request{method: http.MethodGet, path: "/livez", inspect: func(h http.Header) {
-			reached, proxied = true, h["Server"] != nil || h["Via"] != nil || node.base != ""
+			reached = true
+			proxied = h["Server"] != nil || h["Via"] != nil || node.base != ""
 		}}
 		probing, cancel := context.WithTimeout(ctx, timelimit.Of(probeTimeout))
 		c.try(probing, node, r, func(*http.Response) error { return nil }) // any status will do

@@ -85,7 +85,8 @@ func (o *router) reload() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), ringBackoff.Max)
 	done := make(chan struct{})
-	o.cancel, o.done = cancel, done
+	o.cancel = cancel
+	o.done = done
 	go func() {
 		defer close(done)
 		defer cancel()

@@ -99,9 +99,12 @@ func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, 
 			}
 			f := c.watchAt(ctx, n, &opts, func(e Event) bool {
 				if e.Kind == EventSynced {
-					start, attempt = (start+attempt)%len(c.nodes), 0
+					start = (start + attempt) % len(c.nodes)
+					attempt = 0
 				}
-				opts.Cursor, started, stopped = e.Cursor, true, !yield(e, nil)
+				opts.Cursor = e.Cursor
+				started = true
+				stopped = !yield(e, nil)
 				return !stopped
 			})
 			if stopped {

@@ -44,7 +44,9 @@ func (s *Server) runCommand(w http.ResponseWriter, r *http.Request) error {
 	}
 	session := s.open(w, r, &b.room)
 	defer session.Close()
-	session.DB, session.Needs, session.Copies = db, need, replyCopies
+	session.DB = db
+	session.Needs = need
+	session.Copies = replyCopies
 	if r.URL.Path == commandCheckPath {
 		doc, err := session.CheckCommand(args)
 		if err != nil {

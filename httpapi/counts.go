@@ -18,13 +18,19 @@ import (
 func seesCounts(w http.ResponseWriter) bool { return grantOf(w).CheckAllKeys() == nil }
 
 func hideCounts(doc *client.Cluster) {
-	doc.CountsHidden, doc.Hints = true, 0
+	doc.CountsHidden = true
+	doc.Hints = 0
 	if c := doc.Change; c != nil {
-		c.BytesToMove, c.BytesMoved = 0, 0
+		c.BytesToMove = 0
+		c.BytesMoved = 0
 	}
 	for i := range doc.Members {
 		m := &doc.Members[i]
-		m.Keys, m.Bytes, m.Tombstones, m.Evicted, m.Repaired = 0, 0, 0, 0, 0
+		m.Keys = 0
+		m.Bytes = 0
+		m.Tombstones = 0
+		m.Evicted = 0
+		m.Repaired = 0
 	}
 }
 

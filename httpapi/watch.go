@@ -60,7 +60,9 @@ func parseWatch(r *http.Request) (opts client.WatchOptions, err error) {
 	initial, err1 := parseSwitch(query, "initial")
 	values, err2 := parseSwitch(query, "values")
 	scan, err3 := parseSwitch(query, "scan")
-	opts.Initial, opts.NoValues, opts.SkipScan = initial, query.Has("values") && !values, query.Has("scan") && !scan
+	opts.Initial = initial
+	opts.NoValues = query.Has("values") && !values
+	opts.SkipScan = query.Has("scan") && !scan
 	return opts, cmp.Or(err1, err2, err3)
 }
 

@@ -161,7 +161,8 @@ func onOrOff(c *conn, args [][]byte) error {
 func clientReply(c *conn, args [][]byte) error {
 	switch strings.ToUpper(string(args[2])) {
 	case "ON":
-		c.repliesOff, c.out.Mute = false, false
+		c.repliesOff = false
+		c.out.Mute = false
 		c.out.OK()
 	case "OFF":
 		c.repliesOff = true

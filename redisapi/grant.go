@@ -22,7 +22,10 @@ func (c *conn) admit(token string) {
 	grant := c.s.authorize(token)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.token, c.grant, c.session.Grant, c.in.Unauthenticated = token, grant, grant, grant == nil
+	c.token = token
+	c.grant = grant
+	c.session.Grant = grant
+	c.in.Unauthenticated = grant == nil
 }
 
 // expel periodically closes the connections whose tokens were revoked or now grant different permissions, until

@@ -168,7 +168,9 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	}
 	s.sentinelCommands = newSentinelCommands(s.commands.rows, cfg.PublicSentinel)
 	flags, _ := notify.ParseFlags(cfg.NotifyKeyspaceEvents)
-	s.notifier.s, s.notifier.hub, s.notifier.syncs = s, s.service.Watches, make(chan chan struct{})
+	s.notifier.s = s
+	s.notifier.hub = s.service.Watches
+	s.notifier.syncs = make(chan chan struct{})
 	s.notifier.flags.Store(&flags)
 	s.service.Roster.Local = localClients{s: s}
 	s.tracker = s.newTracker()

@@ -176,10 +176,14 @@ func reset(c *conn, _ [][]byte) error {
 	c.tx.end()
 	c.use(0)
 	c.router.readOnly = false
-	c.out.RESP3, c.repliesOff, c.out.Mute = false, false, false
+	c.out.RESP3 = false
+	c.repliesOff = false
+	c.out.Mute = false
 	c.subs.reset()
 	c.mu.Lock()
-	c.about.name, c.about.resp3, c.about.subscriptions = "", false, [kinds]int{}
+	c.about.name = ""
+	c.about.resp3 = false
+	c.about.subscriptions = [kinds]int{}
 	c.mu.Unlock()
 	c.out.Status("RESET")
 	return nil

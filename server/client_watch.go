@@ -27,8 +27,10 @@ func (c *Client) Watch(ctx context.Context, asked client.WatchOptions) iter.Seq2
 				if e.Change != nil {
 					doc = e.Change.Document()
 				}
-				doc.Kind, doc.Cursor = e.Kind, e.Cursor.String()
-				opts.Cursor, started = doc.Cursor, true
+				doc.Kind = e.Kind
+				doc.Cursor = e.Cursor.String()
+				opts.Cursor = doc.Cursor
+				started = true
 				return yield(doc, nil)
 			})
 			if err == nil {

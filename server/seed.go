@@ -77,7 +77,8 @@ func (s *seeder) serve(ctx context.Context, i *instance) error {
 	set := func(to *instance) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.instance, s.running = to, ctx
+		s.instance = to
+		s.running = ctx
 	}
 	set(i)
 	<-ctx.Done()
@@ -125,7 +126,8 @@ func (i *instance) loadSeed(ctx context.Context, id string, seed *Seed) (SeedRes
 		if err != nil {
 			return err
 		}
-		valid, passes = 0, passes+1
+		valid = 0
+		passes++
 		err = records.Read(i.process.Service, in, records.Options{Format: in.Format, Layout: in.Layout, Warn: warn}, func(rec node.Record) error {
 			valid++
 			return add(rec)

@@ -19,7 +19,8 @@ func (s *suite) testStatsToTheSecond(t *testing.T) {
 	e := write(key(1), 1)
 	e.Expires = expires
 	late, early := write(key(2), 2), write(key(3), 3)
-	late.Expires, early.Expires = math.MaxInt64, 1
+	late.Expires = math.MaxInt64
+	early.Expires = 1
 	apply(t, store, e, late, early)
 	for now, want := range map[int64]int64{start: 2, expires - 1000: 2, expires + 1000: 1, expires + 1e9: 1} {
 		if got := counter.Stats(now).Keys; got != want {

@@ -56,7 +56,8 @@ func (d *drawer) entry(t *rapid.T) kv.Entry {
 	e, ok := d.drawn[id]
 	if !ok {
 		e = d.content(t)
-		e.Key, e.Version = k, version
+		e.Key = k
+		e.Version = version
 		d.drawn[id] = e
 	}
 	if e.Expires != 0 && rapid.Bool().Draw(t, "expired") {

@@ -67,7 +67,8 @@ func (s *suite) kinds() []kv.Entry {
 		large = min(large, s.MaxValue)
 	}
 	expiring, expired := write([]byte("expiring"), 1), write([]byte("expired"), 2)
-	expiring.Expires, expired.Expires = start+10_000, start-10_000
+	expiring.Expires = start + 10_000
+	expired.Expires = start - 10_000
 	swept := write([]byte("swept"), 3)
 	swept.Expires = start - 10_000
 	long := write([]byte("content type"), 4)

@@ -103,7 +103,8 @@ func (c *conn) sendGet(name string, flags ...string) {
 func (c *conn) sendPut(name string, value []byte, cas uint64, ttl int) {
 	verb, end := "add ", "\r\n"
 	if cas != 0 {
-		verb, end = "cas ", " "+strconv.FormatUint(cas, 10)+"\r\n"
+		verb = "cas "
+		end = " " + strconv.FormatUint(cas, 10) + "\r\n"
 	}
 	c.send(verb, name, " 0 ", strconv.Itoa(ttl), " ", strconv.Itoa(len(value)), end)
 	_, _ = c.out.Write(value)

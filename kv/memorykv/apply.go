@@ -85,14 +85,16 @@ var batches = sync.Pool{New: func() any {
 }}
 
 func (b *batch) release() {
-	b.entries, b.done = nil, nil
+	b.entries = nil
+	b.done = nil
 	batches.Put(b)
 }
 
 // sort fills b.order with the entries' indices, grouped by shard. Within a shard, entries keep their
 // original order.
 func (b *batch) sort(m *Store) {
-	b.places, b.order = b.places[:0], b.order[:0]
+	b.places = b.places[:0]
+	b.order = b.order[:0]
 	clear(b.starts)
 	for i := range b.entries {
 		at := m.place(b.entries[i].Key)

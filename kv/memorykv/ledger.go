@@ -45,7 +45,8 @@ func (l *ledger) add(expires int64, c counts) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lines == nil {
-		l.lines, l.pages = map[int64]counts{}, map[int64]counts{}
+		l.lines = map[int64]counts{}
+		l.pages = map[int64]counts{}
 	}
 	at := second(expires)
 	l.total.add(c)

@@ -112,7 +112,8 @@ func (p *scanPage) free() {
 func (m *Store) readPage(partition int, keys [][]byte, page *scanPage) (int, error) {
 	shard, table := m.locate(partition)
 	s := &m.shards[shard]
-	page.entries, page.values = page.entries[:0], page.values[:0]
+	page.entries = page.entries[:0]
+	page.values = page.values[:0]
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.closed {

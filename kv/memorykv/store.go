@@ -157,7 +157,8 @@ func (m *Store) Stats(now int64) kv.Stats {
 		s.mu.RUnlock()
 	}
 	total.add(m.expiring.live(now))
-	st.Keys, st.Bytes = total.keys, total.bytes
+	st.Keys = total.keys
+	st.Bytes = total.bytes
 	st.Resident = m.resident.Load()
 	return st
 }

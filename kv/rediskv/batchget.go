@@ -20,7 +20,9 @@ func (s *Store) GetBatch(ctx context.Context, keys [][]byte, found []kv.Entry, e
 	for len(keys) > 0 {
 		n := min(len(keys), getWindow)
 		err := s.getWindow(ctx, keys[:n], found[:n], errs[:n])
-		keys, found, errs = keys[n:], found[n:], errs[n:]
+		keys = keys[n:]
+		found = found[n:]
+		errs = errs[n:]
 		if err != nil {
 			for i := range keys {
 				found[i], errs[i] = kv.Entry{}, err

@@ -108,7 +108,8 @@ func (p *Promises) saveList(ctx context.Context) error {
 	if err := kv.SaveJSON(ctx, p.meta, promiseListName, "the promises", list); err != nil {
 		return err
 	}
-	p.saved, p.listed = number, len(list) > 0
+	p.saved = number
+	p.listed = len(list) > 0
 	p.paged = p.paged && clearPages(ctx, p.meta) != nil // after a failure, the next save tries again
 	return nil
 }

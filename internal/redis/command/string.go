@@ -103,7 +103,8 @@ func parseSet(command string, args [][]byte, now int64) (o setOptions, err error
 		if *into != "" && *into != word {
 			return o, ErrSyntax // The option conflicts with an earlier one.
 		}
-		switch *into = word; word {
+		*into = word
+		switch word {
 		case "NX", "XX", "KEEPTTL", "PERSIST":
 			continue
 		}
