@@ -8,36 +8,67 @@ import (
 // Errors returned by nodes, for use with [errors.Is]. Each is wrapped in a [*Problem].
 // [Codes] maps them to HTTP statuses.
 var (
-	ErrBadRequest   = errors.New("malformed request")
+	ErrBadRequest = errors.New("malformed request")
+	// ErrUnauthorized means that the token is missing or invalid.
 	ErrUnauthorized = errors.New("not authorized")
-	ErrForbidden    = errors.New("forbidden")
-	ErrCrossOrigin  = errors.New("cross-origin request")
-	ErrUnknownHost  = errors.New("unknown host name")
-	ErrNotFound     = errors.New("key not found")
-	ErrNotText      = errors.New("value is not text")
-	ErrConflict     = errors.New("conflicting write")
-	ErrSince        = errors.New("changes since that time are not available")
+	// ErrForbidden means that the token lacks a permission that the request needs.
+	ErrForbidden = errors.New("forbidden")
+	// ErrCrossOrigin means that a browser sent a write on behalf of a page from another origin.
+	ErrCrossOrigin = errors.New("cross-origin request")
+	// ErrUnknownHost means that the node does not allow the name in the request's Host header.
+	ErrUnknownHost = errors.New("unknown host name")
+	ErrNotFound    = errors.New("key not found")
+	// ErrNotText means that a legacy route cannot return a key or value because it is not UTF-8.
+	ErrNotText = errors.New("value is not text")
+	// ErrConflict means that a conditional write lost a race for its key, and may succeed if retried.
+	ErrConflict = errors.New("conflicting write")
+	// ErrSince means that the cluster cannot list all changes since the requested time. Run a full export
+	// instead.
+	ErrSince = errors.New("changes since that time are not available")
+	// ErrPrecondition means that the key did not meet a condition such as [IfMatch].
 	ErrPrecondition = errors.New("precondition failed")
-	ErrRefused      = errors.New("the value does not allow this change")
-	ErrTooLarge     = errors.New("too large")
-	ErrMediaType    = errors.New("unsupported media type")
-	ErrRange        = errors.New("range not satisfiable")
-	ErrOverloaded   = errors.New("overloaded")
-	ErrUnavailable  = errors.New("not enough replicas answered")
-	ErrTimeout      = errors.New("deadline passed")
-	ErrFull         = errors.New("store full")
-	ErrNoRoute      = errors.New("no such route")
-	ErrMethod       = errors.New("method not allowed")
-	ErrInternal     = errors.New("internal error")
-	ErrMemberUp     = errors.New("the member is up")
-	ErrNoMember     = errors.New("no such member")
-	ErrTooFew       = errors.New("too few replicas would be left")
-	ErrLastMember   = errors.New("the last member cannot leave")
-	ErrBusy         = errors.New("another topology change is in progress")
-	ErrBlocked      = errors.New("the topology cannot change while a member is down")
-	ErrUnsupported  = errors.New("not supported by the node's store")
+	// ErrRefused means that the operation does not apply to the key's current value, as when incrementing a
+	// value that is not a number.
+	ErrRefused = errors.New("the value does not allow this change")
+	// ErrTooLarge means that the request exceeds a size limit, which Problem.Detail names.
+	ErrTooLarge  = errors.New("too large")
+	ErrMediaType = errors.New("unsupported media type")
+	// ErrRange means that the requested byte range is outside the value.
+	ErrRange = errors.New("range not satisfiable")
+	// ErrOverloaded means that the node has too many requests or too little memory. Retry after a delay.
+	ErrOverloaded = errors.New("overloaded")
+	// ErrUnavailable means that too few replicas responded, the node is not ready, or a clock is skewed. If the
+	// error also matches [ErrUnclear], a write may still take effect.
+	ErrUnavailable = errors.New("not enough replicas answered")
+	// ErrTimeout means that the operation did not finish before its deadline. If the error also matches
+	// [ErrUnclear], a write may still take effect.
+	ErrTimeout = errors.New("deadline passed")
+	// ErrFull means that there is not enough space for a write or a topology change. Stored keys can still be
+	// read and deleted.
+	ErrFull = errors.New("store full")
+	// ErrNoRoute means that the node's API has no such URL path.
+	ErrNoRoute = errors.New("no such route")
+	ErrMethod  = errors.New("method not allowed")
+	// ErrInternal reports an unexpected failure. The node's log has the details.
+	ErrInternal = errors.New("internal error")
+	// ErrMemberUp means that a member cannot be forgotten because it is still up.
+	ErrMemberUp = errors.New("the member is up")
+	ErrNoMember = errors.New("no such member")
+	// ErrTooFew means that a topology change was rejected because a majority of the members is down, or because
+	// the members that are up may lack acknowledged writes.
+	ErrTooFew     = errors.New("too few replicas would be left")
+	ErrLastMember = errors.New("the last member cannot leave")
+	ErrBusy       = errors.New("another topology change is in progress")
+	// ErrBlocked means that a topology change would have to wait for a member that is down, or whose store is
+	// too full to record the change.
+	ErrBlocked = errors.New("the topology cannot change while a member is down")
+	// ErrUnsupported means that the store cannot list keys, or that the cluster has not yet enabled a feature
+	// that the request needs, as during an upgrade.
+	ErrUnsupported = errors.New("not supported by the node's store")
+	// ErrSnapshotLost means that an export cannot continue, and must start again from the beginning.
 	ErrSnapshotLost = errors.New("the export's snapshot was lost")
 
+	// ErrNotCancellable means that no rebalance is in progress, or that it cannot be undone.
 	ErrNotCancellable = errors.New("cannot cancel the rebalance")
 )
 

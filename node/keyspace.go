@@ -17,7 +17,7 @@ const AllDatabases = namespace.All
 
 // ListRequest asks for a page of the cluster's live keys.
 type ListRequest struct {
-	Prefix []byte
+	Prefix []byte // list only keys with this prefix; empty means all keys
 	Cursor string // from the previous page, or "" for the first
 	From   int    // the partition to start at
 	// Since, in Unix milliseconds, selects the entries written from then on, and returns deleted and
@@ -43,7 +43,8 @@ type ListRequest struct {
 	DB int
 	// Start and End limit the keys to a range, End excluded. Empty means no limit.
 	Start, End []byte
-	Order      Order
+	// Order is the order in which keys are listed. The zero value is ByPartition.
+	Order Order
 	// Position is where a listing ByPosition starts if Cursor is empty.
 	Position uint64
 }

@@ -71,13 +71,15 @@ func (n *Node) ClockSkew() time.Duration { return n.clock.LargestSkew() }
 
 // MemberState describes one node of the cluster in a [Status].
 type MemberState struct {
+	// Name identifies the node. HTTP, Peer and Gossip are the host:port addresses that it advertises for the
+	// HTTP API, the peer protocol and gossip. They are "" if unknown.
 	Name, HTTP, Peer, Gossip string
 	Status                   string // alive, suspect, down, joining or leaving
-	Weight                   int
-	Zone                     string
-	Partitions               int // number of partitions that it owns
-	Held                     int // number of partitions that it stores, including those it owns
-	Keys, Bytes              int64
+	Weight                   int    // its share of the partitions, relative to the other members' weights
+	Zone                     string // its failure domain, such as a rack, or ""
+	Partitions               int    // number of partitions that it owns
+	Held                     int    // number of partitions that it stores, including those it owns
+	Keys, Bytes              int64  // live keys in its store, and their total size including values
 	Version                  string // software version
 	Trouble                  string // why its store is unusable, or ""
 	Lacks                    string // why it is missing writes, or ""
@@ -88,10 +90,12 @@ type MemberState struct {
 	// Eviction is the eviction policy, and Evicted counts the keys evicted since the node started.
 	Eviction string
 	Evicted  int64
-	// These are the request, repair and storage statistics of [health.Work].
+	// Requests counts the key operations that clients have requested from the node, and RequestMicros is the
+	// sum of their latencies in microseconds. Repaired counts the entries that it has repaired, on any replica.
 	Requests, RequestMicros, Repaired int64
-	StoreBytes, StoreLimit            int64
-	Tombstones                        int64 // deleted and expired keys that still take space
+	// StoreBytes is the memory or disk space that the store uses. StoreLimit is its limit, or 0 if unknown.
+	StoreBytes, StoreLimit int64
+	Tombstones             int64 // deleted and expired keys that still take space
 	StoreDamage
 	// Deprecated: Use Version, which has the same value.
 	Software string
@@ -132,8 +136,8 @@ type Status struct {
 	State    health.State
 	Problems []health.Problem
 
-	Cluster string
-	Ring    uint64
+	Cluster string         // the cluster's ID, or "" if this node has no ring yet
+	Ring    uint64         // the newest ring version that this node knows, or 0 if it has none
 	Change  *health.Change // nil unless a topology change is in progress
 	// Settled means that all replicas are complete and no member is joining or leaving, so a member
 	// may be restarted.
@@ -148,6 +152,8 @@ type Status struct {
 	UnderReplicated, Unserved int
 	// Foreign lists the IDs of the other clusters whose nodes this node has met most recently.
 	Foreign []string
+	// Members lists the members of the ring, followed by any other nodes that are not down, such as those
+	// waiting to join. If this node has no ring yet, it lists all nodes known through gossip.
 	Members []MemberState
 }
 
