@@ -7,7 +7,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// Releases up to d0a25a59 send no calls (see call.go). But every Timing.Rejoin they start a push/pull with
+// Releases up to 0.5.0 send no calls (see call.go). But every Timing.Rejoin they start a push/pull with
 // their seeds and missing members, and its node list includes a failed node for Timing.Dead. A node without
 // seeds treats a push/pull that lists it as a call. If it receives any other gossip from a cluster, it waits
 // for such a push/pull.

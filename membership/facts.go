@@ -72,7 +72,7 @@ type NodeMeta struct {
 func (f *NodeMeta) mayPersist() bool { return storekind.Kind(f.Store).MayPersist(f.Lasts) }
 
 // Levels holds a node's feature levels, which keep new formats out of use until a rolling upgrade has reached
-// all members. They satisfy Enabled <= Required <= Supported. All are 0 for release 5c5d0bd.
+// all members. They satisfy Enabled <= Required <= Supported. All are 0 for release 0.2.0.
 type Levels struct {
 	Supported uint32 // the highest level that the node's build implements
 	Required  uint32 // the lowest level that the node's peers must support
@@ -218,11 +218,11 @@ func decodeFacts(buf []byte) (NodeMeta, error) {
 			*n = r.Uvarint()
 		}
 	}
-	if len(r.Rest) > 0 { // The encoding of release 5c5d0bd ends here.
+	if len(r.Rest) > 0 { // The encoding of release 0.2.0 ends here.
 		f.Levels = Levels{Supported: uint32(r.Uvarint()), Required: uint32(r.Uvarint()), Enabled: uint32(r.Uvarint())}
 		f.Eviction = uint8(r.Uvarint())
 	}
-	if len(r.Rest) > 0 { // The encoding of release 85f0f7e ends here.
+	if len(r.Rest) > 0 { // The encoding of release 0.3.0 ends here.
 		f.ValueMiB = r.Byte()
 	}
 	if len(r.Rest) > 0 { // The encoding of release 0.6.0 ends here.

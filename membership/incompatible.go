@@ -21,7 +21,7 @@ type Incompatible struct {
 	Dialed bool
 }
 
-// firstReleaseGossip is the gossip protocol of release 87364f8.
+// firstReleaseGossip is the gossip protocol of release 0.1.0.
 const firstReleaseGossip = 2
 
 // String names the node and its version.
@@ -93,7 +93,7 @@ func (p *Pool) sight(addr string, dialed bool, protocol int) {
 	}
 }
 
-// isFirstRelease reports whether a node of release 0.1.0 (87364f8) listens at addr. That release silently
+// isFirstRelease reports whether a node of release 0.1.0 listens at addr. That release silently
 // closes the connection when it receives the current gossip header, but answers a header in its own format with
 // an unknown key. The probe contains no secret, and is too short for later releases to mistake for a header.
 func (t *transport) isFirstRelease(addr string) bool {

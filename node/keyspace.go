@@ -109,7 +109,7 @@ type KeyCount struct {
 }
 
 // Count returns the size of each database, from counters that the replicas maintain. Its errors
-// are those of List and ErrCounting, and it is unavailable during an upgrade from release 5c5d0bd.
+// are those of List and ErrCounting, and it is unavailable during an upgrade from release 0.2.0.
 func (n *Node) Count(ctx context.Context) ([]KeyCount, error) {
 	count := func() (counts []KeyCount, err error) {
 		sizes, err := n.counter.Count(ctx)

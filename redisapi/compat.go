@@ -10,7 +10,7 @@ import (
 	keywatch "github.com/thunderdb/thunderdb/internal/watch"
 )
 
-// execUnbundled runs a transaction as release 5c5d0bd does, while the cluster still has such members.
+// execUnbundled runs a transaction as release 0.2.0 does, while the cluster still has such members.
 func (tx *transaction) execUnbundled(q *commandQueue) error {
 	c := tx.c
 	if err := c.session.Unbundle(q.calls, slices.ContainsFunc(q.rows, (*row).usesKeys)); err != nil {

@@ -112,7 +112,7 @@ type ScanRequest struct {
 	Compare uint64
 
 	// Ranges, if not empty, selects the keys in place of Prefix, which may then hold a hint that lets the node
-	// omit unchanged entries. Order and ScanPage.Flushed apply only to such scans. Release 5c5d0bd rejects them.
+	// omit unchanged entries. Order and ScanPage.Flushed apply only to such scans. Release 0.2.0 rejects them.
 	Ranges kv.Ranges
 	Order  ScanOrder
 }

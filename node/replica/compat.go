@@ -16,7 +16,7 @@ func (r *Replica) enabled(level feature.Level) bool {
 	return r.levels != nil && r.levels.Enabled(level)
 }
 
-// promisePages lists the metadata keys under which release 85f0f7e saves promises. That release can also read the
+// promisePages lists the metadata keys under which release 0.3.0 saves promises. That release can also read the
 // list in promise_store.go. A page is a format byte followed by, for each promise, its version (16 bytes), the
 // key's length (uvarint) and the key.
 var promisePages = [...]string{"promisesA", "promisesB", "promisesC", "promisesD", "promisesE", "promisesF", "promisesG", "promisesH"}

@@ -11,7 +11,7 @@ import (
 )
 
 // answerUnlessHeld answers an exchange, but returns an error if this node is quarantined and the sender may run
-// release 5c5d0bd. That release ignores Knowledge.Held, and would admit any node that answers. A quarantined
+// release 0.2.0. That release ignores Knowledge.Held, and would admit any node that answers. A quarantined
 // node still learns the ring through its own requests.
 func (k *Keeper) answerUnlessHeld(ctx context.Context, in *Knowledge) (Knowledge, error) {
 	out, err := k.answerExchange(ctx, in)
