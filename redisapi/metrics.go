@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 )
 
-// metrics holds the server's Prometheus metrics. Labels never contain keys or other client input.
+// metrics holds the server's Prometheus metrics. The only client input in labels is the code of a script's error.
 type metrics struct {
 	seconds, connections *prometheus.Desc
 	errors               *prometheus.CounterVec // by command and error code
@@ -81,7 +81,7 @@ func (s *Server) count(r *row, took time.Duration, err error) {
 	if err == nil || errors.Is(err, errLeft) {
 		return
 	}
-	code := resp.Error(err.Error()).Code()
+	code := s.stats.codes.label(resp.Error(err.Error()).Code())
 	if code == "NOPERM" {
 		r.tally.denied.Add(1)
 	} else {

@@ -30,6 +30,7 @@ type stats struct {
 	perSecond      atomic.Int64 // commands in the last second
 	peak           atomic.Int64 // the most used_memory that was seen
 	latency        latencyMonitor
+	codes          errorCodes
 
 	mu     sync.Mutex       // guards errors
 	errors map[string]int64 // by code

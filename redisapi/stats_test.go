@@ -1,7 +1,9 @@
 package redisapi
 
 import (
+	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -29,5 +31,25 @@ func TestConfigResetStat(t *testing.T) {
 	got := c.do(t, "INFO", "all")
 	if !regexp.MustCompile(`(?s)keyspace_hits:0\r.*total_error_replies:0\r.*cmdstat_set:calls=1,`).MatchString(got) || regexp.MustCompile("cmdstat_incr|errorstat_").MatchString(got) {
 		t.Errorf("INFO should only count the last SET:\n%s", got)
+	}
+}
+
+func TestErrorsOfScriptsAddOnlyALimitedNumberOfCodes(t *testing.T) {
+	t.Parallel()
+	c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
+	words := []string{"user:1", "caf\xe9", "LOCKED"}
+	for i := range 300 {
+		words = append(words, fmt.Sprint("JOB", i))
+	}
+	for _, word := range append(words, "LOCKED", "OOM") {
+		if got := c.do(t, "EVAL", "return redis.error_reply(ARGV[1])", "0", word+" failed"); !strings.Contains(got, " failed") {
+			t.Fatalf("the reply for %q is %q", word, got)
+		}
+	}
+	got := c.do(t, "INFO", "errorstats")
+	for _, line := range []string{"errorstat_LOCKED:count=2", "errorstat_OOM:count=1", "errorstat_ERR:count=175"} {
+		if !strings.Contains(got, line+"\r") {
+			t.Errorf("no line %s in\n%s", line, got)
+		}
 	}
 }
