@@ -41,6 +41,9 @@ func AddNotifying(cfg *txn.Config, bus *notify.Bus) *Cluster {
 		return tx.Return(out.answer()), nil
 	}
 	cfg.Changes[scriptFunction] = func(tx *txn.Tx, _ []byte, args [][]byte) ([]byte, error) {
+		if tx.InBackground() { // Only a request of its own can get more time.
+			return []byte{answerSecondKey}, nil
+		}
 		var answer []byte
 		out, err := engine.runJob(tx, args)
 		if err == nil {
