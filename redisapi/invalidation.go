@@ -152,10 +152,10 @@ func (t *tracked) wrote(ops []kv.Op, replies []node.Reply) {
 	}
 }
 
-func (v *invalidations) dropHeld(key string) {
+func (v *invalidations) dropHeld(isOwn func(tracking.Change) bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.held = slices.DeleteFunc(v.held, func(change tracking.Change) bool { return change.Key == key })
+	v.held = slices.DeleteFunc(v.held, isOwn)
 }
 
 func (t *tracked) releaseInvalidations() {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
-	"github.com/thunderdb/thunderdb/internal/watch/tracking"
 )
 
 // A key must be tracked before it is read. For a script those are the keys that it declares, and its result
@@ -65,44 +64,5 @@ func (k *keyTracking) trackPending() {
 	if t := k.active; t != nil && len(t.pending) > 0 {
 		t.client.Track(k.c.ctx, t.pending)
 		t.pending = nil
-	}
-}
-
-// trace prepares for a script or EXEC. The caller must call end after it.
-func (k *keyTracking) trace(r *row, args [][]byte) (end func()) {
-	t := k.active
-	if !t.reading && (!t.noLoop || t.broadcast) {
-		return func() {}
-	}
-	var added [][]byte
-	if t.reading {
-		added = k.keysToTrack(nil, r, k.c.session.DB, args)
-		fresh := slices.DeleteFunc(slices.Clone(added), func(key []byte) bool { return t.client.Tracks(string(key)) })
-		t.client.Track(k.c.ctx, added)
-		added = fresh
-	}
-	t.holdInvalidations()
-	k.c.session.Traced = func(uses map[string]command.Use) { t.used(uses, added) }
-	return func() {
-		k.c.session.Traced = nil
-		t.releaseInvalidations()
-	}
-}
-
-// used applies the trace of a job. added has the keys that were tracked only for it.
-func (t *tracked) used(uses map[string]command.Use, added [][]byte) {
-	for _, key := range added {
-		if uses[string(key)]&command.UseRead == 0 {
-			t.client.Forget(string(key))
-		}
-	}
-	for key, use := range uses {
-		switch read := t.reading && use&command.UseRead != 0; {
-		case read && !t.client.Tracks(key): // it was not declared, or has changed since
-			t.to.Invalidate(tracking.Change{Key: key})
-		case !read && t.noLoop && use&command.UseChanged != 0:
-			t.client.Forget(key)
-			t.to.dropHeld(key)
-		}
 	}
 }

@@ -31,7 +31,7 @@ func (s *Session) ExecOnKey(calls []Call) (resp.Value, error) {
 	if watching {
 		ops[0].If = w.condition(s.Watched.since)
 	}
-	replies := s.performAll(ops)
+	replies := s.performTraced(ops)
 	if w.tombstone && lacksTombstones(&replies[0]) {
 		ops[0].If = watched{}.condition(0)
 		replies = s.performAll(ops)
@@ -41,6 +41,9 @@ func (s *Session) ExecOnKey(calls []Call) (resp.Value, error) {
 	}
 	if errors.Is(replies[0].Err, txn.ErrTooLarge) {
 		return resp.Value{}, ErrNeedsExecutor
+	}
+	if s.Traced != nil {
+		s.Traced.Used(nil)
 	}
 	return resp.Encoded(replies[0].Entry.Value), command.Failure(ops, replies)
 }
@@ -63,7 +66,7 @@ func (s *Session) Exec(calls []Call, guarded bool) ([]resp.Value, error) {
 	if keys == 0 {
 		return nil, nil
 	}
-	done, err := s.execute(&job, keys, nil)
+	done, err := s.executeTraced(&job, keys)
 	s.conclude(&done)
 	return done.Replies, err
 }

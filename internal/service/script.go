@@ -84,7 +84,7 @@ func (c scriptCluster) Perform(ops ...kv.Op) ([]node.Reply, error) {
 	s := c.session
 	s.fetch.quiet = true
 	defer func() { s.fetch.quiet = false }()
-	replies := s.performAll(ops)
+	replies := s.performTraced(ops)
 	return replies, command.Failure(ops, replies)
 }
 

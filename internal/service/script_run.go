@@ -71,7 +71,7 @@ func (r *scriptRun) complete() (done command.Outcome, err error) {
 		case LocalScript:
 			done, err = r.runHere()
 		default:
-			return r.s.execute(&r.job, r.keys, nil)
+			return r.s.executeTraced(&r.job, r.keys)
 		}
 		switch key, wrong := errors.AsType[command.WrongKeyError](err); {
 		case wrong:

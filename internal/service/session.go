@@ -58,8 +58,8 @@ type Client struct {
 	Arrival time.Time
 	// AfterCall, if set, gets the context of each call to the node that did not block.
 	AfterCall func(context.Context)
-	// Traced, if set, learns how each script, and each MULTI at the executor, has used its keys. It needs feature.Tracking.
-	Traced func(map[string]command.Use)
+	// Traced may be nil. It needs feature.Tracking.
+	Traced Tracer
 }
 
 // Needs is the kv.Op.Need of a client's reads and writes.
@@ -174,7 +174,7 @@ func (s *Session) begin(writes bool) *httpconn.Timeout {
 func (s *Session) conclude(done *command.Outcome) {
 	s.Publish(done.Messages)
 	if s.Traced != nil && done.Replies != nil {
-		s.Traced(done.Uses)
+		s.Traced.Used(done.Uses)
 	}
 }
 

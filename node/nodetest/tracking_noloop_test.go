@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -70,4 +71,73 @@ func TestNoLoopTracksAReadThatFollowsAWriteInAPipeline(t *testing.T) {
 			cc.expectMessages(commands, "a")
 		}
 	})
+}
+
+// renewLock is what rueidislock runs whenever its key is invalidated.
+const renewLock = `EVAL "redis.call('pexpire', 'a', 600000) return redis.call('type', 'a')" `
+
+func TestNoLoopKeepsTrackingAKeyThatAJobWritesAndReads(t *testing.T) {
+	t.Parallel()
+	for options, prefix := range map[string]string{"": "", "OPTOUT": "", "OPTIN": "CLIENT CACHING YES;"} {
+		for kind, create := range map[string]string{"string": "SET a 1", "large": "RPUSH a" + strings.Repeat(" "+strings.Repeat("x", 500), 100)} {
+			txnRounds(t, options+kind, Options{}, func(_ *testing.T, c *txnCluster) {
+				cc := c.cachingClient("n1", "NOLOOP "+options)
+				neighbor := c.cachingClient("n1", "")
+				for _, job := range []string{
+					renewLock + "1 a",
+					renewLock + "0",
+					`EVAL "redis.call('type', 'a') redis.call('pexpireat', 'a', 9e12)" 1 a`,
+					`EVAL "for i = 1, 1e5 do end redis.call('set', 'a', 2) redis.call('get', 'a')" 1 a`,
+					`EVAL "redis.call('type', 'a') redis.call('del', 'a')" 1 a`,
+					"MULTI;PEXPIRE a 600000;TYPE a;EXEC",
+				} {
+					c.doLine("n2", "DEL a")
+					c.doLine("n2", create)
+					c.Pass(3 * time.Second)
+					neighbor.do("TYPE a")
+					for range 3 {
+						cc.do(prefix + job)
+					}
+					cc.expectMessages(job)
+					neighbor.expectMessages(job, "a")
+					c.doLine("n2", "SET a theirs")
+					cc.expectMessages("a write after "+job, "a")
+				}
+				cc.do(prefix + `EVAL "redis.call('set', 'a', 1, 'px', 500) redis.call('get', 'a')" 1 a`)
+				cc.expectMessages("the expiry", "a")
+			})
+		}
+	}
+}
+
+func TestNoLoopReportsAWriteThatRacesWithAJob(t *testing.T) {
+	t.Parallel()
+	for _, job := range []string{
+		`EVAL "redis.call('incr', 'a') return redis.call('get', 'a')" 1 a`,
+		`EVAL "return redis.call('incr', 'a')" 1 a`,
+		`EVAL "return redis.call('incr', 'a')" 2 a b`,
+		"MULTI;INCR a;GET a;EXEC",
+	} {
+		txnRounds(t, job, Options{}, func(t *testing.T, c *txnCluster) {
+			c.Network().TransitAll(Transit{Delay: 2 * time.Millisecond})
+			cc := c.cachingClient("n1", "NOLOOP")
+			reads := strings.Contains(strings.ToLower(job), "get")
+			for lead := -20 * time.Millisecond; lead <= 20*time.Millisecond; lead += time.Millisecond {
+				cc.do("SET a 0;GET a")
+				c.running.Go(func() {
+					time.Sleep(-lead)
+					c.do("n2", "INCRBY", "a", "100")
+				})
+				time.Sleep(lead)
+				cameFirst := strings.Contains(cc.do(job), "101")
+				c.Pass(time.Second)
+				cc.mu.Lock()
+				if (reads || cameFirst) && len(cc.messages) == 0 {
+					t.Errorf("a write with a lead of %v was not reported", lead)
+				}
+				cc.messages = nil
+				cc.mu.Unlock()
+			}
+		})
+	}
 }

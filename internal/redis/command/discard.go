@@ -12,7 +12,7 @@ func discardPlan(tx *txn.Tx, j *Job) [][][]byte {
 	plan := make([][][]byte, len(j.Steps))
 	usedLater := map[string]bool{}
 	for i := len(j.Steps) - 1; i >= 0; i-- {
-		for db, key := range (&Job{Steps: j.Steps[i : i+1]}).declaredKeys() {
+		for db, key := range (&Job{Steps: j.Steps[i : i+1]}).DeclaredKeys() {
 			if stored := db.Key(key); !usedLater[string(stored)] {
 				usedLater[string(stored)] = true
 				plan[i] = append(plan[i], stored)

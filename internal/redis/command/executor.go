@@ -134,7 +134,7 @@ func prefetch(tx *txn.Tx, j *Job) (scripts bool) {
 	for _, w := range j.Watches {
 		tx.Prefetch(w.Key)
 	}
-	for db, key := range j.declaredKeys() {
+	for db, key := range j.DeclaredKeys() {
 		if len(key) > 0 && len(key) <= MaxKey {
 			tx.Prefetch(db.Key(key))
 		}

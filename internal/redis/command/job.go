@@ -54,8 +54,8 @@ type Job struct {
 
 var specs = sync.OnceValue(func() Index[*scriptCallable] { return NewEngine().commands })
 
-// declaredKeys yields the keys of the job's commands, and the KEYS of its scripts.
-func (j *Job) declaredKeys() iter.Seq2[namespace.ID, []byte] {
+// DeclaredKeys yields the keys of the job's commands, and the KEYS of its scripts.
+func (j *Job) DeclaredKeys() iter.Seq2[namespace.ID, []byte] {
 	return func(yield func(namespace.ID, []byte) bool) {
 		commands := specs()
 		for _, s := range j.Steps {

@@ -74,7 +74,7 @@ func (j *Job) addGroups(groups *txn.Groups) {
 		groups.Add(txn.GroupOf(namespace.Split(w.Key)))
 	}
 	declared := len(j.Watches) > 0
-	for db, key := range j.declaredKeys() {
+	for db, key := range j.DeclaredKeys() {
 		groups.Add(txn.GroupOf(db, key))
 		declared = true
 		if groups.Common() == 0 {

@@ -78,10 +78,38 @@ func (c *Client) Track(ctx context.Context, keys [][]byte) {
 
 // Tracks reports whether the client will hear of the next change of a stored key.
 func (c *Client) Tracks(key string) bool {
+	_, known := c.State(key)
+	return known
+}
+
+// State is a version of a key, and whether the key has no value at that version.
+type State struct {
+	Version kv.Version
+	Missing bool
+}
+
+// State returns the state from which the client tracks a stored key, or false if it does not.
+func (c *Client) State(key string) (State, bool) {
 	c.t.mu.Lock()
 	defer c.t.mu.Unlock()
-	_, known := c.keys[c.t.keys[key]]
-	return known
+	e := c.t.keys[key]
+	if _, known := c.keys[e]; !known {
+		return State{}, false
+	}
+	return State{e.version, e.missing}, true
+}
+
+// Resume tracks a stored key from the state in which the client's own write has left it. The client is told of that
+// write with its version, and of any later change with another.
+func (c *Client) Resume(ctx context.Context, key string, written State) {
+	c.t.mu.Lock()
+	c.t.hinted(c.t.keys[key], written.Version)
+	c.t.mu.Unlock()
+	c.Track(ctx, [][]byte{[]byte(key)})
+	if found, tracked := c.State(key); tracked && found != written {
+		c.Forget(key)
+		c.to.Invalidate(Change{Key: key})
+	}
 }
 
 // Forget stops tracking a stored key, without an invalidation.
