@@ -23,8 +23,8 @@ const (
 	stageWrites = 16 * maxKeys
 	// claimsPerStep is how many keys a run claims in one batch at first.
 	claimsPerStep = 128
-	// slowStep is the duration from which such steps take a large part of format.TimePerKey.
-	slowStep = claimsPerStep * format.TimePerKey / 4
+	// quickStep is the duration below which such a step may double, because other requests hardly notice it.
+	quickStep = 40 * time.Millisecond
 )
 
 // runSummary is all that the way of committing depends on.
@@ -105,6 +105,7 @@ func (g *background) commit(run *Tx, answer Answer) error {
 		}
 		summary.frozen = g.frozenEarly
 	}
+	storage.GroupByPartition(g.w.l.store, g.w.keys, func(k *cache.Key) []byte { return k.Entry.Key })
 	plan := planCommit(summary, g.e.l.cfg.StageBytes)
 	var m *merge
 	var err error
@@ -233,7 +234,7 @@ func nextPart(keys []*cache.Key, most int) []*cache.Key {
 }
 
 // pace sizes the steps in which a background run claims its keys. Other requests wait for each step. So
-// steps grow only if they are slow and more keys hardly make them slower, as when round trips dominate.
+// steps grow only while they are quick, or while more keys hardly make them slower, as when round trips dominate.
 type pace struct {
 	// keys is the size of the next step.
 	keys     int
@@ -245,9 +246,9 @@ func newPace() pace { return pace{keys: claimsPerStep, shortest: math.MaxInt64} 
 func (p *pace) observe(took time.Duration) {
 	p.shortest = min(p.shortest, took)
 	switch {
-	case took > 2*p.shortest || p.shortest < slowStep:
+	case took > 2*max(p.shortest, quickStep):
 		p.keys = max(p.keys/2, claimsPerStep)
-	case took <= p.shortest+p.shortest/2:
+	case took <= max(p.shortest+p.shortest/2, quickStep):
 		p.keys = min(2*p.keys, maxKeys)
 	}
 }

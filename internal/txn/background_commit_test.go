@@ -7,13 +7,13 @@ import (
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 )
 
-func TestStepsGrowOnlyWhileRoundTripsDominate(t *testing.T) {
+func TestStepsGrowWhileQuickOrWhileRoundTripsDominate(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		fixed, perKey time.Duration
 		want          int
 	}{
-		"fast network": {time.Millisecond, 0, claimsPerStep},
+		"fast network": {time.Millisecond, 100 * time.Microsecond, 4 * claimsPerStep},
 		"slow network": {200 * time.Millisecond, 10 * time.Microsecond, maxKeys},
 		"busy CPUs":    {0, time.Millisecond, 2 * claimsPerStep},
 	} {

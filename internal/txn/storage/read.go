@@ -153,6 +153,7 @@ func (s *Store) ReadInSteps(ctx context.Context, m *Misses, first string, failed
 	)
 	window := s.Window()
 	keys := slices.DeleteFunc(m.shuffled(first), func(key string) bool { return failed[key] != nil })
+	GroupByPartition(s, keys, func(key string) []byte { return []byte(key) })
 	optimistic := s.MaxValue > usualValue
 	for allowed := window; len(keys) > 0; {
 		largest := s.MaxValue
