@@ -73,6 +73,8 @@ type runState struct {
 	longestStep time.Duration
 	// announced counts the keys and pages that all attempts have asked to be fetched.
 	announced int
+	// foundKeys is the most keys that an attempt has used or announced.
+	foundKeys int
 	// The program starts to guess once fetches, the number of its waits for keys, reaches guessAfter.
 	fetches, guessAfter int
 }
@@ -192,6 +194,8 @@ func (g *background) explain(err error, ran time.Duration) error {
 		return ErrNoCPU
 	case g.conflicts > 0:
 		return errConflict
+	case g.lackedTimeForKeys():
+		return NeedsTimeError(2 * g.foundKeys)
 	case g.ownTime(ran) < fairRun:
 		return errDelayed
 	}
@@ -203,6 +207,12 @@ func (g *background) explain(err error, ran time.Duration) error {
 func (g *background) deservesSecondTry() bool {
 	hadMoreTime := g.template.Left > format.RequestTimeout+secondTry/2
 	return g.template.Program == format.MultiKeyProgram && g.extensible() && !hadMoreTime
+}
+
+// lackedTimeForKeys reports whether the run would have had much more time if its request had declared all its keys.
+func (g *background) lackedTimeForKeys() bool {
+	granted := max(0, g.template.Left-format.RequestTimeout)
+	return g.extensible() && g.foundKeys > int(granted/format.TimePerKey)+maxKeys
 }
 
 // ownTime returns how much of a run's time was due to the transaction. That includes its waits as far as its size
