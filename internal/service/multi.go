@@ -59,9 +59,16 @@ func (s *Session) Exec(calls []Call, guarded bool) ([]resp.Value, error) {
 	}
 	keys := len(job.Watches)
 	for i := range calls {
-		if c := &calls[i]; c.Atomic() {
-			job.Steps, keys = append(job.Steps, s.stepOf(c)), keys+(len(c.Args)+1)/2
+		c := &calls[i]
+		if !c.Atomic() {
+			continue
 		}
+		job.Steps = append(job.Steps, s.stepOf(c))
+		var declared [][]byte
+		if c.Script != nil {
+			declared, _, _ = command.SplitScriptArgs(c.Args[2:])
+		}
+		keys += max(len(declared), (len(c.Args)+1)/2)
 	}
 	if keys == 0 {
 		return nil, nil

@@ -73,7 +73,7 @@ type runState struct {
 	longestStep time.Duration
 	// announced counts the keys and pages that all attempts have asked to be fetched.
 	announced int
-	// foundKeys is the most keys that an attempt has used or announced.
+	// foundKeys is the most keys that an attempt has found by guessing. It is 0 if the request has declared them.
 	foundKeys int
 	// The program starts to guess once fetches, the number of its waits for keys, reaches guessAfter.
 	fetches, guessAfter int
@@ -369,6 +369,7 @@ func (g *background) fetchGuessed(tx *Tx) {
 	tx.guesses = guesses{}
 	w.cache.Attempt++
 	w.keys = nil
+	g.foundKeys = max(g.foundKeys, len(w.cache.Keys)+w.missed.Len())
 	if w.missed.Len() <= g.guessAfter { // each key seems to depend on the one before
 		g.guessAfter *= 4
 	}

@@ -38,7 +38,6 @@ func (g *background) fetch(tx *Tx, needed string) error {
 		return g.fetchPages(needed, tx.scanning)
 	}
 	keys := len(g.w.cache.Keys) + g.w.missed.Len()
-	g.foundKeys = max(g.foundKeys, keys)
 	if isQueued(keys) && !g.locked { // Asking only after a conflict would waste this attempt.
 		keys += g.backlog()
 	}
