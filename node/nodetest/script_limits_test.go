@@ -67,6 +67,7 @@ func TestScriptLimitsDoNotDependOnTheRoute(t *testing.T) {
 		delay        time.Duration
 	}{
 		"time for keys":     {script: "for i = 1, 6000 do redis.call('GET', 'k'..i) end", want: "done", delay: 100 * time.Millisecond},
+		"time for writes":   {script: "for i = 1, 6000 do redis.call('SET', 'k'..i, 1) end", want: "done", delay: 60 * time.Millisecond, writes: true},
 		"too much heap":     {script: "pcall(string.rep, 'x', 3e8)", want: "not enough memory"},
 		"heap and reply":    {script: "do return string.rep('x', 9e6)..'done' end", want: "done"},
 		"source":            {script: strings.Repeat(" ", 511<<10), want: "done"},
