@@ -103,6 +103,10 @@ func (j *trackedJob) tracksRead(use command.Use) bool { return j.t.reading && us
 // resumes reports whether the updated key stays tracked without an invalidation. Even a write that changes nothing can
 // give it a new version.
 func (j *trackedJob) resumes(use command.Use) bool {
+	if j.updated.Missing && use&command.UseChanged != 0 {
+		// If an attempt takes over 20 ms, rueidislock reads and deletes its key, and retries only after an invalidation.
+		return false
+	}
 	mayStayCached := j.updatedKey == j.expectedKey && use&command.UseChanged == 0
 	return j.suppresses && j.updated.Version.Written() && (j.tracksRead(use) || mayStayCached)
 }

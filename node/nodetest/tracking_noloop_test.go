@@ -80,7 +80,7 @@ func TestNoLoopKeepsTrackingAKeyThatAJobWritesAndReads(t *testing.T) {
 	t.Parallel()
 	for options, prefix := range map[string]string{"": "", "OPTOUT": "", "OPTIN": "CLIENT CACHING YES;"} {
 		for kind, create := range map[string]string{"string": "SET a 1", "large": "RPUSH a" + strings.Repeat(" "+strings.Repeat("x", 500), 100)} {
-			txnRounds(t, options+kind, Options{}, func(_ *testing.T, c *txnCluster) {
+			txnRounds(t, options+kind, Options{}, func(t *testing.T, c *txnCluster) {
 				cc := c.cachingClient("n1", "NOLOOP "+options)
 				neighbor := c.cachingClient("n1", "")
 				for _, job := range []string{
@@ -88,7 +88,6 @@ func TestNoLoopKeepsTrackingAKeyThatAJobWritesAndReads(t *testing.T) {
 					renewLock + "0",
 					`EVAL "redis.call('type', 'a') redis.call('pexpireat', 'a', 9e12)" 1 a`,
 					`EVAL "for i = 1, 1e5 do end redis.call('set', 'a', 2) redis.call('get', 'a')" 1 a`,
-					`EVAL "redis.call('type', 'a') redis.call('del', 'a')" 1 a`,
 					"MULTI;PEXPIRE a 600000;TYPE a;EXEC",
 				} {
 					c.doLine("n2", "DEL a")
@@ -103,6 +102,15 @@ func TestNoLoopKeepsTrackingAKeyThatAJobWritesAndReads(t *testing.T) {
 					c.doLine("n2", "SET a theirs")
 					cc.expectMessages("a write after "+job, "a")
 				}
+				cc.do(prefix + `EVAL "redis.call('type', 'a') redis.call('del', 'a')" 1 a`)
+				c.Pass(time.Second)
+				cc.mu.Lock()
+				if len(cc.messages) == 0 {
+					t.Error("the release of a lock was not reported")
+				}
+				cc.messages = nil
+				cc.mu.Unlock()
+				c.awaitNoClaims()
 				cc.do(prefix + `EVAL "redis.call('set', 'a', 1, 'px', 500) redis.call('get', 'a')" 1 a`)
 				cc.expectMessages("the expiry", "a")
 			})
