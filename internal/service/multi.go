@@ -29,13 +29,14 @@ func (s *Session) ExecOnKey(calls []Call) (resp.Value, error) {
 	}
 	w, watching := s.Watched.keys[string(ops[0].Key)]
 	if watching {
-		ops[0].If = w.condition(s.Watched.since)
+		ops[0].If = s.Watched.unchanged(w)
 	}
 	replies := s.performTraced(ops)
 	if w.tombstone && lacksTombstones(&replies[0]) {
 		ops[0].If = watched{}.condition(0)
 		replies = s.performAll(ops)
 	}
+	s.Watched.retries.finish(s.Watched.keys, replies[0].Err)
 	if watching && errors.Is(replies[0].Err, kv.ErrPrecondition) && !command.MayHaveWritten(&ops[0], &replies[0]) {
 		return resp.Value{}, kv.ErrPrecondition
 	}
@@ -54,7 +55,7 @@ func (s *Session) Exec(calls []Call, guarded bool) ([]resp.Value, error) {
 	job := command.Job{Grant: s.Grant, Slots: s.jobSlots(), Seed: rand.Uint32(), Traced: s.Traced != nil, Steps: make([]command.Step, 0, len(calls))}
 	if guarded {
 		for key, w := range s.Watched.keys {
-			job.Watches = append(job.Watches, command.Watch{Key: []byte(key), Unchanged: w.condition(s.Watched.since)})
+			job.Watches = append(job.Watches, command.Watch{Key: []byte(key), Unchanged: s.Watched.unchanged(w)})
 		}
 	}
 	keys := len(job.Watches)
@@ -74,6 +75,9 @@ func (s *Session) Exec(calls []Call, guarded bool) ([]resp.Value, error) {
 		return nil, nil
 	}
 	done, err := s.executeTraced(&job, keys)
+	if guarded {
+		s.Watched.retries.finish(s.Watched.keys, err)
+	}
 	s.conclude(&done)
 	return done.Replies, err
 }

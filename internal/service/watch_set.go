@@ -20,6 +20,8 @@ type WatchSet struct {
 	// The node keeps the tombstones that were written since the first WATCH, until unpin.
 	since int64
 	unpin func()
+	// retries outlasts Clear.
+	retries watchRetries
 }
 
 // watched is the state of a key when it was watched.
@@ -39,6 +41,15 @@ func (w watched) condition(since int64) *kv.Condition {
 	return command.IfVersion(w.version) // which also fails once the key has expired
 }
 
+// unchanged returns the condition that EXEC sends for a watched key.
+func (w *WatchSet) unchanged(state watched) *kv.Condition {
+	c := state.condition(w.since)
+	if p := w.retries.priority; p != nil {
+		p.Mark(c)
+	}
+	return c
+}
+
 // Any reports whether the session has watched keys.
 func (w *WatchSet) Any() bool { return len(w.keys) > 0 }
 
@@ -54,6 +65,7 @@ func (w *WatchSet) Add(keys [][]byte) error {
 	if err := w.reserve(stored); err != nil {
 		return err
 	}
+	w.retries.begin(w.session, stored)
 	states, err := w.observe(stored, &kv.Condition{Tombstones: true})
 	if w.keys == nil {
 		w.keys = map[string]watched{}
@@ -99,6 +111,7 @@ func (w *WatchSet) setBytes(bytes int) {
 
 // Clear forgets all watched keys.
 func (w *WatchSet) Clear() {
+	w.retries.abandon(w.session)
 	if w.unpin != nil {
 		w.unpin()
 	}

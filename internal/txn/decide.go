@@ -33,6 +33,7 @@ const (
 	// endLong means that the run needs more time or memory than a batch allows.
 	endLong
 	// endLocked means that the run writes a key that a background run has locked, or uses one that it has frozen.
+	// It also means that another client has priority on a key.
 	endLocked
 	// endArriving means that the run uses a key or a tree that the executor is pulling.
 	endArriving

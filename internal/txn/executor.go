@@ -45,6 +45,7 @@ type executor struct {
 	exports  *export.Saved
 
 	backgrounds backgrounds
+	priorities  priorities
 	migration   migration
 	pause       keyspace.PauseState
 	// linger waits for the origins that the last batch has answered.
@@ -94,6 +95,7 @@ func newExecutor(at *endpoint, replaced *format.Head) *executor {
 		cache:       cache.New(),
 		sessions:    session.NewTable(l.node.Name()),
 		backgrounds: newBackgrounds(),
+		priorities:  priorities{},
 		migration:   newMigration(),
 		overflow:    l.cfg.Memory.Empty(work.Large),
 		mailbox: mailbox{
@@ -247,6 +249,7 @@ func (e *executor) serve(ctx context.Context) error {
 	var invariants checker
 	writeBacks := task.New(ctx, nil, task.Spec{Name: "writing back transactions"})
 	for {
+		priorityEnds := e.priorities.advance(e.sessions)
 		var proceed <-chan struct{}
 		frames := e.frames
 		if e.writer.Behind() {
@@ -264,6 +267,7 @@ func (e *executor) serve(ctx context.Context) error {
 			err = e.runBatch(ctx)
 		case <-proceed:
 			err = e.runBatch(ctx)
+		case <-priorityEnds:
 		case call := <-e.calls:
 			call(ctx)
 		case wb := <-e.writer.Finished():

@@ -310,7 +310,7 @@ func (b *batch) checkWrite(tx *Tx, key []byte) error {
 	if b.e.backgrounds.excludes(lockWrites, key, tx.merges) {
 		return errLocked
 	}
-	return nil
+	return b.e.priorities.checkWrite(tx, key)
 }
 
 func (b *batch) receipt() *kv.Receipt { return &b.e.journal.Receipt }

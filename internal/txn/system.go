@@ -35,6 +35,7 @@ func systemPrograms() map[string]Program {
 		format.EvictProgram:    system.evictTree,
 		format.StrayProgram:    system.deleteStrayPages,
 		format.SnapshotProgram: system.serveSnapshot,
+		format.PriorityProgram: system.prioritize,
 	} {
 		programs[name] = func(tx *Tx, args [][]byte) ([]byte, error) { return method(system{tx, tx.batch().e}, args) }
 	}

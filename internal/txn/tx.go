@@ -245,6 +245,7 @@ func (tx *Tx) Get(key []byte) *kv.Entry {
 func (tx *Tx) Holds(key []byte, c *kv.Condition) bool {
 	k := tx.key(key)
 	tx.noteVersionRead(k)
+	tx.usePriority(key, c)
 	holds := c.Holds(tx.visible(k), tx.w.now)
 	if holds && k != nil && c.Tombstones {
 		k.WatchedSince = earliest(k.WatchedSince, max(1, c.Since))

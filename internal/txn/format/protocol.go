@@ -70,6 +70,8 @@ const (
 	ImportProgram     = "import"
 	HandOffProgram    = "hand off"
 	PauseProgram      = "pause"
+	// PriorityProgram is optional. Releases up to 0.8.0 refuse it.
+	PriorityProgram = "priority"
 )
 
 // Nodes rely on each other to use these times and sizes.
