@@ -270,6 +270,8 @@ func (e *executor) serve(ctx context.Context) error {
 		case <-priorityEnds:
 		case call := <-e.calls:
 			call(ctx)
+		case p := <-e.writer.Progressed():
+			e.writer.Advance(p)
 		case wb := <-e.writer.Finished():
 			e.writer.Finish(wb)
 			writeBacks.Report(e.writer.Err())

@@ -43,7 +43,15 @@ type WriteBack struct {
 	ops     []kv.Op
 	results []kv.Result
 	err     error
+
+	// progressed, unless it is nil, has the newest progress that the executor has not taken yet.
+	progressed chan Progress
+	// pagesApplied counts the pages whose results the executor has applied to its cache.
+	pagesApplied int
 }
+
+// Progress has the results of a write-back so far.
+type Progress []kv.Result
 
 // keyWrite is a key's state at the time of the plan.
 type keyWrite struct {
@@ -167,8 +175,22 @@ func (wb *WriteBack) writeUpTo(ctx context.Context, store *storage.Store, end in
 		if err := wb.results[len(wb.results)-1].Err; storage.MayPass(err) { // the others would time out too
 			wb.skipUpTo(end, err)
 		}
+		clear(wb.ops[from:len(wb.results)]) // The cache may drop or replace these values now.
+		wb.reportProgress()
 	}
 	return storage.FirstError(wb.results)
+}
+
+// reportProgress replaces the previous report. It never waits for the executor, which may be in a batch.
+func (wb *WriteBack) reportProgress() {
+	if wb.progressed == nil {
+		return
+	}
+	select {
+	case <-wb.progressed:
+	default:
+	}
+	wb.progressed <- wb.results
 }
 
 // skipUpTo fails the remaining operations before an index.

@@ -18,6 +18,18 @@ import (
 //
 // Keys are written back in every period of maintenance, and released unless they are in use. Pages wait for a
 // checkpoint, because one write then covers many commits. One write-back runs at a time, beside the batches.
+//
+// A checkpoint can take seconds, so writers wait for its progress instead of its end. Each page stops counting once it is
+// stored. Records can be dropped only at the end, so their limit rises with the part that is done.
+
+// These are levels of pressure. A checkpoint starts at 1.
+const (
+	// maxPressure makes all requests wait. At the start of a checkpoint, the limit for records is lower by sharedRamp.
+	maxPressure = 1.5
+	sharedRamp  = 0.25
+	// bulkRamp is what large commits may log during a checkpoint.
+	bulkRamp = 0.4
+)
 
 // checkpointEvery bounds the pages that a busy executor's successor has to read.
 const checkpointEvery = 30 * time.Second
@@ -48,8 +60,9 @@ type WriterConfig struct {
 // Writer schedules an executor's write-backs. Only the executor's goroutine may use it, and not during a batch
 // unless a method only asks or makes a request.
 type Writer struct {
-	cfg      WriterConfig
-	running  bool
+	cfg WriterConfig
+	// running is nil unless a write-back runs beside the batches.
+	running  *WriteBack
 	finished chan *WriteBack
 	// err is that of the last write-back.
 	err error
@@ -75,6 +88,22 @@ func NewWriter(cfg WriterConfig) *Writer {
 // Finished returns the channel of the write-backs that have run. Each must be passed to Finish.
 func (w *Writer) Finished() <-chan *WriteBack { return w.finished }
 
+// Progressed returns the channel on which the running write-back reports, or nil. A report is for Advance.
+func (w *Writer) Progressed() <-chan Progress {
+	if w.running == nil {
+		return nil
+	}
+	return w.running.progressed
+}
+
+// Advance marks the pages that the running write-back has stored as clean.
+func (w *Writer) Advance(p Progress) {
+	wb := w.running
+	beforeHeaders := min(len(p), len(wb.ops)-wb.leaving) // A header becomes clean only as its tree leaves the cache.
+	w.applyPages(wb, p[:beforeHeaders])
+	w.exempt = min(w.exempt, w.pressure())
+}
+
 // Hurry sets whether a checkpoint should start at once.
 func (w *Writer) Hurry(hurry bool) { w.hurry = hurry }
 
@@ -86,26 +115,49 @@ func (w *Writer) HurryTrees() { w.treesLeaving = true }
 
 // pressure returns how much is waiting for a checkpoint, where 1 calls for one.
 func (w *Writer) pressure() float64 {
-	j := w.cfg.Journal
-	records := float64(j.Logged-w.logged) / float64(w.cfg.Space.MaxLog())
-	pages := float64(w.cfg.Cache.DirtyBytes) / (float64(w.cfg.CacheLimit()) * 2 / 3)
-	pressure := max(records, pages, w.cfg.Space.Pressure())
-	if j.PagesThrough < w.wanted {
+	pressure := max(w.pagePressure(), w.logPressure())
+	if w.cfg.Journal.PagesThrough < w.wanted {
 		return max(pressure, 1.1)
 	}
 	return pressure
 }
 
-// working reports whether a write-back is running that is likely to succeed.
-func (w *Writer) working() bool { return w.running && w.err == nil }
-
-// Behind reports whether all requests must wait for the write-back that is running.
-func (w *Writer) Behind() bool {
-	return w.working() && (w.pressure()-w.exempt > 1.5 || w.cfg.Cache.KeyBytes > w.cfg.CacheLimit()/2)
+// pagePressure is the pressure that falls during a checkpoint.
+func (w *Writer) pagePressure() float64 {
+	return float64(w.cfg.Cache.DirtyBytes) / (float64(w.cfg.CacheLimit()) * 2 / 3)
 }
 
-// Busy reports whether a large commit should wait for the write-back that is running.
-func (w *Writer) Busy() bool { return w.working() && w.pressure() > 1 }
+// logPressure is the pressure that falls only at the end of a checkpoint.
+func (w *Writer) logPressure() float64 {
+	records := float64(w.cfg.Journal.Logged-w.logged) / float64(w.cfg.Space.MaxLog())
+	return max(records, w.cfg.Space.Pressure())
+}
+
+// checkpointDone returns the fraction of the running checkpoint that is done, or 0 for another kind of write-back.
+func (w *Writer) checkpointDone() float64 {
+	if w.running.scope != checkpoint {
+		return 0
+	}
+	return float64(w.running.pagesApplied) / float64(max(1, len(w.running.pages)))
+}
+
+// working reports whether a write-back is running that is likely to succeed.
+func (w *Writer) working() bool { return w.running != nil && w.err == nil }
+
+// Behind reports whether all requests must wait for the running write-back to advance.
+func (w *Writer) Behind() bool {
+	if !w.working() {
+		return false
+	}
+	withheld := sharedRamp * (1 - w.checkpointDone())
+	pressure := max(w.pagePressure(), w.logPressure()+withheld)
+	return pressure-w.exempt > maxPressure || w.cfg.Cache.KeyBytes > w.cfg.CacheLimit()/2
+}
+
+// Busy reports whether a large commit should wait for the running write-back to advance.
+func (w *Writer) Busy() bool {
+	return w.working() && max(w.pagePressure(), w.logPressure()-bulkRamp*w.checkpointDone()) > 1
+}
 
 // Err returns the error of the last write-back.
 func (w *Writer) Err() error { return w.err }
@@ -137,11 +189,11 @@ func (w *Writer) ExemptSince(before Backlog) {
 
 // StartIfUrgent starts a write-back that cannot wait for the next period.
 func (w *Writer) StartIfUrgent(ctx context.Context) {
-	idle := !w.running && w.err == nil
+	idle := w.running == nil && w.err == nil
 	if idle && (w.hurry || w.pressure() > 1 || w.cfg.Cache.KeyBytes > w.cfg.CacheLimit()/4) {
 		w.Start(ctx)
 	}
-	if w.treesLeaving && !w.running {
+	if w.treesLeaving && w.running == nil {
 		w.treesLeaving = false
 		w.start(ctx, w.planLeavingTrees())
 	}
@@ -149,7 +201,7 @@ func (w *Writer) StartIfUrgent(ctx context.Context) {
 
 // Start starts a write-back unless one is running.
 func (w *Writer) Start(ctx context.Context) {
-	if w.running {
+	if w.running != nil {
 		return
 	}
 	wb := w.plan(w.checkpointDue(), w.unused)
@@ -180,7 +232,8 @@ func (w *Writer) start(ctx context.Context, wb *WriteBack) {
 		w.Finish(wb)
 		return
 	}
-	w.running = true
+	w.running = wb
+	wb.progressed = make(chan Progress, 1)
 	w.cfg.Spawn(func() {
 		wb.run(ctx, w.cfg.Store)
 		w.finished <- wb
@@ -227,7 +280,7 @@ func (w *Writer) Empty(ctx context.Context, release bool) error {
 
 // Finish applies the results of a write-back to the cache, and lets the journal drop what is no longer needed.
 func (w *Writer) Finish(wb *WriteBack) {
-	w.running = false
+	w.running = nil
 	w.finishKeys(wb)
 	w.finishPages(wb)
 	if wb.scope == leavingTrees {
@@ -270,13 +323,23 @@ func (w *Writer) finishKeys(wb *WriteBack) {
 	}
 }
 
+// applyPages takes the results of pages that it has not seen yet. A page that has changed since the plan stays dirty.
+func (w *Writer) applyPages(wb *WriteBack, results Progress) {
+	for i := len(wb.keys) + wb.pagesApplied; i < len(results); i++ {
+		written := &wb.pages[wb.pagesApplied]
+		if results[i].Err == nil && written.page.Seq == written.seq {
+			w.cfg.Cache.PageStored(written.page)
+		}
+		if i < len(wb.ops)-wb.leaving {
+			written.page = nil // The cache may evict it.
+		}
+		wb.pagesApplied++
+	}
+}
+
 func (w *Writer) finishPages(wb *WriteBack) {
 	c := w.cfg.Cache
-	for i, written := range wb.pages {
-		if wb.results[len(wb.keys)+i].Err == nil && written.page.Seq == written.seq {
-			c.PageStored(written.page)
-		}
-	}
+	w.applyPages(wb, wb.results)
 	left := map[collection.TreeID]bool{}
 	for _, written := range wb.headers() {
 		if !written.page.Dirty {
