@@ -12,8 +12,8 @@ import (
 
 const (
 	// After starvedAfter failed EXECs in a row, a connection asks for priority in its next priorityAttempts attempts.
-	starvedAfter     = 2
-	priorityAttempts = 8
+	starvedAfter     = 4
+	priorityAttempts = 16
 	// maxPriorityKeys is the most keys that such an attempt may watch.
 	maxPriorityKeys = 16
 )
