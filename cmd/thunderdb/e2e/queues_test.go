@@ -1,7 +1,7 @@
 package e2e
 
 import (
-	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -60,14 +60,21 @@ func TestJobQueues(t *testing.T) {
 	runQueues(t, queueRun{jobs: 80, kills: 2, patience: 3 * time.Minute}, startSidekiq, startCelery, startRQ, startAsynq)
 }
 
-// runQueues runs applications on one cluster while two of its three nodes are killed in turn.
-func runQueues(t *testing.T, run queueRun, starters ...queueStarter) {
+// startQueueNodes starts three disk nodes with Redis ports.
+func startQueueNodes(t *testing.T) []*node {
+	t.Helper()
 	nodes := durable(t, 3)
 	for _, n := range nodes {
 		n.args = append(n.args, "--redis", n.ip+":6379")
 		n.start()
 	}
 	awaitMembers(t, nodes, 3)
+	return nodes
+}
+
+// runQueues runs applications on one cluster while two of its three nodes are killed in turn.
+func runQueues(t *testing.T, run queueRun, starters ...queueStarter) {
+	nodes := startQueueNodes(t)
 	first := slices.Index(nodes, awaitExecutor(t, nodes))
 	run.victims, run.home = []*node{nodes[first], nodes[(first+1)%3]}, nodes[(first+2)%3]
 	var queues []jobQueue
@@ -274,9 +281,21 @@ func (q *programQueue) start(line []string, input io.Reader) chan error {
 
 // startProgram runs a program until the test ends, and returns a channel for its exit status.
 func startProgram(t *testing.T, line []string, dir, logFile string, input io.Reader, env ...string) chan error {
-	cmd := exec.Command(line[0], line[1:]...)
-	cmd.Dir, cmd.Stdin = dir, input
-	cmd.Env = append(env, "PATH="+os.Getenv("PATH"), "HOME="+filepath.Dir(logFile), "LANG=C.UTF-8", "PYTHONDONTWRITEBYTECODE=1")
+	cmd := programCommand(context.Background(), line, dir, filepath.Dir(logFile), env...)
+	cmd.Stdin = input
+	return startInGroup(t, cmd, logFile)
+}
+
+// programCommand returns a command that inherits only PATH from the environment.
+func programCommand(ctx context.Context, line []string, dir, home string, env ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
+	cmd.Dir = dir
+	cmd.Env = append(env, "PATH="+os.Getenv("PATH"), "HOME="+home, "LANG=C.UTF-8", "PYTHONDONTWRITEBYTECODE=1")
+	return cmd
+}
+
+// startInGroup starts cmd, and returns a channel for its exit status. It kills cmd and its children when the test ends.
+func startInGroup(t *testing.T, cmd *exec.Cmd, logFile string) chan error {
 	cmd.SysProcAttr = ownGroup() // workers fork
 	if err := launch.Start(cmd, logFile); err != nil {
 		t.Fatal(err)
@@ -302,12 +321,15 @@ func (q *programQueue) enqueue(job int) {
 	}
 }
 
-func (q *programQueue) finished() (jobs []int) {
-	text := []byte(read(q.t, q.ledger))
-	for line := range bytes.FieldsSeq(text[:bytes.LastIndexByte(text, '\n')+1]) {
-		job, err := strconv.Atoi(string(line))
+func (q *programQueue) finished() []int { return parseJobs(q.t, read(q.t, q.ledger)) }
+
+// parseJobs returns the job number on each complete line.
+func parseJobs(t *testing.T, text string) (jobs []int) {
+	t.Helper()
+	for line := range strings.FieldsSeq(text[:strings.LastIndexByte(text, '\n')+1]) {
+		job, err := strconv.Atoi(line)
 		if err != nil {
-			q.t.Fatalf("%s: %v", q, err)
+			t.Fatal(err)
 		}
 		jobs = append(jobs, job)
 	}
