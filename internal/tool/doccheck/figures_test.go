@@ -78,6 +78,14 @@ type table struct {
 	lines []string
 }
 
+// rows returns the first cell of each row below the header.
+func (tb table) rows() (names []string) {
+	for _, line := range tb.lines[2:] {
+		names = append(names, strings.TrimSpace(strings.Split(line, "|")[1]))
+	}
+	return names
+}
+
 // at returns the first number in a cell. row is the row's leading cells.
 func (tb table) at(row, column string) float64 {
 	tb.t.Helper()

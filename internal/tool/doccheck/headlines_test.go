@@ -1,9 +1,11 @@
 package doccheck
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -26,6 +28,15 @@ func TestComparisonsWithEtcdNameItsVersion(t *testing.T) {
 			t.Errorf("the results of %s do not name etcd's version", match[1])
 		}
 	}
+}
+
+// ratioRange returns the lowest and highest ratio of a table as percentages, with the names of their rows.
+func ratioRange(tb table) string {
+	rows := tb.rows()
+	slices.SortStableFunc(rows, func(a, b string) int { return cmp.Compare(tb.at(a, "ratio"), tb.at(b, "ratio")) })
+	percent := func(row string) string { return fmt.Sprintf("%.0f%% (%s)", 100*tb.at(row, "ratio"), row) }
+	ends := []string{percent(rows[0]), percent(rows[len(rows)-1])}
+	return strings.Join(slices.Compact(ends), " to ")
 }
 
 // headlines returns the README's summary of the benchmarks.
@@ -54,8 +65,7 @@ func headlines(r *results) string {
 			thousands(transactions.at(conditional, "ThunderDB")), etcdOf(transactions), thousands(transactions.at(conditional, "etcd")))},
 		{"Round trips between zones for " + distant, fmt.Sprintf("%.1f, where %s needs %.1f",
 			trips.at(distant, "ThunderDB, one client"), etcdOf(trips), trips.at(distant, "etcd, one client"))},
-		{"A job queue (asynq), compared with one Redis that syncs to disk",
-			fmt.Sprintf("%.0f%% of its speed", 100*queue.at("jobs per second", "ratio"))},
+		{"[Job queues](docs/design/benchmarks.md#job-queues), compared with one Redis that syncs to disk", ratioRange(queue) + " of its speed"},
 		{"Memory for a record of 72 bytes (one node, in memory)", fmt.Sprintf("%.0f bytes, where Redis needs %.0f",
 			memory.at("ThunderDB, one node", "bytes per record"), memory.at("Redis, one node", "bytes per record"))},
 		{"Write capacity of twelve nodes, compared with three ([estimated](docs/design/scale.md#throughput), in memory)",
