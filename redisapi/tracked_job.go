@@ -85,7 +85,7 @@ func (j *trackedJob) Used(uses map[string]command.Use) {
 	if j.resumes(uses[j.updatedKey]) {
 		t.client.Resume(j.c.ctx, j.updatedKey, j.updated)
 		t.to.dropHeld(func(c tracking.Change) bool { return c.Key == j.updatedKey && c.Version == j.updated.Version })
-		return
+		delete(uses, j.updatedKey) // At the executor, the job may have used other keys too.
 	}
 	for key, use := range uses {
 		switch read := j.tracksRead(use); {

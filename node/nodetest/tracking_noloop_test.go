@@ -149,3 +149,16 @@ func TestNoLoopReportsAWriteThatRacesWithAJob(t *testing.T) {
 		})
 	}
 }
+
+// At the executor, an update of one key can use others too.
+func TestNoLoopReportsAnUndeclaredKeyBesideALargeCollection(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
+		c.doLine("n2", "RPUSH a"+strings.Repeat(" "+strings.Repeat("x", 500), 100))
+		c.Pass(3 * time.Second)
+		cc := c.cachingClient("n1", "NOLOOP")
+		cc.do(`EVAL "redis.call('llen', 'a') return redis.call('get', 'b')" 1 a`)
+		c.doLine("n2", "SET b theirs")
+		cc.expectMessages("a write to the undeclared key", "b")
+	})
+}
