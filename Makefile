@@ -122,6 +122,7 @@ bench: servers # the microbenchmarks
 else
 bench: servers $(if $(BENCH_DOCS),bench-build,build) $(if $(filter $(BENCH_WITH_ETCD),$(NAME)),bench-etcd) # one of docs/design/benchmarks.md
 	@$(if $(filter roundtrips,$(NAME)),.ci/install install strace:strace)
+	@$(if $(filter queue,$(NAME)),.ci/install install $(QUEUE_CLIENTS))
 	cd bench && $(GO) run . $(NAME) $(BENCH_FLAGS_$(NAME)) $(BENCH_DOCS) $(ARGS)
 endif
 
@@ -137,7 +138,7 @@ bench-etcd: # bin/etcd, at the version in bench/go.mod
 # Parts that + joins run at once: memory waits for a minute, while disk is still loading its data.
 PARTS = requests etcd listing transactions roundtrips queue scaleout memory+disk
 bench-headlines: servers bench-build bench-etcd # all that the README and the sizing guide quote, from one binary: about 18 minutes, on Linux, as root
-	@.ci/install install strace:strace
+	@.ci/install install strace:strace $(QUEUE_CLIENTS)
 	@cd bench && failed= && for part in $(PARTS); do \
 		echo "$$(date +%T) $$part"; \
 		echo $$part | tr + '\n' | xargs -P 2 -I NAME $(GO) run . NAME --docs ../docs || failed="$$failed $$part"; \

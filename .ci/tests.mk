@@ -8,9 +8,10 @@
 # What tests and benchmarks run, as FILE:PACKAGE. Servers are only unpacked, and clients are installed.
 SERVERS = redis-server:redis-server redis-cli:redis-tools redis-check-rdb:redis-tools memcached:memcached
 PYTHON = /usr/lib/python3/dist-packages
+QUEUE_CLIENTS = sidekiq:ruby-sidekiq rq:python3-rq $(PYTHON)/celery:python3-celery
 CLIENTS = curl:curl bash:bash ip:iproute2 nft:nftables busybox:busybox-static chromium:chromium
 CLIENTS += django-admin:python3-django-redis $(PYTHON)/redis:python3-redis php:php-cli /usr/share/doc/php-redis:php-redis
-CLIENTS += sidekiq:ruby-sidekiq rq:python3-rq $(PYTHON)/celery:python3-celery $(PYTHON)/channels_redis:python3-channels-redis
+CLIENTS += $(QUEUE_CLIENTS) $(PYTHON)/channels_redis:python3-channels-redis
 CLIENTS += node:nodejs /usr/share/nodejs/redis:node-redis /usr/share/php/Predis:php-predis
 
 ## Unit tests and simulations
@@ -140,7 +141,7 @@ vuln: # looks for known vulnerabilities in the code that ThunderDB calls; it dow
 ## The parts of soak
 
 # Each part is sized for less than an hour on two CPUs. SOAK_TIME (3m) is how long a fault is repeated.
-# For a quick run of a part, set SOAK_TIME=5s, SEEDS=1 or FUZZ_TIME=1s on the command line.
+# For a quick run of a part, set SOAK_TIME=5s, SEEDS=1, DAMAGE_TRIALS=12 or FUZZ_TIME=1s on the command line.
 SOAK_E2E = soak-drill soak-damage soak-faults soak-topology soak-upgrades soak-rollbacks soak-releases soak-churn soak-outage soak-queues soak-queue-operations soak-clients soak-data soak-heavy soak-burst soak-compose
 SOAK_PARTS = soak-search soak-replay soak-race soak-race-sim soak-sizes $(SOAK_E2E) thousand ringmodel txnmodel fuzz cross
 .PHONY: $(SOAK_PARTS)
