@@ -49,10 +49,11 @@ func newTree(typ Type, pages Pages) *tree {
 	if s, ok := pages.(PageSizer); ok && s.PageSize() > 0 {
 		t.pageSize = min(max(s.PageSize(), minPageSize), defaultPageSize)
 	}
-	t.main = (btree{tree: t, layout: &layouts[typ]})
-	if typ == SortedSet {
+	t.main = btree{tree: t, layout: &layouts[typ]}
+	switch typ {
+	case SortedSet:
 		t.scores = btree{tree: t, layout: &scoresLayout}
-	} else if typ == Hash {
+	case Hash:
 		t.expiries = btree{tree: t, layout: &expiriesLayout}
 	}
 	return t
