@@ -130,7 +130,7 @@ func (c *Client) txn(ctx context.Context, doc []byte, write bool) (*TxnResult, e
 	var result TxnResult
 	err := c.send(ctx, r, func(resp *http.Response) error {
 		answer, err := readBody(resp)
-		result = (TxnResult{})
+		result = TxnResult{}
 		if err != nil {
 			return err
 		}

@@ -58,7 +58,7 @@ func (d *dispatch) resolve(ctx context.Context, sent []int) {
 			above[i] = kv.Version{Time: ticket.Limit}
 			unanswered = true
 		}
-		result.Entry = (kv.Entry{})
+		result.Entry = kv.Entry{}
 		if d.n.router.majorityUp(d.ops[i].Key) {
 			r.open = append(r.open, i)
 		}

@@ -98,7 +98,7 @@ func (t *tree) reclaim(limit int) {
 // measureExpiries reads the times that the stub needs.
 func (t *tree) measureExpiries() {
 	n := t.expiries.root.count
-	t.times = (expiryRange{})
+	t.times = expiryRange{}
 	if n > 0 {
 		t.times.first = int64(t.expiries.at(0).rank)
 	}

@@ -73,7 +73,7 @@ func (s groupState) expire(in txnInput) []groupState {
 			continue
 		}
 		for at, other := range states {
-			other.keys[i] = (modelKey{})
+			other.keys[i] = modelKey{}
 			if in.from > key.expires {
 				states[at] = other
 			} else {

@@ -151,7 +151,7 @@ func (b *Bus) Receive(m *kv.Op) {
 	case listenType:
 		b.linkTo(string(m.Key)).interest = interest{Flags(flags), time.Now().Add(lease)}
 	case settingType:
-		b.everyone = (interest{Flags(flags).Classes(), time.Now().Add(settingLease)})
+		b.everyone = interest{Flags(flags).Classes(), time.Now().Add(settingLease)}
 		if b.listener != nil {
 			b.listener.Configured(Flags(flags))
 		}

@@ -90,7 +90,7 @@ func (m *model) writeBack(s *state, i int) {
 	for k, c := range x.keys {
 		if c.leaving {
 			n := m.send(s, i, write{key: uint8(k), from: c.entry, next: c.next})
-			n.executors[i].keys[k] = (cachedKey{})
+			n.executors[i].keys[k] = cachedKey{}
 			if c.next.exists {
 				n.answer(i, c.next.journal, 1<<k)
 			}
@@ -107,7 +107,7 @@ func (m *model) writeBack(s *state, i int) {
 	}
 	n := m.send(s, i, write{header: x.header.page})
 	y := &n.executors[i]
-	y.header = (cachedPage{})
+	y.header = cachedPage{}
 	if !y.page.dirty && m.Weakness != KeepPages {
 		y.page = cachedPage{}
 	}

@@ -97,7 +97,7 @@ func (m *model) replay(s *state, i int) {
 	if l.header.seq != 0 {
 		n := *s
 		x := &n.executors[i]
-		x.replay.header = (page{})
+		x.replay.header = page{}
 		if l.header.seq > s.header.seq {
 			x.header = cachedPage{l.header, true, true}
 		}
