@@ -102,8 +102,11 @@ func (o queueOperations) backlog(q *operatedQueue, size int) {
 }
 
 // schedule fills a schedule, and checks that only the jobs that are due run.
-func (queueOperations) schedule(q *operatedQueue, size int) {
+func (o queueOperations) schedule(q *operatedQueue, size int) {
 	const due = 20
+	if o.workersSchedule { // The worker fetches these jobs one at a time, and keeps them in memory.
+		size /= 10
+	}
 	q.library.work(q.t, q.nodes[1], q.name, q.ledger)
 	q.add(laterJob, size)
 	q.add(soonJob, due)
