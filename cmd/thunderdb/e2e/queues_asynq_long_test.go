@@ -5,14 +5,18 @@ package e2e
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/hibiken/asynq"
+
+	"github.com/thunderdb/thunderdb/internal/demo/launch"
 )
 
 // asynqLibrary is a queueLibrary in the test's process. A task's type is its kind, and its payload is its line in the ledger.
@@ -63,8 +67,18 @@ func (a asynqLibrary) empty(via *node, queue string) error {
 	inspector := asynq.NewInspector(asynqAt(via))
 	defer inspector.Close()
 	removed, err := inspector.DeleteAllPendingTasks(queue)
-	a.t.Logf("asynq reports %d removed jobs", removed)
-	return err
+	a.t.Logf("asynq reports %d removed jobs: %v", removed, err)
+	if err == nil || !strings.Contains(err.Error(), "i/o timeout") { // asynq keeps only the error's text.
+		return err
+	}
+	// A slow machine needs more than asynq's 20 s. The guide says that the tasks are deleted even then.
+	return launch.Await(a.t.Context(), time.Second, operationPatience, func() error {
+		left, err := inspector.ListPendingTasks(queue)
+		if len(left) > 0 {
+			return errors.New("the queue is not empty after the timeout")
+		}
+		return err
+	})
 }
 
 func (asynqLibrary) work(t *testing.T, via *node, queue, ledger string) (stop func()) {
