@@ -12,9 +12,8 @@ import (
 // entryCache holds recently used entries. It matters because every write has to find the entry that it
 // replaces, and Pebble does that by searching each memtable and level.
 //
-// It has three parts. heads holds each entry's version and other metadata, and its value only if that is short. rows
-// holds fewer entries, with longer values. absent is a small table of keys that were recently found missing, because a
-// conditional write looks up a new key several times. It is separate so that a flood of misses evicts no entries.
+// It has two parts. heads holds each entry's version and other metadata, and its value only if that is short. rows
+// holds fewer entries, with longer values.
 //
 // The cache may lack any entry, but never differs from the database:
 //
@@ -23,17 +22,13 @@ import (
 //     before it unlocks.
 //  3. It is discarded with its engine, so it holds nothing from before a failure of the disk.
 type entryCache struct {
-	heads  *keytable.Table
-	rows   *rowCache
-	absent *keytable.Table
-	stale  *atomic.Pointer[stalePartitions] // the partitions whose cached entries are invalid, or nil
+	heads *keytable.Table
+	rows  *rowCache
+	stale *atomic.Pointer[stalePartitions] // the partitions whose cached entries are invalid, or nil
 }
 
 // shortValue is the size in bytes of the longest value that entryCache.heads stores.
 const shortValue = 64
-
-// The cache of absent keys may use 1/absentShare of Options.CacheBytes.
-const absentShare = 128
 
 // head is an entry's metadata, together with its value if that is available.
 type head struct {
@@ -132,12 +127,6 @@ func (c *entryCache) put(e *kv.Entry, encoded []byte, buffer *[maxRow]byte) {
 	}
 }
 
-// isAbsent reports whether a key is known to have no entry.
-func (c *entryCache) isAbsent(key []byte) bool {
-	_, found := c.absent.Get(nil, key)
-	return found
-}
-
 func (c *entryCache) remove(key []byte) {
 	c.heads.Remove(key)
 	c.rows.remove(key)
@@ -146,5 +135,4 @@ func (c *entryCache) remove(key []byte) {
 func (c *entryCache) clear() {
 	c.heads.Clear()
 	c.rows.clear()
-	c.absent.Clear()
 }

@@ -137,9 +137,6 @@ func (d *fixture) checkIsolated(t *testing.T, s *Store) (lost []kv.Entry) {
 func refill(t *testing.T, s *Store, entries []kv.Entry) {
 	t.Helper()
 	partitions, epoch := s.cfg.gate.Emptied()
-	for _, e := range entries { // The cache must not keep these misses.
-		_, _ = s.Get(damage.Repairing(t.Context()), e.Key, nil)
-	}
 	must(t, s.Apply(damage.Repairing(t.Context()), entries, nil))
 	must(t, s.DamageControl().Repaired(partitions, epoch))
 }

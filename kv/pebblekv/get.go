@@ -89,9 +89,6 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	if cached, found := e.cached.entry(key, &room.row); found {
 		return e.copyOut(cached.Entry, dst)
 	}
-	if e.cached.isAbsent(key) {
-		return kv.Entry{}, cmp.Or(e.trusted(), kv.ErrNotFound)
-	}
 	expected := e.largeReads.Expected(key)
 	if err := e.largeReads.Enter(ctx, expected); err != nil {
 		return kv.Entry{}, err
@@ -100,7 +97,6 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	room.key = appendEntryKey(room.key[:0], kv.Partition(key, e.partitions), key)
 	data, closer, err := e.db.Get(room.key)
 	if errors.Is(err, pebble.ErrNotFound) {
-		e.cached.absent.Put(key, nil)
 		return kv.Entry{}, cmp.Or(e.trusted(), kv.ErrNotFound)
 	}
 	if err != nil {

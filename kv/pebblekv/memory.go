@@ -43,13 +43,10 @@ func (m *cacheMemory) newEntryCache(hashMask uint64) entryCache {
 		m.borrow(m.rowBytes.Load())
 		m.signal()
 	}
-	absent := keytable.New(keytable.Config{MaxBytes: size / absentShare, Hash: hash, Resized: m.borrow})
-	absent.SetLimit(size / absentShare)
 	return entryCache{
-		absent: absent,
-		heads:  keytable.New(keytable.Config{MaxBytes: size, Hash: hash, Resized: m.borrow}),
-		rows:   newRowCache(size/rowShare, rowsAllocated),
-		stale:  new(atomic.Pointer[stalePartitions]),
+		heads: keytable.New(keytable.Config{MaxBytes: size, Hash: hash, Resized: m.borrow}),
+		rows:  newRowCache(size/rowShare, rowsAllocated),
+		stale: new(atomic.Pointer[stalePartitions]),
 	}
 }
 
