@@ -176,7 +176,9 @@ func (p *Table) nextFile(line int64, piece []byte) bool {
 	}
 	text := sampleText(piece)
 	if delimiter, ok := declaredDelimiter(text); ok {
-		p.separator, p.knownSeparator, p.declared = delimiter, true, line
+		p.separator = delimiter
+		p.knownSeparator = true
+		p.declared = line
 		return true
 	}
 	delimiter, ok := p.namedHeader(text, string(p.separator)+delimiters)

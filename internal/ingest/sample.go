@@ -47,7 +47,9 @@ func (p *Table) sample() (rows []sampleRow, named bool) {
 		text, continued := sampleText(piece), quoted
 		quoted = quoted != (strings.Count(text, `"`)%2 == 1)
 		if delimiter, ok := declaredDelimiter(text); ok && len(rows) == 0 {
-			p.separator, p.knownSeparator, p.skip = delimiter, true, p.lines.number
+			p.separator = delimiter
+			p.knownSeparator = true
+			p.skip = p.lines.number
 			continue
 		}
 		if continued || strings.Trim(text, delimiters+"\" \x1a") == "" {

@@ -80,7 +80,7 @@ func (o queueOperations) backlog(q *operatedQueue, size int) {
 	q.add(laterJob, delayed)
 	q.add(plainJob, head)
 	q.add(slowJob, size)
-	stop := q.library.work(q.t, q.nodes[1], q.name, q.ledger)
+	stop := q.driver.work(q.t, q.nodes[1], q.name, q.ledger)
 	q.awaitRuns(head)
 	await(q.t, operationPatience, func() error {
 		_, err := os.Stat(q.ledger + ".held")
@@ -96,7 +96,7 @@ func (o queueOperations) backlog(q *operatedQueue, size int) {
 		scheduled = 0
 	}
 	queued := q.account(scheduled)
-	q.step(fmt.Sprintf("remove %d jobs", len(queued)), func() error { return q.library.empty(q.nodes[1], q.name) })
+	q.step(fmt.Sprintf("remove %d jobs", len(queued)), func() error { return q.driver.empty(q.nodes[1], q.name) })
 	q.removed = queued
 	q.account(scheduled)
 }
@@ -107,7 +107,7 @@ func (o queueOperations) schedule(q *operatedQueue, size int) {
 	if o.workersSchedule { // The worker fetches these jobs one at a time, and keeps them in memory.
 		size /= 10
 	}
-	q.library.work(q.t, q.nodes[1], q.name, q.ledger)
+	q.driver.work(q.t, q.nodes[1], q.name, q.ledger)
 	q.add(laterJob, size)
 	q.add(soonJob, due)
 	q.awaitRuns(due)
@@ -117,7 +117,7 @@ func (o queueOperations) schedule(q *operatedQueue, size int) {
 // operatedQueue is a queue whose jobs are numbered from 0. They are added through the first node, and listed through the last.
 type operatedQueue struct {
 	t            *testing.T
-	library      queueLibrary
+	driver       queueLibrary
 	nodes        []*node
 	name, ledger string
 	added        int
@@ -129,7 +129,7 @@ func newOperatedQueue(t *testing.T, library queueLibrary, nodes []*node, name st
 	if err := os.WriteFile(ledger, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return &operatedQueue{t: t, library: library, nodes: nodes, name: name, ledger: ledger}
+	return &operatedQueue{t: t, driver: library, nodes: nodes, name: name, ledger: ledger}
 }
 
 // step runs an operation that must succeed, and logs its duration.
@@ -145,7 +145,7 @@ func (q *operatedQueue) step(what string, do func() error) {
 
 func (q *operatedQueue) add(kind string, count int) {
 	q.t.Helper()
-	q.step(fmt.Sprintf("add %d %s jobs", count, kind), func() error { return q.library.add(q.nodes[0], q.name, kind, q.added, count) })
+	q.step(fmt.Sprintf("add %d %s jobs", count, kind), func() error { return q.driver.add(q.nodes[0], q.name, kind, q.added, count) })
 	q.added += count
 }
 
@@ -171,7 +171,7 @@ func (q *operatedQueue) awaitRuns(want int) {
 // account checks that each job has exactly one state: run, queued, scheduled or removed. It returns the queued jobs.
 func (q *operatedQueue) account(wantScheduled int) []int {
 	q.t.Helper()
-	queued, scheduled := q.library.list(q.t, q.nodes[2], q.name)
+	queued, scheduled := q.driver.list(q.t, q.nodes[2], q.name)
 	ran := parseJobs(q.t, read(q.t, q.ledger))
 	q.t.Logf("%s: %d ran, %d queued, %d scheduled, %d removed", q.name, len(ran), len(queued), len(scheduled), len(q.removed))
 	missing, repeated := tallyJobs(slices.Concat(ran, queued, scheduled, q.removed), q.added)
@@ -188,7 +188,7 @@ func (q *operatedQueue) account(wantScheduled int) []int {
 // keepBusy starts a worker on each node, and supplies them with jobs. finish checks that each job ran once.
 func (q *operatedQueue) keepBusy(batch int) (finish func()) {
 	for _, n := range q.nodes {
-		q.library.work(q.t, n, q.name, q.ledger)
+		q.driver.work(q.t, n, q.name, q.ledger)
 	}
 	q.add(busyJob, batch)
 	q.awaitRuns(1)
@@ -211,7 +211,7 @@ func (q *operatedQueue) supply(ctx context.Context, batch int) error {
 		if q.added-q.runs() >= batch {
 			continue
 		}
-		if err := q.library.add(q.nodes[0], q.name, busyJob, q.added, batch); err != nil {
+		if err := q.driver.add(q.nodes[0], q.name, busyJob, q.added, batch); err != nil {
 			return err
 		}
 		q.added += batch

@@ -66,7 +66,9 @@ func (p *partsParser) Next(rec *node.Record) error {
 	} else {
 		err = p.jsonParser.Next(rec)
 	}
-	rec.Need, rec.Create, rec.Store = need, create, nil
+	rec.Need = need
+	rec.Create = create
+	rec.Store = nil
 	if err != nil || p.piece.typ == collection.String {
 		return err
 	}
