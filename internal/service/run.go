@@ -96,6 +96,10 @@ func (s *Session) execute(job *command.Job, keys int, waiter txn.Waiter) (comman
 	req := job.Request()
 	req.Keys = keys
 	req.Waiter = waiter
+	isScriptOnOneKey := job.Key != nil && keys <= 1
+	if isScriptOnOneKey { // During an outage, the key's claim may belong to the substitute.
+		req.Detour = txn.SubstituteOrWait
+	}
 	answer, err := s.transact(req)
 	switch {
 	case err == nil:

@@ -60,6 +60,9 @@ var (
 	ErrSnapshotLost = export.ErrSnapshotLost
 )
 
+// SubstituteOrWait is the Detour of a request that may run at another journal while its own is down.
+const SubstituteOrWait = origin.SubstituteOrWait
+
 // The steps, in the order of an executor's life.
 const (
 	StepFence         = storage.StepFence

@@ -141,25 +141,62 @@ func TestCommandsOnAvailableKeysSucceedWhileAnyNodeIsDown(t *testing.T) {
 	}
 }
 
+// killJournal kills a majority of the replicas of a journal that has a substitute. It returns the prefix of that
+// journal's keys, and eight of them that keep their quorum.
+func (c *txnCluster) killJournal() (prefix string, keys []string) {
+	victims := c.majorityOf(format.HeadKey(0))
+	if !c.survives(string(format.RegistryKey), victims) { // Only journal 0 can be a substitute.
+		tags := c.tags(5)
+		prefix = tags[slices.IndexFunc(tags, func(tag string) bool {
+			victims = c.majorityOf(format.HeadKey(c.home(tag)))
+			return c.survives(string(format.HeadKey(0)), victims)
+		})]
+	}
+	keys = c.survivingKeys(prefix+"k", 8, victims)
+	for _, victim := range victims {
+		c.Kill(victim)
+	}
+	c.Pass(10 * time.Millisecond)
+	return prefix, keys
+}
+
+func TestSubstituteJournalRunsALongScriptOnItsKey(t *testing.T) {
+	t.Parallel()
+	opts := Options{Replicas: 3, Nodes: append(slices.Clone(five), "n6")}
+	txnRounds(t, "", opts, func(_ *testing.T, c *txnCluster) {
+		_, keys := c.killJournal()
+		through := c.Live()[0]
+		c.expect("OK", through, msetAll(keys, "1")...) // The substitute claims the keys.
+		c.longEvery.Store(1)
+		c.expect("2", through, "EVAL", "return redis.call('INCR', KEYS[1])", "1", keys[0])
+		c.expect("2", through, "GET", keys[0])
+	})
+}
+
+func TestScriptWithoutASubstituteWaitsForItsJournal(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Replicas: 1}, func(_ *testing.T, c *txnCluster) {
+		c.atLevel1.Store(true) // There is no substitute.
+		victims := c.majorityOf(format.HeadKey(0))
+		through := namesExcept(three, victims)[0]
+		keys := c.survivingKeys("k", 2, victims)
+		c.Kill(victims[0])
+		c.Pass(gossipNotices)
+		const usesUndeclaredKey = "return redis.call('INCR', KEYS[1]) + redis.call('INCR', ARGV[1])"
+		var client sync.WaitGroup
+		client.Go(func() { c.expect("2", through, "EVAL", usesUndeclaredKey, "1", keys[0], keys[1]) })
+		c.Pass(500 * time.Millisecond)
+		c.Start(victims[0])
+		client.Wait()
+	})
+}
+
 func TestSubstituteJournalKeepsCommandsAtomic(t *testing.T) {
 	t.Parallel()
 	for _, replicas := range []int{1, 3} {
 		opts := Options{Replicas: replicas, Nodes: append(slices.Clone(five), "n6")}
 		txnRounds(t, fmt.Sprint(replicas, " replicas "), opts, func(t *testing.T, c *txnCluster) {
-			victims := c.majorityOf(format.HeadKey(0))
-			prefix := ""
-			if !c.survives(string(format.RegistryKey), victims) { // Only journal 0 can be a substitute.
-				tags := c.tags(5)
-				prefix = tags[slices.IndexFunc(tags, func(tag string) bool {
-					victims = c.majorityOf(format.HeadKey(c.home(tag)))
-					return c.survives(string(format.HeadKey(0)), victims)
-				})]
-			}
-			keys := c.survivingKeys(prefix+"k", 8, victims)
-			for _, victim := range victims {
-				c.Kill(victim)
-			}
-			c.Pass(10 * time.Millisecond)
+			prefix, keys := c.killJournal()
 			nodes := c.Live()
 			for range 10 {
 				var clients sync.WaitGroup

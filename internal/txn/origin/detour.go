@@ -33,6 +33,8 @@ const (
 	Fail
 	// Substitute tries another journal once, and otherwise returns format.ErrJournalDown.
 	Substitute
+	// SubstituteOrWait tries another journal once, and otherwise waits until the deadline.
+	SubstituteOrWait
 )
 
 // Down reports whether the journal is down by rule 1.
@@ -93,8 +95,15 @@ func (o *Origin) detour(c *Call) (left bool) {
 		return false
 	}
 	var next *Origin
-	if c.detour == Substitute {
+	if c.detour != Fail {
 		next = o.client.substitute(view)
+	}
+	fallback := Fail
+	if c.detour == SubstituteOrWait {
+		fallback = Wait
+	}
+	if next == nil && fallback == Wait {
+		return false
 	}
 	if c.sends > 0 {
 		o.abandoned = append(o.abandoned, c.request.ID)
@@ -106,7 +115,7 @@ func (o *Origin) detour(c *Call) (left bool) {
 	}
 	o.endDownload(c)
 	delete(o.calls, c.request.ID)
-	c.detour = Fail
+	c.detour = fallback
 	next.enqueue(c)
 	return true
 }
