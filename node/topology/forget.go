@@ -63,7 +63,7 @@ type Absence struct {
 	late     time.Time
 }
 
-// Absent returns the members that are down, keyed by storage ID. The result is kept current only while this
+// Absent returns the members that are down, keyed by storage ID. The result is empty unless this
 // node is a member that may propose changes. The caller must not modify the map.
 func (k *Keeper) Absent() map[uint64]Absence {
 	if absent := k.absent.Load(); absent != nil {

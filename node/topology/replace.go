@@ -40,8 +40,8 @@ type Queue struct {
 // errFewReplacements is the Queue.Why for a replacement that needs more new nodes.
 var errFewReplacements = errors.New("more members are down than there are replacement nodes")
 
-// Queue describes what is waiting for members that are down, or returns nil if nothing is. The result is kept
-// current only while this node is a member that may propose changes.
+// Queue describes what is waiting for members that are down, or returns nil if nothing is. It also returns nil
+// unless this node is a member that may propose changes.
 func (k *Keeper) Queue() *Queue { return k.queue.Load() }
 
 // updateQueue recomputes the result of Keeper.Queue. If the members that are down can be replaced, it schedules

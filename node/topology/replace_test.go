@@ -229,3 +229,20 @@ func TestHeirOfTheLiving(t *testing.T) {
 		})
 	}
 }
+
+// Only in a large cluster can a node start to drain while a member is down.
+func TestDrainingNodeReportsNoOutdatedAbsence(t *testing.T) {
+	replacing(t, func(w *world) {
+		names := w.foundedOf(50)
+		draining := w.places[names[1]].keeper
+		w.kill(names[2])
+		w.awaitThat("the absence to be noticed", func() bool { return len(draining.Absent()) == 1 })
+		go func() { _ = draining.Leave(w.t.Context()) }()
+		w.awaitThat("the drain to start", func() bool { return draining.State().Self < 0 })
+		w.restart(names[2])
+		w.pass(2 * time.Second)
+		if absent := draining.Absent(); len(absent) > 0 {
+			t.Errorf("all members are up, but the absences are %+v", absent)
+		}
+	})
+}

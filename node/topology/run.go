@@ -113,6 +113,8 @@ func (d *driver) step(ctx context.Context) error {
 		d.supersede(ctx, s, view)
 	default:
 		d.proposals.Report(nil)
+		d.absent.Store(nil) // Only reconcile keeps these current.
+		d.queue.Store(nil)
 	}
 	return nil
 }
