@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -249,6 +250,39 @@ func TestCorrupt(t *testing.T) {
 	_, err = s.Get(ctx, k, nil)
 	check(err)
 	check(s.Apply(ctx, []kv.Entry{{Key: k}}, nil))
+}
+
+func TestWriteReplacesCorruptEntryThatLooksNewer(t *testing.T) {
+	t.Parallel()
+	const highVersion = "0123456789abcdef"
+	for name, rest := range map[string]string{
+		"only flags":             "\x00",
+		"unknown flags":          "\x02\x00value",
+		"truncated expiry":       "\x01\x00\x00",
+		"truncated length":       "\x00\x80",
+		"truncated content type": "\x00\x09text",
+		"huge length":            "\x00" + strings.Repeat("\xff", 200) + "\x00",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			server := commonServer(t)
+			s := open(t, server.url(), Options{})
+			key := []byte("k")
+			server.command(t, "HSET", s.layout.hash(kv.Partition(key, kv.DefaultPartitions)), "k", highVersion+rest)
+			if _, err := s.Get(t.Context(), key, nil); !errors.Is(err, kv.ErrCorrupt) {
+				t.Fatalf("Get before the write returns %v, want ErrCorrupt", err)
+			}
+
+			results := make([]kv.Applied, 1)
+			err := s.Apply(t.Context(), []kv.Entry{{Key: key, Value: []byte("v"), Version: at(1)}}, results)
+			if err != nil || results[0] != (kv.Applied{Held: at(1)}) {
+				t.Errorf("Apply returns %+v, %v", results[0], err)
+			}
+			if got, err := s.Get(t.Context(), key, nil); err != nil || string(got.Value) != "v" {
+				t.Errorf("Get after the write returns %q, %v", got.Value, err)
+			}
+		})
+	}
 }
 
 // TestNamespaces: stores of different names do not see each other's entries,

@@ -22,27 +22,32 @@ local last = #KEYS - 1
 const shared = `
 local call, unpack = redis.call, struct.unpack
 local counts, expiry, seconds, pages = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
-local entries, keys, bytes = 0, 0, 0 -- what came to be more
+local entries, keys, bytes = 0, 0, 0 -- changes to the counters, which done stores
 
--- about returns of an encoded entry whether it is a tombstone, its expiry or 0,
--- and how long its value is.
-local function about(e)
+-- parse returns whether an encoded entry is a tombstone, its expiry or 0, and the length of its value.
+-- It returns nothing if the entry is corrupt. See kv.ParseEntry.
+local function parse(e)
   local flags, b = e:byte(17, 18)
-  if flags == 0 and b and b < 128 then -- most are like that
-    return false, 0, #e - 18 - b
-  end
+  if not b or flags % 128 > 1 then return end
   local at, expires = 18, 0
-  flags = flags or 128
-  if flags % 2 == 1 and #e >= 25 then
+  if flags % 2 == 1 then
+    if #e < 26 then return end
     local hi, lo = unpack('>i4I4', e, 18)
-    expires, at = hi * 4294967296 + lo, 26
+    expires = hi * 4294967296 + lo
+    at = 26
+    b = e:byte(at)
   end
-  local length, scale = 0, 1
-  repeat
-    b = e:byte(at) or 0
-    length, scale, at = length + b % 128 * scale, scale * 128, at + 1
-  until b < 128
-  return flags >= 128, expires, #e - at + 1 - length
+  local typeLength, scale = b % 128, 128
+  while b >= 128 do
+    at = at + 1
+    b = e:byte(at)
+    if not b or scale > 2 ^ 63 then return end
+    typeLength = typeLength + b % 128 * scale
+    scale = scale * 128
+  end
+  local size = #e - at - typeLength
+  if size < 0 then return end
+  return flags >= 128, expires, size
 end
 
 local function add(hash, field, n)
@@ -51,10 +56,10 @@ local function add(hash, field, n)
   end
 end
 
--- count counts an entry (sign is 1) or takes it back (-1).
-local function count(key, e, sign)
-  local deleted, expires, size = about(e)
-  if deleted then
+-- count adds an entry to the statistics if sign is 1, and subtracts it if sign is -1.
+-- The other arguments are the results of parse.
+local function count(key, sign, deleted, expires, size)
+  if deleted or not size then
     return
   end
   size = sign * (#key + size)
@@ -92,7 +97,6 @@ end
 //   - nil, if the entry was rejected because the server is full.
 const applyBody = `
 local function supersedes(e, old)
-  if #old < 17 then return true end
   local a1, b1 = unpack('>I6', e), unpack('>I6', old)
   if a1 ~= b1 then return a1 > b1 end
   local _, a2, a3, a4 = unpack('>I6I6I4B', e)
@@ -106,15 +110,18 @@ local room, was = ARGV[2] == '1', {}
 for i = 5, last do
   local key, e = ARGV[2 * i - 7], ARGV[2 * i - 6]
   local old = call('HGET', KEYS[i], key)
-  if old and not supersedes(e, old) then
+  local deleted, expires, size
+  if old then deleted, expires, size = parse(old) end
+  local readable = size ~= nil
+  if readable and not supersedes(e, old) then
     was[i - 4] = old:sub(1, 16)
   elseif not room and e:byte(17) < 128 then
     was[i - 4] = false
   else
     call('HSET', KEYS[i], key, e)
-    if old then count(key, old, -1) else entries = entries + 1 end
-    count(key, e, 1)
-    was[i - 4] = old and #old >= 17 and old:sub(1, 17) or ''
+    if old then count(key, -1, deleted, expires, size) else entries = entries + 1 end
+    count(key, 1, parse(e))
+    was[i - 4] = readable and old:sub(1, 17) or ''
   end
 end
 done()
@@ -132,7 +139,7 @@ for i = 5, last do
   purged[i - 4] = 0
   if old and #old >= 17 and old:sub(1, 16) == ARGV[2 * i - 7] then
     call('HDEL', KEYS[i], key)
-    count(key, old, -1)
+    count(key, -1, parse(old))
     entries = entries - 1
     purged[i - 4] = 1
   end
@@ -149,14 +156,14 @@ local now, swept = tonumber(ARGV[2]), 0
 for i = 5, last do
   local key = ARGV[i - 2]
   local old = call('HGET', KEYS[i], key)
-  local deleted, expires = true, 0
-  if old then deleted, expires = about(old) end
-  if deleted or expires == 0 then
+  local deleted, expires, size
+  if old then deleted, expires, size = parse(old) end
+  if not size or deleted or expires == 0 then
     call('ZREM', expiry, key)
   elseif expires <= now then
     call('HSET', KEYS[i], key,
       old:sub(1, 16) .. string.char(old:byte(17) + 128) .. old:sub(18, 25) .. '\0')
-    count(key, old, -1)
+    count(key, -1, deleted, expires, size)
     swept = swept + 1
   end
 end
@@ -174,8 +181,8 @@ local entries, keys, bytes = tonumber(sum[1] or 0), tonumber(sum[2] or 0), tonum
 local expiring = redis.call('ZCARD', expiry)
 if expiring > 0 then
   keys = keys + expiring - redis.call('ZCOUNT', expiry, '-inf', now * 1000)
-  -- What expires later: the rest of this minute's seconds, of this page's
-  -- minutes (they have 32 seconds), and of the pages.
+  -- Sizes are summed by expiry at three levels: seconds, "minutes" of 32 seconds, and pages of 32 minutes.
+  -- Add the later seconds of this minute, the later minutes of this page, and all later pages.
   local minute, page, rest = math.floor(now / 32), math.floor(now / 1024), {}
   for second = now + 1, minute * 32 + 31 do rest[#rest + 1] = second end
   for later = minute + 1, page * 32 + 31 do rest[#rest + 1] = 'm' .. later end
