@@ -61,5 +61,5 @@ func tellSystemd(ctx context.Context, s starting, tell func(string) error) error
 		}
 	}
 	<-ctx.Done()
-	return tell("STOPPING=1\nSTATUS=Ends.")
+	return tell("STOPPING=1\nSTATUS=Shutting down.")
 }
