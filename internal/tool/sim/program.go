@@ -28,7 +28,7 @@ func (tc toolchain) build(ctx context.Context, dir string, cover bool) ([]progra
 	if err != nil {
 		return nil, err
 	}
-	args := []string{"test", "-c", "-vet=off", "-tags=assertions", "-overlay=" + overlay, "-o", dir}
+	args := []string{"test", "-c", "-vet=off", "-tags=assertions,simulation", "-overlay=" + overlay, "-o", dir}
 	coverDir := ""
 	if cover {
 		args = append(args, "-coverpkg="+strings.Join(coveredPackages, ","))

@@ -1,11 +1,19 @@
-// Package process adapts a node to the process that it runs in. It reports resource use and limits, and tunes the
-// garbage collector.
+//go:build unix && !simulation
+
 package process
 
 import (
 	"fmt"
 	"os"
+	"syscall"
 )
+
+// CPUTime returns the nanoseconds that the process has spent in user and in kernel mode.
+func CPUTime() (user, system int64, known bool) {
+	var used syscall.Rusage
+	err := syscall.Getrusage(syscall.RUSAGE_SELF, &used)
+	return used.Utime.Nano(), used.Stime.Nano(), err == nil
+}
 
 // ResidentBytes returns the resident memory, or 0 on systems other than Linux.
 func ResidentBytes() int64 {
