@@ -179,6 +179,31 @@ func TestFaults(t *testing.T) {
 	}
 }
 
+// Without its format marker, a new database can be opened for reading, but would later count as damaged.
+func TestCreationOnAFullDiskCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	disk := vfs.NewMem()
+	full := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpCreate && strings.Contains(op.Path, "marker.format-version") {
+			return &os.PathError{Op: "create", Path: op.Path, Err: syscall.ENOSPC}
+		}
+		return nil
+	}))
+	s, err := open(crashConfig(full))
+	if err == nil {
+		s.Close()
+	}
+	if !errors.Is(err, kv.ErrFull) {
+		t.Errorf("Open on a full disk returns %v, want ErrFull", err)
+	}
+
+	s = mustOpen(t, crashConfig(disk))
+	defer s.Close()
+	if err := put(s, wideEntry(0, 10)); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestUnreadable: a read that the disk fails is an error and no answer, and the
 // store goes on.
 func TestUnreadable(t *testing.T) {

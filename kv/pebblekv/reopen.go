@@ -48,6 +48,15 @@ func (s *Store) openEngine() (*engine, error) {
 	return e, err
 }
 
+// createEngine creates an empty database. It has no read-only fallback, which would accept an incomplete one.
+func (s *Store) createEngine() (*engine, error) {
+	e, err := openEngine(&s.cfg, s.room, verified{}, false)
+	if f, ok := errors.AsType[*fault](err); ok {
+		return nil, unavailable(f)
+	}
+	return e, err
+}
+
 // openVerified opens a database that has been verified. It falls back to read-only mode if the disk is full.
 func (s *Store) openVerified(known verified) (*engine, error) {
 	e, err := openEngine(&s.cfg, s.room, known, false)

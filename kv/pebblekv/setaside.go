@@ -50,7 +50,7 @@ func (s *Store) replaceDatabase() (*engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, err := s.openVerified(verified{})
+	e, err := s.createEngine()
 	if err != nil {
 		return nil, err
 	}

@@ -139,7 +139,7 @@ func (s *Store) openFirst() (*engine, error) {
 
 // create makes the database of a new store.
 func (s *Store) create() (*engine, error) {
-	e, err := s.openVerified(verified{})
+	e, err := s.createEngine()
 	if err != nil {
 		return nil, err
 	}
