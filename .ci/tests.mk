@@ -165,8 +165,8 @@ soak-race: servers # the race detector on the tests and packages that race omits
 	$(RACE) $(SOAK_LIMIT) -run '$(AT_SIZE)' ./redisapi
 	$(RACE) $(SOAK_LIMIT) -skip '$(DEPLOY_CHECKS)' $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel|journals|nodetest)$$' | grep -vxF "$$($(GO) list $(RACE_PACKAGES))")
 
-soak-race-sim: servers # all simulations under the race detector
-	$(RACE) $(SOAK_LIMIT) ./node/nodetest
+soak-race-sim: servers # one round of all simulations under the race detector, which takes about 40 minutes
+	NODETEST_ROUNDS=1 $(RACE) $(SOAK_LIMIT) ./node/nodetest
 
 soak-sizes: servers # large backups, full disks and large requests
 	NODETEST_ROUNDS=2 $(GOTEST) $(SOAK_LIMIT) -run LargeCollectionsRoundTrip ./backup
