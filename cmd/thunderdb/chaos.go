@@ -49,7 +49,7 @@ The exit code is 0 if no write was lost, 7 if any was, and 1 if the check was in
 		Example: `  thunderdb chaos --addr 127.0.0.1:8080,127.0.0.1:8081,127.0.0.1:8082 --compose \
       --yes-this-is-a-test-cluster
   thunderdb chaos --kill 'ssh {} pkill -9 thunderdb' --start 'ssh {} systemctl start thunderdb' ...
-  thunderdb chaos --duration 0 --yes-this-is-a-test-cluster    # until Ctrl-C, while you inject faults`,
+  thunderdb chaos --duration 0 --yes-this-is-a-test-cluster    # until Ctrl-C; you inject faults`,
 		Args: cobra.NoArgs,
 	}
 	asJSON := addOutput(cmd)
