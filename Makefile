@@ -109,7 +109,7 @@ chart: # the Helm chart, as helm renders it: a separate module, because of helm'
 	cd deploy/helm/check && $(GOTEST) -count 1 .
 
 # The trial upgrades from this release. It resumes in bin/trial; delete that to start over.
-RELEASE = b3f4f735
+RELEASE = 43812518
 BENCH_FLAGS_trial = --before "$$(cd .. && .ci/release-binary $(RELEASE))"
 BENCH_FLAGS_burst = --repeat
 BENCH_WITH_ETCD = burst etcd latency listing roundtrips transactions

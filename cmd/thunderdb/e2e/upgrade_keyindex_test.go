@@ -10,13 +10,12 @@ import (
 	"testing"
 )
 
-// The release does not maintain the key index. Every run ends in a crash, and this build is asked during and after its rebuild.
+// Only one of the releases maintains the key index. Every run ends in a crash, and this build is asked during and after its rebuild.
 func TestListingsStayExactThroughUpgradesAndRollbacks(t *testing.T) {
 	t.Parallel()
 	const folders = 8
 	random := rand.New(rand.NewPCG(1, 2))
-	release := receiptsRelease.program(t)
-	o := stoppedOnlyCopy(t, release)
+	o := stoppedOnlyCopy(t, receiptsRelease.program(t))
 	exists := map[string]bool{}
 	restartAndCheck := func() {
 		o.start()
@@ -42,8 +41,8 @@ func TestListingsStayExactThroughUpgradesAndRollbacks(t *testing.T) {
 			}
 		}
 	}
-	for range 2 {
-		o.program = release
+	for _, r := range []*release{receiptsRelease, keyIndexRelease, receiptsRelease} {
+		o.program = r.program(t)
 		restartAndCheck()
 		o.program = binary
 		restartAndCheck()

@@ -28,11 +28,12 @@ var (
 
 	summariesRelease = newRelease("0d888a38", 3) // It is the first with derived records and backup checkpoints.
 	receiptsRelease  = newRelease("b3f4f735", 3) // It is the first with backup receipts.
+	keyIndexRelease  = newRelease("43812518", 3) // It is the first with the key index.
 
 	// releases lists every release, oldest first.
 	releases = []*release{
 		firstRelease, rollingRelease, txnRelease, newRelease("1fd8338", 2), lastWithoutLayouts, newRelease("cd2f5df3", 3),
-		summariesRelease, receiptsRelease,
+		summariesRelease, receiptsRelease, keyIndexRelease,
 	}
 )
 

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/store/derived"
@@ -30,14 +31,17 @@ func TestSummariesIncludeTheWritesDuringARollback(t *testing.T) {
 	}
 }
 
-// The releases have no key index, so their derived records are rebuilt.
+// The derived records of a release without the key index are rebuilt. Those of a later release are kept.
 func TestRebuildsTheSummariesOfEachReleaseOnce(t *testing.T) {
 	t.Parallel()
 	for _, r := range releasesSince(summariesRelease) {
 		t.Run(r.commit, func(t *testing.T) {
 			t.Parallel()
 			o := stoppedOnlyCopy(t, r.program(t))
-			checkStoredSummaries(t, o.dir, len(o.keys.values))
+			hasKeyIndex := slices.Contains(releasesSince(keyIndexRelease), r)
+			if rebuilt := checkStoredSummaries(t, o.dir, len(o.keys.values)); hasKeyIndex && rebuilt > 0 {
+				t.Errorf("the release's summaries of %d partitions were discarded", rebuilt)
+			}
 			if rebuilt := checkStoredSummaries(t, o.dir, len(o.keys.values)); rebuilt > 0 {
 				t.Errorf("the summaries of %d partitions had to be rebuilt again", rebuilt)
 			}
