@@ -36,7 +36,7 @@ func (s *Session) ExecOnKey(calls []Call) (resp.Value, error) {
 		ops[0].If = watched{}.condition(0)
 		replies = s.performAll(ops)
 	}
-	s.Watched.retries.finish(s.Watched.keys, replies[0].Err)
+	s.Watched.retries.finish(s.Watched.keys, w.paged, replies[0].Err)
 	if watching && errors.Is(replies[0].Err, kv.ErrPrecondition) && !command.MayHaveWritten(&ops[0], &replies[0]) {
 		return resp.Value{}, kv.ErrPrecondition
 	}
@@ -76,7 +76,7 @@ func (s *Session) Exec(calls []Call, guarded bool) ([]resp.Value, error) {
 	}
 	done, err := s.executeTraced(&job, keys)
 	if guarded {
-		s.Watched.retries.finish(s.Watched.keys, err)
+		s.Watched.retries.finish(s.Watched.keys, true, err)
 	}
 	s.conclude(&done)
 	return done.Replies, err

@@ -24,6 +24,8 @@ type watchRetries struct {
 	// keys has the stored keys of the last failure, and attempts is how often they may still get priority.
 	keys     []string
 	attempts int
+	// journaled says that the last EXEC needed a journal.
+	journaled bool
 	// priority is that of the current attempt, or nil.
 	priority *txn.Priority
 }
@@ -36,6 +38,10 @@ func (r *watchRetries) begin(s *Session, keys [][]byte) {
 	if !slices.ContainsFunc(keys, func(key []byte) bool { return slices.Contains(r.keys, string(key)) }) {
 		return
 	}
+	// Priority moves the keys into a journal, which must not make them depend on further nodes.
+	if !r.journaled && !s.Transactions.JournalsShareAllReplicas() {
+		return
+	}
 	r.attempts--
 	r.priority = s.Transactions.Prioritize(s.ctx, r.keys)
 	if r.priority == nil {
@@ -43,12 +49,13 @@ func (r *watchRetries) begin(s *Session, keys [][]byte) {
 	}
 }
 
-// finish records the outcome of an EXEC with some watched keys.
-func (r *watchRetries) finish(keys map[string]watched, err error) {
+// finish records the outcome of an EXEC with some watched keys, and whether it needed a journal.
+func (r *watchRetries) finish(keys map[string]watched, journaled bool, err error) {
 	if len(keys) == 0 {
 		return
 	}
 	r.priority = nil
+	r.journaled = journaled
 	if !errors.Is(err, kv.ErrPrecondition) {
 		r.failures = 0
 		return

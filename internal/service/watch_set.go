@@ -5,6 +5,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/internal/redis/command"
@@ -31,6 +32,8 @@ type watched struct {
 	// tombstone says that the key was missing and version covers deletes and expired entries, so
 	// that a key that is created and removed again counts as changed.
 	tombstone bool
+	// paged says that the key was a large collection, which only an executor serves.
+	paged bool
 }
 
 // condition returns the condition that the key has not changed. since is as in kv.Condition.
@@ -144,7 +147,9 @@ func (w *WatchSet) observe(keys [][]byte, tombstones *kv.Condition) ([]watched, 
 			return nil, err
 		}
 		if missing := replies[0].Err != nil; !missing || tombstones != nil {
-			states[i] = watched{replies[0].Entry.Version, missing}
+			entry := &replies[0].Entry
+			paged := collection.TypeOf(entry.ContentType) != collection.String && collection.IsStub(entry.Value)
+			states[i] = watched{version: entry.Version, tombstone: missing, paged: paged}
 		}
 	}
 	return states, nil

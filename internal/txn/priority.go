@@ -37,6 +37,12 @@ type Priority struct {
 	group Group
 }
 
+// JournalsShareAllReplicas reports whether every member stores every key, so that each journal has a quorum whenever
+// any key has one.
+func (l *Layer) JournalsShareAllReplicas() bool {
+	return l.running() && l.store.Outages.MinFailures() == 0
+}
+
 // Prioritize briefly delays the other writers of some stored keys. It returns nil if the executor refuses, as those
 // of releases up to 0.8.0 always do.
 func (l *Layer) Prioritize(ctx context.Context, keys []string) *Priority {

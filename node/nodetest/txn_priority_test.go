@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/txn/format"
 )
 
 // steadyWriter sends commands through every node without pause, and measures them.
@@ -65,15 +67,19 @@ func TestWatchLoopsProgressBesideWriters(t *testing.T) {
 	t.Parallel()
 	const times, maxAttempts = 15, 45
 	for name, test := range map[string]struct {
-		padding            int
+		replicas, padding  int
 		other, read, write string
 	}{
-		"blind writes": {0, "SET busy v", "GET count", "SET count"},
-		"two tags":     {0, "APPEND busy v", "GET {a}count", "SET {a}count"},
-		"small hash":   {0, "HINCRBY busy other 1", "HGET busy count", "HSET busy count"},
-		"large hash":   {40, "HINCRBY busy other 1", "HGET busy count", "HSET busy count"},
+		"blind writes": {3, 0, "SET busy v", "GET count", "SET count"},
+		"two tags":     {3, 0, "APPEND busy v", "GET {a}count", "SET {a}count"},
+		"small hash":   {3, 0, "HINCRBY busy other 1", "HGET busy count", "HSET busy count"},
+		"large hash":   {3, 40, "HINCRBY busy other 1", "HGET busy count", "HSET busy count"},
+
+		// These need a journal anyway.
+		"two keys on two replicas":   {2, 0, "SET busy v", "GET count", "SET count"},
+		"large hash on two replicas": {2, 40, "HINCRBY busy other 1", "HGET busy count", "HSET busy count"},
 	} {
-		distantRounds(t, name, Options{}, func(t *testing.T, c *txnCluster) {
+		distantRounds(t, name, Options{Replicas: test.replicas}, func(t *testing.T, c *txnCluster) {
 			c.someExecutor()
 			for i := range test.padding {
 				c.expect("1", "n1", "HSET", "busy", fmt.Sprint(i), pad("v"))
@@ -119,4 +125,28 @@ func TestWatchWithoutExecHardlyDelaysWriters(t *testing.T) {
 			t.Errorf("%d writes instead of %d, and the slowest took %v", delayed.writes, usual.writes, delayed.slowest)
 		}
 	})
+}
+
+func TestContendedWatchKeepsItsKeyIndependentOfTheJournal(t *testing.T) {
+	t.Parallel()
+	for _, replicas := range []int{1, 2} {
+		txnRounds(t, fmt.Sprint(replicas, " replicas "), Options{Replicas: replicas}, func(t *testing.T, c *txnCluster) {
+			victims := c.majorityOf(format.HeadKey(0))
+			through := namesExcept(three, victims)[0]
+			key := c.survivingKeys("k", 1, victims)[0]
+			c.someExecutor()
+			conn := c.dial(through)
+			defer conn.close()
+			for range 4 { // That many failures could earn priority.
+				conn.pipeline([]string{"WATCH", key})
+				c.expect("OK", through, "SET", key, "theirs")
+				if got := conn.multi([]string{"SET", key, "mine"}); got != "nil" {
+					t.Fatalf("EXEC after a change = %s, want nil", got)
+				}
+			}
+			conn.pipeline([]string{"WATCH", key})
+			c.Kill(victims[0])
+			c.expect("theirs", through, "GET", key)
+		})
+	}
 }
