@@ -27,7 +27,7 @@ SIMULATIONS = TestHistories/(kill|partition)|TestRedisHistories/kill|ExactlyOnce
 SIMULATIONS := $(SIMULATIONS)|TestQueue|TestWaiter|TestWrongGuess|TestFrozenKey|TestLongTransaction(Runs|CommitsOnABusy)
 SIMULATIONS := $(SIMULATIONS)|TestPipelined(Scripts|Transactions)|TestSlowLog|TestWatch(Reports|Resumes)|TestTracking(Modes|Redirects)|TestEvents(Follow|Survive)
 SIMULATIONS := $(SIMULATIONS)|TestBypassedMemberIsFenced|TestKeysStayReadable|TestFullReplicaGetsDeletions
-SIMULATIONS := $(SIMULATIONS)|TestDeposedExecutor|TestBatchRepeatsIfAKeyExpires|TestTransactionsIgnoreAnEarlyExpiry
+SIMULATIONS := $(SIMULATIONS)|TestDeposedExecutor|TestBatchRepeatsIfAKeyExpires|TestTransactionsIgnoreAnEarlyExpiry|TestContendedWatch
 
 test-full: servers # all unit tests, except for the simulations of nodetest, which sim runs
 	@$(call unit_tests,$(UNITS))
@@ -187,6 +187,7 @@ soak-releases: SOAK_TESTS = SameAsReleasesAtLength
 soak-churn: SOAK_TESTS = ^TestChurn$$
 soak-outage: SOAK_TESTS = ChurnWhileAMemberIsDown
 soak-queues: SOAK_TESTS = JobQueuesAtLength
+soak-queue-operations: export E2E_MEMORY_MIB ?= 256
 soak-queue-operations: SOAK_TESTS = QueueOperationsAtLength
 soak-clients: SOAK_TESTS = (SentinelFailover|WatchMirror|BankBackups)AtLength
 soak-data: SOAK_TESTS = (LargeList|RoundTrip)AtLength

@@ -22,6 +22,7 @@ import (
 type keyIndexProbe struct {
 	off           atomic.Bool
 	keys, lookups atomic.Int64
+	longestScan   atomic.Int64 // the most keys that one scan has read; exact only with one node
 }
 
 type probedStore struct {
@@ -43,7 +44,10 @@ func (x probedIndex) ScanKeys(ctx context.Context, ranges kv.Ranges, visit func(
 	if x.probe.off.Load() {
 		return derived.ErrNotCovered
 	}
+	var read int64
 	return x.keys.ScanKeys(ctx, ranges, func(key []byte) bool {
+		read++
+		x.probe.longestScan.Store(max(read, x.probe.longestScan.Load()))
 		x.probe.keys.Add(1)
 		return visit(key)
 	})
@@ -202,5 +206,21 @@ func TestListingReadsAboutWhatItReturns(t *testing.T) {
 	all := c.list(ListRequest{Limit: 50}, func() bool { return true })
 	if read := c.probe.keys.Load(); len(all) != keys || read > 5*keys {
 		t.Errorf("a full listing of %d entries has read %d keys of the index", len(all), read)
+	}
+}
+
+func TestListingTakesOnlyAPageOfLongKeysFromTheIndex(t *testing.T) {
+	t.Parallel()
+	const keys, keyBytes, pageBytes = 1500, 1000, 256 << 10
+	c := newListingCluster(t, 0)
+	c.load(keys, func(i int) Record { return Record{Key: fmt.Appendf(nil, "%0*d", keyBytes, i)} })
+	for _, order := range []peer.ScanOrder{peer.ByKey, peer.ByPartition} {
+		req := ListRequest{Order: order, Limit: 10_000, Bytes: pageBytes}
+		if all := c.list(req, func() bool { return true }); len(all) != keys {
+			t.Errorf("order %d: listed %d keys, want %d", order, len(all), keys)
+		}
+		if held := c.probe.longestScan.Swap(0) * keyBytes; held > 2*pageBytes {
+			t.Errorf("order %d: a page of %d bytes took %d bytes of keys from the index", order, pageBytes, held)
+		}
 	}
 }

@@ -201,6 +201,12 @@ func (e *engine) indexError(err error) error {
 // withEntry calls use with the entry under the Pebble key stored, if there is one. It uses Get, which unlike a
 // seek stops at the first level that has the key.
 func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, use func(*kv.Entry)) error {
+	key := stored[entryHeader:]
+	expected := e.largeReads.Expected(key)
+	if err := e.largeReads.Enter(ctx, expected); err != nil {
+		return err
+	}
+	defer e.largeReads.Leave(expected)
 	data, closer, err := e.db.Get(stored)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return cmp.Or(e.gate.Check(ctx, partition), e.trusted()) // A damaged partition is closed before it is emptied.
@@ -210,6 +216,7 @@ func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, us
 	}
 	defer closer.Close()
 	e.meter.prompt.Add(int64(len(stored) + len(data)))
+	e.largeReads.Record(key, len(data))
 	entry, err := kv.ParseEntry(data)
 	if err != nil {
 		return e.corrupt(err)
@@ -217,7 +224,7 @@ func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, us
 	if err := e.trusted(); err != nil {
 		return err
 	}
-	entry.Key = stored[entryHeader:]
+	entry.Key = key
 	use(&entry)
 	return nil
 }

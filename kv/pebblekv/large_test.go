@@ -55,6 +55,9 @@ func TestLargeValuesWaitForMemoryAndSmallOnesDoNot(t *testing.T) {
 		"read":      func(ctx context.Context) error { return get(ctx, "large") },
 		"write":     func(ctx context.Context) error { return put(ctx, "new", 1, 1<<20) },
 		"overwrite": func(ctx context.Context) error { return put(ctx, "large", 2, 1) },
+		"listing": func(ctx context.Context) error {
+			return control{s}.Lookup(ctx, []byte("large"), true, func(*kv.Entry, int) {})
+		},
 	}
 	for name, do := range operations {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)

@@ -260,6 +260,7 @@ func (c *collector) keepSmallest() {
 		last := &all[len(all)-1]
 		c.page.Bound = last.Key
 		c.bytes -= c.size(&last.Entry)
+		*last = peer.ScanEntry{} // The array must not keep the value in memory.
 		all = all[:len(all)-1]
 	}
 	c.page.Entries = all

@@ -23,6 +23,8 @@ const (
 	// An unsorted page takes at most maxLocated keys from the index, and locatedPerEntry for each entry that it may return.
 	maxLocated      = 2048
 	locatedPerEntry = 16
+	// Those keys may take as many bytes as the page, for which the caller has reserved memory, or else minLocatedBytes.
+	minLocatedBytes = 256 << 10
 	// wideFor is how long a range that exceeded those limits is remembered, so that later pages skip the index.
 	wideFor = 10 * time.Second
 )
@@ -52,7 +54,7 @@ func (r *Replica) locate(ctx context.Context, c *collector) {
 		return
 	}
 	if req.Order == peer.ByKey && c.filter.Since == 0 {
-		c.located, c.page.Bound = r.firstKeys(ctx, c, max(1, req.Limit))
+		c.located, c.page.Bound = r.firstKeys(ctx, c, max(1, req.Limit), max(1, req.Bytes))
 		return
 	}
 	limit := min(maxLocated, locatedPerEntry*max(1, req.Limit))
@@ -61,7 +63,7 @@ func (r *Replica) locate(ctx context.Context, c *collector) {
 	if remembered.Load() == fingerprint {
 		return
 	}
-	located, next := r.firstKeys(ctx, c, limit)
+	located, next := r.firstKeys(ctx, c, limit, max(minLocatedBytes, req.Bytes))
 	if next != nil {
 		remembered.Store(fingerprint)
 		return
@@ -69,18 +71,19 @@ func (r *Replica) locate(ctx context.Context, c *collector) {
 	c.located = located
 }
 
-// firstKeys reads up to limit keys from the index, and returns those of the requested partitions. next is the key after
-// all that it has read, or nil. Both are nil if the index cannot be used.
-func (r *Replica) firstKeys(ctx context.Context, c *collector, limit int) (byPartition map[int][][]byte, next []byte) {
+// firstKeys reads keys from the index until it has reached either limit, and returns those of the requested partitions.
+// next is the key after all that it has read, or nil. Both are nil if the index cannot be used.
+func (r *Replica) firstKeys(ctx context.Context, c *collector, keysLeft, bytesLeft int) (byPartition map[int][][]byte, next []byte) {
 	byPartition = map[int][][]byte{}
 	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, func(key []byte) bool {
-		if limit == 0 {
+		if keysLeft == 0 || bytesLeft <= 0 {
 			next = bytes.Clone(key)
 			return false
 		}
-		limit--
+		keysLeft--
 		if p := kv.Partition(key, r.partitions); p >= c.req.Partition && p < c.req.Until {
 			byPartition[p] = append(byPartition[p], bytes.Clone(key))
+			bytesLeft -= len(key) + EntryOverhead
 		}
 		return true
 	})

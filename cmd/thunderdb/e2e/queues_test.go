@@ -60,11 +60,22 @@ func TestJobQueues(t *testing.T) {
 	runQueues(t, queueRun{jobs: 80, kills: 2, patience: 3 * time.Minute}, startSidekiq, startCelery, startRQ, startAsynq)
 }
 
-// startQueueNodes starts three disk nodes with Redis ports.
+// startQueueNodes starts three disk nodes with Redis ports. If E2E_MEMORY_MIB is set, each has that much memory.
 func startQueueNodes(t *testing.T) []*node {
 	t.Helper()
+	var cgroups [3][]string // These are made first, so that they outlive the nodes.
+	if text := os.Getenv("E2E_MEMORY_MIB"); text != "" {
+		limit, err := strconv.Atoi(text)
+		if err != nil {
+			t.Fatalf("E2E_MEMORY_MIB: %v", err)
+		}
+		for i := range cgroups {
+			cgroups[i] = memoryGroup(t, limit<<20)
+		}
+	}
 	nodes := durable(t, 3)
-	for _, n := range nodes {
+	for i, n := range nodes {
+		n.inside = cgroups[i]
 		n.args = append(n.args, "--redis", n.ip+":6379")
 		n.start()
 	}

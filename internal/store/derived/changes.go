@@ -25,7 +25,8 @@ const DefaultReach = 4 * time.Hour
 
 // Index finds entries by time. Its methods are safe for concurrent use. They follow the rules of [kv.Scanner]: an entry
 // is valid only during its visit, returning false stops the call, and a write that is concurrent with the call may be
-// missed. Their errors are those of a scan, and [ErrNotCovered].
+// missed. Unlike in a scan, the visit of an entry must be brief and must not call the store, because other reads of large
+// values may be waiting for its memory. Their errors are those of a scan, and [ErrNotCovered].
 type Index interface {
 	// ScanSince visits, in key order, exactly those entries of [kv.ScanRange] whose Version.Time is at least since,
 	// however and whenever they arrived. An empty end means the end of the partition. Expiry keeps an entry's
