@@ -88,12 +88,14 @@ func (e *engine) openDerived() error {
 	e.periods = newPeriodTable(e.db, e.horizonAt(time.Now()))
 	e.builder = newBuilder()
 	e.emptied = make(chan struct{}, 1)
-	valid, err := e.hasOwnLineage()
+	stored, err := e.storedLineage()
+	lacksKeyIndex := stored == e.lineage.withoutKeyIndex()
+	valid := stored == e.lineage || lacksKeyIndex
 	if valid {
 		err = e.loadDerived()
 	}
 	if valid && err == nil {
-		return nil
+		return e.planRebuild(lacksKeyIndex)
 	}
 	if fault := e.trusted(); fault != nil {
 		return fault
@@ -104,19 +106,23 @@ func (e *engine) openDerived() error {
 	if e.readOnly {
 		return nil
 	}
-	return e.resetDerived(e.deleteDerived)
+	if err := e.resetDerived(e.deleteDerived); err != nil {
+		return err
+	}
+	return e.planRebuild(false)
 }
 
-func (e *engine) hasOwnLineage() (bool, error) {
+// storedLineage returns the lineage of the derived records, or "" if they have none.
+func (e *engine) storedLineage() (lineage, error) {
 	saved, closer, err := e.db.Get(lineageKey)
 	if errors.Is(err, pebble.ErrNotFound) {
-		return false, nil
+		return "", nil
 	}
 	if err != nil {
-		return false, err
+		return "", err
 	}
 	defer closer.Close()
-	return lineage(saved) == e.lineage, nil
+	return lineage(saved), nil
 }
 
 func (e *engine) deleteDerived() error {
@@ -135,7 +141,11 @@ func (e *engine) resetDerived(remove func() error) error {
 	if err := e.forgetDerived(remove); err != nil {
 		return err
 	}
-	if err := e.db.Set(lineageKey, []byte(e.lineage), pebble.NoSync); err != nil {
+	stored := e.lineage
+	if e.omitsKeyIndex() {
+		stored = stored.withoutKeyIndex()
+	}
+	if err := e.db.Set(lineageKey, []byte(stored), pebble.NoSync); err != nil {
 		return e.mapError("save the lineage", err)
 	}
 	return e.startDerived(e.ledger.load().entries == 0 && e.isEmpty(entryKeys))

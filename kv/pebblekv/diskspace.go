@@ -201,12 +201,19 @@ func (r *room) spares(size int) bool {
 // Room implements [kv.Bounded]. It returns the free and total bytes of the file system, both excluding the
 // space reserved for deletes and compactions. Both are 0 if the file system does not report its usage.
 func (s *Store) Room() (free, total int64) {
-	usage, err := s.room.fs.GetDiskUsage(s.room.dir) // Calling measure would also renew the write credit.
+	free, total = s.room.forValues()
+	return max(0, free), total
+}
+
+// forValues returns the free and total bytes that values may use, or zeros if those are unknown. free is negative
+// while the reserve is in use.
+func (r *room) forValues() (free, total int64) {
+	usage, err := r.fs.GetDiskUsage(r.dir) // Calling measure would also renew the write credit.
 	if err != nil {
 		return 0, 0
 	}
-	kept := s.room.kept(forValue, usage)
-	return max(0, int64(usage.AvailBytes)-kept), int64(usage.TotalBytes) - kept
+	kept := r.kept(forValue, usage)
+	return int64(usage.AvailBytes) - kept, int64(usage.TotalBytes) - kept
 }
 
 // Full returns [kv.ErrFull] with the reason if the store is read-only, or has next to no space for values.

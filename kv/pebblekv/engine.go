@@ -70,6 +70,7 @@ type engine struct {
 	sums    *sums.Book
 	periods *periodTable
 	builder builder
+	space   rebuildSpace
 	emptied chan struct{} // signaled when the key index needs pruning
 
 	sweep  sweeper
@@ -102,6 +103,7 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 		return nil, err
 	}
 	if err = e.load(known.logged); err == nil {
+		room.ledger.Store(&e.ledger)
 		e.checkpoint()
 		e.guessGarbage()
 		err = e.openDerived()
@@ -115,7 +117,6 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 		e.closeFiles()
 		return nil, err
 	}
-	room.ledger.Store(&e.ledger)
 	e.stripes = newStripes(cfg.stripes)
 	e.startCache()
 	if e.tracker != nil {

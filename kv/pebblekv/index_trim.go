@@ -16,7 +16,7 @@ import (
 //  1. When they are older than the retention time set by SetReach.
 //  2. When the change records take more than 1/indexShare of the SSTables' size. So much has then been written
 //     since those periods that a full scan is not much more expensive than using the index.
-//  3. When the disk is full. No changes are recorded until there is free space again.
+//  3. When the disk is full, or a rebuild is short of space. No changes are recorded until that has ended.
 const (
 	indexShare = 8
 	// fullDiskLead is how far into the future the recording of changes is suspended on a full disk (rule 3). It
@@ -30,7 +30,8 @@ func (c control) SetReach(reach time.Duration) { c.cfg.indexReach.Store(int64(re
 // horizonAt returns the time before which changes need no records.
 func (e *engine) horizonAt(now time.Time) int64 {
 	usage, err := e.fs.GetDiskUsage(e.dir)
-	if err == nil && usage.TotalBytes > 0 && int64(usage.AvailBytes) < e.room.kept(forValue, usage)+minMemTable {
+	isFull := err == nil && usage.TotalBytes > 0 && int64(usage.AvailBytes) < e.room.kept(forValue, usage)+minMemTable
+	if isFull || e.space.tight && !e.sums.AllBuilt(e.partitions) {
 		return now.Add(fullDiskLead).UnixMilli()
 	}
 	reach := cmp.Or(time.Duration(e.indexReach.Load()), derived.DefaultReach)

@@ -25,6 +25,7 @@ import (
 //  2. The index is used only while all partitions are built and none is damaged.
 //  3. The records of an emptied partition are deleted later (keyindex_prune.go), so readers look up each entry.
 //  4. Internal keys have no records. Transactions create and delete many, and rarely list them.
+//  5. A store that has no space to rebuild the index works without it (keyindex_space.go).
 const (
 	prefixEmptied = 10
 	prefixKeys    = 11
@@ -74,7 +75,7 @@ type keyChange struct {
 // noteKey queues a key index update for a key that is created or purged (rule 1). The key's bytes must stay
 // unchanged until the batch is sent.
 func (w *work) noteKey(change keyChange) {
-	if hasKeyRecord(change.key) {
+	if hasKeyRecord(change.key) && !w.omitsKeyIndex() {
 		w.keyChanges = append(w.keyChanges, change)
 	}
 }
@@ -128,10 +129,10 @@ func (c control) ScanKeys(ctx context.Context, ranges kv.Ranges, visit func(key 
 }
 
 // viewKeyIndex returns an iterator over the key index. It returns derived.ErrNotCovered if any partition is
-// damaged or not yet indexed (rule 2).
+// damaged or not yet indexed (rule 2), or if the index is omitted.
 func (e *engine) viewKeyIndex() (*pebble.Iterator, error) {
 	resets := e.periods.current.Load().resets
-	isUsable := func() bool { return e.sums.AllBuilt(e.partitions) && len(e.gate.Closed()) == 0 }
+	isUsable := func() bool { return e.sums.AllBuilt(e.partitions) && len(e.gate.Closed()) == 0 && !e.omitsKeyIndex() }
 	if !isUsable() {
 		return nil, derived.ErrNotCovered
 	}

@@ -26,6 +26,9 @@ var (
 
 func newLineage() lineage { return lineage(lineagePrefix + rand.Text()) }
 
+// withoutKeyIndex returns the lineage that is stored with derived records that lack the key index.
+func (l lineage) withoutKeyIndex() lineage { return l + " without key index" }
+
 // lineageIn returns the lineage in the text of an OPTIONS file, or "".
 func lineageIn(options string) lineage {
 	if match := lineageLine.FindStringSubmatch(options); match != nil {

@@ -65,6 +65,7 @@ func (e *engine) keepBuilding() {
 
 // buildAll builds all summaries that are missing. It reports an error at once, and continues with the next partition.
 func (e *engine) buildAll(ctx context.Context, t *task.Task) (failed error) {
+	failed = e.freeOmittedKeyIndex(ctx)
 	began := time.Now()
 	worked := false
 	for partition := 0; partition < e.partitions && !e.sums.AllBuilt(e.partitions); partition++ {
@@ -132,6 +133,9 @@ func (e *engine) buildStep(first int) error {
 	}
 	if end == first {
 		return nil
+	}
+	if err := e.leaveSpaceForWrites(e.stopping); err != nil {
+		return err
 	}
 	if err := e.room.admit(forValue, minMemTable, time.Now()); err != nil { // There is no space to save the result.
 		return err

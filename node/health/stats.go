@@ -66,6 +66,8 @@ type Stats struct {
 	// StoreFree and StoreSize are the store's free and total capacity in bytes, or 0 if unknown.
 	StoreFree int64 `json:"store_free,omitempty"`
 	StoreSize int64 `json:"store_size,omitempty"`
+	// OmittedKeyIndex is the estimated size in bytes of a key index for which the store had no space, or 0.
+	OmittedKeyIndex int64 `json:"omitted_key_index,omitempty"`
 	// Tombstones counts the deleted and expired keys in the store.
 	Tombstones int64 `json:"tombstones,omitempty"`
 	// Evicted counts the keys evicted since the node started.

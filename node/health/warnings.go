@@ -12,7 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/unreadable"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
-	"github.com/thunderdb/thunderdb/node/internal/forecast"
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 )
 
 // Process describes the parts of a node's process that can need attention apart from its data.
@@ -43,7 +43,7 @@ type Process struct {
 // The alerts in deploy/prometheus use the same thresholds.
 const (
 	expiryNotice  = 30 * 24 * time.Hour
-	minFreeShare  = 1 - forecast.NearlyFull
+	minFreeShare  = 1 - sizing.NearlyFull
 	refusalNotice = time.Hour
 )
 
@@ -62,6 +62,7 @@ func (v *View) Warnings() []Problem {
 		v.damagedDisks(nodes),
 		v.oldCopies(nodes),
 		v.nearlyFull(nodes),
+		v.omittedKeyIndexes(nodes),
 		v.expiring(nodes, func(p Process) time.Time { return p.CAExpiry }, "a CA certificate",
 			"Rotate the CA (docs/operate/security.md), or remove it from --tls-ca if it is no longer used."),
 		v.expiring(nodes, func(p Process) time.Time { return p.CertExpiry }, "the TLS certificate",
@@ -90,6 +91,28 @@ func (v *View) nearlyFull(nodes []string) []Problem {
 			What: fmt.Sprintf("the store of %s is nearly full: %s of %s free",
 				name, humanize.IBytes(uint64(st.StoreFree)), humanize.IBytes(uint64(st.StoreSize))),
 			Advice: remedy.Advise("Writes fail when it is full. %v", v.spaceAdvice(usual, name)),
+		})
+	}
+	return out
+}
+
+func (v *View) omittedKeyIndexes(nodes []string) []Problem {
+	var out []Problem
+	for _, name := range nodes {
+		st := v.Stats[name]
+		if st.OmittedKeyIndex == 0 || st.StoreSize == 0 {
+			continue
+		}
+		restart := remedy.Manual(remedy.RestartNodes, "restart "+name, name)
+		advice := remedy.Advise("There is enough space now, so %v to build the index.", restart)
+		if more := sizing.SpaceForKeyIndex(st.OmittedKeyIndex, st.StoreFree, st.StoreSize); more > 0 {
+			enlarge := remedy.Manual(remedy.AddSpace, fmt.Sprintf("Add %s to its disk", humanize.IBytes(uint64(more))), name)
+			advice = remedy.Advise("%v, and then %v.", enlarge, restart)
+		}
+		out = append(out, Problem{
+			Kind: problemkind.NoKeyIndex, State: OK, Warning: "store", Node: name,
+			What:   fmt.Sprintf("the store of %s had no space for its key index, so listings are slower", name),
+			Advice: advice,
 		})
 	}
 	return out

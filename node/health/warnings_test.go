@@ -35,3 +35,17 @@ func TestWarningsLeaveClusterOKAndSettled(t *testing.T) {
 		}
 	}
 }
+
+func TestOmittedKeyIndexAdvisesSpaceAndThenARestart(t *testing.T) {
+	t.Parallel()
+	for free, want := range map[int64]string{
+		25 << 20: "Add 89 MiB to its disk, and then restart s2.",
+		80 << 20: "There is enough space now, so restart s2 to build the index.",
+	} {
+		v := sightOf(t, 1, 2, 3)
+		v.Stats["s2"] = Stats{OmittedKeyIndex: 64 << 20, StoreFree: free, StoreSize: 100 << 20}
+		if got := v.Problems(); len(got) != 1 || got[0].State != OK || got[0].Do != want {
+			t.Errorf("with %d bytes free: got %+v, want a warning with %q", free, got, want)
+		}
+	}
+}

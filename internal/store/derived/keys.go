@@ -10,8 +10,8 @@ import (
 // follow the rules of [Index].
 type KeyIndex interface {
 	// ScanKeys visits the key of every entry in ranges, including tombstones, in key order across all partitions. It may
-	// also visit keys that have no entry any more. It returns [ErrNotCovered] if ranges include internal keys, or if any
-	// partition is damaged or not indexed yet.
+	// also visit keys that have no entry any more. It returns [ErrNotCovered] if ranges include internal keys, if any
+	// partition is damaged or not indexed yet, or if the store had no space for the index.
 	ScanKeys(ctx context.Context, ranges kv.Ranges, visit func(key []byte) bool) error
 	// Lookup calls visit with a key's entry and the size of its value, unless the key has no entry. Without withValue,
 	// the value may be missing. Like a scan, it does not wait for writers.
@@ -22,4 +22,13 @@ type KeyIndex interface {
 func KeyIndexOf(store kv.Store) KeyIndex {
 	index, _ := IndexOf(store).(KeyIndex)
 	return index
+}
+
+// OmittedKeyIndex returns the estimated size of a key index for which a store had no space, or 0. It does not wait
+// for the disk.
+func OmittedKeyIndex(store kv.Store) int64 {
+	if index, ok := IndexOf(store).(interface{ OmittedKeyIndex() int64 }); ok {
+		return index.OmittedKeyIndex()
+	}
+	return 0
 }

@@ -61,6 +61,7 @@ const (
 	LevelHeld          = "level_held"
 	MemoryPressure     = "memory_pressure"
 	MixedStores        = "mixed_stores"
+	NoKeyIndex         = "no_key_index"
 	NoUDP              = "no_udp"
 	OldCopy            = "old_copy"
 	RecentDamage       = "recent_damage"

@@ -47,6 +47,7 @@ const (
 	RenewCertificate  Action = "renew certificate"
 	RepeatChange      Action = "repeat change"
 	ResolveOther      Action = "resolve other problem" // The problem is a symptom of another one.
+	RestartNodes      Action = "restart nodes"
 	StartSeeds        Action = "start seeds"
 	SynchronizeClocks Action = "synchronize clocks"
 	Unblock           Action = "unblock" // The advice quotes the error that stops a task.

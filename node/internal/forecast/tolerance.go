@@ -7,6 +7,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -44,9 +45,6 @@ func largestWithin(counts []int, limit int) (taken int) {
 	return taken
 }
 
-// NearlyFull is the fraction of a store above which it is reported as nearly full.
-const NearlyFull = 0.85
-
 func (f *Forecast) warnings(next *ring.Ring) []string {
 	var out []string
 	if f.After.Nodes == 0 {
@@ -57,7 +55,7 @@ func (f *Forecast) warnings(next *ring.Ring) []string {
 		out = append(out, "afterwards, "+flaw.What)
 	}
 	for _, n := range f.With(Fits, Tight) {
-		if n.Final > n.Used && float64(n.Final) > NearlyFull*float64(n.Total) {
+		if n.Final > n.Used && float64(n.Final) > sizing.NearlyFull*float64(n.Total) {
 			out = append(out, fmt.Sprintf("the store of %s will be about %d%% full", n.Name, 100*n.Final/n.Total))
 		}
 	}

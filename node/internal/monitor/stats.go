@@ -18,6 +18,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -168,6 +169,7 @@ func (m *Monitor) describeSpace(out *health.Stats) {
 		full = m.Space.Full()
 	}
 	out.Full = new(full != nil)
+	out.OmittedKeyIndex = derived.OmittedKeyIndex(m.Store)
 	hindrance := m.Self.Keeper.Hindrance()
 	out.TransferFull = errors.Is(hindrance, sizing.ErrKeptForClients) || full != nil && errors.Is(hindrance, kv.ErrFull)
 	unwritable := m.Clock.Full()
