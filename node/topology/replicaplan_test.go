@@ -82,3 +82,23 @@ func TestSurvivorsReplaceOnlyALostMajority(t *testing.T) {
 		}
 	}
 }
+
+func TestWriteNeedsAMajorityOfEachRingsReplicationFactor(t *testing.T) {
+	t.Parallel()
+	three := ringtest.New(t, 1, 1, 2, 3, 4, 5)
+	five, err := ring.New(ring.Record{Version: 2, Cluster: "c", Partitions: ringtest.Partitions, Replicas: 5, Members: three.Members()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	live := []*ring.Ring{three, five}
+	for _, read := range live {
+		plan, err := ReplicasOf(&State{Ring: five, Read: read, Live: live}, 0, 0, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if plan.Write[0].Need != 2 || plan.Write[1].Need != 3 {
+			t.Errorf("while reads use %d replicas, a write needs %d of three and %d of five, want 2 and 3",
+				read.Copies(), plan.Write[0].Need, plan.Write[1].Need)
+		}
+	}
+}
