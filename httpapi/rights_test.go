@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -159,6 +160,19 @@ func TestPrefix(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestBackupReceiptsNeedPermissionToReadAllKeys(t *testing.T) {
+	t.Parallel()
+	s := newFake(t).serve(t, Config{Accepts: only(clusterToken), Clients: clientsOf(t, "shop read write prefix=mine/", "reader read")})
+	for _, action := range []backupproto.Action{backupproto.Start, backupproto.Continue, backupproto.Save} {
+		header := backupproto.ReceiptHeader + ": " + backupproto.ReceiptRequest{Action: action, ID: 1}.String()
+		for name, want := range map[string]int{"shop": http.StatusForbidden, "reader": http.StatusOK} {
+			if w := ask(s, "GET", "/v1/export?prefix=mine/", "", as(name), header); w.Code != want {
+				t.Errorf("%s as %s: got %d %s, want %d", header, name, w.Code, w.Body, want)
+			}
+		}
 	}
 }
 

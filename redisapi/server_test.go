@@ -156,6 +156,7 @@ func TestTokens(t *testing.T) {
 			{"SET b 2 EX 60", "+OK\r\n"},
 			{"SETEX b 100 3", "+OK\r\n"},
 			{"SET b 3 GET", "-NOPERM client log lacks the read permission\r\n"},
+			{"CLIENT TRACKING on BCAST", "-NOPERM client log lacks the read permission\r\n"},
 			{"GETDEL b", "-NOPERM client log lacks the read permission\r\n"},
 			{"MULTI", "+OK\r\n"},
 			{"GET b", "+QUEUED\r\n"},
