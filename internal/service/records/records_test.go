@@ -24,6 +24,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -300,7 +301,8 @@ func FuzzCSV(f *testing.F) {
 		r.FieldsPerRecord = -1
 		for i := 0; ; i++ {
 			record, err := r.Read()
-			if err == nil && len(record) == 2 && record[0]+record[1] == "" {
+			emptyRow := len(record) > 1 && strings.Join(record, "") == ""
+			if err == nil && emptyRow {
 				i--
 				continue
 			}
@@ -346,12 +348,14 @@ func FuzzNDJSON(f *testing.F) {
 		taken := strings.HasPrefix(got[0], `1: "`)
 		var doc struct {
 			client.Record
-			Value json.RawMessage `json:"value"`
+			Value   json.RawMessage `json:"value"`
+			Expires *importedTime   `json:"expires"`
 		}
 		strict := json.NewDecoder(bytes.NewReader(in))
 		strict.DisallowUnknownFields()
 		err := strict.Decode(&doc)
 		want := doc.Record
+		want.Expires = (*time.Time)(doc.Expires)
 		if doc.Value != nil && json.Unmarshal(doc.Value, &want.Value) != nil {
 			want.Value = new(string(doc.Value)) // not a string
 		}
@@ -361,10 +365,22 @@ func FuzzNDJSON(f *testing.F) {
 		if key := want.RawKey(); taken && !strings.HasPrefix(got[0], fmt.Sprintf("1: %q = %q", key, want.RawValue())) {
 			t.Errorf("%q: got %q, want %q = %q", in, got[0], key, want.RawValue())
 		}
+		if taken && want.Expires != nil && !strings.HasSuffix(got[0], fmt.Sprint(" until ", want.Expires.UnixMilli())) {
+			t.Errorf("%q: got %q, want it to expire at %v", in, got[0], want.Expires)
+		}
 		if !taken && err == nil && utf8.Valid(in) && plainRecord(in, &want) {
 			t.Errorf("%q: %s", in, got[0])
 		}
 	})
+}
+
+// importedTime is a time in any form that an import accepts, of which encoding/json knows only RFC 3339.
+type importedTime time.Time
+
+func (t *importedTime) UnmarshalText(text []byte) error {
+	at, err := validate.Timestamp(string(text))
+	*t = importedTime(at)
+	return err
 }
 
 // plainRecord reports whether rec has nothing that a bulk load may refuse.
