@@ -208,7 +208,11 @@ txnmodel: # the full model check of transactions, and more traces of real execut
 	NODETEST_ROUNDS=100 $(GOTEST) -count 1 -tags long -v ./internal/model/txnmodel/...
 
 FUZZ_TIME = 30s
-fuzz: # each fuzz target for FUZZ_TIME
-	@for f in $$(grep -rl '^func Fuzz' --include='*_test.go' .); do \
+# By default, Go spends up to a minute on shortening each new input, which can leave no time to search.
+FUZZ = $(GO) test -vet=off -run '^$$' -fuzztime $(FUZZ_TIME) -fuzzminimizetime 20x
+fuzz: # each fuzz target for FUZZ_TIME; it names those that failed at the end
+	@failed=; for f in $$(grep -rl '^func Fuzz' --include='*_test.go' .); do \
 		for name in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9]*\).*/\1/p' $$f); do \
-			$(GO) test -run '^$$' -fuzz "^$$name$$" -fuzztime $(FUZZ_TIME) ./$$(dirname $$f) || exit 1; done; done
+			$(FUZZ) -fuzz "^$$name$$" $${f%/*} || failed="$$failed $${f%/*}:$$name"; \
+		done; done; \
+	[ -z "$$failed" ] || { echo "failed fuzz targets:$$failed" >&2; exit 1; }
