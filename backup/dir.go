@@ -73,7 +73,7 @@ func (d dir) sizes(ctx context.Context, folder string) (map[string]int64, error)
 
 // clone implements cloner with a hard link. The next Put in its folder makes that durable.
 func (d dir) clone(ctx context.Context, from, to string) error {
-	if err := cmp.Or(ctx.Err(), d.createFolder(ctx, path.Dir(to))); err != nil {
+	if err := d.prepare(ctx, path.Dir(to)); err != nil {
 		return err
 	}
 	if !d.sameOwner(from, path.Dir(to)) {
@@ -94,11 +94,8 @@ func (d dir) path(name string) string { return filepath.Join(string(d), filepath
 
 // Put implements Target.
 func (d dir) Put(ctx context.Context, name string, data []byte) error {
-	if err := cmp.Or(ctx.Err(), d.create()); err != nil {
-		return err
-	}
 	folder := path.Dir(filepath.ToSlash(name))
-	if err := d.createFolder(ctx, folder); err != nil {
+	if err := d.prepare(ctx, folder); err != nil {
 		return err
 	}
 	f, err := os.CreateTemp(d.path(folder), ".unfinished-")
@@ -117,6 +114,18 @@ func (d dir) Put(ctx context.Context, name string, data []byte) error {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return errors.Join(syncDir(d.path(folder)), syncDir(d.path("")))
+}
+
+// prepare creates the target and a folder in it, if they are missing.
+func (d dir) prepare(ctx context.Context, folder string) error {
+	if os.Geteuid() == rootUser {
+		creatingAsRoot.Lock()
+		defer creatingAsRoot.Unlock()
+	}
+	if err := cmp.Or(ctx.Err(), d.create(ctx)); err != nil {
+		return err
+	}
+	return d.createFolder(ctx, folder)
 }
 
 // createFolder creates a folder in the target, and its parents, if they are missing.
@@ -143,7 +152,7 @@ func (d dir) createFolder(ctx context.Context, folder string) error {
 }
 
 // create creates the target directory if it is missing, but not its parents.
-func (d dir) create() error {
+func (d dir) create(ctx context.Context) error {
 	root := d.path("")
 	if _, err := os.Stat(root); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -151,10 +160,17 @@ func (d dir) create() error {
 	if d.isLink("") {
 		return fmt.Errorf("%s is a symbolic link to a directory that does not exist", root)
 	}
-	if err := os.Mkdir(root, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	parent := dir(filepath.Dir(root))
+	var err error
+	if parent.isShared() {
+		err = os.Mkdir(root, 0o700)
+	} else {
+		err = parent.createFolder(ctx, filepath.Base(root))
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if err := syncDir(filepath.Dir(root)); !errors.Is(err, fs.ErrPermission) { // the parent may be write-only
+	if err := syncDir(string(parent)); !errors.Is(err, fs.ErrPermission) { // the parent may be write-only
 		return err
 	}
 	return nil
