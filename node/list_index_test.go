@@ -224,3 +224,15 @@ func TestListingTakesOnlyAPageOfLongKeysFromTheIndex(t *testing.T) {
 		}
 	}
 }
+
+func TestSortedListingReadsOnlyTheValuesOfItsPage(t *testing.T) {
+	t.Parallel()
+	const valueBytes = 10_000
+	c := newListingCluster(t, 0)
+	c.load(100, func(i int) Record { return Record{Key: fmt.Appendf(nil, "%03d", i), Value: make([]byte, valueBytes)} })
+	page, err := c.node("n1").List(t.Context(), ListRequest{Order: peer.ByKey, Limit: 1000, Bytes: valueBytes, Values: true})
+	c.noError(err)
+	if lookups := c.probe.lookups.Load(); len(page.Entries) != 1 || lookups != 1 {
+		t.Errorf("%d entries took %d lookups, want one of each", len(page.Entries), lookups)
+	}
+}

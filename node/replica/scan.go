@@ -47,17 +47,8 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 		c.req.Ranges = kv.Ranges{kv.PrefixRange(req.Prefix)}
 		c.req.Order = peer.ByPartition
 	}
-	withoutIndex := c
 	c.keyIndex = derived.KeyIndexOf(r.store)
-	r.locate(ctx, &c)
-	err := c.collectAll(ctx, scanner)
-	// The key index lists flushed keys until they are purged. If it yielded nothing else, scan the partitions
-	// instead, which skips such keys faster.
-	if onlyFlushed := c.leftover && len(c.page.Entries) == 0; err == nil && onlyFlushed && c.page.Bound != nil {
-		c = withoutIndex
-		err = c.collectAll(ctx, scanner)
-	}
-	if err != nil {
+	if err := r.collectByIndex(ctx, &c, scanner); err != nil {
 		return peer.ScanPage{}, err
 	}
 	if c.leftover {

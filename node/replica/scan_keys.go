@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"sync/atomic"
@@ -15,7 +16,7 @@ import (
 
 // A scan of several partitions first asks the store's key index, and then reads only the keys that it names:
 //
-//   - A sorted page needs the first keys of its ranges. The key after those is its bound.
+//   - A sorted page reads the first keys of its ranges until it is full. The key after those is its bound.
 //   - Any other page is ordered by partition, so it needs all keys of its ranges. If there are too many, it seeks
 //     in each partition instead. Enough of those seeks then find a key.
 
@@ -47,37 +48,76 @@ func fingerprintOf(ranges kv.Ranges, limit int) uint64 {
 
 func (w *wideRanges) slot(fingerprint uint64) *atomic.Uint64 { return &w[fingerprint%uint64(len(w))] }
 
-// locate sets c.located if the key index can name all keys that the page needs.
-func (r *Replica) locate(ctx context.Context, c *collector) {
-	req := &c.req
-	if c.keyIndex == nil || req.Until <= req.Partition+1 {
-		return
+// collectByIndex fills the page, through the key index if that helps.
+func (r *Replica) collectByIndex(ctx context.Context, c *collector, scanner kv.Scanner) error {
+	switch {
+	case c.keyIndex == nil, c.req.Until <= c.req.Partition+1:
+	case c.req.Order == peer.ByKey && c.filter.Since == 0:
+		sorted := *c
+		err := sorted.collectSorted(ctx, r.partitions)
+		// The index lists flushed keys until they are purged, and a scan of the partitions skips those faster.
+		onlyFlushed := sorted.leftover && len(sorted.page.Entries) == 0 && sorted.page.Bound != nil
+		if err == nil && !onlyFlushed { // If the store itself is failing, the scan of its partitions reports that.
+			*c = sorted
+			return nil
+		}
+	default:
+		c.located = r.locate(ctx, c)
 	}
-	if req.Order == peer.ByKey && c.filter.Since == 0 {
-		c.located, c.page.Bound = r.firstKeys(ctx, c, max(1, req.Limit), max(1, req.Bytes))
-		return
-	}
-	limit := min(maxLocated, locatedPerEntry*max(1, req.Limit))
-	fingerprint := fingerprintOf(req.Ranges, limit)
-	remembered := r.wide.slot(fingerprint)
-	if remembered.Load() == fingerprint {
-		return
-	}
-	located, next := r.firstKeys(ctx, c, limit, max(minLocatedBytes, req.Bytes))
-	if next != nil {
-		remembered.Store(fingerprint)
-		return
-	}
-	c.located = located
+	return c.collectAll(ctx, scanner)
 }
 
-// firstKeys reads keys from the index until it has reached either limit, and returns those of the requested partitions.
-// next is the key after all that it has read, or nil. Both are nil if the index cannot be used.
-func (r *Replica) firstKeys(ctx context.Context, c *collector, keysLeft, bytesLeft int) (byPartition map[int][][]byte, next []byte) {
+// collectSorted looks up the keys of the index in their order, so that it reads at most one entry more than fits the page.
+func (c *collector) collectSorted(ctx context.Context, partitions int) error {
+	var failed error
+	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, func(key []byte) bool {
+		exhausted := c.examined >= c.req.Limit || c.bytes >= c.req.Bytes || time.Since(c.began) > scanPatience
+		if exhausted && c.examined > 0 {
+			c.page.Bound = bytes.Clone(key)
+			return false
+		}
+		c.examined++
+		if p := kv.Partition(key, partitions); c.isRequested(p, key) {
+			failed = cmp.Or(c.lookUp(ctx, p, key), ctx.Err())
+		}
+		return failed == nil
+	})
+	return cmp.Or(err, failed)
+}
+
+// isRequested reports whether a key is in the requested partitions, and not before the request's start.
+func (c *collector) isRequested(p int, key []byte) bool {
+	if p == c.req.Partition {
+		return bytes.Compare(key, c.req.From) >= 0
+	}
+	return p > c.req.Partition && p < c.req.Until
+}
+
+// lookUp adds a key's entry to the page, unless it has none or was flushed.
+func (c *collector) lookUp(ctx context.Context, p int, key []byte) error {
+	return c.keyIndex.Lookup(ctx, key, c.req.Values, func(e *kv.Entry, size int) {
+		if c.flushed.Covers(e.Key, e.Version) {
+			c.leftover = true
+			return
+		}
+		c.add(p, e.Key, e, size)
+	})
+}
+
+// locate returns all keys of the requested ranges and partitions, or nil if they are too many or the index cannot be used.
+func (r *Replica) locate(ctx context.Context, c *collector) (byPartition map[int][][]byte) {
+	keysLeft := min(maxLocated, locatedPerEntry*max(1, c.req.Limit))
+	bytesLeft := max(minLocatedBytes, c.req.Bytes)
+	fingerprint := fingerprintOf(c.req.Ranges, keysLeft)
+	remembered := r.wide.slot(fingerprint)
+	if remembered.Load() == fingerprint {
+		return nil
+	}
 	byPartition = map[int][][]byte{}
 	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, func(key []byte) bool {
 		if keysLeft == 0 || bytesLeft <= 0 {
-			next = bytes.Clone(key)
+			remembered.Store(fingerprint)
+			byPartition = nil
 			return false
 		}
 		keysLeft--
@@ -88,9 +128,9 @@ func (r *Replica) firstKeys(ctx context.Context, c *collector, keysLeft, bytesLe
 		return true
 	})
 	if err != nil { // If the store itself is failing, the scan of its partitions reports that.
-		return nil, nil
+		return nil
 	}
-	return byPartition, next
+	return byPartition
 }
 
 // lookUpRange looks up each key of c.located[p] that is in [from, end), and passes its entry to visit.

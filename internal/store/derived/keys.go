@@ -11,7 +11,7 @@ import (
 type KeyIndex interface {
 	// ScanKeys visits the key of every entry in ranges, including tombstones, in key order across all partitions. It may
 	// also visit keys that have no entry any more. It returns [ErrNotCovered] if ranges include internal keys, if any
-	// partition is damaged or not indexed yet, or if the store had no space for the index.
+	// partition is damaged or not indexed yet, or if the store had no space for the index. visit may call Lookup.
 	ScanKeys(ctx context.Context, ranges kv.Ranges, visit func(key []byte) bool) error
 	// Lookup calls visit with a key's entry and the size of its value, unless the key has no entry. Without withValue,
 	// the value may be missing. Like a scan, it does not wait for writers.
