@@ -111,3 +111,19 @@ func FuzzReader(f *testing.F) {
 		_, _ = (&Reader{store: new(storage.Store), tail: data}).Next(t.Context())
 	})
 }
+
+func TestReaderDecodesARecordThatIsSplitAtAnyByte(t *testing.T) {
+	t.Parallel()
+	e := firstExecutor(t)
+	e.commitRecord(Record{Items: resultItem(7, 200)})
+	record := e.Journal.Tail
+	for split := range record {
+		r := Reader{buffer: bytes.Clone(record[:split])}
+		items := r.decode()
+		r.buffer = append(r.buffer, record[split:]...)
+		items = append(items, r.decode()...)
+		if len(items) != 1 || r.Whole != e.Journal.Seq {
+			t.Errorf("split at byte %d: read %d items through record %d, want 1 through %d", split, len(items), r.Whole, e.Journal.Seq)
+		}
+	}
+}
