@@ -81,6 +81,8 @@ type Options struct {
 	syncTime time.Duration
 	// nonBlocking makes the stores say that they never wait, as the memory store does. They must not hang or be slow then.
 	nonBlocking bool
+	// applied, unless it is nil, is called for each entry that a node's store accepts. Calls may be concurrent.
+	applied func(name string, key []byte)
 	// forgetAfter is how long a member may be down before it is removed. 0 means forever.
 	forgetAfter time.Duration
 	// extend adds a layer to each bareNode. It may change the node's configuration.

@@ -96,7 +96,7 @@ func (c *Cluster) start(name string) (*life, error) {
 		name: name, boot: boot,
 		host: c.net.Host(name),
 		store: &store{
-			name: name, trace: c.net.trace, disk: c.diskOf(name),
+			name: name, trace: c.net.trace, disk: c.diskOf(name), applied: c.opts.applied,
 			Store: memory, lasts: !c.opts.Forgetful, saveTime: &c.saveTime, syncs: c.opts.syncTime, nonBlocking: c.opts.nonBlocking,
 			capacity: func() int64 { return c.machineOf(name).capacity },
 			fail:     func() error { return c.failing(name) },

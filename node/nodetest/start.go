@@ -117,6 +117,8 @@ type store struct {
 	saveDelay atomic.Int64
 	// applyTime is how many nanoseconds each write takes before it is stored.
 	applyTime atomic.Int64
+	// applied is Options.applied.
+	applied func(name string, key []byte)
 	// beforeCall, unless it is nil, runs once, before the next read or write.
 	beforeCall atomic.Pointer[func()]
 
@@ -204,6 +206,7 @@ func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 			return err
 		}
 		err = s.applyOpen(ctx, entries, done)
+		s.reportApplied(entries, done, err)
 		if s.trace.Printing() {
 			for i := range entries {
 				e := &entries[i]
