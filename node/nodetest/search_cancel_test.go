@@ -19,6 +19,11 @@ func fillsStore(fault string) bool {
 // startChange asks for a topology change, and waits a moment for it to begin.
 func (n *nemesis) startChange(victim string) {
 	oneOf(n.dice, n.join, n.leave, n.changeReplicas, n.changeLayout)(victim)
+	n.awaitChange(victim)
+}
+
+// awaitChange waits a moment for a node to learn of a topology change.
+func (n *nemesis) awaitChange(victim string) {
 	for end := time.Now().Add(time.Second); time.Now().Before(end) && n.Node(victim).NextRing() == nil; {
 		n.Pass(2 * time.Millisecond)
 	}

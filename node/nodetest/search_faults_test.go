@@ -31,6 +31,8 @@ type nemesis struct {
 // A repair ends a fault. The zero value belongs to a fault that needs none.
 type repair struct {
 	do func()
+	// minLength is added to the fault's random duration.
+	minLength time.Duration
 	// advised says that status must lead the operator to the repair, so it may be left out at the end.
 	advised bool
 	// skipped says that the fault was impossible, and armed that it waits for the trap.
@@ -57,6 +59,9 @@ var searchFaults = map[string]func(n *nemesis, victim string) repair{
 	"pause in a request":    (*nemesis).pauseInRequest,
 	"pause at a step":       func(n *nemesis, _ string) repair { return n.atStep(allSteps(), n.pause) },
 	"pause at a write-back": func(n *nemesis, _ string) repair { return n.atStep(writeBackSteps, n.pause) },
+	failingWriteBackFault:   (*nemesis).failWriteBacks,
+	slowWriteBackFault:      (*nemesis).slowWriteBacks,
+	"failing step":          (*nemesis).failStep,
 	"one-way cut":           (*nemesis).cutOneWay,
 	"partition":             (*nemesis).partition,
 	"slow links":            (*nemesis).slowLinks,
@@ -72,6 +77,8 @@ var searchFaults = map[string]func(n *nemesis, victim string) repair{
 	"layout":                (*nemesis).changeLayout,
 	cancelFault:             (*nemesis).cancelChange,
 	stuckFault:              (*nemesis).starveChange,
+	splitChangeFault:        (*nemesis).splitChange,
+	fiveReplicasFault:       (*nemesis).splitChangeToFive,
 	oldCopyFault:            (*nemesis).restoreOldCopy,
 	wipeFault:               (*nemesis).wipe,
 	replacementFault:        (*nemesis).replace,
@@ -88,6 +95,9 @@ func newNemesis(s *search) *nemesis {
 
 // run starts and repairs faults for a while.
 func (n *nemesis) run(d time.Duration) {
+	if n.plan.firstFault != "" {
+		n.inject(n.plan.firstFault)
+	}
 	next := time.Now().Add(within(n.dice, n.plan.faultEvery))
 	damageDue := time.Now().Add(within(n.dice, d*2/3)) // A plan with damage must not end without any.
 	outageBegun := false
@@ -154,7 +164,8 @@ func (n *nemesis) finish(outage time.Duration) {
 
 func (n *nemesis) track(r repair, victims ...string) {
 	if r.do != nil {
-		n.active = append(n.active, &activeFault{repair: r, victims: victims, until: time.Now().Add(within(n.dice, n.plan.faultLength))})
+		length := r.minLength + within(n.dice, n.plan.faultLength)
+		n.active = append(n.active, &activeFault{repair: r, victims: victims, until: time.Now().Add(length)})
 	}
 }
 
@@ -317,6 +328,11 @@ func (n *nemesis) partition(victim string) repair {
 	if len(far) > 1 && n.dice.IntN(3) == 0 {
 		far = far[1:] // that node reaches both sides
 	}
+	return n.separate(near, far)
+}
+
+// separate cuts all links between two groups of machines.
+func (n *nemesis) separate(near, far []string) repair {
 	var directions [][2]string
 	for _, a := range near {
 		for _, b := range far {
@@ -398,9 +414,12 @@ func (n *nemesis) leave(victim string) repair {
 }
 
 func (n *nemesis) changeReplicas(victim string) repair {
-	replicas := 1 + n.dice.IntN(5)
-	n.command(victim, "change the replication factor", func(ctx context.Context, l *life) error { return l.node.SetReplicas(ctx, replicas) })
+	n.setReplicas(victim, 1+n.dice.IntN(5))
 	return repair{}
+}
+
+func (n *nemesis) setReplicas(through string, replicas int) {
+	n.command(through, "change the replication factor", func(ctx context.Context, l *life) error { return l.node.SetReplicas(ctx, replicas) })
 }
 
 // changeLayout switches to the layout that the victim does not have.

@@ -30,6 +30,8 @@ type searchPlan struct {
 	workloads []string
 	// faults holds each enabled kind as often as its weight.
 	faults []string
+	// firstFault, unless it is "", starts with the load.
+	firstFault string
 	// faultEvery is the mean time between the starts of two faults, and faultLength bounds their duration.
 	faultEvery, faultLength time.Duration
 	// duration is how long the load runs and new faults start.
@@ -92,6 +94,7 @@ func drawPlan(seed uint64) searchPlan {
 		p.options.nonBlocking = dice.IntN(4) > 0
 	}
 	p.options.summaries = !p.options.Forgetful && dice.IntN(8) > 0
+	p.drawFirstFault(dice)
 	return p
 }
 
@@ -178,6 +181,21 @@ func (p *searchPlan) drawFaults(dice *rand.Rand) {
 	p.exceedsGuarantees = p.options.Replicas == 1 || dice.IntN(5) == 0
 }
 
+// drawFirstFault favors the faults that have little effect once others have stopped the commits or the ring changes.
+func (p *searchPlan) drawFirstFault(dice *rand.Rand) {
+	if p.usesExecutors() && dice.IntN(3) == 0 {
+		p.firstFault = oneOf(dice, failingWriteBackFault, slowWriteBackFault, slowWriteBackFault)
+		if !p.runs("counters") {
+			p.workloads = append(p.workloads, "counters")
+		}
+		return
+	}
+	majorityCanGrow := min(p.nodes, 5)/2 > p.options.Replicas/2
+	if majorityCanGrow && dice.IntN(4) == 0 {
+		p.firstFault = fiveReplicasFault
+	}
+}
+
 // count adds the kind of cluster to the summary of `make sim`.
 func (p *searchPlan) count() {
 	simnet.Count(fmt.Sprint("began with a replication factor of ", p.options.Replicas))
@@ -209,10 +227,10 @@ func (p *searchPlan) String() string {
 	o := &p.options
 	return fmt.Sprintf("%d nodes, %d replicas, %d partitions, %v, %d MiB of work memory, eviction %q, timeout %v, links %+v, "+
 		"sync %v, metadata saves %v, non-blocking %t, one batch in %d runs in the background\nworkloads %q every %v for %v\nfaults %q every %v for up to %v, skew %v, final outage %v\n"+
-		"memory stores %t, up to %d lost stores, exceeds the guarantees %t",
+		"memory stores %t, up to %d lost stores, exceeds the guarantees %t, first fault %q",
 		p.nodes, o.Replicas, o.Partitions, p.layout, p.workMemory>>20, o.Eviction[""], o.Timeout, *o.Transit,
 		o.syncTime, p.saveTime, o.nonBlocking, p.longEvery, p.workloads, p.pace, p.duration, p.faults, p.faultEvery, p.faultLength, p.skew, p.outage,
-		o.Forgetful, p.lostStores, p.exceedsGuarantees)
+		o.Forgetful, p.lostStores, p.exceedsGuarantees, p.firstFault)
 }
 
 func TestPlansCombineAllFaultsThatAStoreCanSuffer(t *testing.T) {

@@ -22,6 +22,7 @@ type search struct {
 	*txnCluster
 	operator *operator
 	plan     searchPlan
+	quorums  *quorumAudit
 	// hashTags have different homes, as far as the cluster has enough of them.
 	hashTags []string
 	// destroyed has the storage IDs of the stores that faults have destroyed.
@@ -50,6 +51,9 @@ func TestSearch(t *testing.T) {
 			defer w.stop()
 			workloads = append(workloads, w)
 		}
+		audit := s.quorums.start(s)
+		defer audit.stop()
+		workloads = append(workloads, audit)
 		s.saveTime.Store(int64(s.plan.saveTime))
 		faults.run(s.plan.duration)
 
@@ -119,8 +123,11 @@ func newSearch(t *testing.T, plan searchPlan) *search {
 	t.Helper()
 	t.Log(&plan)
 	plan.count()
+	quorums := newQuorumAudit()
+	plan.options.applied = quorums.noteApplied
 	o := prepareOperator(t, plan.options)
 	c := o.c
+	c.journalAudit = newJournalAudit(t)
 	c.mayFill = slices.ContainsFunc(plan.faults, fillsStore) || plan.runs("eviction")
 	c.memory.Store(plan.workMemory)
 	c.event("%v", &plan)
@@ -134,7 +141,7 @@ func newSearch(t *testing.T, plan searchPlan) *search {
 		c.Await("the layout", func() error { return c.Node(c.Live()[0]).SetLayout(t.Context(), plan.layout) })
 		c.AwaitSettled()
 	}
-	s := &search{txnCluster: c, operator: o, plan: plan, destroyed: map[uint64]bool{}}
+	s := &search{txnCluster: c, operator: o, plan: plan, quorums: quorums, destroyed: map[uint64]bool{}}
 	s.hashTags = s.spreadTags()
 	c.longEvery.Store(plan.longEvery)
 	return s

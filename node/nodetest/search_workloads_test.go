@@ -43,6 +43,7 @@ var searchWorkloads = map[string]func(*search) workload{
 	"cached lists":        (*search).startCachedLists,
 	"wide transactions":   (*search).startWideTransactions,
 	"pipelines":           (*search).startPipelines,
+	"counters":            (*search).startCounters,
 }
 
 // repeat starts a client that calls step with a random running node, again and again.

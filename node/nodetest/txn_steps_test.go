@@ -101,7 +101,7 @@ func (p *process) step(step txn.Step) {
 
 // midSteps are points within the steps that write several entries, after half of those are written.
 var midSteps = map[txn.Step]func(*kv.Op) bool{
-	"half the claims":       func(op *kv.Op) bool { return claim.Is(&op.Entry) },
+	"half the claims":       isClaim,
 	"half the keys":         func(op *kv.Op) bool { return calls(op, "key") },
 	"half the pages":        func(op *kv.Op) bool { return calls(op, "page") && len(op.Change.Args) > 1 },
 	"half the swept pages":  func(op *kv.Op) bool { return calls(op, "page") && len(op.Change.Args) == 1 },
@@ -112,13 +112,19 @@ func calls(op *kv.Op, function string) bool {
 	return op.Change != nil && op.Change.Func == claim.FunctionPrefix+function
 }
 
-// trappedSubstrate adds midSteps.
+// trappedSubstrate adds midSteps, and the cluster's opFault and journalAudit.
 type trappedSubstrate struct {
 	node.Substrate
 	p *process
 }
 
 func (s trappedSubstrate) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
+	results := s.p.c.opFault.Load().doAll(ctx, s.p, ops, s.doWithMidSteps)
+	s.p.c.journalAudit.observe(ops, results)
+	return results
+}
+
+func (s trappedSubstrate) doWithMidSteps(ctx context.Context, ops []kv.Op) []kv.Result {
 	step := s.p.c.trap.armed()
 	if len(ops) > 0 && ops[0].Verb == kv.Get && ops[0].If != nil && opkind.WantsValue(&ops[0]) {
 		s.p.c.fetches.Add(1)
