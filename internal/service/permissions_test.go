@@ -120,7 +120,7 @@ func TestWatchAsksForPriorityOnlyWithTheWritePermission(t *testing.T) {
 	for permissions, want := range map[auth.Permission]bool{auth.Read: false, auth.Read | auth.Write: true} {
 		s := open(t, newFakeNode(1))
 		s.Grant = &auth.Grant{Permissions: permissions}
-		starved := watchRetries{keys: []string{"a", "b"}, attempts: priorityAttempts}
+		starved := watchRetries{keys: []string{"a", "b"}, attempts: priorityAttempts, journaled: true}
 		starved.begin(s, arguments("a", "b"))
 		if asked := starved.attempts < priorityAttempts; asked != want {
 			t.Errorf("with the permissions %v, WATCH asked for priority: %t, want %t", permissions.Names(), asked, want)
