@@ -208,11 +208,9 @@ txnmodel: # the full model check of transactions, and more traces of real execut
 	NODETEST_ROUNDS=100 $(GOTEST) -count 1 -tags long -v ./internal/model/txnmodel/...
 
 FUZZ_TIME = 30s
-# By default, Go spends up to a minute on shortening each new input, which can leave no time to search.
-FUZZ = $(GO) test -vet=off -run '^$$' -fuzztime $(FUZZ_TIME) -fuzzminimizetime 20x
 fuzz: # each fuzz target for FUZZ_TIME; it names those that failed at the end
-	@failed=; for f in $$(grep -rl '^func Fuzz' --include='*_test.go' .); do \
+	@failed=; for f in $$(grep -rl '^func Fuzz' --include='*_test.go' . | sort); do \
 		for name in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9]*\).*/\1/p' $$f); do \
-			$(FUZZ) -fuzz "^$$name$$" $${f%/*} || failed="$$failed $${f%/*}:$$name"; \
+			GO=$(GO) .ci/fuzz $${f%/*} $$name $(FUZZ_TIME) || failed="$$failed $${f%/*}:$$name"; \
 		done; done; \
 	[ -z "$$failed" ] || { echo "failed fuzz targets:$$failed" >&2; exit 1; }
