@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -40,7 +41,7 @@ func (p *pause) begin(id uint64) {
 	}
 	p.pending[id] = make(chan struct{})
 	p.active.Store(true)
-	time.AfterFunc(maxPause, func() { p.end(id) })
+	time.AfterFunc(timelimit.Of(maxPause), func() { p.end(id) })
 }
 
 // end finishes the pause of a flush attempt, and reports whether it was still active.

@@ -38,7 +38,7 @@ func (f *Flusher) prepare() flushCall {
 }
 
 func (f *Flusher) commit() flushCall {
-	return flushCall{Question: replica.FlushQuestion, Serve: f.Replica.Flush}
+	return flushCall{Question: replica.FlushQuestion, Serve: f.Replica.Flush, NeedsStragglers: true}
 }
 
 // Register makes a server answer both phases.

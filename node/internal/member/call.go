@@ -27,6 +27,8 @@ const (
 type Call[In, Out any] struct {
 	Question string
 	Serve    func(context.Context, In) (Out, error)
+	// NeedsStragglers says that the caller can fail without the answers that Broadcast stops waiting for.
+	NeedsStragglers bool
 }
 
 // CallOf returns the call of a question that has an answer function already. That function must return an Out.
@@ -112,7 +114,7 @@ func (c Call[In, Out]) Broadcast(
 			default:
 				answers[r.from] = r.out
 				if grace == nil && enough(answers) {
-					grace = time.After(stragglerPatience)
+					grace = time.After(c.patience())
 				}
 			}
 			delete(awaited, r.from)
@@ -126,6 +128,13 @@ func (c Call[In, Out]) Broadcast(
 		}
 	}
 	return nil, fmt.Errorf("%w: some partitions have no quorum: %s", peer.ErrUnavailable, strings.Join(faults, "; "))
+}
+
+func (c Call[In, Out]) patience() time.Duration {
+	if c.NeedsStragglers {
+		return timelimit.Of(stragglerPatience)
+	}
+	return stragglerPatience
 }
 
 // EveryQuorum reports whether the members that answered form a read quorum of every partition, and
