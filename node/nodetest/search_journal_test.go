@@ -140,12 +140,11 @@ func (a *journalAudit) checkCommit(op *kv.Op) {
 
 // loses reports whether a replay of a head would skip a change that the stores have not confirmed.
 func (a *journalAudit) loses(h *format.Head, it *format.Item) bool {
-	key := string(it.Entry.Key)
 	switch it.Kind {
 	case format.KeyItem:
-		return it.Seq <= h.KeysThrough && it.Seq > a.claims[key][it.Claim]
+		return it.Seq <= h.KeysThrough && it.Seq > a.claims[string(it.Entry.Key)][it.Claim]
 	case format.PageItem:
-		return it.Seq <= h.PagesThrough && it.Seq > a.pages[key]
+		return it.Seq <= h.PagesThrough && it.Seq > a.pages[string(it.Entry.Key)]
 	}
 	return false
 }
