@@ -48,7 +48,7 @@ func (e *engine) planRebuild(wasOmitted bool) error {
 	if !wasOmitted && (e.readOnly || e.sums.AllBuilt(e.partitions)) {
 		return nil
 	}
-	free, capacity := e.room.forValues()
+	free, capacity := e.lastingRoom()
 	free += e.keyIndexBytes()
 	fits := func(size int64) bool {
 		return capacity == 0 || size < negligibleKeyIndex || sizing.KeyIndexFits(size, free, capacity)
@@ -92,8 +92,7 @@ func (e *engine) keyIndexCrowdsWrites() (size int64, crowds bool) {
 	if e.omitsKeyIndex() || e.sums.AllBuilt(e.partitions) {
 		return 0, false
 	}
-	free, capacity := e.room.forValues()
-	free += e.temporaryBytes()
+	free, capacity := e.lastingRoom()
 	lacksMargin := func(size int64) bool {
 		return size >= negligibleKeyIndex && free < sizing.KeyIndexMargin(size, capacity)/2
 	}
@@ -102,6 +101,13 @@ func (e *engine) keyIndexCrowdsWrites() (size int64, crowds bool) {
 	}
 	size = max(e.estimateKeyIndex(), e.keyIndexBytes())
 	return size, lacksMargin(size)
+}
+
+// lastingRoom returns the free and total bytes for values. The space that compactions hold temporarily counts as free.
+func (e *engine) lastingRoom() (free, capacity int64) {
+	before := e.temporaryBytes() // A compaction may grow or finish while the free space is measured.
+	free, capacity = e.room.forValues()
+	return free + max(before, e.temporaryBytes()), capacity
 }
 
 // omitKeyIndex durably stops the use of a key index of the given size. No write may be in progress.

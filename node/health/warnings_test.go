@@ -39,7 +39,7 @@ func TestWarningsLeaveClusterOKAndSettled(t *testing.T) {
 func TestOmittedKeyIndexAdvisesSpaceAndThenARestart(t *testing.T) {
 	t.Parallel()
 	for free, want := range map[int64]string{
-		25 << 20: "Add 89 MiB to its disk, and then restart s2.",
+		25 << 20: "Add 97 MiB to its disk, and then restart s2.",
 		80 << 20: "There is enough space now, so restart s2 to build the index.",
 	} {
 		v := sightOf(t, 1, 2, 3)

@@ -21,6 +21,6 @@ func SpaceForKeyIndex(index, free, capacity int64) int64 {
 	}
 	missing := index + KeyIndexMargin(index, capacity) - free
 	// The margin and the store's reserve grow with the disk, and take up to a third of the added space. A further
-	// share of the index allows for the writes until the next start.
-	return missing*3/2 + index/8
+	// share of the index allows for larger logs, and for the writes until the next start.
+	return missing*3/2 + index/4
 }
