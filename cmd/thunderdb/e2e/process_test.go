@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -36,6 +37,8 @@ type node struct {
 	// inside begins the command line of what runs where the node does: nothing,
 	// or `ip netns exec` of its namespace.
 	inside []string
+	// cgroup is a prefix from memoryGroup that applies only to the server, or nil.
+	cgroup []string
 	// program is the binary that serves. Client commands always use the one under test.
 	program string
 }
@@ -86,7 +89,7 @@ func newNode(t testing.TB, name, ip string) *node {
 // start starts the process.
 func (n *node) start() {
 	n.t.Helper()
-	line := append(append(append([]string{}, n.inside...), n.program), n.args...)
+	line := slices.Concat(n.cgroup, n.inside, []string{n.program}, n.args)
 	n.cmd = exec.Command(line[0], line[1:]...)
 	if err := launch.Start(n.cmd, n.log); err != nil {
 		n.cmd = nil

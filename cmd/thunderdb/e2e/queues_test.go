@@ -75,7 +75,7 @@ func startQueueNodes(t *testing.T) []*node {
 	}
 	nodes := durable(t, 3)
 	for i, n := range nodes {
-		n.inside = cgroups[i]
+		n.cgroup = cgroups[i]
 		n.args = append(n.args, "--redis", n.ip+":6379")
 		n.start()
 	}
