@@ -107,13 +107,7 @@ func (r *router) ownRank() rank {
 func (r *router) majorityUp(key []byte) bool {
 	s := r.self.Keeper.State()
 	plan, _ := topology.ReplicasOf(s, s.Ring.Partition(key), 0, r.self.ID) // Every ring can provide a majority.
-	var up quorum.Mask
-	for at, m := range plan.Members {
-		if r.self.Up(m) {
-			up = up.With(at)
-		}
-	}
-	return plan.Write.Reached(up)
+	return r.self.QuorumUp(&plan)
 }
 
 // checkWritable returns an error if this node should not coordinate writes, because its store is stalled or too

@@ -142,8 +142,8 @@ func (d *Directory) link(name string) (*link, error) {
 
 // Away reports whether the named node is down or unknown, according to gossip.
 func (d *Directory) Away(name string) bool {
-	_, err := d.link(name)
-	return err != nil
+	l := (*d.links.Load())[name]
+	return l == nil || l.down
 }
 
 // To returns the client for a ring member. It fails like [Directory.Client], and also if the node with that

@@ -91,7 +91,7 @@ func (c *Coordinator) proposeMixed(ctx context.Context, a *admittedCall, m *mixe
 	w := c.newBatchWrite(len(m.plain.ops))
 	defer w.free()
 	w.evaluate(ctx, a.s, m.plain.ops, m.plain.results)
-	plans := w.planReplicas(a.s, m.plain.results)
+	plans := w.planReplicas(ctx, a.s, m.plain.results)
 	novelty := w.markSent()
 
 	proposals := batch.Proposals()

@@ -100,7 +100,7 @@ func (w *batchWrite) try(ctx context.Context, s *topology.State, results []kv.Re
 		w.applyAlone(ctx, s, results)
 		return nil
 	}
-	plans := w.planReplicas(s, results)
+	plans := w.planReplicas(ctx, s, results)
 	novelty := w.markSent()
 	r := w.c.newRound(s, w.ops, plans, 0)
 	r.run(ctx, novelty)
@@ -174,8 +174,8 @@ func (w *batchWrite) coordinatesAll(s *topology.State) bool {
 }
 
 // planReplicas returns the replicas of each entry. It fails and removes the entries that ask for more
-// replicas than there are.
-func (w *batchWrite) planReplicas(s *topology.State, results []kv.Result) []topology.ReplicaPlan {
+// replicas than there are, and those that an outage would leave on a minority (write_outage.go).
+func (w *batchWrite) planReplicas(ctx context.Context, s *topology.State, results []kv.Result) []topology.ReplicaPlan {
 	plans := make([]topology.ReplicaPlan, 0, len(w.ops))
 	kept := make([]int, 0, len(w.ops))
 	// Adjacent entries share a plan if they can, as most do in a bulk load.
@@ -183,12 +183,16 @@ func (w *batchWrite) planReplicas(s *topology.State, results []kv.Result) []topo
 	var err error
 	partition := -1
 	need := 0
+	needsProbes := false
 	for i := range w.ops {
 		op := &w.ops[i]
 		if p := s.Ring.Partition(op.Key); p != partition || op.Need != need {
 			partition = p
 			need = op.Need
 			plan, err = topology.ReplicasOf(s, partition, need, w.c.Self.ID)
+			if err == nil && !w.sent && w.c.expectsOutage(s, op.Key, &plan) {
+				needsProbes = true
+			}
 		}
 		if err != nil {
 			result := kv.Result{Err: err}
@@ -203,6 +207,9 @@ func (w *batchWrite) planReplicas(s *topology.State, results []kv.Result) []topo
 	}
 	if len(kept) < len(w.ops) {
 		w.keepOnly(kept)
+	}
+	if needsProbes {
+		return w.failWithoutQuorum(ctx, s, plans, results)
 	}
 	return plans
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -61,6 +62,17 @@ func (me *Self) Cluster() string {
 
 // Up reports whether m is this node, or is up according to gossip.
 func (me *Self) Up(m *ring.Member) bool { return m.Storage == me.ID || !me.Peers.Away(m.Name) }
+
+// QuorumUp reports whether gossip shows enough of a plan's replicas for a write.
+func (me *Self) QuorumUp(plan *topology.ReplicaPlan) bool {
+	var up quorum.Mask
+	for at, m := range plan.Members {
+		if me.Up(m) {
+			up = up.With(at)
+		}
+	}
+	return plan.Write.Reached(up)
+}
 
 // Slow reports whether a member, which may be this node, is known to be much slower than its peers.
 func (me *Self) Slow(m *ring.Member) bool {
