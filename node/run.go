@@ -48,7 +48,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	for question, answer := range n.answers {
 		server.Answer(question, answer)
 	}
-	server.Answer(maintenance.ActivityQuestion, n.upkeep.AnswerActivity)
+	server.Answer(maintenance.ActivityQuestion, n.answerActivity)
 	server.Answer(clock.Question, n.clock.Answer)
 	n.ticketExtensions().Register(server)
 	for _, part := range []interface{ Register(*peer.Server) }{

@@ -47,3 +47,6 @@ func (p *Process) memberNames() []string {
 	}
 	return names
 }
+
+// ClientRequests is called by the node, whose bulk loads yield to clients.
+func (l nodeLayer) ClientRequests() int64 { return l.process.requests.Load() }

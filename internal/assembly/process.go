@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
@@ -44,6 +45,7 @@ type Process struct {
 
 	http       *httpapi.Server
 	gate       *overload.Gate
+	requests   atomic.Int64
 	fields     *fieldexpiry.Sweeper
 	largeKeys  *top.LargeKeys
 	isSlowPeer func(name string) bool
@@ -154,6 +156,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 		Sizes:         p.newSizes(valueLimit),
 		Ledger:        watches.Memory,
 		Gate:          p.gate,
+		Requests:      &p.requests,
 		Startup:       p.startup,
 
 		PerKeyCommands: p.cfg.PerKeyCommands,

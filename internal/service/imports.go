@@ -116,6 +116,7 @@ func (s *Service) importState(ctx context.Context) (fields map[string]string, er
 	defer s.Memory.Free(&room)
 	session := s.Open(ctx, &room, auth.Cluster)
 	defer session.Close()
+	session.forStatus = true
 	doc, _, err := session.Command(nil, [][]byte{[]byte("HGETALL"), []byte(importstate.Key)})
 	if err != nil {
 		return nil, err

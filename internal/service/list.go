@@ -117,6 +117,7 @@ func (s *Session) readPage(source PageSource, req node.ListRequest, describe boo
 		return node.Page{}, err
 	}
 	defer s.reads.release()
+	s.countRequest()
 	ctx := s.begin(false)
 	defer s.end(ctx)
 	page, err := source(ctx, req)

@@ -127,3 +127,10 @@ func (r *observedRequest) sample(stored []byte) {
 		r.monitor.Sample(db, key, step)
 	}
 }
+
+// countRequest adds a call for keys to Engines.Requests.
+func (s *Session) countRequest() {
+	if s.Requests != nil && !s.forStatus {
+		s.Requests.Add(1)
+	}
+}

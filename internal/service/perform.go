@@ -93,6 +93,7 @@ func (s *Session) keepWritten(ops []kv.Op, replies []node.Reply, bytes int) (hel
 
 // call sends operations to the node once the gate admits them. The results are valid until the next call.
 func (s *Session) call(ops []kv.Op, writes bool) []node.Reply {
+	s.countRequest()
 	kind := overload.Read
 	if writes {
 		kind = overload.Write
@@ -176,6 +177,7 @@ func (s *Session) sendTransaction(req txn.Request) (txn.Answer, error) {
 	_, limited := s.ctx.Deadline()
 	req.Extensible = !limited && !s.oneShot
 	s.request.called = true
+	s.countRequest()
 	if req.Waiter != nil {
 		req.Waiter = flyingWaiter{req.Waiter, &s.request.flight}
 	}

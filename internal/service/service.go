@@ -64,6 +64,8 @@ type Engines struct {
 	Ledger *clientmem.Ledger
 	// Gate bounds the work in progress for all network clients of the node.
 	Gate *overload.Gate
+	// Requests counts the clients' calls for keys, to which bulk loads yield.
+	Requests *atomic.Int64
 	// Startup is closed when requests need not wait any longer; see [Service.AwaitStartup].
 	Startup <-chan struct{}
 	// PerKeyCommands replaces the route AllKeys with PerKey.

@@ -42,6 +42,8 @@ type Session struct {
 	fetch   fetch
 	request observedRequest
 	trace   *trace // set during Command
+
+	forStatus bool // The node has opened the session itself, to report its status.
 }
 
 // Client describes a session's client. The front end may change it between calls.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
+	"github.com/thunderdb/thunderdb/node/internal/activity"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -18,16 +19,15 @@ import (
 // pause is capped by the size of the page, which guarantees progress and keeps network latency
 // from being multiplied.
 const (
-	busyRate      = 100 // requests per second
-	sampleEvery   = 100 * time.Millisecond
-	busyFor       = time.Second // after a busy sample
 	pauseFactor   = 9
 	pausePerEntry = 10 * time.Microsecond
 	pausePerByte  = 10 * time.Nanosecond
 )
 
+var busyNode = activity.Threshold{Rate: 100, Hold: time.Second}
+
 // ActivityQuestion asks a node how many requests it has served; see [Maintenance.AnswerActivity].
-const ActivityQuestion = "activity"
+const ActivityQuestion = activity.Question
 
 // AnswerActivity answers [ActivityQuestion].
 func (m *Maintenance) AnswerActivity(context.Context, json.RawMessage) (any, error) {
@@ -56,8 +56,9 @@ func (m *Maintenance) copyPaced(ctx context.Context, to *target, from antientrop
 		if len(page) == 0 {
 			return
 		}
-		p.sample(m.cfg.Storage, m.activity)
-		p.sample(with.member.Storage, func() int64 { return m.activityOf(ctx, with.member) })
+		const thisNode = ""
+		p.nodes.Sample(thisNode, busyNode, func() (int64, error) { return m.activity(), nil })
+		p.nodes.Sample(with.member.Name, busyNode, func() (int64, error) { return activity.Query{}.Ask(ctx, m.Peers, with.member.Name) })
 		p.pause(ctx, took, page)
 	}
 	to.Replica = paced{to.Replica, yield}
@@ -71,25 +72,14 @@ func urgent(s *topology.State) bool {
 	return slices.ContainsFunc(s.Live[0].Members(), func(m ring.Member) bool { return s.Ring.IndexOf(m.Storage) < 0 })
 }
 
-// activityOf returns a member's request count, or 0 if it does not answer, as older releases do not.
-func (m *Maintenance) activityOf(ctx context.Context, member *ring.Member) (count int64) {
-	ctx, cancel := context.WithTimeout(ctx, busyFor)
-	defer cancel()
-	client, err := m.Peers.To(member)
-	if err != nil || client.Ask(ctx, ActivityQuestion, nil, &count) != nil {
-		return 0
-	}
-	return count
-}
-
 // pacer schedules the pauses of all transfers of a node. The zero value is ready for concurrent use.
 type pacer struct {
-	mu        sync.Mutex                // guards what follows
-	samples   map[uint64]activitySample // by storage ID
-	busyUntil time.Time
-	resume    time.Time // the end of the last pause
-	phase     phase
-	start     uint64 // the clock's reading at the first copy of phase
+	nodes activity.Detector
+
+	mu     sync.Mutex // guards what follows
+	resume time.Time  // the end of the last pause
+	phase  phase
+	start  uint64 // the clock's reading at the first copy of phase
 }
 
 // phase is the sync or the cleanup for a ring version. Each consists of many copies.
@@ -109,31 +99,6 @@ func (p *pacer) startOf(current phase, now uint64) uint64 {
 	return p.start
 }
 
-type activitySample struct {
-	at    time.Time
-	count int64
-}
-
-// sample reads a node's request count, unless it did so recently, and notes if the node is busy.
-func (p *pacer) sample(node uint64, count func() int64) {
-	p.mu.Lock()
-	last := p.samples[node]
-	p.mu.Unlock()
-	if time.Since(last.at) < sampleEvery {
-		return
-	}
-	now := activitySample{count: count(), at: time.Now()}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.samples == nil {
-		p.samples = map[uint64]activitySample{}
-	}
-	p.samples[node] = now
-	if float64(now.count-last.count) >= busyRate*now.at.Sub(last.at).Seconds() {
-		p.busyUntil = now.at.Add(busyFor)
-	}
-}
-
 // pause waits after a page if a node is busy. The pauses of concurrent transfers add up.
 func (p *pacer) pause(ctx context.Context, took time.Duration, page []kv.Entry) {
 	var limit time.Duration
@@ -142,7 +107,7 @@ func (p *pacer) pause(ctx context.Context, took time.Duration, page []kv.Entry) 
 	}
 	p.mu.Lock()
 	now, wait := time.Now(), time.Duration(0)
-	if now.Before(p.busyUntil) {
+	if p.nodes.Busy() {
 		wait = max(0, p.resume.Sub(now)) + min(pauseFactor*took, limit)
 		p.resume = now.Add(wait)
 	}

@@ -29,7 +29,7 @@ func TestTransfersPauseOnlyWhileANodeIsBusy(t *testing.T) {
 		} {
 			time.Sleep(time.Second) // simulated
 			requests += c.rate
-			p.sample(1, func() int64 { return requests })
+			p.nodes.Sample("n1", busyNode, func() (int64, error) { return requests, nil })
 			began := time.Now()
 			var transfers sync.WaitGroup
 			for range c.transfers {

@@ -5,6 +5,7 @@
 //     replicas seldom wait for memory or disk.
 //  3. Large windows take memory from a shared budget. A load that gets none uses windows of one batch.
 //  4. Records that fail during a short outage are sent again if that is safe (resend.go).
+//  5. Batches are small while the cluster has other clients (clients.go).
 //
 // A [Seeder] loads the files of --data in that way.
 package bulk
@@ -21,6 +22,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/activity"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
@@ -86,6 +88,8 @@ type Writer interface {
 	PromiseFloor(ctx context.Context) uint64
 	// DoAll runs operations as a client would.
 	DoAll(ctx context.Context, ops []kv.Op) []kv.Result
+	// ClientCounters returns, for each node, a function that reads its count of clients' requests.
+	ClientCounters(ctx context.Context) map[string]func() (int64, error)
 }
 
 // Loader starts loads. It is safe for concurrent use.
@@ -94,11 +98,12 @@ type Loader struct {
 	writer  Writer
 	store   kv.Store
 	windows *budget.Budget
+	clients activity.Detector
 }
 
 // NewLoader returns a Loader whose loads share some bytes of memory, or a default amount for 0.
 func NewLoader(self *member.Self, writer Writer, store kv.Store, memory int64) *Loader {
-	return &Loader{self, writer, store, budget.New(cmp.Or(memory, 2*diskLoad.windows))}
+	return &Loader{self: self, writer: writer, store: store, windows: budget.New(cmp.Or(memory, 2*diskLoad.windows))}
 }
 
 // MemoryUsed returns the bytes that open loads have reserved.
@@ -135,7 +140,7 @@ type Load struct {
 	queues []*ownerQueue // indexed like the members of ring
 
 	workers sync.WaitGroup
-	stop    context.CancelFunc // stops the flusher and the pause detector
+	stop    context.CancelFunc // stops the flusher, the pause detector and watchClients
 }
 
 // ownerQueue carries records to one owner.
@@ -152,6 +157,7 @@ func (ld *Loader) Start(ctx context.Context, report func(Failure)) *Load {
 	l.stop = stop
 	l.workers.Go(func() { l.pause.run(flushing) })
 	l.workers.Go(func() { l.flushRegularly(flushing) })
+	l.workers.Go(func() { ld.watchClients(flushing) })
 	return l
 }
 
@@ -243,7 +249,7 @@ func (l *Load) open() *ownerQueue {
 		s := sender{load: l}
 		var b batch
 		for w := range q.full {
-			for w.sort(); w.take(&b, l.sizes.batch); {
+			for w.sort(); w.take(&b, l.nextBatch()); {
 				s.store(&b)
 			}
 			q.free <- w

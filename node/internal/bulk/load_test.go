@@ -46,6 +46,8 @@ func (*fakeWriter) DoAll(_ context.Context, ops []kv.Op) []kv.Result {
 	return make([]kv.Result, len(ops))
 }
 
+func (*fakeWriter) ClientCounters(context.Context) map[string]func() (int64, error) { return nil }
+
 func start(t *testing.T, report func(Failure)) (*Load, *fakeWriter) {
 	t.Helper()
 	w := &fakeWriter{values: map[string]string{}}

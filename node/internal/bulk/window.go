@@ -36,6 +36,9 @@ type batch struct {
 	results []kv.Result
 }
 
+// batchLimits bounds a batch. Its bytes are those of keys and values.
+type batchLimits struct{ records, bytes int }
+
 func (w *window) empty() bool { return len(w.order) == 0 }
 
 // sizeInWindow returns an upper bound on the encoded size of a record.
@@ -89,25 +92,25 @@ func (w *window) sort() {
 	}
 }
 
-// take fills b with the next records, up to a count and batchBytes, but at least one. It returns false
+// take fills b with the next records, up to the limits, but at least one. It returns false
 // when the window is empty and can be filled again.
-func (w *window) take(b *batch, records int) bool {
+func (w *window) take(b *batch, limits batchLimits) bool {
 	clear(b.ops)
 	b.ops = b.ops[:0]
 	b.lines = b.lines[:0]
-	for size := 0; w.taken < len(w.order) && len(b.ops) < records; w.taken++ {
+	for size := 0; w.taken < len(w.order) && len(b.ops) < limits.records; w.taken++ {
 		if w.taken%fetched == 0 {
 			w.fetch(w.order[w.taken:min(w.taken+fetched, len(w.order))])
 		}
 		op, line := opOfRecord(w.data[uint32(w.order[w.taken]):])
 		size += len(op.Key) + len(op.Value)
-		if size > batchBytes && len(b.ops) > 0 {
+		if size > limits.bytes && len(b.ops) > 0 {
 			break
 		}
 		b.ops = append(b.ops, op)
 		b.lines = append(b.lines, line)
 		if opkind.Of(&op) == opkind.Create { // A batch of these takes many round trips, which share one timeout.
-			records = min(records, batchRecords)
+			limits.records = min(limits.records, batchRecords)
 		}
 	}
 	if len(b.ops) > 0 {

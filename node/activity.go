@@ -1,0 +1,46 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/thunderdb/thunderdb/node/internal/activity"
+)
+
+// clientCounter is a layer that sees all requests of the node's clients, including transactions.
+type clientCounter interface {
+	ClientRequests() int64
+}
+
+// clientRequests returns the count for [activity.Query.ClientsOnly].
+func (n *Node) clientRequests() int64 {
+	if counter, ok := n.layer.(clientCounter); ok {
+		return counter.ClientRequests()
+	}
+	return n.monitor.Requests.Load()
+}
+
+// answerActivity answers [activity.Question].
+func (n *Node) answerActivity(ctx context.Context, raw json.RawMessage) (any, error) {
+	var query activity.Query
+	if len(raw) > 0 { // Release 0.9.0 and earlier send no query.
+		if err := json.Unmarshal(raw, &query); err != nil {
+			return nil, fmt.Errorf("decode %s: %w", activity.Question, err)
+		}
+	}
+	if query.ClientsOnly {
+		return n.clientRequests(), nil
+	}
+	return n.upkeep.AnswerActivity(ctx, raw)
+}
+
+// ClientCounters implements [bulk.Writer].
+func (r requests) ClientCounters(ctx context.Context) map[string]func() (int64, error) {
+	counters := map[string]func() (int64, error){}
+	for _, seen := range r.n.pool.View().Nodes() {
+		counters[seen.Name] = func() (int64, error) { return activity.Query{ClientsOnly: true}.Ask(ctx, r.n.peers, seen.Name) }
+	}
+	counters[r.n.cfg.Name] = func() (int64, error) { return r.n.clientRequests(), nil }
+	return counters
+}
