@@ -108,9 +108,10 @@ docs: # regenerates docs/reference/configuration.md from the commands, and the f
 chart: # the Helm chart, as helm renders it: a separate module, because of helm's dependencies
 	cd deploy/helm/check && $(GOTEST) -count 1 .
 
-# The trial upgrades from this release. It resumes in bin/trial; delete that to start over.
+# latency compares with this release, and the trial upgrades from it. The trial resumes in bin/trial; delete that to start over.
 RELEASE = 43812518
 BENCH_FLAGS_trial = --before "$$(cd .. && .ci/release-binary $(RELEASE))"
+BENCH_FLAGS_latency = $(BENCH_FLAGS_trial)
 BENCH_FLAGS_burst = --repeat
 BENCH_WITH_ETCD = burst etcd latency listing roundtrips transactions
 # These only print their results. The others write them into the manual, unless ARGS is set.

@@ -269,29 +269,3 @@ func ratesInTurns(ctx context.Context, clusters []*cluster, rounds int, measure 
 	}
 	return rates, nil
 }
-
-// connectTime is how long clients have to connect before pace's first write is due.
-const connectTime = 200 * time.Millisecond
-
-// pace writes at a fixed rate through all nodes but the last, and returns the latencies in
-// milliseconds. They count from when a write was due, to avoid coordinated omission (Tene, "How NOT to
-// Measure Latency"). A write that fails is retried.
-func (c *cluster) pace(ctx context.Context, keys []string, rate float64, length time.Duration) (took samples, err error) {
-	took = make(samples, int(rate*length.Seconds()))
-	var next atomic.Int64
-	began := time.Now().Add(connectTime)
-	err = c.eachClient(connections, c.nodes-1, func(_ int, to client) error {
-		for i := int(next.Add(1)) - 1; i < len(took) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
-			due, key := began.Add(time.Duration(float64(i)/rate*float64(time.Second))), []string{pick(keys)}
-			time.Sleep(time.Until(due))
-			for err := to.put(ctx, key); err != nil; err = to.put(ctx, key) {
-				if time.Since(due) > time.Minute || ctx.Err() != nil {
-					return err
-				}
-			}
-			took[i] = time.Since(due).Seconds() * 1000
-		}
-		return ctx.Err()
-	})
-	return took, err
-}

@@ -33,7 +33,7 @@ func main() {
 		"etcd":         peersCommand((*peers).besideEtcd, 3),
 		"follow":       followCommand,
 		"keyspace":     keyspaceCommand,
-		"latency":      peersCommand((*peers).latency, 3),
+		"latency":      latencyCommand,
 		"listing":      listingCommand,
 		"memory":       memoryCommand,
 		"multikey":     multikeyCommand,

@@ -3,12 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"time"
 )
 
-// The tables of plain reads and writes: throughput, CPU time and latency.
+// The tables of plain reads and writes: throughput and CPU time.
 
 const keyCount = 100_000
 
@@ -53,67 +51,4 @@ func (p *peers) requests(ctx context.Context) error {
 		}
 		return nil
 	})
-}
-
-// latency writes at fractions of each system's peak rate, with a new cluster for each fraction.
-func (p *peers) latency(ctx context.Context) error {
-	p.table("", "", "writes per second", "steady", "join", "crash")
-	for _, s := range []*system{onDisk(p.program), etcd()} {
-		peak, err := p.peakWrites(ctx, s)
-		if err != nil {
-			return err
-		}
-		for _, percent := range []float64{50, 80} {
-			if err := s.run(ctx, func(c *cluster) error { return p.latencyAt(ctx, c, percent/100*peak, percent) }); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// peakWrites returns the writes per second of a saturated system.
-func (p *peers) peakWrites(ctx context.Context, s *system) (rate float64, err error) {
-	err = s.run(ctx, func(c *cluster) error {
-		shares, err := c.prepare(ctx, keys(keyCount))
-		if err != nil {
-			return err
-		}
-		results, err := alternate(ctx, []side{{c, shares, workloads[writes]}}, p.rounds, p.length)
-		if err != nil {
-			return err
-		}
-		rate = 1000 * results[0].rates.median()
-		return nil
-	})
-	return rate, err
-}
-
-func (p *peers) latencyAt(ctx context.Context, c *cluster, rate, percent float64) error {
-	all := keys(keyCount)
-	if err := c.fill(ctx, all); err != nil {
-		return err
-	}
-	cells := []string{fmt.Sprintf("%.0f (%.0f %%)", rate, percent)}
-	for _, event := range []struct {
-		name  string
-		cause func() error
-	}{
-		{"steady", func() error { return nil }},
-		{"join", func() error { return c.join(ctx, c) }},
-		{"crash", c.processes[c.nodes-1].Process.Kill},
-	} {
-		if err := await(ctx, func() error { return c.form(ctx, c) }); err != nil { // the last event is over
-			return err
-		}
-		caused := make(chan error, 1)
-		time.AfterFunc(2*connectTime, func() { caused <- event.cause() })
-		took, err := c.pace(ctx, all, rate, 2*p.length)
-		if err := errors.Join(err, <-caused); err != nil {
-			return fmt.Errorf("%s: %w", event.name, err)
-		}
-		cells = append(cells, fmt.Sprintf("%.0f", took.quantile(0.99)))
-	}
-	p.row(c.name, cells...)
-	return nil
 }

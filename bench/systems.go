@@ -125,16 +125,21 @@ func ownerRouted(program string) *system {
 
 // importFile loads records with `thunderdb import`.
 func importFile(ctx context.Context, c *cluster, keys []string) (time.Duration, error) {
-	var text bytes.Buffer
-	for _, key := range keys {
-		text.WriteString(key + " " + valueOf(key) + "\n")
-	}
-	if err := os.WriteFile(c.path("records", 0), text.Bytes(), 0o600); err != nil {
+	if err := writeRecords(c.path("records", 0), keys); err != nil {
 		return 0, err
 	}
 	began := time.Now()
 	err := command(ctx, c.program, "import", "--addr", c.addr(0, httpPort), c.path("records", 0))
 	return time.Since(began), err
+}
+
+// writeRecords writes a file for `thunderdb import`.
+func writeRecords(path string, keys []string) error {
+	var text bytes.Buffer
+	for _, key := range keys {
+		text.WriteString(key + " " + valueOf(key) + "\n")
+	}
+	return os.WriteFile(path, text.Bytes(), 0o600)
 }
 
 // redisServer returns one Redis with further flags.
