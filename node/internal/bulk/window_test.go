@@ -72,7 +72,7 @@ func TestBatchesOfCreatesAreSmaller(t *testing.T) {
 // Loads share the memory for windows, and one that finds none goes on without.
 func TestLoadsShareTheMemoryForWindows(t *testing.T) {
 	t.Parallel()
-	n := NewLoader(nil, nil, nil, usualLoad.windows)
+	n := NewLoader(nil, new(fakeWriter), nil, usualLoad.windows)
 	for range 2 {
 		first, second := n.Start(t.Context(), nil), n.Start(t.Context(), nil)
 		if first.sizes != usualLoad || second.sizes != leastLoad {
