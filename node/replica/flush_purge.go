@@ -13,14 +13,19 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/activity"
 )
 
 const (
-	// purgeBatch is about how many flushed entries are purged at once.
-	purgeBatch = 2048
+	// purgeBatch is about how many flushed entries are purged at once. A store on disk locks their keys until it has
+	// synced, and other keys share those locks. So it gets smallPurgeBatch while the replica has requests.
+	purgeBatch      = 2048
+	smallPurgeBatch = 128
 	// recountPause is the pause before an inexact count is repeated.
 	recountPause = 5 * time.Second
 )
+
+var servingRequests = activity.Threshold{Rate: 20, Hold: time.Second}
 
 // PurgeFlushed frees the space of flushed entries and then recounts the store, until ctx ends.
 func (r *Replica) PurgeFlushed(ctx context.Context, logger hclog.Logger) error {
@@ -82,15 +87,18 @@ func (r *Replica) purgeFlushed(ctx context.Context, times *FlushTimes) error {
 		keys.Start, keys.End = namespace.Gap()
 	}
 	var refs []kv.Ref
+	var requests activity.Detector
+	batch := r.nextPurgeBatch(&requests)
 	for p := range r.partitions {
 		var failed error
 		err := kv.ScanRange(ctx, store, p, keys.Start, keys.End, func(e *kv.Entry) bool {
 			if times.Covers(e.Key, e.Version) {
 				refs = append(refs, kv.Ref{Key: bytes.Clone(e.Key), Version: e.Version})
 			}
-			if len(refs) == purgeBatch {
+			if len(refs) == batch {
 				_, failed = r.purgeRefs(ctx, store, refs)
 				refs = refs[:0]
+				batch = r.nextPurgeBatch(&requests)
 			}
 			return failed == nil
 		})
@@ -103,6 +111,15 @@ func (r *Replica) purgeFlushed(ctx context.Context, times *FlushTimes) error {
 	}
 	_, err := r.purgeRefs(ctx, store, refs)
 	return err
+}
+
+// nextPurgeBatch returns how many flushed entries to purge next.
+func (r *Replica) nextPurgeBatch(requests *activity.Detector) int {
+	requests.Sample(r.name, servingRequests, func() (int64, error) { return r.Served.Load(), nil })
+	if r.stall.MayStall && requests.Busy() {
+		return smallPurgeBatch
+	}
+	return purgeBatch
 }
 
 // purgeRefs purges entries, updates the digests, and returns how many were there.

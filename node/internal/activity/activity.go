@@ -1,4 +1,4 @@
-// Package activity finds out whether nodes are serving requests, so that rebalancing and bulk loads can yield to them.
+// Package activity finds out whether nodes are serving requests, so that rebalancing, loads and purges can yield to them.
 // Each node counts its requests, and a [Detector] compares successive counts. A wrong verdict affects only speed.
 package activity
 
