@@ -145,5 +145,6 @@ func parseAddr(addr string, useTLS bool) (*endpoint, error) {
 	if u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || strings.ContainsAny(addr, "?#") {
 		return nil, errAddr
 	}
-	return &endpoint{scheme: u.Scheme, host: u.Host, base: strings.TrimRight(u.EscapedPath(), "/")}, nil
+	base := strings.TrimRight(u.EscapedPath(), "/")
+	return &endpoint{url: u.Scheme + "://" + u.Host + base, scheme: u.Scheme, base: base}, nil
 }

@@ -15,15 +15,16 @@ var roundBackoff = sleep.Backoff{First: 50 * time.Millisecond, Max: time.Second}
 
 // endpoint is a node's address and its backoff state.
 type endpoint struct {
-	scheme, host string
-	base         string // escaped path prefix at a proxy, without a trailing slash
+	url    string // without a trailing slash
+	scheme string
+	base   string // escaped path prefix at a proxy, without a trailing slash
 
 	// After a failure, other nodes are preferred until avoidUntil. retryAt is when the node's Retry-After delay
 	// ends. Both are in Unix nanoseconds.
 	avoidUntil, retryAt atomic.Int64
 }
 
-func (e *endpoint) String() string { return e.scheme + "://" + e.host + e.base }
+func (e *endpoint) String() string { return e.url }
 
 // recordFailure records an attempt that failed at now. after is the node's Retry-After delay, or 0.
 func (e *endpoint) recordFailure(now time.Time, after time.Duration) {

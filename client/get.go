@@ -75,16 +75,16 @@ func itemOf(resp *http.Response) Item {
 	h := resp.Header
 	// A missing or invalid time is left zero.
 	modified, _ := http.ParseTime(h.Get("Last-Modified"))
-	expires, _ := time.Parse(time.RFC3339Nano, h.Get("ThunderDB-Expires"))
+	expires, _ := time.Parse(time.RFC3339Nano, h.Get(headerExpires))
 	return Item{
 		Size:        max(0, resp.ContentLength),
 		ContentType: h.Get("Content-Type"),
-		ETag:        strings.TrimPrefix(h.Get("ETag"), "W/"), // added by a compressing proxy
-		Type:        h.Get("ThunderDB-Type"),
+		ETag:        strings.TrimPrefix(h.Get(headerETag), "W/"), // added by a compressing proxy
+		Type:        h.Get(headerType),
 		Modified:    modified,
 		Expires:     expires,
-		Owner:       h.Get("ThunderDB-Owner"),
-		Receipt:     h.Get("ThunderDB-Receipt"),
+		Owner:       h.Get(headerOwner),
+		Receipt:     h.Get(headerReceipt),
 	}
 }
 

@@ -5,10 +5,14 @@ import "unicode/utf8"
 // escapeKey encodes key as one path segment. It percent-encodes every byte, including slashes, except the
 // unreserved characters of RFC 3986, section 2.3. It also encodes the keys "." and "..", which proxies would
 // otherwise resolve as relative paths.
-func escapeKey(key string) string {
+func escapeKey(key string) string { return joinEscaped("", key) }
+
+// joinEscaped returns prefix + escapeKey(key), with one allocation unless the key is long.
+func joinEscaped(prefix, key string) string {
 	const digits = "0123456789ABCDEF"
 	dots := key == "." || key == ".."
-	buf := make([]byte, 0, len(key)+16)
+	buf := make([]byte, 0, 256)
+	buf = append(buf, prefix...)
 	for i := range len(key) {
 		if c := key[i]; unreserved(c) && !dots {
 			buf = append(buf, c)

@@ -52,7 +52,7 @@ func survivesProxy(key string) bool {
 // setKey appends key to the request's path, or sends it in the query if a proxy could alter it.
 func (r *request) setKey(key string) {
 	if survivesProxy(key) {
-		r.path += escapeKey(key)
+		r.path = joinEscaped(r.path, key)
 	} else {
 		r.queryKey = escapeKey(key)
 	}

@@ -24,10 +24,10 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Opti
 	var res PutResult
 	err := c.send(ctx, r, func(resp *http.Response) error {
 		res = PutResult{
-			ETag:    resp.Header.Get("ETag"),
+			ETag:    resp.Header.Get(headerETag),
 			Created: resp.StatusCode == http.StatusCreated,
-			Owner:   resp.Header.Get("ThunderDB-Owner"),
-			Receipt: resp.Header.Get("ThunderDB-Receipt"),
+			Owner:   resp.Header.Get(headerOwner),
+			Receipt: resp.Header.Get(headerReceipt),
 		}
 		return nil
 	})

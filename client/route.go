@@ -63,7 +63,7 @@ func (o *router) send(ctx context.Context, r *request, use func(*http.Response) 
 	var name string
 	name, routed.first = t.owner(r.key)
 	routed.inspect = func(h http.Header) {
-		owner := h.Get("ThunderDB-Owner") // missing if the request was rejected before routing
+		owner := h.Get(headerOwner) // missing if the request was rejected before routing
 		confirmed = h.Get("ThunderDB-Node") == name && (owner == name || owner == "")
 	}
 	err := o.c.sendTo(ctx, t.nodes, &routed, use)

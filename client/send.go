@@ -149,7 +149,7 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 		// Keep the node from starting the write after this attempt has timed out, and leave 10% of the time for
 		// the response.
 		left := time.Until(end) * 9 / 10
-		req.Header.Set("ThunderDB-Timeout", max(left, time.Millisecond).Round(time.Millisecond).String())
+		req.Header.Set(headerTimeout, max(left, time.Millisecond).Round(time.Millisecond).String())
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
