@@ -21,7 +21,8 @@ const DefaultAddr = "127.0.0.1:8080"
 type Options struct {
 	// HTTP sends the requests. The default reuses connections, does not request compression, and
 	// has a 3 s connect timeout. Redirects are not followed unless CheckRedirect is set, because a
-	// redirect could change the key.
+	// redirect could change the key. Unless the transport supports net/http/httptrace, as
+	// [http.Transport] does, a write that times out while connecting fails with [ErrUnclear].
 	HTTP *http.Client
 	// Token is sent as a bearer token with every request.
 	Token string
@@ -30,7 +31,7 @@ type Options struct {
 	TLS *tls.Config
 	// Timeout limits each attempt, from connecting to the end of the response. The default is 10
 	// s; a negative value disables it. It does not apply to imports and exports, but an export
-	// fails after five minutes of silence.
+	// fails after five minutes of silence. So does an import, if another node answers.
 	Timeout time.Duration
 	// Tries is the maximum number of attempts per request. The default is 4; 1 disables retries.
 	Tries int
@@ -55,12 +56,14 @@ type Client struct {
 	next  atomic.Uint32 // the round-robin counter that selects a request's first node
 
 	router *router // nil without RouteToOwner
+	prober *prober
 
 	token        string        // "" for none
 	timeout      time.Duration // the limit for each attempt, or 0 for none
 	db           int
 	tries        int
 	repeatWrites bool
+	customHTTP   bool // Options.HTTP was set.
 }
 
 // New returns a client with default options. Each address is a host:port or a URL, which may
@@ -83,7 +86,9 @@ func (o Options) New(addrs ...string) (*Client, error) {
 		db:           o.DB,
 		tries:        o.Tries,
 		repeatWrites: o.RepeatWrites,
+		customHTTP:   o.HTTP != nil,
 	}
+	c.prober = &prober{c: c, running: map[*endpoint]func(){}}
 	switch {
 	case c.timeout == 0:
 		c.timeout = timelimit.Of(10 * time.Second)
@@ -106,11 +111,12 @@ func (o Options) New(addrs ...string) (*Client, error) {
 	return c, nil
 }
 
-// Close closes idle connections. It does not interrupt requests in flight.
+// Close ends background requests and closes idle connections. It does not interrupt requests in flight.
 func (c *Client) Close() {
 	if c.router != nil {
 		c.router.stop()
 	}
+	c.prober.stop()
 	c.http.CloseIdleConnections()
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 )
 
@@ -133,7 +134,7 @@ func (c *Client) Document(ctx context.Context, path string) ([]byte, error) {
 	return body, nil
 }
 
-// Ready checks /readyz once at each address and returns nil at the first node that is ready to
+// Ready checks /readyz at each address and returns nil at the first node that is ready to
 // serve. Otherwise it returns the errors of all nodes.
 func (c *Client) Ready(ctx context.Context) error {
 	return c.probe(ctx, "/readyz", "not ready")
@@ -147,11 +148,19 @@ func (c *Client) Started(ctx context.Context) error {
 
 func (c *Client) probe(ctx context.Context, path, failed string) error {
 	var errs []error
-	for _, n := range c.nodes {
+	queue := slices.Clone(c.nodes)
+	for attempt := 0; len(queue) > 0; attempt++ {
+		n := queue[0]
 		r := &request{method: http.MethodGet, path: path}
+		r.failover = failover{nodes: queue, movable: attempt < len(c.nodes)}
+		queue = queue[1:]
 		f := c.try(ctx, n, r, func(*http.Response) error { return nil })
 		if f == nil {
 			return nil
+		}
+		if errors.Is(f.err, errAbandoned) { // It may be slow, and the only node that passes.
+			queue = append(queue, n)
+			continue
 		}
 		errs = append(errs, f.err)
 	}

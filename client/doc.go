@@ -34,6 +34,11 @@
 // after a broken connection. Writes are retried only if they were certainly not applied, unless
 // [Options.RepeatWrites] is set. An import or export is not retried once it is streaming.
 //
+// A client with several addresses avoids a node that stops answering, and requests /livez from it
+// in the background until it is back. If another node answers, reads and unsent writes move there
+// after a second, or after half of their time limit if that is sooner. Moving takes one attempt,
+// and happens only while two more remain.
+//
 // # Many keys
 //
 // [Client.Batch] runs many operations in one request, and [Client.Keys] lists keys by prefix.

@@ -23,7 +23,7 @@ const (
 
 var errTruncated = fmt.Errorf("the export was truncated: %w", io.ErrUnexpectedEOF)
 
-// stallTimeout is how long an export waits for the node to send anything.
+// stallTimeout is how long an export or import waits for the node to send anything.
 const stallTimeout = 5 * time.Minute
 
 var errStalled = fmt.Errorf("%w: the node sent nothing for %v", ErrTimeout, stallTimeout)

@@ -60,6 +60,7 @@ func (c *Client) Import(
 	defer up.abandon()
 
 	r := &request{method: http.MethodPost, path: "/v1/bulk", write: true, stream: true, first: node}
+	r.failover.streamSilence = stallTimeout
 	if settings.ImportDryRun {
 		r.path += "/check"
 	}

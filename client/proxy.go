@@ -11,21 +11,19 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// probeTimeout limits the request that detects a proxy.
-const probeTimeout = 10 * time.Second
-
 // detectProxy returns the next reachable endpoint, or nil if there is none, and reports whether
 // it is a proxy. Nodes send neither a Server nor a Via header.
 func (c *Client) detectProxy(ctx context.Context) (node *endpoint, proxied bool) {
 	start := int(c.next.Add(1)-1) % len(c.nodes)
 	for attempt := range c.nodes {
-		node, _ = pick(c.nodes, start, attempt, time.Now())
+		node, _ = c.pick(c.nodes, start, attempt, time.Now())
 		reached := false
 		r := &request{method: http.MethodGet, path: "/livez", inspect: func(h http.Header) {
 			reached = true
 			proxied = h["Server"] != nil || h["Via"] != nil || node.base != ""
 		}}
-		probing, cancel := context.WithTimeout(ctx, timelimit.Of(probeTimeout))
+		r.failover = failover{nodes: c.nodes, movable: attempt+1 < len(c.nodes)}
+		probing, cancel := context.WithTimeout(ctx, timelimit.Of(pingTimeout))
 		c.try(probing, node, r, func(*http.Response) error { return nil }) // any status will do
 		cancel()
 		if reached {

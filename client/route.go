@@ -174,10 +174,7 @@ func (o *router) verify(ctx context.Context, cluster string, m RingMember) *endp
 	}
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(verifyTimeout))
 	defer cancel()
-	var name string
-	greeting := &request{method: http.MethodGet, path: "/livez", anonymous: true, inspect: func(h http.Header) { name = h.Get("ThunderDB-Node") }}
-	o.c.try(ctx, n, greeting, func(*http.Response) error { return nil })
-	if name != m.Name {
+	if header, _ := o.c.ping(ctx, n, failover{}); header.Get("ThunderDB-Node") != m.Name {
 		return nil
 	}
 	var theirs Ring

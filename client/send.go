@@ -10,12 +10,14 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"time"
 
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 )
 
 // maxDrain is the maximum number of unread response bytes that are discarded to keep a connection reusable.
@@ -39,6 +41,8 @@ type request struct {
 	stream bool
 	// anonymous omits the token.
 	anonymous bool
+	// failover applies to the current attempt.
+	failover failover
 
 	key      string            // the only key that the request is about, or ""
 	queryKey string            // escaped key to send in the query: see setKey
@@ -48,10 +52,11 @@ type request struct {
 
 // failure describes a failed attempt, and whether it can be retried.
 type failure struct {
-	err     error
-	again   bool          // A retry may succeed. Client.repeatable decides whether it is safe.
-	unclear bool          // The request may have been applied.
-	after   time.Duration // The delay from the Retry-After header.
+	err      error
+	again    bool          // A retry may succeed. Client.repeatable decides whether it is safe.
+	unclear  bool          // The request may have been applied.
+	rejected bool          // The error is from a response's status.
+	after    time.Duration // The delay from the Retry-After header.
 }
 
 // send sends r, retrying on other nodes while that is safe. It passes a response with status 2xx or 304 to use,
@@ -72,13 +77,15 @@ func (c *Client) sendTo(ctx context.Context, nodes []*endpoint, r *request, use 
 	if start < 0 {
 		start = int(c.next.Add(1)-1) % len(nodes)
 	}
+	r.failover.nodes = nodes
 	var last *failure
 	unclear := false // Whether any attempt may have been applied.
 	for attempt := range c.tries {
-		n, wait := pick(nodes, start, attempt, time.Now())
+		n, wait := c.pick(nodes, start, attempt, time.Now())
 		if wait > 0 && !sleep.BeforeRetry(ctx, wait) {
 			break
 		}
+		r.failover.movable = c.mayMove(attempt)
 		if last = c.try(ctx, n, r, use); last == nil {
 			return nil
 		}
@@ -86,13 +93,16 @@ func (c *Client) sendTo(ctx context.Context, nodes []*endpoint, r *request, use 
 		if !last.again || ctx.Err() != nil {
 			break
 		}
-		n.recordFailure(time.Now(), last.after)
+		n.recordFailure(time.Now(), last)
 		if !c.repeatable(r, last) {
 			break
 		}
 	}
 	return finalError(ctx, last.err, r.write && unclear)
 }
+
+// mayMove reports whether enough attempts remain to try another node, and to come back if that one fails.
+func (c *Client) mayMove(attempt int) bool { return attempt+2 < c.tries }
 
 // finalError wraps the last attempt's error with ctx.Err() if ctx is done, and with ErrUnclear if unclear is set.
 func finalError(ctx context.Context, err error, unclear bool) error {
@@ -121,22 +131,31 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	if r.queryKey != "" {
 		return c.tryQueryKey(ctx, n, *r, use)
 	}
+	isFirstContact := n.answeredAt.Load() == 0 && len(r.failover.nodes) > 1
+	if r.write && isFirstContact && nodehttp.PingsFirst(ctx) {
+		if _, f := c.ping(ctx, n, r.failover); f != nil {
+			return f
+		}
+	}
 	whole := ctx
-	if c.timeout > 0 && !r.stream {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.timeout)
-		defer cancel()
+	ctx, cancel := c.attemptContext(ctx, r)
+	defer cancel()
+	dog := &watchdog{prober: c.prober, node: n, plan: r.failover, write: r.write, cancel: cancel}
+	if r.write {
+		ctx = dog.delivery.trace(ctx, c.customHTTP)
 	}
 	// broken converts a dial or connection error to a failure.
 	broken := func(err error) *failure {
-		if whole.Err() == nil && ctx.Err() != nil {
+		state := dog.stop()
+		if state == awaitingResponse && (ctx.Err() != nil || os.IsTimeout(err)) {
+			c.prober.suspect(n)
+		}
+		if state == abandoned {
+			err = errAbandoned
+		} else if whole.Err() == nil && ctx.Err() != nil {
 			err = fmt.Errorf("no answer within %s: %w", c.timeout, ctx.Err())
 		}
-		return &failure{
-			err:     fmt.Errorf("%s: %w", n, err),
-			again:   true,
-			unclear: !beforeSending(err),
-		}
+		return &failure{err: fmt.Errorf("%s: %w", n, err), again: true, unclear: r.write}
 	}
 	req, err := c.inDatabase(r).build(ctx, n)
 	if err != nil {
@@ -151,18 +170,23 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 		left := time.Until(end) * 9 / 10
 		req.Header.Set(headerTimeout, max(left, time.Millisecond).Round(time.Millisecond).String())
 	}
+	dog.start(ctx)
+	defer dog.stop()
 	resp, err := c.http.Do(req)
 	if err != nil {
 		var wrapped *url.Error // Unwrap it, because it repeats the method and the whole URL.
 		if errors.As(err, &wrapped) {
 			err = wrapped.Err
 		}
-		return broken(err)
+		f := broken(err)
+		f.unclear = r.write && !dog.delivery.withdraw() && !beforeSending(err)
+		return f
 	}
 	defer func() {
 		r.drain(resp.Body)
 		_ = resp.Body.Close()
 	}()
+	resp.Body = dog.responded(resp.Body)
 	if r.inspect != nil {
 		r.inspect(resp.Header)
 	}
@@ -177,6 +201,14 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 		return f
 	}
 	return nil
+}
+
+// attemptContext applies [Options.Timeout] to an attempt of r.
+func (c *Client) attemptContext(ctx context.Context, r *request) (context.Context, context.CancelFunc) {
+	if c.timeout == 0 || r.stream {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, c.timeout)
 }
 
 // build creates the HTTP request that sends r to n.
@@ -230,7 +262,7 @@ func beforeSending(err error) bool {
 // responseFailure converts an error response to a failure.
 func responseFailure(resp *http.Response) *failure {
 	p := readProblem(resp)
-	f := &failure{err: p, unclear: p.Applied != ""}
+	f := &failure{err: p, rejected: true, unclear: p.Applied != ""}
 	f.again = resp.StatusCode == http.StatusTooManyRequests ||
 		resp.StatusCode == http.StatusServiceUnavailable
 	// The outcome is unknown after an internal error, or after a 5xx response from a proxy.

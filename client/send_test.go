@@ -172,13 +172,16 @@ func inBubble(t *testing.T, o client.Options, hosts string, rt transport, test f
 	synctest.Test(t, func(t *testing.T) {
 		j := &journal{began: time.Now()}
 		o.HTTP = &http.Client{Transport: transport(func(r *http.Request) (*http.Response, error) {
-			j.note(r)
+			if r.URL.Path != "/livez" { // Probes run concurrently, so they have no order.
+				j.note(r)
+			}
 			return rt(r)
 		})}
 		c, err := o.New(strings.Split(hosts, "")...)
 		if err != nil {
 			t.Fatal(err)
 		}
+		defer c.Close()
 		test(t, c, j)
 	})
 }
@@ -258,12 +261,14 @@ func TestANodeThatHangsIsGivenUp(t *testing.T) {
 		}
 		return answer(r, 200), nil
 	}
-	inBubble(t, client.Options{Timeout: 3 * time.Second}, "ab", rt, func(t *testing.T, c *client.Client, j *journal) {
-		if _, err := c.Get(t.Context(), "k"); err != nil {
-			t.Error(err)
-		}
-		j.want(t, "a 0s", "b 3s")
-	})
+	for tries, retry := range map[int]string{2: "b 3s", 3: "b 1s"} {
+		inBubble(t, client.Options{Timeout: 3 * time.Second, Tries: tries}, "ab", rt, func(t *testing.T, c *client.Client, j *journal) {
+			if _, err := c.Get(t.Context(), "k"); err != nil {
+				t.Error(err)
+			}
+			j.want(t, "a 0s", retry)
+		})
+	}
 }
 
 // The system drops what a client that gives up has not sent yet. Otherwise it would send it when a

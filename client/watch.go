@@ -77,6 +77,9 @@ func (o *WatchOptions) query() string {
 // watchSilence is how long a watch waits for data before it reconnects. It equals three heartbeat intervals.
 const watchSilence = 15 * time.Second
 
+// heartbeatOverdue is how long a watch waits for data before it probes its node.
+const heartbeatOverdue = 6 * time.Second
+
 var (
 	errWatchSilent = fmt.Errorf("%w: the node sent nothing for %v", ErrTimeout, watchSilence)
 	errBadEvent    = errors.New("the response is not a valid event stream")
@@ -93,11 +96,12 @@ func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, 
 		opts, started, stopped := opts, false, false
 		start := int(c.next.Add(1)-1) % len(c.nodes)
 		for attempt := 0; ; attempt++ {
-			n, wait := pick(c.nodes, start, attempt, time.Now())
+			n, wait := c.pick(c.nodes, start, attempt, time.Now())
 			if wait > 0 && !sleep.BeforeRetry(ctx, wait) {
 				<-ctx.Done()
 			}
-			f := c.watchAt(ctx, n, &opts, func(e Event) bool {
+			plan := failover{nodes: c.nodes, movable: started || c.mayMove(attempt), streamSilence: heartbeatOverdue}
+			f := c.watchAt(ctx, n, plan, &opts, func(e Event) bool {
 				if e.Kind == EventSynced {
 					start = (start + attempt) % len(c.nodes)
 					attempt = 0
@@ -114,19 +118,20 @@ func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, 
 				yield(Event{}, fmt.Errorf("watch %q: %w", opts.Key+opts.Prefix, finalError(ctx, f.err, false)))
 				return
 			}
-			n.recordFailure(time.Now(), f.after)
+			n.recordFailure(time.Now(), f)
 		}
 	}
 }
 
 // watchAt streams from one node until that fails, or until emit returns false.
-func (c *Client) watchAt(ctx context.Context, n *endpoint, opts *WatchOptions, emit func(Event) bool) *failure {
+func (c *Client) watchAt(ctx context.Context, n *endpoint, plan failover, opts *WatchOptions, emit func(Event) bool) *failure {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stall := time.AfterFunc(watchSilence, func() { cancel(errWatchSilent) })
 	defer stall.Stop()
 	connected := false
-	f := c.try(ctx, n, &request{method: http.MethodGet, path: "/v1/watch", query: opts.query(), stream: true}, func(resp *http.Response) error {
+	r := &request{method: http.MethodGet, path: "/v1/watch", query: opts.query(), stream: true, failover: plan}
+	f := c.try(ctx, n, r, func(resp *http.Response) error {
 		connected = true
 		if resp.Header.Get("Content-Type") != "text/event-stream" {
 			return errBadEvent

@@ -12,6 +12,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/logqueue"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -63,6 +64,7 @@ func (p *invocation) run(ctx context.Context, args []string) int {
 		}
 		return prepare(cmd, args)
 	}
+	ctx = nodehttp.WithPingFirst(ctx)
 	cmd, err := root.ExecuteContextC(context.WithValue(ctx, invocationKey{}, p))
 	return report(root.ErrOrStderr(), cmd, err)
 }

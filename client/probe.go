@@ -1,0 +1,113 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+)
+
+// pingTimeout limits a request for /livez.
+const pingTimeout = 10 * time.Second
+
+// ping requests /livez without the token, and returns the response's headers whatever its status.
+func (c *Client) ping(ctx context.Context, n *endpoint, plan failover) (http.Header, *failure) {
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(pingTimeout))
+	defer cancel()
+	var header http.Header
+	r := &request{method: http.MethodGet, path: "/livez", anonymous: true, failover: plan}
+	r.inspect = func(h http.Header) { header = h }
+	if f := c.try(ctx, n, r, func(*http.Response) error { return nil }); f != nil && !f.rejected {
+		return nil, f
+	}
+	return header, nil
+}
+
+// probeResult describes a probe that was answered.
+type probeResult struct {
+	ended time.Time
+	took  time.Duration
+}
+
+// prober pings nodes in the background. Only requests start probes, so an idle client needs no goroutines.
+// It is safe for concurrent use.
+type prober struct {
+	c *Client
+
+	mu      sync.Mutex           // guards running
+	running map[*endpoint]func() // Each function cancels a probe and waits for it.
+}
+
+// nextAvailable returns the first node from index start that is responsive and has not failed recently, or nil.
+// An unresponsive node gets a probe in place of its turn.
+func (p *prober) nextAvailable(nodes []*endpoint, start int, now time.Time) *endpoint {
+	for i := range nodes {
+		n := nodes[(start+i)%len(nodes)]
+		if n.avoidUntil.Load() > now.UnixNano() {
+			continue
+		}
+		if n.state.Load() == responsive {
+			return n
+		}
+		p.start(n)
+	}
+	return nil
+}
+
+// suspect makes requests avoid n until it answers, and probes it.
+func (p *prober) suspect(n *endpoint) {
+	n.state.CompareAndSwap(responsive, suspected)
+	p.start(n)
+}
+
+// start probes n, unless a probe of it is running.
+func (p *prober) start(n *endpoint) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.running[n] != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var probing sync.WaitGroup
+	p.running[n] = func() {
+		cancel()
+		probing.Wait()
+	}
+	probing.Go(func() {
+		defer cancel()
+		p.probe(ctx, n)
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.running, n)
+	})
+}
+
+func (p *prober) probe(ctx context.Context, n *endpoint) {
+	began := time.Now()
+	_, f := p.c.ping(ctx, n, failover{})
+	switch {
+	case f == nil:
+		n.lastProbe.Store(&probeResult{ended: time.Now(), took: time.Since(began)})
+	case !errors.As(f.err, new(net.Error)):
+		// A custom transport may refuse every probe, so leave the decision to requests.
+		n.state.Store(responsive)
+	case n.state.Load() != responsive:
+		n.state.CompareAndSwap(suspected, silent)
+		n.recordFailure(time.Now(), f)
+	}
+}
+
+// stop cancels the running probes and waits for them. Later requests can start new ones.
+func (p *prober) stop() {
+	p.mu.Lock()
+	running := maps.Clone(p.running)
+	p.mu.Unlock()
+	for _, stop := range running {
+		stop()
+	}
+}
