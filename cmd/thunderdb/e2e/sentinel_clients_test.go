@@ -34,11 +34,6 @@ func newFailoverClient(port string) *redis.Client {
 	})
 }
 
-func goRedisJobWriter() jobWriter {
-	db := newFailoverClient("26379")
-	return func(job string) error { return db.Set(context.Background(), "go:"+job, 1, 0).Err() }
-}
-
 func asynqJobWriter() jobWriter {
 	db := newFailoverClient("6379")
 	work := func(_ context.Context, task *asynq.Task) error { return recordJob("LEDGER", task.Type()) }
@@ -55,17 +50,21 @@ func asynqJobWriter() jobWriter {
 	}
 }
 
-// rueidisJobWriter connects on first use, because that can time out on a slow machine.
-func rueidisJobWriter() jobWriter {
-	token := os.Getenv("TOKEN")
+func rueidisSentinelJobWriter() jobWriter {
 	dialer := net.Dialer{Timeout: time.Second, KeepAlive: time.Second}
+	return rueidisJobWriter(rueidis.ClientOption{
+		InitAddress: sentinelAddrs("26379"), Dialer: dialer, ConnWriteTimeout: time.Second,
+		Sentinel: rueidis.SentinelOption{MasterSet: "mymaster", Password: sentinelToken, Dialer: dialer},
+	})
+}
+
+// rueidisJobWriter connects on first use, because that can time out on a slow machine.
+func rueidisJobWriter(options rueidis.ClientOption) jobWriter {
+	options.Password = sentinelToken
 	var db rueidis.Client
 	return func(job string) error {
 		if db == nil {
-			connected, err := rueidis.NewClient(rueidis.ClientOption{
-				InitAddress: sentinelAddrs("26379"), Password: token, Dialer: dialer, ConnWriteTimeout: time.Second,
-				Sentinel: rueidis.SentinelOption{MasterSet: "mymaster", Password: token, Dialer: dialer},
-			})
+			connected, err := rueidis.NewClient(options)
 			if err != nil {
 				return err
 			}
@@ -77,7 +76,7 @@ func rueidisJobWriter() jobWriter {
 
 // runSentinelClient does not return.
 func runSentinelClient(library string) {
-	write := map[string]func() jobWriter{"go-redis": goRedisJobWriter, "asynq": asynqJobWriter, "rueidis": rueidisJobWriter}[library]()
+	write := newJobWriter(library)
 	for n := 0; ; n++ {
 		job := fmt.Sprint("job-", n)
 		err := write(job)

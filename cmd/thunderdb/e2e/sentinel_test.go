@@ -171,20 +171,37 @@ type sentinelApp struct {
 	list         []string // the command that returns the names
 }
 
-// startSentinelApps starts the clients. Celery and asynq use the Redis ports as their Sentinels.
+// appSpec describes a sentinelApp.
+type appSpec struct {
+	name, list string
+	programs   [][]string // the producer, and any workers
+}
+
+// startSentinelApps starts the clients of sentinelSpecs.
 func startSentinelApps(l *lan, faults []string) (apps []*sentinelApp) {
+	hosts := []string{l.nodes[0].ip, l.nodes[1].ip, l.nodes[2].ip}
+	for _, spec := range sentinelSpecs(l.t, faults) {
+		apps = append(apps, spec.start(l.t, []string{"ip", "netns", "exec", l.hub()}, hosts))
+	}
+	return apps
+}
+
+func testExecutable(t *testing.T) string {
 	self, err := os.Executable()
 	if err != nil {
-		l.t.Fatal(err)
+		t.Fatal(err)
 	}
+	return self
+}
+
+// sentinelSpecs returns the Sentinel clients. Celery and asynq use the Redis ports as their Sentinels.
+func sentinelSpecs(t *testing.T, faults []string) []appSpec {
+	self := testExecutable(t)
 	php := []string{"php"}
 	if slices.Contains(faults, "pause") || slices.Contains(faults, "unplug") {
 		php = append(php, "-d", "default_socket_timeout=1") // PHP waits a minute for a silent node
 	}
-	for _, spec := range []struct {
-		name, list string
-		programs   [][]string
-	}{
+	return []appSpec{
 		{"redis-py", "keys py:*", [][]string{{debianPython, "redis_app.py"}}},
 		{"go-redis", "keys go:*", [][]string{{self}}},
 		{"rueidis", "keys rueidis:*", [][]string{{self}}},
@@ -193,30 +210,33 @@ func startSentinelApps(l *lan, faults []string) (apps []*sentinelApp) {
 		{"Sidekiq", "lrange queue:held 0 -1", [][]string{{"ruby", "sidekiq_app.rb"}, {"sidekiq", "-r", "./sidekiq_app.rb"}}},
 		{"Celery", "lrange celery-held 0 -1", [][]string{
 			{debianPython, "celery_app.py"},
-			{debianPython, "-m", "celery", "-A", "celery_app", "worker", "-c", "1"},
+			{debianPython, "-m", "celery", "-A", "celery_app", "worker", "-c", "1", "--without-mingle"},
 		}},
-	} {
-		dir := l.t.TempDir()
-		app := &sentinelApp{t: l.t, name: spec.name, acks: filepath.Join(dir, "acks"), list: strings.Fields(spec.list)}
-		write(l.t, app.acks, "")
-		if app.list[0] == "lrange" {
-			app.ledger = filepath.Join(dir, "ledger")
-			write(l.t, app.ledger, "")
-		}
-		log := filepath.Join(dir, "log")
-		l.t.Cleanup(func() {
-			if text := read(l.t, log); l.t.Failed() {
-				l.t.Logf("the end of %s's log:\n%s", app.name, text[max(0, len(text)-2500):])
-			}
-		})
-		for _, program := range spec.programs {
-			startProgram(l.t, append([]string{"ip", "netns", "exec", l.hub()}, program...), "testdata/sentinel", log, nil,
-				"SENTINELS="+l.nodes[0].ip+" "+l.nodes[1].ip+" "+l.nodes[2].ip, "TOKEN="+sentinelToken,
-				"ACKS="+app.acks, "LEDGER="+app.ledger, sentinelClientVar+"="+app.name)
-		}
-		apps = append(apps, app)
 	}
-	return apps
+}
+
+// start runs the programs until the test ends. inside begins their command lines.
+func (spec appSpec) start(t *testing.T, inside, hosts []string) *sentinelApp {
+	dir := t.TempDir()
+	app := &sentinelApp{t: t, name: spec.name, acks: filepath.Join(dir, "acks"), list: strings.Fields(spec.list)}
+	write(t, app.acks, "")
+	isQueue := strings.HasPrefix(spec.list, "lrange") || len(spec.programs) > 1
+	if isQueue {
+		app.ledger = filepath.Join(dir, "ledger")
+		write(t, app.ledger, "")
+	}
+	log := filepath.Join(dir, "log")
+	t.Cleanup(func() {
+		if text := read(t, log); t.Failed() {
+			t.Logf("the end of %s's log:\n%s", app.name, text[max(0, len(text)-2500):])
+		}
+	})
+	for _, program := range spec.programs {
+		startProgram(t, slices.Concat(inside, program), "testdata/sentinel", log, nil,
+			"SENTINELS="+strings.Join(hosts, " "), "TOKEN="+sentinelToken,
+			"ACKS="+app.acks, "LEDGER="+app.ledger, sentinelClientVar+"="+app.name)
+	}
+	return app
 }
 
 var jobLine = regexp.MustCompile(`(job-\d+) (\d+)\n`)

@@ -3,7 +3,8 @@ from celery import Celery, bootsteps
 from common import HOSTS, TOKEN, produce, record
 
 url = ";".join(f"sentinel://:{TOKEN}@{host}:6379/0" for host in HOSTS)
-options = {"master_name": "mymaster", "socket_timeout": 1, "sentinel_kwargs": {"password": TOKEN, "socket_timeout": 0.3}}
+sentinel = {"password": TOKEN, "socket_connect_timeout": 0.1, "socket_timeout": 0.3}
+options = {"master_name": "mymaster", "socket_timeout": 1, "sentinel_kwargs": sentinel}
 app = Celery("celery_app", broker=url, broker_transport_options=options)
 
 
