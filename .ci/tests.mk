@@ -107,8 +107,8 @@ release-binaries: # builds the releases in the changelog, unless they are cached
 
 # These accept no timeout of a client or a node. Beside other tests or a compiler, they would measure the machine.
 HEAVY = TestHeavyClientsHarmNobody
-RUN_ALONE = $(HEAVY)|TestCountsExactlyThroughFailures
-heavy: tools # heavy clients on small nodes, and counters through failures, one test at a time
+RUN_ALONE = $(HEAVY)|TestCountsExactlyThroughFailures|TestFailoverRecipes
+heavy: tools # heavy clients on small nodes, and counters and clients through failures, one test at a time
 	$(GOTEST) -count 1 -run '$(RUN_ALONE)' $(E2E)
 
 ## The stages of check and check-all
