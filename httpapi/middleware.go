@@ -103,7 +103,7 @@ func (s *Server) serve(w *response, r *http.Request) error {
 		s.service.AwaitStartup(r.Context())
 	}
 	err = do.handle(w, r)
-	if do.needs == auth.Admin {
+	if writes && do.needs == auth.Admin {
 		s.logAdminRequest(w.grant, r, err)
 	}
 	return err
@@ -136,6 +136,9 @@ func (s *Server) authorize(to *route, r *http.Request) (*auth.Grant, error) {
 	scheme, token, _ := strings.Cut(given, " ")
 	if !strings.EqualFold(scheme, "Bearer") {
 		token = ""
+	}
+	if token == "" && to.prefix == profilePrefix { // go tool pprof can send a token only as the password in a URL.
+		_, token, _ = r.BasicAuth()
 	}
 	if found := auth.Authenticate(s.accepts, s.clients, token); found != nil {
 		return found, nil

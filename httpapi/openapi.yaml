@@ -617,6 +617,31 @@ paths:
       responses:
         "200": {description: The text format of Prometheus, content: {text/plain: {schema: {type: string}}}}
         default: {$ref: "#/components/responses/problem"}
+  /debug/pprof/:
+    get:
+      operationId: listProfiles
+      tags: [health]
+      summary: List the Go profiles
+      description: Needs admin.
+      responses:
+        "200": {description: One line for each profile, content: {text/plain: {schema: {type: string}}}}
+        default: {$ref: "#/components/responses/problem"}
+  /debug/pprof/{profile}:
+    get:
+      operationId: getProfile
+      tags: [health]
+      summary: Get a Go profile of this node's process
+      description: Needs admin. A parameter that the profile does not take gets 400, and a second recording of the same kind 409.
+      parameters:
+        - {name: profile, in: path, required: true, schema: {type: string, enum: [profile, trace, goroutine, heap, allocs]}}
+        - {name: seconds, in: query, description: The duration of profile (30) or trace (1), schema: {type: integer, minimum: 1, maximum: 120}}
+        - {name: debug, in: query, description: "1 or 2 for goroutine, heap or allocs as text", schema: {type: integer, minimum: 0, maximum: 2}}
+        - {name: gc, in: query, description: Collect garbage before heap or allocs, schema: {type: boolean}}
+      responses:
+        "200":
+          description: The profile
+          content: {application/octet-stream: {schema: {type: string, format: binary}}, text/plain: {schema: {type: string}}}
+        default: {$ref: "#/components/responses/problem"}
 
   /:
     get:

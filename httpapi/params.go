@@ -74,6 +74,20 @@ func parseQuery(u *url.URL) (url.Values, error) {
 	return query, nil
 }
 
+// parseStrictQuery returns a URL's query parameters, and rejects those that are unknown or repeated.
+func parseStrictQuery(u *url.URL, known ...string) (url.Values, error) {
+	query, err := parseQuery(u)
+	if err != nil {
+		return nil, err
+	}
+	for name, values := range query {
+		if !slices.Contains(known, name) || len(values) > 1 {
+			return nil, invalid("unknown or repeated parameter %q: want %s", name, strings.Join(known, ", "))
+		}
+	}
+	return query, nil
+}
+
 // parseSwitch parses a boolean parameter, which defaults to false.
 func parseSwitch(query url.Values, name string) (bool, error) {
 	if !query.Has(name) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/profile"
 	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
@@ -94,11 +95,10 @@ func (s *Server) problem(r *http.Request, f failure) client.Problem {
 			break
 		}
 	}
-	if errors.Is(f.err, feature.ErrDisabled) { // The default title would wrongly blame the store.
-		p.Title = feature.ErrDisabled.Error()
-	}
-	if errors.Is(f.err, service.ErrFailed) {
-		p.Title = service.ErrFailed.Error()
+	for _, err := range []error{feature.ErrDisabled, service.ErrFailed, profile.ErrInProgress} {
+		if errors.Is(f.err, err) { // The title of its code names another cause.
+			p.Title = err.Error()
+		}
 	}
 	p.Detail = withoutTitle(p.Detail, p.Title)
 	p.Key, p.KeyB64 = textOrBytes(f.key)

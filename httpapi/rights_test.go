@@ -88,6 +88,7 @@ func TestRights(t *testing.T) {
 		"GET /v1/cluster/layout/{name}": all, "POST /v1/cluster/layout/{name}": "admin", "GET /v1/cluster/plan": all, "HEAD /v1/cluster/plan": all,
 		"GET /v1/imports": "", "POST /v1/imports": "", // need both read and write, as an import does
 		"GET /metrics": all, "HEAD /metrics": all, "POST /v1/cluster/cancel": "admin",
+		"GET /debug/pprof/": "admin", "GET /debug/pprof/{profile}": "admin",
 		"GET /get/{key}": "read", "HEAD /get/{key}": "read", "POST /put": "write", "DELETE /delete/{key}": "write",
 		"POST /batch": "write", "GET /snapshot": "read", "GET /ping": all, "HEAD /ping": all, "OPTIONS /ping": all,
 	}
@@ -245,7 +246,7 @@ func TestActsAreLogged(t *testing.T) {
 		for by, shown := range map[string]string{"client=ops": tokenOf("ops"), `client="cluster token"`: clusterToken} {
 			log.Reset()
 			ask(s, method, path, "", "Authorization: Bearer "+shown)
-			want := rt.methods[method].needs == auth.Admin
+			want := rt.methods[method].needs == auth.Admin && method != http.MethodGet
 			said := log.String()
 			if got := strings.Contains(said, by+" remote=192.0.2.1:1234 method="+method); got != want || strings.Contains(said, shown) {
 				t.Errorf("%s %s is logged as %q", method, path, said)

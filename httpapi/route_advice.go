@@ -58,6 +58,7 @@ func similarRoute(routes []route, path string) *route {
 		"health": "readyz", "healthz": "readyz", "ready": "readyz",
 		"status": "cluster", "members": "cluster", "nodes": "cluster",
 		"leave": "cluster/leave", "import": "bulk", "list": "keys", "ui": "", "console": "",
+		"debug/pprof": "debug/pprof/",
 	}
 	path = strings.ToLower(strings.TrimRight(path, "/"))
 	if synonym, ok := synonyms[path]; ok {

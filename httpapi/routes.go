@@ -125,6 +125,8 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: "/readyz", methods: probe(s.ready), public: true, urgent: true},
 		{path: "/startupz", methods: probe(s.started), public: true, urgent: true},
 		{path: "/metrics", methods: get(auth.Metrics, serveMetrics(registry)), urgent: true},
+		{path: profilePrefix, methods: methods{http.MethodGet: read(auth.Admin, profiles{s}.index)}, urgent: true},
+		{path: profilePrefix + "{profile}", methods: methods{http.MethodGet: read(auth.Admin, profiles{s}.serve)}, urgent: true},
 
 		{path: "/get/{key}", methods: get(auth.Read, s.legacyGet)},
 		{path: "/put", methods: post(auth.Write, s.legacyPut, "r", "w", "consistency"), checksKeys: true},

@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -42,15 +41,9 @@ var eventBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, e
 // parseWatch parses the options of GET /v1/watch. It rejects unknown parameters, because ignoring a misspelled one
 // could watch all keys.
 func parseWatch(r *http.Request) (opts client.WatchOptions, err error) {
-	query, err := parseQuery(r.URL)
+	query, err := parseStrictQuery(r.URL, "key", "prefix", "initial", "cursor", "values", "scan", "db")
 	if err != nil {
 		return opts, err
-	}
-	known := []string{"key", "prefix", "initial", "cursor", "values", "scan", "db"}
-	for name, values := range query {
-		if !slices.Contains(known, name) || len(values) > 1 {
-			return opts, invalid("unknown or repeated parameter %q: want %s", name, strings.Join(known, ", "))
-		}
 	}
 	// A browser reconnects with the original URL, so Last-Event-ID overrides the cursor parameter.
 	opts = client.WatchOptions{Key: query.Get("key"), Prefix: query.Get("prefix"), Cursor: cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("cursor"))}

@@ -168,11 +168,12 @@ var neverLarge = map[string]string{
 		POST /v1/cluster/recover, POST /v1/cluster/forget/{name}, POST /v1/cluster/replicas/{n}, POST /v1/cluster/layout/{name}`,
 	"its reply comes from a table of a fixed size": `info, config|get, command|list, slowlog|get, latency|latest, latency|history,
 		latency|doctor, latency|histogram, GET /metrics, GET /v1/top, GET /v1/slowlog, GET /v1/ring, GET /, GET /console/{file},
-		GET /v1/openapi.yaml, GET /v1/imports, POST /v1/imports`,
+		GET /v1/openapi.yaml, GET /v1/imports, POST /v1/imports, GET /debug/pprof/`,
 	"its reply has a few fields for each member": `sentinel|get-master-addr-by-name, sentinel|master, sentinel|masters,
 		sentinel|get-primary-addr-by-name, sentinel|primary, sentinel|primaries,
 		sentinel|replicas, sentinel|slaves, sentinel|sentinels, POST /v1/cluster/cancel, GET /v1/cluster, GET /v1/cluster/replicas/{n},
 		GET /v1/cluster/layout/{name}, GET /v1/cluster/plan`,
 	"its reply has one line for each connection, and those are limited": "client|list",
+	"its reply holds no values, and must not wait for memory":           "GET /debug/pprof/{profile}",
 	"its reply has a few fields for each master":                        "cluster|slots, cluster|shards, cluster|nodes",
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/profile"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
@@ -59,6 +60,7 @@ var rules = []rule{
 	{err: node.ErrLastMember, class: client.ErrLastMember},
 	{err: node.ErrNotCancellable, class: client.ErrNotCancellable},
 	{err: node.ErrBusy, class: client.ErrBusy},
+	{err: profile.ErrInProgress, class: client.ErrBusy},
 	{err: node.ErrBlocked, class: client.ErrBlocked},
 	{err: node.ErrBadCursor, class: client.ErrBadRequest},
 	{err: node.ErrSince, class: client.ErrSince},

@@ -17,7 +17,7 @@ const quietConnections = 8
 var (
 	probeMethods = []string{"GET", "HEAD", "OPTIONS"}
 	// A test in package httpapi checks that probePaths covers its urgent routes.
-	probePaths = []string{"/livez", "/readyz", "/startupz", "/ping", "/metrics", "/v1/cluster", "/v1/top", "/v1/slowlog"}
+	probePaths = []string{"/livez", "/readyz", "/startupz", "/ping", "/metrics", "/v1/cluster", "/v1/top", "/v1/slowlog", "/debug/pprof/"}
 	pings      = []string{"PING", "ping", "*1\r\n$4\r\nPING", "*1\r\n$4\r\nping"}
 )
 
