@@ -45,7 +45,7 @@ func (i *instance) registerMetrics(registry *prometheus.Registry) {
 // other and cheap to collect.
 type metrics struct {
 	descs   []metric
-	collect func() ([]float64, error) // returns one value per metric, or NaN to omit that metric
+	collect func() ([]float64, error) // returns one value per metric, with NaN to omit one, or nil to omit all
 }
 
 type metric struct {
@@ -75,9 +75,9 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.NewInvalidMetric(m.descs[0].Desc, err)
 		return
 	}
-	for i, one := range m.descs {
-		if !math.IsNaN(values[i]) {
-			to <- prometheus.MustNewConstMetric(one.Desc, one.kind, values[i])
+	for i, value := range values {
+		if !math.IsNaN(value) {
+			to <- prometheus.MustNewConstMetric(m.descs[i].Desc, m.descs[i].kind, value)
 		}
 	}
 }
@@ -187,8 +187,10 @@ func transactionMetrics(stats func() txn.Stats) *metrics {
 		counter("thunderdb_txn_background_total", "Requests that this node has run in the background as an executor, because they were long."),
 		counter("thunderdb_txn_moves_total", "Requests of this node's clients that one journal has sent on to another."),
 		counter("thunderdb_txn_handoffs_total", "Keys and large collections that this node's executors have handed to another journal."),
-		counter("thunderdb_txn_busy_seconds_total", "Time that this node's executors have spent running and committing batches."),
+		counter("thunderdb_txn_busy_seconds_total", "Time that this node's executors have spent on batches or long requests, summed over the executors."),
+		counter("thunderdb_txn_background_seconds_total", "Time in which this node has run at least one long request in the background."),
 		counter("thunderdb_txn_wait_seconds_total", "Time that requests have waited at this node for their batch to start."),
+		counter("thunderdb_txn_client_wait_seconds_total", "Time that this node's clients have waited for any executor, including in this node's queue."),
 		gauge("thunderdb_txn_claimed_keys", "Keys that this node's executors hold."),
 		gauge("thunderdb_txn_journal_bytes", "Size of the journals of this node's executors."),
 		gauge("thunderdb_txn_blocked_requests", "Blocking commands of this node's clients that are waiting for a key."),
@@ -198,7 +200,8 @@ func transactionMetrics(stats func() txn.Stats) *metrics {
 		return []float64{
 			oneIf(s.Executor), float64(len(s.Journals)), float64(s.Takeovers), float64(s.Requests), float64(s.Commits), float64(s.Retries),
 			float64(s.Background), float64(s.Moves), float64(s.Handoffs),
-			s.Busy.Seconds(), s.Waited.Seconds(), float64(s.Claims), float64(s.JournalBytes), float64(s.Blocked), float64(s.BlockedKeys),
+			s.Busy.Seconds(), s.LongRunning.Seconds(), s.Waited.Seconds(), s.ClientWaited.Seconds(),
+			float64(s.Claims), float64(s.JournalBytes), float64(s.Blocked), float64(s.BlockedKeys),
 		}, nil
 	}}
 }

@@ -129,18 +129,20 @@ func (m *Monitor) Load() *health.Load {
 	m.mu.Lock()
 	first, seconds := m.window(&now)
 	executor, memory := labelled(weights(m.previous.executor, m.current.executor)), labelled(weights(m.previous.memory, m.current.memory))
-	waiters, executing := 0, int64(0)
+	waiters := 0
 	for _, r := range m.readings[1:] {
-		waiters, executing = waiters+r.memoryWaiters, executing+min(1, r.transactions.Executing)
+		waiters += r.memoryWaiters
 	}
 	m.mu.Unlock()
 	// A short burst on a node that has just started is not sustained load.
 	seconds = max(seconds, periodSeconds)
 	load := &health.Load{ExecutorCommands: map[string]float64{}, MemoryCommands: map[string]float64{}, MemoryWaiters: float64(waiters) / seconds}
 	if t, before := &now.transactions, &first.transactions; t.Executor {
-		load.Executor, load.ExecutorBusy = true, min(1, ((t.Busy-before.Busy).Seconds()+float64(executing))/seconds)
+		load.Executor = true
+		load.ExecutorBusy = min(1, (t.Busy-before.Busy).Seconds()/seconds)
 		load.ExecutorWait = (t.Waited - before.Waited) / time.Duration(max(1, t.Requests-before.Requests))
-		load.ExecutorRunning, load.LongRunning = (t.Running-before.Running).Seconds()/seconds, float64(executing)/seconds
+		load.ExecutorRunning = (t.Running - before.Running).Seconds() / seconds
+		load.LongRunning = (t.LongRunning - before.LongRunning).Seconds() / seconds
 	}
 	flying := map[string]int64{}
 	m.eachFlight(func(r *Request, age time.Duration, blocked bool) {

@@ -352,7 +352,10 @@ func TestSaturatedExecutorNamesTheCommandsOfAllNodes(t *testing.T) {
 }
 
 func TestUnfinishedScriptSaturatesTheExecutor(t *testing.T) {
-	simulate(t, func(s *Sources) { s.Transactions = func() txn.Stats { return txn.Stats{Executor: true, Executing: 1} } }, func(_ *testing.T, c *cluster) {
+	simulate(t, func(s *Sources) {
+		began := time.Now()
+		s.Transactions = func() txn.Stats { return txn.Stats{Executor: true, LongRunning: time.Since(began)} }
+	}, func(_ *testing.T, c *cluster) {
 		c.a.Depart(new(Flight), request("eval", "k", "abc"))
 		pass(4 * time.Second)
 		c.wantFindings("slow_command: script abc", "executor: on b is saturated; in progress for long: script abc")

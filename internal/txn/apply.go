@@ -25,6 +25,7 @@ func (b *batch) apply(ctx context.Context) {
 
 	unasked := pushes{}
 	var handoffs []*outcome
+	requests := b.extraParts
 	var waited time.Duration
 	atReplicas := max(0, time.Since(b.opened)-b.running)
 	for i := range b.outcomes {
@@ -41,6 +42,7 @@ func (b *batch) apply(ctx context.Context) {
 			stepOf(r).run.times.Spend(work.Times{Running: o.request.Times.Running, Replicas: atReplicas})
 			continue
 		}
+		requests++
 		if r.Session.TakesTimes() {
 			o.result.Times = o.request.Times
 			o.result.Times.Replicas += atReplicas
@@ -63,7 +65,7 @@ func (b *batch) apply(ctx context.Context) {
 		e.helpers.Go(func() { e.at.push(ctx, member, s.ID, reply) }) // if this fails, the next heartbeat gets them
 	}
 	b.l.stats.waited.Add(int64(waited))
-	b.l.stats.requests.Add(int64(len(b.outcomes) + b.extraParts))
+	b.l.stats.requests.Add(int64(requests))
 	e.at.gauges.blockedKeys.Store(int64(e.sessions.CountAwaited()))
 }
 

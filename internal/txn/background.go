@@ -321,9 +321,11 @@ func (g *background) idle(f func() error) (err error) {
 func (g *background) timedExecute() (*Tx, Answer) {
 	l := g.e.l
 	began := time.Now()
-	l.stats.executing.Add(1)
+	g.e.at.busy.start()
+	defer g.e.at.busy.stop()
+	l.stats.longRunning.start()
+	defer l.stats.longRunning.stop()
 	tx, answer := g.execute()
-	l.stats.executing.Add(-1)
 	g.lockedUntil = time.Time{}
 	g.took = time.Since(began)
 	g.running += g.took

@@ -102,6 +102,8 @@ func (e *executor) runBatch(ctx context.Context) error {
 // complete makes attempts until one succeeds.
 func (b *batch) complete(ctx context.Context) error {
 	e := b.e
+	e.at.busy.start()
+	defer e.at.busy.stop()
 	for attempts := 1; ; attempts++ {
 		succeeded, err := b.try(ctx)
 		if succeeded {
@@ -121,7 +123,6 @@ func (b *batch) complete(ctx context.Context) error {
 	if len(b.outcomes) > 0 { // A periodic recheck must not end the wait for the origins of the batch before it.
 		e.linger.Start(int(e.submitted.Load()), b.lingerAfter(took))
 	}
-	b.l.stats.busy.Add(int64(took))
 	b.l.stats.running.Add(int64(b.running))
 	return nil
 }

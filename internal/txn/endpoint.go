@@ -19,6 +19,8 @@ type endpoint struct {
 	number claim.Journal
 	origin *origin.Origin
 	gauges gauges
+	// busy runs while this node has a batch or a background program of the journal in progress.
+	busy stopwatch
 
 	// current is this node's executor, or nil.
 	current atomic.Pointer[executor]

@@ -21,11 +21,13 @@ type Stats struct {
 	Requests, Commits, Retries, Takeovers int64
 	// Background counts the requests that were too long for a batch, and Runs all runs of programs in batches.
 	Background, Runs int64
-	// Busy is the time spent on batches, and Waited the time for which requests have waited for theirs to start.
-	// Running is the part of Busy in which programs have run.
-	Busy, Waited, Running time.Duration
-	// Executing counts the programs that are running in the background now.
-	Executing int64
+	// Busy sums the time in which each executor has had a batch or a background program in progress.
+	Busy time.Duration
+	// Waited is the time for which requests have waited for their batch to start. Most wait at their origin
+	// instead, which sends one frame at a time. ClientWaited includes that, for this node's requests to any executor.
+	Waited, ClientWaited time.Duration
+	// Running is the time that programs have run in batches, and LongRunning the time in which any ran in the background.
+	Running, LongRunning time.Duration
 	// Claims and JournalBytes are zero unless the node is an executor.
 	Claims, JournalBytes int64
 	// Blocked counts this node's requests that wait for a key, and BlockedKeys the keys for which any
@@ -36,10 +38,11 @@ type Stats struct {
 // counters are the sums of all executors that the node has run.
 type counters struct {
 	requests, commits, retries, takeovers atomic.Int64
-	background, runs, executing, handoffs atomic.Int64
+	background, runs, handoffs            atomic.Int64
 	perKey                                atomic.Int64
 	// These are durations.
-	busy, waited, running atomic.Int64
+	waited, running atomic.Int64
+	longRunning     stopwatch
 }
 
 // gauges describe an endpoint's present executor.
@@ -58,26 +61,27 @@ func (l *Layer) Stats() Stats {
 	}
 	c := &l.stats
 	s := Stats{
-		Moves:      l.client.Moves(),
-		Handoffs:   c.handoffs.Load(),
-		PerKey:     c.perKey.Load(),
-		Requests:   c.requests.Load(),
-		Commits:    c.commits.Load(),
-		Retries:    c.retries.Load(),
-		Takeovers:  c.takeovers.Load(),
-		Background: c.background.Load(),
-		Runs:       c.runs.Load(),
-		Busy:       time.Duration(c.busy.Load()),
-		Waited:     time.Duration(c.waited.Load()),
-		Running:    time.Duration(c.running.Load()),
-		Executing:  c.executing.Load(),
-		Blocked:    l.client.Blocked(),
+		Moves:        l.client.Moves(),
+		Handoffs:     c.handoffs.Load(),
+		PerKey:       c.perKey.Load(),
+		Requests:     c.requests.Load(),
+		Commits:      c.commits.Load(),
+		Retries:      c.retries.Load(),
+		Takeovers:    c.takeovers.Load(),
+		Background:   c.background.Load(),
+		Runs:         c.runs.Load(),
+		Waited:       time.Duration(c.waited.Load()),
+		ClientWaited: l.client.Waited(),
+		Running:      time.Duration(c.running.Load()),
+		LongRunning:  c.longRunning.elapsed(),
+		Blocked:      l.client.Blocked(),
 	}
 	for at := range l.endpoints.all() {
 		if at.current.Load() != nil {
 			s.Executor = true
 			s.Journals = append(s.Journals, at.number)
 		}
+		s.Busy += at.busy.elapsed()
 		s.Claims += at.gauges.claims.Load()
 		s.JournalBytes += at.gauges.journalBytes.Load()
 		s.BlockedKeys += at.gauges.blockedKeys.Load()

@@ -129,6 +129,7 @@ func (c *Call) Wait(ctx context.Context, caller Waiter) (format.Answer, error) {
 		r = c.awaitUnblocked(caller)
 	}
 	c.times.Executor = max(0, took-c.times.Total())
+	c.client.waited.Add(int64(c.times.Executor))
 	work.HolderOf(ctx).SpendAtExecutor(c.times)
 	if r.Lease != nil {
 		work.HolderOf(ctx).Keep(r.Lease)

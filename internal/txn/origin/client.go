@@ -80,10 +80,14 @@ type Client struct {
 	origins [claim.Journals]atomic.Pointer[Origin]
 
 	blocked, moves atomic.Int64
+	waited         atomic.Int64 // a duration
 }
 
 // Blocked counts the requests that are waiting for a key.
 func (c *Client) Blocked() int64 { return c.blocked.Load() }
+
+// Waited sums the time that requests have waited for executors, without the time for which they were blocked.
+func (c *Client) Waited() time.Duration { return time.Duration(c.waited.Load()) }
 
 // Moves counts the requests that were sent on to another journal.
 func (c *Client) Moves() int64 { return c.moves.Load() }
