@@ -36,6 +36,9 @@ func (i *instance) registerMetrics(registry *prometheus.Registry) {
 	if store, ok := damage.Of(i.store).(readCounter); ok {
 		registry.MustRegister(readMetrics(store)...)
 	}
+	if store, ok := damage.Of(i.store).(diskReporter); ok {
+		registry.MustRegister(diskMetrics(store.DiskStats))
+	}
 	if i.servesRedis() {
 		registry.MustRegister(i.process.Redis)
 	}

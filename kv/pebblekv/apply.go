@@ -306,6 +306,7 @@ func (w *work) passGate(places []place) []place {
 func (w *work) held() (*head, error) {
 	key := w.key[entryHeader:]
 	if cached, found := w.cached.head(key, &w.row); found {
+		w.cached.lookups.hits.Add(1)
 		w.old = cached
 		w.old.Value = nil
 		return &w.old, nil

@@ -25,6 +25,8 @@ type entryCache struct {
 	heads *keytable.Table
 	rows  *rowCache
 	stale *atomic.Pointer[stalePartitions] // the partitions whose cached entries are invalid, or nil
+
+	lookups *lookupCounts
 }
 
 // shortValue is the size in bytes of the longest value that entryCache.heads stores.

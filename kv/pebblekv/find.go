@@ -7,6 +7,8 @@ import "github.com/cockroachdb/pebble/v2"
 func (w *work) reading(do func() error) error {
 	defer func() {
 		if w.before != nil {
+			stats := w.before.Stats().InternalStats
+			w.cached.lookups.writerMissBytes.Add(int64(stats.BlockBytes - stats.BlockBytesInCache))
 			w.meter.prompt.finish(w.before)
 			w.before = nil
 		}
@@ -25,6 +27,7 @@ func (w *work) find() (data []byte, found bool, err error) {
 			return nil, false, err
 		}
 	}
+	w.cached.lookups.misses.Add(1)
 	if !w.before.SeekPrefixGE(w.key) {
 		return nil, false, w.before.Error()
 	}

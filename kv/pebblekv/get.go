@@ -72,6 +72,9 @@ func (e *engine) cachedHead(key []byte, withValue bool, buffer *[maxRow]byte) (c
 	} else {
 		cached, found = e.cached.head(key, buffer)
 	}
+	if found {
+		e.cached.lookups.hits.Add(1)
+	}
 	return cached, found && e.trusted() == nil
 }
 
@@ -87,6 +90,7 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 		return kv.Entry{}, err
 	}
 	if cached, found := e.cached.entry(key, &room.row); found {
+		e.cached.lookups.hits.Add(1)
 		return e.copyOut(cached.Entry, dst)
 	}
 	expected := e.largeReads.Expected(key)
@@ -95,6 +99,7 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	}
 	defer e.largeReads.Leave(expected)
 	room.key = appendEntryKey(room.key[:0], kv.Partition(key, e.partitions), key)
+	e.cached.lookups.misses.Add(1)
 	data, closer, err := e.db.Get(room.key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return kv.Entry{}, cmp.Or(e.trusted(), kv.ErrNotFound)

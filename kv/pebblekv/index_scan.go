@@ -207,6 +207,7 @@ func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, us
 		return err
 	}
 	defer e.largeReads.Leave(expected)
+	e.cached.lookups.misses.Add(1)
 	data, closer, err := e.db.Get(stored)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return cmp.Or(e.gate.Check(ctx, partition), e.trusted()) // A damaged partition is closed before it is emptied.

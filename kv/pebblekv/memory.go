@@ -47,6 +47,8 @@ func (m *cacheMemory) newEntryCache(hashMask uint64) entryCache {
 		heads: keytable.New(keytable.Config{MaxBytes: size, Hash: hash, Resized: m.borrow}),
 		rows:  newRowCache(size/rowShare, rowsAllocated),
 		stale: new(atomic.Pointer[stalePartitions]),
+
+		lookups: new(lookupCounts),
 	}
 }
 

@@ -1,0 +1,45 @@
+package pebblekv
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/diskstats"
+)
+
+// getCategory is the name under which Pebble counts the blocks that DB.Get reads.
+const getCategory = "pebble-get"
+
+// lookupCounts counts an engine's lookups of single keys.
+type lookupCounts struct {
+	// A miss counts when Pebble is asked, because one read may try the entry cache several times.
+	hits, misses atomic.Int64
+	// writerMissBytes is what writers have read from files to find the entries that they replace.
+	writerMissBytes atomic.Int64
+}
+
+// DiskStats returns figures for the node's metrics. It may block while the disk hangs.
+func (c control) DiskStats() (report diskstats.Report, err error) {
+	err = c.readOnce(context.Background(), func(e *engine) error {
+		report = e.diskStats()
+		return nil
+	})
+	return report, err
+}
+
+func (e *engine) diskStats() diskstats.Report {
+	m := e.db.Metrics()
+	report := diskstats.Report{
+		EntryHits:         e.cached.lookups.hits.Load(),
+		EntryMisses:       e.cached.lookups.misses.Load(),
+		BlockMissBytes:    e.cached.lookups.writerMissBytes.Load(),
+		CompactionDebt:    int64(m.Compact.EstimatedDebt),
+		ReadAmplification: m.ReadAmp(),
+	}
+	for _, reads := range m.CategoryStats {
+		if reads.Category.String() == getCategory {
+			report.BlockMissBytes += int64(reads.CategoryStats.BlockBytes - reads.CategoryStats.BlockBytesInCache)
+		}
+	}
+	return report
+}
