@@ -143,7 +143,7 @@ func TestPromtool(t *testing.T) {
 	var board struct {
 		Panels []struct {
 			Title   string
-			Targets []struct{ Expr string }
+			Targets []struct{ Expr, Interval string }
 		}
 	}
 	if err := json.Unmarshal(text, &board); err != nil {
@@ -157,6 +157,9 @@ func TestPromtool(t *testing.T) {
 	var asked []rule
 	for _, panel := range board.Panels {
 		for i, target := range panel.Targets {
+			if strings.Contains(target.Expr, "$__rate_interval") && target.Interval != "$scrape" {
+				t.Errorf("a rate in the panel %q lacks the interval $scrape, so it is empty with one scrape a minute", panel.Title)
+			}
 			asked = append(asked, rule{"asked", strings.ReplaceAll(target.Expr, "$__rate_interval", "5m"),
 				map[string]string{"panel": fmt.Sprint(panel.Title, i)}})
 		}

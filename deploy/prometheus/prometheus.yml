@@ -4,6 +4,7 @@ rule_files: [thunderdb.rules.yml]
 
 scrape_configs:
   - job_name: thunderdb
+    scrape_interval: 15s
     static_configs:
       - targets: ["10.0.0.1:8080", "10.0.0.2:8080", "10.0.0.3:8080"]
     # If the cluster requires a token, use one with only the "metrics" permission.

@@ -198,25 +198,30 @@ groups:
 
       - alert: ThunderDBSlow
         expr: |
-          histogram_quantile(0.99, sum by (job, method, le) (
-            rate(thunderdb_http_request_duration_seconds_bucket{route="/v1/kv/{key}"}[5m]))) > 0.5
+          histogram_quantile(0.99, sum by (job, method, route, le) (
+            rate(thunderdb_http_request_duration_seconds_bucket{route=~"/v1/(kv/.*|txn|command)"}[5m]))) > 0.5
           or histogram_quantile(0.99, sum by (job, command, le) (
-            rate(thunderdb_redis_command_duration_seconds_bucket{command=~"get|set|del|incr"}[5m]))) > 0.5
+            rate(thunderdb_redis_command_duration_seconds_bucket{command=~"get|set|del|incr|exec|eval|evalsha"}[5m]))) > 0.5
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The p99 latency of {{ $labels.method }}{{ $labels.command }} at {{ $labels.job }} is {{ $value | humanizeDuration }}.
-          description: The dashboard shows which node is slow. Check its disk latency and CPU contention.
+          summary: The p99 latency of {{ or $labels.command (print $labels.method " " $labels.route) }} at {{ $labels.job }} is {{ $value | humanizeDuration }}.
+          description: The dashboard shows which node, store or executor is slow, and `thunderdb top` names the likely cause.
 
       # A busy executor is not enough: under load it commits larger batches, and requests need not wait long.
+      # They wait at the executor or at their clients' nodes. Long requests do neither: they run beside the batches.
       - alert: ThunderDBExecutorSaturated
         expr: |
           rate(thunderdb_txn_wait_seconds_total[5m]) / rate(thunderdb_txn_requests_total[5m]) > 0.05
             and rate(thunderdb_txn_busy_seconds_total[5m]) > 0.9
+          or rate(thunderdb_txn_busy_seconds_total[5m]) > 0.9
+            and on (job) sum by (job) (rate(thunderdb_txn_client_wait_seconds_total[5m]))
+              / sum by (job) (rate(thunderdb_txn_requests_total[5m])) > 0.05
+          or rate(thunderdb_txn_background_seconds_total[5m]) > 0.6
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Transactions wait {{ $value | humanizeDuration }} on average for the executor on {{ $labels.instance }}.
+          summary: A transaction executor on {{ $labels.instance }} is saturated.
           description: "`thunderdb top` names the commands and scripts that keep it busy. Hash tags or separate databases spread independent keys over the nodes."
 
       # In a rolling restart each node takes over a few times, whatever the size of the cluster.

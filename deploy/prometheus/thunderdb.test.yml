@@ -57,6 +57,9 @@ tests:
       - {series: 'thunderdb_http_request_duration_seconds_bucket{job="slow", route="/v1/kv/{key}", method="PUT", le="0.3"}', values: 0+90x240}
       - {series: 'thunderdb_http_request_duration_seconds_bucket{job="slow", route="/v1/kv/{key}", method="PUT", le="1"}', values: 0+100x240}
       - {series: 'thunderdb_http_request_duration_seconds_bucket{job="slow", route="/v1/kv/{key}", method="PUT", le="+Inf"}', values: 0+100x240}
+      - {series: 'thunderdb_http_request_duration_seconds_bucket{job="slow-txn", route="/v1/txn", method="POST", le="0.3"}', values: 0+90x240}
+      - {series: 'thunderdb_http_request_duration_seconds_bucket{job="slow-txn", route="/v1/txn", method="POST", le="1"}', values: 0+100x240}
+      - {series: 'thunderdb_http_request_duration_seconds_bucket{job="slow-txn", route="/v1/txn", method="POST", le="+Inf"}', values: 0+100x240}
       - {series: 'thunderdb_redis_command_duration_seconds_bucket{job="slow-redis", command="get", le="0.3"}', values: 0+90x240}
       - {series: 'thunderdb_redis_command_duration_seconds_bucket{job="slow-redis", command="get", le="1"}', values: 0+100x240}
       - {series: 'thunderdb_redis_command_duration_seconds_bucket{job="slow-redis", command="get", le="+Inf"}', values: 0+100x240}
@@ -100,6 +103,7 @@ tests:
           - {labels: '{job="full", alertname="ThunderDBStoreFills"}', value: 1}
           - {labels: '{job="fills", alertname="ThunderDBStoreFills"}', value: 1}
           - {labels: '{job="slow", alertname="ThunderDBSlow"}', value: 1}
+          - {labels: '{job="slow-txn", alertname="ThunderDBSlow"}', value: 1}
           - {labels: '{job="slow-redis", alertname="ThunderDBSlow"}', value: 1}
           - {labels: '{job="errors", alertname="ThunderDBErrors"}', value: 1}
           - {labels: '{job="errors-redis", alertname="ThunderDBErrors"}', value: 1}
@@ -119,6 +123,7 @@ tests:
       - {series: 'thunderdb_txn_busy_seconds_total{job="thunderdb", instance="a"}', values: 0+59x360}
       - {series: 'thunderdb_txn_requests_total{job="thunderdb", instance="a"}', values: 0+60000x360}
       - {series: 'thunderdb_txn_wait_seconds_total{job="thunderdb", instance="a"}', values: 0+600x360}
+      - {series: 'thunderdb_txn_client_wait_seconds_total{job="thunderdb", instance="a"}', values: 0+1200x360}
       - {series: 'thunderdb_txn_takeovers_total{job="thunderdb", instance="a"}', values: 1x348 1+1x3 4x8}
       - {series: 'thunderdb_tombstones{job="thunderdb", instance="a"}', values: 1e6x360}
       - {series: 'thunderdb_purged_tombstones_total{job="thunderdb", instance="a"}', values: 0+1000x360}
@@ -156,6 +161,11 @@ tests:
       - {series: 'thunderdb_txn_busy_seconds_total{job="saturated", instance="b"}', values: 0+20x360}
       - {series: 'thunderdb_txn_requests_total{job="saturated", instance="b"}', values: 0+60000x360}
       - {series: 'thunderdb_txn_wait_seconds_total{job="saturated", instance="b"}', values: 0+60x360}
+      - {series: 'thunderdb_txn_busy_seconds_total{job="queued", instance="a"}', values: 0+59x360}
+      - {series: 'thunderdb_txn_requests_total{job="queued", instance="a"}', values: 0+600x360}
+      - {series: 'thunderdb_txn_client_wait_seconds_total{job="queued", instance="b"}', values: 0+120x360}
+      - {series: 'thunderdb_txn_background_seconds_total{job="scripts", instance="a"}', values: 0+55x360}
+      - {series: 'thunderdb_txn_background_seconds_total{job="scripts", instance="b"}', values: 0+10x360}
       - {series: 'thunderdb_txn_takeovers_total{job="unstable", instance="a"}', values: 0+0.5x360}
       - {series: 'thunderdb_txn_takeovers_total{job="unstable", instance="b"}', values: 0+0.5x360}
       - {series: 'thunderdb_tombstones{job="tombstones", instance="a"}', values: 20000+100x360}
@@ -169,6 +179,8 @@ tests:
         eval_time: 6h
         exp_samples:
           - {labels: '{job="saturated", alertname="ThunderDBExecutorSaturated"}', value: 1}
+          - {labels: '{job="queued", alertname="ThunderDBExecutorSaturated"}', value: 1}
+          - {labels: '{job="scripts", alertname="ThunderDBExecutorSaturated"}', value: 1}
           - {labels: '{job="unstable", alertname="ThunderDBExecutorUnstable"}', value: 2}
           - {labels: '{job="tombstones", alertname="ThunderDBTombstonesNotPurged"}', value: 1}
           - {labels: '{job="waits", alertname="ThunderDBMemoryWaits"}', value: 1}
