@@ -26,3 +26,9 @@ runs:
       run: |
         sudo env "PATH=$PATH" CI=true "XDG_CACHE_HOME=$CACHE" "GOMODCACHE=$CACHE/modules" make $TARGETS
         sudo chown -R "$(id -u)" "$CACHE"
+    - if: failure()
+      uses: actions/upload-artifact@v4
+      with:
+        name: failures of ${{ inputs.targets }}, attempt ${{ github.run_attempt }}
+        path: bin/failures
+        if-no-files-found: ignore

@@ -64,7 +64,7 @@ func newCompose(t *testing.T) *compose {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Log(c.run("logs", "--tail", "30"))
+			postmortemOf(t).keep("compose", c.run("logs"))
 		}
 		c.run("--profile", "six", "--profile", "more", "down", "-v", "--remove-orphans", "--rmi", "local")
 		c.docker("rmi", "-f", "thunderdb")

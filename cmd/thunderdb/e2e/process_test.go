@@ -77,11 +77,14 @@ func newNode(t testing.TB, name, ip string) *node {
 		"--http", ip + ":8080", "--gossip", ip + ":7946", "--peer", ip + ":7947",
 		"--log-level", "debug",
 	}
+	report := postmortemOf(t)
+	report.add(n)
 	t.Cleanup(func() {
-		n.kill()
 		if t.Failed() {
-			n.showLog()
+			report.dumpAll()
+			report.keep(n.name, n.logText())
 		}
+		n.kill()
 	})
 	return n
 }
@@ -97,8 +100,12 @@ func (n *node) start() {
 	}
 }
 
-// kill sends SIGKILL to the process, if it has one, and waits for it.
+// kill sends SIGKILL to the process, if it has one, and waits for it. If the test has failed, the process
+// first logs its goroutines.
 func (n *node) kill() {
+	if n.t.Failed() {
+		dumpGoroutines(n)
+	}
 	if n.cmd != nil {
 		launch.Kill(n.cmd)
 		n.cmd = nil
@@ -128,14 +135,6 @@ func (n *node) stop() error {
 	err := n.cmd.Wait()
 	n.cmd = nil
 	return err
-}
-
-func (n *node) showLog() {
-	text := n.logText()
-	if lines := strings.Split(text, "\n"); len(lines) > 40 {
-		text = strings.Join(lines[len(lines)-40:], "\n")
-	}
-	n.t.Logf("the last of %s's log:\n%s", n.name, text)
 }
 
 func (n *node) logText() string {

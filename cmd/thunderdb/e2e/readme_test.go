@@ -110,6 +110,9 @@ func (term terminal) startNodes(line string) startedCommand {
 			killGroup(shell.Process)
 			shell.Wait()
 		}
+		if t.Failed() {
+			postmortemOf(t).keep("terminal", read(t, log))
+		}
 	})
 	up := regexp.MustCompile(`3 nodes are up| ready: `)
 	await(t, 5*time.Minute, func() error {
