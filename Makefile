@@ -164,5 +164,5 @@ servers:
 	@.ci/install unpack $(SERVERS)
 
 tools: servers # all that the end-to-end tests need
-	@.ci/install unpack nginx:nginx haproxy:haproxy
+	@.ci/install unpack nginx:nginx haproxy:haproxy prometheus:prometheus promtool:prometheus
 	@.ci/install install $(CLIENTS)
