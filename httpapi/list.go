@@ -2,9 +2,11 @@ package httpapi
 
 import (
 	"net/http"
+	"net/url"
 	"strconv"
 	"sync"
 
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/service/records"
@@ -19,50 +21,70 @@ type pageBuffer [32 << 10]byte
 
 var pageBuffers = sync.Pool{New: func() any { return new(pageBuffer) }}
 
+// listing is a request to GET /v1/keys.
+type listing struct {
+	keyRange
+	separator []byte // It is empty unless one level of a tree is listed.
+}
+
 // listKeys serves GET /v1/keys.
 func (s *Server) listKeys(w http.ResponseWriter, r *http.Request) error {
-	query, err := parseQuery(r.URL)
+	req, err := s.parseListing(r.URL, grantOf(w))
 	if err != nil {
 		return err
-	}
-	req, err := s.parseRange(query, grantOf(w))
-	if err != nil {
-		return err
-	}
-	if req.Limit, err = parseCount(query, "limit", service.PageKeys, pageMax); err != nil {
-		return err
-	}
-	if req.Values, err = parseSwitch(query, "values"); err != nil {
-		return err
-	}
-	sorted, err := parseSwitch(query, "sort")
-	if err != nil {
-		return err
-	}
-	if sorted || !query.Has("sort") && (query.Has("start") || query.Has("end")) {
-		req.Order = node.ByKey
 	}
 	session := s.open(w, r, new(room))
 	defer session.Close()
-	page, err := session.Describe(req.ListRequest)
+	var page service.Level
+	if len(req.separator) > 0 {
+		page, err = session.DescribeLevel(req.ListRequest, req.separator)
+	} else {
+		page.Page, err = session.Describe(req.ListRequest)
+	}
 	if err != nil {
 		return err
 	}
-	req.filter(&page)
-	if err := writePage(w, &req.ListRequest, &page); err != nil {
+	req.filter(&page.Page)
+	if err := writePage(w, &req, &page); err != nil {
 		s.logger.Debug("response not written", "error", err)
 	}
 	return nil
 }
 
+func (s *Server) parseListing(u *url.URL, by *auth.Grant) (req listing, err error) {
+	query, err := parseQuery(u)
+	if err != nil {
+		return req, err
+	}
+	if req.keyRange, err = s.parseRange(query, by); err != nil {
+		return req, err
+	}
+	if req.Limit, err = parseCount(query, "limit", service.PageKeys, pageMax); err != nil {
+		return req, err
+	}
+	if req.Values, err = parseSwitch(query, "values"); err != nil {
+		return req, err
+	}
+	req.separator = []byte(query.Get("separator"))
+	if len(req.separator) > 0 && len(req.pattern) > 0 {
+		return req, invalid("match cannot be combined with separator, which skips the keys in folders; use prefix")
+	}
+	sorted, err := parseSwitch(query, "sort")
+	isRange := query.Has("start") || query.Has("end")
+	if sorted || len(req.separator) > 0 || isRange && !query.Has("sort") {
+		req.Order = node.ByKey
+	}
+	return req, err
+}
+
 // writePage answers with a client.KeyPage. It sends a long one in pieces, because JSON can be much larger than the values.
-func writePage(w http.ResponseWriter, req *node.ListRequest, page *node.Page) error {
+func writePage(w http.ResponseWriter, req *listing, page *service.Level) error {
 	buffer := pageBuffers.Get().(*pageBuffer)
 	defer pageBuffers.Put(buffer)
 	w.Header()["Content-Type"] = valueJSON
 	body := append(buffer[:0], `{"keys":[`...)
 	whole := true
-	for i := range page.Entries {
+	beginElement := func(i int) error {
 		if len(body) > len(buffer)/2 {
 			if _, err := w.Write(body); err != nil {
 				return err
@@ -73,7 +95,22 @@ func writePage(w http.ResponseWriter, req *node.ListRequest, page *node.Page) er
 		if i > 0 {
 			body = append(body, ',')
 		}
+		return nil
+	}
+	for i := range page.Entries {
+		if err := beginElement(i); err != nil {
+			return err
+		}
 		body = records.AppendListed(body, &page.Entries[i], req.Values)
+	}
+	if len(req.separator) > 0 {
+		body = append(body, `],"folders":[`...)
+	}
+	for i, folder := range page.Folders {
+		if err := beginElement(i); err != nil {
+			return err
+		}
+		body = records.AppendFolder(body, folder)
 	}
 	body = jsonvalue.AppendText(append(body, `],"cursor":`...), []byte(page.Cursor))
 	body = strconv.AppendBool(append(body, `,"complete":`...), page.Complete)

@@ -26,6 +26,12 @@ const (
 	listedBytes = 150     // about what an entry takes beside its key and value
 )
 
+// KeyIndexes says what listings in key order will cost. A wrong answer affects only speed. It is safe for concurrent use.
+type KeyIndexes interface {
+	// Usable reports whether the replicas probably have a key index.
+	Usable() bool
+}
+
 // CheckRange returns an error unless a client may list all keys that a request selects.
 func CheckRange(g *auth.Grant, req *node.ListRequest) error {
 	allowed, asked := kv.PrefixRange(g.Prefix), kv.Range{Start: req.Start, End: req.End}
@@ -57,10 +63,14 @@ func (s *Session) ListFrom(source PageSource, req node.ListRequest) (node.Page, 
 // Describe is List with the sizes of large collections, which take further reads. With values, it removes the expired
 // fields of hashes, and also holds the memory to encode one value at a time as JSON.
 func (s *Session) Describe(req node.ListRequest) (node.Page, error) {
+	return s.describe(s.node.List, req)
+}
+
+func (s *Session) describe(source PageSource, req node.ListRequest) (node.Page, error) {
 	if err := CheckBounds(&req); err != nil {
 		return node.Page{}, err
 	}
-	page, err := s.list(s.node.List, req, true)
+	page, err := s.list(source, req, true)
 	if err != nil || !req.Values {
 		return page, err
 	}

@@ -2,7 +2,7 @@
 // parse a request, call a [Session], and encode its result. The service validates, checks permissions and
 // limits, accounts for memory, and routes. docs/design/requests.md follows a request through it.
 //
-//   - keys.go, list.go and collection.go serve plain keys; command.go, script.go, multi.go and watch_set.go
+//   - keys.go, list.go, folders.go and collection.go serve plain keys; command.go, script.go, multi.go and watch_set.go
 //     serve Redis commands; conditional.go and watch.go serve POST /v1/txn and watches.
 //   - route.go decides where a command, MULTI or script runs, and atomic.go makes MGET, MSET and DEL atomic.
 //   - perform.go and results.go call the node, and read_memory.go and memory.go account for what it returns.
@@ -57,6 +57,7 @@ type Engines struct {
 	Roster        *roster.Roster
 	Top           *top.Monitor
 	Bookmarks     *keyscan.Bookmarks
+	Indexes       KeyIndexes
 	// Scripts is shared by the services of a node, so that its limits and SCRIPT FLUSH cover all clients.
 	Scripts *Scripts
 	Sizes   *Sizes

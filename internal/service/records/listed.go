@@ -30,3 +30,9 @@ func AppendListed(dst []byte, e *node.Listed, withValue bool) []byte {
 	}
 	return append(dst, '}')
 }
+
+// AppendFolder appends a client.Folder as JSON.
+func AppendFolder(dst, folder []byte) []byte {
+	dst = appendMember(append(dst, '{'), "key", folder)
+	return append(dst, '}')
+}

@@ -1,0 +1,152 @@
+package service
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// One level of a tree is a series of sorted listings. When a listing ends inside a folder, the next one starts after
+// that folder. Replicas know nothing of folders, so a folder exists exactly if a listing returns a key in it.
+
+const (
+	// levelPatience is the time after which a page starts no further listing.
+	levelPatience = 500 * time.Millisecond
+	// These are the fewest keys that one listing asks for. With a key index, each key costs a lookup. Without one, a
+	// listing scans all partitions however few keys it returns.
+	minIndexedKeys   = 16
+	minIndexedValues = 1
+	minScannedKeys   = 2000
+	// levelCursorMark starts both parts of a level's cursor. It is in the alphabet of no other cursor.
+	levelCursorMark = "."
+)
+
+// Level is a page of the keys and folders directly below a prefix. Each list is sorted.
+type Level struct {
+	node.Page
+	Folders [][]byte // Each ends with the separator.
+}
+
+// DescribeLevel is a sorted [Session.Describe] in which a folder replaces all keys that have the separator after
+// req.Prefix. Folders count toward req.Limit. The separator must not be empty.
+func (s *Session) DescribeLevel(req node.ListRequest, separator []byte) (Level, error) {
+	lister := levelLister{source: s.node.List, prefix: req.Prefix, separator: separator, limit: req.Limit}
+	switch {
+	case s.Indexes == nil || !s.Indexes.Usable():
+		lister.minKeys = minScannedKeys
+	case req.Values:
+		lister.minKeys = minIndexedValues
+	default:
+		lister.minKeys = minIndexedKeys
+	}
+	req.Order = node.ByKey
+	req.Limit += lister.minKeys // This reserves memory for the keys that are listed and left out.
+	page, err := s.describe(lister.page, req)
+
+	level := Level{Page: page}
+	level.Entries = page.Entries[:0]
+	for _, e := range page.Entries {
+		if lister.folderOf(e.Key) != nil {
+			level.Folders = append(level.Folders, e.Key)
+		} else {
+			level.Entries = append(level.Entries, e)
+		}
+	}
+	return level, err
+}
+
+// levelLister makes pages in which a folder is an entry with nothing but a key.
+type levelLister struct {
+	source            PageSource
+	prefix, separator []byte
+	limit, minKeys    int
+}
+
+// folderOf returns the folder that replaces a key, or nil.
+func (l *levelLister) folderOf(key []byte) []byte {
+	name, _, found := bytes.Cut(bytes.TrimPrefix(key, l.prefix), l.separator)
+	if !found {
+		return nil
+	}
+	return key[:len(l.prefix)+len(name)+len(l.separator)]
+}
+
+// page implements [PageSource].
+func (l *levelLister) page(ctx context.Context, req node.ListRequest) (page node.Page, err error) {
+	if err := resumeLevel(&req); err != nil {
+		return node.Page{}, err
+	}
+	size := 0
+	req.Limit = l.minKeys
+	for began := time.Now(); ; {
+		listed, err := l.source(ctx, req)
+		if err != nil {
+			return node.Page{}, err
+		}
+		before := len(page.Entries)
+		for _, e := range listed.Entries {
+			if bytes.Compare(e.Key, req.Start) < 0 { // It is in the folder that was just added.
+				continue
+			}
+			if len(page.Entries) == l.limit || size >= req.Bytes {
+				page.Cursor = levelCursor(e.Key, "")
+				return page, nil
+			}
+			folder := l.folderOf(e.Key)
+			if folder != nil {
+				e = node.Listed{Entry: kv.Entry{Key: folder}, DB: e.DB}
+				req.Start = kv.PrefixRange(folder).End
+			}
+			e.Key = bytes.Clone(e.Key) // Otherwise each entry could keep a replica's whole reply in memory.
+			e.Value = bytes.Clone(e.Value)
+			page.Entries = append(page.Entries, e)
+			size += len(e.Key) + len(e.Value) + listedBytes
+			if isLastFolder := folder != nil && len(req.Start) == 0; isLastFolder {
+				page.Complete = true
+				return page, nil
+			}
+		}
+		if listed.Complete {
+			page.Complete = true
+			return page, nil
+		}
+		req.Cursor = listed.Cursor
+		if time.Since(began) > timelimit.Of(levelPatience) {
+			page.Cursor = levelCursor(req.Start, req.Cursor)
+			return page, nil
+		}
+		// Listings grow while they find mostly plain keys. One more entry than fits shows whether the page is the last.
+		added := len(page.Entries) - before
+		req.Limit = max(l.minKeys, min(4*added, l.limit-len(page.Entries)+1))
+	}
+}
+
+// levelCursor encodes the key before which all is listed, and the cursor of the last sorted listing, which may be further.
+func levelCursor(start []byte, sortedCursor string) string {
+	return levelCursorMark + base64.RawURLEncoding.EncodeToString(start) + levelCursorMark + sortedCursor
+}
+
+// resumeLevel turns a request with a level's cursor into that of the next sorted listing. It never widens the range.
+func resumeLevel(req *node.ListRequest) error {
+	if req.Cursor == "" {
+		return nil
+	}
+	text, isLevel := strings.CutPrefix(req.Cursor, levelCursorMark)
+	encoded, sortedCursor, hasBoth := strings.Cut(text, levelCursorMark)
+	start, err := base64.RawURLEncoding.DecodeString(encoded)
+	if !isLevel || !hasBoth || err != nil {
+		return fmt.Errorf("%q is not from a listing with a separator: %w", req.Cursor, node.ErrBadCursor)
+	}
+	if bytes.Compare(start, req.Start) > 0 {
+		req.Start = start
+	}
+	req.Cursor = sortedCursor
+	return nil
+}
