@@ -115,7 +115,7 @@ func (k *keyRange) deletePages(session *service.Session, dryRun bool) (client.De
 	stop := time.Now().Add(time.Until(session.Deadline()) / 3)
 	doc := client.Deletion{DryRun: dryRun}
 	for {
-		page, err := session.List(k.ListRequest)
+		page, err := session.ListInAnyOrder(k.ListRequest)
 		k.filter(&page)
 		doc.Count += int64(len(page.Entries))
 		if err == nil && !dryRun {

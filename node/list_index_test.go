@@ -236,3 +236,14 @@ func TestSortedListingReadsOnlyTheValuesOfItsPage(t *testing.T) {
 		t.Errorf("%d entries took %d lookups, want one of each", len(page.Entries), lookups)
 	}
 }
+
+func TestSmallUnsortedPagesOfALargeFolderUseTheIndex(t *testing.T) {
+	t.Parallel()
+	const keys = 3000
+	c := newListingCluster(t, 0)
+	c.load(keys, func(i int) Record { return Record{Key: fmt.Appendf(nil, "photos/%04d", i)} })
+	all := c.list(ListRequest{Prefix: []byte("photos/"), Limit: 33}, func() bool { return true })
+	if lookups := c.probe.lookups.Load(); len(all) != keys || lookups < keys || lookups > 2*keys {
+		t.Errorf("listed %d keys with %d lookups, want %d with about one each", len(all), lookups, keys)
+	}
+}

@@ -152,7 +152,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 		Roster:        clients,
 		Top:           p.newMonitor(transactions),
 		Bookmarks:     commands.Bookmarks,
-		Indexes:       keyIndexes{p},
+		KeyOrderCost:  p.keyOrderCost,
 		Scripts:       service.NewScripts(n, bus),
 		Sizes:         p.newSizes(valueLimit),
 		Ledger:        watches.Memory,

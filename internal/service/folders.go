@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -17,8 +18,6 @@ import (
 // that folder. Replicas know nothing of folders, so a folder exists exactly if a listing returns a key in it.
 
 const (
-	// levelPatience is the time after which a page starts no further listing.
-	levelPatience = 500 * time.Millisecond
 	// These are the fewest keys that one listing asks for. With a key index, each key costs a lookup. Without one, a
 	// listing scans all partitions however few keys it returns.
 	minIndexedKeys   = 16
@@ -39,7 +38,7 @@ type Level struct {
 func (s *Session) DescribeLevel(req node.ListRequest, separator []byte) (Level, error) {
 	lister := levelLister{source: s.node.List, prefix: req.Prefix, separator: separator, limit: req.Limit}
 	switch {
-	case s.Indexes == nil || !s.Indexes.Usable():
+	case s.KeyOrderCost() == derived.ScanPerPage:
 		lister.minKeys = minScannedKeys
 	case req.Values:
 		lister.minKeys = minIndexedValues
@@ -118,7 +117,7 @@ func (l *levelLister) page(ctx context.Context, req node.ListRequest) (page node
 			return page, nil
 		}
 		req.Cursor = listed.Cursor
-		if time.Since(began) > timelimit.Of(levelPatience) {
+		if time.Since(began) > timelimit.Of(pagePatience) {
 			page.Cursor = levelCursor(req.Start, req.Cursor)
 			return page, nil
 		}

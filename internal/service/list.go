@@ -5,11 +5,15 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
@@ -24,13 +28,10 @@ const (
 
 	pageBytes   = 1 << 20 // about the largest page
 	listedBytes = 150     // about what an entry takes beside its key and value
-)
 
-// KeyIndexes says what listings in key order will cost. A wrong answer affects only speed. It is safe for concurrent use.
-type KeyIndexes interface {
-	// Usable reports whether the replicas probably have a key index.
-	Usable() bool
-}
+	// pagePatience is the time after which a page starts no further listing.
+	pagePatience = 500 * time.Millisecond
+)
 
 // CheckRange returns an error unless a client may list all keys that a request selects.
 func CheckRange(g *auth.Grant, req *node.ListRequest) error {
@@ -52,6 +53,32 @@ func CheckBounds(req *node.ListRequest) error {
 // List returns a page of keys, whose memory replaces that of earlier results.
 func (s *Session) List(req node.ListRequest) (node.Page, error) { return s.ListFrom(s.node.List, req) }
 
+// ListInAnyOrder is List for a caller that only follows cursors, and does not rely on the order of partitions.
+func (s *Session) ListInAnyOrder(req node.ListRequest) (node.Page, error) {
+	return s.List(s.inCheapestOrder(req))
+}
+
+// inCheapestOrder sorts a listing of names if that spares the replicas from reading values. A cursor keeps the order
+// in which its listing began.
+func (s *Service) inCheapestOrder(req node.ListRequest) node.ListRequest {
+	beginsNames := req.Cursor == "" && !req.Values
+	if strings.HasPrefix(req.Cursor, namespace.SortedCursor) || beginsNames && s.KeyOrderCost() == derived.LookupPerKey {
+		req.Order = node.ByKey
+	}
+	return req
+}
+
+// skipEmptyPages is a [PageSource] that continues past deleted keys for a while, until it has a key or the end.
+func (s *Service) skipEmptyPages(ctx context.Context, req node.ListRequest) (node.Page, error) {
+	for began := time.Now(); ; {
+		page, err := s.node.List(ctx, req)
+		if err != nil || page.Complete || len(page.Entries) > 0 || time.Since(began) > timelimit.Of(pagePatience) {
+			return page, err
+		}
+		req.Cursor = page.Cursor
+	}
+}
+
 // PageSource returns the pages of a listing.
 type PageSource func(context.Context, node.ListRequest) (node.Page, error)
 
@@ -60,10 +87,10 @@ func (s *Session) ListFrom(source PageSource, req node.ListRequest) (node.Page, 
 	return s.list(source, req, false)
 }
 
-// Describe is List with the sizes of large collections, which take further reads. With values, it removes the expired
+// Describe is ListInAnyOrder with the sizes of large collections, which take further reads. With values, it removes the expired
 // fields of hashes, and also holds the memory to encode one value at a time as JSON.
 func (s *Session) Describe(req node.ListRequest) (node.Page, error) {
-	return s.describe(s.node.List, req)
+	return s.describe(s.skipEmptyPages, s.inCheapestOrder(req))
 }
 
 func (s *Session) describe(source PageSource, req node.ListRequest) (node.Page, error) {

@@ -132,19 +132,38 @@ func (c control) ScanKeys(ctx context.Context, ranges kv.Ranges, visit func(key 
 // damaged or not yet indexed (rule 2), or if the index is omitted.
 func (e *engine) viewKeyIndex() (*pebble.Iterator, error) {
 	resets := e.periods.current.Load().resets
-	isUsable := func() bool { return e.sums.AllBuilt(e.partitions) && len(e.gate.Closed()) == 0 && !e.omitsKeyIndex() }
-	if !isUsable() {
+	if !e.keyIndexIsUsable() {
 		return nil, derived.ErrNotCovered
 	}
 	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: keyIndexSpan.Start, UpperBound: keyIndexSpan.End})
 	if err != nil {
 		return nil, e.indexError(err)
 	}
-	if !isUsable() || e.periods.current.Load().resets != resets { // Damage was found meanwhile.
+	if !e.keyIndexIsUsable() || e.periods.current.Load().resets != resets { // Damage was found meanwhile.
 		_ = it.Close() // It has read nothing.
 		return nil, derived.ErrNotCovered
 	}
 	return it, nil
+}
+
+func (e *engine) keyIndexIsUsable() bool {
+	return e.sums.AllBuilt(e.partitions) && len(e.gate.Closed()) == 0 && !e.omitsKeyIndex()
+}
+
+// KeyOrderCost implements [derived.KeyOrderCostOf]. A store that preloads all its heads counts as cached from the start,
+// so that a restart or an import does not change the order of its listings.
+func (c control) KeyOrderCost() derived.KeyOrderCost {
+	const cachePerHead = 128 // It is in bytes, and allows for the other caches.
+	e := c.now.Load().engine
+	if e == nil || !e.keyIndexIsUsable() {
+		return derived.ScanPerPage
+	}
+	entries := e.ledger.load().entries
+	preloadsAll := e.worthPreloading() && entries*cachePerHead <= e.cache
+	if preloadsAll || e.cached.heads.EstimateLen() >= entries/2 {
+		return derived.LookupPerKey
+	}
+	return derived.ReadPerKey
 }
 
 // Lookup implements [derived.KeyIndex].

@@ -100,8 +100,8 @@ type collector struct {
 	sortKey  []byte
 
 	keyIndex derived.KeyIndex // the store's key index, or nil
-	// located, unless it is nil, has all keys that the page may need, sorted within each partition.
-	located map[int][][]byte
+	// located, unless it is nil, has all keys that the page may need.
+	located *locatedKeys
 }
 
 // visitor takes an entry and the size of its value, and reports whether to continue. The value may be missing
@@ -111,8 +111,12 @@ type visitor func(e *kv.Entry, size int) bool
 // collectAll visits the requested partitions that may have entries, until the page is full.
 func (c *collector) collectAll(ctx context.Context, scanner kv.Scanner) error {
 	if c.located != nil {
-		c.page.Entries = slices.Grow(c.page.Entries, min(len(c.located), max(0, c.req.Limit)))
-		return c.collect(ctx, scanner, slices.Sorted(maps.Keys(c.located)))
+		c.page.Entries = slices.Grow(c.page.Entries, min(c.located.count, max(0, c.req.Limit)))
+		err := c.collect(ctx, scanner, slices.Sorted(maps.Keys(c.located.byPartition)))
+		if !c.full && c.located.until < c.req.Until {
+			c.stop(c.located.until, nil)
+		}
+		return err
 	}
 	for first := c.req.Partition; first < c.req.Until && !c.full; first += surveyed {
 		partitions := make([]int, min(surveyed, c.req.Until-first))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -24,7 +25,9 @@ const (
 	// An unsorted page takes at most maxLocated keys from the index, and locatedPerEntry for each entry that it may return.
 	maxLocated      = 2048
 	locatedPerEntry = 16
-	// Those keys may take as many bytes as the page, for which the caller has reserved memory, or else minLocatedBytes.
+	// A page of the names in a folder takes up to maxLocatedNames, because each seek would read a value of any size.
+	maxLocatedNames = 10_000
+	// The keys that are kept may take as many bytes as the page, for which the caller has reserved memory, or else minLocatedBytes.
 	minLocatedBytes = 256 << 10
 	// wideFor is how long a range that exceeded those limits is remembered, so that later pages skip the index.
 	wideFor = 10 * time.Second
@@ -104,39 +107,77 @@ func (c *collector) lookUp(ctx context.Context, p int, key []byte) error {
 	})
 }
 
-// locate returns all keys of the requested ranges and partitions, or nil if they are too many or the index cannot be used.
-func (r *Replica) locate(ctx context.Context, c *collector) (byPartition map[int][][]byte) {
+// locate returns the keys of the first requested partitions, or nil if the ranges have too many or the index cannot be used.
+func (r *Replica) locate(ctx context.Context, c *collector) *locatedKeys {
 	keysLeft := min(maxLocated, locatedPerEntry*max(1, c.req.Limit))
-	bytesLeft := max(minLocatedBytes, c.req.Bytes)
+	if c.listsNamesInFolder() {
+		keysLeft = maxLocatedNames
+	}
 	fingerprint := fingerprintOf(c.req.Ranges, keysLeft)
 	remembered := r.wide.slot(fingerprint)
 	if remembered.Load() == fingerprint {
 		return nil
 	}
-	byPartition = map[int][][]byte{}
+	found := &locatedKeys{byPartition: map[int][][]byte{}, until: c.req.Until}
 	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, func(key []byte) bool {
-		if keysLeft == 0 || bytesLeft <= 0 {
+		if keysLeft == 0 || found.bytes >= max(minLocatedBytes, c.req.Bytes) {
 			remembered.Store(fingerprint)
-			byPartition = nil
+			found = nil
 			return false
 		}
 		keysLeft--
-		if p := kv.Partition(key, r.partitions); p >= c.req.Partition && p < c.req.Until {
-			byPartition[p] = append(byPartition[p], bytes.Clone(key))
-			bytesLeft -= len(key) + EntryOverhead
+		if p := kv.Partition(key, r.partitions); p < found.until && p >= c.req.Partition {
+			found.add(p, key)
+			found.trim(&c.req)
 		}
 		return true
 	})
 	if err != nil { // If the store itself is failing, the scan of its partitions reports that.
 		return nil
 	}
-	return byPartition
+	return found
 }
 
-// lookUpRange looks up each key of c.located[p] that is in [from, end), and passes its entry to visit.
+// listsNamesInFolder reports whether a request wants no values, and all keys of less than a database.
+func (c *collector) listsNamesInFolder() bool {
+	if c.req.Values || c.filter.Since != 0 || len(c.req.Ranges) != 1 {
+		return false
+	}
+	_, start := namespace.Split(c.req.Ranges[0].Start)
+	return len(start) > 0
+}
+
+// locatedKeys has all requested keys of the partitions before until, sorted within each partition.
+type locatedKeys struct {
+	byPartition  map[int][][]byte
+	until        int
+	count, bytes int
+}
+
+func (l *locatedKeys) add(p int, key []byte) {
+	l.byPartition[p] = append(l.byPartition[p], bytes.Clone(key))
+	l.count++
+	l.bytes += len(key) + EntryOverhead
+}
+
+// trim drops the last partitions for as long as the others fill the page. The first one does not count, because the
+// page may start near its end.
+func (l *locatedKeys) trim(req *peer.ScanRequest) {
+	needed := max(1, req.Limit) + len(l.byPartition[req.Partition])
+	for l.count-len(l.byPartition[l.until-1]) >= needed {
+		l.until--
+		for _, key := range l.byPartition[l.until] {
+			l.count--
+			l.bytes -= len(key) + EntryOverhead
+		}
+		delete(l.byPartition, l.until)
+	}
+}
+
+// lookUpRange looks up each located key of a partition that is in [from, end), and passes its entry to visit.
 func (c *collector) lookUpRange(ctx context.Context, p int, from, end []byte, visit visitor) error {
 	more := true
-	for _, key := range c.located[p] {
+	for _, key := range c.located.byPartition[p] {
 		if bytes.Compare(key, from) < 0 || !kv.Before(key, end) {
 			continue
 		}

@@ -32,3 +32,23 @@ func OmittedKeyIndex(store kv.Store) int64 {
 	}
 	return 0
 }
+
+// KeyOrderCost rates what a store's listings in key order cost.
+type KeyOrderCost int
+
+const (
+	// ScanPerPage means that there is no usable key index, so each page searches all partitions.
+	ScanPerPage KeyOrderCost = iota
+	// ReadPerKey means that most versions are not cached, so a key may take a disk read.
+	ReadPerKey
+	// LookupPerKey means that most versions are cached.
+	LookupPerKey
+)
+
+// KeyOrderCostOf rates a store as it is now. It does not wait for the disk.
+func KeyOrderCostOf(store kv.Store) KeyOrderCost {
+	if index, ok := IndexOf(store).(interface{ KeyOrderCost() KeyOrderCost }); ok {
+		return index.KeyOrderCost()
+	}
+	return ScanPerPage
+}

@@ -26,3 +26,6 @@ func ParseCursor(text string, partitions int) (partition int, key []byte, ok boo
 	}
 	return int(p), raw[n:], true
 }
+
+// SortedCursor starts the cursors of listings in key order. It is not in the alphabet of FormatCursor.
+const SortedCursor = "~"

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
@@ -51,17 +52,36 @@ type Lister struct {
 	quorums quorumCache
 }
 
-// List returns a page of keys as clients see them.
+// List returns a page of keys as clients see them. A key that a transaction has just deleted is still stored as a
+// claim. List fills its place with further keys, for up to listPatience.
 func (ls *Lister) List(ctx context.Context, req ListRequest) (Page, error) {
 	ls.retain(ctx, &req)
-	page, err := ls.Stored(ctx, req, false)
+	began := time.Now()
+	page, hasGaps, err := ls.resolvedPage(ctx, req)
+	if req.Order == peer.ByHash { // Such a page cannot be trimmed, and SCAN allows short pages.
+		return page, err
+	}
+	for rest := req; err == nil && hasGaps && page.hasRoom(&req) && time.Since(began) < timelimit.Of(listPatience); {
+		earlier := page.Entries
+		rest.Cursor = page.Cursor
+		rest.Limit = max(req.Limit-len(earlier), min(4*rest.Limit, scanMin)) // More deleted keys may follow.
+		page, hasGaps, err = ls.resolvedPage(ctx, rest)
+		page.Entries = slices.Concat(earlier, page.Entries)
+		page.trim(&req)
+	}
+	return page, err
+}
+
+// resolvedPage lists once. hasGaps says that it has removed keys that a transaction has deleted.
+func (ls *Lister) resolvedPage(ctx context.Context, req ListRequest) (page Page, hasGaps bool, err error) {
+	page, err = ls.Stored(ctx, req, false)
 	if err == nil {
 		err = ls.checkDeletions(ctx, &req, &page)
 	}
 	if err == nil {
-		err = ls.resolveClaims(ctx, &req, &page)
+		hasGaps, err = ls.resolveClaims(ctx, &req, &page)
 	}
-	return page, err
+	return page, hasGaps, err
 }
 
 // Stored is List that leaves claims in place. With internal it also lists internal keys, as database 16.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -19,8 +20,7 @@ import (
 // Keys are sorted only within a partition. For a sorted page, each member returns its smallest keys
 // of all partitions, and a bound below which it has left none out. The page ends at the lowest bound.
 
-// sortedCursor starts the cursors of sorted listings. It is not in the alphabet of other cursors.
-const sortedCursor = "~"
+const sortedCursor = namespace.SortedCursor
 
 func (ls *Lister) sortedPage(ctx context.Context, s *topology.State, l listing) (Page, error) {
 	text, ok := strings.CutPrefix(cmp.Or(l.Cursor, sortedCursor), sortedCursor)

@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"cmp"
 	"encoding/base64"
 	"slices"
 
@@ -24,9 +25,12 @@ func countFitting[E any](entries []E, limit int, entryOf func(*E) *kv.Entry) int
 	return count
 }
 
-// trim leaves the entries beyond req.Bytes to the next page. The order must be ByPartition or ByKey.
+// trim leaves the entries beyond req.Bytes and req.Limit to the next page. The order must be ByPartition or ByKey.
 func (p *Page) trim(req *ListRequest) {
 	keep := countFitting(p.Entries, req.Bytes, func(e *Listed) *kv.Entry { return &e.Entry })
+	if req.Limit > 0 {
+		keep = min(keep, req.Limit)
+	}
 	if keep == len(p.Entries) {
 		return
 	}
@@ -40,4 +44,13 @@ func (p *Page) trim(req *ListRequest) {
 	p.Position = next.Position
 	p.Next = int(next.Position) // In this order, a position is a partition.
 	p.Cursor = place{p.Next, key}.cursor()
+}
+
+// hasRoom reports whether more entries follow, and the page is below the limits of its request.
+func (p *Page) hasRoom(req *ListRequest) bool {
+	size := 0
+	for i := range p.Entries {
+		size += len(p.Entries[i].Key) + len(p.Entries[i].Value) + replica.EntryOverhead
+	}
+	return !p.Complete && len(p.Entries) < req.Limit && size < cmp.Or(req.Bytes, maxBytes)
 }

@@ -100,8 +100,8 @@ func checkFlushes(req *ListRequest, flushed *replica.FlushTimes) error {
 }
 
 // resolveClaims replaces the claims in a page with what their keys hold. That can be much more than is stored,
-// so it may shorten a page with values.
-func (ls *Lister) resolveClaims(ctx context.Context, req *ListRequest, page *Page) error {
+// so it may shorten a page with values. It reports whether it has removed deleted keys.
+func (ls *Lister) resolveClaims(ctx context.Context, req *ListRequest, page *Page) (removed bool, err error) {
 	const atOnce = 32 // bounds the memory of their values
 	var claimed []int
 	for i := range page.Entries {
@@ -121,7 +121,7 @@ func (ls *Lister) resolveClaims(ctx context.Context, req *ListRequest, page *Pag
 		for i, found := range ls.Reader.ReadClaimed(ctx, keys...) {
 			e := &page.Entries[part[i]]
 			if failed(found.Err) {
-				return found.Err
+				return false, found.Err
 			}
 			found.Entry.Key, e.Size = e.Key, len(found.Entry.Value)
 			if found.Err != nil {
@@ -136,10 +136,11 @@ func (ls *Lister) resolveClaims(ctx context.Context, req *ListRequest, page *Pag
 			page.trim(req)
 		}
 	}
+	resolved := len(page.Entries)
 	if len(claimed) > 0 && !req.listsChanges() {
 		page.Entries = slices.DeleteFunc(page.Entries, func(e Listed) bool { return e.Deleted })
 	}
-	return nil
+	return len(page.Entries) < resolved, nil
 }
 
 // failed reports whether a read has no answer.
