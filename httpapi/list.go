@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -56,6 +57,12 @@ func (s *Server) parseListing(u *url.URL, by *auth.Grant) (req listing, err erro
 	if err != nil {
 		return req, err
 	}
+	sorted, err := parseSwitch(query, "sort")
+	isRange := query.Has("start") || query.Has("end")
+	sorted = sorted || query.Get("separator") != "" || isRange && !query.Has("sort")
+	if err := cmp.Or(err, checkListParams(query, sorted)); err != nil {
+		return req, err
+	}
 	if req.keyRange, err = s.parseRange(query, by); err != nil {
 		return req, err
 	}
@@ -69,12 +76,10 @@ func (s *Server) parseListing(u *url.URL, by *auth.Grant) (req listing, err erro
 	if len(req.separator) > 0 && len(req.pattern) > 0 {
 		return req, invalid("match cannot be combined with separator, which skips the keys in folders; use prefix")
 	}
-	sorted, err := parseSwitch(query, "sort")
-	isRange := query.Has("start") || query.Has("end")
-	if sorted || len(req.separator) > 0 || isRange && !query.Has("sort") {
+	if sorted {
 		req.Order = node.ByKey
 	}
-	return req, err
+	return req, nil
 }
 
 // writePage answers with a client.KeyPage. It sends a long one in pieces, because JSON can be much larger than the values.

@@ -39,7 +39,8 @@ paths:
         "200": {$ref: "#/components/responses/value"}
         "206": {$ref: "#/components/responses/value", description: The requested range}
         "304": {$ref: "#/components/responses/entry", description: Not modified}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
     put:
       operationId: putValue
       tags: [keys]
@@ -63,7 +64,8 @@ paths:
       responses:
         "201": {$ref: "#/components/responses/entry", description: The key had no value}
         "204": {$ref: "#/components/responses/entry", description: The value was replaced}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
     patch:
       operationId: changeValue
       tags: [keys]
@@ -87,7 +89,8 @@ paths:
           description: The sum
           content: {text/plain: {schema: {type: string, pattern: "^-?[0-9]+$"}}}
         "204": {$ref: "#/components/responses/entry", description: "Appended, or incremented without the read permission"}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
     delete:
       operationId: deleteValue
       tags: [keys]
@@ -98,7 +101,8 @@ paths:
         - $ref: "#/components/parameters/ifNoneMatch"
       responses:
         "204": {description: The key has no value}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
 
   /v1/txn:
     post:
@@ -121,7 +125,8 @@ paths:
         "200":
           description: One of the branches has run
           content: {application/json: {schema: {$ref: "#/components/schemas/TxnResult"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
 
   /v1/command:
     post:
@@ -151,7 +156,8 @@ paths:
                 required: [result]
                 properties:
                   result: {description: "The RESP3 reply, with strings, floats and maps encoded as in a Collection"}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
 
   /v1/command/check:
     post:
@@ -174,7 +180,8 @@ paths:
                 properties:
                   summary: {type: string}
                   destructive: {type: boolean, description: "False only for reads, and for writes that remove no key or element"}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
 
   /v1/explain/{key}:
     get:
@@ -188,7 +195,8 @@ paths:
         "200":
           description: The replicas, the owner first
           content: {application/json: {schema: {$ref: "#/components/schemas/Explanation"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
 
   /v1/keys:
     get:
@@ -203,13 +211,15 @@ paths:
         - {name: end, in: query, description: The first key after the range, schema: {type: string}}
         - {name: sort, in: query, description: Sort the keys bytewise; the default with start or end, schema: {type: boolean}}
         - {name: values, in: query, description: Include values and elements, schema: {type: boolean, default: false}}
-        - {name: limit, in: query, description: Maximum keys per page, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+        - {name: separator, in: query, description: "List one level, sorted: keys with this text after the prefix appear as their folder. Not with match", schema: {type: string}}
+        - {name: limit, in: query, description: Maximum keys and folders per page, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
         - {name: cursor, in: query, description: The cursor of the previous page, schema: {type: string}}
       responses:
         "200":
           description: A page. The last one has `complete`; others may be short or empty, too
           content: {application/json: {schema: {$ref: "#/components/schemas/KeyPage"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
     delete:
       operationId: deleteKeys
       tags: [many keys]
@@ -230,7 +240,8 @@ paths:
         "200":
           description: Repeat the request with `cursor` until it is `complete`
           content: {application/json: {schema: {$ref: "#/components/schemas/Deletion"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/batch:
     post:
       operationId: runBatch
@@ -255,7 +266,8 @@ paths:
           content:
             application/json:
               schema: {type: array, items: {$ref: "#/components/schemas/BatchResult"}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/bulk:
     post:
       operationId: loadRecords
@@ -298,7 +310,8 @@ paths:
             One object per line: progress, warnings, rejected records, and finally the totals with
             `done`. If that line is missing, the import is incomplete; run it again.
           content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BulkLine"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/bulk/check:
     post:
       operationId: checkRecords
@@ -319,7 +332,8 @@ paths:
         "200":
           description: As for /v1/bulk. `stored` counts the records that would be stored
           content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BulkLine"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/export:
     get:
       operationId: exportRecords
@@ -365,7 +379,8 @@ paths:
             ThunderDB-Resume: {description: Confirms that the request header is supported for this export, schema: {type: string}}
             ThunderDB-Began: {required: true, schema: {type: string, format: date-time}}
           content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/Record"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/watch:
     get:
       operationId: watchKeys
@@ -390,7 +405,8 @@ paths:
             a Record for put, the same with a cause for delete, a Problem for error, and otherwise an empty object.
             With "Accept: text/event-stream", a retryable failure to start is also an error event
           content: {text/event-stream: {schema: {type: string}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
 
   /v1/cluster:
     get:
@@ -401,7 +417,8 @@ paths:
         "200":
           description: The cluster, as this node sees it
           content: {application/json: {schema: {$ref: "#/components/schemas/Cluster"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/cluster/leave:
     post:
       operationId: leaveCluster
@@ -410,7 +427,8 @@ paths:
       parameters: [{$ref: "#/components/parameters/ignoreSpace"}]
       responses:
         "202": {description: Draining has started}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/cluster/forget/{name}:
     post:
       operationId: forgetMember
@@ -425,7 +443,8 @@ paths:
         - {$ref: "#/components/parameters/ignoreSpace"}
       responses:
         "204": {description: The change is committed}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/cluster/cancel:
     post:
       operationId: cancelRebalance
@@ -435,7 +454,8 @@ paths:
         "200":
           description: The cancellation is committed
           content: {application/json: {schema: {$ref: "#/components/schemas/Cancellation"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/cluster/recover:
     post:
       operationId: recoverCluster
@@ -449,7 +469,8 @@ paths:
           schema: {type: boolean, default: false}
       responses:
         "204": {description: Nothing is left to recover}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/cluster/replicas/{n}:
     parameters:
       - {name: n, in: path, required: true, description: Replication factor, schema: {type: integer, minimum: 1, maximum: 7}}
@@ -461,7 +482,8 @@ paths:
         "200":
           description: Nothing was changed
           content: {application/json: {schema: {$ref: "#/components/schemas/ReplicasPlan"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
     post:
       operationId: setReplicas
       tags: [cluster]
@@ -469,7 +491,8 @@ paths:
       parameters: [{$ref: "#/components/parameters/ignoreSpace"}]
       responses:
         "204": {description: The change is committed}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/cluster/layout/{name}:
     parameters:
       - {name: name, in: path, required: true, description: Layout, schema: {type: string, enum: [grouped, scattered]}}
@@ -481,7 +504,8 @@ paths:
         "200":
           description: Nothing was changed
           content: {application/json: {schema: {$ref: "#/components/schemas/LayoutPlan"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
     post:
       operationId: setLayout
       tags: [cluster]
@@ -489,7 +513,8 @@ paths:
       parameters: [{$ref: "#/components/parameters/ignoreSpace"}]
       responses:
         "204": {description: The change is committed}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/cluster/plan:
     get:
       operationId: planChange
@@ -512,7 +537,8 @@ paths:
         "200":
           description: Nothing was changed
           content: {application/json: {schema: {$ref: "#/components/schemas/Plan"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/imports:
     get:
       operationId: listImports
@@ -522,7 +548,8 @@ paths:
         "200":
           description: The records, oldest first
           content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/FinishedImport"}}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
     post:
       operationId: recordImport
       tags: [cluster]
@@ -532,7 +559,8 @@ paths:
         content: {application/json: {schema: {$ref: "#/components/schemas/FinishedImport"}}}
       responses:
         "204": {description: The record has replaced any with the same source}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/ring:
     get:
       operationId: getRing
@@ -542,7 +570,8 @@ paths:
         "200":
           description: The partition of a key is its xxhash64 modulo `partitions`
           content: {application/json: {schema: {$ref: "#/components/schemas/Ring"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/top:
     get:
       operationId: getTop
@@ -555,7 +584,8 @@ paths:
         "200":
           description: What the nodes have reported
           content: {application/json: {schema: {$ref: "#/components/schemas/Top"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/slowlog:
     get:
       operationId: getSlowLog
@@ -568,7 +598,8 @@ paths:
         "200":
           description: What the nodes have reported
           content: {application/json: {schema: {$ref: "#/components/schemas/SlowLog"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/whoami:
     get:
       operationId: getIdentity
@@ -578,7 +609,8 @@ paths:
         "200":
           description: The client
           content: {application/json: {schema: {$ref: "#/components/schemas/Identity"}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
 
   /livez:
     get:
@@ -588,7 +620,8 @@ paths:
       security: [{}]
       responses:
         "200": {$ref: "#/components/responses/well"}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /readyz:
     get:
       operationId: isReady
@@ -599,7 +632,8 @@ paths:
         - {name: r, in: query, description: 1 skips the quorum check, schema: {type: integer}}
       responses:
         "200": {$ref: "#/components/responses/well"}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /startupz:
     get:
       operationId: hasStarted
@@ -608,7 +642,8 @@ paths:
       security: [{}]
       responses:
         "200": {$ref: "#/components/responses/well"}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /metrics:
     get:
       operationId: getMetrics
@@ -616,7 +651,8 @@ paths:
       summary: Get metrics for Prometheus
       responses:
         "200": {description: The text format of Prometheus, content: {text/plain: {schema: {type: string}}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /debug/pprof/:
     get:
       operationId: listProfiles
@@ -625,7 +661,8 @@ paths:
       description: Needs admin.
       responses:
         "200": {description: One line for each profile, content: {text/plain: {schema: {type: string}}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /debug/pprof/{profile}:
     get:
       operationId: getProfile
@@ -641,7 +678,8 @@ paths:
         "200":
           description: The profile
           content: {application/octet-stream: {schema: {type: string, format: binary}}, text/plain: {schema: {type: string}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
 
   /:
     get:
@@ -653,7 +691,8 @@ paths:
         "200":
           description: The page; a few lines of text for programs
           content: {text/html: {schema: {type: string}}, text/plain: {schema: {type: string}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /console/{file}:
     get:
       operationId: getConsoleFile
@@ -665,7 +704,8 @@ paths:
       responses:
         "200": {description: The file, content: {"*/*": {}}}
         "404": {description: No such file, content: {text/plain: {schema: {type: string}}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /v1/openapi.yaml:
     get:
       operationId: getDescription
@@ -674,7 +714,8 @@ paths:
       security: [{}]
       responses:
         "200": {description: OpenAPI 3.1, content: {application/yaml: {}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
 
   /get/{key}:
     get:
@@ -685,7 +726,8 @@ paths:
         - $ref: "#/components/parameters/key"
       responses:
         "200": {description: An object with the key and its value, content: {application/json: {schema: {type: object, minProperties: 1, maxProperties: 1}}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /put:
     post:
       operationId: originalPut
@@ -696,7 +738,8 @@ paths:
         content: {application/json: {schema: {type: object, minProperties: 1, maxProperties: 1}, example: {greeting: good morning}}}
       responses:
         "200": {description: It is stored}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /delete/{key}:
     delete:
       operationId: originalDelete
@@ -706,7 +749,8 @@ paths:
         - $ref: "#/components/parameters/key"
       responses:
         "200": {description: The key has no value}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /batch:
     post:
       operationId: originalBatch
@@ -717,7 +761,8 @@ paths:
         content: {application/json: {schema: {type: object}, example: {greeting: good morning, answer: 42}}}
       responses:
         "200": {description: All are stored}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /snapshot:
     get:
       operationId: originalSnapshot
@@ -727,7 +772,8 @@ paths:
         - {name: scope, in: query, description: Use cluster to include the keys of all nodes, schema: {enum: [node, cluster], default: node}}
       responses:
         "200": {description: One object, content: {application/json: {schema: {type: object}}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
   /ping:
     get:
       operationId: originalPing
@@ -735,7 +781,8 @@ paths:
       summary: Check that the node is running
       responses:
         "200": {description: Always the same, content: {application/json: {schema: {const: {service: node, status: OK}}}}}
-        default: {$ref: "#/components/responses/problem"}
+        "4XX": {$ref: "#/components/responses/problem"}
+        "5XX": {$ref: "#/components/responses/problem"}
 
 components:
   securitySchemes:
@@ -871,10 +918,16 @@ components:
         cursor: {type: string, description: Cursor for the next page; valid on any node}
         complete: {type: boolean, description: This is the last page}
         sorted: {type: boolean, description: The listing is sorted by key}
+        folders: {type: array, description: "Present with separator, which releases up to 0.9.0 ignore", items: {$ref: "#/components/schemas/Folder"}}
       allOf:
         - description: Only with values=true
           properties:
             values: {type: boolean, description: "Confirms the parameter, which releases up to 0.8.0 ignore"}
+    Folder:
+      type: object
+      properties:
+        key: {type: string, description: "The folder's full name, which ends with the separator"}
+        key_b64: {$ref: "#/components/schemas/Base64"}
     Deletion:
       type: object
       required: [count, dry_run, cursor, complete]

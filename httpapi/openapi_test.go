@@ -166,3 +166,15 @@ func TestDescriptionIsServed(t *testing.T) {
 		t.Errorf("%d %v", w.Code, w.Header())
 	}
 }
+
+// Generated clients apply a default response to successes too, and would decode a stored JSON document as an error.
+func TestErrorsAreDescribedOnlyForErrorStatuses(t *testing.T) {
+	t.Parallel()
+	for path, item := range description().Paths.Map() {
+		for method, operation := range item.Operations() {
+			if operation.Responses.Default() != nil {
+				t.Errorf("%s %s has a default response; use 4XX and 5XX", method, path)
+			}
+		}
+	}
+}

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 )
@@ -92,11 +93,16 @@ func checkWriteParams(r *http.Request, to *route, accepted []string) error {
 		inPath := strings.TrimPrefix(r.URL.Path, to.prefix)
 		query["key"] = slices.DeleteFunc(query["key"], func(key string) bool { return key == inPath })
 	}
+	return checkUnreadParams(query, accepted, foreignOptions, to.hasKey)
+}
+
+// checkUnreadParams refuses misspellings of the accepted parameters, and the foreign options.
+func checkUnreadParams(query url.Values, accepted []string, foreign []foreignOption, onKey bool) error {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		if slices.Contains(accepted, name) || len(query[name]) == 0 {
 			continue
 		}
-		if err := checkUnreadParam(name, query[name], accepted, to.hasKey); err != nil {
+		if err := checkUnreadParam(name, query[name], accepted, foreign, onKey); err != nil {
 			return err
 		}
 	}
@@ -104,14 +110,14 @@ func checkWriteParams(r *http.Request, to *route, accepted []string) error {
 }
 
 // checkUnreadParam checks a parameter that is not among the accepted ones.
-func checkUnreadParam(name string, values, accepted []string, onKey bool) error {
+func checkUnreadParam(name string, values, accepted []string, foreign []foreignOption, onKey bool) error {
 	folded := foldName(name)
 	for _, ours := range accepted {
 		if folded == foldName(ours) || isTypo(folded, foldName(ours)) {
 			return invalid("unknown parameter %.64q; did you mean %q?", name, ours)
 		}
 	}
-	for _, option := range foreignOptions {
+	for _, option := range foreign {
 		harmless := onKey && option.harmlessOnKey || option.isNeutral(values)
 		if !harmless && option.matches(folded) {
 			return invalid("parameter %.64q is not supported here: %s", name, option.advice)
