@@ -23,21 +23,24 @@ func (k *KeyInfo) RawKey() string {
 // appears once, unsorted. Keys written during the iteration may or may not appear. Iteration
 // stops after the first error.
 func (c *Client) Keys(ctx context.Context, prefix string) iter.Seq2[KeyInfo, error] {
-	return pages(0, func(cursor string, _ int) (*KeyPage, error) { return c.KeyPage(ctx, prefix, cursor, 0) })
+	return pages(0, keysOf, func(cursor string, _ int) (*KeyPage, error) { return c.KeyPage(ctx, prefix, cursor, 0) })
 }
 
-// pages iterates over the first limit keys of a listing, or over all if limit is 0.
-func pages(limit int, fetch func(cursor string, left int) (*KeyPage, error)) iter.Seq2[KeyInfo, error] {
-	return func(yield func(KeyInfo, error) bool) {
+func keysOf(page *KeyPage) []KeyInfo { return page.Keys }
+
+// pages iterates over the first limit items of a listing, or over all if limit is 0.
+func pages[T any](limit int, itemsOf func(*KeyPage) []T, fetch func(cursor string, left int) (*KeyPage, error)) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
 		cursor := ""
 		left := cmp.Or(limit, math.MaxInt)
 		for {
 			page, err := fetch(cursor, left)
 			if err != nil {
-				yield(KeyInfo{}, err)
+				var none T
+				yield(none, err)
 				return
 			}
-			for _, k := range page.Keys {
+			for _, k := range itemsOf(page) {
 				left--
 				if !yield(k, nil) || left == 0 {
 					return

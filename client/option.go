@@ -3,6 +3,7 @@ package client
 import (
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -61,14 +62,26 @@ func ContentType(mediaType string) Option {
 
 // IfMatch requires the key to have one of the ETags, or with "*" to exist. Otherwise the
 // request does nothing and returns [ErrPrecondition]. Use it for compare-and-swap.
+// Like [IfNoneMatch], it also accepts the Version of a [Record] or [Replica].
 func IfMatch(etags ...string) Option {
-	return func(s *Settings) { s.IfMatch = append([]string{}, etags...) }
+	return func(s *Settings) { s.IfMatch = quoteVersions(etags) }
 }
 
 // IfNoneMatch requires the key to have none of the ETags, or with "*" not to exist. Otherwise
 // a write returns [ErrPrecondition] and a read returns [ErrNotModified].
 func IfNoneMatch(etags ...string) Option {
-	return func(s *Settings) { s.IfNoneMatch = append([]string{}, etags...) }
+	return func(s *Settings) { s.IfNoneMatch = quoteVersions(etags) }
+}
+
+var bareVersion = regexp.MustCompile(`^[0-9a-f]{16}-[0-9a-f]{16}$`)
+
+// quoteVersions returns a copy in which versions have become ETags. Other text stays as it is, for the node to reject.
+func quoteVersions(etags []string) []string {
+	quoted := make([]string, len(etags))
+	for i, etag := range etags {
+		quoted[i] = bareVersion.ReplaceAllString(etag, `"$0"`)
+	}
+	return quoted
 }
 
 // KeepVersions makes Import preserve each record's Version, and so its ETag, if the cluster

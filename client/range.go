@@ -31,7 +31,7 @@ const maxPageKeys = 10_000
 // SortedKeys iterates in order over the first limit keys of a range, or over all if limit is 0.
 // It stops after the first error, which is [ErrUnsupported] if the node is too old.
 func (c *Client) SortedKeys(ctx context.Context, r KeyRange, limit int) iter.Seq2[KeyInfo, error] {
-	return pages(limit, func(cursor string, left int) (*KeyPage, error) {
+	return pages(limit, keysOf, func(cursor string, left int) (*KeyPage, error) {
 		return c.SortedKeyPage(ctx, r, cursor, min(left, maxPageKeys))
 	})
 }

@@ -26,3 +26,15 @@ func TestRecordsFailsIfALaterNodeIgnoresValues(t *testing.T) {
 		t.Errorf("got %q and %v, want a1 and ErrUnsupported", listed, last)
 	}
 }
+
+func TestChildrenFailsIfTheNodeIgnoresTheSeparator(t *testing.T) {
+	t.Parallel()
+	addr := fakeNode(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"keys":[{"key":"a/b"}],"complete":true}`) })
+	var errs []error
+	for _, err := range newClient(t, client.Options{}, addr).Children(t.Context(), client.KeyRange{}, "/", 0) {
+		errs = append(errs, err)
+	}
+	if len(errs) != 1 || !errors.Is(errs[0], client.ErrUnsupported) {
+		t.Errorf("got the results %v, want only ErrUnsupported", errs)
+	}
+}

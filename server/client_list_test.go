@@ -145,5 +145,34 @@ func TestListingValuesNeedsPermissionToReadThem(t *testing.T) {
 		if _, err := listRecords(t, embeddedAndRemote(t, s, c.token)[1], c.keys, 0); !errors.Is(err, c.want) {
 			t.Errorf("%+v: got %v, want %v", c.keys, err, c.want)
 		}
+		remote := embeddedAndRemote(t, s, c.token)[1].(*client.Client)
+		if _, err := remote.ChildPage(t.Context(), c.keys, "/", "", 0); !errors.Is(err, c.want) {
+			t.Errorf("the folders of %+v: got %v, want %v", c.keys, err, c.want)
+		}
+	}
+}
+
+func TestListedVersionWorksInEveryCondition(t *testing.T) {
+	t.Parallel()
+	s := run(t, Config{})
+	for _, db := range embeddedAndRemote(t, s, "") {
+		mustCommand(t, s, "SET", "k", "old")
+		records, err := listRecords(t, db, client.KeyRange{}, 0)
+		if err != nil || len(records) != 1 {
+			t.Fatalf("%T: listed %v, %v; want one record", db, records, err)
+		}
+		version := records[0].Version
+		if _, err := db.Get(t.Context(), "k", client.IfNoneMatch(version)); !errors.Is(err, client.ErrNotModified) {
+			t.Errorf("%T: IfNoneMatch returned %v, want ErrNotModified", db, err)
+		}
+		check := client.Txn{If: []client.Condition{client.IfETag("k", version)}, Then: []client.TxnOp{client.TxnGet("k")}}
+		if result, err := db.(commander).Txn(t.Context(), check); err != nil || !result.Succeeded {
+			t.Errorf("%T: IfETag returned %+v, %v; want success", db, result, err)
+		}
+		for _, want := range []error{nil, client.ErrPrecondition} {
+			if _, err := db.Put(t.Context(), "k", []byte("new"), client.IfMatch(version)); !errors.Is(err, want) {
+				t.Errorf("%T: IfMatch returned %v, want %v", db, err, want)
+			}
+		}
 	}
 }

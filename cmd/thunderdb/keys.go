@@ -17,16 +17,18 @@ import (
 func newKeysCommand() *cobra.Command {
 	var sorted bool
 	var limit int
+	var separator string
 	cmd := &cobra.Command{
 		Use:        "keys [PREFIX]",
 		Aliases:    []string{"ls"},
 		SuggestFor: []string{"list", "scan"},
 		Short:      "List keys, one per line",
 		Long: `Keys lists the keys that start with PREFIX, one per line and unsorted by default.
---start, --end and --limit imply --sort.
+--start, --end, --limit and --separator imply --sort.
 Keys are written byte for byte; use -o json if they may contain line breaks.`,
 		Example: `  thunderdb keys
   thunderdb keys session/ --sort
+  thunderdb keys user/ --separator /
   thunderdb keys --start log/2025 --end log/2026 --limit 100
   thunderdb keys images/ -o json | jq -s 'map(.size) | add'`,
 		Args: cobra.MaximumNArgs(1),
@@ -34,6 +36,8 @@ Keys are written byte for byte; use -o json if they may contain line breaks.`,
 	asJSON := addOutput(cmd)
 	cmd.Flags().BoolVar(&sorted, "sort", false, "sort the keys bytewise; in memory unless a range or limit is given")
 	cmd.Flags().IntVar(&limit, "limit", 0, "list at most `N` keys; 0 lists all")
+	cmd.Flags().StringVar(&separator, "separator", "", "list one level: keys with `TEXT` after the prefix appear as their folder")
+	scopeEnv(cmd, "separator")
 	selected := addKeyRange(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if limit < 0 {
@@ -43,6 +47,10 @@ Keys are written byte for byte; use -o json if they may contain line breaks.`,
 			// A listing can have many short lines, so buffer the output.
 			out := bufio.NewWriter(cmd.OutOrStdout())
 			selected.Prefix = prefixOf(args)
+			if separator != "" {
+				children := c.Children(cmd.Context(), *selected, separator, limit)
+				return errors.Join(printKeys(children, childPrinter(out, asJSON(), isTerminal(cmd.OutOrStdout()))), out.Flush())
+			}
 			keys := c.Keys(cmd.Context(), selected.Prefix)
 			switch {
 			case limit > 0 || selected.Start != "" || selected.End != "":
@@ -66,7 +74,7 @@ func addKeyRange(cmd *cobra.Command) *client.KeyRange {
 }
 
 // printKeys prints keys until the first error.
-func printKeys(keys iter.Seq2[client.KeyInfo, error], emit func(*client.KeyInfo) error) error {
+func printKeys[T any](keys iter.Seq2[T, error], emit func(*T) error) error {
 	for k, err := range keys {
 		if err != nil {
 			return err
@@ -111,6 +119,21 @@ func keyPrinter(w io.Writer, asJSON, terminal bool) func(*client.KeyInfo) error 
 		}
 		_, err := io.WriteString(w, key+"\n")
 		return err
+	}
+}
+
+// childPrinter is keyPrinter for keys and folders. In JSON, a folder has no ETag or size.
+func childPrinter(w io.Writer, asJSON, terminal bool) func(*client.Child) error {
+	type markedFolder struct {
+		client.Folder
+		IsFolder bool `json:"folder"`
+	}
+	printKey := keyPrinter(w, asJSON, terminal)
+	return func(c *client.Child) error {
+		if asJSON && c.IsFolder {
+			return json.NewEncoder(w).Encode(markedFolder{client.Folder{Key: c.Key, KeyB64: c.KeyB64}, true})
+		}
+		return printKey(&c.KeyInfo)
 	}
 }
 
