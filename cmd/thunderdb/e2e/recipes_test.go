@@ -16,25 +16,34 @@ func TestDocumentedTransfer(t *testing.T) {
 	startRecipeNode(t).followRecipe(t, recipeSteps(t, section, 2)...)
 }
 
+func TestDocumentedFoldersAndNewestEntries(t *testing.T) {
+	t.Parallel()
+	_, section, _ := strings.Cut(read(t, "../../../docs/use/http.md"), "\n### Folders\n")
+	startRecipeNode(t).followRecipe(t, recipeSteps(t, section, 5)...)
+}
+
 func TestDocumentedSession(t *testing.T) {
 	t.Parallel()
 	const key = "session/9f2c"
-	steps := recipeSteps(t, read(t, "../../../docs/use/sessions.md"), 5)
+	steps := recipeSteps(t, read(t, "../../../docs/use/sessions.md"), 6)
 	n := startRecipeNode(t)
 	c := redis.NewClient(&redis.Options{Addr: n.ip + ":6379", ReadTimeout: time.Minute})
 	defer c.Close()
 
 	// Creating, reading and saving the session each set its TTL.
-	for _, s := range steps[:3] {
+	create, renew, save, swap := steps[0], steps[1], steps[2], steps[3]
+	for _, s := range []step{create, renew, save, swap} {
 		n.followRecipe(t, s)
 		if ttl, err := c.TTL(t.Context(), key).Result(); err != nil || ttl < 20*time.Minute {
 			t.Fatalf("after %s, the TTL is %v (%v)", s.command, ttl, err)
 		}
-		doRedis(t, c, "EXPIRE", key, 600)
+		doRedis(t, c, "GETEX", key, "EX", 600)
 	}
-	n.followRecipe(t, steps[3:]...)
+	if out := n.runRecipeCommand(t, swap.command); !strings.Contains(out, `"succeeded":false`) {
+		t.Errorf("a compare-and-swap of an outdated value returned %q", out)
+	}
+	n.followRecipe(t, steps[4:]...)
 
-	save := steps[2]
 	if out := n.runRecipeCommand(t, save.command); !strings.Contains(out, `"status":412`) {
 		t.Errorf("a save after the logout returned %q", out)
 	}
