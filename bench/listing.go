@@ -15,7 +15,16 @@ import (
 
 // listingCommand compares listings, reads and writes of JSON documents with etcd's. It checks each answer.
 func listingCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
-	count := flags.Int("documents", 200_000, "the number of documents")
+	return documentsCommand(flags, 200_000, (*peers).listing)
+}
+
+// coldCommand is listingCommand for more documents than its reads can bring into the caches.
+func coldCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
+	return documentsCommand(flags, 2*million, (*peers).coldListing)
+}
+
+func documentsCommand(flags *pflag.FlagSet, usual int, measure func(*peers, context.Context, *documents) error) func(context.Context, *report) error {
+	count := flags.Int("documents", usual, "the number of documents")
 	size := flags.Int("size", 1000, "the `bytes` of a document")
 	return peersCommand(func(p *peers, ctx context.Context) error {
 		if *count < 100 || *count%folderSize != 0 {
@@ -24,11 +33,25 @@ func listingCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 		if *size < 100 || *size > 50_000 {
 			return errors.New("--size: want 100 to 50000, so that a folder fits into a page")
 		}
-		return p.listing(ctx, newDocuments(*count, *size))
+		return measure(p, ctx, newDocuments(*count, *size))
 	}, 3)(flags)
 }
 
 func (p *peers) listing(ctx context.Context, d *documents) error {
+	return p.compareDocuments(ctx, d, d.workloads(), func(ours *cluster, shares [][]string) error {
+		ours.dial = d.dialRESP
+		return p.costsInGets(ctx, each(d.commands(), func(w workload) side { return side{ours, shares, w} }))
+	})
+}
+
+// coldListing omits the listing from a start key, for which etcd would count a million keys.
+func (p *peers) coldListing(ctx context.Context, d *documents) error {
+	rows := slices.DeleteFunc(d.workloads(), func(w workload) bool { return w.name == fromStartRow })
+	return p.compareDocuments(ctx, d, rows, func(*cluster, [][]string) error { return nil })
+}
+
+// compareDocuments prints the table of both systems, and then calls more with ThunderDB.
+func (p *peers) compareDocuments(ctx context.Context, d *documents, rows []workload, more func(*cluster, [][]string) error) error {
 	ours := onDisk(p.program).variant("", d.dialHTTP)
 	ours.staysEmpty = true
 	theirs := etcd().variant("", d.dialEtcd)
@@ -36,7 +59,6 @@ func (p *peers) listing(ctx context.Context, d *documents) error {
 	theirs.prefix = []string{"env", fmt.Sprint("ETCD_QUOTA_BACKEND_BYTES=", int64(64<<30))}
 	shares := slices.Repeat([][]string{d.keys}, ours.nodes)
 	return runAll(ctx, []*system{ours, theirs}, func(both []*cluster) error {
-		rows := d.workloads()
 		if err := parallel(len(both), func(i int) error {
 			if err := d.load(ctx, both[i]); err != nil {
 				return fmt.Errorf("load %s: %w", both[i].name, err)
@@ -55,8 +77,7 @@ func (p *peers) listing(ctx context.Context, d *documents) error {
 			p.row(w.name, got[0].rates.spread(), got[1].rates.spread(), got[0].rates.over(got[1].rates).ratio(),
 				got[0].micros.spread(), got[1].micros.spread())
 		}
-		ours.dial = d.dialRESP
-		return p.costsInGets(ctx, each(d.commands(), func(w workload) side { return side{both[0], shares, w} }))
+		return more(both[0], shares)
 	})
 }
 
@@ -73,6 +94,8 @@ func (p *peers) costsInGets(ctx context.Context, sides []side) error {
 	}
 	return nil
 }
+
+const fromStartRow = "ten sorted keys from a start key"
 
 // workloads returns the rows that both systems run.
 func (d *documents) workloads() []workload {
@@ -94,9 +117,9 @@ func (d *documents) workloads() []workload {
 	return []workload{
 		documentWorkload("the ten keys of a prefix", list(folderQuery{})),
 		documentWorkload("the same with their values", list(folderQuery{values: true})),
-		documentWorkload("ten sorted keys from a start key", list(folderQuery{fromStart: true})),
+		documentWorkload(fromStartRow, list(folderQuery{fromStart: true})),
 		documentWorkload("GET", client.get),
-		documentWorkload("PUT", client.put),
+		{name: "PUT", do: client.put, clients: commandClients, depth: 1, long: true},
 		documentWorkload("GET, then compare-and-swap", swap),
 	}
 }

@@ -29,6 +29,7 @@ func main() {
 	subcommands := map[string]subcommand{
 		"burst":        burstCommand,
 		"cache":        cacheCommand,
+		"cold":         coldCommand,
 		"disk":         diskCommand,
 		"etcd":         peersCommand((*peers).besideEtcd, 3),
 		"follow":       followCommand,

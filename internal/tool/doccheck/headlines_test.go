@@ -39,6 +39,12 @@ func ratioRange(tb table) string {
 	return strings.Join(slices.Compact(ends), " to ")
 }
 
+func documentRatios(tb table) string {
+	ratio := func(row string) float64 { return tb.at(row, "ratio to etcd") }
+	return fmt.Sprintf("GET is %.2f times as fast, PUT %.2f times, and listing a folder of ten %.2f times, or %.2f times with their values",
+		ratio("GET"), ratio("PUT"), ratio("the ten keys of a prefix"), ratio("the same with their values"))
+}
+
 // headlines returns the README's summary of the benchmarks.
 func headlines(r *results) string {
 	plain := r.table("requests")
@@ -47,6 +53,7 @@ func headlines(r *results) string {
 	scaleout := r.table("scaleout")
 	ratios := r.table("etcd")
 	listing := r.table("listing")
+	cold := r.table("cold")
 	trips := r.table("roundtrips")
 	memory := r.table("memory")
 
@@ -59,8 +66,8 @@ func headlines(r *results) string {
 		{"Writes per second, each synced to disk", thousands(plain.at(diskRow, "writes"))},
 		{"Over HTTP, compared with " + etcdOf(ratios), fmt.Sprintf("reads are %.2f times as fast, and writes %.2f times",
 			ratios.at("reads", "ratio to etcd"), ratios.at("writes", "ratio to etcd"))},
-		{"Listing a folder of ten documents, compared with " + etcdOf(listing), fmt.Sprintf("%.2f times as fast, or %.2f times with their values",
-			listing.at("the ten keys of a prefix", "ratio to etcd"), listing.at("the same with their values", "ratio to etcd"))},
+		{"200,000 documents in warm caches, compared with " + etcdOf(listing), documentRatios(listing)},
+		{"2,000,000 documents in mostly cold caches, compared with " + etcdOf(cold), documentRatios(cold)},
 		{"Conditional transactions on two keys per second", fmt.Sprintf("%s, where %s reaches %s",
 			thousands(transactions.at(conditional, "ThunderDB")), etcdOf(transactions), thousands(transactions.at(conditional, "etcd")))},
 		{"Round trips between zones for " + distant, fmt.Sprintf("%.1f, where %s needs %.1f",
