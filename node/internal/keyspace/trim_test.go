@@ -39,7 +39,7 @@ func TestValuesOfClaimedKeysShortenThePage(t *testing.T) {
 		}
 		executor := new(grownClaims)
 		ls := Lister{Reader: executor}
-		if err := ls.resolveClaims(t.Context(), &ListRequest{Values: true, Bytes: 3000, Order: order}, &page); err != nil {
+		if _, err := ls.resolveClaims(t.Context(), &ListRequest{Values: true, Bytes: 3000, Order: order}, &page); err != nil {
 			t.Fatal(err)
 		}
 		if len(page.Entries) != 3 || page.Complete || page.Cursor != cursor {
