@@ -24,7 +24,7 @@ export const kinds = {
 };
 
 /** @type {(bytes: Uint8Array) => string} */
-export const readable = (bytes) => textOf(bytes) ?? show(fromBytes(bytes));
+export const readable = (bytes) => textOf(bytes)?.replace(/\r(?!\n)/g, "↵") ?? show(fromBytes(bytes));
 
 /** @param {import("./elements.js").Cell} cell */
 const preview = ({ head, size }) => [head.length < size && el("em", { class: "note" }, `${inBytes(size)}: `), el("bdi", {}, readable(head))];

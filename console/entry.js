@@ -182,7 +182,7 @@ function showValue(readonly) {
   if (entry.first) return entry.first.element;
   if (entry.collection === "stream") return streamView(elementsOf(entry.key), refresh);
   if (entry.collection) return new CollectionTable(elementsOf(entry.key), refresh).element;
-  const { kind, text } = entry.shown;
+  const { kind, text, ends } = entry.shown;
   if (kind === "image") {
     const src = value.address(entry.bytes, entry.type);
     return el("img", { src, alt: "The value, an image", load: () => URL.revokeObjectURL(src) });
@@ -191,7 +191,7 @@ function showValue(readonly) {
   const name = { text: "Text", json: "JSON", hex: "Bytes, in hexadecimal" }[kind];
   const area = el("textarea", { "aria-label": name, spellcheck: "false", readonly, class: kind });
   area.defaultValue = text;
-  return [el("span", { class: "kind" }, name), area];
+  return [el("span", { class: "kind" }, name, ends?.note), area];
 }
 
 async function download() {

@@ -17,6 +17,7 @@ export function stringField(label, bytes = new Uint8Array(), readonly = false) {
   let shown = value.open(bytes, "");
   if (shown.kind === "large") return fileField(label, bytes, readonly);
   const area = el("textarea", { "aria-label": label, class: shown.kind, spellcheck: "false", autocapitalize: "off", readonly }, shown.text);
+  const note = el("span", {}, shown.ends?.note);
   const read = () => (area.value === shown.text ? bytes : value.close(shown, area.value, ""));
   const convert = ({ target }) => {
     try {
@@ -25,11 +26,12 @@ export function stringField(label, bytes = new Uint8Array(), readonly = false) {
       if (next.kind !== "large") shown = next;
       area.value = shown.text;
       area.className = shown.kind;
+      note.textContent = shown.ends?.note ?? "";
     } catch {} // invalid hexadecimal stays as typed, and saving it reports the error
     target.checked = shown.kind === "hex";
   };
   const hex = el("input", { type: "checkbox", "aria-label": `${label} in hexadecimal`, checked: shown.kind === "hex", change: convert });
-  return { read, element: el("div", { class: "field" }, el("small", {}, label), el("label", {}, hex, " Hex"), area) };
+  return { read, element: el("div", { class: "field" }, el("small", {}, label, note), el("label", {}, hex, " Hex"), area) };
 }
 
 /** @type {(label: string, bytes: Uint8Array, readonly: boolean) => Field} */

@@ -1,5 +1,7 @@
 // Values as people see and edit them: text, JSON, bytes in hexadecimal, or an image.
 
+import { lineEndsOf, toEditable, toStored } from "./lineends.js";
+
 // Images that a browser draws and that run nothing. SVG is not among them.
 const images = ["image/png", "image/jpeg", "image/gif", "image/webp", "image/avif", "image/bmp"];
 
@@ -16,12 +18,11 @@ export const isImage = (type) => images.includes(media(type));
 
 const isJSON = (type) => /[/+]json$/.test(media(type));
 
-// textOf returns bytes as text, null where that would change them: a text field knows no
-// carriage returns.
+// textOf returns bytes as text, or null if they are binary.
 export function textOf(bytes) {
   try {
     const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
-    return /[\r\0]/.test(text) ? null : text;
+    return text.includes("\0") ? null : text;
   } catch {
     return null;
   }
@@ -51,23 +52,27 @@ export function formatJSON(text, indent) {
 export const hexOf = (bytes) =>
   Array.from(bytes, (b, i) => b.toString(16).padStart(2, "0") + (i % 16 === 15 ? "\n" : " ")).join("").trimEnd();
 
-// open returns how a value is shown first: its kind, and its text where it has one.
+// open returns how a value is shown first: its kind, and its text and line ends if it has any.
 export function open(bytes, type) {
   if (isImage(type)) return { kind: "image" };
   if (bytes.length > largestText) return { kind: "large" };
   const text = textOf(bytes);
-  if (text === null) return bytes.length > largestHex ? { kind: "large" } : { kind: "hex", text: hexOf(bytes) };
+  const ends = text !== null && lineEndsOf(text);
+  if (!ends) return bytes.length > largestHex ? { kind: "large" } : { kind: "hex", text: hexOf(bytes) };
   const pretty = isJSON(type) || /^\s*[{[]/.test(text) ? formatJSON(text, "  ") : null;
-  return pretty === null ? { kind: "text", text } : { kind: "json", text: pretty, compact: text === formatJSON(text, "") };
+  if (pretty === null) return { kind: "text", text: toEditable(text, ends), ends };
+  if (text.includes("\r")) return { kind: "json", text: toEditable(text, ends), ends }; // Formatting would replace its line ends.
+  return { kind: "json", text: pretty, ends, compact: text === formatJSON(text, "") };
 }
 
 // close returns the bytes that an edited text stands for. It throws an Error for people.
-export function close({ kind, compact }, text, type) {
+export function close({ kind, ends, compact }, text, type) {
   if (kind === "hex") {
     const digits = text.replace(/\s/g, "");
     if (/[^0-9a-f]/i.test(digits) || digits.length % 2) throw new Error("Enter two hexadecimal digits for each byte.");
     return Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16));
   }
+  text = toStored(text, ends);
   if (kind === "json") {
     const dense = formatJSON(text, "");
     if (dense === null && isJSON(type)) throw new Error("The value is not valid JSON.");

@@ -62,7 +62,7 @@ func (w workbench) load(n int, command, key, arguments string) {
 }
 
 func editHash(w workbench) {
-	w.redis("HSET", "hash", markup, markup, "name", "old", "\xff", "a\r\nb", "json", `{"id":9007199254740993}`)
+	w.redis("HSET", "hash", markup, markup, "name", "old", "\xff", "a\x00\nb", "json", `{"id":9007199254740993}`)
 	w.redis("HEXPIRE", "hash", 3600, "FIELDS", 1, "name")
 	expires := w.redis("HPEXPIRETIME", "hash", "FIELDS", 1, "name")
 	w.open("hash")
@@ -85,7 +85,7 @@ func editHash(w workbench) {
 	w.want("0", "HEXISTS", "hash", "name")
 
 	w.press(`#entry [aria-label="Edit \\xff"]`)
-	w.see(labelled("Value"), "61 0d 0a 62")
+	w.see(labelled("Value"), "61 00 0a 62")
 	w.set("Value", "00 fe")
 	w.submit("Saved.")
 	w.want("\x00\xfe", "HGET", "hash", "\xff")
