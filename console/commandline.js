@@ -1,8 +1,8 @@
 // The command line. It asks before it runs a command that the node calls destructive.
 
 import { byId, count, el, question } from "./dom.js";
-import { database, databases, link } from "./key.js";
 import { refresh } from "./keys.js";
+import { database, databaseLink, databases } from "./place.js";
 import { byteString, bytesOf, check, command, explain } from "./redis.js";
 
 const kept = 100; // lines of history, and replies on the screen
@@ -79,7 +79,7 @@ async function run(line, db) {
   const [name, first] = args.slice(0, 2).map((arg) => new TextDecoder().decode(arg).toLowerCase());
   if (name === "select") {
     if (args.length !== 2 || !/^\d+$/.test(first) || first >= databases) throw new Error(`SELECT takes a number from 0 to ${databases - 1}.`);
-    location.hash = link("", Number(first));
+    location.hash = databaseLink(Number(first));
     return "OK";
   }
   if (scripted.test(name)) {

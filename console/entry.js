@@ -5,11 +5,14 @@ import { CollectionTable, kinds } from "./collection.js";
 import { byId, bytes as inBytes, duration, el, list, put, question } from "./dom.js";
 import { Elements } from "./elements.js";
 import { newElement } from "./fields.js";
-import { database, fromText, link, locate, show, toBytes } from "./key.js";
+import { fromEdited } from "./folder.js";
+import { locate, show, toBytes } from "./key.js";
 import { refresh } from "./keys.js";
+import { amend, database, isOpen, link, place } from "./place.js";
+import { selectedPrefix } from "./range.js";
 import * as receipt from "./receipt.js";
 import { command, explain } from "./redis.js";
-import { may, prefix } from "./session.js";
+import { may } from "./session.js";
 import { streamView } from "./stream.js";
 import { describeExpiry, formatTTL, parseTTL, updateCountdowns } from "./ttl.js";
 import * as value from "./value.js";
@@ -18,6 +21,7 @@ import { where } from "./where.js";
 // entry is the key that is open, as it was read: key, expires, and collection, which is its type unless it is a
 // string. A string has etag ("" if it is new), type, size, shown, and bytes unless it is too large to show; file
 // holds an upload that is to replace it. A new collection has first, the fields of its first element.
+// A new key has prefix, which its name starts as.
 let entry = null;
 
 const transferTimeout = 600_000; // ms for a value that is too large to show
@@ -30,9 +34,6 @@ export function isChanged() {
   const fields = [...panel().querySelectorAll("textarea, input[name]")];
   return Boolean(entry?.file) || fields.some((field) => field.value !== field.defaultValue);
 }
-
-// address returns what stands behind the # for what is open.
-export const address = () => link(entry ? (entry.key ? `key/${entry.key}` : "new") : "");
 
 // mayLeave asks people whether to drop what they have changed.
 export const mayLeave = async () =>
@@ -60,7 +61,7 @@ export async function follow() {
  * @param {string} etag
  */
 const isCurrent = (key, etag) =>
-  ask(`v1/kv/${locate(key)}`, { method: "HEAD" }).then((answer) => facts(answer).etag === etag, () => false);
+  ask(`v1/kv/${locate(key, database())}`, { method: "HEAD" }).then((answer) => facts(answer).etag === etag, () => false);
 
 export function close() {
   entry = null;
@@ -68,9 +69,10 @@ export function close() {
 }
 
 export function create() {
-  entry = { ...opened("", new Uint8Array(), "text/plain; charset=utf-8"), etag: "" };
+  entry = { ...opened("", new Uint8Array(), "text/plain; charset=utf-8"), etag: "", prefix: selectedPrefix() };
   showEntry("");
   field("key").focus();
+  field("key").selectionStart = field("key").value.length;
 }
 
 /**
@@ -79,7 +81,9 @@ export function create() {
  */
 function chooseType({ target }) {
   const kept = ["key", "ttl"].map((name) => [name, field(name).value]);
-  entry = { ...opened("", new Uint8Array(), entry.type), etag: "", collection: target.value, first: target.value && newElement(target.value) };
+  entry = { ...opened("", new Uint8Array(), entry.type), etag: "", prefix: entry.prefix };
+  entry.collection = target.value;
+  entry.first = target.value && newElement(target.value);
   showEntry("");
   for (const [name, text] of kept) field(name).value = text;
   field("collection").focus();
@@ -91,17 +95,17 @@ const typeChoice = () => el("select", { name: "collection", change: chooseType }
 
 export async function open(key, said) {
   if (!may("read")) return fail("Your token may not read keys.");
-  const wanted = location.hash;
+  const wanted = { ...place };
   try {
     const found = await read(key);
-    if (location.hash !== wanted) return; // another was opened meanwhile
+    if (!isOpen(wanted)) return; // another was opened meanwhile
     entry = found;
     showEntry(said ?? found.said);
     panel().querySelector("h3").focus({ preventScroll: true });
     const { top } = panel().getBoundingClientRect();
     if (top < 0 || top > innerHeight / 2) panel().scrollIntoView();
   } catch (problem) {
-    if (location.hash === wanted) fail(problem.status === 404 ? `Key ${show(key)} was not found.` : problem.message);
+    if (isOpen(wanted)) fail(problem.status === 404 ? `Key ${show(key)} was not found.` : problem.message);
   }
 }
 
@@ -117,11 +121,11 @@ async function read(key) {
   if (collection !== "string") return { key, collection, expires: ttl > 0 ? Date.now() + Number(ttl) : 0 };
   const size = await command(["STRLEN", toBytes(key)]);
   if (size > value.largestText) {
-    const head = await ask(`v1/kv/${locate(key)}`, { method: "HEAD" });
+    const head = await ask(`v1/kv/${locate(key, database())}`, { method: "HEAD" });
     const type = head.headers.get("Content-Type") ?? "";
     if (!value.isImage(type)) return { key, type, size, shown: { kind: "large" }, ...facts(head) };
   }
-  const answer = await ask(`v1/kv/${locate(key)}`);
+  const answer = await ask(`v1/kv/${locate(key, database())}`);
   if (answer.headers.has("ThunderDB-Type")) return read(key); // it has just become a collection
   const bytes = new Uint8Array(await answer.arrayBuffer());
   return { ...opened(key, bytes, answer.headers.get("Content-Type") ?? ""), ...facts(answer), said: receipt.read(answer) };
@@ -145,9 +149,9 @@ function showEntry(said) {
   panel().replaceChildren(...list(
     el("header", {},
       el("h3", { tabindex: "-1" }, isNew ? "New key" : el("bdi", {}, show(entry.key))),
-      el("a", { href: link(""), class: "button quiet" }, "Close")),
+      el("a", { id: "close", href: link({ panel: "" }), class: "button quiet" }, "Close")),
     isNew && el("div", { class: "fields" },
-      labelled("Key", el("input", { name: "key", value: prefix(), ...asTyped })),
+      labelled("Key", el("input", { name: "key", value: show(entry.prefix), ...asTyped })),
       labelled("Type", typeChoice())),
     !isNew && el("div", { id: "version", class: !entry.collection && "reserved" },
       el("p", { id: "facts" }, describe()),
@@ -197,7 +201,7 @@ function showValue(readonly) {
 async function download() {
   const { key } = entry;
   try {
-    const answer = await ask(`v1/kv/${locate(key)}`, { signal: AbortSignal.timeout(transferTimeout) });
+    const answer = await ask(`v1/kv/${locate(key, database())}`, { signal: AbortSignal.timeout(transferTimeout) });
     value.download(await answer.blob(), show(key).split("/").at(-1) || "value");
   } catch (problem) {
     say(problem.message, true);
@@ -228,7 +232,7 @@ function edited() {
 }
 
 async function save() {
-  const key = entry.key || fromText(field("key").value);
+  const key = entry.key || fromEdited(field("key").value, entry.prefix, place.separator);
   const ttl = field("ttl");
   try {
     if (!key) throw new Error("Enter a key.");
@@ -246,7 +250,7 @@ async function save() {
 /** @type {(key: string, ttl: number | "") => Promise<void>} */
 async function createCollection(key, ttl) {
   await elementsOf(key).add(entry.first.read(), { ttl });
-  history.replaceState(null, "", link(`key/${key}`));
+  amend({ panel: `key/${key}` });
   refresh();
   await open(key, "Created.");
 }
@@ -282,11 +286,11 @@ async function change(key, request, done) {
   const changing = entry;
   try {
     const signal = request.body?.length > value.largestText ? AbortSignal.timeout(transferTimeout) : undefined;
-    const answer = await ask(`v1/kv/${locate(key)}`, { ...request, signal });
+    const answer = await ask(`v1/kv/${locate(key, database())}`, { ...request, signal });
     refresh();
     if (entry !== changing) return; // another key was opened meanwhile
     if (request.method === "DELETE") return leave(receipt.written(answer, done));
-    history.replaceState(null, "", link(`key/${key}`));
+    amend({ panel: `key/${key}` });
     entry = { ...opened(key, request.body, request.headers["Content-Type"]), ...facts(answer) };
     showEntry(receipt.written(answer, done));
     byId("save").focus();
@@ -299,7 +303,7 @@ async function change(key, request, done) {
 // leave closes a key that is no more.
 function leave(said) {
   close();
-  history.replaceState(null, "", link(""));
+  amend({ panel: "" });
   panel().append(el("p", { class: "note", role: "status" }, said));
 }
 
@@ -324,7 +328,7 @@ async function conflict(key, request, done) {
   };
   const take = () => {
     if (!theirs) return leave("It stays deleted.");
-    history.replaceState(null, "", link(`key/${key}`));
+    amend({ panel: `key/${key}` });
     open(key);
   };
   byId("conflict").replaceChildren(

@@ -2,19 +2,6 @@
 
 const utf8 = new TextEncoder();
 
-export const databases = 16;
-
-let selected = 0;
-
-/** @returns {number} the database that the key browser and the command line use */
-export const database = () => selected;
-
-/** @param {number} db */
-export const selectDatabase = (db) => (selected = db);
-
-/** @type {(path: string, db?: number) => string} the fragment of a page such as "new" or "key/KEY" */
-export const link = (path, db = selected) => `#${db ? `${db}/` : ""}${path}`;
-
 /** @param {string} text */
 export function fromBase64(text) {
   const binary = atob(text);
@@ -38,12 +25,13 @@ export const fromText = (text) => fromBytes(utf8.encode(text));
 export const fromListed = (entry) => (entry.key_b64 ? fromBytes(fromBase64(entry.key_b64)) : fromText(entry.key));
 
 /**
- * Returns what follows a route such as v1/kv/ to address a key in the selected database. Browsers and proxies normalize
+ * Returns what follows a route such as v1/kv/ to address a key in a database. Browsers and proxies normalize
  * empty and dot segments in a path and reject NUL, so such keys go in the query.
  * @param {string} key percent-encoded
+ * @param {number} db
  * @returns {string}
  */
-export const locate = (key) => (/^%2F|%2F%2F|%00|(^|%2F)(%2E){1,2}(%2F|$)/i.test(key) ? `?key=${key}&` : `${key}?`) + `db=${selected}`;
+export const locate = (key, db) => (/^%2F|%2F%2F|%00|(^|%2F)(%2E){1,2}(%2F|$)/i.test(key) ? `?key=${key}&` : `${key}?`) + `db=${db}`;
 
 // show returns a key as people read it. What is no text, does not show, or would turn the
 // text around is escaped.

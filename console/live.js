@@ -1,7 +1,6 @@
 // Live updates of the key browser. EventSource cannot send a token, so this reads the stream itself.
 
 import { ask } from "./api.js";
-import { fromText } from "./key.js";
 
 const minPause = 1000; // ms between refreshes, and before a reconnect
 
@@ -13,7 +12,7 @@ let refreshing = false;
 
 /**
  * Calls changed after keys with a prefix have changed. It replaces the previous watch.
- * @param {string | null} prefix null only stops that
+ * @param {string | null} prefix percent-encoded; null only stops that
  * @param {() => unknown} changed may return a promise, which delays the next call
  */
 export function follow(prefix, changed) {
@@ -42,7 +41,7 @@ async function watch(prefix, signal) {
   await pause(minPause / 4); // the user may still be typing
   while (!signal.aborted) {
     try {
-      await read(await ask(`v1/watch?prefix=${fromText(prefix)}&values=false&scan=false`, { signal }));
+      await read(await ask(`v1/watch?prefix=${prefix}&values=false&scan=false`, { signal }));
     } catch (problem) {
       if ([400, 401, 403, 404, 501].includes(problem.status)) return;
     }

@@ -7,9 +7,9 @@ import { byId, el, put } from "./dom.js";
 import * as entry from "./entry.js";
 import { showFigures } from "./figures.js";
 import { remember } from "./history.js";
-import { database, databases, selectDatabase } from "./key.js";
 import * as keys from "./keys.js";
 import { showNodes } from "./nodes.js";
+import { amend, isOpen, parse, place } from "./place.js";
 import { caption, drawRing } from "./ring.js";
 import { begin as beginSession, may } from "./session.js";
 import { showSilence, showState } from "./state.js";
@@ -54,21 +54,23 @@ function show() {
 
 // open shows what the address names behind its #.
 async function open() {
-  const wanted = location.hash;
-  if (!(await entry.mayLeave())) {
-    byId("database").value = database();
-    return history.replaceState(null, "", entry.address());
+  const wanted = parse(location.hash);
+  if (isOpen(wanted)) {
+    Object.assign(place, wanted);
+  } else if (await entry.mayLeave()) {
+    if (wanted.db !== place.db) entry.close();
+    Object.assign(place, wanted);
+    showPanel();
+  } else {
+    amend(); // restores the URL
   }
-  const [, db = 0, page] = wanted.match(/^#?(?:(\d+)\/)?(.*)$/);
-  if (db < databases && Number(db) !== database()) {
-    entry.close();
-    selectDatabase(Number(db));
-    keys.search();
-  }
-  if (page.startsWith("key/")) entry.open(page.slice("key/".length));
-  else if (page === "new") entry.create();
+  keys.showPlace();
+}
+
+function showPanel() {
+  if (place.panel.startsWith("key/")) entry.open(place.panel.slice("key/".length));
+  else if (place.panel === "new") entry.create();
   else entry.close();
-  keys.mark();
 }
 
 // start learns who is here, however long the node takes to answer.
@@ -95,9 +97,9 @@ byId("to-keys").addEventListener("click", goToKeys);
 beginSteady();
 beginCommands();
 beginTop();
+addEventListener("hashchange", open);
 await start();
 if (await beginChaos()) every = 1000;
-addEventListener("hashchange", open);
 addEventListener("beforeunload", (event) => entry.isChanged() && event.preventDefault());
 await follow();
-open();
+showPanel();

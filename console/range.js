@@ -2,17 +2,38 @@
 
 import { ask } from "./api.js";
 import { byId, count, question } from "./dom.js";
-import { database, fromText } from "./key.js";
+import { fromEdited } from "./folder.js";
+import { fromText, show } from "./key.js";
+import { amend, database, place } from "./place.js";
+import { prefix } from "./session.js";
 
 const fields = { prefix: "prefix", match: "pattern", start: "range-start", end: "range-end" };
 
-/** @returns {string} the filter as a query for v1/keys; empty if it selects all keys */
-export const selection = () =>
-  Object.entries(fields).filter(([, id]) => byId(id).value).map(([name, id]) => `${name}=${fromText(byId(id).value)}`).join("&");
+/** @returns {string} the prefix of the place, narrowed to that of the token */
+export function selectedPrefix() {
+  const scope = fromText(prefix());
+  return scope.startsWith(place.prefix) ? scope : place.prefix;
+}
 
-/** @param {() => void} changed called when the filter changes */
-export function onSelect(changed) {
-  for (const id of Object.values(fields)) byId(id).oninput = () => changed();
+/** @type {(name: string) => string} */
+const selected = (name) => (name === "prefix" ? selectedPrefix() : place[name]);
+
+/** @returns {string} the filter as a query for v1/keys; empty if it selects all keys */
+export const selection = () => Object.keys(fields).filter(selected).map((name) => `${name}=${selected(name)}`).join("&");
+
+/**
+ * Fills the fields from the place, and writes edits back to it.
+ * @param {() => void} changed called after each edit
+ */
+export function bindFilter(changed) {
+  for (const [name, id] of Object.entries(fields)) {
+    const original = selected(name);
+    byId(id).value = show(original);
+    byId(id).oninput = ({ target }) => {
+      amend({ [name]: fromEdited(target.value, original, place.separator), page: 1 });
+      changed();
+    };
+  }
 }
 
 /** @param {number} n */

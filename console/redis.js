@@ -1,7 +1,8 @@
 // Redis commands over POST /v1/command.
 
 import { ask } from "./api.js";
-import { database, fromBase64 } from "./key.js";
+import { fromBase64 } from "./key.js";
+import { database } from "./place.js";
 
 /** @typedef {string | number | Uint8Array} Argument */
 /** @typedef {string | {b64: string}} Bulk a string in a reply */

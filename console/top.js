@@ -2,14 +2,16 @@
 
 import { askJSON } from "./api.js";
 import { byId, bytes, count, duration, el, latency, percent, put, rate, table } from "./dom.js";
-import { fromListed, link, show } from "./key.js";
+import { fromListed, show } from "./key.js";
+import { home, link } from "./place.js";
 import { updatePrompted, updateUnprompted } from "./steady.js";
 
 /** @param {{db: number, key?: string, key_b64?: string}} name */
 function keyLink(name) {
   if (!name.key && !name.key_b64) return "–";
   const key = fromListed(name);
-  return [el("a", { href: link(`key/${key}`, name.db) }, el("bdi", {}, show(key))), name.db > 0 && el("small", {}, `database ${name.db}`)];
+  const href = link({ ...home, db: name.db, panel: `key/${key}` });
+  return [el("a", { href }, el("bdi", {}, show(key))), name.db > 0 && el("small", {}, `database ${name.db}`)];
 }
 
 /** @param {{node: string, client?: string, client_name?: string}} caller */

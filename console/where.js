@@ -4,6 +4,7 @@ import { askJSON } from "./api.js";
 import { model } from "./cluster.js";
 import { count, el, put } from "./dom.js";
 import { locate } from "./key.js";
+import { database } from "./place.js";
 import { drawRing } from "./ring.js";
 import { updateUnprompted } from "./steady.js";
 
@@ -11,7 +12,7 @@ import { updateUnprompted } from "./steady.js";
 export async function where(key, into) {
   let told;
   try {
-    told = await askJSON(`v1/explain/${locate(key)}`);
+    told = await askJSON(`v1/explain/${locate(key, database())}`);
   } catch ({ message }) {
     updateUnprompted(into, { render: () => put(into, message, () => el("p", { class: "note" }, message)) });
     return undefined;

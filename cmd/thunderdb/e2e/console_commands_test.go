@@ -20,8 +20,6 @@ func searchDatabases(w workbench) {
 	w.redis("SELECT", 3)
 	w.redis("MSET", "user:1:name", "three", "user:2:name", "", "user:2:mail", "")
 	w.eval(`location.hash = "#"`)
-	w.fill("#range-start", "")
-	w.fill("#range-end", "")
 	w.fill("#pattern", "user:?:n*")
 	w.count("#list a", 1)
 	w.redis("SELECT", 0)
@@ -30,7 +28,7 @@ func searchDatabases(w workbench) {
 
 	w.redis("SELECT", 3)
 	w.do(chromedp.SendKeys(chromedp.CSS("#database"), kb.ArrowDown+kb.ArrowDown+kb.ArrowDown))
-	w.press(`#list a[href="#3/key/user%3A1%3Aname"]`)
+	w.press(`#list a[href^="#3/key/user%3A1%3Aname?"]`)
 	w.see("#value textarea", "three")
 	w.fill("#value textarea", "edited")
 	w.press("#save")
@@ -155,6 +153,10 @@ func useLimitedTokens(w workbench) {
 
 	w.redis("HSET", "shop:cart", "apples", 1)
 	w.signIn(shopToken)
+	w.wantRows("cart", "other")
+	w.press("#crumbs a") // The root is the token's prefix.
+	w.wait(`location.hash === "#?separator=%3A"`)
+	w.wantRows("cart", "other")
 	w.fill("#pattern", "*cart")
 	w.count("#list a", 1)
 	w.press("#list a")

@@ -167,7 +167,10 @@ func TestNginxConsole(t *testing.T) {
 	s := &screen{t, newTab(t, chromedp.Flag("host-resolver-rules", "MAP db.test "+n.ip))}
 	s.do(chromedp.EmulateViewport(1280, 900), chromedp.Navigate("http://db.test:8090/db/"))
 	s.see("#word", "OK") // the page has its final layout
-	s.click("#list a")
+	for _, name := range []string{"a/", "/", "../", "b"} {
+		s.wantRows(name)
+		s.click("#list a")
+	}
 	s.see("#value textarea", "long enough")
 	s.see("#where", "n1")
 	s.fill("#value textarea", "edited")
