@@ -60,7 +60,12 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 	}
 	if c.req.Order == peer.ByKey {
 		c.keepSmallest()
-		slices.SortStableFunc(c.page.Entries, func(a, b peer.ScanEntry) int { return a.Partition - b.Partition })
+		slices.SortFunc(c.page.Entries, func(a, b peer.ScanEntry) int {
+			if a.Partition != b.Partition {
+				return a.Partition - b.Partition
+			}
+			return bytes.Compare(a.Key, b.Key)
+		})
 	}
 	// Reload to include flushes during the scan.
 	if times := r.flushes.times.Load(); times != nil && len(req.Ranges) > 0 {
