@@ -29,7 +29,9 @@ func TestRecordsFailsIfALaterNodeIgnoresValues(t *testing.T) {
 
 func TestChildrenFailsIfTheNodeIgnoresTheSeparator(t *testing.T) {
 	t.Parallel()
-	addr := fakeNode(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"keys":[{"key":"a/b"}],"complete":true}`) })
+	addr := fakeNode(t, func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"keys":[{"key":"a/b"}],"complete":true}`)
+	})
 	var errs []error
 	for _, err := range newClient(t, client.Options{}, addr).Children(t.Context(), client.KeyRange{}, "/", 0) {
 		errs = append(errs, err)
