@@ -78,7 +78,7 @@ func TestImportUsesSmallBatchesOnlyBesideClients(t *testing.T) {
 			stop()
 			other.Wait()
 			mean := records / batches.Load()
-			if isSmall := mean < 600; isSmall != test.wantSmall {
+			if isSmall := mean < 300; isSmall != test.wantSmall {
 				t.Errorf("beside %s, the mean batch had %d records; want small batches: %t", test.beside, mean, test.wantSmall)
 			}
 		}

@@ -20,12 +20,12 @@ const (
 	// purgeBatch is about how many flushed entries are purged at once. A store on disk locks their keys until it has
 	// synced, and other keys share those locks. So it gets smallPurgeBatch while the replica has requests.
 	purgeBatch      = 2048
-	smallPurgeBatch = 128
+	smallPurgeBatch = 64
 	// recountPause is the pause before an inexact count is repeated.
 	recountPause = 5 * time.Second
 )
 
-var servingRequests = activity.Threshold{Rate: 20, Hold: time.Second}
+var servingRequests = activity.Threshold{Rate: 20, Hold: time.Second, Doubt: 200 * time.Millisecond}
 
 // PurgeFlushed frees the space of flushed entries and then recounts the store, until ctx ends.
 func (r *Replica) PurgeFlushed(ctx context.Context, logger hclog.Logger) error {
@@ -116,7 +116,7 @@ func (r *Replica) purgeFlushed(ctx context.Context, times *FlushTimes) error {
 // nextPurgeBatch returns how many flushed entries to purge next.
 func (r *Replica) nextPurgeBatch(requests *activity.Detector) int {
 	requests.Sample(r.name, servingRequests, func() (int64, error) { return r.Served.Load(), nil })
-	if r.stall.MayStall && requests.Busy() {
+	if requests.Busy() && r.stall.MayStall {
 		return smallPurgeBatch
 	}
 	return purgeBatch

@@ -38,6 +38,8 @@ func (q Query) Ask(ctx context.Context, peers *peer.Directory, node string) (cou
 type Threshold struct {
 	Rate float64       // It is the minimum of requests per second between two samples.
 	Hold time.Duration // A node stays busy for this long after such a sample.
+	// Doubt replaces Hold after fewer requests, or those before the first sample, which may all have been recent.
+	Doubt time.Duration
 }
 
 // Detector tracks whether any of several nodes is busy. The zero value is ready for concurrent use.
@@ -77,8 +79,11 @@ func (d *Detector) Sample(node string, busy Threshold, read func() (int64, error
 	if err != nil {
 		return
 	}
-	if !last.at.IsZero() && float64(count-last.count) >= busy.Rate*now.Sub(last.at).Seconds() {
+	switch requests := count - last.count; {
+	case !last.at.IsZero() && float64(requests) >= busy.Rate*now.Sub(last.at).Seconds():
 		d.busyUntil = now.Add(busy.Hold)
+	case requests != 0 && d.busyUntil.Sub(now) < busy.Doubt:
+		d.busyUntil = now.Add(busy.Doubt)
 	}
 	last.count = count
 	last.at = now

@@ -12,13 +12,14 @@ import (
 // A client's write waits behind a whole batch: for key locks at its coordinator, and again at each replica. So a load
 // uses small batches while any node has clients. Large ones are about twice as fast on an idle cluster.
 
-const sampleInterval = 200 * time.Millisecond
+const sampleInterval = 125 * time.Millisecond
 
 var (
-	smallBatch = batchLimits{records: 250, bytes: 64 << 10}
+	smallBatch = batchLimits{records: 100, bytes: 32 << 10}
 
-	// The rate is low because a client that waits for each reply sends few requests while batches are large.
-	hasClients = activity.Threshold{Rate: 1, Hold: 2 * time.Second}
+	// The rate is low because a client that waits for each reply sends few requests while batches are large. The
+	// doubt lasts until the second sample, so that a load does not begin with a stall.
+	hasClients = activity.Threshold{Rate: 1, Hold: 2 * time.Second, Doubt: 200 * time.Millisecond}
 )
 
 // watchClients samples the requests of all nodes until ctx ends.

@@ -32,6 +32,10 @@ func TestBatchSizeFollowsClientsWhileANodeIsSilent(t *testing.T) {
 		w := new(countingWriter)
 		w.requests.Store(1 << 40)
 		load := NewLoader(&member.Self{Name: "n1", Timeout: time.Minute}, w, nil, 0).Start(t.Context(), nil)
+		synctest.Wait()
+		if got := load.nextBatch(); got != smallBatch {
+			t.Errorf("the first batch has the limits %+v, although the earlier requests may be recent", got)
+		}
 		for _, step := range []struct {
 			after     string
 			requests  int64
