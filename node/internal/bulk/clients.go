@@ -10,12 +10,12 @@ import (
 )
 
 // A client's write waits behind a whole batch: for key locks at its coordinator, and again at each replica. So a load
-// uses small batches while any node has clients. Large ones are about twice as fast on an idle cluster.
+// uses small batches while any node has clients. Large ones are several times as fast on an idle cluster.
 
 const sampleInterval = 125 * time.Millisecond
 
 var (
-	smallBatch = batchLimits{records: 100, bytes: 32 << 10}
+	smallBatch = batchLimits{records: 64, bytes: 32 << 10}
 
 	// The rate is low because a client that waits for each reply sends few requests while batches are large. The
 	// doubt lasts until the second sample, so that a load does not begin with a stall.
@@ -37,10 +37,15 @@ func (ld *Loader) watchClients(ctx context.Context) {
 	}
 }
 
-// nextBatch returns the limits of a load's next batch.
+// nextBatch returns the limits of a load's next batch. A small batch is about a millisecond of work. It grows with the
+// time that every write waits for the network and the disk, or distant replicas would slow a load a hundredfold.
 func (l *Load) nextBatch() batchLimits {
-	if l.loader.clients.Busy() {
-		return smallBatch
+	limits := batchLimits{records: l.sizes.batch, bytes: batchBytes}
+	if !l.loader.clients.Busy() {
+		return limits
 	}
-	return batchLimits{records: l.sizes.batch, bytes: batchBytes}
+	scale := 1 + int(l.loader.self.Distances.UsualWriteWait().Milliseconds())
+	limits.records = min(limits.records, scale*smallBatch.records)
+	limits.bytes = min(limits.bytes, scale*smallBatch.bytes)
+	return limits
 }

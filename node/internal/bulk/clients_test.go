@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 )
 
@@ -31,7 +32,7 @@ func TestBatchSizeFollowsClientsWhileANodeIsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := new(countingWriter)
 		w.requests.Store(1 << 40)
-		load := NewLoader(&member.Self{Name: "n1", Timeout: time.Minute}, w, nil, 0).Start(t.Context(), nil)
+		load := NewLoader(&member.Self{Name: "n1", Timeout: time.Minute, Distances: distance.NewTable(0)}, w, nil, 0).Start(t.Context(), nil)
 		synctest.Wait()
 		if got := load.nextBatch(); got != smallBatch {
 			t.Errorf("the first batch has the limits %+v, although the earlier requests may be recent", got)
@@ -53,6 +54,12 @@ func TestBatchSizeFollowsClientsWhileANodeIsSilent(t *testing.T) {
 			if got := load.nextBatch(); (got == smallBatch) != step.wantSmall {
 				t.Errorf("after %s, a batch has the limits %+v; want a small batch: %t", step.after, got, step.wantSmall)
 			}
+		}
+		for range 10 {
+			load.loader.self.Distances.SampleFsync(3 * time.Millisecond)
+		}
+		if got, want := load.nextBatch().records, 4*smallBatch.records; got != want {
+			t.Errorf("on a slow disk, a batch has %d records, want %d", got, want)
 		}
 		began := time.Now()
 		if err := load.Close(); err != nil || time.Since(began) > 0 {
