@@ -40,7 +40,7 @@ type Load struct {
 type Loads map[string]*Load
 
 // An executor is saturated if commands run for saturatedRunning of the time, or if it is busy with
-// anything and requests wait long. The alert in deploy/prometheus uses the second rule.
+// anything and requests wait long. The alert in deploy/prometheus has similar rules.
 const (
 	saturatedRunning = 0.6
 	saturatedBusy    = 0.9
