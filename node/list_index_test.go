@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
@@ -245,5 +246,21 @@ func TestSmallUnsortedPagesOfALargeFolderUseTheIndex(t *testing.T) {
 	all := c.list(ListRequest{Prefix: []byte("photos/"), Limit: 33}, func() bool { return true })
 	if lookups := c.probe.lookups.Load(); len(all) != keys || lookups < keys || lookups > 2*keys {
 		t.Errorf("listed %d keys with %d lookups, want %d with about one each", len(all), lookups, keys)
+	}
+}
+
+func TestSortedPageEndsAtItsSoftLimitButAdvances(t *testing.T) {
+	t.Parallel()
+	c := newListingCluster(t, 0)
+	expired := c.node("n1").Now().Add(-time.Second).UnixMilli()
+	c.load(100, func(i int) Record { return Record{Key: fmt.Appendf(nil, "%03d", i), Expires: expired} })
+	late := timelimit.WithSoftLimit(t.Context(), -24*time.Hour)
+	req := ListRequest{Order: peer.ByKey, Limit: 1}
+	for range 2 {
+		page, err := c.node("n1").List(late, req)
+		if err != nil || page.Complete || page.Cursor == req.Cursor {
+			t.Fatalf("after the cursor %q: got %+v, %v; want a later cursor among the expired keys", req.Cursor, page, err)
+		}
+		req.Cursor = page.Cursor
 	}
 }

@@ -85,6 +85,7 @@ var largeRequests = map[string]largeRequest{
 	"GET /v1/keys":                 {setup: manyKeys, send: "GET /v1/keys?limit=10000"},
 	"GET /v1/keys, values":         {setup: largeKeys, send: "GET /v1/keys?values=true"},
 	"GET /v1/keys, sorted values":  {setup: largeKeys, send: "GET /v1/keys?values=true&sort=true"},
+	"GET /v1/keys, one level":      {setup: largeKeys, send: "GET /v1/keys?values=true&separator=/"},
 	"GET /v1/keys, escaped values": {setup: "8* SETRANGE source# 1000000 x", send: "GET /v1/keys?values=true"},
 	"DELETE /v1/keys":              {setup: manyKeys, send: "DELETE /v1/keys?prefix=source"},
 	"POST /v1/batch":               {send: `POST /v1/batch [<{"op":"put","key":"key#","value":"v"}>]`},

@@ -18,6 +18,8 @@ import (
 // that folder. Replicas know nothing of folders, so a folder exists exactly if a listing returns a key in it.
 
 const (
+	// levelPatience is the soft limit of a level's page.
+	levelPatience = 500 * time.Millisecond
 	// These are the fewest keys that one listing asks for. With a key index, each key costs a lookup. Without one, a
 	// listing scans all partitions however few keys it returns.
 	minIndexedKeys   = 16
@@ -84,7 +86,8 @@ func (l *levelLister) page(ctx context.Context, req node.ListRequest) (page node
 	}
 	size := 0
 	req.Limit = l.minKeys
-	for began := time.Now(); ; {
+	ctx = timelimit.WithSoftLimit(ctx, levelPatience)
+	for {
 		listed, err := l.source(ctx, req)
 		if err != nil {
 			return node.Page{}, err
@@ -117,7 +120,7 @@ func (l *levelLister) page(ctx context.Context, req node.ListRequest) (page node
 			return page, nil
 		}
 		req.Cursor = listed.Cursor
-		if time.Since(began) > timelimit.Of(pagePatience) {
+		if timelimit.SoftLimitPassed(ctx) {
 			page.Cursor = levelCursor(req.Start, req.Cursor)
 			return page, nil
 		}

@@ -81,7 +81,7 @@ func TestScannedLevelUsesAllKeysOfAScan(t *testing.T) {
 func TestSlowLevelEndsItsPagesEarly(t *testing.T) {
 	t.Parallel()
 	s := newTreeSource(5, 50)
-	s.delay = pagePatience * 2 / 5
+	s.delay = levelPatience * 2 / 5
 	if pages := s.listLevel(t, minIndexedKeys, pageBytes); !slices.Equal(pages, []int{3, 2}) {
 		t.Errorf("the pages have %v folders, want 3 and 2", pages)
 	}

@@ -29,8 +29,8 @@ const (
 	pageBytes   = 1 << 20 // about the largest page
 	listedBytes = 150     // about what an entry takes beside its key and value
 
-	// pagePatience is the time after which a page starts no further listing.
-	pagePatience = 500 * time.Millisecond
+	// unsortedPatience is the soft limit of an unsorted page, which must arrive within a client's short timeout.
+	unsortedPatience = 250 * time.Millisecond
 )
 
 // CheckRange returns an error unless a client may list all keys that a request selects.
@@ -55,24 +55,23 @@ func (s *Session) List(req node.ListRequest) (node.Page, error) { return s.ListF
 
 // ListInAnyOrder is List for a caller that only follows cursors, and does not rely on the order of partitions.
 func (s *Session) ListInAnyOrder(req node.ListRequest) (node.Page, error) {
-	return s.List(s.inCheapestOrder(req))
+	return s.ListFrom(s.anyOrderPage, req)
 }
 
-// inCheapestOrder sorts a listing of names if that spares the replicas from reading values. A cursor keeps the order
-// in which its listing began.
-func (s *Service) inCheapestOrder(req node.ListRequest) node.ListRequest {
+// anyOrderPage is the [PageSource] of ListInAnyOrder. It lists names in key order if that spares the replicas from reading
+// values, but a cursor keeps the order in which its listing began. It continues past deleted keys for unsortedPatience.
+func (s *Service) anyOrderPage(ctx context.Context, req node.ListRequest) (node.Page, error) {
+	if req.Order == node.ByKey {
+		return s.node.List(ctx, req)
+	}
 	beginsNames := req.Cursor == "" && !req.Values
 	if strings.HasPrefix(req.Cursor, namespace.SortedCursor) || beginsNames && s.KeyOrderCost() == derived.LookupPerKey {
 		req.Order = node.ByKey
 	}
-	return req
-}
-
-// skipEmptyPages is a [PageSource] that continues past deleted keys for a while, until it has a key or the end.
-func (s *Service) skipEmptyPages(ctx context.Context, req node.ListRequest) (node.Page, error) {
-	for began := time.Now(); ; {
+	ctx = timelimit.WithSoftLimit(ctx, unsortedPatience)
+	for {
 		page, err := s.node.List(ctx, req)
-		if err != nil || page.Complete || len(page.Entries) > 0 || time.Since(began) > timelimit.Of(pagePatience) {
+		if err != nil || page.Complete || len(page.Entries) > 0 || timelimit.SoftLimitPassed(ctx) {
 			return page, err
 		}
 		req.Cursor = page.Cursor
@@ -90,7 +89,7 @@ func (s *Session) ListFrom(source PageSource, req node.ListRequest) (node.Page, 
 // Describe is ListInAnyOrder with the sizes of large collections, which take further reads. With values, it removes the expired
 // fields of hashes, and also holds the memory to encode one value at a time as JSON.
 func (s *Session) Describe(req node.ListRequest) (node.Page, error) {
-	return s.describe(s.skipEmptyPages, s.inCheapestOrder(req))
+	return s.describe(s.anyOrderPage, req)
 }
 
 func (s *Session) describe(source PageSource, req node.ListRequest) (node.Page, error) {

@@ -53,7 +53,7 @@ type Lister struct {
 }
 
 // List returns a page of keys as clients see them. A key that a transaction has just deleted is still stored as a
-// claim. List fills its place with further keys, for up to listPatience.
+// claim. List fills its place with further keys, for up to listPatience or ctx's soft limit.
 func (ls *Lister) List(ctx context.Context, req ListRequest) (Page, error) {
 	ls.retain(ctx, &req)
 	began := time.Now()
@@ -61,7 +61,10 @@ func (ls *Lister) List(ctx context.Context, req ListRequest) (Page, error) {
 	if req.Order == peer.ByHash { // Such a page cannot be trimmed, and SCAN allows short pages.
 		return page, err
 	}
-	for rest := req; err == nil && hasGaps && page.hasRoom(&req) && time.Since(began) < timelimit.Of(listPatience); {
+	for rest := req; err == nil && hasGaps && page.hasRoom(&req); {
+		if time.Since(began) > timelimit.Of(listPatience) || timelimit.SoftLimitPassed(ctx) {
+			break
+		}
 		earlier := page.Entries
 		rest.Cursor = page.Cursor
 		rest.Limit = max(req.Limit-len(earlier), min(4*rest.Limit, scanMin)) // More deleted keys may follow.

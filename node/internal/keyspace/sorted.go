@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -31,13 +32,14 @@ func (ls *Lister) sortedPage(ctx context.Context, s *topology.State, l listing) 
 	var page Page
 	began, now, size := time.Now(), ls.Now(), 0
 	full := func() bool { return len(page.Entries) >= l.Limit || size >= l.Bytes }
+	isLate := false
 	// Further rounds get past tombstones.
 	for want := l.Limit + 1; ; want = min(8*want, replica.ScanMax) {
 		if l.ranges = l.ranges.Intersect(kv.Range{Start: from}); len(l.ranges) == 0 {
 			page.Complete = true
 			return page, nil
 		}
-		if full() || time.Since(began) > 2*listPatience {
+		if full() || isLate {
 			page.Cursor = sortedCursor + base64.RawURLEncoding.EncodeToString(l.ranges[0].Start)
 			return page, nil
 		}
@@ -56,6 +58,7 @@ func (ls *Lister) sortedPage(ctx context.Context, s *topology.State, l listing) 
 			page.Entries = append(page.Entries, l.listed(&e))
 			size += len(e.Key) + len(e.Value) + replica.EntryOverhead
 		}
+		isLate = time.Since(began) > 2*listPatience || timelimit.SoftLimitPassed(ctx)
 		if len(from) == 0 {
 			l.ranges = nil
 		}
