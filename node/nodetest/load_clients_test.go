@@ -74,6 +74,7 @@ func TestImportUsesSmallBatchesOnlyBesideClients(t *testing.T) {
 					test.request()
 				}
 			})
+			c.Pass(time.Second)
 			importRecords(t, first, records)
 			stop()
 			other.Wait()
