@@ -23,25 +23,32 @@ var (
 )
 
 // watchClients samples the requests of all nodes until ctx ends.
-func (ld *Loader) watchClients(ctx context.Context) {
-	var samples sync.WaitGroup
-	defer samples.Wait()
+func (l *Load) watchClients(ctx context.Context) {
 	for {
-		for node, count := range ld.writer.ClientCounters(ctx) {
-			// A silent node must not delay the other samples.
-			samples.Go(func() { ld.clients.Sample(node, hasClients, count) })
-		}
+		l.workers.Go(func() { // A silent node must not delay the next round.
+			l.loader.sampleClients(ctx)
+			l.sampled.Store(true)
+		})
 		if !sleep.For(ctx, sampleInterval) {
 			return
 		}
 	}
 }
 
+// sampleClients samples all nodes concurrently, except those that an earlier round is still waiting for.
+func (ld *Loader) sampleClients(ctx context.Context) {
+	var samples sync.WaitGroup
+	for node, count := range ld.writer.ClientCounters(ctx) {
+		samples.Go(func() { ld.clients.Sample(node, hasClients, count) })
+	}
+	samples.Wait()
+}
+
 // nextBatch returns the limits of a load's next batch. A small batch is about a millisecond of work. It grows with the
 // time that every write waits for the network and the disk, or distant replicas would slow a load a hundredfold.
 func (l *Load) nextBatch() batchLimits {
 	limits := batchLimits{records: l.sizes.batch, bytes: batchBytes}
-	if !l.loader.clients.Busy() {
+	if l.sampled.Load() && !l.loader.clients.Busy() {
 		return limits
 	}
 	scale := 1 + int(l.loader.self.Distances.UsualWriteWait().Milliseconds())

@@ -133,6 +133,7 @@ type Load struct {
 
 	announcement announcement
 	exhausted    atomic.Bool // A batch has used up its retries.
+	sampled      atomic.Bool // The nodes have been asked whether they have clients.
 
 	mu     sync.Mutex // guards what follows
 	ring   *ring.Ring
@@ -157,7 +158,7 @@ func (ld *Loader) Start(ctx context.Context, report func(Failure)) *Load {
 	l.stop = stop
 	l.workers.Go(func() { l.pause.run(flushing) })
 	l.workers.Go(func() { l.flushRegularly(flushing) })
-	l.workers.Go(func() { ld.watchClients(flushing) })
+	l.workers.Go(func() { l.watchClients(flushing) })
 	return l
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
@@ -52,7 +53,7 @@ func start(t *testing.T, report func(Failure)) (*Load, *fakeWriter) {
 	t.Helper()
 	w := &fakeWriter{values: map[string]string{}}
 	w.ring.Store(ringtest.New(t, 1, 1))
-	return NewLoader(&member.Self{Name: "n1", Timeout: time.Minute}, w, nil, 0).Start(t.Context(), report), w
+	return NewLoader(&member.Self{Name: "n1", Timeout: time.Minute, Distances: distance.NewTable(0)}, w, nil, 0).Start(t.Context(), report), w
 }
 
 func TestRecordsOfAKeyStayInOrderAcrossRings(t *testing.T) {

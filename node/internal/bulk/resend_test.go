@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring/ringtest"
@@ -99,7 +100,7 @@ func deletedAndPurged(w *faultyWriter, op *kv.Op) kv.Result {
 func (w *faultyWriter) load(t *testing.T, records ...Record) (counts string, failure error) {
 	t.Helper()
 	w.ring.Store(ringtest.New(t, 1, 1))
-	loader := NewLoader(&member.Self{Name: "n1", Timeout: requestTimeout}, w, nil, 0)
+	loader := NewLoader(&member.Self{Name: "n1", Timeout: requestTimeout, Distances: distance.NewTable(0)}, w, nil, 0)
 	l := loader.Start(t.Context(), func(f Failure) { failure = f.Err })
 	for _, record := range records {
 		if err := l.Add(record); err != nil {
