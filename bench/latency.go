@@ -31,7 +31,7 @@ func latencyCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 		}
 		p.printf("\n")
 		return p.latencyNearPeak(ctx)
-	}, 3)(flags)
+	}, 2)(flags)
 }
 
 // latencyNearPeak writes at fractions of each system's peak rate, with a new cluster for each fraction.
