@@ -13,9 +13,9 @@ import (
 
 // shareRun holds the settings of the share subcommand.
 type shareRun struct {
-	program         string
-	clients, rounds int
-	warmUp, length  time.Duration
+	program                string
+	clientsPerNode, rounds int
+	warmUp, length         time.Duration
 }
 
 // shareCommand measures how evenly workloads spread over the nodes. On a machine with few cores, that shows
@@ -27,7 +27,7 @@ func shareCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	program, docs := programFlag(flags), docsFlag(flags)
 	chosen := flags.StringSlice("workloads", names, "the workloads to run")
 	sizes := flags.IntSlice("nodes", []int{3, 6, 9}, "cluster sizes")
-	flags.IntVar(&s.clients, "clients", 200, "connections, spread over all nodes")
+	flags.IntVar(&s.clientsPerNode, "clients", 64, "connections per node")
 	flags.IntVar(&s.rounds, "rounds", 3, "measurements per figure")
 	flags.DurationVar(&s.warmUp, "warm-up", 2*time.Second, "the load before each measurement")
 	flags.DurationVar(&s.length, "time", 3*time.Second, "the length of one measurement")
@@ -35,7 +35,7 @@ func shareCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 		switch {
 		case len(*chosen) == 0 || slices.ContainsFunc(*chosen, func(name string) bool { return !slices.Contains(names, name) }):
 			return fmt.Errorf("--workloads must be among %v", names)
-		case s.clients < 1 || s.rounds < 1 || s.length <= 0 || slices.Min(*sizes) < 1:
+		case s.clientsPerNode < 1 || s.rounds < 1 || s.length <= 0 || slices.Min(*sizes) < 1:
 			return errors.New("--clients, --rounds, --time and --nodes must be above 0")
 		case *docs != "" && slices.ContainsFunc([]string{"workloads", "clients"}, flags.Changed):
 			return errors.New("--docs needs a full run, without --workloads or --clients")
@@ -78,16 +78,17 @@ type nodeCosts struct {
 
 // measure warms a cluster up, runs a workload, and adds the result to into.
 func (s *shareRun) measure(ctx context.Context, c *cluster, w shareWorkload, into *nodeCosts) error {
-	return withConnections(c, s.clients, c.nodes, connectRESP, func(all []*respClient) error {
+	clients := s.clientsPerNode * c.nodes
+	return withConnections(c, clients, c.nodes, connectRESP, func(all []*respClient) error {
 		do := func(i int) error { return w.do(all[i]) }
-		if _, _, err := repeat(ctx, s.clients, s.warmUp, do); err != nil {
+		if _, _, err := repeat(ctx, clients, s.warmUp, do); err != nil {
 			return err
 		}
 		before, err := c.cpuByNode()
 		if err != nil {
 			return err
 		}
-		_, calls, err := repeat(ctx, s.clients, s.length, do)
+		_, calls, err := repeat(ctx, clients, s.length, do)
 		if err != nil {
 			return err
 		}
