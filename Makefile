@@ -115,7 +115,7 @@ BENCH_FLAGS_latency = $(BENCH_FLAGS_trial)
 BENCH_FLAGS_burst = --repeat
 BENCH_WITH_ETCD = burst cold etcd latency listing roundtrips transactions
 # These only print their results. The others write them into the manual, unless ARGS is set.
-BENCH_PRINTED = cache follow multikey slownode
+BENCH_PRINTED = cache follow multikey release slownode trial upkeep
 BENCH_DOCS = $(if $(ARGS)$(filter $(BENCH_PRINTED),$(NAME)),,--docs ../docs)
 ifeq ($(call given,NAME),)
 bench: servers # the microbenchmarks
@@ -148,15 +148,15 @@ bench-headlines: servers bench-build bench-etcd # all that the README and the si
 
 # Each row of bench-release shows the best of these. A further one adds about 80 seconds.
 BEST_RELEASES = 0.5.0 0.6.0
-bench-release: $(if $(ARGS),build,bench-build) bench-etcd # everyday work beside BEST_RELEASES and etcd, into docs/design/benchmarks.md unless ARGS is set: about seven minutes, on Linux
+bench-release: build bench-etcd # prints the cost of everyday work beside BEST_RELEASES and etcd: about seven minutes, on Linux
 	@for version in $(BEST_RELEASES); do \
 		commit=$$(sed -n "s/^## $$version .*commit \([0-9a-f]*\))$$/\1/p" CHANGELOG.md); \
 		[ -n "$$commit" ] || { echo "CHANGELOG.md has no release $$version"; exit 1; }; \
 		binary=$$(.ci/release-binary $$commit) && ln -sf "$$binary" bin/thunderdb-$$version || exit; done
-	cd bench && $(GO) run . release $(BEST_RELEASES:%=--before ../bin/thunderdb-%) $(or $(ARGS),--docs ../docs)
+	cd bench && $(GO) run . release $(BEST_RELEASES:%=--before ../bin/thunderdb-%) $(ARGS)
 
-bench-upkeep: $(if $(ARGS),build,bench-build) # restarts, repair, backups and SCAN at two sizes, into docs/design/benchmarks.md unless ARGS is set: about 25 minutes, on Linux, as root
-	cd bench && $(GO) run . upkeep $(or $(ARGS),--docs ../docs)
+bench-upkeep: build # prints the cost of restarts, repair, backups and SCAN at two sizes: about 25 minutes, on Linux, as root
+	cd bench && $(GO) run . upkeep $(ARGS)
 
 export PATH := $(PATH):$(CURDIR)/bin/tools/bin
 

@@ -27,7 +27,6 @@ type release struct {
 func releaseCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	var r release
 	program := programFlag(flags)
-	docs := docsFlag(flags)
 	before := flags.StringArray("before", nil, "an earlier `binary` (required); if repeated, each row shows the best")
 	only := flags.String("only", "^(HTTP|import|expiry|idle)", "a `regexp` that selects rows, as \"scenario: workload\"; \".\" selects all")
 	flags.IntVar(&r.rounds, "rounds", 5, "measurements per figure; import has half as many, and expiry and idle have one")
@@ -41,23 +40,17 @@ func releaseCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 			return errors.New("--before is required")
 		case r.rounds < 1 || r.length <= 0:
 			return errors.New("--rounds and --time must be above 0")
-		case *docs != "" && slices.ContainsFunc([]string{"only", "rounds", "time"}, flags.Changed):
-			return errors.New("--docs needs a full run, without --only, --rounds or --time")
 		}
 		r.builds = append([]string{*program}, *before...)
 		r.peers = installed(etcd())
-		if *docs != "" && len(r.peers) == 0 {
-			return errors.New("--docs needs etcd; run make bench-etcd")
-		}
 		r.report = out
-		r.section = " of release"
 		if err := r.measure(ctx); err != nil {
 			return err
 		}
 		if r.text.Len() == 0 {
 			return errors.New("--only matches no row")
 		}
-		return r.save(*docs, "design/benchmarks.md")
+		return nil
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 )
 
 // These rows measure work that timers start, so all sides are observed over the same period.
-// docs/design/benchmarks.md states their sizes and times.
 
 // measureAll returns the expense of each side while do runs.
 func measureAll(ctx context.Context, sides []*metered, do func() error) (all []expense, _ error) {

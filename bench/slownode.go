@@ -29,7 +29,7 @@ func slowNodeRequests(i int) [][]args {
 }
 
 // slowNodeCommand throttles one of three disk nodes, and later kills it. It compares the p99 latency of the other
-// nodes' clients in those two states. docs/design/slow-nodes.md has the result.
+// nodes' clients in those two states.
 func slowNodeCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	program := programFlag(flags)
 	length := flags.Duration("time", 20*time.Second, "the length of one measurement")

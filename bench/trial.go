@@ -41,7 +41,6 @@ type outcome struct {
 func trialCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	var t trial
 	program := programFlag(flags)
-	docs := docsFlag(flags)
 	dir := flags.String("dir", "../bin/trial", "the `directory` of the stores and backups; it is kept, and another run resumes there")
 	gigabytes := flags.Float64("gb", 10, "the data per node")
 	last := flags.String("until", "verify", "the last `step` to run")
@@ -69,7 +68,7 @@ func trialCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 			return err
 		}
 		t.print(out, steps)
-		return out.save(*docs, "design/benchmarks.md")
+		return nil
 	}
 }
 

@@ -22,7 +22,6 @@ const settlingTime = 12 * time.Minute
 // upkeepCommand measures how the cost of restarts, repair, backups, idling and SCAN grows with the store.
 func upkeepCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	program := programFlag(flags)
-	docs := docsFlag(flags)
 	dir := flags.String("dir", "", "a `directory` that keeps the loaded stores for further runs (default: a temporary one)")
 	smallKeys := flags.Int("small-keys", 200_000, "the keys of the smaller store with small values")
 	largeKeys := flags.Int("large-keys", 10_000, "the keys of the smaller store with large values")
@@ -56,10 +55,9 @@ func upkeepCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 		if err := parallel(len(stores), func(i int) error { return stores[i].run(ctx, *dir, *program, rows) }); err != nil {
 			return err
 		}
-		out.section = " of upkeep"
 		printUpkeep(out, rows, stores[0], stores[1])
 		printUpkeep(out, rows, stores[2], stores[3])
-		return out.save(*docs, "design/benchmarks.md")
+		return nil
 	}
 }
 
