@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// Copies are made while a member is down. They are not read yet.
-func TestCopiesAreMadeWhileAMemberIsDown(t *testing.T) {
+func TestDataIsCopiedButNotReadWhileAMemberIsDown(t *testing.T) {
 	t.Parallel()
 	for name, comes := range map[string]string{"a node joins": "n6", "a member is back empty": "n5"} {
 		t.Run(name, func(t *testing.T) {
@@ -26,7 +25,7 @@ func TestCopiesAreMadeWhileAMemberIsDown(t *testing.T) {
 				w.pass(20 * time.Second)
 				s := w.state(comes)
 				if s.Filled || s.Read == s.Ring {
-					w.t.Errorf("filled: %v%s", s.Filled, w.describe())
+					w.t.Errorf("Filled = %v; want false, and reads still on the old ring%s", s.Filled, w.describe())
 				}
 				for p, acked := range w.acked {
 					if s.Ring.Holds(p, s.Self) && w.places[comes].data.get(p) < acked {
@@ -40,8 +39,7 @@ func TestCopiesAreMadeWhileAMemberIsDown(t *testing.T) {
 	}
 }
 
-// A member that cannot copy is named beside the one that is down.
-func TestWaitingNamesWhoCopies(t *testing.T) {
+func TestWaitingNamesTheDownMemberAndTheOneThatCannotSync(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		w.kill("n2")
@@ -50,7 +48,7 @@ func TestWaitingNamesWhoCopies(t *testing.T) {
 		w.pass(20 * time.Second)
 		p := w.places["n1"]
 		if got := p.keeper.Waiting(p.View()); !slices.Equal(got, []string{"n2", "n4"}) || w.state("n4").Filled {
-			w.t.Errorf("it waits for %v, n4 is filled: %v", got, w.state("n4").Filled)
+			w.t.Errorf("Waiting = %v, n4's Filled = %v; want [n2 n4], false", got, w.state("n4").Filled)
 		}
 	})
 }

@@ -64,12 +64,13 @@ func TestCancelRestoresTheRingAndDeletesTheCopies(t *testing.T) {
 			}
 			for p := range s.Ring.Partitions() {
 				if hasData := w.places[name].data.get(p) != 0; hasData != s.Ring.Holds(p, s.Self) || s.Ring.Copies() != 3 {
-					t.Errorf("%s has data of partition %d: %t, with %d replicas", name, p, hasData, s.Ring.Copies())
+					t.Errorf("%s has data of partition %d: %t, with %d replicas; want data only on replicas, and 3 replicas",
+						name, p, hasData, s.Ring.Copies())
 				}
 			}
 		}
 		if _, err := w.cancel("n4"); !errors.Is(err, ErrNotCancellable) {
-			t.Errorf("a second cancellation returns %v", err)
+			t.Errorf("a second cancellation returns %v, want ErrNotCancellable", err)
 		}
 	})
 }
@@ -127,7 +128,7 @@ func TestCancelNamesWhyItIsRefused(t *testing.T) {
 				w.pass(3 * time.Second)
 				version := w.state("n1").Version()
 				if _, err := w.cancel("n1"); err == nil || !strings.Contains(err.Error(), want) {
-					t.Errorf("got %v", err)
+					t.Errorf("Cancel = %v, want an error that contains %q", err, want)
 				}
 				w.pass(3 * time.Second)
 				if w.state("n1").Version() != version {

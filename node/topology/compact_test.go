@@ -46,7 +46,7 @@ func TestDeltaRejectsAnotherBase(t *testing.T) {
 	base, other, next := record(1, "c", "a", "b"), record(1, "c", "a", "d"), record(2, "c", "a", "b", "e")
 	in := Knowledge{Records: []ring.Record{base, next}, compact: true}.naming(1)
 	if err := knows(1, other).merge(&in); !errors.Is(err, errBadDelta) {
-		t.Errorf("got %v", err)
+		t.Errorf("merge of a delta with another base = %v, want errBadDelta", err)
 	}
 }
 
@@ -56,7 +56,7 @@ func TestUnsortedRecordIsSentWhole(t *testing.T) {
 	slices.Reverse(next.Members)
 	in := Knowledge{Records: []ring.Record{base, next}, compact: true}.naming(1)
 	if h := knows(1, base); h.merge(&in) != nil || len(in.Deltas) > 0 || !sameRecord(h.newest(), &next) {
-		t.Errorf("sent %+v", in)
+		t.Errorf("naming(1) = %+v, want no deltas and a whole record that merge adopts", in)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestBadRunsAreRejected(t *testing.T) {
 		r := record(1, "c", "a", "b")
 		in := Knowledge{Records: []ring.Record{r}, Runs: runs}
 		if err := knows(1, r).merge(&in); err == nil || errors.Is(err, ErrSetBack) != (name == "this node's store") {
-			t.Errorf("%s: got %v", name, err)
+			t.Errorf("%s: merge = %v; want an error, which is ErrSetBack only for this node's store", name, err)
 		}
 	}
 }
@@ -131,7 +131,7 @@ func TestPromiseCarriesTheAcceptedRecordAsADelta(t *testing.T) {
 		err := w.places["n1"].keeper.propose(w.t.Context(), s, own)
 		w.stopAll()
 		if got := w.state("n1").hardState.newest(); !errors.Is(err, errOvertaken) || !sameRecord(got, &accepted) || whole > 0 {
-			t.Errorf("decided %+v, %v, with %d members in messages", got, err, whole)
+			t.Errorf("decided %+v, %v, with %d members in messages; want the accepted record, errOvertaken and 0", got, err, whole)
 		}
 	})
 }

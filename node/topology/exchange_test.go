@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// A member whose reads have moved to a new ring refuses those under the old one. Who is refused
-// learns from that member why, and does not wait until all others have told it how far they are.
-func TestWhoIsRefusedLearnsWhatIsRead(t *testing.T) {
+// A member whose reads have moved to a new ring refuses reads under the old one. The refused node learns why from that
+// member, and need not wait for all others to report their progress.
+func TestRefusedReaderLearnsTheReadRingInOneExchange(t *testing.T) {
 	t.Parallel()
 	old, next := record(1, "c", "n1", "n2"), record(2, "c", "n1", "n2", "n3")
 	refuser, reader := knows(1, old, next), knows(2, old, next)
@@ -28,6 +28,6 @@ func TestWhoIsRefusedLearnsWhatIsRead(t *testing.T) {
 	}
 	reader.advance()
 	if err != nil || reader.Read != 2 {
-		t.Errorf("it reads ring %d, %v", reader.Read, err)
+		t.Errorf("after the exchange, Read = %d with error %v; want 2, nil", reader.Read, err)
 	}
 }

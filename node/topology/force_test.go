@@ -14,7 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// forcedOn has n1 and n2 go on by force without n3, n4 and n5.
+// forcedOn kills n3, n4 and n5 and force-removes them, so that n1 and n2 continue alone.
 func (w *world) forcedOn() {
 	w.t.Helper()
 	for _, name := range []string{"n3", "n4", "n5"} {
@@ -26,28 +26,26 @@ func (w *world) forcedOn() {
 	w.await(2, "n1", "n2")
 }
 
-// Who was given up by force meets a node that is on its way to the others, and does not
-// take it from there that its store is to be emptied.
-func TestGivenUpBesideANewcomer(t *testing.T) {
+func TestForceRemovedNodeKeepsItsStoreWhenItMeetsAJoiningNode(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3", "n4", "n5")
 		w.forcedOn()
-		w.kill("n2") // so that the newcomer is not confirmed
+		w.kill("n2") // so that the joining node is not confirmed
 		w.start("n6", false)
 		w.awaitThat("n6 knows the ring", func() bool { return w.state("n6") != nil })
 		w.restart("n3")
 		w.pass(time.Minute)
 		if err := w.ended("n3"); err != nil || !w.state("n3").holds() {
-			t.Errorf("it has ended with %v", err)
+			t.Errorf("n3's Run = %v; want it to keep running and to keep its data", err)
 		}
 	})
 }
 
-// Who was to join those that were given up holds nothing, and can join the others.
-func TestNewcomerOfThoseGivenUp(t *testing.T) {
+// Such a node holds no data, so it can start over and join the survivors.
+func TestNodeWaitingToJoinForceRemovedMembersIsForsaken(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3", "n4", "n5")
-		w.change = func(c *Config) { c.FoundingWait, c.Cache = 5*time.Second, true } // it is not taken in
+		w.change = func(c *Config) { c.FoundingWait, c.Cache = 5*time.Second, true } // so that n6 is not admitted
 		w.start("n6", false)
 		w.awaitThat("n6 is confirmed", func() bool { s := w.state("n6"); return s != nil && s.Confirmed })
 		w.reach("n6", false)
@@ -58,19 +56,19 @@ func TestNewcomerOfThoseGivenUp(t *testing.T) {
 		w.reach("n6", true)
 		w.pass(time.Minute)
 		if err := w.ended("n6"); !errors.Is(err, ErrForsaken) {
-			t.Errorf("it has ended with %v%s", err, w.describe())
+			t.Errorf("n6's Run = %v, want ErrForsaken%s", err, w.describe())
 		}
 	})
 }
 
-// reach lets a node that runs be reached, or not.
+// reach makes a running node reachable or unreachable.
 func (w *world) reach(name string, reached bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.places[name].up = reached
 }
 
-func TestForced(t *testing.T) {
+func TestForcedRecordKeepsOnlySurvivorsInANewGeneration(t *testing.T) {
 	t.Parallel()
 	base, two := record(1, "c", "a", "b", "c", "d"), record(2, "c", "a", "b", "c", "d")
 	remove(&two, 4, false)
@@ -79,19 +77,19 @@ func TestForced(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(got.Members) != 1 || got.Members[0].Storage != 2 || got.Version != 3 || !follows("c", got.Cluster) {
-		t.Errorf("%+v", got)
+		t.Errorf("forced = %+v, want version 3 of a successor of cluster c, with storage 2 as its only member", got)
 	}
 	for _, storage := range []uint64{1, 3, 4} {
 		if !ringrules.Forgotten(&got)(storage) {
-			t.Errorf("storage %d is not given up", storage)
+			t.Errorf("storage %d is not marked as forgotten", storage)
 		}
 	}
 	if _, err := forced(made(t, base), func(ring.Member) bool { return false }); !errors.Is(err, ErrLastMember) {
-		t.Errorf("%v, want ErrLastMember", err)
+		t.Errorf("forced without survivors = %v, want ErrLastMember", err)
 	}
 }
 
-func TestGenerations(t *testing.T) {
+func TestGenerationFollowsOnlyItselfAndItsAncestors(t *testing.T) {
 	t.Parallel()
 	second := nextGeneration("abc")
 	third := nextGeneration(second)
@@ -99,7 +97,7 @@ func TestGenerations(t *testing.T) {
 	late := third
 	for range 20 {
 		if late = nextGeneration(late); len(late) > membership.MaxCluster {
-			t.Fatalf("identity %s of %d bytes", late, len(late))
+			t.Fatalf("nextGeneration = %s (%d bytes), want at most %d bytes", late, len(late), membership.MaxCluster)
 		}
 	}
 	for _, tt := range []struct {
@@ -114,14 +112,13 @@ func TestGenerations(t *testing.T) {
 		{"abc.1", "abc.2", true}, {"abd", second, false}, {"abc", "abc.x", false},
 	} {
 		if got := follows(tt.a, tt.b); got != tt.want {
-			t.Errorf("follows(%s, %s) = %v", tt.a, tt.b, got)
+			t.Errorf("follows(%s, %s) = %v, want %v", tt.a, tt.b, got, tt.want)
 		}
 	}
 }
 
-// Where a majority is gone nothing is forgotten but by force. Then the others are
-// a cluster of their own, which those who were given up do not come back to.
-func TestForgetByForce(t *testing.T) {
+// The survivors become a separate cluster, which the removed members cannot rejoin with their old stores.
+func TestForgetWithoutAMajorityNeedsForceAndStartsAGeneration(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3", "n4", "n5")
 		for p := range worldPartitions {
@@ -131,18 +128,18 @@ func TestForgetByForce(t *testing.T) {
 		for _, name := range []string{"n3", "n4", "n5"} {
 			w.kill(name)
 		}
-		clear(w.acked) // some of it is lost
+		clear(w.acked) // Some acknowledged writes are lost.
 		k := w.places["n1"].keeper
 		err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n3", false) })
 		if !errors.Is(err, ErrTooFew) {
-			t.Fatalf("%v, want ErrTooFew", err)
+			t.Fatalf("Forget without force = %v, want ErrTooFew", err)
 		}
 		if err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n3", true) }); err != nil {
 			t.Fatal(err)
 		}
 		w.await(2, "n1", "n2")
 		if now := w.state("n1").Cluster(); !strings.HasPrefix(now, before+".2-") || w.state("n2").Cluster() != now {
-			t.Errorf("cluster %s after %s", now, before)
+			t.Errorf("n1's cluster is %s, want generation 2 of %s on both n1 and n2", now, before)
 		}
 		for p := range worldPartitions {
 			if !w.write("n2", p) {
@@ -154,13 +151,14 @@ func TestForgetByForce(t *testing.T) {
 		w.restart("n3")
 		w.pass(20 * time.Second)
 		if s := w.state("n3"); s.Cluster() != before || s.Confirmed || s.Overtaken != w.state("n1").Cluster() {
-			t.Errorf("n3 is in cluster %s, overtaken by %q", s.Cluster(), s.Overtaken)
+			t.Errorf("n3 is in cluster %s, overtaken by %q; want it unconfirmed in the old cluster, overtaken by n1's",
+				s.Cluster(), s.Overtaken)
 		}
 	})
 }
 
-// The number of replicas has gone from three to one, and only a is not known to be done. Then a
-// is given up. What it held alone under ring 2, b and d still hold under ring 1.
+// The replication factor has gone from three to one, and only a is not known to be done. Then a is force-removed. The
+// data that only a held under ring 2 is still on b and d under ring 1.
 func TestForceDropsNoVersion(t *testing.T) {
 	t.Parallel()
 	one, two, three := record(1, "c", "b", "d", "a"), record(2, "c", "b", "d", "a"), record(3, "c.2-ab", "b", "d")
@@ -170,12 +168,12 @@ func TestForceDropsNoVersion(t *testing.T) {
 	h.Read, h.Progress = 2, map[uint64]Progress{1: {2, 2, 2}, 2: {2, 2, 2}, 3: {2, 2, 1}}
 	h.advance()
 	if h.lo() != 1 {
-		t.Error("ring 1 is dropped before its replicas were compared with")
+		t.Error("ring 1 was dropped before the members synced from its replicas")
 	}
 	h.Progress[1], h.Progress[2] = Progress{3, 3, 3}, Progress{3, 3, 3}
 	h.advance()
 	if h.lo() != 3 {
-		t.Errorf("ring %d is live when all are done with ring 3", h.lo())
+		t.Errorf("the oldest live ring is %d after all are done with ring 3, want 3", h.lo())
 	}
 }
 
@@ -187,7 +185,7 @@ func TestForceReachesANewMember(t *testing.T) {
 		n2, _ := p.View().Find("n2")
 		n2.Cluster = membership.Newcomer(n2.Cluster)
 		if told := p.keeper.reachable(membership.NewView([]membership.Node{n2})); len(told) != 1 {
-			w.t.Errorf("%v would be told", told)
+			w.t.Errorf("reachable = %v, want only n2", told)
 		}
 	})
 }
@@ -247,7 +245,7 @@ func TestForceReachesAWaitingNodeDespiteStaleGossip(t *testing.T) {
 				w.pass(5 * time.Second)
 				s := w.state("n5")
 				if generationOf(s.Cluster()).number != 2 || !s.Confirmed {
-					w.t.Fatalf("n5 is in cluster %s, overtaken by %q", s.Cluster(), s.Overtaken)
+					w.t.Fatalf("n5 is in cluster %s, overtaken by %q; want it confirmed in generation 2", s.Cluster(), s.Overtaken)
 				}
 				if want := policy == MergeLeftovers; s.holds() != want {
 					w.t.Errorf("n5 is a member: %v, want %v", s.holds(), want)

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// journal is what all keepers of a world log.
+// journal collects the logs of all keepers in a world.
 type journal struct {
 	mu   sync.Mutex // guards text
 	text bytes.Buffer
@@ -29,8 +29,7 @@ func (j *journal) count(what string) int {
 	return strings.Count(j.text.String(), what)
 }
 
-// Who has been down for too long is forgotten, and that is logged.
-func TestForgetAfter(t *testing.T) {
+func TestMemberDownForTooLongIsForgottenAndLogged(t *testing.T) {
 	inWorld(t, func(w *world) {
 		logs := new(journal)
 		w.logs, w.change = logs, func(c *Config) { c.ForgetAfter = time.Hour }
@@ -39,26 +38,24 @@ func TestForgetAfter(t *testing.T) {
 		w.kill("n1")
 		w.pass(59 * time.Minute)
 		if s := w.state("n2"); s.Version() != version {
-			t.Fatalf("ring %d before the hour is over", s.Version())
+			t.Fatalf("ring version = %d before ForgetAfter has passed, want %d", s.Version(), version)
 		}
 		if left := time.Until(w.places["n2"].keeper.Absent()[gone].Forgotten); left <= 0 || left > 2*time.Minute {
-			t.Errorf("it is to be forgotten in %s", left)
+			t.Errorf("Absent reports n1's removal in %s, want within the next 2 minutes", left)
 		}
 		w.pass(2 * time.Minute)
 		w.await(3, "n2", "n3", "n4")
 		w.pass(time.Second)
 		if kept := w.places["n2"].kept; !slices.Equal(kept, []string{"n2", "n3", "n4"}) {
-			t.Errorf("the pool is to look for %q", kept)
+			t.Errorf("Pool.Keep got %q, want n2, n3 and n4", kept)
 		}
 		if said := logs.count("a member was removed; its replicas are being rebuilt on other nodes: member=n1"); said != 3 {
-			t.Errorf("%d of 3 nodes have said that it was forgotten", said)
+			t.Errorf("the removal was logged %d times, want once by each of 3 nodes", said)
 		}
 	})
 }
 
-// Where nobody can take over its copies a member is not forgotten, however long it is
-// down, and that is logged. It is as soon as somebody can.
-func TestForgetNobodyWhoseCopiesNoneCanTake(t *testing.T) {
+func TestDownMemberIsKeptUntilANodeCanTakeOverItsReplicas(t *testing.T) {
 	inWorld(t, func(w *world) {
 		logs := new(journal)
 		w.logs, w.change = logs, func(c *Config) { c.ForgetAfter = time.Hour }
@@ -68,17 +65,17 @@ func TestForgetNobodyWhoseCopiesNoneCanTake(t *testing.T) {
 		w.pass(3 * time.Hour)
 		w.await(3, "n2", "n3")
 		if a := w.places["n2"].keeper.Absent()[gone]; !a.Forgotten.IsZero() || time.Since(a.Since) < 2*time.Hour {
-			t.Errorf("%+v", a)
+			t.Errorf("n1's absence = %+v, want at least 2 hours and no time of removal", a)
 		}
 		if said := logs.count("is not removed"); said != 2 {
-			t.Errorf("two nodes have said %d times that it is not forgotten", said)
+			t.Errorf("keeping n1 was logged %d times, want once by each of 2 nodes", said)
 		}
 		w.start("n4", false)
 		w.await(3, "n2", "n3", "n4")
 	})
 }
 
-// That is logged once, also where the member is in two rings, for a change waits for it.
+// This holds even if the member is in two rings, because a rebalance waits for it.
 func TestKeptMemberIsLoggedOnce(t *testing.T) {
 	inWorld(t, func(w *world) {
 		logs := new(journal)
@@ -90,13 +87,12 @@ func TestKeptMemberIsLoggedOnce(t *testing.T) {
 		w.kill("n2")
 		w.pass(2 * time.Minute)
 		if said := logs.count("is not removed, because too few nodes are up to take over its replicas; start it or a replacement with the same kind of --store: member=n1"); said < 1 || said > 2 {
-			t.Errorf("the two nodes that are up have said %d times that n1 is not forgotten", said)
+			t.Errorf("the two running nodes logged %d times that n1 is kept, want 1 or 2", said)
 		}
 	})
 }
 
-// Who was cut off for long forgets nobody when it meets the first of the others again.
-func TestCutOffNodeForgetsNobody(t *testing.T) {
+func TestLongIsolatedNodeForgetsNobodyWhenTheFirstPeersReturn(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.change = func(c *Config) { c.ForgetAfter = time.Hour }
 		w.founded("n1", "n2", "n3", "n4", "n5")
@@ -114,7 +110,7 @@ func TestCutOffNodeForgetsNobody(t *testing.T) {
 	})
 }
 
-func TestForget(t *testing.T) {
+func TestForgetRemovesOnlyAMemberThatIsDown(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3", "n4")
 		forget := func(by, name string, force bool) error {
@@ -122,10 +118,10 @@ func TestForget(t *testing.T) {
 		}
 		for _, force := range []bool{false, true} {
 			if err := forget("n2", "n3", force); !errors.Is(err, ErrMemberUp) || !strings.Contains(err.Error(), "thunderdb leave on it") {
-				t.Errorf("%v, want ErrMemberUp, and what to do", err)
+				t.Errorf("Forget of a running member = %v, want ErrMemberUp with advice to use leave", err)
 			}
 			if err := forget("n2", "n9", force); !errors.Is(err, ErrNoMember) {
-				t.Errorf("%v, want ErrNoMember", err)
+				t.Errorf("Forget of an unknown name = %v, want ErrNoMember", err)
 			}
 		}
 		w.kill("n4")
@@ -140,16 +136,15 @@ func TestForget(t *testing.T) {
 	})
 }
 
-// A node that is no member asks one.
-func TestForgetByANodeThatIsNoMember(t *testing.T) {
+func TestNonMemberForwardsForgetToAMember(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
-		w.change = func(c *Config) { c.Cache = true } // never taken in
+		w.change = func(c *Config) { c.Cache = true } // so that n4 is never admitted
 		k := w.start("n4", false)
 		w.pass(5 * time.Second)
 		err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n2", false) })
 		if !errors.Is(err, ErrMemberUp) || !strings.Contains(err.Error(), "n2") {
-			t.Errorf("%v, want ErrMemberUp of n2", err)
+			t.Errorf("Forget of a running member = %v, want ErrMemberUp that names n2", err)
 		}
 		w.kill("n2")
 		if err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n2", false) }); err != nil {
@@ -159,8 +154,7 @@ func TestForgetByANodeThatIsNoMember(t *testing.T) {
 	})
 }
 
-// One of three is lost for good when another is as well: it takes force.
-func TestTooFewReplicas(t *testing.T) {
+func TestForgetIsRefusedWhileTwoOfThreeReplicasAreDown(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3", "n4", "n5")
 		w.kill("n4")
@@ -171,7 +165,7 @@ func TestTooFewReplicas(t *testing.T) {
 		}
 		for _, name := range []string{"n4", "n5"} { // some partition is held by both
 			if err := forget(name); !errors.Is(err, ErrTooFew) || !strings.Contains(err.Error(), "without n4, n5") {
-				t.Errorf("%v, want ErrTooFew that names both", err)
+				t.Errorf("Forget(%s) = %v, want ErrTooFew that names n4 and n5", name, err)
 			}
 		}
 		w.restart("n5")

@@ -12,8 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// founded starts nodes of which the first founds a cluster, and waits until
-// they are one.
+// founded starts the nodes, of which the first bootstraps a cluster, and waits until all are members.
 func (w *world) founded(names ...string) {
 	w.t.Helper()
 	w.start(names[0], true)
@@ -24,21 +23,22 @@ func (w *world) founded(names ...string) {
 	w.await(len(names), names...)
 }
 
-func TestFounderHoldsEverything(t *testing.T) {
+func TestBootstrappingNodeHoldsAllPartitionsAndEmptiesNone(t *testing.T) {
 	inWorld(t, func(w *world) {
 		k := w.start("n1", true)
 		w.await(1, "n1")
 		s := k.State()
 		if s.Ring.Held(s.Self) != worldPartitions || s.Cluster() == "" || s.Own() != (Progress{1, 1, 1}) || s.Ring.Record().Replicas != 3 {
-			t.Errorf("holds %d partitions of %+v, progress %+v", s.Ring.Held(s.Self), s.Ring.Record(), s.Own())
+			t.Errorf("n1 holds %d partitions of %+v with progress %+v; want all, a cluster ID, 3 replicas and all counters at 1",
+				s.Ring.Held(s.Self), s.Ring.Record(), s.Own())
 		}
 		if emptied := w.places["n1"].data.emptied; len(emptied) > 0 {
-			t.Errorf("it has emptied %v", emptied)
+			t.Errorf("n1 emptied partitions %v, want none", emptied)
 		}
 	})
 }
 
-func TestFoundersThatStartTogetherAgree(t *testing.T) {
+func TestNodesThatBootstrapTogetherFormOneCluster(t *testing.T) {
 	inWorld(t, func(w *world) {
 		for _, name := range []string{"n3", "n1", "n2"} {
 			w.start(name, true)
@@ -47,8 +47,7 @@ func TestFoundersThatStartTogetherAgree(t *testing.T) {
 	})
 }
 
-// Nobody founds who may not, and says soon what is missing.
-func TestNobodyFoundsWhoMayNot(t *testing.T) {
+func TestJoinOnlyNodeDoesNotBootstrapAndLogsAdvice(t *testing.T) {
 	inWorld(t, func(w *world) {
 		logs := new(bytes.Buffer)
 		w.logs = logs
@@ -56,16 +55,16 @@ func TestNobodyFoundsWhoMayNot(t *testing.T) {
 		k := w.start("n1", false)
 		w.pass(10 * time.Second)
 		if k.State() != nil {
-			t.Error("a node that only joins has founded a cluster")
+			t.Error("a node that may only join has bootstrapped a cluster")
 		}
 		if !strings.Contains(logs.String(), "--bootstrap") {
-			t.Errorf("it says only %q", logs)
+			t.Errorf("the log is %q, want a mention of --bootstrap", logs)
 		}
 	})
 }
 
-// The seeds decide whether there may be a cluster: whoever is silent may be in one.
-func TestUnfounded(t *testing.T) {
+// A silent seed may already belong to a cluster.
+func TestBootstrapNeedsAMajorityOfTheSeeds(t *testing.T) {
 	t.Parallel()
 	self := membership.Node{Name: "n1", Gossip: "a", NodeMeta: membership.NodeMeta{Boot: 1}, Status: membership.Joining}
 	nodes := []membership.Node{
@@ -82,7 +81,7 @@ func TestUnfounded(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		seeds   []membership.Seed
-		joins   bool // it may not found
+		joins   bool // The node may not bootstrap.
 		foreign []string
 		want    string // in the error; "" for none
 	}{
@@ -103,12 +102,12 @@ func TestUnfounded(t *testing.T) {
 		k := &Keeper{cfg: Config{Name: "n1", Founder: !c.joins}}
 		err := k.unfounded(&self, membership.NewView(slices.Clone(nodes), c.foreign...).WithSeeds(c.seeds))
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
+			t.Errorf("%s: unfounded = %v, want %q", name, err, c.want)
 		}
 	}
 }
 
-// What a node keeps of its store is made for a number of partitions.
+// A store is laid out for a fixed number of partitions.
 func TestClusterWithOtherPartitionsIsRefused(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1")
@@ -116,66 +115,63 @@ func TestClusterWithOtherPartitionsIsRefused(t *testing.T) {
 		k := w.start("n2", false)
 		err := k.Refresh(w.t.Context(), "n1")
 		if err == nil || !strings.Contains(err.Error(), "16 partitions, but this node's store has 32") {
-			t.Errorf("it has learned the ring: %v", err)
+			t.Errorf("Refresh = %v, want an error that names both partition counts", err)
 		}
 		w.pass(20 * time.Second)
 		if s := w.state("n1"); k.State() != nil || s.Version() != 1 {
-			t.Errorf("it knows %+v, and the member ring %d", k.State(), s.Version())
+			t.Errorf("n2's state = %+v, n1's ring version = %d; want nil, 1", k.State(), s.Version())
 		}
 	})
 }
 
-// Who was told of a ring and holds nothing of it does not wait for ever for members
-// that may have lost it, too; a member does.
-func TestForsaken(t *testing.T) {
+// A node that knows a ring but holds no data must not wait forever, because the members may have lost the ring too.
+func TestOnlyANonMemberGivesUpWhenAllOthersAreDown(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.change = func(c *Config) { c.FoundingWait = 5 * time.Second }
 		w.founded("n1", "n2")
-		w.change = func(c *Config) { c.FoundingWait, c.Cache = 5*time.Second, true } // it is not taken in
+		w.change = func(c *Config) { c.FoundingWait, c.Cache = 5*time.Second, true } // so that n3 is not admitted
 		late := w.start("n3", false)
 		w.pass(time.Minute)
 		if late.State() == nil {
-			t.Fatal("it knows no ring")
+			t.Fatal("n3 has not learned the ring")
 		}
 		w.kill("n1")
 		w.pass(time.Minute)
 		if err := w.ended("n3"); err != nil {
-			t.Errorf("it has ended though a member is up: %v", err)
+			t.Errorf("n3's Run = %v while a member is up, want it to keep running", err)
 		}
 		w.kill("n2")
 		w.pass(time.Minute)
 		if err := w.ended("n3"); !errors.Is(err, ErrForsaken) {
-			t.Errorf("it has ended with %v", err)
+			t.Errorf("n3's Run = %v, want ErrForsaken", err)
 		}
 		w.restart("n1")
 		w.pass(time.Minute)
 		if err := w.ended("n1"); err != nil {
-			t.Errorf("a member has ended: %v", err)
+			t.Errorf("the member's Run = %v, want it to keep running", err)
 		}
 	})
 }
 
-// Who could not found a cluster has nobody's word for a ring that it hears of
-// afterwards.
-func TestFounderThatFailedIsNotConfirmed(t *testing.T) {
+func TestFailedBootstrapDoesNotConfirmARingLearnedLater(t *testing.T) {
 	inWorld(t, func(w *world) {
 		meta := &flaky{Metadata: w.newStore()}
 		meta.left.Store(1 << 40)
 		k := w.run(&place{name: "n1", meta: meta, data: newShelf(w), storage: 1}, true)
 		w.pass(time.Minute)
 		meta.left.Store(0)
-		w.places["n1"].stop() // so that only what is heard counts
+		w.places["n1"].stop() // so that only the call of learn has an effect
 		if err := k.learn(w.t.Context(), &Knowledge{Storage: 2, Records: []ring.Record{record(1, "c", "n1", "n2", "n3")}}); err != nil {
 			t.Fatal(err)
 		}
 		if s := k.State(); s == nil || s.Confirmed {
-			t.Errorf("it knows %+v", s)
+			t.Errorf("State = %+v, want an unconfirmed ring", s)
 		}
 	})
 }
 
-// No record is voted for that no ring can be made of: it would be the next for ever.
-func TestRecordsOfNoRing(t *testing.T) {
+// Once accepted, a record from which no ring can be built would remain the next version forever.
+func TestInvalidRecordIsNeitherProposedNorAccepted(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		s, k := w.state("n1"), w.places["n1"].keeper
@@ -183,11 +179,11 @@ func TestRecordsOfNoRing(t *testing.T) {
 		bad.Version++
 		bad.Members = append(bad.Members, ring.Member{Name: "n4", Storage: w.places["n2"].storage, Weight: 1})
 		if err := k.propose(w.t.Context(), s, bad); !errors.Is(err, ring.ErrInvalid) {
-			t.Errorf("proposed: %v", err)
+			t.Errorf("propose = %v, want ring.ErrInvalid", err)
 		}
 		in := voteQuestion{Knowledge: k.knowledge(), Version: bad.Version, Ballot: Ballot{Round: 99}, Record: &bad}
 		if out, err := w.places["n2"].keeper.answerAccept(w.t.Context(), &in); !errors.Is(err, ring.ErrInvalid) {
-			t.Errorf("accepted: %+v, %v", out.Vote, err)
+			t.Errorf("answerAccept = %+v, %v; want ring.ErrInvalid", out.Vote, err)
 		}
 		w.start("n5", false)
 		w.await(4, "n1", "n2", "n3", "n5")

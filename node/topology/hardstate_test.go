@@ -14,7 +14,7 @@ func knows(storage uint64, records ...ring.Record) *hardState {
 	return h
 }
 
-func TestMergeRefuses(t *testing.T) {
+func TestMergeRefusesInconsistentKnowledge(t *testing.T) {
 	t.Parallel()
 	one, two := record(1, "c", "a"), record(2, "c", "a", "b")
 	other := record(2, "c", "a", "x")
@@ -38,14 +38,14 @@ func TestMergeRefuses(t *testing.T) {
 		"what this node forgot": {Progress: map[uint64]Progress{1: {Ack: 2}}},
 	} {
 		if err := knows(1, one, two).merge(&in); err == nil {
-			t.Errorf("%s: no error", name)
+			t.Errorf("%s: merge succeeded, want an error", name)
 		} else if errors.Is(err, ErrSetBack) != (name == "what this node forgot") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: merge = %v; want ErrSetBack exactly if this node has lost its own progress", name, err)
 		}
 	}
 }
 
-func TestMerge(t *testing.T) {
+func TestMergeAddsNewerRecordsAndDropsRetiredOnes(t *testing.T) {
 	t.Parallel()
 	one, two, three := record(1, "c", "a"), record(2, "c", "a", "b"), record(3, "c", "a", "b", "d")
 	for _, tt := range []struct {
@@ -62,25 +62,25 @@ func TestMerge(t *testing.T) {
 		h := knows(9, tt.mine...)
 		h.Vote = acceptor{Version: tt.mine[len(tt.mine)-1].Version + 1}
 		if err := h.merge(&Knowledge{Records: tt.theirs, Progress: map[uint64]Progress{1: {Ack: 1}, 8: {Ack: 1}}}); err != nil {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: merge = %v, want nil", tt.name, err)
 		}
 		if h.lo() != tt.lo || h.hi() != tt.hi || h.Read < tt.lo || h.Progress[1].Ack != 1 || len(h.Progress) != 1 {
-			t.Errorf("%s: %d..%d, reads %d, %v", tt.name, h.lo(), h.hi(), h.Read, h.Progress)
+			t.Errorf("%s: merge left versions %d..%d, Read %d, progress %v; want %d..%d, Read not older, and only storage 1 at Ack 1",
+				tt.name, h.lo(), h.hi(), h.Read, h.Progress, tt.lo, tt.hi)
 		}
 		if voting := h.Vote.Version == h.hi()+1; voting != (h.hi() == tt.mine[len(tt.mine)-1].Version) {
-			t.Errorf("%s: votes on %d", tt.name, h.Vote.Version)
+			t.Errorf("%s: after merge, the vote is on version %d; want it open exactly if no newer record arrived", tt.name, h.Vote.Version)
 		}
 	}
 }
 
-// Records that are only named are as good as told, where they are known or were dropped.
-func TestMergeNamed(t *testing.T) {
+func TestMergeAcceptsNamedRecordsOnlyIfKnownOrDropped(t *testing.T) {
 	t.Parallel()
 	one, two, three := record(1, "c", "a"), record(2, "c", "a", "b"), record(3, "c", "a", "b", "d")
 	for _, tt := range []struct {
 		name         string
 		mine, theirs []ring.Record
-		lo, hi       uint64 // 0: this node lacks what was named
+		lo, hi       uint64 // 0 if this node lacks a named record
 	}{
 		{"the same", []ring.Record{one, two}, []ring.Record{one, two}, 1, 2},
 		{"dropped by them", []ring.Record{one, two}, []ring.Record{two}, 2, 2},
@@ -98,14 +98,13 @@ func TestMergeNamed(t *testing.T) {
 		in := Knowledge{Records: tt.theirs}.named()
 		err := h.merge(&in)
 		if tt.hi == 0 && !errors.Is(err, errLacks) || tt.hi > 0 && (err != nil || h.lo() != tt.lo || h.hi() != tt.hi) {
-			t.Errorf("%s: %d..%d, %v", tt.name, h.lo(), h.hi(), err)
+			t.Errorf("%s: merge left versions %d..%d with error %v; want %d..%d (0..0 means errLacks)",
+				tt.name, h.lo(), h.hi(), err, tt.lo, tt.hi)
 		}
 	}
 }
 
-// An acceptor that knows a version, or is no member of the one before, does not
-// vote on it.
-func TestWhoVotes(t *testing.T) {
+func TestOnlyCurrentMembersVoteAndOnlyOnTheNextVersion(t *testing.T) {
 	t.Parallel()
 	b := Ballot{Round: 1, Storage: 1}
 	for _, tt := range []struct {
@@ -114,16 +113,16 @@ func TestWhoVotes(t *testing.T) {
 	}{{1, 3, true}, {2, 3, true}, {3, 3, false}, {1, 2, false}, {1, 1, false}, {1, 4, false}} {
 		h := knows(tt.storage, record(1, "c", "a", "b", "d"), record(2, "c", "a", "b"))
 		if got := h.prepare(tt.version, b); got.OK != tt.want {
-			t.Errorf("%d promises for %d: %v", tt.storage, tt.version, got.OK)
+			t.Errorf("storage %d: prepare(%d).OK = %v, want %v", tt.storage, tt.version, got.OK, tt.want)
 		}
 		if got := h.accept(tt.version, b, nil); got.OK != tt.want {
-			t.Errorf("%d accepts %d: %v", tt.storage, tt.version, got.OK)
+			t.Errorf("storage %d: accept(%d).OK = %v, want %v", tt.storage, tt.version, got.OK, tt.want)
 		}
 	}
 }
 
-// FuzzKnowledge has another node tell anything: what is taken over could have been saved, and
-// rings can be made of it.
+// FuzzKnowledge merges arbitrary knowledge from another node. Any state that results must be valid to save, and rings
+// can be built from it.
 func FuzzKnowledge(f *testing.F) {
 	one, two := record(1, "c", "a"), record(2, "c", "a", "b")
 	for _, in := range []Knowledge{
@@ -143,13 +142,13 @@ func FuzzKnowledge(f *testing.F) {
 				continue
 			}
 			if err := h.checkSaved(); err != nil {
-				t.Errorf("%s leads to %+v: %v", text, h, err)
+				t.Errorf("merging %s gives %+v; checkSaved = %v, want nil", text, h, err)
 			}
 			if h.newest().Partitions > 1<<10 || len(h.Records) > 8 {
 				continue // would take long
 			}
 			if _, err := build(h.Records, nil, ring.New); err != nil {
-				t.Errorf("%s leads to %+v: %v", text, h, err)
+				t.Errorf("merging %s gives %+v; build = %v, want nil", text, h, err)
 			}
 		}
 	})

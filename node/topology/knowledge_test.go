@@ -26,7 +26,7 @@ func TestMembersGetARecordOnce(t *testing.T) {
 				w.stopAll()
 				for _, name := range names[1:] { // the first has proposed it
 					if got[name] != 1 {
-						t.Errorf("%s has got %d records", name, got[name])
+						t.Errorf("%s received %d records, want 1", name, got[name])
 					}
 				}
 			})
@@ -58,17 +58,17 @@ func TestOnlyWhatANodeLacksIsSent(t *testing.T) {
 		}
 		named := all.naming(2)
 		if _, err := h.recordsOf(&named); errors.Is(err, errLacks) == (tt.accepted == &two) {
-			t.Errorf("%s, and ring 2 is named: %v", tt.name, err)
+			t.Errorf("%s: recordsOf with ring 2 named = %v; want errLacks unless the node has accepted ring 2", tt.name, err)
 		}
 		in := all.beyond(&said)
 		if err := h.merge(&in); err != nil || len(in.Records) != tt.sent || len(h.Records) != 3 || !sameRecord(h.record(2), &two) {
-			t.Errorf("%s: %d are sent, it knows %+v, %v", tt.name, len(in.Records), h.Records, err)
+			t.Errorf("%s: %d records were sent, and merge left %+v, %v; want %d sent and all 3 records known",
+				tt.name, len(in.Records), h.Records, err, tt.sent)
 		}
 	}
 }
 
-// A member that has missed a record gets it from the proposer, and votes on the next one.
-func TestVoterThatIsBehind(t *testing.T) {
+func TestLaggingVoterGetsTheMissedRecordFromTheProposer(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		w.breaks(func(from, to, _ string) (time.Duration, bool) { return 0, from == "n3" || to == "n3" })
@@ -79,7 +79,7 @@ func TestVoterThatIsBehind(t *testing.T) {
 		w.breaks(func(_, _, question string) (time.Duration, bool) { return 0, question == askExchange })
 		w.kill("n2")
 		if err := k.Forget(w.t.Context(), "n2", false); err != nil {
-			w.t.Error(err)
+			w.t.Errorf("Forget, which needs n3's vote = %v, want nil", err)
 		}
 	})
 }

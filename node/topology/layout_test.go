@@ -10,21 +10,22 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-func TestSetLayout(t *testing.T) {
+func TestSetLayoutChangesTheLayoutOnAllMembers(t *testing.T) {
 	inWorld(t, func(w *world) {
 		names := []string{"n1", "n2", "n3", "n4", "n5", "n6", "n7"}
 		w.founded(names...)
 		if got := w.state("n1").Ring.Record().Layout; got != ring.Grouped {
-			t.Fatalf("a new cluster is %v", got)
+			t.Fatalf("a new cluster has the layout %v, want grouped", got)
 		}
 		for i, layout := range []ring.Layout{ring.Scattered, ring.Grouped} {
 			k := w.places[names[i]].keeper
 			w.writeAll(names[i])
 			if plan, err := k.PlanLayout(layout); err != nil || plan.Made == 0 || plan.Made != plan.Dropped {
-				t.Fatalf("to %v: %d replicas are made and %d dropped: %v", layout, plan.Made, plan.Dropped, err)
+				t.Fatalf("PlanLayout(%v) makes %d replicas and drops %d, with error %v; want equal counts above 0",
+					layout, plan.Made, plan.Dropped, err)
 			}
 			if err := w.in(func(ctx context.Context) error { return k.SetLayout(ctx, layout) }); err != nil {
-				t.Fatalf("to %v: %v", layout, err)
+				t.Fatalf("SetLayout(%v) = %v, want nil", layout, err)
 			}
 			if !w.write("n7", 3) {
 				t.Errorf("to %v: a write is not acknowledged meanwhile", layout)
@@ -50,7 +51,7 @@ func TestLayoutNeedsItsFeatureLevel(t *testing.T) {
 			t.Errorf("SetLayout: %v, want ErrDisabled", err)
 		}
 		if got := w.state("n2").Ring.Record().Layout; got != ring.Scattered {
-			t.Errorf("the layout is %v", got)
+			t.Errorf("the layout is %v, want scattered", got)
 		}
 	})
 }
@@ -78,12 +79,12 @@ func TestGroupedRingIsNotAdoptedBeforeItsLevelIsRequired(t *testing.T) {
 		errSave := errors.New("the store is read-only")
 		k.RequireLevelWith(func(_ context.Context, level feature.Level) error {
 			if level != feature.Layouts {
-				t.Errorf("level %d is required", level)
+				t.Errorf("level %d is required, want feature.Layouts", level)
 			}
 			return errSave
 		})
 		if err := k.learn(w.t.Context(), &said); !errors.Is(err, errSave) || k.State() != nil {
-			t.Errorf("learn: %v; a ring is known: %t", err, k.State() != nil)
+			t.Errorf("learn: %v; a ring is known: %t; want errSave, false", err, k.State() != nil)
 		}
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 )
 
-// in calls something that takes its time, and returns its error.
+// in runs a blocking call for at most a minute while it checks the invariants, and returns the call's error.
 func (w *world) in(do func(ctx context.Context) error) error {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
@@ -28,7 +28,7 @@ func (w *world) in(do func(ctx context.Context) error) error {
 	}
 }
 
-func TestLeave(t *testing.T) {
+func TestLeavingMemberIsDrainedAndRejoinsOnlyWithAnEmptyStore(t *testing.T) {
 	for _, leaver := range []string{"n1", "n3"} { // the first in the order of names, and another
 		t.Run(leaver, func(t *testing.T) {
 			inWorld(t, func(w *world) {
@@ -46,7 +46,7 @@ func TestLeave(t *testing.T) {
 				select {
 				case <-k.Left():
 				default:
-					t.Error("it has left, and does not say so")
+					t.Error("Leave has returned, but the Left channel is still open")
 				}
 				w.kill(leaver)
 				others := slices.DeleteFunc([]string{"n1", "n2", "n3"}, func(name string) bool { return name == leaver })
@@ -61,7 +61,7 @@ func TestLeave(t *testing.T) {
 	}
 }
 
-// ended returns what Run of a node has returned, nil while it has not.
+// ended returns the error of a node's Run, or nil while it is running.
 func (w *world) ended(name string) error {
 	select {
 	case <-w.places[name].ended:
@@ -78,17 +78,16 @@ func TestLastMemberDoesNotLeave(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1")
 		if err := w.in(w.places["n1"].keeper.Leave); !errors.Is(err, ErrLastMember) {
-			t.Errorf("%v, want ErrLastMember", err)
+			t.Errorf("Leave = %v, want ErrLastMember", err)
 		}
 		if w.places["n1"].facts.Leaving {
-			t.Error("it stays, and says that it leaves")
+			t.Error("n1 still announces Leaving after the refusal")
 		}
 	})
 }
 
-// A node that was to hand over what it held ended before it had, and is back with
-// nothing: it is taken in again, and the others do not wait for who it was.
-func TestBackFromAnUnfinishedLeave(t *testing.T) {
+// The other members must not wait for its former store.
+func TestNodeKilledWhileLeavingRejoinsWithAnEmptyStore(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3", "n4")
 		w.places["n3"].data.blocks(true)
@@ -108,17 +107,16 @@ func TestBackFromAnUnfinishedLeave(t *testing.T) {
 	})
 }
 
-// Who ends for good is told whether that loses anything.
-func TestNeeded(t *testing.T) {
+func TestNodeIsNeededWhileAMemberIsDownUnlessAllAreLeaving(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3", "n4")
 		k := w.places["n1"].keeper
 		if err := k.Needed(); err != nil {
-			t.Errorf("all are up: %v", err)
+			t.Errorf("Needed with all members up = %v, want nil", err)
 		}
 		w.kill("n3")
 		if err := k.Needed(); !errors.Is(err, ErrTooFew) || !strings.Contains(err.Error(), "n3") {
-			t.Errorf("another is down: %v, want ErrTooFew that names n3", err)
+			t.Errorf("Needed with n3 down = %v, want ErrTooFew that names n3", err)
 		}
 		for _, name := range []string{"n2", "n3", "n4"} {
 			if err := w.places[name].Update(func(f *membership.NodeMeta) { f.Leaving = true }); err != nil {
@@ -126,18 +124,17 @@ func TestNeeded(t *testing.T) {
 			}
 		}
 		if err := k.Needed(); err != nil {
-			t.Errorf("all others end as well: %v", err)
+			t.Errorf("Needed while all others leave too = %v, want nil", err)
 		}
 	})
 }
 
-// The only member is needed while others are up that are about to be members.
-func TestNeededByNewcomers(t *testing.T) {
+func TestLastMemberIsNeededWhileANodeIsAboutToJoin(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1")
 		k := w.places["n1"].keeper
 		if err := k.Needed(); err != nil {
-			t.Errorf("alone: %v", err)
+			t.Errorf("Needed without other nodes = %v, want nil", err)
 		}
 		w.start("n2", false)
 		w.awaitThat("n2 to be seen", func() bool {
@@ -145,28 +142,27 @@ func TestNeededByNewcomers(t *testing.T) {
 			return n.Storage != 0 && w.state("n1").Ring.Index("n2") < 0
 		})
 		if err := k.Needed(); !errors.Is(err, ErrTooFew) || !strings.Contains(err.Error(), "n2") {
-			t.Errorf("n2 is about to join: %v, want ErrTooFew that names n2", err)
+			t.Errorf("Needed while n2 is about to join = %v, want ErrTooFew that names n2", err)
 		}
 	})
 }
 
-// A leave that would make the others wait for one that is down does not begin.
-func TestLeaveWaitsForAMajority(t *testing.T) {
+// The remaining members would have to wait for the one that is down.
+func TestLeaveDoesNotBeginWhileAMemberIsDown(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		w.kill("n3")
 		err := w.in(w.places["n1"].keeper.Leave)
 		if !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%v, want DeadlineExceeded", err)
+			t.Errorf("Leave = %v, want DeadlineExceeded", err)
 		}
 		if s := w.state("n2"); s.Version() != 2 || w.places["n1"].facts.Leaving {
-			t.Errorf("ring %d, leaving %v", s.Version(), w.places["n1"].facts.Leaving)
+			t.Errorf("ring version = %d, Leaving = %v; want 2, false", s.Version(), w.places["n1"].facts.Leaving)
 		}
 	})
 }
 
-// What comes back empty under its name is another, and the old one is not waited
-// for.
+// A node that returns with an empty store is a new member, and nobody waits for its former store.
 func TestEmptyNodeReplacesItself(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
@@ -181,36 +177,35 @@ func TestEmptyNodeReplacesItself(t *testing.T) {
 			return w.settled(3, []string{"n1", "n2", "n3"}) && s.Ring.IndexOf(old) < 0
 		})
 		if !w.state("n1").Forgotten(old) {
-			t.Error("what it held is not forgotten")
+			t.Error("n2's former store is not marked as forgotten")
 		}
 	})
 }
 
-// Who could not go, or leaves too few behind, is told so before anything is done.
-func TestMayLeave(t *testing.T) {
+func TestMayLeaveReportsWhyAMemberCannotLeave(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1")
 		k := w.places["n1"].keeper
 		if err := k.MayLeave(); !errors.Is(err, ErrLastMember) {
-			t.Errorf("the only member: %v", err)
+			t.Errorf("MayLeave of the only member = %v, want ErrLastMember", err)
 		}
 		w.start("n2", false)
 		w.start("n3", false)
 		w.await(3, "n1", "n2", "n3")
 		if err := k.MayLeave(); err != nil {
-			t.Errorf("one of three: %v", err)
+			t.Errorf("MayLeave of one of three members = %v, want nil", err)
 		}
 		w.kill("n2")
 		if err := k.MayLeave(); !errors.Is(err, ErrBlocked) || !strings.Contains(err.Error(), "thunderdb forget n2") {
-			t.Errorf("where one is down: %v", err)
+			t.Errorf("MayLeave with n2 down = %v, want ErrBlocked with advice to forget n2", err)
 		}
 		w.kill("n3")
 		if err := k.MayLeave(); !errors.Is(err, ErrTooFew) || !strings.Contains(err.Error(), "n2, n3") {
-			t.Errorf("where a majority is gone: %v", err)
+			t.Errorf("MayLeave with a majority down = %v, want ErrTooFew that names n2 and n3", err)
 		}
 		k.leaving.Store(true)
 		if err := k.MayLeave(); err != nil {
-			t.Errorf("who leaves already: %v", err)
+			t.Errorf("MayLeave of a member that is already leaving = %v, want nil", err)
 		}
 	})
 }

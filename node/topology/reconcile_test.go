@@ -7,8 +7,8 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 )
 
-// A member that is back with another weight and zone has them in the ring before long,
-// and what it holds with them. Several that are restarted in turn make one change.
+// The ring soon adopts the new weight and zone, and partitions move accordingly. A rolling restart causes only one
+// rebalance.
 func TestRestartedMemberBringsItsWeightAndZone(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3", "n4", "n5")
@@ -28,23 +28,24 @@ func TestRestartedMemberBringsItsWeightAndZone(t *testing.T) {
 		restart("n2", "b", 9)
 		restart("n3", "c", 1)
 		if v := w.state("n1").Version(); v != version {
-			t.Errorf("ring %d while members are restarted", v)
+			t.Errorf("ring version = %d during the restarts, want %d", v, version)
 		}
 		w.pass(time.Minute)
 		w.await(5, "n1", "n2", "n3", "n4", "n5")
 		s := w.state("n4")
 		at := s.Ring.Index("n2")
 		if m := s.Ring.Members()[at]; m.Weight != 9 || m.Zone != "b" || s.Ring.Held(at) <= held || s.Version() != version+1 {
-			t.Errorf("ring %d: %+v holds %d partitions, and held %d", s.Version(), m, s.Ring.Held(at), held)
+			t.Errorf("in ring %d, %+v holds %d partitions; want more than %d, weight 9, zone b and ring %d",
+				s.Version(), m, s.Ring.Held(at), held, version+1)
 		}
 		w.pass(10 * time.Minute)
 		if v := w.state("n1").Version(); v != version+1 {
-			t.Errorf("ring %d: it changes without end", v)
+			t.Errorf("ring version = %d ten minutes later, want it to stay %d", v, version+1)
 		}
 	})
 }
 
-// Who is up for some seconds at a time, each time with another weight, changes nothing.
+// The member is up for a few seconds at a time, each time with a different weight.
 func TestFlappingMemberChangesNothing(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
@@ -59,12 +60,12 @@ func TestFlappingMemberChangesNothing(t *testing.T) {
 			w.pass(20 * time.Second)
 		}
 		if v := w.state("n1").Version(); v != version {
-			t.Errorf("ring %d, and was %d", v, version)
+			t.Errorf("ring version = %d, want it to stay %d", v, version)
 		}
 	})
 }
 
-func TestNodesThatComeTogetherAreTakenInTogether(t *testing.T) {
+func TestNodesThatStartTogetherJoinInOneRebalance(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3", "n4")
 		for name := range w.places {
@@ -75,7 +76,7 @@ func TestNodesThatComeTogetherAreTakenInTogether(t *testing.T) {
 	})
 }
 
-// Stores of one cluster evict, or do not.
+// Either all stores of a cluster evict entries, or none does.
 func TestStoreOfAnotherKindDoesNotJoin(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2")
@@ -83,7 +84,7 @@ func TestStoreOfAnotherKindDoesNotJoin(t *testing.T) {
 		k := w.start("n3", false)
 		w.pass(30 * time.Second)
 		if s := k.State(); s == nil || s.Self >= 0 {
-			t.Errorf("it knows %+v", s)
+			t.Errorf("n3's state = %+v, want a ring without n3", s)
 		}
 	})
 }

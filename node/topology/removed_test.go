@@ -9,8 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// outlive has n1, n2 and n3 forget a member that is down, and take in n5. No record names that
-// member then.
+// outlive makes n1, n2 and n3 forget a member that is down, and then admit n5. After that, no record names the member.
 func (w *world) outlive(name string) {
 	w.t.Helper()
 	if err := w.in(func(ctx context.Context) error { return w.places["n1"].keeper.Forget(ctx, name, false) }); err != nil {
@@ -19,12 +18,12 @@ func (w *world) outlive(name string) {
 	w.start("n5", false)
 	w.await(4, "n1", "n2", "n3", "n5")
 	if removed := w.state("n1").Ring.Record().Removed; len(removed) > 0 {
-		w.t.Fatalf("the record has %+v", removed)
+		w.t.Fatalf("the record lists %+v as removed, want none", removed)
 	}
 }
 
-// Its keeper goes on answering here after Run has ended. So it is the proposer that refuses it.
-func TestOldStoreReturnsWhenNoRecordNamesIt(t *testing.T) {
+// In this test the keeper still answers after Run has returned, so it is the proposer that must refuse it.
+func TestRemovedStoreCannotRejoinAfterNoRecordNamesIt(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3", "n4")
 		w.kill("n4")
@@ -37,12 +36,12 @@ func TestOldStoreReturnsWhenNoRecordNamesIt(t *testing.T) {
 			w.kill("n4")
 		}
 		if w.state("n1").Version() != version {
-			w.t.Errorf("it was taken in%s", w.describe())
+			w.t.Errorf("the ring has changed, but n4's old store must not be admitted%s", w.describe())
 		}
 	})
 }
 
-func TestJoinerThatNeverKnewJoinsAsItIs(t *testing.T) {
+func TestRemovedNodeThatNeverSawItsAdmissionRejoinsWithItsStore(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		n1, version := w.places["n1"].keeper, w.state("n1").Version()
@@ -60,13 +59,12 @@ func TestJoinerThatNeverKnewJoinsAsItIs(t *testing.T) {
 	})
 }
 
-// An old copy of a member's store is known by the versions that it has missed, whatever others
-// remember of its progress.
-func TestMemberThatHasMissedAChange(t *testing.T) {
+// This does not depend on what other nodes remember of the member's progress.
+func TestMergeDetectsAnOldCopyOfAStoreByItsMissedVersions(t *testing.T) {
 	t.Parallel()
 	h := knows(1, record(1, "c", "a", "b"))
 	h.advance()
 	if err := h.merge(&Knowledge{Records: []ring.Record{record(5, "c", "a", "b")}}); !errors.Is(err, ErrSetBack) {
-		t.Errorf("%v, want ErrSetBack", err)
+		t.Errorf("merge = %v, want ErrSetBack", err)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// replacing runs a test in which newcomers wait a minute for members that are down.
+// replacing runs a test in which joining nodes wait a minute for members that are down.
 func replacing(t *testing.T, test func(w *world)) {
 	inWorld(t, func(w *world) {
 		w.change = func(c *Config) { c.ReplaceAfter = time.Minute }
@@ -15,7 +15,7 @@ func replacing(t *testing.T, test func(w *world)) {
 	})
 }
 
-// writeAll has a node write every partition.
+// writeAll writes to every partition through the named node.
 func (w *world) writeAll(name string) {
 	w.t.Helper()
 	for p := range worldPartitions {
@@ -25,9 +25,8 @@ func (w *world) writeAll(name string) {
 	}
 }
 
-// Who is new takes the place of a member that has been down for a minute, in one change
-// of the ring. Until then it waits, and that is known.
-func TestNewcomerReplacesTheDead(t *testing.T) {
+// The replacement takes one rebalance. Until then, Queue reports that the node is waiting.
+func TestJoiningNodeReplacesADownMemberAfterTheDelay(t *testing.T) {
 	replacing(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		version := w.state("n1").Version()
@@ -36,18 +35,18 @@ func TestNewcomerReplacesTheDead(t *testing.T) {
 		w.start("n4", false)
 		w.pass(50 * time.Second)
 		if s := w.state("n1"); s.Version() != version {
-			t.Fatalf("ring %d after less than a minute", s.Version())
+			t.Fatalf("ring version = %d before ReplaceAfter has passed, want %d", s.Version(), version)
 		}
 		q := w.places["n2"].keeper.Queue()
 		if q == nil || !slices.Equal(q.New, []string{"n4"}) || !slices.Equal(q.Down, []string{"n3"}) || q.Why != nil || time.Until(q.Ends) > 15*time.Second {
-			t.Errorf("who waits is %+v", q)
+			t.Errorf("Queue = %+v, want n4 waiting for n3 for at most 15 s, without an error", q)
 		}
 		w.await(3, "n1", "n2", "n4")
 		if s := w.state("n1"); s.Version() != version+1 {
-			t.Errorf("it took %d changes", s.Version()-version)
+			t.Errorf("the replacement took %d ring changes, want 1", s.Version()-version)
 		}
 		if q := w.places["n1"].keeper.Queue(); q != nil {
-			t.Errorf("somebody still waits: %+v", q)
+			t.Errorf("Queue = %+v after the replacement, want nil", q)
 		}
 		w.restart("n3")
 		w.awaitThat("its old identity ends", func() bool { return w.endedRemoved("n3") })
@@ -56,9 +55,7 @@ func TestNewcomerReplacesTheDead(t *testing.T) {
 	})
 }
 
-// A member that is away only as long as a restart takes keeps its place, though somebody
-// joins meanwhile.
-func TestRestartKeepsThePlace(t *testing.T) {
+func TestRestartingMemberIsNotReplacedByAJoiningNode(t *testing.T) {
 	replacing(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		w.start("n4", false)
@@ -70,14 +67,13 @@ func TestRestartKeepsThePlace(t *testing.T) {
 		}
 		w.await(4, "n1", "n2", "n3", "n4")
 		if removed := w.state("n1").Ring.Record().Removed; len(removed) > 0 {
-			t.Errorf("%+v were removed", removed)
+			t.Errorf("%+v were removed, want none", removed)
 		}
 	})
 }
 
-// A change that takes somebody in goes on without a member that has died since, be it
-// who was there before or who is new.
-func TestChangeGoesOnWithoutTheDead(t *testing.T) {
+// The victim is either an existing member or the joining node.
+func TestJoinCompletesWithoutAMemberThatDiesDuringIt(t *testing.T) {
 	for _, victim := range []string{"n3", "n4"} {
 		t.Run(victim, func(t *testing.T) {
 			replacing(t, func(w *world) {
@@ -98,9 +94,7 @@ func TestChangeGoesOnWithoutTheDead(t *testing.T) {
 	}
 }
 
-// One newcomer takes one place, and two that come while one member is down are both taken
-// in.
-func TestTwoNewcomersAndOneDead(t *testing.T) {
+func TestTwoJoiningNodesAreAdmittedWhileOneMemberIsDown(t *testing.T) {
 	replacing(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		w.kill("n2")
@@ -110,8 +104,8 @@ func TestTwoNewcomersAndOneDead(t *testing.T) {
 	})
 }
 
-// Where two of three replicas are down somewhere, nobody loses its place: the third may
-// not know of all that was written. When one is back, all goes on.
+// If two of a partition's three replicas are down, the third may lack some writes. The replacement proceeds once one of
+// the two is back.
 func TestNobodyIsReplacedWhereThatMayLoseWrites(t *testing.T) {
 	replacing(t, func(w *world) {
 		w.founded("n1", "n2", "n3", "n4", "n5")
@@ -123,18 +117,18 @@ func TestNobodyIsReplacedWhereThatMayLoseWrites(t *testing.T) {
 		w.pass(10 * time.Minute)
 		q := w.places["n1"].keeper.Queue()
 		if q == nil || !errors.Is(q.Why, ErrTooFew) || !q.Ends.IsZero() || !slices.Equal(q.Down, []string{"n4", "n5"}) {
-			t.Errorf("who waits is %+v", q)
+			t.Errorf("Queue = %+v, want ErrTooFew, n4 and n5 down, and no end time", q)
 		}
 		if s := w.state("n1"); s.Version() != version {
-			t.Fatalf("ring %d", s.Version())
+			t.Fatalf("ring version = %d, want it to stay %d", s.Version(), version)
 		}
 		w.restart("n5")
 		w.await(6, "n1", "n2", "n3", "n5", "n6", "n7")
 	})
 }
 
-// More than have come are not given up: a zone that is down stays where it is.
-func TestOneNewcomerReplacesNoZone(t *testing.T) {
+// A single new node must not cause the removal of a whole zone that is down.
+func TestReplacementWaitsForOneJoiningNodePerDownMember(t *testing.T) {
 	replacing(t, func(w *world) {
 		w.replicas = 5
 		w.founded("n1", "n2", "n3", "n4", "n5")
@@ -143,16 +137,15 @@ func TestOneNewcomerReplacesNoZone(t *testing.T) {
 		w.start("n6", false)
 		w.pass(10 * time.Minute)
 		if q := w.places["n1"].keeper.Queue(); q == nil || !errors.Is(q.Why, errFewReplacements) {
-			t.Errorf("who waits is %+v", q)
+			t.Errorf("Queue = %+v, want errFewReplacements", q)
 		}
 		w.start("n7", false)
 		w.await(5, "n1", "n2", "n3", "n6", "n7")
 	})
 }
 
-// Who has lost its place and comes back before the others have compared what there is
-// keeps its entries until they have: it may be the last to know of a write.
-func TestReplacedMemberKeepsItsEntriesForAsLongAsTheyMayBeNeeded(t *testing.T) {
+// It may hold the last copy of a write.
+func TestReplacedMemberKeepsItsDataUntilTheOthersHaveSynced(t *testing.T) {
 	replacing(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		w.writeAll("n1")
@@ -163,7 +156,7 @@ func TestReplacedMemberKeepsItsEntriesForAsLongAsTheyMayBeNeeded(t *testing.T) {
 		w.restart("n3")
 		w.pass(20 * time.Second)
 		if w.ended("n3") != nil {
-			t.Error("it gives up its entries while others compare theirs")
+			t.Error("n3's Run has returned while the others are still syncing")
 		}
 		w.breaks(nil)
 		w.awaitThat("its old identity ends", func() bool { return w.endedRemoved("n3") })
@@ -171,8 +164,7 @@ func TestReplacedMemberKeepsItsEntriesForAsLongAsTheyMayBeNeeded(t *testing.T) {
 	})
 }
 
-// Who is told whose place to take does not wait for that member.
-func TestHeirReplacesAtOnce(t *testing.T) {
+func TestExplicitReplacementDoesNotWaitForTheDownMember(t *testing.T) {
 	replacing(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		version := w.state("n1").Version()
@@ -182,9 +174,9 @@ func TestHeirReplacesAtOnce(t *testing.T) {
 		w.start("n4", false)
 		w.pass(10 * time.Second)
 		if s := w.state("n1"); !w.settled(3, []string{"n1", "n2", "n4"}) || s.Version() != version+1 {
-			t.Errorf("after 10 s: %s", w.describe())
+			t.Errorf("after 10 s, want n1, n2 and n4 settled after one ring change; got %s", w.describe())
 		}
-		w.kill("n4") // with the same flags, it takes no place when it is back
+		w.kill("n4") // After a restart with the same flags, it replaces nobody.
 		w.restart("n4")
 		w.pass(time.Minute)
 		w.await(3, "n1", "n2", "n4")
@@ -211,8 +203,7 @@ func TestReplaceAfterBeingAdmitted(t *testing.T) {
 	})
 }
 
-// Who is up, or no member, loses no place, and the newcomer joins beside it.
-func TestHeirOfTheLiving(t *testing.T) {
+func TestReplacingARunningOrUnknownMemberJoinsNormally(t *testing.T) {
 	for _, name := range []string{"n3", "n9"} {
 		t.Run(name, func(t *testing.T) {
 			replacing(t, func(w *world) {
@@ -223,7 +214,7 @@ func TestHeirOfTheLiving(t *testing.T) {
 				w.await(4, "n1", "n2", "n3", "n4")
 				w.pass(10 * time.Second)
 				if logs.count("joining as an additional member") != 1 {
-					t.Error("it does not say that it takes no place")
+					t.Error("n4 did not log exactly once that it joins as an additional member")
 				}
 			})
 		})

@@ -10,18 +10,16 @@ import (
 	"github.com/thunderdb/thunderdb/ring/ringtest"
 )
 
-// While the ring changes a write needs enough replicas of each live version, and
-// a read those of the one that is read.
-func TestReachOfAChange(t *testing.T) {
+func TestWritesNeedEveryLiveRingAndReadsOnlyTheReadRing(t *testing.T) {
 	t.Parallel()
-	older, newer := ringtest.New(t, 1, 1, 2, 3), ringtest.New(t, 2, 3, 4, 5) // they have one in common
+	older, newer := ringtest.New(t, 1, 1, 2, 3), ringtest.New(t, 2, 3, 4, 5) // They share one member.
 	s := &State{Ring: newer, Read: older, Live: []*ring.Ring{older, newer}}
 	to, err := ReplicasOf(s, 0, 0, 4)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if len(to.Members) != 5 || to.Self < 0 || to.Members[to.Self].Storage != 4 || to.N != 3 {
-		t.Fatalf("%+v", to)
+		t.Fatalf("ReplicasOf = %+v, want 5 members, Self at storage 4, and N = 3", to)
 	}
 	yes := func(storages ...uint64) (m quorum.Mask) {
 		for at, member := range to.Members {
@@ -37,21 +35,21 @@ func TestReachOfAChange(t *testing.T) {
 		holders []uint64
 		enough  bool
 	}{
-		{[]uint64{1, 2, 3}, false}, // of the newer one only one
-		{[]uint64{3, 4, 5}, false}, // of the older one only one
+		{[]uint64{1, 2, 3}, false}, // only one replica of the newer ring
+		{[]uint64{3, 4, 5}, false}, // only one replica of the older ring
 		{[]uint64{1, 4, 5}, false},
 		{[]uint64{1, 3, 4}, true},
 		{[]uint64{1, 2, 4, 5}, true},
 	} {
 		if got := to.Write.Reached(yes(c.holders...)); got != c.enough {
-			t.Errorf("a write that %v hold counts as acknowledged: %t", c.holders, got)
+			t.Errorf("Write.Reached(%v) = %t, want %t", c.holders, got, c.enough)
 		}
 	}
 	if to.Read.Of != yes(1, 2, 3) || to.Read.Need != 2 {
-		t.Errorf("a read asks %b, and needs %d", to.Read.Of, to.Read.Need)
+		t.Errorf("a read asks %b and needs %d; want storages 1 to 3, and 2", to.Read.Of, to.Read.Need)
 	}
 	if _, err := ReplicasOf(s, 0, 4, 4); !errors.Is(err, kv.ErrBadNeed) {
-		t.Errorf("four of three: %v", err)
+		t.Errorf("ReplicasOf that needs 4 of 3 replicas = %v, want ErrBadNeed", err)
 	}
 }
 

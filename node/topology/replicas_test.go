@@ -9,9 +9,8 @@ import (
 	"time"
 )
 
-// The number of replicas goes up and down, through any member, and at each step every
-// write is where it belongs: world.pass sees that no read can miss one.
-func TestSetReplicas(t *testing.T) {
+// At each step, world.pass checks that no read can miss a write.
+func TestSetReplicasThroughAnyMemberLosesNoWrite(t *testing.T) {
 	inWorld(t, func(w *world) {
 		names := []string{"n1", "n2", "n3", "n4", "n5", "n6", "n7"}
 		w.founded(names...)
@@ -24,13 +23,14 @@ func TestSetReplicas(t *testing.T) {
 			}
 			before := w.state(by).Ring.Copies()
 			if plan.Made-plan.Dropped != (replicas-before)*worldPartitions || plan.Ring.Copies() != replicas {
-				t.Errorf("from %d to %d: %d copies are to be made, and %d dropped", before, replicas, plan.Made, plan.Dropped)
+				t.Errorf("PlanReplicas from %d to %d makes %d replicas and drops %d; want the new factor and a net change of %d",
+					before, replicas, plan.Made, plan.Dropped, (replicas-before)*worldPartitions)
 			}
 			if err := w.in(func(ctx context.Context) error { return w.places[by].keeper.SetReplicas(ctx, replicas) }); err != nil {
-				t.Fatalf("to %d: %v", replicas, err)
+				t.Fatalf("SetReplicas(%d) = %v, want nil", replicas, err)
 			}
 			if !w.write(names[(i+1)%7], 3) {
-				t.Errorf("to %d: a write is not acknowledged meanwhile", replicas)
+				t.Errorf("a write was not acknowledged during the change to %d replicas", replicas)
 			}
 			w.await(7, names...)
 			if got := w.state("n1").Ring.Copies(); got != replicas {
@@ -40,36 +40,34 @@ func TestSetReplicas(t *testing.T) {
 	})
 }
 
-// What cannot be, or not now, is refused with the reason, and by the plan, too.
-func TestSetReplicasIsRefused(t *testing.T) {
+func TestSetReplicasIsRefusedOutOfRangeOrWhileAMemberIsDown(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		k := w.places["n1"].keeper
 		version := k.State().Version()
 		for _, replicas := range []int{-1, 0, MaxReplicas + 1} {
 			if err := k.SetReplicas(t.Context(), replicas); err == nil || !strings.Contains(err.Error(), "want 1 to 7") {
-				t.Errorf("%d: %v", replicas, err)
+				t.Errorf("SetReplicas(%d) = %v, want an error that gives the range 1 to 7", replicas, err)
 			}
 		}
 		if err := k.SetReplicas(t.Context(), 3); err != nil {
-			t.Errorf("as it is: %v", err)
+			t.Errorf("SetReplicas with the current factor = %v, want nil", err)
 		}
 		w.kill("n3")
 		_, err := k.PlanReplicas(2)
 		for _, err := range []error{err, k.SetReplicas(t.Context(), 2)} {
 			if !errors.Is(err, ErrBlocked) || !strings.Contains(err.Error(), "n3") {
-				t.Errorf("while n3 is down: %v", err)
+				t.Errorf("PlanReplicas or SetReplicas with n3 down = %v, want ErrBlocked that names n3", err)
 			}
 		}
 		if v := k.State().Version(); v != version {
-			t.Errorf("ring %d, and was %d", v, version)
+			t.Errorf("ring version = %d, want it to stay %d", v, version)
 		}
 	})
 }
 
-// A member that dies for good while more copies are made is forgotten as ever. While there
-// is to be one copy it holds the only one that some partitions would have: it is waited for.
-func TestForgetWhileReplicasChange(t *testing.T) {
+// With one replica, the dead member would hold the only copy of some partitions, so the cluster waits for it.
+func TestForgetDuringSetReplicasIsRefusedOnlyForOneReplica(t *testing.T) {
 	for replicas, want := range map[int]error{1: ErrTooFew, 2: nil, 5: nil} {
 		t.Run(fmt.Sprint(replicas), func(t *testing.T) {
 			inWorld(t, func(w *world) {
@@ -84,7 +82,7 @@ func TestForgetWhileReplicasChange(t *testing.T) {
 				w.breaks(nil)
 				w.pass(10 * time.Second)
 				if err := w.in(func(ctx context.Context) error { return k.Forget(ctx, "n5", false) }); !errors.Is(err, want) {
-					t.Fatalf("%v, want %v", err, want)
+					t.Fatalf("Forget = %v, want %v", err, want)
 				}
 				names := []string{"n1", "n2", "n3", "n4"}
 				if want != nil {
@@ -93,7 +91,7 @@ func TestForgetWhileReplicasChange(t *testing.T) {
 				}
 				w.await(len(names), names...)
 				if got := k.State().Ring.Copies(); got != min(replicas, len(names)) {
-					t.Errorf("%d copies", got)
+					t.Errorf("Copies = %d, want %d", got, min(replicas, len(names)))
 				}
 			})
 		})

@@ -10,11 +10,11 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-func TestThousandNodes(t *testing.T) {
+func TestThousandNodesCompleteChangesDuringChurn(t *testing.T) {
 	inWorld(t, func(w *world) { simulateChurn(w, 1000, kv.DefaultPartitions, 30*time.Second) })
 }
 
-func TestThousandNodesJoinTraffic(t *testing.T) {
+func TestThousandNodesJoinTrafficIsLinear(t *testing.T) {
 	small, large := measureJoin(t, 100, feature.Supported), measureJoin(t, 1000, feature.Supported)
 	if large.bytes > 13*small.bytes {
 		t.Errorf("ten times the nodes cost %+v, up from %+v", large, small)

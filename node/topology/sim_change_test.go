@@ -10,7 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// anyChange returns some change that the rules allow to propose.
+// anyChange returns a random change that the rules allow.
 func (n *simNode) anyChange() planner.Change {
 	s, settled := n.sim, n.led.lo() == n.led.hi()
 	newest := n.led.newest()
@@ -27,7 +27,7 @@ func (n *simNode) anyChange() planner.Change {
 		return planner.Change{Join: []ring.Member{{Name: some.name, Storage: some.id, Weight: 1}}}
 	case !member && !removed && settled:
 		c := planner.Change{Join: []ring.Member{{Name: some.name, Storage: some.id, Weight: 1}}}
-		if !s.anyLost() && s.rnd.IntN(2) == 0 { // in the place of one that is down, for all we know
+		if !s.anyLost() && s.rnd.IntN(2) == 0 { // It replaces a member that seems to be down.
 			c.Forget = []uint64{newest.Members[s.rnd.IntN(len(newest.Members))].Storage}
 		}
 		return c
@@ -37,7 +37,7 @@ func (n *simNode) anyChange() planner.Change {
 		return planner.Change{Replicas: 1 + s.rnd.IntN(5)}
 	case member && settled && s.rnd.IntN(3) == 0:
 		return planner.Change{Alter: []ring.Member{{Name: some.name, Storage: some.id, Weight: 1 + s.rnd.IntN(9)}}}
-	case s.rnd.IntN(2) == 0 && !s.anyLost(): // it cannot be told from one that is down
+	case s.rnd.IntN(2) == 0 && !s.anyLost(): // A running node is indistinguishable from one that is down.
 		return planner.Change{Forget: []uint64{some.id}}
 	}
 	return planner.Change{}
@@ -50,7 +50,7 @@ func (n *simNode) fits(joiner *simNode) bool {
 	return !said.wasMember()
 }
 
-// anyLost reports whether data was lost that is still counted on.
+// anyLost reports whether some node still counts a wiped store as a member.
 func (s *sim) anyLost() bool {
 	for _, n := range s.nodes {
 		for _, o := range s.nodes {
@@ -63,7 +63,7 @@ func (s *sim) anyLost() bool {
 	return false
 }
 
-// propose begins to have a change decided.
+// propose starts the vote on a change.
 func (n *simNode) propose(what func() planner.Change) {
 	if n.led.hi() == 0 || !ringrules.HasMember(n.led.newest(), n.id) {
 		return
@@ -104,7 +104,7 @@ func (n *simNode) proposeRecord(record ring.Record) {
 	}
 }
 
-// vote has an acceptor vote, and sends the answer.
+// vote casts an acceptor's vote, and sends the answer.
 func (n *simNode) vote(proposer *simNode, p *proposer, know Knowledge, cast func(*hardState) vote, take func(vote)) {
 	if n.wiped {
 		return
@@ -122,7 +122,7 @@ func (n *simNode) vote(proposer *simNode, p *proposer, know Knowledge, cast func
 	})
 }
 
-// goOn does what the answers to a proposer allow.
+// goOn advances a proposal as far as its votes allow.
 func (n *simNode) goOn(p *proposer) {
 	switch {
 	case p.decided():

@@ -10,9 +10,8 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// survive has some of the nodes be lost for good, whatever is under way, and those
-// who are left go on by force. It reports false where nobody is left who holds
-// anything.
+// survive destroys random nodes, whatever is in progress, and lets the survivors force-remove them. It returns false if
+// no survivor that holds data can do so.
 func (s *sim) survive() bool {
 	s.flying, s.slow = nil, nil
 	var left []*simNode
@@ -62,7 +61,7 @@ func (s *sim) survive() bool {
 	return true
 }
 
-// forget forgets the versions after one that only those knew who are lost.
+// forget discards the versions after the given one, which only the lost nodes knew.
 func (s *sim) forget(version uint64) {
 	for v := range s.decided {
 		if v > version {
@@ -73,7 +72,7 @@ func (s *sim) forget(version uint64) {
 	}
 }
 
-// held returns the writes that those who are left hold as replicas.
+// held returns the writes that the survivors hold as replicas.
 func (s *sim) held(by *simNode) uint64 {
 	var held uint64
 	for _, r := range s.ringsOf(by.led) {
@@ -87,8 +86,8 @@ func (s *sim) held(by *simNode) uint64 {
 	return held
 }
 
-// serve has every member that is left write, while the change goes on nowhere, and
-// checks that it is acknowledged and can be read.
+// serve writes through every surviving member while the rebalance is paused. It checks that each write is acknowledged
+// and readable.
 func (s *sim) serve() {
 	s.calm = true
 	defer func() { s.calm = false }()
@@ -113,10 +112,9 @@ func (s *sim) serve() {
 	}
 }
 
-// Whatever was under way when the others were lost, a change of the ring or several, a
-// forced recovery included: those who are left serve at once, hold what they held, and
-// complete the change.
-func TestForceAtAnyStep(t *testing.T) {
+// One or more rebalances, or an earlier forced recovery, may be in progress when nodes are lost. The survivors must
+// serve at once, keep their data, and complete the change.
+func TestForcedRemovalAtAnyStepKeepsTheSurvivorsServing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it simulates many rebalances")
 	}
@@ -157,10 +155,11 @@ func TestForceAtAnyStep(t *testing.T) {
 		}
 	}
 	if superseded < 50 {
-		t.Errorf("only %d forced versions were cancelled", superseded)
+		t.Errorf("only %d forced versions were cancelled, want at least 50", superseded)
 	}
 	if changing < 200 || again < 100 {
-		t.Errorf("%d forced during a change, %d again: it shows too little", changing, again)
+		t.Errorf("%d forced removals happened during a rebalance and %d after another; want at least 200 and 100 for coverage",
+			changing, again)
 	}
 }
 

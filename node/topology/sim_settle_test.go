@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// settle lets everything arrive and go on, and checks that changes complete.
+// settle delivers all messages and lets every node make progress. It checks that changes complete.
 func (s *sim) settle() {
 	s.flying, s.slow = nil, nil
 	for range 400 {
@@ -48,7 +48,7 @@ func (s *sim) settle() {
 			return
 		}
 	}
-	s.fail("nothing is lost any more, and yet a change does not complete")
+	s.fail("a change does not complete although the faults have ended")
 }
 
 func (n *simNode) replaceLost() planner.Change {
@@ -60,8 +60,7 @@ func (n *simNode) replaceLost() planner.Change {
 	return planner.Change{}
 }
 
-// hopeless reports whether the newest version has no majority left: it takes
-// force to go on then.
+// hopeless reports whether the newest version has lost its majority, so that only a forced removal helps.
 func (s *sim) hopeless() bool {
 	newest := s.decided[uint64(len(s.decided))]
 	if !ringrules.Majority(newest, func(m ring.Member) bool { return !s.node(m.Storage).wiped }) {
@@ -86,8 +85,8 @@ func (s *sim) settled() bool {
 	return true
 }
 
-// The promise of the package, over many orders in which things may happen.
-func TestNoOrderOfThingsLosesAWrite(t *testing.T) {
+// This checks the package's main guarantee over many random schedules.
+func TestNoOrderOfEventsLosesAWrite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it simulates many rebalances")
 	}
@@ -116,7 +115,8 @@ func TestNoOrderOfThingsLosesAWrite(t *testing.T) {
 		writes += bits.OnesCount64(s.acked)
 	}
 	if versions < 2000 || writes < 5000 || early < 500 {
-		t.Errorf("%d versions, %d writes, %d early syncs: it shows too little", versions, writes, early)
+		t.Errorf("simulated %d versions, %d writes and %d early syncs; want at least 2000, 5000 and 500 for coverage",
+			versions, writes, early)
 	}
 	t.Logf("%d versions, %d changes completed under way, %d writes, %d need force", versions, completed, writes, hopeless)
 }

@@ -1,7 +1,7 @@
 //go:build !race
 
-// A simulation is one goroutine, in which the race detector has nothing to find; now
-// and then its runtime crashes where these run beside many bubbles (Go 1.26.8).
+// A simulation is one goroutine, so the race detector has nothing to find. Its runtime also crashes occasionally if
+// these tests run beside many synctest bubbles (Go 1.26.8).
 
 package topology
 
@@ -17,19 +17,18 @@ import (
 // simNames are the machines of a simulation.
 var simNames = []string{"a", "b", "c", "d", "e"}
 
-// simWrites bounds the writes of a simulation, each of a key of its own.
+// simWrites limits the writes of a simulation. Each write has its own key.
 const simWrites = 64
 
-// sim runs the pure rules of this package, and requests that keep to the rules
-// for them, in an order that chance decides: messages arrive late, twice or
-// never, nodes crash, and lose their stores. There is one partition.
+// sim runs the pure rules of this package, and requests that follow them, in random order. Messages arrive late, twice
+// or never, and nodes crash and lose their stores. There is one partition.
 type sim struct {
 	t       *testing.T
 	seed    uint64
 	rnd     *rand.Rand
 	nodes   []*simNode
-	flying  []func()              // messages
-	slow    []func()              // those that fly for long
+	flying  []func()              // messages in flight
+	slow    []func()              // messages with a long delay
 	calm    bool                  // no message is lost
 	rings   map[string]*ring.Ring // of all simulations, by record
 	made    map[uint64]*ring.Ring // of this one, by version
@@ -54,17 +53,17 @@ type simNode struct {
 	prop  *proposer
 	asked bool            // the proposer has asked to accept
 	ops   []*simOp        // writes that it coordinates
-	pulls map[uint64]bool // whom it has compared with for version pullV[0], while it reads from pullV[1]
+	pulls map[uint64]bool // the sources it has synced from for version pullV[0], while it reads from pullV[1]
 	pullV [2]uint64
 }
 
-// simOp is a write under way.
+// simOp is a write in progress.
 type simOp struct {
 	bit  uint64
 	live []*ring.Ring
 	gone func(storage uint64) bool
 	got  map[uint64]bool
-	read uint64 // It is the version that its node read when it began.
+	read uint64 // the version that its node read when it began
 }
 
 func newSim(t *testing.T, seed uint64, rings map[string]*ring.Ring) *sim {
@@ -142,8 +141,7 @@ func (s *sim) allRingsOf(h *hardState) []*ring.Ring {
 	return out
 }
 
-// update changes a node's hard state as Keeper.update does, and checks what must
-// hold of every change.
+// update changes a node's hard state as Keeper.update does, and checks the invariants.
 func (n *simNode) update(change func(*hardState) error) {
 	old, next := n.led, n.led.clone()
 	if err := change(next); err != nil {
@@ -181,7 +179,8 @@ func (s *sim) checkRecords(h *hardState) {
 	}
 }
 
-// checkRemoved checks that records name all who matter, and that nobody returns whom they do not.
+// checkRemoved checks that the newest record mentions every member of a live ring, and that a pruned node never becomes
+// a member again.
 func (n *simNode) checkRemoved(old, next *hardState) {
 	for m := range next.members(next.hi()) {
 		if !ringrules.Mentions(next.newest(), m.Storage) {
@@ -193,8 +192,8 @@ func (n *simNode) checkRemoved(old, next *hardState) {
 	}
 }
 
-// checkRead checks that reads have not moved too early. Who is forgotten by a later
-// version than one that others read from already does not matter to who learns of both.
+// checkRead checks that reads have not moved too early. If other nodes already read from the version, a member that a
+// later version forgets does not matter to a node that learns of both.
 func (n *simNode) checkRead() {
 	first := !n.sim.read[n.led.Read]
 	n.sim.read[n.led.Read] = true
@@ -231,7 +230,7 @@ func (n *simNode) runs() bool {
 	return !n.wiped && n.led.hi() > 0 && !forgotten
 }
 
-// send lets a message fly: it may be lost, and arrive twice, unless all is calm.
+// send queues a message. Unless calm is set, it may be lost or duplicated.
 func (s *sim) send(message func()) {
 	if s.calm {
 		s.flying = append(s.flying, message)
@@ -242,7 +241,7 @@ func (s *sim) send(message func()) {
 	}
 }
 
-// sendSlowly is send of what may take much longer than other messages.
+// sendSlowly queues a message that may take much longer than others.
 func (s *sim) sendSlowly(message func()) {
 	if s.rnd.IntN(3) > 0 {
 		s.send(message)
@@ -251,7 +250,7 @@ func (s *sim) sendSlowly(message func()) {
 	s.slow = append(s.slow, message)
 }
 
-// arrive lets one of some messages arrive.
+// arrive delivers a random one of the messages.
 func (s *sim) arrive(messages *[]func()) {
 	i, last := s.rnd.IntN(len(*messages)), len(*messages)-1
 	message := (*messages)[i]
@@ -260,7 +259,7 @@ func (s *sim) arrive(messages *[]func()) {
 	message()
 }
 
-// step does one thing.
+// step simulates one random event.
 func (s *sim) step() {
 	switch dice := s.rnd.IntN(100); {
 	case dice < 60 && len(s.flying) > 0:
@@ -297,13 +296,13 @@ func (s *sim) step() {
 	case dice < 96:
 		n.clean()
 	case dice < 97:
-		n.ops = nil // gives up; what flies may still arrive
+		n.ops = nil // The node abandons its writes, but messages in flight may still arrive.
 	default:
 		n.bypass()
 	}
 }
 
-// bypass takes all that have not acknowledged for down, whatever they do.
+// bypass treats all members that have not acknowledged as down, even if they are running.
 func (n *simNode) bypass() {
 	if n.led.takesPart() && n.led.lo() < n.led.hi() {
 		n.update(func(h *hardState) error { h.Fence = h.hi(); return nil })
@@ -412,14 +411,14 @@ func (n *simNode) pull() {
 	n.pulls[from.id] = true
 }
 
-// crash ends a process and begins another over the same store.
+// crash restarts a node from its saved state.
 func (n *simNode) crash() {
 	n.sim.logf("%s%d crashes", n.name, n.id)
 	n.prop, n.ops, n.pulls, n.led = nil, nil, map[uint64]bool{}, n.saved
 }
 
-// wipe loses a store, where all that was lost before has been made good. The
-// machine comes back under its name, as another.
+// wipe destroys a store, provided that all earlier losses have been repaired. The machine returns under the same name
+// with a new storage ID.
 func (n *simNode) wipe() {
 	hi := n.led.hi()
 	for _, o := range n.sim.nodes {

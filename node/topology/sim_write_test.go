@@ -27,7 +27,7 @@ func (n *simNode) write() {
 	}
 }
 
-// apply is what a replica does with a write.
+// apply handles a write on a replica.
 func (n *simNode) apply(from *simNode, op *simOp, know Knowledge) {
 	stamp := op.live[len(op.live)-1].Version()
 	if n.wiped {
@@ -43,7 +43,7 @@ func (n *simNode) apply(from *simNode, op *simOp, know Knowledge) {
 	n.sim.sendSlowly(func() { from.applied(op, n.id) })
 }
 
-// applied takes the reply of a replica.
+// applied handles the reply of a replica.
 func (n *simNode) applied(op *simOp, id uint64) {
 	if !slices.Contains(n.ops, op) || n.wiped {
 		return
@@ -85,7 +85,7 @@ func (s *sim) checkCopied(write, newest uint64) {
 	}
 }
 
-// check holds the promise: no quorum of a read can miss what was acknowledged.
+// check verifies that no read quorum can miss an acknowledged write.
 func (s *sim) check() {
 	for _, n := range s.nodes {
 		if !n.runs() || !n.led.takesPart() {

@@ -24,7 +24,7 @@ func fenced(t *testing.T, lo, hi, read, fence, done uint64) *State {
 	return newState("a", h, rings, func() {})
 }
 
-func TestRefusesWrite(t *testing.T) {
+func TestWriteIsRefusedFromARetiredOrFencedRing(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name                  string
@@ -40,12 +40,12 @@ func TestRefusesWrite(t *testing.T) {
 		{"a sender without a ring", 1, 1, 0, 0, true},
 	} {
 		if got := fenced(t, tt.lo, tt.hi, tt.lo, tt.fence, tt.lo).RefusesWrite(tt.sender); got != tt.want {
-			t.Errorf("%s: %v", tt.name, got)
+			t.Errorf("%s: RefusesWrite = %v, want %v", tt.name, got, tt.want)
 		}
 	}
 }
 
-func TestRefusesRead(t *testing.T) {
+func TestReadIsRefusedFromAnOutdatedOrFencedRing(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name                               string
@@ -64,7 +64,7 @@ func TestRefusesRead(t *testing.T) {
 		{"done counts against what is read, not what is known", 3, 5, 0, 5, 5, 4, true},
 	} {
 		if got := fenced(t, tt.lo, tt.hi, tt.lo, tt.fence, tt.done).RefusesRead(tt.sender, tt.reads); got != tt.want {
-			t.Errorf("%s: %v", tt.name, got)
+			t.Errorf("%s: RefusesRead = %v, want %v", tt.name, got, tt.want)
 		}
 	}
 }

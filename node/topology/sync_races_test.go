@@ -51,7 +51,7 @@ func TestSyncIsNotReportedIfItBecomesInvalidDuringTheCopy(t *testing.T) {
 		k.publish(&hardState{Storage: 1, Records: records, Read: 1, Progress: progress}, made(t, records...))
 
 		if err := k.sync(t.Context(), k.State()); err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: sync = %v, want nil", name, err)
 		}
 		if got := k.State().Own().Sync; got != test.want {
 			t.Errorf("%s: the node reports ring %d as synced, want %d", name, got, test.want)

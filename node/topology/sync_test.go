@@ -7,7 +7,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-func TestPlan(t *testing.T) {
+func TestPlanSyncsMovedPartitionsFromAMajorityOfEachOldRing(t *testing.T) {
 	t.Parallel()
 	names := []string{"a", "b", "c", "d", "e"}
 	one, two, three := record(1, "c", names[:3]...), record(2, "c", names[:4]...), record(3, "c", names...)
@@ -19,10 +19,10 @@ func TestPlan(t *testing.T) {
 		for _, task := range plan(self, rings, newest, up, nil) {
 			tasks++
 			if !rings[2].Holds(task.Partition, at) {
-				t.Errorf("%d compares partition %d, which it does not hold", self, task.Partition)
+				t.Errorf("storage %d plans to sync partition %d, which it does not hold", self, task.Partition)
 			}
 			if len(task.Groups) != 2 {
-				t.Fatalf("%d: groups %+v, want one for each older version", self, task.Groups)
+				t.Fatalf("storage %d: plan has the groups %+v, want one for each older version", self, task.Groups)
 			}
 			for i, g := range task.Groups {
 				held := 0
@@ -30,11 +30,11 @@ func TestPlan(t *testing.T) {
 					held = 1
 				}
 				if g.Version != uint64(i+1) || g.Need != 2-held || len(g.Members) != 3-held {
-					t.Errorf("%d: group %+v, a replica: %d", self, g, held)
+					t.Errorf("storage %d: plan has the group %+v; want version %d, Need %d and %d members", self, g, i+1, 2-held, 3-held)
 				}
 				for j, m := range g.Members {
 					if m.Storage == self || m.Name == "a" && j != len(g.Members)-1 {
-						t.Errorf("%d: members %v: it is among them, or who is down comes first", self, g.Members)
+						t.Errorf("storage %d: the sources are %v; want only other nodes, with the down member last", self, g.Members)
 					}
 				}
 			}
@@ -47,21 +47,21 @@ func TestPlan(t *testing.T) {
 			}
 		}
 		if tasks != moved {
-			t.Errorf("%d has %d tasks, and holds %d partitions that have moved", self, tasks, moved)
+			t.Errorf("storage %d: plan has %d tasks, want one for each of its %d moved partitions", self, tasks, moved)
 		}
 	}
 	if tasks := plan(9, rings, newest, up, nil); tasks != nil {
-		t.Errorf("who is no member has tasks %v", tasks)
+		t.Errorf("plan for a non-member = %v, want nil", tasks)
 	}
 	if tasks := plan(1, made(t, record(1, "c", "a", "b"), record(2, "c", "a", "b", "c")), newest, up, nil); tasks != nil {
-		t.Errorf("one of two has every write that both acknowledged, and yet tasks %v", tasks)
+		t.Errorf("plan = %v, want nil because each of two replicas has every acknowledged write", tasks)
 	}
 	without := three
 	remove(&without, 1, true)
 	for _, task := range plan(5, rings, &without, up, nil) {
 		for _, g := range task.Groups {
 			if slices.ContainsFunc(g.Members, func(m ring.Member) bool { return m.Storage == 1 }) {
-				t.Fatal("who is forgotten is a source")
+				t.Fatal("plan uses a forgotten member as a source")
 			}
 		}
 	}
@@ -73,7 +73,7 @@ func TestUnmovedPartitionsSyncOnlyAfterAForcedRemoval(t *testing.T) {
 		next := record(2, cluster, "a", "b", "c")
 		tasks := plan(1, made(t, record(1, "c", "a", "b", "c"), next), &next, func(ring.Member) bool { return true }, nil)
 		if len(tasks) > 0 != want {
-			t.Errorf("cluster %s: %d tasks", cluster, len(tasks))
+			t.Errorf("cluster %s: plan has %d tasks; want any: %t", cluster, len(tasks), want)
 		}
 	}
 }

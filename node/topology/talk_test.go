@@ -10,17 +10,16 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 )
 
-// Of nodes that the pool has forgotten nothing is kept.
-func TestTalksForget(t *testing.T) {
+func TestContactsDropNodesThatGossipHasForgotten(t *testing.T) {
 	t.Parallel()
 	known := contacts{"here": {}, "gone": {}}
 	known.forget(membership.NewView([]membership.Node{{Name: "here"}}))
 	if _, here := known["here"]; !here || len(known) != 1 {
-		t.Errorf("%v are kept", known)
+		t.Errorf("contacts after forget = %v, want only the node in the view", known)
 	}
 }
 
-// foundedOf founds a cluster of so many members, and returns their names: n01, n02 and so on.
+// foundedOf bootstraps a cluster of the given size, and returns the members' names: n01, n02 and so on.
 func (w *world) foundedOf(members int) []string {
 	w.t.Helper()
 	var names []string
@@ -32,7 +31,7 @@ func (w *world) foundedOf(members int) []string {
 }
 
 // Messages take time here, so that members take their steps one by one.
-func TestTalksOfAJoinGrowWithTheMembers(t *testing.T) {
+func TestJoinNeedsAtMost25ExchangesPerMember(t *testing.T) {
 	inWorld(t, func(w *world) {
 		const members = 24
 		names := w.foundedOf(members)
@@ -47,15 +46,15 @@ func TestTalksOfAJoinGrowWithTheMembers(t *testing.T) {
 		w.awaitThat("the change begins", func() bool { return w.state("n01").Ring.Index("new") >= 0 })
 		w.pass(relayPatience / 2)
 		if !w.settled(members+1, append(names, "new")) {
-			t.Errorf("members wait for a step that the relay does not tell%s", w.describe())
+			t.Errorf("the join has not settled, so the relay has not passed on some step%s", w.describe())
 		}
 		if got := talks.Load(); got > 25*members {
-			t.Errorf("%d talks among %d members", got, members)
+			t.Errorf("%d exchanges among %d members, want at most 25 per member", got, members)
 		}
 	})
 }
 
-func TestChangeGoesAroundTheRelay(t *testing.T) {
+func TestJoinCompletesIfSomeMembersCannotReachTheRelay(t *testing.T) {
 	inWorld(t, func(w *world) {
 		names := w.foundedOf(smallCluster + 1)
 		w.breaks(func(from, to, question string) (time.Duration, bool) {
@@ -66,8 +65,7 @@ func TestChangeGoesAroundTheRelay(t *testing.T) {
 	})
 }
 
-// The relay dies in a change. All know whom they wait for, and go on when it is back.
-func TestRelayDies(t *testing.T) {
+func TestJoinWaitsForADeadRelayAndResumesWhenItReturns(t *testing.T) {
 	inWorld(t, func(w *world) {
 		names := append(w.foundedOf(smallCluster+1), "new")
 		w.breaks(func(_, _, _ string) (time.Duration, bool) { return 100 * time.Millisecond, false })

@@ -14,8 +14,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A write that was admitted under the old ring may still be applied there
-// alone. Nobody may compare for the new one before it has ended.
+// A write that was admitted under the old ring may still be applied only there. No node may sync for the new ring
+// before that write has finished.
 func TestChangeWaitsForRequestsUnderTheOldRing(t *testing.T) {
 	inWorld(t, func(w *world) {
 		k := w.start("n1", true)
@@ -25,22 +25,22 @@ func TestChangeWaitsForRequestsUnderTheOldRing(t *testing.T) {
 		w.pass(20 * time.Second)
 		s := joiner.State()
 		if s == nil || s.Self < 0 || s.Own().Ack != 2 {
-			t.Fatal("the joiner does not know the ring that has it")
+			t.Fatal("the joining node has not acknowledged ring 2 as a member")
 		}
 		if s.Read.Version() != 1 || s.Own().Sync > 1 || k.State().Own().Ack != 1 {
-			t.Errorf("read %d, joiner %+v, founder %+v", s.Read.Version(), s.Own(), k.State().Own())
+			t.Errorf("n2 reads ring %d with progress %+v, and n1 has %+v; want ring 1, n2's Sync at most 1, and n1's Ack 1",
+				s.Read.Version(), s.Own(), k.State().Own())
 		}
 		if got := joiner.Waiting(w.places["n2"].View()); !slices.Equal(got, []string{"n1"}) {
-			t.Errorf("waits for %v, want n1", got)
+			t.Errorf("Waiting = %v, want n1", got)
 		}
 		old.Release()
 		w.await(2, "n1", "n2")
 	})
 }
 
-// However slow the network, who has a ring decided does not write by it before its new
-// members know it: such a write would wait for them.
-func TestNewMembersKnowFirst(t *testing.T) {
+// This must hold however slow the network is. Otherwise, writes under the new ring would wait for the new member.
+func TestNewMemberLearnsTheRingBeforeTheProposerUsesIt(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2")
 		w.breaks(func(string, string, string) (time.Duration, bool) { return 100 * time.Millisecond, false })
@@ -50,14 +50,13 @@ func TestNewMembersKnowFirst(t *testing.T) {
 			w.pass(time.Millisecond)
 		}
 		if s := w.state("n3"); s == nil || s.Version() == before {
-			t.Errorf("n1 knows the ring that takes n3 in, and n3 does not")
+			t.Errorf("n1 knows the ring that admits n3, but n3 does not")
 		}
 		w.await(3, "n1", "n2", "n3")
 	})
 }
 
-// A node that is only joining neither slows nor stops what others do; one that
-// is down stalls a change until it is back, and is named.
+// Writes still succeed, Waiting names the member, and the change completes when it returns.
 func TestMemberThatIsDownStallsAChange(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
@@ -66,21 +65,20 @@ func TestMemberThatIsDownStallsAChange(t *testing.T) {
 		w.pass(time.Minute)
 		s := w.state("n1")
 		if s.Version() != 3 || s.Settled() || s.Read.Version() != 2 {
-			t.Fatalf("ring %d, settled %v, reads %d", s.Version(), s.Settled(), s.Read.Version())
+			t.Fatalf("ring version = %d, Settled = %v, read version = %d; want 3, false, 2", s.Version(), s.Settled(), s.Read.Version())
 		}
 		if got := w.places["n1"].keeper.Waiting(w.places["n1"].View()); !slices.Equal(got, []string{"n2"}) {
-			t.Errorf("waits for %v, want n2", got)
+			t.Errorf("Waiting = %v, want n2", got)
 		}
 		if !w.write("n1", 3) {
-			t.Error("a write is not acknowledged meanwhile")
+			t.Error("a write was not acknowledged during the stalled change")
 		}
 		w.restart("n2")
 		w.await(4, "n1", "n2", "n3", "n4")
 	})
 }
 
-// What one has and the others do not is compared before reads move, and deleted
-// only after that.
+// Data is copied to its new replicas before reads move, and deleted from the old ones only after that.
 func TestWritesSurviveChanges(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1")
@@ -101,13 +99,13 @@ func TestWritesSurviveChanges(t *testing.T) {
 		s := w.state("n1")
 		for _, p := range w.places["n1"].data.cleaned {
 			if s.Ring.Holds(p, s.Self) {
-				t.Errorf("it has deleted partition %d, which it holds", p)
+				t.Errorf("n1 has deleted partition %d, of which it is a replica", p)
 			}
 		}
 	})
 }
 
-func TestClocksTravel(t *testing.T) {
+func TestRefreshCatchesUpWithAPeersClock(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1")
 		ahead := uint64(time.Now().Add(300*time.Millisecond).UnixMilli()) << 16
@@ -117,31 +115,31 @@ func TestClocksTravel(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := w.places["n2"].clock.Last(); got < ahead {
-			t.Errorf("the joiner's clock is at %d, not at %d", got, ahead)
+			t.Errorf("after Refresh, n2's clock is %d, want at least %d", got, ahead)
 		}
 	})
 }
 
-// The caller waits for requests that were admitted before, as far as it has to. A
-// request may itself wait for another node, which waits for this one's.
-func TestFenceWaitsForNobody(t *testing.T) {
+// The caller waits for earlier requests if it has to. Fence must not, because a request may be waiting for another
+// node, which in turn waits for this node's requests.
+func TestFenceDoesNotWaitForRunningRequests(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1")
 		k := w.places["n1"].keeper
 		defer k.Acquire().Release()
 		if err := w.soon(func(ctx context.Context) error { return k.Fence(ctx, 1) }); err != nil {
-			t.Error(err)
+			t.Errorf("Fence during a request = %v, want nil", err)
 		}
 		if k.State().Fence != 1 {
-			t.Errorf("new requests meet fence %d", k.State().Fence)
+			t.Errorf("State.Fence = %d, want 1", k.State().Fence)
 		}
 		if err := k.Fence(w.t.Context(), 2); err == nil {
-			t.Error("fence for a version that is not known")
+			t.Error("Fence of an unknown version succeeded, want an error")
 		}
 	})
 }
 
-// The smaller side of a split neither takes anybody in nor gives anybody up.
+// The smaller side of a network partition neither admits nor removes members.
 func TestMinorityChangesNothing(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3", "n4", "n5")
@@ -154,10 +152,10 @@ func TestMinorityChangesNothing(t *testing.T) {
 		w.pass(20 * time.Second)
 		err := w.in(func(ctx context.Context) error { return w.places["n1"].keeper.Forget(ctx, "n5", false) })
 		if !errors.Is(err, ErrTooFew) {
-			t.Errorf("%v, want ErrTooFew", err)
+			t.Errorf("Forget on the smaller side = %v, want ErrTooFew", err)
 		}
 		if s := w.state("n1"); s.Version() != 2 {
-			t.Errorf("the smaller side has ring %d", s.Version())
+			t.Errorf("the smaller side has ring %d, want 2", s.Version())
 		}
 		w.breaks(nil)
 		w.restart("n5")
@@ -165,9 +163,8 @@ func TestMinorityChangesNothing(t *testing.T) {
 	})
 }
 
-// A proposer that dies when one member has accepted its record leaves nothing
-// that stalls the others.
-func TestVoteThatIsLeftHalfway(t *testing.T) {
+// The proposer dies after one other member has accepted its record.
+func TestMembersCompleteTheVoteOfADeadProposer(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		n2 := w.places["n2"].keeper
@@ -190,15 +187,14 @@ func TestVoteThatIsLeftHalfway(t *testing.T) {
 	})
 }
 
-// A node that is the only source that it needs waits for what it has let in, as
-// others do.
-func TestCompareIsAskedForWithoutTasks(t *testing.T) {
+// A node that needs no other source must still wait for the writes that it has admitted.
+func TestCompareIsCalledEvenWithoutTasks(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.replicas = 1
 		w.founded("n1", "n2")
 		data := w.places["n1"].data
 		if !slices.Equal(data.asked, []uint64{2}) || len(data.compared) > 0 {
-			t.Errorf("asked to compare for rings %v, and has compared %v", data.asked, data.compared)
+			t.Errorf("Compare was called for rings %v and compared %v; want ring 2 and nothing", data.asked, data.compared)
 		}
 	})
 }
@@ -209,15 +205,14 @@ func TestWaitEndsWithItsContext(t *testing.T) {
 		ctx, cancel := context.WithTimeout(w.t.Context(), time.Second)
 		defer cancel()
 		if _, err := k.Wait(ctx, func(*State) bool { return true }); !errors.Is(err, ErrNoRing) {
-			t.Errorf("%v, want ErrNoRing", err)
+			t.Errorf("Wait = %v, want ErrNoRing", err)
 		}
 	})
 }
 
-// Whatever is lost, late, crashes or comes back empty: no version has two
-// records, no acknowledged write can be missed (world.pass checks both), and
-// all is well once the faults end.
-func TestPromisesUnderFaults(t *testing.T) {
+// Messages are lost or delayed, and nodes crash or return empty. world.pass checks that no version has two records, and
+// that no read can miss an acknowledged write.
+func TestRandomFaultsLoseNoWriteAndTheClusterRecovers(t *testing.T) {
 	const seeds = 10
 	acked := make(chan int, seeds)
 	t.Run("seeds", func(t *testing.T) {
@@ -236,7 +231,7 @@ func TestPromisesUnderFaults(t *testing.T) {
 		sum += n
 	}
 	if sum < 100 {
-		t.Errorf("%d writes were acknowledged: it shows too little", sum)
+		t.Errorf("%d writes were acknowledged, want at least 100 for coverage", sum)
 	}
 }
 
@@ -283,8 +278,7 @@ func (w *world) suffer(seed uint64) (acked int) {
 	return acked
 }
 
-// comeBack starts a node anew, over what its last process left; or over an empty
-// store, where all others are settled, so that what it held is elsewhere.
+// comeBack restarts a node. It may use an empty store if all other nodes are settled, because they then hold its data.
 func (w *world) comeBack(rnd *rand.Rand, name string) {
 	var others []string
 	for other := range w.places {
@@ -300,7 +294,7 @@ func (w *world) comeBack(rnd *rand.Rand, name string) {
 	w.restart(name)
 }
 
-// replaceRemoved does what the process of a node that is out of the ring does.
+// replaceRemoved restarts each removed node with an empty store, as its process would.
 func (w *world) replaceRemoved() {
 	for name, p := range w.places {
 		select {

@@ -17,9 +17,8 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// A partition that comes to a node it was taken from has its old entries there
-// no more.
-func TestPartitionsThatComeAreEmptied(t *testing.T) {
+// A node may still have stale entries from an earlier time when it held the partition.
+func TestGainedPartitionsAreEmptied(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.replicas = 1
 		w.founded("n1", "n2")
@@ -27,7 +26,7 @@ func TestPartitionsThatComeAreEmptied(t *testing.T) {
 		s := w.state("n2")
 		held := s.Ring.Held(s.Self)
 		if len(data.emptied) != held || held == 0 {
-			t.Errorf("emptied %v, and holds %d partitions", data.emptied, held)
+			t.Errorf("n2 emptied %v and holds %d partitions; want equal counts above 0", data.emptied, held)
 		}
 	})
 }
@@ -78,10 +77,9 @@ func TestAwaitRequestsWaitsOnlyForEarlierOnes(t *testing.T) {
 	})
 }
 
-// What a node knows of the ring can change while partitions that come to it
-// cannot be emptied yet, for somebody uses them who was admitted while it held
-// them before. Such a request may be waiting for just that.
-func TestUpdatesGoOnWhilePartitionsAreEmptied(t *testing.T) {
+// Regained partitions cannot be emptied while a request uses them that began when the node last held them. That request
+// may itself be waiting for an update of the ring state.
+func TestStateUpdatesProceedWhileEmptyingWaitsForARequest(t *testing.T) {
 	inWorld(t, func(w *world) {
 		k, early := requestDuringJoin(w)
 		user := k.Acquire()
@@ -89,26 +87,26 @@ func TestUpdatesGoOnWhilePartitionsAreEmptied(t *testing.T) {
 		w.await(2, "n1", "n2")
 		left := make(chan error, 1)
 		go func() { left <- w.places["n2"].keeper.Leave(w.t.Context()) }()
-		w.pass(5 * time.Second) // less than a change may take: it is not given up and tried again
+		w.pass(5 * time.Second) // shorter than the timeout of a change, so that it is not retried
 		if s := k.State(); s.Version() != 2 || len(w.places["n1"].data.emptied) > 0 {
-			t.Errorf("it knows ring %d, and has emptied %v, while a request runs", s.Version(), w.places["n1"].data.emptied)
+			t.Errorf("during the request, n1 knows ring %d and has emptied %v; want ring 2 and nothing",
+				s.Version(), w.places["n1"].data.emptied)
 		}
 		if err := w.soon(func(ctx context.Context) error { return k.Fence(ctx, 2) }); err != nil {
-			t.Error(err)
+			t.Errorf("Fence while emptying waits = %v, want nil", err)
 		}
 		user.Release()
 		if err := <-left; err != nil {
-			t.Error(err)
+			t.Errorf("Leave = %v, want nil", err)
 		}
 		w.await(1, "n1")
 		if emptied := w.places["n1"].data.emptied; len(emptied) == 0 {
-			t.Error("it has emptied nothing")
+			t.Error("n1 has not emptied the partitions that it regained")
 		}
 	})
 }
 
-// Of several that bring the same partitions only the first empties them: after
-// it, they are written to.
+// If several updates bring the same partitions, only the first may empty them, because writes arrive after it.
 func TestPartitionsAreEmptiedOnce(t *testing.T) {
 	inWorld(t, func(w *world) {
 		p := &place{name: "n1", meta: w.newStore(), data: newShelf(w), storage: 1}
@@ -125,18 +123,17 @@ func TestPartitionsAreEmptiedOnce(t *testing.T) {
 		k.deletion.release()
 		for range 2 {
 			if err := <-learned; err != nil {
-				t.Error(err)
+				t.Errorf("learn = %v, want nil", err)
 			}
 		}
 		if got := len(p.data.emptied); got != worldPartitions {
-			t.Errorf("%d partitions were emptied, of %d", got, worldPartitions)
+			t.Errorf("%d partitions were emptied, want %d", got, worldPartitions)
 		}
 	})
 }
 
-// A deletion gives way to who needs its partitions, also where that one came
-// first and has found nothing to stop.
-func TestDeletionGivesWay(t *testing.T) {
+// This holds even if the change came first and found no cleanup to stop.
+func TestCleanupYieldsToAChangeThatNeedsItsPartitions(t *testing.T) {
 	for name, waits := range map[string]bool{"under way": false, "about to begin": true} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(w *world) {
@@ -153,17 +150,17 @@ func TestDeletionGivesWay(t *testing.T) {
 				w.await(2, "n1", "n2")
 				left := make(chan error, 1)
 				go func() { left <- w.places["n2"].keeper.Leave(w.t.Context()) }()
-				w.pass(5 * time.Second) // less than a change may take: it is not given up and tried again
+				w.pass(5 * time.Second) // shorter than the timeout of a change, so that it is not retried
 				if waits {
 					k.deletion.release()
 				}
 				w.pass(time.Second)
 				if v := k.State().Version(); v != 3 {
-					t.Errorf("it is at ring %d, for a deletion goes on", v)
+					t.Errorf("ring version = %d, want 3; the cleanup blocks the change", v)
 				}
 				w.await(1, "n1")
 				if err := <-left; err != nil {
-					t.Error(err)
+					t.Errorf("Leave = %v, want nil", err)
 				}
 			})
 		})
@@ -179,9 +176,8 @@ func record(version uint64, cluster string, members ...string) ring.Record {
 	return r
 }
 
-// All nodes go down together, as in a power cut. They are one cluster again,
-// and serve as soon as a majority is there.
-func TestAllRestartTogether(t *testing.T) {
+// All nodes go down together, as in a power cut.
+func TestRestartedClusterIsConfirmedOnceAMajorityIsUp(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		before := w.state("n2").Cluster()
@@ -190,7 +186,7 @@ func TestAllRestartTogether(t *testing.T) {
 		w.pass(20 * time.Second)
 		s := w.state("n3")
 		if s == nil || s.Confirmed || s.Cluster() != before || s.Version() != 2 {
-			t.Fatalf("alone it knows %+v", s)
+			t.Fatalf("n3's state while alone = %+v, want unconfirmed ring 2 of cluster %s", s, before)
 		}
 		w.restart("n1")
 		w.awaitThat("two of three serve", func() bool { return w.state("n1").Confirmed && w.state("n3").Confirmed })
@@ -200,9 +196,7 @@ func TestAllRestartTogether(t *testing.T) {
 	})
 }
 
-// What a member has promised it knows after a restart, though nobody else is
-// there to be asked.
-func TestRestartKeepsPromises(t *testing.T) {
+func TestRestartKeepsTheFenceAndProgressWithoutPeers(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2")
 		w.places["n1"].keeper.Acquire() // never released: the change cannot go on
@@ -216,7 +210,8 @@ func TestRestartKeepsPromises(t *testing.T) {
 		w.pass(20 * time.Second)
 		s := w.state("n2")
 		if s.Version() != 3 || s.Oldest() != 2 || s.Fence != 3 || s.Own() != (Progress{Ack: 3, Sync: 3, Done: 2}) {
-			t.Errorf("it knows ring %d..%d, fence %d, progress %+v", s.Oldest(), s.Version(), s.Fence, s.Own())
+			t.Errorf("n2 has rings %d..%d, fence %d and progress %+v; want 2..3, 3 and {Ack:3 Sync:3 Done:2}",
+				s.Oldest(), s.Version(), s.Fence, s.Own())
 		}
 		w.restart("n1")
 		w.restart("n3")
@@ -234,12 +229,12 @@ func TestRestartLearnsTheNewerRing(t *testing.T) {
 		k := w.restart("n3")
 		s, err := k.Wait(w.t.Context(), func(s *State) bool { return s.Confirmed })
 		if err != nil || s.Version() != 3 {
-			t.Errorf("it serves under ring %d, %v", s.Version(), err)
+			t.Errorf("Wait for confirmation = ring %d, %v; want ring 3", s.Version(), err)
 		}
 	})
 }
 
-// flaky is metadata that cannot be saved so many times.
+// flaky fails the next `left` calls of SaveMeta.
 type flaky struct {
 	kv.Metadata
 	left atomic.Int64
@@ -252,9 +247,7 @@ func (f *flaky) SaveMeta(ctx context.Context, name string, data []byte) error {
 	return f.Metadata.SaveMeta(ctx, name, data)
 }
 
-// A founder that comes back, to a store that fails for a moment, founds nothing
-// over what it was a member of.
-func TestFounderThatReturnsFoundsNothing(t *testing.T) {
+func TestRestartOnAFlakyStoreDoesNotBootstrapASecondCluster(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2")
 		before := w.state("n1").Cluster()
@@ -264,15 +257,14 @@ func TestFounderThatReturnsFoundsNothing(t *testing.T) {
 		k := w.startOver(meta, "n1", true)
 		w.pass(20 * time.Second)
 		if s := k.State(); s == nil || s.Cluster() != before || len(s.Ring.Members()) != 2 {
-			t.Fatalf("it was in cluster %s of 2, and knows %+v", before, s)
+			t.Fatalf("after the restart, want cluster %s with 2 members; got %+v", before, s)
 		}
 	})
 }
 
-// A store that came back with an older state has broken its promises: what is in
-// it does not count as a replica. It may be somebody's backup all the same, and is
-// not to be emptied for that.
-func TestStoreThatWasSetBack(t *testing.T) {
+// A store with an older state has broken its promises, so it does not count as a replica. It may be somebody's backup,
+// so it must not be emptied.
+func TestRolledBackStoreStopsTheNodeWithErrSetBack(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2")
 		meta := w.places["n1"].meta
@@ -289,7 +281,7 @@ func TestStoreThatWasSetBack(t *testing.T) {
 		w.restart("n1")
 		w.awaitThat("it ends", func() bool { return w.ended("n1") != nil })
 		if err := w.ended("n1"); !errors.Is(err, ErrSetBack) || errors.Is(err, ErrRemoved) || !strings.Contains(err.Error(), "empty store") {
-			t.Errorf("it ends with %v", err)
+			t.Errorf("Run = %v, want ErrSetBack without ErrRemoved, and advice to use an empty store", err)
 		}
 		w.kill("n1")
 		w.start("n1", false)
@@ -297,15 +289,14 @@ func TestStoreThatWasSetBack(t *testing.T) {
 	})
 }
 
-// failing is metadata that cannot be saved.
+// failing fails every call of SaveMeta.
 type failing struct{ kv.Metadata }
 
 var errDisk = errors.New("disk on fire")
 
 func (failing) SaveMeta(context.Context, string, []byte) error { return errDisk }
 
-// What could not be saved is not acted upon, and nobody hears of it.
-func TestWhatIsNotSavedIsNotPublished(t *testing.T) {
+func TestUnsavedStateIsNeitherUsedNorPublished(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.start("n1", true)
 		w.await(1, "n1")
@@ -316,17 +307,18 @@ func TestWhatIsNotSavedIsNotPublished(t *testing.T) {
 		w.start("n3", false)
 		w.pass(20 * time.Second)
 		if s := k.State(); s.Version() != 2 || w.state("n1").Progress[w.places["n2"].storage].Ack > 2 {
-			t.Errorf("it knows ring %d, and n1 of %+v", s.Version(), w.state("n1").Progress)
+			t.Errorf("n2 has ring %d, and n1 knows the progress %+v; want ring 2, and n2's Ack at most 2",
+				s.Version(), w.state("n1").Progress)
 		}
 		vote := voteQuestion{Version: 3, Ballot: Ballot{Round: 9, Storage: 9}}
 		if out, err := k.answerPrepare(w.t.Context(), &vote); !errors.Is(err, errDisk) {
-			t.Errorf("it promises %+v, %v", out.Vote, err)
+			t.Errorf("answerPrepare = %+v, %v; want errDisk", out.Vote, err)
 		}
 	})
 }
 
-// Taking up what is in the store needs no write to it: it may be full.
-func TestResumeOverAFullStore(t *testing.T) {
+// The store may be full.
+func TestRestartNeedsNoWriteToTheStore(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1")
 		meta := w.places["n1"].meta
@@ -350,7 +342,7 @@ func newLoaded(t *testing.T, storage uint64, data []byte) (*Keeper, error) {
 	return k, k.Load(t.Context())
 }
 
-func TestLoadRefusesWhatNobodySaved(t *testing.T) {
+func TestLoadRefusesCorruptState(t *testing.T) {
 	t.Parallel()
 	for _, data := range []string{
 		"", "{", "{}", `{"storage":"1"}`,
@@ -363,8 +355,7 @@ func TestLoadRefusesWhatNobodySaved(t *testing.T) {
 	}
 }
 
-// A store that was made for another number of partitions is of no use here.
-func TestLoadRefusesOtherPartitions(t *testing.T) {
+func TestLoadRefusesADifferentPartitionCount(t *testing.T) {
 	t.Parallel()
 	r := record(1, "c", "n1")
 	r.Partitions *= 2
@@ -373,11 +364,11 @@ func TestLoadRefusesOtherPartitions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if k, err := newLoaded(t, 1, data); err == nil || errors.Is(err, kv.ErrCorrupt) || k.State() != nil {
-		t.Errorf("%+v, %v", k.State(), err)
+		t.Errorf("Load left the state %+v with error %v; want no state, and an error other than ErrCorrupt", k.State(), err)
 	}
 }
 
-// What was saved under an identity that was given up is not this node's.
+// State that was saved under an abandoned storage ID does not belong to this node.
 func TestLoadIgnoresAnotherIdentity(t *testing.T) {
 	t.Parallel()
 	h := (&hardState{Storage: 1, Records: []ring.Record{record(1, "c", "n1")}, Read: 1}).clone()
@@ -388,24 +379,25 @@ func TestLoadIgnoresAnotherIdentity(t *testing.T) {
 	for storage, known := range map[uint64]bool{1: true, 2: false} {
 		k, err := newLoaded(t, storage, data)
 		if err != nil || (k.State() != nil) != known {
-			t.Errorf("storage %d: %+v, %v", storage, k.State(), err)
+			t.Errorf("storage %d: Load left the state %+v with error %v; want no error, and a state only for storage 1",
+				storage, k.State(), err)
 		}
 	}
 }
 
-func TestMoved(t *testing.T) {
+func TestMovedReportsGainedAndLostPartitions(t *testing.T) {
 	t.Parallel()
 	one, two := record(1, "c", "a", "b"), record(2, "c", "a", "b", "c", "d", "e")
 	one.Replicas, two.Replicas = 1, 1
 	rings := made(t, one, two)
 	gained, lost := moved(1, rings, rings[1:])
 	if len(gained) > 0 || len(lost) == 0 || rings[0].Held(0)-len(lost) != rings[1].Held(0) {
-		t.Errorf("gained %v, lost %v", gained, lost)
+		t.Errorf("moved for an old member = gained %v, lost %v; want only the loss of those it no longer holds", gained, lost)
 	}
 	if gained, lost := moved(3, rings[:1], rings); len(gained) != rings[1].Held(2) || len(lost) > 0 {
-		t.Errorf("the joiner gained %v, lost %v", gained, lost)
+		t.Errorf("moved for a joining node = gained %v, lost %v; want all its partitions gained and none lost", gained, lost)
 	}
 	if gained, _ := moved(3, nil, rings); len(gained) != rings[1].Held(2) {
-		t.Errorf("who knew nothing gained %v", gained)
+		t.Errorf("moved without earlier rings = gained %v, want all the node's partitions", gained)
 	}
 }

@@ -117,7 +117,7 @@ func TestWithdrawalDoesNotWaitForAMemberThatWasAlreadyDown(t *testing.T) {
 		began := time.Now()
 		w.expectExit("n3", nil)
 		if took := time.Since(began); took > askTimeout {
-			w.t.Errorf("the withdrawal took %v", took)
+			w.t.Errorf("the withdrawal took %v, want at most %v", took, askTimeout)
 		}
 	})
 }

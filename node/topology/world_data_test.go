@@ -12,8 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// write has a node coordinate a write of a partition, and reports whether it is
-// acknowledged.
+// write writes to a partition through the named node, and reports whether the write is acknowledged.
 func (w *world) write(name string, partition int) bool {
 	w.mu.Lock()
 	w.writes++
@@ -80,7 +79,7 @@ func replicasOf(s *State, partition int) []ring.Member {
 
 var errStale = errors.New("stale")
 
-// apply is what a replica does with a write.
+// apply handles a write on a replica.
 func (p *place) apply(ctx context.Context, meant ring.Member, from string, stamp uint64, partition, value int) error {
 	if p.storage != meant.Storage {
 		return errForeign
@@ -100,8 +99,7 @@ func (p *place) apply(ctx context.Context, meant ring.Member, from string, stamp
 	return nil
 }
 
-// shelf is the entries of a node: a value for each partition. It implements
-// Data.
+// shelf holds a node's data, which is one value per partition. It implements Data.
 type shelf struct {
 	w  *world
 	at *place
@@ -111,8 +109,8 @@ type shelf struct {
 	emptied []int
 	cleaned []int
 	asked   []uint64 // versions that Compare was called for
-	block   bool     // Compare does not end before its context
-	linger  bool     // Clean neither
+	block   bool     // Compare blocks until its context is done.
+	linger  bool     // Clean blocks until its context is done.
 
 	compared map[string]bool // by Compare, which is not called twice at once
 
@@ -123,7 +121,7 @@ func newShelf(w *world) *shelf {
 	return &shelf{w: w, values: make([]int, len(w.acked)), compared: map[string]bool{}}
 }
 
-// blocks makes the next calls of Compare end with their context alone, or ends that.
+// blocks sets whether later calls of Compare block until their context is done.
 func (d *shelf) blocks(does bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -182,7 +180,7 @@ func (d *shelf) Compare(ctx context.Context, version uint64, tasks []Task) error
 	return nil
 }
 
-// settle waits until all that was let in before has been applied.
+// settle waits until all admitted writes have been applied.
 func (d *shelf) settle() {
 	d.latch.Lock()
 	defer d.latch.Unlock()

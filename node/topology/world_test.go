@@ -37,10 +37,10 @@ type world struct {
 	places   map[string]*place
 	boots    uint64
 	dice     *rand.Rand // decides what gets lost; nil: nothing does
-	replicas int        // of a cluster that is founded
+	replicas int        // of a newly bootstrapped cluster
 	change   func(*Config)
 	logs     io.Writer // of all keepers; nil: nowhere
-	// fault says what becomes of one question; nil: nothing.
+	// fault, if set, decides whether a request is delayed or lost.
 	fault     func(from, to, question string) (late time.Duration, lost bool)
 	decided   map[string]ring.Record // by cluster and version
 	acked     []int                  // by partition: the last write that was acknowledged
@@ -117,7 +117,7 @@ func (w *world) restart(name string) *Keeper {
 	return w.startOver(w.places[name].meta, name, false)
 }
 
-// startOver is restart with other metadata.
+// startOver restarts a node with the given metadata store.
 func (w *world) startOver(meta kv.Metadata, name string, founder bool) *Keeper {
 	w.t.Helper()
 	was := w.places[name]
@@ -142,7 +142,7 @@ func (w *world) run(p *place, founder bool) *Keeper {
 		w.prepare(p)
 	}
 	if err := p.keeper.Load(w.t.Context()); err != nil {
-		w.t.Error(err)
+		w.t.Errorf("Load on %s: %v", p.name, err)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -154,14 +154,14 @@ func (w *world) run(p *place, founder bool) *Keeper {
 		defer close(p.ended)
 		p.err = p.keeper.Run(ctx)
 		if p.err != nil && !errors.Is(p.err, ErrRemoved) && !errors.Is(p.err, ErrSetBack) && !errors.Is(p.err, ErrForsaken) {
-			w.t.Error(p.err)
+			w.t.Errorf("Run on %s returned an unexpected error: %v", p.name, p.err)
 		}
 	}()
 	p.stop = func() { cancel(); <-p.ended }
 	return p.keeper
 }
 
-// soon does what should have to wait for nobody.
+// soon runs a call that should not block, with a timeout of one second.
 func (w *world) soon(do func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Second)
 	defer cancel()
@@ -245,7 +245,7 @@ func (p *place) Update(change func(*membership.NodeMeta)) error {
 	return nil
 }
 
-// asker puts the questions of one node to the others.
+// asker sends one node's requests to the others.
 type asker struct {
 	w    *world
 	from string
@@ -256,7 +256,7 @@ var (
 	errForeign = errors.New("of another cluster")
 )
 
-// Ask implements Asker. What travels is JSON, as over a network.
+// Ask implements Asker. It encodes messages as JSON, as the real network does.
 func (a asker) Ask(ctx context.Context, node, question string, in, out any) error {
 	raw, err := json.Marshal(in)
 	if err != nil {
@@ -287,7 +287,7 @@ func (w *world) arrives(to string, message []byte) {
 	}
 }
 
-// travel has something done at another node, if the network lets it.
+// travel runs do at another node, subject to the network's faults.
 func (w *world) travel(ctx context.Context, from, node, question string, do func(to *place) error) error {
 	w.mu.Lock()
 	to := w.places[node]
@@ -319,22 +319,21 @@ func (w *world) travel(ctx context.Context, from, node, question string, do func
 	return late(ctx, back)
 }
 
-// lose makes a fifth of all questions and answers get lost from now on, and half
-// of them late; none where dice is nil.
+// lose drops a fifth of all later requests and replies, and delays half of them. A nil dice turns that off.
 func (w *world) lose(dice *rand.Rand) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.dice = dice
 }
 
-// breaks makes fault decide about questions from now on.
+// breaks sets the function that delays or drops later requests.
 func (w *world) breaks(fault func(from, to, question string) (late time.Duration, lost bool)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.fault = fault
 }
 
-// loses decides about one message. The caller holds mu.
+// loses decides whether one message is lost. The caller holds mu.
 func (w *world) loses() bool { return w.dice != nil && w.dice.Float64() < 0.2 }
 
 func (w *world) up(name string) bool {
@@ -344,8 +343,7 @@ func (w *world) up(name string) bool {
 	return p != nil && p.up
 }
 
-// await waits until all named nodes are settled in one ring of so many
-// members.
+// await waits until all named nodes have settled on one ring with the given number of members.
 func (w *world) await(members int, names ...string) {
 	w.t.Helper()
 	w.awaitThat(fmt.Sprintf("%d members settled", members), func() bool { return w.settled(members, names) })
@@ -357,7 +355,7 @@ func (w *world) awaitThat(what string, holds func() bool) {
 	deadline := time.Now().Add(2 * time.Minute)
 	for !holds() {
 		if time.Now().After(deadline) {
-			w.t.Fatalf("not after two minutes: %s\n%s", what, w.describe())
+			w.t.Fatalf("timed out after two minutes waiting for: %s\n%s", what, w.describe())
 		}
 		w.pass(50 * time.Millisecond)
 	}
@@ -401,8 +399,8 @@ func (w *world) pass(d time.Duration) {
 	w.check()
 }
 
-// check holds the promise of the package: no version has two records, and no
-// quorum of a read can miss what was acknowledged.
+// check verifies the package's guarantees: no version has two records, and no read quorum can miss an acknowledged
+// write.
 func (w *world) check() {
 	w.t.Helper()
 	w.mu.Lock()
@@ -461,7 +459,7 @@ func (w *world) delays() time.Duration {
 	return time.Duration(w.dice.IntN(1000)) * time.Millisecond
 }
 
-// late waits as long as a message is under way; its error is ctx's.
+// late waits for a message's delay, and returns ctx's error.
 func late(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
