@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// A connection is replaced when it is old, and no call fails by that, whatever is under way.
-func TestOldConnectionsAreReplaced(t *testing.T) {
+func TestOldConnectionsAreReplacedWithoutFailingACall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPipes()
@@ -19,28 +18,27 @@ func TestOldConnectionsAreReplaced(t *testing.T) {
 		go func() { served <- NewServer(ServerConfig{Self: named("server")}, slow).Serve(ctx, p) }()
 		c := dialled(t, ClientConfig{Dial: p.dial}, "server:1")
 		var callers sync.WaitGroup
-		for range 5 { // so that something waits all the time
+		for range 5 { // so that a call is always waiting
 			callers.Go(func() {
 				for began := time.Now(); time.Since(began) < time.Hour; {
 					if err := c.Do(within(t, time.Minute), callOf(Writes, put("k", "v"))); err != nil {
-						t.Error(err)
+						t.Errorf("Do = %v, want nil", err)
 					}
 				}
 			})
 		}
 		callers.Wait()
 		if n := p.dials.Load(); n < 6 || n > 8 {
-			t.Errorf("%d connections in an hour", n)
+			t.Errorf("%d connections in an hour, want 6 to 8", n)
 		}
 		cancel()
 		if err := <-served; err != nil {
-			t.Error(err)
+			t.Errorf("Serve = %v, want nil", err)
 		}
 	})
 }
 
-// Whoever does not replace a connection loses it.
-func TestOldConnectionsEnd(t *testing.T) {
+func TestServerClosesAnOldConnectionThatTheClientKeeps(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPipes()
@@ -50,18 +48,18 @@ func TestOldConnectionsEnd(t *testing.T) {
 		c := dialled(t, ClientConfig{Dial: p.dial}, "server:1")
 		for began := time.Now(); time.Since(began) < 2*maxAge+time.Minute; time.Sleep(10 * time.Second) {
 			if err := c.Do(within(t, time.Minute), callOf(Writes, put("k", "v"))); err != nil {
-				t.Error(err)
+				t.Errorf("Do = %v, want nil", err)
 			}
 			c.lanes.all()[Writes].mu.Lock()
 			c.lanes.all()[Writes].stream.end = time.Now().Add(time.Hour)
 			c.lanes.all()[Writes].mu.Unlock()
 		}
 		if n := p.dials.Load(); n != 2 {
-			t.Errorf("%d connections", n)
+			t.Errorf("the client dialed %d times, want 2", n)
 		}
 		cancel()
 		if err := <-served; err != nil {
-			t.Error(err)
+			t.Errorf("Serve = %v, want nil", err)
 		}
 	})
 }

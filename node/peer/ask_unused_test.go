@@ -28,7 +28,7 @@ func TestUnusedConnectionIsClosedBeforeThePeerClosesIt(t *testing.T) {
 			}
 			<-time.After(timelimit.Of(readHeaderTimeout) * 3 / 4)
 			if _, err := conn.Write([]byte("request")); used != (err == nil) {
-				t.Errorf("a write after a pause, with used=%t: %v", used, err)
+				t.Errorf("a write after a pause, with used=%t: %v; want success exactly if the connection was used", used, err)
 			}
 		})
 	}

@@ -43,9 +43,8 @@ func spread(b *testing.B, goroutines int, do func(i int)) time.Duration {
 	return time.Since(begin)
 }
 
-// BenchmarkDo reads one key a call from a peer over loopback, beside the same
-// by one net/http request a call on kept connections. x_http is how many times
-// as fast the first is.
+// BenchmarkDo reads one key per call from a peer over loopback. x_http is the speedup over one net/http request per
+// call on persistent connections.
 func BenchmarkDo(b *testing.B) {
 	node := benchNode()
 	c := dialled(b, ClientConfig{}, serve(b, ServerConfig{}, node, nil))
@@ -69,7 +68,7 @@ func BenchmarkDo(b *testing.B) {
 		var results [1]kv.Result
 		ops[0] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: keys[i%benchKeys]}}
 		if err := c.Do(ctx, &Call{Ops: ops[:], Results: results[:]}); err != nil || len(results[0].Entry.Value) != 36 {
-			b.Error(err, results[0])
+			b.Errorf("Do = %v with result %+v, want a value of 36 bytes", err, results[0])
 		}
 	}
 	byHTTP := func(i int) {
@@ -81,7 +80,7 @@ func BenchmarkDo(b *testing.B) {
 		body, err := io.ReadAll(resp.Body)
 		resp.Body.Close()
 		if err != nil || len(body) != 36 {
-			b.Error(err, len(body))
+			b.Errorf("reading the HTTP body = %d bytes, %v; want 36 bytes", len(body), err)
 		}
 	}
 	for _, goroutines := range []int{1, 8, 100} {

@@ -12,8 +12,7 @@ import (
 	"time"
 )
 
-// Whoever reaches the port and then stops is not waited for longer than a node needs.
-func TestStalledCallers(t *testing.T) {
+func TestServerDisconnectsStalledCallersInTime(t *testing.T) {
 	t.Parallel()
 	frame := requestFrame(time.Minute, string(make([]byte, 2*bufferSize)))
 	const post = "POST /v1/ask/q HTTP/1.1\r\nHost: server\r\nThunderdb-To: server\r\n" +
@@ -60,16 +59,15 @@ func TestStalledCallers(t *testing.T) {
 				})
 				_, err = io.Copy(io.Discard, conn)
 				if took := time.Since(begin); errors.Is(err, os.ErrDeadlineExceeded) || took > tc.after {
-					t.Errorf("it hangs up after %v, want %v at most: %v", took, tc.after, err)
+					t.Errorf("the server disconnected after %v, want at most %v: %v", took, tc.after, err)
 				}
 			})
 		})
 	}
 }
 
-// Silent connections keep no node out, be they strangers' or those of a node that has
-// gone wrong: the oldest are closed for those that come.
-func TestSilentCallers(t *testing.T) {
+// Neither unauthenticated clients nor a faulty node may lock other nodes out.
+func TestOldestSilentConnectionsAreClosedToAdmitNewOnes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const conns, extra = 16, 10
@@ -106,7 +104,8 @@ func TestSilentCallers(t *testing.T) {
 			}
 			for i, conn := range silent[:extra] {
 				if _, err := io.Copy(io.Discard, conn); err != nil || time.Since(begin) > 0 {
-					t.Fatalf("silent connection %d of %d is open for %v: %v", i, n, time.Since(begin), err)
+					t.Fatalf("silent connection %d of %d stayed open for %v with error %v; want it closed at once",
+						i, n, time.Since(begin), err)
 				}
 			}
 		}
@@ -118,8 +117,7 @@ func TestSilentCallers(t *testing.T) {
 	})
 }
 
-// A server ends at once, though somebody holds a connection on which nothing was asked.
-func TestUnusedConnectionsHoldUpNothing(t *testing.T) {
+func TestUnusedConnectionDoesNotDelayShutdown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPipes()
@@ -133,7 +131,7 @@ func TestUnusedConnectionsHoldUpNothing(t *testing.T) {
 		begin := time.Now()
 		stop()
 		if took := time.Since(begin); took > time.Second {
-			t.Errorf("it has taken %v", took)
+			t.Errorf("the shutdown took %v, want at most 1s", took)
 		}
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestCircuit(t *testing.T) {
+func TestCircuitBacksOffExponentiallyAndResetsOnAnAnswer(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("broken")
 	now := time.Unix(1000, 0)
@@ -20,10 +20,10 @@ func TestCircuit(t *testing.T) {
 	} {
 		c.failed(now, broken, 0)
 		if err := c.refuses(now.Add(want - 1)); !errors.Is(err, broken) {
-			t.Errorf("lets a call through before %v: %v", want, err)
+			t.Errorf("refuses just before %v = %v, want the last failure", want, err)
 		}
 		if err := c.refuses(now.Add(want)); err != nil {
-			t.Errorf("still refuses after %v: %v", want, err)
+			t.Errorf("refuses after %v = %v, want nil", want, err)
 		}
 	}
 	c.answered()
@@ -32,6 +32,6 @@ func TestCircuit(t *testing.T) {
 		t.Error("jitter takes more than half of the wait")
 	}
 	if err := c.refuses(now.Add(minBackoff/2 + time.Millisecond)); err != nil {
-		t.Errorf("the wait does not begin anew after an answer: %v", err)
+		t.Errorf("refuses = %v, want nil because an answer resets the backoff", err)
 	}
 }

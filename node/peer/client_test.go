@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-func TestResultsAreThoseOfTheOperationsInOrder(t *testing.T) {
+func TestResultsFollowTheOrderOfTheOperations(t *testing.T) {
 	t.Parallel()
 	c := dialled(t, ClientConfig{}, serve(t, ServerConfig{}, &fakeNode{}, nil))
 	for _, lane := range []Lane{Reads, Writes, ReplicaReads, ReplicaWrites} {
@@ -35,12 +35,12 @@ func TestResultsAreThoseOfTheOperationsInOrder(t *testing.T) {
 			}
 		}
 		if key := call.Results[2].Entry.Key; string(key) != k {
-			t.Errorf("lane %d: the entry's key is %q", lane, key)
+			t.Errorf("lane %d: the entry's key is %q, want %q", lane, key, k)
 		}
 	}
 }
 
-func TestManyOperationsAndLargeValues(t *testing.T) {
+func TestManyOperationsAndLargeValuesArriveIntact(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it sends 100,000 operations and large values")
 	}
@@ -98,21 +98,21 @@ func TestLargeCallLetsOthersThrough(t *testing.T) {
 	for i := range call.Ops {
 		call.Ops[i] = get("first")
 	}
-	call.Ops[large-1] = get("last") // served until everything ends
+	call.Ops[large-1] = get("last") // blocks until the call is canceled
 	ctx, cancel := context.WithCancel(within(t, testPatience))
 	done := make(chan error, 1)
 	go func() { done <- c.Do(ctx, call) }()
 	<-begun
 	if err := c.Do(ctx, callOf(Reads, get("small"))); err != nil {
-		t.Errorf("the small call: %v", err)
+		t.Errorf("Do of the small call = %v, want nil", err)
 	}
 	cancel()
 	if err := <-done; !errors.Is(err, context.Canceled) {
-		t.Errorf("the large call: %v", err)
+		t.Errorf("Do of the large call = %v, want context.Canceled", err)
 	}
 }
 
-func TestDeadlineTravels(t *testing.T) {
+func TestDeadlineReachesThePeer(t *testing.T) {
 	t.Parallel()
 	seen := make(chan time.Duration, 1)
 	c := dialled(t, ClientConfig{}, serve(t, ServerConfig{}, &fakeNode{serve: func(ctx context.Context, call *Call) {
@@ -123,11 +123,11 @@ func TestDeadlineTravels(t *testing.T) {
 		t.Fatal(err)
 	}
 	if left := <-seen; left > time.Hour+time.Second || left < time.Hour-time.Minute {
-		t.Errorf("%v left at the peer, of an hour", left)
+		t.Errorf("the peer's deadline is in %v, want about an hour", left)
 	}
 }
 
-func TestLaneAndRingTravel(t *testing.T) {
+func TestLaneAndRingVersionsReachThePeer(t *testing.T) {
 	t.Parallel()
 	seen := make(chan Call, 1)
 	c := dialled(t, ClientConfig{}, serve(t, ServerConfig{}, &fakeNode{serve: func(_ context.Context, call *Call) {
@@ -145,8 +145,6 @@ func TestLaneAndRingTravel(t *testing.T) {
 	}
 }
 
-// What a caller left behind is not sent any more, not even the rest of a call
-// that was sent in part.
 func TestRestOfAnAbandonedCallIsNotSent(t *testing.T) {
 	t.Parallel()
 	seen, release := make(chan string, 9), make(chan struct{})
@@ -160,21 +158,20 @@ func TestRestOfAnAbandonedCallIsNotSent(t *testing.T) {
 	<-seen
 	cancel()
 	if err := <-done; !errors.Is(err, context.Canceled) {
-		t.Fatal(err)
+		t.Fatalf("Do of the canceled call = %v, want context.Canceled", err)
 	}
 	close(release)
-	for range 2 { // the first may come in before what is left of the other
+	for range 2 { // The first call may overtake the rest of the abandoned one.
 		if err := c.Do(within(t, testPatience), callOf(Reads, get("next"))); err != nil {
 			t.Fatal(err)
 		}
 		if key := <-seen; key != "next" {
-			t.Errorf("%q is sent", key)
+			t.Errorf("the peer received %q, want next", key)
 		}
 	}
 }
 
-// Lanes do not wait for each other.
-func TestLanesAreApart(t *testing.T) {
+func TestReplicaLanesDoNotWaitForCoordinatorLanes(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
 	c := dialled(t, ClientConfig{}, serve(t, ServerConfig{}, &fakeNode{serve: func(_ context.Context, call *Call) {
@@ -187,13 +184,13 @@ func TestLanesAreApart(t *testing.T) {
 	for _, lane := range []Lane{Reads, Writes} {
 		group.Go(func() {
 			if err := c.Do(ctx, callOf(lane, get("k"))); err != nil {
-				t.Error(err)
+				t.Errorf("Do on a coordinator lane = %v, want nil", err)
 			}
 		})
 	}
 	for _, lane := range []Lane{ReplicaReads, ReplicaWrites} {
 		if err := c.Do(ctx, callOf(lane, get("k"))); err != nil {
-			t.Error(err)
+			t.Errorf("Do on a replica lane = %v, want nil", err)
 		}
 	}
 	close(release)
@@ -218,7 +215,7 @@ func TestErrorsOfOperationsArrive(t *testing.T) {
 	}
 	for i, sentinel := range []error{nil, ErrStale, ErrUnavailable, kv.ErrPrecondition, kv.ErrFull, context.DeadlineExceeded} {
 		if !errors.Is(call.Results[i].Err, sentinel) {
-			t.Errorf("%v arrives as %v", want[i], call.Results[i].Err)
+			t.Errorf("%v arrives as %v, want it to match %v", want[i], call.Results[i].Err, sentinel)
 		}
 	}
 }
@@ -233,7 +230,7 @@ func TestClocksAreObservedBothWays(t *testing.T) {
 			var atWork, stamped uint64
 			work := func() {
 				atWork = there.Last()
-				stamped, _ = there.Next(5000) // it has no ceiling
+				stamped, _ = there.Next(5000) // It cannot fail, because the clock has no ceiling.
 			}
 			node := &fakeNode{
 				serve: func(context.Context, *Call) { work() },
@@ -245,45 +242,43 @@ func TestClocksAreObservedBothWays(t *testing.T) {
 			if err := contact(ctx, c); err != nil { // with a handshake, which carries clocks too
 				t.Fatal(err)
 			}
-			before, _ := here.Next(10_000) // it has no ceiling
+			before, _ := here.Next(10_000) // It cannot fail, because the clock has no ceiling.
 			if err := contact(ctx, c); err != nil {
 				t.Fatal(err)
 			}
 			if atWork < before {
-				t.Errorf("at work the peer's clock is %d, the asking one's was %d", atWork, before)
+				t.Errorf("the peer's clock was %d while it served, want at least the caller's %d", atWork, before)
 			}
 			if here.Last() < stamped {
-				t.Errorf("the clock is %d after an answer stamped %d", here.Last(), stamped)
+				t.Errorf("the caller's clock is %d after the reply, want at least the peer's %d", here.Last(), stamped)
 			}
 		})
 	}
 }
 
-func TestCallsThatCannotBeSent(t *testing.T) {
+func TestDoRejectsOversizedInvalidAndCanceledCalls(t *testing.T) {
 	t.Parallel()
 	c := dialled(t, ClientConfig{MaxFrame: 1000}, serve(t, ServerConfig{}, &fakeNode{}, nil))
 	if err := c.Do(t.Context(), callOf(Writes, put("k", string(make([]byte, 1000))))); !errors.Is(err, kv.ErrTooLarge) {
-		t.Errorf("an operation above the largest frame: %v", err)
+		t.Errorf("Do of an operation above MaxFrame = %v, want ErrTooLarge", err)
 	}
 	if err := c.Do(t.Context(), &Call{Ops: []kv.Op{get("k")}}); err == nil {
-		t.Error("a call without room for its results is sent")
+		t.Error("Do without a Results slice succeeded, want an error")
 	}
 	if err := c.Do(t.Context(), callOf(laneCount, get("k"))); err == nil {
-		t.Error("a call on a lane that does not exist is sent")
+		t.Error("Do on an unknown lane succeeded, want an error")
 	}
 	if err := c.Do(t.Context(), callOf(Reads)); err != nil {
-		t.Errorf("a call without operations: %v", err)
+		t.Errorf("Do without operations = %v, want nil", err)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := c.Do(ended, callOf(Reads, get("k"))); !errors.Is(err, context.Canceled) {
-		t.Errorf("a call whose context has ended: %v", err)
+		t.Errorf("Do with a canceled context = %v, want context.Canceled", err)
 	}
 }
 
-// A value that is above the limit of a frame is an error of its operation and
-// no other.
-func TestResultAboveTheLimit(t *testing.T) {
+func TestOversizedResultFailsOnlyItsOwnOperation(t *testing.T) {
 	t.Parallel()
 	node := &fakeNode{data: map[string][]byte{"large": make([]byte, 5000), "small": []byte("s")}}
 	c := dialled(t, ClientConfig{}, serve(t, ServerConfig{MaxFrame: 4096}, node, nil))
@@ -292,16 +287,16 @@ func TestResultAboveTheLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := call.Results[1].Err; !errors.Is(err, kv.ErrTooLarge) {
-		t.Errorf("the large value: %v", err)
+		t.Errorf("get of the large value = %v, want ErrTooLarge", err)
 	}
 	for _, i := range []int{0, 2} {
 		if r := call.Results[i]; r.Err != nil || string(r.Entry.Value) != "s" {
-			t.Errorf("the small value: %q, %v", r.Entry.Value, r.Err)
+			t.Errorf("get of the small value = %q, %v; want s", r.Entry.Value, r.Err)
 		}
 	}
 }
 
-func TestFlowControl(t *testing.T) {
+func TestCallWaitsForQueueSpaceUntilItsContextEnds(t *testing.T) {
 	t.Parallel()
 	op := put("k", string(make([]byte, 1000)))
 	serving, release := make(chan struct{}, 9), make(chan struct{})
@@ -314,35 +309,35 @@ func TestFlowControl(t *testing.T) {
 	begin := func() {
 		group.Go(func() {
 			if err := c.Do(ctx, callOf(Writes, op)); err != nil {
-				t.Errorf("a call that there was room for: %v", err)
+				t.Errorf("Do of a call that gets queue space = %v, want nil", err)
 			}
 		})
 	}
 	begin()
 	<-serving // one in flight
-	begin()   // and one in the queue, in whatever order they come to it:
+	begin()   // and one in the queue
 	waitFor(t, func() bool { return c.waiting(Writes) > 2*1000 })
 	short, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
 	defer cancel()
 	if err := c.Do(short, callOf(Writes, op)); !errors.Is(err, ErrOverloaded) {
-		t.Errorf("a call without room: %v", err)
+		t.Errorf("Do on a full queue = %v, want ErrOverloaded", err)
 	}
 	gone, cancel := context.WithCancel(ctx)
 	time.AfterFunc(20*time.Millisecond, cancel)
 	if err := c.Do(gone, callOf(Writes, op)); !errors.Is(err, context.Canceled) {
-		t.Errorf("a call without room that is canceled: %v", err)
+		t.Errorf("canceled Do on a full queue = %v, want context.Canceled", err)
 	}
-	begin() // waits at the door, and is let in
+	begin() // waits for space, and is then admitted
 	close(release)
 	group.Wait()
 	begin() // there is room again
 	large := callOf(Writes, op, op, op, op)
 	group.Wait()
 	if err := c.Do(ctx, large); err != nil {
-		t.Errorf("a call that is larger than the queue: %v", err)
+		t.Errorf("Do of a call larger than the queue = %v, want nil", err)
 	}
 	if n := c.waiting(Writes); n != 0 {
-		t.Errorf("%d bytes are counted where nothing waits", n)
+		t.Errorf("the idle lane counts %d bytes, want 0", n)
 	}
 }
 
@@ -354,7 +349,7 @@ func (c *Client) waiting(lane Lane) int {
 	return l.bytes
 }
 
-func TestClose(t *testing.T) {
+func TestCloseFailsPendingAndLaterCalls(t *testing.T) {
 	t.Parallel()
 	serving := make(chan struct{})
 	addr := serve(t, ServerConfig{Drain: time.Millisecond}, &fakeNode{serve: func(ctx context.Context, _ *Call) {
@@ -375,13 +370,13 @@ func TestClose(t *testing.T) {
 	}
 	for range 2 {
 		if err := <-failed; !errors.Is(err, ErrUnavailable) {
-			t.Errorf("what waited: %v", err)
+			t.Errorf("a call pending during Close = %v, want ErrUnavailable", err)
 		}
 	}
 	if err := c.Do(ctx, callOf(Reads, get("k"))); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("Do after Close: %v", err)
+		t.Errorf("Do after Close: %v, want ErrUnavailable", err)
 	}
 	if err := c.Ask(ctx, "wait", nil, nil); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("Ask after Close: %v", err)
+		t.Errorf("Ask after Close: %v, want ErrUnavailable", err)
 	}
 }

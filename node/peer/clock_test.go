@@ -10,20 +10,18 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// clockAt returns a clock whose wall clock stands at that Unix millisecond,
-// and that has given as many readings.
+// clockAt returns a clock that is frozen at the Unix millisecond ms, and has issued the given number of timestamps.
 func clockAt(ms int64, readings int) *kv.Clock {
 	c := kv.NewClock(func() time.Time { return time.UnixMilli(ms) })
-	_, _ = c.Next(readings) // it has no ceiling
+	_, _ = c.Next(readings) // It cannot fail, because the clock has no ceiling.
 	return c
 }
 
 // wallOf returns the Unix millisecond of a reading.
 func wallOf(reading uint64) int64 { return kv.Version{Time: reading}.Wall().UnixMilli() }
 
-// A coordinator whose clock is too far ahead is refused by the replicas that it
-// asks, and nobody takes over its clock.
-func TestClocksTooFarAhead(t *testing.T) {
+// The peer does not adopt such a clock on any lane.
+func TestReplicaRefusesACoordinatorWhoseClockIsTooFarAhead(t *testing.T) {
 	t.Parallel()
 	const now = 1_000_000
 	limit := kv.MaxAhead.Milliseconds()
@@ -41,26 +39,26 @@ func TestClocksTooFarAhead(t *testing.T) {
 			}
 			refused := tc.bad && lane.ofReplicas()
 			if want := len(call.Ops); refused == (served == want) || refused != (served == 0) {
-				t.Errorf("lane %d, %d ms ahead: %d operations are served", lane, tc.ahead, served)
+				t.Errorf("lane %d, %d ms ahead: %d operations were served; want none if refused (%t), and otherwise all",
+					lane, tc.ahead, served, refused)
 			}
 			for _, r := range call.Results {
 				if errors.Is(r.Err, ErrClock) != refused {
-					t.Errorf("lane %d, %d ms ahead: %v", lane, tc.ahead, r.Err)
+					t.Errorf("lane %d, %d ms ahead: the result's error is %v; want ErrClock: %t", lane, tc.ahead, r.Err, refused)
 				}
 				if refused && (!strings.Contains(r.Err.Error(), "client") || !strings.Contains(r.Err.Error(), "server")) {
-					t.Errorf("it does not name both nodes: %v", r.Err)
+					t.Errorf("the error is %v, want it to name both nodes", r.Err)
 				}
 			}
 			if behind := there.Last() < here.Last(); behind != tc.bad && tc.ahead >= 0 {
-				t.Errorf("lane %d, %d ms ahead: the peer's clock is at %d", lane, tc.ahead, wallOf(there.Last()))
+				t.Errorf("lane %d, %d ms ahead: the peer's clock is at %d; want it behind the caller's: %t",
+					lane, tc.ahead, wallOf(there.Last()), tc.bad)
 			}
 		}
 	}
 }
 
-// A node goes on asking, and answering, one whose clock is too far ahead, but
-// does not take over that clock.
-func TestWrongClocksAreNotTakenOver(t *testing.T) {
+func TestClockTooFarAheadIsNotAdoptedButCallsSucceed(t *testing.T) {
 	t.Parallel()
 	const now = 1_000_000
 	node := &fakeNode{
@@ -73,18 +71,20 @@ func TestWrongClocksAreNotTakenOver(t *testing.T) {
 			here, there := clockAt(now, 1), clockAt(now+ahead, 5000)
 			c := dialled(t, ClientConfig{Clock: here}, serve(t, ServerConfig{Clock: there}, node, answers))
 			if err := contact(within(t, testPatience), c); err != nil {
-				t.Errorf("%s of a peer that is ahead: %v", how, err)
+				t.Errorf("%s of a peer that is ahead: %v, want nil", how, err)
 			}
 			if behind := here.Last() < there.Last(); behind != (ahead > 0) {
-				t.Errorf("%s of a peer that is %d ms ahead leaves the clock at %d", how, ahead, wallOf(here.Last()))
+				t.Errorf("%s of a peer that is %d ms ahead leaves the clock at %d; want it adopted only within MaxAhead",
+					how, ahead, wallOf(here.Last()))
 			}
 			here, there = clockAt(now+ahead, 5000), clockAt(now, 1)
 			c = dialled(t, ClientConfig{Clock: here}, serve(t, ServerConfig{Clock: there}, node, answers))
 			if err := contact(within(t, testPatience), c); err != nil {
-				t.Errorf("%s by a node that is ahead: %v", how, err)
+				t.Errorf("%s by a node that is ahead: %v, want nil", how, err)
 			}
 			if behind := there.Last() < here.Last(); behind != (ahead > 0) {
-				t.Errorf("%s by a node that is %d ms ahead leaves the peer's clock at %d", how, ahead, wallOf(there.Last()))
+				t.Errorf("%s by a node that is %d ms ahead leaves the peer's clock at %d; want it adopted only within MaxAhead",
+					how, ahead, wallOf(there.Last()))
 			}
 		}
 	}

@@ -78,7 +78,7 @@ func TestScanPageCarriesItsMark(t *testing.T) {
 		page := samplePage()
 		page.Flushed, page.Mark = flushed, 1<<60
 		if got, err := decodeScanPage(encodeScanPage(&page)); err != nil || got.Mark != page.Mark || len(got.Flushed) != len(flushed) {
-			t.Errorf("got %+v, %v", got, err)
+			t.Errorf("decodeScanPage = %+v, %v; want the Mark and Flushed of %+v", got, err, page)
 		}
 	}
 }
@@ -143,9 +143,8 @@ func TestScanArrivesAsSent(t *testing.T) {
 	}
 }
 
-// What is on the wire must not be more than what flow control and the limits
-// of frames counted.
-func TestSizesCoverTheWire(t *testing.T) {
+// Flow control and the frame limits rely on these estimates.
+func TestSizeEstimatesCoverTheEncodedSize(t *testing.T) {
 	t.Parallel()
 	for _, op := range sampleOps() {
 		if n := len(appendOp(nil, &op)); n > opSize(&op) {
@@ -159,32 +158,30 @@ func TestSizesCoverTheWire(t *testing.T) {
 	}
 }
 
-// A frame that is cut anywhere is refused, not read as something shorter.
-func TestCutFramesAreMalformed(t *testing.T) {
+func TestTruncatedFramesAreRejected(t *testing.T) {
 	t.Parallel()
 	head := appendRequestHeader(nil, 42, 1700, time.Minute)
 	whole := appendCall(slices.Clone(head), time.Second, 17, 16, 0, sampleOps())
 	for n := len(head) + 1; n < len(whole); n++ {
 		if err := decodeRequest(whole[:n], &request{}); err == nil {
-			t.Errorf("a request of %d of its %d bytes is taken", n, len(whole))
+			t.Errorf("decodeRequest accepted %d of %d bytes, want an error", n, len(whole))
 		}
 	}
 	page := samplePage()
 	body := encodeScanPage(&page)
 	for n := range body {
 		if _, err := decodeScanPage(body[:n]); err == nil {
-			t.Errorf("a page of %d of its %d bytes is taken", n, len(body))
+			t.Errorf("decodeScanPage accepted %d of %d bytes, want an error", n, len(body))
 		}
 	}
 }
 
-// A count in a few bytes must not cost memory for what does not follow.
-func TestClaimsCostNoMemory(t *testing.T) {
+func TestFalseEntryCountAllocatesNoEntries(t *testing.T) {
 	t.Parallel()
 	lie := encodeScanPage(&ScanPage{})
 	lie = append(lie[:len(lie)-1], 0xff, 0xff, 0xff, 0x7f)
 	if page, err := decodeScanPage(lie); err == nil || cap(page.Entries) > 0 {
-		t.Errorf("room for %d entries, %v", cap(page.Entries), err)
+		t.Errorf("decodeScanPage allocated %d entries with error %v; want 0 and an error", cap(page.Entries), err)
 	}
 }
 
@@ -201,7 +198,7 @@ func FuzzDecodeRequest(f *testing.F) {
 			again = appendCall(again, c.left, c.ring, c.read, c.room, first.ops[c.lo:c.hi])
 		}
 		if err := decodeRequest(again, &second); err != nil {
-			t.Fatalf("encoded again: %v", err)
+			t.Fatalf("decodeRequest of the re-encoded request: %v", err)
 		}
 		if !reflect.DeepEqual(first, second) {
 			t.Fatalf("decoded  %+v\nagain as %+v", first, second)
@@ -223,7 +220,7 @@ func FuzzDecodeReply(f *testing.F) {
 		}
 		endReply(again, first.clock, first.wall, first.last)
 		if err := decodeReply(again[lengthSize:], &second); err != nil {
-			t.Fatalf("encoded again: %v", err)
+			t.Fatalf("decodeReply of the re-encoded reply: %v", err)
 		}
 		third := beginReply(nil)
 		for i := range second.results {
@@ -261,7 +258,7 @@ func FuzzDecodeScanPage(f *testing.F) {
 		again := encodeScanPage(&first)
 		second, err := decodeScanPage(again)
 		if err != nil {
-			t.Fatalf("encoded again: %v", err)
+			t.Fatalf("decodeScanPage of the re-encoded page: %v", err)
 		}
 		if third := encodeScanPage(&second); !bytes.Equal(again, third) {
 			t.Fatalf("encoded %x\nagain   %x", again, third)

@@ -27,7 +27,7 @@ func slowPeer(t *testing.T, cfg ClientConfig, level uint32, cutOff *atomic.Bool)
 	return dialled(t, cfg, "server:1")
 }
 
-func TestCallToACutOffPeer(t *testing.T) {
+func TestForwardedCallsToACutOffPeerAreAbandoned(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		lane                       Lane
@@ -54,14 +54,14 @@ func TestCallToACutOffPeer(t *testing.T) {
 				}
 				c := slowPeer(t, ClientConfig{cutOff: &caller}, level, &server)
 				if err := c.Do(t.Context(), callOf(Reads, get("k"))); err != nil || c.CutOff() == (test.old || test.callerCutOff) {
-					t.Errorf("after the first reply: %v, and CutOff is %v", err, c.CutOff())
+					t.Errorf("the first Do = %v, and CutOff = %v; want nil, %v", err, c.CutOff(), !test.old && !test.callerCutOff)
 				}
 				server.Store(!test.briefly)
 				if err := c.DoWhileResponsive(t.Context(), callOf(test.lane, get("slow"))); !errors.Is(err, test.want) || errors.Is(err, ErrNotSent) {
 					t.Errorf("got %v, want %v", err, test.want)
 				}
 				if err := c.DoWhileResponsive(t.Context(), callOf(test.lane, get("k"))); errors.Is(err, ErrNotSent) != (test.want != nil) {
-					t.Errorf("the next call: %v", err)
+					t.Errorf("the next DoWhileResponsive = %v; want ErrNotSent: %t", err, test.want != nil)
 				}
 			})
 		})

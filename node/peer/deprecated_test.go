@@ -11,7 +11,7 @@ func TestDeprecatedSecretIsEnforced(t *testing.T) {
 		c := NewClient(ClientConfig{Self: knowing("client", secret)}, "server", addr, 0)
 		t.Cleanup(func() { c.Close() })
 		if err := c.Ask(t.Context(), "question", nil, new(any)); (err == nil) != accepted {
-			t.Errorf("secret %q: %v", secret, err)
+			t.Errorf("Ask with the secret %q = %v; want success: %t", secret, err, accepted)
 		}
 	}
 }

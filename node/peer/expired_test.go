@@ -13,6 +13,6 @@ func TestResultCarriesTheReplacedExpiry(t *testing.T) {
 	d := newDecoder(appendResult(nil, &sent))
 	d.result(&got)
 	if d.Failed || got.Err != nil || got.Expired != sent.Expired || string(got.Entry.Value) != "answer" || got.Receipt != sent.Receipt {
-		t.Errorf("got %+v, %v", got, d.err())
+		t.Errorf("the decoded result is %+v, %v; want %+v", got, d.err(), sent)
 	}
 }

@@ -63,7 +63,7 @@ func TestFanoutDoesNotWaitForASlowPeer(t *testing.T) {
 			}
 			out.Send()
 			if first := <-ended; first != calls[1] || string(first.Results[0].Entry.Value) != "v" {
-				t.Errorf("the first call to end has the results %+v", first.Results)
+				t.Errorf("the first call to end has the results %+v, want the fast peer's value v", first.Results)
 			}
 			release <- struct{}{}
 			synctest.Wait()
@@ -98,7 +98,7 @@ func TestFanoutDropsCallsThatExpireInTheQueue(t *testing.T) {
 					t.Errorf("the first call: got %v, want %v", err, tc.want)
 				}
 				if err := <-late; !errors.Is(err, ErrUnavailable) || !errors.Is(err, ErrNotSent) {
-					t.Errorf("the queued call: %v", err)
+					t.Errorf("the queued call: %v, want ErrUnavailable and ErrNotSent", err)
 				}
 				time.Sleep(time.Second)
 				if c.Silent(time.Now()) != 0 {
@@ -106,7 +106,7 @@ func TestFanoutDropsCallsThatExpireInTheQueue(t *testing.T) {
 				}
 				started(t, c, callOf(ReplicaWrites, put("last", "v")), time.Minute)
 				if key := <-seen; key != "last" {
-					t.Errorf("%q was sent", key)
+					t.Errorf("%q was sent, want last", key)
 				}
 			})
 		})
@@ -128,10 +128,10 @@ func TestFanoutEndsCallsWhenTheConnectionFails(t *testing.T) {
 					c.Close()
 				}
 				if err := <-sent; !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrNotSent) {
-					t.Errorf("the call in flight: %v", err)
+					t.Errorf("the call in flight: %v, want ErrUnavailable without ErrNotSent", err)
 				}
 				if err := <-queued; !errors.Is(err, ErrUnavailable) || !errors.Is(err, ErrNotSent) {
-					t.Errorf("the queued call: %v", err)
+					t.Errorf("the queued call: %v, want ErrUnavailable and ErrNotSent", err)
 				}
 			})
 		})

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-func TestReadFrame(t *testing.T) {
+func TestReadFrameReturnsOnlyWholeFramesWithinTheLimit(t *testing.T) {
 	t.Parallel()
 	big := bytes.Repeat([]byte("x"), 3<<20+7)
 	long := append(beginFrame(nil), big...)
@@ -32,11 +32,11 @@ func TestReadFrame(t *testing.T) {
 	} {
 		got, err := readFrame(bufio.NewReader(bytes.NewReader(tc.in)), []byte("left over"), 64<<20)
 		if err != tc.err || !bytes.Equal(got, tc.want) { //nolint:errorlint // never wrapped
-			t.Errorf("%s: %d bytes, %v; want %d, %v", tc.name, len(got), err, len(tc.want), tc.err)
+			t.Errorf("%s: readFrame = %d bytes, %v; want %d, %v", tc.name, len(got), err, len(tc.want), tc.err)
 		}
 	}
 	if _, err := readFrame(bufio.NewReader(bytes.NewReader(long)), nil, 1<<20); err == nil {
-		t.Error("a frame above the limit is read")
+		t.Error("readFrame accepted a frame above the limit")
 	}
 }
 
@@ -51,22 +51,19 @@ func (g *greedReader) Read(p []byte) (int, error) {
 	return g.r.Read(p)
 }
 
-// A length is only a claim: memory is taken as the bytes come.
-func TestReadFrameTrustsNoLength(t *testing.T) {
+func TestReadFrameAllocatesOnlyAsBytesArrive(t *testing.T) {
 	t.Parallel()
-	in := append([]byte{3, 0xff, 0xff, 0xff}, make([]byte, bufferSize)...) // 64 MiB, it says
+	in := append([]byte{3, 0xff, 0xff, 0xff}, make([]byte, bufferSize)...) // The length claims 64 MiB.
 	g := &greedReader{r: bytes.NewReader(in)}
 	if _, err := readFrame(bufio.NewReader(g), nil, 64<<20); err == nil {
-		t.Error("a cut frame is read")
+		t.Error("readFrame accepted a truncated frame")
 	}
 	if g.max > growStep {
-		t.Errorf("room for %d bytes where %d came", g.max, bufferSize)
+		t.Errorf("readFrame asked for %d bytes although only %d came, want at most %d", g.max, bufferSize, growStep)
 	}
 }
 
-// A write goes on for as long as the other end takes something, and ends once
-// it takes nothing.
-func TestStallWriter(t *testing.T) {
+func TestStallWriterFailsOnlyAfterTheReaderStops(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
@@ -87,10 +84,10 @@ func TestStallWriter(t *testing.T) {
 		begin := time.Now()
 		n, err := w.Write(make([]byte, 100*writeStep))
 		if sum := <-taken; n != sum || sum != 8*writeStep || !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("wrote %d bytes of %d taken: %v", n, sum, err)
+			t.Errorf("Write = %d, %v, and the reader got %d bytes; want %d for both, and a deadline error", n, err, sum, 8*writeStep)
 		}
 		if took := time.Since(begin); took < 2*stall || took > 3*stall {
-			t.Errorf("gave up after %v", took)
+			t.Errorf("Write gave up after %v, want %v to %v", took, 2*stall, 3*stall)
 		}
 	})
 }

@@ -14,8 +14,7 @@ import (
 	"time"
 )
 
-// FuzzStranger has a server read what no node says: whoever does not know the secret gets
-// nothing done.
+// FuzzStranger sends arbitrary requests to a server, which must serve nothing without the secret.
 func FuzzStranger(f *testing.F) {
 	for _, request := range []string{
 		"GET /v1/hello HTTP/1.1\r\nHost: x\r\nThunderdb-Challenge: A\r\n\r\nGET /v1/proof HTTP/1.1\r\nHost: x\r\nThunderdb-Proof: 00\r\n\r\n",
@@ -51,8 +50,7 @@ func FuzzStranger(f *testing.F) {
 	})
 }
 
-// FuzzImpostor has a client read what no node says: it trusts nobody who does not know the
-// secret.
+// FuzzImpostor sends arbitrary replies to a client, which must trust no server without the secret.
 func FuzzImpostor(f *testing.F) {
 	f.Add([]byte("HTTP/1.1 204 No Content\r\nThunderdb-From: server\r\nThunderdb-Challenge: A\r\nThunderdb-Proof: 00\r\n\r\n"))
 	f.Add([]byte("HTTP/1.1 421 Misdirected Request\r\nContent-Length: 22\r\n\r\n{\"code\":10,\"text\":\"x\"}"))
@@ -69,7 +67,7 @@ func FuzzImpostor(f *testing.F) {
 		defer cancel()
 		if conn, err := c.dial(ctx, ""); err == nil {
 			_ = conn.Close()
-			t.Error("it is trusted")
+			t.Error("dial accepted a server that does not know the secret")
 		}
 	})
 }
@@ -88,13 +86,13 @@ func FuzzReadFrame(f *testing.F) {
 				size = int(binary.BigEndian.Uint32(rest))
 			}
 			if there := size <= limit && len(rest) >= lengthSize+size; there != (err == nil) || whole && size <= limit && !there {
-				t.Fatalf("% x: %d bytes, %v; whole: %t", rest, len(got), err, whole)
+				t.Fatalf("readFrame(% x) = %d bytes, %v, and hasFrame = %t; want a complete frame: %t", rest, len(got), err, whole, there)
 			}
 			if err != nil {
 				return
 			}
 			if !bytes.Equal(got, rest[lengthSize:lengthSize+size]) {
-				t.Fatalf("% x: got % x", rest, got)
+				t.Fatalf("readFrame(% x) = % x, want the %d bytes after the length", rest, got, size)
 			}
 			rest = rest[lengthSize+size:]
 		}

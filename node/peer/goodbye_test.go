@@ -10,12 +10,11 @@ import (
 	"time"
 )
 
-// What a peer has not begun to answer when it says goodbye was not sent, and may
-// be tried elsewhere; but not where a part of it was answered.
-func TestGoodbye(t *testing.T) {
+// Such a call may be retried elsewhere, unlike one that was partly answered.
+func TestGoodbyeMarksOnlyUnansweredCallsAsNotSent(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		answers int // operations that are answered before
+		answers int // operations that are answered before the goodbye
 		sent    bool
 	}{
 		"at once":           {0, false},
@@ -38,15 +37,14 @@ func TestGoodbye(t *testing.T) {
 				c := dialled(t, ClientConfig{Dial: p.dial}, "server:1")
 				err := c.Do(within(t, time.Minute), callOf(Writes, put("k", "v"), put("l", "w")))
 				if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrNotSent) == tc.sent {
-					t.Errorf("got %v", err)
+					t.Errorf("Do = %v; want ErrUnavailable, with ErrNotSent: %t", err, !tc.sent)
 				}
 			})
 		})
 	}
 }
 
-// A server that ends says goodbye, and lets its peer hang up first.
-func TestServerSaysGoodbye(t *testing.T) {
+func TestStoppingServerSaysGoodbyeAndLetsThePeerCloseFirst(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPipes()
@@ -57,16 +55,16 @@ func TestServerSaysGoodbye(t *testing.T) {
 		go func() { stop(); ended <- time.Now() }()
 		body, err := readFrame(bufio.NewReader(conn), nil, defaultMaxFrame)
 		if err != nil || !isGoodbye(body) {
-			t.Fatalf("it says %v, %v", body, err)
+			t.Fatalf("readFrame = %v, %v; want a goodbye", body, err)
 		}
 		if _, err := conn.Write(requestFrame(time.Minute, "k")); err != nil {
-			t.Errorf("it has hung up: %v", err)
+			t.Errorf("Write after the goodbye = %v, want the connection still open", err)
 		}
 		said := time.Now()
 		time.Sleep(goodbyeGrace / 2)
 		conn.Close()
 		if took := (<-ended).Sub(said); took != goodbyeGrace/2 {
-			t.Errorf("it ends after %v", took)
+			t.Errorf("the server stopped after %v, want %v", took, goodbyeGrace/2)
 		}
 	})
 }

@@ -31,7 +31,7 @@ var contacts = map[string]func(ctx context.Context, c *Client) error{
 	},
 }
 
-func TestOnlyTheNodeThatIsMeantIsServed(t *testing.T) {
+func TestRequestForAnotherNodeOrClusterIsRefused(t *testing.T) {
 	t.Parallel()
 	in := func(cluster string) Identity {
 		return Identity{Name: "client", Cluster: func() string { return cluster }}
@@ -64,17 +64,17 @@ func TestOnlyTheNodeThatIsMeantIsServed(t *testing.T) {
 				addr := serve(t, ServerConfig{Self: self}, node, answers)
 				err := contact(within(t, testPatience), dialled(t, ClientConfig{Self: in(tc.here)}, addr))
 				if !errors.Is(err, tc.want) {
-					t.Errorf("got %v, want %v", err, tc.want)
+					t.Errorf("%s = %v, want %v", how, err, tc.want)
 				}
 				if served != (tc.want == nil) {
-					t.Errorf("served: %t", served)
+					t.Errorf("served = %t, want %t", served, tc.want == nil)
 				}
 			})
 		}
 	}
 }
 
-// secrets are those of an identity.
+// secrets returns a value for Identity.Secrets.
 func secrets(s ...string) func() [][]byte {
 	var out [][]byte
 	for _, secret := range s {
@@ -83,8 +83,7 @@ func secrets(s ...string) func() [][]byte {
 	return func() [][]byte { return out }
 }
 
-// Who does not know the secret is served nothing.
-func TestOnlyWhoKnowsTheSecretIsServed(t *testing.T) {
+func TestOnlyCallersThatKnowTheSecretAreServed(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		here, there []string
@@ -118,14 +117,15 @@ func TestOnlyWhoKnowsTheSecretIsServed(t *testing.T) {
 			addr := serve(t, ServerConfig{Self: Identity{Name: "server", Secrets: secrets(tc.there...)}}, node, answers)
 			c := dialled(t, ClientConfig{Self: Identity{Name: "client", Secrets: secrets(tc.here...)}}, addr)
 			if err := contact(within(t, testPatience), c); !errors.Is(err, tc.want) || served.Load() != (tc.want == nil) {
-				t.Errorf("%s with %q where %q is asked for: %v, served: %t", how, tc.here, tc.there, err, served.Load())
+				t.Errorf("%s with secrets %q to a server with %q = %v, served: %t; want %v, and served only on success",
+					how, tc.here, tc.there, err, served.Load(), tc.want)
 			}
 		}
 	}
 }
 
-// The one who asks checks too, for a stranger may not.
-func TestAnswersOfStrangersAreRefused(t *testing.T) {
+// The client checks the identity too, because a foreign server may not.
+func TestClientRefusesRepliesFromAnotherNodeOrCluster(t *testing.T) {
 	t.Parallel()
 	for name, from := range map[string]string{
 		"other node":    headerFrom + ": other\r\n",
@@ -156,14 +156,14 @@ func TestAnswersOfStrangersAreRefused(t *testing.T) {
 			for how, contact := range contacts {
 				err := contact(within(t, testPatience), dialled(t, ClientConfig{}, l.Addr().String()))
 				if !errors.Is(err, ErrForeign) || errors.Is(err, ErrUnavailable) {
-					t.Errorf("%s: %v", how, err)
+					t.Errorf("%s = %v, want ErrForeign without ErrUnavailable", how, err)
 				}
 			}
 		})
 	}
 }
 
-func TestVersionsAreToldApart(t *testing.T) {
+func TestOtherProtocolVersionsAreRefused(t *testing.T) {
 	t.Parallel()
 	addr := serve(t, ServerConfig{}, &fakeNode{}, nil)
 	for _, upgrade := range []string{protocolFamily + "2", protocolFamily + "4", "websocket", ""} {
@@ -177,7 +177,8 @@ func TestVersionsAreToldApart(t *testing.T) {
 		body, _ := io.ReadAll(resp.Body)
 		resp.Body.Close()
 		if resp.StatusCode != http.StatusUpgradeRequired || resp.Header.Get("Upgrade") != protocol || !strings.Contains(string(body), protocol) {
-			t.Errorf("%q: %s, Upgrade: %s, %s", upgrade, resp.Status, resp.Header.Get("Upgrade"), body)
+			t.Errorf("upgrade to %q = %s, Upgrade: %s, body %s; want 426 with %s in the header and the body",
+				upgrade, resp.Status, resp.Header.Get("Upgrade"), body, protocol)
 		}
 	}
 
@@ -189,11 +190,11 @@ func TestVersionsAreToldApart(t *testing.T) {
 	c := dialled(t, ClientConfig{}, newer.Listener.Addr().String())
 	err := c.Do(within(t, testPatience), callOf(Reads, get("k")))
 	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), protocolFamily+"3") {
-		t.Errorf("a peer of the next version: %v", err)
+		t.Errorf("Do to a peer of the next version = %v, want ErrUnavailable that names version 3", err)
 	}
 }
 
-func TestUnreachablePeer(t *testing.T) {
+func TestUnreachablePeerIsUnavailable(t *testing.T) {
 	t.Parallel()
 	l := listen(t, "127.0.0.1:0")
 	addr := l.Addr().String()
@@ -201,32 +202,30 @@ func TestUnreachablePeer(t *testing.T) {
 	for how, contact := range contacts {
 		err := contact(within(t, time.Minute), dialled(t, ClientConfig{}, addr))
 		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "server") {
-			t.Errorf("%s: %v", how, err)
+			t.Errorf("%s = %v, want ErrUnavailable that names the peer", how, err)
 		}
 	}
 	if _, _, _, err := Identify(within(t, time.Minute), ClientConfig{}, addr); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("identify: %v", err)
+		t.Errorf("Identify = %v, want ErrUnavailable", err)
 	}
 }
 
-func TestIdentify(t *testing.T) {
+func TestIdentifyReturnsNameBootAndCluster(t *testing.T) {
 	t.Parallel()
 	self := Identity{Name: "n 1", Boot: 1<<64 - 1, Cluster: func() string { return "c/1" }, Secrets: secrets("s3cret")}
 	addr := serve(t, ServerConfig{Self: self}, &fakeNode{}, nil)
 	name, boot, cluster, err := Identify(within(t, testPatience), ClientConfig{Self: Identity{Secrets: self.Secrets}}, addr)
 	if err != nil || name != self.Name || boot != self.Boot || cluster != "c/1" {
-		t.Errorf("%q, %d, %q, %v", name, boot, cluster, err)
+		t.Errorf("Identify = %q, %d, %q, %v; want %q, %d, c/1", name, boot, cluster, err, self.Name, self.Boot)
 	}
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()
 	if _, _, _, err := Identify(within(t, testPatience), ClientConfig{}, other.Listener.Addr().String()); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("of what is no node: %v", err)
+		t.Errorf("Identify of a server that is not a node = %v, want ErrUnavailable", err)
 	}
 }
 
-// A node's address may be used by another process later: it is recognized
-// anew whenever a connection is made.
-func TestAddressTakenByAnotherNode(t *testing.T) {
+func TestReconnectDetectsAnotherNodeAtTheSameAddress(t *testing.T) {
 	t.Parallel()
 	l := listen(t, "127.0.0.1:0")
 	addr := l.Addr().String()
@@ -247,8 +246,7 @@ func TestAddressTakenByAnotherNode(t *testing.T) {
 	})
 }
 
-// A peer that returns is used again, without a word to the client.
-func TestReconnect(t *testing.T) {
+func TestClientReconnectsWhenThePeerReturns(t *testing.T) {
 	t.Parallel()
 	node := &fakeNode{}
 	l := listen(t, "127.0.0.1:0")
@@ -262,15 +260,14 @@ func TestReconnect(t *testing.T) {
 		stop()
 		waitFor(t, func() bool { return c.Do(ctx, callOf(Writes, put(key, "v"))) != nil })
 		if err := c.Do(ctx, callOf(Writes, put(key, "v"))); !errors.Is(err, ErrUnavailable) {
-			t.Errorf("while it is down: %v", err)
+			t.Errorf("Do while the peer is down = %v, want ErrUnavailable", err)
 		}
 		l = listen(t, addr)
 	}
 	l.Close()
 }
 
-// A connection that is not a node's costs nothing but itself.
-func TestServerSurvivesRubbish(t *testing.T) {
+func TestServerKeepsServingAfterMalformedInput(t *testing.T) {
 	t.Parallel()
 	addr := serve(t, ServerConfig{}, &fakeNode{}, nil)
 	upgrade := "GET /v1/stream HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: " + protocol +
@@ -304,19 +301,18 @@ func TestServerSurvivesRubbish(t *testing.T) {
 	io.WriteString(conn, upgrade)
 	r := bufio.NewReader(conn)
 	if resp, err := http.ReadResponse(r, nil); err != nil || resp.StatusCode != http.StatusSwitchingProtocols {
-		t.Fatal(resp, err)
+		t.Fatalf("the response to the upgrade = %v, %v; want status 101", resp, err)
 	}
 	io.WriteString(conn, "\x00\x00\x00\x03abc")
 	if n, err := io.Copy(io.Discard, r); n > 0 || err != nil {
-		t.Errorf("a malformed frame is answered with %d bytes, %v", n, err)
+		t.Errorf("a malformed frame is answered with %d bytes, %v; want a close without a reply", n, err)
 	}
 	if err := dialled(t, ClientConfig{}, addr).Do(within(t, testPatience), callOf(Reads, get("k"))); err != nil {
-		t.Errorf("a call afterwards: %v", err)
+		t.Errorf("Do after the malformed input = %v, want nil", err)
 	}
 }
 
-// meaning returns a client of the node called server, with that storage
-// identity, at addr.
+// meaning returns a client that expects the node called server at addr to have the given storage ID.
 func meaning(t *testing.T, storage uint64, addr string) *Client {
 	t.Helper()
 	c := NewClient(ClientConfig{Self: named("client")}, "server", addr, storage)
@@ -324,15 +320,14 @@ func meaning(t *testing.T, storage uint64, addr string) *Client {
 	return c
 }
 
-// storing is the identity of the node called server over that store.
+// storing returns the identity of the node called server, with the given storage ID.
 func storing(storage func() uint64) Identity {
 	self := named("server")
 	self.Storage = storage
 	return self
 }
 
-// Who means one life of a node is not served by another.
-func TestOnlyTheStorageThatIsMeantIsServed(t *testing.T) {
+func TestRequestForAnotherStorageIDIsRefused(t *testing.T) {
 	t.Parallel()
 	const high = 1<<64 - 1
 	for _, tc := range []struct {
@@ -351,18 +346,16 @@ func TestOnlyTheStorageThatIsMeantIsServed(t *testing.T) {
 			})}
 			addr := serve(t, ServerConfig{Self: storing(func() uint64 { return tc.there })}, node, answers)
 			if err := contact(within(t, testPatience), meaning(t, tc.meant, addr)); !errors.Is(err, tc.want) {
-				t.Errorf("%s of %x where there is %x: %v, want %v", how, tc.meant, tc.there, err, tc.want)
+				t.Errorf("%s for storage %x to a node with %x = %v, want %v", how, tc.meant, tc.there, err, tc.want)
 			}
 			if served != (tc.want == nil) {
-				t.Errorf("%s of %x where there is %x: served: %t", how, tc.meant, tc.there, served)
+				t.Errorf("%s for storage %x to a node with %x: served = %t, want %t", how, tc.meant, tc.there, served, tc.want == nil)
 			}
 		}
 	}
 }
 
-// A node that takes a new identity while it is connected serves no more what
-// was meant for the old one.
-func TestStorageThatChanges(t *testing.T) {
+func TestOpenConnectionRefusesCallsAfterTheStorageIDChanges(t *testing.T) {
 	t.Parallel()
 	var storage atomic.Uint64
 	storage.Store(5)
@@ -382,7 +375,7 @@ func TestStorageThatChanges(t *testing.T) {
 		}
 		for _, r := range call.Results {
 			if !errors.Is(r.Err, ErrForeign) {
-				t.Errorf("lane %d: %v", lane, r.Err)
+				t.Errorf("lane %d: the result's error is %v, want ErrForeign", lane, r.Err)
 			}
 		}
 		if served != 1 {
@@ -391,8 +384,7 @@ func TestStorageThatChanges(t *testing.T) {
 	}
 }
 
-// The one who asks looks at the storage too.
-func TestAnswersOfAnotherStorageAreRefused(t *testing.T) {
+func TestClientRefusesRepliesFromAnotherStorageID(t *testing.T) {
 	t.Parallel()
 	for _, from := range []string{"", headerStorage + ": 6\r\n", headerStorage + ": x\r\n"} {
 		l := listen(t, "127.0.0.1:0")
@@ -410,7 +402,7 @@ func TestAnswersOfAnotherStorageAreRefused(t *testing.T) {
 			}
 		}()
 		if err := meaning(t, 5, l.Addr().String()).Ask(within(t, testPatience), "question", nil, nil); !errors.Is(err, ErrForeign) {
-			t.Errorf("%q: %v", from, err)
+			t.Errorf("Ask with the reply header %q = %v, want ErrForeign", from, err)
 		}
 	}
 }

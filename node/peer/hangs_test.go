@@ -11,15 +11,14 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A call that hangs blocks its lane no longer than the server says so.
-func TestLaneOfACallThatHangs(t *testing.T) {
+func TestHungCallFreesItsLaneOnceTheServerReportsTheHang(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, free := newPipes(), make(chan struct{})
 		var calls atomic.Int32
 		node := &fakeNode{serve: func(_ context.Context, call *Call) {
 			if calls.Add(1) == 1 {
-				<-free // whatever its context says
+				<-free // ignores its context
 			}
 			call.Results[0] = kv.Result{}
 		}}
@@ -34,11 +33,11 @@ func TestLaneOfACallThatHangs(t *testing.T) {
 			return c.Do(ctx, &Call{Lane: ReplicaWrites, Ops: []kv.Op{get("k")}, Results: make([]kv.Result, 1)})
 		}
 		if err := do(); !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrNotSent) || time.Since(began) > 5*time.Second {
-			t.Errorf("%v after %v", err, time.Since(began))
+			t.Errorf("Do = %v after %v, want ErrUnavailable without ErrNotSent within 5s", err, time.Since(began))
 		}
 		time.Sleep(time.Second) // until the circuit is closed
 		if err := do(); err != nil {
-			t.Errorf("the next call: %v", err)
+			t.Errorf("the next Do = %v, want nil", err)
 		}
 	})
 }

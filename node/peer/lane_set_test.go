@@ -24,13 +24,13 @@ func TestChannelsOfALaneDoNotWaitForEachOther(t *testing.T) {
 		_ = c.Close()
 		for i, outcome := range outcomes {
 			if err := <-outcome; !errors.Is(err, ErrUnavailable) {
-				t.Errorf("call %d ended with %v", i, err)
+				t.Errorf("call %d ended with %v, want ErrUnavailable", i, err)
 			}
 		}
 		call := callOf(Transactions, get("late"))
 		call.Channel = 9
 		if err := c.Do(t.Context(), call); !errors.Is(err, ErrNotSent) {
-			t.Errorf("a new channel of a closed client: %v", err)
+			t.Errorf("a new channel of a closed client: %v, want ErrNotSent", err)
 		}
 	})
 }

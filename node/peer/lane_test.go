@@ -15,9 +15,8 @@ func waitingIn(l *lane, sizes ...int) []*pending {
 	return append([]*pending{}, l.queue...)
 }
 
-// A call that no frame had room for comes first in the next one; one that was
-// sent in part lets the others go before.
-func TestNobodyStarvesInTheQueue(t *testing.T) {
+// This order keeps any call from starving.
+func TestRequeuePutsUnsentCallsFirstAndPartlySentOnesLast(t *testing.T) {
 	t.Parallel()
 	c := NewClient(ClientConfig{Self: named("client")}, "server", "127.0.0.1:0", 0)
 	defer c.Close()
@@ -29,29 +28,27 @@ func TestNobodyStarvesInTheQueue(t *testing.T) {
 	want := []*pending{p[1], p[2], p[3], p[0]}
 	for i := range want {
 		if l.queue[i] != want[i] {
-			t.Errorf("place %d of %d is taken by the call of %d bytes, not %d", i, len(l.queue), l.queue[i].size, want[i].size)
+			t.Errorf("position %d of %d has the call of %d bytes, want the one of %d", i, len(l.queue), l.queue[i].size, want[i].size)
 		}
 	}
 }
 
-// A caller may leave just when the connection has ended and its call, with all
-// others, is about to fail: its bytes are counted once.
-func TestLeavingALaneThatHasEnded(t *testing.T) {
+// A caller may leave just after the connection has closed, when all queued calls are about to fail.
+func TestLeavingAClosedLaneReleasesItsBytesOnlyOnce(t *testing.T) {
 	t.Parallel()
 	c := NewClient(ClientConfig{Self: named("client")}, "server", "127.0.0.1:0", 0)
 	defer c.Close()
 	l := c.lanes.all()[Reads]
 	p := waitingIn(l, 100)[0]
 	l.mu.Lock()
-	l.queue, l.bytes = nil, 0 // as ended does before it fails what it took
+	l.queue, l.bytes = nil, 0 // as ended does before it fails the queued calls
 	l.mu.Unlock()
 	if _, left := l.leave(p); !left || l.bytes != 0 {
-		t.Errorf("left: %t, %d bytes counted", left, l.bytes)
+		t.Errorf("leave = %t, and the lane counts %d bytes; want true, 0", left, l.bytes)
 	}
 }
 
-// Who waits at the door is let in as soon as one leaves the queue.
-func TestLeavingMakesRoom(t *testing.T) {
+func TestLeavingTheQueueAdmitsABlockedCall(t *testing.T) {
 	t.Parallel()
 	c := NewClient(ClientConfig{Self: named("client"), QueueBytes: 100}, "server", "127.0.0.1:0", 0)
 	defer c.Close()
@@ -61,16 +58,15 @@ func TestLeavingMakesRoom(t *testing.T) {
 	late := &pending{size: 60, place: awaitingSpace}
 	l.blocked = append(l.blocked, late)
 	if why, left := l.leave(first); why == nil || !left {
-		t.Errorf("left: %t, %v", left, why)
+		t.Errorf("leave reports left = %t with the reason %v; want true and a reason", left, why)
 	}
 	if late.place != inQueue || len(l.blocked) > 0 || l.bytes != 100 {
-		t.Errorf("place %d, %d at the door, %d bytes", late.place, len(l.blocked), l.bytes)
+		t.Errorf("the call's place is %d, with %d calls blocked and %d bytes counted; want inQueue, 0, 100",
+			late.place, len(l.blocked), l.bytes)
 	}
 }
 
-// Whoever finds a new connection must not take it for idle while what waited
-// for it is about to be sent.
-func TestNewConnectionIsTaken(t *testing.T) {
+func TestNewConnectionIsReservedForTheQueuedCalls(t *testing.T) {
 	t.Parallel()
 	c := NewClient(ClientConfig{Self: named("client")}, "server", "127.0.0.1:0", 0)
 	defer c.Close()
@@ -82,7 +78,7 @@ func TestNewConnectionIsTaken(t *testing.T) {
 	}
 	late := c.calls.get(callOf(Reads, get("k")), time.Now().Add(time.Minute))
 	if s, err := l.enter(late); s != nil || err != nil || late.place != inQueue {
-		t.Errorf("a call that comes then is to send itself: %t, %v, place %d", s != nil, err, late.place)
+		t.Errorf("enter returned a stream: %t, error %v, place %d; want false, nil, inQueue", s != nil, err, late.place)
 	}
 	l.stream = nil
 	l.ended(nil, errors.New("over"))

@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// kept is a listener that shows the connections it has accepted.
+// kept is a listener that reports the connections it accepts.
 type kept struct {
 	net.Listener
 	conns chan net.Conn
@@ -25,11 +25,10 @@ func (l kept) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// What a node finds when it goes on, and its peer has given up, is not served, though
-// the deadline has not passed.
-func TestWhatIsGivenUpIsNotServed(t *testing.T) {
+// This holds even if the call's deadline has not passed.
+func TestResumedServerSkipsACallWhoseCallerHasDisconnected(t *testing.T) {
 	t.Parallel()
-	var still atomic.Bool // what it does then waits
+	var still atomic.Bool // While it is set, reading the clock blocks the server.
 	going := make(chan struct{})
 	clock := kv.NewClock(func() time.Time {
 		if still.Load() {
@@ -39,7 +38,7 @@ func TestWhatIsGivenUpIsNotServed(t *testing.T) {
 	})
 	l := kept{listen(t, "127.0.0.1:0"), make(chan net.Conn, 1)}
 	t.Cleanup(serveOn(t, l, ServerConfig{Clock: clock, Stall: time.Hour}, &fakeNode{serve: func(context.Context, *Call) {
-		t.Error("it is served")
+		t.Error("the abandoned call was served")
 	}}, nil))
 	c := dialled(t, ClientConfig{}, l.Addr().String())
 	s, err := c.connect(c.lanes.all()[Writes], mainConn)

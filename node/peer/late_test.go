@@ -13,12 +13,11 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A frame is as old as it is, wherever it has waited and whatever the clocks say: its
-// calls are served up to their deadlines, and not for as long again.
-func TestFramesAgeOnTheirWay(t *testing.T) {
+// This holds wherever the frame was delayed, and however the two clocks differ.
+func TestTimeInTransitCountsAgainstTheDeadline(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		idle, way time.Duration // before it is sent, and until it comes
+		idle, way time.Duration // the time before sending, and in transit
 		served    bool
 	}{
 		"at once":              {0, 0, true},
@@ -52,16 +51,16 @@ func TestFramesAgeOnTheirWay(t *testing.T) {
 					err = decodeReply(body, &s.rep)
 				}
 				if err != nil || served.Load() != tc.served || errors.Is(s.rep.results[0].Err, ErrNotSent) == tc.served {
-					t.Errorf("served: %v, %+v, %v", served.Load(), s.rep.results, err)
+					t.Errorf("served = %v with results %+v, %v; want served = %v, and ErrNotSent exactly if not served",
+						served.Load(), s.rep.results, err, tc.served)
 				}
 			})
 		})
 	}
 }
 
-// An answer that takes its time to come makes the next question no older: the peer counts
-// from when it began to send.
-func TestAgeAfterALongAnswer(t *testing.T) {
+// The peer measures from when it began to send the reply.
+func TestSlowReplyDoesNotAgeTheNextRequest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		since := make(chan time.Duration, 2)
@@ -73,11 +72,11 @@ func TestAgeAfterALongAnswer(t *testing.T) {
 				}
 				var req request
 				if err := decodeRequest(body, &req); err != nil {
-					t.Error(err)
+					t.Errorf("decodeRequest = %v, want nil", err)
 				}
 				since <- req.since
 				reply := replyWith(true, 1)
-				_, _ = conn.Write(reply[:8]) // an error is met by the next read
+				_, _ = conn.Write(reply[:8]) // The next read reports any error.
 				time.Sleep(2 * time.Second)
 				_, _ = conn.Write(reply[8:])
 			}
@@ -88,7 +87,7 @@ func TestAgeAfterALongAnswer(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := <-since; got != want {
-				t.Errorf("asked %v after the last word, want %v", got, want)
+				t.Errorf("the request reports %v since the last reply, want %v", got, want)
 			}
 		}
 	})

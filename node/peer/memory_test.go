@@ -14,8 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// store answers gets with values of a size, as far as there is room, and keeps in mind how
-// much it has read at once.
+// store answers gets with values of a fixed size, up to the call's Room. It records the most bytes read at once.
 type store struct {
 	size int
 	mu   sync.Mutex
@@ -37,9 +36,7 @@ func (s *store) serve(_ context.Context, call *Call) {
 	s.most = max(s.most, read)
 }
 
-// A call that reads more than there is memory for is answered all the same, a piece at a
-// time.
-func TestLargeAnswersInPieces(t *testing.T) {
+func TestLargeReadsAreServedInPiecesThatFitTheMemory(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		memory    *budget.Budget
@@ -69,7 +66,7 @@ func TestLargeAnswersInPieces(t *testing.T) {
 					switch {
 					case i >= tc.all && errors.Is(r.Err, ErrLater):
 					case r.Err != nil || len(r.Entry.Value) != tc.size || r.Entry.Value[0] != call.Ops[i].Key[0]:
-						t.Fatalf("result %d: %d bytes, %v", i, len(r.Entry.Value), r.Err)
+						t.Fatalf("result %d has %d bytes, %v; want the %d bytes of its key's value", i, len(r.Entry.Value), r.Err, tc.size)
 					}
 				}
 			}
@@ -80,15 +77,14 @@ func TestLargeAnswersInPieces(t *testing.T) {
 	}
 }
 
-// The operations of one call are served in its order. Reads are never served together with writes,
-// because a read that is served in pieces is repeated, which a write must not be.
-func TestMixedCallInOrder(t *testing.T) {
+// A read that is served in pieces is repeated, which a write must not be.
+func TestMixedCallIsServedInOrderWithReadsApartFromWrites(t *testing.T) {
 	t.Parallel()
 	node := &fakeNode{}
 	c := dialled(t, ClientConfig{}, serve(t, ServerConfig{}, &fakeNode{serve: func(ctx context.Context, call *Call) {
 		for i := range call.Ops {
 			if call.Ops[i].Verb.IsWrite() != call.Ops[0].Verb.IsWrite() {
-				t.Errorf("%s together with %s", call.Ops[i].Verb, call.Ops[0].Verb)
+				t.Errorf("%s was served together with %s, want reads and writes apart", call.Ops[i].Verb, call.Ops[0].Verb)
 			}
 		}
 		node.Serve(ctx, call)
@@ -108,8 +104,7 @@ func TestMixedCallInOrder(t *testing.T) {
 	}
 }
 
-// What a node coordinates for others may hold all the memory that there is for that, and
-// replicas are served all the same; once it is given back, those who wait go on.
+// Replica calls are served even if coordinated calls hold all their memory. Waiting calls proceed once it is released.
 func TestReplicasDoNotWaitForCoordinators(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -130,29 +125,28 @@ func TestReplicasDoNotWaitForCoordinators(t *testing.T) {
 		for range 2 { // there is room for one
 			waiting.Go(func() {
 				if err := do(Writes); err != nil {
-					t.Error(err)
+					t.Errorf("Do on the Writes lane = %v, want nil", err)
 				}
 			})
 		}
 		synctest.Wait()
 		if memory.Coordinator.TryAcquire(200_000) {
-			t.Error("what is coordinated is not counted")
+			t.Error("the coordinated call is not charged to the coordinator's budget")
 		}
 		begin := time.Now()
 		if err := do(ReplicaWrites); err != nil || time.Since(begin) > 0 {
-			t.Errorf("a replica's work took %v: %v", time.Since(begin), err)
+			t.Errorf("the replica call took %v with error %v, want success at once", time.Since(begin), err)
 		}
 		close(hold)
 		waiting.Wait()
 		time.Sleep(defaultStall) // idle sessions hold nothing
 		if !memory.Coordinator.TryAcquire(1<<19) || !memory.Replica.TryAcquire(1<<19) {
-			t.Error("not all was given back")
+			t.Error("idle sessions have not released all their memory")
 		}
 	})
 }
 
-// A session that is never idle keeps no memory that others wait for.
-func TestBusySessionGivesBack(t *testing.T) {
+func TestBusySessionReleasesMemoryThatOthersNeed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPipes()
@@ -167,14 +161,14 @@ func TestBusySessionGivesBack(t *testing.T) {
 		working.Go(func() {
 			for ctx.Err() == nil {
 				if err := busy.Do(within(t, time.Second), callOf(Writes, put("k", "v"))); err != nil {
-					t.Error(err)
+					t.Errorf("Do on the busy session = %v, want nil", err)
 				}
 				time.Sleep(10 * time.Millisecond)
 			}
 		})
 		time.Sleep(2 * defaultStall)
 		if err := other.Do(within(t, time.Second), callOf(Writes, put("l", large))); err != nil {
-			t.Errorf("beside a busy session: %v", err)
+			t.Errorf("a large Do beside a busy session = %v, want nil", err)
 		}
 		stop()
 		working.Wait()

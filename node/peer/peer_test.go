@@ -22,8 +22,7 @@ func TestMain(m *testing.M) {
 // testPatience is how long a test on the real clock waits for something that must happen.
 const testPatience = 5 * time.Minute
 
-// fakeNode is a Handler over a map. A function that is set takes the place of
-// what it would do.
+// fakeNode is a Handler over a map. A function that is set overrides the default behavior.
 type fakeNode struct {
 	serve func(ctx context.Context, call *Call)
 	scan  func(ctx context.Context, req ScanRequest) (ScanPage, error)
@@ -44,8 +43,7 @@ func (n *fakeNode) Serve(ctx context.Context, call *Call) {
 	}
 }
 
-// apply performs op; the version of every entry is that of an echo: the length
-// of its value.
+// apply performs op. Every entry has the same version.
 func (n *fakeNode) apply(op *kv.Op) kv.Result {
 	old, existed := n.data[string(op.Key)]
 	switch {
@@ -146,15 +144,14 @@ func jsonless(fn func(ctx context.Context, in []byte) (any, error)) AnswerFunc {
 	return func(ctx context.Context, in json.RawMessage) (any, error) { return fn(ctx, in) }
 }
 
-// waitFor returns once cond holds, and fails the test where it does not within
-// a minute.
+// waitFor waits until cond holds, and fails the test after a minute.
 func waitFor(t testing.TB, cond func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for end := time.Now().Add(time.Minute); !cond(); <-tick.C {
 		if time.Now().After(end) {
-			t.Fatal("it does not come about within a minute")
+			t.Fatal("the condition did not hold within a minute")
 		}
 	}
 }

@@ -14,12 +14,12 @@ import (
 	"testing"
 )
 
-// overheard is what one who passes everything on between two nodes learns.
+// overheard holds the handshake headers that a proxy between two nodes sees.
 type overheard struct {
 	hello, answer, proof http.Header
 }
 
-// overhear returns what is said when a node called client asks the node called server.
+// overhear records a handshake between the nodes called client and server.
 func overhear(t *testing.T, addr string) (o overheard) {
 	t.Helper()
 	between := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr})
@@ -38,7 +38,7 @@ func overhear(t *testing.T, addr string) (o overheard) {
 	defer l.Close()
 	c := dialled(t, ClientConfig{Self: knowing("client", "s3cret")}, l.Listener.Addr().String())
 	if err := c.Ask(within(t, testPatience), "question", nil, nil); err != nil || o.proof.Get(headerProof) == "" {
-		t.Fatalf("nothing was overheard: %v", err)
+		t.Fatalf("Ask through the proxy = %v, want success and a recorded proof", err)
 	}
 	return o
 }
@@ -52,9 +52,8 @@ func knowing(name, secret string) Identity {
 
 var anything = map[string]AnswerFunc{"question": jsonless(func(context.Context, []byte) (any, error) { return nil, nil })}
 
-// Who listens where a node was is told nothing but a challenge, and cannot answer it, also
-// with what others have said.
-func TestListenerInPlaceOfANode(t *testing.T) {
+// Replaying or relaying the proofs of real nodes does not help it.
+func TestImpostorServerSeesOnlyAChallengeAndIsRefused(t *testing.T) {
 	t.Parallel()
 	addr := serve(t, ServerConfig{Self: knowing("server", "s3cret")}, &fakeNode{}, anything)
 	other := serve(t, ServerConfig{Self: knowing("other", "s3cret")}, &fakeNode{}, anything)
@@ -93,33 +92,32 @@ func TestListenerInPlaceOfANode(t *testing.T) {
 			t.Parallel()
 			trap := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if said, _ := httputil.DumpRequest(r, true); !onlyChallenge.Match(said) {
-					t.Errorf("it has heard\n%s", said)
+					t.Errorf("the impostor received more than a challenge:\n%s", said)
 				}
 				answer(w.Header(), r)
-				w.Header().Set(headerFrom, "server") // it lies
+				w.Header().Set(headerFrom, "server") // a false name
 				w.WriteHeader(http.StatusNoContent)
 			}))
 			defer trap.Close()
 			self := ClientConfig{Self: knowing("client", "s3cret")}
-			self.Self.Secrets = secrets("s3cret", "") // it would serve who has none
+			self.Self.Secrets = secrets("s3cret", "") // The node would serve callers without a secret.
 			for how, contact := range contacts {
 				c := dialled(t, self, trap.Listener.Addr().String())
 				if err := contact(within(t, testPatience), c); !errors.Is(err, ErrForeign) {
-					t.Errorf("%s: %v", how, err)
+					t.Errorf("%s = %v, want ErrForeign", how, err)
 				}
 			}
 			if _, _, _, err := Identify(within(t, testPatience), self, trap.Listener.Addr().String()); !errors.Is(err, ErrForeign) {
-				t.Errorf("identify: %v", err)
+				t.Errorf("Identify = %v, want ErrForeign", err)
 			}
 		})
 	}
 }
 
-// onlyChallenge is all that a client says to who has not proved himself.
+// onlyChallenge matches all that a client may send to an unauthenticated server.
 var onlyChallenge = regexp.MustCompile(`^GET /v1/hello HTTP/1\.1\r\nHost: [0-9.:]+\r\nThunderdb-Challenge: [A-Z2-7]{26}\r\nUser-Agent: Go-http-client/1\.1\r\n\r\n$`)
 
-// Who has heard other nodes, but does not know their secret, is served nothing.
-func TestProofsAreOfNoUseToOthers(t *testing.T) {
+func TestServerRefusesReplayedLateAndMissingProofs(t *testing.T) {
 	t.Parallel()
 	addr := serve(t, ServerConfig{Self: knowing("server", "s3cret")}, &fakeNode{}, anything)
 	old := overhear(t, addr)
@@ -163,19 +161,18 @@ func TestProofsAreOfNoUseToOthers(t *testing.T) {
 				h := old.proof.Clone()
 				h.Set(headerProof, p)
 				if resp := ask(http.MethodGet, pathProof, h); (resp.StatusCode == http.StatusNoContent) != tc.served {
-					t.Errorf("the proof is answered by %s", resp.Status)
+					t.Errorf("the proof got status %s; want it accepted: %t", resp.Status, tc.served)
 				}
 			}
 			if resp := ask(http.MethodPost, pathAsk+"question", old.proof.Clone()); (resp.StatusCode == http.StatusOK) != tc.served {
-				t.Errorf("a question is answered by %s", resp.Status)
+				t.Errorf("the question got status %s; want it served: %t", resp.Status, tc.served)
 			}
 		})
 	}
 }
 
-// With TLS, who sits between two nodes cannot pass on their proofs, even if the client takes
-// any certificate.
-func TestRelayByTLS(t *testing.T) {
+// This holds even if the client accepts any certificate.
+func TestProofsCannotBeRelayedBetweenTLSConnections(t *testing.T) {
 	t.Parallel()
 	web := httptest.NewTLSServer(http.NotFoundHandler()) // for its certificate
 	defer web.Close()
@@ -205,7 +202,7 @@ func TestRelayByTLS(t *testing.T) {
 	for addr, want := range map[string]error{l.Addr().String(): nil, relay.Addr().String(): ErrForeign} {
 		c := dialled(t, ClientConfig{Self: knowing("client", "s3cret"), Dial: dial}, addr)
 		if err := c.Ask(within(t, testPatience), "question", nil, nil); !errors.Is(err, want) {
-			t.Errorf("got %v, want %v", err, want)
+			t.Errorf("Ask = %v, want %v", err, want)
 		}
 	}
 }

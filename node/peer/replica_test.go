@@ -9,8 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A coordinator has others to ask: what it asks of a replica that is behind
-// fails at once, and nothing of it is sent.
+// A coordinator has other replicas to ask, so a call to an overloaded one fails at once and is not sent.
 func TestFullReplicaLanesRefuseAtOnce(t *testing.T) {
 	t.Parallel()
 	for _, lane := range []Lane{ReplicaReads, ReplicaWrites} {
@@ -28,29 +27,29 @@ func TestFullReplicaLanesRefuseAtOnce(t *testing.T) {
 		waitFor(t, func() bool { return c.waiting(lane) > 2*1000 })
 		err := c.Do(context.Background(), callOf(lane, put("out", string(make([]byte, 1000)))))
 		if !errors.Is(err, ErrOverloaded) || !errors.Is(err, ErrNotSent) || errors.Is(err, ErrUnavailable) {
-			t.Errorf("lane %d: a call without room: %v", lane, err)
+			t.Errorf("lane %d: Do on a full queue = %v, want only ErrOverloaded and ErrNotSent", lane, err)
 		}
 		close(release)
 		for range 2 {
 			if err := <-done; err != nil {
-				t.Errorf("lane %d: a call that there was room for: %v", lane, err)
+				t.Errorf("lane %d: Do of an admitted call = %v, want nil", lane, err)
 			}
 		}
 		begin() // there is room again
 		if err := <-done; err != nil {
-			t.Errorf("lane %d: a call afterwards: %v", lane, err)
+			t.Errorf("lane %d: Do after the queue has emptied = %v, want nil", lane, err)
 		}
 		close(serving)
 		for key := range serving {
 			if key != "in" {
-				t.Errorf("lane %d: %q is sent", lane, key)
+				t.Errorf("lane %d: the refused key %q was sent", lane, key)
 			}
 		}
 	}
 }
 
-// What may have values is served in small steps, for they are held in memory.
-func TestHowMuchIsServedAtOnce(t *testing.T) {
+// The values of a batch are held in memory.
+func TestOperationsThatReturnValuesAreServedInSmallBatches(t *testing.T) {
 	t.Parallel()
 	const ops = 3 * readsAtOnce
 	for _, tc := range []struct {
@@ -85,7 +84,7 @@ func TestHowMuchIsServedAtOnce(t *testing.T) {
 	}
 }
 
-// What a replica is to keep costs nothing but the frame that it came in.
+// Replicated entries need no memory beyond the frame that carries them.
 func TestAppliesAreDecodedInPlace(t *testing.T) {
 	ops := make([]kv.Op, 200)
 	for i := range ops {
@@ -98,10 +97,10 @@ func TestAppliesAreDecodedInPlace(t *testing.T) {
 	var req request
 	allocs := testing.AllocsPerRun(100, func() {
 		if err := decodeRequest(body, &req); err != nil {
-			t.Error(err)
+			t.Errorf("decodeRequest = %v, want nil", err)
 		}
 	})
 	if allocs > 2 { // the content type, once
-		t.Errorf("%v allocations for %d operations", allocs, len(ops))
+		t.Errorf("decodeRequest made %v allocations for %d operations, want at most 2", allocs, len(ops))
 	}
 }

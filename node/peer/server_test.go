@@ -21,7 +21,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-func TestAsk(t *testing.T) {
+func TestAskCarriesJSONErrorsAndTheDeadline(t *testing.T) {
 	t.Parallel()
 	type document struct {
 		N    int
@@ -48,28 +48,28 @@ func TestAsk(t *testing.T) {
 	var got document
 	large := strings.Repeat("x", 1<<20)
 	if err := c.Ask(ctx, "double", document{21, large}, &got); err != nil || got.N != 42 || got.Text != large+large {
-		t.Errorf("double: %d, %d bytes, %v", got.N, len(got.Text), err)
+		t.Errorf("Ask(double) = %d, %d bytes, %v; want 42 and the text twice", got.N, len(got.Text), err)
 	}
 	var one int
 	if err := c.Ask(ctx, "odd name/%", nil, &one); err != nil || one != 1 {
-		t.Errorf("odd name: %d, %v", one, err)
+		t.Errorf("Ask with a name that needs escaping = %d, %v; want 1", one, err)
 	}
 	if err := c.Ask(ctx, "full", nil, &got); !errors.Is(err, kv.ErrFull) || !strings.Contains(err.Error(), "n3") {
-		t.Errorf("an error of the answer: %v", err)
+		t.Errorf("Ask(full) = %v, want ErrFull that names n3", err)
 	}
 	var minutes float64
 	if err := c.Ask(ctx, "deadline", nil, &minutes); err != nil || minutes < 59 || minutes > 61 {
-		t.Errorf("%v minutes left of 60, %v", minutes, err)
+		t.Errorf("Ask(deadline) = %v minutes, %v; want about 60", minutes, err)
 	}
 	for _, question := range []string{"unheard-of", "unspeakable"} {
 		if err := c.Ask(ctx, question, nil, &got); err == nil || errors.Is(err, ErrUnavailable) {
-			t.Errorf("%s: %v", question, err)
+			t.Errorf("Ask(%s) = %v, want an error other than ErrUnavailable", question, err)
 		}
 	}
 }
 
-// A page whose own name leads to the node learns nothing, nor gets anything done.
-func TestUnknownHost(t *testing.T) {
+// A web page whose domain resolves to the node (DNS rebinding) must not learn or change anything.
+func TestRequestWithAnUnknownHostHeaderIsRefused(t *testing.T) {
 	t.Parallel()
 	asked := jsonless(func(context.Context, []byte) (any, error) { t.Error("a question is answered"); return nil, nil })
 	addr := serve(t, ServerConfig{KnownHost: func(host string) bool { return host != "evil.example" }}, &fakeNode{}, map[string]AnswerFunc{"question": asked})
@@ -89,11 +89,11 @@ func TestUnknownHost(t *testing.T) {
 		}
 		defer resp.Body.Close()
 		if resp.StatusCode != http.StatusMisdirectedRequest || resp.Header.Get(headerFrom) != "" {
-			t.Errorf("%s: %s %v", path, resp.Status, resp.Header)
+			t.Errorf("%s returned %s with headers %v, want 421 without the node's name", path, resp.Status, resp.Header)
 		}
 	}
 	if _, _, _, err := Identify(within(t, time.Minute), ClientConfig{Self: named("client")}, addr); err != nil {
-		t.Errorf("a node asks by address: %v", err)
+		t.Errorf("Identify by IP address = %v, want nil", err)
 	}
 }
 
@@ -107,21 +107,21 @@ func TestAskEndsByItsDeadline(t *testing.T) {
 		c := dialled(t, ClientConfig{Dial: p.dial}, "server:1")
 		begin := time.Now()
 		if err := c.Ask(within(t, time.Minute), "wait", nil, nil); !errors.Is(err, context.DeadlineExceeded) || time.Since(begin) != time.Minute {
-			t.Errorf("after %v: %v", time.Since(begin), err)
+			t.Errorf("after %v, Ask = %v; want DeadlineExceeded after a minute", time.Since(begin), err)
 		}
 		begin = time.Now()
 		if err := c.Ask(context.Background(), "wait", nil, nil); !errors.Is(err, context.DeadlineExceeded) || time.Since(begin) != defaultTimeout {
-			t.Errorf("without a deadline, after %v: %v", time.Since(begin), err)
+			t.Errorf("after %v, Ask without a deadline = %v; want DeadlineExceeded after %v", time.Since(begin), err, defaultTimeout)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
 		if err := c.Ask(ctx, "wait", nil, nil); !errors.Is(err, context.Canceled) || errors.Is(err, ErrUnavailable) {
-			t.Errorf("canceled: %v", err)
+			t.Errorf("canceled Ask = %v, want context.Canceled without ErrUnavailable", err)
 		}
 	})
 }
 
-func TestScan(t *testing.T) {
+func TestScanCarriesTheRequestThePageAndErrors(t *testing.T) {
 	t.Parallel()
 	want := ScanRequest{Partition: 3, From: []byte{0, 0xff}, Until: 9, Prefix: []byte("p"), Values: true, Limit: 7, Bytes: 8}
 	page := samplePage()
@@ -134,20 +134,18 @@ func TestScan(t *testing.T) {
 	c := dialled(t, ClientConfig{}, addr)
 	answer, err := c.Scan(within(t, testPatience), want)
 	if err != nil || !reflect.DeepEqual(answer, page) {
-		t.Errorf("page %+v, %v", answer, err)
+		t.Errorf("Scan = %+v, %v; want %+v", answer, err, page)
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("request %+v, want %+v", got, want)
 	}
 	fault = fmt.Errorf("scan: %w", kv.ErrFull)
 	if _, err := c.Scan(within(t, testPatience), want); !errors.Is(err, kv.ErrFull) {
-		t.Errorf("an error of the store: %v", err)
+		t.Errorf("Scan of a failing store = %v, want ErrFull", err)
 	}
 }
 
-// What is in flight when a server is told to end is answered; what takes
-// longer than the drain time is canceled, and ends with the connection.
-func TestDrain(t *testing.T) {
+func TestShutdownWaitsForRunningCallsUpToTheDrainTime(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name string
@@ -196,14 +194,13 @@ func TestDrain(t *testing.T) {
 					<-ended
 				}
 				if err := c.Do(ctx, callOf(Reads, get("k"))); !errors.Is(err, ErrUnavailable) {
-					t.Errorf("a call afterwards: %v", err)
+					t.Errorf("Do after the shutdown = %v, want ErrUnavailable", err)
 				}
 			})
 		})
 	}
 }
 
-// A listener that fails ends Serve with its error.
 func TestServeReportsAFailingListener(t *testing.T) {
 	t.Parallel()
 	l := listen(t, "127.0.0.1:0")
@@ -213,7 +210,6 @@ func TestServeReportsAFailingListener(t *testing.T) {
 	}
 }
 
-// Garbage is answered or hung up on, and does not fill the log.
 func TestGarbageDoesNotFillTheLog(t *testing.T) {
 	t.Parallel()
 	var log bytes.Buffer // guarded by the logger, until the server has ended
@@ -240,6 +236,6 @@ func TestGarbageDoesNotFillTheLog(t *testing.T) {
 	}
 	stop()
 	if lines := bytes.Count(log.Bytes(), []byte("\n")); lines > 10 {
-		t.Errorf("it has logged %d lines:\n%.2000s", lines, &log)
+		t.Errorf("the server logged %d lines, want at most 10:\n%.2000s", lines, &log)
 	}
 }

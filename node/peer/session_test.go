@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-func TestMerge(t *testing.T) {
+func TestMergeBatchesCompatibleAdjacentCallsUpToTheLimit(t *testing.T) {
 	t.Parallel()
 	const s = time.Second
 	for _, tc := range []struct {
@@ -49,7 +49,7 @@ func TestMerge(t *testing.T) {
 			got = append(got, c)
 		}
 		if !reflect.DeepEqual(got, tc.want) {
-			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
+			t.Errorf("%s: merge = %v, want %v", tc.name, got, tc.want)
 		}
 	}
 }
@@ -73,8 +73,7 @@ func requestFrame(left time.Duration, key string) []byte {
 	return frame
 }
 
-// A peer that takes nothing of its replies is given up.
-func TestServerGivesUpASlowReader(t *testing.T) {
+func TestServerDisconnectsAPeerThatStopsReading(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPipes()
@@ -86,7 +85,7 @@ func TestServerGivesUpASlowReader(t *testing.T) {
 		}
 		time.Sleep(2 * defaultStall)
 		if n, err := io.Copy(io.Discard, conn); err != nil || n >= 1<<20 {
-			t.Errorf("%d bytes of the reply still come: %v", n, err)
+			t.Errorf("read %d bytes of the reply with error %v, want a close before 1 MiB", n, err)
 		}
 	})
 }
@@ -97,7 +96,7 @@ func TestLateCallsAreNotServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPipes()
 		t.Cleanup(serveOn(t, p, ServerConfig{}, &fakeNode{serve: func(context.Context, *Call) {
-			t.Error("it is served")
+			t.Error("the expired call was served")
 		}}, nil))
 		s := rawStream(t, p, Writes)
 		if _, err := s.conn.Write(requestFrame(0, "k")); err != nil {
@@ -108,7 +107,7 @@ func TestLateCallsAreNotServed(t *testing.T) {
 			err = decodeReply(body, &s.rep)
 		}
 		if err != nil || len(s.rep.results) != 1 || !errors.Is(s.rep.results[0].Err, ErrNotSent) {
-			t.Errorf("the answer is %+v, %v", s.rep, err)
+			t.Errorf("the reply is %+v, %v; want one result with ErrNotSent", s.rep, err)
 		}
 	})
 }

@@ -8,9 +8,7 @@ import (
 	"time"
 )
 
-// Silent counts from what was asked, or from what came last, while something is
-// asked.
-func TestSilent(t *testing.T) {
+func TestSilentCountsFromThePendingCallOrTheLastHeartbeat(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		beat, answer, over := make(chan struct{}), make(chan struct{}), make(chan struct{})
@@ -38,7 +36,7 @@ func TestSilent(t *testing.T) {
 			t.Helper()
 			synctest.Wait()
 			if got := c.Silent(time.Now()); got != want {
-				t.Errorf("%s it is silent for %v, want %v", when, got, want)
+				t.Errorf("%s, Silent = %v, want %v", when, got, want)
 			}
 		}
 		is("at first", 0)
@@ -65,14 +63,13 @@ func TestSilent(t *testing.T) {
 		time.Sleep(defaultStall - 1)
 		is("just before it is given up", defaultStall-1)
 		if err := <-done; err == nil {
-			t.Error("a call that was not answered is done")
+			t.Error("Do succeeded without a reply, want an error")
 		}
 		is("when it was given up", 0)
 	})
 }
 
-// A peer that cannot be reached is silent while it is tried.
-func TestSilentWhileConnecting(t *testing.T) {
+func TestPeerCountsAsSilentWhileADialHangs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPipes()
@@ -84,31 +81,30 @@ func TestSilentWhileConnecting(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if got := c.Silent(time.Now()); got != time.Second {
-			t.Errorf("silent for %v after a second", got)
+			t.Errorf("Silent = %v, want 1s", got)
 		}
 		<-done
 		if got := c.Silent(time.Now()); got != 0 {
-			t.Errorf("silent for %v where nothing is asked", got)
+			t.Errorf("Silent = %v without pending calls, want 0", got)
 		}
 	})
 }
 
-// What a caller asked in vain and left alone is still not answered.
-func TestSilentAfterTheCallerLeft(t *testing.T) {
+func TestPeerStaysSilentAfterTheCallerGivesUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := fakePeer(t, func(_ net.Conn, r *bufio.Reader) { readFrame(r, nil, defaultMaxFrame); r.ReadByte() })
 		c := dialled(t, ClientConfig{Dial: p.dial}, "server:1")
 		if err := c.Do(within(t, time.Second), callOf(ReplicaWrites, put("k", "v"))); err == nil {
-			t.Fatal("a call that was not answered is done")
+			t.Fatal("Do succeeded without a reply, want an error")
 		}
 		if got := c.Silent(time.Now()); got != time.Second {
-			t.Errorf("silent for %v after a second", got)
+			t.Errorf("Silent = %v, want 1s", got)
 		}
 		time.Sleep(defaultStall)
 		synctest.Wait()
 		if got := c.Silent(time.Now()); got != 0 {
-			t.Errorf("silent for %v where nothing is asked", got)
+			t.Errorf("Silent = %v without pending calls, want 0", got)
 		}
 	})
 }

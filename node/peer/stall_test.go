@@ -17,8 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// These tests run on a clock of their own, over pipes, so that their times
-// are exact.
+// These tests use a fake clock and a simulated network, so that their times are exact.
 
 // fakePeer accepts streams as the node called server would, and hands each to
 // play, with what follows the handshake. It ends with the test.
@@ -70,7 +69,7 @@ func TestPeerThatNeverAnswersCostsTheStallTime(t *testing.T) {
 		for range 5 {
 			group.Go(func() {
 				if err := c.Do(ctx, callOf(Reads, get("k"))); !errors.Is(err, ErrUnavailable) {
-					t.Errorf("got %v", err)
+					t.Errorf("Do = %v, want ErrUnavailable", err)
 				}
 			})
 		}
@@ -80,20 +79,20 @@ func TestPeerThatNeverAnswersCostsTheStallTime(t *testing.T) {
 		}
 		begin = time.Now()
 		if err := c.Do(ctx, callOf(Reads, get("k"))); !errors.Is(err, ErrUnavailable) {
-			t.Errorf("a call right after: %v", err)
+			t.Errorf("Do right after the stall = %v, want ErrUnavailable", err)
 		}
 		if took := time.Since(begin); took != 0 {
-			t.Errorf("a call right after ends after %v", took)
+			t.Errorf("Do right after the stall took %v, want 0", took)
 		}
-		// One call tries it again; others fail at once until there is an answer.
+		// One call probes the peer again. Others fail at once until it answers.
 		time.Sleep(minBackoff)
 		group.Go(func() { c.Do(ctx, callOf(Reads, get("k"))) })
 		time.Sleep(time.Second)
 		if err := c.Do(ctx, callOf(Reads, get("k"))); !errors.Is(err, ErrUnavailable) {
-			t.Errorf("a call beside the one that tries: %v", err)
+			t.Errorf("Do during the probing call = %v, want ErrUnavailable", err)
 		}
 		if took := time.Since(begin); took != minBackoff+time.Second {
-			t.Errorf("a call beside the one that tries waits %v", took)
+			t.Errorf("Do during the probing call returned %v after the stall, want %v", took, minBackoff+time.Second)
 		}
 		group.Wait()
 	})
@@ -139,10 +138,10 @@ func TestCallEndsByItsDeadlineWhateverThePeerDoes(t *testing.T) {
 					begin := time.Now()
 					err := c.Do(ctx, callOf(Writes, put("k", strings.Repeat("v", size))))
 					if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, ErrUnavailable) {
-						t.Errorf("%d bytes: %v", size, err)
+						t.Errorf("Do of %d bytes = %v, want DeadlineExceeded or ErrUnavailable", size, err)
 					}
 					if took := time.Since(begin); took != limit {
-						t.Errorf("%d bytes: ends after %v, want %v", size, took, limit)
+						t.Errorf("Do of %d bytes took %v, want %v", size, took, limit)
 					}
 				})
 			})
@@ -150,9 +149,7 @@ func TestCallEndsByItsDeadlineWhateverThePeerDoes(t *testing.T) {
 	}
 }
 
-// A peer that is at work for longer than the stall time is not taken for one
-// that has stalled.
-func TestSlowServiceIsNoStall(t *testing.T) {
+func TestSlowPeerIsNotMistakenForAStalledOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPipes()
@@ -165,22 +162,22 @@ func TestSlowServiceIsNoStall(t *testing.T) {
 		for range 3 {
 			group.Go(func() {
 				if err := c.Do(ctx, callOf(Reads, get("k"))); err != nil {
-					t.Errorf("got %v", err)
+					t.Errorf("Do = %v, want nil", err)
 				}
 			})
 		}
 		group.Wait()
-		time.Sleep(time.Hour) // an idle connection is given up, and nobody notices
+		time.Sleep(time.Hour) // The idle connection is closed, which callers do not notice.
 		if err := c.Do(within(t, time.Minute), callOf(Reads, get("k"))); err != nil {
-			t.Errorf("after an hour: %v", err)
+			t.Errorf("Do after an idle hour = %v, want nil", err)
 		}
 		if n := p.dials.Load(); n != 2 {
-			t.Errorf("%d connections", n)
+			t.Errorf("the client dialed %d times, want 2", n)
 		}
 	})
 }
 
-// Neither end of an idle stream holds on to what its last frames took.
+// Both ends of an idle stream release the buffers of their last frames.
 func TestIdleStreamsTakeLittleMemory(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -199,26 +196,24 @@ func TestIdleStreamsTakeLittleMemory(t *testing.T) {
 		c.lanes.all()[Writes].mu.Lock()
 		s := c.lanes.all()[Writes].stream
 		if n := cap(s.in) + cap(s.frame.out) + cap(s.rep.results); n > 100 {
-			t.Errorf("the client holds %d bytes", n)
+			t.Errorf("the client holds %d bytes, want at most 100", n)
 		}
 		c.lanes.all()[Writes].mu.Unlock()
 		for end := range server.sessions {
 			end.mu.Lock()
 			if n := cap(end.in) + cap(end.out) + cap(end.req.ops); n > 100 {
-				t.Errorf("the server holds %d bytes", n)
+				t.Errorf("the server holds %d bytes, want at most 100", n)
 			}
 			end.mu.Unlock()
 		}
 		cancel()
 		if err := <-served; err != nil {
-			t.Error(err)
+			t.Errorf("Serve = %v, want nil", err)
 		}
 	})
 }
 
-// A handler that overruns its deadline holds up the calls behind it no longer
-// than the deadline and some grace.
-func TestOverrunIsCutShort(t *testing.T) {
+func TestOverrunningHandlerBlocksItsLaneOnlyForAGracePeriod(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPipes()
@@ -231,17 +226,17 @@ func TestOverrunIsCutShort(t *testing.T) {
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := c.Do(short, callOf(Reads, get("slow"))); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("the slow call: %v", err)
+			t.Errorf("the slow Do = %v, want DeadlineExceeded", err)
 		}
 		time.Sleep(answerGrace + maxBackoff)
 		if err := c.Do(within(t, time.Second), callOf(Reads, get("k"))); err != nil {
-			t.Errorf("the next call: %v", err)
+			t.Errorf("the next Do = %v, want nil", err)
 		}
 		time.Sleep(time.Hour)
 	})
 }
 
-func TestHandshakeIsBounded(t *testing.T) {
+func TestUnansweredHandshakeTimesOut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPipes()
@@ -249,23 +244,21 @@ func TestHandshakeIsBounded(t *testing.T) {
 		go func() {
 			conn, err := p.Accept()
 			if err == nil {
-				io.Copy(io.Discard, conn) // takes the request, and says nothing
+				io.Copy(io.Discard, conn) // reads the request, and never replies
 			}
 		}()
 		c := dialled(t, ClientConfig{Dial: p.dial}, "server:1")
 		begin := time.Now()
 		if err := c.Do(within(t, time.Minute), callOf(Reads, get("k"))); !errors.Is(err, ErrUnavailable) {
-			t.Errorf("got %v", err)
+			t.Errorf("Do = %v, want ErrUnavailable", err)
 		}
 		if took := time.Since(begin); took != defaultHandshake {
-			t.Errorf("given up after %v, want %v", took, defaultHandshake)
+			t.Errorf("Do gave up after %v, want %v", took, defaultHandshake)
 		}
 	})
 }
 
-// What a peer answers that it was not asked, or answers wrongly, ends the
-// connection, and never a call as done.
-func TestWrongRepliesAreRefused(t *testing.T) {
+func TestMalformedRepliesFailTheCall(t *testing.T) {
 	t.Parallel()
 	for name, reply := range map[string][]byte{
 		"too few results":  replyWith(true, 1),
@@ -287,16 +280,15 @@ func TestWrongRepliesAreRefused(t *testing.T) {
 				c := dialled(t, ClientConfig{Dial: p.dial}, "server:1")
 				err := c.Do(within(t, time.Minute), callOf(Reads, get("a"), get("b")))
 				if !errors.Is(err, ErrUnavailable) {
-					t.Errorf("got %v", err)
+					t.Errorf("Do = %v, want ErrUnavailable", err)
 				}
 			})
 		})
 	}
 }
 
-// A peer may answer before it has taken all of a frame. What is sent next
-// waits for the rest.
-func TestEarlyAnswer(t *testing.T) {
+// A peer may reply before it has read a whole frame. The next frame must wait until the rest is sent.
+func TestEarlyReplyDoesNotCorruptTheNextFrame(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var got request
@@ -319,11 +311,11 @@ func TestEarlyAnswer(t *testing.T) {
 			call := callOf(Writes, op)
 			call.Bulk = true // so that the small call opens the connection of the large ones
 			if err := c.Do(ctx, call); err != nil {
-				t.Fatalf("%s: %v", op.Key, err)
+				t.Fatalf("Do(%s) = %v, want nil", op.Key, err)
 			}
 		}
 		if len(got.ops) != 1 || string(got.ops[0].Key) != "next" {
-			t.Errorf("the next frame is %d operations", len(got.ops))
+			t.Errorf("the next frame has %d operations, want only the put of next", len(got.ops))
 		}
 	})
 }
@@ -348,16 +340,16 @@ func TestUnaskedRepliesEndTheConnection(t *testing.T) {
 				})
 				c := dialled(t, ClientConfig{Dial: p.dial}, "server:1")
 				if err := c.Do(within(t, time.Minute), callOf(Reads, get("a"))); err != nil {
-					t.Errorf("the call that was asked: %v", err)
+					t.Errorf("Do = %v, want nil", err)
 				}
 				synctest.Wait()
 				select {
 				case err := <-ended:
 					if !errors.Is(err, io.EOF) {
-						t.Errorf("the connection ends with %v", err)
+						t.Errorf("the peer's read = %v, want io.EOF", err)
 					}
 				default:
-					t.Error("the connection goes on")
+					t.Error("the connection is still open after an unsolicited reply")
 				}
 			})
 		})

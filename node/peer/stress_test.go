@@ -21,12 +21,12 @@ const (
 	stressLives   = 6
 )
 
-// stressValue is the value of a key: any other is a mixture of two calls.
+// stressValue returns the only valid value of a key. Any other value means that two calls were mixed up.
 func stressValue(key []byte) []byte {
 	return bytes.Repeat(key, 1+int(key[len(key)-1])*int(key[len(key)-2])%1000)
 }
 
-// stressNode keeps what it is given, and notices what nobody can have sent.
+// stressNode records the keys that are put, and any corrupt value.
 type stressNode struct {
 	calls atomic.Int64
 	wrong atomic.Value
@@ -63,7 +63,7 @@ type stressCaller struct {
 	acked []string // keys whose puts were reported as done
 }
 
-// call sends one call, and checks what comes of it.
+// call sends one call, and checks its outcome.
 func (s *stressCaller) call(ctx context.Context, t *testing.T, number int) {
 	call := &Call{Lane: Lane(s.rand.IntN(laneCount)), Ring: uint64(s.rand.IntN(2))}
 	var keys []string
@@ -87,15 +87,15 @@ func (s *stressCaller) call(ctx context.Context, t *testing.T, number int) {
 		waitFor(t, func() bool { return s.c.admits(call.Lane) })
 	}
 	if err != nil && !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrOverloaded) && ctx.Err() == nil {
-		t.Errorf("unexpected: %v", err)
+		t.Errorf("Do = %v, want nil, ErrUnavailable or ErrOverloaded", err)
 	}
 	for i := range call.Results {
 		if r := &call.Results[i]; err == nil && !errors.Is(r.Err, ErrNotSent) {
 			s.check(t, call.Lane, keys[i], r)
 		}
 	}
-	// The buffers are the caller's again: the race detector sees who uses
-	// them still, and the node what of this was sent.
+	// The caller owns the buffers again, so overwrite them. The race detector reports any remaining use, and the node
+	// notices if these bytes are sent.
 	for i := range call.Ops {
 		copy(call.Ops[i].Key, strings.Repeat("!", 99))
 		copy(call.Ops[i].Value, strings.Repeat("!", 99))
@@ -111,21 +111,19 @@ func (c *Client) admits(lane Lane) bool {
 	return l.admits(time.Now()) == nil
 }
 
-// check judges the result of an operation that was done.
+// check verifies the result of a completed operation.
 func (s *stressCaller) check(t *testing.T, lane Lane, key string, r *kv.Result) {
 	switch {
 	case r.Err != nil:
-		t.Errorf("%q: %v", key, r.Err)
+		t.Errorf("the operation on %q failed: %v", key, r.Err)
 	case lane == Writes:
 		s.acked = append(s.acked, key)
 	case string(r.Entry.Key) != key || !bytes.Equal(r.Entry.Value, stressValue([]byte(key))):
-		t.Errorf("get of %q returns %q with %d bytes", key, r.Entry.Key, len(r.Entry.Value))
+		t.Errorf("get of %q returns %q with %d bytes, want that key and its stressValue", key, r.Entry.Key, len(r.Entry.Value))
 	}
 }
 
-// Calls from many goroutines, many of them canceled, to a peer that is ended
-// and started again in between.
-func TestStress(t *testing.T) {
+func TestConcurrentCallsStayIntactThroughCancelsAndRestarts(t *testing.T) {
 	t.Parallel()
 	node := &stressNode{keys: map[string]bool{}}
 	l := listen(t, "127.0.0.1:0")
@@ -162,19 +160,19 @@ func TestStress(t *testing.T) {
 	}
 	l.Close()
 	if wrong := node.wrong.Load(); wrong != nil {
-		t.Errorf("the peer was sent what nobody put: %s", wrong)
+		t.Errorf("the peer received a corrupt value: %s", wrong)
 	}
 	sum := 0
 	for _, s := range callers {
 		sum += len(s.acked)
 		for _, key := range s.acked {
 			if !node.keys[key] {
-				t.Errorf("%q was reported as put, and never came", key)
+				t.Errorf("the put of %q was acknowledged, but never reached the peer", key)
 			}
 		}
 	}
 	if sum == 0 {
-		t.Error("no put was done")
+		t.Error("no put succeeded")
 	}
 	for lane := range Lane(laneCount) { // the last frames may have been abandoned
 		waitFor(t, func() bool { return c.waiting(lane) == 0 })

@@ -22,7 +22,7 @@ func TestAskWaitsForABusyPeer(t *testing.T) {
 		}))
 		var got int
 		if err := dialled(t, ClientConfig{Dial: p.dial}, "server:1").AskWhileResponsive(t.Context(), "slow", nil, &got); err != nil || got != 7 {
-			t.Errorf("got %d, %v", got, err)
+			t.Errorf("AskWhileResponsive = %d, %v; want 7", got, err)
 		}
 	})
 }

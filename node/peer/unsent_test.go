@@ -17,8 +17,7 @@ import (
 // hangUp is a peer that reads a frame and ends the connection.
 func hangUp(_ net.Conn, r *bufio.Reader) { readFrame(r, nil, defaultMaxFrame) }
 
-// A call says that nothing of it was sent where that is certain, and only then.
-func TestWhetherAnythingWasSent(t *testing.T) {
+func TestErrNotSentIsReportedOnlyIfNothingWasSent(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		play  func(conn net.Conn, r *bufio.Reader) // nil: nobody listens
@@ -67,15 +66,14 @@ func TestWhetherAnythingWasSent(t *testing.T) {
 				}
 				err := c.Do(ctx, callOf(ReplicaWrites, put("k", "v"), put("l", "w")))
 				if !errors.Is(err, tc.want) || errors.Is(err, ErrNotSent) == tc.sent {
-					t.Errorf("got %v, want %v, sent: %v", err, tc.want, tc.sent)
+					t.Errorf("Do = %v; want %v, with ErrNotSent: %v", err, tc.want, !tc.sent)
 				}
 			})
 		})
 	}
 }
 
-// A call that leaves the queue was not sent, and will not be.
-func TestWhatLeavesTheQueueWasNotSent(t *testing.T) {
+func TestCallThatLeavesTheQueueIsNeverSent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		seen, release := make(chan string, 9), make(chan struct{})
@@ -91,53 +89,52 @@ func TestWhatLeavesTheQueueWasNotSent(t *testing.T) {
 		go func() { done <- c.Do(within(t, time.Minute), callOf(Writes, put("first", "v"))) }()
 		<-seen
 		if err := c.Do(within(t, time.Second), callOf(Writes, put("late", "v"))); !errors.Is(err, ErrUnavailable) || !errors.Is(err, ErrNotSent) {
-			t.Errorf("at its deadline: %v", err)
+			t.Errorf("Do that expires in the queue = %v, want ErrUnavailable and ErrNotSent", err)
 		}
 		ctx, cancel := context.WithCancel(within(t, time.Minute))
 		time.AfterFunc(time.Second, cancel)
 		if err := c.Do(ctx, callOf(Writes, put("gone", "v"))); !errors.Is(err, context.Canceled) || !errors.Is(err, ErrNotSent) {
-			t.Errorf("canceled: %v", err)
+			t.Errorf("Do that is canceled in the queue = %v, want context.Canceled and ErrNotSent", err)
 		}
 		close(release)
 		if err := <-done; err != nil {
-			t.Error(err)
+			t.Errorf("the first Do = %v, want nil", err)
 		}
 		if err := c.Do(within(t, time.Minute), callOf(Writes, put("last", "v"))); err != nil {
-			t.Error(err)
+			t.Errorf("the last Do = %v, want nil", err)
 		}
 		if key := <-seen; key != "last" {
-			t.Errorf("%q is sent", key)
+			t.Errorf("the peer received %q, want last", key)
 		}
 	})
 }
 
-// A stranger is told nothing.
-func TestNothingIsSentToStrangers(t *testing.T) {
+func TestCallToTheWrongNodeIsReportedAsNotSent(t *testing.T) {
 	t.Parallel()
 	addr := serve(t, ServerConfig{Self: named("other")}, &fakeNode{}, nil)
 	err := dialled(t, ClientConfig{}, addr).Do(within(t, testPatience), callOf(Writes, put("k", "v")))
 	if !errors.Is(err, ErrForeign) || !errors.Is(err, ErrNotSent) {
-		t.Errorf("got %v", err)
+		t.Errorf("Do = %v, want ErrForeign and ErrNotSent", err)
 	}
 }
 
-// What the next node reports as not sent arrives so, but for nothing else.
+// If a peer could not forward a call, the caller sees ErrNotSent. Other errors must not turn into it.
 func TestNotSentTravelsWithItsReason(t *testing.T) {
 	t.Parallel()
 	down := &unsent{fmt.Errorf("n3: %w: connection refused", ErrUnavailable)}
 	got := travelled(fmt.Errorf("put: %w", down))
 	if !errors.Is(got, ErrUnavailable) || !errors.Is(got, ErrNotSent) || got.Error() != "put: "+down.Error() {
-		t.Errorf("%v arrives as %v", down, got)
+		t.Errorf("%v arrives as %v, want ErrUnavailable and ErrNotSent with the text intact", down, got)
 	}
 	if again := travelled(got); !errors.Is(again, ErrUnavailable) || !errors.Is(again, ErrNotSent) {
-		t.Errorf("%v arrives a second time as %v", got, again)
+		t.Errorf("%v arrives a second time as %v, want ErrUnavailable and ErrNotSent", got, again)
 	}
 	for _, why := range []error{ErrOverloaded, ErrForeign, kv.ErrNotFound} {
 		if got := travelled(&unsent{why}); !errors.Is(got, why) || errors.Is(got, ErrUnavailable) {
-			t.Errorf("%v arrives as %v", why, got)
+			t.Errorf("%v arrives as %v, want the same reason without ErrUnavailable", why, got)
 		}
 	}
 	if got := travelled(ErrUnavailable); errors.Is(got, ErrNotSent) {
-		t.Error("a peer that was unavailable arrives as one that was not asked")
+		t.Error("a plain ErrUnavailable arrives as ErrNotSent")
 	}
 }

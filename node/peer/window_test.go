@@ -254,7 +254,7 @@ func TestCallOfSeveralFramesStaysInOrder(t *testing.T) {
 		others.Go(func() { p.load(Writes) })
 		time.Sleep(5 * windowTestTrip)
 		if err := p.Do(t.Context(), callOf(Writes, ops...)); err != nil || int(next.Load()) != len(ops) {
-			t.Errorf("%d operations were served: %v", next.Load(), err)
+			t.Errorf("%d operations were served, and Do = %v; want %d, nil", next.Load(), err, len(ops))
 		}
 		others.Wait()
 	})
@@ -304,7 +304,7 @@ func TestCallBehindACancelledOneUsesTheIdleMainConnection(t *testing.T) {
 
 		began := time.Now()
 		if err := p.Do(t.Context(), callOf(Writes, put("k", ""))); err != nil || time.Since(began) > 3*windowTestTrip {
-			t.Errorf("the call took %v: %v", time.Since(began), err)
+			t.Errorf("Do took %v with error %v, want success within 3 round trips", time.Since(began), err)
 		}
 	})
 }
