@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestFunctions(t *testing.T) {
+func TestAddAndAppendComputeTheNextValueOrRefuse(t *testing.T) {
 	t.Parallel()
 	const most, least = "9223372036854775807", "-9223372036854775808"
 	for name, test := range map[string]struct {
@@ -30,15 +30,16 @@ func TestFunctions(t *testing.T) {
 		next, answer, err := test.do(old, [][]byte{[]byte(test.arg)}, 0)
 		if test.fail != "" {
 			if !errors.Is(err, ErrRefused) || err.Error() != test.fail {
-				t.Errorf("%s: %v, want %q", name, err, test.fail)
+				t.Errorf("%s: the function returned %v; want ErrRefused with the text %q", name, err, test.fail)
 			}
 			continue
 		}
 		if err != nil || string(next.Value) != test.want || string(answer) != test.answer {
-			t.Errorf("%s: %+v, %q, %v", name, next, answer, err)
+			t.Errorf("%s: the function returned %+v, %q, %v; want value %q and answer %q", name, next, answer, err, test.want, test.answer)
 		}
 		if old != nil && (string(old.Value) != test.old || next.ContentType != "text/x" || next.Expires != 7) {
-			t.Errorf("%s: %+v has become %+v", name, old, next)
+			t.Errorf("%s: the old entry is %+v and the new one %+v; want the old value unchanged, and its type and expiry inherited",
+				name, old, next)
 		}
 	}
 }

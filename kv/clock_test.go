@@ -21,8 +21,8 @@ func next(t interface{ Fatal(...any) }, c *Clock, n int) uint64 {
 	return first
 }
 
-// TestClockNeverGoesBack: whatever the wall clock does and others say, readings
-// are above all earlier ones and not below the wall clock.
+// Each timestamp exceeds all earlier ones and is not behind the wall clock, however the wall clock jumps and whatever
+// timestamps are observed.
 func TestClockNeverGoesBack(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -41,7 +41,7 @@ func TestClockNeverGoesBack(t *testing.T) {
 			"observe": func(t *rapid.T) {
 				other := stamp(wall+rapid.Int64Range(-5000, 7000).Draw(t, "ahead"), rapid.IntRange(0, 1<<16-1).Draw(t, "counter"))
 				c.Observe(other)
-				if other <= stamp(wall+maxDrift.Milliseconds(), 0) { // else it is wrong, and ignored
+				if other <= stamp(wall+maxDrift.Milliseconds(), 0) { // A timestamp further ahead is ignored.
 					highest = max(highest, other)
 				}
 			},
@@ -49,7 +49,8 @@ func TestClockNeverGoesBack(t *testing.T) {
 				n := rapid.IntRange(1, 100_000).Draw(t, "n")
 				first := next(t, c, n)
 				if first <= highest || first < stamp(wall, 0) {
-					t.Fatalf("Next(%d) = %x after %x at %x", n, first, highest, stamp(wall, 0))
+					t.Fatalf("Next(%d) = %x; want above the last timestamp %x and at least the wall clock %x",
+						n, first, highest, stamp(wall, 0))
 				}
 				highest = first + uint64(n) - 1
 			},
@@ -57,9 +58,7 @@ func TestClockNeverGoesBack(t *testing.T) {
 	})
 }
 
-// TestClockIsShared: no reading is given twice, and each goroutine sees them
-// rise.
-func TestClockIsShared(t *testing.T) {
+func TestClockGivesConcurrentCallersUniqueRisingTimestamps(t *testing.T) {
 	t.Parallel()
 	const goroutines, calls = 4, 20_000
 	c := NewClock(func() time.Time { return time.UnixMilli(1000) })
@@ -89,8 +88,7 @@ func TestClockIsShared(t *testing.T) {
 	}
 }
 
-// TestClockCarries: a counter that overflows goes on into the milliseconds.
-func TestClockCarries(t *testing.T) {
+func TestClockCounterOverflowsIntoTheMilliseconds(t *testing.T) {
 	t.Parallel()
 	c := NewClock(func() time.Time { return time.UnixMilli(1000) })
 	next(t, c, 1<<counterBits)
@@ -99,9 +97,8 @@ func TestClockCarries(t *testing.T) {
 	}
 }
 
-// TestClockBefore1970: a machine that has lost its time gives low readings, not
-// the highest there are.
-func TestClockBefore1970(t *testing.T) {
+// A machine that has lost its time must issue low timestamps, not the highest possible ones.
+func TestClockDoesNotWrapAroundBefore1970(t *testing.T) {
 	t.Parallel()
 	c := NewClock(func() time.Time { return time.UnixMilli(-5) })
 	if got := next(t, c, 1); got != 1 {
@@ -109,9 +106,8 @@ func TestClockBefore1970(t *testing.T) {
 	}
 }
 
-// TestClockCeiling: no reading passes the ceiling, and a later clock that begins
-// there is above all that were given, though the wall clock was put back.
-func TestClockCeiling(t *testing.T) {
+// A clock that restarts at the ceiling exceeds all earlier timestamps, even if the wall clock was set back.
+func TestClockStopsAtItsCeilingAndRestartsAboveIt(t *testing.T) {
 	t.Parallel()
 	wall := int64(1_700_000_000_000)
 	follow := func() time.Time { return time.UnixMilli(wall) }

@@ -19,6 +19,6 @@ func TestDeprecatedForgetterIsEmptied(t *testing.T) {
 	t.Parallel()
 	var s forgetOnly
 	if err := EmptyAll(t.Context(), &s, 8); err != nil || s.calls != 1 {
-		t.Errorf("%d calls of Forget, %v", s.calls, err)
+		t.Errorf("EmptyAll called Forget %d times and returned %v; want 1 call and nil", s.calls, err)
 	}
 }

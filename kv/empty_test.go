@@ -11,8 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 )
 
-// filled returns a store of 4 partitions with so many entries, and how many
-// those of each partition are.
+// filled returns a store with n entries in 4 partitions, and the number of entries in each partition.
 func filled(t *testing.T, n int) (store *memorykv.Store, counts [4]int) {
 	t.Helper()
 	store, err := memorykv.New(memorykv.Options{Partitions: len(counts)})
@@ -31,7 +30,7 @@ func filled(t *testing.T, n int) (store *memorykv.Store, counts [4]int) {
 	return store, counts
 }
 
-func TestEmpty(t *testing.T) {
+func TestEmptyClearsOnlyTheGivenPartitions(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		name       string
@@ -41,7 +40,7 @@ func TestEmpty(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			store, counts := filled(t, 6000) // more of each than are purged at once
+			store, counts := filled(t, 6000) // Each partition needs more than one purge batch.
 			if err := kv.Empty(t.Context(), store, test.partitions); err != nil {
 				t.Fatal(err)
 			}
@@ -59,7 +58,7 @@ func TestEmpty(t *testing.T) {
 	}
 }
 
-// writing is a store that is written to while it is purged, for a while.
+// writing overwrites a key at the start of each of the next `times` calls of Purge.
 type writing struct {
 	*memorykv.Store
 	mu    sync.Mutex // guards times
@@ -80,16 +79,14 @@ func (s *writing) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error
 	return s.Store.Purge(ctx, refs, purged)
 }
 
-// TestEmptyDuringWrites: what is written anew while it is to be purged goes in
-// another round.
-func TestEmptyDuringWrites(t *testing.T) {
+func TestEmptyAllRemovesEntriesOverwrittenDuringThePurge(t *testing.T) {
 	t.Parallel()
 	m, _ := filled(t, 10)
 	if err := kv.EmptyAll(t.Context(), &writing{Store: m, times: 20}, 4); err != nil {
 		t.Fatal(err)
 	}
 	if st := m.Stats(0); st.Entries != 0 {
-		t.Errorf("%+v is left", st)
+		t.Errorf("Stats after EmptyAll = %+v; want no entries", st)
 	}
 }
 
@@ -101,7 +98,7 @@ type failing struct {
 
 func (s failing) Purge(context.Context, []kv.Ref, []bool) error { return s.err }
 
-// forgetful is a store that cannot list its entries, and forgets them all.
+// forgetful is a store that cannot scan. It records whether Truncate was called.
 type forgetful struct {
 	kv.Store
 	forgot bool
@@ -112,39 +109,39 @@ func (s *forgetful) Truncate(context.Context) error {
 	return nil
 }
 
-func TestEmptyErrors(t *testing.T) {
+func TestEmptyReportsErrorsAndKeepsTheEntries(t *testing.T) {
 	t.Parallel()
 	m, _ := filled(t, 3000)
 	type bare struct{ kv.Store }
 	for _, err := range []error{kv.Empty(t.Context(), bare{m}, []int{0}), kv.EmptyAll(t.Context(), bare{m}, 4)} {
 		if !errors.Is(err, kv.ErrNoScan) {
-			t.Errorf("of a store that cannot list: %v", err)
+			t.Errorf("Empty or EmptyAll of a store that cannot scan = %v; want ErrNoScan", err)
 		}
 	}
 	if err := kv.EmptyAll(t.Context(), failing{m, kv.ErrUnavailable}, 4); !errors.Is(err, kv.ErrUnavailable) {
-		t.Errorf("of a store that cannot purge: %v", err)
+		t.Errorf("EmptyAll of a store that cannot purge = %v; want ErrUnavailable", err)
 	}
 	if err := kv.Empty(t.Context(), m, []int{4}); err == nil {
-		t.Error("a partition that is none is emptied")
+		t.Error("Empty of a partition that does not exist succeeded; want an error")
 	}
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := kv.EmptyAll(cancelled, m, 4); !errors.Is(err, context.Canceled) {
-		t.Errorf("with a context that has ended: %v", err)
+		t.Errorf("EmptyAll with a cancelled context = %v; want context.Canceled", err)
 	}
 	if st := m.Stats(0); st.Entries != 3000 {
-		t.Errorf("%+v is left, though nothing was purged", st)
+		t.Errorf("Stats after the failed calls = %+v; want all 3000 entries", st)
 	}
 }
 
-func TestEmptyAllForgets(t *testing.T) {
+func TestEmptyAllTruncatesAStoreThatCannotScan(t *testing.T) {
 	t.Parallel()
 	m, _ := filled(t, 10)
 	store := &forgetful{Store: m}
 	if err := kv.EmptyAll(t.Context(), store, 4); err != nil || !store.forgot {
-		t.Errorf("EmptyAll: %v, and it forgot: %v", err, store.forgot)
+		t.Errorf("EmptyAll = %v, truncated = %v; want nil, true", err, store.forgot)
 	}
 	if err := kv.Empty(t.Context(), store, []int{0, 1, 2, 3}); !errors.Is(err, kv.ErrNoScan) {
-		t.Errorf("Empty of partitions that it cannot list: %v", err)
+		t.Errorf("Empty of a store that cannot scan = %v; want ErrNoScan", err)
 	}
 }

@@ -22,7 +22,7 @@ func drawEncodable(t *rapid.T, name string) Entry {
 	return e
 }
 
-func TestEntryEncoding(t *testing.T) {
+func TestEntryRoundTripsAndATruncatedHeaderIsCorrupt(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		e := drawEncodable(t, "version")
@@ -30,7 +30,7 @@ func TestEntryEncoding(t *testing.T) {
 		got, err := ParseEntry(data)
 		if err != nil || got.Key != nil || !bytes.Equal(got.Value, e.Value) || got.Version != e.Version ||
 			got.Deleted != e.Deleted || got.Expires != e.Expires || got.ContentType != e.ContentType {
-			t.Fatalf("ParseEntry of %+v = %+v, %v", e, got, err)
+			t.Fatalf("ParseEntry of %+v = %+v, %v; want the same entry", e, got, err)
 		}
 		for n := range len(data) - len(e.Value) {
 			if _, err := ParseEntry(data[:n]); !errors.Is(err, ErrCorrupt) {
@@ -40,10 +40,9 @@ func TestEntryEncoding(t *testing.T) {
 	})
 }
 
-// TestRankDecides: the first RankSize bytes, compared as numbers and by the
-// highest bit of the last, where it is set in the lower one, say what Supersedes
-// says.
-func TestRankDecides(t *testing.T) {
+// The rank is the first RankSize bytes. Only the highest bit of its last byte counts, and the entry that has this bit
+// set ranks lower.
+func TestEncodedRankOrdersEntriesLikeSupersedes(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := drawEncodable(t, "a"), drawEncodable(t, "b")
@@ -54,12 +53,12 @@ func TestRankDecides(t *testing.T) {
 		ra[RankSize-1] = ^ra[RankSize-1] & 0x80
 		rb[RankSize-1] = ^rb[RankSize-1] & 0x80
 		if got := bytes.Compare(ra, rb) > 0; got != a.Supersedes(&b) {
-			t.Fatalf("%x above %x: %v; %+v supersedes %+v: %v", ra, rb, got, a, b, !got)
+			t.Fatalf("rank %x > %x is %v, but %+v.Supersedes(%+v) = %v; want them to agree", ra, rb, got, a, b, !got)
 		}
 	})
 }
 
-// TestEncodingIsFixed: entries are on disks, so their bytes may not change.
+// Entries are stored on disk, so their encoding must not change.
 func TestEncodingIsFixed(t *testing.T) {
 	t.Parallel()
 	e := Entry{Version: Version{Time: 0x0102, Node: 0x0304}, Expires: 5, Deleted: true, ContentType: "a/b", Value: []byte("v")}
@@ -80,10 +79,10 @@ func FuzzParseEntry(f *testing.F) {
 		if err != nil {
 			return
 		}
-		// A length may be written longer than it need be, and an expiry of 0.
+		// The bytes may differ, because the input may have an overlong length or an explicit expiry of 0.
 		again, err := ParseEntry(AppendEntry(nil, &e))
 		if err != nil || !bytes.Equal(again.Value, e.Value) || again.Version != e.Version || again.Expires != e.Expires {
-			t.Fatalf("%+v becomes %+v, %v", e, again, err)
+			t.Fatalf("ParseEntry(AppendEntry(%+v)) = %+v, %v; want the same entry", e, again, err)
 		}
 	})
 }

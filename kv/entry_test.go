@@ -6,8 +6,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestPartitionIsFixed: nodes and their disks agree on these numbers, so they
-// may never change. They are published xxhash64 values.
+// Nodes and their disks rely on these numbers, so they must never change. They are published xxhash64 values.
 func TestPartitionIsFixed(t *testing.T) {
 	t.Parallel()
 	for key, hash := range map[string]uint64{
@@ -23,9 +22,8 @@ func TestPartitionIsFixed(t *testing.T) {
 	}
 }
 
-// TestSupersedes: of two different entries of a key exactly one supersedes the
-// other, and no entry supersedes itself; else replicas would never agree.
-func TestSupersedes(t *testing.T) {
+// Otherwise replicas would never converge. For the same reason, no entry supersedes itself.
+func TestSupersedesPicksExactlyOneOfTwoDifferentEntries(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		draw := func(name string) Entry {
@@ -37,7 +35,8 @@ func TestSupersedes(t *testing.T) {
 		}
 		differ := a.Version != b.Version || a.Deleted != b.Deleted
 		if a.Supersedes(&a) || (a.Supersedes(&b) != b.Supersedes(&a)) != differ {
-			t.Fatalf("%+v and %+v: %v, %v", a, b, a.Supersedes(&b), b.Supersedes(&a))
+			t.Fatalf("a = %+v, b = %+v: a.Supersedes(b) = %v, b.Supersedes(a) = %v; want one winner exactly if they differ, and a not to supersede itself",
+				a, b, a.Supersedes(&b), b.Supersedes(&a))
 		}
 		if a.Version.Compare(b.Version) > 0 && !a.Supersedes(&b) {
 			t.Fatalf("%+v does not supersede the older %+v", a, b)
@@ -48,7 +47,7 @@ func TestSupersedes(t *testing.T) {
 	})
 }
 
-func TestLive(t *testing.T) {
+func TestEntryIsLiveUnlessDeletedOrExpired(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		entry Entry
@@ -57,7 +56,7 @@ func TestLive(t *testing.T) {
 		{Entry{}, true},
 		{Entry{Deleted: true}, false},
 		{Entry{Expires: 99}, false},
-		{Entry{Expires: 100}, false}, // from that moment on
+		{Entry{Expires: 100}, false}, // It expires at exactly that time.
 		{Entry{Expires: 101}, true},
 		{Entry{Expires: 101, Deleted: true}, false},
 	} {

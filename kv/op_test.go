@@ -2,9 +2,8 @@ package kv
 
 import "testing"
 
-// TestVerbs: their numbers and names stand in the peer protocol and in the
-// batches of clients.
-func TestVerbs(t *testing.T) {
+// They are part of the peer protocol and of clients' batches.
+func TestVerbNumbersAndNamesAreFixed(t *testing.T) {
 	t.Parallel()
 	for number, want := range []struct {
 		name  string
@@ -26,14 +25,13 @@ func TestVerbs(t *testing.T) {
 		{"invalid verb", false},
 	} {
 		if v := Verb(number); v.String() != want.name || v.IsWrite() != want.write {
-			t.Errorf("verb %d is %q, a write: %v, want %+v", number, v, v.IsWrite(), want)
+			t.Errorf("Verb(%d): String = %q, IsWrite = %v; want %+v", number, v, v.IsWrite(), want)
 		}
 	}
 }
 
-// TestConditionHolds judges the conditions of RFC 9110, sections 13.1.1 and
-// 13.1.2, on an entry, on one that is not live, and on none.
-func TestConditionHolds(t *testing.T) {
+// The rules are in RFC 9110, sections 13.1.1 and 13.1.2. Deleted and expired entries count as absent.
+func TestConditionFollowsIfMatchAndIfNoneMatchRules(t *testing.T) {
 	t.Parallel()
 	one, two := Version{Time: 1, Node: 1}, Version{Time: 2, Node: 1}
 	live := Entry{Version: one}
@@ -56,11 +54,11 @@ func TestConditionHolds(t *testing.T) {
 		"match any, not that": {Condition{MatchAny: true, NoneMatch: []Version{two}}, true, false},
 	} {
 		if got := c.cond.Holds(&live, 100); got != c.onLive {
-			t.Errorf("%s: holds of a live entry: %v, want %v", name, got, c.onLive)
+			t.Errorf("%s: Holds(live entry) = %v; want %v", name, got, c.onLive)
 		}
 		for _, e := range absent {
 			if got := c.cond.Holds(&e, 100); got != c.onAbsent {
-				t.Errorf("%s: holds of %+v: %v, want %v", name, e, got, c.onAbsent)
+				t.Errorf("%s: Holds(%+v) = %v; want %v", name, e, got, c.onAbsent)
 			}
 		}
 	}

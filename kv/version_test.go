@@ -17,23 +17,21 @@ func versions() *rapid.Generator[Version] {
 	})
 }
 
-// TestVersionText: a version survives being printed, and text order is version
-// order.
-func TestVersionText(t *testing.T) {
+func TestVersionTextRoundTripsAndSortsInVersionOrder(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		v, w := versions().Draw(t, "v"), versions().Draw(t, "w")
 		back, err := ParseVersion(v.String())
 		if err != nil || back != v {
-			t.Fatalf("%v reads back as %v, %v", v, back, err)
+			t.Fatalf("ParseVersion(%v) = %v, %v; want the same version", v, back, err)
 		}
 		if got, want := v.Compare(w), cmp.Compare(v.String(), w.String()); got != want || got != -w.Compare(v) {
-			t.Fatalf("%v compared with %v is %d, their texts %d", v, w, got, want)
+			t.Fatalf("%v.Compare(%v) = %d; want %d as for their texts, and the opposite if swapped", v, w, got, want)
 		}
 	})
 }
 
-func TestVersionWall(t *testing.T) {
+func TestVersionWallIgnoresTheCounter(t *testing.T) {
 	t.Parallel()
 	at := time.Date(2026, 5, 4, 3, 2, 1, 7e6, time.UTC)
 	v := Version{Time: uint64(at.UnixMilli())<<16 | math.MaxUint16}
@@ -42,8 +40,8 @@ func TestVersionWall(t *testing.T) {
 	}
 }
 
-// FuzzParseVersion: what is taken prints as it was read, for tags are compared
-// by their bytes; all else is ErrBadVersion.
+// Accepted text must print exactly as it was read, because ETags are compared byte by byte. Any other text must
+// return ErrBadVersion.
 func FuzzParseVersion(f *testing.F) {
 	f.Add("018bcfe568000001-00000000000000ff")
 	f.Add("018BCFE568000001-00000000000000FF")
@@ -53,9 +51,9 @@ func FuzzParseVersion(f *testing.F) {
 		v, err := ParseVersion(text)
 		switch {
 		case err == nil && v.String() != text:
-			t.Errorf("%q is read as %v", text, v)
+			t.Errorf("ParseVersion(%q) = %v; want a version that prints as the input", text, v)
 		case err != nil && (!errors.Is(err, ErrBadVersion) || v != Version{}):
-			t.Errorf("%q: %v, %v", text, v, err)
+			t.Errorf("ParseVersion(%q) = %v, %v; want the zero version and ErrBadVersion", text, v, err)
 		}
 	})
 }
