@@ -9,18 +9,18 @@ func TestGateClosesOnce(t *testing.T) {
 	t.Parallel()
 	var g Gate
 	if !g.Enter() {
-		t.Fatal("an open gate lets nobody in")
+		t.Fatal("Enter of an open gate = false; want true")
 	}
 	g.Leave()
 	if !g.Close() || g.Close() {
-		t.Error("not the first to close it is told so")
+		t.Error("Close must return true the first time and false the second time")
 	}
 	if g.Enter() {
-		t.Error("a closed gate lets somebody in")
+		t.Error("Enter of a closed gate = true; want false")
 	}
 }
 
-func TestWaitForCalls(t *testing.T) {
+func TestCloseWaitsForCallsInProgress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var g Gate
@@ -34,12 +34,12 @@ func TestWaitForCalls(t *testing.T) {
 		g.Leave()
 		synctest.Wait()
 		if waited {
-			t.Error("it did not wait for the second call")
+			t.Error("Close returned while the second call was in progress")
 		}
 		g.Leave()
 		synctest.Wait()
 		if !waited {
-			t.Error("it waits for nobody")
+			t.Error("Close still blocks after all calls have left")
 		}
 	})
 }
