@@ -10,8 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv/kvtest"
 )
 
-// faultsVariable names the faults, one a line, that TestFaulty gives its stores
-// in a process that TestSuiteNotices starts.
+// faultsVariable is the environment variable that passes faults, one per line, to the subprocess.
 const faultsVariable = "KVTEST_FAULTS"
 
 // run runs the suite on simple stores with a fault, or with none.
@@ -41,22 +40,21 @@ func TestSimpleStorePasses(t *testing.T) {
 	run(t, "")
 }
 
-// TestBareStorePasses: a store need have no more than kv.Store, and no limit.
+// A store needs neither optional interfaces nor size limits.
 func TestBareStorePasses(t *testing.T) {
 	t.Parallel()
 	type bare struct{ kv.Store }
 	kvtest.Run(t, func(*testing.T) kv.Store { return bare{newSimple("")} })
 }
 
-// TestSlowStorePasses runs what a slow store gets.
 func TestSlowStorePasses(t *testing.T) {
 	t.Parallel()
 	config := kvtest.Config{Partitions: simplePartitions, Slow: true, OpenFull: openFull(""), Reopen: reopen}
 	config.Run(t, func(*testing.T) kv.Store { return newSimple("") })
 }
 
-// TestFaulty fails, where it is asked to.
-func TestFaulty(t *testing.T) {
+// This is the subprocess of TestSuiteDetectsEachFault, where it is expected to fail. In a normal run it does nothing.
+func TestFaultyStoresFailInASubprocess(t *testing.T) {
 	faults, ok := os.LookupEnv(faultsVariable)
 	if !ok {
 		return
@@ -70,9 +68,8 @@ func TestFaulty(t *testing.T) {
 	}
 }
 
-// TestSuiteNotices runs each subtest on stores with the faults that it is to
-// notice, in a process of its own: there it must fail with each.
-func TestSuiteNotices(t *testing.T) {
+// Each subtest of the suite runs in its own process, and must fail for every fault that faultsOf lists for it.
+func TestSuiteDetectsEachFault(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs the suite against each faulty store")
 	}
@@ -81,20 +78,20 @@ func TestSuiteNotices(t *testing.T) {
 		t.Run(subtest, func(t *testing.T) {
 			t.Parallel()
 			cmd := exec.CommandContext(t.Context(), os.Args[0],
-				"-test.run=^TestFaulty$/./^"+subtest+"$", "-test.timeout=1m", "-rapid.nofailfile", "-rapid.shrinktime=0s")
+				"-test.run=^TestFaultyStoresFailInASubprocess$/./^"+subtest+"$", "-test.timeout=1m", "-rapid.nofailfile", "-rapid.shrinktime=0s")
 			cmd.Env = append(os.Environ(), faultsVariable+"="+strings.Join(faults, "\n"), "GORACE=atexit_sleep_ms=0")
 			out, err := cmd.CombinedOutput()
 			for _, fault := range faults {
-				failed := "--- FAIL: TestFaulty/" + strings.ReplaceAll(fault, " ", "_") + "/" + subtest + " "
+				failed := "--- FAIL: TestFaultyStoresFailInASubprocess/" + strings.ReplaceAll(fault, " ", "_") + "/" + subtest + " "
 				if err == nil || !strings.Contains(string(out), failed) {
-					t.Errorf("it does not notice that a store %s: %v\n%s", fault, err, out)
+					t.Errorf("the subtest did not fail for the fault %q; the subprocess returned %v\n%s", fault, err, out)
 				}
 			}
 		})
 	}
 }
 
-// faultsOf says which faults a subtest is to notice.
+// faultsOf lists the faults that each subtest must detect.
 var faultsOf = map[string][]string{
 	"Closed": {
 		"reads after close",

@@ -63,7 +63,7 @@ func (s *simple) Occupied(_ context.Context, partitions []int) ([]int, error) {
 	return occupied, nil
 }
 
-// interrupted returns what a scan returns that ends before its end.
+// interrupted returns the result of a scan that was cut short by Close or by its context.
 func (s *simple) interrupted(ctx context.Context) error {
 	switch {
 	case s.closed && s.has("cuts scans short at close"), !s.closed && s.has("cuts cancelled scans short"):
@@ -95,7 +95,7 @@ func (s *simple) visitOne(e *kv.Entry, n int, visit func(*kv.Entry) bool) bool {
 	return visit(e)
 }
 
-// simplePartitions is few, so that keys of one are soon found.
+// simplePartitions is small, so that the suite quickly finds keys for a given partition.
 const simplePartitions = 16
 
 func (s *simple) partitions() int {

@@ -79,7 +79,7 @@ func (s *simple) factName(name string) string {
 }
 
 func (s *simple) GetBatch(ctx context.Context, keys [][]byte, found []kv.Entry, errs []error) {
-	var room []byte // of all values, with a fault
+	var room []byte // with a fault: one buffer for all values
 	shared := map[string]kv.Entry{}
 	if s.has("closes when asked for nothing") && len(keys) == 0 {
 		s.Close()
@@ -131,7 +131,7 @@ func (s *simple) Durable() bool {
 	return !s.has("is durable while empty") || len(s.entries) == 0
 }
 
-// reopen closes a store, and opens it again as a fault says.
+// reopen closes a store and returns a copy, altered according to its fault.
 func reopen(t *testing.T, store kv.Store) kv.Store {
 	t.Helper()
 	old := store.(*simple)

@@ -38,7 +38,7 @@ func (s *simple) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error 
 	return nil
 }
 
-// purge removes what is held of a key in a version, and reports whether it did.
+// purge removes the key's entry if it has the given version, and reports whether it did.
 func (s *simple) purge(ref *kv.Ref) (bool, error) {
 	name := s.name(ref.Key)
 	e, ok := s.entries[name]
@@ -83,8 +83,7 @@ func (s *simple) purge(ref *kv.Ref) (bool, error) {
 	return true, nil
 }
 
-// purgesOther reports whether a fault makes a version go that is not the one to
-// purge.
+// purgesOther reports whether the fault purges the held version although it differs from ref.
 func (s *simple) purgesOther(held, ref kv.Version) bool {
 	switch s.fault {
 	case "purges what is older as well":

@@ -34,13 +34,13 @@ type simple struct {
 	removed map[string]bool     // with a fault: keys that were once deleted
 	types   map[string]int      // with a fault: numbers of content types
 	late    *kv.Entry           // with a fault: an answer that nobody fetched
-	page    kv.Entry            // with a fault: what a scan visits
-	forgot  map[string]kv.Entry // with a fault: what Expire does not know of
-	purged  map[string]kv.Entry // with a fault: what comes back when it is opened
+	page    kv.Entry            // with a fault: the entry that a scan visited last
+	forgot  map[string]kv.Entry // with a fault: entries that Expire skips
+	purged  map[string]kv.Entry // with a fault: entries that reappear after reopening
 
-	uncounted int  // with a fault: entries that Stats do not know of
-	ghosts    int  // with a fault: entries that Stats know of only
-	scans     int  // under way
+	uncounted int  // with a fault: entries that Stats omits
+	ghosts    int  // with a fault: purged entries that Stats still counts
+	scans     int  // scans in progress
 	waiting   bool // with a fault: Close waits for scans
 }
 
@@ -98,7 +98,7 @@ func (s *simple) Get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	return e, nil
 }
 
-// contentType returns what a content type is kept as.
+// contentType returns the content type as the fault would store it.
 func (s *simple) contentType(name string) string {
 	switch s.fault {
 	case "loses the content type":
@@ -118,7 +118,7 @@ func (s *simple) contentType(name string) string {
 	return name
 }
 
-// name returns what a key is kept under.
+// name returns the map key under which key is stored.
 func (s *simple) name(key []byte) string {
 	name := string(key)
 	switch s.fault {
@@ -197,8 +197,8 @@ func (s *simple) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applie
 	return nil
 }
 
-// misreport says of an entry that was considered what a fault says, given what
-// there was before the whole call.
+// misreport falsifies the result for e according to the fault. before holds the entries from before the call of
+// Apply.
 func (s *simple) misreport(e *kv.Entry, before map[string]kv.Entry, done *kv.Applied) {
 	switch s.fault {
 	case "held is what stands in the end":
@@ -237,8 +237,8 @@ func (s *simple) offerAll(entries []kv.Entry, done []kv.Applied) error {
 	return nil
 }
 
-// lockKeys locks keys in the order of entries, and returns how many of these it
-// came to. The error is that it waited for too long.
+// lockKeys locks keys in the order of entries, and returns how many entries it got through. It fails if it waits too
+// long.
 func (s *simple) lockKeys(entries []kv.Entry) (int, error) {
 	mine := map[string]bool{}
 	for i := range entries {
@@ -265,8 +265,7 @@ func (s *simple) unlockKeys(entries []kv.Entry) {
 
 func (s *simple) tooLarge(e kv.Entry) bool { return s.maxValue > 0 && len(e.Value) > s.maxValue }
 
-// offer takes e where it supersedes what is there, and returns what was and is
-// held.
+// offer stores e if it supersedes the current entry, and returns the versions before and after.
 func (s *simple) offer(e *kv.Entry) (kv.Applied, error) {
 	old, ok := s.entries[s.name(e.Key)]
 	if ok && !s.supersedes(e, &old) {
@@ -295,7 +294,7 @@ func (s *simple) offer(e *kv.Entry) (kv.Applied, error) {
 	return kv.Applied{Held: e.Version, Was: old.Version}, nil
 }
 
-// damage does to an entry that was taken what a fault says.
+// damage alters an accepted entry according to the fault.
 func (s *simple) damage(e *kv.Entry) {
 	switch {
 	case s.has("forgets a tombstone's expiry") && e.Deleted:
@@ -327,8 +326,7 @@ func (s *simple) supersedes(e, old *kv.Entry) bool {
 	return e.Supersedes(old)
 }
 
-// letOthersIn gives up the lock until so many calls of Apply came, or for a
-// while.
+// letOthersIn releases the lock until Apply has been called `calls` more times, or a short while has passed.
 func (s *simple) letOthersIn(calls int64) {
 	until := s.calls.Load() + calls
 	s.mu.Unlock()
