@@ -7,7 +7,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv/kvtest"
 )
 
-func TestConformance(t *testing.T) {
+func TestStoreConformsOnOneAndThreeServers(t *testing.T) {
 	t.Parallel()
 	for name, servers := range map[string]int{"one": 1, "three": 3} {
 		t.Run(name, func(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// answering returns the address of a server that has one answer for each line.
+// answering returns the address of a server that replies to every line with answer.
 func answering(t *testing.T, answer string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -37,25 +37,26 @@ func answering(t *testing.T, answer string) string {
 	return l.Addr().String()
 }
 
-func TestReadItem(t *testing.T) {
+func TestConnParsesTheValueCASAndTTLOfAnItem(t *testing.T) {
 	t.Parallel()
 	large := strings.Repeat("x", 10_000)
 	for answer, want := range map[string]item{
 		"EN\r\n":  {},
-		"EN \r\n": {}, // as versions before 1.6.18 say it
+		"EN \r\n": {}, // sent by versions before 1.6.18
 		"VA 3 c18446744073709551615\r\na\r\n\r\n": {value: []byte("a\r\n"), cas: 1<<64 - 1},
 		"VA 0 c7 t-1 \r\n\r\n":                    {value: []byte{}, cas: 7, ttl: -1},
 		"VA 10000 c7 t6\r\n" + large + "\r\n":     {value: []byte(large), cas: 7, ttl: 6},
 	} {
 		got, err := dialed(t, answering(t, answer)).get("k")
 		if err != nil || !bytes.Equal(got.value, want.value) || got.cas != want.cas || got.ttl != want.ttl {
-			t.Errorf("%.40q is %.40q, cas %d, ttl %d, %v", answer, got.value, got.cas, got.ttl, err)
+			t.Errorf("get with reply %.40q = %.40q, cas %d, ttl %d, %v; want %.40q, cas %d, ttl %d",
+				answer, got.value, got.cas, got.ttl, err, want.value, want.cas, want.ttl)
 		}
 	}
 }
 
-// TestWrongAnswers: what is no answer ends the connection, and takes no memory.
-func TestWrongAnswers(t *testing.T) {
+// Such a reply must be an error that closes the connection. The huge lengths must not be allocated.
+func TestConnRejectsMalformedReplies(t *testing.T) {
 	t.Parallel()
 	for _, answer := range []string{
 		"\r\n", "VA\r\n", "VA \r\n", "VA 1\r\nx\r\n", "VA c1\r\n", "VA -1 c1\r\n", "VA 1 c1\r\nxyz\r\n",
@@ -63,10 +64,10 @@ func TestWrongAnswers(t *testing.T) {
 	} {
 		addr := answering(t, answer)
 		if got, err := dialed(t, addr).get("k"); err == nil {
-			t.Errorf("%.40q is taken for the item %.40q", answer, got.value)
+			t.Errorf("get with reply %.40q = %.40q; want an error", answer, got.value)
 		}
 		if err := dialed(t, addr).put("k", nil, 0, 0); err == nil || final(err) || errors.Is(err, errChanged) {
-			t.Errorf("%.40q is taken for the answer to a write: %v", answer, err)
+			t.Errorf("put with reply %.40q = %v; want an error that is neither final nor errChanged", answer, err)
 		}
 	}
 }

@@ -16,14 +16,13 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// owner writes some keys that nobody else writes, again and again, and reads
-// them back: a miss, or what it wrote last and was told is there. What failed
-// may be there or not.
+// owner repeatedly writes its own keys and reads them back. A read must return a miss, the last acknowledged write,
+// or a later write that failed.
 type owner struct {
 	st    *Store
 	name  string
 	keys  int
-	size  int // of values, at least
+	size  int // minimum size of a value
 	acked []int
 	tried []int
 
@@ -113,8 +112,7 @@ func (o *owner) run(t *testing.T, group *sync.WaitGroup, done <-chan struct{}) {
 	})
 }
 
-// TestRestart kills servers under load and starts them again.
-func TestRestart(t *testing.T) {
+func TestStoreRecoversFromServerRestartsUnderLoad(t *testing.T) {
 	t.Parallel()
 	servers := []*testenv.Server{startMemcached(t), startMemcached(t), startMemcached(t)}
 	st := open(t, Options{}, servers[0].Addr, servers[1].Addr, servers[2].Addr)
@@ -147,7 +145,7 @@ func TestRestart(t *testing.T) {
 		eventually(t, "entries are read", rises(func(o *owner) int64 { return o.hits.Load() }))
 		still := newOwner(st, "still", 30, 10) // writes nothing meanwhile
 		if err := still.round(i + 1); err != nil || still.hits.Load() != 30 {
-			t.Errorf("%v, %d are read", err, still.hits.Load())
+			t.Errorf("round = %v with %d hits; want nil with 30", err, still.hits.Load())
 		}
 		mc.Kill()
 		eventually(t, "calls fail", rises(func(o *owner) int64 { return o.failures.Load() }))
@@ -166,16 +164,16 @@ func TestRestart(t *testing.T) {
 	for _, o := range owners {
 		failed := o.failures.Load()
 		if err := o.round(1_000_000); err != nil || o.failures.Load() > failed {
-			t.Errorf("after all: %v, %d failed", err, o.failures.Load()-failed)
+			t.Errorf("round after all restarts = %v with %d failed calls; want no failures", err, o.failures.Load()-failed)
 		}
 	}
 	if data, err := st.LoadMeta(context.Background(), "id"); string(data) != "me" {
-		t.Errorf("metadata are %q, %v", data, err)
+		t.Errorf("LoadMeta = %q, %v; want \"me\"", data, err)
 	}
 	st.Close()
 	again := open(t, Options{Namespace: st.opts.Namespace}, st.addrs...)
 	if data, err := again.LoadMeta(context.Background(), "id"); string(data) != "me" {
-		t.Errorf("metadata are %q, %v after the first server had lost and was given them", data, err)
+		t.Errorf("LoadMeta after reopening = %q, %v; want \"me\", restored to the restarted first server", data, err)
 	}
 	for _, o := range owners {
 		for k := range o.keys {
@@ -184,9 +182,8 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// TestDown: what is on a server that is down is unavailable and no miss, and
-// the rest goes on, key by key.
-func TestDown(t *testing.T) {
+// They must not be reported as missing.
+func TestOnlyKeysOnADownServerAreUnavailable(t *testing.T) {
 	t.Parallel()
 	servers := []*testenv.Server{startMemcached(t), startMemcached(t)}
 	st := open(t, Options{}, servers[0].Addr, servers[1].Addr)
@@ -208,25 +205,26 @@ func TestDown(t *testing.T) {
 		switch st.server(key).index {
 		case 0:
 			if errs[i] != nil || string(found[i].Value) != string(entries[i].Value) {
-				t.Errorf("GetBatch of %s: %.20q, %v", key, found[i].Value, errs[i])
+				t.Errorf("GetBatch of %s = %.20q, %v; want %q", key, found[i].Value, errs[i], entries[i].Value)
 			}
 		case 1:
 			if !errors.Is(errs[i], kv.ErrUnavailable) || errors.Is(errs[i], kv.ErrNotFound) || !strings.Contains(errs[i].Error(), servers[1].Addr) {
-				t.Errorf("GetBatch of %s, whose server is down: %v", key, errs[i])
+				t.Errorf("GetBatch of %s, whose server is down: %v; want ErrUnavailable with the server's address", key, errs[i])
 			}
 		}
 	}
 	for _, key := range keys[:20] {
 		if _, err := st.Get(ctx, key, nil); (err == nil) != (st.server(key).index == 0) || errors.Is(err, kv.ErrNotFound) {
-			t.Errorf("Get of %s on server %d: %v", key, st.server(key).index, err)
+			t.Errorf("Get of %s on server %d: %v; want success on server 0, and an error other than ErrNotFound on server 1",
+				key, st.server(key).index, err)
 		}
 		if st.server(key).index == 1 {
-			break // it takes a while
+			break // Each failing call is slow.
 		}
 	}
 	done := make([]kv.Applied, len(keys))
 	if err := st.Apply(ctx, newer, done); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), servers[1].Addr) {
-		t.Errorf("Apply: %v", err)
+		t.Errorf("Apply = %v; want ErrUnavailable with the down server's address", err)
 	}
 	for i, key := range keys {
 		want := at(2)
@@ -234,23 +232,21 @@ func TestDown(t *testing.T) {
 			want = kv.Version{}
 		}
 		if done[i].Held != want {
-			t.Errorf("%v is held of %s, want %v", done[i].Held, key, want)
+			t.Errorf("Apply reported Held = %v for %s; want %v", done[i].Held, key, want)
 		}
 	}
 	if err := st.Apply(ctx, newer[:1], nil); (err == nil) != (st.server(keys[0]).index == 0) {
-		t.Errorf("Apply of one: %v", err)
+		t.Errorf("Apply of one entry = %v; want success exactly if its server is up", err)
 	}
 }
 
-// TestHung: a server that takes connections and does not answer keeps a call
-// no longer than its context, or the store's timeout.
-func TestHung(t *testing.T) {
+func TestCallsToAHungServerEndOnTimeoutOrCancellation(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t)
 	st := open(t, Options{}, mc.Addr)
 	put(t, st, entry("k", 1))
 	patient := open(t, Options{Timeout: time.Hour}, mc.Addr)
-	patient.stopRenewals() // which would wait as well
+	patient.stopRenewals() // Renewals would block too.
 	setTimeout(st, 600*time.Millisecond)
 	pause(t, mc)
 	calls := map[string]func(ctx context.Context) error{
@@ -276,13 +272,13 @@ func TestHung(t *testing.T) {
 	for name, call := range calls {
 		group.Go(func() {
 			if err := call(context.Background()); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), mc.Addr) {
-				t.Errorf("%s of a server that hangs: %v", name, err)
+				t.Errorf("%s on a hung server = %v; want ErrUnavailable with the server's address", name, err)
 			}
 		})
 	}
 	group.Wait()
 
-	// Another store would wait for long, and is asked not to.
+	// This store's timeout is an hour, so only cancellation ends its call.
 	ctx, cancel := context.WithCancel(context.Background())
 	got := make(chan error, 1)
 	go func() {
@@ -294,7 +290,7 @@ func TestHung(t *testing.T) {
 	select {
 	case err := <-got:
 		if !errors.Is(err, kv.ErrUnavailable) || !errors.Is(err, context.Canceled) {
-			t.Errorf("Get with a context that is cancelled: %v", err)
+			t.Errorf("Get with a context that is cancelled: %v; want ErrUnavailable and context.Canceled", err)
 		}
 	case <-time.After(time.Minute):
 		t.Error("Get does not end with its context")
@@ -305,21 +301,21 @@ func TestHung(t *testing.T) {
 	setTimeout(st, time.Hour)
 	for name, call := range calls {
 		if err := call(context.Background()); err != nil {
-			t.Errorf("%s after the server went on: %v", name, err)
+			t.Errorf("%s after the server resumed = %v; want nil", name, err)
 		}
 	}
 	expect(t, st, entry("k", 2))
 }
 
-// TestCloseWaits: Close returns when no call is under way any more.
-func TestCloseWaits(t *testing.T) {
+// Close has to wait for the call in progress.
+func TestCloseDuringACallLeavesNoConnectionOpen(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t)
 	st := open(t, Options{}, mc.Addr)
 	setTimeout(st, 300*time.Millisecond)
 	pause(t, mc)
 	var group sync.WaitGroup
-	var timedOut atomic.Bool // before a slow test has seen the call wait
+	var timedOut atomic.Bool // On a slow machine, the call may time out before the test sees it wait.
 	group.Go(func() {
 		st.Get(context.Background(), []byte("k"), nil)
 		timedOut.Store(true)
@@ -334,9 +330,7 @@ func TestCloseWaits(t *testing.T) {
 	group.Wait()
 }
 
-// TestManyConnections: after a restart of the server no call fails for a
-// connection that leads to the old process, however many there were.
-func TestManyConnections(t *testing.T) {
+func TestGetSurvivesAPoolOfStaleConnectionsAfterARestart(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t)
 	st := open(t, Options{}, mc.Addr)
@@ -350,15 +344,14 @@ func TestManyConnections(t *testing.T) {
 	if err := opened(maxConns); err != nil {
 		t.Fatal(err)
 	}
-	st.stopRenewals() // which would find out
+	st.stopRenewals() // A renewal would detect the restart first.
 	mc.Kill()
 	mc.Restart(t)
 	expectNone(t, st, "k")
 }
 
-// TestNoRedial: a call whose connection has ended does not go on with another
-// one, which may lead elsewhere and was not checked.
-func TestNoRedial(t *testing.T) {
+// A call must not continue halfway on a redialed connection, which is unchecked and may lead to another server.
+func TestCallStartsOverIfItsConnectionCloses(t *testing.T) {
 	t.Parallel()
 	st := open(t, Options{}, sharedServers(t, 1)...)
 	calls := 0
@@ -371,13 +364,11 @@ func TestNoRedial(t *testing.T) {
 		return err
 	})
 	if err != nil || calls != 2 {
-		t.Errorf("%d calls, %v, want a second one", calls, err)
+		t.Errorf("do called the function %d times and returned %v; want 2 calls and nil", calls, err)
 	}
 }
 
-// TestCut ends each connection in the middle of a write: what is held is not
-// known, and held says nothing.
-func TestCut(t *testing.T) {
+func TestApplyConfirmsNothingIfTheConnectionBreaks(t *testing.T) {
 	t.Parallel()
 	r := newRelay(t, startMemcached(t).Addr)
 	st := open(t, Options{}, r.Addr().String())
@@ -387,7 +378,7 @@ func TestCut(t *testing.T) {
 	done := []kv.Applied{{Held: at(9)}, {Held: at(9)}}
 	err := st.Apply(context.Background(), []kv.Entry{entry("k1", 2), entry("k2 "+cutHere, 2)}, done)
 	if !errors.Is(err, kv.ErrUnavailable) || done[0] != (kv.Applied{}) || done[1] != (kv.Applied{}) {
-		t.Errorf("done is %v after %v", done, err)
+		t.Errorf("Apply = %v, %v; want empty results and ErrUnavailable", done, err)
 	}
 	r.cut.Store(nil)
 	expect(t, st, entry("k1", 1)) // the write came no further than the relay
@@ -395,9 +386,7 @@ func TestCut(t *testing.T) {
 	expect(t, st, entry("k1", 2))
 }
 
-// TestFlush: a server that was flushed begins anew, as the store finds out by
-// itself; what is written then stays.
-func TestFlush(t *testing.T) {
+func TestStoreDetectsAFlushAndKeepsLaterWrites(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t)
 	st := open(t, Options{}, mc.Addr)
@@ -409,7 +398,7 @@ func TestFlush(t *testing.T) {
 	c := dialed(t, mc.Addr)
 	c.send("flush_all\r\n")
 	if line, err := c.readLine(); string(line) != "OK" {
-		t.Fatalf("flush_all: %q, %v", line, err)
+		t.Fatalf("flush_all: %q, %v; want OK", line, err)
 	}
 	expectNone(t, st, "k")
 	eventually(t, "the server has a new mark", func() bool { return *st.servers[0].mark.Load() != *mark })
@@ -418,13 +407,13 @@ func TestFlush(t *testing.T) {
 	st = open(t, Options{Namespace: st.opts.Namespace}, mc.Addr)
 	expect(t, st, entry("k", 2))
 	if data, err := st.LoadMeta(context.Background(), "id"); string(data) != "me" {
-		t.Errorf("metadata are %q, %v", data, err)
+		t.Errorf("LoadMeta = %q, %v; want \"me\"", data, err)
 	}
 }
 
-// TestLostWhileClosed: what was flushed while no store was open is gone with
-// the metadata where that was the first server, and without them otherwise.
-func TestLostWhileClosed(t *testing.T) {
+// A server restarts while the store is closed. If it is the first, all entries and the metadata are lost. Otherwise
+// only its own entries are.
+func TestReopenLosesEverythingOnlyIfTheFirstServerRestarted(t *testing.T) {
 	t.Parallel()
 	servers := []*testenv.Server{startMemcached(t), startMemcached(t)}
 	st := open(t, Options{}, servers[0].Addr, servers[1].Addr)
@@ -451,19 +440,19 @@ func TestLostWhileClosed(t *testing.T) {
 			}
 		}
 		if _, err := st.LoadMeta(context.Background(), "id"); errors.Is(err, kv.ErrNotFound) != (flushed == 0) {
-			t.Errorf("metadata after server %d was restarted: %v", flushed, err)
+			t.Errorf("LoadMeta after server %d restarted = %v; want ErrNotFound for server 0 only", flushed, err)
 		}
 	}
 }
 
-// relay is an address that leads to one server or another.
+// relay is a TCP proxy whose target can be changed.
 type relay struct {
 	net.Listener
 	mu    sync.Mutex // guards what follows
 	to    string
 	conns []net.Conn
 	group sync.WaitGroup
-	cut   atomic.Pointer[func([]byte) bool] // says whether what is on its way ends the connection
+	cut   atomic.Pointer[func([]byte) bool] // reports whether to close the connection instead of forwarding the data
 }
 
 const cutHere = "cut here"
@@ -518,7 +507,7 @@ func (r *relay) serve(conn net.Conn) {
 	}
 }
 
-// lead cuts all connections, and has new ones lead to another server.
+// lead closes all connections and forwards new ones to the given address.
 func (r *relay) lead(to string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -529,10 +518,9 @@ func (r *relay) lead(to string) {
 	r.conns = nil
 }
 
-// TestOldServerReturns: an address leads to another server for a while. What
-// the first one still holds when it is back is old, and must not be seen,
-// whether the store was open meanwhile or not.
-func TestOldServerReturns(t *testing.T) {
+// An address points to another server for a while, and then to the original again. The store is either open or closed
+// during each switch.
+func TestStaleEntriesOfAReturningServerStayHidden(t *testing.T) {
 	t.Parallel()
 	home, old, other := startMemcached(t), startMemcached(t), startMemcached(t)
 	for _, closed := range []bool{false, true} {
@@ -557,7 +545,7 @@ func TestOldServerReturns(t *testing.T) {
 		put(t, st, entry(key, 2))
 		expect(t, st, entry(key, 2))
 		lead(old.Addr)
-		expectNone(t, st, key) // and not what was written first
+		expectNone(t, st, key) // The first write must not reappear.
 		lead(other.Addr)
 		expectNone(t, st, key)
 		put(t, st, entry(key, 3))
@@ -565,9 +553,8 @@ func TestOldServerReturns(t *testing.T) {
 	}
 }
 
-// TestMarkNeedsRecord: a server that has lost its mark is not used before the
-// first one knows of its new mark.
-func TestMarkNeedsRecord(t *testing.T) {
+// The record is on the first server, which is down.
+func TestReplacedServerIsUnavailableUntilItsMarkIsRecorded(t *testing.T) {
 	t.Parallel()
 	home, one, other := startMemcached(t), startMemcached(t), startMemcached(t)
 	r := newRelay(t, one.Addr)
@@ -583,7 +570,7 @@ func TestMarkNeedsRecord(t *testing.T) {
 	r.lead(other.Addr)
 	for _, e := range entries {
 		if _, err := st.Get(context.Background(), e.Key, nil); !errors.Is(err, kv.ErrUnavailable) {
-			t.Errorf("Get while the record is out of reach: %v", err)
+			t.Errorf("Get while the record is out of reach: %v; want ErrUnavailable", err)
 		}
 	}
 	home.Restart(t)

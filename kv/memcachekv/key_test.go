@@ -11,8 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// TestItemKeys: keys of items are legal, and differ where keys or prefixes do.
-func TestItemKeys(t *testing.T) {
+func TestItemKeysAreLegalAndDistinct(t *testing.T) {
 	t.Parallel()
 	keys := rapid.OneOf(
 		rapid.SliceOfN(rapid.Byte(), 1, 260),
@@ -28,10 +27,10 @@ func TestItemKeys(t *testing.T) {
 			for _, key := range [][]byte{a, b} {
 				item := itemKey(prefix, key)
 				if len(item) > maxItemKey || !legal([]byte(item)) {
-					t.Fatalf("the item's key of %q is %q", key, item)
+					t.Fatalf("itemKey(%q) = %q; want a legal Memcached key", key, item)
 				}
 				if isHashed(item) && len(key) < 170 {
-					t.Fatalf("%d bytes %q are hashed", len(key), key)
+					t.Fatalf("itemKey hashed the %d-byte key %q; want no hashing below 170 bytes", len(key), key)
 				}
 				seen[item] = true
 			}
@@ -46,7 +45,7 @@ func TestItemKeys(t *testing.T) {
 	})
 }
 
-func TestItemsOpen(t *testing.T) {
+func TestItemRoundTripsAndAHashedItemMatchesOnlyItsKey(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		key, other := rapid.SliceOfN(rapid.Byte(), 1, 1024).Draw(t, "key"), rapid.SliceOfN(rapid.Byte(), 1, 1024).Draw(t, "other")
@@ -54,19 +53,18 @@ func TestItemsOpen(t *testing.T) {
 		want := kv.AppendEntry(nil, &e)
 		for _, name := range []string{"mark.key", "mark#hash"} {
 			if got, ok := decodeItem(name, encodeItem(name, &e), key); !ok || !bytes.Equal(got, want) {
-				t.Fatalf("an item holds %q, %v, want %q", got, ok, want)
+				t.Fatalf("decodeItem = %q, %v; want %q, true", got, ok, want)
 			}
 		}
 		if _, ok := decodeItem("mark#hash", encodeItem("mark#hash", &e), other); ok != bytes.Equal(key, other) {
-			t.Fatalf("the item of %q is taken for that of %q: %v", key, other, ok)
+			t.Fatalf("decodeItem of the item for %q with key %q = %v; want true exactly if the keys are equal", key, other, ok)
 		}
-		decodeItem("mark#hash", other, key) // anything: must not panic
+		decodeItem("mark#hash", other, key) // Arbitrary bytes must not cause a panic.
 	})
 }
 
-// TestCollision puts the item of one key where that of another belongs, as if
-// their hashes were the same. It is a miss, and a write replaces it.
-func TestCollision(t *testing.T) {
+// The test simulates the collision by copying one key's item to the other key's place.
+func TestHashCollisionIsAMissThatAWriteReplaces(t *testing.T) {
 	t.Parallel()
 	addrs := sharedServers(t, 1)
 	st := open(t, Options{}, addrs...)
@@ -86,18 +84,16 @@ func TestCollision(t *testing.T) {
 	set(t, addrs[0], to, string(it.value))
 	expectNone(t, st, string(two))
 
-	second := kv.Entry{Key: two, Value: []byte("two"), Version: at(1)} // older than what stands there
+	second := kv.Entry{Key: two, Value: []byte("two"), Version: at(1)} // older than the colliding item
 	done := make([]kv.Applied, 1)
 	if err := st.Apply(context.Background(), []kv.Entry{second}, done); err != nil || done[0] != (kv.Applied{Held: at(1)}) {
-		t.Errorf("Apply over another key's item: %v, done is %v", err, done[0])
+		t.Errorf("Apply over another key's item = %v with result %v; want it stored as a new key", err, done[0])
 	}
 	expect(t, st, second)
 	expect(t, st, first)
 }
 
-// TestCorruptItem: what no store can have written is said to be corrupt, until
-// it is replaced.
-func TestCorruptItem(t *testing.T) {
+func TestGetReportsACorruptItemUntilItIsOverwritten(t *testing.T) {
 	t.Parallel()
 	addrs := sharedServers(t, 1)
 	st := open(t, Options{}, addrs...)

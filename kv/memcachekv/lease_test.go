@@ -17,7 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-func TestNamespaces(t *testing.T) {
+func TestNamespacesIsolateEntriesAndMetadata(t *testing.T) {
 	t.Parallel()
 	addrs := sharedServers(t, 1)
 	ns := unique()
@@ -33,29 +33,26 @@ func TestNamespaces(t *testing.T) {
 	for i, st := range stores {
 		expect(t, st, entry("k", i))
 		if data, err := st.LoadMeta(context.Background(), "id"); err != nil || data[0] != byte(i) {
-			t.Errorf("metadata are %v, %v, want %d", data, err, i)
+			t.Errorf("LoadMeta = %v, %v; want [%d]", data, err, i)
 		}
 	}
 }
 
-// TestInUse: while a store is open another one of its namespace says who has
-// it; after Close it opens at once.
-func TestInUse(t *testing.T) {
+func TestOpenRefusesANamespaceInUseUntilItIsClosed(t *testing.T) {
 	t.Parallel()
 	addrs := sharedServers(t, 2)
 	ns := unique()
 	first := open(t, Options{Namespace: ns, leaseSeconds: 3600}, addrs...)
 	openFails(t, Options{Namespace: ns, Patience: time.Hour}, addrs, "in use", fmt.Sprintf("process %d", os.Getpid()), addrs[0])
 	openFails(t, Options{Namespace: ns}, addrs[1:], "in use", addrs[1])
-	put(t, first, entry("k", 1)) // the first has not noticed
+	put(t, first, entry("k", 1)) // The first store is unaffected.
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
 	}
 	expect(t, open(t, Options{Namespace: ns, Waits: neverWaits(t)}, addrs...), entry("k", 1))
 }
 
-// TestKilled: the lease of a process that is gone lapses, and Open waits.
-func TestKilled(t *testing.T) {
+func TestOpenTakesOverAnExpiredLeaseAndFencesTheOldHolder(t *testing.T) {
 	t.Parallel()
 	addrs := sharedServers(t, 1)
 	ns := unique()
@@ -68,36 +65,34 @@ func TestKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(t, open(t, Options{Namespace: ns}, addrs...), entry("k", 1))
-	// It was not killed, but asleep, and must not go on.
+	// The old holder was only paused, and must not continue.
 	if _, err := st.Get(context.Background(), []byte("k"), nil); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), "has taken the namespace") {
-		t.Errorf("Get after the namespace was taken: %v", err)
+		t.Errorf("Get after the namespace was taken: %v; want ErrUnavailable that reports the takeover", err)
 	}
 	if err := st.SaveMeta(context.Background(), "id", nil); !errors.Is(err, kv.ErrUnavailable) {
-		t.Errorf("SaveMeta after the namespace was taken: %v", err)
+		t.Errorf("SaveMeta after the namespace was taken: %v; want ErrUnavailable", err)
 	}
 }
 
-// TestUsedMeanwhile: a store that was asleep finds out that another process has
-// had the namespace in between, although it is gone again.
-func TestUsedMeanwhile(t *testing.T) {
+// It does so even though the other store has been closed since.
+func TestPausedStoreDetectsThatAnotherUsedItsNamespace(t *testing.T) {
 	t.Parallel()
 	addrs := sharedServers(t, 1)
 	ns := unique()
 	asleep := open(t, Options{Namespace: ns}, addrs...)
 	asleep.stopRenewals()
-	unset(t, addrs[0], asleep.names.lease) // it lapses
+	unset(t, addrs[0], asleep.names.lease) // Simulate the lease's expiry.
 	other := open(t, Options{Namespace: ns}, addrs...)
 	if err := other.Close(); err != nil {
 		t.Fatal(err)
 	}
 	asleep.servers[0].trusted.Store(new(time.Time))
 	if _, err := asleep.Get(context.Background(), []byte("k"), nil); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), "has used the namespace") {
-		t.Errorf("Get after the namespace was used by another: %v", err)
+		t.Errorf("Get after the namespace was used by another: %v; want ErrUnavailable that reports this use", err)
 	}
 }
 
-// TestSameServer lists one server under two names.
-func TestSameServer(t *testing.T) {
+func TestOpenRefusesOneServerListedUnderTwoNames(t *testing.T) {
 	t.Parallel()
 	addr := sharedServers(t, 1)[0]
 	_, port, _ := net.SplitHostPort(addr)
@@ -106,8 +101,8 @@ func TestSameServer(t *testing.T) {
 	open(t, Options{Namespace: ns, Waits: neverWaits(t)}, addr)
 }
 
-// TestLeaseUnanswered: the answer to the first write, which is the lease, is lost.
-func TestLeaseUnanswered(t *testing.T) {
+// The lease is the first item that Open writes.
+func TestOpenSucceedsIfTheReplyToItsLeaseWriteIsLost(t *testing.T) {
 	t.Parallel()
 	r := newRelay(t, sharedServers(t, 1)[0])
 	var lost atomic.Bool
@@ -117,13 +112,12 @@ func TestLeaseUnanswered(t *testing.T) {
 	r.cut.Store(&cut)
 	put(t, open(t, Options{}, r.Addr().String()), entry("k", 1))
 	if !lost.Load() {
-		t.Error("no answer was lost")
+		t.Error("the relay dropped no reply; want it to drop the first STORED")
 	}
 }
 
-// TestServerList refuses any other list of servers, until what the store left
-// there is deleted; what was stored before is out of reach then.
-func TestServerList(t *testing.T) {
+// Deleting the record and the marks resets the store, and makes its old entries unreachable.
+func TestOpenRefusesAChangedServerListUntilTheStoreIsReset(t *testing.T) {
 	t.Parallel()
 	addrs := sharedServers(t, 3)
 	ns := unique()
@@ -154,12 +148,11 @@ func TestServerList(t *testing.T) {
 		}
 	}
 	st.Close()
-	unset(t, a, st.names.mark) // the record says so, too
+	unset(t, a, st.names.mark) // The record also holds the server list.
 	openFails(t, Options{Namespace: ns}, []string{a, c}, "the entries are spread over "+a+","+b+",")
 }
 
-// TestReopen: entries and metadata are there, from each server.
-func TestReopen(t *testing.T) {
+func TestReopenKeepsEntriesAndMetadata(t *testing.T) {
 	t.Parallel()
 	for _, count := range []int{1, 3} {
 		addrs := sharedServers(t, count)
@@ -184,15 +177,14 @@ func TestReopen(t *testing.T) {
 			}
 			for name, want := range facts {
 				if got, err := st.LoadMeta(context.Background(), name); err != nil || !slices.Equal(got, want) {
-					t.Errorf("%s is %.20q (%d bytes), %v, want %d bytes", name, got, len(got), err, len(want))
+					t.Errorf("LoadMeta(%q) = %.20q (%d bytes), %v; want the %d bytes that were saved", name, got, len(got), err, len(want))
 				}
 			}
 		}
 	}
 }
 
-// TestUnknownRecord refuses a record that a later version has written.
-func TestUnknownRecord(t *testing.T) {
+func TestOpenRefusesANewerOrInvalidRecord(t *testing.T) {
 	t.Parallel()
 	addrs := sharedServers(t, 1)
 	st := open(t, Options{}, addrs...)
@@ -203,8 +195,7 @@ func TestUnknownRecord(t *testing.T) {
 	}
 }
 
-// TestMetadataTooLarge: what does not fit is refused, and the rest stays.
-func TestMetadataTooLarge(t *testing.T) {
+func TestOversizedMetadataIsRefusedAndTheRestIsKept(t *testing.T) {
 	t.Parallel()
 	st := open(t, Options{}, sharedServers(t, 1)...)
 	ctx := context.Background()
@@ -218,13 +209,11 @@ func TestMetadataTooLarge(t *testing.T) {
 		t.Error(err)
 	}
 	if data, err := st.LoadMeta(ctx, "a"); err != nil || len(data) != 500<<10 {
-		t.Errorf("%d bytes, %v", len(data), err)
+		t.Errorf("LoadMeta of the first value = %d bytes, %v; want 500 KiB", len(data), err)
 	}
 }
 
-// TestMetadataAtOnce saves facts from many goroutines: all are there after the
-// store was opened again.
-func TestMetadataAtOnce(t *testing.T) {
+func TestConcurrentMetadataSavesAllSurviveReopening(t *testing.T) {
 	t.Parallel()
 	addrs := sharedServers(t, 1)
 	st := open(t, Options{}, addrs...)
@@ -244,7 +233,7 @@ func TestMetadataAtOnce(t *testing.T) {
 	st = open(t, Options{Namespace: st.opts.Namespace}, addrs...)
 	for name := 'a'; name < 'i'; name++ {
 		if data, err := st.LoadMeta(ctx, string(name)); string(data) != "19" {
-			t.Errorf("%c is %q, %v", name, data, err)
+			t.Errorf("LoadMeta(%c) = %q, %v; want 19", name, data, err)
 		}
 	}
 }

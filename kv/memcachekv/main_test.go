@@ -20,7 +20,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// shared is the servers that tests use which do nothing to them.
+// shared holds the servers for tests that inject no faults.
 var shared struct {
 	mu      sync.Mutex // guards running
 	running []*testenv.Server
@@ -68,7 +68,7 @@ func startMemcached(t testing.TB, args ...string) *testenv.Server {
 	return testenv.Memcached(args...).Start(t)
 }
 
-// pause stops the process, and returns when all its threads stand still.
+// pause suspends the process, and returns when all its threads have stopped.
 func pause(t testing.TB, mc *testenv.Server) {
 	t.Helper()
 	if err := mc.Process.Signal(sigStop); err != nil {
@@ -86,7 +86,7 @@ func pause(t testing.TB, mc *testenv.Server) {
 	})
 }
 
-// probed returns what a server says of itself, as soon as it answers.
+// probed waits until a server answers, and returns its settings.
 func probed(ctx context.Context, addr string) (settings, error) {
 	opts := Options{Timeout: 2 * time.Minute, Waits: func(error) {}}
 	srv := newServer(&Store{opts: opts}, 0, addr)
@@ -106,7 +106,7 @@ func dialed(t testing.TB, addr string) *conn {
 	return c
 }
 
-// set puts an item on a server, whatever is there.
+// set writes an item directly to a server, unconditionally.
 func set(t testing.TB, addr, name, value string) {
 	t.Helper()
 	c := dialed(t, addr)
@@ -126,7 +126,7 @@ func unset(t testing.TB, addr, name string) {
 	}
 }
 
-// inUse returns how many connections to a server are in the hands of calls.
+// inUse returns how many connections to a server are being used by calls.
 func inUse(srv *server) int { return len(srv.open) - len(srv.idle) }
 
 func urlOf(addrs ...string) string { return scheme + strings.Join(addrs, ",") }
@@ -161,7 +161,7 @@ func setTimeout(st *Store, timeout time.Duration) {
 	st.opts.Timeout = timeout
 }
 
-// at returns a version that is n after some moment.
+// at returns the version n ticks after a fixed base time.
 func at(n int) kv.Version { return kv.Version{Time: 1<<40 + uint64(n), Node: 1} }
 
 func entry(key string, n int) kv.Entry {
@@ -175,17 +175,17 @@ func put(t testing.TB, st *Store, entries ...kv.Entry) {
 	}
 }
 
-// eventually waits until what becomes true.
+// eventually waits until cond returns true. what describes the condition in the failure message.
 func eventually(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(2 * time.Minute); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("it does not come that %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
 
-// expect fails the test where the store does not hold want.
+// expect fails the test unless the store holds want.
 func expect(t testing.TB, st *Store, want kv.Entry) {
 	t.Helper()
 	got, err := st.Get(context.Background(), want.Key, nil)

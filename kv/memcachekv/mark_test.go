@@ -11,13 +11,11 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// TestForget: all entries are gone, from each server and for good, metadata are
-// not, and what is written afterwards stays.
-func TestForget(t *testing.T) {
+func TestTruncateRemovesEntriesButKeepsMetadataAndLaterWrites(t *testing.T) {
 	t.Parallel()
 	addrs := sharedServers(t, 3)
 	st := open(t, Options{}, addrs...)
-	other := open(t, Options{}, addrs...) // of another node
+	other := open(t, Options{}, addrs...) // another node's store
 	ctx := context.Background()
 	var entries []kv.Entry
 	for i := range 100 {
@@ -42,7 +40,7 @@ func TestForget(t *testing.T) {
 			expect(t, other, e)
 		}
 		if data, err := st.LoadMeta(ctx, "id"); string(data) != "me" {
-			t.Errorf("metadata are %q, %v", data, err)
+			t.Errorf("LoadMeta = %q, %v; want \"me\"", data, err)
 		}
 	}
 	check(nil)
@@ -62,13 +60,12 @@ func TestForget(t *testing.T) {
 	check(older)
 	st.Close()
 	if err := st.Truncate(ctx); !errors.Is(err, kv.ErrClosed) {
-		t.Errorf("Forget after Close: %v", err)
+		t.Errorf("Truncate after Close = %v; want ErrClosed", err)
 	}
 }
 
-// TestForgetUnderLoad forgets while others write and read: each reads what it
-// wrote last or a miss, and what was written before the call is gone.
-func TestForgetUnderLoad(t *testing.T) {
+// Meanwhile, each concurrent writer must read its last write or a miss.
+func TestTruncateUnderLoadRemovesOnlyEarlierWrites(t *testing.T) {
 	t.Parallel()
 	st := open(t, Options{}, sharedServers(t, 2)...)
 	var group sync.WaitGroup
@@ -91,9 +88,8 @@ func TestForgetUnderLoad(t *testing.T) {
 	group.Wait()
 }
 
-// TestForgetDown: where a server does not answer, Forget says so, and the server
-// forgets as soon as it answers, for nobody knows what it was told.
-func TestForgetDown(t *testing.T) {
+// The store must finish the truncation, because it cannot know whether the server received the request.
+func TestTruncateFailsOnADownServerAndResumesWhenItReturns(t *testing.T) {
 	t.Parallel()
 	servers := []*testenv.Server{startMemcached(t), startMemcached(t)}
 	r := newRelay(t, servers[1].Addr)
@@ -105,7 +101,7 @@ func TestForgetDown(t *testing.T) {
 	put(t, st, entries...)
 	r.lead("127.0.0.1:1") // where nobody listens
 	if err := st.Truncate(context.Background()); !errors.Is(err, kv.ErrUnavailable) {
-		t.Errorf("Forget: %v", err)
+		t.Errorf("Truncate with a server down = %v; want ErrUnavailable", err)
 	}
 	r.lead(servers[1].Addr)
 	eventually(t, "the server has forgotten", func() bool { return !st.servers[1].truncating.Load() })

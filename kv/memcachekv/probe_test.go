@@ -18,8 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
-// openFails fails the test unless a store cannot be opened, for what its error
-// names.
+// openFails checks that Open returns an error that contains each of wants.
 func openFails(t *testing.T, opts Options, addrs []string, wants ...string) {
 	t.Helper()
 	st, err := Open(context.Background(), urlOf(addrs...), opts)
@@ -34,8 +33,8 @@ func openFails(t *testing.T, opts Options, addrs []string, wants ...string) {
 	}
 }
 
-// openTimesOut is openFails for a cause that Open waits for in vain. It starts with little patience, and doubles
-// it whenever Open ran out of time before it met that cause.
+// openTimesOut checks that Open gives up waiting with an error that contains each of wants. It starts with a short
+// Patience, and doubles it whenever Open timed out before it reached that error.
 func openTimesOut(t *testing.T, opts Options, addrs []string, wants ...string) {
 	t.Helper()
 	for opts.Patience = 100 * time.Millisecond; opts.Patience < time.Minute; opts.Patience *= 2 {
@@ -52,18 +51,17 @@ func openTimesOut(t *testing.T, opts Options, addrs []string, wants ...string) {
 	openFails(t, opts, addrs, wants...)
 }
 
-func TestUnreachable(t *testing.T) {
+func TestOpenFailsCleanlyIfAServerIsUnreachable(t *testing.T) {
 	t.Parallel()
 	addr := "127.0.0.1:" + testenv.UnusedPort(t)
 	openTimesOut(t, Options{}, []string{addr}, addr, "refused")
 	up := sharedServers(t, 1)[0]
 	ns := unique()
 	openTimesOut(t, Options{Namespace: ns}, []string{up, addr}, addr, "refused")
-	open(t, Options{Namespace: ns}, up) // no lease and no record is left there
+	open(t, Options{Namespace: ns}, up) // The failed Open left no lease or record behind.
 }
 
-// TestSilent opens a store in a server that never answers.
-func TestSilent(t *testing.T) {
+func TestOpenTimesOutIfTheServerNeverAnswers(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -74,7 +72,7 @@ func TestSilent(t *testing.T) {
 	openTimesOut(t, Options{}, []string{addr}, addr, "timeout")
 }
 
-func TestNotMemcached(t *testing.T) {
+func TestOpenRefusesServersOfOtherProtocols(t *testing.T) {
 	t.Parallel()
 	t.Run("HTTP", func(t *testing.T) {
 		t.Parallel()
@@ -90,9 +88,7 @@ func TestNotMemcached(t *testing.T) {
 	})
 }
 
-// TestUnsuitable opens stores in servers that were started in ways which do
-// not do.
-func TestUnsuitable(t *testing.T) {
+func TestOpenRefusesUnsupportedServerSettings(t *testing.T) {
 	t.Parallel()
 	passwords := filepath.Join(t.TempDir(), "passwords")
 	if err := os.WriteFile(passwords, []byte("user:password\n"), 0o644); err != nil {
@@ -114,8 +110,7 @@ func TestUnsuitable(t *testing.T) {
 	}
 }
 
-// TestTooOld: the error says which version is needed.
-func TestTooOld(t *testing.T) {
+func TestOpenRefusesOldVersionsAndNamesTheMinimum(t *testing.T) {
 	t.Parallel()
 	for _, version := range []string{"1.4.39", "1.5.22", "1.6.12"} {
 		addr := answering(t, "VERSION "+version+"\r\n")
@@ -123,7 +118,7 @@ func TestTooOld(t *testing.T) {
 	}
 }
 
-func TestSettings(t *testing.T) {
+func TestProbeReadsTheItemSizeLimitAndEvictionMode(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		args []string
@@ -140,8 +135,7 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-// TestLog: what does not work is said when a store opens.
-func TestLog(t *testing.T) {
+func TestOpenLogsOneWarningAboutTheLimitations(t *testing.T) {
 	t.Parallel()
 	evicts, full := startMemcached(t), startMemcached(t, "-M")
 	for _, c := range []struct {
@@ -157,7 +151,7 @@ func TestLog(t *testing.T) {
 		line, more, _ := strings.Cut(log.String(), "\n")
 		for _, want := range []string{"[WARN]", "no listing, export, backup, rebalancing, anti-entropy or key counts", c.want} {
 			if !strings.Contains(line, want) || more != "" {
-				t.Errorf("it logs %s%s, want one line with %s", line, more, want)
+				t.Errorf("Open logged %s%s; want one line with %s", line, more, want)
 			}
 		}
 	}

@@ -13,9 +13,7 @@ import (
 
 func refOf(e kv.Entry) kv.Ref { return kv.Ref{Key: e.Key, Version: e.Version} }
 
-// TestPurgeFull: a server that evicts nothing and is full has room for a purge,
-// and then for what was refused.
-func TestPurgeFull(t *testing.T) {
+func TestPurgeFreesSpaceOnAFullServer(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t, "-M", "-m", "8")
 	st := open(t, Options{}, mc.Addr)
@@ -30,7 +28,7 @@ func TestPurgeFull(t *testing.T) {
 		if err := st.Apply(ctx, []kv.Entry{wide(count)}, nil); errors.Is(err, kv.ErrFull) {
 			break
 		} else if err != nil || count > 10_000 {
-			t.Fatalf("entry %d: %v", count, err)
+			t.Fatalf("Apply of entry %d = %v; want success, then ErrFull within 10,000 entries", count, err)
 		}
 	}
 	var refs []kv.Ref
@@ -43,7 +41,7 @@ func TestPurgeFull(t *testing.T) {
 	}
 	for i := range refs {
 		if !purged[i] {
-			t.Fatalf("purged[%d] is false", i)
+			t.Fatalf("Purge reported purged[%d] = false; want true", i)
 		}
 		expectNone(t, st, string(refs[i].Key))
 	}
@@ -55,27 +53,25 @@ func TestPurgeFull(t *testing.T) {
 	}
 }
 
-// TestPurgeDown: what is on a server that is down is not purged, and the rest
-// is.
-func TestPurgeDown(t *testing.T) {
+func TestPurgeSucceedsOnlyForKeysOnReachableServers(t *testing.T) {
 	t.Parallel()
 	servers := []*testenv.Server{startMemcached(t), startMemcached(t)}
 	st := open(t, Options{}, servers[0].Addr, servers[1].Addr)
 	var entries []kv.Entry
 	var refs []kv.Ref
 	for i := range 300 {
-		entries = append(entries, entry(fmt.Sprint(strings.Repeat("k", i), i), 1)) // hashed ones, too
+		entries = append(entries, entry(fmt.Sprint(strings.Repeat("k", i), i), 1)) // The longer keys are hashed.
 		refs = append(refs, refOf(entries[i]))
 	}
 	put(t, st, entries...)
 	servers[1].Kill()
 	purged := make([]bool, len(refs))
 	if err := st.Purge(context.Background(), refs, purged); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), servers[1].Addr) {
-		t.Errorf("Purge: %v", err)
+		t.Errorf("Purge = %v; want ErrUnavailable with the down server's address", err)
 	}
 	for i := range refs {
 		if up := st.server(refs[i].Key).index == 0; purged[i] != up {
-			t.Errorf("purged[%d] is %v, on a server that is up: %v", i, purged[i], up)
+			t.Errorf("Purge reported purged[%d] = %v; want %v", i, purged[i], up)
 		}
 	}
 }

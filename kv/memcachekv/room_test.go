@@ -13,9 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// TestEviction writes far more than the server has room for: what is read is a
-// miss or what was written last.
-func TestEviction(t *testing.T) {
+func TestEvictionCausesMissesButNoStaleReadsOrLostMetadata(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t, "-m", "4")
 	st := open(t, Options{Timeout: 2 * time.Minute}, mc.Addr)
@@ -50,12 +48,12 @@ func TestEviction(t *testing.T) {
 	st.Close()
 	st = open(t, Options{Namespace: st.opts.Namespace}, mc.Addr)
 	if data, err := st.LoadMeta(context.Background(), "id"); string(data) != "me" {
-		t.Errorf("metadata are %q, %v after evictions", data, err)
+		t.Errorf("LoadMeta after evictions = %q, %v; want \"me\"", data, err)
 	}
 }
 
-// TestFull fills a server that evicts nothing.
-func TestFull(t *testing.T) {
+// The server runs with eviction disabled.
+func TestFullServerRefusesWritesButKeepsDataAndLease(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t, "-M", "-m", "8")
 	st := open(t, Options{}, mc.Addr)
@@ -71,12 +69,12 @@ func TestFull(t *testing.T) {
 		err := st.Apply(ctx, []kv.Entry{large(count, 1)}, done)
 		if errors.Is(err, kv.ErrFull) {
 			if done[0] != (kv.Applied{}) || !strings.Contains(err.Error(), mc.Addr) {
-				t.Errorf("done is %v after %v", done[0], err)
+				t.Errorf("Apply = %v, %v; want an empty result and the server's address in the error", done[0], err)
 			}
 			break
 		}
 		if err != nil || count > 10_000 {
-			t.Fatalf("entry %d: %v", count, err)
+			t.Fatalf("Apply of entry %d = %v; want success, then ErrFull within 10,000 entries", count, err)
 		}
 	}
 	batch, done := []kv.Entry{}, make([]kv.Applied, 100)
@@ -84,16 +82,16 @@ func TestFull(t *testing.T) {
 		batch = append(batch, large(i, 2))
 	}
 	if err := st.Apply(ctx, batch, done); !errors.Is(err, kv.ErrFull) {
-		t.Errorf("a batch: %v, want ErrFull", err)
+		t.Errorf("Apply of a batch = %v; want ErrFull", err)
 	}
 	for i := range count {
 		want := large(i, 1)
 		if i < len(done) && done[i].Held == at(2) {
 			want = large(i, 2)
 		}
-		expect(t, st, want) // what was refused has not harmed what was there
+		expect(t, st, want) // A refused write leaves the old entry intact.
 	}
-	for size := 10; size < 500; size += 15 { // down to what a lease takes
+	for size := 10; size < 500; size += 15 { // Also use up the space for items as small as a lease.
 		for n, err := 0, error(nil); !errors.Is(err, kv.ErrFull); n++ {
 			var batch []kv.Entry
 			for i := range 200 {
@@ -116,7 +114,7 @@ func TestFull(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// A deletion may be refused, but then says so.
+	// A deletion may be refused, but then Apply must return an error.
 	for i := range 100 {
 		dead := kv.Entry{Key: large(i, 1).Key, Version: at(3), Deleted: true}
 		err := st.Apply(ctx, []kv.Entry{dead}, nil)
@@ -124,19 +122,19 @@ func TestFull(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, gerr := st.Get(ctx, dead.Key, nil); gerr != nil || got.Deleted != (err == nil) {
-			t.Errorf("after Apply of a tombstone: %v, there is %v, %v", err, got.Version, gerr)
+			t.Errorf("Apply of a tombstone = %v, then Get = version %v, %v; want a tombstone exactly if Apply succeeded",
+				err, got.Version, gerr)
 		}
 	}
 	st.Close()
-	st = open(t, Options{Namespace: st.opts.Namespace, Waits: neverWaits(t)}, mc.Addr) // it was given up
+	st = open(t, Options{Namespace: st.opts.Namespace, Waits: neverWaits(t)}, mc.Addr) // Close released the lease.
 	if data, err := st.LoadMeta(ctx, "id"); string(data) != "me 49" {
-		t.Errorf("metadata are %q, %v", data, err)
+		t.Errorf("LoadMeta = %q, %v; want \"me 49\"", data, err)
 	}
 }
 
-// TestMaxValue: the largest value fits, under the largest key and content type,
-// in servers of which one takes less than the other.
-func TestMaxValue(t *testing.T) {
+// It fits even with the longest key and content type.
+func TestMaxValueFitsOnTheServerWithTheSmallestLimit(t *testing.T) {
 	t.Parallel()
 	for size, want := range map[string]int{"512k": 512<<10 - itemOverhead, "1m": 1<<20 - itemOverhead, "2m": 1<<20 - itemOverhead} {
 		mc := startMemcached(t, "-I", size, "-m", "256")
@@ -155,9 +153,7 @@ func TestMaxValue(t *testing.T) {
 	}
 }
 
-// TestTooLargeInBatch: what is too large is said to be so, and the rest is
-// taken.
-func TestTooLargeInBatch(t *testing.T) {
+func TestApplyRefusesOnlyTheOversizedEntryOfABatch(t *testing.T) {
 	t.Parallel()
 	st := open(t, Options{}, sharedServers(t, 1)...)
 	large := entry("b", 2)
@@ -165,7 +161,7 @@ func TestTooLargeInBatch(t *testing.T) {
 	done := make([]kv.Applied, 4)
 	err := st.Apply(context.Background(), []kv.Entry{entry("a", 1), entry("b", 1), large, entry("c", 1)}, done)
 	if !errors.Is(err, kv.ErrTooLarge) {
-		t.Errorf("%v, want ErrTooLarge", err)
+		t.Errorf("Apply = %v; want ErrTooLarge", err)
 	}
 	for i, want := range []kv.Applied{{Held: at(1)}, {Held: at(1)}, {}, {Held: at(1)}} {
 		if done[i] != want {

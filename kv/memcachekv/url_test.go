@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestURL(t *testing.T) {
+func TestParseURLListsTheServersInOrder(t *testing.T) {
 	t.Parallel()
 	for url, want := range map[string][]string{
 		"memcached://cache:11211":              {"cache:11211"},
@@ -17,15 +17,15 @@ func TestURL(t *testing.T) {
 	} {
 		got, err := parseURL(url)
 		if err != nil || !slices.Equal(got, want) {
-			t.Errorf("%s lists %q, %v, want %q", url, got, err, want)
+			t.Errorf("parseURL(%s) = %q, %v; want %q", url, got, err, want)
 		}
 		if err := Check(url); err != nil {
-			t.Errorf("Check(%s): %v", url, err)
+			t.Errorf("Check(%s) = %v; want nil", url, err)
 		}
 	}
 }
 
-func TestMalformedURL(t *testing.T) {
+func TestCheckAndOpenRejectMalformedURLs(t *testing.T) {
 	t.Parallel()
 	for url, want := range map[string]string{
 		"":                              "not a Memcached URL",
