@@ -34,9 +34,8 @@ func put(t testing.TB, m *Store, e kv.Entry) {
 
 func nthKey(n int) []byte { return fmt.Appendf(nil, "key-%d", n) }
 
-// churn applies n random entries to few keys, with versions above from, and
-// expires and purges some. Records of all kinds come up, and are replaced by one
-// another.
+// churn applies n random entries to a small set of keys, with versions starting at from, and expires and purges some.
+// Records of all kinds replace one another.
 func churn(t testing.TB, m *Store, rnd *rand.Rand, from, n int) {
 	t.Helper()
 	room := make([]byte, 1<<17)
@@ -75,7 +74,7 @@ func churn(t testing.TB, m *Store, rnd *rand.Rand, from, n int) {
 	}
 }
 
-// purgeHeld purges what is held of a key, if anything is.
+// purgeHeld purges the key's current entry, if it has one.
 func purgeHeld(t testing.TB, m *Store, key []byte) {
 	t.Helper()
 	e, err := m.Get(context.Background(), key, nil)
@@ -90,7 +89,7 @@ func purgeHeld(t testing.TB, m *Store, key []byte) {
 	}
 }
 
-// checkMemory holds what a store counts against what it contains.
+// checkMemory compares a store's counters with its contents.
 func checkMemory(t testing.TB, m *Store) {
 	t.Helper()
 	resident := int64(len(m.shards)) * int64(shardBytes+len(m.shards[0].tables)*tableBytes)
@@ -115,8 +114,8 @@ func checkMemory(t testing.TB, m *Store) {
 	}
 }
 
-// checkTables checks one shard's tables and counts. It enters what expires to
-// the ledger, and returns the locations that the slots refer to.
+// checkTables checks one shard's tables and counts. It adds the entries that have an expiry to the ledger, and
+// returns the locations that the slots refer to.
 func checkTables(t testing.TB, m *Store, shard int, expiring *ledger) map[location]bool {
 	t.Helper()
 	s := &m.shards[shard]
@@ -165,9 +164,8 @@ func bucketSlots(t *table) [][]slot {
 	return all
 }
 
-// checkArena walks an arena's slabs: the records that are not dead, and those
-// that have memory of their own, must be those referred to. It returns the
-// bytes that the arena takes.
+// checkArena checks that refs holds exactly the live records in the slabs and the separately allocated records. It
+// returns the arena's size in bytes.
 func checkArena(t testing.TB, m *Store, a *arena, refs map[location]bool) (resident int64) {
 	t.Helper()
 	live, dead, records := 0, 0, 0

@@ -8,14 +8,13 @@ import (
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 )
 
-func TestMemoryConformance(t *testing.T) {
+func TestStoreConformsWithDefaultOptions(t *testing.T) {
 	t.Parallel()
 	kvtest.Run(t, openMemory(memorykv.Options{}))
 }
 
-// TestMemoryOneTable runs the suite where all keys share a table and its
-// slabs, also with a limit.
-func TestMemoryOneTable(t *testing.T) {
+// All keys share one table and its slabs. The suite also gets a store with a memory limit.
+func TestStoreConformsWithOnePartition(t *testing.T) {
 	t.Parallel()
 	kvtest.Config{
 		Partitions: 1,

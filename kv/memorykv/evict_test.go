@@ -129,6 +129,6 @@ func TestEvictedVersionIsRejected(t *testing.T) {
 	var done [1]kv.Applied
 	err := c.Apply(t.Context(), []kv.Entry{{Key: []byte("k0"), Version: kv.Version{Time: 1}}}, done[:])
 	if err != nil || !evict.IsFloor(done[0].Held) || c.read("k", 1) != 0 {
-		t.Errorf("Apply = %+v, %v", done, err)
+		t.Errorf("Apply = %+v, %v; want an eviction floor as the held version, and the key still missing", done, err)
 	}
 }

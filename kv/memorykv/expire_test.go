@@ -10,9 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// TestExpirePassesOver: entries of partitions in which nothing expires cost
-// nothing of the budget.
-func TestExpirePassesOver(t *testing.T) {
+func TestExpireSpendsNoBudgetOnPartitionsWithoutTTLs(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t, Options{})
 	for i := range 20_000 {
@@ -27,7 +25,7 @@ func TestExpirePassesOver(t *testing.T) {
 	}
 }
 
-// TestExpireEndsInOneRound: with nothing to do it does not go round for ever.
+// If nothing is due, Expire must not loop until its budget is spent.
 func TestExpireEndsInOneRound(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t, Options{Partitions: 3})
@@ -39,9 +37,8 @@ func TestExpireEndsInOneRound(t *testing.T) {
 	}
 }
 
-// TestExpireWhileTablesGrow: growth moves the slots that the sweeper has come
-// to, and nothing may be left out by that.
-func TestExpireWhileTablesGrow(t *testing.T) {
+// Growth moves slots past the sweep's position.
+func TestExpireMissesNothingWhileTablesGrow(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t, Options{Partitions: 1})
 	const keys = 3000
@@ -61,12 +58,11 @@ func TestExpireWhileTablesGrow(t *testing.T) {
 	}
 	expire(2 * keys)
 	if st := m.Stats(0); swept != keys || st.Keys != 0 {
-		t.Errorf("%d of %d were swept, %d are left", swept, keys, st.Keys)
+		t.Errorf("Expire swept %d of %d keys and left %d; want all swept", swept, keys, st.Keys)
 	}
 }
 
-// TestLedger holds a ledger against a list of what was entered.
-func TestLedger(t *testing.T) {
+func TestLedgerCountsTheEntriesThatAreLiveAtAnyTime(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		moment := rapid.OneOf(
@@ -87,21 +83,20 @@ func TestLedger(t *testing.T) {
 				}
 			}
 			if got := l.live(now); got != want {
-				t.Fatalf("at %d, %+v are live, want %+v", now, got, want)
+				t.Fatalf("live(%d) = %+v; want %+v", now, got, want)
 			}
 		}
 		for i, at := range expiries {
 			l.sub(at, counts{1, int64(i)})
 		}
 		if l.total != (counts{}) || len(l.lines)+len(l.pages) != 0 {
-			t.Fatalf("%+v, %d lines and %d pages are left", l.total, len(l.lines), len(l.pages))
+			t.Fatalf("after all entries were removed, the ledger has %+v, %d lines and %d pages; want it empty",
+				l.total, len(l.lines), len(l.pages))
 		}
 	})
 }
 
-// TestLedgerSeconds: an entry is counted until the first whole second at which
-// it has expired.
-func TestLedgerSeconds(t *testing.T) {
+func TestLedgerRoundsExpiryUpToAWholeSecond(t *testing.T) {
 	t.Parallel()
 	for expires, want := range map[int64]int64{0: 0, 1: 1, 999: 1, 1000: 1, 1001: 2, -1: 0, -1000: -1, -1001: -1} {
 		t.Run(fmt.Sprint(expires), func(t *testing.T) {

@@ -12,7 +12,7 @@ func TestFullFollowsWhetherValuesAreRefused(t *testing.T) {
 	for _, size := range []int{100, 4 << 10, 60 << 10} {
 		m := newMemory(t, Options{Partitions: 4, MaxBytes: 8 << 20})
 		if err := m.Full(); err != nil {
-			t.Errorf("an empty store: %v", err)
+			t.Errorf("Full of an empty store = %v; want nil", err)
 		}
 		taken := fillTo(t, m, size)
 		if err := m.Full(); !errors.Is(err, kv.ErrFull) {

@@ -10,31 +10,29 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// TestSmallestLimit: a limit that an empty store would reach is refused, and
-// the error names the least that is not.
-func TestSmallestLimit(t *testing.T) {
+func TestNewRefusesATooSmallLimitAndNamesTheMinimum(t *testing.T) {
 	t.Parallel()
 	for _, partitions := range []int{1, 100, 1024} {
 		_, err := New(Options{Partitions: partitions, MaxBytes: 1})
 		if err == nil {
-			t.Fatalf("a limit of one byte is taken with %d partitions", partitions)
+			t.Fatalf("New with %d partitions accepted a limit of one byte; want an error", partitions)
 		}
 		var least int64
 		_, text, _ := strings.Cut(err.Error(), "at least ")
 		if _, serr := fmt.Sscan(text, &least); serr != nil {
-			t.Fatalf("%v: %v", err, serr)
+			t.Fatalf("cannot read the minimum from New's error %q: %v", err, serr)
 		}
 		if _, err := New(Options{Partitions: partitions, MaxBytes: least - 1}); err == nil {
-			t.Errorf("%d partitions: a limit of %d is taken", partitions, least-1)
+			t.Errorf("New with %d partitions accepted a limit of %d, below the minimum; want an error", partitions, least-1)
 		}
-		// It holds something, whatever the key.
+		// At the minimum, the store has space for a small entry under any key.
 		m := newMemory(t, Options{Partitions: partitions, MaxBytes: least})
 		for i := range partitions {
 			put(t, m, kv.Entry{Key: nthKey(i), Value: nthKey(i), Version: kv.Version{Time: 1}})
 		}
 		st := m.Stats(0)
 		if free, total := m.Room(); st.Resident > least || free != least-st.Resident || total != least {
-			t.Errorf("%d partitions: %d bytes are resident, and there is room for %d of %d; the limit is %d",
+			t.Errorf("%d partitions: Resident = %d, Room = %d free of %d; want resident and free bytes to add up to the limit of %d",
 				partitions, st.Resident, free, total, least)
 		}
 	}
@@ -59,11 +57,9 @@ func fillTo(t *testing.T, m *Store, size int) (taken []int) {
 	return taken
 }
 
-// TestFullStoreTakesAgain: what is deleted or expires anywhere in a full store
-// can be filled again, by values under the same keys and, but for what the
-// tombstones take, under new ones. No put takes the store above its limit, or
-// further above it, but by the slab that it evacuates to.
-func TestFullStoreTakesAgain(t *testing.T) {
+// The same keys can reuse the space, and new keys can reuse all but the size of the tombstones. A write may exceed
+// the limit, or an existing excess, only by the one slab that compaction moves records to.
+func TestFullStoreReusesFreedSpace(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{100, 1000, 10_000} {
 		for _, how := range []string{"delete", "expire", "new keys", "purge"} {
@@ -71,7 +67,7 @@ func TestFullStoreTakesAgain(t *testing.T) {
 				t.Parallel()
 				opts := Options{Partitions: 8, MaxBytes: 3 << 20}
 				if how == "new keys" {
-					opts.Partitions = 1 // or some shards get more of them than went
+					opts.Partitions = 1 // Otherwise some shards would get more new keys than they lost.
 				}
 				m := newMemory(t, opts)
 				taken := fillTo(t, m, size)
@@ -97,7 +93,8 @@ func TestFullStoreTakesAgain(t *testing.T) {
 					want = len(gone) * (size - 60) / (size + 60) * 85 / 100
 				}
 				if again < want {
-					t.Errorf("%d values filled the store, %d went, and only %d were taken again", len(taken), len(gone), again)
+					t.Errorf("%d values filled the store and %d were removed, then Apply accepted %d; want at least %d",
+						len(taken), len(gone), again, want)
 				}
 				checkMemory(t, m)
 			})
@@ -132,9 +129,8 @@ func take(t *testing.T, m *Store, keys []int, how string) (gone []int) {
 	return gone
 }
 
-// TestGarbageIsWonAnywhere: in a full store, room for keys of one shard is found
-// where it was left in the same shard, if it is less than a slab, and in others.
-func TestGarbageIsWonAnywhere(t *testing.T) {
+// A shard can reuse its own garbage even if that is less than a slab. From other shards it gets whole slabs.
+func TestFullStoreReclaimsGarbageFromAnyShard(t *testing.T) {
 	t.Parallel()
 	const partitions, size, few = 4, 1000, slabSize / 2000
 	for _, deleteFrom := range []int{0, 1} {
@@ -159,7 +155,8 @@ func TestGarbageIsWonAnywhere(t *testing.T) {
 				}
 				err := m.Apply(t.Context(), []kv.Entry{{Key: nthKey(i), Value: make([]byte, size), Version: kv.Version{Time: 3}}}, nil)
 				if err != nil {
-					t.Fatalf("%d values of partition %d went, and %d of partition 0 were taken: %v", deleted, deleteFrom, taken, err)
+					t.Fatalf("after %d deletions in partition %d and %d writes to partition 0, Apply = %v; want nil",
+						deleted, deleteFrom, taken, err)
 				}
 				taken++
 			}
@@ -168,9 +165,7 @@ func TestGarbageIsWonAnywhere(t *testing.T) {
 	}
 }
 
-// TestFullStoreReplaces: in a full store each value can be replaced by one that
-// is not larger, over and over.
-func TestFullStoreReplaces(t *testing.T) {
+func TestFullStoreAcceptsOverwritesThatAreNoLarger(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{100, 1000, 10_000, 100_000} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
@@ -182,7 +177,7 @@ func TestFullStoreReplaces(t *testing.T) {
 					put(t, m, kv.Entry{Key: nthKey(i), Value: make([]byte, size-sub), Version: kv.Version{Time: uint64(n + 2)}})
 				}
 				if got := m.Stats(0).Resident; size == 10_000 && sub == size/2 && got > m.maxBytes*3/4 {
-					t.Errorf("%d bytes are resident when all values are half as large, the limit is %d", got, m.maxBytes)
+					t.Errorf("Resident = %d after all values were halved; want at most 3/4 of the limit of %d", got, m.maxBytes)
 				}
 				checkMemory(t, m)
 			}
@@ -190,9 +185,8 @@ func TestFullStoreReplaces(t *testing.T) {
 	}
 }
 
-// TestResidentIsReal compares what a store says it takes with what the heap
-// has grown by. It must not run beside other tests.
-func TestResidentIsReal(t *testing.T) {
+// This test measures the heap, so it must not run in parallel with others.
+func TestResidentMatchesHeapGrowth(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the heap of a store of many records")
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// reaches reports whether a lookup comes by a slot.
+// reaches reports whether a lookup that starts at the slot's home bucket finds it.
 func reaches(t *table, s slot) bool {
 	for i := t.home(s.tag()); ; i = t.after(i) {
 		for _, other := range t.buckets()[i] {
@@ -22,10 +22,8 @@ func reaches(t *table, s slot) bool {
 	}
 }
 
-// TestTableRemove adds and removes slots, most of which have few homes, so that
-// they stand far from these and round the end. All that are there are found,
-// and nothing else is left.
-func TestTableRemove(t *testing.T) {
+// Most slots share a few home buckets, so probe sequences are long and wrap around the end of the table.
+func TestTableFindsExactlyTheRemainingSlotsAfterRemovals(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(9, 9))
 	for _, homes := range []uint32{1, 2, 30} {
@@ -75,9 +73,7 @@ func TestTableRemove(t *testing.T) {
 	}
 }
 
-// TestPurgedIsReclaimed: of what is purged nothing is left, in whatever order it
-// goes, and what stays takes no more than in a new store.
-func TestPurgedIsReclaimed(t *testing.T) {
+func TestPurgeFreesMemoryInAnyOrder(t *testing.T) {
 	t.Parallel()
 	const keys = 5000
 	for _, partitions := range []int{1, 7} {
@@ -97,30 +93,28 @@ func TestPurgedIsReclaimed(t *testing.T) {
 		for n, i := range rnd.Perm(keys) {
 			purgeHeld(t, m, nthKey(i))
 			if n == keys*9/10 {
-				checkSpaceBut(t, m, int64(keys)*16) // of tables, which do not shrink
+				checkSpaceBut(t, m, int64(keys)*16) // Allow for the tables, which do not shrink.
 			}
 		}
 		checkMemory(t, m)
 		most := empty + int64(len(m.shards))*slabBytes
 		if st := m.Stats(0); st.Entries != 0 || st.Keys != 0 || st.Bytes != 0 || st.Resident > most {
-			t.Errorf("%+v is left, want at most %d bytes", st, most)
+			t.Errorf("Stats after purging everything = %+v; want no entries and at most %d resident bytes", st, most)
 		}
 	}
 }
 
-// checkSpaceBut is checkSpace, but with so many bytes more.
+// checkSpaceBut checks that a store uses at most `more` bytes above the bound of checkSpace.
 func checkSpaceBut(t *testing.T, m *Store, more int64) {
 	t.Helper()
 	checkMemory(t, m)
 	limit := copyOf(t, m).Stats(0).Resident*3/2 + int64(2*slabSize*len(m.shards)) + more
 	if got := m.Stats(0).Resident; got > limit {
-		t.Errorf("%d bytes are resident, and %d are tolerated", got, limit)
+		t.Errorf("Resident = %d; want at most %d", got, limit)
 	}
 }
 
-// TestExpireAfterPurge: a sweep that stands amid a table whose entries are all
-// purged goes on, and misses nothing that comes afterwards.
-func TestExpireAfterPurge(t *testing.T) {
+func TestExpireMissesNothingAfterItsTableIsPurgedMidSweep(t *testing.T) {
 	t.Parallel()
 	const keys = 3000
 	m := newMemory(t, Options{Partitions: 2})
@@ -137,13 +131,13 @@ func TestExpireAfterPurge(t *testing.T) {
 		purgeHeld(t, m, nthKey(i))
 	}
 	if n, err := m.Expire(t.Context(), 10_000, keys); n != 0 || err != nil {
-		t.Errorf("Expire of nothing = %d, %v", n, err)
+		t.Errorf("Expire of an empty store = %d, %v; want 0", n, err)
 	}
-	for i := range 10 { // into tables that are smaller than the sweep had come
+	for i := range 10 { // The new tables end before the sweep's position.
 		put(t, m, kv.Entry{Key: nthKey(i), Version: kv.Version{Time: 1}, Expires: 5000})
 	}
 	m.sweep.slot = keys
-	if n, err := m.Expire(t.Context(), 10_000, keys); n != 10 || err != nil { // or it goes on for ever
+	if n, err := m.Expire(t.Context(), 10_000, keys); n != 10 || err != nil { // A bug here can also cause an endless loop.
 		t.Errorf("Expire = %d, %v, want 10", n, err)
 	}
 	for i := range 10 {
@@ -159,7 +153,7 @@ func TestExpireAfterPurge(t *testing.T) {
 		swept += n
 	}
 	if swept != keys {
-		t.Errorf("%d of %d were swept", swept, keys)
+		t.Errorf("Expire swept %d keys; want %d", swept, keys)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// lockedMap is what the store is measured against: what one would write first.
+// lockedMap is the naive baseline for the benchmarks: a map with a lock.
 type lockedMap struct {
 	mu sync.RWMutex // guards m
 	m  map[string]mapEntry
@@ -60,10 +60,9 @@ func filledMap(b *testing.B, keys keySet) *lockedMap {
 	return l
 }
 
-// bareArena is the least that finds a record: one open-addressed index before one
-// stretch of records, in huge pages where there are some. It cannot grow, delete,
-// or be used by two at a time, and a record never changes its size. A store takes
-// as long as it does, and what it does besides.
+// bareArena is the benchmarks' lower bound: one open-addressed index over one array of records, in huge pages if
+// available. It cannot grow, delete, resize a record or be used concurrently. Any extra time that the store takes is
+// the cost of its other features.
 type bareArena struct {
 	slots []slot // a tag, and the offset of a record
 	bytes []byte

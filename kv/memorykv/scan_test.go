@@ -8,8 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// TestScanEnds: what ends a scan before its time is returned.
-func TestScanEnds(t *testing.T) {
+func TestScanFailsOnABadPartitionCancellationOrClose(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t, Options{Partitions: 2})
 	for i := range 1000 {
@@ -32,10 +31,11 @@ func TestScanEnds(t *testing.T) {
 		})
 	}
 	if err := scan(cancel); !errors.Is(err, context.Canceled) || visited > scanEntries {
-		t.Errorf("a canceled scan visited %d entries and returned %v", visited, err)
+		t.Errorf("a canceled scan visited %d entries and returned %v; want at most %d and context.Canceled", visited, err, scanEntries)
 	}
 	ctx = t.Context()
 	if err := scan(func() { m.Close() }); !errors.Is(err, kv.ErrClosed) || visited > scanEntries {
-		t.Errorf("a scan of a store that was closed visited %d entries and returned %v", visited, err)
+		t.Errorf("a scan of a store that was closed visited %d entries and returned %v; want at most %d and ErrClosed",
+			visited, err, scanEntries)
 	}
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// copyOf returns a new store with the same entries, that nothing was ever
-// replaced in.
+// copyOf returns a new store with the same entries and no garbage.
 func copyOf(t *testing.T, m *Store) *Store {
 	t.Helper()
 	c := newMemory(t, Options{Partitions: m.partitions})
@@ -26,15 +25,14 @@ func copyOf(t *testing.T, m *Store) *Store {
 	return c
 }
 
-// checkSpace fails where a store takes much more than one that nothing was
-// ever replaced in: half as much again, and two slabs for each shard.
+// checkSpace checks that a store uses at most 1.5 times the memory of a fresh copy, plus two slabs per shard.
 func checkSpace(t *testing.T, m *Store) {
 	t.Helper()
 	checkMemory(t, m)
 	fresh := copyOf(t, m).Stats(0).Resident
 	limit := fresh*3/2 + int64(2*slabSize*len(m.shards))
 	if got := m.Stats(0).Resident; got > limit {
-		t.Errorf("%d bytes are resident, where a new store has %d, and %d are tolerated", got, fresh, limit)
+		t.Errorf("Resident = %d, and %d in a fresh copy; want at most %d", got, fresh, limit)
 	}
 }
 
@@ -52,7 +50,6 @@ func TestOverwritesAreReclaimed(t *testing.T) {
 	checkSpace(t, m)
 }
 
-// TestDeletionsAndExpiryAreReclaimed: tombstones take little.
 func TestDeletionsAndExpiryAreReclaimed(t *testing.T) {
 	t.Parallel()
 	const keys, expires = 5000, 1000
@@ -72,12 +69,12 @@ func TestDeletionsAndExpiryAreReclaimed(t *testing.T) {
 	}
 	checkSpace(t, m)
 	if st := m.Stats(0); st.Entries != keys || st.Keys != 0 || st.Bytes != 0 || st.Resident > keys*100 {
-		t.Errorf("%+v is left of %d deleted keys", st, keys)
+		t.Errorf("Stats = %+v; want only %d tombstones of at most 100 bytes each", st, keys)
 	}
 }
 
-// TestLargeRecords: each has a slab of exactly its size, that goes with it.
-func TestLargeRecords(t *testing.T) {
+// Each large record has its own allocation.
+func TestLargeRecordUsesAboutItsSizeAndIsFreedOnDeletion(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t, Options{Partitions: 1})
 	put(t, m, kv.Entry{Key: nthKey(1), Version: kv.Version{Time: 1}})
@@ -91,13 +88,11 @@ func TestLargeRecords(t *testing.T) {
 	}
 	put(t, m, kv.Entry{Key: nthKey(1), Version: kv.Version{Time: 100}, Deleted: true})
 	if got := m.Stats(0).Resident; got > empty+slabSize {
-		t.Errorf("%d bytes are left of a large record, %d were there before", got, empty)
+		t.Errorf("Resident after deleting the large record = %d; want at most a slab more than the initial %d", got, empty)
 	}
 }
 
-// TestFullStore: above MaxBytes no value is taken, and tombstones are; what
-// they free can be filled again.
-func TestFullStore(t *testing.T) {
+func TestFullStoreRefusesValuesUntilDeletionsFreeSpace(t *testing.T) {
 	t.Parallel()
 	for _, partitions := range []int{1, 8} {
 		t.Run(fmt.Sprintf("partitions=%d", partitions), func(t *testing.T) {
@@ -108,16 +103,15 @@ func TestFullStore(t *testing.T) {
 				put(t, m, kv.Entry{Key: nthKey(i), Version: kv.Version{Time: 2}, Deleted: true})
 			}
 			if again := fillMemory(t, m, 3); again < taken/3 {
-				t.Errorf("%d values fill the store, and when half of them were deleted, %d more", taken, again)
+				t.Errorf("%d values filled the store, and %d more fit after half were deleted; want at least a third as many", taken, again)
 			}
 			checkMemory(t, m)
 		})
 	}
 }
 
-// TestFloodOfTombstones: deletions of keys that a full store does not hold end with
-// kv.ErrFull a little above the limit, and those of keys that it holds go on.
-func TestFloodOfTombstones(t *testing.T) {
+// Deletions of unknown keys fail with kv.ErrFull slightly above the limit.
+func TestFullStoreLimitsTombstonesOnlyForUnknownKeys(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t, Options{Partitions: 8, MaxBytes: 4 << 20})
 	taken := fillMemory(t, m, 1)
@@ -127,7 +121,8 @@ func TestFloodOfTombstones(t *testing.T) {
 		err = m.Apply(t.Context(), []kv.Entry{{Key: nthKey(1<<30 + n), Version: kv.Version{Time: 2}, Deleted: true}}, nil)
 	}
 	if got, limit := m.resident.Load(), m.maxBytes+m.maxBytes/tombstoneShare+slabBytes; !errors.Is(err, kv.ErrFull) || n < 100 || got > limit {
-		t.Errorf("after %d deletions: %v, and %d bytes are resident; the limit is %d", n, err, got, limit)
+		t.Errorf("deletion %d = %v with %d bytes resident; want ErrFull after at least 100 deletions, with at most %d bytes",
+			n, err, got, limit)
 	}
 	for i := range taken {
 		put(t, m, kv.Entry{Key: nthKey(i), Version: kv.Version{Time: 3}, Deleted: true})
@@ -147,7 +142,7 @@ func fillMemory(t *testing.T, m *Store, time uint64) int {
 		done := make([]kv.Applied, 2)
 		err := m.Apply(t.Context(), batch, done)
 		if done[1].Held != batch[1].Version {
-			t.Fatalf("the tombstone behind value %d was not taken: %v", n, err)
+			t.Fatalf("Apply did not store the tombstone after value %d: %v", n, err)
 		}
 		if got, limit := m.resident.Load(), m.maxBytes+slabBytes; m.maxBytes > 0 && got > limit {
 			t.Fatalf("%d bytes are resident, the limit and a slab are %d", got, limit)
@@ -156,16 +151,15 @@ func fillMemory(t *testing.T, m *Store, time uint64) int {
 			continue
 		}
 		if !errors.Is(err, kv.ErrFull) || done[0] != (kv.Applied{}) {
-			t.Fatalf("value %d: %v, held %v, want ErrFull", n, err, done[0])
+			t.Fatalf("Apply of value %d = %v with result %v; want ErrFull and an empty result", n, err, done[0])
 		}
 		return n
 	}
 }
 
-// TestSlabNumbersRunOut: a shard that has used up its numbers takes what fits
-// its head slab and what needs none, and what it holds can be read, replaced
-// where it stands and deleted.
-func TestSlabNumbersRunOut(t *testing.T) {
+// The shard still accepts records that fit its head slab or need no slab. Its entries can be read, overwritten in
+// place and deleted.
+func TestShardKeepsWorkingWhenSlabNumbersRunOut(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t, Options{Partitions: 1})
 	put(t, m, kv.Entry{Key: nthKey(0), Value: make([]byte, 1000), Version: kv.Version{Time: 1}})
@@ -175,19 +169,19 @@ func TestSlabNumbersRunOut(t *testing.T) {
 
 	n := fillMemory(t, m, 1)
 	if n < slabSize/1200 || n > slabSize/1000 {
-		t.Errorf("the head slab takes %d values of 1000 bytes", n)
+		t.Errorf("the head slab takes %d values of 1000 bytes; want %d to %d", n, slabSize/1200, slabSize/1000)
 	}
 	put(t, m, kv.Entry{Key: nthKey(n), Value: make([]byte, maxShared+1), Version: kv.Version{Time: 2}})
 	put(t, m, kv.Entry{Key: nthKey(1), Value: make([]byte, 1000), Version: kv.Version{Time: 2}})
 	for i := range n {
 		if got, err := m.Get(t.Context(), nthKey(i), nil); err != nil || len(got.Value) != 1000 {
-			t.Errorf("got %d bytes of value %d, %v", len(got.Value), i, err)
+			t.Errorf("Get returned %d bytes for key %d, %v; want 1000 bytes", len(got.Value), i, err)
 		}
 	}
 	put(t, m, kv.Entry{Key: nthKey(n), Version: kv.Version{Time: 3}, Deleted: true})
 	put(t, m, kv.Entry{Key: nthKey(1), Version: kv.Version{Time: 3}, Deleted: true})
 	checkMemory(t, m)
-	a.free = []int{500, 501, 502} // and with few numbers left over
+	a.free = []int{500, 501, 502} // Continue with only a few free slab numbers.
 	churn(t, m, rand.New(rand.NewPCG(7, 8)), 4, 500)
 	checkMemory(t, m)
 }

@@ -12,18 +12,17 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-func TestNewMemoryRefusesNegativeOptions(t *testing.T) {
+func TestNewRefusesNegativeOptions(t *testing.T) {
 	t.Parallel()
 	for _, opts := range []Options{{Partitions: -1}, {MaxBytes: -1}} {
 		if _, err := New(opts); err == nil {
-			t.Errorf("NewMemory(%+v) does not fail", opts)
+			t.Errorf("New(%+v) succeeded; want an error", opts)
 		}
 	}
 }
 
-// TestMemoryStructure holds the store against its own counts after random
-// writes of all kinds, also when it is always short of memory.
-func TestMemoryStructure(t *testing.T) {
+// The stores that have a limit are always short of memory.
+func TestCountersMatchContentsAfterRandomWrites(t *testing.T) {
 	t.Parallel()
 	for _, opts := range []Options{
 		{Partitions: 1},
@@ -43,9 +42,8 @@ func TestMemoryStructure(t *testing.T) {
 	}
 }
 
-// TestMemoryUnderLoad has everything going on at once, for the race detector,
-// and for the structure that is left.
-func TestMemoryUnderLoad(t *testing.T) {
+// This test also gives the race detector every kind of call at once.
+func TestStoreStaysConsistentUnderConcurrentCalls(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t, Options{Partitions: 3, MaxBytes: 4 << 20})
 	var group sync.WaitGroup
@@ -77,9 +75,7 @@ func TestMemoryUnderLoad(t *testing.T) {
 	checkMemory(t, m)
 }
 
-// TestMemoryAllocatesNothing: neither a read into a buffer nor an overwrite
-// leaves anything to collect.
-func TestMemoryAllocatesNothing(t *testing.T) {
+func TestGetAndOverwriteAllocateNothing(t *testing.T) {
 	m := newMemory(t, Options{})
 	e := kv.Entry{Key: nthKey(1), Value: make([]byte, 36), ContentType: benchType, Version: kv.Version{Time: 1, Node: 7}}
 	put(t, m, e)
@@ -89,7 +85,7 @@ func TestMemoryAllocatesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}); n != 0 {
-		t.Errorf("Get allocates %v times", n)
+		t.Errorf("Get allocates %v times; want 0", n)
 	}
 	one, done := []kv.Entry{e}, make([]kv.Applied, 1)
 	if n := testing.AllocsPerRun(100, func() {
@@ -98,12 +94,12 @@ func TestMemoryAllocatesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}); n != 0 {
-		t.Errorf("Apply allocates %v times", n)
+		t.Errorf("Apply allocates %v times; want 0", n)
 	}
 }
 
-// TestGrowthIsSpread: what grows in one step is a small part of the store.
-func TestGrowthIsSpread(t *testing.T) {
+// A table grows in one step, so it must be a small part of the store.
+func TestEachTableHoldsASmallShareOfTheKeys(t *testing.T) {
 	t.Parallel()
 	const keys = 50_000
 	m := newMemory(t, Options{})
@@ -113,15 +109,14 @@ func TestGrowthIsSpread(t *testing.T) {
 	for i := range m.shards {
 		for j := range m.shards[i].tables {
 			if slots := int(m.shards[i].tables[j].n) * len(bucket{}); slots > keys/500 {
-				t.Errorf("a table has %d slots in a store of %d keys", slots, keys)
+				t.Errorf("a table has %d slots in a store of %d keys; want at most %d", slots, keys, keys/500)
 			}
 		}
 	}
 	checkMemory(t, m)
 }
 
-// TestLocksAreHeldBriefly: a long batch for one shard lets others in.
-func TestLocksAreHeldBriefly(t *testing.T) {
+func TestLongBatchHoldsTheShardLockInShortRuns(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t, Options{Partitions: 1})
 	b := &batch{starts: make([]int32, maxShards+1)}
@@ -132,21 +127,21 @@ func TestLocksAreHeldBriefly(t *testing.T) {
 	for n := 0; n < len(b.entries); {
 		next, lacking, err := m.applyRun(b, n)
 		if err != nil || lacking != 0 {
-			t.Fatal(lacking, err)
+			t.Fatalf("applyRun returned lacking = %d, %v; want 0, nil", lacking, err)
 		}
 		taken := 0
 		for _, e := range b.entries[n:next] {
 			taken += len(e.Value)
 		}
 		if next == n || taken > maxHold+6000 || next-n > maxHold/holdEntry {
-			t.Fatalf("%d entries of %d bytes were applied under one hold", next-n, taken)
+			t.Fatalf("applyRun applied %d entries of %d bytes under one lock; want 1 to %d entries and at most %d bytes",
+				next-n, taken, maxHold/holdEntry, maxHold+6000)
 		}
 		n = next
 	}
 }
 
-// TestDictionaryIsBounded: more nodes and content types than there are numbers
-// are all kept, and only so many are numbered.
+// Entries keep their node and content type even if the dictionary is too full to intern them.
 func TestDictionaryIsBounded(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t, Options{Partitions: 1})
@@ -162,24 +157,23 @@ func TestDictionaryIsBounded(t *testing.T) {
 	for _, e := range want {
 		got, err := m.Get(t.Context(), e.Key, nil)
 		if err != nil || got.ContentType != e.ContentType || got.Version != e.Version || !bytes.Equal(got.Value, e.Value) {
-			t.Fatalf("got %+v, %v, want %+v", got, err, e)
+			t.Fatalf("Get = %+v, %v; want %+v", got, err, e)
 		}
 	}
 	types, nodes := m.dict.types.now.Load(), m.dict.nodes.now.Load()
 	if len(types.values) != maxInterned || len(nodes.values) != maxInterned {
-		t.Errorf("%d types and %d nodes are numbered, want %d each", len(types.values), len(nodes.values), maxInterned)
+		t.Errorf("%d types and %d nodes are interned; want %d each", len(types.values), len(nodes.values), maxInterned)
 	}
 	for _, name := range types.values {
 		if len(name) > maxInternedType {
-			t.Errorf("a type of %d bytes is numbered", len(name))
+			t.Errorf("a type of %d bytes is interned; want at most %d bytes", len(name), maxInternedType)
 		}
 	}
 	checkMemory(t, m)
 }
 
-// TestTagsMayCollide: keys that share a tag, and so a place in the table, are
-// told apart by their bytes, also where the table's end is in between.
-func TestTagsMayCollide(t *testing.T) {
+// With the highest tag, the probe sequence wraps around the end of the table.
+func TestTableDistinguishesKeysWithTheSameTag(t *testing.T) {
 	t.Parallel()
 	for _, tag := range []uint32{0, 1 << 31, 1<<32 - 1} {
 		m := newMemory(t, Options{Partitions: 1})
