@@ -61,7 +61,7 @@ func TestCacheFollowsTheDatabase(t *testing.T) {
 				t.Fatal(err)
 			}
 			if _, err := s.Get(t.Context(), key, nil); !errors.Is(err, kv.ErrNotFound) {
-				t.Errorf("after a purge: %v", err)
+				t.Errorf("Get after a purge = %v; want ErrNotFound", err)
 			}
 			if _, cached := s.GetCachedVersion(key); cached {
 				t.Error("after a purge, the version is cached")

@@ -31,12 +31,12 @@ func mustOpen(t testing.TB, cfg config) *Store {
 	return s
 }
 
-// fewPartitions is how many partitions stores have that need not have as many
-// as usual: the suite looks at each of them again and again.
+// fewPartitions speeds up tests that do not need the default number, because the suite scans every partition
+// repeatedly.
 const fewPartitions = 61
 
-// conformance is how the suite is to use stores with such a config, which have
-// so many partitions.
+// conformance returns the suite's settings, and a function that opens stores with the given config and number of
+// partitions.
 func conformance(partitions int, config func(t *testing.T) config) (kvtest.Config, kvtest.Open) {
 	return kvtest.Config{
 			Slow: true, Partitions: partitions,
@@ -57,11 +57,11 @@ func conformance(partitions int, config func(t *testing.T) config) (kvtest.Confi
 func skipRepeatedSuite(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("TestConformanceOnDisk runs the same suite")
+		t.Skip("TestStoreConformsOnDisk runs the same suite")
 	}
 }
 
-func TestConformanceInMemory(t *testing.T) {
+func TestStoreConformsInMemory(t *testing.T) {
 	skipRepeatedSuite(t)
 	t.Parallel()
 	suite, open := conformance(fewPartitions, func(*testing.T) config {
@@ -97,7 +97,7 @@ func TestConformanceWithAStrainedCache(t *testing.T) {
 	}
 }
 
-func TestConformanceOnDisk(t *testing.T) {
+func TestStoreConformsOnDisk(t *testing.T) {
 	t.Parallel()
 	partitions := kv.DefaultPartitions
 	if raceEnabled {
@@ -125,7 +125,7 @@ type limitedFS struct {
 func (f *limitedFS) GetDiskUsage(dir string) (vfs.DiskUsage, error) {
 	used := int64(0)
 	for _, sub := range []string{dir, f.PathJoin(dir, databaseName)} {
-		names, _ := f.List(sub) // of what is not there, nothing is used
+		names, _ := f.List(sub) // A missing directory uses no space.
 		for _, name := range names {
 			if info, err := f.Stat(f.PathJoin(sub, name)); err == nil {
 				used += info.Size()

@@ -14,13 +14,12 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// testNow is before no expiry that the tests use and after some.
+// testNow is the current time in tests. Some entries expire before it and some after.
 const testNow = 1_000_000
 
-// model is what a store must hold at least, by key, and what may be in its
-// place: writes that nobody was told of. Loose are keys of which nobody was told
-// whether they were purged: they may hold nothing, or anything that was written
-// since.
+// model tracks the expected contents of a store. sure holds the acknowledged entries, and maybe the unacknowledged
+// writes that may have replaced them. loose marks keys with an unacknowledged purge, which may be missing or hold any
+// later write.
 type model struct {
 	sure  map[string]kv.Entry
 	maybe map[string][]kv.Entry
@@ -32,7 +31,7 @@ func newModel() *model {
 	return &model{sure: map[string]kv.Entry{}, maybe: map[string][]kv.Entry{}, loose: map[string]bool{}}
 }
 
-// acknowledged notes entries that Apply took.
+// acknowledged records entries for which Apply succeeded.
 func (m *model) acknowledged(entries []kv.Entry) {
 	for _, e := range entries {
 		if m.loose[string(e.Key)] {
@@ -44,7 +43,7 @@ func (m *model) acknowledged(entries []kv.Entry) {
 	}
 }
 
-// offered notes entries that Apply failed with.
+// offered records entries for which Apply failed, and which may or may not be stored.
 func (m *model) offered(entries []kv.Entry) {
 	for _, e := range entries {
 		m.maybe[string(e.Key)] = append(m.maybe[string(e.Key)], e)
@@ -56,8 +55,7 @@ func sameEntry(a, b *kv.Entry) bool {
 		a.Expires == b.Expires && a.ContentType == b.ContentType
 }
 
-// check compares a store with the model, and takes over what it finds of what
-// was not acknowledged.
+// check compares a store with the model. It adds the unacknowledged writes that it finds to the model.
 func (m *model) check(t testing.TB, s *Store) {
 	t.Helper()
 	var want kv.Stats
@@ -110,8 +108,7 @@ func (m *model) keys() map[string]bool {
 	return keys
 }
 
-// checkScan lists everything. A listing is cut short when the disk fails: then the
-// partition is listed again.
+// checkScan compares a scan of every partition with the model. It repeats a scan that a disk fault interrupts.
 func (m *model) checkScan(t testing.TB, s *Store) {
 	t.Helper()
 	found := 0
@@ -178,7 +175,7 @@ func (w *workload) batch() []kv.Entry {
 	return batch
 }
 
-// step makes one call, and notes in the model what became of it.
+// step makes one random call and records its outcome in the model.
 func (w *workload) step(s *Store, m *model) error {
 	ctx := context.Background()
 	switch w.rnd.IntN(12) {
@@ -190,8 +187,7 @@ func (w *workload) step(s *Store, m *model) error {
 		}
 		return err
 	case 1:
-		// What it makes of an expired entry is the same to everybody but
-		// the model, so let the model look.
+		// Expire turns expired entries into tombstones. Only the model distinguishes the two, so let it accept either.
 		_, err := s.Expire(ctx, testNow, 1+w.rnd.IntN(20))
 		for key := range m.keys() {
 			for _, e := range append(slices.Clone(m.maybe[key]), m.sure[key]) {
@@ -214,7 +210,7 @@ func (w *workload) step(s *Store, m *model) error {
 	return err
 }
 
-// purge purges what is held of a key, as far as the model knows.
+// purge purges a random key at the version that the model has for it.
 func (w *workload) purge(s *Store, m *model) error {
 	key := fmt.Sprintf("key %d", w.rnd.IntN(40))
 	sure, ok := m.sure[key]
@@ -243,10 +239,8 @@ func crashConfig(fs vfs.FS) config {
 	return cfg
 }
 
-// TestCrash cuts the power again and again: what was acknowledged is there
-// afterwards, what was not is there as a whole or not at all, and the counts
-// are those of what is there.
-func TestCrash(t *testing.T) {
+// An unacknowledged change must survive completely or not at all.
+func TestPowerCutsKeepAcknowledgedWritesAndExactCounts(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(12)
 	if raceEnabled || testing.Short() {
@@ -283,12 +277,11 @@ func checkMeta(t testing.TB, s *Store, want string) {
 		return
 	}
 	if err != nil || string(data) != want {
-		t.Fatalf("metadata are %q, %v, want %q", data, err, want)
+		t.Fatalf("LoadMeta = %q, %v; want %q", data, err, want)
 	}
 }
 
-// TestReopen closes and opens a store with all kinds of entries.
-func TestReopen(t *testing.T) {
+func TestReopenKeepsEntriesAndMetadata(t *testing.T) {
 	t.Parallel()
 	cfg := crashConfig(vfs.Default)
 	cfg.dir = t.TempDir() + "/not/there/yet"
@@ -309,9 +302,7 @@ func TestReopen(t *testing.T) {
 	}
 }
 
-// TestNoSyncMetadata: metadata survive a crash also where entries need not, and
-// with them what was written before.
-func TestNoSyncMetadata(t *testing.T) {
+func TestSaveMetaSyncsItselfAndEarlierWritesDespiteNoSync(t *testing.T) {
 	t.Parallel()
 	fs := vfs.NewCrashableMem()
 	cfg := crashConfig(fs)

@@ -349,7 +349,7 @@ func TestTableThatTheDiskCannotReadIsDamaged(t *testing.T) {
 		t.Errorf("%d keys are unavailable, want those of one block", len(lost))
 	}
 	if cause := s.DamageControl().Report().Incidents[0].Cause; !strings.Contains(cause, syscall.EIO.Error()) {
-		t.Errorf("the cause is %q", cause)
+		t.Errorf("the cause is %q; want it to mention EIO", cause)
 	}
 }
 
@@ -370,7 +370,7 @@ func TestLargeBadBlockNeverReachesPebble(t *testing.T) {
 	}
 	_, _, err := e.db.Get(appendEntryKey(nil, kv.Partition(large.Key, d.cfg.partitions), large.Key))
 	if checked := (*integrity.ReadError)(nil); !errors.As(err, &checked) {
-		t.Errorf("Pebble's Get returns %v", err)
+		t.Errorf("Pebble's Get returns %v; want an integrity.ReadError", err)
 	}
 }
 

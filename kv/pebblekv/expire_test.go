@@ -9,10 +9,9 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// TestWrittenUnderSweep writes entries that have expired already, as repair does,
-// while a sweep is on its way to where they belong: what the sweep has not seen is
-// left to the next one, and not passed over for good.
-func TestWrittenUnderSweep(t *testing.T) {
+// Repair writes entries that have already expired. If a sweep in progress misses them, they must not be skipped
+// forever.
+func TestNextSweepFindsExpiredEntriesWrittenDuringASweep(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, crashConfig(vfs.NewMem()))
 	defer s.Close()
@@ -30,7 +29,7 @@ func TestWrittenUnderSweep(t *testing.T) {
 	e := s.now.Load().engine
 	due, err := e.due(testNow, 100)
 	if err != nil || len(due) != len(keys) {
-		t.Fatalf("%d are due, %v", len(due), err)
+		t.Fatalf("due = %d keys, %v; want %d", len(due), err, len(keys))
 	}
 	if _, err := e.sweepKeys(due, testNow, true); err != nil {
 		t.Fatal(err)
@@ -40,7 +39,7 @@ func TestWrittenUnderSweep(t *testing.T) {
 	}
 	e.sweep.end(due[len(due)-1])
 	if st := s.Stats(testNow); st.Keys != 0 || st.Entries != int64(len(keys)) {
-		t.Errorf("Stats are %+v: what has expired counts", st)
+		t.Errorf("Stats = %+v; want %d entries and no live keys", st, len(keys))
 	}
 	if n, err := s.Expire(context.Background(), testNow, 100); n != len(keys) || err != nil {
 		t.Errorf("the next sweep makes %d tombstones, %v, want %d", n, err, len(keys))

@@ -35,7 +35,7 @@ func mountExt4(t *testing.T, size string) *ext4 {
 		t.Skipf("this needs root, mkfs.ext4 and a loop device: %v: %s", err, out)
 	}
 	if err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("create and mount an ext4 image: %v: %s", err, out)
 	}
 	t.Cleanup(fs.unmount)
 	return fs
@@ -74,11 +74,11 @@ func (fs *ext4) restart() {
 	fs.unmount()
 	copied := filepath.Join(fs.t.TempDir(), "image")
 	if out, err := exec.CommandContext(fs.t.Context(), "cp", fs.image, copied).CombinedOutput(); err != nil {
-		fs.t.Fatalf("%v: %s", err, out)
+		fs.t.Fatalf("copy the disk image: %v: %s", err, out)
 	}
 	fs.image = copied
 	if out, err := fs.mount(); err != nil {
-		fs.t.Fatalf("%v: %s", err, out)
+		fs.t.Fatalf("mount the disk image: %v: %s", err, out)
 	}
 }
 
@@ -169,7 +169,7 @@ func TestLogOnExt4BypassesThePageCache(t *testing.T) {
 	}
 	logs, _ := filepath.Glob(filepath.Join(cfg.path(databaseName), "*.log"))
 	if len(logs) != 1 {
-		t.Fatalf("the logs are %q", logs)
+		t.Fatalf("the logs are %q; want exactly one", logs)
 	}
 	f, err := os.Open(logs[0])
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// injector fails the changes of a file system from one on, some of them.
+// injector fails `many` consecutive write operations of a file system, starting with number `first`.
 type injector struct {
 	err   error
 	first int64
@@ -38,7 +38,7 @@ func (i *injector) MaybeError(op errorfs.Op) error {
 		return nil
 	}
 	if errors.Is(i.err, syscall.ENOSPC) && i.many > 1 && isSync(op) {
-		return nil // of a disk that is full, not one that found out too late
+		return nil // Simulate a full disk that fails at the write, and not as late as the sync.
 	}
 	if n := i.count.Add(1) - 1; n < i.first || n >= i.first+i.many {
 		return nil
@@ -56,10 +56,8 @@ func allowedError(err error) bool {
 	return errors.Is(err, kv.ErrUnavailable) || errors.Is(err, kv.ErrFull)
 }
 
-// faultRun opens a store and works with it while the injector fails the disk,
-// lets the disk work again and waits until the store does too, and checks what
-// it holds then and after it was opened anew. It returns how many changes were
-// made to the disk.
+// faultRun runs a workload while inj injects faults, then turns them off and waits for the store to recover. It
+// checks the contents before and after reopening, and returns the number of write operations on the disk.
 func faultRun(t *testing.T, inj *injector) int64 {
 	t.Helper()
 	disk := vfs.NewMem()
@@ -70,14 +68,14 @@ func faultRun(t *testing.T, inj *injector) int64 {
 	s, err := open(cfg)
 	if err != nil {
 		if !allowedError(err) && !errors.Is(err, inj.err) {
-			t.Fatalf("Open: %v", err)
+			t.Fatalf("Open = %v; want nil, ErrUnavailable, ErrFull or the injected error", err)
 		}
 		inj.off.Store(true)
 		s = mustOpen(t, cfg)
 	}
 	for range 60 {
 		if err := w.step(s, m); err != nil && !allowedError(err) {
-			t.Fatalf("a call while the disk fails: %v", err)
+			t.Fatalf("a call while the disk fails: %v; want nil, ErrUnavailable or ErrFull", err)
 		}
 		key := fmt.Appendf(nil, "key %d", w.rnd.IntN(40))
 		m.checkRead(t, s, key)
@@ -95,8 +93,7 @@ func faultRun(t *testing.T, inj *injector) int64 {
 	return changes
 }
 
-// checkRead reads a key while the disk may fail: it gets what is true or an
-// error.
+// checkRead checks that Get returns a result that the model allows, or ErrUnavailable.
 func (m *model) checkRead(t *testing.T, s *Store, key []byte) {
 	t.Helper()
 	got, err := s.Get(context.Background(), key, nil)
@@ -125,7 +122,7 @@ func (m *model) checkRead(t *testing.T, s *Store, key []byte) {
 // before it retries a compaction that had no room.
 const upkeepPatience = time.Minute
 
-// await repeats try while its error is one that may pass, for so long at most.
+// await retries try until it succeeds. It fails the test after `most`, or on an error that is not temporary.
 func await(t *testing.T, most time.Duration, what string, try func() error) {
 	t.Helper()
 	for deadline := time.Now().Add(most); ; time.Sleep(time.Millisecond) {
@@ -134,7 +131,7 @@ func await(t *testing.T, most time.Duration, what string, try func() error) {
 			return
 		}
 		if !allowedError(err) || time.Now().After(deadline) {
-			t.Fatalf("%s gets %v", what, err)
+			t.Fatalf("waiting for %s: got %v; want nil", what, err)
 		}
 	}
 }
@@ -143,7 +140,7 @@ func await(t *testing.T, most time.Duration, what string, try func() error) {
 func waitWorking(t *testing.T, s *Store, m *model) {
 	t.Helper()
 	e := kv.Entry{Key: []byte("probe"), Version: kv.Version{Time: 1}}
-	await(t, 2*time.Minute, "the disk works again, and a write", func() error {
+	await(t, 2*time.Minute, "a write after the disk recovered", func() error {
 		if err := put(s, e); err != nil {
 			return err
 		}
@@ -155,10 +152,9 @@ func waitWorking(t *testing.T, s *Store, m *model) {
 	m.acknowledged([]kv.Entry{e})
 }
 
-// TestFaults fails each change that a small workload makes to the disk, alone
-// and with all that follow: no call hangs, lies or ends the process, and the
-// store works again when the disk does.
-func TestFaults(t *testing.T) {
+// Each run fails one write operation of a small workload, or all from that one on. No call may hang, return a wrong
+// result or exit the process.
+func TestStoreRecoversFromDiskFaultsAtAnyStep(t *testing.T) {
 	t.Parallel()
 	none := &injector{first: 1 << 40}
 	changes := faultRun(t, none)
@@ -204,9 +200,7 @@ func TestCreationOnAFullDiskCanBeRepeated(t *testing.T) {
 	}
 }
 
-// TestUnreadable: a read that the disk fails is an error and no answer, and the
-// store goes on.
-func TestUnreadable(t *testing.T) {
+func TestDiskReadErrorMakesGetUnavailableUntilItClears(t *testing.T) {
 	t.Parallel()
 	d := newFixture(t)
 	var failing atomic.Bool
@@ -227,7 +221,7 @@ func TestUnreadable(t *testing.T) {
 		case errors.Is(err, kv.ErrUnavailable):
 			unreadable++
 		case err != nil || !sameEntry(&got, &want):
-			t.Fatalf("Get(%q) = %.20q, %v", key, got.Value, err)
+			t.Fatalf("Get(%q) = %.20q, %v; want the stored entry or ErrUnavailable", key, got.Value, err)
 		}
 	}
 	if unreadable == 0 {
@@ -236,12 +230,12 @@ func TestUnreadable(t *testing.T) {
 	newer := wideEntry(0, 10)
 	newer.Version.Time = 2
 	if err := put(s, newer); err != nil && !errors.Is(err, kv.ErrUnavailable) {
-		t.Errorf("a write that must read first gets %v", err)
+		t.Errorf("a write that must read first gets %v; want nil or ErrUnavailable", err)
 	}
 	failing.Store(false)
 	d.model.offered([]kv.Entry{newer})
-	for key := range d.model.sure { // a compaction may be opening a table that it could not
-		await(t, 2*time.Minute, "the disk works again, and a read", func() error {
+	for key := range d.model.sure { // A compaction may still be opening a table that was unreadable.
+		await(t, 2*time.Minute, "a read after the disk recovered", func() error {
 			_, err := s.Get(context.Background(), []byte(key), nil)
 			return err
 		})
@@ -249,8 +243,7 @@ func TestUnreadable(t *testing.T) {
 	d.model.check(t, s)
 }
 
-// TestStatsOutage: while the disk fails, and after Close, Stats are the last.
-func TestStatsOutage(t *testing.T) {
+func TestStatsKeepTheirLastValueDuringAFaultAndAfterClose(t *testing.T) {
 	t.Parallel()
 	var failing atomic.Bool
 	s := mustOpen(t, crashConfig(errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -264,13 +257,13 @@ func TestStatsOutage(t *testing.T) {
 	}
 	want := s.Stats(testNow)
 	if want.Keys != 1 {
-		t.Fatalf("Stats are %+v", want)
+		t.Fatalf("Stats = %+v; want 1 key", want)
 	}
 	failing.Store(true)
 	if err := put(s, wideEntry(1, 10)); !errors.Is(err, kv.ErrUnavailable) {
-		t.Fatalf("a write to a disk that fails gets %v", err)
+		t.Fatalf("a write to a disk that fails gets %v; want ErrUnavailable", err)
 	}
-	for c := s.now.Load(); c.engine != nil; c = s.now.Load() { // until it has given the engine up
+	for c := s.now.Load(); c.engine != nil; c = s.now.Load() { // Wait until the store has abandoned the engine.
 		<-c.over
 	}
 	if got := s.Stats(testNow); got != want {
@@ -282,9 +275,7 @@ func TestStatsOutage(t *testing.T) {
 	}
 }
 
-// TestUnsyncedIsNotShown holds up the sync of a write: nobody sees it before it
-// is sure to last, and nobody else waits for it.
-func TestUnsyncedIsNotShown(t *testing.T) {
+func TestUnsyncedWriteIsHiddenAndDoesNotBlockOtherReads(t *testing.T) {
 	t.Parallel()
 	var armed atomic.Bool
 	syncing, release := make(chan struct{}), make(chan struct{})
@@ -305,7 +296,7 @@ func TestUnsyncedIsNotShown(t *testing.T) {
 	var group sync.WaitGroup
 	e := other
 	for i, stripe := 1, s.now.Load().engine.stripe; stripe(e.Key) == stripe(other.Key); i++ {
-		e = wideEntry(i, 10) // keys share their locks by chance
+		e = wideEntry(i, 10) // Find a key that uses a different lock.
 	}
 	var shown, released atomic.Bool
 	group.Go(func() {
@@ -325,12 +316,12 @@ func TestUnsyncedIsNotShown(t *testing.T) {
 			t.Errorf("Get returns %v before the entry is synced", err)
 		}
 		if err != nil {
-			t.Errorf("Get: %v", err)
+			t.Errorf("Get of the synced entry = %v; want nil", err)
 		}
 	})
 	for n := 0; n < 10_000 && !shown.Load(); n++ {
 		if got, err := s.Get(context.Background(), other.Key, nil); err != nil || !sameEntry(&got, &other) {
-			t.Fatalf("Get of another key: %+v, %v", got, err)
+			t.Fatalf("Get of another key: %+v, %v; want %+v", got, err, other)
 		}
 	}
 	released.Store(true)
@@ -338,8 +329,8 @@ func TestUnsyncedIsNotShown(t *testing.T) {
 	group.Wait()
 }
 
-// quota fails whatever would take room, though the file system has some, and counts
-// what was tried in the database and beside it.
+// quota fails file creation with EDQUOT although the file system has free space. It counts the attempts inside and
+// outside the database directory.
 type quota struct {
 	used              atomic.Bool
 	database, besides atomic.Int64
@@ -359,9 +350,9 @@ func (q *quota) MaybeError(op errorfs.Op) error {
 	return &os.PathError{Op: "create", Path: op.Path, Err: syscall.EDQUOT}
 }
 
-// A store whose quota is used up, or the number of files, is read. That there is room by
-// the free space does not have it opened anew all the time, and it says so once.
-func TestQuota(t *testing.T) {
+// If the quota or the inodes run out, the disk still reports free space. That must not make the store reopen its
+// database repeatedly, or log more than once that it is full.
+func TestStoreOverQuotaServesReadsAndRecovers(t *testing.T) {
 	t.Parallel()
 	q := new(quota)
 	cfg := crashConfig(errorfs.Wrap(vfs.NewMem(), q))
@@ -380,17 +371,17 @@ func TestQuota(t *testing.T) {
 	s = mustOpen(t, cfg)
 	m.check(t, s)
 	if err := put(s, wideEntry(2, 100)); !errors.Is(err, kv.ErrFull) || !strings.Contains(err.Error(), "quota") {
-		t.Errorf("a write gets %v", err)
+		t.Errorf("Apply = %v; want ErrFull that mentions the quota", err)
 	}
 	tried := q.database.Load()
-	await(t, time.Minute, "room is looked for, which", func() error {
+	await(t, time.Minute, "five probes for free space", func() error {
 		if q.besides.Load() < 5 {
 			return kv.ErrUnavailable
 		}
 		return nil
 	})
 	if again := q.database.Load() - tried; again > 0 {
-		t.Errorf("%d files of the database were tried to be written meanwhile", again)
+		t.Errorf("the store tried to create %d database files while over quota; want 0", again)
 	}
 	q.used.Store(false)
 	waitWorking(t, s, m)
@@ -399,7 +390,7 @@ func TestQuota(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := strings.Count(log.String(), "\n"); n != 2 {
-		t.Errorf("%d lines, want one that it is full and one that it is not: %s", n, &log)
+		t.Errorf("the log has %d lines; want one for the full disk and one for the recovery: %s", n, &log)
 	}
 }
 

@@ -11,14 +11,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A store with many tables keeps few of them open, so that others have files left.
-func TestOpenTables(t *testing.T) {
+// The rest of the process needs file descriptors too.
+func TestStoreWithManyTablesKeepsFewFilesOpen(t *testing.T) {
 	if raceEnabled {
 		t.Skip("one goroutine writes and reads")
 	}
 	t.Parallel()
 	cfg := small(t.TempDir(), vfs.Default)
-	cfg.noSync, cfg.openTables = true, 1 // Pebble has 64 at least
+	cfg.noSync, cfg.openTables = true, 1 // Pebble raises the limit to 64.
 	s := mustOpen(t, cfg)
 	defer s.Close()
 	const entries, size = 700, 16 << 10
@@ -34,9 +34,9 @@ func TestOpenTables(t *testing.T) {
 	}
 	tables, err := os.ReadDir(cfg.path(databaseName))
 	if err != nil || len(tables) < 150 {
-		t.Fatalf("there are %d files, %v: too few to tell", len(tables), err)
+		t.Fatalf("ReadDir = %d files, %v; want at least 150 for a meaningful test", len(tables), err)
 	}
-	// Pebble caches as many tables for each processor, and closes others in the background.
+	// Pebble caches an equal number of tables per CPU, and closes the others in the background.
 	most := 64 + runtime.GOMAXPROCS(0) + 20 // with the logs, and the tables of compactions
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		open := openFiles(t, cfg.dir)

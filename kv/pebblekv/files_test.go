@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// What is synced is in the file, with nothing but zeros behind it; and a log seldom grows.
-func TestTunedFiles(t *testing.T) {
+// Only zeros may follow the synced data.
+func TestTunedFilesHoldSyncedDataAndLogsGrowRarely(t *testing.T) {
 	t.Parallel()
 	for name, most := range map[string]int{"1.log": 2, "2.sst": 40} {
 		path := filepath.Join(t.TempDir(), name)
@@ -33,7 +33,7 @@ func TestTunedFiles(t *testing.T) {
 			sizes[len(got)] = true
 		}
 		if err := f.Close(); err != nil || len(sizes) > most {
-			t.Errorf("%s has had %d sizes: %v", name, len(sizes), err)
+			t.Errorf("%s had %d different sizes, and Close = %v; want at most %d and nil", name, len(sizes), err, most)
 		}
 	}
 }

@@ -17,13 +17,13 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// refusal opens a store that must not open, and checks what the error says.
+// refusal checks that open fails with an error that contains each of says, and matches `is` unless that is nil.
 func refusal(t *testing.T, cfg config, is error, says ...string) {
 	t.Helper()
 	s, err := open(cfg)
 	if err == nil {
 		s.Close()
-		t.Fatal("the store opens")
+		t.Fatal("open succeeded; want an error")
 	}
 	if is != nil && !errors.Is(err, is) {
 		t.Errorf("the error is %v, want %v", err, is)
@@ -33,7 +33,7 @@ func refusal(t *testing.T, cfg config, is error, says ...string) {
 			t.Errorf("the error does not say %q: %v", text, err)
 		}
 	}
-	// It has let go of the directory.
+	// The failed open must have released the directory's lock.
 	if lock, err := cfg.fs.Lock(cfg.path(lockName)); err == nil {
 		lock.Close()
 	} else if cfg.fs.PathBase(cfg.dir) != "file" {
@@ -66,7 +66,7 @@ func closed(t *testing.T, cfg config) config {
 	return cfg
 }
 
-func TestRefusedDirectories(t *testing.T) {
+func TestOpenRefusesUnusableDirectoriesAndSaysWhy(t *testing.T) {
 	t.Parallel()
 	for name, run := range map[string]func(t *testing.T, cfg config){
 		"foreign file": func(t *testing.T, cfg config) {
@@ -81,7 +81,7 @@ func TestRefusedDirectories(t *testing.T) {
 			}
 			refusal(t, cfg, nil, "notes.txt")
 			if info, err := os.Stat(cfg.dir); err != nil || info.Mode().Perm() != 0o755 {
-				t.Errorf("its mode is %v now, %v", info.Mode(), err)
+				t.Errorf("the refused directory has mode %v, %v; want it unchanged at 0755", info.Mode(), err)
 			}
 		},
 		"foreign database": func(t *testing.T, cfg config) {
@@ -170,9 +170,8 @@ func TestRefusedDirectories(t *testing.T) {
 	}
 }
 
-// TestUnfinished: what a crash left of the making of a store is made anew, and
-// lost+found does no harm.
-func TestUnfinished(t *testing.T) {
+// A lost+found directory does not prevent it.
+func TestOpenRestartsAnInterruptedCreation(t *testing.T) {
 	t.Parallel()
 	cfg := crashConfig(vfs.NewMem())
 	mustWrite(t, cfg.fs, cfg.path(unfinished), "Thun")
@@ -206,7 +205,7 @@ func newFixture(t *testing.T) *fixture {
 	return d
 }
 
-// files returns the paths of the database's files with such names, in order.
+// files returns the sorted paths of the database's files whose names contain part.
 func (d *fixture) files(t *testing.T, part string) []string {
 	t.Helper()
 	dir := d.cfg.path(databaseName)
@@ -241,9 +240,8 @@ func (d *fixture) read(t *testing.T, path string) []byte {
 	return data
 }
 
-// TestTornLog cuts or garbles the end of the log, as a crash in the middle of a
-// write does: all that was complete is there.
-func TestTornLog(t *testing.T) {
+// The end of the log is truncated or garbled, as by a crash during a write.
+func TestTornLogLosesOnlyTheLastWrite(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(4, 4))
 	for range 4 {
@@ -261,16 +259,14 @@ func TestTornLog(t *testing.T) {
 		mustWrite(t, d.cfg.fs, last, string(torn))
 		s := mustOpen(t, d.cfg)
 		e := wideEntry(damageEntries-1, 0)
-		delete(d.model.sure, string(e.Key)) // it was the last
+		delete(d.model.sure, string(e.Key)) // This is the torn write.
 		d.model.offered([]kv.Entry{wideEntry(damageEntries-1, 4000)})
 		d.model.check(t, s)
 		s.Close()
 	}
 }
 
-// TestCorruption damages one file after the other: the store does not open, or
-// what it returns is right or ErrCorrupt.
-func TestCorruption(t *testing.T) {
+func TestDamagedFilesCauseErrCorruptAndNoWrongAnswers(t *testing.T) {
 	t.Parallel()
 	flip := func(data []byte) []byte {
 		data = bytes.Clone(data)
@@ -290,7 +286,7 @@ func TestCorruption(t *testing.T) {
 	for _, c := range []struct {
 		name, files string
 		change      func([]byte) []byte // nil removes the file
-		opens       bool                // it may open, and then errors must be right
+		opens       bool                // whether the store must open despite the damage
 	}{
 		{"table flipped", ".sst", flip, true},
 		{"bit of a table flipped", ".sst", flipOne, true},
@@ -316,16 +312,16 @@ func TestCorruption(t *testing.T) {
 			s, err := open(d.cfg)
 			if err != nil {
 				if c.opens {
-					t.Error("the store does not open")
+					t.Error("open failed; want it to succeed despite damaged tables")
 				}
 				if !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), "an empty directory") {
-					t.Errorf("the error is %v, want ErrCorrupt and what to do", err)
+					t.Errorf("open = %v; want ErrCorrupt with advice to use an empty directory", err)
 				}
 				return
 			}
 			defer s.Close()
 			if !c.opens {
-				t.Fatal("the store opens")
+				t.Fatal("open succeeded; want ErrCorrupt")
 			}
 			d.checkDamaged(t, s)
 		})
@@ -341,12 +337,12 @@ func (d *fixture) checkDamaged(t *testing.T, s *Store) {
 		if errors.Is(err, kv.ErrCorrupt) {
 			corrupt++
 			if text := err.Error(); !strings.Contains(text, "file 0") && !strings.Contains(text, ".sst") || strings.ContainsAny(text, "\n<") {
-				t.Errorf("the error names no file, or in a strange way: %v", err)
+				t.Errorf("Get = %v; want an error of one plain line that names the file", err)
 			}
 			continue
 		}
 		if err != nil || !sameEntry(&got, &want) {
-			t.Errorf("Get(%q) = %.20q, %v", key, got.Value, err)
+			t.Errorf("Get(%q) = %.20q, %v; want the stored entry or ErrCorrupt", key, got.Value, err)
 		}
 	}
 	if corrupt == 0 {
@@ -360,6 +356,6 @@ func (d *fixture) checkDamaged(t *testing.T, s *Store) {
 		t.Errorf("Scan returns %v, want ErrCorrupt", scanErr)
 	}
 	if err := put(s, kv.Entry{Key: []byte("other"), Version: kv.Version{Time: 1}}); err != nil && !errors.Is(err, kv.ErrCorrupt) {
-		t.Errorf("a write into the damaged store: %v", err)
+		t.Errorf("a write into the damaged store: %v; want nil or ErrCorrupt", err)
 	}
 }

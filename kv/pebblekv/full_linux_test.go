@@ -15,7 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// mountSmall mounts a file system of its own, of so many bytes.
+// mountSmall mounts a tmpfs of size bytes and returns its path.
 func mountSmall(t *testing.T, size int64) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -59,7 +59,7 @@ func untilFull(t *testing.T, s *Store, m *model, size, most int) int {
 			return n
 		}
 		if err != nil {
-			t.Fatalf("entry %d: %v", n, err)
+			t.Fatalf("Apply of entry %d = %v; want nil or ErrFull", n, err)
 		}
 		m.acknowledged([]kv.Entry{e})
 	}
@@ -70,12 +70,12 @@ func untilFull(t *testing.T, s *Store, m *model, size, most int) int {
 // untilTaken repeats a write that gets ErrFull.
 func untilTaken(t *testing.T, s *Store, m *model, e kv.Entry) {
 	t.Helper()
-	await(t, upkeepPatience, "there is room, and a write", func() error { return put(s, e) })
+	await(t, upkeepPatience, "a write after space was freed", func() error { return put(s, e) })
 	m.acknowledged([]kv.Entry{e})
 }
 
-// untilRefused puts an entry, which must get ErrFull; again where upkeep has made
-// room since the disk was filled up.
+// untilRefused writes e until it fails, and expects ErrFull. If background work has freed space, it fills the disk
+// again.
 func untilRefused(t *testing.T, s *Store, m *model, e *kv.Entry, filler string) {
 	t.Helper()
 	err := put(s, *e)
@@ -90,11 +90,9 @@ func untilRefused(t *testing.T, s *Store, m *model, e *kv.Entry, filler string) 
 	}
 }
 
-// TestFullDisk lets the store fill a file system, and others fill it to the
-// last byte. Nothing that was acknowledged is lost, reads go on throughout, and
-// deletions while the reserve lasts; and writes do by themselves once there is
-// room.
-func TestFullDisk(t *testing.T) {
+// The store fills the file system, and then another file takes the last byte. Reads work throughout, and deletions
+// work while the reserve lasts.
+func TestFullDiskLosesNothingAndWritesResumeWithFreeSpace(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int64{16 << 20, 64 << 20} {
 		t.Run(fmt.Sprintf("%d MiB", size>>20), func(t *testing.T) {
@@ -104,8 +102,8 @@ func TestFullDisk(t *testing.T) {
 			}
 			mount := mountSmall(t, size)
 			cfg := small(filepath.Join(mount, "store"), vfs.Default)
-			cfg.partitions, cfg.memTable = reclaimParts, defaultMemTable // a part of the keys has to fit into what is left
-			cfg.pace.readPatience = usualPace.readPatience               // reads go on
+			cfg.partitions, cfg.memTable = reclaimParts, defaultMemTable // One part of the keys must fit into the remaining space.
+			cfg.pace.readPatience = usualPace.readPatience               // Reads must not time out.
 			s := mustOpen(t, cfg)
 			closed := false
 			defer func() {
@@ -120,19 +118,19 @@ func TestFullDisk(t *testing.T) {
 				t.Errorf("the store is full with %d entries, want %d", n, min)
 			}
 			if _, total := s.Room(); total < size/2 || total > size {
-				t.Errorf("the store says that there are %d bytes for it on a disk of %d", total, size)
+				t.Errorf("Room reports a total of %d bytes on a disk of %d; want between half and all of it", total, size)
 			}
 			m.check(t, s)
 			for i := range n / 2 {
 				e := deletionOf(wideEntry(i, 0))
 				untilTaken(t, s, m, e)
 			}
-			for i := range n / 4 { // in the room of what was deleted
+			for i := range n / 4 { // These reuse the space of the deleted entries.
 				untilTaken(t, s, m, wideEntry(2_000_000+i, 20_000))
 			}
 			m.check(t, s)
 			if err := s.SaveMeta(context.Background(), "identity", []byte("me")); err != nil {
-				t.Fatalf("metadata in a full store: %v", err)
+				t.Fatalf("SaveMeta in a full store = %v; want nil", err)
 			}
 
 			filler := filepath.Join(mount, "filler")
@@ -144,7 +142,7 @@ func TestFullDisk(t *testing.T) {
 				e.Version.Time += uint64(i)
 				if err := put(s, e); err != nil {
 					if !errors.Is(err, kv.ErrFull) && !errors.Is(err, kv.ErrUnavailable) {
-						t.Fatalf("a deletion on a full disk gets %v", err)
+						t.Fatalf("a deletion on a full disk gets %v; want nil, ErrFull or ErrUnavailable", err)
 					}
 					m.offered([]kv.Entry{e})
 					break
@@ -159,7 +157,7 @@ func TestFullDisk(t *testing.T) {
 			untilTaken(t, s, m, deletionOf(wideEntry(1_000_000, 0)))
 			m.check(t, s)
 
-			// Also where it is full when the store is opened.
+			// The same holds if the disk is already full when the store opens.
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
 			}
@@ -180,9 +178,8 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// Where a store cannot be opened, the error says why, and does not suspect another
-// process.
-func TestRefusedMounts(t *testing.T) {
+// The error must not blame another process.
+func TestOpenExplainsAFullOrReadOnlyFileSystem(t *testing.T) {
 	t.Parallel()
 	mount := mountSmall(t, 1<<20)
 	if err := os.Mkdir(filepath.Join(mount, "empty"), 0o755); err != nil {
@@ -197,7 +194,7 @@ func TestRefusedMounts(t *testing.T) {
 	for _, dir := range []string{"empty", "new"} {
 		_, err := open(small(filepath.Join(mount, dir), vfs.Default))
 		if err == nil || strings.Contains(err.Error(), "in use") || !strings.Contains(err.Error(), "mount it read-write") {
-			t.Errorf("%s: %v", dir, err)
+			t.Errorf("open(%s) = %v; want advice to mount it read-write, and no claim that it is in use", dir, err)
 		}
 	}
 }
@@ -215,8 +212,7 @@ func (l lagging) Create(path string, category vfs.DiskWriteCategory) (vfs.File, 
 	return l.FS.Create(path, category)
 }
 
-// Deletions make room also where the disk was filled faster than its tables were compacted.
-func TestFullBeforeCompactions(t *testing.T) {
+func TestDeletionsFreeSpaceIfTheDiskFilledBeforeCompaction(t *testing.T) {
 	t.Parallel()
 	disk := lagging{vfs.Default, make(chan struct{})}
 	cfg := small(filepath.Join(mountSmall(t, 16<<20), "store"), disk)
@@ -243,12 +239,12 @@ func TestFullNeedsNoWrite(t *testing.T) {
 	s := mustOpen(t, small(filepath.Join(mount, "store"), vfs.Default))
 	defer s.Close()
 	if err := s.Full(); err != nil {
-		t.Errorf("an empty disk: %v", err)
+		t.Errorf("Full on an empty disk = %v; want nil", err)
 	}
 	filler := filepath.Join(mount, "filler")
 	fillUp(t, filler)
 	if err := s.Full(); !errors.Is(err, kv.ErrFull) {
-		t.Errorf("a full disk: %v", err)
+		t.Errorf("Full on a full disk = %v; want ErrFull", err)
 	}
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)

@@ -24,8 +24,7 @@ type offer struct {
 	err     error
 }
 
-// together lets the offers be made as one group: those who make them join while
-// the turns are taken.
+// together applies the offers as one commit group. It holds all commit turns until every caller has joined.
 func together(t *testing.T, s *Store, offers []offer) {
 	t.Helper()
 	gs := &s.now.Load().engine.groups
@@ -55,9 +54,8 @@ func together(t *testing.T, s *Store, offers []offer) {
 
 func version(time int) kv.Version { return kv.Version{Time: uint64(time)} }
 
-// TestGroup makes one group of calls for the same keys and others: each gets
-// what it would alone, and the counts are exact, also behind a crash.
-func TestGroup(t *testing.T) {
+// Each call gets the result that it would get without grouping. The counts are exact, also after a crash.
+func TestGroupCommitGivesEachCallItsOwnResult(t *testing.T) {
 	t.Parallel()
 	fs := vfs.NewCrashableMem()
 	s := mustOpen(t, crashConfig(fs))
@@ -93,10 +91,9 @@ func TestGroup(t *testing.T) {
 	m.check(t, s)
 }
 
-// TestGroupsAtOnce writes the same keys and others from many sides, with reads,
-// purges and sweeps meanwhile, and large calls beside the groups. What is left is
-// what was acknowledged, and the counts are exact, also behind a crash.
-func TestGroupsAtOnce(t *testing.T) {
+// Writers use shared and private keys, alongside reads, purges, sweeps and batches too large for a group.
+// Acknowledged writes must be readable, and the counts must survive a crash.
+func TestConcurrentGroupCommitsKeepCountsExact(t *testing.T) {
 	t.Parallel()
 	const sides, rounds = 16, 60
 	fs := vfs.NewCrashableMem()
@@ -121,10 +118,11 @@ func TestGroupsAtOnce(t *testing.T) {
 					t.Error(err)
 				}
 				if done[0].Held.Compare(e.Version) < 0 || done[1] != (kv.Applied{Held: own.Version}) {
-					t.Errorf("Apply of %v says %v", e.Version, done)
+					t.Errorf("Apply of version %v = %v; want at least that version for the shared key, and the private key stored as new",
+						e.Version, done)
 				}
 				if got, err := s.Get(ctx, own.Key, nil); err != nil || len(got.Value) != n {
-					t.Errorf("%q was acknowledged, and Get returns %+v, %v", own.Key, got, err)
+					t.Errorf("%q was acknowledged, and Get returns %+v, %v; want a value of %d bytes", own.Key, got, err, n)
 				}
 				if side%4 == 0 {
 					if _, err := s.Expire(ctx, testNow, 2); err != nil {
@@ -146,11 +144,11 @@ func TestGroupsAtOnce(t *testing.T) {
 	s = mustOpen(t, crashConfig(after))
 	defer s.Close()
 	if got := count(t, s); got != want {
-		t.Errorf("%+v is there after a crash, and before %+v", got, want)
+		t.Errorf("the counts after a crash are %+v; want %+v as before", got, want)
 	}
 }
 
-// count counts what is in a store, and compares that with its Stats.
+// count counts a store's entries with a scan, and compares the result with Stats.
 func count(t *testing.T, s *Store) (sum kv.Stats) {
 	t.Helper()
 	for p := range s.cfg.partitions {
@@ -169,14 +167,14 @@ func count(t *testing.T, s *Store) (sum kv.Stats) {
 	got := s.Stats(testNow)
 	got.Resident = 0
 	if got != sum {
-		t.Errorf("Stats are %+v, and there is %+v", got, sum)
+		t.Errorf("Stats = %+v; want %+v as counted by a scan", got, sum)
 	}
 	return sum
 }
 
-// TestGroupRefusal: what is refused to one of a group, for want of room, since
-// what is held of a key is corrupt, or as its context has ended, harms nobody else.
-func TestGroupRefusal(t *testing.T) {
+// One entry is refused for lack of space, and one because the stored entry is corrupt. A call with a cancelled
+// context writes nothing.
+func TestRefusedEntryDoesNotFailTheRestOfItsGroup(t *testing.T) {
 	t.Parallel()
 	fs := &fixedFS{MemFS: vfs.NewMem()}
 	fs.free.Store(8 << 20)
@@ -208,11 +206,12 @@ func TestGroupRefusal(t *testing.T) {
 		for j, done := range offers[i].done {
 			taken := done == kv.Applied{Held: version(1)}
 			if !taken && (done != kv.Applied{} || j > 0 || want == nil) {
-				t.Errorf("call %d says %v", i, offers[i].done)
+				t.Errorf("call %d has results %v; want all stored, except that the first of a failed call may be empty", i, offers[i].done)
 			}
 			_, err := s.Get(context.Background(), offers[i].entries[j].Key, nil)
 			if taken != (err == nil) {
-				t.Errorf("%q: %v, and Get returns %v", offers[i].entries[j].Key, done, err)
+				t.Errorf("%q: Apply reported %v, and Get = %v; want Get to succeed exactly if the entry was stored",
+					offers[i].entries[j].Key, done, err)
 			}
 		}
 	}
@@ -223,16 +222,14 @@ func TestGroupRefusal(t *testing.T) {
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
 	if err := s.Apply(ended, []kv.Entry{deletion("e")}, nil); !errors.Is(err, context.Canceled) {
-		t.Errorf("a call whose context has ended gets %v", err)
+		t.Errorf("Apply with a cancelled context = %v; want context.Canceled", err)
 	}
 	if _, err := s.Get(context.Background(), []byte("e"), nil); !errors.Is(err, kv.ErrNotFound) {
-		t.Errorf("what was offered too late: %v", err)
+		t.Errorf("Get after the cancelled Apply = %v; want ErrNotFound", err)
 	}
 }
 
-// TestGroupFails: a sync that fails is an error for all of the group, and none
-// is told that anything was taken.
-func TestGroupFails(t *testing.T) {
+func TestFailedSyncFailsEveryCallOfTheGroup(t *testing.T) {
 	t.Parallel()
 	var failing atomic.Bool
 	s := mustOpen(t, crashConfig(errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -252,7 +249,7 @@ func TestGroupFails(t *testing.T) {
 	failing.Store(false)
 	for i, o := range offers {
 		if !errors.Is(o.err, kv.ErrUnavailable) || o.done[0] != (kv.Applied{}) || o.done[1] != (kv.Applied{}) {
-			t.Errorf("call %d gets %v, %v", i, o.done, o.err)
+			t.Errorf("call %d of Apply = %v, %v; want empty results and ErrUnavailable", i, o.done, o.err)
 		}
 		m.offered(o.entries)
 	}
@@ -260,14 +257,13 @@ func TestGroupFails(t *testing.T) {
 	m.check(t, s)
 }
 
-// TestGroupIsBounded: who finds a group full leads the next one.
-func TestGroupIsBounded(t *testing.T) {
+func TestCallerThatFindsAGroupFullLeadsTheNext(t *testing.T) {
 	t.Parallel()
 	gs := newGroups()
 	one := make([]place, 1)
 	a, leads := gs.join(one, pieceBytes-10)
 	if !leads {
-		t.Fatal("the first does not lead")
+		t.Fatal("the first caller of join is not the group's leader")
 	}
 	if g, leads := gs.join(one, 10); g != a || leads {
 		t.Error("a group that has room is not joined")
@@ -279,7 +275,7 @@ func TestGroupIsBounded(t *testing.T) {
 	if c, leads := gs.join(make([]place, pieceKeys), 1); c == b || !leads {
 		t.Error("a group takes more keys than a batch")
 	}
-	gs.end(a) // another is the next by now
+	gs.end(a) // gs.next is a later group by now.
 	if gs.next == nil {
 		t.Error("the end of one group ended another")
 	}

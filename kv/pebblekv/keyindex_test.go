@@ -74,10 +74,10 @@ func TestKeyIndexDoesNotCoverInternalKeys(t *testing.T) {
 		})
 		if db == namespace.Internal {
 			if !errors.Is(err, derived.ErrNotCovered) {
-				t.Errorf("internal keys: got %q, %v", found, err)
+				t.Errorf("internal keys: got %q, %v; want ErrNotCovered", found, err)
 			}
 		} else if err != nil || !slices.Equal(found, []string{string(key)}) {
-			t.Errorf("database %d: got %q, %v", db, found, err)
+			t.Errorf("database %d: got %q, %v; want only %q", db, found, err, key)
 		}
 	}
 	if records := countRecords(t, s.engine, keyIndexSpan); records != namespace.Databases {

@@ -70,7 +70,7 @@ func TestLargeValuesWaitForMemoryAndSmallOnesDoNot(t *testing.T) {
 	e.largeWrites.Leave(all)
 	for name, do := range operations {
 		if err := do(t.Context()); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s = %v; want nil", name, err)
 		}
 	}
 }

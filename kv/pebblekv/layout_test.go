@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestLayout pins what is on disks: a change of it is a new format.
-func TestLayout(t *testing.T) {
+// Changing any of these bytes requires a new format version.
+func TestDiskLayoutIsFixed(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ got, want []byte }{
 		"entry":         {appendEntryKey(nil, 0x0102, []byte("k")), []byte("\x04\x00\x00\x01\x02k")},

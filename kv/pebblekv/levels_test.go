@@ -26,7 +26,7 @@ func TestTablesGrowOnlyOnLargeDisks(t *testing.T) {
 		(&config{memTable: c.memTable}).configureLevels(&opts, nil, c.disk)
 		for i, size := range opts.TargetFileSizes {
 			if size != c.wantMiB[i]<<20 {
-				t.Errorf("%+v: got %v", c, opts.TargetFileSizes)
+				t.Errorf("%+v: TargetFileSizes = %v; want the sizes in wantMiB", c, opts.TargetFileSizes)
 			}
 		}
 	}

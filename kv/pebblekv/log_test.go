@@ -13,9 +13,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Damage that is met again and again is said once a minute, in one line, and
-// takes little of the processor.
-func TestDamageIsSaidSeldom(t *testing.T) {
+// The same damage is logged once a minute, on one line. Throttling keeps it from using much CPU.
+func TestRepeatedDamageIsLoggedOnceAndThrottled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -27,20 +26,19 @@ func TestDamageIsSaidSeldom(t *testing.T) {
 			on.BackgroundError(err)
 		}
 		if took := time.Since(began); took < 4*time.Second {
-			t.Errorf("100 times took %v", took)
+			t.Errorf("100 reports of damage took %v; want them throttled to at least 4s", took)
 		}
 		if n := strings.Count(log.String(), "\n"); n != 2 {
-			t.Errorf("%d lines, want 2: %s", n, &log)
+			t.Errorf("the log has %d lines; want 2: %s", n, &log)
 		}
 		on.DataCorruption(pebble.DataCorruptionInfo{Path: "000006.sst", Details: err})
 		if !strings.Contains(log.String(), "000006.sst") {
-			t.Error("another file that is damaged is not said")
+			t.Error("damage to a second file was not logged")
 		}
 	})
 }
 
-// Who meets damage now and then does not wait.
-func TestRareDamageCostsNothing(t *testing.T) {
+func TestRareDamageIsNotThrottled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		on := newGuard(vfs.NewMem(), func() {}, 0).listener(hclog.NewNullLogger())
@@ -49,7 +47,7 @@ func TestRareDamageCostsNothing(t *testing.T) {
 			on.DataCorruption(pebble.DataCorruptionInfo{Details: errors.New("checksum mismatch")})
 		}
 		if took := time.Since(began); took > 0 {
-			t.Errorf("it took %v", took)
+			t.Errorf("reports of damage within the rate limit took %v; want no delay", took)
 		}
 	})
 }

@@ -6,5 +6,5 @@ import (
 	"go.uber.org/goleak"
 )
 
-// TestMain fails where a goroutine outlives the stores.
+// TestMain fails if a goroutine outlives the stores.
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

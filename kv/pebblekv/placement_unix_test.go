@@ -110,7 +110,7 @@ func TestWritesOfADeletedLogAreSavedFromMemory(t *testing.T) {
 	}
 	awaitTrue(t, "the report", func() bool { return s.DamageControl().Report().Found > 0 })
 	if got := s.DamageControl().Report().Incidents[0]; got.File != log || got.Repaired.IsZero() {
-		t.Errorf("the store reports %+v", got)
+		t.Errorf("the store reports %+v; want a repaired incident for %s", got, log)
 	}
 	waitWorking(t, s, d.model)
 	must(t, s.Close())

@@ -11,15 +11,14 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// untilPurged purges refs, again where the store was just using up the reserve of so
-// small a disk for upkeep.
+// untilPurged purges refs. It retries, because background work can briefly use up the reserve of a small disk.
 func untilPurged(t *testing.T, s *Store, refs []kv.Ref) {
 	t.Helper()
 	await(t, upkeepPatience, "a purge in a full store", func() error {
 		purged := make([]bool, len(refs))
 		err := s.Purge(context.Background(), refs, purged)
 		if err == nil && slices.Contains(purged, false) {
-			t.Fatalf("a purge in a full store: %v", purged)
+			t.Fatalf("Purge in a full store reported %v; want all true", purged)
 		}
 		var left []kv.Ref
 		for i := range refs {
@@ -32,15 +31,13 @@ func untilPurged(t *testing.T, s *Store, refs []kv.Ref) {
 	})
 }
 
-// TestPurgeOnFullDisk purges half of what fills a disk: that is not refused,
-// and there is room for values again.
-func TestPurgeOnFullDisk(t *testing.T) {
+func TestPurgeFreesSpaceOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	const size = 16 << 20
 	cfg := small(filepath.Join(mountSmall(t, size), "store"), vfs.Default)
 	cfg.partitions, cfg.memTable = 5, defaultMemTable
 	s := mustOpen(t, cfg)
-	defer s.Close() // before the file system goes
+	defer s.Close() // before the file system is unmounted
 	m := newModel()
 	n := untilFull(t, s, m, 20_000, size/10_000)
 	var refs []kv.Ref

@@ -14,9 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// TestPurgeLasts cuts the power right behind a purge: it is as durable as what
-// was applied before, and the counts agree.
-func TestPurgeLasts(t *testing.T) {
+func TestPurgeSurvivesAPowerCut(t *testing.T) {
 	t.Parallel()
 	fs := vfs.NewCrashableMem()
 	s := mustOpen(t, crashConfig(fs))
@@ -42,15 +40,14 @@ func TestPurgeLasts(t *testing.T) {
 	m.acknowledged(entries[90:])
 	for i := range entries[:90] {
 		if _, err := s.Get(context.Background(), entries[i].Key, nil); !errors.Is(err, kv.ErrNotFound) {
-			t.Fatalf("%q was purged before the crash, and Get returns %v", entries[i].Key, err)
+			t.Fatalf("%q was purged before the crash, and Get returns %v; want ErrNotFound", entries[i].Key, err)
 		}
 	}
 	m.check(t, s)
 }
 
-// TestPurgeUnderSweep purges what a sweep is about to make tombstones of: the
-// sweep must not take what is gone for damage.
-func TestPurgeUnderSweep(t *testing.T) {
+// The sweep must not mistake the missing entries for damage.
+func TestSweepSkipsEntriesPurgedAfterItListedThem(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, crashConfig(vfs.NewMem()))
 	defer s.Close()
@@ -66,7 +63,7 @@ func TestPurgeUnderSweep(t *testing.T) {
 	e := s.now.Load().engine
 	due, err := e.due(testNow, 100)
 	if err != nil || len(due) != len(entries) {
-		t.Fatalf("%d are due, %v", len(due), err)
+		t.Fatalf("due = %d keys, %v; want %d", len(due), err, len(entries))
 	}
 	if err := s.Purge(context.Background(), refs[:10], nil); err != nil {
 		t.Fatal(err)
@@ -75,13 +72,11 @@ func TestPurgeUnderSweep(t *testing.T) {
 		t.Errorf("the sweep made %d tombstones, %v, want 10", n, err)
 	}
 	if st := s.Stats(testNow); st.Entries != 10 || st.Keys != 0 || st.Bytes != 0 {
-		t.Errorf("Stats are %+v", st)
+		t.Errorf("Stats = %+v; want only 10 tombstones", st)
 	}
 }
 
-// TestPurgeAtOnce purges and writes the same keys from several sides, with
-// sweeps meanwhile; what is left agrees with the counts and the index.
-func TestPurgeAtOnce(t *testing.T) {
+func TestConcurrentPurgesWritesAndSweepsKeepCountsExact(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, crashConfig(vfs.NewMem()))
 	defer s.Close()
@@ -119,11 +114,11 @@ func TestPurgeAtOnce(t *testing.T) {
 		}
 	}
 	if st := s.Stats(0); st.Entries != int64(left) || st.Keys != 0 || st.Bytes != 0 {
-		t.Errorf("Stats are %+v, and there are %d tombstones", st, left)
+		t.Errorf("Stats = %+v; want only the %d tombstones that Scan found", st, left)
 	}
 }
 
-// fixedFS is a file system in memory that says it has so much free of 8 MiB.
+// fixedFS is an in-memory file system that reports `free` bytes available out of 8 MiB.
 type fixedFS struct {
 	*vfs.MemFS
 	free atomic.Int64
@@ -133,9 +128,7 @@ func (f *fixedFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{AvailBytes: uint64(f.free.Load()), TotalBytes: 8 << 20}, nil
 }
 
-// TestPurgeHasMoreRoom: purges go on while even deletions are refused, and say
-// so when they are refused as well.
-func TestPurgeHasMoreRoom(t *testing.T) {
+func TestPurgeMayUseMoreOfTheReserveThanDeletions(t *testing.T) {
 	t.Parallel()
 	fs := &fixedFS{MemFS: vfs.NewMem()}
 	fs.free.Store(8 << 20)
@@ -160,13 +153,15 @@ func TestPurgeHasMoreRoom(t *testing.T) {
 	} {
 		fs.free.Store(test.free)
 		if free, total := s.Room(); free != max(0, test.free-kept) || total != 8<<20-kept {
-			t.Errorf("with %d bytes free of 8 MiB and %d kept, there is room for %d of %d", test.free, kept, free, total)
+			t.Errorf("with %d bytes free of 8 MiB and %d reserved, Room = %d, %d; want both without the reserve",
+				test.free, kept, free, total)
 		}
 		s.room.measure()
 		s.room.credit.Store(0)
 		for what, want := range map[purpose]bool{forValue: test.value, forDeletion: test.deletion, forPurge: test.purge} {
 			if err := s.room.admit(what, 100, time.Now()); (err == nil) != want || err != nil && !errors.Is(err, kv.ErrFull) {
-				t.Errorf("with %d bytes free of %d kept, %d: %v", test.free, kept, what, err)
+				t.Errorf("with %d bytes free and %d reserved, admit(%d) = %v; want admitted = %t, and ErrFull for a refusal",
+					test.free, kept, what, err, want)
 			}
 		}
 	}
@@ -174,15 +169,15 @@ func TestPurgeHasMoreRoom(t *testing.T) {
 	refs := []kv.Ref{{Key: entries[0].Key, Version: entries[0].Version}, {Key: entries[1].Key, Version: entries[1].Version}}
 	err := s.Purge(context.Background(), refs, purged)
 	if !errors.Is(err, kv.ErrFull) || purged[0] || purged[1] {
-		t.Errorf("a purge that there is no room for: %v, %v", purged, err)
+		t.Errorf("Purge without space = %v, %v; want nothing purged and ErrFull", purged, err)
 	}
 	m.check(t, s)
 	fs.free.Store(kept / 6)
 	if s.room.spares(int(kept/6)) || !s.room.spares(100) {
-		t.Error("compactions must end at the last eighth, and not before")
+		t.Error("spares must refuse a compaction exactly if it needs the last eighth of the reserve")
 	}
 	if err := s.Purge(context.Background(), refs[:1], purged[:1]); err != nil || !purged[0] {
-		t.Errorf("a purge that there is room for: %v, %v", purged, err)
+		t.Errorf("Purge with enough space = %v, %v; want the first key purged", purged, err)
 	}
 	clear(m.sure)
 	m.acknowledged(entries[1:])

@@ -71,7 +71,7 @@ func TestSampleIgnoresGarbageOfDerivedRecords(t *testing.T) {
 	plan, err := s.engine.planReclaim(t.Context())
 	must(t, err)
 	if due, err := s.reclaim.sample(t.Context(), plan); due || err != nil {
-		t.Errorf("the sample returns %t, %v", due, err)
+		t.Errorf("the sample returns %t, %v; want false, nil", due, err)
 	}
 	plan.probes = probesOf(plan.upper)
 	if due, err := s.reclaim.sample(t.Context(), plan); !due || err != nil {

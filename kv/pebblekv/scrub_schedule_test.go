@@ -54,7 +54,7 @@ func TestChangedTableIsScrubbedSoon(t *testing.T) {
 				time.Sleep(scrubCheck)
 				first := s.DamageControl().Report()
 				if first.Found != 1 {
-					t.Fatalf("the store reports %+v", first)
+					t.Fatalf("the store reports %+v; want Found = 1", first)
 				}
 				time.Sleep(scrubCheck)
 				if !s.scrubbed.Load().After(first.Scrubbed) {

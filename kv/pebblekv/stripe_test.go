@@ -10,8 +10,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Who reads a key that is just being written may give up: the disk may hang.
-func TestReaderGivesUp(t *testing.T) {
+// The write may be waiting for a disk that hangs.
+func TestReadBlockedByAWriteCanBeCancelled(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, crashConfig(vfs.NewCrashableMem()))
 	defer s.Close()
@@ -20,7 +20,7 @@ func TestReaderGivesUp(t *testing.T) {
 	}
 	e := s.now.Load().engine
 	lock := &e.stripes[e.stripe([]byte("k"))]
-	lock.lock() // as whoever waits for the disk has it
+	lock.lock() // Simulate a writer that waits for the disk.
 	if _, cached := s.GetCached([]byte("k"), nil); cached {
 		t.Error("GetCached returned an entry that may not be durable")
 	}
@@ -35,10 +35,10 @@ func TestReaderGivesUp(t *testing.T) {
 	}()
 	cancel()
 	if err := <-read; !errors.Is(err, context.Canceled) {
-		t.Errorf("a read that was given up: %v", err)
+		t.Errorf("cancelled Get = %v; want context.Canceled", err)
 	}
 	lock.unlock(0)
 	if _, err := s.Get(t.Context(), []byte("k"), nil); err != nil {
-		t.Errorf("the next one: %v", err)
+		t.Errorf("Get after the lock was released = %v; want nil", err)
 	}
 }

@@ -233,7 +233,7 @@ func TestReadOnlyStoreUsesNoStaleSummary(t *testing.T) {
 		t.Errorf("%d summaries are in use", built)
 	}
 	if err := derived.SummariesOf(s).Build(t.Context(), 0); !errors.Is(err, kv.ErrFull) {
-		t.Errorf("Build returns %v", err)
+		t.Errorf("Build returns %v; want ErrFull", err)
 	}
 	q.used.Store(false)
 	waitWorking(t, s, newModel())
@@ -331,7 +331,7 @@ func TestScrubAcceptsATableWithoutKeys(t *testing.T) {
 	must(t, errors.Join(e.db.Flush(), e.deleteDerived(), e.db.Flush()))
 	awaitContained(t, s)
 	if report := s.DamageControl().Report(); report.Found > 0 || report.Scrubbed.IsZero() {
-		t.Errorf("the store reports %+v", report)
+		t.Errorf("the store reports %+v; want a finished scrub without findings", report)
 	}
 }
 

@@ -213,7 +213,7 @@ func TestRecurringFailureEndsAfterAQuietPeriod(t *testing.T) {
 			time.Sleep(quietPeriod - time.Second)
 		}
 		if failures := set.TaskFailures(); len(failures) != 1 || !failures[0].Persistent() {
-			t.Errorf("the failures are %v", failures)
+			t.Errorf("the failures are %v; want one persistent failure", failures)
 		}
 		time.Sleep(2 * time.Second)
 		if failures := set.TaskFailures(); len(failures) > 0 {
@@ -254,7 +254,7 @@ func TestUnreadableTablesDoNotStopTheScrub(t *testing.T) {
 	must(t, s.scrub(t.Context()))
 	awaitTrue(t, "finding the damage", func() bool { return len(s.cfg.gate.Closed()) > 0 })
 	if report := s.DamageControl().Report(); report.Found != 1 || report.Incidents[0].File != others[0] || !report.Scrubbed.IsZero() {
-		t.Errorf("the store reports %+v", report)
+		t.Errorf("the store reports %+v; want one finding, in %s, and an unfinished scrub", report, others[0])
 	}
 }
 

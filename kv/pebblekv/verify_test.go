@@ -156,7 +156,7 @@ func TestSetAsideKeepsWhatIsReadable(t *testing.T) {
 				case errors.Is(err, kv.ErrNotFound):
 					missing++
 				case err != nil || !sameEntry(&got, &want):
-					t.Errorf("Get(%q) = %.20q, %v", key, got.Value, err)
+					t.Errorf("Get(%q) = %.20q, %v; want the stored entry", key, got.Value, err)
 				}
 			}
 			if missing > mayLose {
@@ -310,7 +310,7 @@ func TestReopeningReportsALoss(t *testing.T) {
 	s.now.Load().engine.disk.fail(&fault{op: "write", err: syscall.EIO})
 	<-damage.LossOf(s).Lost()
 	if _, err := s.Get(t.Context(), last.Key, nil); !errors.Is(err, kv.ErrLost) {
-		t.Errorf("Get returns %v", err)
+		t.Errorf("Get returns %v; want ErrLost", err)
 	}
 }
 
