@@ -34,7 +34,7 @@ func TestLogWorksWhenASystemCallIsForbidden(t *testing.T) {
 				}
 			}
 			if got, err := os.ReadFile(path); err != nil || !bytes.HasPrefix(got, []byte("abc")) {
-				t.Errorf("the file has %.4q: %v", got, err)
+				t.Errorf("the file has %.4q: %v; want it to start with abc", got, err)
 			}
 			if l, direct := f.(*log); direct && l.mode != syncAlwaysCached {
 				t.Error("the log still syncs directly")

@@ -122,7 +122,7 @@ func TestErrorOfADirectWriteFailsTheSync(t *testing.T) {
 	l, disk := reusedLog(t, blockSize)
 	disk.directErr = syscall.EIO
 	if err := appendAndSync(l, []byte("x")); !errors.Is(err, syscall.EIO) {
-		t.Errorf("the sync returns %v", err)
+		t.Errorf("the sync returns %v; want EIO", err)
 	}
 }
 
