@@ -29,8 +29,7 @@ func put(t testing.TB, s *Store, entries ...kv.Entry) []kv.Applied {
 	return done
 }
 
-// TestRank: the script orders versions as kv does, whatever their bits.
-func TestRank(t *testing.T) {
+func TestScriptOrdersVersionsLikeSupersedes(t *testing.T) {
 	t.Parallel()
 	s := open(t, commonServer(t).url(), Options{})
 	word := rapid.OneOf(
@@ -66,14 +65,13 @@ func TestRank(t *testing.T) {
 			got, err := s.Get(context.Background(), want.Key, nil)
 			if err != nil || got.Version != want.Version || got.Deleted != want.Deleted ||
 				done[i+1] != (kv.Applied{Held: want.Version, Was: batch[i].Version}) {
-				rt.Fatalf("after %+v and %+v, Get = %+v, %v, done %v", batch[i], batch[i+1], got, err, done[i+1])
+				rt.Fatalf("after %+v and %+v, Get = %+v, %v, done %v; want %+v to win", batch[i], batch[i+1], got, err, done[i+1], want)
 			}
 		}
 	})
 }
 
-// TestLargeBatch: a batch of many pieces and windows comes back whole.
-func TestLargeBatch(t *testing.T) {
+func TestBatchLargerThanAWindowIsStoredCompletely(t *testing.T) {
 	t.Parallel()
 	for _, url := range []string{commonServer(t).url(), commonCluster(t)} {
 		s := open(t, url, Options{})
@@ -90,23 +88,23 @@ func TestLargeBatch(t *testing.T) {
 		put(t, s, batch...)
 		done := put(t, s, slices.Repeat([]kv.Entry{{Key: keys[0]}}, 3)...)
 		if want := slices.Repeat([]kv.Applied{{Held: at(0), Was: at(0)}}, 3); !slices.Equal(done, want) {
-			t.Errorf("done is %v, want %v", done, want)
+			t.Errorf("Apply reported %v; want %v", done, want)
 		}
 		found, errs := make([]kv.Entry, len(keys)), make([]error, len(keys))
 		s.GetBatch(context.Background(), keys, found, errs)
 		for i := range keys {
 			if errs[i] != nil || !bytes.Equal(found[i].Value, batch[i].Value) || found[i].Version != at(i) {
-				t.Fatalf("key %d: %v, %v, %d bytes", i, errs[i], found[i].Version, len(found[i].Value))
+				t.Fatalf("GetBatch of key %d = error %v, version %v, %d bytes; want the entry as written",
+					i, errs[i], found[i].Version, len(found[i].Value))
 			}
 		}
 		if st := s.Stats(0); st.Entries != 5000 || st.Keys != 5000 {
-			t.Errorf("Stats = %+v", st)
+			t.Errorf("Stats = %+v; want 5000 entries and keys", st)
 		}
 	}
 }
 
-// TestWindow: what is on its way at once is bounded.
-func TestWindow(t *testing.T) {
+func TestWindowLimitsTheEntriesAndBytesInFlight(t *testing.T) {
 	t.Parallel()
 	small, large := kv.Entry{}, kv.Entry{Value: make([]byte, 1<<20)}
 	for _, c := range []struct {
@@ -125,9 +123,8 @@ func TestWindow(t *testing.T) {
 	}
 }
 
-// TestCut: one call of the script is for few entries, those of one group in
-// their order.
-func TestCut(t *testing.T) {
+// Each piece is one call of the script.
+func TestBatchIsCutIntoSmallOrderedPiecesPerGroup(t *testing.T) {
 	t.Parallel()
 	for hosts, groups := range map[int]int{1: 1, 2: 3} {
 		s := &Store{layout: newLayout("n", 12, groups), target: &target{hosts: make([]string, hosts)}}
@@ -141,25 +138,27 @@ func TestCut(t *testing.T) {
 		for _, p := range w.pieces {
 			if len(p.at) > pieceEntries || p.size > pieceBytes+101_000 || len(p.keys) != 4+len(p.at)+1 ||
 				len(p.args) != 2+2*len(p.at) {
-				t.Errorf("a piece of %d entries, %d keys, %d arguments, %d bytes", len(p.at), len(p.keys), len(p.args), p.size)
+				t.Errorf("cut made a piece of %d entries, %d keys, %d arguments, %d bytes; want n entries within the limits, n+5 keys, 2n+2 arguments",
+					len(p.at), len(p.keys), len(p.args), p.size)
 			}
 			for _, i := range p.at {
 				_, group := s.layout.place(entries[i].Key)
 				if !slices.Equal(p.keys[:4], s.layout.statsKeys(group)) || i < last[group] {
-					t.Errorf("entry %d of group %d after %d, with %s", i, group, last[group], p.keys[0])
+					t.Errorf("cut put entry %d of group %d after entry %d, with key %s; want batch order and the group's own keys",
+						i, group, last[group], p.keys[0])
 				}
 				last[group] = i
 				n++
 			}
 		}
 		if n != len(entries) {
-			t.Errorf("%d of %d entries are in pieces", n, len(entries))
+			t.Errorf("cut put %d entries into pieces; want %d", n, len(entries))
 		}
 	}
 }
 
-// TestFull: what a full server still does, beside what the suite asks of it.
-func TestFull(t *testing.T) {
+// This goes beyond what the conformance suite requires of a full store.
+func TestFullServerRefusesOnlyNewValues(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
 	s := open(t, server.url(), Options{})
@@ -167,7 +166,7 @@ func TestFull(t *testing.T) {
 	put(t, s,
 		kv.Entry{Key: []byte("k"), Value: []byte("v"), Version: at(5)},
 		kv.Entry{Key: []byte("expired"), Value: make([]byte, 100), Version: at(5), Expires: 1000})
-	server.command(t, "CONFIG", "SET", "maxmemory", "1mb") // it takes more than that empty
+	server.command(t, "CONFIG", "SET", "maxmemory", "1mb") // Even an empty server uses more.
 
 	batch := []kv.Entry{
 		{Key: []byte("k"), Version: at(4)},
@@ -178,23 +177,23 @@ func TestFull(t *testing.T) {
 	}
 	done := make([]kv.Applied, len(batch))
 	if err := s.Apply(ctx, batch, done); !errors.Is(err, kv.ErrFull) {
-		t.Errorf("Apply in a full server: %v", err)
+		t.Errorf("Apply in a full server: %v; want ErrFull", err)
 	}
 	want := []kv.Applied{{Held: at(5), Was: at(5)}, {}, {}, {Held: at(7), Was: at(5)}, {Held: at(7), Was: at(7)}}
 	if !slices.Equal(done, want) {
-		t.Errorf("done is %v, want %v", done, want)
+		t.Errorf("Apply reported %v; want %v", done, want)
 	}
 	if err := s.Apply(ctx, []kv.Entry{{Key: []byte("k"), Value: []byte("w"), Version: at(6)}}, done[:1]); err != nil || done[0].Held != at(7) {
-		t.Errorf("an entry that is too old, in a full server: done is %v, %v", done[0], err)
+		t.Errorf("Apply of an outdated entry in a full server = %v, %v; want version 7 held and no error", done[0], err)
 	}
 	if err := s.SaveMeta(ctx, "name", []byte("data")); err != nil {
 		t.Errorf("SaveMeta in a full server: %v", err)
 	}
 	if n, err := s.Expire(ctx, 2000, 10); n != 1 || err != nil {
-		t.Errorf("Expire in a full server = %d, %v", n, err)
+		t.Errorf("Expire in a full server = %d, %v; want 1", n, err)
 	}
 	if st, err := s.count(ctx, 2000); err != nil || st.Entries != 2 || st.Keys != 0 {
-		t.Errorf("Stats in a full server = %+v, %v", st, err)
+		t.Errorf("Stats in a full server = %+v, %v; want 2 entries and no live keys", st, err)
 	}
 	if err := s.renew(ctx, func() bool { return false }); err != nil {
 		t.Errorf("renewing the lease in a full server: %v", err)
@@ -205,13 +204,13 @@ func TestFull(t *testing.T) {
 	purged := make([]bool, 3)
 	refs := []kv.Ref{{Key: []byte("k"), Version: at(7)}, {Key: []byte("expired"), Version: at(5)}, {Key: []byte("k"), Version: at(7)}}
 	if err := s.Purge(ctx, refs, purged); err != nil || !slices.Equal(purged, []bool{true, true, false}) {
-		t.Errorf("Purge in a full server: %v, %v", purged, err)
+		t.Errorf("Purge in a full server: %v, %v; want [true true false]", purged, err)
 	}
 	if names, err := server.command(t, "KEYS", "*:p*").StringSlice(); err != nil || len(names) > 0 {
-		t.Errorf("%s is left of what was purged, %v", names, err)
+		t.Errorf("KEYS after Purge = %s, %v; want no partition keys", names, err)
 	}
 	if st, err := s.count(ctx, 2000); err != nil || st != (kv.Stats{}) {
-		t.Errorf("Stats of nothing = %+v, %v", st, err)
+		t.Errorf("count of an empty store = %+v, %v; want all zero", st, err)
 	}
 	open(t, server.url(), Options{})
 
@@ -219,9 +218,8 @@ func TestFull(t *testing.T) {
 	put(t, s, batch[2])
 }
 
-// TestCorrupt: what the store cannot have written is an error, and is not taken
-// for an entry or for none.
-func TestCorrupt(t *testing.T) {
+// Data that the store cannot have written must not be mistaken for an entry or a miss.
+func TestForeignDataIsReportedAsCorrupt(t *testing.T) {
 	t.Parallel()
 	server := commonServer(t)
 	s := open(t, server.url(), Options{})
@@ -233,7 +231,7 @@ func TestCorrupt(t *testing.T) {
 	check := func(err error) {
 		t.Helper()
 		if !errors.Is(err, kv.ErrCorrupt) {
-			t.Errorf("got %v, want ErrCorrupt", err)
+			t.Errorf("the call on corrupt data returned %v; want ErrCorrupt", err)
 		}
 	}
 	_, err := s.Get(ctx, k, nil)
@@ -241,7 +239,7 @@ func TestCorrupt(t *testing.T) {
 	s.GetBatch(ctx, [][]byte{k}, found, errs)
 	check(errs[0])
 	check(s.Scan(ctx, kv.Partition(k, kv.DefaultPartitions), nil, func(*kv.Entry) bool { return true }))
-	put(t, s, kv.Entry{Key: k, Value: []byte("v"), Version: at(1)}) // a write mends it
+	put(t, s, kv.Entry{Key: k, Value: []byte("v"), Version: at(1)}) // A write repairs it.
 	if _, err := s.Get(ctx, k, nil); err != nil {
 		t.Error(err)
 	}
@@ -276,18 +274,16 @@ func TestWriteReplacesCorruptEntryThatLooksNewer(t *testing.T) {
 			results := make([]kv.Applied, 1)
 			err := s.Apply(t.Context(), []kv.Entry{{Key: key, Value: []byte("v"), Version: at(1)}}, results)
 			if err != nil || results[0] != (kv.Applied{Held: at(1)}) {
-				t.Errorf("Apply returns %+v, %v", results[0], err)
+				t.Errorf("Apply returns %+v, %v; want the entry stored as a new key", results[0], err)
 			}
 			if got, err := s.Get(t.Context(), key, nil); err != nil || string(got.Value) != "v" {
-				t.Errorf("Get after the write returns %q, %v", got.Value, err)
+				t.Errorf("Get after the write returns %q, %v; want \"v\"", got.Value, err)
 			}
 		})
 	}
 }
 
-// TestNamespaces: stores of different names do not see each other's entries,
-// however alike the names are.
-func TestNamespaces(t *testing.T) {
+func TestNamespacesWithSimilarNamesAreIsolated(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
 	ctx := context.Background()
@@ -306,24 +302,22 @@ func TestNamespaces(t *testing.T) {
 	for i, s := range stores {
 		name := names[i]
 		if got, err := s.Get(ctx, []byte("k"), nil); err != nil || string(got.Value) != name || got.Version != at(100-i) {
-			t.Errorf("%q got %q of version %v, %v", name, got.Value, got.Version, err)
+			t.Errorf("namespace %q: Get = %q at version %v, %v; want its own entry", name, got.Value, got.Version, err)
 		}
 		if data, err := s.LoadMeta(ctx, "name"); err != nil || string(data) != name {
-			t.Errorf("%q got metadata %q, %v", name, data, err)
+			t.Errorf("namespace %q: LoadMeta = %q, %v; want its own name", name, data, err)
 		}
 		if st := s.Stats(0); st.Entries != 1 {
-			t.Errorf("%q counts %+v", name, st)
+			t.Errorf("namespace %q: Stats = %+v; want 1 entry", name, st)
 		}
 	}
 }
 
-// TestGroups: the groups of a Cluster have slots that are equally far apart, as
-// the server sees it.
-func TestGroups(t *testing.T) {
+func TestGroupsAreSpreadEvenlyOverClusterSlots(t *testing.T) {
 	t.Parallel()
 	s := open(t, commonCluster(t), Options{})
 	if len(s.layout.groups) != clusterGroups {
-		t.Fatalf("%d groups", len(s.layout.groups))
+		t.Fatalf("the layout has %d groups; want %d", len(s.layout.groups), clusterGroups)
 	}
 	member := (&server{&testenv.Server{Addr: s.target.hosts[0]}}).client()
 	defer member.Close()
@@ -332,7 +326,8 @@ func TestGroups(t *testing.T) {
 		for _, name := range names {
 			slot, err := member.ClusterKeySlot(context.Background(), name).Result()
 			if err != nil || int(slot)/(slots/clusterGroups) != g || int(slot) != keyhash.Slot(name) {
-				t.Errorf("%s of group %d has slot %d, %v", name, g, slot, err)
+				t.Errorf("CLUSTER KEYSLOT of %s in group %d = %d, %v; want a slot in the group's range that matches keyhash.Slot",
+					name, g, slot, err)
 			}
 		}
 	}

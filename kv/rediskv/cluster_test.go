@@ -12,7 +12,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// pretend answers each command on a socket with a line, or with nothing where that is empty.
+// pretend is a fake server. It replies to each command with the line that answer returns, or not at all if that is
+// empty.
 func pretend(socket net.Conn, answer func(name string) string) {
 	defer socket.Close()
 	for in := redis.NewConn(socket, 0, 0); ; {
@@ -35,14 +36,14 @@ func dialPipe(serve func(addr string, socket net.Conn)) dialFunc {
 	}
 }
 
-// TestRoutes follows one slot through a Cluster. The seeds are a and b.
-func TestRoutes(t *testing.T) {
+// The seeds are a and b.
+func TestClientFollowsASlotThroughMigrationAndFailover(t *testing.T) {
 	t.Parallel()
 	const has, silent, toA, toB, toC = ":1", "", "-MOVED 0 a:1", "-MOVED 0 b:1", "-MOVED 0 c:1"
 	steps := []struct {
 		what    string
-		a, b, c string // what they answer
-		way     string // who is asked; in capitals for ASKING
+		a, b, c string // each member's reply
+		way     string // the members asked, in order; a capital stands for ASKING
 		ok      bool
 	}{
 		{"its member is unknown", toC, toC, has, "ac", true},
@@ -81,13 +82,14 @@ func TestRoutes(t *testing.T) {
 			cancel()
 			synctest.Wait()
 			if way != step.way || (reply == int64(1)) != step.ok || !step.ok && !retryable(err) {
-				t.Fatalf("%s: %v, %v by way of %q, want %q", step.what, reply, err, way, step.way)
+				t.Fatalf("%s: EXISTS = %v, %v via %q; want route %q, success = %t, and any error retryable",
+					step.what, reply, err, way, step.way, step.ok)
 			}
 		}
 	})
 }
 
-func TestResolve(t *testing.T) {
+func TestResolveCompletesAnAddressFromTheMemberThatSentIt(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ named, from, want string }{
 		{"10.0.0.2:2", "10.0.0.1:1", "10.0.0.2:2"},
@@ -98,23 +100,22 @@ func TestResolve(t *testing.T) {
 		{"127.0.0.2:2", "localhost:1", "127.0.0.2:2"},
 	} {
 		if got := resolve(c.named, c.from); got != c.want {
-			t.Errorf("%s, as %s names it, is %s, want %s", c.named, c.from, got, c.want)
+			t.Errorf("resolve(%s, %s) = %s; want %s", c.named, c.from, got, c.want)
 		}
 	}
 }
 
-// TestMasters: one member names all, and a seed that is away does no harm.
-func TestMasters(t *testing.T) {
+func TestOneReachableSeedIsEnoughToFindAllMasters(t *testing.T) {
 	t.Parallel()
 	seed, _, _ := strings.Cut(strings.TrimPrefix(commonCluster(t), "redis://"), ",")
 	c := open(t, "redis://127.0.0.1:1,"+seed, Options{}).client.cluster
 	if masters, err := c.masters(t.Context(), c.pickMember()); len(masters) != 3 || err != nil {
-		t.Errorf("%d masters, %v", len(masters), err)
+		t.Errorf("masters returned %d members, %v; want 3", len(masters), err)
 	}
 }
 
-// TestSeedLoads: a seed that still loads its data does not keep a store from opening.
-func TestSeedLoads(t *testing.T) {
+// Such a seed must not keep the store from opening.
+func TestInspectMovesOnFromASeedThatIsStillLoading(t *testing.T) {
 	t.Parallel()
 	s := &Store{target: &target{hosts: []string{"a:1", "b:1"}}}
 	s.client = newClient(s.target, dialPipe(func(addr string, socket net.Conn) {
@@ -133,6 +134,6 @@ func TestSeedLoads(t *testing.T) {
 	defer s.client.close()
 	s.inspect(t.Context())
 	if err := s.inspect(t.Context()); err != nil {
-		t.Errorf("the second try: %v", err)
+		t.Errorf("the second inspect = %v; want nil", err)
 	}
 }

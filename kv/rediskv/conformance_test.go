@@ -8,24 +8,24 @@ import (
 	"github.com/thunderdb/thunderdb/kv/kvtest"
 )
 
-func TestConformance(t *testing.T) {
+func TestStoreConformsOnOneServer(t *testing.T) {
 	t.Parallel()
 	full := places{url: newServer(t, "--maxmemory", "8mb").url()}
 	p := places{url: commonServer(t).url()}
 	kvtest.Config{Slow: true, OpenFull: full.open, Reopen: p.reopen}.Run(t, p.open)
 }
 
-func TestClusterConformance(t *testing.T) {
+func TestStoreConformsOnACluster(t *testing.T) {
 	if testing.Short() {
-		t.Skip("TestConformance runs the same suite on one server")
+		t.Skip("TestStoreConformsOnOneServer runs the same suite on one server")
 	}
 	t.Parallel()
 	p := places{url: commonCluster(t)}
 	kvtest.Config{Slow: true, Reopen: p.reopen}.Run(t, p.open)
 }
 
-// TestOnePartition runs the suite where all keys share a hash.
-func TestOnePartition(t *testing.T) {
+// All keys share one Redis hash.
+func TestStoreConformsWithOnePartition(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the suite for the third time")
 	}
@@ -34,7 +34,7 @@ func TestOnePartition(t *testing.T) {
 	kvtest.Config{Slow: true, Partitions: 1, Reopen: p.reopen}.Run(t, p.open)
 }
 
-// places is where the stores of a suite are.
+// places opens and reopens a suite's stores at one URL, each in its own namespace.
 type places struct {
 	url        string
 	partitions int

@@ -78,7 +78,7 @@ func TestRoomFollowsMaxmemory(t *testing.T) {
 	t.Parallel()
 	s := open(t, newServer(t, "--maxmemory", "64mb").url(), Options{})
 	if free, total := s.Room(); total != 64<<20 || free <= 0 || free >= total {
-		t.Errorf("Room = %d, %d", free, total)
+		t.Errorf("Room = %d, %d; want a total of 64 MiB, partly free", free, total)
 	}
 }
 
@@ -91,7 +91,7 @@ func TestRecognizesValkeyCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := (&Store{target: target}).checkInfo(info, nil); (err == nil) != accepted {
-			t.Errorf("%s: %v", url, err)
+			t.Errorf("checkInfo for %s = %v; want accepted = %t", url, err, accepted)
 		}
 	}
 }

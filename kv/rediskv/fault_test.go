@@ -20,11 +20,10 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// load is writers that write keys of their own as fast as they can, while what
-// they write to fails.
+// load runs writers that write their own keys as fast as they can while a test injects faults.
 type load struct {
 	store  *Store
-	bound  time.Duration // of a call
+	bound  time.Duration // timeout of each call
 	group  sync.WaitGroup
 	done   chan struct{}
 	acked  []atomic.Int64 // by writer, how many writes were acknowledged
@@ -52,8 +51,7 @@ func startLoad(t *testing.T, store *Store, bound time.Duration) *load {
 	return l
 }
 
-// loadEntries is the nth write of a writer: of its one key, and every time of
-// another key as well.
+// loadEntries returns the nth batch of writer w. It overwrites the writer's fixed key and adds a new key.
 func loadEntries(w int, n int64) []kv.Entry {
 	version := kv.Version{Time: uint64(n), Node: uint64(w)}
 	return []kv.Entry{
@@ -62,8 +60,8 @@ func loadEntries(w int, n int64) []kv.Entry {
 	}
 }
 
-// write writes until it is acknowledged. What does not end with its context
-// hangs here; that calls do is what TestSilent is about.
+// write retries until the batch is acknowledged. It would hang if Apply ignored its context, which
+// TestCallsToAHungServerEndOnTimeoutOrCancellation checks.
 func (l *load) write(w int, n int64) error {
 	for {
 		ctx, cancel := context.WithTimeout(context.Background(), l.bound)
@@ -75,7 +73,7 @@ func (l *load) write(w int, n int64) error {
 			return nil
 		case errors.Is(err, kv.ErrUnavailable):
 			l.failed.Add(1)
-		case !errors.Is(err, context.DeadlineExceeded): // which it was before the call, on a busy machine
+		case !errors.Is(err, context.DeadlineExceeded): // On a busy machine, the deadline can pass before the call.
 			return err
 		}
 		select {
@@ -119,15 +117,14 @@ func (l *load) stop(t *testing.T) {
 		for i, e := range found {
 			n := min(i+1, len(keys)-1)
 			if errs[i] != nil || e.Version.Time < uint64(n) || i < n && !bytes.Equal(e.Value, fmt.Append(nil, n)) {
-				t.Fatalf("write %d of %d is lost: %q has %v, %v", n, w, keys[i], e.Version, errs[i])
+				t.Fatalf("acknowledged write %d of writer %d is lost: GetBatch of %q = version %v, %v", n, w, keys[i], e.Version, errs[i])
 			}
 		}
 	}
 }
 
-// TestCrash kills a server that writes through to its disk, under load: calls
-// fail in time, it goes on by itself, and nothing acknowledged is lost.
-func TestCrash(t *testing.T) {
+// The server syncs every write. Calls fail while it is down, and the store reconnects automatically.
+func TestServerCrashUnderLoadLosesNoAcknowledgedWrite(t *testing.T) {
 	t.Parallel()
 	server := newServer(t, "--appendonly", "yes", "--appendfsync", "always")
 	s := open(t, server.url(), Options{Partitions: 16})
@@ -137,10 +134,10 @@ func TestCrash(t *testing.T) {
 		server.Kill()
 		l.fails(t)
 		if _, err := s.Get(context.Background(), []byte("w0"), nil); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), server.Addr) {
-			t.Errorf("Get while the server is down: %v", err)
+			t.Errorf("Get while the server is down: %v; want ErrUnavailable with the server's address", err)
 		}
 		if st, _ := s.count(context.Background(), 0); st.Entries != 0 {
-			t.Errorf("count while the server is down: %+v", st)
+			t.Errorf("count while the server is down: %+v; want no entries", st)
 		}
 		server.Restart(t)
 	}
@@ -153,8 +150,7 @@ func TestCrash(t *testing.T) {
 	}
 }
 
-// TestScriptFlush: a server that forgets its scripts is taught them again.
-func TestScriptFlush(t *testing.T) {
+func TestScriptsAreReloadedAfterScriptFlush(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
 	s := open(t, server.url(), Options{})
@@ -163,7 +159,7 @@ func TestScriptFlush(t *testing.T) {
 		l.more(t)
 		server.command(t, "SCRIPT", "FLUSH")
 		if st, err := s.count(context.Background(), 0); err != nil || st.Entries == 0 {
-			t.Errorf("count = %+v, %v", st, err)
+			t.Errorf("count after SCRIPT FLUSH = %+v, %v; want some entries", st, err)
 		}
 		server.command(t, "SCRIPT", "FLUSH")
 		if _, err := s.Expire(context.Background(), 0, 10); err != nil {
@@ -176,13 +172,11 @@ func TestScriptFlush(t *testing.T) {
 	}
 	l.stop(t)
 	if n := l.failed.Load(); n > 0 {
-		t.Errorf("%d writes failed", n)
+		t.Errorf("%d writes failed; want 0", n)
 	}
 }
 
-// TestConnectionsLost: a call whose connection is lost has another one, and no
-// harm done.
-func TestConnectionsLost(t *testing.T) {
+func TestCallsReconnectAfterTheirConnectionsAreKilled(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
 	s := open(t, server.url(), Options{})
@@ -192,20 +186,18 @@ func TestConnectionsLost(t *testing.T) {
 		put(t, s, kv.Entry{Key: []byte("k"), Value: []byte("v"), Version: at(n)})
 		server.command(t, "CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes")
 		if got, err := s.Get(ctx, []byte("k"), nil); err != nil || got.Version != at(n) {
-			t.Fatalf("Get = %v, %v", got.Version, err)
+			t.Fatalf("Get after CLIENT KILL = version %v, %v; want version %d", got.Version, err, n)
 		}
 		server.command(t, "CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes")
 		found, errs := make([]kv.Entry, 2), make([]error, 2)
 		s.GetBatch(ctx, [][]byte{[]byte("k"), []byte("none")}, found, errs)
 		if errs[0] != nil || !errors.Is(errs[1], kv.ErrNotFound) {
-			t.Fatalf("GetBatch: %v", errs)
+			t.Fatalf("GetBatch after CLIENT KILL = %v; want nil and ErrNotFound", errs)
 		}
 	}
 }
 
-// TestSilent: calls to a server that takes them and does not answer end with
-// their context.
-func TestSilent(t *testing.T) {
+func TestCallsToAHungServerEndOnTimeoutOrCancellation(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
 	s := open(t, server.url(), Options{})
@@ -215,55 +207,53 @@ func TestSilent(t *testing.T) {
 	s.lease.stop() // its renewal reads the timeout
 	s.timeout = 300 * time.Millisecond
 	server.command(t, "CLIENT", "PAUSE", "3600000", "ALL")
-	// Each of these hangs where nothing bounds it.
+	// Without a timeout, each of these calls would hang.
 	if _, err := s.Get(context.Background(), []byte("k"), nil); !errors.Is(err, kv.ErrUnavailable) {
-		t.Errorf("Get without a deadline: %v", err)
+		t.Errorf("Get without a deadline: %v; want ErrUnavailable", err)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Millisecond)
 	defer cancel()
 	if err := patient.Apply(ctx, []kv.Entry{{Key: []byte("k"), Version: at(2)}}, nil); !errors.Is(err, kv.ErrUnavailable) {
-		t.Errorf("Apply with a deadline: %v", err)
+		t.Errorf("Apply with a deadline: %v; want ErrUnavailable", err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	stop()
 	if err := patient.Apply(ctx, []kv.Entry{{Key: []byte("k"), Version: at(2)}}, nil); !errors.Is(err, context.Canceled) {
-		t.Errorf("Apply that was cancelled: %v", err)
+		t.Errorf("Apply that was cancelled: %v; want context.Canceled", err)
 	}
 	found, errs := make([]kv.Entry, 3*getWindow), make([]error, 3*getWindow)
 	found[2*getWindow].Value = []byte("of the caller's last batch")
 	s.GetBatch(context.Background(), slices.Repeat([][]byte{[]byte("k")}, 3*getWindow), found, errs)
 	for i, err := range errs {
 		if !errors.Is(err, kv.ErrUnavailable) || found[i].Value != nil {
-			t.Fatalf("GetBatch: %+v, %v", found[i], err)
+			t.Fatalf("GetBatch = %+v, %v; want no value and ErrUnavailable", found[i], err)
 		}
 	}
-	if !errors.Is(errs[3*getWindow-1], errs[getWindow]) { // each question has an error of its own
+	if !errors.Is(errs[3*getWindow-1], errs[getWindow]) { // Another request would have produced a distinct error.
 		t.Error("GetBatch goes on asking a server that does not answer")
 	}
 	server.Kill() // or Close would wait for an answer
 }
 
-// TestStatsSilent: counts do not wait for a server that does not answer.
-func TestStatsSilent(t *testing.T) {
+func TestStatsReturnTheLastCountsIfTheServerHangs(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
 	s := open(t, server.url(), Options{Timeout: time.Hour, counting: defaultCounting})
 	put(t, s, kv.Entry{Key: []byte("k"), Version: at(1)})
 	want, err := s.count(context.Background(), 0)
 	if err != nil || want.Keys != 1 {
-		t.Fatalf("count = %+v, %v", want, err)
+		t.Fatalf("count = %+v, %v; want 1 key", want, err)
 	}
 	until(t, "there is an answer", func() bool { return s.Stats(0) == want })
 	server.command(t, "CLIENT", "PAUSE", "3600000", "ALL")
-	if got := s.Stats(0); got != want { // it hangs where nothing bounds it
+	if got := s.Stats(0); got != want { // Without a timeout, this would hang.
 		t.Errorf("Stats of a server that does not answer are %+v, not the last %+v", got, want)
 	}
 	server.Kill() // or Close would wait for an answer
 }
 
-// TestScanEmptied: a scan under which the server loses its entries fails, and
-// does not look as if there were no more.
-func TestScanEmptied(t *testing.T) {
+// The scan must not appear to be complete.
+func TestScanFailsIfTheServerIsFlushedMidway(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
 	s := open(t, server.url(), Options{Partitions: 1})
@@ -280,13 +270,12 @@ func TestScanEmptied(t *testing.T) {
 		return true
 	})
 	if visited != firstPage || !errors.Is(err, kv.ErrLost) {
-		t.Errorf("after %d of %d entries, Scan = %v", visited, len(entries), err)
+		t.Errorf("after %d of %d entries, Scan = %v; want ErrLost after the first page", visited, len(entries), err)
 	}
 }
 
-// TestUnready: what a server says that cannot do its work just now is not an
-// answer about the key.
-func TestUnready(t *testing.T) {
+// A temporary refusal says nothing about the key.
+func TestApplyIsUnavailableWhileTheServerIsAReplica(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
 	s := open(t, server.url(), Options{})
@@ -294,15 +283,13 @@ func TestUnready(t *testing.T) {
 	port := testenv.UnusedPort(t)
 	server.command(t, "REPLICAOF", "127.0.0.1", port) // READONLY from now on
 	if err := s.Apply(context.Background(), []kv.Entry{{Key: []byte("k"), Version: at(2)}}, nil); !errors.Is(err, kv.ErrUnavailable) {
-		t.Errorf("Apply to a replica: %v", err)
+		t.Errorf("Apply to a replica: %v; want ErrUnavailable", err)
 	}
 	server.command(t, "REPLICAOF", "NO", "ONE")
 	put(t, s, kv.Entry{Key: []byte("k"), Version: at(3)})
 }
 
-// TestClusterMoves moves slots of a Cluster to another node, then kills one,
-// under load.
-func TestClusterMoves(t *testing.T) {
+func TestSlotMigrationAndNodeCrashLoseNoAcknowledgedWrite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it moves slots of a Redis Cluster under load")
 	}
@@ -319,7 +306,7 @@ func TestClusterMoves(t *testing.T) {
 	s := open(t, nodes[0].url()+","+nodes[1].Addr, Options{})
 	l := startLoad(t, s, 200*time.Millisecond)
 	l.more(t)
-	for _, group := range s.layout.groups[:12] { // of the first third, which the first node has
+	for _, group := range s.layout.groups[:12] { // These are in the first node's third of the slots.
 		moveSlot(t, keyhash.Slot(group), nodes[0], nodes[1])
 	}
 	l.more(t)
@@ -331,7 +318,7 @@ func TestClusterMoves(t *testing.T) {
 	var errs [2]error
 	s.GetBatch(context.Background(), [][]byte{[]byte("w0"), []byte("nothing")}, make([]kv.Entry, 2), errs[:])
 	if errs[0] != nil || !errors.Is(errs[1], kv.ErrNotFound) {
-		t.Errorf("GetBatch: %v", errs)
+		t.Errorf("GetBatch = %v; want nil and ErrNotFound", errs)
 	}
 }
 
@@ -358,9 +345,8 @@ func moveSlot(t *testing.T, slot int, from, to *server) {
 	from.command(t, "CLUSTER", "SETSLOT", slot, "NODE", toID)
 }
 
-// TestRetry: what passes is tried again, a few times and not beyond the
-// deadline; what does not pass is not.
-func TestRetry(t *testing.T) {
+// The limits are the number of tries and the context's deadline.
+func TestRetryRepeatsOnlyTransientErrorsWithinItsLimits(t *testing.T) {
 	t.Parallel()
 	s := &Store{}
 	soon, cancel := context.WithTimeout(context.Background(), time.Millisecond)
@@ -385,13 +371,12 @@ func TestRetry(t *testing.T) {
 			return c.errs[n-1]
 		})
 		if n != c.tries || (err != nil) != c.fails || !errors.Is(err, c.errs[n-1]) {
-			t.Errorf("%s: %d tries, %v", name, n, err)
+			t.Errorf("%s: retry made %d tries and returned %v; want %d tries and the result of the last", name, n, err, c.tries)
 		}
 	}
 }
 
-// TestRetryable checks which error replies are retried.
-func TestRetryable(t *testing.T) {
+func TestOnlyTransientServerErrorsAreRetryable(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]bool{
 		"LOADING Redis is loading the dataset in memory":    true,
@@ -409,10 +394,10 @@ func TestRetryable(t *testing.T) {
 		"BUSY Redis is busy running a script. You can only": true,
 	} {
 		if got := retryable(redis.Error(text)); got != want {
-			t.Errorf("retryable(%q) = %v", text, got)
+			t.Errorf("retryable(%q) = %v; want %v", text, got, want)
 		}
 	}
 	if retryable(redis.ErrNil) || retryable(kv.ErrFull) || retryable(nil) {
-		t.Error("what is no fault of the server is tried again")
+		t.Error("retryable = true for ErrNil, ErrFull or nil; want false")
 	}
 }

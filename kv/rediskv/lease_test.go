@@ -34,7 +34,7 @@ func (r *record) has(text string) bool {
 	return strings.Contains(r.buf.String(), text)
 }
 
-// until fails the test where something does not become true.
+// until waits for check to return true, and fails the test on a timeout.
 func until(t *testing.T, what string, check func() bool) {
 	t.Helper()
 	err := eventually(func() error {
@@ -44,13 +44,11 @@ func until(t *testing.T, what string, check func() bool) {
 		return nil
 	})
 	if err != nil {
-		t.Fatalf("it does not happen that %s", what)
+		t.Fatalf("timed out waiting until %s", what)
 	}
 }
 
-// TestLeaseHeld: a namespace in use is refused, and the error names its holder;
-// the holder keeps it, and once closed others have it at once.
-func TestLeaseHeld(t *testing.T) {
+func TestOpenRefusesANamespaceInUseUntilItIsClosed(t *testing.T) {
 	t.Parallel()
 	host, _ := os.Hostname()
 	for _, url := range []string{commonServer(t).url(), commonCluster(t)} {
@@ -65,12 +63,11 @@ func TestLeaseHeld(t *testing.T) {
 	}
 }
 
-// TestLeaseRenewed: a lease outlasts what it was taken for.
-func TestLeaseRenewed(t *testing.T) {
+func TestLeaseIsRenewedBeforeItExpires(t *testing.T) {
 	t.Parallel()
 	server := commonServer(t)
 	s := open(t, server.url(), Options{lease: time.Second})
-	var lapses time.Time // the earliest that the lease can lapse, by the previous look
+	var lapses time.Time // the earliest possible expiry, according to the previous PTTL
 	var left time.Duration
 	until(t, "the lease is renewed before it lapses", func() bool {
 		asked, previous := time.Now(), left
@@ -81,17 +78,15 @@ func TestLeaseRenewed(t *testing.T) {
 	})
 }
 
-// TestLeaseLapses: the namespace of a process that was killed is waited for.
-func TestLeaseLapses(t *testing.T) {
+func TestOpenWaitsForTheLeaseOfADeadProcessToExpire(t *testing.T) {
 	t.Parallel()
 	name := newNamespace()
 	dead := open(t, commonServer(t).url(), Options{Namespace: name, lease: 300 * time.Millisecond})
-	dead.lease.stop() // it is not renewed, and not given back
+	dead.lease.stop() // The lease is neither renewed nor released.
 	open(t, commonServer(t).url(), Options{Namespace: name})
 }
 
-// TestLeaseRace: of many that open a namespace at once one gets it.
-func TestLeaseRace(t *testing.T) {
+func TestExactlyOneConcurrentOpenGetsTheLease(t *testing.T) {
 	t.Parallel()
 	url, name := commonServer(t).url(), newNamespace()
 	var group sync.WaitGroup
@@ -113,16 +108,14 @@ func TestLeaseRace(t *testing.T) {
 	}
 	group.Wait()
 	if len(opened) != 1 {
-		t.Errorf("%d have it", len(opened))
+		t.Errorf("%d calls of Open succeeded; want 1", len(opened))
 	}
 	for range len(opened) {
 		(<-opened).Close()
 	}
 }
 
-// TestLeaseLost: a store whose namespace another process has taken does not
-// touch that again, and says so.
-func TestLeaseLost(t *testing.T) {
+func TestStoreStopsAndLogsWhenAnotherProcessTakesItsLease(t *testing.T) {
 	t.Parallel()
 	server, log := commonServer(t), &record{}
 	s := open(t, server.url(), Options{
@@ -138,20 +131,19 @@ func TestLeaseLost(t *testing.T) {
 		"Get":      func() error { _, err := s.Get(context.Background(), []byte("k"), nil); return err }(),
 	} {
 		if !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), "somebody else") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s = %v; want ErrUnavailable that names the new holder", name, err)
 		}
 	}
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
 	if got := server.command(t, "GET", key).Val(); got != "somebody else" {
-		t.Errorf("the lease of the other is now %v", got)
+		t.Errorf("the lease after Close is %v; want it still held by somebody else", got)
 	}
 }
 
-// TestLeaseLapsed: a store that was away for longer than its lease asks before
-// it writes, and finds that another has the namespace.
-func TestLeaseLapsed(t *testing.T) {
+// A store that was paused for longer than its lease must check the lease before it writes.
+func TestApplyFailsAfterAnExpiredLeaseIsTakenOver(t *testing.T) {
 	t.Parallel()
 	server := commonServer(t)
 	name := newNamespace()
@@ -160,13 +152,11 @@ func TestLeaseLapsed(t *testing.T) {
 	asleep.lease.stop()
 	open(t, server.url(), Options{Namespace: name})
 	if err := asleep.Apply(context.Background(), []kv.Entry{{Key: []byte("k"), Version: at(2)}}, nil); !errors.Is(err, kv.ErrUnavailable) {
-		t.Errorf("Apply without the lease: %v", err)
+		t.Errorf("Apply without the lease: %v; want ErrUnavailable", err)
 	}
 }
 
-// TestLeaseFenced: what is written by a process that was away for just as long
-// as another needed to take its namespace does not reach that.
-func TestLeaseFenced(t *testing.T) {
+func TestWritesAreFencedBeforeTheStoreNoticesATakeover(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
 	server := commonServer(t)
@@ -183,9 +173,9 @@ func TestLeaseFenced(t *testing.T) {
 			return fmt.Sprint(entry, server.command(t, "HGETALL", s.layout.root+"meta").Val())
 		}
 		before := state()
-		server.command(t, "SET", s.layout.root+"lease", "somebody else") // while s is sure of it
+		server.command(t, "SET", s.layout.root+"lease", "somebody else") // s still believes that it holds the lease.
 		if err := write(s); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), "somebody else") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s = %v; want ErrUnavailable that names the new holder", name, err)
 		}
 		if state() != before {
 			t.Errorf("%s wrote into a namespace that another process has taken", name)
@@ -193,9 +183,7 @@ func TestLeaseFenced(t *testing.T) {
 	}
 }
 
-// TestLeaseTakenAgain: where only the lease is gone, it is taken anew, at once
-// before a call that would go on without.
-func TestLeaseTakenAgain(t *testing.T) {
+func TestMissingLeaseIsReacquiredByRenewalOrTheNextWrite(t *testing.T) {
 	t.Parallel()
 	server := commonServer(t)
 	s := open(t, server.url(), Options{lease: 300 * time.Millisecond})
@@ -208,7 +196,7 @@ func TestLeaseTakenAgain(t *testing.T) {
 	if server.command(t, "EXISTS", key).Val() != int64(1) {
 		t.Error("a call went on without the lease")
 	}
-	server.command(t, "DEL", key) // while the store is sure of it
+	server.command(t, "DEL", key) // The store still believes that it holds the lease.
 	put(t, s, kv.Entry{Key: []byte("k"), Version: at(2)})
 	if server.command(t, "EXISTS", key).Val() != int64(1) {
 		t.Error("a write went on without the lease")

@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// everyCall is a call of each method that asks the server for something.
+// everyCall returns calls of the store's methods that contact the server, by name.
 func everyCall(s *Store) map[string]func() error {
 	ctx := context.Background()
 	key := []byte("k")
@@ -38,8 +38,8 @@ func everyCall(s *Store) map[string]func() error {
 	}
 }
 
-// expectLost checks that a store is lost and stays so, and that the server has
-// nothing of it that another store would take for its own.
+// expectLost checks that a store reports data loss on every call. The server must keep no lease or metadata that
+// another store could mistake for its own.
 func expectLost(t *testing.T, s *Store) {
 	t.Helper()
 	select {
@@ -49,17 +49,17 @@ func expectLost(t *testing.T, s *Store) {
 	}
 	for name, call := range everyCall(s) {
 		if err := call(); !errors.Is(err, kv.ErrLost) || !errors.Is(err, kv.ErrUnavailable) {
-			t.Errorf("%s of a store that is lost: %v", name, err)
+			t.Errorf("%s of a store that is lost: %v; want ErrLost and ErrUnavailable", name, err)
 		}
 	}
 	for _, key := range []string{"lease", "meta"} {
 		if n, err := s.client.do(context.Background(), "EXISTS", s.layout.root+key); n != int64(0) || err != nil {
-			t.Errorf("%d of %s is there, %v", n, key, err)
+			t.Errorf("EXISTS = %d for the %s key, %v; want 0", n, key, err)
 		}
 	}
 }
 
-// furnish gives a store an entry and a fact.
+// furnish writes one entry and one metadata value.
 func furnish(t *testing.T, s *Store) {
 	t.Helper()
 	put(t, s, kv.Entry{Key: []byte("k"), Version: at(1)})
@@ -68,10 +68,8 @@ func furnish(t *testing.T, s *Store) {
 	}
 }
 
-// TestEmptied: where a server has lost everything and its connections are as
-// they were, the first call of whatever kind says so, long before the lease is
-// renewed; and nothing is written there any more.
-func TestEmptied(t *testing.T) {
+// The connections stay open and no lease renewal is due, so the call itself has to detect the loss.
+func TestFirstCallAfterAFlushReportsTheLossAndWritesNothing(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
 	names := everyCall(&Store{})
@@ -83,7 +81,7 @@ func TestEmptied(t *testing.T) {
 		furnish(t, s)
 		server.command(t, "FLUSHALL")
 		if err := everyCall(s)[name](); !errors.Is(err, kv.ErrLost) {
-			t.Errorf("%s where everything is lost: %v", name, err)
+			t.Errorf("%s after FLUSHALL = %v; want ErrLost", name, err)
 		}
 		expectLost(t, s)
 		if !log.has("redis has lost data") {
@@ -96,12 +94,11 @@ func TestEmptied(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	s := open(t, server.url(), Options{Namespace: "n"}) // of another number of partitions
+	s := open(t, server.url(), Options{Namespace: "n"}) // The namespace can be reused with another number of partitions.
 	put(t, s, kv.Entry{Key: []byte("k"), Version: at(1)})
 }
 
-// TestEmptiedIdle: a loss is noticed also where nobody asks for anything.
-func TestEmptiedIdle(t *testing.T) {
+func TestIdleStoreDetectsAFlush(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
 	s := open(t, server.url(), Options{lease: 300 * time.Millisecond})
@@ -109,9 +106,8 @@ func TestEmptiedIdle(t *testing.T) {
 	expectLost(t, s)
 }
 
-// TestRestartedEmpty: the first answer of a server that has come back without
-// its data is not believed, and the load that was under way sees nothing of it.
-func TestRestartedEmpty(t *testing.T) {
+// Even the first read after the restart must fail instead of reporting a miss, while writers keep running.
+func TestServerThatRestartsEmptyIsReportedAsLost(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
 	s := open(t, server.url(), Options{lease: time.Hour})
@@ -123,7 +119,7 @@ func TestRestartedEmpty(t *testing.T) {
 	until(t, "a read reaches the server", func() bool {
 		_, err := s.Get(context.Background(), []byte("w0"), nil)
 		if err == nil || !errors.Is(err, kv.ErrUnavailable) {
-			t.Fatalf("Get of what was lost: %v", err)
+			t.Fatalf("Get of a lost key = %v; want ErrUnavailable", err)
 		}
 		return errors.Is(err, kv.ErrLost)
 	})
@@ -132,9 +128,8 @@ func TestRestartedEmpty(t *testing.T) {
 	expectLost(t, s)
 }
 
-// TestSetBack: a server that has come back as it was some time ago is not
-// believed either, though it has entries and metadata.
-func TestSetBack(t *testing.T) {
+// The server still has entries and metadata, but they are stale.
+func TestServerRestoredFromAnOldSnapshotIsReportedAsLost(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
 	for _, first := range []string{"Get", "GetBatch", "Scan", "Occupied", "LoadMeta", "Apply"} {
@@ -149,27 +144,25 @@ func TestSetBack(t *testing.T) {
 		server.Kill()
 		server.Restart(t)
 		if err := everyCall(s)[first](); !errors.Is(err, kv.ErrLost) {
-			t.Errorf("%s of a server that was set back: %v", first, err)
+			t.Errorf("%s after the server was rolled back = %v; want ErrLost", first, err)
 		}
 		expectLost(t, s)
 		s.Close()
 		again := open(t, server.url(), Options{Namespace: name})
 		if _, err := again.LoadMeta(context.Background(), "name"); !errors.Is(err, kv.ErrNotFound) {
-			t.Errorf("opened again, it has the metadata of before: %v", err)
+			t.Errorf("LoadMeta after reopening = %v; want ErrNotFound", err)
 		}
 	}
 }
 
-// TestPartlyEmptied: a node of a Cluster that has lost what it held, or was set
-// back, is noticed at once.
-func TestPartlyEmptied(t *testing.T) {
+func TestLossOrRollbackOfOneClusterGroupIsDetected(t *testing.T) {
 	t.Parallel()
 	url, ctx := commonCluster(t), context.Background()
 	for first, gone := range map[string]bool{
 		"Get": true, "GetBatch": true, "Scan": true, "Occupied": true, "Apply": true, "Purge": true, "": false,
 	} {
 		lease := time.Hour
-		if first == "" { // nobody asks
+		if first == "" { // No call is made, so the lease renewal has to detect it.
 			lease = 300 * time.Millisecond
 		}
 		name := newNamespace()
@@ -188,7 +181,7 @@ func TestPartlyEmptied(t *testing.T) {
 		}
 		if first != "" {
 			if err := everyCall(s)[first](); !errors.Is(err, kv.ErrLost) {
-				t.Errorf("%s where a part is lost: %v", first, err)
+				t.Errorf("%s after one group was lost = %v; want ErrLost", first, err)
 			}
 		}
 		expectLost(t, s)
@@ -196,9 +189,7 @@ func TestPartlyEmptied(t *testing.T) {
 	}
 }
 
-// TestPartlyEmptiedWhileClosed: what a node of a Cluster loses while nobody has
-// the namespace is noticed when it is opened, and metadata go with it.
-func TestPartlyEmptiedWhileClosed(t *testing.T) {
+func TestOpenDetectsAPartialLossAndDropsTheMetadata(t *testing.T) {
 	t.Parallel()
 	url, name, log := commonCluster(t), newNamespace(), &record{}
 	ctx := context.Background()
@@ -208,7 +199,7 @@ func TestPartlyEmptiedWhileClosed(t *testing.T) {
 	s.Close()
 	s = open(t, url, opts)
 	if data, err := s.LoadMeta(ctx, "name"); string(data) != "data" || log.has("lost") {
-		t.Fatalf("opened again without a loss, it has metadata %q, %v", data, err)
+		t.Fatalf("LoadMeta after a clean reopen = %q, %v; want \"data\" and no loss logged", data, err)
 	}
 	if _, err := s.client.do(ctx, "DEL", s.guard(7)); err != nil {
 		t.Fatal(err)
@@ -216,7 +207,7 @@ func TestPartlyEmptiedWhileClosed(t *testing.T) {
 	s.Close()
 	s = open(t, url, opts)
 	if _, err := s.LoadMeta(ctx, "name"); !errors.Is(err, kv.ErrNotFound) || !log.has("lost some entries") {
-		t.Errorf("opened again after a loss, it has metadata, %v", err)
+		t.Errorf("LoadMeta after a loss = %v; want ErrNotFound and the loss logged", err)
 	}
 	if err := s.SaveMeta(ctx, "name", []byte("data")); err != nil {
 		t.Fatal(err)
@@ -224,12 +215,11 @@ func TestPartlyEmptiedWhileClosed(t *testing.T) {
 	s.Close()
 	s = open(t, url, opts)
 	if _, err := s.LoadMeta(ctx, "name"); err != nil {
-		t.Errorf("opened for the third time: %v", err)
+		t.Errorf("LoadMeta of metadata saved after the loss = %v; want nil", err)
 	}
 }
 
-// TestAllKeysMissing: that a key was never there is an answer like any other.
-func TestAllKeysMissing(t *testing.T) {
+func TestKeysNeverWrittenAreMissesAndNotDataLoss(t *testing.T) {
 	t.Parallel()
 	for _, url := range []string{commonServer(t).url(), commonCluster(t)} {
 		s := open(t, url, Options{})
@@ -241,7 +231,7 @@ func TestAllKeysMissing(t *testing.T) {
 		s.GetBatch(context.Background(), keys, make([]kv.Entry, len(keys)), errs)
 		for i, err := range errs {
 			if !errors.Is(err, kv.ErrNotFound) {
-				t.Fatalf("GetBatch of %s: %v", keys[i], err)
+				t.Fatalf("GetBatch of %s: %v; want ErrNotFound", keys[i], err)
 			}
 		}
 	}

@@ -35,12 +35,12 @@ func refused(t *testing.T, url string, opts Options, want ...string) {
 		}
 	}
 	if strings.Contains(err.Error(), "secret") {
-		t.Errorf("Open tells the password: %v", err)
+		t.Errorf("Open's error reveals the password: %v", err)
 	}
 }
 
-// timesOut is refused for a cause that Open waits for in vain. It starts with little patience, and doubles it
-// whenever Open ran out of time before it met that cause.
+// timesOut checks that Open times out with an error that contains each of want. It starts with a short Patience, and
+// doubles it whenever Open timed out before it reached that error.
 func timesOut(t *testing.T, url string, opts Options, want ...string) error {
 	t.Helper()
 	if opts.Namespace == "" {
@@ -65,8 +65,8 @@ func timesOut(t *testing.T, url string, opts Options, want ...string) error {
 	}
 }
 
-// listen returns the address of a server that answers a connection's first
-// bytes with answer, and then waits until the client has had enough.
+// listen returns the address of a server that replies to a connection's first bytes with answer, and then waits for
+// the client to disconnect.
 func listen(t *testing.T, answer string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -94,7 +94,7 @@ func listen(t *testing.T, answer string) string {
 	return l.Addr().String()
 }
 
-func TestOpenNoServer(t *testing.T) {
+func TestOpenTimesOutIfTheServerIsDownOrSilent(t *testing.T) {
 	t.Parallel()
 	port := testenv.UnusedPort(t)
 	addr := net.JoinHostPort("127.0.0.1", port)
@@ -104,7 +104,7 @@ func TestOpenNoServer(t *testing.T) {
 	timesOut(t, "redis://u:secret@"+silent, Options{}, silent, "does not answer")
 }
 
-func TestOpenNotRedis(t *testing.T) {
+func TestOpenRefusesServersOfOtherProtocols(t *testing.T) {
 	t.Parallel()
 	for _, answer := range []string{
 		"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n", "ERROR\r\n", "220 mail.example.org ESMTP\r\n", "\x15\x03\x01\x00\x02\x02\x0a\r\n",
@@ -117,10 +117,10 @@ func TestOpenNotRedis(t *testing.T) {
 	refused(t, "rediss://"+s.Addr, Options{Patience: 100 * time.Millisecond}, s.Addr)
 }
 
-func TestOpenOptions(t *testing.T) {
+func TestOpenFailsOnInvalidOptionsOrACancelledContext(t *testing.T) {
 	t.Parallel()
 	if _, err := Open(context.Background(), "redis://h:1", Options{}); err == nil || !strings.Contains(err.Error(), "namespace") {
-		t.Errorf("Open without a namespace: %v", err)
+		t.Errorf("Open without a namespace: %v; want an error that mentions the namespace", err)
 	}
 	for _, opts := range []Options{{Partitions: -1}, {Patience: -1}, {Timeout: -1}} {
 		refused(t, "redis://h:1", opts, "negative option")
@@ -129,11 +129,11 @@ func TestOpenOptions(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if _, err := Open(ctx, "redis://127.0.0.1:1", Options{Namespace: "n"}); !errors.Is(err, context.Canceled) {
-		t.Errorf("Open with a context that was cancelled: %v", err)
+		t.Errorf("Open with a context that was cancelled: %v; want context.Canceled", err)
 	}
 }
 
-func TestOpenPassword(t *testing.T) {
+func TestOpenNeedsValidCredentialsAndWritePermission(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	s.command(t, "ACL", "SETUSER", "app", "on", ">secret", "+@all", "~*")
@@ -147,7 +147,7 @@ func TestOpenPassword(t *testing.T) {
 	refused(t, s.url(), Options{}, "access denied", "NOAUTH", s.Addr)
 }
 
-func TestOpenMode(t *testing.T) {
+func TestOpenRefusesAURLThatDoesNotMatchTheClusterMode(t *testing.T) {
 	t.Parallel()
 	standalone, cluster := commonServer(t), commonCluster(t)
 	one, _, _ := strings.Cut(cluster, ",")
@@ -155,18 +155,17 @@ func TestOpenMode(t *testing.T) {
 	refused(t, standalone.url()+","+standalone.Addr, Options{}, "not run in Cluster mode", standalone.Addr)
 }
 
-func TestOpenVersion(t *testing.T) {
+func TestVersionsBeforeRedis7AreRefused(t *testing.T) {
 	t.Parallel()
 	s := &Store{target: &target{hosts: []string{"h:1"}}, log: hclog.NewNullLogger()}
 	for version, ok := range map[string]bool{"6.2.14": false, "7.0.0": true, "7.2.4": true, "10.1": true, "": true} {
 		if err := s.checkInfo("# Server\r\nredis_version:"+version+"\r\nredis_mode:standalone\r\n", nil); (err == nil) != ok {
-			t.Errorf("Redis %s: %v", version, err)
+			t.Errorf("checkInfo for Redis %q = %v; want accepted = %t", version, err, ok)
 		}
 	}
 }
 
-// TestOpenPolicy: a server that would evict entries is refused.
-func TestOpenPolicy(t *testing.T) {
+func TestOpenRefusesPoliciesThatCouldEvictEntries(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	for policy, ok := range map[string]bool{
@@ -182,9 +181,7 @@ func TestOpenPolicy(t *testing.T) {
 	}
 }
 
-// TestOpenPartitions: the number of partitions stays, and another is refused
-// without harm.
-func TestOpenPartitions(t *testing.T) {
+func TestOpenRefusesAnotherPartitionCountAndKeepsTheData(t *testing.T) {
 	t.Parallel()
 	for _, url := range []string{commonServer(t).url(), commonCluster(t)} {
 		name := newNamespace()
@@ -200,13 +197,12 @@ func TestOpenPartitions(t *testing.T) {
 		refused(t, url, Options{Namespace: name, Partitions: 8}, "has 7 partitions, not 8")
 		s = open(t, url, Options{Namespace: name, Partitions: 7})
 		if got, err := s.Get(context.Background(), e.Key, nil); err != nil || string(got.Value) != "v" {
-			t.Errorf("reopened, it has %+v, %v", got, err)
+			t.Errorf("Get after reopening = %+v, %v; want the value \"v\"", got, err)
 		}
 	}
 }
 
-// TestOpenFormat: what this program does not know is refused.
-func TestOpenFormat(t *testing.T) {
+func TestOpenRefusesANewerOrInvalidFormat(t *testing.T) {
 	t.Parallel()
 	s := commonServer(t)
 	client := s.client()
@@ -220,9 +216,8 @@ func TestOpenFormat(t *testing.T) {
 	}
 }
 
-// TestOpenMoved: entries that a server wrote in one group, or a Cluster in many,
-// are found where the other would have them elsewhere.
-func TestOpenMoved(t *testing.T) {
+// A single server writes one group and a Cluster many. Data that was moved from one to the other must still be found.
+func TestOpenUsesTheStoredNumberOfGroups(t *testing.T) {
 	t.Parallel()
 	s := commonServer(t)
 	client := s.client()
@@ -232,11 +227,11 @@ func TestOpenMoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := len(open(t, s.url(), Options{Namespace: name}).layout.groups); got != clusterGroups {
-		t.Errorf("it has %d groups", got)
+		t.Errorf("the layout has %d groups; want %d", got, clusterGroups)
 	}
 }
 
-func TestClientName(t *testing.T) {
+func TestConnectionsAreNamedAfterTheNamespace(t *testing.T) {
 	t.Parallel()
 	s := newServer(t)
 	open(t, s.url(), Options{Namespace: "no de\n1"})
@@ -244,6 +239,6 @@ func TestClientName(t *testing.T) {
 	defer client.Close()
 	list, err := client.ClientList(context.Background()).Result()
 	if err != nil || !strings.Contains(list, "name=thunderdb-no-de-1 ") {
-		t.Errorf("clients: %s, %v", list, err)
+		t.Errorf("CLIENT LIST = %s, %v; want a client named thunderdb-no-de-1", list, err)
 	}
 }

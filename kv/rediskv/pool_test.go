@@ -16,9 +16,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// TestWriteEnds: a write that nobody reads ends at the deadline of its own call, on a used
-// connection and on a new one.
-func TestWriteEnds(t *testing.T) {
+// The first call reuses a connection, and the second dials a new one.
+func TestBlockedWriteEndsAtTheDeadlineOfItsCall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := client{standalone: newPool("a:1", dialPipe(func(string, net.Conn) {}))}
@@ -30,14 +29,13 @@ func TestWriteEnds(t *testing.T) {
 			_, err := c.do(ctx, "GET", "k")
 			cancel()
 			if took := time.Since(began); !errors.Is(err, os.ErrDeadlineExceeded) || took != time.Second {
-				t.Errorf("after %v: %v", took, err)
+				t.Errorf("GET returned after %v with %v; want ErrDeadlineExceeded after 1s", took, err)
 			}
 		}
 	})
 }
 
-// TestIdleClosed: no command fails because the server has closed idle connections, however many.
-func TestIdleClosed(t *testing.T) {
+func TestCommandSucceedsAfterTheServerClosesIdleConnections(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
 	c := client{standalone: newPool(server.Addr, dialer(&target{}, "n", func() {}))}
@@ -55,8 +53,7 @@ func TestIdleClosed(t *testing.T) {
 	}
 }
 
-// TestNameMoves: where a name leads to a new master, the connection to the old one is given up.
-func TestNameMoves(t *testing.T) {
+func TestClientRedialsWhenAHostNameMovesToANewMaster(t *testing.T) {
 	t.Parallel()
 	for refusal, hosts := range map[string][]string{"-READONLY": {"a:1"}, "-MOVED 0 a:1": {"a:1", "b:1"}} {
 		var dials atomic.Int64
@@ -69,24 +66,22 @@ func TestNameMoves(t *testing.T) {
 		}))
 		c.do(t.Context(), "SET", "k", "v")
 		if _, err := c.do(t.Context(), "SET", "k", "v"); err != nil {
-			t.Errorf("the second try: %v", err)
+			t.Errorf("the second SET = %v; want success on a new connection", err)
 		}
 		c.close()
 	}
 }
 
-// TestLogin: the URL's database is used, and a password does no harm where none is needed.
-func TestLogin(t *testing.T) {
+func TestOpenSelectsTheDatabaseAndToleratesAnUnneededPassword(t *testing.T) {
 	t.Parallel()
 	server := commonServer(t)
 	s := open(t, "redis://:secret@"+server.Addr+"/3", Options{})
 	if n := server.command(t, "EXISTS", s.layout.root+"format").Val(); n != int64(0) {
-		t.Error("the store is in database 0")
+		t.Error("the store is in database 0; want database 3")
 	}
 }
 
-// TestTLS: rediss talks to a server whose certificate is trusted, and to no other.
-func TestTLS(t *testing.T) {
+func TestTLSConnectsOnlyIfTheCertificateIsTrusted(t *testing.T) {
 	t.Parallel()
 	web := httptest.NewTLSServer(nil) // for its certificate
 	web.Close()
@@ -108,12 +103,11 @@ func TestTLS(t *testing.T) {
 	c := newClient(target, dialer(target, "n", func() {}))
 	defer c.close()
 	if reply, err := c.do(t.Context(), "SET", "k", "v"); reply != "OK" {
-		t.Errorf("%v, %v", reply, err)
+		t.Errorf("SET over TLS = %v, %v; want OK", reply, err)
 	}
 }
 
-// TestSlowWrite: the time that a write takes is not added to the deadline.
-func TestSlowWrite(t *testing.T) {
+func TestSlowWriteDoesNotExtendTheDeadline(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := client{standalone: newPool("a:1", dialPipe(func(_ string, socket net.Conn) {
@@ -126,14 +120,12 @@ func TestSlowWrite(t *testing.T) {
 		began := time.Now()
 		_, err := c.do(ctx, "GET", "k")
 		if took := time.Since(began); !errors.Is(err, os.ErrDeadlineExceeded) || took != time.Second {
-			t.Errorf("after %v: %v", took, err)
+			t.Errorf("GET returned after %v with %v; want ErrDeadlineExceeded after 1s", took, err)
 		}
 	})
 }
 
-// TestOneIsLate: a call that times out costs the idle connections only where the server has
-// answered nobody meanwhile.
-func TestOneIsLate(t *testing.T) {
+func TestTimeoutDropsIdleConnectionsOnlyIfNoCallWasAnswered(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for othersAnswered, want := range map[bool]int64{true: 2, false: 3} {

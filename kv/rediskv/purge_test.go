@@ -10,9 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// TestScanPurged: a scan goes on over what is purged before it comes there, and
-// still fails where the server loses entries besides.
-func TestScanPurged(t *testing.T) {
+func TestScanSkipsPurgedEntriesButFailsOnDataLoss(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
 	for name, url := range map[string]string{"server": server.url(), "cluster": commonCluster(t)} {
@@ -51,19 +49,19 @@ func TestScanPurged(t *testing.T) {
 				purged = true
 				server.command(t, "FLUSHALL")
 				if err := s.Purge(context.Background(), refs, nil); !errors.Is(err, kv.ErrLost) {
-					t.Errorf("Purge in a server that has lost its entries: %v", err)
+					t.Errorf("Purge in a server that has lost its entries: %v; want ErrLost", err)
 				}
 			}
 			return true
 		})
 		if !errors.Is(err, kv.ErrLost) {
-			t.Errorf("Scan in a server that has lost its entries: %v", err)
+			t.Errorf("Scan in a server that has lost its entries: %v; want ErrLost", err)
 		}
 	}
 }
 
-// TestPurgePieces purges entries of many pieces and groups at once.
-func TestPurgePieces(t *testing.T) {
+// The purge spans many pieces and groups.
+func TestLargePurgeRemovesOnlyMatchingVersions(t *testing.T) {
 	t.Parallel()
 	for _, url := range []string{commonServer(t).url(), commonCluster(t)} {
 		s := open(t, url, Options{})
@@ -85,11 +83,11 @@ func TestPurgePieces(t *testing.T) {
 		for i := range entries {
 			_, err := s.Get(context.Background(), entries[i].Key, nil)
 			if gone := errors.Is(err, kv.ErrNotFound); gone != (i%3 != 0) || purged[i] != gone {
-				t.Fatalf("purged[%d] is %v, and Get: %v", i, purged[i], err)
+				t.Fatalf("purged[%d] = %v, and Get = %v; want the key purged and missing exactly if its version matched", i, purged[i], err)
 			}
 		}
 		if st := s.Stats(0); st.Entries != 667 || st.Keys != 667 {
-			t.Errorf("Stats are %+v", st)
+			t.Errorf("Stats = %+v; want 667 entries and keys", st)
 		}
 	}
 }

@@ -20,19 +20,18 @@ import (
 	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 )
 
-// What tests that do it no harm share: one server, and one Cluster of three.
+// Tests that inject no faults share one server and one Cluster of three nodes.
 var (
 	sharedServer  = sync.OnceValues(func() (*server, error) { return startServer() })
 	sharedCluster = sync.OnceValues(func() ([]*server, error) { return startCluster() })
-	running       sync.Map // *server: those that TestMain is to end
+	running       sync.Map // the set of *server that TestMain closes
 	namespaces    atomic.Int64
 )
 
 func TestMain(m *testing.M) {
 	timelimit.Relax()
-	logging.Disable() // of go-redis, by which the tests look at servers
-	// A client that often could not connect tries again every second, and looks
-	// only then whether it was closed.
+	logging.Disable() // Silence go-redis, which the tests use to inspect servers.
+	// After many failed dials, a go-redis client retries every second, and only then notices that it was closed.
 	dials := goleak.IgnoreAnyFunction("github.com/redis/go-redis/v9/internal/pool.(*ConnPool).tryDial")
 	code := m.Run()
 	for s := range running.Range {
@@ -65,20 +64,19 @@ func (s *server) url() string { return "redis://" + s.Addr }
 
 func (s *server) client() *redis.Client { return testenv.NewRedisClient(&redis.Options{Addr: s.Addr}) }
 
-// command does to the server what a test wants to have done to it.
+// command runs a Redis command on the server, and fails the test on an error.
 func (s *server) command(t testing.TB, args ...any) *redis.Cmd {
 	t.Helper()
 	client := s.client()
 	defer client.Close()
 	cmd := client.Do(context.Background(), args...)
 	if cmd.Err() != nil {
-		t.Fatalf("%v: %v", args, cmd.Err())
+		t.Fatalf("Redis command %v failed: %v", args, cmd.Err())
 	}
 	return cmd
 }
 
-// eventually waits until check returns nil, and returns its error where it does
-// not within two minutes.
+// eventually retries check until it returns nil. After two minutes it returns the last error.
 func eventually(check func() error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
@@ -150,19 +148,19 @@ func commonCluster(t testing.TB) string {
 	return "redis://" + nodes[0].Addr + "," + nodes[1].Addr + "," + nodes[2].Addr
 }
 
-// newServer starts a server for a test that does harm to it.
+// newServer starts a private server for a test that injects faults.
 func newServer(t testing.TB, args ...string) *server {
 	t.Helper()
 	return &server{testenv.Redis(args...).Start(t)}
 }
 
-// newNamespace returns a name that no other store has, and that is unpleasant.
+// newNamespace returns a unique name that is full of special characters.
 func newNamespace() string {
 	return fmt.Sprintf("node{%d}:/%%\x00ü", namespaces.Add(1))
 }
 
-// open opens a store that is closed when the test ends. Unless a test says so,
-// Stats is as patient as the machine is slow.
+// open opens a store that is closed when the test ends. By default Stats waits up to a minute, to allow for slow
+// machines.
 func open(t testing.TB, url string, opts Options) *Store {
 	t.Helper()
 	if opts.Namespace == "" {

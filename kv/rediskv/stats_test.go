@@ -12,9 +12,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// TestStatsFarAhead: entries are counted right however far from now they
-// expire, and whatever became of them since.
-func TestStatsFarAhead(t *testing.T) {
+// They stay exact after overwrites and sweeps.
+func TestStatsAreExactForNearAndDistantExpiries(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
 	url := commonServer(t).url()
@@ -69,8 +68,7 @@ func TestStatsFarAhead(t *testing.T) {
 	})
 }
 
-// TestSweepLate: a sweep leaves alone what is not as it was when it was listed.
-func TestSweepLate(t *testing.T) {
+func TestSweepSkipsListedKeysThatAreNoLongerDue(t *testing.T) {
 	t.Parallel()
 	s := open(t, commonServer(t).url(), Options{})
 	ctx := context.Background()
@@ -86,12 +84,12 @@ func TestSweepLate(t *testing.T) {
 	}
 	args[0], keys = s.guardValue(), append(keys, s.guard(0))
 	if n, err := redis.Int(s.client.run(ctx, s.scripts.sweep, keys, args...)); n != 1 || err != nil {
-		t.Errorf("it swept %d, %v", n, err)
+		t.Errorf("the sweep script returned %d, %v; want 1", n, err)
 	}
 	if got := s.Stats(2000); got.Keys != 2 || got.Entries != 4 {
-		t.Errorf("Stats = %+v", got)
+		t.Errorf("Stats = %+v; want 2 live keys and 4 entries", got)
 	}
 	if n, err := s.Expire(ctx, 3000, 10); n != 1 || err != nil {
-		t.Errorf("Expire = %d, %v", n, err)
+		t.Errorf("Expire = %d, %v; want 1", n, err)
 	}
 }

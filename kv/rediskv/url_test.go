@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-func TestCheck(t *testing.T) {
+func TestCheckValidatesURLsWithoutRevealingThePassword(t *testing.T) {
 	t.Parallel()
-	for url, want := range map[string]string{ // what the error has in it; empty means none
+	for url, want := range map[string]string{ // part of the expected error, or empty for a valid URL
 		"redis://localhost:6379":               "",
 		"redis://localhost:6379/":              "",
 		"redis://localhost:6379/3":             "",
@@ -48,7 +48,7 @@ func TestCheck(t *testing.T) {
 			t.Errorf("Check(%q) = %v, want %q", url, err, want)
 		}
 		if err != nil && (strings.Contains(err.Error(), "secret") || strings.Contains(err.Error(), "more")) {
-			t.Errorf("Check(%q) tells the password: %v", url, err)
+			t.Errorf("Check(%q) reveals the password: %v", url, err)
 		}
 	}
 }
@@ -61,10 +61,10 @@ func TestParseURL(t *testing.T) {
 	}
 	if !slices.Equal(got.hosts, []string{"h:1", "[::1]:2"}) || got.user != "us er" || got.password != "p@ss:w/rd" ||
 		got.db != 0 || got.tls == nil || !got.cluster() || got.String() != "h:1,[::1]:2" {
-		t.Errorf("got %+v", *got)
+		t.Errorf("parseURL = %+v; want a Cluster of h:1 and [::1]:2 with TLS, database 0 and unescaped credentials", *got)
 	}
 	got, err = parseURL("redis://h:1/7")
 	if err != nil || got.db != 7 || got.tls != nil || got.cluster() || got.password != "" {
-		t.Errorf("got %+v, %v", *got, err)
+		t.Errorf("parseURL = %+v, %v; want one server, database 7, no TLS and no password", *got, err)
 	}
 }
