@@ -8,14 +8,11 @@ import (
 	"testing"
 )
 
-// enough is how many times a node that is down must have been tried before it
-// may come back: by then memberlist has long given it up. It is 1 s of trying
-// every 50 ms, where memberlist forgets after 300 ms.
+// enough is how often a down node must be dialed before a test lets it return. That takes 1 s at one attempt per 50 ms,
+// and memberlist forgets the node after 300 ms.
 const enough = 20
 
-// Two sides of a network that was cut find each other again long after
-// memberlist has forgotten, and without seeds to help.
-func TestCutHealsAfterMemberlistHasForgotten(t *testing.T) {
+func TestPartitionHealsWithoutSeedsAfterMemberlistForgets(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		b := lab.start(t, "b", member)
@@ -49,9 +46,7 @@ func TestCutHealsAfterMemberlistHasForgotten(t *testing.T) {
 	})
 }
 
-// A member that was away for long is looked for by those who stayed, even if
-// it knows nobody.
-func TestMemberThatComesBackLate(t *testing.T) {
+func TestLongAbsentMemberIsFoundAlthoughItHasNoSeeds(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		a := lab.start(t, "a", member)
@@ -69,9 +64,7 @@ func TestMemberThatComesBackLate(t *testing.T) {
 	})
 }
 
-// A node that was in no ring is forgotten once it is down: whoever comes and
-// goes without having joined leaves no trace.
-func TestStrangersAreForgotten(t *testing.T) {
+func TestDownNodeIsForgottenUnlessItIsAMember(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		a := lab.start(t, "a", member)
@@ -85,8 +78,7 @@ func TestStrangersAreForgotten(t *testing.T) {
 	})
 }
 
-// One that leaves says so first; one that dies does not.
-func TestLeavingIsToldFromDead(t *testing.T) {
+func TestLeavingFlagDistinguishesADepartureFromACrash(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		a := lab.start(t, "a", member)
@@ -108,9 +100,7 @@ func TestLeavingIsToldFromDead(t *testing.T) {
 	})
 }
 
-// A node that stops in good order is seen to be down at once: no probe needs
-// to find out.
-func TestGoodbye(t *testing.T) {
+func TestGracefulShutdownIsNoticedWithoutAProbe(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		slow := func(c *Config) { c.Timing.Probe = patience }
@@ -123,8 +113,7 @@ func TestGoodbye(t *testing.T) {
 	})
 }
 
-// A node that does not answer is suspect before it is down.
-func TestSuspicion(t *testing.T) {
+func TestUnreachableNodeIsSuspectUntilItAnswersAgain(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		a := lab.start(t, "a", member)

@@ -280,7 +280,7 @@ func FuzzDecodeCall(f *testing.F) {
 		}
 		message, ok := decodeCall(body)
 		if ok && (message.From.invalid() || message.To.invalid()) {
-			t.Errorf("accepted %+v", message)
+			t.Errorf("decodeCall accepted %+v, which has an invalid sender or recipient", message)
 		}
 		if !ok && !reflect.DeepEqual(message, callMessage{}) {
 			t.Errorf("a refused call has the content %+v", message)

@@ -18,7 +18,7 @@ func TestDeprecatedKeyAndFactsReachPeers(t *testing.T) {
 	})
 }
 
-func TestDeprecatedFactsInNewView(t *testing.T) {
+func TestNewViewSupportsTheDeprecatedFactsField(t *testing.T) {
 	t.Parallel()
 	if n, _ := NewView([]Node{{Name: "a", Facts: Facts{Zone: "z"}}}).Find("a"); n.Zone != "z" {
 		t.Errorf("zone %q, want z", n.Zone)

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-func TestFactsRoundTrip(t *testing.T) {
+func TestMetadataRoundTripsAndRejectsTruncation(t *testing.T) {
 	t.Parallel()
 	for _, f := range []NodeMeta{
 		{},
@@ -29,11 +29,11 @@ func TestFactsRoundTrip(t *testing.T) {
 		// A later version may append to it.
 		got, err := decodeFacts(append(buf, "more"...))
 		if err != nil || got != f {
-			t.Errorf("decoded %+v, %v, want %+v", got, err, f)
+			t.Errorf("decodeFacts = %+v, %v; want %+v", got, err, f)
 		}
 		levels := len(buf) - 6 // three levels, the eviction policy, the value limit and the store
 		for n := range buf {
-			if n == levels-3-8 || n >= levels-3 && n <= levels || n >= len(buf)-2 { // where older programs end
+			if n == levels-3-8 || n >= levels-3 && n <= levels || n >= len(buf)-2 { // where the encodings of older releases end
 				continue
 			}
 			if _, err := decodeFacts(buf[:n]); !errors.Is(err, errBadFacts) {
@@ -43,24 +43,22 @@ func TestFactsRoundTrip(t *testing.T) {
 	}
 }
 
-// What a program says that knows no storage identities: the bytes are what it
-// sent, and do not change.
-func TestFactsOfAnOlderProgram(t *testing.T) {
+// The bytes are those that such a release sent. Do not change them.
+func TestMetadataIsCompatibleWithReleasesWithoutStorageIDs(t *testing.T) {
 	t.Parallel()
 	older := []byte("\x01\x00\x00\x00\x00\x00\x00\x00\x03\x04\x02\x02\x01c\x03h:1\x03p:2\x01z\x02v1")
 	want := NodeMeta{Cluster: "c", HTTP: "h:1", Peer: "p:2", Zone: "z", Software: "v1", Weight: 1, Boot: 3, Ring: 4, Member: true}
 	if got, err := decodeFacts(older); err != nil || got != want {
-		t.Errorf("decoded %+v, %v, want %+v", got, err, want)
+		t.Errorf("decodeFacts = %+v, %v; want %+v", got, err, want)
 	}
 	want.Storage = 5
 	buf, err := want.encode()
 	if err != nil || !bytes.HasPrefix(buf, older) {
-		t.Errorf("%x, %v: an older program cannot read what does not begin with %x", buf, err, older)
+		t.Errorf("encode = %x, %v; want the prefix %x, which older releases can read", buf, err, older)
 	}
 }
 
-// Later starts have larger boots, also those of one second.
-func TestBootsAreInOrder(t *testing.T) {
+func TestBootIDsIncreaseEvenWithinOneSecond(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(*testing.T) {
 		last := NewBoot()
@@ -68,30 +66,29 @@ func TestBootsAreInOrder(t *testing.T) {
 			time.Sleep(time.Millisecond) // of the bubble's clock
 			next := NewBoot()
 			if next <= last {
-				t.Fatalf("boot %d after %d", next, last)
+				t.Fatalf("NewBoot = %d, want more than the previous %d", next, last)
 			}
 			last = next
 		}
 		if again := NewBoot(); again == last {
-			t.Error("two starts at the same time have one boot")
+			t.Error("NewBoot returned the same ID twice at one instant")
 		}
 	})
 }
 
-// What New accepts fits for good, whatever cluster and ring come; what does not
-// is named.
-func TestFactsKeepRoomForTheCluster(t *testing.T) {
+// Metadata that New accepts must still fit later. If it is too long, the error names the field.
+func TestMetadataReservesSpaceForAnyClusterAndRing(t *testing.T) {
 	t.Parallel()
 	f := NodeMeta{Boot: NewBoot(), HTTP: "h:1", Peer: "p:2", Zone: strings.Repeat("z", 512), Weight: 1}
 	err := f.validate()
 	if !errors.Is(err, ErrTooLong) || !strings.Contains(err.Error(), "zone of 512 bytes") {
-		t.Fatalf("%v, want ErrTooLong and the zone", err)
+		t.Fatalf("validate = %v, want ErrTooLong that names the zone", err)
 	}
 	for f.validate() != nil {
 		f.Zone = f.Zone[1:]
 	}
 	if len(f.Zone) < 350 {
-		t.Errorf("no more than %d bytes of zone", len(f.Zone))
+		t.Errorf("the longest valid zone has %d bytes, want at least 350", len(f.Zone))
 	}
 	p, err := New(Config{Name: "a", Listen: "127.0.0.1:0", Facts: f})
 	if err != nil {
@@ -99,16 +96,16 @@ func TestFactsKeepRoomForTheCluster(t *testing.T) {
 	}
 	defer p.Close()
 	if err := p.Update(func(f *NodeMeta) { f.Cluster, f.Ring = strings.Repeat("c", MaxCluster), math.MaxUint64 }); err != nil {
-		t.Error(err)
+		t.Errorf("Update with the longest cluster and ring = %v, want nil", err)
 	}
 	f.Zone += "z"
 	if _, err := New(Config{Name: "b", Listen: "127.0.0.1:0", Facts: f}); !errors.Is(err, ErrTooLong) {
-		t.Errorf("a zone that is a byte too long: %v", err)
+		t.Errorf("New with a zone one byte too long = %v, want ErrTooLong", err)
 	}
 }
 
-// What is not UTF-8 would be another text for who gets it as JSON.
-func TestFactsThatAreNoText(t *testing.T) {
+// Encoding it as JSON would change the text.
+func TestMetadataWithInvalidUTF8IsRejected(t *testing.T) {
 	t.Parallel()
 	zurich := NodeMeta{Zone: "z\xfcrich"}
 	buf, err := zurich.encode()
@@ -116,12 +113,11 @@ func TestFactsThatAreNoText(t *testing.T) {
 		t.Fatal(err)
 	}
 	if f, err := decodeFacts(buf); !errors.Is(err, errBadFacts) {
-		t.Errorf("%+v, %v", f, err)
+		t.Errorf("decodeFacts = %+v, %v; want errBadFacts", f, err)
 	}
 }
 
-// Nobody is let in whose name would not be allowed here.
-func TestNamesOfOthers(t *testing.T) {
+func TestPeersWithInvalidNamesAreRefused(t *testing.T) {
 	t.Parallel()
 	d := delegate{table: newTable()}
 	d.self.Store(&localMeta{})
@@ -131,7 +127,7 @@ func TestNamesOfOthers(t *testing.T) {
 	}
 	for name, fits := range map[string]bool{"n2": true, "b\r\nX: y": false, "\xff": false, "a/b": false, "": false} {
 		if err := d.NotifyAlive(&memberlist.Node{Name: name, Meta: meta}); (err == nil) != fits {
-			t.Errorf("%q: %v", name, err)
+			t.Errorf("NotifyAlive(%q) = %v; want success: %t", name, err, fits)
 		}
 	}
 }
@@ -159,7 +155,7 @@ func FuzzDecodeFacts(f *testing.F) {
 		}
 		got, err := decodeFacts(again)
 		if err != nil || got != facts {
-			t.Errorf("%+v became %+v, %v", facts, got, err)
+			t.Errorf("a round trip of %+v = %+v, %v; want it unchanged", facts, got, err)
 		}
 	})
 }
@@ -173,16 +169,16 @@ func FuzzStamp(f *testing.F) {
 		r := bytes.NewReader(packet)
 		streamed, serr := readStamp(r)
 		if (err == nil) != (serr == nil) {
-			t.Fatalf("packet: %v; stream: %v", err, serr)
+			t.Fatalf("cutStamp = %v, readStamp = %v; want both or neither to fail", err, serr)
 		}
 		if err != nil {
 			return
 		}
 		if streamed != s || r.Len() != len(body) {
-			t.Errorf("stream of %v with %d bytes, packet of %v with %d", streamed, r.Len(), s, len(body))
+			t.Errorf("readStamp = %v with %d bytes left, want cutStamp's %v with %d", streamed, r.Len(), s, len(body))
 		}
 		if again := append(s.append(nil), body...); !bytes.Equal(again, packet) {
-			t.Errorf("%x became %x", packet, again)
+			t.Errorf("a round trip of %x = %x, want it unchanged", packet, again)
 		}
 	})
 }
@@ -195,7 +191,7 @@ func TestEarlierReleasesSeeAHeldLevelAsTheSupportedOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := decodeFacts(buf); err != nil || got != meta {
-		t.Errorf("this release decodes %+v, %v", got.Levels, err)
+		t.Errorf("decodeFacts = %+v, %v; want %+v", got, err, meta)
 	}
 	const unread = 2 // Release 0.6.0 skips the kind of store and the supported level.
 	got, err := decodeFacts(buf[:len(buf)-unread])

@@ -30,7 +30,7 @@ func TestForeignClusterIsRefused(t *testing.T) {
 		until(t, "b to go on alone", b.Joined)
 		for _, n := range []*testNode{a, b} {
 			if nodes := n.View().Nodes(); len(nodes) != 1 {
-				t.Errorf("%s sees %s", n.cfg.Name, n.View())
+				t.Errorf("%s sees %s, want only itself", n.cfg.Name, n.View())
 			}
 		}
 		until(t, "a to know whom it met", func() bool { return slices.Equal(a.View().Foreign(), []string{"blue"}) })
@@ -38,22 +38,20 @@ func TestForeignClusterIsRefused(t *testing.T) {
 	})
 }
 
-// Of the clusters that are met the latest are remembered, however many come.
-func TestForeignAreBounded(t *testing.T) {
+func TestOnlyTheLatestForeignClustersAreRemembered(t *testing.T) {
 	t.Parallel()
 	table := newTable()
 	for i := range 2 * maxForeign {
 		if !table.noteForeign(fmt.Sprint(i)) || table.noteForeign(fmt.Sprint(i)) {
-			t.Errorf("cluster %d is not new once", i)
+			t.Errorf("noteForeign(%d) did not return true and then false", i)
 		}
 	}
 	if got := table.foreignClusters(); len(got) != maxForeign || got[len(got)-1] != fmt.Sprint(2*maxForeign-1) {
-		t.Errorf("%q are remembered", got)
+		t.Errorf("foreignClusters = %q, want the latest %d", got, maxForeign)
 	}
 }
 
-// What is no gossip of ours is dropped, and does no harm.
-func TestStrangersAtTheDoor(t *testing.T) {
+func TestPoolKeepsWorkingAfterMalformedGossip(t *testing.T) {
 	t.Parallel()
 	lab := newLab()
 	a := lab.start(t, "a", member)
@@ -65,7 +63,7 @@ func TestStrangersAtTheDoor(t *testing.T) {
 	seeAll(t, a, b)
 }
 
-// keyOf returns a key that is made of one byte; 0 is for none.
+// keyOf returns a key that repeats one byte, or nil for 0.
 func keyOf(b byte) []byte {
 	if b == 0 {
 		return nil
@@ -73,14 +71,14 @@ func keyOf(b byte) []byte {
 	return bytes.Repeat([]byte{b}, KeySize)
 }
 
-// ringOf returns a keyring of such keys.
+// ringOf returns a keyring with the keyOf each byte.
 func ringOf(keys ...byte) *Keyring {
 	r := new(Keyring)
 	r.put(keys...)
 	return r
 }
 
-// put is Set for such keys.
+// put sets the keyring to the keyOf each byte.
 func (r *Keyring) put(keys ...byte) {
 	var all [][]byte
 	for _, b := range keys {
@@ -96,10 +94,8 @@ func keyed(with byte) func(*Config) {
 	return func(c *Config) { c.Keys = ringOf(with) }
 }
 
-// Nodes with the same key find each other. One with another key, or with none, is
-// told so, and does not take them for silent, though it might found a cluster; and
-// one that has joined is not disturbed by it.
-func TestKeys(t *testing.T) {
+// The node must not mistake its seeds for silent and bootstrap a cluster. The existing members are not disturbed.
+func TestJoiningWithAWrongOrMissingKeyFailsWithErrKey(t *testing.T) {
 	t.Parallel()
 	for name, other := range map[string]func(*Config){
 		"another": keyed(2),
@@ -116,24 +112,23 @@ func TestKeys(t *testing.T) {
 				select {
 				case <-c.done:
 				case <-time.After(patience):
-					t.Fatal("it does not end")
+					t.Fatal("c is still running, want it to exit with ErrKey")
 				}
 				if !errors.Is(c.err, ErrKey) || !strings.Contains(c.err.Error(), a.Addr()) || c.Joined() {
-					t.Errorf("joined: %v, %v", c.Joined(), c.err)
+					t.Errorf("Joined = %v, Run = %v; want false, and ErrKey with a's address", c.Joined(), c.err)
 				}
 				until(t, "a to complain", func() bool { return strings.Contains(log.String(), "refused a node with a different gossip key") })
 				seeAll(t, a, b)
 				if _, ok := a.View().Find("c"); ok {
-					t.Errorf("a sees %s", a.View())
+					t.Errorf("a sees %s, want a view without c", a.View())
 				}
 			})
 		})
 	}
 }
 
-// One that is in a ring does not end for a neighbour with another key, which may be
-// the one that is wrong; nor does a newcomer that has a right one to wait for.
-func TestWrongNeighbour(t *testing.T) {
+// The seed may be the one that is misconfigured. A joining node waits for its other seed.
+func TestWrongKeySeedStopsNoMemberOrNodeWithAnotherSeed(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		wrong := lab.start(t, "wrong", edits(member, keyed(2)))
@@ -154,7 +149,6 @@ func TestWrongNeighbour(t *testing.T) {
 	})
 }
 
-// What a node with a key tells others, nobody else can read.
 func TestKeyedGossipIsEncrypted(t *testing.T) {
 	t.Parallel()
 	for _, keyed := range []func(*Config){keyed(1), nil} {
@@ -175,18 +169,17 @@ func TestKeyedGossipIsEncrypted(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		told := make([]byte, 150) // its stamp, and most of what it knows
+		told := make([]byte, 150) // the stamp, and most of the node's state
 		if _, err := io.ReadFull(conn, told); err != nil {
 			t.Fatal(err)
 		}
 		if open := bytes.Contains(told, []byte("readable")); open != (keyed == nil) {
-			t.Errorf("with the key %x it tells %q", a.cfg.Keys.all()[0].mark, told)
+			t.Errorf("with the key %x, the node sent %q; want plain text exactly if it has no key", a.cfg.Keys.all()[0].mark, told)
 		}
 	}
 }
 
-// Who sends gossip under ever new addresses does not fill the log, nor keep it from saying
-// what else there is.
+// Gossip from ever-changing addresses must not suppress other log messages either.
 func TestForgedGossipDoesNotFillTheLog(t *testing.T) {
 	t.Parallel()
 	var log journal
@@ -198,9 +191,9 @@ func TestForgedGossipDoesNotFillTheLog(t *testing.T) {
 		a.net.gate.refused(fmt.Sprint(i), addr, false)
 	}
 	if lines := strings.Count(log.String(), "\n"); lines > 150 {
-		t.Errorf("it has logged %d lines", lines)
+		t.Errorf("the node logged %d lines, want at most 150", lines)
 	}
 	if !a.logged.Allow("duplicate") {
-		t.Error("it would not log that another node has its name")
+		t.Error("the rate limit also suppresses the message about a duplicate name")
 	}
 }

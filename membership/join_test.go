@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-func TestPoolOfThree(t *testing.T) {
+func TestThreeNodesLearnEachOthersStatusThroughOneSeed(t *testing.T) {
 	t.Parallel()
 	lab := newLab()
 	a := lab.start(t, "a", member)
@@ -30,7 +30,7 @@ func TestPoolOfThree(t *testing.T) {
 	}
 }
 
-func TestSeedComesUpLate(t *testing.T) {
+func TestNodeJoinsOnceItsSeedComesUp(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		addr := lab.freeAddr(t, "127.0.0.1")
@@ -47,9 +47,8 @@ func TestSeedComesUpLate(t *testing.T) {
 	})
 }
 
-// A seed that takes connections and says nothing does not keep a node from
-// joining by another, and is left alone while a connection to it is open.
-func TestSilentSeed(t *testing.T) {
+// The seed accepts connections and never answers. It is not dialed again while a connection is open.
+func TestSilentSeedDoesNotBlockJoiningAndIsNotRedialed(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -79,7 +78,7 @@ func TestSilentSeed(t *testing.T) {
 	until(t, "b to join", b.Joined)
 	until(t, "more attempts", func() bool { return lab.lost(gone) >= 5 })
 	if n := taken.Load(); n > 1 {
-		t.Errorf("%d connections to the silent seed", n)
+		t.Errorf("%d connections to the silent seed, want at most 1", n)
 	}
 }
 
@@ -100,17 +99,15 @@ func TestNodeKnownByGossipIsAskedAgain(t *testing.T) {
 	got := p.targets(all)
 	slices.Sort(got)
 	if want := []string{seed, other}; !slices.Equal(got, want) {
-		t.Errorf("newcomer dials %q, want %q", got, want)
+		t.Errorf("targets before joining = %q, want %q", got, want)
 	}
 	p.joined.Store(true)
 	if got := p.targets(all); len(got) > 0 {
-		t.Errorf("once joined it dials %q, though both are up", got)
+		t.Errorf("targets after joining = %q, want none because both are up", got)
 	}
 }
 
-// A name may stand for nothing yet, then for many nodes of which not all are
-// up, and is looked up anew each time.
-func TestNameOfManySeeds(t *testing.T) {
+func TestSeedNameIsResolvedAgainUntilAnAddressAnswers(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		addr := lab.freeAddr(t, "127.0.0.3")
@@ -136,9 +133,7 @@ func TestNameOfManySeeds(t *testing.T) {
 	})
 }
 
-// A pool that was joined is found again when its only known node has moved
-// and only its name tells where.
-func TestNameOfASeedThatMoves(t *testing.T) {
+func TestMovedSeedIsFoundAgainByItsDNSName(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		addr := lab.freeAddr(t, "127.0.0.4")
@@ -161,9 +156,8 @@ func TestNameOfASeedThatMoves(t *testing.T) {
 	})
 }
 
-// Who may serve alone: one without seeds; a founder or a member once its seeds
-// have been silent for long enough; nobody else.
-func TestAlone(t *testing.T) {
+// A bootstrapping node or a member first waits until its seeds have been silent for long enough.
+func TestOnlySeedlessBootstrappingOrMemberNodesProceedAlone(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		gone := lab.freeAddr(t, "127.0.0.1")
@@ -173,7 +167,7 @@ func TestAlone(t *testing.T) {
 		until(t, "a founder to join", lab.start(t, "b", edits(founder, seeds(gone))).Joined)
 		until(t, "a member to join", lab.start(t, "c", edits(member, seeds(gone))).Joined)
 		if joiner.Joined() {
-			t.Error("a joiner founds its own pool")
+			t.Error("Joined = true for a join-only node with a silent seed, want false")
 		}
 	})
 }
@@ -193,7 +187,7 @@ func TestDialsDoNotGrowWithThePool(t *testing.T) {
 		t.Errorf("a joining node dials %v, want its seed and %d others", got, maxDials)
 	}
 	if got := len(p.targets(addrs)); got != 2*maxDials {
-		t.Errorf("a joining node dials %d of %d seeds", got, size)
+		t.Errorf("a joining node dials %d of %d seeds, want %d", got, size, 2*maxDials)
 	}
 
 	p.joined.Store(true)

@@ -8,10 +8,9 @@ import (
 	"time"
 )
 
-// A key is replaced in three steps, on one node after the other: all take the new one, all
-// use it, all drop the old one. No node is ever taken for down by another, and then the old
-// key is of no use. A pool gets its first key in the same way, and loses its last.
-func TestKeysAreReplaced(t *testing.T) {
+// A rotation has three steps, each on one node after another: accept the new key, use it, and drop the old one. A pool
+// gets its first key and drops its last in the same way.
+func TestKeyRotationMarksNoNodeDownAndRetiresTheOldKey(t *testing.T) {
 	t.Parallel()
 	for name, keys := range map[string][2]byte{"by another": {1, 2}, "the first": {0, 2}, "by none": {1, 0}} {
 		t.Run(name, func(t *testing.T) {
@@ -35,7 +34,7 @@ func replaceKey(t *testing.T, before, after byte) {
 				if i != 1 {
 					continue
 				}
-				// In the middle of each step, news still reach everybody.
+				// In the middle of each step, updates still spread.
 				if err := nodes[0].Update(func(m *NodeMeta) { m.Ring = uint64(step + 1) }); err != nil {
 					t.Fatal(err)
 				}
@@ -51,19 +50,18 @@ func replaceKey(t *testing.T, before, after byte) {
 		select {
 		case <-old.done:
 		case <-time.After(patience):
-			t.Fatal("a node with the old key goes on")
+			t.Fatal("a node with the old key is still running, want it to exit")
 		}
 		if !errors.Is(old.err, ErrKey) {
-			t.Errorf("a node with the old key ends with %v", old.err)
+			t.Errorf("Run with the old key = %v, want ErrKey", old.err)
 		}
 		if said := log.String(); strings.Contains(said, "node down") {
-			t.Errorf("a node was taken for down:\n%s", said)
+			t.Errorf("a node was marked down during the rotation:\n%s", said)
 		}
 	})
 }
 
-// Who has seen a packet, but does not know the key, cannot have it mean another cluster.
-func TestStampsAreSealed(t *testing.T) {
+func TestPacketWithAnAlteredClusterStampIsDropped(t *testing.T) {
 	t.Parallel()
 	var log journal
 	a := newLab().start(t, "a", edits(member, keyed(1), into(&log)))
@@ -76,9 +74,9 @@ func TestStampsAreSealed(t *testing.T) {
 	}
 	until(t, "the right packet to arrive", func() bool { return len(a.View().Foreign()) > 0 })
 	if met := a.View().Foreign(); len(met) != 1 || met[0] != "blue" {
-		t.Errorf("it has met %q", met)
+		t.Errorf("Foreign = %q, want only blue", met)
 	}
 	if host, _, _ := net.SplitHostPort(a.Addr()); !strings.Contains(log.String(), "dropped gossip") || !strings.Contains(log.String(), host) {
-		t.Errorf("it does not complain: %s", log.String())
+		t.Errorf("the log does not report dropped gossip with its sender: %s", log.String())
 	}
 }

@@ -29,11 +29,11 @@ func (d *drawer) Save(data []byte) error {
 
 func known(d *drawer) func(*Config) { return func(c *Config) { c.Known = d } }
 
-func TestKnownPeers(t *testing.T) {
+func TestLoadKnownReturnsTheValidPeersOfTheLastSave(t *testing.T) {
 	t.Parallel()
 	d := new(drawer)
 	if got, _, err := loadKnown(d); err != nil || len(got) != 0 {
-		t.Errorf("nothing saved: %v, %v", got, err)
+		t.Errorf("loadKnown of an empty store = %v, %v; want no peers and no error", got, err)
 	}
 	for _, peers := range [][]knownPeer{
 		{{"a", "10.0.0.1:7946"}, {"b", "bad"}, {"c", "[::1]:1"}},
@@ -45,16 +45,15 @@ func TestKnownPeers(t *testing.T) {
 	}
 	got, _, err := loadKnown(d)
 	if want := map[string]string{"a": "10.0.0.1:7946"}; err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("loaded %v, %v, want %v", got, err, want)
+		t.Errorf("loadKnown = %v, %v; want %v", got, err, want)
 	}
 	d.err = errors.New("no store")
 	if _, _, err := loadKnown(d); !errors.Is(err, d.err) {
-		t.Errorf("a failing store: %v", err)
+		t.Errorf("loadKnown of a failing store = %v, want %v", err, d.err)
 	}
 }
 
-// What cannot be read costs what it knew, and is put right.
-func TestTornKnownPeers(t *testing.T) {
+func TestCorruptKnownPeersAreIgnoredAndRewritten(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		d := &drawer{data: []byte(`[{"name": "a", "gos`)}
@@ -65,8 +64,7 @@ func TestTornKnownPeers(t *testing.T) {
 	})
 }
 
-// A restarted node finds the others by what it remembers alone.
-func TestKnownPeersOutliveTheProcess(t *testing.T) {
+func TestRestartedNodeRejoinsThroughItsSavedPeers(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		d := new(drawer)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// send sends body to addr, and lets the other end hang up.
+// send sends body to addr, and closes the connection.
 func send(t *testing.T, network, addr, body string) {
 	t.Helper()
 	conn, err := net.DialTimeout(network, addr, patience)
@@ -18,9 +18,8 @@ func send(t *testing.T, network, addr, body string) {
 	}
 }
 
-// A name binds the one address that it stands for. (memberlist takes an IP,
-// and binds every interface when it is given a name.)
-func TestListenOnLocalhostOnly(t *testing.T) {
+// memberlist expects an IP address, and binds every interface if it is given a name.
+func TestListeningOnLocalhostBindsOnlyLoopback(t *testing.T) {
 	t.Parallel()
 	a := newLab().start(t, "a", at("localhost:0"))
 	tcp := a.net.tcp.Addr().(*net.TCPAddr)
@@ -33,7 +32,7 @@ func TestListenOnLocalhostOnly(t *testing.T) {
 	}
 }
 
-func TestAdvertiseIsWhatOthersAreTold(t *testing.T) {
+func TestPeersSeeTheAdvertisedAddress(t *testing.T) {
 	t.Parallel()
 	lab := newLab()
 	a := lab.start(t, "a", func(c *Config) { c.Listen, c.Advertise = "0.0.0.0:0", "localhost" })
@@ -44,16 +43,15 @@ func TestAdvertiseIsWhatOthersAreTold(t *testing.T) {
 	}
 }
 
-func TestPortTaken(t *testing.T) {
+func TestNewFailsIfThePortIsInUse(t *testing.T) {
 	t.Parallel()
 	a := newLab().start(t, "a", nil)
 	if _, err := New(Config{Name: "b", Listen: a.Addr()}); err == nil {
-		t.Error("two nodes on one port")
+		t.Error("New succeeded on a port that is in use, want an error")
 	}
 }
 
-// A pool that is never run can be released all the same.
-func TestCloseOfAPoolThatWasNotRun(t *testing.T) {
+func TestCloseReleasesThePortOfAPoolThatNeverRan(t *testing.T) {
 	t.Parallel()
 	a, err := New(Config{Name: "a", Listen: "127.0.0.1:0"})
 	if err != nil {

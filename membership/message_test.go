@@ -44,12 +44,12 @@ func encoded(t *testing.T, kind byte, parts ...any) []byte {
 	return out.Bytes()
 }
 
-// rings are those of an open pool, and of one with a key.
+// rings returns a keyring without a key, and one with a key.
 func rings() map[string]*Keyring {
 	return map[string]*Keyring{"open": ringOf(), "with a key": ringOf(7)}
 }
 
-func TestWhatMemberlistDoesNotGet(t *testing.T) {
+func TestInspectorRejectsMalformedAndUnsupportedMessages(t *testing.T) {
 	t.Parallel()
 	one := nodeState{Name: "b", Addr: []byte{127, 0, 0, 1}, Vsn: make([]uint8, 6)}
 	compound := func(part string) []byte { return []byte("\x07\x01\x00" + string(rune(len(part))) + part) }
@@ -83,13 +83,13 @@ func TestWhatMemberlistDoesNotGet(t *testing.T) {
 		}
 		err := look(c.body)
 		if ok := err == nil; ok != c.ok || !ok && !errors.Is(err, errMalformed) {
-			t.Errorf("%s, packet %v: %v", c.what, c.packet, err)
+			t.Errorf("inspecting %s (packet: %v) = %v; want success: %t, and otherwise errMalformed", c.what, c.packet, err, c.ok)
 		}
 	}
 }
 
-// What a stranger asks this node to do for it costs a goroutine each time.
-func TestErrandsAreFew(t *testing.T) {
+// Each request costs a goroutine, and an unauthenticated client can send them.
+func TestIndirectProbeRequestsAreRateLimited(t *testing.T) {
 	t.Parallel()
 	i := newInspector(func(string) {})
 	done := 0
@@ -99,12 +99,11 @@ func TestErrandsAreFew(t *testing.T) {
 		}
 	}
 	if done < maxIndirectProbes || done > 100*maxIndirectProbes {
-		t.Errorf("%d requests were let through at once", done)
+		t.Errorf("%d requests were accepted in one burst, want %d to %d", done, maxIndirectProbes, 100*maxIndirectProbes)
 	}
 }
 
-// The bounds hold what memberlist says of the largest node and of the smallest.
-func TestStateOfANode(t *testing.T) {
+func TestStateSizeBoundsCoverTheSmallestAndLargestNode(t *testing.T) {
 	t.Parallel()
 	largest := len(encoded(t, 0, nodeState{
 		Name: strings.Repeat("n", maxName), Addr: make([]byte, 16), Port: 65535, Meta: make([]byte, memberlist.MetaMaxSize),
@@ -112,13 +111,12 @@ func TestStateOfANode(t *testing.T) {
 	})) - 1
 	smallest := len(encoded(t, 0, nodeState{Name: "n"})) - 1
 	if largest > maxState || smallest < minState {
-		t.Errorf("%d to %d bytes, not within %d to %d", smallest, largest, minState, maxState)
+		t.Errorf("encoded node states take %d to %d bytes, want within %d to %d", smallest, largest, minState, maxState)
 	}
 }
 
-// A connection that claims a million nodes is refused before anything is done for them:
-// memberlist would make room for all, and wait for them.
-func TestClaimOfAMillionNodes(t *testing.T) {
+// memberlist would allocate memory for all the claimed nodes, and wait for them.
+func TestStreamThatClaimsTooManyNodesOrBytesIsClosed(t *testing.T) {
 	t.Parallel()
 	for name, ring := range rings() {
 		t.Run(name, func(t *testing.T) {
@@ -126,18 +124,17 @@ func TestClaimOfAMillionNodes(t *testing.T) {
 			a := newLab().start(t, "a", func(c *Config) { c.Keys, c.Timing.Stream = ring, time.Hour })
 			conn := call(t, a, 0, encoded(t, pushPullMsg, pushPullHeader{Nodes: 1e6}))
 			if staysOpen(t, conn) {
-				t.Error("it waits for a million nodes")
+				t.Error("a stream that claims a million nodes stays open")
 			}
 			long := call(t, a, maxMessage+1, nil)
 			if staysOpen(t, long) {
-				t.Error("it waits for a message that is too long")
+				t.Error("a stream that claims more than maxMessage stays open")
 			}
 		})
 	}
 }
 
-// call opens a stream to a and sends a message that claims to have size bytes; 0 is what it
-// has.
+// call opens a stream to a and sends a message that claims to have size bytes. If size is 0, it gives the real size.
 func call(t *testing.T, a *testNode, size uint32, body []byte) net.Conn {
 	t.Helper()
 	conn, err := net.Dial("tcp", a.Addr())
@@ -166,8 +163,7 @@ func staysOpen(t *testing.T, conn net.Conn) bool {
 	return errors.As(err, &timeout) && timeout.Timeout()
 }
 
-// Who opens connections and says nothing loses them to those who come later.
-func TestSilentStreams(t *testing.T) {
+func TestOldestSilentStreamsAreClosedToAdmitNewOnes(t *testing.T) {
 	t.Parallel()
 	const extra = 20
 	lab := newLab()
@@ -185,23 +181,23 @@ func TestSilentStreams(t *testing.T) {
 	seeAll(t, a, b)
 }
 
-// Strangers that have a pool hold as much as it may keep no node out.
-func TestNoRoomForLongStreams(t *testing.T) {
+// Unauthenticated clients that use up the buffers must not lock nodes out.
+func TestFullBuffersRefuseLongStreamsButNotJoins(t *testing.T) {
 	t.Parallel()
 	lab := newLab()
 	a := lab.start(t, "a", func(c *Config) { c.Timing.Stream = time.Hour })
 	if !a.net.buffers.TryAcquire(maxHeld) {
-		t.Fatal("some is taken")
+		t.Fatal("TryAcquire(maxHeld) failed, want all buffers of a new pool free")
 	}
 	b := lab.start(t, "b", seeds(a.Addr()))
 	seeAll(t, a, b)
 	long := call(t, a, maxMessage, make([]byte, 2*heldStep))
 	if staysOpen(t, long) {
-		t.Error("it holds more than it may")
+		t.Error("a long stream stays open although the buffers are full")
 	}
 }
 
-func TestPoolHasRoomForMembers(t *testing.T) {
+func TestFullPoolAdmitsOnlyMembersAndKnownNodes(t *testing.T) {
 	t.Parallel()
 	a, err := New(Config{Name: "a", Listen: "127.0.0.1:0"})
 	if err != nil {
@@ -222,24 +218,24 @@ func TestPoolHasRoomForMembers(t *testing.T) {
 	}
 	for name, want := range map[string]error{"n0": nil, "member": nil, "another": errCrowded} {
 		if err := (*delegate)(a).NotifyAlive(&memberlist.Node{Name: name, Meta: facts}); !errors.Is(err, want) {
-			t.Errorf("%s: %v, want %v", name, err, want)
+			t.Errorf("NotifyAlive(%s) = %v, want %v", name, err, want)
 		}
 	}
 }
 
-// FuzzMessages has packets and streams say anything: what memberlist gets claims no more than
-// there is.
+// FuzzMessages inspects arbitrary packets and streams. A message that reaches memberlist must not claim more data than
+// it has.
 func FuzzMessages(f *testing.F) {
 	f.Add([]byte("\x07\x01\x00\x02\x00\x00"))
 	f.Add([]byte("\x06\x83\xa5Nodes\x01\xacUserStateLen\x00\xa4Join\xc3" + strings.Repeat("x", minState)))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		i := newInspector(func(string) {})
 		if err := i.packet(body); err != nil && !errors.Is(err, errMalformed) {
-			t.Errorf("packet: %v", err)
+			t.Errorf("packet = %v, want nil or errMalformed", err)
 		}
 		err := i.message(body)
 		if err != nil && !errors.Is(err, errMalformed) {
-			t.Errorf("stream: %v", err)
+			t.Errorf("message = %v, want nil or errMalformed", err)
 		}
 		if err != nil || body[0] != pushPullMsg {
 			return
@@ -247,7 +243,8 @@ func FuzzMessages(f *testing.F) {
 		var claims pushPullHeader
 		err = codec.NewDecoderBytes(body[1:], new(codec.MsgpackHandle)).Decode(&claims)
 		if err != nil || claims.Nodes < 0 || claims.Nodes*minState > len(body) || claims.UserStateLen != 0 {
-			t.Errorf("in %d bytes memberlist gets %+v, %v", len(body), claims, err)
+			t.Errorf("an accepted message of %d bytes decodes as %+v, %v; want a node count that fits, and no user state",
+				len(body), claims, err)
 		}
 	})
 }

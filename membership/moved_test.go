@@ -46,7 +46,7 @@ func TestCopyOfAStoreReportsItsMoveAndIsNamedByTheOriginal(t *testing.T) {
 		}
 		err := lab.start(t, "n1", edits(settings, known(store), at(addr), findsCopy)).finish(t)
 		if !errors.Is(err, ErrDuplicateName) || !strings.Contains(err.Error(), copied.Addr()+" runs on a copy") {
-			t.Errorf("the original exits with %v", err)
+			t.Errorf("the original exits with %v, want ErrDuplicateName that names the copy", err)
 		}
 	})
 }

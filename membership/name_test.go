@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// asking answers for the nodes whose peer addresses it is given, as their peer
-// listeners would.
+// asking sets an Identify function that answers for the given nodes, by peer address.
 func asking(nodes map[string]*testNode) func(*Config) {
 	return func(c *Config) {
 		c.Identify = func(_ context.Context, addr string) (string, uint64, error) {
@@ -24,9 +23,8 @@ func asking(nodes map[string]*testNode) func(*Config) {
 	}
 }
 
-// A recreated container has its old name and a new address. Those who knew
-// the old one let it in.
-func TestSameNameAtANewAddress(t *testing.T) {
+// A recreated container does this.
+func TestNodeRejoinsUnderItsNameAtANewAddress(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		// memberlist does not forget the old one before the test ends.
@@ -37,18 +35,17 @@ func TestSameNameAtANewAddress(t *testing.T) {
 		seeAll(t, a, b, c)
 		was := b.Addr()
 		b.kill()
-		// It comes while the others still take the old one to be up.
+		// It starts while the others still consider the old one up.
 		b = lab.start(t, "b", edits(member, unforgotten, seeds(a.Addr()), asking(nil)))
 		seeAll(t, a, b, c)
 		if b.Addr() == was {
-			t.Fatal("same address")
+			t.Fatal("the restarted node has its old address, but the test needs a new one")
 		}
 		until(t, "b to join", b.Joined)
 	})
 }
 
-// A newcomer whose name is taken finds out before it has joined, and says
-// where the other one is. The one that was there first notices nothing.
+// A node whose name is taken exits before it joins, and reports the other's address. The original is not disturbed.
 func TestDuplicateNameIsRefused(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
@@ -66,25 +63,23 @@ func TestDuplicateNameIsRefused(t *testing.T) {
 			}
 		}
 		if twin.Joined() || len(twin.View().Nodes()) > 1 {
-			t.Errorf("the twin had joined, and saw %s", twin.View())
+			t.Errorf("the twin sees %s; want it not joined, and seeing no other node", twin.View())
 		}
-		// News travel on: b can still tell a something.
+		// Updates from b still reach a.
 		if err := b.Update(func(f *NodeMeta) { f.Zone = "east" }); err != nil {
 			t.Fatal(err)
 		}
 		a.wait(t, "b to be in zone east", func(v *View) bool {
 			n, _ := v.Find("b")
 			if n.Status != Alive || n.Gossip != b.Addr() || n.Boot != b.cfg.Facts.Boot {
-				t.Errorf("a sees b as %+v", n)
+				t.Errorf("a sees b as %+v, want it alive with its original address and boot ID", n)
 			}
 			return n.Zone == "east"
 		})
 	})
 }
 
-// Two nodes that each began alone find out when they meet. The member of a
-// ring keeps its name, and the other one ends.
-func TestDuplicateNameFoundOutLate(t *testing.T) {
+func TestNonMemberExitsWhenItLaterMeetsAMemberWithItsName(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		peers := make(map[string]*testNode)
@@ -104,9 +99,8 @@ func TestDuplicateNameFoundOutLate(t *testing.T) {
 	})
 }
 
-// A node that was out of reach for so long that it was replaced comes back. It
-// ends, though it is a member like its replacement; that one goes on.
-func TestReplacedNodeEndsWhenItComesBack(t *testing.T) {
+// Both it and its replacement are members. The replacement keeps running.
+func TestReplacedNodeExitsWhenItComesBack(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		peers := make(map[string]*testNode)
@@ -129,7 +123,7 @@ func TestReplacedNodeEndsWhenItComesBack(t *testing.T) {
 		if !errors.Is(err, ErrDuplicateName) || !strings.Contains(err.Error(), is.Addr()) {
 			t.Fatalf("Run of the one that was replaced: %v, want ErrDuplicateName and %s", err, is.Addr())
 		}
-		// What the others say of c by now they say after the claims.
+		// This update arrives after the conflicting claims to the name.
 		if err := is.Update(func(f *NodeMeta) { f.Zone = "east" }); err != nil {
 			t.Fatal(err)
 		}
@@ -145,9 +139,8 @@ func TestReplacedNodeEndsWhenItComesBack(t *testing.T) {
 	})
 }
 
-// Of two joined nodes of one name never both end, and one does once either is
-// in a ring.
-func TestOneOfTwoYields(t *testing.T) {
+// The two nodes never both exit. If neither is a member, both keep running.
+func TestNameConflictFavorsMembersAndThenTheLaterBoot(t *testing.T) {
 	t.Parallel()
 	first, second := NodeMeta{Boot: 1}, NodeMeta{Boot: 2}
 	ringFirst, ringSecond := NodeMeta{Boot: 1, Member: true}, NodeMeta{Boot: 2, Member: true}
@@ -161,17 +154,16 @@ func TestOneOfTwoYields(t *testing.T) {
 		{ringFirst, ringSecond, true, false},
 	} {
 		if got := outranks(&c.b, &c.a); got != c.aEnds {
-			t.Errorf("%+v yields to %+v: %t", c.a, c.b, got)
+			t.Errorf("%+v yields to %+v: %t, want %t", c.a, c.b, got, c.aEnds)
 		}
 		if got := outranks(&c.a, &c.b); got != c.bEnds {
-			t.Errorf("%+v yields to %+v: %t", c.b, c.a, got)
+			t.Errorf("%+v yields to %+v: %t, want %t", c.b, c.a, got, c.bEnds)
 		}
 	}
 }
 
-// Nobody yields to a life that is over, even where its successor answers: that
-// one may be about to yield itself.
-func TestNobodyYieldsToAnEarlierLife(t *testing.T) {
+// This holds even if that process's successor answers, because the successor may be about to yield too.
+func TestNodeDoesNotYieldItsNameToAProcessThatHasExited(t *testing.T) {
 	t.Parallel()
 	p, err := New(Config{
 		Name: "a", Listen: "127.0.0.1:0", Facts: NodeMeta{Boot: 1, Member: true},
@@ -184,17 +176,16 @@ func TestNobodyYieldsToAnEarlierLife(t *testing.T) {
 	p.joined.Store(true)
 	rival := Node{Name: "a", NodeMeta: NodeMeta{Boot: 2, Member: true, Peer: "a:7947"}}
 	if err := p.resolveNameConflict(t.Context(), &rival); err != nil {
-		t.Error(err)
+		t.Errorf("resolveNameConflict with an exited rival = %v, want nil", err)
 	}
 	rival.Boot = 3
 	if err := p.resolveNameConflict(t.Context(), &rival); !errors.Is(err, ErrDuplicateName) {
-		t.Errorf("%v, want ErrDuplicateName", err)
+		t.Errorf("resolveNameConflict with a running rival = %v, want ErrDuplicateName", err)
 	}
 }
 
-// A process that restarts at once, at its old address, was never seen to be
-// down. Its new boot identity tells.
-func TestFastRestart(t *testing.T) {
+// A process that restarts at once at its old address is never seen as down.
+func TestFastRestartIsDetectedByTheNewBootID(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		a := lab.start(t, "a", member)
@@ -211,7 +202,7 @@ func TestFastRestart(t *testing.T) {
 	})
 }
 
-func TestNames(t *testing.T) {
+func TestCheckNameRejectsEmptyLongAndMalformedNames(t *testing.T) {
 	t.Parallel()
 	for name, ok := range map[string]bool{
 		"n1": true, "thunder-1.example": true, "knoten-ä": true, strings.Repeat("n", maxName): true,
@@ -219,12 +210,12 @@ func TestNames(t *testing.T) {
 		strings.Repeat("n", maxName+1): false,
 	} {
 		if err := CheckName(name); (err == nil) != ok {
-			t.Errorf("name %q: %v", name, err)
+			t.Errorf("CheckName(%q) = %v; want success: %t", name, err, ok)
 		}
 	}
 }
 
-func TestSeeds(t *testing.T) {
+func TestSplitSeedDefaultsThePortAndRejectsBadAddresses(t *testing.T) {
 	t.Parallel()
 	for seed, want := range map[string]string{
 		"host": "host 7946", "host:1": "host 1", "10.0.0.1": "10.0.0.1 7946", "::1": "::1 7946",
@@ -233,14 +224,13 @@ func TestSeeds(t *testing.T) {
 	} {
 		host, port, err := splitSeed(seed)
 		if got := fmt.Sprint(host, " ", port); err == nil && got != want || err != nil && want != "" {
-			t.Errorf("seed %q: %q, %v, want %q", seed, got, err, want)
+			t.Errorf("splitSeed(%q) = %q, %v; want %q", seed, got, err, want)
 		}
 	}
 }
 
-// A second process over a copy of a node's store, which remembers the ring, is
-// the one that ends, also when it meets the first before anybody else.
-func TestTwinOverACopyOfTheStore(t *testing.T) {
+// The copy remembers the ring. It must exit even if the original is the first node that it meets.
+func TestProcessOnACopiedStoreExitsAndTheOriginalStays(t *testing.T) {
 	for _, direct := range []bool{false, true} {
 		t.Run(fmt.Sprint("direct=", direct), func(t *testing.T) {
 			t.Parallel()
@@ -271,11 +261,11 @@ func TestTwinOverACopyOfTheStore(t *testing.T) {
 				select {
 				case <-twin.done:
 				case <-time.After(patience):
-					t.Fatal("the twin goes on")
+					t.Fatal("the twin is still running, want it to exit")
 				}
 				select {
 				case <-b.done:
-					t.Error("the first has ended")
+					t.Error("the original has exited, want it to keep running")
 				default:
 				}
 			})

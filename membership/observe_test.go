@@ -38,7 +38,7 @@ func answering(t *testing.T, answer string) string {
 	return l.Addr().String()
 }
 
-func TestSeedOutcomes(t *testing.T) {
+func TestOutcomeOfDialingASeedIsReported(t *testing.T) {
 	t.Parallel()
 	for want, seed := range map[netdiag.Outcome]string{
 		netdiag.HTTPPort:     answering(t, "HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n"),
@@ -128,7 +128,7 @@ func TestAdvertisePortIsAnnounced(t *testing.T) {
 	}
 	defer p.Close()
 	if p.Addr() != "192.0.2.1:17946" || p.ListenAddr() == p.Addr() {
-		t.Errorf("it announces %s, and listens at %s", p.Addr(), p.ListenAddr())
+		t.Errorf("Addr = %s, ListenAddr = %s; want 192.0.2.1:17946 and a different address", p.Addr(), p.ListenAddr())
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience is how long a test waits for what must come.
+// patience is how long a test waits for something that must happen.
 const patience = 2 * time.Minute
 
 // fast is the timing of tests: a killed node is down after about a second.
@@ -36,8 +36,7 @@ var fast = Timing{
 	Identify: patience,
 }
 
-// lab is a network that a test can cut. A node is on the island of its
-// address, 0 at first, and reaches nobody on another one.
+// lab is a network that a test can partition. Each address is on an island, 0 at first, and cannot reach other islands.
 type lab struct {
 	sim *simnet.Network // is nil on loopback
 
@@ -110,8 +109,7 @@ type testNode struct {
 	err  error         // of Run, once done is closed
 }
 
-// start runs a pool until the test ends. edit, where it is not
-// nil, changes the configuration.
+// start runs a pool until the test ends. If edit is not nil, it changes the configuration.
 func (l *lab) start(t *testing.T, name string, edit func(*Config)) *testNode {
 	t.Helper()
 	var own atomic.Pointer[Pool]
@@ -148,13 +146,13 @@ func (l *lab) start(t *testing.T, name string, edit func(*Config)) *testNode {
 	return n
 }
 
-// leave ends the node in good order.
+// leave shuts the node down gracefully.
 func (n *testNode) leave() {
 	n.stop()
 	<-n.done
 }
 
-// kill ends the node without a word to the others.
+// kill stops the node without notifying the others.
 func (n *testNode) kill() {
 	n.lab.move(n.Addr(), -1)
 	n.leave()
@@ -171,7 +169,7 @@ func (n *testNode) wait(t *testing.T, what string, wanted func(*View) bool) {
 		select {
 		case <-changed:
 		case <-late:
-			t.Fatalf("%s waits in vain for %s; it sees %s", n.cfg.Name, what, n.View())
+			t.Fatalf("%s timed out waiting for %s; it sees %s", n.cfg.Name, what, n.View())
 		}
 	}
 }
@@ -185,8 +183,7 @@ func (v *View) String() string {
 	return out
 }
 
-// sees waits until the node sees another one in a status, or not at all where
-// that is "".
+// sees waits until the node sees another one with the given status. An empty status means absent from the view.
 func (n *testNode) sees(t *testing.T, name string, want Status) {
 	t.Helper()
 	n.wait(t, fmt.Sprintf("%s to be %q", name, want), func(v *View) bool {
@@ -221,7 +218,7 @@ func seeAll(t *testing.T, nodes ...*testNode) {
 	}
 }
 
-// until returns once something holds that no view shows.
+// until polls for a condition that no view shows.
 func until(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
@@ -231,18 +228,18 @@ func until(t *testing.T, what string, holds func() bool) {
 		select {
 		case <-tick.C:
 		case <-late:
-			t.Fatal("waited in vain for " + what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
-// finish returns the error of the node's Run once it has ended by itself.
+// finish waits for the node to exit without being stopped, and returns the error of Run.
 func (n *testNode) finish(t *testing.T) error {
 	t.Helper()
 	select {
 	case <-n.done:
 	case <-time.After(patience):
-		t.Fatalf("%s goes on", n.cfg.Name)
+		t.Fatalf("%s is still running, want it to exit", n.cfg.Name)
 	}
 	return n.err
 }

@@ -30,7 +30,7 @@ func TestCrashWarnsAtOnceAndShutdownOnlyIfItLasts(t *testing.T) {
 		time.Sleep(time.Minute)
 		expectWarnings(2)
 		if gossip := a.View().Network(); gossip.Starting || len(gossip.Stopped) > 0 {
-			t.Errorf("after a minute: %+v", gossip)
+			t.Errorf("after a minute, Network = %+v; want Starting false and no stopped nodes", gossip)
 		}
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestSameCluster(t *testing.T) {
+func TestSameClusterIgnoresGenerationsOnlyForJoiningNodes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		a, b string
@@ -29,24 +29,22 @@ func TestSameCluster(t *testing.T) {
 		{Newcomer("red"), Newcomer("blue"), false},
 	} {
 		if SameCluster(c.a, c.b) != c.same || SameCluster(c.b, c.a) != c.same {
-			t.Errorf("%q and %q: want %t", c.a, c.b, c.same)
+			t.Errorf("SameCluster(%q, %q) is wrong in at least one order, want %t", c.a, c.b, c.same)
 		}
 	}
 }
 
-// stays checks that a node sees none of another cluster, and has joined nothing.
+// stays checks that the node, and every node that it sees, is in the given cluster.
 func (n *testNode) stays(t *testing.T, cluster string) {
 	t.Helper()
 	self, _ := n.View().Find(n.cfg.Name)
 	if self.Cluster != cluster || slices.ContainsFunc(n.View().Nodes(), func(o Node) bool { return o.Cluster != cluster }) {
-		t.Errorf("%s goes by cluster %q, and sees %s", n.cfg.Name, self.Cluster, n.View())
+		t.Errorf("%s is in cluster %q and sees %s; want all in cluster %q", n.cfg.Name, self.Cluster, n.View(), cluster)
 	}
 }
 
-// A member that is dead is looked for at its address. Whoever has that by now, of
-// whatever name, is no part of the cluster for it, and goes its own way: with seeds
-// that say nothing, or without any.
-func TestAddressOfADeadMember(t *testing.T) {
+// Members keep dialing that address. The new node stays separate whatever its name, with silent seeds or with none.
+func TestNodeAtADeadMembersAddressIsNotDrawnIntoTheCluster(t *testing.T) {
 	t.Parallel()
 	for name, edit := range map[string]func(*Config){
 		"b": edits(founder, seeds("127.0.0.1:1")),
@@ -63,7 +61,7 @@ func TestAddressOfADeadMember(t *testing.T) {
 				b.kill()
 				next := lab.start(t, name, edits(at(addr), edit))
 				a.sees(t, "b", Down)
-				// It is called again and again, and answers that it is of no cluster.
+				// It is dialed repeatedly, and answers that it has no cluster.
 				until(t, "a to have called it", func() bool { return len(next.View().Foreign()) > 0 })
 				next.stays(t, "")
 				if err := next.Update(func(f *NodeMeta) { f.Cluster = "blue" }); err != nil {
@@ -77,9 +75,8 @@ func TestAddressOfADeadMember(t *testing.T) {
 	}
 }
 
-// A node goes by the cluster of its seeds, be it that they learn it later, and
-// whichever generation that is in.
-func TestSeedsSayWhichCluster(t *testing.T) {
+// This holds in any generation, and even if the seeds learn their cluster later.
+func TestNodeAdoptsTheClusterOfItsSeeds(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		addr := lab.freeAddr(t, "127.0.0.1")
@@ -111,8 +108,8 @@ func TestSeedsSayWhichCluster(t *testing.T) {
 	})
 }
 
-// Whom a newcomer should join that is sent to two clusters only people know.
-func TestSeedsOfTwoClusters(t *testing.T) {
+// Only an operator can know which cluster was meant.
+func TestRunFailsIfTheSeedsBelongToTwoClusters(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		red := lab.start(t, "red", edits(member, of("red")))
@@ -120,15 +117,14 @@ func TestSeedsOfTwoClusters(t *testing.T) {
 		patient := func(c *Config) { c.Timing.Join = patience }
 		err := lab.start(t, "c", edits(founder, patient, seeds(red.Addr(), blue.Addr()))).finish(t)
 		if !errors.Is(err, ErrTwoClusters) || !strings.Contains(err.Error(), red.Addr()+" to red") || !strings.Contains(err.Error(), blue.Addr()+" to blue") {
-			t.Errorf("Run: %v", err)
+			t.Errorf("Run = %v, want ErrTwoClusters that names both seeds and their clusters", err)
 		}
 		red.stays(t, "red")
 		blue.stays(t, "blue")
 	})
 }
 
-// Each address of a seed counts once, but of the families of addresses one.
-func TestCountedSeeds(t *testing.T) {
+func TestSeedAddressesCountOnceAndInOneAddressFamily(t *testing.T) {
 	t.Parallel()
 	p, err := New(Config{Name: "a", Listen: "127.0.0.1:0", Facts: NodeMeta{Boot: 1}, Seeds: []string{"both", "many", "six", "none", "self", "again"}})
 	if err != nil {
@@ -136,7 +132,7 @@ func TestCountedSeeds(t *testing.T) {
 	}
 	defer p.Close()
 	if seeds := p.View().Seeds(); len(seeds) != 6 || slices.ContainsFunc(seeds, func(s Seed) bool { return s.Boot != 0 }) {
-		t.Errorf("before it runs, it has found %v", seeds)
+		t.Errorf("Seeds before Run = %v, want 6 seeds without a boot ID", seeds)
 	}
 	p.answers.list([]string{"10.0.0.2:1", "10.0.0.3:1", "[::6]:1"}, time.Now())
 	p.answers.note("10.0.0.2:1", stamp{boot: 2})

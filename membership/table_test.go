@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// Of nodes that are down the members are remembered, by what the ring says where
-// that is known, and else by what they said last.
-func TestWhoIsRemembered(t *testing.T) {
+// The ring decides which nodes are members. Until it is known, each node's last metadata does.
+func TestOnlyMembersAreRememberedLongAfterGoingDown(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1000, 0)
 	by := rules{keep: time.Minute}
@@ -26,13 +25,13 @@ func TestWhoIsRemembered(t *testing.T) {
 		return known
 	}
 	if got := names(now.Add(time.Second)); !slices.Equal(got, []string{"forgotten", "guest", "loaded", "member", "removed"}) {
-		t.Errorf("at once %q are known", got)
+		t.Errorf("known after a second = %q, want all five nodes", got)
 	}
 	if got := names(now.Add(time.Hour)); !slices.Equal(got, []string{"forgotten", "loaded", "member", "removed"}) {
-		t.Errorf("before a ring is known %q are", got)
+		t.Errorf("known after an hour without a ring = %q, want all but guest", got)
 	}
 	table.keep(map[string]bool{"member": true, "loaded": true})
 	if got := names(now.Add(time.Hour)); !slices.Equal(got, []string{"loaded", "member"}) {
-		t.Errorf("of a ring with two members %q are known", got)
+		t.Errorf("known with a ring = %q, want only loaded and member", got)
 	}
 }

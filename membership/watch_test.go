@@ -7,9 +7,8 @@ import (
 	"testing"
 )
 
-// While the pool is in uproar, watchers ask for views and say things of their
-// own, and one watcher never reads. Nothing may stand still.
-func TestWatchersDuringEvents(t *testing.T) {
+// While nodes join and leave, one watcher calls View and Update, and another never reads its channel.
+func TestBusyOrStuckWatchersDoNotBlockThePool(t *testing.T) {
 	t.Parallel()
 	lab := newLab()
 	a := lab.start(t, "a", member)
@@ -30,7 +29,7 @@ func TestWatchersDuringEvents(t *testing.T) {
 			for range a.View().Nodes() {
 				_ = a.Update(func(f *NodeMeta) { f.Ring = n })
 			}
-			<-other // what Update changed is a new view
+			<-other // Update publishes a new view.
 			end()
 		}
 	})
@@ -47,9 +46,7 @@ func TestWatchersDuringEvents(t *testing.T) {
 	watching.Wait()
 }
 
-// What a node says of itself is in its own view at once, and in the others'
-// before long.
-func TestUpdate(t *testing.T) {
+func TestUpdateIsVisibleLocallyAtOnceAndReachesPeers(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		a := lab.start(t, "a", nil)
@@ -59,7 +56,7 @@ func TestUpdate(t *testing.T) {
 			t.Fatal(err)
 		}
 		if n, _ := b.View().Find("b"); n.Ring != 17 {
-			t.Errorf("own view says ring %d", n.Ring)
+			t.Errorf("after Update, b's own view has ring %d, want 17", n.Ring)
 		}
 		a.wait(t, "b to know ring 17", func(v *View) bool {
 			n, _ := v.Find("b")
@@ -68,8 +65,8 @@ func TestUpdate(t *testing.T) {
 	})
 }
 
-// memberlist panics when a node says more than 512 bytes.
-func TestTooMuchToSay(t *testing.T) {
+// memberlist panics if a node's metadata exceeds 512 bytes.
+func TestOversizedMetadataIsRefusedAndTheLargestIsGossiped(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
 		a := lab.start(t, "a", nil)
@@ -83,7 +80,7 @@ func TestTooMuchToSay(t *testing.T) {
 		if _, err := New(Config{Name: "b", Listen: "127.0.0.1:0", Facts: NodeMeta{Zone: strings.Repeat("z", 512)}}); !errors.Is(err, ErrTooLong) {
 			t.Errorf("New: %v, want ErrTooLong", err)
 		}
-		// The most that fits goes out.
+		// The longest zone that fits reaches other nodes.
 		room := 512
 		for a.Update(func(f *NodeMeta) { f.Zone = strings.Repeat("z", room) }) != nil {
 			room--
