@@ -29,9 +29,6 @@ const (
 	notifyTimeout = 4 * time.Second
 )
 
-// notifyKey holds the cluster's setting, once CONFIG SET has been used.
-func notifyKey() []byte { return namespace.Internal.Key([]byte("config/" + notifySetting)) }
-
 // notifier publishes keyspace notifications to this node's subscribers. It asks for events only while a
 // subscription can match their channels.
 type notifier struct {
@@ -52,7 +49,7 @@ func (n *notifier) setting(ctx context.Context) notify.Flags {
 		ctx, cancel := context.WithTimeout(ctx, notifyRefresh)
 		defer cancel()
 		before := n.flags.Load() // a CONFIG SET during the read is newer
-		if reply := n.s.node.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: notifyKey()}}, nil); reply.Err == nil {
+		if reply := n.s.node.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: notify.SettingKey()}}, nil); reply.Err == nil {
 			if flags, err := notify.ParseFlags(string(reply.Entry.Value)); err == nil {
 				n.flags.CompareAndSwap(before, &flags)
 			}
@@ -71,7 +68,7 @@ func (n *notifier) set(ctx context.Context, flags notify.Flags) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(requestTimeout))
 	defer cancel()
-	if err := n.s.node.Do(ctx, &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: notifyKey(), Value: []byte(flags.String())}}, nil).Err; err != nil {
+	if err := n.s.node.Do(ctx, &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: notify.SettingKey(), Value: []byte(flags.String())}}, nil).Err; err != nil {
 		return err
 	}
 	n.flags.Store(&flags)

@@ -126,7 +126,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 		transactions.Attach(p.Substrate)
 	}
 	watches.Attach(n.AttachWatches(watches))
-	bus.Attach(n.AttachNotifications(bus))
+	p.attachNotifications(bus)
 	clients := roster.New()
 	clients.Attach(n)
 	commands.Keys = n

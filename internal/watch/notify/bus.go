@@ -69,6 +69,8 @@ type Bus struct {
 	node      Node
 	logger    hclog.Logger
 	wanted    atomic.Uint32
+	presumed  atomic.Uint32 // see startup.go
+	startup   Startup
 	since     atomic.Int64               // from when expiries are wanted, in Unix milliseconds; 0 while they are not
 	wake      chan struct{}              // capacity 1
 	timers    *storescan.Schedule[int64] // The value of a timer is the fields of its expiry.
@@ -101,7 +103,7 @@ func (b *Bus) Wanted() Flags {
 	if b == nil {
 		return 0
 	}
-	return Flags(b.wanted.Load())
+	return b.presumedClasses() | Flags(b.wanted.Load())
 }
 
 // Listen sets the classes that this node wants, and waits until the members that respond know them. Any
@@ -234,14 +236,17 @@ func (b *Bus) tick() (active bool) {
 			b.post(l, b.flagsMessage(listenType, b.own))
 		}
 	}
-	return b.own != 0 || b.Wanted() != 0
+	return b.own != 0 || b.wanted.Load() != 0
 }
 
 // Run keeps the leases and reaps expired keys until ctx is done. It then sends what is queued.
 func (b *Bus) Run(ctx context.Context) error {
-	var reaping sync.WaitGroup
+	var helpers sync.WaitGroup
 	wakeReaper := make(chan struct{}, 1)
-	reaping.Go(func() { (&reaper{Bus: b}).run(ctx, wakeReaper) })
+	helpers.Go(func() { (&reaper{Bus: b}).run(ctx, wakeReaper) })
+	if b.presumed.Load() != 0 {
+		helpers.Go(func() { b.endPresumption(ctx) })
+	}
 	for ctx.Err() == nil {
 		active := b.tick()
 		sleep.Wake(wakeReaper)
@@ -254,7 +259,7 @@ func (b *Bus) Run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	reaping.Wait()
+	helpers.Wait()
 	b.mu.Lock()
 	b.stopped = true
 	b.mu.Unlock()

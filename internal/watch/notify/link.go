@@ -60,9 +60,13 @@ func (b *Bus) send(messages []kv.Op, patience time.Duration) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	presumed := b.presumedClasses()
+	if presumed != 0 {
+		b.updateLinks()
+	}
 	var sent []delivery
 	for _, l := range b.links {
-		if l.classes|b.everyone.classes != 0 {
+		if l.classes|b.everyone.classes|presumed != 0 {
 			sent = append(sent, b.post(l, messages...))
 		}
 	}
