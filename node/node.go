@@ -15,6 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/internal/store/storekind"
@@ -177,15 +178,16 @@ type Node struct {
 	observers storeObserver
 
 	// The request path.
-	router      router
-	throttle    writeThrottle
-	coordinator *coordinator.Coordinator
-	transport   *coordinator.Transport
-	ownCopy     coordinator.OwnCopy
-	layer       TransactionLayer           // nil without Attach
-	watches     WatchLayer                 // nil without AttachWatches
-	answers     map[string]peer.AnswerFunc // It holds each registered Question by name.
-	notifier    NotificationLayer          // nil without AttachNotifications
+	router       router
+	throttle     writeThrottle
+	coordinator  *coordinator.Coordinator
+	transport    *coordinator.Transport
+	ownCopy      coordinator.OwnCopy
+	layer        TransactionLayer           // nil without Attach
+	watches      WatchLayer                 // nil without AttachWatches
+	answers      map[string]peer.AnswerFunc // It holds each registered Question by name.
+	notifier     NotificationLayer          // nil without AttachNotifications
+	publications *pubqueue.Queue            // nil unless the transaction layer has one
 
 	// Everything else; see the package comment.
 	lister   keyspace.Lister

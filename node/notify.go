@@ -39,15 +39,7 @@ func (n *Node) AttachNotifications(layer NotificationLayer) NotificationSubstrat
 // PublishTo delivers Pub/Sub messages to a single member, which may be this node.
 func (s NotificationSubstrate) PublishTo(ctx context.Context, member string, messages []kv.Op) error {
 	call := peer.Call{Lane: peer.Messages, Ops: messages, Results: make([]kv.Result, len(messages))}
-	if member == s.cfg.Name {
-		s.deliver(ctx, &call)
-		return nil
-	}
-	client, err := s.peers.Client(member)
-	if err != nil {
-		return err
-	}
-	return client.Do(ctx, &call)
+	return queueNode{s.Node}.Call(ctx, member, &call)
 }
 
 // Passed returns a time, in Unix milliseconds, that a majority of the members' clocks have reached, or all

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -51,13 +53,16 @@ func (n *Node) Publish(ctx context.Context, messages []kv.Op) []int {
 // deliver passes messages to this node's subscribers or to its transaction layer.
 func (n *Node) deliver(ctx context.Context, call *peer.Call) {
 	for i := range call.Ops {
-		switch op, r := &call.Ops[i], &call.Results[i]; {
-		case op.Verb == kv.Publish && op.ContentType != "":
-			if n.notifier != nil {
-				n.notifier.Receive(op)
-			}
+		op := &call.Ops[i]
+		r := &call.Results[i]
+		hasID := op.Verb == pubqueue.QueuedPublish || op.Verb == kv.Publish && !op.Version.IsZero()
+		switch {
+		case hasID && n.publications != nil:
+			r.Receipt.Answered = n.publications.DeliverOnce(op, n.deliverMessage)
+		case op.Verb == pubqueue.GetReceipt && n.publications != nil:
+			r.Entry.Value = n.publications.Receipt(ctx, op.Version)
 		case op.Verb == kv.Publish:
-			r.Receipt.Answered = n.cfg.Deliver(op)
+			r.Receipt.Answered = n.deliverMessage(op)
 		case op.Verb != kv.Message:
 			*r = kv.Result{Err: n.self.Unsupported(fmt.Sprintf("message %d", op.Verb))}
 		case n.layer == nil:
@@ -67,4 +72,50 @@ func (n *Node) deliver(ctx context.Context, call *peer.Call) {
 			*r = kv.Result{Entry: kv.Entry{Value: answer}, Err: err}
 		}
 	}
+}
+
+// deliverMessage returns the number of subscribers that have received a message. It is 0 for an internal message.
+func (n *Node) deliverMessage(op *kv.Op) int {
+	if op.ContentType == "" {
+		return n.cfg.Deliver(op)
+	}
+	if n.notifier != nil {
+		n.notifier.Receive(op)
+	}
+	return 0
+}
+
+// publishingLayer is a transaction layer that can send messages in commit order.
+type publishingLayer interface {
+	Publications() *pubqueue.Queue
+	Updated(change *kv.Change, answer []byte)
+}
+
+// queueNode implements pubqueue.Node.
+type queueNode struct{ n *Node }
+
+func (q queueNode) Up() []string {
+	nodes := q.n.pool.View().Nodes()
+	names := append(make([]string, 0, len(nodes)), q.n.cfg.Name)
+	for i := range nodes {
+		if other := &nodes[i]; other.Name != q.n.cfg.Name && other.Status != membership.Down {
+			names = append(names, other.Name)
+		}
+	}
+	return names
+}
+
+func (q queueNode) Call(ctx context.Context, name string, call *peer.Call) error {
+	if name == q.n.cfg.Name {
+		q.n.deliver(ctx, call)
+		return nil
+	}
+	client, err := q.n.peers.Client(name)
+	if err != nil {
+		return err
+	}
+	if call.Lane == peer.Transactions { // The client's node takes over from a sender that hangs.
+		return client.DoWhileResponsive(ctx, call)
+	}
+	return client.Do(ctx, call)
 }

@@ -48,6 +48,11 @@ func (n *Node) Attach(layer TransactionLayer) Substrate {
 	if user, ok := layer.(distanceUser); ok {
 		user.MeasureDistanceWith(n.self.Distances.Usual)
 	}
+	if user, ok := layer.(publishingLayer); ok && user.Publications() != nil {
+		n.publications = user.Publications()
+		n.publications.Node = queueNode{n}
+		n.coordinator.ObserveUpdates(user.Updated)
+	}
 	return Substrate{n}
 }
 

@@ -37,6 +37,8 @@ const (
 
 func (r *row) usesKeys() bool { return r.flags&write != 0 || r.Keys.Any() }
 
+func (r *row) publishes() bool { return r.Name == "publish" || r.Name == "spublish" }
+
 func define(name string, arity int, run func(*conn, [][]byte) error, f flags, summary string) *row {
 	return &row{Spec: command.Spec{Name: name, Arity: arity, Summary: summary}, run: run, flags: f}
 }

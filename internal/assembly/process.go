@@ -148,6 +148,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 		Transactions:  transactions,
 		Watches:       watches,
 		Notifications: bus,
+		Publications:  transactions.Publications(),
 		Sentinel:      p.newSentinel(),
 		Roster:        clients,
 		Top:           p.newMonitor(transactions),

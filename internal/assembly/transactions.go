@@ -8,6 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/internal/txn/condtxn"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
@@ -36,8 +37,11 @@ func (p *Process) newTransactions(watches *watch.Hub, bus *notify.Bus, valueLimi
 	cfg.Committed = watches.Committed
 	cfg.Logger = p.cfg.Logger.Named("txn")
 	cfg.Upgraded = func() bool { return p.checkFeature(feature.LargeAnswers, "a large reply") == nil }
+	cfg.Publications = pubqueue.New(p.cfg.Node.Name)
 	commands := command.AddNotifying(&cfg, bus)
-	return txn.New(cfg), commands
+	layer := txn.New(cfg)
+	cfg.Publications.Memory = layer.Memory()
+	return layer, commands
 }
 
 // evictsAnyEntry reports whether a store may drop any entry, as Memcached does.

@@ -51,7 +51,10 @@ func (s *Session) ExecOnKey(calls []Call) (resp.Value, error) {
 
 // Exec runs the atomic ones among calls on the route Executor, and returns their replies.
 // If guarded is set, the watched keys must be unchanged.
-func (s *Session) Exec(calls []Call, guarded bool) ([]resp.Value, error) {
+//
+// messages are those of its PUBLISH commands. Exec returns their numbers of receivers, or none if it leaves them to the
+// caller. After an error the caller must not publish them, because the executor may have done so.
+func (s *Session) Exec(calls []Call, messages []kv.Op, guarded bool) (replies []resp.Value, receivers []int, _ error) {
 	job := command.Job{Grant: s.Grant, Slots: s.jobSlots(), Seed: rand.Uint32(), Traced: s.Traced != nil, Steps: make([]command.Step, 0, len(calls))}
 	if guarded {
 		for key, w := range s.Watched.keys {
@@ -72,14 +75,23 @@ func (s *Session) Exec(calls []Call, guarded bool) ([]resp.Value, error) {
 		keys += max(len(declared), (len(c.Args)+1)/2)
 	}
 	if keys == 0 {
-		return nil, nil
+		return nil, nil, nil
+	}
+	job.Ordered = s.Publications != nil
+	if s.mayAttach(messages) {
+		job.Attached = messages
 	}
 	done, err := s.executeTraced(&job, keys)
 	if guarded {
 		s.Watched.retries.finish(s.Watched.keys, true, err)
 	}
-	s.conclude(&done)
-	return done.Replies, err
+	if len(job.Attached) == 0 || !done.HasID() {
+		s.conclude(&done)
+		return done.Replies, nil, err
+	}
+	ofScripts := len(done.Messages)
+	done.Messages = append(done.Messages, job.Attached...)
+	return done.Replies, s.conclude(&done)[ofScripts:], nil
 }
 
 func (s *Session) stepOf(c *Call) command.Step {

@@ -3,14 +3,12 @@ package service
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 	"github.com/thunderdb/thunderdb/internal/limits/overload"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/watch/notify"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -20,8 +18,6 @@ const (
 	maxCallOps = 10_000
 	// ReusedBytes is the size up to which a session reads values into a buffer that it reuses.
 	ReusedBytes = 64 << 10
-	// maxMessages is how many messages are published together.
-	maxMessages = 256
 )
 
 // fetch is what a session keeps between calls to the node.
@@ -217,31 +213,4 @@ func (s *Session) sendTransaction(req txn.Request) (txn.Answer, error) {
 func (s *Session) transactJoined(req txn.Request) ([]byte, error) {
 	answer, err := s.transact(req)
 	return answer.Join(), err
-}
-
-// Publish sends messages that CheckPublish has accepted, even if the client has left. It returns the
-// number of receivers of each, unless all are keyspace events.
-func (s *Session) Publish(messages []kv.Op) (receivers []int) {
-	if !slices.ContainsFunc(messages, func(m kv.Op) bool { return !notify.HasEvents(&m) }) {
-		s.Notifications.Send(messages)
-		return nil
-	}
-	ctx := s.ctx
-	s.Unrepeatable = true
-	if s.trace != nil { // its context may end with the client
-		s.trace.wrote = true
-		ctx = context.WithoutCancel(ctx)
-	}
-	if s.optional.publisher == nil {
-		return make([]int, len(messages))
-	}
-	for part := range slices.Chunk(messages, maxMessages) {
-		receivers = append(receivers, s.optional.publisher.Publish(ctx, part)...)
-	}
-	return receivers
-}
-
-// CheckPublish returns an error reply unless the client may publish to a channel.
-func (s *Session) CheckPublish(channel []byte) error {
-	return command.CheckPublish(s.Grant, channel)
 }

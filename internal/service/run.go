@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 
+	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/txn"
@@ -106,6 +107,16 @@ func (s *Session) execute(job *command.Job, keys int, waiter txn.Waiter) (comman
 		return command.DecodeParts(answer, len(job.Steps))
 	case errors.Is(err, txn.ErrUnblocked), errors.Is(err, kv.ErrPrecondition):
 		return command.Outcome{}, err
+	case len(job.Attached) > 0 && lacksMemory(err): // The transaction may fit without its messages.
+		unordered := *job
+		unordered.Ordered = false
+		unordered.Attached = nil
+		return s.execute(&unordered, keys, waiter)
 	}
 	return command.Outcome{}, command.WriteFailure(err)
+}
+
+// lacksMemory reports whether a transaction has changed nothing because of its size.
+func lacksMemory(err error) bool {
+	return (errors.Is(err, txn.ErrTooLarge) || errors.Is(err, work.ErrTooLarge)) && !command.MayHaveCommitted(err)
 }

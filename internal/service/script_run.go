@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/redis/script"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -55,6 +56,7 @@ func (sc *Scripting) newRun(only command.Step, program *script.Program) *scriptR
 		declaresSeveral: severalKeys(keys),
 	}
 	r.job.Slots = s.jobSlots()
+	r.job.Ordered = s.Publications != nil
 	if len(keys) > 0 && len(keys[0]) > 0 && len(keys[0]) <= command.MaxKey {
 		r.job.Key = s.DB.Key(keys[0])
 	}
@@ -208,13 +210,27 @@ func (r *scriptRun) runLocally(budget script.Budget, limit time.Duration) (comma
 		return done, err
 	}
 	short := time.Until(budget.Deadline) > timelimit.Of(limit)-command.LockedScriptTime/2
-	if _, err = r.update(command.Commit(r.job.Key, old, next), 0); errors.Is(err, command.ErrRunAgain) && short {
+	done.ID, err = r.commit(old, next, done.Messages)
+	if errors.Is(err, command.ErrRunAgain) && short {
 		return r.runRemotely(false)
 	}
 	if errors.Is(err, resp.ErrTooLarge) && next != nil && collection.TypeOf(next.ContentType) != collection.String { // it fits into pages
 		err = command.ErrSecondKey
 	}
 	return done, err
+}
+
+// commit stores the result of a local run if its key is unchanged. It returns the ID of the messages if they were queued.
+func (r *scriptRun) commit(old, next *kv.Entry, messages []kv.Op) (pubqueue.ID, error) {
+	if r.s.mayAttach(messages) {
+		done, err := r.update(command.Commit(r.job.Key, old, next, messages...), 0)
+		mayWorkWithout := errors.Is(err, command.ErrJobFormat) || errors.Is(err, resp.ErrTooLarge)
+		if !mayWorkWithout {
+			return done.ID, err
+		}
+	}
+	_, err := r.update(command.Commit(r.job.Key, old, next), 0)
+	return pubqueue.ID{}, err
 }
 
 // perform gives up the task's CPU meanwhile, because the operation may wait for another task.

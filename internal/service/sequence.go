@@ -8,8 +8,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/kv"
 )
 
 // What the jobs of a pipeline cost on their own routes, in rounds of plain commands. The weights lean toward
@@ -107,7 +107,7 @@ func (s *Session) partsOf(jobs [][]Call) (parts []command.Job) {
 			}
 		}
 		s.request.noteSteps(steps)
-		parts = append(parts, command.Job{Grant: s.Grant, Slots: s.jobSlots(), Seed: rand.Uint32(), Steps: steps})
+		parts = append(parts, command.Job{Grant: s.Grant, Slots: s.jobSlots(), Seed: rand.Uint32(), Steps: steps, Ordered: s.Publications != nil})
 	}
 	return parts
 }
@@ -128,14 +128,17 @@ func (s *Session) sendSequence(req txn.Request) ([][]byte, error) {
 
 // finishSequence publishes the messages in the answers of the first jobs, and returns their replies.
 func (s *Session) finishSequence(jobs [][]Call, answers [][]byte) (replies [][]resp.Value, _ error) {
-	var messages []kv.Op
+	var publications []pubqueue.Publication
 	for i, part := range answers {
 		done, err := command.DecodeAnswer(part, len(jobs[i]))
 		if err != nil {
 			return nil, command.WriteFailure(errors.New(err.Error()))
 		}
-		replies, messages = append(replies, done.Replies), append(messages, done.Messages...)
+		replies = append(replies, done.Replies)
+		if len(done.Messages) > 0 {
+			publications = append(publications, done.Publication)
+		}
 	}
-	s.Publish(messages)
+	s.publishCommitted(publications...)
 	return replies, nil
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 	"github.com/thunderdb/thunderdb/internal/redis/keyscan"
+	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/redis/roster"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
@@ -54,6 +55,7 @@ type Engines struct {
 	Transactions  *txn.Layer
 	Watches       *watch.Hub
 	Notifications *notify.Bus
+	Publications  *pubqueue.Queue
 	Sentinel      *discovery.Sentinel
 	Roster        *roster.Roster
 	Top           *top.Monitor

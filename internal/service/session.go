@@ -172,12 +172,13 @@ func (s *Session) begin(writes bool) *httpconn.Timeout {
 	return httpconn.NewTimeout(s.ctx, from, s.timeout)
 }
 
-// conclude passes on what a job has returned besides its replies.
-func (s *Session) conclude(done *command.Outcome) {
-	s.Publish(done.Messages)
+// conclude passes on what a job has returned besides its replies. Its result is that of Publish.
+func (s *Session) conclude(done *command.Outcome) (receivers []int) {
+	receivers = s.publishCommitted(done.Publication)
 	if s.Traced != nil && done.Replies != nil {
 		s.Traced.Used(done.Uses)
 	}
+	return receivers
 }
 
 func (s *Session) end(ctx *httpconn.Timeout) {

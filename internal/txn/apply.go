@@ -19,6 +19,7 @@ type pushes map[*session.Session][]format.Result
 func (b *batch) apply(ctx context.Context) {
 	e := b.e
 	b.applyWrites()
+	b.publish()
 	e.account() // before background runs return their memory
 	e.sessions.Served(b.unserved)
 	e.sessions.RemoveDecided(b.cache.Attempt)

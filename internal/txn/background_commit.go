@@ -125,6 +125,7 @@ func (g *background) commit(run *Tx, answer Answer) error {
 		}
 		if tx.err == nil {
 			tx.damaged = run.damaged
+			tx.publication = run.publication
 		}
 		return tx.Return(answer)
 	}}

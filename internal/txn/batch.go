@@ -45,6 +45,8 @@ type attempt struct {
 	// allowance is what each request starts with.
 	allowance allowance
 	outcomes  []outcome
+	// publications are in the order of their runs, which differs from that of the outcomes if there are sequences.
+	publications []pendingPublication
 	// bytes stands for the work of committing, growth is what the writes add to the stores, and blockedBytes is
 	// the memory of the new waiters.
 	bytes, growth, blockedBytes int

@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
+	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/spill"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
@@ -69,6 +70,10 @@ type Config struct {
 	Logger hclog.Logger
 	// Committed, if set, is called for each key that a commit has written. It must not block.
 	Committed func(*kv.Entry)
+	// Publications, if set, sends the messages of committed transactions. PublicationOf then finds those of one of
+	// Functions in its answer.
+	Publications  *pubqueue.Queue
+	PublicationOf func(change *kv.Change, answer []byte) pubqueue.Publication
 	// Step, if set, is called before each step of the protocol. Tests use it to inject faults.
 	Step func(Step)
 }

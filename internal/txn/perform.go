@@ -142,6 +142,9 @@ func (tx *Tx) change(op *kv.Op) (answer []byte, err error) {
 		e.Expires = cmp.Or(op.Expires, e.Expires)
 		tx.Set(op.Key, e)
 	}
+	if err == nil && cfg.PublicationOf != nil {
+		tx.Publish(cfg.PublicationOf(op.Change, answer))
+	}
 	return answer, err
 }
 

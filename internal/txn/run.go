@@ -72,6 +72,7 @@ func (b *batch) carryOut(ctx context.Context, r *session.Request, ev *evaluation
 		o.writtenBytes = ev.tx.used.written
 		o.damaged = ev.tx.damaged
 		b.include(ev, r)
+		b.includePublication(ev.tx, r)
 		b.addOutcome(o)
 	case actMove:
 		if errors.Is(d.err, format.MovedError{To: 0}) { // if the group's next request comes soon, that pulls it

@@ -177,6 +177,7 @@ func (b *batch) exploreParts(ctx context.Context, tx *Tx, rest []session.Request
 // includePart adds a successful run of the next part to the sequence's outcome.
 func (b *batch) includePart(q *sequence, ev *evaluation) {
 	b.include(ev, &q.parts[0])
+	b.includePublication(ev.tx, q.request)
 	whole := &b.outcomes[q.outcome]
 	answers := Encoder(whole.result.Data)
 	if len(answers) > 0 {

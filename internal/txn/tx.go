@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
+	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/internal/txn/cache"
@@ -89,6 +90,8 @@ type Tx struct {
 	scope scope
 	// damaged is a large collection that the run could not read, or nil.
 	damaged *kv.Entry
+	// publication is sent if the run commits.
+	publication pubqueue.Publication
 	// err is set once the run cannot commit, and block once the program has blocked.
 	err   error
 	block *Block

@@ -11,6 +11,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/redis/script"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
@@ -37,6 +38,7 @@ type Engine struct {
 	// It must be set before the first job.
 	Upgraded func() bool
 
+	queue      *pubqueue.Queue // nil unless this node commits the jobs that the engine runs
 	cluster    Cluster
 	programs   script.Cache
 	compiling  sync.Mutex // held for a large source
@@ -110,6 +112,7 @@ type host struct {
 	discards          [][][]byte // see discardPlan
 	short             error      // from Reserve
 	messages          []kv.Op
+	publication       pubqueue.Publication // see identify
 	usedKey           bool
 	listings          listings
 	uses              map[string]Use // nil unless the job is traced
@@ -155,6 +158,7 @@ func (h *host) run(budget *script.Budget) error {
 	}
 	h.takeEvents()
 	h.out.messages(h.messages)
+	h.identify()
 	h.out.uses(h.uses)
 	return nil
 }

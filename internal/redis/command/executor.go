@@ -33,6 +33,12 @@ func AddNotifying(cfg *txn.Config, bus *notify.Bus) *Cluster {
 	cfg.Bounded[scriptFunction] = func(old *kv.Entry, args [][]byte, now int64) (*kv.Entry, []byte, error) {
 		return engine.apply(coordinatorLimit, old, args, now)
 	}
+	if cfg.Publications != nil {
+		engine.queue = cfg.Publications
+		cfg.PublicationOf = publicationOf
+		cfg.Functions[commitFunction] = engine.commit
+		cfg.Bounded[commitFunction] = engine.commit
+	}
 	cfg.Programs[jobProgram] = func(tx *txn.Tx, args [][]byte) ([]byte, error) {
 		out, err := engine.runJob(tx, args)
 		if err != nil {
@@ -112,6 +118,7 @@ func (e *Engine) runJob(tx *txn.Tx, args [][]byte) (*answerWriter, error) {
 		for {
 			h := &host{engine: e, job: j, discards: discards, view: &view{tx: tx, grant: j.Grant}}
 			if err := h.run(&budget); err != nil || !h.contradicted() {
+				tx.Publish(h.publication)
 				return &h.out, err
 			}
 			tx.Reset()

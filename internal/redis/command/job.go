@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/redis/roster"
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
@@ -48,6 +49,9 @@ type Job struct {
 	Steps   []Step
 	// Slots is zero unless the job is from a Redis Cluster client. It needs feature.SlotRanges.
 	Slots keyhash.SlotRange
+	// Ordered asks the node that commits the job to queue its messages, and after them those in Attached.
+	Ordered  bool
+	Attached []kv.Op
 	// Roster is set where PUBLISH may wait for other nodes in place. It is not sent with the job.
 	Roster *roster.Roster
 }
@@ -107,9 +111,10 @@ const (
 
 // Outcome is the result of a job that ran to its end.
 type Outcome struct {
-	Replies  []resp.Value   // one per step
-	Messages []kv.Op        // to publish
-	Uses     map[string]Use // of a traced job, by stored key
+	pubqueue.Publication // without the attached messages
+
+	Replies []resp.Value   // one per step
+	Uses    map[string]Use // of a traced job, by stored key
 }
 
 // Size returns the bytes of the replies and messages.

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/redis/script"
 	"github.com/thunderdb/thunderdb/internal/redis/scriptstore"
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
@@ -30,6 +31,8 @@ const (
 	commitFunction = "redis script commit"
 
 	errJobFormat = kv.Refusal("ERR the nodes disagree about the format of scripts and transactions; upgrade all nodes")
+	// ErrJobFormat is the error reply of a node that is too old for a request. Nothing was changed.
+	ErrJobFormat = resp.Error(errJobFormat)
 )
 
 // The first byte of the answers of both functions and of jobProgram.
@@ -44,6 +47,7 @@ const (
 const (
 	eventsMessage = 2 // keyspace events
 	useItem       = 3 // a Use and a stored key
+	idItem        = 4 // the ID of the messages; see publication.go
 )
 
 // tracedMark stands among the steps of a traced job.
@@ -107,9 +111,13 @@ func Sequence(jobs []Job) txn.Request {
 func (j *Job) Update() kv.Op { return updateOp(j.Key, scriptFunction, j.encode()) }
 
 // Commit returns the operation that replaces a key's entry if that is still old. Its answer is for
-// DecodeAnswer, and has no replies.
-func Commit(key []byte, old, next *kv.Entry) kv.Op {
-	return updateOp(key, commitFunction, encodeCommit(old, next))
+// DecodeAnswer, and has no replies. If there are messages to queue, next must differ from old.
+func Commit(key []byte, old, next *kv.Entry, messages ...kv.Op) kv.Op {
+	args := encodeCommit(old, next)
+	if len(messages) > 0 {
+		args = append(args, encodeMessages(messages))
+	}
+	return updateOp(key, commitFunction, args)
 }
 
 func updateOp(key []byte, function string, args [][]byte) kv.Op {
@@ -145,7 +153,7 @@ func (j *Job) encode() [][]byte {
 		header.Int(j.Slots.Index)
 		header.Int(j.Slots.Parts)
 	}
-	count := 1
+	count := 2 // the header and the attached messages
 	for _, s := range j.Steps {
 		header.Uint(uint64(s.Kind))
 		header.Uint(uint64(s.DB))
@@ -155,6 +163,9 @@ func (j *Job) encode() [][]byte {
 	args := append(make([][]byte, 0, count), header)
 	for _, s := range j.Steps {
 		args = append(args, s.Args...)
+	}
+	if j.Ordered {
+		args = append(args, encodeMessages(j.Attached))
 	}
 	return args
 }
@@ -197,6 +208,10 @@ func decodeJob(args [][]byte) (*Job, error) {
 	}
 	if d.Err() != nil {
 		return nil, errJobFormat
+	}
+	if len(args) > 0 {
+		j.Ordered = true
+		j.Attached = decodeMessages(args[0])
 	}
 	return j, nil
 }
@@ -268,7 +283,7 @@ func DecodeAnswer(answer []byte, replies int) (Outcome, error) {
 func DecodeParts(parts txn.Answer, replies int) (o Outcome, err error) {
 	answer := parts.Head
 	if len(answer) == 0 {
-		return o, resp.Error(errJobFormat)
+		return o, ErrJobFormat
 	}
 	switch answer[0] {
 	case answerRunAgain:
@@ -285,6 +300,15 @@ func DecodeParts(parts txn.Answer, replies int) (o Outcome, err error) {
 		reply := d.Parts()
 		o.Replies[i] = resp.EncodedParts(reply.Head, reply.Tail)
 	}
+	o.decodeItems(d)
+	if answer[0] != answerDone || d.Err() != nil || len(o.Replies) != replies {
+		return Outcome{}, ErrJobFormat
+	}
+	return o, nil
+}
+
+// decodeItems reads what follows the replies of an answer.
+func (o *Outcome) decodeItems(d *txn.Decoder) {
 	for d.More() {
 		switch kind := d.Uint(); kind {
 		case eventsMessage:
@@ -295,14 +319,12 @@ func DecodeParts(parts txn.Answer, replies int) (o Outcome, err error) {
 			}
 			use := Use(d.Uint())
 			o.Uses[d.Text()] = use
+		case idItem:
+			o.ID = pubqueue.ID{Sender: d.Text(), First: d.Version()}
 		default:
 			o.Messages = append(o.Messages, opkind.NewPublish(d.Bytes(), d.Bytes(), kind != 0))
 		}
 	}
-	if answer[0] != answerDone || d.Err() != nil || len(o.Replies) != replies {
-		return Outcome{}, resp.Error(errJobFormat)
-	}
-	return o, nil
 }
 
 // entryDigest covers all that a script can observe. Unlike a version, it survives a repair.

@@ -96,6 +96,7 @@ func (c *Coordinator) lockAndPropose(ctx context.Context, a *admittedCall, ops [
 	}
 	for i := range count {
 		redactFailure(&ops[i], &results[i])
+		c.reportUpdate(&ops[i], &results[i])
 	}
 	return count, nil
 }

@@ -59,7 +59,8 @@ type Coordinator struct {
 	proposer    *caspaxos.Proposer
 	outages     outages
 	evaluator   evaluator
-	expiries    ExpiryReporter // It is nil without AnnounceExpiries.
+	expiries    ExpiryReporter           // It is nil without AnnounceExpiries.
+	updated     func(*kv.Change, []byte) // It is nil without ObserveUpdates.
 }
 
 // New returns a coordinator. It needs no goroutine of its own: Self.Background counts the work that
@@ -93,6 +94,19 @@ type ExpiryReporter interface {
 // AnnounceExpiries makes a write read a quorum before it replaces an entry whose expiry is to be announced.
 // It must be called before any operation.
 func (c *Coordinator) AnnounceExpiries(reporter ExpiryReporter) { c.expiries = reporter }
+
+// ObserveUpdates sets a function that gets each successful Update with its answer, in the order of its key's writes.
+// The key is locked meanwhile, so the function must not block. ObserveUpdates must be called before any operation.
+func (c *Coordinator) ObserveUpdates(updated func(change *kv.Change, answer []byte)) {
+	c.updated = updated
+}
+
+// reportUpdate passes a finished operation to the function of ObserveUpdates. The caller holds its key's lock.
+func (c *Coordinator) reportUpdate(op *kv.Op, result *kv.Result) {
+	if op.Verb == kv.Update && result.Err == nil && c.updated != nil {
+		c.updated(op.Change, result.Entry.Value)
+	}
+}
 
 // exactlyOnce reports whether all members can decode traces. Otherwise writes carry none.
 func (c *Coordinator) exactlyOnce() bool { return c.Self.Levels.Enabled(feature.ExactlyOnce) }

@@ -100,13 +100,14 @@ func (c *Coordinator) writeToStore(ctx context.Context, s *topology.State, op *k
 	}
 	e, result, changed := c.evaluator.decide(op, &old, readErr, reading, c.Clock.Now())
 	result.Receipt = receiptAlone(s)
-	if !changed {
-		return result
+	if changed {
+		c.LargeValues.Record(op.Key, len(e.Value))
+		sc.ops[0] = kv.Op{Verb: kv.Apply, Entry: e}
+		c.Replica.Apply(ctx, s.Version(), sc.ops[:], sc.results[:])
+		result = completeAlone(result, &sc.results[0], e.Version, true)
 	}
-	c.LargeValues.Record(op.Key, len(e.Value))
-	sc.ops[0] = kv.Op{Verb: kv.Apply, Entry: e}
-	c.Replica.Apply(ctx, s.Version(), sc.ops[:], sc.results[:])
-	return completeAlone(result, &sc.results[0], e.Version, true)
+	c.reportUpdate(op, &result)
+	return result
 }
 
 // readingAbove applies flushes to the result of a store's Get, and returns a clock reading above its
