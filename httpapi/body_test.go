@@ -26,7 +26,7 @@ func TestABodyOfUnknownLengthTakesMemoryForTheLimitOnlyIfItIsLarge(t *testing.T)
 		r.ContentLength = -1
 		serveNode(t, newFake(t), cfg).ServeHTTP(w, r)
 		if w.Code != test.status {
-			t.Errorf("%+v: got %d %s", test, w.Code, w.Body)
+			t.Errorf("PUT of %d bytes with %d free: got %d %s, want %d", test.size, test.free, w.Code, w.Body, test.status)
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Headers as Chromium sends them with what a page asks. To a plain http:// address other than
-// loopback it sends no Sec-Fetch-Site.
+// fromBrowser returns the headers that Chromium sends with a page's request. Chromium omits Sec-Fetch-Site for a plain
+// http:// address other than loopback.
 func fromBrowser(site, mode, dest, origin string) http.Header {
 	h := http.Header{
 		"User-Agent": {"Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/143.0.0.0 Safari/537.36"},
@@ -23,13 +23,13 @@ func fromBrowser(site, mode, dest, origin string) http.Header {
 	return h
 }
 
-// Whatever page is open in a browser, it changes nothing at a node that asks for no token.
-func TestPagesOfOthersChangeNothing(t *testing.T) {
+// A page that is open in a browser must not be able to change a node that requires no token.
+func TestCrossOriginWritesAreRefused(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
-	f.leave = func() error { t.Error("the node leaves"); return nil }
-	f.forget = func(string, bool) error { t.Error("the node forgets another"); return nil }
-	f.copies = func(int) error { t.Error("the number of copies changes"); return nil }
+	f.leave = func() error { t.Error("a cross-origin request called Leave"); return nil }
+	f.forget = func(string, bool) error { t.Error("a cross-origin request called Forget"); return nil }
+	f.copies = func(int) error { t.Error("a cross-origin request called SetReplicas"); return nil }
 	s := f.serve(t, Config{})
 	for _, asked := range [][3]string{
 		{"POST", "/v1/batch", `[{"op":"put","key":"k","value":"<script>","content_type":"text/html"}]`},
@@ -53,12 +53,12 @@ func TestPagesOfOthersChangeNothing(t *testing.T) {
 			w := newRecorder()
 			s.ServeHTTP(w, r)
 			if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), `"code":"cross_origin"`) {
-				t.Errorf("%s by %s: %d %s", asked, name, w.Code, w.Body)
+				t.Errorf("%s from %s: got %d %s, want 403 cross_origin", asked, name, w.Code, w.Body)
 			}
 		}
 	}
 	if len(f.entries) > 0 {
-		t.Errorf("%d entries were written", len(f.entries))
+		t.Errorf("cross-origin requests wrote %d entries, want none", len(f.entries))
 	}
 	for name, h := range map[string]http.Header{
 		"a program":                         {},
@@ -71,14 +71,13 @@ func TestPagesOfOthersChangeNothing(t *testing.T) {
 		w := newRecorder()
 		s.ServeHTTP(w, r)
 		if w.Code/100 != 2 {
-			t.Errorf("%s: %d %s", name, w.Code, w.Body)
+			t.Errorf("PUT from %s: got %d %s, want 2xx", name, w.Code, w.Body)
 		}
 	}
 }
 
-// A name that somebody else's DNS has for a node is refused, but to who asks whether the node
-// is well.
-func TestUnknownHost(t *testing.T) {
+// Anyone can point a DNS name at a node (DNS rebinding).
+func TestUnknownHostIsRefusedExceptOnPublicRoutes(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{KnownHost: func(host string) bool { return host == "n1:8080" }})
 	for url, want := range map[string]int{
@@ -86,16 +85,16 @@ func TestUnknownHost(t *testing.T) {
 		"http://evil.example:8080/metrics": 421, "http://evil.example:8080/none": 421, "http://evil.example:8080/readyz": 200, "http://evil.example:8080/": 200,
 	} {
 		r := httptest.NewRequest("GET", url, nil)
-		r.Header = fromBrowser("", "", "", "") // of one origin, as the browser sees it
+		r.Header = fromBrowser("", "", "", "") // The browser considers this a same-origin request.
 		w := newRecorder()
 		s.ServeHTTP(w, r)
 		if w.Code != want || want == 421 && !strings.Contains(w.Body.String(), `\"evil.example:8080\" is not an allowed host`) {
-			t.Errorf("%s: %d %s", url, w.Code, w.Body)
+			t.Errorf("GET %s: got %d %s, want %d (a 421 must name the host)", url, w.Code, w.Body, want)
 		}
 	}
 }
 
-// A browser that opens a value runs nothing of it, and gives it to no page of another origin.
+// A browser that opens a value must not run its scripts or expose it to a page of another origin.
 func TestValuesAreSandboxed(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{})
@@ -109,7 +108,7 @@ func TestValuesAreSandboxed(t *testing.T) {
 		s.ServeHTTP(w, r)
 		if h := w.Header(); w.Code/100 != 2 || h.Get("Content-Security-Policy") != "sandbox" || h.Get("X-Content-Type-Options") != "nosniff" ||
 			h.Get("Cross-Origin-Resource-Policy") != "same-origin" {
-			t.Errorf("%q: %d %v", part, w.Code, h)
+			t.Errorf("GET with Range %q: got %d %v, want 2xx with sandbox, nosniff and same-origin", part, w.Code, h)
 		}
 	}
 }

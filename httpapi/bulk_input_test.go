@@ -44,7 +44,8 @@ func TestBulkCutAtAnyByteIsNotDone(t *testing.T) {
 					request := fmt.Sprintf("POST /v1/bulk%s HTTP/1.1\r\nHost: localhost\r\nContent-Type: %s\r\n%s\r\n\r\n%s", query, contentType, framing, sent[:end])
 					response := sendAndHangUp(t, addr, request)
 					if strings.Contains(response, `"done"`) || !strings.Contains(response, "import aborted") {
-						t.Errorf("%s%s, %s, cut after %q: %s", contentType, query, framing, sent[:end], response)
+						t.Errorf("import of %s%s, %s, cut after %q: got %s, want it aborted and not done",
+							contentType, query, framing, sent[:end], response)
 					}
 				}
 			}
@@ -71,13 +72,14 @@ func TestBulkRefusesOtherKindsOfFiles(t *testing.T) {
 		// A slow machine may have sent progress, and with it the status.
 		refused := w.Code == http.StatusUnsupportedMediaType || strings.Contains(w.Body.String(), "import aborted")
 		if !refused || !strings.Contains(w.Body.String(), test.kind) || len(f.sorted()) > 0 {
-			t.Errorf("%q: %d %s, %d stored", test.body, w.Code, w.Body, len(f.sorted()))
+			t.Errorf("import of %q: got %d %s and %d keys, want a refusal with %q and no keys",
+				test.body, w.Code, w.Body, len(f.sorted()), test.kind)
 		}
 	}
 	s := newFake(t).serve(t, Config{})
 	ask(s, "POST", "/v1/bulk?verbatim=true", "host: db1\n", "Content-Type: text/plain")
 	if got := ask(s, "GET", "/v1/kv/host:", "").Body.String(); got != "db1" {
-		t.Errorf("verbatim: %s", got)
+		t.Errorf("GET after a verbatim import: got %q, want db1", got)
 	}
 }
 

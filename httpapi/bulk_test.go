@@ -23,7 +23,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-func TestBulk(t *testing.T) {
+func TestImportStoresGoodLinesAndReportsFailedOnes(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	f.load = func(rec *node.Record) error {
@@ -39,22 +39,22 @@ func TestBulk(t *testing.T) {
 {"read":4,"stored":2,"failed":2,"done":true}
 `
 	if w.Code != http.StatusOK || w.Body.String() != want || header(w, "Content-Type") != "application/x-ndjson" {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("import: got %d %s, want 200 with the NDJSON %s", w.Code, w.Body, want)
 	}
 	if v := f.entries["b"].Value; string(v) != "3 4" {
-		t.Errorf("b is %q", v)
+		t.Errorf("after the import b = %q, want \"3 4\"", v)
 	}
 	metrics := ask(s, "GET", "/metrics", "").Body.String()
 	for _, line := range []string{
 		`thunderdb_bulk_records_total{result="stored"} 2`, `thunderdb_bulk_records_total{result="failed"} 2`,
 	} {
 		if !strings.Contains(metrics, line) {
-			t.Errorf("no metric %s", line)
+			t.Errorf("GET /metrics lacks the line %s", line)
 		}
 	}
 }
 
-func TestBulkRefused(t *testing.T) {
+func TestImportIsRefusedForUnsupportedMediaOrAnUnreadyNode(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
@@ -62,25 +62,25 @@ func TestBulkRefused(t *testing.T) {
 		{}, {"Content-Type: application/x-www-form-urlencoded"}, {"Content-Type: text/csv", "Content-Encoding: gzip"},
 	} {
 		if w := ask(s, "POST", "/v1/bulk", "a 1\n", headers...); w.Code != http.StatusUnsupportedMediaType {
-			t.Errorf("%q: %d %s", headers, w.Code, w.Body)
+			t.Errorf("import with headers %q: got %d %s, want 415", headers, w.Code, w.Body)
 		}
 	}
 	f.ready = fmt.Errorf("%w: alone", node.ErrNotReady)
 	w := ask(s, "POST", "/v1/bulk", "a 1\n", "Content-Type: text/plain")
 	if w.Code != http.StatusServiceUnavailable || strings.Contains(w.Body.String(), "applied") {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("import on an unready node: got %d %s, want 503 without \"applied\"", w.Code, w.Body)
 	}
 }
 
-// bulkStream is a bulk load by hand, over a real connection.
+// bulkStream is an import over a real connection whose body the test sends piece by piece.
 type bulkStream struct {
 	t    *testing.T
 	body io.WriteCloser
 	resp chan *http.Response
-	in   *bufio.Scanner // of the response, once it has come
+	in   *bufio.Scanner // reads the response once it has arrived
 }
 
-// openBulk begins a load of text.
+// openBulk starts an import in the text format.
 func openBulk(t *testing.T, addr string) *bulkStream {
 	pr, pw := io.Pipe()
 	b := &bulkStream{t: t, body: pw, resp: make(chan *http.Response, 1)}
@@ -123,40 +123,38 @@ func (b *bulkStream) next() (line client.BulkLine, more bool) {
 		return line, false
 	}
 	if err := json.Unmarshal(b.in.Bytes(), &line); err != nil {
-		b.t.Fatalf("%s: %v", b.in.Text(), err)
+		b.t.Fatalf("decode the response line %s: %v", b.in.Text(), err)
 	}
 	return line, true
 }
 
-// Progress and errors come while the load goes on.
-func TestBulkAnswersMeanwhile(t *testing.T) {
+func TestImportReportsErrorsAndProgressWhileItRuns(t *testing.T) {
 	t.Parallel()
 	b := openBulk(t, start(t, newFake(t).serve(t, Config{})))
 	b.send("a 1\nbad\n")
 	if line, _ := b.next(); line.Line != 2 || line.Error == "" {
-		t.Errorf("first %+v", line)
+		t.Errorf("first response line = %+v, want an error for line 2", line)
 	}
 	if line, _ := b.next(); line != (client.BulkLine{Read: 2, Stored: 1, Failed: 1}) {
-		t.Errorf("then %+v", line)
+		t.Errorf("second response line = %+v, want 2 read, 1 stored and 1 failed", line)
 	}
 	b.send("b 2\n")
 	_ = b.body.Close()
 	for {
 		line, more := b.next()
 		if !more {
-			t.Fatal("no totals")
+			t.Fatal("the import's response ended without totals")
 		}
 		if line.Done {
 			if line != (client.BulkLine{Read: 3, Stored: 2, Failed: 1, Done: true}) {
-				t.Errorf("totals %+v", line)
+				t.Errorf("import totals = %+v, want 3 read, 2 stored and 1 failed", line)
 			}
 			break
 		}
 	}
 }
 
-// Of a record that may be there all the same, the answer says so.
-func TestBulkUnknown(t *testing.T) {
+func TestImportSaysWhichFailedRecordsMayHaveBeenStored(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	f.load = func(rec *node.Record) error {
@@ -166,16 +164,15 @@ func TestBulkUnknown(t *testing.T) {
 	const unknown = "it may or may not have been stored"
 	for line := range strings.Lines(w.Body.String()) {
 		if strings.Contains(line, `"error"`) && strings.Contains(line, unknown) != strings.Contains(line, `"line":2,`) {
-			t.Error(line)
+			t.Errorf("import reported %s, want %q for line 2 and no other", line, unknown)
 		}
 	}
 	if got := w.Body.String(); strings.Count(got, `"error"`) != 4 || !strings.Contains(got, `"failed":4,"done":true`) {
-		t.Error(got)
+		t.Errorf("import: got %s, want 4 errors and totals with 4 failed", got)
 	}
 }
 
-// A body that stops coming ends the load without totals.
-func TestBulkStandsStill(t *testing.T) {
+func TestImportFailsIfItsBodyStalls(t *testing.T) {
 	t.Parallel()
 	b := openBulk(t, start(t, newFake(t).serve(t, Config{Timeouts: Timeouts{Stream: 50 * time.Millisecond}})))
 	b.send("a 1\nb")
@@ -184,14 +181,13 @@ func TestBulkStandsStill(t *testing.T) {
 		last = line
 	}
 	if last.Done || !strings.Contains(last.Error, "the request body stalled for 50ms") {
-		t.Errorf("last %+v", last)
+		t.Errorf("last response line = %+v, want no totals and an error that the body stalled for 50ms", last)
 	}
 	_ = b.body.Close()
 }
 
-// The connection of a load that ended early is closed soon after the answer,
-// which is whole, and what comes of the body then is no request.
-func TestBulkClosesConnection(t *testing.T) {
+// The response must be complete, and the rest of the body must not be parsed as another request.
+func TestAbortedImportRespondsAndClosesItsConnection(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		framing, sent string
@@ -219,19 +215,18 @@ func TestBulkClosesConnection(t *testing.T) {
 				resp, body := exchangeRaw(t, c, bufio.NewReader(c),
 					"POST /v1/bulk HTTP/1.1\r\nHost: n\r\nContent-Type: text/plain\r\n"+test.framing+"\r\n\r\n"+test.sent)
 				if resp.StatusCode != http.StatusOK || !strings.Contains(body, "import aborted") || !strings.Contains(body, test.want) {
-					t.Errorf("%d %s", resp.StatusCode, body)
+					t.Errorf("import: got %d %s, want 200 with \"import aborted\" and %q", resp.StatusCode, body, test.want)
 				}
 				more, err := io.ReadAll(c)
 				if took := time.Since(begin) - test.after; len(more) > 0 || err != nil || took > time.Second {
-					t.Errorf("then %q, %v, closed %v late", more, err, took)
+					t.Errorf("read after the response: got %q, %v after %v; want a clean close within 1s", more, err, took)
 				}
 			})
 		})
 	}
 }
 
-// A body that breaks off ends the load without totals.
-func TestBulkBreaksOff(t *testing.T) {
+func TestTruncatedImportDropsThePartialLineAndSendsNoTotals(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	c := dial(t, start(t, f.serve(t, Config{})))
@@ -244,16 +239,14 @@ func TestBulkBreaksOff(t *testing.T) {
 	}
 	answer, _ := io.ReadAll(c)
 	if strings.Contains(string(answer), "done") || strings.Contains(string(answer), `"stored":2`) {
-		t.Errorf("answer %s", answer)
+		t.Errorf("truncated import: got %s, want neither totals nor 2 stored records", answer)
 	}
 	if _, stored := f.entries["b"]; stored {
 		t.Error("half a line was stored")
 	}
 }
 
-// A client that sends errors for ever and reads none of the answer is cut off
-// in time, and holds nothing up until then.
-func TestBulkClientDoesNotRead(t *testing.T) {
+func TestImportDisconnectsAClientThatNeverReadsItsErrors(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Timeouts: Timeouts{Stream: 100 * time.Millisecond}})
 	c := dial(t, start(t, s))
@@ -263,12 +256,11 @@ func TestBulkClientDoesNotRead(t *testing.T) {
 	}
 	_, err := io.Copy(c, repeat(strings.Repeat("x\n", 1<<10)))
 	if err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("error %v", err)
+		t.Errorf("sending bad lines without reading: got %v, want the server to close the connection", err)
 	}
 }
 
-// The load as a whole cannot go on: the answer has an error and no totals.
-func TestBulkLoadFails(t *testing.T) {
+func TestImportReportsAnErrorAndNoTotalsIfTheLoadFails(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
@@ -276,11 +268,11 @@ func TestBulkLoadFails(t *testing.T) {
 	w := ask(s, "POST", "/v1/bulk", "a 1\nb 2\n", "Content-Type: text/plain")
 	if got := w.Body.String(); strings.Contains(got, "done") || !strings.Contains(got, `"line":1`) ||
 		!strings.Contains(got, "node not ready") {
-		t.Error(got)
+		t.Errorf("import: got %s, want \"node not ready\" for line 1 and no totals", got)
 	}
 }
 
-// failingNode is one whose loads take nothing.
+// failingNode is a node whose loads reject every record.
 type failingNode struct{ Node }
 
 func (n failingNode) Load(ctx context.Context, report func(node.Failure)) Load {
@@ -291,38 +283,37 @@ type failingLoad struct{ Load }
 
 func (failingLoad) Add(node.Record) error { return node.ErrNotReady }
 
-// What an export gives a bulk load takes back, with nothing lost.
-func TestExportAndBulk(t *testing.T) {
+func TestExportAndImportPreserveValuesTypesAndExpiry(t *testing.T) {
 	t.Parallel()
 	from, to := newFake(t), newFake(t)
 	a, b := from.serve(t, Config{}), to.serve(t, Config{})
 	put := func(path, value string, headers ...string) {
 		if w := ask(a, "PUT", "/v1/kv/"+path, value, headers...); w.Code != http.StatusCreated {
-			t.Fatalf("put %s: %d %s", path, w.Code, w.Body)
+			t.Fatalf("PUT %s: got %d %s, want 201", path, w.Code, w.Body)
 		}
 	}
 	put("p/text", "\"quoted\"\n\ttext \u2028 <&> 😀\x00\x1f\x7f", "Content-Type: text/plain")
 	put("p/json", `{"a":1}`, "Content-Type: application/json")
 	put("p/%FF%00", "\xff\xfe", "Content-Type: a/b; c=\"d\\\\\"")
 	put("p/ttl", "", "ThunderDB-TTL: 1h", "Content-Type: x/y")
-	put("p/untyped", "text") // comes back with the type that it is served with
+	put("p/untyped", "text") // It is imported with the content type that GET reports.
 	put("q/other", "not exported")
 	from.fill("p/", 2500) // more than a page
 	ask(a, "DELETE", "/v1/kv/p/7", "")
 
 	exported := ask(a, "GET", "/v1/export?prefix=p/", "")
 	if exported.Code != http.StatusOK || header(exported, "Content-Type") != "application/x-ndjson" {
-		t.Fatalf("%d %s", exported.Code, exported.Body)
+		t.Fatalf("export: got %d %s, want 200 as application/x-ndjson", exported.Code, exported.Body)
 	}
 	w := ask(b, "POST", "/v1/bulk", exported.Body.String(), "Content-Type: application/x-ndjson")
-	if want := `{"read":2504,"stored":2504,"failed":0,"done":true}` + "\n"; !strings.HasSuffix(w.Body.String(), want) { // behind progress, where it is slow
-		t.Fatal(w.Body)
+	if want := `{"read":2504,"stored":2504,"failed":0,"done":true}` + "\n"; !strings.HasSuffix(w.Body.String(), want) { // Progress may come first on a slow machine.
+		t.Fatalf("import: got %s, want it to end with %s", w.Body, want)
 	}
 	for _, e := range from.sorted() {
 		got, found := to.entries[string(e.Key)]
 		if strings.HasPrefix(string(e.Key), "q/") {
 			if found {
-				t.Errorf("%q was exported", e.Key)
+				t.Errorf("%q was exported, want only keys with the prefix p/", e.Key)
 			}
 			continue
 		}
@@ -334,12 +325,12 @@ func TestExportAndBulk(t *testing.T) {
 		}
 	}
 	if len(to.entries) != 2504 {
-		t.Errorf("%d entries", len(to.entries))
+		t.Errorf("the import stored %d entries, want 2504", len(to.entries))
 	}
 }
 
-// An export of changes says when it began, and is not begun where changes are missing.
-func TestExportOfChanges(t *testing.T) {
+// The export is refused if the node no longer has all changes since the given time.
+func TestIncrementalExportReportsItsStartAndRefusesABadSince(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	var since int64
@@ -353,11 +344,11 @@ func TestExportOfChanges(t *testing.T) {
 	s := f.serve(t, Config{Now: func() time.Time { return now }})
 	began := header(ask(s, "GET", "/v1/export?since=2026-03-04T05:00:00Z", ""), "ThunderDB-Began")
 	if want := now.Add(-16*time.Minute - 7089*time.Millisecond).UnixMilli(); since != want || began != "2026-03-04T05:06:07.089Z" {
-		t.Errorf("changes since %d, want %d; began %s", since, want, began)
+		t.Errorf("export listed changes since %d, want %d; ThunderDB-Began = %q, want 2026-03-04T05:06:07.089Z", since, want, began)
 	}
 	for target, status := range map[string]int{"1999-03-04T05:00:00Z": http.StatusGone, "yesterday": http.StatusBadRequest} {
 		if w := ask(s, "GET", "/v1/export?since="+target, ""); w.Code != status {
-			t.Errorf("since %s: %d %s", target, w.Code, w.Body)
+			t.Errorf("export since %s: got %d %s, want %d", target, w.Code, w.Body, status)
 		}
 	}
 	exported, exportErr := records.Append(nil, &node.Listed{Entry: kv.Entry{Key: []byte("k"), Deleted: true}}, true)
@@ -365,28 +356,26 @@ func TestExportOfChanges(t *testing.T) {
 		t.Fatal(exportErr)
 	}
 	if line := string(exported); line != `{"key":"k","deleted":true}`+"\n" {
-		t.Error(line)
+		t.Errorf("records.Append of a tombstone = %q, want a line with only the key k and deleted: true", line)
 	}
 }
 
-// A bulk load may leave alone what is there.
-func TestBulkCreates(t *testing.T) {
+func TestImportWithIfNoneMatchKeepsExistingKeys(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
 	ask(s, "PUT", "/v1/kv/a", "old")
 	w := ask(s, "POST", "/v1/bulk", "a new\nb new\n", "Content-Type: text/plain", "If-None-Match: *")
 	if want := `{"read":2,"stored":1,"failed":0,"existing":1,"done":true}` + "\n"; w.Body.String() != want {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("import: got %d %s, want %s", w.Code, w.Body, want)
 	}
 	if a, b := f.entries["a"].Value, f.entries["b"].Value; string(a) != "old" || string(b) != "new" {
-		t.Errorf("a is %q, b is %q", a, b)
+		t.Errorf("after the import a = %q and b = %q, want old and new", a, b)
 	}
 }
 
-// An export that fails on its way breaks the connection; one that fails at
-// once is answered.
-func TestExportFails(t *testing.T) {
+// An export that fails midway aborts the connection. One that fails at the start gets an error status.
+func TestFailedExportNeverLooksComplete(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
@@ -410,24 +399,23 @@ func TestExportFails(t *testing.T) {
 			t.Fatal(err)
 		}
 		if body, err := io.ReadAll(resp.Body); !errors.Is(err, io.ErrUnexpectedEOF) || len(body) == 0 {
-			t.Errorf("%s: %d bytes and error %v", path, len(body), err)
+			t.Errorf("GET %s: got %d bytes, %v; want a partial body and an unexpected EOF", path, len(body), err)
 		}
 		old := dial(t, addr)
 		if _, err := fmt.Fprintf(old, "GET %s HTTP/1.0\r\n\r\n", path); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := io.ReadAll(old); err == nil {
-			t.Errorf("%s: by HTTP/1.0 it ends as if it were complete", path)
+			t.Errorf("GET %s over HTTP/1.0 ended cleanly, want a read error", path)
 		}
 		f.change(func() { f.list = func(node.ListRequest) error { return errUnavailableForTest } })
 		if w := ask(s, "GET", path, ""); w.Code != http.StatusServiceUnavailable {
-			t.Errorf("%s: %d %s", path, w.Code, w.Body)
+			t.Errorf("GET %s when the first page fails: got %d %s, want 503", path, w.Code, w.Body)
 		}
 	}
 }
 
-// A load goes no further than its client waits, where that has said so.
-func TestLoadThatTakesLong(t *testing.T) {
+func TestImportStopsAtTheClientsTimeout(t *testing.T) {
 	t.Parallel()
 	for header, want := range map[string]int{"ThunderDB-Timeout: 150ms": 2, "Accept: */*": 5} {
 		synctest.Test(t, func(t *testing.T) {
@@ -438,7 +426,8 @@ func TestLoadThatTakesLong(t *testing.T) {
 			}
 			w := ask(f.serve(t, Config{}), "POST", "/v1/bulk", "a 1\nb 2\nc 3\nd 4\ne 5\n", "Content-Type: text/plain", header)
 			if done := strings.Contains(w.Body.String(), `"done":true`); len(f.entries) != want || done != (want == 5) {
-				t.Errorf("%s: %d records are stored, and the answer is %s", header, len(f.entries), w.Body)
+				t.Errorf("import with %s stored %d records and returned %s; want %d records, and totals only after all 5",
+					header, len(f.entries), w.Body, want)
 			}
 		})
 	}

@@ -21,7 +21,7 @@ func TestClientOfAnotherDatabaseNeverFallsBackToZero(t *testing.T) {
 	_, errs["batch"] = c.Batch(t.Context(), []client.BatchOp{client.DeleteOp("k")})
 	for name, err := range errs {
 		if !errors.Is(err, client.ErrBadRequest) || !strings.Contains(err.Error(), "db applies only") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrBadRequest with \"db applies only\"", name, err)
 		}
 	}
 	if _, err := c.Import(t.Context(), client.Text, strings.NewReader("k 1\n"), nil); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-func TestLeave(t *testing.T) {
+func TestLeaveMapsNodeErrorsToStatusCodes(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
@@ -30,15 +30,16 @@ func TestLeave(t *testing.T) {
 		w := ask(s, "POST", "/v1/cluster/leave", "")
 		if w.Code != test.status || test.code == "" && w.Body.Len() > 0 ||
 			!strings.Contains(w.Body.String(), test.code) || header(w, headerNode) != "n1" {
-			t.Errorf("%v: %d %s", test.err, w.Code, w.Body)
+			t.Errorf("leave when the node returns %v: got %d %s, want %d with code %q from n1",
+				test.err, w.Code, w.Body, test.status, test.code)
 		}
 		if strings.Contains(w.Body.String(), "force") {
-			t.Errorf("leaving is not forced: %s", w.Body)
+			t.Errorf("leave: got %s, want no mention of force, which it does not support", w.Body)
 		}
 	}
 }
 
-func TestForget(t *testing.T) {
+func TestForgetValidatesItsArgumentsAndReportsNodeErrors(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
@@ -46,7 +47,7 @@ func TestForget(t *testing.T) {
 		target string
 		err    error
 		status int
-		asked  string // of the node, "" nothing
+		asked  string // the arguments of Forget, or "" if it must not be called
 		want   string // in the body
 	}{
 		{"n2", nil, 204, "n2 false", ""},
@@ -69,12 +70,13 @@ func TestForget(t *testing.T) {
 		}
 		w := ask(s, "POST", "/v1/cluster/forget/"+test.target, "")
 		if w.Code != test.status || asked != test.asked || !strings.Contains(w.Body.String(), test.want) {
-			t.Errorf("%s with %v: %d, asked for %q, %s", test.target, test.err, w.Code, asked, w.Body)
+			t.Errorf("forget %s when the node returns %v: got %d, call %q, body %s; want %d, call %q, body with %q",
+				test.target, test.err, w.Code, asked, w.Body, test.status, test.asked, test.want)
 		}
 	}
 }
 
-func TestReplicas(t *testing.T) {
+func TestReplicasRoutePlansOrSetsAValidReplicationFactor(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
@@ -96,13 +98,14 @@ func TestReplicas(t *testing.T) {
 		method, n, _ := strings.Cut(test.request, " ")
 		f.copies = func(asked int) error {
 			if fmt.Sprint(asked) != n {
-				t.Errorf("%s asks for %d", test.request, asked)
+				t.Errorf("%s asked the node for %d replicas, want %s", test.request, asked, n)
 			}
 			return test.err
 		}
 		w := ask(s, method, "/v1/cluster/replicas/"+n, "")
 		if w.Code != test.status || !strings.Contains(w.Body.String(), test.want) {
-			t.Errorf("%s with %v: %d %s", test.request, test.err, w.Code, w.Body)
+			t.Errorf("%s when the node returns %v: got %d %s, want %d with %q",
+				test.request, test.err, w.Code, w.Body, test.status, test.want)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func TestEveryReadReturnsCollectionsAsJSON(t *testing.T) {
 	wantResponse(t, ask(s, "GET", "/v1/kv/h", "", "Range: bytes=0-0,1-3"), 206, "application/json\r\n\r\n\"a\"")
 	w := ask(s, "HEAD", "/v1/kv/h", "")
 	if header(w, "Content-Type") != jsonType || header(w, headerType) != "hash" || header(w, "Content-Length") != "9" {
-		t.Errorf("HEAD: %v", w.Header())
+		t.Errorf("HEAD: got headers %v, want a hash as 9 bytes of JSON", w.Header())
 	}
 }
 
@@ -122,6 +122,6 @@ func TestCollectionsNeedTheFeatureLevel(t *testing.T) {
 	wantResponse(t, ask(s, "GET", "/v1/kv/k", ""), 404, "")
 	seed := RecordSource{ReadCloser: io.NopCloser(strings.NewReader(record)), Format: client.NDJSON}
 	if err := s.ReadRecords(seed, nil, nil, nil); !errors.Is(err, feature.ErrDisabled) {
-		t.Errorf("ReadRecords: %v", err)
+		t.Errorf("ReadRecords = %v, want feature.ErrDisabled", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-func TestCommandRequests(t *testing.T) {
+func TestCommandRouteRunsValidCommandsAndExplainsRefusals(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Limits: Limits{Value: 30, BatchOps: 3}})
 	for _, c := range []struct {
@@ -75,7 +75,7 @@ func TestCommandCheckRunsNothingAndFindsDestructiveCommands(t *testing.T) {
 	wantResponse(t, check("DEL"), 400, "wrong number of arguments")
 }
 
-func TestCommandPermissions(t *testing.T) {
+func TestCommandRouteEnforcesPermissionsAndPrefixes(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Accepts: only(clusterToken), Clients: clientsOf(t, "reader read", "writer write", "shop read write prefix=a")})
 	for name, denied := range map[string][]string{
@@ -101,7 +101,7 @@ func TestCommandReportsUnknownOutcomes(t *testing.T) {
 		`["GET","lost"]`: false, `["INCR","unsent"]`: false, `["INCR","lost"]`: true, `["MSET","a",1,"unsent",1]`: true,
 	} {
 		if w := ask(s, "POST", commandPath, body); w.Code != 503 || strings.Contains(w.Body.String(), `"applied":"unknown"`) != unknown {
-			t.Errorf("%s: %d %s", body, w.Code, w.Body)
+			t.Errorf("command %s: got %d %s, want 503 (outcome unknown: %t)", body, w.Code, w.Body, unknown)
 		}
 	}
 }

@@ -13,7 +13,7 @@ func TestParseTags(t *testing.T) {
 	t.Parallel()
 	const a, b = `"0190000000010000-0000000000000007"`, `"0190000000020000-0000000000000007"`
 	for list, want := range map[string]struct {
-		strong, weak int // versions found; -1 is an error, -2 any
+		strong, weak int // the number of versions found; -1 for an error, -2 for the wildcard
 	}{
 		a: {1, 1}, a + ", " + b: {2, 2}, a + "," + b + ",": {2, 2}, ",, " + a: {1, 1}, "W/" + a: {0, 1},
 		"W/" + a + ", " + b: {1, 2}, "*": {-2, -2}, " * ": {-2, -2}, `"x"`: {0, 0}, `""`: {0, 0}, `"*"`: {0, 0},
@@ -34,25 +34,25 @@ func TestParseTags(t *testing.T) {
 				got = -2
 			}
 			if got != wanted {
-				t.Errorf("%q, strong %v: %d, want %d", list, strong, got, wanted)
+				t.Errorf("parseTags(%q, %v): got %d versions, want %d", list, strong, got, wanted)
 			}
 		}
 	}
 }
 
-// A tag that is one of ours but for its case is not ours: tags are opaque.
-func TestTagsAreOpaque(t *testing.T) {
+// Entity tags are opaque, so a tag that differs only in case is another tag.
+func TestEntityTagsAreCaseSensitive(t *testing.T) {
 	t.Parallel()
 	if found, _, _ := parseTags([]string{`"01900000000a0000-0000000000000007"`}, true); len(found) != 1 {
-		t.Error("ours is not known")
+		t.Error("parseTags of a lower-case tag did not return exactly one version")
 	}
 	if found, _, _ := parseTags([]string{`"01900000000A0000-0000000000000007"`}, true); len(found) != 0 {
-		t.Error("another's is taken for ours")
+		t.Error("parseTags of an upper-case tag returned a version, want none")
 	}
 }
 
-// FuzzTags parses lists of entity tags: what is found stands in the list, and
-// a weak comparison finds all that a strong one does.
+// FuzzTags checks that every version that parseTags returns occurs in its input, and that a weak comparison finds at
+// least as many as a strong one.
 func FuzzTags(f *testing.F) {
 	f.Add(`"0190000000010000-0000000000000007", W/"x",`)
 	f.Add(`*`)
@@ -60,16 +60,17 @@ func FuzzTags(f *testing.F) {
 		strong, any1, err1 := parseTags([]string{list}, true)
 		weak, any2, err2 := parseTags([]string{list}, false)
 		if (err1 == nil) != (err2 == nil) || any1 != any2 || len(strong) > len(weak) {
-			t.Errorf("strong: %v %v %v, weak: %v %v %v", strong, any1, err1, weak, any2, err2)
+			t.Errorf("parseTags: strong = %v, %v, %v and weak = %v, %v, %v; want them to differ only by extra weak versions",
+				strong, any1, err1, weak, any2, err2)
 		}
 		for _, v := range weak {
 			if !strings.Contains(list, service.ETag(v)) {
-				t.Errorf("%v is not in %q", v, list)
+				t.Errorf("parseTags returned %v, which is not in %q", v, list)
 			}
 		}
 		var c kv.Condition
 		if given, err := parseCondition(http.Header{"If-Match": {list}}, &c); !given && err == nil {
-			t.Error("a header is not seen")
+			t.Error("parseCondition ignored If-Match, want a condition or an error")
 		}
 	})
 }

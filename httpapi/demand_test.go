@@ -7,9 +7,8 @@ import (
 	"testing"
 )
 
-// What would change the meaning of a write is done or refused, on every route that
-// writes, and then nothing is stored. Reads are not concerned.
-func TestWritesAreNotMisunderstood(t *testing.T) {
+// A refused write stores nothing. The same headers do not affect a listing.
+func TestWritesHonorOrRefuseHeadersThatChangeTheirMeaning(t *testing.T) {
 	t.Parallel()
 	routes := map[string]struct{ target, body, contentType string }{
 		"PUT /v1/kv":     {"/v1/kv/k", "new", "text/plain"},
@@ -41,7 +40,7 @@ func TestWritesAreNotMisunderstood(t *testing.T) {
 	} {
 		for name, route := range routes {
 			if name == "POST /v1/bulk" && line == "If-None-Match: *" {
-				continue // it is honoured: see TestBulkCreates
+				continue // It is honored: see TestImportWithIfNoneMatchKeepsExistingKeys.
 			}
 			f := newFake(t)
 			s := f.serve(t, Config{})
@@ -61,41 +60,41 @@ func TestWritesAreNotMisunderstood(t *testing.T) {
 				t.Errorf("%s with %s: %d %s, want %d", name, line, w.Code, w.Body, wanted)
 			}
 			if kept := string(f.entries["k"].Value) == "old"; kept != (wanted != 200) {
-				t.Errorf("%s with %s: k is now %v", name, line, f.entries["k"])
+				t.Errorf("%s with %s: k is now %v, want changed = %t", name, line, f.entries["k"], wanted == 200)
 			}
 		}
 		if w := ask(newFake(t).serve(t, Config{}), "GET", "/v1/keys", "", line); w.Code != http.StatusOK {
-			t.Errorf("GET /v1/keys with %s: %d %s", line, w.Code, w.Body)
+			t.Errorf("GET /v1/keys with %s: got %d %s, want 200", line, w.Code, w.Body)
 		}
 	}
 }
 
-// What RFC 9110 has a server ignore is ignored, and so is what is true anyway.
-func TestHarmlessDemands(t *testing.T) {
+// A header is harmless if RFC 9110 tells servers to ignore it, or if it only states what is true anyway.
+func TestWritesIgnoreHarmlessHeaders(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{})
 	const date = "Sun, 06 Nov 1994 08:49:37 GMT"
 	for _, headers := range [][]string{
-		{"Content-Range: bytes 0-2/3"}, // as curl -C - says of a whole file
+		{"Content-Range: bytes 0-2/3"}, // curl -C - sends this for a whole file.
 		{"If-Match: *", "If-Unmodified-Since: " + date},
 		{`If-None-Match: "x"`, "If-Modified-Since: " + date},
 	} {
 		ask(s, "PUT", "/v1/kv/k", "old")
 		if w := ask(s, "PUT", "/v1/kv/k", "new", headers...); w.Code != http.StatusNoContent {
-			t.Errorf("%q: %d %s", headers, w.Code, w.Body)
+			t.Errorf("PUT with %q: got %d %s, want 204", headers, w.Code, w.Body)
 		}
 	}
 	if w := ask(s, "POST", "/put?ttl=1h", `{"k":"new"}`); w.Code != http.StatusBadRequest {
-		t.Errorf("a ttl where there is none: %d %s", w.Code, w.Body)
+		t.Errorf("POST /put with a ttl, which it does not support: got %d %s, want 400", w.Code, w.Body)
 	}
 }
 
-// A read may have conditions and be for a part, the same on either kind of connection.
-func TestReadsThatSelect(t *testing.T) {
+// A real connection and a plain ResponseWriter must get the same response.
+func TestReadsHonorRangesAndPreconditions(t *testing.T) {
 	t.Parallel()
 	const (
 		tag = `"0190000000010000-0000000000000007"`
-		at  = "Mon, 10 Jun 2024 02:35:18 GMT" // of this tag
+		at  = "Mon, 10 Jun 2024 02:35:18 GMT" // the time in tag
 	)
 	ours := newFake(t).serve(t, Config{})
 	plain := newFake(t).serve(t, Config{})
@@ -106,7 +105,7 @@ func TestReadsThatSelect(t *testing.T) {
 	}
 	for headers, want := range map[string]struct {
 		status      int
-		body, about string // Content-Range
+		body, about string // about is the Content-Range.
 	}{
 		"Range: bytes=5-":                                    {206, "56789", "bytes 5-9/10"},
 		"Range: bytes=-3":                                    {206, "789", "bytes 7-9/10"},
@@ -132,12 +131,13 @@ func TestReadsThatSelect(t *testing.T) {
 		}{{resp, body}, {recorded, w.Body.String()}} {
 			if got.resp.StatusCode != want.status || !strings.Contains(got.body, want.body) ||
 				got.resp.Header.Get("Content-Range") != want.about {
-				t.Errorf("%q: %d %v %s", headers, got.resp.StatusCode, got.resp.Header, got.body)
+				t.Errorf("GET with %q: got %d %v %s, want %d with %q and Content-Range %q",
+					headers, got.resp.StatusCode, got.resp.Header, got.body, want.status, want.body, want.about)
 			}
 		}
 		for _, name := range []string{"Etag", "Last-Modified"} {
 			if values := resp.Header.Values(name); len(values) != 1 {
-				t.Errorf("%q: %s is %q", headers, name, values)
+				t.Errorf("GET with %q: %s = %q, want exactly one value", headers, name, values)
 			}
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-func TestDeprecatedBackendAndToken(t *testing.T) {
+func TestDeprecatedBackendAndTokenStillWork(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	b := Backend{Keys: f, Lister: f, Cluster: f, Members: f, Load: f.Load}
@@ -33,16 +33,16 @@ func TestDeprecatedBackendAndToken(t *testing.T) {
 		{"GET", "/readyz", "", "", http.StatusOK},
 	} {
 		if w := ask(s, step.method, step.target, step.body, "Authorization: Bearer "+step.token); w.Code != step.want {
-			t.Errorf("%+v: %d %s", step, w.Code, w.Body)
+			t.Errorf("%s %s with token %q: got %d %s, want %d", step.method, step.target, step.token, w.Code, w.Body, step.want)
 		}
 	}
 }
 
-func TestDeprecatedBodyBytes(t *testing.T) {
+func TestDeprecatedBodyBytesSetsTheMemoryBudget(t *testing.T) {
 	t.Parallel()
 	cfg, err := Config{Limits: Limits{BodyBytes: 8 << 20}}.withDefaults()
 	if err != nil || cfg.Memory.Size() != 8<<20 {
-		t.Errorf("memory budget of %d bytes, %v", cfg.Memory.Size(), err)
+		t.Errorf("withDefaults: got a memory budget of %d bytes, %v; want 8 MiB", cfg.Memory.Size(), err)
 	}
 	if _, err := (Config{Limits: Limits{BodyBytes: -1}}).withDefaults(); err == nil {
 		t.Error("a negative limit is accepted")

@@ -20,7 +20,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-func TestListKeys(t *testing.T) {
+func TestListingPagesThroughLiveKeysAndValidatesItsParameters(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{Now: func() time.Time { return time.Unix(3_000_000_000, 0) }})
@@ -32,20 +32,20 @@ func TestListKeys(t *testing.T) {
 	first := ask(s, "GET", "/v1/keys?prefix=p&limit=1", "")
 	want := `{"keys":[{"key":"p/a","etag":"\"0190000000010000-0000000000000007\"","size":3}],"cursor":"cC9h","complete":false}` + "\n"
 	if first.Body.String() != want {
-		t.Errorf("got %swant %s", first.Body, want)
+		t.Errorf("first page: got %swant %s", first.Body, want)
 	}
 	second := ask(s, "GET", "/v1/keys?prefix=p&limit=1&cursor=cC9h", "")
 	want = `{"keys":[{"key_b64":"cP8=","etag":"\"0190000000020000-0000000000000007\"","size":0,` +
 		`"expires":"2065-01-24T05:20:00.5Z"}],"cursor":"","complete":true}` + "\n"
 	if second.Body.String() != want {
-		t.Errorf("got %swant %s", second.Body, want)
+		t.Errorf("second page: got %swant %s", second.Body, want)
 	}
 	if w := ask(s, "GET", "/v1/keys?prefix=none", ""); w.Body.String() != `{"keys":[],"cursor":"","complete":true}`+"\n" {
-		t.Errorf("none: %s", w.Body)
+		t.Errorf("listing of an unused prefix: got %s, want an empty, complete page", w.Body)
 	}
 	for _, bad := range []string{"limit=0", "limit=10001", "limit=x", "cursor=!"} {
 		if w := ask(s, "GET", "/v1/keys?"+bad, ""); w.Code != http.StatusBadRequest {
-			t.Errorf("%s: %d %s", bad, w.Code, w.Body)
+			t.Errorf("GET /v1/keys?%s: got %d %s, want 400", bad, w.Code, w.Body)
 		}
 	}
 	var asked int
@@ -53,18 +53,16 @@ func TestListKeys(t *testing.T) {
 	for query, want := range map[string]int{"": 1000, "?limit=10000": 10_000} {
 		ask(s, "GET", "/v1/keys"+query, "")
 		if asked != want {
-			t.Errorf("%q asks for %d", query, asked)
+			t.Errorf("GET /v1/keys%s asked the node for %d keys, want %d", query, asked, want)
 		}
 	}
 	f.list = func(node.ListRequest) error { return errUnavailableForTest }
 	if w := ask(s, "GET", "/v1/keys", ""); w.Code != http.StatusServiceUnavailable {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("GET /v1/keys on an unavailable cluster: got %d %s, want 503", w.Code, w.Body)
 	}
 }
 
-// Whatever expiry an entry was stored with, all can be listed, read and exported, and
-// the export be taken back.
-func TestAnyExpiryCanBeTold(t *testing.T) {
+func TestKeysThatExpireAfterTheYear9999CanBeReadAndExported(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
@@ -73,24 +71,24 @@ func TestAnyExpiryCanBeTold(t *testing.T) {
 		f.entries[key] = kv.Entry{Key: []byte(key), Expires: expires, Version: kv.Version{Time: 1}}
 		told := header(ask(s, "GET", "/v1/kv/"+key, ""), headerExpires)
 		if _, err := time.Parse(time.RFC3339, told); err != nil {
-			t.Errorf("%s: %v", key, err)
+			t.Errorf("GET %s: the expiry is not in RFC 3339 format: %v", key, err)
 		}
 	}
 	var page client.KeyPage
 	w := ask(s, "GET", "/v1/keys", "")
 	if err := json.Unmarshal(w.Body.Bytes(), &page); err != nil || len(page.Keys) != 3 {
-		t.Errorf("%s: %v", w.Body, err)
+		t.Errorf("GET /v1/keys: got %s, %v; want 3 keys", w.Body, err)
 	}
 	restored := newFake(t)
 	wantResponse(t, ask(restored.serve(t, Config{}), "POST", bulkPath, ask(s, "GET", "/v1/export", "").Body.String(), asNDJSON), 200, `"stored":3`)
 	for key, e := range restored.entries {
 		if e.Expires != maxExpiry {
-			t.Errorf("%s is imported with the expiry %d", key, e.Expires)
+			t.Errorf("%s was imported with the expiry %d, want the end of the year 9999", key, e.Expires)
 		}
 	}
 }
 
-func TestBatch(t *testing.T) {
+func TestBatchRunsInOrderOrIsRefusedWholeIfInvalid(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Limits: Limits{BatchOps: 7, Value: 10}})
 	w := ask(s, "POST", "/v1/batch", `[
@@ -104,18 +102,18 @@ func TestBatch(t *testing.T) {
 		`{"op":"get","key_b64":"/w==","status":200,"etag":"\"0190000000030000-0000000000000007\"","value_b64":"/g=="},` +
 		`{"op":"delete","key":"a","status":204},{"op":"get","key":"a","status":404,"error":"key not found"}]` + "\n"
 	if w.Code != http.StatusOK || w.Body.String() != want {
-		t.Errorf("%d\n%swant\n%s", w.Code, w.Body, want)
+		t.Errorf("POST /v1/batch: got %d\n%swant 200\n%s", w.Code, w.Body, want)
 	}
 	if got := ask(s, "GET", "/v1/kv/%FF", ""); header(got, "Content-Type") != service.BinaryType {
-		t.Errorf("content type %q", header(got, "Content-Type"))
+		t.Errorf("GET of an untyped value: Content-Type = %q, want %q", header(got, "Content-Type"), service.BinaryType)
 	}
-	for target, doc := range map[string]string{"/v1/batch": `[]`, "/put": `{"a":1}`} { // as PowerShell saves them
+	for target, doc := range map[string]string{"/v1/batch": `[]`, "/put": `{"a":1}`} { // PowerShell saves files with a byte order mark.
 		if w := ask(s, "POST", target, charset.Mark+doc); w.Code != http.StatusOK {
-			t.Errorf("%s with a byte order mark: %d %s", target, w.Code, w.Body)
+			t.Errorf("POST %s with a byte order mark: got %d %s, want 200", target, w.Code, w.Body)
 		}
 	}
 	if w := ask(s, "POST", "/v1/batch", `[]`); w.Code != 200 || w.Body.String() != "[]\n" {
-		t.Errorf("empty: %d %s", w.Code, w.Body)
+		t.Errorf("empty batch: got %d %s, want 200 []", w.Code, w.Body)
 	}
 	put := `{"op":"put","key":"new","value":"1"}`
 	for bad, want := range map[string]string{
@@ -136,7 +134,7 @@ func TestBatch(t *testing.T) {
 	} {
 		w := ask(s, "POST", "/v1/batch", bad)
 		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), want) {
-			t.Errorf("%s: %d %s", bad, w.Code, w.Body)
+			t.Errorf("batch %s: got %d %s, want 400 with %q", bad, w.Code, w.Body, want)
 		}
 	}
 	for large, want := range map[string]string{
@@ -145,19 +143,19 @@ func TestBatch(t *testing.T) {
 	} {
 		w := ask(s, "POST", "/v1/batch", large)
 		if w.Code != http.StatusRequestEntityTooLarge || !strings.Contains(w.Body.String(), want) {
-			t.Errorf("%s: %d %s", large, w.Code, w.Body)
+			t.Errorf("batch %s: got %d %s, want 413 with %q", large, w.Code, w.Body, want)
 		}
 	}
 	if w := ask(s, "GET", "/v1/kv/new", ""); w.Code != http.StatusNotFound {
-		t.Errorf("part of a bad batch was done: %d", w.Code)
+		t.Errorf("GET of a key that only refused batches write: got %d, want 404", w.Code)
 	}
 }
 
 // batchReads fills the first four parts of a batch.
 const batchReads = 16 + 64 + 256 + 256
 
-// A batch that reads much does so a part at a time, in order.
-func TestBatchInParts(t *testing.T) {
+// A batch with many reads runs one part at a time.
+func TestBatchKeepsItsOrderAcrossParts(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{})
 	var ops []string
@@ -167,18 +165,17 @@ func TestBatchInParts(t *testing.T) {
 	w := ask(s, "POST", "/v1/batch", "["+strings.Join(ops, ",")+"]")
 	var results []struct{ Value string }
 	if err := json.Unmarshal(w.Body.Bytes(), &results); err != nil || len(results) != len(ops) {
-		t.Fatalf("%d results, %v", len(results), err)
+		t.Fatalf("POST /v1/batch: got %d results, %v; want %d", len(results), err, len(ops))
 	}
 	for i := range batchReads {
 		if got := results[2*i+1].Value; got != fmt.Sprint(i) {
-			t.Fatalf("read %d gave %s", i, got)
+			t.Fatalf("read %d of the batch: got %q, want %d", i, got, i)
 		}
 	}
 }
 
-// Reads have time, however many there are; what a batch writes after them is not begun
-// when its client may have given up.
-func TestBatchThatTakesLong(t *testing.T) {
+// A write must not start after the timeout, because the client may have given up.
+func TestSlowBatchFinishesItsReadsButStartsNoLateWrite(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
@@ -196,7 +193,7 @@ func TestBatchThatTakesLong(t *testing.T) {
 		w := ask(f.serve(t, Config{}), "POST", "/v1/batch", body, "ThunderDB-Timeout: 3s")
 		var results []struct{ Status int }
 		if err := json.Unmarshal(w.Body.Bytes(), &results); err != nil || len(results) != batchReads+2 {
-			t.Fatalf("%d results, %v", len(results), err)
+			t.Fatalf("POST /v1/batch: got %d results, %v; want %d", len(results), err, batchReads+2)
 		}
 		for i, r := range results {
 			want := http.StatusOK
@@ -207,13 +204,13 @@ func TestBatchThatTakesLong(t *testing.T) {
 				want = http.StatusServiceUnavailable
 			}
 			if r.Status != want {
-				t.Fatalf("operation %d: %d, want %d", i, r.Status, want)
+				t.Fatalf("operation %d of the batch: got status %d, want %d", i, r.Status, want)
 			}
 		}
 	})
 }
 
-func TestClusterDocuments(t *testing.T) {
+func TestClusterExplainAndRingRoutesReportTheNodesState(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
@@ -239,7 +236,7 @@ func TestClusterDocuments(t *testing.T) {
 	check := func(path, want string) {
 		t.Helper()
 		if w := ask(s, "GET", path, ""); w.Code != http.StatusOK || w.Body.String() != want {
-			t.Errorf("%s: %d\n%swant\n%s", path, w.Code, w.Body, want)
+			t.Errorf("GET %s: got %d\n%swant 200\n%s", path, w.Code, w.Body, want)
 		}
 	}
 	check("/v1/cluster", degraded+`"name":"c1","ring_version":17,"settled":false,"change":{"to":18,"waiting_for":["n2"],"reasons":{"n2":"no disk"},`+
@@ -265,28 +262,28 @@ func TestClusterDocuments(t *testing.T) {
 	}
 	if doc.Version != 17 || doc.Partitions != 8 || doc.Replicas != 1 || len(doc.Table) != 8 ||
 		doc.Members[0].HTTP != "n1.test:8080" || doc.Members[0].Zone != "z1" || doc.Next == nil || len(doc.Next.Table) != 8 {
-		t.Errorf("ring %+v", doc)
+		t.Errorf("GET /v1/ring = %+v, want version 17, 8 partitions, 1 replica, n1.test:8080 in z1 and a next ring of 8 partitions", doc)
 	}
 	for p, members := range doc.Table {
 		if fmt.Sprint(members) != fmt.Sprint(f.ring.Replicas(p)) {
-			t.Errorf("partition %d is on %v", p, members)
+			t.Errorf("GET /v1/ring: partition %d is on %v, want %v", p, members, f.ring.Replicas(p))
 		}
 	}
 }
 
-func TestNotReady(t *testing.T) {
+func TestUnreadyNodeAnswers503ButStaysLive(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
 	for _, path := range []string{"/livez", "/readyz", "/startupz"} {
 		if w := ask(s, "GET", path, ""); w.Code != http.StatusOK {
-			t.Errorf("%s: %d", path, w.Code)
+			t.Errorf("GET %s on a ready node: got %d, want 200", path, w.Code)
 		}
 	}
 	f.reaches = fmt.Errorf("%w: it sees 1 of 3 members", node.ErrNotReady)
 	for path, want := range map[string]int{"/livez": 200, "/startupz": 200, "/readyz?r=1": 200, "/readyz": 503} {
 		if w := ask(s, "GET", path, ""); w.Code != want {
-			t.Errorf("%s of a node that is cut off: %d, want %d", path, w.Code, want)
+			t.Errorf("GET %s on an isolated node: got %d, want %d", path, w.Code, want)
 		}
 	}
 	f.ready, f.ring = fmt.Errorf("%w: no seed has answered", node.ErrNotReady), nil
@@ -294,19 +291,19 @@ func TestNotReady(t *testing.T) {
 	for _, path := range []string{"/readyz", "/startupz", "/v1/cluster", "/v1/ring", "/v1/keys", "/v1/explain/a"} {
 		w := ask(s, "GET", path, "")
 		if w.Code != http.StatusServiceUnavailable || header(w, "Retry-After") == "" {
-			t.Errorf("%s: %d %s", path, w.Code, w.Body)
+			t.Errorf("GET %s on an unready node: got %d %s, want 503 with Retry-After", path, w.Code, w.Body)
 		}
 	}
 	if w := ask(s, "GET", "/readyz", ""); !strings.Contains(w.Body.String(),
 		`"title":"node not ready","status":503,"detail":"no seed has answered"`) {
-		t.Errorf("reasons: %s", w.Body)
+		t.Errorf("GET /readyz: got %s, want \"node not ready\" with the detail \"no seed has answered\"", w.Body)
 	}
 	if w := ask(s, "GET", "/livez", ""); w.Code != http.StatusOK {
-		t.Errorf("livez: %d", w.Code)
+		t.Errorf("GET /livez on an unready node: got %d, want 200", w.Code)
 	}
 }
 
-func TestRoutes(t *testing.T) {
+func TestRouterMatchesPathsExactlyAndListsAllowedMethods(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{})
 	for request, want := range map[string]string{
@@ -338,7 +335,7 @@ func TestRoutes(t *testing.T) {
 		method, target, _ := strings.Cut(request, " ")
 		w := ask(s, method, target, "")
 		if got := fmt.Sprint(w.Code, " ", header(w, "Allow")); got != want {
-			t.Errorf("%s: %s, want %s", request, got, want)
+			t.Errorf("%s: got status and Allow %q, want %q", request, got, want)
 		}
 	}
 }

@@ -25,22 +25,22 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// fake is a node of one map. Its func fields, where they are not nil, come
-// before it. A test whose server is on a real connection changes it by change.
+// fake is a node that stores its entries in a map. Its func fields, if set, run before the default behavior. A test
+// that serves it on a real connection must modify it through change.
 type fake struct {
-	mu      sync.Mutex // guards what follows, where change is used
+	mu      sync.Mutex // guards the fields below in tests that use change
 	entries map[string]kv.Entry
 	stamp   uint64
 	ring    *ring.Ring
 	next    *ring.Ring
 	status  node.Status
 
-	do             func(ctx context.Context, op *kv.Op) error // an error answers
+	do             func(ctx context.Context, op *kv.Op) error // an error fails the operation
 	leave          func() error
 	forget         func(name string, force bool) error
 	relayout       func(ring.Layout) error
 	copies         func(n int) error
-	acked          int // Answered of an operation that fails
+	acked          int // Receipt.Answered of a failed operation
 	list           func(req node.ListRequest) error
 	load           func(rec *node.Record) error // an error fails the record
 	ready, reaches error
@@ -58,14 +58,14 @@ func newFake(t testing.TB) *fake {
 	return &fake{entries: make(map[string]kv.Entry), ring: r, status: node.Status{State: health.OK}}
 }
 
-// change calls set while nobody looks at f.
+// change calls set with f.mu held.
 func (f *fake) change(set func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	set()
 }
 
-// field returns a field of f.
+// field reads a field of f with f.mu held.
 func field[T any](f *fake, at *T) T {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -123,7 +123,7 @@ func (f *fake) Do(ctx context.Context, op *kv.Op, dst []byte) node.Reply {
 	return reply
 }
 
-// update is Do of an Update. mu is held.
+// update runs op's function on the old entry and stores the result. The caller holds f.mu.
 func (f *fake) update(op *kv.Op, old *kv.Entry, live bool, reply node.Reply) node.Reply {
 	if !live {
 		old = nil
@@ -144,7 +144,7 @@ func (f *fake) update(op *kv.Op, old *kv.Entry, live bool, reply node.Reply) nod
 	return reply
 }
 
-// receiptOf is that of a key with three replicas.
+// receiptOf returns the receipt for a key with three replicas.
 func receiptOf(need int) kv.Receipt {
 	r := kv.Receipt{N: 3, Need: need, Ring: 17}
 	switch need {
@@ -331,7 +331,7 @@ func (f *fake) fill(prefix string, n int) {
 	}
 }
 
-// serve returns a server of f.
+// serve returns a server that uses f as its node.
 func (f *fake) serve(t testing.TB, cfg Config) *Server {
 	t.Helper()
 	return serveNode(t, f, cfg)
@@ -348,8 +348,8 @@ func serveNode(t testing.TB, n Node, cfg Config) *Server {
 	return s
 }
 
-// ask has s answer a request with headers given as "Name: value". It panics where openapi.yaml does not
-// have such an answer.
+// ask sends a request to s and returns the response. Headers have the form "Name: value". It panics if openapi.yaml
+// does not describe the response.
 func ask(s *Server, method, target, body string, headers ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, target, strings.NewReader(body))
 	for _, line := range headers {
@@ -374,7 +374,7 @@ func header(w *httptest.ResponseRecorder, name string) string {
 	return ""
 }
 
-// newRecorder returns a response that no connection is behind.
+// newRecorder returns a ResponseWriter that has no connection.
 func newRecorder() *httptest.ResponseRecorder { return httptest.NewRecorder() }
 
 var errUnavailableForTest = fmt.Errorf("test: %w", peer.ErrUnavailable)

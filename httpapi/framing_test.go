@@ -18,7 +18,7 @@ const (
 	smuggled   = "PUT /v1/kv/smuggled HTTP/1.1\r\nHost: n\r\nContent-Length: 1\r\n\r\nv"
 )
 
-// twoEnds are requests whose end a proxy may see elsewhere than the node.
+// twoEnds are requests with ambiguous framing: a proxy and the node may disagree about where they end.
 var twoEnds = []string{
 	strings.Replace(putChunked, "Host", "Content-Length: 64\r\nHost", 1),
 	strings.Replace(putChunked, "Host", "Long: "+strings.Repeat("x", 5000)+"\r\nContent-Length: 64\r\nHost", 1),
@@ -28,9 +28,8 @@ var twoEnds = []string{
 	strings.Replace(putLength, "1.1\r\n", "1.0\r\nConnection: keep-alive\r\nTransfer-Encoding: chunked\r\n", 1),
 }
 
-// A request with two ends is refused and its connection ends, whatever came before. One that has
-// only chunks is like any other.
-func TestTwoEnds(t *testing.T) {
+// The connection is then closed, whichever requests came before. A request that is only chunked is served normally.
+func TestRejectsContentLengthWithTransferEncoding(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	addr := start(t, f.serve(t, Config{}))
@@ -39,21 +38,21 @@ func TestTwoEnds(t *testing.T) {
 		in := bufio.NewReader(c)
 		for _, before := range []string{putChunked, putLength, putChunked, getKey, putChunked} {
 			if resp, body := exchangeRaw(t, c, in, before); resp.StatusCode >= 300 || resp.Close {
-				t.Fatalf("%q: %s %s", before, resp.Status, body)
+				t.Fatalf("%q: got %s %s, want success and an open connection", before, resp.Status, body)
 			}
 		}
 		resp, body := exchangeRaw(t, c, in, request+smuggled)
 		if resp.StatusCode != 400 || !resp.Close || !strings.Contains(body, "Transfer-Encoding") {
-			t.Fatalf("%q: %s %s", request, resp.Status, body)
+			t.Fatalf("%q: got %s %s, want a 400 that names Transfer-Encoding and closes the connection", request, resp.Status, body)
 		}
 		if rest, _ := io.ReadAll(in); len(rest) > 0 {
-			t.Errorf("%q is followed by %q", request, rest)
+			t.Errorf("after the response to %q: got %q, want nothing more", request, rest)
 		}
 	}
 }
 
-// FuzzTwoEnds sends requests in pieces of any length. A request with two ends is the last that is
-// answered, and refused where it is the first.
+// FuzzTwoEnds sends requests in pieces of any length. Nothing is answered after a request with ambiguous framing, and
+// that request is refused if it is the first.
 func FuzzTwoEnds(f *testing.F) {
 	for _, request := range twoEnds {
 		for _, before := range []string{"", getKey, putLength, putChunked, putChunked + putLength + getKey} {
@@ -85,13 +84,15 @@ func FuzzTwoEnds(f *testing.F) {
 				continue
 			}
 			if answered++; answered > len(methods) || len(methods) == 1 && resp.StatusCode < 400 {
-				t.Fatalf("request %d of %d is answered with %s", answered, len(methods), resp.Status)
+				t.Fatalf("request %d of %d: got %s, want the ambiguous request refused and no later one answered",
+					answered, len(methods), resp.Status)
 			}
 		}
 	})
 }
 
-// pieces is read in pieces: each cut is how long one is, and the last one has the rest.
+// pieces is a reader that returns stream in pieces. Each byte of cuts is the length of one, and the last piece has the
+// rest.
 type pieces struct{ stream, cuts []byte }
 
 func (s *pieces) Read(p []byte) (int, error) {
@@ -106,8 +107,8 @@ func (s *pieces) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// untilTwoEnds returns the methods of the requests in a stream up to the first that has two ends,
-// and nil where none has.
+// untilTwoEnds returns the methods of the requests in stream, up to and including the first with ambiguous framing. It
+// returns nil if there is no such request.
 func untilTwoEnds(stream []byte) (methods []string) {
 	rest := bytes.NewReader(stream)
 	in := bufio.NewReader(rest)

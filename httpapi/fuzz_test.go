@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// FuzzRequest has clients send anything: nothing panics, which would be a 500.
+// FuzzRequest checks that no request causes a panic, which the server would report as a 500.
 func FuzzRequest(f *testing.F) {
 	for _, request := range []string{
 		"PUT /v1/kv/a%2Fb?ttl=60s&w=1 HTTP/1.1\r\nHost: x\r\nIf-None-Match: *\r\nContent-Type: text/plain\r\nContent-Length: 1\r\n\r\nv",
@@ -44,7 +44,7 @@ func FuzzRequest(f *testing.F) {
 		}()
 		s.ServeHTTP(w, r)
 		if w.Code == http.StatusInternalServerError {
-			t.Errorf("%d %s", w.Code, w.Body)
+			t.Errorf("%q: got %d %s, want any status but 500", request, w.Code, w.Body)
 		}
 	})
 }

@@ -25,6 +25,6 @@ func TestAFinishedImportReplacesTheRecordOfItsSource(t *testing.T) {
 		}
 	}
 	if got := ask(s, http.MethodGet, "/v1/imports", "").Body.String(); strings.TrimSpace(got) != "["+latest+"]" {
-		t.Errorf("got %s", got)
+		t.Errorf("GET /v1/imports: got %s, want [%s]", got, latest)
 	}
 }

@@ -12,9 +12,8 @@ import (
 	"github.com/gorilla/mux"
 )
 
-// BenchmarkKey compares what a request for a key costs with what the same
-// costs a bare gorilla/mux server over a map: both behind net/http, on a
-// connection that costs nothing.
+// BenchmarkKey compares the cost of a key request with that of a bare gorilla/mux server over a map. Both run behind
+// net/http, on an in-memory connection.
 //
 //	go test -run - -bench Key -count 6 ./httpapi
 func BenchmarkKey(b *testing.B) {
@@ -47,7 +46,7 @@ func benchmarkServer(b *testing.B, server *http.Server, wrap func(net.Listener) 
 	<-served
 }
 
-// serveLoop has the server behind l answer a request n times.
+// serveLoop sends a request n times to the server that listens on l.
 func serveLoop(l *connListener, request string, n int) {
 	c := &loopConn{request: request, left: n, done: make(chan struct{})}
 	c.cond = sync.NewCond(&c.mu)
@@ -80,18 +79,17 @@ func bareServer() http.Handler {
 	return r
 }
 
-// loopConn is a connection whose client sends a request again once it was
-// answered, and takes no time.
+// loopConn is an in-memory connection that repeats its request as soon as it has been answered.
 type loopConn struct {
 	request string
 	left    int
 	done    chan struct{}
 
 	mu      sync.Mutex // guards what follows
-	cond    *sync.Cond // of aborted
+	cond    *sync.Cond // signals a change of aborted
 	unread  string
 	pending bool // a request was sent and not answered
-	aborted bool // by a deadline in the past
+	aborted bool // the read deadline is in the past
 	ended   bool
 }
 

@@ -15,8 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// Every byte of a key survives, on the wire as it is sent.
-func TestKeysSurvive(t *testing.T) {
+func TestKeysInPathsKeepEveryByte(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	c := dial(t, start(t, f.serve(t, Config{})))
@@ -42,20 +41,20 @@ func TestKeysSurvive(t *testing.T) {
 	} {
 		put := "PUT /v1/kv/" + path + " HTTP/1.1\r\nHost: n\r\nContent-Length: 1\r\n\r\nv"
 		if resp, body := exchangeRaw(t, c, in, put); resp.StatusCode != http.StatusCreated {
-			t.Errorf("put %q: %d %s", path, resp.StatusCode, body)
+			t.Errorf("PUT %q: got %d %s, want 201", path, resp.StatusCode, body)
 		}
 		if stored := f.sorted(); len(stored) != 1 || string(stored[0].Key) != key {
-			t.Errorf("%q is stored as %v", path, stored)
+			t.Errorf("PUT %q stored %v, want only the key %q", path, stored, key)
 		}
 		get := "GET /v1/kv/" + path + " HTTP/1.1\r\nHost: n\r\n\r\n"
 		if resp, body := exchangeRaw(t, c, in, get); resp.StatusCode != http.StatusOK || body != "v" {
-			t.Errorf("get %q: %d %q", path, resp.StatusCode, body)
+			t.Errorf("GET %q: got %d %q, want 200 v", path, resp.StatusCode, body)
 		}
 		f.change(func() { clear(f.entries) })
 	}
 }
 
-func TestKeyRequests(t *testing.T) {
+func TestKeyRouteChecksLimitsOptionsAndPreconditions(t *testing.T) {
 	t.Parallel()
 	const tag = `"0190000000010000-0000000000000007"`
 	for name, test := range map[string]struct {
@@ -124,17 +123,17 @@ func TestKeyRequests(t *testing.T) {
 			ask(s, "PUT", "/v1/kv/k", "v")
 			w := ask(s, test.method, test.target, test.body, test.headers...)
 			if w.Code != test.status || !strings.Contains(w.Body.String(), test.want) {
-				t.Errorf("%d %s, want %d and %q", w.Code, w.Body, test.status, test.want)
+				t.Errorf("%s %s: got %d %s, want %d with %q", test.method, test.target, w.Code, w.Body, test.status, test.want)
 			}
 			if w.Code >= 400 && header(w, "Content-Type") != "application/problem+json" {
-				t.Errorf("content type %q", header(w, "Content-Type"))
+				t.Errorf("the error's Content-Type = %q, want application/problem+json", header(w, "Content-Type"))
 			}
 		})
 	}
 }
 
-// The headers of docs/reference/http.md, the same whether they go the short way or net/http's.
-func TestKeyHeaders(t *testing.T) {
+// docs/reference/http.md lists the headers. The fast path and net/http must write the same ones.
+func TestKeyResponsesHaveTheDocumentedHeaders(t *testing.T) {
 	t.Parallel()
 	put := "PUT /v1/kv/k?ttl=60s HTTP/1.1\r\nHost: n\r\nContent-Type: text/x\r\nContent-Length: 1\r\n\r\nv"
 	get := "GET /v1/kv/k HTTP/1.1\r\nHost: n\r\n\r\n"
@@ -175,8 +174,8 @@ func TestKeyHeaders(t *testing.T) {
 	}
 }
 
-// checkHeaders compares a response with "status name: value\n...". What net/http
-// adds by itself does not count.
+// checkHeaders compares a response with "status name: value\n...". It ignores Date and Content-Length, which net/http
+// adds automatically.
 func checkHeaders(t *testing.T, request string, resp *http.Response, want string) {
 	t.Helper()
 	status, lines, _ := strings.Cut(want, " ")
@@ -196,13 +195,11 @@ func checkHeaders(t *testing.T, request string, resp *http.Response, want string
 		delete(have, name)
 	}
 	if fmt.Sprint(resp.StatusCode) != status || len(have) > 0 {
-		t.Errorf("%q: status %d, want %s; and headers %v", request, resp.StatusCode, status, have)
+		t.Errorf("%q: got status %d, want %s; got extra headers %v, want none", request, resp.StatusCode, status, have)
 	}
 }
 
-// An operation's error is answered with its code, and a write whose outcome is
-// unclear says so.
-func TestOperationErrors(t *testing.T) {
+func TestFailedOperationsReportTheirStatusAndUnknownOutcomes(t *testing.T) {
 	t.Parallel()
 	wrapped := fmt.Errorf("ask n2: %w", kv.ErrNotFound)
 	lost := fmt.Errorf("ask n2: %w", peer.ErrUnavailable)
@@ -211,8 +208,7 @@ func TestOperationErrors(t *testing.T) {
 		status  int
 		applied bool
 	}{
-		// Of a write that one replica may have taken it is not known whether it
-		// was applied, whatever the others said.
+		// If one replica may have accepted a write, its outcome is unknown, whatever the others replied.
 		{peer.ErrStale, 503, false},
 		{errors.Join(peer.ErrStale, lost), 503, true},
 		{peer.ErrOverloaded, 429, false},
@@ -236,14 +232,14 @@ func TestOperationErrors(t *testing.T) {
 			w := ask(s, method, "/v1/kv/k", "")
 			applied := strings.Contains(w.Body.String(), `"applied":"unknown"`)
 			if w.Code != test.status || applied != (test.applied && method != "GET") {
-				t.Errorf("%s with %v: %d %s", method, test.err, w.Code, w.Body)
+				t.Errorf("%s when the node fails with %v: got %d %s, want %d (outcome of a write unknown: %t)",
+					method, test.err, w.Code, w.Body, test.status, test.applied)
 			}
 		}
 	}
 }
 
-// A deadline passes while the backend works.
-func TestRequestTimeout(t *testing.T) {
+func TestRequestThatTimesOutInTheNodeGets504(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	f.do = func(ctx context.Context, _ *kv.Op) error {
@@ -252,11 +248,11 @@ func TestRequestTimeout(t *testing.T) {
 	}
 	s := f.serve(t, Config{Timeouts: Timeouts{Request: time.Millisecond}})
 	if w := ask(s, "PUT", "/v1/kv/k", "v"); w.Code != http.StatusGatewayTimeout {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("PUT that times out: got %d %s, want 504", w.Code, w.Body)
 	}
 }
 
-func TestPanicIsAnswered(t *testing.T) {
+func TestPanicGets500WithoutRevealingItsMessage(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	f.do = func(context.Context, *kv.Op) error { panic("the backend broke") }
@@ -264,7 +260,7 @@ func TestPanicIsAnswered(t *testing.T) {
 	for _, target := range []string{"/v1/kv/k", "/get/k"} {
 		if w := ask(s, "GET", target, ""); w.Code != http.StatusInternalServerError ||
 			strings.Contains(w.Body.String(), "broke") {
-			t.Errorf("%s: %d %s", target, w.Code, w.Body)
+			t.Errorf("GET %s: got %d %s, want 500 without the panic's message", target, w.Code, w.Body)
 		}
 	}
 	if n := s.inFlight.Load(); n != 0 {
@@ -272,7 +268,7 @@ func TestPanicIsAnswered(t *testing.T) {
 	}
 }
 
-func TestOverload(t *testing.T) {
+func TestInFlightLimitRefusesRequestsButNotMonitoring(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	inside, leave := make(chan struct{}), make(chan struct{})
@@ -287,26 +283,26 @@ func TestOverload(t *testing.T) {
 	<-inside
 	w := ask(s, "GET", "/v1/kv/k", "")
 	if w.Code != http.StatusTooManyRequests || header(w, "Retry-After") != "1" {
-		t.Errorf("%d, Retry-After %q", w.Code, header(w, "Retry-After"))
+		t.Errorf("GET above the limit: got %d with Retry-After %q, want 429 with 1", w.Code, header(w, "Retry-After"))
 	}
 	for _, target := range []string{"/get/k", "/made/up"} {
 		if w := ask(s, "GET", target, ""); w.Code != http.StatusTooManyRequests {
-			t.Errorf("%s: %d", target, w.Code)
+			t.Errorf("GET %s above the limit: got %d, want 429", target, w.Code)
 		}
 	}
 	if w := ask(s, "DELETE", "/v1/kv/k", "a body that nobody reads"); w.Code != http.StatusTooManyRequests {
-		t.Errorf("DELETE with a body: %d", w.Code)
+		t.Errorf("DELETE with a body above the limit: got %d, want 429", w.Code)
 	}
 	for _, target := range []string{"/livez", "/readyz", "/startupz", "/metrics", "/v1/cluster", "/ping"} {
 		if w := ask(s, "GET", target, ""); w.Code != http.StatusOK {
-			t.Errorf("%s: %d", target, w.Code)
+			t.Errorf("GET %s above the limit: got %d, want 200", target, w.Code)
 		}
 	}
 	metrics := ask(s, "GET", "/metrics", "").Body.String()
 	for _, route := range []string{"/v1/kv/{key}", "/get/{key}", "none"} {
 		line := fmt.Sprintf(`thunderdb_http_requests_total{code="429",method="GET",route="%s"} 1`, route)
 		if !strings.Contains(metrics, line+"\n") {
-			t.Errorf("no line %s", line)
+			t.Errorf("GET /metrics lacks the line %s", line)
 		}
 	}
 	if got := s.service.Top.TurnedAway.Load(); got != 4 {
@@ -314,6 +310,6 @@ func TestOverload(t *testing.T) {
 	}
 	close(leave)
 	if code := <-first; code != http.StatusNotFound {
-		t.Errorf("first: %d", code)
+		t.Errorf("the admitted GET: got %d, want 404", code)
 	}
 }

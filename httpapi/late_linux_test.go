@@ -14,8 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// lateListener accepts a connection once what has come by it has waited long enough,
-// as a process does that was stopped.
+// lateListener delays Accept until the socket's state satisfies until. It imitates a process that was paused.
 type lateListener struct {
 	net.Listener
 	t     *testing.T
@@ -30,9 +29,9 @@ func (l lateListener) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// A write that has waited at a process which was stopped comes to the node with what
-// time it has left, or with none where its client has gone.
-func TestWritesThatWaited(t *testing.T) {
+// A write that waited for a paused process gets only the rest of its timeout, or no time if its client has
+// disconnected.
+func TestTimeInTheAcceptQueueCountsAgainstAWritesTimeout(t *testing.T) {
 	t.Parallel()
 	const request = 500 * time.Millisecond
 	for name, test := range map[string]struct {
@@ -81,10 +80,10 @@ func TestWritesThatWaited(t *testing.T) {
 			if test.leaves {
 				_ = c.Close()
 			} else if resp, err := http.ReadResponse(bufio.NewReader(c), nil); err != nil || resp.StatusCode != 503 {
-				t.Errorf("%v, %v", resp, err)
+				t.Errorf("ReadResponse = %v, %v; want 503", resp, err)
 			}
 			if got := <-late; got != test.late {
-				t.Errorf("late: %v, want %v", got, test.late)
+				t.Errorf("kv.Late = %v, want %v", got, test.late)
 			}
 			stop()
 			if err := <-served; err != nil && !strings.Contains(err.Error(), "cut off") {

@@ -10,7 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-func TestLayoutRoutes(t *testing.T) {
+func TestLayoutRoutePlansOrSetsAValidLayout(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
@@ -35,7 +35,8 @@ func TestLayoutRoutes(t *testing.T) {
 		}
 		w := ask(s, test.method, "/v1/cluster/layout/"+test.name, "")
 		if w.Code != test.status || !strings.Contains(w.Body.String(), test.want) {
-			t.Errorf("%s %s with %v: %d %s", test.method, test.name, test.err, w.Code, w.Body)
+			t.Errorf("%s %s when the node returns %v: got %d %s, want %d with %q",
+				test.method, test.name, test.err, w.Code, w.Body, test.status, test.want)
 		}
 	}
 }

@@ -12,8 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// What was put as JSON is given back as the same JSON.
-func TestLegacyValues(t *testing.T) {
+func TestLegacyGetReturnsTheJSONThatWasPut(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
@@ -22,32 +21,32 @@ func TestLegacyValues(t *testing.T) {
 		`{"a":[1,{"b":"c"}]}`, `"\"\\\u0000\n😀"`, `"0"`, `"null"`, `"{\"a\":1}"`, `"<&>"`,
 	} {
 		if w := ask(s, "POST", "/put", `{"k\"1": `+value+`}`); w.Code != http.StatusOK || w.Body.Len() > 0 {
-			t.Fatalf("%s: %d %s", value, w.Code, w.Body)
+			t.Fatalf("POST /put of %s: got %d %s, want 200 without a body", value, w.Code, w.Body)
 		}
 		w := ask(s, "GET", "/get/k%221", "")
 		if w.Code != http.StatusOK || header(w, "Content-Type") != "application/json" {
-			t.Errorf("%s: %d %s", value, w.Code, w.Body)
+			t.Errorf("GET /get of %s: got %d %s, want 200 as application/json", value, w.Code, w.Body)
 		}
 		if got, want := w.Body.String(), `{"k\"1": `+value+"}\n"; got != want && !sameText(got, want) {
-			t.Errorf("got %swant %s", got, want)
+			t.Errorf("GET /get: got %swant %s", got, want)
 		}
 		want := jsonType
 		if value[0] == '"' {
 			want = service.TextType
 		}
 		if e := f.entries[`k"1`]; e.ContentType != want {
-			t.Errorf("%s is stored as %s", value, e.ContentType)
+			t.Errorf("POST /put stored %s as %s, want %s", value, e.ContentType, want)
 		}
 	}
 }
 
-// sameText compares documents of strings, whose escapes may differ.
+// sameText reports whether two JSON objects have the same string under the test's key, however it is escaped.
 func sameText(a, b string) bool {
 	var x, y map[string]string
 	return json.Unmarshal([]byte(a), &x) == nil && json.Unmarshal([]byte(b), &y) == nil && x[`k"1`] == y[`k"1`]
 }
 
-func TestLegacyRoutes(t *testing.T) {
+func TestLegacyRoutesServeValidRequestsAndExplainRefusals(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		method, target, body string
@@ -101,17 +100,17 @@ func TestLegacyRoutes(t *testing.T) {
 			body := w.Body.String()
 			if w.Code != test.status || w.Code != 200 && !strings.Contains(body, test.want) ||
 				w.Code == 200 && body != test.want {
-				t.Errorf("%d %s, want %d and %s", w.Code, body, test.status, test.want)
+				t.Errorf("%s %s: got %d %s, want %d with %q", test.method, test.target, w.Code, body, test.status, test.want)
 			}
 			if _, deleted := f.entries["a/b"]; test.method == "DELETE" && test.target == "/delete/a/b" &&
 				(!deleted || !f.entries["a/b"].Deleted) {
-				t.Error("a/b is still there")
+				t.Error("DELETE /delete/a/b left no tombstone")
 			}
 		})
 	}
 }
 
-func TestSnapshot(t *testing.T) {
+func TestSnapshotReturnsLiveKeysAndCountsSkippedBinaryOnes(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
@@ -120,12 +119,12 @@ func TestSnapshot(t *testing.T) {
 	get := func(query string) (string, string) {
 		resp, body := exchangeRaw(t, c, in, "GET /snapshot"+query+" HTTP/1.1\r\nHost: n\r\n\r\n")
 		if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Type") != "application/json" {
-			t.Errorf("%d %v", resp.StatusCode, resp.Header)
+			t.Errorf("GET /snapshot%s: got %d %v, want 200 as application/json", query, resp.StatusCode, resp.Header)
 		}
 		return body, resp.Trailer.Get("ThunderDB-Skipped")
 	}
 	if body, skipped := get(""); body != "{}\n" || skipped != "0" {
-		t.Errorf("empty: %s, skipped %s", body, skipped)
+		t.Errorf("GET /snapshot of an empty store: got %s with %q skipped, want {} with 0", body, skipped)
 	}
 	ask(s, "POST", "/batch", `{"a":"1","b":{"x":[null]},"c":0}`)
 	ask(s, "PUT", "/v1/kv/bytes", "\xff")
@@ -135,13 +134,13 @@ func TestSnapshot(t *testing.T) {
 	for _, query := range []string{"", "?scope=node", "?scope=cluster"} {
 		body, skipped := get(query)
 		if want := "{\"a\": \"1\",\n\"b\": {\"x\":[null]},\n\"c\": 0}\n"; body != want || skipped != "2" {
-			t.Errorf("%s: %s, skipped %s", query, body, skipped)
+			t.Errorf("GET /snapshot%s: got %s with %q skipped, want %s with 2", query, body, skipped, want)
 		}
 	}
 }
 
-// One value that is nested too deep for clients keeps none of them from the others.
-func TestSnapshotIsNotTooDeep(t *testing.T) {
+// Otherwise one such value would keep clients from parsing all the others.
+func TestSnapshotReturnsTooDeeplyNestedJSONAsAString(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{})
 	deep := func(levels int) string { return strings.Repeat(`[`, levels) + `"[\"["` + strings.Repeat(`]`, levels) }
@@ -152,6 +151,6 @@ func TestSnapshotIsNotTooDeep(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, isArray := all["a"].([]any); !isArray || all["c"] != deep(10_000) {
-		t.Errorf("%v", all)
+		t.Errorf("GET /snapshot = %v, want a as an array and c as a string", all)
 	}
 }

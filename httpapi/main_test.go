@@ -56,8 +56,7 @@ func dial(t testing.TB, addr string) net.Conn {
 	return c
 }
 
-// exchangeRaw sends a request as it stands on the wire, and returns the
-// response with its whole body.
+// exchangeRaw writes the bytes of request to c, and returns the response with its whole body.
 func exchangeRaw(t testing.TB, c net.Conn, in *bufio.Reader, request string) (*http.Response, string) {
 	t.Helper()
 	if _, err := io.WriteString(c, request); err != nil {
@@ -66,11 +65,11 @@ func exchangeRaw(t testing.TB, c net.Conn, in *bufio.Reader, request string) (*h
 	method, _, _ := strings.Cut(request, " ")
 	resp, err := http.ReadResponse(in, &http.Request{Method: method})
 	if err != nil {
-		t.Fatalf("%q: %v", request, err)
+		t.Fatalf("read the response to %q: %v", request, err)
 	}
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
-		t.Fatalf("%q: %v", request, err)
+		t.Fatalf("read the response body of %q: %v", request, err)
 	}
 	return resp, string(body)
 }

@@ -22,17 +22,17 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// whole fails the test unless all of a budget was given back.
+// whole fails the test unless all memory of b has been released.
 func whole(t *testing.T, b *budget.Budget) {
 	t.Helper()
 	if !b.TryAcquire(b.Size()) {
-		t.Error("not all memory was given back")
+		t.Error("some memory of the budget was not released")
 		return
 	}
 	b.Release(b.Size())
 }
 
-// Bodies wait for each other's memory as long as an operation may take, and are refused then.
+// A request waits for memory for as long as the request timeout, and is then refused.
 func TestBodiesWaitForMemory(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -51,7 +51,7 @@ func TestBodiesWaitForMemory(t *testing.T) {
 		for target, method := range map[string]string{"/v1/kv/l": "PUT", "/put": "POST", "/batch": "POST", "/v1/batch": "POST", "/snapshot": "GET"} {
 			w := ask(s, method, target, large)
 			if w.Code != http.StatusTooManyRequests || header(w, "Retry-After") != "1" {
-				t.Errorf("%s: %d %s", target, w.Code, w.Body)
+				t.Errorf("%s while memory is full: got %d %s, want 429 with Retry-After: 1", target, w.Code, w.Body)
 			}
 		}
 		go func() { codes <- ask(s, "PUT", "/v1/kv/l", large).Code }()
@@ -59,7 +59,7 @@ func TestBodiesWaitForMemory(t *testing.T) {
 		close(leave)
 		for range 2 {
 			if code := <-codes; code != http.StatusCreated {
-				t.Errorf("a body that has its turn: %d", code)
+				t.Errorf("PUT that got its memory in time: got %d, want 201", code)
 			}
 		}
 		whole(t, memory)
@@ -69,9 +69,8 @@ func TestBodiesWaitForMemory(t *testing.T) {
 	})
 }
 
-// A batch whose body takes all that one address may have does not wait for itself when it
-// reads, too.
-func TestBatchDoesNotWaitForItself(t *testing.T) {
+// The body takes all the memory that one address may use, and the batch's reads need more.
+func TestBatchDoesNotWaitForMemoryThatItsOwnBodyHolds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
@@ -86,14 +85,14 @@ func TestBatchDoesNotWaitForItself(t *testing.T) {
 			begin := time.Now()
 			w := ask(s, "POST", "/v1/batch", batch)
 			if strings.Contains(w.Body.String(), `"error"`) || time.Since(begin) > 0 {
-				t.Errorf("%s: %d after %v: %.300s", name, w.Code, time.Since(begin), w.Body)
+				t.Errorf("batch of %s: got %d after %v: %.300s; want no error and no wait", name, w.Code, time.Since(begin), w.Body)
 			}
 		}
 		whole(t, memory)
 	})
 }
 
-// hostile is what clients may do to hold a node's memory.
+// hostile lists requests with which a client can tie up a node's memory.
 var hostile = map[string]string{
 	"answer that nobody reads":       "GET /v1/kv/large HTTP/1.1\r\nHost: n\r\n\r\n",
 	"part that nobody reads":         "GET /v1/kv/large HTTP/1.1\r\nHost: n\r\nRange: bytes=1-\r\n\r\n",
@@ -111,9 +110,8 @@ func batchOf(reads int, key string) string {
 	return fmt.Sprintf("POST /v1/batch HTTP/1.1\r\nHost: n\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
 }
 
-// However many clients hold what they can, small requests are answered at once, and large
-// ones once those were cut off that stand still.
-func TestHostileClients(t *testing.T) {
+// Small requests are answered at once, and large ones as soon as the stalled clients have been disconnected.
+func TestClientsThatHoldMemoryDoNotStarveOthers(t *testing.T) {
 	t.Parallel()
 	for name, request := range hostile {
 		t.Run(name, func(t *testing.T) {
@@ -139,17 +137,18 @@ func TestHostileClients(t *testing.T) {
 					c := dial(1)
 					resp, _ := exchangeRaw(t, c, bufio.NewReader(c), "GET "+target+" HTTP/1.1\r\nHost: n\r\n\r\n")
 					if resp.StatusCode != want {
-						t.Errorf("%s: %d", target, resp.StatusCode)
+						t.Errorf("GET %s: got %d, want %d", target, resp.StatusCode, want)
 					}
 					_ = c.Close()
 				}
 				if took := time.Since(begin); took > 0 {
-					t.Errorf("small requests have waited for %v", took)
+					t.Errorf("small requests waited for %v, want no wait", took)
 				}
 				c := dial(1)
 				resp, body := exchangeRaw(t, c, bufio.NewReader(c), "GET /v1/kv/large HTTP/1.1\r\nHost: n\r\n\r\n")
 				if took := time.Since(begin); resp.StatusCode != http.StatusOK || len(body) != len(large) || took > 2*clientmem.StallPatience {
-					t.Errorf("a large value: %d, %d bytes after %v", resp.StatusCode, len(body), time.Since(begin))
+					t.Errorf("GET of a large value: got %d with %d bytes after %v, want 200 with %d within %v",
+						resp.StatusCode, len(body), time.Since(begin), len(large), 2*clientmem.StallPatience)
 				}
 				_ = c.Close()
 			})
@@ -158,14 +157,13 @@ func TestHostileClients(t *testing.T) {
 	}
 }
 
-// Listings that wait for each other do not have others refused.
-func TestListingsWaitAside(t *testing.T) {
+func TestWaitingListingsDoNotCountAsInFlight(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newFake(t).serve(t, Config{Limits: Limits{InFlight: 1}})
 		all := s.service.Reading.Size()
 		if !s.service.Reading.TryAcquire(all) {
-			t.Fatal("something is read")
+			t.Fatal("Reading.TryAcquire failed, want the whole budget free on an idle server")
 		}
 		listed := make(chan int, 3)
 		for range cap(listed) {
@@ -173,27 +171,25 @@ func TestListingsWaitAside(t *testing.T) {
 			synctest.Wait()
 		}
 		if w := ask(s, "PUT", "/v1/kv/k", "v"); w.Code != http.StatusCreated {
-			t.Errorf("a write: %d %s", w.Code, w.Body)
+			t.Errorf("PUT while listings wait: got %d %s, want 201", w.Code, w.Body)
 		}
 		s.service.Reading.Release(all)
 		synctest.Wait()
 		if len(listed) != cap(listed) || s.inFlight.Load() != 0 {
-			t.Errorf("%d were answered, %d are in flight", len(listed), s.inFlight.Load())
+			t.Errorf("%d listings were answered and %d are in flight, want 3 and 0", len(listed), s.inFlight.Load())
 		}
 	})
 }
 
-// A stream that waits keeps nothing of the long line that it has written.
-func TestLongLinesAreLetGo(t *testing.T) {
+func TestStreamReleasesItsBufferAfterALongLine(t *testing.T) {
 	t.Parallel()
 	st := newFake(t).serve(t, Config{}).newStream(httptest.NewRecorder(), valueJSON)
 	if err := st.writeLine(make([]byte, 2*ingest.BufferSize)); err != nil || cap(st.line) > ingest.BufferSize {
-		t.Errorf("%d bytes are kept: %v", cap(st.line), err)
+		t.Errorf("writeLine kept %d bytes and returned %v, want at most %d and no error", cap(st.line), err, ingest.BufferSize)
 	}
 }
 
-// Once a value was large, only so many are read at a time as there is memory for.
-func TestReadsAreBounded(t *testing.T) {
+func TestMemoryLimitsConcurrentReadsAfterALargeValue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
@@ -205,7 +201,7 @@ func TestReadsAreBounded(t *testing.T) {
 			reads <- struct{}{}
 			defer func() { <-reads }()
 			if n := len(reads); n > 2 {
-				t.Errorf("%d values of 200 KiB are read at once", n)
+				t.Errorf("%d values of 200 KiB are read at once, want at most 2", n)
 			}
 			time.Sleep(time.Second)
 			return nil
@@ -219,8 +215,8 @@ func TestReadsAreBounded(t *testing.T) {
 	})
 }
 
-// A request whose body has not come is not in flight, and a load never is.
-func TestSilentClients(t *testing.T) {
+// An import never counts as in flight.
+func TestRequestsWithUnfinishedBodiesDoNotCountAsInFlight(t *testing.T) {
 	t.Parallel()
 	inBubble(t, newFake(t).serving(Config{Limits: Limits{InFlight: 1}}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		for _, request := range []string{
@@ -240,16 +236,15 @@ func TestSilentClients(t *testing.T) {
 		} {
 			c := dial()
 			if resp, body := exchangeRaw(t, c, bufio.NewReader(c), request); resp.StatusCode >= 300 {
-				t.Errorf("%q: %d %s", request, resp.StatusCode, body)
+				t.Errorf("%q: got %d %s, want success", request, resp.StatusCode, body)
 			}
 			_ = c.Close()
 		}
 	})
 }
 
-// Where each of many addresses has one connection, those that have just come stay, also of
-// an address that has two.
-func TestManyAddresses(t *testing.T) {
+// The new connections stay even though their address has two and every other address has one.
+func TestConnectionLimitSparesNewConnectionsAmongManyAddresses(t *testing.T) {
 	t.Parallel()
 	inBubbleFrom(t, newFake(t).serving(Config{Limits: Limits{Connections: 64}}), func(t *testing.T, dial func(from byte, all ...string) net.Conn) {
 		for i := range 64 {
@@ -263,15 +258,14 @@ func TestManyAddresses(t *testing.T) {
 		}
 		for _, c := range honest {
 			if resp, _ := exchangeRaw(t, c, bufio.NewReader(c), "GET /livez HTTP/1.1\r\nHost: n\r\n\r\n"); resp.StatusCode != http.StatusOK {
-				t.Errorf("the node's health: %d", resp.StatusCode)
+				t.Errorf("GET /livez on a new connection: got %d, want 200", resp.StatusCode)
 			}
 			_ = c.Close()
 		}
 	})
 }
 
-// Above the limit of connections, those go that have waited longest; not one that is served.
-func TestTooManyConnections(t *testing.T) {
+func TestConnectionLimitClosesTheLongestIdleAndSparesBusyOnes(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	f.do = func(context.Context, *kv.Op) error {
@@ -299,23 +293,23 @@ func TestTooManyConnections(t *testing.T) {
 			others = append(others, c)
 		}
 		if n := len(slices.Collect(s.conns.All())); n > 10 {
-			t.Errorf("%d connections are open", n)
+			t.Errorf("%d connections are open, want at most 10", n)
 		}
 		if _, err := others[0].Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-			t.Errorf("the first that was idle: %v", err)
+			t.Errorf("Read on the oldest idle connection: got %v, want EOF", err)
 		}
 		last := others[len(others)-1]
 		if resp, _ := exchangeRaw(t, last, bufio.NewReader(last), "GET /livez HTTP/1.1\r\nHost: n\r\n\r\n"); resp.StatusCode != http.StatusOK {
-			t.Errorf("the last: %d", resp.StatusCode)
+			t.Errorf("GET /livez on the newest connection: got %d, want 200", resp.StatusCode)
 		}
 		if code := <-answer; code != http.StatusNotFound {
-			t.Errorf("the one that was served: %d", code)
+			t.Errorf("GET on the busy connection: got %d, want 404", code)
 		}
 	})
 }
 
 // Reads beside a write cannot be repeated, so a part must not hold more of them than fit into memory.
-func TestBatchOfAWriteAndLargeReads(t *testing.T) {
+func TestBatchOfAWriteAndLargeReadsFitsIntoMemory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it validates replies of more than 50 MiB")
 	}

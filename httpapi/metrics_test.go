@@ -9,8 +9,8 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// Requests are counted by route, method and code; no client makes up labels.
-func TestMetrics(t *testing.T) {
+// A client must not be able to create label values.
+func TestMetricsCountRequestsByRouteMethodAndCode(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Software: "v1"})
 	ask(s, "PUT", "/v1/kv/secret", "v")
@@ -31,21 +31,20 @@ func TestMetrics(t *testing.T) {
 		`thunderdb_http_requests_in_flight 1`, `thunderdb_build_info{version="v1"} 1`,
 	} {
 		if !strings.Contains(got, line+"\n") {
-			t.Errorf("no line %s", line)
+			t.Errorf("GET /metrics lacks the line %s", line)
 		}
 	}
 	for _, secret := range []string{"secret", "BREW", "made"} {
 		if strings.Contains(got, secret) {
-			t.Errorf("the metrics tell %q", secret)
+			t.Errorf("GET /metrics contains %q, want no text that a client chose", secret)
 		}
 	}
 }
 
-// No value of a header can begin another.
-func TestHeaderLines(t *testing.T) {
+func TestHeaderValueCannotInjectAnotherHeader(t *testing.T) {
 	t.Parallel()
 	if got := string(appendLine(nil, "A", "b\r\nC: d\x7f\té")); got != "A: b  C: d  é\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("appendLine = %q, want one line with spaces in place of the control characters", got)
 	}
 }
 
@@ -63,7 +62,7 @@ func TestAbandonedRequestIsNoServerError(t *testing.T) {
 		s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/v1/export", nil))
 		want := `{code="` + code + `",method="GET",route="/v1/export"} 1`
 		if !strings.Contains(ask(s, "GET", "/metrics", "").Body.String(), want) {
-			t.Errorf("%v: no line %s", cause, want)
+			t.Errorf("after an export failed with %v, GET /metrics lacks %s", cause, want)
 		}
 	}
 }

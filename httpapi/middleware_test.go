@@ -14,9 +14,7 @@ func only(token string) func(string) bool {
 	return func(shown string) bool { return shown == token }
 }
 
-// Where a token is asked for, nothing is done or told without it, whatever the
-// route; but whether the node is well.
-func TestToken(t *testing.T) {
+func TestOnlyPublicRoutesAnswerWithoutAValidToken(t *testing.T) {
 	t.Parallel()
 	const token = "correct-horse-battery"
 	f := newFake(t)
@@ -41,28 +39,28 @@ func TestToken(t *testing.T) {
 			w := ask(asked[0], asked[1], shown)
 			if w.Code != http.StatusUnauthorized || w.Header().Get("WWW-Authenticate") != "Bearer" ||
 				!strings.Contains(w.Body.String(), `"code":"unauthorized"`) {
-				t.Errorf("%s with %q: %d %v %s", asked, shown, w.Code, w.Header(), w.Body)
+				t.Errorf("%s with Authorization %q: got %d %v %s, want 401 unauthorized with WWW-Authenticate: Bearer",
+					asked, shown, w.Code, w.Header(), w.Body)
 			}
 		}
 		for _, path := range []string{"/livez", "/readyz", "/startupz", "/", "/console/main.js"} {
 			if w := ask("GET", path, shown); w.Code != http.StatusOK {
-				t.Errorf("%s with %q: %d %s", path, shown, w.Code, w.Body)
+				t.Errorf("GET %s with Authorization %q: got %d %s, want 200", path, shown, w.Code, w.Body)
 			}
 		}
 	}
 	if len(f.entries) > 0 {
-		t.Errorf("%d entries were written", len(f.entries))
+		t.Errorf("unauthenticated requests wrote %d entries, want none", len(f.entries))
 	}
 	for _, shown := range []string{"Bearer " + token, "bearer " + token} {
 		if w := ask("PUT", "/v1/kv/k", shown); w.Code/100 != 2 {
-			t.Errorf("put with %q: %d %s", shown, w.Code, w.Body)
+			t.Errorf("PUT with Authorization %q: got %d %s, want 2xx", shown, w.Code, w.Body)
 		}
 	}
 }
 
-// While requests are taken that show no token, so are those that show one that nobody knows,
-// as where none is asked for; and a client that is known has its own rights.
-func TestNoTokenIsTaken(t *testing.T) {
+// This matches a node without authentication. A known client still gets its own permissions.
+func TestUnknownTokensAreAnonymousWhileTokensAreOptional(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{
 		Accepts: func(shown string) bool { return shown == "" || shown == clusterToken }, Clients: clientsOf(t, "reader read"),
@@ -74,7 +72,7 @@ func TestNoTokenIsTaken(t *testing.T) {
 		r := httptest.NewRequest(http.MethodPut, "/v1/kv/k", nil)
 		r.Header.Set("Authorization", shown)
 		if got, err := s.authorize(s.route(r), r); err != nil || got != want {
-			t.Errorf("with %q it is %+v, %v; want %+v", shown, got, err, want)
+			t.Errorf("authorize with %q = %+v, %v; want %+v", shown, got, err, want)
 		}
 	}
 }

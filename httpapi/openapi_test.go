@@ -22,7 +22,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/charset"
 )
 
-// description returns what openapi.yaml says.
+// description returns the parsed and validated openapi.yaml.
 var description = sync.OnceValue(func() *openapi3.T {
 	openapi3filter.RegisterBodyDecoder("application/x-ndjson", openapi3filter.JSONBodyDecoder) // line by line: see checkDescribed
 	doc, err := openapi3.NewLoader().LoadFromData(openAPI)
@@ -35,13 +35,13 @@ var description = sync.OnceValue(func() *openapi3.T {
 	return doc
 })
 
-// checkDescribed returns an error unless openapi.yaml has the answer to a request, and the request, too,
-// if it has succeeded. All requests of ask are checked.
+// checkDescribed returns an error unless openapi.yaml describes the response and, if it succeeded, the request. ask
+// calls it for every request.
 func checkDescribed(s *Server, r *http.Request, body string, w *httptest.ResponseRecorder) error {
 	to := s.route(r)
 	item := description().Paths.Value(to.path)
 	if item == nil || item.GetOperation(r.Method) == nil {
-		return nil // see TestRoutesAreDescribed
+		return nil // See TestOpenAPIDescribesExactlyTheServedRoutes.
 	}
 	_, name, _ := strings.Cut(strings.TrimSuffix(to.path, "}"), "{")
 	in := &openapi3filter.RequestValidationInput{
@@ -52,7 +52,7 @@ func checkDescribed(s *Server, r *http.Request, body string, w *httptest.Respons
 	}
 	if w.Code < 300 {
 		if takes := in.Route.Operation.RequestBody; takes != nil && len(takes.Value.Content) == 1 {
-			for mediaType := range takes.Value.Content { // such a route does not look at it
+			for mediaType := range takes.Value.Content { // A route with one media type ignores Content-Type.
 				r.Header.Set("Content-Type", mediaType)
 			}
 		}
@@ -96,8 +96,8 @@ func withoutRepeatedNames(object string) string {
 	return string(unique)
 }
 
-// Each method of each route is described, and nothing else. HEAD and OPTIONS go with GET.
-func TestRoutesAreDescribed(t *testing.T) {
+// The description of GET covers HEAD and OPTIONS.
+func TestOpenAPIDescribesExactlyTheServedRoutes(t *testing.T) {
 	t.Parallel()
 	var routed, described []string
 	for _, rt := range newFake(t).serve(t, Config{}).routes {
@@ -119,8 +119,7 @@ func TestRoutesAreDescribed(t *testing.T) {
 	}
 }
 
-// The schemas have the members of the documents that clients read, and all codes.
-func TestDocumentsAreDescribed(t *testing.T) {
+func TestOpenAPISchemasMatchTheClientsTypesAndErrorCodes(t *testing.T) {
 	t.Parallel()
 	schemas := description().Components.Schemas
 	for _, doc := range []any{
@@ -145,7 +144,7 @@ func TestDocumentsAreDescribed(t *testing.T) {
 		slices.Sort(want)
 		slices.Sort(got)
 		if !slices.Equal(got, want) {
-			t.Errorf("%s has %q, and its schema %q", kind.Name(), want, got)
+			t.Errorf("%s has the fields %q, but its schema has %q", kind.Name(), want, got)
 		}
 	}
 	var codes []any
@@ -153,17 +152,16 @@ func TestDocumentsAreDescribed(t *testing.T) {
 		codes = append(codes, code.Name)
 	}
 	if got := schemas["Problem"].Value.Properties["code"].Value.Enum; !slices.Equal(got, codes) {
-		t.Errorf("the codes are %q, and described are %q", codes, got)
+		t.Errorf("client.Codes = %q, but openapi.yaml has %q", codes, got)
 	}
 }
 
-// The description is there for everybody.
-func TestDescriptionIsServed(t *testing.T) {
+func TestOpenAPIIsServedWithoutAToken(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Accepts: only(clusterToken)})
 	w := ask(s, "GET", "/v1/openapi.yaml", "")
 	if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "openapi: 3.1") || header(w, "Content-Type") != "application/yaml" {
-		t.Errorf("%d %v", w.Code, w.Header())
+		t.Errorf("GET /v1/openapi.yaml: got %d %v, want 200 with OpenAPI 3.1 as application/yaml", w.Code, w.Header())
 	}
 }
 

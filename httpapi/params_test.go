@@ -16,8 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// What a request asks for reaches each of its operations.
-func TestConsistency(t *testing.T) {
+func TestConsistencyLevelReachesEveryOperationOfARequest(t *testing.T) {
 	t.Parallel()
 	const (
 		batch = `[{"op":"get","key":"a"},{"op":"put","key":"a","value":"1"},{"op":"delete","key":"a"}]`
@@ -25,7 +24,7 @@ func TestConsistency(t *testing.T) {
 	)
 	for _, test := range []struct {
 		method, target, body, header string
-		want                         []int // by operation
+		want                         []int // the Need of each operation
 	}{
 		{"GET", "/v1/kv/k", "", "", []int{0}},
 		{"GET", "/v1/kv/k", "", level + "one", []int{1}},
@@ -85,9 +84,7 @@ func TestDeletionOfARangeUsesTheLevel(t *testing.T) {
 	}
 }
 
-// A request for what there is not is refused by every route, and nothing of
-// it done.
-func TestBadConsistency(t *testing.T) {
+func TestInvalidConsistencyIsRefusedBeforeAnyOperation(t *testing.T) {
 	t.Parallel()
 	for _, request := range []string{
 		"GET /v1/kv/k", "PUT /v1/kv/k", "POST /v1/batch", "POST /v1/bulk", "GET /get/k", "POST /put",
@@ -95,7 +92,7 @@ func TestBadConsistency(t *testing.T) {
 	} {
 		f := newFake(t)
 		f.do = func(context.Context, *kv.Op) error {
-			t.Errorf("%s is done", request)
+			t.Errorf("%s reached the node, want it refused first", request)
 			return nil
 		}
 		s := f.serve(t, Config{})
@@ -103,23 +100,22 @@ func TestBadConsistency(t *testing.T) {
 		body := map[string]string{"/v1/batch": "[]", "/v1/bulk": "a 1\n", "/put": `{"a":1}`, "/batch": `{"a":1}`}[target]
 		w := ask(s, method, target, body, "Content-Type: text/plain", "ThunderDB-Consistency: most")
 		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "ThunderDB-Consistency \\\"most\\\"") {
-			t.Errorf("%s: %d %s", request, w.Code, w.Body)
+			t.Errorf("%s with consistency most: got %d %s, want a 400 that names the header", request, w.Code, w.Body)
 		}
 		if w := ask(s, method, target+"?w=0", body, "Content-Type: text/plain"); w.Code != http.StatusBadRequest ||
 			!strings.Contains(w.Body.String(), `w=\"0\"`) {
-			t.Errorf("%s: %d %s", request, w.Code, w.Body)
+			t.Errorf("%s?w=0: got %d %s, want a 400 that names the parameter", request, w.Code, w.Body)
 		}
 	}
 	// A bulk load is refused as a whole, and not a record at a time.
 	w := ask(newFake(t).serve(t, Config{}), "POST", "/v1/bulk?w=2", "a 1\n", "Content-Type: text/plain")
 	if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "which is 1") {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("import with w=2: got %d %s, want a 400 that names the replication factor of 1", w.Code, w.Body)
 	}
 }
 
-// Receipts are told also of what failed, and one that says that a replica has
-// the write makes it unclear whatever the error.
-func TestReceiptOfAFailure(t *testing.T) {
+// If the receipt shows that a replica has the write, the outcome is unknown, unless the error is a conflict.
+func TestFailedOperationsReturnAReceipt(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		method, target string
@@ -145,21 +141,21 @@ func TestReceiptOfAFailure(t *testing.T) {
 		w := ask(f.serve(t, Config{}), test.method, test.target, "")
 		unknown := strings.Contains(w.Body.String(), `"applied":"unknown"`)
 		if w.Code != test.status || header(w, headerReceipt) != test.receipt || unknown != test.unknown {
-			t.Errorf("%s %s with %v: %d %q %s", test.method, test.target, test.err, w.Code, header(w, headerReceipt), w.Body)
+			t.Errorf("%s %s when the node fails with %v: got %d %q %s, want %d %q (outcome unknown: %t)",
+				test.method, test.target, test.err, w.Code, header(w, headerReceipt), w.Body, test.status, test.receipt, test.unknown)
 		}
 	}
 }
 
-// Whoever is not told whether a write was done is told until when it may be; nobody
-// waits for longer than a client says.
-func TestUntilWhenAWriteMayBeDone(t *testing.T) {
+// That time follows from the client's timeout or the server's, whichever is shorter.
+func TestUncertainWriteReportsUntilWhenItMayBeApplied(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	f.do = func(context.Context, *kv.Op) error { return peer.ErrUnavailable }
 	s := f.serve(t, Config{Timeouts: Timeouts{Request: time.Minute}})
 	for _, test := range []struct {
 		method, target, body, timeout string
-		within                        time.Duration // 0: nothing is said
+		within                        time.Duration // 0 if the response must have no until
 	}{
 		{"PUT", "/v1/kv/k", "v", "1h", time.Minute},
 		{"DELETE", "/v1/kv/k", "", "5s", 5 * time.Second},
@@ -172,22 +168,22 @@ func TestUntilWhenAWriteMayBeDone(t *testing.T) {
 		w := ask(s, test.method, test.target, test.body, "ThunderDB-Timeout: "+test.timeout)
 		var p client.Problem
 		if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil {
-			t.Fatalf("%s %s: %v", test.method, test.target, err)
+			t.Fatalf("%s %s: decode the response: %v", test.method, test.target, err)
 		}
 		least, most := begin.Add(test.within), time.Now().Add(test.within+kv.MaxAhead+time.Millisecond)
 		if test.within == 0 && !p.Until.IsZero() || test.within > 0 && (p.Until.Before(least) || p.Until.After(most)) {
-			t.Errorf("%s %s within %s at %v: until %v", test.method, test.target, test.timeout, begin, p.Until)
+			t.Errorf("%s %s with timeout %s at %v: until = %v, want about %v later (unset if 0s)",
+				test.method, test.target, test.timeout, begin, p.Until, test.within)
 		}
 	}
 	for _, wrong := range []string{"", "0", "-1s", "soon"} {
 		if w := ask(s, "PUT", "/v1/kv/k", "v", "ThunderDB-Timeout: "+wrong); w.Code != 400 || !strings.Contains(w.Body.String(), "ThunderDB-Timeout") {
-			t.Errorf("%q: %d %s", wrong, w.Code, w.Body)
+			t.Errorf("PUT with ThunderDB-Timeout %q: got %d %s, want a 400 that names the header", wrong, w.Code, w.Body)
 		}
 	}
 }
 
-// In a batch each operation is judged by itself.
-func TestReceiptInABatch(t *testing.T) {
+func TestBatchReportsTheOutcomeOfEachOperationSeparately(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	f.acked, f.do = 1, func(context.Context, *kv.Op) error { return kv.ErrFull }
@@ -195,12 +191,11 @@ func TestReceiptInABatch(t *testing.T) {
 	want := `[{"op":"get","key":"a","status":400,"error":"4: more replicas requested than the key has, which is 3"},` +
 		`{"op":"put","key":"a","status":507,"error":"store full; it may or may not have been stored"}]` + "\n"
 	if got := regexp.MustCompile(`,"until":"[^"]+"`).ReplaceAllString(w.Body.String(), ""); got != want {
-		t.Errorf("got %swant %s", got, want)
+		t.Errorf("POST /v1/batch: got %swant %s", got, want)
 	}
 }
 
-// A clock that cannot be trusted is called that, and its node named.
-func TestClockProblems(t *testing.T) {
+func TestClockErrorsNameTheCauseAndTheNode(t *testing.T) {
 	t.Parallel()
 	for err, title := range map[error]string{
 		peer.ErrClock: peer.ErrClock.Error(), kv.ErrClockCeiling: kv.ErrClockCeiling.Error(),
@@ -210,7 +205,7 @@ func TestClockProblems(t *testing.T) {
 		w := ask(f.serve(t, Config{}), "PUT", "/v1/kv/k", "v")
 		for _, want := range []string{`"title":"` + title, "n2 is 900ms ahead of n3", `"node":"n1"`, `"code":"unavailable"`} {
 			if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), want) {
-				t.Errorf("%v: %d %s, want %s", err, w.Code, w.Body, want)
+				t.Errorf("PUT when the node fails with %v: got %d %s, want 503 with %s", err, w.Code, w.Body, want)
 			}
 		}
 	}

@@ -5,13 +5,13 @@ import (
 	"testing"
 )
 
-func TestPatch(t *testing.T) {
+func TestPatchAddsOrAppendsAndChangesNothingIfRefused(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		held, change string
 		headers      []string
 		status       int
-		want, left   string // in the body, and what the key holds then
+		want, left   string // text in the response, and the key's value afterwards
 	}{
 		"first":          {"", `{"add":1}`, nil, 200, "1", "1"},
 		"sum":            {"41", `{"add":1}`, nil, 200, "42", "42"},
@@ -38,42 +38,41 @@ func TestPatch(t *testing.T) {
 			if test.held != "" {
 				ask(s, "PUT", "/v1/kv/k", test.held)
 			}
-			// curl -d says that it sends a form.
+			// curl -d sends this content type.
 			headers := append([]string{"Content-Type: application/x-www-form-urlencoded"}, test.headers...)
 			w := ask(s, "PATCH", "/v1/kv/k", test.change, headers...)
 			if w.Code != test.status || w.Code < 300 && w.Body.String() != test.want || !strings.Contains(w.Body.String(), test.want) {
-				t.Errorf("%d %s, want %d and %q", w.Code, w.Body, test.status, test.want)
+				t.Errorf("PATCH %s: got %d %s, want %d with %q", test.change, w.Code, w.Body, test.status, test.want)
 			}
 			got := ask(s, "GET", "/v1/kv/k", "")
 			if got.Body.String() != test.left || w.Code < 300 && header(w, "ETag") != header(got, "ETag") {
-				t.Errorf("%s %q is left, want %q", header(got, "ETag"), got.Body, test.left)
+				t.Errorf("GET after PATCH: got ETag %s and %q, want %q and, if the PATCH succeeded, its ETag",
+					header(got, "ETag"), got.Body, test.left)
 			}
 		})
 	}
 }
 
-// The life of a key goes on when it is changed, or begins anew where that is asked for.
-func TestPatchAndTTL(t *testing.T) {
+func TestPatchKeepsTheExpiryUnlessItSetsATTL(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{})
 	ask(s, "PUT", "/v1/kv/k?ttl=1h", "1")
 	before := header(ask(s, "GET", "/v1/kv/k", ""), "ThunderDB-Expires")
 	if w := ask(s, "PATCH", "/v1/kv/k", `{"add":1}`); header(w, "ThunderDB-Expires") != before || before == "" {
-		t.Errorf("%q has become %q", before, header(w, "ThunderDB-Expires"))
+		t.Errorf("PATCH without a TTL: the expiry was %q and is %q, want it set and unchanged", before, header(w, "ThunderDB-Expires"))
 	}
 	if w := ask(s, "PATCH", "/v1/kv/k", `{"add":1}`, "ThunderDB-TTL: 2h"); header(w, "ThunderDB-Expires") <= before {
-		t.Errorf("%q has become %q", before, header(w, "ThunderDB-Expires"))
+		t.Errorf("PATCH with a longer TTL: the expiry was %q and is %q, want a later one", before, header(w, "ThunderDB-Expires"))
 	}
 }
 
-// Who may write and not read does not learn what a key holds.
-func TestPatchTellsOnlyWhoMayRead(t *testing.T) {
+func TestPatchReturnsTheValueOnlyWithReadPermission(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Accepts: only(clusterToken), Clients: clientsOf(t, "counter write", "both read write")})
 	for who, want := range map[string]int{"counter": 204, "both": 200} {
 		w := ask(s, "PATCH", "/v1/kv/"+who, `{"add":1}`, as(who))
 		if w.Code != want || (w.Body.Len() > 0) != (want == 200) {
-			t.Errorf("%s: %d %q, want %d", who, w.Code, w.Body, want)
+			t.Errorf("PATCH as %s: got %d %q, want %d, and a body only with 200", who, w.Code, w.Body, want)
 		}
 	}
 }

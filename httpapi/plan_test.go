@@ -29,7 +29,7 @@ func TestPlanReportsAShortage(t *testing.T) {
 	w := ask(newFake(t).serve(t, Config{}), "GET", "/v1/cluster/plan?leave=true", "")
 	want := `"fits":false,"shortage":"n1 would receive about 2.0 KiB and has space for 0 B"`
 	if w.Code != 200 || !strings.Contains(w.Body.String(), want) {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("GET /v1/cluster/plan: got %d %s, want 200 with %s", w.Code, w.Body, want)
 	}
 }
 
@@ -50,7 +50,7 @@ func TestParseIntent(t *testing.T) {
 		`forget=n3&nodes=[{"name":"n5","zone":"","capacity":9}]`: {Forget: "n3", Nodes: []topology.NodeIntent{{Name: "n5", Zone: new(""), Capacity: 9}}},
 	} {
 		if got, err := parse(query); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: %+v, %v", query, got, err)
+			t.Errorf("parse(%q) = %+v, %v; want %+v", query, got, err, want)
 		}
 	}
 	for query, want := range map[string]string{

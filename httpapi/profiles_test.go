@@ -81,7 +81,7 @@ func TestOnlyProfilesTakeATokenAsAPassword(t *testing.T) {
 }
 
 // The cases run in turn, because a process has one CPU profiler.
-func TestCPUProfile(t *testing.T) {
+func TestCPUProfileOutlastsTimeoutsAndCanBeInterrupted(t *testing.T) {
 	t.Parallel()
 	t.Run("outlasts the write timeout", func(t *testing.T) {
 		addr := start(t, newFake(t).serve(t, Config{Timeouts: Timeouts{Write: time.Millisecond, Request: time.Millisecond}}))

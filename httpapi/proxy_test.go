@@ -108,7 +108,8 @@ func TestProxiedImportRespondsAfterItsBody(t *testing.T) {
 		omitted := lines - strings.Count(got, `"line":`)
 		if (omitted > 0) != (length < 0) || omitted > 0 && !strings.Contains(got, fmt.Sprintf(`"%d more failed`, omitted)) ||
 			!strings.Contains(got, `"failed":20000,"done":true`) {
-			t.Errorf("length %d: %d errors omitted, response ends %q", length, omitted, got[max(0, len(got)-200):])
+			t.Errorf("import of length %d: %d errors omitted, response ends %q; want totals, and counted omissions only for an unknown length",
+				length, omitted, got[max(0, len(got)-200):])
 		}
 	}
 }

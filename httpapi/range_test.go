@@ -27,11 +27,11 @@ func TestRangeDeletionChecksParametersAndPermissions(t *testing.T) {
 		}
 	}
 	if _, _, err := s.parseDeletion(&url.URL{RawQuery: "prefix=a"}, &auth.Grant{Permissions: auth.Write}); !errors.Is(err, client.ErrForbidden) {
-		t.Errorf("without the read permission: %v", err)
+		t.Errorf("parseDeletion without the read permission: got %v, want ErrForbidden", err)
 	}
 	ask(s, "PUT", "/v1/kv/a", "v")
 	if w := ask(s, "DELETE", "/v1/keys?prefix=", ""); w.Code != http.StatusBadRequest {
-		t.Errorf("an empty prefix: %d", w.Code)
+		t.Errorf("DELETE with an empty prefix: got %d, want 400", w.Code)
 	}
 	for _, step := range [][2]string{{"true", `"count":1`}, {"false", `"count":1`}, {"true", `"count":0`}} {
 		if w := ask(s, "DELETE", "/v1/keys?prefix=a&dry_run="+step[0], ""); !strings.Contains(w.Body.String(), step[1]) {

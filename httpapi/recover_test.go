@@ -11,7 +11,7 @@ import (
 // Recover shares the hook of Forget, with an empty name.
 func (f *fake) Recover(_ context.Context, force bool) error { return f.forget("", force) }
 
-func TestRecoverRoute(t *testing.T) {
+func TestRecoverRouteValidatesAndForwardsForce(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	f.forget = func(_ string, force bool) error {

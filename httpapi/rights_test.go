@@ -22,7 +22,7 @@ import (
 // tokenOf returns the token of a client in tests.
 func tokenOf(name string) string { return strings.Repeat("t", auth.MinToken) + name }
 
-// clientsOf returns clients, each given by its name and what it may do.
+// clientsOf returns a table of clients. Each line has a client's name and its permissions.
 func clientsOf(t *testing.T, lines ...string) *Clients {
 	t.Helper()
 	var text strings.Builder
@@ -41,7 +41,7 @@ const clusterToken = "correct-horse-battery"
 
 func as(name string) string { return "Authorization: Bearer " + tokenOf(name) }
 
-// obedient returns a fake that does whatever the cluster is told.
+// obedient returns a fake on which Leave, Forget and SetReplicas succeed.
 func obedient(t *testing.T) *fake {
 	f := newFake(t)
 	f.leave = func() error { return nil }
@@ -50,7 +50,7 @@ func obedient(t *testing.T) *fake {
 	return f
 }
 
-// each calls test for all that asks for a token: a method, a route, and a path of it with a name.
+// each calls test for every method of every route that requires a token. It uses name as the path's parameter.
 func each(s *Server, name string, test func(method string, rt *route, path string)) {
 	for i := range s.routes {
 		rt := &s.routes[i]
@@ -69,8 +69,7 @@ func each(s *Server, name string, test func(method string, rt *route, path strin
 	}
 }
 
-// Each route is open to the clients that have a right to it, and to no others.
-func TestRights(t *testing.T) {
+func TestEachRouteAdmitsOnlyClientsWithItsPermission(t *testing.T) {
 	t.Parallel()
 	const all = "read write admin metrics"
 	want := map[string]string{
@@ -101,27 +100,25 @@ func TestRights(t *testing.T) {
 		for _, right := range strings.Fields(all) {
 			switch w := ask(s, method, path, "", as(right)); {
 			case w.Code == http.StatusUnauthorized:
-				t.Errorf("%s with a known token: %s", what, w.Body)
+				t.Errorf("%s with a known token: got 401 %s, want it authenticated", what, w.Body)
 			case w.Code != http.StatusForbidden:
 				may = append(may, right)
 			case !strings.Contains(w.Body.String(), `"code":"forbidden"`) || !strings.Contains(w.Body.String(), "client "+right+" lacks the "):
-				t.Errorf("%s by who may %s: %s", what, right, w.Body)
+				t.Errorf("%s as %s: got %s, want a forbidden error that names the client and the missing permission", what, right, w.Body)
 			}
 		}
 		if got := strings.Join(may, " "); got != want[what] {
 			t.Errorf("%s is open to %q, want %q", what, got, want[what])
 		}
 		if w := ask(s, method, path, "", "Authorization: Bearer "+clusterToken); w.Code == http.StatusForbidden {
-			t.Errorf("%s with the cluster's token: %s", what, w.Body)
+			t.Errorf("%s with the cluster token: got 403 %s, want it allowed", what, w.Body)
 		}
 	})
 }
 
-// Whoever may use the keys with a prefix learns and changes nothing of others, whatever the
-// route.
-func TestPrefix(t *testing.T) {
+func TestNoRouteReachesKeysOutsideTheTokensPrefix(t *testing.T) {
 	t.Parallel()
-	bodies := map[string]string{ // of all routes that take one
+	bodies := map[string]string{ // for every route that takes a body
 		"/v1/kv/{key}": "x", "/v1/bulk": "other/k x\n", "/v1/bulk/check": "other/k x\n", "/v1/command": `["MGET","mine/k","other/k"]`,
 		"/v1/command/check": `["DEL","mine/k","other/k"]`,
 		"/v1/batch":         `[{"op":"get","key":"mine/k"},{"op":"get","key_b64":"b3RoZXIvaw=="}]`,
@@ -132,11 +129,11 @@ func TestPrefix(t *testing.T) {
 	}
 	f := obedient(t)
 	f.do = func(_ context.Context, op *kv.Op) error {
-		t.Errorf("%s %q", op.Verb, op.Key)
+		t.Errorf("%s %q reached the node, want it refused first", op.Verb, op.Key)
 		return nil
 	}
 	f.list = func(req node.ListRequest) error {
-		t.Errorf("listing of %q", req.Prefix)
+		t.Errorf("a listing of %q reached the node, want it refused first", req.Prefix)
 		return nil
 	}
 	s := f.serve(t, Config{Accepts: only(clusterToken), Clients: clientsOf(t, "shop read write admin prefix=mine/")})
@@ -144,7 +141,7 @@ func TestPrefix(t *testing.T) {
 		each(s, key, func(method string, rt *route, path string) {
 			body, known := bodies[rt.path]
 			if !known && (method == http.MethodPost || method == http.MethodPut) {
-				t.Errorf("%s %s: which keys can its body name?", method, rt.path)
+				t.Errorf("%s %s is missing from bodies; add a body that names a key outside the prefix, if it can", method, rt.path)
 			}
 			for _, query := range []string{"", "?prefix=", "?prefix=min", "?prefix=other/&prefix=mine/", "?scope=cluster"} {
 				w := ask(s, method, path+query, body, as("shop"), "Content-Type: text/plain")
@@ -157,7 +154,7 @@ func TestPrefix(t *testing.T) {
 				filters := rt.path == "/v1/top" || rt.path == "/v1/slowlog" // package top tests what they leave out
 				aboutKeys := rt.methods[method].needs&(auth.Read|auth.Write) != 0 && !filters
 				if told := strings.Contains(w.Body.String(), `client shop may only `); told != aboutKeys {
-					t.Errorf("%s %s: %d %s", method, path+query, w.Code, w.Body)
+					t.Errorf("%s %s: got %d %s, want refused for its prefix = %t", method, path+query, w.Code, w.Body, aboutKeys)
 				}
 			}
 		})
@@ -177,13 +174,12 @@ func TestBackupReceiptsNeedPermissionToReadAllKeys(t *testing.T) {
 	}
 }
 
-// Within its prefix a client does all that it has a right to.
-func TestWithinPrefix(t *testing.T) {
+func TestClientCanReadAndWriteWithinItsPrefix(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{Accepts: only(clusterToken), Clients: clientsOf(t, "shop read write prefix=a%20b%25/", "reader read")})
 	if w := ask(s, "PUT", "/v1/kv/other", "x", "Authorization: Bearer "+clusterToken); w.Code != http.StatusCreated {
-		t.Fatal(w.Code)
+		t.Fatalf("PUT with the cluster token: got %d, want 201", w.Code)
 	}
 	for _, asked := range []struct {
 		method, target, body string
@@ -202,20 +198,19 @@ func TestWithinPrefix(t *testing.T) {
 	} {
 		w := ask(s, asked.method, asked.target, asked.body, as("shop"), "Content-Type: application/x-ndjson")
 		if w.Code != asked.code || !strings.Contains(w.Body.String(), asked.says) {
-			t.Errorf("%s %s: %d %s", asked.method, asked.target, w.Code, w.Body)
+			t.Errorf("%s %s: got %d %s, want %d with %q", asked.method, asked.target, w.Code, w.Body, asked.code, asked.says)
 		}
 	}
 	if got := string(f.entries["other"].Value); got != "x" {
-		t.Errorf("the other key is %q", got)
+		t.Errorf("the key outside the prefix is %q, want it to remain x", got)
 	}
 	w := ask(s, "POST", "/v1/batch", `[{"op":"get","key":"other"},{"op":"delete","key":"other"}]`, as("reader"))
 	if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "element 1: client reader lacks the write permission") {
-		t.Errorf("a batch that writes, by who may read: %d %s", w.Code, w.Body)
+		t.Errorf("batch with a delete as reader: got %d %s, want 403 because element 1 needs the write permission", w.Code, w.Body)
 	}
 }
 
-// A client learns by its token who it is, and what it may do.
-func TestWhoAmI(t *testing.T) {
+func TestWhoAmIReturnsTheClientsNameAndPermissions(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Accepts: only(clusterToken), Clients: clientsOf(t, "shop read write prefix=a%20b%FF/", "grafana metrics")})
 	for shown, want := range map[string]string{
@@ -224,13 +219,13 @@ func TestWhoAmI(t *testing.T) {
 		clusterToken:       `{"client":"cluster token","rights":["metrics","read","write","admin"]}`,
 	} {
 		if w := ask(s, "GET", "/v1/whoami", "", "Authorization: Bearer "+shown); w.Body.String() != want+"\n" {
-			t.Errorf("%d %s, want %s", w.Code, w.Body, want)
+			t.Errorf("GET /v1/whoami: got %d %s, want %s", w.Code, w.Body, want)
 		}
 	}
 }
 
-// The log tells who has changed the cluster, and from where; but not who was refused.
-func TestActsAreLogged(t *testing.T) {
+// A refused change is not logged, but one with an unknown outcome is.
+func TestClusterChangesAreLoggedWithClientAndAddress(t *testing.T) {
 	t.Parallel()
 	f := obedient(t)
 	var log bytes.Buffer
@@ -249,7 +244,7 @@ func TestActsAreLogged(t *testing.T) {
 			want := rt.methods[method].needs == auth.Admin && method != http.MethodGet
 			said := log.String()
 			if got := strings.Contains(said, by+" remote=192.0.2.1:1234 method="+method); got != want || strings.Contains(said, shown) {
-				t.Errorf("%s %s is logged as %q", method, path, said)
+				t.Errorf("%s %s logged %q, want client and address logged = %t, and never the token", method, path, said, want)
 			}
 		}
 	})
@@ -257,12 +252,12 @@ func TestActsAreLogged(t *testing.T) {
 	f.forget = func(string, bool) error { return node.ErrMemberUp }
 	ask(s, "POST", "/v1/cluster/forget/n2", "", as("ops"))
 	if log.Len() > 0 {
-		t.Errorf("what was refused is logged as %q", &log)
+		t.Errorf("a refused forget logged %q, want nothing", &log)
 	}
 	f.forget = func(string, bool) error { return context.DeadlineExceeded }
 	ask(s, "POST", "/v1/cluster/forget/n2", "", as("ops"))
 	if !strings.Contains(log.String(), "may have changed the cluster: client=ops") {
-		t.Errorf("what may have been done is logged as %q", &log)
+		t.Errorf("a forget that timed out logged %q, want that ops may have changed the cluster", &log)
 	}
 }
 
@@ -274,7 +269,7 @@ func TestOnlyAdminsLoadVersions(t *testing.T) {
 		want        int
 	}{{"op", "If-None-Match: *", 200}, {"app", "If-None-Match: *", 403}, {"op", "Accept: */*", 400}} {
 		if w := ask(s, "POST", "/v1/bulk?versions=true", "a 1", as(tt.who), tt.header, "Content-Type: text/plain"); w.Code != tt.want {
-			t.Errorf("%+v: %d %s", tt, w.Code, w.Body)
+			t.Errorf("import of versions as %s with %s: got %d %s, want %d", tt.who, tt.header, w.Code, w.Body, tt.want)
 		}
 	}
 }

@@ -20,19 +20,18 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-func TestConfigIsChecked(t *testing.T) {
+func TestNewReportsAllInvalidSettingsTogether(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	cfg := Config{Limits: Limits{Key: -1}, Timeouts: Timeouts{Idle: -1}}
 	_, err := New(cfg, f, hclog.NewNullLogger(), prometheus.NewRegistry())
 	if err == nil || !strings.Contains(err.Error(), "key limit") || !strings.Contains(err.Error(), "idle timeout") {
-		t.Errorf("error %v", err)
+		t.Errorf("New: got %v, want an error that names the key limit and the idle timeout", err)
 	}
 }
 
-// inBubble serves on pipes in the time of a synctest bubble, and gives test a
-// function that connects. A client that has said all, it is given, has closed its
-// sending half.
+// inBubble serves on pipes inside a synctest bubble, and passes test a function that connects. If dial gets arguments,
+// the client sends them and then half-closes the connection.
 //
 // The server is made inside the bubble, where its default timeouts are not relaxed.
 func inBubble(t *testing.T, newServer func(*testing.T) *Server, test func(t *testing.T, dial func(all ...string) net.Conn)) {
@@ -41,7 +40,7 @@ func inBubble(t *testing.T, newServer func(*testing.T) *Server, test func(t *tes
 	})
 }
 
-// inBubbleFrom is inBubble with clients of several addresses.
+// inBubbleFrom serves on pipes inside a synctest bubble. Its dial connects from the address 10.0.0.from.
 func inBubbleFrom(t *testing.T, newServer func(*testing.T) *Server, test func(t *testing.T, dial func(from byte, all ...string) net.Conn)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)
@@ -77,7 +76,7 @@ type addressed struct {
 
 func (a addressed) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, a.from)} }
 
-// said is a connection whose client has closed its half.
+// said is a connection whose client has sent the contents of all and then half-closed it.
 type said struct {
 	net.Conn
 	all io.Reader
@@ -85,12 +84,12 @@ type said struct {
 
 func (s said) Read(p []byte) (int, error) { return s.all.Read(p) }
 
-// Who closes the sending half after a request, as nc -N does, wants the answer.
-func TestClientHasSaidAll(t *testing.T) {
+// nc -N, for example, half-closes the connection after its request.
+func TestHalfClosedConnectionStillGetsItsResponse(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	f.do = func(ctx context.Context, _ *kv.Op) error {
-		time.Sleep(time.Second) // by then net/http has found the end
+		time.Sleep(time.Second) // By then net/http has seen the EOF.
 		return ctx.Err()
 	}
 	f.list = func(node.ListRequest) error { time.Sleep(time.Second); return nil }
@@ -108,31 +107,29 @@ func TestClientHasSaidAll(t *testing.T) {
 			answer, err := io.ReadAll(dial(fmt.Sprintf("%s %s HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n%s",
 				tt.method, tt.path, len(tt.body), tt.body)))
 			if err != nil || !strings.Contains(string(answer), tt.want) {
-				t.Errorf("%s %s: %q, %v", tt.method, tt.path, answer, err)
+				t.Errorf("%s %s: got %q, %v; want a response with %q", tt.method, tt.path, answer, err, tt.want)
 			}
 		}
 	})
 }
 
-// A body that does not come in time is answered with how much did.
-func TestSlowBody(t *testing.T) {
+func TestBodyTimeoutReportsHowManyBytesArrived(t *testing.T) {
 	t.Parallel()
 	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		c := dial()
 		begin := time.Now()
 		resp, body := exchangeRaw(t, c, bufio.NewReader(c), "PUT /v1/kv/k HTTP/1.1\r\nHost: n\r\nContent-Length: 10\r\n\r\nabc")
 		if resp.StatusCode != http.StatusBadRequest || !strings.Contains(body, "did not arrive within 30s (received 3 bytes)") {
-			t.Errorf("%d %s", resp.StatusCode, body)
+			t.Errorf("PUT with a stalled body: got %d %s, want a 400 that names 30s and 3 bytes", resp.StatusCode, body)
 		}
 		if took := time.Since(begin); took != 30*time.Second {
-			t.Errorf("after %v", took)
+			t.Errorf("PUT with a stalled body was answered after %v, want 30s", took)
 		}
 		_ = c.Close()
 	})
 }
 
-// A connection ends when headers do not come in time, and when no request does.
-func TestSlowHeaders(t *testing.T) {
+func TestHeaderAndIdleTimeoutsCloseTheConnection(t *testing.T) {
 	t.Parallel()
 	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		for sent, want := range map[string]time.Duration{
@@ -147,14 +144,13 @@ func TestSlowHeaders(t *testing.T) {
 			}
 			_, err := io.ReadAll(c)
 			if took := time.Since(begin); err != nil || took != want {
-				t.Errorf("%q: %v after %v, want %v", sent, err, took, want)
+				t.Errorf("read after sending %q: got %v after %v, want a clean close after %v", sent, err, took, want)
 			}
 		}
 	})
 }
 
-// A timeout counts for each request anew.
-func TestTimeoutsBeginAnew(t *testing.T) {
+func TestTimeoutsRestartForEachRequest(t *testing.T) {
 	t.Parallel()
 	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		c := dial()
@@ -165,7 +161,7 @@ func TestTimeoutsBeginAnew(t *testing.T) {
 				"PUT /v1/kv/k HTTP/1.1\r\nHost: n\r\nContent-Length: 1\r\n\r\nv", "GET /v1/kv/k HTTP/1.1\r\nHost: n\r\n\r\n",
 			} {
 				if resp, body := exchangeRaw(t, c, in, request); resp.StatusCode >= 300 {
-					t.Fatalf("%d %s", resp.StatusCode, body)
+					t.Fatalf("%q in round %d: got %d %s, want success", request, i, resp.StatusCode, body)
 				}
 			}
 		}
@@ -173,8 +169,7 @@ func TestTimeoutsBeginAnew(t *testing.T) {
 	})
 }
 
-// An old connection is closed after an answer that says so.
-func TestOldConnection(t *testing.T) {
+func TestOldConnectionIsClosedAfterAResponseAnnouncesIt(t *testing.T) {
 	t.Parallel()
 	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		c := dial()
@@ -182,18 +177,17 @@ func TestOldConnection(t *testing.T) {
 		for minutes := range 12 {
 			resp, _ := exchangeRaw(t, c, in, "GET /v1/kv/k HTTP/1.1\r\nHost: n\r\n\r\n")
 			if resp.Close != (minutes == 11) {
-				t.Errorf("after %d minutes, close is %t", minutes, resp.Close)
+				t.Errorf("GET after %d minutes: Connection: close is %t, want it only after 11", minutes, resp.Close)
 			}
 			time.Sleep(time.Minute)
 		}
 		if _, err := in.ReadByte(); err != io.EOF {
-			t.Errorf("it is open: %v", err)
+			t.Errorf("read after Connection: close: got %v, want EOF", err)
 		}
 	})
 }
 
-// A client that does not read its answer is cut off.
-func TestSlowReader(t *testing.T) {
+func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 	t.Parallel()
 	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		c := dial()
@@ -204,13 +198,12 @@ func TestSlowReader(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if answer, err := io.ReadAll(c); len(answer) > 0 || err != nil {
-			t.Errorf("%q, %v after %v", answer, err, time.Since(begin))
+			t.Errorf("ReadAll = %q, %v after %v; want a closed connection without a response", answer, err, time.Since(begin))
 		}
 	})
 }
 
-// Bodies of any framing: the length is checked before, or while they come.
-func TestBodies(t *testing.T) {
+func TestValueLimitAppliesToChunkedAndFixedLengthBodies(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	addr := start(t, f.serve(t, Config{Limits: Limits{Value: 5}}))
@@ -228,17 +221,16 @@ func TestBodies(t *testing.T) {
 		resp, body := exchangeRaw(t, c, bufio.NewReader(c), request)
 		status, text, _ := strings.Cut(want, " ")
 		if !strings.HasPrefix(resp.Status, status) || !strings.Contains(body, text) {
-			t.Errorf("%q: %s %s", request, resp.Status, body)
+			t.Errorf("%q: got %s %s, want %s", request, resp.Status, body, want)
 		}
 		if stored := f.sorted(); (len(stored) == 1) != (status == "201") {
-			t.Errorf("%q: stored %v", request, stored)
+			t.Errorf("%q stored %v, want one entry if it is valid and none otherwise", request, stored)
 		}
 		f.change(func() { clear(f.entries) })
 	}
 }
 
-// The headers of a response do not go out with 100 Continue.
-func TestContinue(t *testing.T) {
+func TestResponseHeadersAreNotSentWith100Continue(t *testing.T) {
 	t.Parallel()
 	c := dial(t, start(t, newFake(t).serve(t, Config{})))
 	if _, err := io.WriteString(c, "PUT /v1/kv/k HTTP/1.1\r\nHost: n\r\nContent-Length: 1\r\nExpect: 100-continue\r\n\r\n"); err != nil {
@@ -247,16 +239,15 @@ func TestContinue(t *testing.T) {
 	in := bufio.NewReader(c)
 	interim := make([]byte, len("HTTP/1.1 100 Continue\r\n\r\n"))
 	if _, err := io.ReadFull(in, interim); err != nil || string(interim) != "HTTP/1.1 100 Continue\r\n\r\n" {
-		t.Errorf("%q, %v", interim, err)
+		t.Errorf("interim response = %q, %v; want 100 Continue without headers", interim, err)
 	}
 	resp, _ := exchangeRaw(t, c, in, "v")
 	if resp.StatusCode != http.StatusCreated || resp.Header.Get("ThunderDB-Node") != "n1" {
-		t.Errorf("%d %v", resp.StatusCode, resp.Header)
+		t.Errorf("final response = %d %v, want 201 with ThunderDB-Node: n1", resp.StatusCode, resp.Header)
 	}
 }
 
-// Requests sent together are answered in order, each with its own headers.
-func TestPipelining(t *testing.T) {
+func TestPipelinedResponsesKeepTheirOrderAndOwnHeaders(t *testing.T) {
 	t.Parallel()
 	c := dial(t, start(t, newFake(t).serve(t, Config{})))
 	const put = "PUT /v1/kv/k HTTP/1.1\r\nHost: n\r\nContent-Length: 1\r\n\r\nv"
@@ -278,14 +269,13 @@ func TestPipelining(t *testing.T) {
 			wantOwners = 0
 		}
 		if len(nodes) != 1 || len(owners) != wantOwners {
-			t.Fatalf("response %d: nodes %q, owners %q", i, nodes, owners)
+			t.Fatalf("response %d: got the node headers %q and owner headers %q, want 1 and %d of them", i, nodes, owners, wantOwners)
 		}
 	}
 }
 
-// When the server stops, a request in flight is finished; one that takes too
-// long is cut off, and its handler has returned when Serve does.
-func TestDrain(t *testing.T) {
+// In both cases the handler returns before Serve does.
+func TestShutdownFinishesRequestsAndCancelsThoseThatTakeTooLong(t *testing.T) {
 	t.Parallel()
 	for name, takes := range map[string]time.Duration{"finished": 4 * time.Second, "cut off": 11 * time.Second} {
 		t.Run(name, func(t *testing.T) {
@@ -297,7 +287,7 @@ func TestDrain(t *testing.T) {
 				ctx, stop := context.WithCancel(t.Context())
 				served := make(chan error, 1)
 				var stopped time.Time
-				var ended, returned time.Duration // since then
+				var ended, returned time.Duration // measured from stopped
 				f.do = func(ctx context.Context, _ *kv.Op) error {
 					time.Sleep(time.Second)
 					stop()
@@ -307,7 +297,7 @@ func TestDrain(t *testing.T) {
 					case <-time.After(takes):
 					}
 					ended = time.Since(stopped)
-					time.Sleep(5 * time.Second) // what does not look at its context
+					time.Sleep(5 * time.Second) // work that ignores its context
 					returned = time.Since(stopped)
 					return ctx.Err()
 				}
@@ -318,10 +308,11 @@ func TestDrain(t *testing.T) {
 				answer, _ := io.ReadAll(client)
 				err := <-served
 				if want := min(takes, 10*time.Second); ended != want || returned != want+5*time.Second {
-					t.Errorf("the handler ended after %v and returned after %v", ended, returned)
+					t.Errorf("the handler stopped waiting after %v and returned after %v, want %v and 5s more", ended, returned, want)
 				}
 				if cutOff := len(answer) == 0; cutOff != (name == "cut off") || cutOff != (err != nil) {
-					t.Errorf("error %v, answer %q", err, answer)
+					t.Errorf("Serve = %v with the response %q; want only an error if the request is cut off, and otherwise only a response",
+						err, answer)
 				}
 			})
 		})
@@ -355,9 +346,8 @@ func TestDrainAnswersBusyKeepAliveConnections(t *testing.T) {
 	})
 }
 
-// A client that never ends what it sends does not make the end of a server a failure, but
-// for a load, of which a part is stored.
-func TestDrainWithUnfinishedBody(t *testing.T) {
+// An import differs because part of it has been stored.
+func TestUnfinishedBodyFailsShutdownOnlyForAnImport(t *testing.T) {
 	t.Parallel()
 	for request, fails := range map[string]bool{
 		"PUT /v1/kv/k HTTP/1.1\r\nHost: n\r\nContent-Length: 10\r\n\r\nhalf":                               false,
@@ -376,14 +366,13 @@ func TestDrainWithUnfinishedBody(t *testing.T) {
 			stop()
 			_, _ = io.ReadAll(client)
 			if err := <-served; (err != nil) != fails {
-				t.Errorf("%q: %v", request, err)
+				t.Errorf("shutdown during %q: Serve = %v, want an error = %t", request, err, fails)
 			}
 		})
 	}
 }
 
-// A listener that fails ends Serve with its error.
-func TestServeFails(t *testing.T) {
+func TestServeReturnsTheListenersError(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -391,13 +380,11 @@ func TestServeFails(t *testing.T) {
 	}
 	_ = l.Close()
 	if err := newFake(t).serve(t, Config{}).Serve(t.Context(), l); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("error %v", err)
+		t.Errorf("Serve on a closed listener = %v, want net.ErrClosed", err)
 	}
 }
 
-// A server ends at once, though clients hold connections on which they have asked nothing
-// yet, or half of a request.
-func TestUnusedConnectionsHoldUpNothing(t *testing.T) {
+func TestShutdownDoesNotWaitForConnectionsWithoutARequest(t *testing.T) {
 	t.Parallel()
 	for _, sent := range []string{"", "GET /livez HTTP/1.1\r\nHo"} {
 		var stopped time.Time
@@ -407,7 +394,7 @@ func TestUnusedConnectionsHoldUpNothing(t *testing.T) {
 				_, _ = io.WriteString(c, sent)
 				_, _ = io.Copy(io.Discard, c)
 				if took := time.Since(stopped); took > time.Second {
-					t.Errorf("a client that has sent %q held the server up for %v", sent, took)
+					t.Errorf("a client that sent %q delayed the shutdown by %v, want at most 1s", sent, took)
 				}
 			}()
 			synctest.Wait()

@@ -17,7 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// byTLS returns the TLS of a node.
+// byTLS returns a node's TLS configuration, with a new CA and certificate.
 func byTLS(t *testing.T) *tlsconn.TLS {
 	t.Helper()
 	d := tlsconn.CertDir(t.TempDir())
@@ -34,12 +34,12 @@ func byTLS(t *testing.T) *tlsconn.TLS {
 	return byTLS
 }
 
-// anyServer is how a client speaks TLS to whoever answers.
+// anyServer is a client configuration that accepts any server's certificate.
 var anyServer = &tls.Config{InsecureSkipVerify: true}
 
-// A client that pauses for longer than the server looks away gets all of its answer, by TLS
-// too, which cannot try a write again.
-func TestSlowReaderByTLS(t *testing.T) {
+// The client pauses for longer than the server waits between checks of a write. TLS cannot retry a write that timed
+// out.
+func TestTLSClientThatPausesGetsTheWholeResponse(t *testing.T) {
 	t.Parallel()
 	f, protected := newFake(t), byTLS(t)
 	value := strings.Repeat("v", 1<<20)
@@ -54,9 +54,9 @@ func TestSlowReaderByTLS(t *testing.T) {
 		l.conns <- here
 		c := tls.Client(there, anyServer)
 		if resp, _ := exchangeRaw(t, c, bufio.NewReader(c), "GET /livez HTTP/1.1\r\nHost: n\r\n\r\n"); resp.StatusCode != 200 {
-			t.Fatal(resp.Status)
+			t.Fatalf("GET /livez: got %s, want 200", resp.Status)
 		}
-		time.Sleep(50 * time.Second) // so that the deadline of that answer falls into the next
+		time.Sleep(50 * time.Second) // The write deadline of that response then expires during the next one.
 		if _, err := io.WriteString(c, "GET /v1/kv/k HTTP/1.1\r\nHost: n\r\nConnection: close\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}
@@ -67,7 +67,7 @@ func TestSlowReaderByTLS(t *testing.T) {
 		time.Sleep(25 * time.Second)
 		rest, err := io.ReadAll(c)
 		if _, body, _ := strings.Cut(string(answer)+string(rest), "\r\n\r\n"); err != nil || body != value {
-			t.Errorf("%d bytes, %v", len(body), err)
+			t.Errorf("GET with a pause: got %d bytes, %v; want the value of %d bytes", len(body), err, len(value))
 		}
 		stop()
 		if err := <-served; err != nil {
@@ -76,9 +76,8 @@ func TestSlowReaderByTLS(t *testing.T) {
 	})
 }
 
-// An answer that breaks does not end as if it were complete, also where only the end of the
-// connection ends it.
-func TestExportFailsByTLS(t *testing.T) {
+// In HTTP/1.0, only the closing of the connection marks the end of the response.
+func TestFailedExportOverTLSDoesNotLookComplete(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
@@ -105,7 +104,7 @@ func TestExportFailsByTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	if body, err := io.ReadAll(c); err == nil {
-		t.Errorf("it ends after %d bytes as if it were complete", len(body))
+		t.Errorf("the failed export ended cleanly after %d bytes, want a read error", len(body))
 	}
 	stop()
 	if err := <-served; err != nil {

@@ -6,7 +6,7 @@ import (
 )
 
 // The fake node has no transaction layer, so a request that passes all checks gets 501.
-func TestTxnValidation(t *testing.T) {
+func TestTxnRefusesInvalidRequests(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Limits: Limits{Value: 10, BatchOps: 3, BatchBytes: 500}})
 	const get = `{"op":"get","key":"k"}`
@@ -54,7 +54,7 @@ func TestTxnValidation(t *testing.T) {
 	wantResponse(t, ask(s, "POST", "/v1/txn?w=3", `{"then":[`+get+`]}`), 400, "always use a quorum")
 }
 
-func TestTxnPermissions(t *testing.T) {
+func TestTxnEnforcesPermissions(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Accepts: only(clusterToken), Clients: clientsOf(t, "reader read", "writer write", "shop read write prefix=a")})
 	for name, denied := range map[string][]string{

@@ -98,7 +98,7 @@ func TestWritesIgnoreHarmlessParameters(t *testing.T) {
 	const query = "trace_id=1&_=2&_r=3&cb=4&t=5&v=6&id=7&env=prod&batch=8&port=9&source=app&db=0&dry_run=false&flags=0&r=1&w=1"
 	for request := range dataWrites {
 		if status, detail, changed := writeWithQuery(t, request, query); status >= 300 || !changed {
-			t.Errorf("%s: %d %q, changed %t", request, status, detail, changed)
+			t.Errorf("%s: got %d %q, changed %t; want a successful write", request, status, detail, changed)
 		}
 	}
 }
@@ -113,7 +113,7 @@ func TestWritesIgnoreOptionsThatCannotChangeTheirEffect(t *testing.T) {
 		}
 		for query := range strings.FieldsSeq(queries) {
 			if status, detail, changed := writeWithQuery(t, request, query); status >= 300 || !changed {
-				t.Errorf("%s?%s: %d %q, changed %t", request, query, status, detail, changed)
+				t.Errorf("%s?%s: got %d %q, changed %t; want a successful write", request, query, status, detail, changed)
 			}
 		}
 	}
