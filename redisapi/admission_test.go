@@ -59,7 +59,7 @@ func converse(s *Server, input string, stays time.Duration) string {
 	return c.out.String()
 }
 
-func TestRequestsUnderOverload(t *testing.T) {
+func TestRequestsWaitUnderOverloadUnlessTheQueueIsFull(t *testing.T) {
 	t.Parallel()
 	const (
 		patient  = time.Hour
@@ -104,7 +104,7 @@ func TestRequestsUnderOverload(t *testing.T) {
 					t.Errorf("read the key: %v, want applied = %v", reply.Err, c.applied)
 				}
 				if stats := s.service.Gate.Stats(); stats.Running != 0 || (stats.Abandoned > 0) == (c.othersStay == patient) {
-					t.Errorf("%+v", stats)
+					t.Errorf("Gate.Stats = %+v, want none running, and abandoned requests exactly if the other clients left early", stats)
 				}
 			})
 		})

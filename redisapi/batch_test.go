@@ -11,9 +11,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Caches are emptied by one DEL of all their keys. It goes to the node in parts, each of which has as
-// much time as a short command, and its memory is given back.
-func TestLongCommand(t *testing.T) {
+// Applications clear a cache with one DEL of all its keys. The command's memory must be released afterwards.
+func TestCommandWithManyKeysRunsInPartsWithSeparateTimeouts(t *testing.T) {
 	t.Parallel()
 	const maxAsked = 10_000
 	const keys, size = 2*maxAsked + 1, 64 << 20
@@ -25,35 +24,35 @@ func TestLongCommand(t *testing.T) {
 		set, del = append(set, key, ""), append(del, key)
 	}
 	if got := c.do(t, set...); got != "+OK\r\n" {
-		t.Fatal(got)
+		t.Fatalf("MSET: got %q, want +OK", got)
 	}
 	f.mu.Lock()
 	f.batches = nil
 	done := 0
-	var end time.Time // of the first part
+	var end time.Time // when the first part ended
 	f.fail = func(*kv.Op) error {
 		switch done++; done {
 		case maxAsked:
-			for begin := time.Now(); time.Since(begin) < 50*time.Millisecond; { // it takes a while
+			for begin := time.Now(); time.Since(begin) < 50*time.Millisecond; { // Make the first part slow.
 				time.Sleep(time.Millisecond)
 			}
 			end = time.Now()
 		case maxAsked + 1:
 			if f.until.Before(end.Add(timelimit.Of(requestTimeout))) {
-				t.Errorf("the second part has %v", f.until.Sub(end))
+				t.Errorf("the second part of DEL has a timeout of %v, want the full request timeout", f.until.Sub(end))
 			}
 		}
 		return nil
 	}
 	f.mu.Unlock()
 	if got := c.do(t, del...); got != ":"+strconv.Itoa(keys)+"\r\n" {
-		t.Errorf("DEL of %d keys: %q", keys, got)
+		t.Errorf("DEL of %d keys: got %q, want all of them deleted", keys, got)
 	}
 	if want := []int{maxAsked, maxAsked, 1}; !slices.Equal(f.batches, want) {
-		t.Errorf("the node was asked for %v at once, want %v", f.batches, want)
+		t.Errorf("DEL reached the node in batches of %v, want %v", f.batches, want)
 	}
 	c.do(t, "PING")
 	if !memory.TryAcquire(size) {
-		t.Error("some memory was not given back")
+		t.Error("some memory was not released after DEL")
 	}
 }

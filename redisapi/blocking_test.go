@@ -35,7 +35,7 @@ func TestBlockedClientsAreServedInArrivalOrder(t *testing.T) {
 	}
 	waiters[0].send(t, "PING") // waits behind the blocked command
 	if got := c.pipeline(t, "RPUSH q a b c d;EXISTS q moved"); got != ":4 :0" {
-		t.Errorf("the push and what it leaves: %q", got)
+		t.Errorf("RPUSH and EXISTS: got %q, want :4 :0", got)
 	}
 	for i, want := range []string{"*2 $1 q $1 a", "$1 b", "*2 $5 moved $1 b", "*2 $1 q *2 $1 c $1 d"} {
 		if got := strings.Join(strings.Fields(waiters[i].reply(t)), " "); got != want {
@@ -43,7 +43,7 @@ func TestBlockedClientsAreServedInArrivalOrder(t *testing.T) {
 		}
 	}
 	if got := waiters[0].reply(t); got != "+PONG\r\n" {
-		t.Errorf("the next command got %q", got)
+		t.Errorf("the command after the blocking one: got %q, want +PONG", got)
 	}
 }
 
@@ -57,7 +57,7 @@ func TestClientThatStoppedWaitingGetsNothing(t *testing.T) {
 	leaving.Close()
 	c.awaitBlocked(t, 0)
 	if got := c.pipeline(t, "LPUSH q a;LLEN q"); got != ":1 :1" {
-		t.Errorf("got %q", got)
+		t.Errorf("LPUSH and LLEN: got %q, want :1 :1", got)
 	}
 }
 
@@ -70,7 +70,7 @@ func TestWaiterSurvivesAnOverwriteOfItsKey(t *testing.T) {
 	c.awaitBlocked(t, 1)
 	c.pipeline(t, "SET q text;DEL q;RPUSH q a")
 	if got := waiter.reply(t); !strings.HasSuffix(got, "\r\na\r\n") {
-		t.Errorf("got %q", got)
+		t.Errorf("the blocked client got %q, want the element a", got)
 	}
 }
 
@@ -88,7 +88,7 @@ func TestBlockedStreamReadersAllWake(t *testing.T) {
 	c.do(t, "XADD", "s", "2-1", "f", "new")
 	for i, reader := range readers {
 		if got := reader.reply(t); !strings.Contains(got, "new") || strings.Contains(got, "old") {
-			t.Errorf("reader %d got %q", i, got)
+			t.Errorf("reader %d got %q, want only the new entry", i, got)
 		}
 	}
 }
@@ -104,7 +104,7 @@ func TestWaiterThatLeavesIsNoError(t *testing.T) {
 		leaving.Close()
 		c.awaitClients(t, "connected_clients", 1)
 		if got := c.do(t, "INFO", "errorstats"); strings.Contains(got, "errorstat_") {
-			t.Fatalf("after %s: %q", line, got)
+			t.Fatalf("INFO errorstats after a client left during %s: got %q, want no errors", line, got)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 func (r *raw) id(t *testing.T) string { return strings.Trim(r.do(t, "CLIENT", "ID"), ":\r\n") }
 
-func TestClientUnblock(t *testing.T) {
+func TestClientUnblockEndsAWaitWithATimeoutOrAnError(t *testing.T) {
 	t.Parallel()
 	addr := start(t, newTransactional(t, 0), Config{})
 	c, waiter := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
@@ -26,11 +26,11 @@ func TestClientUnblock(t *testing.T) {
 		}
 	}
 	if got := waiter.pipeline(t, "LPUSH q a;LLEN q"); got != ":1 :1" {
-		t.Errorf("got %q", got)
+		t.Errorf("LPUSH and LLEN after CLIENT UNBLOCK: got %q, want :1 :1", got)
 	}
 }
 
-func TestClientKill(t *testing.T) {
+func TestClientKillClosesTheMatchingConnections(t *testing.T) {
 	t.Parallel()
 	addr := start(t, newTransactional(t, 0), Config{})
 	c, idle, blocked, subscriber := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
@@ -55,6 +55,6 @@ func TestClientKill(t *testing.T) {
 		}
 	}
 	if got := c.pipeline(t, "LPUSH q a;LLEN q;CLIENT KILL SKIPME no ID "+c.id(t)); got != ":1 :1 :1" {
-		t.Errorf("got %q", got)
+		t.Errorf("LPUSH, LLEN and CLIENT KILL of itself: got %q, want :1 :1 :1", got)
 	}
 }

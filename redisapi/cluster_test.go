@@ -26,7 +26,7 @@ func TestClusterCommandsNeedClusterMode(t *testing.T) {
 	}
 }
 
-func TestClusterModeWithoutMasters(t *testing.T) {
+func TestClusterModeWithoutMastersReportsThatItIsDown(t *testing.T) {
 	t.Parallel()
 	expectReplies(t, dialRaw(t, "tcp", start(t, newFake(t), Config{Cluster: true})), [][2]string{
 		{"CLUSTER SLOTS", `-CLUSTERDOWN .*`},

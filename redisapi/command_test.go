@@ -8,8 +8,7 @@ import (
 	"testing"
 )
 
-// docs/reference/redis.md names all commands that there are, and no others.
-func TestDocumentedCommands(t *testing.T) {
+func TestReferenceListsExactlyTheImplementedCommands(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../docs/reference/redis.md")
 	if err != nil {
@@ -30,6 +29,6 @@ func TestDocumentedCommands(t *testing.T) {
 	slices.Sort(documented)
 	slices.Sort(there)
 	if !slices.Equal(documented, there) {
-		t.Errorf("documented are\n%q, there are\n%q", documented, there)
+		t.Errorf("docs/reference/redis.md lists\n%q, want the implemented commands\n%q", documented, there)
 	}
 }

@@ -21,12 +21,12 @@ func TestConnectionLimitSparesEstablishedClients(t *testing.T) {
 	wantClosedAfter(t, late, "-ERR max number of clients reached\r\n")
 	extra.wantReply(t, ":2", "RPUSH", "q", "a", "b")
 	if got := worker.reply(t); got != "*2\r\n$1\r\nq\r\n$1\r\na\r\n" {
-		t.Errorf("the worker got %q", got)
+		t.Errorf("the blocked worker got %q, want the element a of q", got)
 	}
 	extra.wantReply(t, ":1", "LLEN", "q")
 	expectReplies(t, extra, [2]string{"INFO stats", `.*~rejected_connections:1~.*`})
 	var dropped dto.Metric
 	if err := s.metrics.dropped.Write(&dropped); err != nil || dropped.GetCounter().GetValue() != 1 {
-		t.Errorf("dropped connections: %v, %v", &dropped, err)
+		t.Errorf("the metric of dropped connections = %v, %v; want 1", &dropped, err)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Values move between a redis-server and a node: there by RESTORE, and here by MIGRATE.
+// Values go to redis-server with DUMP and RESTORE, and come back with MIGRATE.
 func TestValuesMoveToAndFromRedis(t *testing.T) {
 	t.Parallel()
 	theirs := dialRaw(t, "tcp", redisServer(t))
@@ -21,19 +21,19 @@ func TestValuesMoveToAndFromRedis(t *testing.T) {
 		dumped := ours.do(t, "DUMP", "k")
 		_, dumped, _ = strings.Cut(dumped, "\r\n")
 		if got := theirs.do(t, "RESTORE", "k", "19999000", strings.TrimSuffix(dumped, "\r\n"), "REPLACE"); got != "+OK\r\n" {
-			t.Errorf("%.20q: there %q", value, got)
+			t.Errorf("RESTORE of %.20q on Redis: got %q, want +OK", value, got)
 		}
 		if got := theirs.do(t, "GET", "k"); !strings.HasSuffix(got, "\r\n"+value+"\r\n") {
-			t.Errorf("%.20q: there it is %.40q", value, got)
+			t.Errorf("GET on Redis after RESTORE: got %.40q, want %.20q", got, value)
 		}
 		if got := theirs.do(t, "MIGRATE", host, port, "k", "0", "300000", "REPLACE"); got != "+OK\r\n" {
-			t.Errorf("%.20q: back %q", value, got)
+			t.Errorf("MIGRATE of %.20q from Redis: got %q, want +OK", value, got)
 		}
 		if got := ours.do(t, "GET", "k"); !strings.HasSuffix(got, "\r\n"+value+"\r\n") {
-			t.Errorf("%.20q: then it is %.40q", value, got)
+			t.Errorf("GET after MIGRATE: got %.40q, want %.20q", got, value)
 		}
 		if got := ours.do(t, "TTL", "k"); len(got) != len(":19999\r\n") || got[1] != '1' {
-			t.Errorf("%.20q: its time to live is %q", value, got)
+			t.Errorf("TTL after MIGRATE of %.20q: got %q, want 10000 to 19999", value, got)
 		}
 	}
 }
@@ -68,6 +68,6 @@ func TestDumpAndRestoreOfCollections(t *testing.T) {
 		}
 	}
 	if got := c.do(t, "RESTORE", "k", strings.Repeat("1", 3<<10), "payload"); !strings.Contains(got, "maximum allowed size") {
-		t.Errorf("another large argument: got %q", got)
+		t.Errorf("RESTORE with an oversized TTL argument: got %q, want \"maximum allowed size\"", got)
 	}
 }

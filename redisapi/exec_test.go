@@ -22,7 +22,7 @@ func TestExecIsAtomicAcrossKeys(t *testing.T) {
 			for range 100 {
 				got := strings.Fields(c.each(t, "MULTI;INCR a;DECR b;EXEC"))
 				if a, b := got[len(got)-2], got[len(got)-1]; b != ":-"+a[1:] {
-					t.Errorf("the counters are %s and %s", a, b)
+					t.Errorf("the counters are %s and %s, want the second to be the negative of the first", a, b)
 				}
 			}
 		})
@@ -63,7 +63,7 @@ func TestExecChecksEveryKey(t *testing.T) {
 	c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{Accepts: func(string) bool { return false }, Clients: &clients}))
 	c.do(t, "AUTH", writer)
 	if got, want := c.each(t, "MULTI;SET secret 1;SET app/a 1;GET secret;SET secret 2 GET;INCR secret;EXEC"), "+OK +OK -NOPERM"; !strings.Contains(got, want) || strings.Count(got, "-NOPERM") != 3 {
-		t.Errorf("without the read permission: %q", got)
+		t.Errorf("EXEC without the read permission: got %q, want %q and 3 NOPERM errors in all", got, want)
 	}
 	c.do(t, "AUTH", scoped)
 	c.do(t, "RPUSH", "app/l", "ret")
@@ -93,7 +93,7 @@ func TestPipelineKeepsItsOrderWhileAListOutgrowsItsValue(t *testing.T) {
 		commands, want = append(commands, "RPUSH l "+strconv.Itoa(i), "LLEN l"), append(want, fmt.Sprintf(":%d :%[1]d", i+1))
 	}
 	if got := c.pipeline(t, strings.Join(commands, ";")); got != strings.Join(want, " ") {
-		t.Errorf("got %q", got)
+		t.Errorf("pipeline: got %q, want the replies %q", got, want)
 	}
 	c.wantReply(t, "*2 $3 298 $3 299 ", "LRANGE", "l", "-2", "-1")
 	c.wantReply(t, ":300 ", "EVAL", "return redis.call('llen', KEYS[1])", "1", "l")

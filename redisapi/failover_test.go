@@ -59,12 +59,12 @@ func TestClientThatSawAReplicaIsDisconnectedAtThePromotion(t *testing.T) {
 		asker, other := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 		other.do(t, "ECHO", "a")
 		if got := asker.do(t, question...); !strings.Contains(got, "slave\r\n") {
-			t.Fatalf("%s: got %q", question, got)
+			t.Fatalf("%s before the promotion: got %q, want the role slave", question, got)
 		}
 		n.isolated.Store(false)
 		wantClosedAfter(t, asker, "")
 		if got := other.do(t, question...); !strings.Contains(got, "master\r\n") {
-			t.Errorf("%s: got %q", question, got)
+			t.Errorf("%s after the promotion: got %q, want the role master", question, got)
 		}
 	}
 }
@@ -88,7 +88,7 @@ func TestOutageOutlastsItsPatience(t *testing.T) {
 		o := outage{graceUntil: began.Add(startPatience)}
 		for _, step := range steps {
 			if got := o.lasts(began.Add(step.at), step.isolated, step.serving); got != step.want {
-				t.Errorf("%s: %+v: got %t", name, step, got)
+				t.Errorf("%s: lasts at %+v = %t, want %t", name, step, got, step.want)
 			}
 		}
 	}

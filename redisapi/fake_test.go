@@ -17,7 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// fake is a node of one map.
+// fake is a node that stores its entries in a map.
 type fake struct {
 	functions map[string]kv.Func
 	ring      *ring.Ring
@@ -29,12 +29,12 @@ type fake struct {
 
 	mu      sync.Mutex // guards what follows
 	entries map[string]kv.Entry
-	deleted map[string]kv.Version // of tombstones
+	deleted map[string]kv.Version // the versions of tombstones
 	stamp   uint64
-	fail    func(op *kv.Op) error // where it is not nil, an error answers
-	until   time.Time             // when the last operation was to be over
-	batches []int                 // how many operations came together
-	deliver func(*kv.Op) int      // of the server
+	fail    func(op *kv.Op) error // if set, its error fails the operation
+	until   time.Time             // the deadline of the last operation
+	batches []int                 // the number of operations in each call
+	deliver func(*kv.Op) int      // the server's Deliver method
 }
 
 func newFake(t testing.TB) *fake {

@@ -11,8 +11,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A command runs where its key is coordinated. Whatever its words are, it does not panic there, and
-// leaves the old value alone, which others may still read.
+// A command runs on its key's coordinator. Whatever its arguments, it must not panic there or modify the old value,
+// which other requests may still be reading.
 func FuzzCommands(f *testing.F) {
 	draw := rand.New(rand.NewPCG(1, 1))
 	for range 200 {
@@ -26,7 +26,7 @@ func FuzzCommands(f *testing.F) {
 		execute(nil, args, 1)
 		execute(old, args, 1)
 		if string(old.Value) != value {
-			t.Errorf("%q has made the old value %q", line, old.Value)
+			t.Errorf("%q changed the old value to %q, want it to remain %q", line, old.Value, value)
 		}
 	})
 }
@@ -53,7 +53,7 @@ func FuzzCollectionCommands(f *testing.F) {
 			}
 			if next != nil && next.ContentType != "" {
 				if err := collection.Validate(collection.TypeOf(next.ContentType), next.Value); err != nil {
-					t.Errorf("%q after %s: %v", line, setup, err)
+					t.Errorf("%q after %s left an invalid collection: %v", line, setup, err)
 				}
 			}
 		}

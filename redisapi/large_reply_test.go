@@ -133,18 +133,18 @@ func TestRepliesMayTakeMostOfTheWorkMemory(t *testing.T) {
 		{slices.Repeat(gets[:1], 25), slices.Repeat(values[:1], 25)},
 	} {
 		if got, err := execLines(t, c, test.lines); err != nil || !slices.Equal(got, test.want) {
-			t.Errorf("MULTI with %.20s: got %d scalars; %v", test.lines[0], len(got), err)
+			t.Errorf("MULTI with %.20s: got %d scalars, %v; want the %d expected ones", test.lines[0], len(got), err, len(test.want))
 		}
 	}
 	if got, err := c.LRange(t.Context(), "list", 0, -1).Result(); err != nil || !slices.Equal(got, values) {
-		t.Errorf("LRANGE: got %d elements; %v", len(got), err)
+		t.Errorf("LRANGE: got %d elements, %v; want the %d stored ones", len(got), err, len(values))
 	}
 	for _, lines := range [][]string{
 		{"LRANGE list 0 -1", "LRANGE list 0 -1"},
 		append(slices.Repeat([]string{"APPEND 0 x", "GET 0"}, 25), gets[1:]...), // each GET 0 returns another value
 	} {
 		if _, err := execLines(t, c, lines); err == nil || !strings.Contains(err.Error(), "memory") {
-			t.Errorf("MULTI with %s above the limit: %v", lines[0], err)
+			t.Errorf("MULTI with %s above the limit: got %v, want an error about memory", lines[0], err)
 		}
 	}
 }

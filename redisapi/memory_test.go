@@ -25,7 +25,7 @@ func TestTransactionRepliesAreLimitedOnlyByMemory(t *testing.T) {
 		}
 		replies, err := tx.Exec(t.Context())
 		if err != nil || len(replies) != 60 || replies[59].(*redis.StringCmd).Val() != value {
-			t.Errorf("on %d keys: %d replies, %v", keys, len(replies), err)
+			t.Errorf("EXEC on %d keys: got %d replies, %v; want 60, the last with the stored value", keys, len(replies), err)
 		}
 	}
 }
@@ -44,7 +44,7 @@ func TestEndlessScriptsAtTheExecutorDelayNobody(t *testing.T) {
 	}
 	c := dialRaw(t, "tcp", addr)
 	if got := c.each(t, "RPUSH q job;LMOVE q other LEFT LEFT;EXISTS q"); got != ":1 $3 job :0" {
-		t.Errorf("meanwhile: %q", got)
+		t.Errorf("RPUSH, LMOVE and EXISTS while the scripts run: got %q, want :1 $3 job :0", got)
 	}
 	stopped := make(chan string)
 	for _, e := range endless {
@@ -75,7 +75,7 @@ func TestSmallRequestsPassWhileRequestMemoryIsFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := c.each(t, "RPUSH q a b;LPOP q;GET none"); got != ":2 $1 a $-1" {
-		t.Errorf("got %q", got)
+		t.Errorf("RPUSH, LPOP and GET: got %q, want :2 $1 a $-1", got)
 	}
 }
 
@@ -85,6 +85,6 @@ func TestOptionsAfterALargeValueNeedNoMoreMemory(t *testing.T) {
 	memory.TryAcquire(29 << 20) // as other clients would
 	c := dialRaw(t, "tcp", start(t, newFake(t), Config{Memory: memory}))
 	if got := c.do(t, "SET", "k", strings.Repeat("v", 1<<20), "EX", "100"); got != "+OK\r\n" {
-		t.Errorf("got %q", got)
+		t.Errorf("SET of 1 MiB with EX: got %q, want +OK", got)
 	}
 }

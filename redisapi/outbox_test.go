@@ -40,7 +40,7 @@ func TestStalledSubscribersMakeWayForOneThatReads(t *testing.T) {
 		}
 		publisher.do(t, "PUBLISH", "busy", text)
 		if got := busy.reply(t); !strings.HasSuffix(got, text+"\r\n") {
-			t.Fatalf("%.60q", got)
+			t.Fatalf("the reading subscriber got %.60q, want the published message", got)
 		}
 	}
 }

@@ -149,11 +149,11 @@ func TestOversizedPipelineGetsAnErrorPerCommand(t *testing.T) {
 		if got := c.reply(t); strings.Contains(got, "the pipeline exceeds the limit of 1.0 MiB") {
 			rejected++
 		} else if got[0] != '$' || rejected > 0 {
-			t.Fatalf("after %d errors: %.100q", rejected, got)
+			t.Fatalf("ECHO after %d errors: got %.100q, want values and then only errors about the pipeline's limit", rejected, got)
 		}
 	}
 	if got := c.do(t, "PING"); rejected == 0 || got != "+PONG\r\n" {
-		t.Errorf("%d errors, then %q", rejected, got)
+		t.Errorf("got %d errors and then %q for PING, want at least one error and +PONG", rejected, got)
 	}
 }
 

@@ -22,7 +22,7 @@ func expectReplies(t *testing.T, c *raw, steps ...[2]string) {
 	}
 }
 
-func TestProbesOfDashboards(t *testing.T) {
+func TestProbesOfDashboardsAreAnswered(t *testing.T) {
 	t.Parallel()
 	var used atomic.Int64
 	used.Store(3 << 20)
@@ -45,7 +45,7 @@ func TestProbesOfDashboards(t *testing.T) {
 	}
 }
 
-func TestLatencyCommands(t *testing.T) {
+func TestLatencyCommandsReportAndResetSlowCommands(t *testing.T) {
 	t.Parallel()
 	c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
 	const slow = "EVAL local\tt=os.clock()\trepeat\tuntil\tos.clock()-t>0.003 0"
@@ -86,7 +86,7 @@ func TestLatencyMonitorKeepsTheWorstOfRecentSeconds(t *testing.T) {
 			m.observe(9 * time.Millisecond)
 		}
 		if got, worst := m.history(); !slices.Equal(got, want) || worst != 1000 {
-			t.Errorf("got %v, and at worst %d ms", got, worst)
+			t.Errorf("history = %v, %d; want %v, 1000", got, worst, want)
 		}
 	})
 }
@@ -112,7 +112,7 @@ func TestFunctionsAndDistantBitsAreAsInRedis(t *testing.T) {
 	}...)
 }
 
-func TestFieldsThatClientsRequire(t *testing.T) {
+func TestRepliesHaveTheFieldsThatClientsRequire(t *testing.T) {
 	t.Parallel()
 	addr := start(t, newTransactional(t, 0), Config{})
 	c := dialRaw(t, "tcp", addr)

@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 )
 
-// until returns what comes up to the reply to a PING.
+// until sends PING with mark, and returns everything received up to and including its reply.
 func (r *raw) until(t *testing.T, mark string) (all string) {
 	t.Helper()
 	r.send(t, "PING", mark)
@@ -23,8 +23,8 @@ func (r *raw) until(t *testing.T, mark string) (all string) {
 	return all
 }
 
-// Publishers and subscribers are told what a redis-server tells them, at the same moment.
-func TestMessagesAreThoseOfRedis(t *testing.T) {
+// Each message must also arrive in the same step as with redis-server.
+func TestPubSubRepliesAndMessagesMatchRedis(t *testing.T) {
 	t.Parallel()
 	redisAddr := redisServer(t)
 	for _, protocol := range []string{"2", "3"} {
@@ -64,9 +64,8 @@ func TestMessagesAreThoseOfRedis(t *testing.T) {
 	}
 }
 
-// What was done before a PUBLISH of the same pipeline has happened when somebody is told. Messages
-// that come one after the other are carried together.
-func TestPublishInPipelines(t *testing.T) {
+// A write that precedes a PUBLISH must be applied before a subscriber gets the message.
+func TestPipelinedPublishesAreBatchedAfterEarlierWrites(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	c := dialRaw(t, "tcp", start(t, f, Config{}))
@@ -78,13 +77,12 @@ func TestPublishInPipelines(t *testing.T) {
 		got += c.reply(t)
 	}
 	if got != "+OK\r\n:0\r\n:0\r\n+OK\r\n:0\r\n$1\r\n1\r\n" || fmt.Sprint(f.batches) != "[1 2 1 1 1]" {
-		t.Errorf("%q, by %v at a time", got, f.batches)
+		t.Errorf("pipeline: got %q in batches of %v, want OK, 0, 0, OK, 0, 1 in batches of [1 2 1 1 1]", got, f.batches)
 	}
 }
 
-// A client that does not read what it has subscribed to is cut off. It holds up nobody, and
-// takes no memory after that.
-func TestSubscriberThatDoesNotRead(t *testing.T) {
+// It must not block other clients, and its memory must be released.
+func TestSubscriberThatDoesNotReadIsDisconnected(t *testing.T) {
 	t.Parallel()
 	addr, ledger := startWithLedger(t)
 	lazy, busy, publisher := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
@@ -94,24 +92,24 @@ func TestSubscriberThatDoesNotRead(t *testing.T) {
 	for receivers := ":2\r\n"; receivers == ":2\r\n"; {
 		receivers = publisher.do(t, "PUBLISH", "a", text)
 		if got := busy.reply(t); !strings.HasSuffix(got, text+"\r\n") {
-			t.Fatalf("%.60q", got)
+			t.Fatalf("the reading subscriber got %.60q, want the published message", got)
 		}
 	}
 	if err := lazy.SetReadDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.Copy(io.Discard, lazy); err == nil || strings.Contains(err.Error(), "timeout") {
-		t.Errorf("its connection ends with %v", err)
+		t.Errorf("read on the stalled subscriber's connection: got %v, want a connection error other than a timeout", err)
 	}
 	for limit := time.Now().Add(patience); ledger.Held(clientmem.Messages) != 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(limit) {
-			t.Fatal("some memory was not given back")
+			t.Fatal("the memory of unread messages was not released")
 		}
 	}
 }
 
-// Who may read some keys may subscribe to the channels that begin so, and who may write, publish.
-func TestRightsToChannels(t *testing.T) {
+// Subscribing needs the read permission, and publishing needs the write permission.
+func TestTokenPermissionsAndPrefixesApplyToChannels(t *testing.T) {
 	t.Parallel()
 	const reader, writer = "fedcba9876543210fedcba9876543210", "00112233445566778899aabbccddeeff"
 	var clients httpapi.Clients
@@ -155,34 +153,33 @@ func TestRightsToChannels(t *testing.T) {
 	}
 }
 
-// Others see who has subscribed, and subscriptions end with their connection.
-func TestSubscriptionsShow(t *testing.T) {
+func TestSubscriptionsAreReportedAndEndWithTheirConnection(t *testing.T) {
 	t.Parallel()
 	addr := start(t, newFake(t), Config{})
 	listener, other := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 	listener.do(t, "SUBSCRIBE", "a")
 	listener.do(t, "PSUBSCRIBE", "b*")
 	if got := other.do(t, "CLIENT", "LIST"); !strings.Contains(got, " sub=1 psub=1 ssub=0 ") || !strings.Contains(got, " sub=0 psub=0 ssub=0 ") {
-		t.Errorf("CLIENT LIST: %s", got)
+		t.Errorf("CLIENT LIST: got %s, want a client with sub=1 psub=1 and one without subscriptions", got)
 	}
 	if got := other.do(t, "INFO", "stats"); !strings.Contains(got, "pubsub_channels:1\r\npubsub_patterns:1\r\n") {
-		t.Errorf("INFO: %s", got)
+		t.Errorf("INFO stats: got %s, want 1 channel and 1 pattern", got)
 	}
 	if got := other.do(t, "PUBSUB", "HELP"); !strings.Contains(got, "+NUMPAT\r\n") {
-		t.Errorf("PUBSUB HELP: %s", got)
+		t.Errorf("PUBSUB HELP: got %s, want it to list NUMPAT", got)
 	}
 	other.do(t, "HELLO", "3")
 	other.do(t, "SUBSCRIBE", "self")
 	if got := other.do(t, "PUBLISH", "self", "1") + other.reply(t); got != ":1\r\n>3\r\n$7\r\nmessage\r\n$4\r\nself\r\n$1\r\n1\r\n" {
-		t.Errorf("to itself: %q", got)
+		t.Errorf("PUBLISH to the client's own channel: got %q, want :1 and then the message", got)
 	}
 	listener.send(t, "QUIT")
 	if rest, err := io.ReadAll(listener.in); string(rest) != "+OK\r\n" || err != nil {
-		t.Errorf("QUIT: %q, %v", rest, err)
+		t.Errorf("QUIT: got %q, %v; want +OK and a clean close", rest, err)
 	}
 	for limit := time.Now().Add(patience); other.do(t, "PUBLISH", "a", "1") != ":0\r\n"; {
 		if time.Now().After(limit) {
-			t.Fatal("a client that is gone gets messages")
+			t.Fatal("PUBLISH still counts a subscriber that has quit, want :0")
 		}
 	}
 }

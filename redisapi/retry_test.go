@@ -57,7 +57,7 @@ func TestDefaultClientDoesNotRepeatPipelines(t *testing.T) {
 			p.Incr(ctx, "n")
 			_, err := p.Exec(ctx)
 			if n := c.GetDel(ctx, "n").Val(); n != "1" || !redis.HasErrorPrefix(err, "UNAVAILABLE") {
-				t.Errorf("with %d reads: n is %s after %v", reads, n, err)
+				t.Errorf("pipeline with %d reads: got n = %s, %v; want 1 and UNAVAILABLE", reads, n, err)
 			}
 		}
 	}
@@ -71,7 +71,7 @@ func TestDefaultClientRetriesOnlyUnexecutedWrites(t *testing.T) {
 		close(results)
 		f.fail = func(*kv.Op) error { return <-results }
 		if err := dial(t, start(t, f, Config{}), 3).Incr(t.Context(), "n").Err(); (err == nil) != retried {
-			t.Errorf("after %v: %v", failure, err)
+			t.Errorf("INCR that first fails with %v: got %v, want a successful retry = %t", failure, err, retried)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func redisServer(t *testing.T) string {
 	return testenv.Redis().Start(t).Addr
 }
 
-// raw is a connection that shows replies as they stand on the wire.
+// raw is a connection that returns replies in their wire format.
 type raw struct {
 	net.Conn
 	in *bufio.Reader
@@ -55,7 +55,7 @@ func (r *raw) reply(t *testing.T) string {
 	t.Helper()
 	line, err := r.in.ReadString('\n')
 	if err != nil {
-		t.Fatalf("%q: %v", line, err)
+		t.Fatalf("read a reply: got %q, %v; want a complete line", line, err)
 	}
 	n, _ := strconv.Atoi(strings.TrimSpace(line[1:]))
 	switch line[0] {
@@ -85,7 +85,7 @@ func (r *raw) do(t *testing.T, args ...string) string {
 	return r.reply(t)
 }
 
-// drawSeed is the same in each run, for Redis has rare faults of its own.
+// drawSeed is fixed by default, because Redis has rare bugs of its own.
 var drawSeed = flag.Uint64("seed", 1, "of the commands that are compared with Redis's")
 
 // draws returns how many random commands or scripts a test compares with Redis, given the number for make soak.
@@ -107,8 +107,7 @@ func alike(got, want, command string, lag time.Duration) bool {
 	})
 }
 
-// Whatever one sends, the reply is that of a redis-server.
-func TestRepliesAreThoseOfRedis(t *testing.T) {
+func TestRepliesToRandomCommandsMatchRedis(t *testing.T) {
 	t.Parallel()
 	redisAddr := redisServer(t)
 	addr := start(t, newTransactional(t, 0), Config{})
@@ -119,7 +118,7 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 		theirs, ours := dialRaw(t, "tcp", redisAddr), dialRaw(t, "tcp", addr)
 		theirs.do(t, "HELLO", protocol)
 		ours.do(t, "HELLO", protocol)
-		wrong, loose := 0, false // whether a transaction has such a command as stricter is about
+		wrong, loose := 0, false // loose is set if the transaction has a command that stricter covers.
 		for range draws(5_000) {
 			args := drawCommand(draw)
 			began := time.Now()
@@ -127,7 +126,7 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 			lag = max(lag, time.Since(began))
 			if args[0] == "MULTI" {
 				loose = false
-				if want[0] == '-' { // from Valkey 8 on, it fails then
+				if want[0] == '-' { // Since Valkey 8, a nested MULTI aborts the transaction.
 					theirs.do(t, "DISCARD")
 					ours.do(t, "DISCARD")
 				}
@@ -150,8 +149,7 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 	}
 }
 
-// Who watches a key notices the changes that a redis-server notices.
-func TestWatchNoticesWhatRedisDoes(t *testing.T) {
+func TestWatchDetectsTheSameChangesAsRedis(t *testing.T) {
 	t.Parallel()
 	redisAddr := redisServer(t)
 	addr := start(t, newTransactional(t, 0), Config{})
@@ -186,21 +184,20 @@ func TestWatchNoticesWhatRedisDoes(t *testing.T) {
 			noticed[i] = fmt.Sprintf("%q from %q", done, before)
 		}
 		if noticed[0] != noticed[1] {
-			t.Errorf("seed %d: %s after %q: %s, want %s", seed, key, args, noticed[1], noticed[0])
+			t.Errorf("seed %d: EXEC watching %s after %q: got %s, want %s", seed, key, args, noticed[1], noticed[0])
 		}
 	}
 }
 
-// stricter reports whether an error is answered where Redis 7.0 looks at the words of a command
-// only if its key exists, which later versions always do; or finds another error first.
+// stricter reports whether got is an error that may differ from Redis 7.0's reply. That version validates some
+// commands' arguments only if the key exists, while later versions always do. It may also find another error first.
 func stricter(got, want, command string) bool {
 	return got[0] == '-' && (command == "BITPOS" || command == "BITCOUNT" || want[0] != '-' && command == "GETEX")
 }
 
 var drawKeys = []string{"a", "b", "c", "d"}
 
-// drawCommand draws a command whose reply does not depend on the time that passes, with mostly
-// sensible words.
+// drawCommand returns a random command with mostly valid arguments, whose reply does not depend on elapsed time.
 func drawCommand(draw *rand.Rand) []string {
 	pick := func(of ...string) string { return of[draw.IntN(len(of))] }
 	key := func() string { return pick(drawKeys...) }
@@ -215,7 +212,7 @@ func drawCommand(draw *rand.Rand) []string {
 	}
 	unit := func() string { return pick("BYTE", "BIT", "bit", "BIZ") }
 	far := func() string { return pick("100000", "0", "-1", "99999999999999999", "x") }
-	some := func(words ...string) []string { // a few of them
+	some := func(words ...string) []string { // picks up to two of them
 		var chosen []string
 		for range draw.IntN(3) {
 			chosen = append(chosen, words[draw.IntN(len(words))])

@@ -11,8 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/glob"
 )
 
-// A SCAN gives every key once, whatever the size of its pages, and leaves out what does not fit.
-func TestScan(t *testing.T) {
+func TestScanReturnsEachMatchingKeyOnceForAnyPageSize(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	c := dial(t, start(t, f, Config{}), 3)
@@ -49,28 +48,29 @@ func TestScan(t *testing.T) {
 		}
 		slices.Sort(found)
 		if !slices.Equal(found, test.want) {
-			t.Errorf("%s of type %q: %d keys in %d calls", test.match, test.ofType, len(found), calls)
+			t.Errorf("SCAN %s of type %q: got %d keys in %d calls, want each of the %d matching keys once",
+				test.match, test.ofType, len(found), calls, len(test.want))
 		}
 	}
 	if n, err := c.DBSize(t.Context()).Result(); n != 2000 || err != nil {
-		t.Errorf("DBSIZE: %d, %v", n, err)
+		t.Errorf("DBSIZE = %d, %v; want 2000", n, err)
 	}
 	if key, err := c.RandomKey(t.Context()).Result(); !slices.Contains(all, key) {
-		t.Errorf("RANDOMKEY: %q, %v", key, err)
+		t.Errorf("RANDOMKEY = %q, %v; want a stored key", key, err)
 	}
 	if keys, err := c.Keys(t.Context(), "k1*").Result(); len(keys) != len(some) {
-		t.Errorf("KEYS: %d, %v", len(keys), err)
+		t.Errorf("KEYS k1*: got %d keys, %v; want %d", len(keys), err, len(some))
 	}
 	if err := c.FlushDB(t.Context()).Err(); err != nil || len(f.entries) > 0 {
-		t.Errorf("FLUSHDB leaves %d keys, %v", len(f.entries), err)
+		t.Errorf("FLUSHDB left %d keys and returned %v, want no keys and no error", len(f.entries), err)
 	}
 	if key, err := c.RandomKey(t.Context()).Result(); err == nil {
-		t.Errorf("RANDOMKEY of none: %q", key)
+		t.Errorf("RANDOMKEY of an empty database = %q, want nil", key)
 	}
 }
 
-// A pattern means what it means to a redis-server, and none takes long.
-func TestPatterns(t *testing.T) {
+// The last pattern would not finish if matching took exponential time.
+func TestGlobPatternsMatchTheSameKeysAsInRedis(t *testing.T) {
 	t.Parallel()
 	theirs := dialRaw(t, "tcp", redisServer(t))
 	seed := rand.Uint64()
@@ -90,11 +90,12 @@ func TestPatterns(t *testing.T) {
 			pattern := text(`abc*?[]^-\`, 8)
 			want := strings.HasPrefix(theirs.do(t, "KEYS", pattern), "*1")
 			if got := glob.Match([]byte(pattern), []byte(key)); got != want {
-				t.Errorf("seed %d: %s fits %s: %v, want %v", seed, strconv.Quote(key), strconv.Quote(pattern), got, want)
+				t.Errorf("seed %d: glob.Match of the key %s with the pattern %s = %v, want %v",
+					seed, strconv.Quote(key), strconv.Quote(pattern), got, want)
 			}
 		}
 	}
 	if glob.Match([]byte(strings.Repeat("*a", 500)+"b"), []byte(strings.Repeat("a", 1000))) {
-		t.Error("a pattern fits that does not")
+		t.Error("glob.Match of *a*a...b with a key of only a's = true, want false")
 	}
 }

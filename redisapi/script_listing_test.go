@@ -91,7 +91,7 @@ func TestTransactionsCommitDuringAListingAndCorrectIt(t *testing.T) {
 			table.sort(keys)
 			return {n, table.concat(keys, ',')}`, "0")
 		if pages := n.pages.Load(); pages != 1 {
-			t.Errorf("it listed %d times", pages)
+			t.Errorf("the script listed %d pages, want 1", pages)
 		}
 	})
 }

@@ -22,7 +22,8 @@ func TestAnAbortedLongScriptCanBeRetried(t *testing.T) {
 			session := n.server.service.Open(t.Context(), new(clientmem.Room), auth.Cluster)
 			_, err := session.Scripting.Run(eval, [][]byte{[]byte("eval"), []byte(source), []byte("1"), []byte("k")})
 			if (err != nil) != aborts || session.Unrepeatable == aborts {
-				t.Errorf("%s: the error is %v, and Unrepeatable is %t", source, err, session.Unrepeatable)
+				t.Errorf("%s: got error %v and Unrepeatable = %t, want an error = %t and Unrepeatable = %t",
+					source, err, session.Unrepeatable, aborts, !aborts)
 			}
 			session.Close()
 		}

@@ -52,7 +52,7 @@ func TestScriptUsesAnyKeys(t *testing.T) {
 	})
 }
 
-func TestScriptPermissions(t *testing.T) {
+func TestScriptsRespectTheCallersPermissions(t *testing.T) {
 	onBothRoutes(t, func(t *testing.T, prefix string) {
 		const reader, writer = "fedcba9876543210fedcba9876543210", "00112233445566778899aabbccddeeff"
 		var clients httpapi.Clients
@@ -114,7 +114,7 @@ func TestScriptPublishesOnceAfterCommit(t *testing.T) {
 	})
 }
 
-func TestScriptsInTransactions(t *testing.T) {
+func TestScriptsRunInsideMultiAndRespectWatch(t *testing.T) {
 	onBothRoutes(t, func(t *testing.T, prefix string) {
 		c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
 		transaction := func(key, want string) {
@@ -151,7 +151,7 @@ func TestSlowScriptsLoseNoUpdate(t *testing.T) {
 	}
 	clients.Wait()
 	if n := c.Get(t.Context(), "n").Val(); n != "100" {
-		t.Errorf("the counter is %s", n)
+		t.Errorf("GET of the counter: got %q, want 100", n)
 	}
 }
 
@@ -167,7 +167,7 @@ func TestEndlessScriptBlocksNobody(t *testing.T) {
 		}
 	}
 	if got := looping.reply(t); !strings.Contains(got, "killed") {
-		t.Errorf("the script's reply is %q", got)
+		t.Errorf("the endless script's reply is %q, want it to say killed", got)
 	}
 	c.wantReply(t, ":", "INCR", "k")
 }
@@ -196,7 +196,7 @@ func TestScriptsAreSharedAndBounded(t *testing.T) {
 	two.wantReply(t, "loaded", "EVALSHA", loaded, "0")
 	two.wantReply(t, ":999", "EVALSHA", redis.NewScript("return 999").Hash(), "0")
 	if n := stored(); n > 512+1+16 {
-		t.Errorf("%d entries are stored", n)
+		t.Errorf("%d entries are stored, want at most 529", n)
 	}
 	two.wantReply(t, "+OK", "SCRIPT", "FLUSH")
 	two.wantReply(t, "-NOSCRIPT", "EVALSHA", loaded, "0")

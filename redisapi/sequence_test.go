@@ -63,7 +63,7 @@ func TestPipelinedJobsKeepTheOrderOfMessagesAndErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	if rest, err := io.ReadAll(c.in); err != nil || string(rest) != "$-1\r\n$-1\r\n$1\r\n3\r\n-ERR Protocol error: invalid multibulk length\r\n" {
-		t.Errorf("got %q, %v", rest, err)
+		t.Errorf("the pipeline's remaining replies: got %q, %v; want nil, nil, 3 and a protocol error", rest, err)
 	}
 	for _, want := range []string{"1", "2", "3"} {
 		if got := subscriber.reply(t); !strings.HasSuffix(got, "\r\n"+want+"\r\n") {

@@ -31,8 +31,7 @@ import (
 
 const testToken = "0123456789abcdef"
 
-// A client library does what it does with Redis.
-func TestClientLibrary(t *testing.T) {
+func TestGoRedisClientWorksOverRESP2AndRESP3(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []int{2, 3} {
 		ctx, f := t.Context(), newFake(t)
@@ -74,8 +73,7 @@ func TestClientLibrary(t *testing.T) {
 	}
 }
 
-// Pipelined commands go to the node in batches, and their replies keep their order.
-func TestPipelinesRunTogether(t *testing.T) {
+func TestPipelinesRunInBatchesAndReplyInOrder(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	c := dialRaw(t, "tcp", start(t, f, Config{}))
@@ -94,7 +92,7 @@ func TestPipelinesRunTogether(t *testing.T) {
 		t.Errorf("replies: %q, want %q", got, want)
 	}
 	if !slices.Equal(f.batches, []int{2, 2, 2, 3, 1}) {
-		t.Errorf("the node was asked for %v operations at a time", f.batches)
+		t.Errorf("the pipeline reached the node in batches of %v, want [2 2 2 3 1]", f.batches)
 	}
 }
 
@@ -110,13 +108,12 @@ func TestPipelinesAreReadWhileNobodyReadsReplies(t *testing.T) {
 	}
 	for i := range count {
 		if got := c.reply(t); got != fmt.Sprintf("$%d\r\n%s\r\n", size, text) {
-			t.Fatalf("reply %d: %.60q", i, got)
+			t.Fatalf("ECHO %d: got %.60q, want its argument of %d bytes", i, got, size)
 		}
 	}
 }
 
-// Who has shown no token can do nothing but that.
-func TestTokens(t *testing.T) {
+func TestCommandsRequireAuthenticationAndPermission(t *testing.T) {
 	t.Parallel()
 	const reader, writer = "fedcba9876543210fedcba9876543210", "00112233445566778899aabbccddeeff"
 	var clients httpapi.Clients
@@ -179,12 +176,12 @@ func TestTokens(t *testing.T) {
 	right := testenv.NewRedisClient(&redis.Options{Addr: addr, Password: testToken, PoolSize: 1})
 	defer right.Close()
 	if err := right.Set(t.Context(), "a", 1, 0).Err(); err != nil {
-		t.Errorf("by HELLO: %v", err)
+		t.Errorf("SET after authenticating with HELLO: got %v, want success", err)
 	}
 }
 
-// Who has lost his token, or some of its rights, is cut off, though he asks for nothing. Others are not.
-func TestTokenIsTakenAway(t *testing.T) {
+// The clients are disconnected even if they are idle.
+func TestRevokingATokenOrPermissionDisconnectsOnlyItsClients(t *testing.T) {
 	t.Parallel()
 	var clients httpapi.Clients
 	set := func(rights ...string) {
@@ -202,23 +199,22 @@ func TestTokenIsTakenAway(t *testing.T) {
 	for i := range 3 {
 		c := dialRaw(t, "tcp", addr)
 		if got := c.do(t, "AUTH", strings.Repeat(fmt.Sprint(i), 32)); got != "+OK\r\n" {
-			t.Fatal(got)
+			t.Fatalf("AUTH of client %d: got %q, want +OK", i, got)
 		}
 		conns = append(conns, c)
 	}
 	set("read", "read")
 	for i, c := range conns[1:] {
 		if rest, err := io.ReadAll(c); err != nil || len(rest) > 0 {
-			t.Errorf("connection %d ends with %q, %v", i+1, rest, err)
+			t.Errorf("read on connection %d: got %q, %v; want a clean close", i+1, rest, err)
 		}
 	}
 	if got := conns[0].do(t, "GET", "k"); got != "$-1\r\n" {
-		t.Errorf("who kept his rights is answered %q", got)
+		t.Errorf("GET by the client that kept its permissions: got %q, want nil", got)
 	}
 }
 
-// While no token is taken as well, clients need not show one, and may.
-func TestNoTokenIsTaken(t *testing.T) {
+func TestAuthIsOptionalWhileTheEmptyTokenIsAccepted(t *testing.T) {
 	t.Parallel()
 	c := dialRaw(t, "tcp", start(t, newFake(t), Config{Accepts: func(shown string) bool { return shown == "" || shown == testToken }}))
 	for _, step := range [][2]string{{"GET a", "$-1\r\n"}, {"AUTH " + testToken, "+OK\r\n"}, {"GET a", "$-1\r\n"}} {
@@ -231,8 +227,8 @@ func TestNoTokenIsTaken(t *testing.T) {
 	}
 }
 
-// Clients tell by the first word what has happened, and whether to try again.
-func TestFaults(t *testing.T) {
+// Clients use an error's first word to tell what happened and whether to retry.
+func TestNodeErrorsMapToRedisErrorCodes(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	c := dialRaw(t, "tcp", start(t, f, Config{Value: 100}))
@@ -255,7 +251,7 @@ func TestFaults(t *testing.T) {
 		f.mu.Unlock()
 		for command, want := range map[string]string{"GET": test.read, "INCR": test.written, "DEL": test.written} {
 			if got := c.do(t, command, "k"); !strings.HasPrefix(got, "-"+want+" ") {
-				t.Errorf("%s, %v: %q, want %s", command, test.err, got, want)
+				t.Errorf("%s when the node fails with %v: got %q, want %s", command, test.err, got, want)
 			}
 		}
 	}
@@ -264,16 +260,15 @@ func TestFaults(t *testing.T) {
 	f.mu.Unlock()
 	for _, args := range [][]string{{"SET", "k", strings.Repeat("x", 101)}, {"GET", ""}, {"GET", strings.Repeat("k", command.MaxKey+1)}} {
 		if got := c.do(t, args...); got[0] != '-' {
-			t.Errorf("%.20q: %q", args, got)
+			t.Errorf("%.20q: got %q, want an error", args, got)
 		}
 	}
 	if got := c.do(t, "PING"); got != "+PONG\r\n" {
-		t.Errorf("and then: %q", got)
+		t.Errorf("PING after the errors: got %q, want +PONG", got)
 	}
 }
 
-// What was read is answered when the server ends, and nothing is begun after that.
-func TestEnd(t *testing.T) {
+func TestShutdownAnswersTheRunningCommandAndClosesConnections(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -281,29 +276,27 @@ func TestEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	f.fail = func(*kv.Op) error { stop(); return nil } // while the node is asked
+	f.fail = func(*kv.Op) error { stop(); return nil } // Shut down while the command runs.
 	served := make(chan error, 1)
 	go func() { served <- New(Config{}, f, hclog.NewNullLogger()).Serve(ctx, l) }()
 	idle, busy := dialRaw(t, "tcp", l.Addr().String()), dialRaw(t, "tcp", l.Addr().String())
 	if got := idle.do(t, "PING"); got != "+PONG\r\n" {
-		t.Fatal(got)
+		t.Fatalf("PING: got %q, want +PONG", got)
 	}
 	if got := busy.do(t, "SET", "a", "1"); got != "+OK\r\n" {
-		t.Errorf("it was answered %q", got)
+		t.Errorf("SET during the shutdown: got %q, want +OK", got)
 	}
 	if err := <-served; err != nil {
 		t.Error(err)
 	}
 	for _, c := range []*raw{idle, busy} {
 		if rest, err := io.ReadAll(c); err != nil || len(rest) > 0 {
-			t.Errorf("then %q, %v", rest, err)
+			t.Errorf("read after the shutdown: got %q, %v; want a clean close", rest, err)
 		}
 	}
 }
 
-// Large values take no more memory than there is for them, however many clients read them, and
-// all get them.
-func TestMemoryIsBounded(t *testing.T) {
+func TestClientsWithLargeValuesShareASmallBudgetAndReleaseIt(t *testing.T) {
 	t.Parallel()
 	const size = 1 << 20
 	memory := budget.New(2 * size)
@@ -333,31 +326,31 @@ func TestMemoryIsBounded(t *testing.T) {
 		}
 	}
 	if !memory.TryAcquire(2 * size) {
-		t.Error("some memory was not given back")
+		t.Error("some memory was not released after the clients finished")
 	}
 }
 
-// Small values that are read one at a time, as large ones are, do not take each other's place.
-func TestSmallValuesAfterLarge(t *testing.T) {
+// After a large value, small values are also read one at a time.
+func TestSmallValuesDoNotOverwriteEachOtherAfterALargeRead(t *testing.T) {
 	t.Parallel()
 	c := dialRaw(t, "tcp", start(t, newFake(t), Config{Memory: budget.New(4 << 20)}))
 	c.do(t, "MSET", "a", "1", "b", "2", "large", strings.Repeat("x", 1<<20))
 	c.do(t, "GET", "a")
 	c.do(t, "GET", "large")
 	if got := c.do(t, "MGET", "a", "b"); got != "*2\r\n$1\r\n1\r\n$1\r\n2\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("MGET a b: got %q, want 1 and 2", got)
 	}
 }
 
-// Commands are counted by name, and errors by their first word. No client makes up labels.
-func TestMetrics(t *testing.T) {
+// A client must not be able to create label values.
+func TestMetricsCountCommandsByNameAndErrorsByCode(t *testing.T) {
 	t.Parallel()
 	s := New(Config{}, newFake(t), hclog.NewNullLogger())
 	c := dialRaw(t, "tcp", serve(t, s))
 	for _, args := range [][]string{{"SET", "secret", "x"}, {"GET", "secret"}, {"INCR", "secret"}, {"PING"}, {"made", "up"}, {"SUBSTR", "k", "1", "y"}} {
 		c.do(t, args...)
 	}
-	c.do(t, "PING") // the others are counted by now
+	c.do(t, "PING") // After this reply, the earlier commands have been counted.
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(s)
 	w := httptest.NewRecorder()
@@ -371,12 +364,12 @@ func TestMetrics(t *testing.T) {
 		`thunderdb_redis_connections 1`,
 	} {
 		if !strings.Contains(got, line+"\n") {
-			t.Errorf("no line %s in\n%s", line, got)
+			t.Errorf("the metrics lack the line %s:\n%s", line, got)
 		}
 	}
 	for _, secret := range []string{"secret", "made"} {
 		if strings.Contains(got, secret) {
-			t.Errorf("the metrics tell %q", secret)
+			t.Errorf("the metrics contain %q, want no text that a client chose", secret)
 		}
 	}
 }

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// Clients learn who they and others are, and choose what they hear.
-func TestSessions(t *testing.T) {
+func TestClientsCanInspectTheServerAndTurnRepliesOff(t *testing.T) {
 	t.Parallel()
 	addr := start(t, newFake(t), Config{Software: "v9"})
 	one, two := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
@@ -24,16 +23,16 @@ func TestSessions(t *testing.T) {
 		}
 	}
 	if got := two.do(t, "INFO", "server"); !strings.Contains(got, "thunderdb_version:v9\r\n") || strings.Contains(got, "# Clients") {
-		t.Errorf("INFO server: %s", got)
+		t.Errorf("INFO server: got %s, want thunderdb_version:v9 and no Clients section", got)
 	}
 	if got := one.do(t, "COMMAND", "INFO", "get", "nosuch"); !strings.HasPrefix(got, "*2\r\n*10\r\n$3\r\nget\r\n:2\r\n~1\r\n+readonly\r\n:1\r\n:1\r\n:1\r\n") || !strings.HasSuffix(got, "_\r\n") {
-		t.Errorf("COMMAND INFO: %q", got)
+		t.Errorf("COMMAND INFO get nosuch: got %q, want the description of GET and a null", got)
 	}
 	if got := one.do(t, "COMMAND", "DOCS", "object"); !strings.Contains(got, "object|encoding") {
-		t.Errorf("COMMAND DOCS: %q", got)
+		t.Errorf("COMMAND DOCS object: got %q, want it to list object|encoding", got)
 	}
 	if got := two.do(t, "RESET"); got != "+RESET\r\n" {
-		t.Errorf("RESET: %q", got)
+		t.Errorf("RESET: got %q, want +RESET", got)
 	}
 	two.send(t, "CLIENT", "REPLY", "SKIP")
 	two.send(t, "SET", "a", "1")
@@ -41,7 +40,7 @@ func TestSessions(t *testing.T) {
 	two.send(t, "INCR", "a")
 	two.send(t, "CLIENT", "REPLY", "ON")
 	if got := two.reply(t) + two.do(t, "GET", "a"); got != "+OK\r\n$1\r\n2\r\n" {
-		t.Errorf("after silence: %q", got)
+		t.Errorf("CLIENT REPLY ON and GET after suppressed replies: got %q, want +OK and 2", got)
 	}
 	for _, want := range []string{"\r\ndb0:keys=1,expires=0,avg_ttl=0\r\n", "\r\nmaxmemory_policy:noeviction\r\n"} {
 		if got := two.do(t, "INFO"); !strings.Contains(got, want) {
@@ -50,8 +49,8 @@ func TestSessions(t *testing.T) {
 	}
 }
 
-// What a web page has a browser send is no command, and nothing behind it is done.
-func TestBrowsersAreCutOff(t *testing.T) {
+// A web page can make a browser send such input, with commands after it.
+func TestHTTPOrTLSInputClosesTheConnectionAndRunsNothing(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	addr := start(t, f, Config{})
@@ -67,16 +66,16 @@ func TestBrowsersAreCutOff(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("%q: the connection goes on", request)
+			t.Errorf("after %q the connection stayed open, want it closed", request)
 		}
 	}
 	if len(f.entries) > 0 {
-		t.Error("what stood behind was done")
+		t.Error("a SET after HTTP or TLS input was run, want nothing stored")
 	}
 }
 
-// Who asks before he sends work here, or waits until a server has loaded its data, is told the truth.
-func TestNotReady(t *testing.T) {
+// Clients use them to check a server before sending work, or to wait until it has loaded its data.
+func TestPingAndInfoReportThatTheNodeIsNotReady(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		serves, reaches error

@@ -11,8 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// While some add to a counter, others move it away. Nothing of it is lost, or in two places.
-func TestRenameLosesNothing(t *testing.T) {
+func TestRenameNeitherLosesNorDuplicatesConcurrentIncrements(t *testing.T) {
 	t.Parallel()
 	addr := start(t, newFake(t), Config{})
 	const clients, rounds = 3, 200
@@ -24,7 +23,7 @@ func TestRenameLosesNothing(t *testing.T) {
 		adding.Go(func() {
 			for range rounds {
 				if got := add.do(t, "INCR", "n"); got[0] != ':' {
-					t.Errorf("INCR: %q", got)
+					t.Errorf("INCR: got %q, want an integer", got)
 				}
 			}
 		})
@@ -41,10 +40,10 @@ func TestRenameLosesNothing(t *testing.T) {
 					moved[i]++
 				case "-ERR no such key\r\n":
 					if got := move.do(t, "EXISTS", to); got != ":0\r\n" {
-						t.Errorf("nothing was moved, and then %s exists: %q", to, got)
+						t.Errorf("EXISTS %s after a failed RENAME: got %q, want :0", to, got)
 					}
 				default:
-					t.Errorf("RENAME: %q", got)
+					t.Errorf("RENAME: got %q, want +OK or \"no such key\"", got)
 				}
 			}
 		})
@@ -65,12 +64,11 @@ func TestRenameLosesNothing(t *testing.T) {
 		}
 	}
 	if want := clients * rounds; sum != want {
-		t.Errorf("%v were moved, with %d in all; want %d", moved, sum, want)
+		t.Errorf("after %v renames per client the counters add up to %d, want %d", moved, sum, want)
 	}
 }
 
-// A destination that is a source as well loses no bit that others set meanwhile.
-func TestBitOpLosesNothing(t *testing.T) {
+func TestBitOpInPlaceKeepsBitsThatAreSetConcurrently(t *testing.T) {
 	t.Parallel()
 	addr := start(t, newFake(t), Config{})
 	const bits = 400
@@ -86,12 +84,11 @@ func TestBitOpLosesNothing(t *testing.T) {
 	}
 	setting.Wait()
 	if got, want := c.do(t, "BITCOUNT", "k"), fmt.Sprintf(":%d\r\n", bits); got != want {
-		t.Errorf("%q bits, want %q", got, want)
+		t.Errorf("BITCOUNT: got %q, want %q", got, want)
 	}
 }
 
-// What goes wrong half-way leaves a value in one key at least, and says so.
-func TestHalfDone(t *testing.T) {
+func TestInterruptedMultiKeyWriteKeepsTheValueAndReportsUncertain(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	c := dialRaw(t, "tcp", start(t, f, Config{}))

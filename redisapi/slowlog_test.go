@@ -20,12 +20,12 @@ func TestSlowLogKeepsTheNewestCommands(t *testing.T) {
 	log, err := c.SlowLogGet(ctx, -1).Result()
 	if err != nil || len(log) != 2 || log[0].ID != log[1].ID+1 ||
 		log[0].Args[31] != "... (10 more arguments)" || !strings.HasSuffix(log[1].Args[2], "x... (72 more bytes)") {
-		t.Errorf("got %+v, %v", log, err)
+		t.Errorf("SLOWLOG GET = %+v, %v; want the newest commands with truncated arguments", log, err)
 	}
 	c.ConfigSet(ctx, "slowlog-log-slower-than", "-1")
 	c.Do(ctx, "SLOWLOG", "RESET")
 	if n, err := c.Do(ctx, "SLOWLOG", "LEN").Int(); n != 0 || err != nil {
-		t.Errorf("after RESET: %d, %v", n, err)
+		t.Errorf("SLOWLOG LEN after RESET = %d, %v; want 0", n, err)
 	}
 }
 
@@ -40,14 +40,14 @@ func TestSlowLogRevealsNoSecrets(t *testing.T) {
 	c := dialRaw(t, "tcp", start(t, newFake(t), Config{Accepts: func(token string) bool { return token == testToken }, Clients: &clients}))
 	c.pipeline(t, strings.ReplaceAll("AUTH @;CONFIG SET slowlog-log-slower-than 0;AUTH @;HELLO 2 AUTH default @;ATUH @;CONFIG SET requirepass @;SET private 1", "@", testToken))
 	if got := c.do(t, "SLOWLOG", "GET"); strings.Contains(got, testToken) || !strings.Contains(got, "private") {
-		t.Errorf("with the cluster token: %q", got)
+		t.Errorf("SLOWLOG GET with the cluster token: got %q, want \"private\" but not the token", got)
 	}
 	c.do(t, "AUTH", admin)
 	if got := c.do(t, "SLOWLOG", "GET"); strings.Contains(got, "private") || !strings.Contains(got, "SET") {
-		t.Errorf("with a prefix: %q", got)
+		t.Errorf("SLOWLOG GET with a token for a prefix: got %q, want SET but not \"private\"", got)
 	}
 	if got := c.pipeline(t, "AUTH "+app+";SLOWLOG GET;SLOWLOG RESET;CONFIG SET slowlog-max-len 0;LATENCY RESET"); got != "+OK -NOPERM -NOPERM -NOPERM -NOPERM" {
-		t.Errorf("without the admin permission: %s", got)
+		t.Errorf("AUTH and 4 admin commands without the permission: got %s, want +OK and 4 times -NOPERM", got)
 	}
 	expectReplies(t, c, [2]string{"ACL WHOAMI", `\$3~app~`})
 }

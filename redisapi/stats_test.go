@@ -24,7 +24,7 @@ func TestInfoReportsStatistics(t *testing.T) {
 	}
 }
 
-func TestConfigResetStat(t *testing.T) {
+func TestConfigResetStatClearsTheCounters(t *testing.T) {
 	t.Parallel()
 	c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 	c.pipeline(t, "SET a x;GET a;INCR a;CONFIG RESETSTAT;SET a y")

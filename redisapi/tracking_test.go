@@ -43,6 +43,6 @@ func TestNoLoopReportsAnotherKeyWithTheSameVersion(t *testing.T) {
 	c.wrote([]kv.Op{{Verb: kv.Put, Entry: written}}, []node.Reply{{Result: kv.Result{Entry: written}}})
 	c.to.Invalidate(tracking.Change{Key: "mine", Version: written.Version}, tracking.Change{Key: "theirs", Version: written.Version})
 	if got := string(own.queue.text); !strings.Contains(got, "theirs") || strings.Contains(got, "mine") {
-		t.Errorf("got %q", got)
+		t.Errorf("queued invalidations = %q, want the key theirs but not mine", got)
 	}
 }

@@ -14,9 +14,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/budget"
 )
 
-// A transaction on one key is one operation of the node, and without an executor one on several
-// keys is a pipeline.
-func TestTransactions(t *testing.T) {
+// Without an executor, a transaction on several keys runs as a pipeline.
+func TestTransactionOnOneKeyIsOneNodeOperation(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	c := dial(t, start(t, f, Config{}), 3)
@@ -34,20 +33,19 @@ func TestTransactions(t *testing.T) {
 			return nil
 		})
 		if err != nil || len(replies) != 3 {
-			t.Errorf("%q: %v, %v", test.keys, replies, err)
+			t.Errorf("EXEC on %q = %v, %v; want 3 replies", test.keys, replies, err)
 		}
 		if !slices.Equal(f.batches, test.batches) {
-			t.Errorf("%q: the node was asked for %v operations at a time", test.keys, f.batches)
+			t.Errorf("EXEC on %q reached the node in batches of %v, want %v", test.keys, f.batches, test.batches)
 		}
 	}
 	if got := c.Get(t.Context(), "a").Val(); got != "58" {
-		t.Errorf("it leaves %q", got)
+		t.Errorf("GET a after EXEC: got %q, want 58", got)
 	}
 }
 
-// Clients that watch a key, read it and write what follows lose nothing of each other. Where
-// another key is concerned as well, a node without an executor does nothing.
-func TestWatch(t *testing.T) {
+// A node without an executor refuses the transaction if it also uses another key.
+func TestWatchPreventsLostUpdates(t *testing.T) {
 	t.Parallel()
 	addr := start(t, newFake(t), Config{})
 	const clients, rounds = 4, 25
@@ -79,21 +77,20 @@ func TestWatch(t *testing.T) {
 	all.Wait()
 	c := dialRaw(t, "tcp", addr)
 	if got, want := c.do(t, "GET", "n"), "$3\r\n"+strconv.Itoa(clients*rounds)+"\r\n"; got != want {
-		t.Errorf("%q, want %q", got, want)
+		t.Errorf("GET of the counter: got %q, want %q", got, want)
 	}
 	for _, args := range [][]string{{"WATCH", "n"}, {"MULTI"}, {"SET", "other", "1"}} {
 		c.do(t, args...)
 	}
 	if got := c.do(t, "EXEC"); got != "-"+"CROSSSLOT Keys in request don't hash to the same slot: until all nodes are upgraded, a transaction with WATCH can use only one key"+"\r\n" {
-		t.Errorf("with another key: %q", got)
+		t.Errorf("EXEC that writes a key other than the watched one: got %q, want the CROSSSLOT error about WATCH", got)
 	}
 	if got := c.do(t, "EXISTS", "other"); got != ":0\r\n" {
-		t.Errorf("then %q", got)
+		t.Errorf("EXISTS after the refused EXEC: got %q, want :0", got)
 	}
 }
 
-// Who has lost count of his transactions gets none done.
-func TestNestedTransaction(t *testing.T) {
+func TestMultiOrWatchInsideMultiAbortsTheTransaction(t *testing.T) {
 	t.Parallel()
 	c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 	for _, wrong := range []string{"MULTI", "WATCH a"} {
@@ -101,16 +98,15 @@ func TestNestedTransaction(t *testing.T) {
 			c.do(t, strings.Fields(command)...)
 		}
 		if got := c.do(t, "EXEC"); !strings.HasPrefix(got, "-EXECABORT ") {
-			t.Errorf("after %s within MULTI: %q", wrong, got)
+			t.Errorf("EXEC after %s inside MULTI: got %q, want EXECABORT", wrong, got)
 		}
 	}
 	if got := c.do(t, "GET", "a"); got != "$-1\r\n" {
-		t.Errorf("it leaves %q", got)
+		t.Errorf("GET after the aborted transactions: got %q, want nil", got)
 	}
 }
 
-// With WATCH, a transaction that concerns no key depends on all that are watched.
-func TestWatchWithoutKeys(t *testing.T) {
+func TestTransactionWithoutKeysAbortsIfAWatchedKeyChanges(t *testing.T) {
 	t.Parallel()
 	c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
 	for _, step := range []struct{ change, want string }{{"GET b", "*1\r\n+PONG\r\n"}, {"SET b 1", "*-1\r\n"}, {"EXPIRE b 100", "*-1\r\n"}} {
@@ -118,7 +114,7 @@ func TestWatchWithoutKeys(t *testing.T) {
 			c.do(t, strings.Fields(command)...)
 		}
 		if got := c.do(t, "EXEC"); got != step.want {
-			t.Errorf("after %s: %q, want %q", step.change, got, step.want)
+			t.Errorf("EXEC after %s: got %q, want %q", step.change, got, step.want)
 		}
 	}
 }
@@ -153,10 +149,10 @@ func TestLargeTransactionRunsOrNamesTheLimit(t *testing.T) {
 			want, keys = test.err, 0
 		}
 		if got := c.do(t, "EXEC"); !strings.Contains(got, want) {
-			t.Errorf("%+v: %.200q", test, got)
+			t.Errorf("%+v: EXEC: got %.200q, want it to contain %.200q", test, got, want)
 		}
 		if got := c.do(t, "EXISTS", "0"); got != fmt.Sprintf(":%d\r\n", min(1, keys)) {
-			t.Errorf("%+v: EXISTS returns %q", test, got)
+			t.Errorf("%+v: EXISTS: got %q, want %d", test, got, min(1, keys))
 		}
 	}
 }
@@ -166,9 +162,9 @@ func TestOversizedValueAbortsItsTransaction(t *testing.T) {
 	c := dialRaw(t, "tcp", start(t, newFake(t), Config{Value: 100}))
 	c.pipeline(t, "MULTI;SET a 1")
 	if got := c.do(t, "SET", "b", strings.Repeat("x", 101)); !strings.Contains(got, "the limit is 100") {
-		t.Errorf("SET: %q", got)
+		t.Errorf("SET of 101 bytes: got %q, want an error that names the limit of 100", got)
 	}
 	if got := c.pipeline(t, "EXEC;GET a"); got != "-EXECABORT $-1" {
-		t.Error(got)
+		t.Errorf("EXEC and GET: got %q, want -EXECABORT $-1", got)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-func TestWatchOnMissingKey(t *testing.T) {
+func TestWatchDetectsWritesToAMissingKey(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ before, meanwhile, want, withOldNodes string }{
 		{"PING", "PING", "*1", "*1"},
@@ -32,7 +32,7 @@ func TestWatchOnMissingKey(t *testing.T) {
 				c.pipeline(t, test.before+";WATCH k")
 				dialRaw(t, "tcp", addr).pipeline(t, test.meanwhile)
 				if got := c.pipeline(t, "WATCH k;MULTI;"+queued+";EXEC"); got != "+OK +OK +QUEUED "+want {
-					t.Errorf("%+v, old nodes %v, %s: %s", test, oldNodes, queued, got)
+					t.Errorf("%+v, old nodes %v: transaction with %s: got %s, want +OK +OK +QUEUED %s", test, oldNodes, queued, got, want)
 				}
 			}
 		}
