@@ -38,6 +38,8 @@ func furtherScenarios() []scenario {
 		{"disk", onDisk, usual, []workload{workloads[writes], workloads[singleClient], workloads[pipelinedWrites]}},
 		{"transactions, memory", inMemory(3), usual, transactions},
 		{"transactions, disk", onDisk, usual, transactions},
+		{"messages, memory", inMemory(3), usual, messageWorkloads()},
+		{"messages, disk", onDisk, usual, messageWorkloads()},
 	}, diskScenarios()...)
 }
 
