@@ -93,7 +93,7 @@ func servedCommands(t *testing.T, s *Server) []string {
 	})
 }
 
-// servedRoutes returns the routes that the server describes. TestRoutesAreDescribed in httpapi checks that
+// servedRoutes returns the routes that the server describes. TestOpenAPIDescribesExactlyTheServedRoutes in httpapi checks that
 // they are exactly those of the router.
 func servedRoutes(t *testing.T, s *Server) (routes []string) {
 	response, err := http.Get("http://" + s.HTTPAddr() + "/v1/openapi.yaml")
