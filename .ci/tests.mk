@@ -28,6 +28,7 @@ SIMULATIONS := $(SIMULATIONS)|TestQueue|TestWaiter|TestWrongGuess|TestFrozenKey|
 SIMULATIONS := $(SIMULATIONS)|TestPipelined(Scripts|Transactions)|TestSlowLog|TestWatch(Reports|Resumes)|TestTracking(Modes|Redirects)|TestEvents(Follow|Survive)
 SIMULATIONS := $(SIMULATIONS)|TestBypassedMemberIsFenced|TestKeysStayReadable|TestFullReplicaGetsDeletions
 SIMULATIONS := $(SIMULATIONS)|TestDeposedExecutor|TestBatchRepeatsIfAKeyExpires|TestTransactionsIgnoreAnEarlyExpiry|TestContendedWatch
+SIMULATIONS := $(SIMULATIONS)|TestMessagesArrive
 
 test-full: servers # all unit tests, except for the simulations of nodetest, which sim runs
 	@$(call unit_tests,$(UNITS))
@@ -57,7 +58,7 @@ AT_SIZE = TestTransactionRepliesAreLimitedOnlyByMemory
 # The packages whose goroutines share state. The others compute on one goroutine, or wait for a disk or another server; soak-race has them.
 RACE_PACKAGES = ./client ./httpapi ./redisapi ./server ./internal/assembly ./membership ./kv/memorykv ./internal/service ./internal/budget
 RACE_PACKAGES += $(addprefix ./node/,. antientropy clock hints internal/... maintenance peer replica topology)
-RACE_PACKAGES += $(addprefix ./internal/,redis/discovery redis/fieldexpiry redis/roster top txn/... watch watch/notify limits/...)
+RACE_PACKAGES += $(addprefix ./internal/,redis/discovery redis/fieldexpiry redis/pubqueue redis/roster top txn/... watch watch/notify limits/...)
 RACE_PACKAGES += $(addprefix ./internal/,base/ask base/timelimit network/httpconn network/socket network/tlsconn testkit/simnet)
 RACE_PACKAGES += ./kv/internal/gate
 # This test measures the heap of one request at a time.

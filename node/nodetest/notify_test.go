@@ -430,3 +430,28 @@ func TestEventsSurviveTheFailureOfTheExecutor(t *testing.T) {
 		})
 	}
 }
+
+func TestEventsSurviveAPlannedRestart(t *testing.T) {
+	t.Parallel()
+	for name, forgetful := range map[string]bool{"disk": false, "memory": true} {
+		txnRounds(t, name, Options{Forgetful: forgetful}, func(t *testing.T, c *txnCluster) {
+			f := c.subscribe("n1", "E$", allEvents)
+			c.Pass(5 * time.Second)
+			c.Stop("n2")
+			c.Network().RefuseDials("n1", "n2") // The subscriber's node is late to announce its interest.
+			c.Restart("n2")
+			var want []string
+			for try := 0; len(want) < 20 && try < 30_000; try++ {
+				if key := fmt.Sprint("key", try); c.do("n2", "SET", key, "v") == "OK" {
+					want = append(want, "set "+key)
+				}
+				c.Pass(time.Millisecond)
+			}
+			c.Heal()
+			if len(want) == 0 {
+				t.Fatal("the restarted node accepted no write")
+			}
+			f.expect(5*time.Second, want...)
+		})
+	}
+}

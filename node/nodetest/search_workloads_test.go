@@ -44,6 +44,7 @@ var searchWorkloads = map[string]func(*search) workload{
 	"wide transactions":   (*search).startWideTransactions,
 	"pipelines":           (*search).startPipelines,
 	"counters":            (*search).startCounters,
+	"messages":            (*search).startMessages,
 }
 
 // repeat starts a client that calls step with a random running node, again and again.
