@@ -30,7 +30,8 @@ func (n *nemesis) crashMemoryNode(victim string) repair {
 
 // mayHideNodes reports whether a kind of fault can keep a running node from answering.
 func mayHideNodes(fault string) bool {
-	return strings.HasPrefix(fault, "pause") || fault == "partition" || fault == "one-way cut"
+	cuts := []string{"partition", "one-way cut", splitChangeFault, fiveReplicasFault}
+	return strings.HasPrefix(fault, "pause") || slices.Contains(cuts, fault)
 }
 
 // stopTogether sends SIGTERM to several nodes.
@@ -42,7 +43,7 @@ func (n *nemesis) stopTogether(string) repair {
 	victims := slices.DeleteFunc(n.healthy(), n.mustStay)
 	n.dice.Shuffle(len(victims), func(i, j int) { victims[i], victims[j] = victims[j], victims[i] })
 	count := min(2+n.dice.IntN(3), len(victims))
-	if slices.ContainsFunc(n.plan.faults, mayHideNodes) {
+	if slices.ContainsFunc(n.plan.faults, mayHideNodes) || mayHideNodes(n.plan.firstFault) {
 		// A majority that stops while it hears no other member is a cluster that stops.
 		count = min(count, n.fewestMembers()/2)
 	}
