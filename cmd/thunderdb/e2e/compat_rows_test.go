@@ -130,6 +130,15 @@ func messageRows() []*compatRow {
 	)
 	return []*compatRow{
 		newRow("Pub/Sub", smallRow, `SUBSCRIBE $a ; PSUBSCRIBE $b* ; other PUBLISH $a one ; receive one ; other PUBLISH $b two ; receive two`),
+		newRow("MULTI with PUBLISH", smallRow, `SUBSCRIBE $c ; other MULTI | SET $a 1 | PUBLISH $c one | SPUBLISH $c x | PUBLISH $c two | EXEC`,
+			`receive one two ; other MULTI | PUBLISH $c three | EXEC ; receive three`),
+		newRow("MULTI with many PUBLISH", wideRow, `MULTI | INCR $a | <9000|PUBLISH $c #> | EXEC ; MULTI | INCR $a | <20000|PUBLISH $c #> | EXEC`),
+		newRow("MULTI with large PUBLISH", largeRow, `MULTI | SET $a @900000 | <4|PUBLISH $c @1000000> | EXEC`,
+			`MULTI | DEL $a | <6|PUBLISH $c @1000000> | EXEC`),
+		newRow("script with PUBLISH", smallRow, `SUBSCRIBE $c`,
+			`other EVAL 'redis.call("INCR", KEYS[1]) redis.call("PUBLISH", ARGV[1], "one")' 1 $a $c ; receive one`),
+		newRow("long script with large PUBLISH", largeRow,
+			`EVAL 'for i = 1, 60000 do end for i = 1, 3 do redis.call("PUBLISH", "c", ARGV[1]) end return redis.call("INCR", KEYS[1])' 1 $a @900000`),
 		newRow("tracking", smallRow|anyKeyRow, resp3, `SET $c 1 ; CLIENT TRACKING ON ; MGET $a $b $c`,
 			`other MSET $a 1 $b 2 ; other DEL $c $d ; sorted receive $a $b $c`+keys),
 		newRow("tracking a prefix", smallRow|anyKeyRow, resp3, `CLIENT TRACKING ON BCAST PREFIX $P ; other MSET $a 1 $b 2 ; sorted receive $a $b`+keys),
