@@ -58,7 +58,7 @@ AT_SIZE = TestTransactionRepliesAreLimitedOnlyByMemory
 # The packages whose goroutines share state. The others compute on one goroutine, or wait for a disk or another server; soak-race has them.
 RACE_PACKAGES = ./client ./httpapi ./redisapi ./server ./internal/assembly ./membership ./kv/memorykv ./internal/service ./internal/budget
 RACE_PACKAGES += $(addprefix ./node/,. antientropy clock hints internal/... maintenance peer replica topology)
-RACE_PACKAGES += $(addprefix ./internal/,redis/discovery redis/fieldexpiry redis/pubqueue redis/roster top txn/... watch watch/notify limits/...)
+RACE_PACKAGES += $(addprefix ./internal/,redis/discovery redis/fieldexpiry pubqueue redis/roster top txn/... watch watch/notify limits/...)
 RACE_PACKAGES += $(addprefix ./internal/,base/ask base/timelimit network/httpconn network/socket network/tlsconn testkit/simnet)
 RACE_PACKAGES += ./kv/internal/gate
 # This test measures the heap of one request at a time.

@@ -52,7 +52,7 @@ const (
 	Trace Verb = 11
 	// Message carries Value between the transaction layers of two nodes, and stores nothing.
 	Message Verb = 12
-	// The numbers 13 and 14 belong to package internal/redis/pubqueue.
+	// The numbers 13 and 14 belong to package internal/pubqueue.
 )
 
 // IsWrite reports whether the verb is a client's write: Put, Delete or Update.

@@ -15,7 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
-	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
+	"github.com/thunderdb/thunderdb/internal/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/internal/store/storekind"

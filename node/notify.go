@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
 )
 
@@ -38,8 +37,7 @@ func (n *Node) AttachNotifications(layer NotificationLayer) NotificationSubstrat
 
 // PublishTo delivers Pub/Sub messages to a single member, which may be this node.
 func (s NotificationSubstrate) PublishTo(ctx context.Context, member string, messages []kv.Op) error {
-	call := peer.Call{Lane: peer.Messages, Ops: messages, Results: make([]kv.Result, len(messages))}
-	return queueNode{s.Node}.Call(ctx, member, &call)
+	return queueNode{s.Node}.Call(ctx, member, messages, make([]kv.Result, len(messages)))
 }
 
 // Passed returns a time, in Unix milliseconds, that a majority of the members' clocks have reached, or all

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
+	"github.com/thunderdb/thunderdb/internal/pubqueue"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
@@ -91,6 +91,9 @@ type publishingLayer interface {
 	Updated(change *kv.Change, answer []byte)
 }
 
+// receiptChannel keeps the wait for a receipt from delaying transactions, which use the low channels.
+const receiptChannel = 255
+
 // queueNode implements pubqueue.Node.
 type queueNode struct{ n *Node }
 
@@ -105,7 +108,8 @@ func (q queueNode) Up() []string {
 	return names
 }
 
-func (q queueNode) Call(ctx context.Context, name string, call *peer.Call) error {
+func (q queueNode) Call(ctx context.Context, name string, ops []kv.Op, results []kv.Result) error {
+	call := &peer.Call{Lane: peer.Messages, Ops: ops, Results: results}
 	if name == q.n.cfg.Name {
 		q.n.deliver(ctx, call)
 		return nil
@@ -114,8 +118,10 @@ func (q queueNode) Call(ctx context.Context, name string, call *peer.Call) error
 	if err != nil {
 		return err
 	}
-	if call.Lane == peer.Transactions { // The client's node takes over from a sender that hangs.
-		return client.DoWhileResponsive(ctx, call)
+	if len(ops) > 0 && ops[0].Verb == pubqueue.GetReceipt {
+		call.Lane = peer.Transactions
+		call.Channel = receiptChannel
+		return client.DoWhileResponsive(ctx, call) // The client's node takes over from a sender that hangs.
 	}
 	return client.Do(ctx, call)
 }

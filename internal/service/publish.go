@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
 	"github.com/thunderdb/thunderdb/kv"
 )
 

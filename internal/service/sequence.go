@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/txn"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
-	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
+	"github.com/thunderdb/thunderdb/internal/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/spill"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"

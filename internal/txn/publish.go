@@ -1,7 +1,7 @@
 package txn
 
 import (
-	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
+	"github.com/thunderdb/thunderdb/internal/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/txn/session"
 	"github.com/thunderdb/thunderdb/kv"
 )

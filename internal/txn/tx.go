@@ -10,7 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
-	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
+	"github.com/thunderdb/thunderdb/internal/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/internal/txn/cache"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
+	"github.com/thunderdb/thunderdb/internal/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/redis/script"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
+	"github.com/thunderdb/thunderdb/internal/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/redis/roster"
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"

@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
-	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
+	"github.com/thunderdb/thunderdb/internal/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/redis/script"
 	"github.com/thunderdb/thunderdb/internal/redis/scriptstore"
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"

@@ -3,7 +3,7 @@ package command
 import (
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/redis/pubqueue"
+	"github.com/thunderdb/thunderdb/internal/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 )

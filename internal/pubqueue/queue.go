@@ -18,7 +18,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // These verbs are part of the peer protocol. Releases up to 0.9.0 refuse them.
@@ -42,8 +41,8 @@ const (
 type Node interface {
 	// Up returns the names of the nodes that are up.
 	Up() []string
-	// Call performs a call on one of them.
-	Call(ctx context.Context, name string, call *peer.Call) error
+	// Call performs operations with one verb on one of them. After an error, the results must be ignored.
+	Call(ctx context.Context, name string, ops []kv.Op, results []kv.Result) error
 }
 
 // ID identifies a publication. It is zero if no node has queued the messages.
@@ -202,13 +201,13 @@ func (q *Queue) transmit(name string, batch []*delivery) (receivers []int) {
 		messages = append(messages, d.messages...)
 	}
 	for part := range slices.Chunk(messages, callMessages) {
-		call := peer.Call{Lane: peer.Messages, Ops: part, Results: make([]kv.Result, len(part))}
-		err := q.Node.Call(ctx, name, &call)
-		for i := range call.Results {
-			if cmp.Or(err, call.Results[i].Err) != nil {
+		results := make([]kv.Result, len(part))
+		err := q.Node.Call(ctx, name, part, results)
+		for i := range results {
+			if cmp.Or(err, results[i].Err) != nil {
 				return receivers
 			}
-			receivers = append(receivers, call.Results[i].Receipt.Answered)
+			receivers = append(receivers, results[i].Receipt.Answered)
 		}
 	}
 	return receivers

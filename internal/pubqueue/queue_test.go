@@ -9,7 +9,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // twoNodes is a sender "a" and a node "b", each with one subscriber.
@@ -30,17 +29,17 @@ func newTwoNodes(refused string) *twoNodes {
 
 func (n *twoNodes) Up() []string { return n.up }
 
-func (n *twoNodes) Call(ctx context.Context, name string, call *peer.Call) error {
-	for i, op := range call.Ops {
+func (n *twoNodes) Call(ctx context.Context, name string, ops []kv.Op, results []kv.Result) error {
+	for i, op := range ops {
 		switch {
 		case op.Verb == GetReceipt:
-			call.Results[i].Entry.Value = n.queue.Receipt(ctx, op.Version)
+			results[i].Entry.Value = n.queue.Receipt(ctx, op.Version)
 		case name == "b" && string(op.Value) == n.refused:
-			return peer.ErrUnavailable
+			return context.DeadlineExceeded
 		case name == "b":
 			n.taken = append(n.taken, string(op.Value))
 		}
-		call.Results[i].Receipt.Answered = 1
+		results[i].Receipt.Answered = 1
 	}
 	return nil
 }

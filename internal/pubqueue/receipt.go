@@ -4,22 +4,16 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"math"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/thunderdb/thunderdb/internal/base/wire"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-const (
-	// receiptChannel keeps the wait for a receipt from delaying transactions, which use the low channels.
-	receiptChannel = math.MaxUint8
-	// keepReceipts is how long a receipt is kept at least, if nobody asks for it.
-	keepReceipts = 30 * time.Second
-)
+// keepReceipts is how long a receipt is kept at least, if nobody asks for it.
+const keepReceipts = 30 * time.Second
 
 // nodeSet is the sum of the hashes of some nodes' names. The hash is part of the peer protocol.
 type nodeSet uint64
@@ -29,12 +23,13 @@ func (s *nodeSet) add(name string) { *s += nodeSet(xxhash.Sum64String(name)) }
 // Await waits for the sender of the publications of one request. It returns the number of receivers of each
 // message so far, and whether every node that is up has taken all of them.
 func (q *Queue) Await(ctx context.Context, publications []Publication) (receivers []int, complete bool) {
-	call := peer.Call{Lane: peer.Transactions, Channel: receiptChannel, Results: make([]kv.Result, len(publications))}
+	var ops []kv.Op
 	for _, p := range publications {
-		call.Ops = append(call.Ops, kv.Op{Verb: GetReceipt, Entry: kv.Entry{Version: p.ID.First}})
+		ops = append(ops, kv.Op{Verb: GetReceipt, Entry: kv.Entry{Version: p.ID.First}})
 	}
-	if q.Node.Call(ctx, publications[0].ID.Sender, &call) != nil {
-		clear(call.Results)
+	results := make([]kv.Result, len(ops))
+	if q.Node.Call(ctx, publications[0].ID.Sender, ops, results) != nil {
+		clear(results)
 	}
 	var up nodeSet
 	for _, name := range q.Node.Up() {
@@ -42,7 +37,7 @@ func (q *Queue) Await(ctx context.Context, publications []Publication) (receiver
 	}
 	complete = true
 	for i, p := range publications {
-		receipt := wire.Reader{Rest: call.Results[i].Entry.Value} // An empty one reads as zeros.
+		receipt := wire.Reader{Rest: results[i].Entry.Value} // An empty one reads as zeros.
 		if nodeSet(receipt.Uint64()) != up {
 			complete = false
 		}
