@@ -27,6 +27,7 @@ func TestConsoleNamesADamagedFile(t *testing.T) {
 		n.start()
 	}
 	awaitMembers(t, nodes, 3)
+	awaitReplicationRecord(t, victim)
 	nodes[2].kill()
 	victim.kill()
 	done, err := chaos.DamageFile(victim.dir, rand.New(rand.NewPCG(1, 0)), chaos.DamageKind{Fault: chaos.Cut, File: chaos.ManifestFile})

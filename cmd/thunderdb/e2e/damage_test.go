@@ -78,8 +78,24 @@ func newDamagedCluster(t *testing.T, seed uint64) *damagedCluster {
 		n.start()
 	}
 	c.awaitOK()
+	for _, n := range c.nodes {
+		awaitReplicationRecord(t, n)
+	}
 	c.keys = newAcknowledgedKeys(t, c.random, c.nodes[0])
 	return c
+}
+
+// awaitReplicationRecord waits until a new member's store has recorded that other nodes can rebuild it. Until
+// then, the node refuses to start with a damaged log or MANIFEST.
+func awaitReplicationRecord(t *testing.T, n *node) {
+	t.Helper()
+	awaitEvery(t, statusInterval, time.Minute, func() error {
+		record, err := os.ReadFile(filepath.Join(n.dir, "DAMAGE"))
+		if err == nil && !strings.Contains(string(record), `"replication":"replicated"`) {
+			return fmt.Errorf("the store of %s has not recorded that it is replicated: %s", n.name, record)
+		}
+		return err
+	})
 }
 
 // outcome is what a node has done about a damaged file.
