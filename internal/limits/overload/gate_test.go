@@ -278,6 +278,28 @@ func TestRefusals(t *testing.T) {
 	})
 }
 
+func TestRequestThatNeedsNoReplyRunsAtItsDeadlineUnlessThereAreMany(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.offer(3*capacity, 3*time.Second, forever)
+		if _, err := w.call(Request{Deadline: time.Now().Add(time.Second)}, 0); err != nil {
+			t.Errorf("a call whose client closed at once = %v, want nil", err)
+		}
+		const flood = 10 * capacity
+		var refused atomic.Int64
+		for range flood {
+			w.clients.Go(func() {
+				if _, err := w.call(Request{Deadline: time.Now().Add(time.Second)}, 0); errors.Is(err, ErrExpired) {
+					refused.Add(1)
+				}
+			})
+		}
+		w.clients.Wait()
+		if refused.Load() < flood/2 {
+			t.Errorf("%d of %d such calls were refused, want most", refused.Load(), flood)
+		}
+	})
+}
+
 func BenchmarkWithoutOverload(b *testing.B) {
 	g := New(1, func() bool { return false })
 	for b.Loop() {

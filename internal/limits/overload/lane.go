@@ -174,9 +174,11 @@ func (l *lane) interrupt(w *waiter, cause error) {
 	defer l.mu.Unlock()
 	now := time.Now()
 	l.notePause(now)
+	// A client that closed at once would never see a refusal. A flood of them must not lift the bound, though.
+	expiresUnseen := w.presence == closedAtOnce && errors.Is(cause, ErrExpired)
 	switch {
 	case w.in == nil:
-	case w.Required:
+	case w.Required, expiresUnseen && l.running() < 2*l.limiter.limit:
 		l.finish(now, w, nil)
 	default:
 		if waited := now.Sub(w.since); w.presence != departed && waited >= briefWait {
