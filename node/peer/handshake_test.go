@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -287,7 +288,7 @@ func TestServerKeepsServingAfterMalformedInput(t *testing.T) {
 		if strings.HasPrefix(name, "no such") {
 			conn.(*net.TCPConn).CloseWrite()
 		}
-		if answer, err := io.ReadAll(conn); errors.Is(err, context.DeadlineExceeded) {
+		if answer, err := io.ReadAll(conn); errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("%s: the connection stays open after %q", name, answer)
 		}
 		conn.Close()
