@@ -109,7 +109,7 @@ chart: # the Helm chart, as helm renders it: a separate module, because of helm'
 	cd deploy/helm/check && $(GOTEST) -count 1 .
 
 # latency compares with this release, and the trial upgrades from it. The trial resumes in bin/trial; delete that to start over.
-RELEASE = 43812518
+RELEASE = 3db7558f
 BENCH_FLAGS_trial = --before "$$(cd .. && .ci/release-binary $(RELEASE))"
 BENCH_FLAGS_latency = $(BENCH_FLAGS_trial)
 BENCH_FLAGS_burst = --repeat
