@@ -51,7 +51,11 @@ func (p *invocation) run(ctx context.Context, args []string) int {
 	stderr, flushErr := protect(p.stderr)
 	defer flushErr()
 	root := newRootCommand()
-	root.SetArgs(markNumbers(args))
+	args = markNumbers(args)
+	if cmd, err := checkFlagValues(root, args); err != nil {
+		return report(stderr, cmd, err)
+	}
+	root.SetArgs(args)
 	root.SetIn(p.stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
