@@ -41,6 +41,8 @@ type probedIndex struct {
 	probe *keyIndexProbe
 }
 
+func (x probedIndex) Usable() bool { return !x.probe.off.Load() && x.keys.Usable() }
+
 func (x probedIndex) ScanKeys(ctx context.Context, ranges kv.Ranges, visit func([]byte) bool) error {
 	if x.probe.off.Load() {
 		return derived.ErrNotCovered

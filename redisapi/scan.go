@@ -15,9 +15,6 @@ func (c *conn) readKeys(s command.Selection) ([][]byte, keyscan.Cursor, error) {
 		return c.holdForCommand(bytes)
 	}
 	pager := keyscan.Pager{List: c.session.List, Ring: c.s.node.Ring, Bookmarks: c.s.service.Bookmarks}
-	if s.Count == 0 { // KEYS needs no integer cursor.
-		pager.List = c.session.ListInAnyOrder
-	}
 	lister := command.Lister{Pager: pager, Previous: &c.scanned, Reserve: reserve}
 	keys, span, err := lister.Read(c.ctx, s)
 	if err != nil {

@@ -153,7 +153,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 		Roster:        clients,
 		Top:           p.newMonitor(transactions),
 		Bookmarks:     commands.Bookmarks,
-		KeyOrderCost:  p.keyOrderCost,
+		HasKeyIndexes: p.hasKeyIndexes,
 		Scripts:       service.NewScripts(n, bus),
 		Sizes:         p.newSizes(valueLimit),
 		Ledger:        watches.Memory,

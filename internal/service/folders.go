@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -40,7 +39,7 @@ type Level struct {
 func (s *Session) DescribeLevel(req node.ListRequest, separator []byte) (Level, error) {
 	lister := levelLister{source: s.node.List, prefix: req.Prefix, separator: separator, limit: req.Limit}
 	switch {
-	case s.KeyOrderCost() == derived.ScanPerPage:
+	case !s.HasKeyIndexes():
 		lister.minKeys = minScannedKeys
 	case req.Values:
 		lister.minKeys = minIndexedValues

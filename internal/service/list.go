@@ -13,7 +13,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
-	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
@@ -58,14 +57,12 @@ func (s *Session) ListInAnyOrder(req node.ListRequest) (node.Page, error) {
 	return s.ListFrom(s.anyOrderPage, req)
 }
 
-// anyOrderPage is the [PageSource] of ListInAnyOrder. It lists names in key order if that spares the replicas from reading
-// values, but a cursor keeps the order in which its listing began. It continues past deleted keys for unsortedPatience.
+// anyOrderPage is the [PageSource] of ListInAnyOrder. It continues past deleted keys for unsortedPatience.
 func (s *Service) anyOrderPage(ctx context.Context, req node.ListRequest) (node.Page, error) {
 	if req.Order == node.ByKey {
 		return s.node.List(ctx, req)
 	}
-	beginsNames := req.Cursor == "" && !req.Values
-	if strings.HasPrefix(req.Cursor, namespace.SortedCursor) || beginsNames && s.KeyOrderCost() == derived.LookupPerKey {
+	if strings.HasPrefix(req.Cursor, namespace.SortedCursor) { // Release 0.10.0 begins unsorted listings in key order.
 		req.Order = node.ByKey
 	}
 	ctx = timelimit.WithSoftLimit(ctx, unsortedPatience)

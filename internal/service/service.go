@@ -30,7 +30,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 	"github.com/thunderdb/thunderdb/internal/redis/keyscan"
 	"github.com/thunderdb/thunderdb/internal/redis/roster"
-	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/internal/top"
@@ -60,8 +59,8 @@ type Engines struct {
 	Roster        *roster.Roster
 	Top           *top.Monitor
 	Bookmarks     *keyscan.Bookmarks
-	// KeyOrderCost estimates what listings in key order cost the cluster. A wrong answer affects only speed.
-	KeyOrderCost func() derived.KeyOrderCost
+	// HasKeyIndexes reports whether the replicas probably have a usable key index. A wrong answer affects only speed.
+	HasKeyIndexes func() bool
 	// Scripts is shared by the services of a node, so that its limits and SCRIPT FLUSH cover all clients.
 	Scripts *Scripts
 	Sizes   *Sizes
@@ -144,8 +143,8 @@ func New(cfg Config, n Node) *Service {
 	if s.Gate == nil {
 		s.Gate = overload.New(defaultQueue, s.Isolated)
 	}
-	if s.KeyOrderCost == nil {
-		s.KeyOrderCost = func() derived.KeyOrderCost { return derived.ScanPerPage }
+	if s.HasKeyIndexes == nil {
+		s.HasKeyIndexes = func() bool { return false }
 	}
 	if s.InFlight == nil {
 		s.InFlight = new(atomic.Int64)

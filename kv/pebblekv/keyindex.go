@@ -150,20 +150,10 @@ func (e *engine) keyIndexIsUsable() bool {
 	return e.sums.AllBuilt(e.partitions) && len(e.gate.Closed()) == 0 && !e.omitsKeyIndex()
 }
 
-// KeyOrderCost implements [derived.KeyOrderCostOf]. A store that preloads all its heads counts as cached from the start,
-// so that a restart or an import does not change the order of its listings.
-func (c control) KeyOrderCost() derived.KeyOrderCost {
-	const cachePerHead = 128 // It is in bytes, and allows for the other caches.
+// Usable implements [derived.KeyIndex].
+func (c control) Usable() bool {
 	e := c.now.Load().engine
-	if e == nil || !e.keyIndexIsUsable() {
-		return derived.ScanPerPage
-	}
-	entries := e.ledger.load().entries
-	preloadsAll := e.worthPreloading() && entries*cachePerHead <= e.cache
-	if preloadsAll || e.cached.heads.EstimateLen() >= entries/2 {
-		return derived.LookupPerKey
-	}
-	return derived.ReadPerKey
+	return e != nil && e.keyIndexIsUsable()
 }
 
 // Lookup implements [derived.KeyIndex].

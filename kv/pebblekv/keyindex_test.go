@@ -143,20 +143,3 @@ func TestBuildLeavesTheReserveOfAFullDisk(t *testing.T) {
 	awaitTrue(t, "the build", func() bool { return s.e.sums.AllBuilt(s.cfg.partitions) })
 	checkKeyRecords(t, s.Store)
 }
-
-func TestKeyOrderIsCheapInALargeStoreOnlyWhileVersionsAreCached(t *testing.T) {
-	t.Parallel()
-	cfg := idleConfig(vfs.NewMem())
-	cfg.cache = 1 << 20
-	s := openIdle(t, cfg)
-	for i := range 100 {
-		s.apply([]kv.Entry{{Key: fmt.Append(nil, i), Value: make([]byte, 50_000), Version: kv.Version{Time: 1, Node: 1}}})
-	}
-	if got := derived.KeyOrderCostOf(s.Store); got != derived.LookupPerKey {
-		t.Errorf("with cached versions, the cost is %d, want LookupPerKey", got)
-	}
-	s.engine.cached.clear()
-	if got := derived.KeyOrderCostOf(s.Store); got != derived.ReadPerKey {
-		t.Errorf("with an empty cache, the cost is %d, want ReadPerKey", got)
-	}
-}

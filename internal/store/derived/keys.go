@@ -16,6 +16,8 @@ type KeyIndex interface {
 	// Lookup calls visit with a key's entry and the size of its value, unless the key has no entry. Without withValue,
 	// the value may be missing. Like a scan, it does not wait for writers.
 	Lookup(ctx context.Context, key []byte, withValue bool, visit func(e *kv.Entry, size int)) error
+	// Usable reports whether ScanKeys would now cover all partitions. It does not wait for the disk.
+	Usable() bool
 }
 
 // KeyIndexOf returns the key index of a store, or nil if it has none.
@@ -31,24 +33,4 @@ func OmittedKeyIndex(store kv.Store) int64 {
 		return index.OmittedKeyIndex()
 	}
 	return 0
-}
-
-// KeyOrderCost rates what a store's listings in key order cost.
-type KeyOrderCost int
-
-const (
-	// ScanPerPage means that there is no usable key index, so each page searches all partitions.
-	ScanPerPage KeyOrderCost = iota
-	// ReadPerKey means that most versions are not cached, so a key may take a disk read.
-	ReadPerKey
-	// LookupPerKey means that most versions are cached.
-	LookupPerKey
-)
-
-// KeyOrderCostOf rates a store as it is now. It does not wait for the disk.
-func KeyOrderCostOf(store kv.Store) KeyOrderCost {
-	if index, ok := IndexOf(store).(interface{ KeyOrderCost() KeyOrderCost }); ok {
-		return index.KeyOrderCost()
-	}
-	return ScanPerPage
 }

@@ -45,6 +45,12 @@ func (x KeyIndex) ScanKeys(ctx context.Context, ranges kv.Ranges, visit func(key
 	return nil
 }
 
+// Usable implements [derived.KeyIndex].
+func (x KeyIndex) Usable() bool {
+	_, isCovered := x.CoveredSince()
+	return isCovered
+}
+
 // Lookup implements [derived.KeyIndex]. It omits the value whenever it may.
 func (x KeyIndex) Lookup(ctx context.Context, key []byte, withValue bool, visit func(e *kv.Entry, size int)) error {
 	end := append(bytes.Clone(key), 0)

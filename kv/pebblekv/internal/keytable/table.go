@@ -148,19 +148,6 @@ func (t *Table) Remove(key []byte) {
 	}
 }
 
-// EstimateLen returns about how many keys are cached, from a few shards.
-func (t *Table) EstimateLen() int64 {
-	sampled := min(16, len(t.shards))
-	var count int64
-	for i := range sampled {
-		s := &t.shards[i]
-		s.mu.Lock()
-		count += int64(s.count)
-		s.mu.Unlock()
-	}
-	return count * int64(len(t.shards)/sampled)
-}
-
 // Clear removes all values, and frees their memory.
 func (t *Table) Clear() { t.shrinkShards(0) }
 
