@@ -18,15 +18,19 @@ import (
 func latencyCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	before := flags.StringArray("before", nil, "an earlier `binary` for the table of maintenance; may be repeated")
 	only := flags.String("only", "", "a `regexp` that selects rows of the table of maintenance, and omits the other table")
+	rate := flags.Float64("rate", applicationRate, "the application's requests per second in the table of maintenance")
 	return peersCommand(func(p *peers, ctx context.Context) error {
 		rows, err := regexp.Compile(*only)
 		if err != nil {
 			return fmt.Errorf("--only: %w", err)
 		}
-		if *only != "" && flags.Changed("docs") {
-			return errors.New("--docs needs a full run, without --only")
+		if *rate <= 0 {
+			return errors.New("--rate must be above 0")
 		}
-		if err := p.latencyDuringMaintenance(ctx, *before, rows); err != nil || *only != "" {
+		if (*only != "" || flags.Changed("rate")) && flags.Changed("docs") {
+			return errors.New("--docs needs a full run, without --only or --rate")
+		}
+		if err := p.latencyDuringMaintenance(ctx, *before, rows, *rate); err != nil || *only != "" {
 			return err
 		}
 		p.printf("\n")

@@ -31,6 +31,7 @@ const (
 type liveCluster struct {
 	metered
 	keys     []string // These are the documents that the application uses.
+	rate     float64  // It is in requests per second.
 	imported bool
 }
 
@@ -57,7 +58,7 @@ var maintenanceTasks = []maintenanceTask{
 type taskResults struct{ p99, seconds samples }
 
 // latencyDuringMaintenance runs the selected tasks on a new cluster for each build and round.
-func (p *peers) latencyDuringMaintenance(ctx context.Context, before []string, only *regexp.Regexp) error {
+func (p *peers) latencyDuringMaintenance(ctx context.Context, before []string, only *regexp.Regexp, rate float64) error {
 	tasks := slices.DeleteFunc(slices.Clone(maintenanceTasks), func(t maintenanceTask) bool { return !only.MatchString(t.name) })
 	if len(tasks) == 0 {
 		return errors.New("--only matches no row")
@@ -66,7 +67,7 @@ func (p *peers) latencyDuringMaintenance(ctx context.Context, before []string, o
 	results := each(builds, func(string) []taskResults { return make([]taskResults, len(tasks)) })
 	for round := range p.rounds {
 		for _, build := range turnOrder(round, len(builds)) {
-			if err := runMaintenance(ctx, builds[build], tasks, results[build]); err != nil {
+			if err := runMaintenance(ctx, builds[build], tasks, rate, results[build]); err != nil {
 				return err
 			}
 		}
@@ -87,7 +88,7 @@ func (p *peers) latencyDuringMaintenance(ctx context.Context, before []string, o
 	return nil
 }
 
-func runMaintenance(ctx context.Context, program string, tasks []maintenanceTask, results []taskResults) error {
+func runMaintenance(ctx context.Context, program string, tasks []maintenanceTask, rate float64, results []taskResults) error {
 	docs := newDocuments(applicationDocuments, 1000)
 	s := onDisk(program).variant(", "+buildName(program), docs.dialHTTP)
 	s.staysEmpty = true
@@ -95,7 +96,7 @@ func runMaintenance(ctx context.Context, program string, tasks []maintenanceTask
 		if err := docs.load(ctx, c); err != nil {
 			return err
 		}
-		live := &liveCluster{metered: metered{cluster: c}, keys: docs.keys}
+		live := &liveCluster{metered: metered{cluster: c}, keys: docs.keys, rate: rate}
 		for i, task := range tasks {
 			if err := live.measureTask(ctx, task, &results[i]); err != nil {
 				return fmt.Errorf("%s: %w", task.name, err)
@@ -121,7 +122,7 @@ func (l *liveCluster) measureTask(ctx context.Context, task maintenanceTask, res
 		}
 		return to.get(ctx, []string{pick(l.keys)})
 	}
-	took, err := l.pace(ctx, applicationRate, request, func() error { return task.run(l, ctx) })
+	took, err := l.pace(ctx, l.rate, request, func() error { return task.run(l, ctx) })
 	if err != nil {
 		return err
 	}
@@ -132,7 +133,7 @@ func (l *liveCluster) measureTask(ctx context.Context, task maintenanceTask, res
 		}
 	}
 	p99 := written.quantile(0.99)
-	seconds := float64(len(took)) / applicationRate
+	seconds := float64(len(took)) / l.rate
 	log.Printf("%s, %s: median %.0f ms and p99 %.0f ms in %.1f s", l.name, task.name, written.median(), p99, seconds)
 	results.p99 = append(results.p99, p99)
 	results.seconds = append(results.seconds, seconds)

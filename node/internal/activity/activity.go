@@ -36,9 +36,12 @@ func (q Query) Ask(ctx context.Context, peers *peer.Directory, node string) (cou
 
 // Threshold defines when a node is busy.
 type Threshold struct {
-	Rate float64       // It is the minimum of requests per second between two samples.
-	Hold time.Duration // A node stays busy for this long after such a sample.
-	// Doubt replaces Hold after fewer requests, or those before the first sample, which may all have been recent.
+	// A node is busy once its requests exceed Rate, which is per second, by Burst.
+	Rate  float64
+	Burst int64
+	Hold  time.Duration // A node stays busy for this long after such a sample.
+	// Doubt replaces Hold if a sample is within the rate, or is the first, but has more requests than Burst. They may all
+	// have been recent.
 	Doubt time.Duration
 }
 
@@ -53,6 +56,7 @@ type sample struct {
 	count   int64
 	at      time.Time // It is zero until the node has answered.
 	nextAt  time.Time // The node is not read again before then.
+	credit  float64   // It is the unused part of the threshold's Burst.
 	reading bool      // A call of Sample is waiting for the node.
 }
 
@@ -79,12 +83,21 @@ func (d *Detector) Sample(node string, busy Threshold, read func() (int64, error
 	if err != nil {
 		return
 	}
-	switch requests := count - last.count; {
-	case !last.at.IsZero() && float64(requests) >= busy.Rate*now.Sub(last.at).Seconds():
-		d.busyUntil = now.Add(busy.Hold)
-	case requests != 0 && d.busyUntil.Sub(now) < busy.Doubt:
-		d.busyUntil = now.Add(busy.Doubt)
+	requests := count - last.count
+	if requests < 0 { // The node has restarted.
+		requests = count
 	}
+	credit := last.credit + busy.Rate*now.Sub(last.at).Seconds() - float64(requests)
+	switch {
+	case !last.at.IsZero() && credit <= 0:
+		d.busyUntil = now.Add(busy.Hold)
+	case requests > busy.Burst:
+		credit = 1 // A second request in quick succession settles the doubt.
+		if d.busyUntil.Sub(now) < busy.Doubt {
+			d.busyUntil = now.Add(busy.Doubt)
+		}
+	}
+	last.credit = max(0, min(credit, float64(busy.Burst)))
 	last.count = count
 	last.at = now
 }

@@ -17,9 +17,9 @@ const sampleInterval = 125 * time.Millisecond
 var (
 	smallBatch = batchLimits{records: 64, bytes: 32 << 10}
 
-	// The rate is low because a client that waits for each reply sends few requests while batches are large. The
-	// doubt lasts until the second sample, so that a load does not begin with a stall.
-	hasClients = activity.Threshold{Rate: 1, Hold: 2 * time.Second, Doubt: 200 * time.Millisecond}
+	// The rate is above that of a health check on a key. It is no higher, because a client that waits for each reply sends
+	// few requests while batches are large. The doubt lasts until the second sample, so that a load does not begin with a stall.
+	hasClients = activity.Threshold{Rate: 2, Burst: 3, Hold: 2 * time.Second, Doubt: 200 * time.Millisecond}
 )
 
 // watchClients samples the requests of all nodes until ctx ends.
@@ -44,14 +44,14 @@ func (ld *Loader) sampleClients(ctx context.Context) {
 	samples.Wait()
 }
 
-// nextBatch returns the limits of a load's next batch. A small batch is about a millisecond of work. It grows with the
-// time that every write waits for the network and the disk, or distant replicas would slow a load a hundredfold.
-func (l *Load) nextBatch() batchLimits {
+// nextBatch returns the limits of the next batch for an owner. A small batch is about a millisecond of work. It grows with
+// the time that a write to that owner waits for the network and the disk, or a distant node would slow a load a hundredfold.
+func (l *Load) nextBatch(owner string) batchLimits {
 	limits := batchLimits{records: l.sizes.batch, bytes: batchBytes}
 	if l.sampled.Load() && !l.loader.clients.Busy() {
 		return limits
 	}
-	scale := 1 + int(l.loader.self.Distances.UsualWriteWait().Milliseconds())
+	scale := 1 + int(l.loader.self.Distances.WriteWaitAt(owner).Milliseconds())
 	limits.records = min(limits.records, scale*smallBatch.records)
 	limits.bytes = min(limits.bytes, scale*smallBatch.bytes)
 	return limits

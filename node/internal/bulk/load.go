@@ -237,20 +237,20 @@ func (l *Load) follow(r *ring.Ring) {
 	l.finish()
 	l.ring, l.queues = r, make([]*ownerQueue, len(r.Members()))
 	l.most = max(batchBytes, int(l.sizes.windows)/(2*len(l.queues)))
-	for i := range l.queues {
-		l.queues[i] = l.open()
+	for i, owner := range r.Members() {
+		l.queues[i] = l.open(owner.Name)
 	}
 }
 
-// open starts a queue and its worker.
-func (l *Load) open() *ownerQueue {
+// open starts an owner's queue and its worker.
+func (l *Load) open(owner string) *ownerQueue {
 	q := &ownerQueue{filling: new(window), full: make(chan *window), free: make(chan *window, 1)}
 	q.free <- new(window)
 	l.workers.Go(func() {
 		s := sender{load: l}
 		var b batch
 		for w := range q.full {
-			for w.sort(); w.take(&b, l.nextBatch()); {
+			for w.sort(); w.take(&b, l.nextBatch(owner)); {
 				s.store(&b)
 			}
 			q.free <- w

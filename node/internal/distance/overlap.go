@@ -31,6 +31,12 @@ func (t *Table) WriteWait(l *Link) time.Duration { return wait(t.estimate(l), t.
 // UsualWriteWait returns the [Table.WriteWait] of a link of the usual distance.
 func (t *Table) UsualWriteWait() time.Duration { return wait(t.median(), t.fsyncs.shortest()) }
 
+// WriteWaitAt returns the [Table.WriteWait] of a write that a node coordinates. That node waits for other replicas, so the
+// result is at least the usual one.
+func (t *Table) WriteWaitAt(name string) time.Duration {
+	return wait(max(t.of(name), t.median()), t.fsyncs.shortest())
+}
+
 // estimate returns a link's distance, or the usual one if that is unknown.
 func (t *Table) estimate(l *Link) time.Duration {
 	if d := l.Distance(); d > 0 {
