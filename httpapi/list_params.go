@@ -13,7 +13,10 @@ import (
 var listParams = []string{"db", "prefix", "match", "start", "end", "cursor", "limit", "sort", "values", "separator"}
 
 // unrelatedWords are one edit from a parameter, but more likely to be a caller's own labels.
-var unrelatedWords = []string{"env", "port", "batch", "patch"}
+var unrelatedWords = []string{"port", "batch", "patch", "watch"}
+
+// listTyposFrom excludes db and end, which are one edit from too many words, such as rnd and env.
+const listTyposFrom = 4
 
 const adviceNewest = "keys sort only in ascending order; to list the newest first, see docs/use/http.md#the-newest-entries"
 
@@ -27,14 +30,15 @@ var foreignListOptions = []foreignOption{
 	{names: "order sortorder direction orderby sortby sorttarget", advice: adviceNewest, neutral: neutralAscending},
 	{names: "offset skip marker continuationtoken pagetoken nexttoken", advice: "continue with the cursor of the previous page", neutral: neutralZero},
 	{names: "page", advice: "continue with the cursor of the previous page", neutral: []string{"", "0", "1"}},
-	{names: "key startafter startkey endkey rangeend after before", advice: "select keys with prefix, start or end", neutral: neutralEmpty},
+	{names: "startafter startkey endkey rangeend after before", advice: "select keys with prefix, start or end", neutral: neutralEmpty},
 	{names: "fromkey", advice: "select keys with prefix, start or end", neutral: neutralFalse},
 	{names: "maxkeys maxresults pagesize perpage count", advice: "set the size of a page with limit", neutral: neutralZero},
 	{names: "countonly", advice: "count keys with DELETE /v1/keys and dry_run=true", neutral: neutralFalse},
 	{names: "delimiter", advice: "list one level with separator", neutral: neutralEmpty, typos: true},
 	{names: "pattern glob filter", advice: "filter keys with match", neutral: neutralEmpty},
-	{names: "type", advice: "filter the listed keys by their type, or use SCAN with TYPE", neutral: neutralEmpty},
-	{names: "rev revision minmodrevision maxmodrevision mincreaterevision maxcreaterevision since",
+	{names: "type", advice: "filter the listed keys by their type, or use SCAN with TYPE",
+		only: []string{"string", "hash", "list", "set", "zset", "stream"}},
+	{names: "revision minmodrevision maxmodrevision mincreaterevision maxcreaterevision since",
 		advice: "a listing has only current keys; for changes, use /v1/watch or /v1/export", neutral: neutralZero},
 	{names: "database", advice: "select a database with db", neutral: neutralZero},
 	{names: "dc datacenter", advice: "send the request to a node of the cluster that stores the keys", neutral: neutralEmpty},
@@ -50,8 +54,9 @@ var unsortedListOptions = append(slices.Clone(foreignListOptions), foreignOption
 func checkListParams(query url.Values, sorted bool) error {
 	unread := maps.Clone(query)
 	maps.DeleteFunc(unread, func(name string, _ []string) bool { return slices.Contains(unrelatedWords, name) })
+	rules := paramRules{accepted: listParams, foreign: unsortedListOptions, typosFrom: listTyposFrom}
 	if sorted {
-		return checkUnreadParams(unread, listParams, foreignListOptions, false)
+		rules.foreign = foreignListOptions
 	}
-	return checkUnreadParams(unread, listParams, unsortedListOptions, false)
+	return rules.check(unread)
 }

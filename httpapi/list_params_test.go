@@ -13,7 +13,7 @@ func TestListingRefusesParametersThatWouldChangeItsResult(t *testing.T) {
 		"prefx=a/": "prefix", "Limit=1": "limit", "separatr=/": "separator", "delimiter=/": "separator",
 		"reverse=true": "newest", "reverse": "newest", "sort=true&order=desc": "newest", "sort_order=DESCEND": "newest",
 		"order=asc": "sort=true", "offset=4": "cursor", "page=2": "cursor", "start-after=a": "start", "max-keys=1": "limit",
-		"revision=7": "current keys", "database=1": "db", "separator=/&match=a*": "use prefix",
+		"type=hash": "SCAN with TYPE", "End=a": "end", "strat=a": "start", "revision=7": "current keys", "database=1": "db", "separator=/&match=a*": "use prefix",
 		"separator=/&cursor=~YQ": "not from a listing with a separator",
 	} {
 		if w := ask(s, "GET", "/v1/keys?"+query, ""); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), advice) {
@@ -26,7 +26,8 @@ func TestListingIgnoresHarmlessParameters(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{})
 	const queries = "trace_id=1 _=17 t=1 cb=2 env=prod batch=7 recurse keys raw stale keys_only=true list-type=2 consistency=quorum r=2 " +
-		"reverse=false offset=0 page=1 sort=true&order=asc delimiter= separator="
+		"reverse=false offset=0 page=1 sort=true&order=asc delimiter= separator= " +
+		"rnd=0.42 rev=5f3a1c rev=7 key=apikey watch=false type=json eid=1 and=1 dbg=1 bd=1"
 	for query := range strings.FieldsSeq(queries) {
 		if w := ask(s, "GET", "/v1/keys?"+query, ""); w.Code != http.StatusOK {
 			t.Errorf("%s: got %d %s; want 200", query, w.Code, w.Body)

@@ -23,6 +23,8 @@ type foreignOption struct {
 	advice string
 	// neutral lists the values that ask for the default behavior.
 	neutral []string
+	// only, unless it is nil, lists the values that are refused. It suits a name that has other uses too.
+	only []string
 	// typos is set if misspellings of the first name are refused too. It suits only names that no
 	// unrelated word resembles: "match" is one edit from "batch".
 	typos bool
@@ -93,32 +95,41 @@ func checkWriteParams(r *http.Request, to *route, accepted []string) error {
 		inPath := strings.TrimPrefix(r.URL.Path, to.prefix)
 		query["key"] = slices.DeleteFunc(query["key"], func(key string) bool { return key == inPath })
 	}
-	return checkUnreadParams(query, accepted, foreignOptions, to.hasKey)
+	return paramRules{accepted: accepted, foreign: foreignOptions, onKey: to.hasKey}.check(query)
 }
 
-// checkUnreadParams refuses misspellings of the accepted parameters, and the foreign options.
-func checkUnreadParams(query url.Values, accepted []string, foreign []foreignOption, onKey bool) error {
+// paramRules says which query parameters a request may have.
+type paramRules struct {
+	accepted []string
+	foreign  []foreignOption
+	onKey    bool // The request writes a single key.
+	// typosFrom is the length of the shortest accepted name whose typos are refused.
+	typosFrom int
+}
+
+// check refuses misspellings of the accepted parameters, and the foreign options.
+func (p paramRules) check(query url.Values) error {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
-		if slices.Contains(accepted, name) || len(query[name]) == 0 {
+		if slices.Contains(p.accepted, name) || len(query[name]) == 0 {
 			continue
 		}
-		if err := checkUnreadParam(name, query[name], accepted, foreign, onKey); err != nil {
+		if err := p.checkUnread(name, query[name]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkUnreadParam checks a parameter that is not among the accepted ones.
-func checkUnreadParam(name string, values, accepted []string, foreign []foreignOption, onKey bool) error {
+// checkUnread checks a parameter that is not among the accepted ones.
+func (p paramRules) checkUnread(name string, values []string) error {
 	folded := foldName(name)
-	for _, ours := range accepted {
-		if folded == foldName(ours) || isTypo(folded, foldName(ours)) {
+	for _, ours := range p.accepted {
+		if folded == foldName(ours) || len(ours) >= p.typosFrom && isTypo(folded, foldName(ours)) {
 			return invalid("unknown parameter %.64q; did you mean %q?", name, ours)
 		}
 	}
-	for _, option := range foreign {
-		harmless := onKey && option.harmlessOnKey || option.isNeutral(values)
+	for _, option := range p.foreign {
+		harmless := p.onKey && option.harmlessOnKey || option.isNeutral(values)
 		if !harmless && option.matches(folded) {
 			return invalid("parameter %.64q is not supported here: %s", name, option.advice)
 		}
@@ -137,6 +148,9 @@ func (o *foreignOption) matches(folded string) bool {
 }
 
 func (o *foreignOption) isNeutral(values []string) bool {
+	if o.only != nil {
+		return !slices.ContainsFunc(values, func(value string) bool { return slices.Contains(o.only, value) })
+	}
 	return !slices.ContainsFunc(values, func(value string) bool { return !slices.Contains(o.neutral, value) })
 }
 
