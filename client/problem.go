@@ -13,7 +13,7 @@ var (
 	ErrUnauthorized = errors.New("not authorized")
 	// ErrForbidden means that the token lacks a permission that the request needs.
 	ErrForbidden = errors.New("forbidden")
-	// ErrCrossOrigin means that a browser sent a write on behalf of a page from another origin.
+	// ErrCrossOrigin means that a browser sent a write, or asked for a profile, on behalf of a page from another origin.
 	ErrCrossOrigin = errors.New("cross-origin request")
 	// ErrUnknownHost means that the node does not allow the name in the request's Host header.
 	ErrUnknownHost = errors.New("unknown host name")

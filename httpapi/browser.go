@@ -11,8 +11,8 @@ import (
 // Any web page can make a browser send requests to nodes that are reachable only from the browser's machine. The
 // checks in this file prevent four attacks by such a page:
 //
-//   - Cross-origin writes, which http.CrossOriginProtection rejects. The browser itself hides the responses to
-//     cross-origin reads.
+//   - Cross-origin writes, which http.CrossOriginProtection rejects. Requests for profiles count as writes. The
+//     browser itself hides the responses to cross-origin reads.
 //   - Loading a value as a script, style sheet or image, which would leak its contents.
 //   - DNS rebinding, in which the page's host name resolves to a node so that both share an origin. The Host
 //     header then contains that name.
@@ -34,10 +34,17 @@ func (s *Server) isProxiedConsole(r *http.Request) bool {
 
 // checkBrowser returns an error for a request that a page of another origin may have made.
 func (s *Server) checkBrowser(to *route, r *http.Request) error {
-	if s.origins.Check(r) != nil && !s.isProxiedConsole(r) {
+	checked := r
+	refused := "writes"
+	if to.sameOrigin {
+		checked = r.Clone(r.Context())
+		checked.Method = http.MethodPost // The check passes every GET.
+		refused = "requests for " + to.prefix
+	}
+	if s.origins.Check(checked) != nil && !s.isProxiedConsole(r) {
 		return validate.Errorf(client.ErrCrossOrigin,
-			"writes from other origins are not allowed (Origin %q, Host %q); behind a proxy, forward the Host header "+
-				"and start the node with --token or --allow-host", r.Header.Get("Origin"), r.Host)
+			"%s from other origins are not allowed (Origin %q, Host %q); behind a proxy, forward the Host header "+
+				"and start the node with --token or --allow-host", refused, r.Header.Get("Origin"), r.Host)
 	}
 	if s.known == nil || to.public || s.known(r.Host) {
 		return nil

@@ -3,12 +3,15 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"runtime"
 	"runtime/pprof"
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/profile"
@@ -27,8 +30,14 @@ heap                 memory in use; gc=true collects garbage first
 allocs               all allocations since the start
 `
 
-// profiles serves Go's profiles. It neither calls the node nor waits for memory, so that it works in any state.
-type profiles struct{ server *Server }
+// profiles serves Go's profiles. It neither calls the node nor waits for the memory budget, so that it works in any state.
+type profiles struct {
+	server *Server
+	// turn is held while a snapshot is made and sent, because that can take tens of megabytes which nothing accounts for.
+	turn *semaphore.Weighted
+}
+
+func newProfiles(s *Server) profiles { return profiles{server: s, turn: semaphore.NewWeighted(1)} }
 
 // index serves GET /debug/pprof/.
 func (p profiles) index(w http.ResponseWriter, _ *http.Request) error {
@@ -91,6 +100,10 @@ func (p profiles) snapshot(w http.ResponseWriter, r *http.Request, name string, 
 	if err != nil {
 		return err
 	}
+	if err := p.turn.Acquire(r.Context(), 1); err != nil {
+		return fmt.Errorf("wait for another profile: %w", err)
+	}
+	defer p.turn.Release(1)
 	if collect {
 		runtime.GC()
 	}

@@ -8,7 +8,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -78,6 +80,60 @@ func TestOnlyProfilesTakeATokenAsAPassword(t *testing.T) {
 			t.Errorf("%s as %s: got %d, want %d", c.path, c.client, w.Code, c.want)
 		}
 	}
+}
+
+func TestProfilesRefusePagesOfOtherOrigins(t *testing.T) {
+	t.Parallel()
+	s := newFake(t).serve(t, Config{})
+	for header, want := range map[string]int{
+		"Sec-Fetch-Site: cross-site":   http.StatusForbidden,
+		"Sec-Fetch-Site: same-site":    http.StatusForbidden,
+		"Origin: http://other.example": http.StatusForbidden,
+		"Sec-Fetch-Site: same-origin":  http.StatusOK,
+		"Sec-Fetch-Site: none":         http.StatusOK,
+	} {
+		if w := ask(s, "GET", profilePrefix+"goroutine", "", header); w.Code != want {
+			t.Errorf("with %s: got %d %.200q, want %d", header, w.Code, w.Body, want)
+		}
+	}
+}
+
+// slowReader is a response whose client reads nothing until resume is closed.
+type slowReader struct {
+	*httptest.ResponseRecorder
+	resume <-chan struct{}
+	began  atomic.Bool
+}
+
+func (r *slowReader) Write(p []byte) (int, error) {
+	r.began.Store(true)
+	<-r.resume
+	return r.ResponseRecorder.Write(p)
+}
+
+func TestGoroutineDumpsTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newProfiles(newFake(t).serve(t, Config{}))
+		resume := make(chan struct{})
+		var readers []*slowReader
+		for range 3 {
+			w := &slowReader{ResponseRecorder: httptest.NewRecorder(), resume: resume}
+			readers = append(readers, w)
+			go p.serve(w, httptest.NewRequestWithContext(t.Context(), "GET", profilePrefix+"goroutine?debug=2", nil))
+			synctest.Wait()
+		}
+		if !readers[0].began.Load() || readers[1].began.Load() || readers[2].began.Load() {
+			t.Error("want only the first dump to be in progress")
+		}
+		close(resume)
+		synctest.Wait()
+		for i, w := range readers {
+			if !strings.HasPrefix(w.Body.String(), "goroutine ") {
+				t.Errorf("request %d got %.100q, want a dump", i, w.Body)
+			}
+		}
+	})
 }
 
 // The cases run in turn, because a process has one CPU profiler.

@@ -67,6 +67,7 @@ type route struct {
 	methods    methods
 	public     bool // No token is required.
 	urgent     bool // The in-flight limit does not apply, so that monitoring works under overload.
+	sameOrigin bool // Pages of other origins may not even read it, because that slows the node.
 	checksKeys bool // The handlers, rather than checkRequest, check which keys the client may access.
 
 	databases bool // The handlers accept ?db=.
@@ -78,6 +79,7 @@ type route struct {
 
 // newRoutes returns the routes of the API.
 func (s *Server) newRoutes(registry *prometheus.Registry) []route {
+	profiler := newProfiles(s)
 	all := []route{
 		{path: keyPrefix + "{key}", databases: true, methods: methods{
 			http.MethodGet:    read(auth.Read, s.onKey(kv.Get, s.getKey)),
@@ -125,8 +127,8 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: "/readyz", methods: probe(s.ready), public: true, urgent: true},
 		{path: "/startupz", methods: probe(s.started), public: true, urgent: true},
 		{path: "/metrics", methods: get(auth.Metrics, serveMetrics(registry)), urgent: true},
-		{path: profilePrefix, methods: methods{http.MethodGet: read(auth.Admin, profiles{s}.index)}, urgent: true},
-		{path: profilePrefix + "{profile}", methods: methods{http.MethodGet: read(auth.Admin, profiles{s}.serve)}, urgent: true},
+		{path: profilePrefix, methods: methods{http.MethodGet: read(auth.Admin, profiler.index)}, urgent: true},
+		{path: profilePrefix + "{profile}", methods: methods{http.MethodGet: read(auth.Admin, profiler.serve)}, urgent: true, sameOrigin: true},
 
 		{path: "/get/{key}", methods: get(auth.Read, s.legacyGet)},
 		{path: "/put", methods: post(auth.Write, s.legacyPut, "r", "w", "consistency"), checksKeys: true},
