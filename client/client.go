@@ -64,6 +64,7 @@ type Client struct {
 	tries        int
 	repeatWrites bool
 	customHTTP   bool // Options.HTTP was set.
+	mayQueue     bool // The transport may limit the connections to a node.
 }
 
 // New returns a client with default options. Each address is a host:port or a URL, which may
@@ -88,6 +89,7 @@ func (o Options) New(addrs ...string) (*Client, error) {
 		repeatWrites: o.RepeatWrites,
 		customHTTP:   o.HTTP != nil,
 	}
+	c.mayQueue = mayQueue(c.http)
 	c.prober = &prober{c: c, running: map[*endpoint]func(){}}
 	switch {
 	case c.timeout == 0:

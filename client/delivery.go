@@ -14,7 +14,7 @@ const (
 	withdrawn               // The write was not sent, and never will be.
 )
 
-// delivery tracks whether one attempt of a write has had a connection. It is safe for concurrent use.
+// delivery tracks whether one attempt has had a connection. It is safe for concurrent use.
 type delivery struct {
 	state atomic.Int32
 	hooks httptrace.ClientTrace
@@ -40,6 +40,9 @@ func (d *delivery) gotConn(info httptrace.GotConnInfo) {
 		_ = info.Conn.Close() // Cancellation alone would not stop the transport from writing.
 	}
 }
+
+// isConnecting reports whether the attempt is known to wait for a connection.
+func (d *delivery) isConnecting() bool { return d.state.Load() == connecting }
 
 // withdraw reports whether the write is certainly unsent. If so, it can no longer be sent.
 func (d *delivery) withdraw() bool {

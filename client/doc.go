@@ -37,7 +37,8 @@
 // A client with several addresses avoids a node that stops answering, and requests /livez from it
 // in the background until it is back. If another node answers, reads and unsent writes move there
 // after a second, or after half of their time limit if that is sooner. Moving takes one attempt,
-// and happens only while two more remain.
+// and happens only while two more remain. If requests occupy all connections that the transport's
+// MaxConnsPerHost allows, the node cannot be probed, so those requests keep their whole time limit.
 //
 // # Many keys
 //

@@ -36,6 +36,7 @@ type endpoint struct {
 	state      atomic.Int32
 	answeredAt atomic.Int64                // in Unix nanoseconds, or 0 if it has never answered
 	lastProbe  atomic.Pointer[probeResult] // nil until it has answered a probe
+	probeWait  atomic.Pointer[poolWait]    // that of its latest probe, or nil if probes cannot wait
 }
 
 func (e *endpoint) String() string { return e.url }
@@ -45,6 +46,8 @@ func (e *endpoint) recordAnswer() {
 	e.answeredAt.Store(time.Now().UnixNano())
 	e.state.Store(responsive)
 }
+
+func (e *endpoint) hasAnswered() bool { return e.answeredAt.Load() != 0 }
 
 func (e *endpoint) lastAnswer() time.Time { return time.Unix(0, e.answeredAt.Load()) }
 

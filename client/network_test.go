@@ -27,9 +27,10 @@ type network struct {
 	t         *testing.T
 	transport *http.Transport
 
-	mu         sync.Mutex     // guards the fields below
-	served     map[string]int // by node and path, such as "a/livez"
-	overloaded string         // the names of the nodes that reject requests on keys
+	mu         sync.Mutex       // guards the fields below
+	served     map[string]int   // by node and path, such as "a/livez"
+	overloaded string           // the names of the nodes that reject requests on keys
+	livez      http.HandlerFunc // if not nil, serves /livez in place of the nodes
 }
 
 // onNetwork runs a parallel test on a fake clock.
@@ -68,7 +69,12 @@ func (n *network) serve(name string, w http.ResponseWriter, r *http.Request) {
 	n.mu.Lock()
 	n.served[name+r.URL.Path]++
 	overloaded := strings.Contains(n.overloaded, name)
+	livez := n.livez
 	n.mu.Unlock()
+	if livez != nil && r.URL.Path == "/livez" {
+		livez(w, r)
+		return
+	}
 	w.Header().Set("ThunderDB-Node", name)
 	if overloaded && r.URL.Path != "/livez" {
 		refuse(w, "overloaded", "")

@@ -6,14 +6,19 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// pingTimeout limits a request for /livez.
-const pingTimeout = 10 * time.Second
+const (
+	// pingTimeout limits a request for /livez.
+	pingTimeout = 10 * time.Second
+	// greetTimeout limits the ping before a first write. It leaves a watchdog the time to try four other nodes.
+	greetTimeout = 6 * maxPatience
+)
 
 // ping requests /livez without the token, and returns the response's headers whatever its status.
 func (c *Client) ping(ctx context.Context, n *endpoint, plan failover) (http.Header, *failure) {
@@ -26,6 +31,22 @@ func (c *Client) ping(ctx context.Context, n *endpoint, plan failover) (http.Hea
 		return nil, f
 	}
 	return header, nil
+}
+
+// greet pings n before its first write, and returns a failure if the write should go to another node. A gateway may drop
+// pings and still pass the write, so a missing answer counts only if another node has answered.
+func (c *Client) greet(ctx context.Context, n *endpoint, plan failover) *failure {
+	greeting, cancel := context.WithTimeout(ctx, timelimit.Of(greetTimeout))
+	defer cancel()
+	_, f := c.ping(greeting, n, plan)
+	if f == nil || ctx.Err() != nil || beforeSending(f.err) {
+		return f
+	}
+	wasSilent := errors.Is(f.err, errAbandoned) || greeting.Err() != nil
+	if wasSilent && slices.ContainsFunc(plan.nodes, (*endpoint).hasAnswered) {
+		return f
+	}
+	return nil
 }
 
 // probeResult describes a probe that was answered.
@@ -89,10 +110,17 @@ func (p *prober) start(n *endpoint) {
 
 func (p *prober) probe(ctx context.Context, n *endpoint) {
 	began := time.Now()
+	wait := new(poolWait)
+	if p.c.mayQueue {
+		ctx = wait.trace(ctx)
+		n.probeWait.Store(wait)
+	}
 	_, f := p.c.ping(ctx, n, failover{})
 	switch {
 	case f == nil:
 		n.lastProbe.Store(&probeResult{ended: time.Now(), took: time.Since(began)})
+	case errors.Is(f.err, context.DeadlineExceeded) && wait.lastedUntil(time.Now()):
+		// The probe has never left the pool, so it says nothing about the node.
 	case !errors.As(f.err, new(net.Error)):
 		// A custom transport may refuse every probe, so leave the decision to requests.
 		n.state.Store(responsive)

@@ -144,3 +144,24 @@ func TestCloseEndsProbesAndLeavesTheClientUsable(t *testing.T) {
 		}
 	})
 }
+
+func TestFirstWritePassesGatewaysThatDropPings(t *testing.T) {
+	t.Parallel()
+	for name, drop := range map[string]http.HandlerFunc{
+		"closed":     func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+		"unanswered": func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			onNetwork(t, func(t *testing.T, n *network) {
+				n.livez = drop
+				err := requestKinds["put of the CLI"](n.within(15*time.Second), n.client(client.Options{}, "ab"))
+				if writes := n.count("a/v1/kv/k") + n.count("b/v1/kv/k"); err != nil || writes != 1 {
+					t.Errorf("the write arrived %d times, with the error %v", writes, err)
+				}
+				if n.count("a/livez") == 0 {
+					t.Error("no ping was dropped")
+				}
+			})
+		})
+	}
+}

@@ -131,9 +131,9 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	if r.queryKey != "" {
 		return c.tryQueryKey(ctx, n, *r, use)
 	}
-	isFirstContact := n.answeredAt.Load() == 0 && len(r.failover.nodes) > 1
+	isFirstContact := !n.hasAnswered() && len(r.failover.nodes) > 1
 	if r.write && isFirstContact && nodehttp.PingsFirst(ctx) {
-		if _, f := c.ping(ctx, n, r.failover); f != nil {
+		if f := c.greet(ctx, n, r.failover); f != nil {
 			return f
 		}
 	}
@@ -141,7 +141,7 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	ctx, cancel := c.attemptContext(ctx, r)
 	defer cancel()
 	dog := &watchdog{prober: c.prober, node: n, plan: r.failover, write: r.write, cancel: cancel}
-	if r.write {
+	if r.write || c.mayQueue {
 		ctx = dog.delivery.trace(ctx, c.customHTTP)
 	}
 	// broken converts a dial or connection error to a failure.

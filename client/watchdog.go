@@ -7,6 +7,8 @@ package client
 //  2. The attempt is abandoned only if the node ignores that probe while another node answers one promptly.
 //     So an attempt keeps its whole time limit if the client's link is slow, or if all nodes are silent.
 //  3. A write that may have been sent waits for its time limit, because it cannot be repeated.
+//  4. A probe that waits for a connection of a full pool has not been ignored. Only attempts that have no connection
+//     either are then abandoned, and streams that have missed their heartbeats.
 
 import (
 	"context"
@@ -43,7 +45,7 @@ type watchdog struct {
 	node     *endpoint
 	plan     failover
 	write    bool
-	delivery delivery // unused for a read
+	delivery delivery // traced for a read only if the pool may be full
 	cancel   context.CancelFunc
 	patience time.Duration
 
@@ -138,10 +140,20 @@ func (w *watchdog) check() {
 
 // release reports whether the attempt may be abandoned. It withdraws a write that is to go to another node.
 func (w *watchdog) release(silence time.Duration) bool {
-	if w.plan.movable && (!w.write || w.delivery.withdraw()) {
+	if w.plan.movable && w.write && w.delivery.withdraw() {
 		return true
 	}
-	return w.plan.streamSilence > 0 && silence >= w.plan.streamSilence
+	streamIsOverdue := w.plan.streamSilence > 0 && silence >= w.plan.streamSilence
+	if w.write { // An import has no heartbeats.
+		return streamIsOverdue && w.probeIsIgnored()
+	}
+	return streamIsOverdue || w.plan.movable && (w.probeIsIgnored() || w.delivery.isConnecting())
+}
+
+// probeIsIgnored reports whether the silent node has had time to answer its probe.
+func (w *watchdog) probeIsIgnored() bool {
+	wait := w.node.probeWait.Load()
+	return wait == nil || !wait.lastedUntil(time.Now().Add(-w.patience/2))
 }
 
 // standbyAnswered reports whether the standby has promptly answered a probe since the previous check.
