@@ -247,17 +247,41 @@ func (f *flaky) SaveMeta(ctx context.Context, name string, data []byte) error {
 	return f.Metadata.SaveMeta(ctx, name, data)
 }
 
+// unreadable fails every call of LoadMeta.
+type unreadable struct{ kv.Metadata }
+
+func (unreadable) LoadMeta(context.Context, string) ([]byte, error) { return nil, errDisk }
+
+// A node that took a read error for an empty store would bootstrap again, so its start must fail.
 func TestRestartOnAFlakyStoreDoesNotBootstrapASecondCluster(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2")
 		before := w.state("n1").Cluster()
-		meta := &flaky{Metadata: w.places["n1"].meta}
-		meta.left.Store(3)
 		w.stopAll()
-		k := w.startOver(meta, "n1", true)
+
+		p := w.places["n1"]
+		k := New(p.keeper.cfg, unreadable{p.meta}, p, asker{w, p.name}, p.clock, hclog.NewNullLogger())
+		if err := k.Load(w.t.Context()); !errors.Is(err, errDisk) {
+			t.Fatalf("Load from an unreadable store = %v, want the store's error", err)
+		}
+
+		meta := &flaky{Metadata: p.meta}
+		meta.left.Store(3)
+		k = w.startOver(meta, "n1", true)
 		w.pass(20 * time.Second)
 		if s := k.State(); s == nil || s.Cluster() != before || len(s.Ring.Members()) != 2 {
 			t.Fatalf("after the restart, want cluster %s with 2 members; got %+v", before, s)
+		}
+
+		// A restart saves nothing, so it takes a ring change to reach the failing writes.
+		w.restart("n2")
+		w.start("n3", false)
+		w.await(3, "n1", "n2", "n3")
+		if left := meta.left.Load(); left >= 0 {
+			t.Errorf("n1 tried %d saves, want 3 that fail and one that succeeds", 3-left)
+		}
+		if got := k.State().Cluster(); got != before {
+			t.Errorf("after the failed saves, n1 is in cluster %s, want %s", got, before)
 		}
 	})
 }
