@@ -260,27 +260,42 @@ func TestUnansweredHandshakeTimesOut(t *testing.T) {
 
 func TestMalformedRepliesFailTheCall(t *testing.T) {
 	t.Parallel()
-	for name, reply := range map[string][]byte{
-		"too few results":  replyWith(true, 1),
-		"too many results": replyWith(true, 3),
-		"cut short":        replyWith(true, 2)[:lengthSize+replyHeader+1],
-		"unknown flags":    append(append([]byte{0, 0, 0, replyHeader}, make([]byte, replyHeader-1)...), 0x80),
-		"huge":             {0xff, 0xff, 0xff, 0xff, 1, 2, 3},
-		"HTTP":             []byte("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"),
-		"nothing":          nil,
+	withUnknownFlag := func(reply []byte) []byte {
+		reply[lengthSize+replyHeader-1] |= 0x80
+		return reply
+	}
+	const tooLarge = "above the limit"
+	for name, tt := range map[string]struct {
+		reply   []byte
+		hangsUp bool
+		cause   string // Do's error keeps only the text of its cause.
+	}{
+		"too few results":              {reply: replyWith(true, 1), cause: errMissing.Error()},
+		"too many results":             {reply: replyWith(true, 3), cause: errUnexpected.Error()},
+		"unknown flags":                {reply: withUnknownFlag(replyWith(true, 2)), cause: errMalformed.Error()},
+		"unknown flags in a heartbeat": {reply: withUnknownFlag(replyWith(false, 0)), cause: errMalformed.Error()},
+		"huge":                         {reply: []byte{0xff, 0xff, 0xff, 0xff, 1, 2, 3}, cause: tooLarge},
+		"HTTP":                         {reply: []byte("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"), cause: tooLarge},
+		"cut short":                    {reply: replyWith(true, 2)[:lengthSize+replyHeader+1], hangsUp: true, cause: io.ErrUnexpectedEOF.Error()},
+		"nothing":                      {hangsUp: true, cause: io.EOF.Error()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				p := fakePeer(t, func(conn net.Conn, r *bufio.Reader) {
-					if _, err := readFrame(r, nil, defaultMaxFrame); err == nil {
-						conn.Write(reply)
+					if _, err := readFrame(r, nil, defaultMaxFrame); err != nil {
+						t.Errorf("the peer got no request: %v", err)
+						return
+					}
+					conn.Write(tt.reply)
+					if !tt.hangsUp {
+						io.Copy(io.Discard, r)
 					}
 				})
 				c := dialled(t, ClientConfig{Dial: p.dial}, "server:1")
 				err := c.Do(within(t, time.Minute), callOf(Reads, get("a"), get("b")))
-				if !errors.Is(err, ErrUnavailable) {
-					t.Errorf("Do = %v, want ErrUnavailable", err)
+				if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), tt.cause) {
+					t.Errorf("Do = %v, want ErrUnavailable with the cause %q", err, tt.cause)
 				}
 			})
 		})
