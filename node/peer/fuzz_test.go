@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-	"time"
 )
 
 // FuzzStranger sends arbitrary requests to a server, which must serve nothing without the secret.
@@ -50,24 +49,43 @@ func FuzzStranger(f *testing.F) {
 	})
 }
 
+// impostorConn is a connection to a server without the secret. The server answers the first request with
+// helloReply, and accepts every later one. Each Write is one request, and a Read past its reply returns io.EOF.
+type impostorConn struct {
+	net.Conn
+	helloReply []byte
+	requests   int
+	unread     bytes.Reader
+}
+
+func (c *impostorConn) Write(request []byte) (int, error) {
+	c.requests++
+	if c.requests == 1 {
+		c.unread.Reset(c.helloReply)
+	} else {
+		c.unread.Reset([]byte("HTTP/1.1 204 No Content\r\n\r\n"))
+	}
+	return len(request), nil
+}
+
+func (c *impostorConn) Read(p []byte) (int, error) { return c.unread.Read(p) }
+
 // FuzzImpostor sends arbitrary replies to a client, which must trust no server without the secret.
 func FuzzImpostor(f *testing.F) {
 	f.Add([]byte("HTTP/1.1 204 No Content\r\nThunderdb-From: server\r\nThunderdb-Challenge: A\r\nThunderdb-Proof: 00\r\n\r\n"))
 	f.Add([]byte("HTTP/1.1 421 Misdirected Request\r\nContent-Length: 22\r\n\r\n{\"code\":10,\"text\":\"x\"}"))
 	f.Fuzz(func(t *testing.T, said []byte) {
-		here, there := net.Pipe()
-		c := NewClient(ClientConfig{Self: knowing("client", "s3cret"), Dial: func(context.Context, string) (net.Conn, error) { return here, nil }}, "server", "", 0)
+		pipe, _ := net.Pipe() // provides Close and the deadlines
+		impostor := &impostorConn{Conn: pipe, helloReply: said}
+		dial := func(context.Context, string) (net.Conn, error) { return impostor, nil }
+		c := NewClient(ClientConfig{Self: knowing("client", "s3cret"), Dial: dial}, "server", "", 0)
 		defer c.Close()
-		go func() {
-			_, _ = http.ReadRequest(bufio.NewReader(there))
-			_, _ = there.Write(said)
-			_ = there.Close()
-		}()
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-		defer cancel()
-		if conn, err := c.dial(ctx, ""); err == nil {
+		if conn, err := c.dial(t.Context(), ""); err == nil {
 			_ = conn.Close()
 			t.Error("dial accepted a server that does not know the secret")
+		}
+		if impostor.requests != 1 {
+			t.Errorf("the client sent %d requests, want only its challenge", impostor.requests)
 		}
 	})
 }
