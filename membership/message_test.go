@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
@@ -91,16 +92,32 @@ func TestInspectorRejectsMalformedAndUnsupportedMessages(t *testing.T) {
 // Each request costs a goroutine, and an unauthenticated client can send them.
 func TestIndirectProbeRequestsAreRateLimited(t *testing.T) {
 	t.Parallel()
-	i := newInspector(func(string) {})
-	done := 0
-	for range 1000 * maxIndirectProbes {
-		if i.packet([]byte{indirectPingMsg, 0}) == nil {
-			done++
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 100 // per second, and in one burst
+		i := newInspector(func(string) {})
+		for _, step := range []struct {
+			pause time.Duration
+			want  int
+		}{
+			{0, limit},
+			{time.Second / 2, limit / 2},
+			{time.Hour, limit},
+		} {
+			time.Sleep(step.pause)
+			accepted := 0
+			for range 2 * limit {
+				err := i.packet([]byte{indirectPingMsg, 0})
+				if err == nil {
+					accepted++
+				} else if !errors.Is(err, errMalformed) {
+					t.Fatalf("packet = %v, want nil or errMalformed", err)
+				}
+			}
+			if accepted != step.want {
+				t.Errorf("after a pause of %v, %d of %d requests were accepted, want %d", step.pause, accepted, 2*limit, step.want)
+			}
 		}
-	}
-	if done < maxIndirectProbes || done > 100*maxIndirectProbes {
-		t.Errorf("%d requests were accepted in one burst, want %d to %d", done, maxIndirectProbes, 100*maxIndirectProbes)
-	}
+	})
 }
 
 func TestStateSizeBoundsCoverTheSmallestAndLargestNode(t *testing.T) {
