@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/memberlist"
 )
 
 // Nodes of two clusters never mix, and both sides say why.
@@ -151,32 +153,69 @@ func TestWrongKeySeedStopsNoMemberOrNodeWithAnotherSeed(t *testing.T) {
 
 func TestKeyedGossipIsEncrypted(t *testing.T) {
 	t.Parallel()
-	for _, keyed := range []func(*Config){keyed(1), nil} {
-		spy, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer spy.Close()
-		a := newLab().start(t, "a", edits(seeds(spy.Addr().String()), func(c *Config) {
-			c.Facts.HTTP = "readable:8080"
-			c.Timing.Stream = patience
-			if keyed != nil {
-				keyed(c)
-			}
-		}))
-		conn, err := spy.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
-		told := make([]byte, 150) // the stamp, and most of the node's state
-		if _, err := io.ReadFull(conn, told); err != nil {
-			t.Fatal(err)
-		}
-		if open := bytes.Contains(told, []byte("readable")); open != (keyed == nil) {
-			t.Errorf("with the key %x, the node sent %q; want plain text exactly if it has no key", a.cfg.Keys.all()[0].mark, told)
-		}
+	const text = "readable"
+	for protocol, capture := range map[string]func(*testing.T, *lab, *Keyring, string) []byte{
+		"TCP": captureStream,
+		"UDP": capturePacket,
+	} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			simulate(t, func(t *testing.T, lab *lab) {
+				if sent := capture(t, lab, ringOf(), text); !bytes.Contains(sent, []byte(text)) {
+					t.Errorf("a node without a key sent %q, want %q in plain text", sent, text)
+				}
+				if sent := capture(t, lab, ringOf(1), text); bytes.Contains(sent, []byte(text)) {
+					t.Errorf("a node with a key sent %q, want no plain text", sent)
+				}
+			})
+		})
 	}
+}
+
+// captureStream starts a node whose facts contain text, and returns the first bytes that it sends to its seed.
+func captureStream(t *testing.T, lab *lab, keys *Keyring, text string) []byte {
+	t.Helper()
+	tcp, udp, err := lab.network("127.0.0.1").Bind(netip.MustParseAddrPort("127.0.0.1:0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tcp.Close()
+	defer udp.Close()
+	lab.start(t, "a", edits(seeds(tcp.Addr().String()), func(c *Config) {
+		c.Keys = keys
+		c.Facts.HTTP = text + ":8080"
+	}))
+	conn, err := tcp.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	sent := make([]byte, 150) // the stamp, and most of the node's state
+	if _, err := io.ReadFull(conn, sent); err != nil {
+		t.Fatal(err)
+	}
+	return sent
+}
+
+// capturePacket starts a node, passes text to its transport as memberlist does, and returns the resulting packet.
+func capturePacket(t *testing.T, lab *lab, keys *Keyring, text string) []byte {
+	t.Helper()
+	tcp, udp, err := lab.network("127.0.0.1").Bind(netip.MustParseAddrPort("127.0.0.1:0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tcp.Close()
+	defer udp.Close()
+	a := lab.start(t, "a", func(c *Config) { c.Keys = keys })
+	if _, err := a.net.WriteToAddress([]byte(text), memberlist.Address{Addr: tcp.Addr().String()}); err != nil {
+		t.Fatal(err)
+	}
+	sent := make([]byte, maxPacket)
+	n, _, err := udp.ReadFromUDPAddrPort(sent)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return sent[:n]
 }
 
 // Gossip from ever-changing addresses must not suppress other log messages either.
