@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -58,16 +59,33 @@ func TestConnParsesTheValueCASAndTTLOfAnItem(t *testing.T) {
 // Such a reply must be an error that closes the connection. The huge lengths must not be allocated.
 func TestConnRejectsMalformedReplies(t *testing.T) {
 	t.Parallel()
-	for _, answer := range []string{
-		"\r\n", "VA\r\n", "VA \r\n", "VA 1\r\nx\r\n", "VA c1\r\n", "VA -1 c1\r\n", "VA 1 c1\r\nxyz\r\n",
-		"VA 99999999 c1\r\n", "VA 99999999999999999999 c1\r\n", "SERVER_ERROR out of memory\r\n", strings.Repeat("x", 20_000),
+	// This error comes from the reply's first line, before any memory is allocated for a value.
+	const unexpected = "unexpected reply"
+	for _, tt := range []struct{ answer, getCause string }{
+		{"\r\n", unexpected},
+		{"VA\r\n", unexpected},
+		{"VA \r\n", unexpected},
+		{"VA 1\r\nx\r\n", unexpected},
+		{"VA c1\r\n", unexpected},
+		{"VA -1 c1\r\n", unexpected},
+		{"VA 1 c1\r\nxyz\r\n", "no terminator"},
+		{"VA 99999999 c1\r\n", unexpected},
+		{fmt.Sprintf("VA %d c1\r\n", maxItem+1), unexpected},
+		{"VA 99999999999999999999 c1\r\n", unexpected},
+		{"SERVER_ERROR out of memory\r\n", unexpected},
+		{strings.Repeat("x", 20_000), unexpected},
 	} {
-		addr := answering(t, answer)
-		if got, err := dialed(t, addr).get("k"); err == nil {
-			t.Errorf("get with reply %.40q = %.40q; want an error", answer, got.value)
+		addr := answering(t, tt.answer)
+		got, err := dialed(t, addr).get("k")
+		if err == nil || !strings.Contains(err.Error(), tt.getCause) {
+			t.Fatalf("get with reply %.40q = %.40q, %v; want the error %q", tt.answer, got.value, err, tt.getCause)
 		}
-		if err := dialed(t, addr).put("k", nil, 0, 0); err == nil || final(err) || errors.Is(err, errChanged) {
-			t.Errorf("put with reply %.40q = %v; want an error that is neither final nor errChanged", answer, err)
+		err = dialed(t, addr).put("k", nil, 0, 0)
+		if err == nil || !strings.Contains(err.Error(), unexpected) {
+			t.Fatalf("put with reply %.40q = %v; want the error %q", tt.answer, err, unexpected)
+		}
+		if final(err) || errors.Is(err, errChanged) {
+			t.Errorf("put with reply %.40q = %v; want an error that is neither final nor errChanged", tt.answer, err)
 		}
 	}
 }
