@@ -164,8 +164,13 @@ func TestFullReplicaStillGives(t *testing.T) {
 	t.Parallel()
 
 	a, b := many(64, 1000)
+	// In these partitions, the full replica b lacks nothing, so only they can be completed.
+	completable := []int{0, 21, 42, 63}
 	for i := range 500 {
-		a.put(entry(fmt.Sprintf("key%05d", i), 2, "x"))
+		newer := entry(fmt.Sprintf("key%05d", i), 2, "x")
+		if !slices.Contains(completable, kv.Partition(newer.Key, a.partitions)) {
+			a.put(newer)
+		}
 		b.put(entry(fmt.Sprintf("key%05d", i+500), 2, "x"))
 	}
 	b.fault = func(c string, _ bool) error {
@@ -177,6 +182,10 @@ func TestFullReplicaStillGives(t *testing.T) {
 	moved, err := Exchange(t.Context(), a, b, a.all(), Options{})
 	if !errors.Is(err, kv.ErrFull) || moved.Entries != 500 || b.calls["apply"] > 20 {
 		t.Errorf("moved %d entries, %d calls, %v", moved.Entries, b.calls["apply"], err)
+	}
+	slices.Sort(moved.Done)
+	if !slices.Equal(moved.Done, completable) {
+		t.Errorf("partitions %v are done, want %v", moved.Done, completable)
 	}
 	for _, p := range moved.Done {
 		if digestOf(a, p) != digestOf(b, p) {
