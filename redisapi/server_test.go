@@ -325,6 +325,9 @@ func TestClientsWithLargeValuesShareASmallBudgetAndReleaseIt(t *testing.T) {
 			t.Error(err)
 		}
 	}
+	if peak := memory.TakePeak(); peak < size {
+		t.Errorf("the clients used at most %d bytes of the budget, want at least the %d of one value", peak, size)
+	}
 	if !memory.TryAcquire(2 * size) {
 		t.Error("some memory was not released after the clients finished")
 	}
