@@ -180,7 +180,7 @@ func TestCommandsRequireAuthenticationAndPermission(t *testing.T) {
 	}
 }
 
-// The clients are disconnected even if they are idle.
+// A narrower prefix counts as a revocation. The clients are disconnected even if they are idle.
 func TestRevokingATokenOrPermissionDisconnectsOnlyItsClients(t *testing.T) {
 	t.Parallel()
 	var clients httpapi.Clients
@@ -193,18 +193,19 @@ func TestRevokingATokenOrPermissionDisconnectsOnlyItsClients(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	set("read", "read write", "read")
+	set("read", "read write", "read prefix=app/", "read")
 	addr := start(t, newFake(t), Config{Accepts: func(string) bool { return false }, Clients: &clients})
 	var conns []*raw
-	for i := range 3 {
+	for i := range 4 {
 		c := dialRaw(t, "tcp", addr)
 		if got := c.do(t, "AUTH", strings.Repeat(fmt.Sprint(i), 32)); got != "+OK\r\n" {
 			t.Fatalf("AUTH of client %d: got %q, want +OK", i, got)
 		}
 		conns = append(conns, c)
 	}
-	set("read", "read")
+	set("read", "read", "read prefix=app/public/")
 	for i, c := range conns[1:] {
+		_ = c.SetReadDeadline(time.Now().Add(time.Minute))
 		if rest, err := io.ReadAll(c); err != nil || len(rest) > 0 {
 			t.Errorf("read on connection %d: got %q, %v; want a clean close", i+1, rest, err)
 		}
