@@ -111,8 +111,9 @@ func (f *fixture) awaitsWrites() bool {
 func TestFenceAndGCThresholdWaitForAdmittedWrites(t *testing.T) {
 	t.Parallel()
 	for name, raise := range map[string]func(f *fixture) error{
-		"fence":     func(f *fixture) error { return f.Fence(f.t.Context(), newRing) },
-		"threshold": func(f *fixture) error { return f.RaiseThresholds(f.t.Context(), newRing, 20, []int{0}) },
+		"fence":              func(f *fixture) error { return f.Fence(f.t.Context(), newRing) },
+		"threshold":          func(f *fixture) error { return f.RaiseThresholds(f.t.Context(), newRing, 20, []int{0}) },
+		"source's threshold": func(f *fixture) error { return f.TakeThresholds(f.t.Context(), map[int]uint64{0: 20}) },
 	} {
 		withReplica(t, func(t *testing.T, f *fixture) {
 			raised := make(chan error, 1)
