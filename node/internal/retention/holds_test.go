@@ -1,0 +1,73 @@
+package retention
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+func TestHeldFrom(t *testing.T) {
+	t.Parallel()
+	const minute = time.Minute
+	longExport := []Extension{{From: ago(3 * time.Hour), Renewed: ago(minute)}}
+	for name, test := range map[string]struct {
+		cluster          State
+		restore, loading int64
+		want             int64
+	}{
+		"no hold":              {want: now},
+		"a running restore":    {restore: ago(restoreHold) + 1, want: 0},
+		"a finished restore":   {restore: ago(restoreHold), want: now},
+		"a pin":                {cluster: State{Pin: ago(minute)}, want: ago(minute)},
+		"an export":            {cluster: State{Export: ago(minute)}, want: ago(maxGrace)},
+		"an export with a pin": {cluster: State{Export: ago(minute), Pin: ago(minute)}, want: ago(maxGrace)},
+		"an old export":        {cluster: State{Export: ago(maxGrace)}, want: now},
+
+		"a threshold at the export's margin": {cluster: State{Export: ago(minute), Threshold: ago(minute + ExportMargin)}, want: ago(maxGrace)},
+		"a threshold within that margin":     {cluster: State{Export: ago(minute), Threshold: ago(minute+ExportMargin) + 1}, want: now},
+
+		"a load":                    {loading: ago(minute), want: ago(maxGrace)},
+		"a threshold past the load": {loading: ago(minute), cluster: State{Threshold: ago(minute) + 1}, want: now},
+
+		"a long export":                    {cluster: State{Extensions: longExport}, want: ago(3*time.Hour + maxGrace/16)},
+		"a threshold past the long export": {cluster: State{Extensions: longExport, Threshold: ago(3 * time.Hour)}, want: now},
+		"a lapsed long export": {
+			cluster: State{Extensions: []Extension{{From: ago(3 * time.Hour), Renewed: ago(maxGrace) - 1}}}, want: now,
+		},
+	} {
+		n := newNode(t, feature.Supported)
+		n.loading = test.loading
+		n.holds.restore.Store(test.restore)
+		n.mergeExtensions(test.cluster.Extensions)
+		if got := n.heldFrom(test.cluster); got != test.want {
+			t.Errorf("%s: got %d, want %d", name, got, test.want)
+		}
+	}
+}
+
+func TestHoldsOfExportsSurviveARestartAfterAFailedSave(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		hold func(*testNode)
+		want int64
+	}{
+		"an export":     {func(n *testNode) { n.HoldForExport(t.Context()) }, ago(maxGrace)},
+		"a long export": {func(n *testNode) { n.ExtendForExport(t.Context(), ago(3*time.Hour)) }, ago(3*time.Hour + maxGrace/16)},
+	} {
+		n := newNode(t, feature.Supported)
+		test.hold(n)
+		n.saveErr = kv.ErrFull
+		if err := n.Save(t.Context()); !errors.Is(err, kv.ErrFull) {
+			t.Errorf("%s: the first save: got %v, want %v", name, err, kv.ErrFull)
+		}
+		n.saveErr = nil
+		must(t, n.Save(t.Context()))
+		n.restart(t)
+		if got := n.heldFrom(n.state()); got != test.want {
+			t.Errorf("%s: tombstones are held from %d, want %d", name, got, test.want)
+		}
+	}
+}
