@@ -39,6 +39,7 @@
 // after a second, or after half of their time limit if that is sooner. Moving takes one attempt,
 // and happens only while two more remain. If requests occupy all connections that the transport's
 // MaxConnsPerHost allows, the node cannot be probed, so those requests keep their whole time limit.
+// So do requests whose transport wraps another one, and hangs in a dialer that net/http/httptrace cannot see.
 //
 // # Many keys
 //

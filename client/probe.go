@@ -16,8 +16,8 @@ import (
 const (
 	// pingTimeout limits a request for /livez.
 	pingTimeout = 10 * time.Second
-	// greetTimeout limits the ping before a first write. It leaves a watchdog the time to try four other nodes.
-	greetTimeout = 6 * maxPatience
+	// greetTimeout limits the pings before a first write, for as long as no node has answered.
+	greetTimeout = 4 * maxPatience
 )
 
 // ping requests /livez without the token, and returns the response's headers whatever its status.
@@ -33,20 +33,42 @@ func (c *Client) ping(ctx context.Context, n *endpoint, plan failover) (http.Hea
 	return header, nil
 }
 
-// greet pings n before its first write, and returns a failure if the write should go to another node. A gateway may drop
-// pings and still pass the write, so a missing answer counts only if another node has answered.
+// greet pings n before its first write, and returns a failure if the write should go to another node. Gateways may drop
+// pings and still pass the write, so a missing answer counts only if another node answers.
 func (c *Client) greet(ctx context.Context, n *endpoint, plan failover) *failure {
+	if slices.ContainsFunc(plan.nodes, (*endpoint).hasAnswered) {
+		_, f := c.ping(ctx, n, plan)
+		return f
+	}
 	greeting, cancel := context.WithTimeout(ctx, timelimit.Of(greetTimeout))
 	defer cancel()
 	_, f := c.ping(greeting, n, plan)
-	if f == nil || ctx.Err() != nil || beforeSending(f.err) {
-		return f
-	}
-	wasSilent := errors.Is(f.err, errAbandoned) || greeting.Err() != nil
-	if wasSilent && slices.ContainsFunc(plan.nodes, (*endpoint).hasAnswered) {
+	if f == nil || beforeSending(f.err) || c.anotherAnswers(ctx, n, plan.nodes) || ctx.Err() != nil {
 		return f
 	}
 	return nil
+}
+
+// anotherAnswers reports whether any of the nodes has answered. If none has yet, it pings all except n at once.
+func (c *Client) anotherAnswers(ctx context.Context, n *endpoint, nodes []*endpoint) bool {
+	if slices.ContainsFunc(nodes, (*endpoint).hasAnswered) {
+		return true
+	}
+	ctx, stop := context.WithTimeout(ctx, timelimit.Of(greetTimeout))
+	defer stop()
+	var pings sync.WaitGroup
+	for _, other := range nodes {
+		if other == n {
+			continue
+		}
+		pings.Go(func() {
+			if _, f := c.ping(ctx, other, failover{}); f == nil {
+				stop()
+			}
+		})
+	}
+	pings.Wait()
+	return slices.ContainsFunc(nodes, (*endpoint).hasAnswered)
 }
 
 // probeResult describes a probe that was answered.

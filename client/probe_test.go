@@ -165,3 +165,19 @@ func TestFirstWritePassesGatewaysThatDropPings(t *testing.T) {
 		})
 	}
 }
+
+func TestFirstWriteAvoidsAProxyThatClosesItsConnections(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		listener, err := n.Host("proxy").Listen(80)
+		if err != nil {
+			t.Fatal(err)
+		}
+		proxy := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })}
+		go proxy.Serve(listener)
+		defer proxy.Close()
+		c := newClient(t, client.Options{HTTP: &http.Client{Transport: n.transport}}, "proxy", "b")
+		if err := requestKinds["put of the CLI"](t.Context(), c); err != nil || n.count("b/v1/kv/k") != 1 {
+			t.Errorf("the write failed although b is healthy: %v", err)
+		}
+	})
+}

@@ -13,7 +13,7 @@ func TestListingRefusesParametersThatWouldChangeItsResult(t *testing.T) {
 		"prefx=a/": "prefix", "Limit=1": "limit", "separatr=/": "separator", "delimiter=/": "separator",
 		"reverse=true": "newest", "reverse": "newest", "sort=true&order=desc": "newest", "sort_order=DESCEND": "newest",
 		"order=asc": "sort=true", "offset=4": "cursor", "page=2": "cursor", "start-after=a": "start", "max-keys=1": "limit",
-		"type=hash": "SCAN with TYPE", "End=a": "end", "strat=a": "start", "revision=7": "current keys", "database=1": "db", "separator=/&match=a*": "use prefix",
+		"type=HASH": "SCAN with TYPE", "End=a": "end", "sart=a": "start", "revision=7": "current keys", "database=1": "db", "separator=/&match=a*": "use prefix",
 		"separator=/&cursor=~YQ": "not from a listing with a separator",
 	} {
 		if w := ask(s, "GET", "/v1/keys?"+query, ""); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), advice) {

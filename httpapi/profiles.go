@@ -33,7 +33,7 @@ allocs               all allocations since the start
 // profiles serves Go's profiles. It neither calls the node nor waits for the memory budget, so that it works in any state.
 type profiles struct {
 	server *Server
-	// turn is held while a snapshot is made and sent, because that can take tens of megabytes which nothing accounts for.
+	// turn is held while a goroutine dump is made and sent, because that can take tens of megabytes which nothing accounts for.
 	turn *semaphore.Weighted
 }
 
@@ -54,6 +54,10 @@ func (p profiles) serve(w http.ResponseWriter, r *http.Request) error {
 	case "trace":
 		return p.record(w, r, profile.Trace, 1)
 	case "goroutine":
+		if err := p.turn.Acquire(r.Context(), 1); err != nil {
+			return fmt.Errorf("wait for another goroutine dump: %w", err)
+		}
+		defer p.turn.Release(1)
 		return p.snapshot(w, r, name, "debug")
 	case "heap", "allocs":
 		return p.snapshot(w, r, name, "debug", "gc")
@@ -100,10 +104,6 @@ func (p profiles) snapshot(w http.ResponseWriter, r *http.Request, name string, 
 	if err != nil {
 		return err
 	}
-	if err := p.turn.Acquire(r.Context(), 1); err != nil {
-		return fmt.Errorf("wait for another profile: %w", err)
-	}
-	defer p.turn.Release(1)
 	if collect {
 		runtime.GC()
 	}

@@ -23,7 +23,7 @@ type foreignOption struct {
 	advice string
 	// neutral lists the values that ask for the default behavior.
 	neutral []string
-	// only, unless it is nil, lists the values that are refused. It suits a name that has other uses too.
+	// only, unless it is nil, lists the values that are refused, in lower case. It suits a name that has other uses too.
 	only []string
 	// typos is set if misspellings of the first name are refused too. It suits only names that no
 	// unrelated word resembles: "match" is one edit from "batch".
@@ -149,7 +149,7 @@ func (o *foreignOption) matches(folded string) bool {
 
 func (o *foreignOption) isNeutral(values []string) bool {
 	if o.only != nil {
-		return !slices.ContainsFunc(values, func(value string) bool { return slices.Contains(o.only, value) })
+		return !slices.ContainsFunc(values, func(value string) bool { return slices.Contains(o.only, strings.ToLower(value)) })
 	}
 	return !slices.ContainsFunc(values, func(value string) bool { return !slices.Contains(o.neutral, value) })
 }
