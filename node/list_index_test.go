@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -24,6 +25,8 @@ type keyIndexProbe struct {
 	off           atomic.Bool
 	keys, lookups atomic.Int64
 	longestScan   atomic.Int64 // the most keys that one scan has read; exact only with one node
+	prefetched    sync.Map     // the keys that were prefetched, and not looked up since
+	unprefetched  atomic.Int64 // the lookups of other keys
 }
 
 type probedStore struct {
@@ -58,7 +61,20 @@ func (x probedIndex) ScanKeys(ctx context.Context, ranges kv.Ranges, visit func(
 
 func (x probedIndex) Lookup(ctx context.Context, key []byte, withValue bool, visit func(*kv.Entry, int)) error {
 	x.probe.lookups.Add(1)
+	if _, found := x.probe.prefetched.LoadAndDelete(string(key)); !found {
+		x.probe.unprefetched.Add(1)
+	}
 	return x.keys.Lookup(ctx, key, withValue, visit)
+}
+
+// Prefetch covers a few keys, and only records them.
+func (x probedIndex) Prefetch(_ context.Context, count int, key func(int) ([]byte, derived.Use)) (covered int) {
+	covered = min(count, 7)
+	for i := range covered {
+		name, _ := key(i)
+		x.probe.prefetched.Store(string(name), true)
+	}
+	return covered
 }
 
 // listingCluster has disk stores and one replica of each key, so no other replica can hide an omission.
@@ -264,5 +280,41 @@ func TestSortedPageEndsAtItsSoftLimitButAdvances(t *testing.T) {
 			t.Fatalf("after the cursor %q: got %+v, %v; want a later cursor among the expired keys", req.Cursor, page, err)
 		}
 		req.Cursor = page.Cursor
+	}
+}
+
+func TestListingsPrefetchEachKeyThatTheyLookUp(t *testing.T) {
+	t.Parallel()
+	const keys = 300
+	c := newListingCluster(t, 0)
+	c.load(keys, func(i int) Record { return Record{Key: fmt.Appendf(nil, "photos/%04d", i)} })
+	for name, req := range map[string]ListRequest{
+		"sorted":      {Order: ByKey, Limit: 200},
+		"unsorted":    {Limit: 33},
+		"with values": {Limit: 100, Values: true},
+	} {
+		req.Prefix = []byte("photos/")
+		c.probe.prefetched.Clear()
+		c.probe.lookups.Store(0)
+		all := c.list(req, func() bool { return true })
+		lookups := c.probe.lookups.Load()
+		if missed := c.probe.unprefetched.Swap(0); len(all) != keys || lookups < keys || missed > 0 {
+			t.Errorf("%s: %d keys took %d lookups, of which %d were not prefetched", name, len(all), lookups, missed)
+		}
+	}
+}
+
+func TestReadOfManyKeysPrefetchesThemAll(t *testing.T) {
+	t.Parallel()
+	c := newListingCluster(t, 0)
+	ops := make([]kv.Op, 20)
+	for i := range ops {
+		ops[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: fmt.Append(nil, i)}}
+	}
+	c.nodes()[0].DoAll(t.Context(), ops)
+	for _, op := range ops {
+		if _, found := c.probe.prefetched.Load(string(op.Key)); !found {
+			t.Errorf("%q was not prefetched", op.Key)
+		}
 	}
 }

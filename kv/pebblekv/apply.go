@@ -61,21 +61,23 @@ type work struct {
 	purpose purpose         // decides how much of the disk reserve its values may use
 	caller  context.Context // the call's context, which shows whether it is part of a repair
 
-	places  []place
-	locks   []uint32         // the sorted indexes of the locked stripes
-	key     []byte           // the Pebble key of the current entry
-	header  []byte           // the current entry's encoding, without its value
-	record  []byte           // a buffer for an index record
-	row     [maxRow]byte     // a buffer for cache lookups
-	old     head             // the stored entry that the current one replaces
-	before  *pebble.Iterator // reads the stored entries; opened on first use
-	batch   *pebble.Batch
-	sent    bool      // The batch was not empty, and was submitted to Pebble.
-	bulk    bool      // The batch has at least bulkKeys keys.
-	loading bool      // The batch is part of a bulk load; see load.go.
-	ahead   bool      // The cache contains writes of this batch that are not committed yet.
-	began   time.Time // when the batch was started
-	delta   counts
+	places    []place
+	locks     []uint32     // the sorted indexes of the locked stripes
+	key       []byte       // the Pebble key of the current entry
+	header    []byte       // the current entry's encoding, without its value
+	record    []byte       // a buffer for an index record
+	row       [maxRow]byte // a buffer for cache lookups
+	old       head         // the stored entry that the current one replaces
+	before    finder       // reads the stored entries; opened on first use
+	foundLast bool         // Its last lookup has found an entry.
+	dense     bool         // The keys of the piece are close together; see isDense.
+	batch     *pebble.Batch
+	sent      bool      // The batch was not empty, and was submitted to Pebble.
+	bulk      bool      // The batch has at least bulkKeys keys.
+	loading   bool      // The batch is part of a bulk load; see load.go.
+	ahead     bool      // The cache contains writes of this batch that are not committed yet.
+	began     time.Time // when the batch was started
+	delta     counts
 	// These collect the updates of the expiry index, the change index and the entry lists (index.go). They are
 	// appended to batch last, because memtable inserts are faster in key order.
 	expiries, changed, listed pebble.Batch
@@ -115,16 +117,17 @@ func (w *work) release() {
 	w.old = head{}
 	w.caller = nil
 	w.loading = false
+	w.dense = false
 	works.Put(w)
 }
 
 func (w *work) apply(ctx context.Context) error {
-	return w.inPieces(ctx, (*work).applyPiece)
+	return w.inPieces(ctx, foregroundReads, (*work).applyPiece)
 }
 
 // inPieces sorts the entries, splits them into pieces of bounded size, and calls commit for each piece. Entries
-// with the same key keep their original order.
-func (w *work) inPieces(ctx context.Context, commit func(*work, []place) error) error {
+// with the same key keep their original order. inFlight limits the concurrent reads of the entries that are replaced.
+func (w *work) inPieces(ctx context.Context, inFlight int, commit func(*work, []place) error) error {
 	if err := w.writable(); err != nil {
 		return err
 	}
@@ -135,6 +138,7 @@ func (w *work) inPieces(ctx context.Context, commit func(*work, []place) error) 
 			return err
 		}
 		n := w.pieceLen(rest)
+		w.prefetchPiece(ctx, rest[:n], inFlight)
 		large := w.largeBytesOf(rest[:n])
 		if err := w.largeWrites.Enter(ctx, large); err != nil {
 			return err
@@ -306,7 +310,7 @@ func (w *work) passGate(places []place) []place {
 func (w *work) held() (*head, error) {
 	key := w.key[entryHeader:]
 	if cached, found := w.cached.head(key, &w.row); found {
-		w.cached.lookups.hits.Add(1)
+		w.cached.lookups.countHit()
 		w.old = cached
 		w.old.Value = nil
 		return &w.old, nil

@@ -16,6 +16,19 @@ type lookupCounts struct {
 	hits, misses atomic.Int64
 	// writerMissBytes is what writers have read from files to find the entries that they replace.
 	writerMissBytes atomic.Int64
+	// prefetched counts the entries that were cached only for a lookup that is yet to come.
+	prefetched atomic.Int64
+}
+
+// countHit counts a lookup that the entry cache has answered. It is a miss if the entry had to be prefetched.
+func (l *lookupCounts) countHit() {
+	for pending := l.prefetched.Load(); pending > 0; pending = l.prefetched.Load() {
+		if l.prefetched.CompareAndSwap(pending, pending-1) {
+			l.misses.Add(1)
+			return
+		}
+	}
+	l.hits.Add(1)
 }
 
 // DiskStats returns figures for the node's metrics. It may block while the disk hangs.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/budget"
@@ -58,6 +59,8 @@ type engine struct {
 	// read, and in a batch during a write. Only largeReads remembers the sizes of values. A writer enters
 	// largeWrites before it locks its keys.
 	largeReads, largeWrites *budget.Gate
+	waits                   diskWaits
+	helpers                 *semaphore.Weighted // limits the goroutines that prefetch
 
 	metaMu      sync.RWMutex // guards meta; held while metadata is being saved
 	meta        map[string][]byte
@@ -83,6 +86,7 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 	e = &engine{
 		config: cfg, room: room, readOnly: readOnly, seed: maphash.MakeSeed(), users: newUsers(),
 		groups: newGroups(), largeReads: budget.NewGate(cfg.largeBytes()), largeWrites: budget.NewGate(cfg.largeBytes()),
+		helpers: semaphore.NewWeighted(prefetchHelpers),
 	}
 	e.stopping, e.stop = context.WithCancel(cfg.tasks.Context(context.Background()))
 	e.upkeep.task = task.New(e.stopping, e.log, task.Spec{Name: "flush and compaction"})

@@ -172,7 +172,7 @@ func (s *Store) Expire(ctx context.Context, now int64, budget int) (int, error) 
 		budget -= len(due)
 		// Only the last batch is synced, which also makes the earlier ones durable.
 		last := budget == 0 || len(due) < sweepPiece
-		n, err := e.sweepKeys(due, now, last && !e.noSync)
+		n, err := e.sweepKeys(ctx, due, now, last && !e.noSync)
 		if err != nil {
 			return swept, err
 		}
@@ -204,19 +204,21 @@ func (e *engine) due(now int64, most int) ([][]byte, error) {
 
 // sweepKeys replaces the entries named by the given expiry index keys with tombstones, unless they were deleted
 // or got a new expiry meanwhile. It returns the number replaced.
-func (e *engine) sweepKeys(due [][]byte, now int64, sync bool) (int, error) {
+func (e *engine) sweepKeys(ctx context.Context, due [][]byte, now int64, sync bool) (int, error) {
 	w := works.Get().(*work)
 	defer w.release()
 	w.engine = e
-	places := make([]place, len(due))
+	w.entries = make([]kv.Entry, len(due))
 	for i, d := range due {
 		_, _, key, err := parseExpiryKey(d)
 		if err != nil {
 			return 0, e.corrupt(err)
 		}
-		places[i].stripe = e.stripe(key)
+		w.entries[i].Key = key
 	}
-	w.lock(places)
+	w.place()
+	w.prefetchPiece(ctx, w.places, backgroundReads)
+	w.lock(w.places)
 	defer w.unlock()
 	w.begin(len(due))
 	defer w.closeBatch()

@@ -31,7 +31,7 @@ func TestNextSweepFindsExpiredEntriesWrittenDuringASweep(t *testing.T) {
 	if err != nil || len(due) != len(keys) {
 		t.Fatalf("due = %d keys, %v; want %d", len(due), err, len(keys))
 	}
-	if _, err := e.sweepKeys(due, testNow, true); err != nil {
+	if _, err := e.sweepKeys(t.Context(), due, testNow, true); err != nil {
 		t.Fatal(err)
 	}
 	for _, key := range keys {

@@ -73,7 +73,7 @@ func (e *engine) cachedHead(key []byte, withValue bool, buffer *[maxRow]byte) (c
 		cached, found = e.cached.head(key, buffer)
 	}
 	if found {
-		e.cached.lookups.hits.Add(1)
+		e.cached.lookups.countHit()
 	}
 	return cached, found && e.trusted() == nil
 }
@@ -90,7 +90,7 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 		return kv.Entry{}, err
 	}
 	if cached, found := e.cached.entry(key, &room.row); found {
-		e.cached.lookups.hits.Add(1)
+		e.cached.lookups.countHit()
 		return e.copyOut(cached.Entry, dst)
 	}
 	expected := e.largeReads.Expected(key)
@@ -100,7 +100,7 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	defer e.largeReads.Leave(expected)
 	room.key = appendEntryKey(room.key[:0], kv.Partition(key, e.partitions), key)
 	e.cached.lookups.misses.Add(1)
-	data, closer, err := e.db.Get(room.key)
+	data, closer, err := e.lookUp(room.key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return kv.Entry{}, cmp.Or(e.trusted(), kv.ErrNotFound)
 	}
@@ -108,7 +108,6 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 		return kv.Entry{}, e.mapError("get", err)
 	}
 	defer closer.Close()
-	e.meter.prompt.Add(int64(len(room.key) + len(data)))
 	e.largeReads.Record(key, len(data))
 	entry, err := kv.ParseEntry(data)
 	if err != nil {

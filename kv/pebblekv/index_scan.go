@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -118,12 +119,11 @@ func (s *changeScan) advance(ctx context.Context, e *engine) error {
 	keys := keyMerge{it: it, waiting: s.runs(covered)}
 	lookups := len(keys.waiting) // The first seek in each run costs about as much as a lookup.
 	for s.more() {
-		if lookups < lookupsPerWalk {
-			lookups++
-			if err := s.visitNext(ctx, e, &keys); err != nil {
-				return err
-			}
-			continue
+		if err := s.visitNext(ctx, e, &keys, lookupsPerWalk-lookups); err != nil {
+			return err
+		}
+		if !s.more() {
+			break
 		}
 		lookups = 0
 		if err := cmp.Or(s.walk(ctx, e), ctx.Err()); err != nil {
@@ -136,21 +136,33 @@ func (s *changeScan) advance(ctx context.Context, e *engine) error {
 	return e.trusted()
 }
 
-// visitNext looks up the next key from the index, and visits its entry if it matches the filter.
-func (s *changeScan) visitNext(ctx context.Context, e *engine, keys *keyMerge) error {
-	key, found, err := keys.seek(s.next[entryHeader:])
-	if err != nil {
-		return e.indexError(err)
+// visitNext looks up the next count keys from the index, and visits the entries that match the filter.
+func (s *changeScan) visitNext(ctx context.Context, e *engine, merge *keyMerge, count int) error {
+	var keys [][]byte
+	from := s.next[entryHeader:]
+	for len(keys) < count {
+		key, found, err := merge.seek(from)
+		if err != nil {
+			return e.indexError(err)
+		}
+		if !found {
+			break
+		}
+		keys = append(keys, key)
+		from = append(slices.Clip(key), 0)
 	}
-	if !found {
-		s.done = true
-		return nil
+	e.prefetchAll(ctx, keys, derived.LookUpValue, foregroundReads)
+	for _, key := range keys {
+		stored := appendEntryKey(nil, s.partition, key)
+		if err := e.withEntry(ctx, s.partition, stored, func(entry *kv.Entry) { s.offer(entry) }); err != nil {
+			return err
+		}
+		s.movePast(stored)
+		if s.done {
+			return nil
+		}
 	}
-	stored := appendEntryKey(nil, s.partition, key)
-	if err := e.withEntry(ctx, s.partition, stored, func(entry *kv.Entry) { s.offer(entry) }); err != nil {
-		return err
-	}
-	s.movePast(stored)
+	s.done = len(keys) < count
 	return nil
 }
 
@@ -198,8 +210,7 @@ func (e *engine) indexError(err error) error {
 	return cmp.Or(e.trusted(), fmt.Errorf("%w: %s", derived.ErrNotCovered, plain(err)))
 }
 
-// withEntry calls use with the entry under the Pebble key stored, if there is one. It uses Get, which unlike a
-// seek stops at the first level that has the key.
+// withEntry calls use with the entry under the Pebble key stored, if there is one.
 func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, use func(*kv.Entry)) error {
 	key := stored[entryHeader:]
 	expected := e.largeReads.Expected(key)
@@ -208,7 +219,7 @@ func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, us
 	}
 	defer e.largeReads.Leave(expected)
 	e.cached.lookups.misses.Add(1)
-	data, closer, err := e.db.Get(stored)
+	data, closer, err := e.lookUp(stored)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return cmp.Or(e.gate.Check(ctx, partition), e.trusted()) // A damaged partition is closed before it is emptied.
 	}
@@ -216,7 +227,6 @@ func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, us
 		return e.mapError("scan", err)
 	}
 	defer closer.Close()
-	e.meter.prompt.Add(int64(len(stored) + len(data)))
 	e.largeReads.Record(key, len(data))
 	entry, err := kv.ParseEntry(data)
 	if err != nil {

@@ -11,6 +11,9 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
+// tombstoneBatch is how many records of the list are read before their entries, so that those can be prefetched.
+const tombstoneBatch = 32
+
 // ScanTombstones implements [derived.Index].
 func (c control) ScanTombstones(ctx context.Context, partition int, cursor []byte, before int64, visit func(*kv.Entry) bool) ([]byte, error) {
 	if err := c.cfg.checkPartition(partition); err != nil {
@@ -47,24 +50,14 @@ func (s *tombstoneScan) advance(ctx context.Context, e *engine) error {
 	}
 	defer e.meter.prompt.finish(it)
 	taken := time.Now()
-	var stored []byte
-	for ok := it.First(); ok; ok = it.Next() {
-		position := it.Key()[listHeader:]
-		if len(position) < timeSize {
-			return e.indexError(errBadIndexRecord)
+	for ok := it.First(); ok; {
+		var records [][]byte
+		for ; ok && len(records) < tombstoneBatch; ok = it.Next() {
+			records = append(records, slices.Clone(it.Key()))
 		}
-		stored = appendEntryKey(stored[:0], s.partition, position[timeSize:])
-		err := e.withHead(ctx, s.partition, stored, func(entry *kv.Entry) {
-			current := entry.Deleted && derived.DeadSince(entry) == parseTime(position)
-			if current && !s.visit(entry) {
-				s.declined = slices.Clone(position)
-				s.done = true
-			}
-		})
-		if err != nil || s.done {
+		if err := s.visitRecords(ctx, e, records); err != nil || s.done {
 			return err
 		}
-		s.movePast(it.Key())
 		if err := ctx.Err(); err != nil || time.Since(taken) > scanAge {
 			return err
 		}
@@ -76,6 +69,35 @@ func (s *tombstoneScan) advance(ctx context.Context, e *engine) error {
 		return err
 	}
 	s.done = true
+	return nil
+}
+
+// visitRecords visits the tombstones that some records of the list name, unless they have been replaced.
+func (s *tombstoneScan) visitRecords(ctx context.Context, e *engine, records [][]byte) error {
+	keys := make([][]byte, len(records))
+	for i, record := range records {
+		if len(record) < listHeader+timeSize {
+			return e.indexError(errBadIndexRecord)
+		}
+		keys[i] = record[listHeader+timeSize:]
+	}
+	e.prefetchAll(ctx, keys, derived.LookUpVersion, backgroundReads)
+	var stored []byte
+	for i, record := range records {
+		position := record[listHeader:]
+		stored = appendEntryKey(stored[:0], s.partition, keys[i])
+		err := e.withHead(ctx, s.partition, stored, func(entry *kv.Entry) {
+			current := entry.Deleted && derived.DeadSince(entry) == parseTime(position)
+			if current && !s.visit(entry) {
+				s.declined = position
+				s.done = true
+			}
+		})
+		if err != nil || s.done {
+			return err
+		}
+		s.movePast(record)
+	}
 	return nil
 }
 

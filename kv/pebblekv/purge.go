@@ -25,7 +25,7 @@ func (s *Store) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error {
 	for i := range refs {
 		w.entries[i] = kv.Entry{Key: refs[i].Key, Version: refs[i].Version}
 	}
-	return w.inPieces(ctx, func(w *work, places []place) error {
+	return w.inPieces(ctx, backgroundReads, func(w *work, places []place) error {
 		w.awaitReclaim(ctx)
 		return w.commitPiece(places, (*work).purgeKey)
 	})

@@ -68,7 +68,7 @@ func TestSweepSkipsEntriesPurgedAfterItListedThem(t *testing.T) {
 	if err := s.Purge(context.Background(), refs[:10], nil); err != nil {
 		t.Fatal(err)
 	}
-	if n, err := e.sweepKeys(due, testNow, true); n != 10 || err != nil {
+	if n, err := e.sweepKeys(t.Context(), due, testNow, true); n != 10 || err != nil {
 		t.Errorf("the sweep made %d tombstones, %v, want 10", n, err)
 	}
 	if st := s.Stats(testNow); st.Entries != 10 || st.Keys != 0 || st.Bytes != 0 {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -42,10 +43,14 @@ func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, ro
 		return
 	}
 	var unwanted []byte // scratch buffer for values that are discarded
+	prefetched := 0
 	for i := range ops {
 		if left.full() {
 			kv.FailAll(results[i:], peer.ErrLater)
 			return
+		}
+		if i == prefetched {
+			prefetched += r.prefetch(ctx, ops[i:])
 		}
 		if opkind.WantsValue(&ops[i]) {
 			results[i].Entry, results[i].Err = r.store.Get(ctx, ops[i].Key, results[i].Entry.Value)
@@ -63,6 +68,19 @@ func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, ro
 		results[i].Entry = e
 		results[i].Err = err
 	}
+}
+
+// prefetch prepares the store for the first of some reads, and returns how many they are.
+func (r *Replica) prefetch(ctx context.Context, ops []kv.Op) int {
+	if r.prefetcher == nil || len(ops) == 1 {
+		return len(ops)
+	}
+	return r.prefetcher.Prefetch(ctx, len(ops), func(i int) ([]byte, derived.Use) {
+		if opkind.WantsValue(&ops[i]) {
+			return ops[i].Key, derived.GetValue
+		}
+		return ops[i].Key, derived.GetVersion
+	})
 }
 
 // Batch sizes for reads from a kv.BatchGetter. Under a size limit, the first batch has firstRead keys. Later

@@ -48,6 +48,7 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 		c.req.Order = peer.ByPartition
 	}
 	c.keyIndex = derived.KeyIndexOf(r.store)
+	c.prefetcher = r.prefetcher
 	if err := r.collectByIndex(ctx, &c, scanner); err != nil {
 		return peer.ScanPage{}, err
 	}
@@ -104,9 +105,11 @@ type collector struct {
 	unsorted int
 	sortKey  []byte
 
-	keyIndex derived.KeyIndex // the store's key index, or nil
+	keyIndex   derived.KeyIndex   // the store's key index, or nil
+	prefetcher derived.Prefetcher // may be nil
 	// located, unless it is nil, has all keys that the page may need.
-	located *locatedKeys
+	located  *locatedKeys
+	upcoming lookupQueue
 }
 
 // visitor takes an entry and the size of its value, and reports whether to continue. The value may be missing
@@ -117,7 +120,9 @@ type visitor func(e *kv.Entry, size int) bool
 func (c *collector) collectAll(ctx context.Context, scanner kv.Scanner) error {
 	if c.located != nil {
 		c.page.Entries = slices.Grow(c.page.Entries, min(c.located.count, max(0, c.req.Limit)))
-		err := c.collect(ctx, scanner, slices.Sorted(maps.Keys(c.located.byPartition)))
+		partitions := slices.Sorted(maps.Keys(c.located.byPartition))
+		c.queueLocated(partitions)
+		err := c.collect(ctx, scanner, partitions)
 		if !c.full && c.located.until < c.req.Until {
 			c.stop(c.located.until, nil)
 		}

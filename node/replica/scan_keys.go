@@ -29,6 +29,8 @@ const (
 	maxLocatedNames = 10_000
 	// The keys that are kept may take as many bytes as the page, for which the caller has reserved memory, or else minLocatedBytes.
 	minLocatedBytes = 256 << 10
+	// sortedBatch is how many keys a sorted page takes from the index at a time.
+	sortedBatch = 128
 	// wideFor is how long a range that exceeded those limits is remembered, so that later pages skip the index.
 	wideFor = 10 * time.Second
 )
@@ -70,22 +72,44 @@ func (r *Replica) collectByIndex(ctx context.Context, c *collector, scanner kv.S
 	return c.collectAll(ctx, scanner)
 }
 
-// collectSorted looks up the keys of the index in their order, so that it reads at most one entry more than fits the page.
+// collectSorted looks up the keys of the index in their order, until the page is full. It takes a few from the index at a time,
+// so that the store can prefetch them.
 func (c *collector) collectSorted(ctx context.Context, partitions int) error {
+	var keys [][]byte
 	var failed error
 	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, func(key []byte) bool {
+		keys = append(keys, bytes.Clone(key))
+		if len(keys) < sortedBatch && c.examined+len(keys) <= c.req.Limit {
+			return true
+		}
+		failed = c.lookUpSorted(ctx, keys, partitions)
+		keys = keys[:0]
+		return failed == nil && c.page.Bound == nil
+	})
+	if err := cmp.Or(err, failed); err != nil {
+		return err
+	}
+	return c.lookUpSorted(ctx, keys, partitions)
+}
+
+// lookUpSorted adds the entries of keys to a sorted page. If the page fills up, the next key becomes its bound.
+func (c *collector) lookUpSorted(ctx context.Context, keys [][]byte, partitions int) error {
+	c.upcoming = lookupQueue{keys: keys}
+	for _, key := range keys {
 		exhausted := c.examined >= c.req.Limit || c.bytes >= c.req.Bytes || time.Since(c.began) > scanPatience
 		if exhausted && c.examined > 0 {
-			c.page.Bound = bytes.Clone(key)
-			return false
+			c.page.Bound = key
+			return nil
 		}
+		c.prefetchNext(ctx)
 		c.examined++
 		if p := kv.Partition(key, partitions); c.isRequested(p, key) {
-			failed = cmp.Or(c.lookUp(ctx, p, key), ctx.Err())
+			if err := cmp.Or(c.lookUp(ctx, p, key), ctx.Err()); err != nil {
+				return err
+			}
 		}
-		return failed == nil
-	})
-	return cmp.Or(err, failed)
+	}
+	return nil
 }
 
 // isRequested reports whether a key is in the requested partitions, and not before the request's start.
@@ -181,6 +205,7 @@ func (c *collector) lookUpRange(ctx context.Context, p int, from, end []byte, vi
 		if bytes.Compare(key, from) < 0 || !kv.Before(key, end) {
 			continue
 		}
+		c.prefetchNext(ctx)
 		err := c.keyIndex.Lookup(ctx, key, c.req.Values, func(e *kv.Entry, size int) { more = visit(e, size) })
 		if err != nil || !more {
 			return err

@@ -1,0 +1,215 @@
+package pebblekv
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// A network volume takes about a millisecond for a read, but serves many at once. So before a call works through its keys
+// one by one, it reads them into the caches concurrently:
+//
+//  1. It does so only while lookups wait for the disk. Otherwise the goroutines would cost more than they save.
+//  2. It holds no lock but a read lock on the key that it is reading, and ignores errors. The call then runs unchanged.
+//  3. It reads a window of keys at a time, so that the caches still have them when they are used.
+//  4. The calls share a limited number of goroutines. A call that gets none reads by itself, and waits for no other.
+//  5. Values that may be large pass the gate for large reads.
+const (
+	// windowKeys is the most keys of a window for reads. Writers keep only versions, so they take a whole piece.
+	windowKeys = 128
+	// prefetchHelpers is how many goroutines all calls may start together.
+	prefetchHelpers = 128
+	// These are the reads in flight for one call. Background work keeps the disk's queue short, because clients wait in it too.
+	foregroundReads = 32
+	backgroundReads = 4
+	// probedWindow is the size from which a window times its own first lookups, because fast ones of other calls may hide its need.
+	probedWindow = 16
+)
+
+// replacing extends [derived.Use] for a writer, which needs the version that it replaces.
+const replacing = derived.LookUpValue + 1
+
+var _ derived.Prefetcher = control{}
+
+// Prefetch implements [derived.Prefetcher].
+func (c control) Prefetch(ctx context.Context, count int, key func(int) ([]byte, derived.Use)) (covered int) {
+	count = min(count, windowKeys)
+	e := c.now.Load().engine
+	if count < 2 || e == nil || !e.users.enter() {
+		return count
+	}
+	defer e.users.leave()
+	return e.prefetch(ctx, count, key, foregroundReads)
+}
+
+// prefetchAll prefetches a few keys that the store itself will look up.
+func (e *engine) prefetchAll(ctx context.Context, keys [][]byte, use derived.Use, inFlight int) {
+	if len(keys) > 1 {
+		e.prefetch(ctx, len(keys), func(i int) ([]byte, derived.Use) { return keys[i], use }, inFlight)
+	}
+}
+
+// prefetchPiece prepares the lookups of a writer, which has not locked its keys yet. places are sorted.
+func (w *work) prefetchPiece(ctx context.Context, places []place, inFlight int) {
+	w.dense = w.isDense(places)
+	if w.dense || !w.mayPrefetch(len(places)) {
+		return
+	}
+	for done := 0; done < len(places); {
+		rest := places[done:]
+		done += w.prefetch(ctx, len(rest), func(i int) ([]byte, derived.Use) { return rest[i].key(), replacing }, inFlight)
+	}
+}
+
+func (e *engine) mayPrefetch(keys int) bool { return keys >= probedWindow || e.waits.areCommon() }
+
+// prefetch reads one window of keys, and returns its length.
+func (e *engine) prefetch(ctx context.Context, count int, key func(int) ([]byte, derived.Use), inFlight int) (covered int) {
+	if !e.mayPrefetch(count) {
+		return count
+	}
+	if !e.waits.areCommon() && !e.firstLookupsWait(ctx, key) {
+		return count
+	}
+	loads, covered := e.planWindow(count, key)
+	var next atomic.Int64
+	run := func() {
+		for i := int(next.Add(1)) - 1; i < len(loads) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+			e.warm(ctx, &loads[i])
+		}
+	}
+	var helpers sync.WaitGroup
+	for range min(inFlight, len(loads)) - 1 {
+		if !e.helpers.TryAcquire(1) {
+			break
+		}
+		helpers.Go(func() {
+			defer e.helpers.Release(1)
+			run()
+		})
+	}
+	run()
+	helpers.Wait()
+	return covered
+}
+
+// firstLookupsWait reads the first two keys in turn, and reports whether both have waited for the disk.
+func (e *engine) firstLookupsWait(ctx context.Context, key func(int) ([]byte, derived.Use)) bool {
+	for i := range 2 {
+		loads, _ := e.planWindow(1, func(int) ([]byte, derived.Use) { return key(i) })
+		if len(loads) == 0 {
+			return false
+		}
+		began := time.Now()
+		e.warm(ctx, &loads[0])
+		if time.Since(began) < slowLookup {
+			return false
+		}
+	}
+	return true
+}
+
+// keyLoad is a key that is missing from the entry cache.
+type keyLoad struct {
+	key       []byte
+	use       derived.Use
+	partition int
+	bytes     int // a cautious estimate of its entry's size
+}
+
+// planWindow returns the uncached ones among the first keys, and how many keys that covers.
+func (e *engine) planWindow(count int, key func(int) ([]byte, derived.Use)) (loads []keyLoad, covered int) {
+	room := scratches.Get().(*scratch)
+	defer scratches.Put(room)
+	total := e.ledger.load()
+	bytesLeft := int(e.largeBytes() / 2)
+	for i := range count {
+		var l keyLoad
+		l.key, l.use = key(i)
+		if e.isCached(l.key, l.use, &room.row) {
+			continue
+		}
+		l.partition = kv.Partition(l.key, e.partitions)
+		l.bytes = e.cautiousSize(&l, total)
+		bytesLeft -= l.bytes
+		if bytesLeft < 0 && len(loads) > 0 {
+			return loads, i
+		}
+		loads = append(loads, l)
+	}
+	if len(loads) == 1 && loads[0].use != replacing && count > 1 { // One read has nothing to overlap.
+		return nil, count
+	}
+	return loads, count
+}
+
+// isCached takes no lock, so the answer may be outdated.
+func (e *engine) isCached(key []byte, use derived.Use, buffer *[maxRow]byte) (found bool) {
+	if use == derived.GetValue || use == derived.LookUpValue {
+		_, found = e.cached.entry(key, buffer)
+	} else {
+		_, found = e.cached.head(key, buffer)
+	}
+	return found
+}
+
+// cautiousSize estimates the size of an entry, which shows only once it is in memory. It assumes that the other entries of
+// the partition have the store's average size, and that this one has all the remaining bytes.
+func (e *engine) cautiousSize(l *keyLoad, total counts) int {
+	if known := e.largeReads.Expected(l.key); known > 0 {
+		return known
+	}
+	average := total.bytes / max(1, total.entries)
+	partition, isBuilt := e.sums.Summary(l.partition)
+	if !isBuilt {
+		return int(average)
+	}
+	return int(min(e.largeBytes(), max(average, partition.Bytes-(partition.Entries-1)*average)))
+}
+
+// warm reads one entry as its caller will. It adds the entry to the entry cache if the caller would.
+func (e *engine) warm(ctx context.Context, l *keyLoad) {
+	keeps := l.use != derived.LookUpVersion && l.use != derived.LookUpValue
+	if keeps {
+		parts, err := e.readLock(ctx, l.key)
+		if err != nil {
+			return
+		}
+		defer parts.Release(1)
+	}
+	weight := budget.GateWeight(l.bytes)
+	if e.gate.Check(ctx, l.partition) != nil || e.largeReads.Enter(ctx, weight) != nil {
+		return
+	}
+	defer e.largeReads.Leave(weight)
+	room := scratches.Get().(*scratch)
+	defer scratches.Put(room)
+	room.key = appendEntryKey(room.key[:0], l.partition, l.key)
+	lookUp := e.lookUp
+	if l.use == replacing {
+		lookUp = e.lookUpFiltered
+	}
+	data, closer, err := lookUp(room.key)
+	if err != nil {
+		return
+	}
+	defer closer.Close()
+	e.largeReads.Record(l.key, len(data))
+	entry, err := kv.ParseEntry(data)
+	if err != nil || !keeps {
+		return
+	}
+	entry.Key = l.key
+	if l.use == replacing {
+		data = nil // The value is about to be replaced.
+	}
+	e.cached.put(&entry, data, &room.row)
+	if e.isCached(l.key, l.use, &room.row) {
+		e.cached.lookups.prefetched.Add(1)
+	}
+}
