@@ -108,10 +108,11 @@ docs: # regenerates docs/reference/configuration.md from the commands, and the f
 chart: # the Helm chart, as helm renders it: a separate module, because of helm's dependencies
 	cd deploy/helm/check && $(GOTEST) -count 1 .
 
-# latency compares with this release, and the trial upgrades from it. The trial resumes in bin/trial; delete that to start over.
+# latency and volume compare with this release, and the trial upgrades from it. The trial resumes in bin/trial; delete that to start over.
 RELEASE = 3db7558f
 BENCH_FLAGS_trial = --before "$$(cd .. && .ci/release-binary $(RELEASE))"
 BENCH_FLAGS_latency = $(BENCH_FLAGS_trial)
+BENCH_FLAGS_volume = $(BENCH_FLAGS_trial)
 BENCH_FLAGS_burst = --repeat
 BENCH_WITH_ETCD = burst cold etcd latency listing roundtrips transactions
 # These only print their results. The others write them into the manual, unless ARGS is set.

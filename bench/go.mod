@@ -5,6 +5,7 @@ go 1.26.0
 require (
 	github.com/gomodule/redigo v1.9.3
 	github.com/gorilla/mux v1.8.1
+	github.com/hanwen/go-fuse/v2 v2.12.1
 	github.com/hibiken/asynq v0.26.0
 	github.com/mna/redisc v1.4.0
 	github.com/prometheus/procfs v0.22.0

@@ -17,6 +17,8 @@ import (
 	"syscall"
 
 	"github.com/spf13/pflag"
+
+	"github.com/thunderdb/thunderdb/bench/internal/slowdisk"
 )
 
 // A subcommand defines its flags, and returns the function that runs once they are parsed.
@@ -25,6 +27,12 @@ type subcommand func(*pflag.FlagSet) func(context.Context, *report) error
 func main() {
 	if os.Getenv(roleVariable) == roleMux {
 		log.Fatal(serveBareMux(os.Args[1]))
+	}
+	if os.Getenv(roleVariable) == roleVolume {
+		if err := slowdisk.Serve(os.Args[1]); err != nil {
+			log.Fatal(err)
+		}
+		return
 	}
 	subcommands := map[string]subcommand{
 		"burst":        burstCommand,
@@ -52,6 +60,7 @@ func main() {
 		"transactions": peersCommand((*peers).transactions, 3),
 		"trial":        trialCommand,
 		"upkeep":       upkeepCommand,
+		"volume":       volumeCommand,
 	}
 	if len(os.Args) < 2 || subcommands[os.Args[1]] == nil {
 		log.Fatalf("usage: bench NAME [flags], where NAME is one of %v", slices.Sorted(maps.Keys(subcommands)))

@@ -18,11 +18,12 @@ import (
 // roleVariable is set in the environment of the processes that this program starts of itself.
 const (
 	roleVariable  = "SCALE_ROLE"
-	roleIsolated  = "isolated"  // measures, in its own network namespace
+	roleIsolated  = "isolated"  // measures, in its own network or mount namespace
 	roleHost      = "host"      // runs nodes
 	roleFiller    = "filler"    // uses up idle CPU time
 	roleMux       = "mux"       // serves a map through gorilla/mux
 	roleGenerator = "generator" // runs one row of burst
+	roleVolume    = "volume"    // serves a simulated volume
 )
 
 // Host runs nodes in its process. Package rpc calls its methods concurrently. The calls use pipes, so
