@@ -78,7 +78,7 @@ func (s *Session) flush(db int) error {
 	var cleared bool
 	var listErr error
 	err = s.write(func(ctx context.Context) (err error) {
-		cleared, err = s.Transactions.Clear(ctx, func() (page node.Page) {
+		cleared, err = s.Transactions.Clear(ctx, db, func() (page node.Page) {
 			if page, listErr = s.List(req); listErr != nil {
 				return node.Page{}
 			}

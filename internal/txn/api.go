@@ -123,9 +123,9 @@ func (l *Layer) CorrectCounts(ctx context.Context, count func() ([]node.KeyCount
 	return keyspace.CorrectCounts(ctx, l.store, l.client, count)
 }
 
-// Clear deletes in one transaction the keys that list returns; see [keyspace.Clear].
-func (l *Layer) Clear(ctx context.Context, list func() node.Page) (ok bool, err error) {
-	return keyspace.Clear(ctx, l.journals, list)
+// Clear deletes in one transaction the keys that list returns for a database; see [keyspace.Clear].
+func (l *Layer) Clear(ctx context.Context, db int, list func() node.Page) (ok bool, err error) {
+	return keyspace.Clear(ctx, l.journals, db, list)
 }
 
 // Inline makes a Get return a large collection in inline form, read atomically, or kv.ErrTooLarge if

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/limits/work"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/session"
 )
@@ -80,6 +81,7 @@ func (b *batch) applyWrites() {
 			continue
 		}
 		b.cache.CommitKey(k, e.journal.Seq)
+		e.lastWrites[namespace.Of(k.Entry.Key)] = e.journal.Seq
 		if committed := b.l.cfg.Committed; committed != nil {
 			committed(&k.Entry)
 		}

@@ -24,6 +24,7 @@ func systemPrograms() map[string]Program {
 	for name, method := range map[string]func(system, [][]byte) ([]byte, error){
 		format.CountProgram:    system.countClaims,
 		format.ClearProgram:    system.clearKeys,
+		format.ClearDBProgram:  system.clearDatabases,
 		format.PauseProgram:    system.pauseJournal,
 		format.SettleProgram:   system.checkpoint,
 		format.TouchProgram:    system.touchKeys,
@@ -110,16 +111,40 @@ func (s system) clearKeys(args [][]byte) ([]byte, error) {
 		return mark, nil
 	}
 	batchWrote := slices.ContainsFunc(s.tx.batch().outcomes, func(o outcome) bool { return o.wrote })
-	quiet := bytes.Equal(mark, args[0]) && !batchWrote
+	return s.deleteIf(bytes.Equal(mark, args[0]) && !batchWrote, args[1:]), nil
+}
+
+// clearDatabases is like clearKeys with a mark, but only writes to some databases prevent the deletion. Its first
+// argument has two bytes: the first of those databases, and the one after the last.
+func (s system) clearDatabases(args [][]byte) ([]byte, error) {
+	if len(args) < 2 || len(args[0]) != 2 {
+		return nil, format.ErrMalformed
+	}
+	first, end := namespace.ID(args[0][0]), namespace.ID(args[0][1])
+	if first >= end || end > namespace.Databases {
+		return nil, format.ErrMalformed
+	}
+	mark := Decode(args[1]).Uint()
+	headLost := mark > s.e.journal.LastWrite
+	committed := slices.Max(s.e.lastWrites[first:end]) > mark
+	pending := slices.ContainsFunc(s.tx.batch().keys, func(k *cache.Key) bool {
+		db := namespace.Of(k.Entry.Key)
+		return k.Next != nil && first <= db && db < end
+	})
+	return s.deleteIf(!headLost && !committed && !pending, args[2:]), nil
+}
+
+// deleteIf deletes keys if quiet is set, and returns quiet as an answer.
+func (s system) deleteIf(quiet bool, names [][]byte) []byte {
 	if quiet {
-		s.prefetch(args[1:])
-		for _, name := range args[1:] {
+		s.prefetch(names)
+		for _, name := range names {
 			s.tx.Delete(name)
 		}
 	}
 	var answer Encoder
 	answer.Bool(quiet)
-	return answer, nil
+	return answer
 }
 
 // pauseJournal answers whether it has paused the executor and, with an argument, whether all is written back.

@@ -224,7 +224,7 @@ func TestSmallFlushDoesNotOutlastItsPause(t *testing.T) {
 		executor, _ := c.someExecutor() // also creates "first", so that the stalled transaction writes nothing
 		p := c.process(executor)
 		var renamed <-chan string
-		cleared, _ := p.layer.Clear(ctx, func() node.Page {
+		cleared, _ := p.layer.Clear(ctx, 0, func() node.Page {
 			page, err := p.Node.List(ctx, node.ListRequest{Limit: 10})
 			must(t, err)
 			c.stallExecutor(executor, 70*time.Second)

@@ -72,6 +72,8 @@ const (
 	PauseProgram      = "pause"
 	// PriorityProgram is optional. Releases up to 0.8.0 refuse it.
 	PriorityProgram = "priority"
+	// ClearDBProgram is optional. Releases up to 0.10.0 refuse it.
+	ClearDBProgram = "clear databases"
 )
 
 // Nodes rely on each other to use these times and sizes.

@@ -9,9 +9,11 @@ import (
 	"errors"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -23,14 +25,18 @@ const (
 	clearPatience = 2 * time.Second
 )
 
-// Clear deletes in one transaction the keys that list returns. If ok is false, it has deleted none: the page is
-// incomplete or too large, a transaction has written meanwhile, or the executor is unavailable. An error leaves
-// the outcome unknown.
+// Clear deletes in one transaction the keys that list returns for a database, or for [namespace.All]. If ok is false,
+// it has deleted none: the page is incomplete or too large, a transaction may have written to the database meanwhile,
+// or the executor is unavailable. An error leaves the outcome unknown.
 //
 // A listing is no snapshot, so it can miss a value that transactions move between keys. It is complete if none has
-// written since before it began. The executor of journal 0 checks that as it deletes the listed keys, and the
-// other journals are paused meanwhile.
-func Clear(ctx context.Context, journals *Journals, list func() node.Page) (ok bool, err error) {
+// written to the database since before it began. The executor of journal 0 checks that as it deletes the listed keys,
+// and the other journals are paused meanwhile.
+func Clear(ctx context.Context, journals *Journals, db int, list func() node.Page) (ok bool, err error) {
+	first, end, err := namespace.Select(db)
+	if err != nil {
+		return false, err
+	}
 	short, cancel := context.WithTimeout(ctx, clearPatience)
 	defer cancel()
 	paused, err := journals.Pause(short, false)
@@ -44,7 +50,7 @@ func Clear(ctx context.Context, journals *Journals, list func() node.Page) (ok b
 	}
 
 	page := list()
-	args := [][]byte{mark}
+	args := [][]byte{{byte(first), byte(end)}, mark}
 	size := 0
 	for i := range page.Entries {
 		args = append(args, storage.StoredKey(&page.Entries[i]))
@@ -57,7 +63,11 @@ func Clear(ctx context.Context, journals *Journals, list func() node.Page) (ok b
 	if !page.Complete || size > maxClearBytes || paused.Renew(deleting) != nil {
 		return false, nil
 	}
-	answer, err := journals.Client.Do(deleting, origin.Request{Program: format.ClearProgram, Args: args, Keys: len(page.Entries)})
+	answer, err := journals.Client.Do(deleting, origin.Request{Program: format.ClearDBProgram, Args: args, Keys: len(page.Entries)})
+	if errors.Is(err, kv.ErrRefused) {
+		// The executor is of an older release, where a write to any database prevents the deletion.
+		answer, err = journals.Client.Do(deleting, origin.Request{Program: format.ClearProgram, Args: args[1:], Keys: len(page.Entries)})
+	}
 	if errors.Is(err, peer.ErrUnavailable) && !errors.Is(err, peer.ErrNotSent) {
 		return false, err
 	}
