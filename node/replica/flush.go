@@ -71,8 +71,10 @@ type flushes struct {
 	// so can a store's server that performs a write after it has timed out.
 	leftover atomic.Bool
 
-	saving chan struct{} // held while times is saved and replaced; guards purged
+	saving chan struct{} // held while times is saved and replaced; guards purged and unpurged
 	purged chan struct{} // closed and reset to nil when no flushed entry is left
+	// unpurged has the times of the flushes whose purge is not complete.
+	unpurged FlushTimes
 }
 
 // lock acquires f.saving. That is a channel because it is held across I/O, and waiting for a mutex would stop a
@@ -121,7 +123,12 @@ func (f *flushes) publish(record *flushRecord) {
 		f.checkChange(&record.Times)
 	}
 	f.hlc.Begin(kv.Version{Time: slices.Max(record.Times[:])}.Wall().UnixMilli())
-	f.times.Store(&record.Times)
+	old := f.times.Swap(&record.Times)
+	for db, at := range record.Times {
+		if isNew := old == nil || at != old[db]; isNew && !record.Purged {
+			f.unpurged[db] = at
+		}
+	}
 	if !record.Purged && f.purged == nil {
 		f.purged = make(chan struct{})
 	}

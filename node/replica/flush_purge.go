@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/task"
-	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/activity"
@@ -46,13 +45,18 @@ func (r *Replica) PurgeFlushed(ctx context.Context, logger hclog.Logger) error {
 func (r *Replica) completeFlush(ctx context.Context) error {
 	f := r.flushes
 	unlock := f.lock()
-	times, purged := f.times.Load(), f.purged
+	times := f.times.Load()
+	purged := f.purged
+	due := f.unpurged
 	unlock()
 	if purged == nil && !f.leftover.Load() {
 		return nil
 	}
+	if purged == nil { // The entry may be in any database that was ever flushed.
+		due = *times
+	}
 	r.latch.wait() // Wait for writes that were admitted before the flush.
-	if err := r.purgeFlushed(ctx, times); err != nil {
+	if err := r.purgeFlushed(ctx, &due); err != nil {
 		return err
 	}
 	f.leftover.Store(false)
@@ -66,6 +70,7 @@ func (r *Replica) completeFlush(ctx context.Context) error {
 	r.census.Purged()
 	close(purged)
 	f.purged = nil
+	f.unpurged = FlushTimes{}
 	if f.meta == nil {
 		return nil
 	}
@@ -82,16 +87,13 @@ func (r *Replica) purgeFlushed(ctx context.Context, times *FlushTimes) error {
 		return nil
 	}
 	ctx = damage.Repairing(ctx)
-	var keys kv.Range
-	if times[0] == 0 {
-		keys.Start, keys.End = namespace.Gap()
-	}
+	search := r.newFlushSearch(ctx, store, times)
 	var refs []kv.Ref
 	var requests activity.Detector
 	batch := r.nextPurgeBatch(&requests)
 	for p := range r.partitions {
 		var failed error
-		err := kv.ScanRange(ctx, store, p, keys.Start, keys.End, func(e *kv.Entry) bool {
+		err := search.partition(ctx, p, func(e *kv.Entry) bool {
 			if times.Covers(e.Key, e.Version) {
 				refs = append(refs, kv.Ref{Key: bytes.Clone(e.Key), Version: e.Version})
 			}
