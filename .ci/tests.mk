@@ -28,7 +28,7 @@ SIMULATIONS := $(SIMULATIONS)|TestQueue|TestWaiter|TestWrongGuess|TestFrozenKey|
 SIMULATIONS := $(SIMULATIONS)|TestPipelined(Scripts|Transactions)|TestSlowLog|TestWatch(Reports|Resumes)|TestTracking(Modes|Redirects)|TestEvents(Follow|Survive)
 SIMULATIONS := $(SIMULATIONS)|TestBypassedMemberIsFenced|TestKeysStayReadable|TestFullReplicaGetsDeletions
 SIMULATIONS := $(SIMULATIONS)|TestDeposedExecutor|TestBatchRepeatsIfAKeyExpires|TestTransactionsIgnoreAnEarlyExpiry|TestContendedWatch
-SIMULATIONS := $(SIMULATIONS)|TestMessagesArrive|TestSmallFlushYields
+SIMULATIONS := $(SIMULATIONS)|TestMessagesArrive|TestSmallFlushYields|TestNearNodesRead
 
 test-full: servers # all unit tests, except for the simulations of nodetest, which sim runs
 	@$(call unit_tests,$(UNITS))

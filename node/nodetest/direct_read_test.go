@@ -93,3 +93,22 @@ func TestReadIsNotForwardedToAFarOwner(t *testing.T) {
 		c.expectRoundTrips(1, "nil", "n1", "GET", key)
 	})
 }
+
+func TestNearNodesReadDirectly(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Nodes: five}, func(t *testing.T, c *txnCluster) {
+		const roundTrip = 200 * time.Microsecond
+		c.Network().TransitAll(Transit{Delay: roundTrip / 2})
+		keys := c.keysElsewhere("n1", 2)
+		reads := []kv.Op{{Verb: kv.Get, Entry: kv.Entry{Key: []byte(keys[0])}}, {Verb: kv.Get, Entry: kv.Entry{Key: []byte(keys[1])}}}
+		fastest := time.Hour
+		for range 3 {
+			began := time.Now()
+			c.DoAll(t.Context(), "n1", reads)
+			fastest = min(fastest, time.Since(began))
+		}
+		if fastest/roundTrip != 1 {
+			t.Errorf("two reads took %v, want one round trip of %v", fastest, roundTrip)
+		}
+	})
+}
