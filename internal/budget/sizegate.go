@@ -98,6 +98,11 @@ func (g *Gate) Enter(ctx context.Context, bytes int) error {
 	return g.budget.Acquire(ctx, int64(bytes))
 }
 
+// TryEnter is Enter without waiting, and reports whether it has entered.
+func (g *Gate) TryEnter(bytes int) bool {
+	return g == nil || bytes == 0 || g.budget.TryAcquire(int64(bytes))
+}
+
 // Used returns the bytes that have entered and not left.
 func (g *Gate) Used() int64 {
 	if g == nil {

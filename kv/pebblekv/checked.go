@@ -2,6 +2,7 @@ package pebblekv
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -9,7 +10,7 @@ import (
 )
 
 // checkedFS is a file system that schedules an SSTable for inspection when reading it fails. It also delays
-// compactions that keep failing.
+// compactions that keep failing, and times the reads of tables.
 type checkedFS struct {
 	vfs.FS
 	engine *engine
@@ -31,6 +32,9 @@ func (fs checkedFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) 
 		failure := &integrity.ReadError{Path: path, Err: err}
 		fs.failed(failure)
 		return nil, failure
+	}
+	if !slices.Contains(opts, vfs.SequentialReadsOption) { // Compactions and long scans say nothing about lookups.
+		f = timedFile{File: f, waits: &fs.engine.waits}
 	}
 	f = integrity.Checked(f, path, fs.failed)
 	if _, err := f.Stat(); err != nil { // Check this here, because Pebble leaks the file if Stat fails.

@@ -1,12 +1,36 @@
 package pebblekv
 
 import (
-	"bytes"
-	"slices"
-	"time"
+	"cmp"
+	"io"
 
 	"github.com/cockroachdb/pebble/v2"
 )
+
+// lookUp returns the value of a Pebble key, which is valid until closer is closed. It uses Get, which unlike a seek stops
+// at the first level that has the key. The error can be pebble.ErrNotFound.
+func (e *engine) lookUp(stored []byte) (data []byte, closer io.Closer, err error) {
+	e.waits.recordLookup()
+	data, closer, err = e.db.Get(stored)
+	if err == nil {
+		e.meter.prompt.Add(int64(len(stored) + len(data)))
+	}
+	return data, closer, err
+}
+
+// lookUpFiltered is lookUp for a key that is often missing; see [work.find].
+func (e *engine) lookUpFiltered(stored []byte) (data []byte, closer io.Closer, err error) {
+	it, err := e.newFinder()
+	if err != nil {
+		return nil, nil, err
+	}
+	data, found, err := it.seek(stored)
+	if !found {
+		_ = it.Close() // The seek has reported its error.
+		return nil, nil, cmp.Or(err, pebble.ErrNotFound)
+	}
+	return data, it, nil
+}
 
 // finder looks up the entries that writers replace.
 //
@@ -24,7 +48,7 @@ func (e *engine) newFinder() (finder, error) {
 
 // seek returns the encoded entry under a Pebble key, which is valid until the next call.
 func (f finder) seek(stored []byte) (data []byte, found bool, err error) {
-	defer f.e.waits.record(time.Now())
+	f.e.waits.recordLookup()
 	if !f.it.SeekPrefixGE(stored) {
 		return nil, false, f.it.Error()
 	}
@@ -77,57 +101,4 @@ func (w *work) find() (data []byte, found bool, err error) {
 	w.cached.lookups.misses.Add(1)
 	data, w.foundLast, err = w.before.seek(w.key)
 	return data, w.foundLast, err
-}
-
-const (
-	// denseRun is how many keys of one partition show whether a piece is dense.
-	denseRun = 8
-	// denseGap is how many bytes of other entries are cheaper to read than to skip, between two keys.
-	denseGap = 12 << 10
-)
-
-// isDense reports whether sorted places are so close together that reading ahead beats a read for each, as in a restore.
-// It reads the entries between a few of them, unless the cache or the number of partitions settles the question.
-func (w *work) isDense(places []place) bool {
-	run := typicalRun(places)
-	isUncached := func(p place) bool { return !w.isCached(p.key(), replacing, &w.row) }
-	if !slices.ContainsFunc(run, isUncached) {
-		return false
-	}
-	partition := int(run[0].partition)
-	it, err := w.db.NewIter(&pebble.IterOptions{
-		LowerBound: appendEntryKey(nil, partition, run[0].key()),
-		UpperBound: appendEntryKey(nil, partition, run[len(run)-1].key()),
-	})
-	if err != nil {
-		return false // The lookups report errors.
-	}
-	defer w.meter.prompt.finish(it)
-	bytesLeft := (len(run) - 1) * denseGap
-	for ok := it.First(); ok && bytesLeft >= 0; ok = it.Next() {
-		isWanted := slices.ContainsFunc(run, func(p place) bool { return bytes.Equal(p.key(), it.Key()[entryHeader:]) })
-		if !isWanted {
-			value := it.LazyValue()
-			bytesLeft -= len(it.Key()) + value.Len()
-		}
-	}
-	return bytesLeft >= 0
-}
-
-// typicalRun returns denseRun places of one partition, or nil if the partitions have fewer on average.
-func typicalRun(places []place) (run []place) {
-	partitions := 0
-	for i := range places {
-		if i > 0 && places[i].partition == places[i-1].partition {
-			continue
-		}
-		partitions++
-		if end := i + denseRun; end <= len(places) && places[end-1].partition == places[i].partition {
-			run = places[i:end]
-		}
-	}
-	if len(places) < denseRun*partitions {
-		return nil
-	}
-	return run
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
@@ -18,7 +17,7 @@ import (
 //  2. It holds no lock but a read lock on the key that it is reading, and ignores errors. The call then runs unchanged.
 //  3. It reads a window of keys at a time, so that the caches still have them when they are used.
 //  4. The calls share a limited number of goroutines. A call that gets none reads by itself, and waits for no other.
-//  5. Values that may be large pass the gate for large reads.
+//  5. Values that may be large pass the gate for large reads. They are skipped if it is full, because they may also be small.
 const (
 	// windowKeys is the most keys of a window for reads. Writers keep only versions, so they take a whole piece.
 	windowKeys = 128
@@ -105,9 +104,9 @@ func (e *engine) firstLookupsWait(ctx context.Context, key func(int) ([]byte, de
 		if len(loads) == 0 {
 			return false
 		}
-		began := time.Now()
+		before := e.waits.count.Load()
 		e.warm(ctx, &loads[0])
-		if time.Since(began) < slowLookup {
+		if e.waits.count.Load() == before {
 			return false
 		}
 	}
@@ -183,7 +182,7 @@ func (e *engine) warm(ctx context.Context, l *keyLoad) {
 		defer parts.Release(1)
 	}
 	weight := budget.GateWeight(l.bytes)
-	if e.gate.Check(ctx, l.partition) != nil || e.largeReads.Enter(ctx, weight) != nil {
+	if e.gate.Check(ctx, l.partition) != nil || !e.largeReads.TryEnter(weight) {
 		return
 	}
 	defer e.largeReads.Leave(weight)

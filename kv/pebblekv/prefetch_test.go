@@ -172,6 +172,19 @@ func TestWindowOfUnknownLargeValuesIsLimitedByBytes(t *testing.T) {
 	}
 }
 
+func TestPrefetchSkipsKeysThatWouldWaitForLargeReads(t *testing.T) {
+	t.Parallel()
+	s := openCold(t, 100, coldEntries(2))
+	gate := s.engine.largeReads
+	gate.Record(s.entries[0].Key, 1<<20)
+	must(t, gate.Enter(t.Context(), int(s.cfg.largeBytes())))
+	defer gate.Leave(int(s.cfg.largeBytes()))
+	control{s.Store}.Prefetch(t.Context(), len(s.entries), keysFor(s.entries, derived.GetValue))
+	if reads := s.disk.reads.Load(); reads != 1 {
+		t.Errorf("%d entries were read, want only the small one", reads)
+	}
+}
+
 func TestFailedPrefetchLeavesTheErrorToTheRead(t *testing.T) {
 	t.Parallel()
 	s := openCold(t, 100, coldEntries(20))
