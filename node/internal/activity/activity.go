@@ -40,8 +40,8 @@ type Threshold struct {
 	Rate  float64
 	Burst int64
 	Hold  time.Duration // A node stays busy for this long after such a sample.
-	// Doubt replaces Hold if a sample is within the rate, or is the first, but has more requests than Burst. They may all
-	// have been recent.
+	// Doubt replaces Hold after requests that may all have been recent: those before the first sample, and more than Burst
+	// in a sample that is within the rate.
 	Doubt time.Duration
 }
 
@@ -87,11 +87,12 @@ func (d *Detector) Sample(node string, busy Threshold, read func() (int64, error
 	if requests < 0 { // The node has restarted.
 		requests = count
 	}
+	isFirst := last.at.IsZero()
 	credit := last.credit + busy.Rate*now.Sub(last.at).Seconds() - float64(requests)
 	switch {
-	case !last.at.IsZero() && credit <= 0:
+	case !isFirst && credit <= 0:
 		d.busyUntil = now.Add(busy.Hold)
-	case requests > busy.Burst:
+	case requests > busy.Burst, isFirst && requests > 0:
 		credit = 1 // A second request in quick succession settles the doubt.
 		if d.busyUntil.Sub(now) < busy.Doubt {
 			d.busyUntil = now.Add(busy.Doubt)

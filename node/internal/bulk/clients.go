@@ -19,7 +19,7 @@ var (
 
 	// The rate is above that of a health check on a key. It is no higher, because a client that waits for each reply sends
 	// few requests while batches are large. The doubt lasts until the second sample, so that a load does not begin with a stall.
-	hasClients = activity.Threshold{Rate: 2, Burst: 3, Hold: 2 * time.Second, Doubt: 200 * time.Millisecond}
+	hasClients = activity.Threshold{Rate: 2, Burst: 2, Hold: 2 * time.Second, Doubt: 200 * time.Millisecond}
 )
 
 // watchClients samples the requests of all nodes until ctx ends.

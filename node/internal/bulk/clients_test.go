@@ -31,11 +31,16 @@ func TestBatchSizeFollowsClientsWhileANodeIsSilent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := new(countingWriter)
-		w.requests.Store(1 << 40)
+		w.requests.Store(1)
 		load := NewLoader(&member.Self{Name: "n1", Timeout: time.Minute, Distances: distance.NewTable(0)}, w, nil, 0).Start(t.Context(), nil)
 		synctest.Wait()
 		if got := load.nextBatch("n1"); got != smallBatch {
 			t.Errorf("the first batch has the limits %+v, although the earlier requests may be recent", got)
+		}
+		time.Sleep(sampleInterval) // This is simulated time.
+		synctest.Wait()
+		if got := load.nextBatch("n1"); got != smallBatch {
+			t.Errorf("a batch has the limits %+v, although a client may just have begun", got)
 		}
 		for _, step := range []struct {
 			after     string
@@ -76,10 +81,10 @@ func TestOnlyAnApplicationMakesBatchesSmall(t *testing.T) {
 		requests  int64
 		wantSmall bool
 	}{
-		"a health check":                         {time.Second, 1, false},
-		"a check that writes, reads and deletes": {5 * time.Second, 3, false},
-		"a client that waits for large batches":  {300 * time.Millisecond, 1, true},
-		"50 requests a second":                   {20 * time.Millisecond, 1, true},
+		"a health check":                        {time.Second, 1, false},
+		"a check that writes and reads":         {2 * time.Second, 2, false},
+		"a client that waits for large batches": {300 * time.Millisecond, 1, true},
+		"50 requests a second":                  {20 * time.Millisecond, 1, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := new(countingWriter)
