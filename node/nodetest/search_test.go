@@ -10,10 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -257,9 +259,29 @@ func permanent(e *kv.Entry) bool {
 	return !e.Deleted && bytes.HasPrefix(e.Key, namespace.Internal.Key([]byte(claim.HeadName)))
 }
 
+// awaitStagedTreesExpired waits for the expiry of the large collections that undone imports have staged. Their pages
+// are in use until then, which is later than the search would otherwise wait.
+func (s *search) awaitStagedTreesExpired() {
+	s.t.Helper()
+	var latest int64
+	for _, name := range s.Live() {
+		for _, e := range s.entries(name) {
+			isStaged := bytes.HasPrefix(e.Key, format.StagingPrefix) && s.mayBeOrphaned(&e)
+			claim.Unwrap(&e)
+			if isStaged && collection.TreeOf(&e) != 0 {
+				latest = max(latest, e.Expires)
+			}
+		}
+	}
+	for time.Now().UnixMilli() < latest {
+		s.operator.pass(time.Second)
+	}
+}
+
 // awaitEmptyStores fails the test unless all values, tombstones, claims, pages and segments disappear.
 func (s *search) awaitEmptyStores() {
 	s.t.Helper()
+	s.awaitStagedTreesExpired()
 	err := s.await(time.Second, func() error {
 		s.operator.handleExits() // a node that has left keeps its entries, and may exit just after the cluster is OK
 		var errs []error
