@@ -39,6 +39,8 @@ func (d *diskWaits) recordLookup() {
 	}
 }
 
+func (d *diskWaits) areRecent() bool { return d.score.Load() > 0 }
+
 func (d *diskWaits) areCommon() bool { return d.score.Load() >= commonScore }
 
 // timedFile is a table that reports the time of its reads.

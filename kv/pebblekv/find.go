@@ -88,8 +88,10 @@ func (w *work) closeFinder() {
 //
 // Pebble takes an iterator's reads in key order for a scan, and reads ahead. Unless the keys are dense, that is wasted, so
 // a finder that has read an entry from a file is not used again.
+// In the page cache, a new finder would cost more than the waste.
 func (w *work) find() (data []byte, found bool, err error) {
-	if w.foundLast && !w.dense && w.before.missBytes() > 0 {
+	wastesReadAhead := !w.dense && w.waits.areRecent()
+	if wastesReadAhead && w.foundLast && w.before.missBytes() > 0 {
 		w.closeFinder()
 	}
 	if w.before.it == nil {

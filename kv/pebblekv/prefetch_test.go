@@ -214,7 +214,7 @@ func TestOnlyDenseWritesReadAhead(t *testing.T) {
 			}
 			if !test.readsAhead {
 				replaced = replaced[:denseRun-1] // So few are neither probed nor timed.
-				s.engine.waits.score.Store(-1 << 40)
+				s.engine.waits.score.Store(slowWeight)
 			}
 			s.apply(replacements(replaced))
 			if got := s.disk.readAheads.Load(); got > 0 != test.readsAhead {
