@@ -187,11 +187,11 @@ func TestUnsortedFirstPagePassesManyTombstones(t *testing.T) {
 	}
 }
 
-func TestNamesOnDiskComeInKeyOrderUnlessTheCursorIsOlder(t *testing.T) {
+func TestNamesOnDiskComeInKeyOrderOnlyIfTheirCursorSaysSo(t *testing.T) {
 	t.Parallel()
 	db := startStores(t, "disk")[0]
 	mustBatch(t, db, numbered("k", 50), putEmpty)
-	for cursor, wantSorted := range map[string]bool{"": true, namespace.FormatCursor(0, nil): false} {
+	for cursor, wantSorted := range map[string]bool{"": false, namespace.FormatCursor(0, nil): false, namespace.SortedCursor: true} {
 		var keys []string
 		for page := (&client.KeyPage{Cursor: cursor}); !page.Complete; {
 			var err error
