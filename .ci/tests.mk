@@ -12,7 +12,7 @@ QUEUE_CLIENTS = sidekiq:ruby-sidekiq rq:python3-rq $(PYTHON)/celery:python3-cele
 CLIENTS = curl:curl bash:bash ip:iproute2 nft:nftables busybox:busybox-static chromium:chromium
 CLIENTS += django-admin:python3-django-redis $(PYTHON)/redis:python3-redis php:php-cli /usr/share/doc/php-redis:php-redis
 CLIENTS += $(QUEUE_CLIENTS) $(PYTHON)/channels_redis:python3-channels-redis
-CLIENTS += node:nodejs /usr/share/nodejs/redis:node-redis /usr/share/php/Predis:php-predis
+CLIENTS += node:nodejs /usr/share/nodejs/redis:node-redis /usr/share/php/Predis:php-predis ccache:ccache gcc:gcc
 
 ## Unit tests and simulations
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net/http"
 	"runtime/debug"
-	"strings"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
@@ -124,29 +123,6 @@ func (s *Server) logAdminRequest(by *auth.Grant, r *http.Request, err error) {
 // hasBody reports whether the handlers of a method read a body.
 func hasBody(method string) bool {
 	return method == http.MethodPut || method == http.MethodPost || method == http.MethodPatch
-}
-
-// authorize returns the permissions of a request's bearer token. It fails if a required token is missing or
-// unknown.
-func (s *Server) authorize(to *route, r *http.Request) (*auth.Grant, error) {
-	if s.accepts == nil || to.public {
-		return auth.Anonymous, nil
-	}
-	given := r.Header.Get("Authorization")
-	scheme, token, _ := strings.Cut(given, " ")
-	if !strings.EqualFold(scheme, "Bearer") {
-		token = ""
-	}
-	if token == "" && to.prefix == profilePrefix { // go tool pprof can send a token only as the password in a URL.
-		_, token, _ = r.BasicAuth()
-	}
-	if found := auth.Authenticate(s.accepts, s.clients, token); found != nil {
-		return found, nil
-	}
-	if given != "" {
-		return nil, validate.Errorf(client.ErrUnauthorized, "invalid token; send the cluster token or a client token as Authorization: Bearer TOKEN")
-	}
-	return nil, validate.Errorf(client.ErrUnauthorized, "a token is required; send Authorization: Bearer TOKEN")
 }
 
 // enter counts a request as in flight, and reports whether it is within the limit. The caller must call leave in

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -59,25 +58,6 @@ func TestProfilesExplainWhatTheyReject(t *testing.T) {
 	} {
 		if w := ask(s, "GET", profilePrefix+target, ""); w.Code/100 != 4 || !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%s: got %d %.300q, want an error with %q", target, w.Code, w.Body, want)
-		}
-	}
-}
-
-func TestOnlyProfilesTakeATokenAsAPassword(t *testing.T) {
-	t.Parallel()
-	s := newFake(t).serve(t, Config{Accepts: only(clusterToken), Clients: clientsOf(t, "admin admin", "reader read")})
-	for _, c := range []struct {
-		client, path string
-		want         int
-	}{
-		{"admin", profilePrefix + "heap", http.StatusOK},
-		{"reader", profilePrefix + "heap", http.StatusForbidden},
-		{"unknown", profilePrefix + "heap", http.StatusUnauthorized},
-		{"admin", "/metrics", http.StatusUnauthorized},
-	} {
-		basic := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(":"+tokenOf(c.client)))
-		if w := ask(s, "GET", c.path, "", basic); w.Code != c.want {
-			t.Errorf("%s as %s: got %d, want %d", c.path, c.client, w.Code, c.want)
 		}
 	}
 }

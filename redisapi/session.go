@@ -78,7 +78,7 @@ func authenticate(c *conn, args [][]byte) error {
 func (c *conn) authorize(args [][]byte) error {
 	token := string(args[len(args)-1])
 	grant := c.s.authorize(token)
-	if grant == nil || len(args) == 2 && string(args[0]) != "default" && !grant.Named(string(args[0])) {
+	if grant == nil || len(args) == 2 && !grant.AcceptsUser(string(args[0])) {
 		return resp.Error("WRONGPASS invalid username-password pair or user is disabled.")
 	}
 	c.admit(token)

@@ -73,6 +73,9 @@ func Authenticate(accepts func(token string) bool, clients *Clients, token strin
 // Named reports whether name is the client's name. The cluster token has none.
 func (g *Grant) Named(name string) bool { return g != Cluster && g.Client == name }
 
+// AcceptsUser reports whether the token may be sent with a user name, which must be "default" or the client's name.
+func (g *Grant) AcceptsUser(name string) bool { return name == "default" || g.Named(name) }
+
 // Equal reports whether two grants give the same client the same access. Either may be nil.
 func (g *Grant) Equal(other *Grant) bool {
 	if g == nil || other == nil {

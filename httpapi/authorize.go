@@ -1,0 +1,53 @@
+package httpapi
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
+)
+
+// A token is sent as a bearer token, or as the password of Basic authentication. A 401 challenges only for the
+// former, because a browser would store a password and add it to the requests of other pages.
+
+var (
+	errNoToken  = validate.Errorf(client.ErrUnauthorized, "a token is required; send Authorization: Bearer TOKEN")
+	errBadToken = validate.Errorf(client.ErrUnauthorized,
+		"invalid token; send the cluster token or a client token as Authorization: Bearer TOKEN, or as the Basic password")
+	errBadUser = validate.Errorf(client.ErrUnauthorized,
+		`the user name does not belong to this token; use "default", or the name of a client token`)
+)
+
+// authorize returns the permissions of a request's token. It fails if a required token is missing or unknown.
+func (s *Server) authorize(to *route, r *http.Request) (*auth.Grant, error) {
+	if s.accepts == nil || to.public {
+		return auth.Anonymous, nil
+	}
+	user, token := credentials(r)
+	found := auth.Authenticate(s.accepts, s.clients, token)
+	switch {
+	case found == nil && r.Header.Get("Authorization") == "":
+		return nil, errNoToken
+	case found == nil:
+		return nil, errBadToken
+	case user == "" || found.AcceptsUser(user):
+		return found, nil
+	case to.prefix == profilePrefix: // Profiles accept any user name.
+		return found, nil
+	case s.accepts(""): // Tokens are optional, and the credentials may be meant for a proxy.
+		return auth.Anonymous, nil
+	}
+	return nil, errBadUser
+}
+
+// credentials returns a request's user name and token. Either is "" if the request has none.
+func credentials(r *http.Request) (user, token string) {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if strings.EqualFold(scheme, "Bearer") {
+		return "", token
+	}
+	user, token, _ = r.BasicAuth()
+	return user, token
+}
