@@ -14,6 +14,7 @@ import (
 // not performed as the client asked.
 type writeHeader struct {
 	onKeys      bool   // PUT, PATCH and DELETE of a key support the header.
+	onPut       bool   // PUT of a key supports the header.
 	ignoredWith string // The header is ignored if this other header is present (RFC 9110, section 13.1).
 	advice      string
 }
@@ -23,7 +24,7 @@ func writeHeaders() map[string]writeHeader {
 	const (
 		whole     = "partial writes are not supported; send the whole value"
 		tag       = "dates are too coarse for a conditional write; send the ETag in "
-		unchecked = "digests are not verified; remove this header"
+		unchecked = "only Content-MD5 is verified, and only on PUT of /v1/kv/; remove this header"
 		method    = "method overrides are not supported; use the HTTP method itself"
 		condition = "preconditions apply only to PUT, PATCH and DELETE of /v1/kv/, and If-None-Match: * to " + bulkPath
 	)
@@ -41,7 +42,7 @@ func writeHeaders() map[string]writeHeader {
 		requestTTL:          {onKeys: true, advice: "applies only to PUT and PATCH of /v1/kv/; elsewhere, set ttl on each record"},
 		"Thunderdb-Expires": {advice: "set the expiry with ThunderDB-TTL"},
 
-		"Content-Md5":    {advice: unchecked},
+		requestMD5:       {onPut: true, advice: unchecked},
 		"Content-Digest": {advice: unchecked},
 		"Repr-Digest":    {advice: unchecked},
 		"Digest":         {advice: unchecked},
@@ -57,7 +58,8 @@ func writeHeaders() map[string]writeHeader {
 func (s *Server) checkWriteHeaders(r *http.Request, onKey bool) error {
 	for name, values := range r.Header {
 		d, found := s.writeHeaders[name]
-		if !found || onKey && d.onKeys || r.Header[d.ignoredWith] != nil || isSupportedValue(r, name, values) {
+		supported := onKey && (d.onKeys || d.onPut && r.Method == http.MethodPut)
+		if !found || supported || r.Header[d.ignoredWith] != nil || isSupportedValue(r, name, values) {
 			continue
 		}
 		kind := client.ErrBadRequest

@@ -65,6 +65,7 @@ func (s *Server) onKey(verb kv.Verb, serve func(http.ResponseWriter, *http.Reque
 		if err != nil { // Respond before x is freed, because the error may refer to its buffers.
 			f := asFailure(err)
 			f.key = x.key
+			f.err = withListingAdvice(f, r)
 			s.fail(w, r, f)
 		}
 		return nil
@@ -138,13 +139,13 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 	x.op.ContentType = r.Header.Get("Content-Type")
 	var reply *node.Reply
 	if x.typ == collection.String {
-		if err := s.readBody(r, &x.body, "value", s.service.MaxValue()); err != nil {
+		if err := s.readValue(r, x, "value", s.service.MaxValue()); err != nil {
 			return err
 		}
 		x.op.Value = x.body.bytes
 		reply = s.do(w, r, x)
 	} else {
-		if err := s.readBody(r, &x.body, "JSON", s.service.DocumentLimit(jsonvalue.Expansion*s.limits.Value)); err != nil {
+		if err := s.readValue(r, x, "JSON", s.service.DocumentLimit(jsonvalue.Expansion*s.limits.Value)); err != nil {
 			return err
 		}
 		importing, cancel := loadContext(r)
@@ -160,6 +161,14 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 		w.WriteHeader(http.StatusCreated)
 	}
 	return nil
+}
+
+// readValue reads the body of a PUT with [Server.readBody], and verifies its digest.
+func (s *Server) readValue(r *http.Request, x *exchange, what string, limit int) error {
+	if err := s.readBody(r, &x.body, what, limit); err != nil {
+		return err
+	}
+	return checkDigest(r.Header, x.body.bytes)
 }
 
 // deleteKey serves DELETE of a key. Deleting a missing key succeeds.

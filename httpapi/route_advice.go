@@ -4,14 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 )
 
-// This file builds the errors for unknown paths and methods, which suggest the request that the client probably
-// meant.
+// This file builds the errors for unknown paths and methods, and for Consul's listings. They suggest the request
+// that the client probably meant.
 
 const (
 	// anyKey is the placeholder in a suggestion if the intended key is unknown.
@@ -40,6 +41,25 @@ func methodError(to *route, r *http.Request) error {
 		advice = keyAdvice(r.Method, anyKey)
 	}
 	return validate.Errorf(client.ErrMethod, "%s: %s; this path allows %s", client.ErrMethod, advice, to.methods.allow()[0])
+}
+
+// withListingAdvice returns the error of a request for a key. If that is a listing in Consul, whose path is the
+// same, the error names the listing here.
+func withListingAdvice(f failure, r *http.Request) error {
+	if r.URL.RawQuery == "" || !isRead(r.Method) {
+		return f.err
+	}
+	query := r.URL.Query()
+	code, _ := f.classify()
+	noSuchKey := code.Status == http.StatusNotFound || len(f.key) == 0
+	if !noSuchKey || !query.Has("recurse") && !query.Has("keys") {
+		return f.err
+	}
+	listing := url.Values{"prefix": {string(f.key)}, "db": query["db"], "separator": query["separator"]}
+	if !query.Has("keys") {
+		listing.Set("values", "true")
+	}
+	return fmt.Errorf("%w: this path reads one key, and ignores recurse and keys; to list keys, use GET /v1/keys?%s", f.err, listing.Encode())
 }
 
 // withoutVersion removes the leading slash of a path, and segments such as api/v1.

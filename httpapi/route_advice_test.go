@@ -35,3 +35,30 @@ func TestUnknownRouteOrMethodNamesTheRightRequest(t *testing.T) {
 		}
 	}
 }
+
+func TestConsulListingsAreToldTheRequestThatListsTheKeys(t *testing.T) {
+	t.Parallel()
+	s := newFake(t).serve(t, Config{})
+	ask(s, "PUT", "/v1/kv/a&b/mode", "on")
+	for _, c := range []struct {
+		path    string
+		status  int
+		listing string
+	}{
+		{"/v1/kv/a&b/?recurse", 404, "/v1/keys?prefix=a%26b%2F&values=true"},
+		{"/v1/kv/a&b?recurse=true&stale", 404, "/v1/keys?prefix=a%26b&values=true"},
+		{"/v1/kv/a&b/?keys&separator=/", 404, "/v1/keys?prefix=a%26b%2F&separator=%2F"},
+		{"/v1/kv/?keys", 400, "/v1/keys?prefix="},
+		{"/v1/kv/a&b/?raw", 404, ""},
+	} {
+		w := ask(s, "GET", c.path, "")
+		var p client.Problem
+		if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil {
+			t.Fatal(err)
+		}
+		_, listing, _ := strings.Cut(p.Detail, "use GET ")
+		if w.Code != c.status || listing != c.listing {
+			t.Errorf("GET %s: got %d %q, want %d and the advice %q", c.path, w.Code, p.Detail, c.status, c.listing)
+		}
+	}
+}
