@@ -149,13 +149,7 @@ func (v *View) tooFew() []Problem {
 	members := max(1, len(record.Members)-leaving)
 	wanted := record.Replicas
 	if members >= wanted {
-		if wanted > 2 || members == 1 {
-			return nil
-		}
-		return []Problem{{
-			Kind: problemkind.LowRedundancy, State: OK,
-			What: fmt.Sprintf("the replication factor is %d: some keys are unavailable whenever a member is down", wanted),
-		}}
+		return fewReplicas(wanted, members)
 	}
 	self, _ := v.Pool.Find(v.Self)
 	add := remedy.Add(wanted-members, fmt.Sprintf("--join %s %s", self.Gossip, v.storeFlag()))
@@ -182,6 +176,25 @@ func (v *View) tooFew() []Problem {
 		What:   fmt.Sprintf("%s is a single node, with the only copy of each key", v.Self),
 		Advice: remedy.Advise("For %v replicas, %v.", wanted, add),
 	}}
+}
+
+// fewReplicas returns a notice if several members keep too few replicas to survive a failure.
+func fewReplicas(replicas, members int) []Problem {
+	const enough = 3
+	if replicas >= enough || members == 1 {
+		return nil
+	}
+	p := Problem{
+		Kind: problemkind.LowRedundancy, State: OK,
+		What: fmt.Sprintf("the replication factor is %d: some keys are unavailable whenever a member is down", replicas),
+	}
+	if replicas == 1 {
+		p.What += ", and a lost disk loses keys"
+	}
+	if better := min(members, enough); better > replicas {
+		p.Advice = remedy.Advise("To keep %v copies of each key, run %v.", better, remedy.SetReplicas(better))
+	}
+	return []Problem{p}
 }
 
 // lacks reports the members that say they are missing data. It does not advise adding a node, because a

@@ -177,7 +177,15 @@ func TestProblems(t *testing.T) {
 		},
 		"a single copy, as was asked for": {
 			members: 3, see: func(v *View) { v.keep(t, 1) }, state: OK,
-			want: []string{"the replication factor is 1: some keys are unavailable whenever a member is down"},
+			want: []string{"the replication factor is 1: some keys are unavailable whenever a member is down, and a lost disk loses keys", "`thunderdb replicas 3`"},
+		},
+		"a single copy on two members": {
+			members: 2, see: func(v *View) { v.keep(t, 1) }, state: OK,
+			want: []string{"a lost disk loses keys", "`thunderdb replicas 2`"},
+		},
+		"two copies on five members": {
+			members: 5, see: func(v *View) { v.keep(t, 2) }, state: OK,
+			want: []string{"the replication factor is 2", "`thunderdb replicas 3`"},
 		},
 		"two members": {
 			members: 2, see: func(*View) {}, state: Degraded,
