@@ -149,6 +149,7 @@ func (s *Server) Run(ctx context.Context) error {
 	ctx, _ = task.Collect(ctx) // The node also reports the tasks of the server and of the store.
 	i := s.first
 	i.memory.log(i.Logger)
+	i.warnOfUncertifiedAddresses()
 	following, stop := context.WithCancel(context.WithoutCancel(ctx)) // Keep reloading tokens during shutdown.
 	var background sync.WaitGroup
 	background.Go(func() { s.first.secret.follow(following, s.first.Logger) })

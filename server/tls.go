@@ -2,6 +2,10 @@ package server
 
 import (
 	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -45,4 +49,31 @@ func (t *TLS) open(logger hclog.Logger) (*tlsconn.TLS, error) {
 		return nil, fmt.Errorf("load the TLS files: %w", err)
 	}
 	return opened, nil
+}
+
+// warnOfUncertifiedAddresses logs one warning if the certificate lacks an address on which the node serves clients.
+// It says nothing if clients probably connect to a name, or to another address that is forwarded to the node.
+func (i *instance) warnOfUncertifiedAddresses() {
+	if i.tls == nil || i.tls.HasDNSNames() {
+		return
+	}
+	advertised, _, _ := net.SplitHostPort(i.announced.http)
+	forwarded := advertised != i.bound.http.Addr().String() && !i.bound.http.Addr().IsUnspecified()
+	if forwarded && i.tls.ValidFor(advertised) {
+		return
+	}
+	var missing []string
+	for _, listener := range []netip.AddrPort{i.bound.http, i.bound.redis, i.bound.sentinel, i.bound.cluster} {
+		if !listener.IsValid() || listener.Addr().IsUnspecified() {
+			continue
+		}
+		ip := listener.Addr().WithZone("").String()
+		if !i.tls.ValidFor(ip) && !slices.Contains(missing, ip) {
+			missing = append(missing, ip)
+		}
+	}
+	if len(missing) > 0 {
+		i.Logger.Warn("the TLS certificate lacks this node's address, so clients that connect to it cannot verify the node; "+
+			"issue one that includes the address with thunderdb certs node", "address", strings.Join(missing, " "), "file", i.TLS.Cert)
+	}
 }
