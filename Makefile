@@ -30,7 +30,7 @@ build: # the static binary, bin/thunderdb, and the licences that go with it
 
 help:
 	@echo 'make build      builds bin/thunderdb'
-	@echo 'make test       runs the quick unit tests and some simulations'
+	@echo 'make test       runs the quick unit tests and some simulations; PKG=./node/peer selects packages'
 	@echo 'make sim        runs all simulations; TEST=name and SEED=number repeat one'
 	@echo 'make e2e        tests real processes; TEST=regexp selects tests'
 	@echo 'make lint       runs go vet and golangci-lint'
@@ -46,13 +46,19 @@ release: # an archive for each of PLATFORMS in dist/, and their checksums
 	@.ci/install install zip:zip
 	.ci/release dist $(PLATFORMS)
 
-test: servers # the quick unit tests and some simulations: minutes, with an empty cache too
-	@$(call unit_tests,$(QUICK_UNITS)) -short
-	$(GOTEST) -tags assertions -run '$(SIMULATIONS)' ./node/nodetest
-
-# CONTRIBUTING.md describes TEST, SEED, SEEDS and TIMELINE. They count only on make's command line.
+# CONTRIBUTING.md describes PKG, TEST, SEED, SEEDS and TIMELINE. They count only on make's command line.
 given = $(if $(filter command line,$(origin $(1))),$($(1)))
 quoted = '$(subst ','\'',$(1))'
+
+ifeq ($(call given,PKG),)
+test: servers # the quick unit tests and some simulations: minutes, with an empty cache too
+	@$(UNIT_ENV) .ci/compile $(QUICK_UNITS) ./node/nodetest
+	@$(MAKE) --no-print-directory -j2 test-sim test-units
+else
+test: servers # the quick tests of some packages
+	$(GOTEST) -tags assertions -short -skip '$(DEPLOY_CHECKS)' $(PKG)
+endif
+
 SIM = $(GO) run ./internal/tool/sim
 SIM_SEEDS = -seed '$(call given,SEED)' -seeds $(or $(call given,SEEDS),$(1))
 sim: # all simulations, 300 seeds of TestSearch and 100 of TestFormationSearch, on a deterministic runtime
@@ -85,7 +91,7 @@ fmt:
 
 lint:
 	$(GO) vet -tags long ./...
-	$(GO) run $(LINT) run --build-tags long ./...
+	$(GO) run $(LINT) run --build-tags long --disable govet ./...
 	cd bench && $(GO) run $(LINT) run ./... # a separate module; this also compiles and vets it
 	cd $(EXAMPLE) && $(GO) run $(LINT) run ./...
 
@@ -108,11 +114,11 @@ docs: # regenerates docs/reference/configuration.md from the commands, and the f
 chart: # the Helm chart, as helm renders it: a separate module, because of helm's dependencies
 	cd deploy/helm/check && $(GOTEST) -count 1 .
 
-# latency and volume compare with this release, and the trial upgrades from it. The trial resumes in bin/trial; delete that to start over.
-RELEASE = 3db7558f
-BENCH_FLAGS_trial = --before "$$(cd .. && .ci/release-binary $(RELEASE))"
-BENCH_FLAGS_latency = $(BENCH_FLAGS_trial)
-BENCH_FLAGS_volume = $(BENCH_FLAGS_trial)
+# The trial upgrades from the last release. It resumes in bin/trial; delete that to start over.
+BENCH_FLAGS_trial = --before "$$(cd .. && .ci/release-binary $$(.ci/releases | tail -n 1))"
+# These compare with the last release, unless they write into the manual.
+BENCH_FLAGS_latency = $(if $(BENCH_DOCS),,$(BENCH_FLAGS_trial))
+BENCH_FLAGS_volume = $(BENCH_FLAGS_latency)
 BENCH_FLAGS_burst = --repeat
 BENCH_WITH_ETCD = burst cold etcd latency listing roundtrips transactions
 # These only print their results. The others write them into the manual, unless ARGS is set.
@@ -138,8 +144,8 @@ bench-etcd: # bin/etcd, at the version in bench/go.mod
 
 # Each part saves its own results, and the others go on if it fails. To repeat one, set PARTS, and do not commit in between.
 # Parts that + joins run at once: memory waits for a minute, while disk is still loading its data.
-PARTS = requests etcd listing cold transactions roundtrips queue scaleout memory+disk
-bench-headlines: servers bench-build bench-etcd # all that the README and the sizing guide quote, from one binary: about 30 minutes, on Linux, as root
+PARTS = requests etcd listing cold transactions roundtrips queue volume scaleout memory+disk
+bench-headlines: servers bench-build bench-etcd # all that the README and the sizing guide quote, from one binary: about 40 minutes, on Linux, as root
 	@.ci/install install strace:strace $(QUEUE_CLIENTS)
 	@cd bench && failed= && for part in $(PARTS); do \
 		echo "$$(date +%T) $$part"; \
@@ -151,8 +157,7 @@ bench-headlines: servers bench-build bench-etcd # all that the README and the si
 BEST_RELEASES = 0.5.0 0.6.0
 bench-release: build bench-etcd # prints the cost of everyday work beside BEST_RELEASES and etcd: about seven minutes, on Linux
 	@for version in $(BEST_RELEASES); do \
-		commit=$$(sed -n "s/^## $$version .*commit \([0-9a-f]*\))$$/\1/p" CHANGELOG.md); \
-		[ -n "$$commit" ] || { echo "CHANGELOG.md has no release $$version"; exit 1; }; \
+		commit=$$(.ci/releases $$version) || exit; \
 		binary=$$(.ci/release-binary $$commit) && ln -sf "$$binary" bin/thunderdb-$$version || exit; done
 	cd bench && $(GO) run . release $(BEST_RELEASES:%=--before ../bin/thunderdb-%) $(ARGS)
 

@@ -1,6 +1,6 @@
 # The Makefile includes this file. It has the lists of tests, the stages of make check, and the parts of make soak.
 
-.PHONY: test-full sim-quick example deploycheck race-sim race-units race-build race-quick race-quick-build
+.PHONY: test-sim test-units test-full sim-quick example deploycheck race-sim race-units race-build race-quick race-quick-build
 .PHONY: e2e-quick release-binaries heavy check-stages workflows vuln list-soak
 
 ## Required packages
@@ -21,7 +21,8 @@ UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest)$$')
 QUICK_UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest|kvtest|internal/model/.*)$$')
 DEPLOY_CHECKS = ^TestPromtool$$|^TestUnit$$
 # The tag makes the product check its invariants.
-unit_tests = GO=$(GO) GOFLAGS='$(GOFLAGS) -tags=assertions' .ci/test "$(1)" $(TEST_FLAGS) -skip '$(DEPLOY_CHECKS)'
+UNIT_ENV = GO=$(GO) GOFLAGS='$(GOFLAGS) -tags=assertions'
+unit_tests = $(UNIT_ENV) .ci/test "$(1)" $(TEST_FLAGS) -skip '$(DEPLOY_CHECKS)'
 # These simulations cover each layer. They run on the standard runtime in test and race, and sim runs all.
 SIMULATIONS = TestHistories/(kill|partition)|TestRedisHistories/kill|ExactlyOnceWithout|TestFlushSurvives|TestHotKeysStay
 SIMULATIONS := $(SIMULATIONS)|TestQueue|TestWaiter|TestWrongGuess|TestFrozenKey|TestLongTransaction(Runs|CommitsOnABusy)
@@ -30,7 +31,15 @@ SIMULATIONS := $(SIMULATIONS)|TestBypassedMemberIsFenced|TestKeysStayReadable|Te
 SIMULATIONS := $(SIMULATIONS)|TestDeposedExecutor|TestBatchRepeatsIfAKeyExpires|TestTransactionsIgnoreAnEarlyExpiry|TestContendedWatch
 SIMULATIONS := $(SIMULATIONS)|TestMessagesArrive|TestSmallFlushYields|TestNearNodesRead
 
+# The simulations are one process on one CPU, so test and race run them beside the other tests.
+test-sim:
+	@$(GOTEST) -tags assertions -run '$(SIMULATIONS)' ./node/nodetest
+
+test-units:
+	@$(call unit_tests,$(QUICK_UNITS)) -short
+
 test-full: servers # all unit tests, except for the simulations of nodetest, which sim runs
+	@$(UNIT_ENV) .ci/compile $(UNITS)
 	@$(call unit_tests,$(UNITS))
 	NODETEST_MODE=skip $(GOTEST) -tags assertions ./node/nodetest
 
@@ -65,7 +74,6 @@ RACE_PACKAGES += ./kv/internal/gate
 HEAP_CHARGES = TestLargeRequestsAreCharged
 RACE_TESTS = -skip '$(SIZE_LIMITS)|$(AT_SIZE)|$(HEAP_CHARGES)' $(RACE_PACKAGES)
 
-# The simulations are one process on one CPU, so race runs them beside the other tests.
 race-sim:
 	NODETEST_ROUNDS=1 $(RACE) -run '$(SIMULATIONS)' ./node/nodetest
 
@@ -99,12 +107,14 @@ E2E_EXTRA := $(E2E_EXTRA)|RollingUpgradeDeliversEachMessage.+
 # One test remains for each of the console, chaos, import --follow, nginx and job queues.
 E2E_EXTRA := $(E2E_EXTRA)|Console.+|DemoChaos.+|TheChaosPage|Follow.+|ASecondFollower.+|HeldTTLs.+|StoppingWithoutTheSource.+
 E2E_EXTRA := $(E2E_EXTRA)|Nginx(Console|Export.+|Import.+)|DjangoChannels.+|Dashboard.+
-e2e-quick: tools release-binaries # the same without E2E_EXTRA
+# It builds only the oldest release that upgrades node by node, and the last two. The tests of others are skipped.
+e2e-quick: export E2E_RELEASES = $(shell .ci/releases 0.2.0; .ci/releases | tail -n 2)
+e2e-quick: tools release-binaries # the same without E2E_EXTRA, and with three releases
 	$(E2E_RUN) -skip '$(RUN_ALONE)|^Test($(E2E_EXTRA))$$' -long '^TestCompose$$'
 
 # A test would build them itself, but the compiler could then starve other tests.
-release-binaries: # builds the releases in the changelog, unless they are cached or missing from a shallow clone
-	@for commit in $$(sed -n 's/^## .*commit \([0-9a-f]*\))$$/\1/p' CHANGELOG.md); do \
+release-binaries: # builds E2E_RELEASES, by default all, unless they are cached or missing from a shallow clone
+	@for commit in $${E2E_RELEASES:-$$(.ci/releases)}; do \
 		! git cat-file -e $$commit 2>/dev/null || .ci/release-binary $$commit >/dev/null || exit; done
 
 # These accept no timeout of a client or a node. Beside other tests or a compiler, they would measure the machine.

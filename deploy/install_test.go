@@ -18,10 +18,11 @@ func runMake(t *testing.T, target string, env ...string) (string, error) {
 		"Makefile": readFile(t, "../Makefile"),
 		"tests.mk": readFile(t, "../.ci/tests.mk"),
 		"install":  readFile(t, "../.ci/install"),
+		"compile":  readFile(t, "../.ci/compile"),
 		"test":     readFile(t, "../.ci/test"),
 	})
 	// The shell writes the programs: one that this process had open for writing could be busy for exec.
-	script := `cd "$0"; mkdir .ci path bench; cp install test tests.mk .ci; chmod +x .ci/*
+	script := `cd "$0"; mkdir .ci path bench; cp install compile test tests.mk .ci; chmod +x .ci/*
 		printf '#!/bin/sh\necho "${0##*/} $*" >&2; [ "${0##*/}" = go ]\n' >path/go
 		printf '#!/bin/sh\necho 0\n' >path/id
 		chmod +x path/*; cp path/go path/apt-get
@@ -44,6 +45,14 @@ func TestMakeTestAnnouncesOnlyTheServersThatItNeeds(t *testing.T) {
 	}
 	if err != nil || !strings.Contains(out, "skipped") || !strings.Contains(out, "go test") {
 		t.Errorf("the tests must run without the packages: %v\n%s", err, out)
+	}
+}
+
+func TestMakeTestRunsOnlyTheSelectedPackages(t *testing.T) {
+	t.Parallel()
+	out, err := runMake(t, "test", "MAKEFLAGS=PKG=./node/peer")
+	if err != nil || strings.Count(out, "go test") != 1 || !strings.HasSuffix(out, " ./node/peer\n") {
+		t.Errorf("got %v:\n%s", err, out)
 	}
 }
 

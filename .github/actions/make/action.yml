@@ -17,7 +17,11 @@ runs:
     - uses: actions/cache@v4
       with:
         path: ${{ runner.temp }}/cache
-        key: ${{ inputs.targets }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('**/go.sum', 'Makefile', '.ci/tests.mk') }}
+        # An entry is never replaced, so each commit saves its own, and starts from the newest one.
+        key: ${{ inputs.targets }}/${{ steps.go.outputs.go-version }}/${{ github.sha }}
+        restore-keys: |
+          ${{ inputs.targets }}/${{ steps.go.outputs.go-version }}/
+          ${{ inputs.targets }}/
     # Root is needed to install test clients and to create network namespaces. The cache is saved by the user.
     - shell: bash
       env:

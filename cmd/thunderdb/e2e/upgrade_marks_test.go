@@ -16,7 +16,7 @@ import (
 func TestMarksOfEachReleaseKeepKeysDeleted(t *testing.T) {
 	var clusters []*snapshotCluster
 	for _, r := range releases {
-		if r.has(feature.MajorityCollection) {
+		if r.has(feature.MajorityCollection) && r.isSelected() {
 			clusters = append(clusters, deleteAfterSnapshot(t, r))
 		}
 	}

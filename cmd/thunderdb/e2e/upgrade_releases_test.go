@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -53,9 +54,18 @@ func newRelease(commit string, level feature.Level) *release {
 // releasesSince returns a release and all later ones.
 func releasesSince(first *release) []*release { return releases[slices.Index(releases, first):] }
 
-// program returns the path of the release's binary.
+// isSelected reports whether the release is among the commits in E2E_RELEASES. If that is empty, all releases are.
+func (r *release) isSelected() bool {
+	commits := strings.Fields(os.Getenv("E2E_RELEASES"))
+	return len(commits) == 0 || slices.ContainsFunc(commits, func(commit string) bool { return strings.HasPrefix(commit, r.commit) })
+}
+
+// program returns the path of the release's binary. It skips the test if the release is not selected.
 func (r *release) program(t *testing.T) string {
 	t.Helper()
+	if !r.isSelected() {
+		t.Skipf("release %s is not in E2E_RELEASES; make e2e tests all releases", r.commit)
+	}
 	if exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run() != nil {
 		lack(t, "release %s is not in the git history; run git fetch --unshallow", r.commit)
 	}
@@ -90,4 +100,17 @@ func (r *release) start(t *testing.T, store backing) []*node {
 	}
 	awaitMembers(t, nodes, 3)
 	return nodes
+}
+
+// make builds and selects the releases that .ci/releases prints.
+func TestMakeKnowsTheSameReleases(t *testing.T) {
+	t.Parallel()
+	out, err := exec.Command("../../../.ci/releases").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	same := func(commit string, r *release) bool { return strings.HasPrefix(commit, r.commit) }
+	if !slices.EqualFunc(strings.Fields(string(out)), releases, same) {
+		t.Errorf("the list of releases in this file differs from that of .ci/releases:\n%s", out)
+	}
 }
