@@ -38,7 +38,11 @@ func documentsCommand(flags *pflag.FlagSet, usual int, measure func(*peers, cont
 }
 
 func (p *peers) listing(ctx context.Context, d *documents) error {
-	return p.compareDocuments(ctx, d, d.workloads(), func(ours *cluster, shares [][]string) error {
+	return p.compareDocuments(ctx, d, d.workloads(), func(both []*cluster, shares [][]string) error {
+		if err := p.singleRequests(ctx, both, d.keys); err != nil {
+			return err
+		}
+		ours := both[0]
 		ours.dial = d.dialRESP
 		return p.costsInGets(ctx, each(d.commands(), func(w workload) side { return side{ours, shares, w} }))
 	})
@@ -47,11 +51,11 @@ func (p *peers) listing(ctx context.Context, d *documents) error {
 // coldListing omits the listing from a start key, for which etcd would count a million keys.
 func (p *peers) coldListing(ctx context.Context, d *documents) error {
 	rows := slices.DeleteFunc(d.workloads(), func(w workload) bool { return w.name == fromStartRow })
-	return p.compareDocuments(ctx, d, rows, func(*cluster, [][]string) error { return nil })
+	return p.compareDocuments(ctx, d, rows, func([]*cluster, [][]string) error { return nil })
 }
 
-// compareDocuments prints the table of both systems, and then calls more with ThunderDB.
-func (p *peers) compareDocuments(ctx context.Context, d *documents, rows []workload, more func(*cluster, [][]string) error) error {
+// compareDocuments prints the table of both systems, and then calls more with ThunderDB and etcd.
+func (p *peers) compareDocuments(ctx context.Context, d *documents, rows []workload, more func([]*cluster, [][]string) error) error {
 	ours := onDisk(p.program).variant("", d.dialHTTP)
 	ours.staysEmpty = true
 	theirs := etcd().variant("", d.dialEtcd)
@@ -77,7 +81,7 @@ func (p *peers) compareDocuments(ctx context.Context, d *documents, rows []workl
 			p.row(w.name, got[0].rates.spread(), got[1].rates.spread(), got[0].rates.over(got[1].rates).ratio(),
 				got[0].micros.spread(), got[1].micros.spread())
 		}
-		return more(both[0], shares)
+		return more(both, shares)
 	})
 }
 

@@ -53,6 +53,11 @@ func (s samples) spread() string {
 	return fmt.Sprintf("%.*f (%.*f–%.*f)", digits, s.median(), digits, s.quantile(0), digits, s.quantile(1))
 }
 
+// preciseSpread is spread with three digits.
+func (s samples) preciseSpread() string {
+	return fmt.Sprintf("%s (%s–%s)", threeDigits(s.median()), threeDigits(s.quantile(0)), threeDigits(s.quantile(1)))
+}
+
 // ratio is spread for ratios.
 func (s samples) ratio() string {
 	return fmt.Sprintf("%.2f (%.2f–%.2f)", s.median(), s.quantile(0), s.quantile(1))

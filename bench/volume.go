@@ -62,7 +62,7 @@ func volumeCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 
 // compare prints the table. The first cluster runs this build.
 func (b *volumeBench) compare(ctx context.Context, all []*volumeCluster) error {
-	columns := []string{"this build"}
+	columns := []string{"ThunderDB"}
 	for range b.before {
 		columns = append(columns, "earlier release", "ratio")
 	}
@@ -108,18 +108,15 @@ func (b *volumeBench) measureRow(ctx context.Context, row volumeRow, all []*volu
 
 // printFigure prints one line of the table from each build's turns.
 func (b *volumeBench) printFigure(f volumeFigure, turns [][]volumeTurn) {
-	cell := func(s samples) string {
-		return fmt.Sprintf("%s (%s–%s)", threeDigits(s.median()), threeDigits(s.quantile(0)), threeDigits(s.quantile(1)))
-	}
 	ours := samples(each(turns[0], f.of))
-	cells := []string{cell(ours)}
+	cells := []string{ours.preciseSpread()}
 	for _, earlier := range turns[1:] {
 		theirs := samples(each(earlier, f.of))
 		ratio := "–"
 		if theirs.quantile(0) >= 0.005 { // Less is printed as 0.
 			ratio = ours.over(theirs).ratio()
 		}
-		cells = append(cells, cell(theirs), ratio)
+		cells = append(cells, theirs.preciseSpread(), ratio)
 	}
 	b.row(f.name, cells...)
 }
