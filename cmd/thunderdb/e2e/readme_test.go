@@ -20,7 +20,7 @@ var fencedBlock = regexp.MustCompile("(?s)```(sh|console)\n(.*?)```")
 // The README's commands run in order as they are written, except for the loopback address.
 func TestReadmeCommandsRunAsWritten(t *testing.T) {
 	t.Parallel()
-	need(t, "bash", "curl")
+	need(t, "bash", "curl", "redis-cli")
 	page := read(t, "../../../README.md")
 	if first := regexp.MustCompile("(?m)^(```|    ).*\n.*").FindString(page); first != "```sh\ngo run ./cmd/thunderdb demo" {
 		t.Fatalf("the README's first command is %q, want one that needs only Go", first)
@@ -76,8 +76,9 @@ type terminal struct {
 }
 
 func (term terminal) command(line string) *exec.Cmd {
-	// The function hides a thunderdb that is installed on this machine.
-	shell := exec.Command("bash", "-c", "thunderdb() { return 127; }\n"+strings.ReplaceAll(line, "127.0.0.1", term.ip))
+	// The first function hides a thunderdb that is installed on this machine. With the second, redis-cli prints as in a terminal.
+	const functions = "thunderdb() { return 127; }\nredis-cli() { command redis-cli -h 127.0.0.1 --no-raw \"$@\"; }\n"
+	shell := exec.Command("bash", "-c", strings.ReplaceAll(functions+line, "127.0.0.1", term.ip))
 	shell.Dir = "../../.."
 	shell.Env = append(os.Environ(), "THUNDERDB_HTTP="+term.ip+":8080", "THUNDERDB_REDIS="+term.redisFor(line), "THUNDERDB_ADDR="+term.ip+":8080")
 	if strings.Contains(line, " serve ") {

@@ -53,7 +53,7 @@ func (r *results) section(part string) string {
 	return text
 }
 
-// table returns the table that one part of the benchmarks wrote.
+// table returns the tables that one part of the benchmarks wrote.
 func (r *results) table(part string) table {
 	r.t.Helper()
 	text := r.section(part)
@@ -67,20 +67,25 @@ func (r *results) table(part string) table {
 	if match[1] != r.commit {
 		r.t.Fatalf("%s was measured at commit %s, but other tables at %s; run make bench-headlines", part, match[1], r.commit)
 	}
-	_, text, _ = strings.Cut(text, "\n|")
-	text, _, _ = strings.Cut("|"+text, "\n\n")
-	return table{r.t, part, strings.Split(text, "\n")}
+	tb := table{t: r.t, part: part}
+	for block := range strings.SplitSeq(text, "\n\n") {
+		if block = strings.TrimSpace(block); strings.HasPrefix(block, "|") {
+			tb.blocks = append(tb.blocks, strings.Split(block, "\n"))
+		}
+	}
+	return tb
 }
 
+// table has the lines of each table that a part has written.
 type table struct {
-	t     *testing.T
-	part  string
-	lines []string
+	t      *testing.T
+	part   string
+	blocks [][]string
 }
 
-// rows returns the first cell of each row below the header.
+// rows returns the first cell of each row below the first table's header.
 func (tb table) rows() (names []string) {
-	for _, line := range tb.lines[2:] {
+	for _, line := range tb.blocks[0][2:] {
 		names = append(names, strings.TrimSpace(strings.Split(line, "|")[1]))
 	}
 	return names
@@ -89,15 +94,17 @@ func (tb table) rows() (names []string) {
 // at returns the first number in a cell. row is the row's leading cells.
 func (tb table) at(row, column string) float64 {
 	tb.t.Helper()
-	index := slices.Index(strings.Split(tb.lines[0], "|"), " "+column+" ")
-	for _, line := range tb.lines {
-		cells := strings.Split(line, "|")
-		if !strings.HasPrefix(line, "| "+row+" |") || index <= 0 || index >= len(cells) {
-			continue
-		}
-		number, _, _ := strings.Cut(strings.TrimSpace(cells[index]), " ")
-		if value, err := strconv.ParseFloat(number, 64); err == nil {
-			return value
+	for _, lines := range tb.blocks {
+		index := slices.Index(strings.Split(lines[0], "|"), " "+column+" ")
+		for _, line := range lines {
+			cells := strings.Split(line, "|")
+			if !strings.HasPrefix(line, "| "+row+" |") || index <= 0 || index >= len(cells) {
+				continue
+			}
+			number, _, _ := strings.Cut(strings.TrimSpace(cells[index]), " ")
+			if value, err := strconv.ParseFloat(number, 64); err == nil {
+				return value
+			}
 		}
 	}
 	tb.t.Fatalf("the results of %s have no number in row %q, column %q", tb.part, row, column)

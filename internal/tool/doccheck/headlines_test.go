@@ -10,14 +10,15 @@ import (
 	"testing"
 )
 
-const diskRow = "ThunderDB, RF=3, disk"
-
 func TestReadmeHeadlinesMatchBenchmarks(t *testing.T) {
 	t.Parallel()
 	checkGenerated(t, "README.md", headlines(readResults(t)))
 }
 
-var etcdVersion = regexp.MustCompile(`etcd \d+\.\d+\.\d+`)
+var (
+	etcdVersion  = regexp.MustCompile(`etcd \d+\.\d+\.\d+`)
+	redisVersion = regexp.MustCompile(`Redis \d+\.\d+\.\d+`)
+)
 
 func TestComparisonsWithEtcdNameItsVersion(t *testing.T) {
 	t.Parallel()
@@ -30,58 +31,39 @@ func TestComparisonsWithEtcdNameItsVersion(t *testing.T) {
 	}
 }
 
-// ratioRange returns the lowest and highest ratio of a table as percentages, with the names of their rows.
-func ratioRange(tb table) string {
-	rows := tb.rows()
-	slices.SortStableFunc(rows, func(a, b string) int { return cmp.Compare(tb.at(a, "ratio"), tb.at(b, "ratio")) })
-	percent := func(row string) string { return fmt.Sprintf("%.0f%% (%s)", 100*tb.at(row, "ratio"), row) }
-	ends := []string{percent(rows[0]), percent(rows[len(rows)-1])}
-	return strings.Join(slices.Compact(ends), " to ")
-}
-
-func documentRatios(tb table) string {
-	ratio := func(row string) float64 { return tb.at(row, "ratio to etcd") }
-	return fmt.Sprintf("GET is %.2f times as fast, PUT %.2f times, and listing a folder of ten %.2f times, or %.2f times with their values",
-		ratio("GET"), ratio("PUT"), ratio("the ten keys of a prefix"), ratio("the same with their values"))
-}
-
 // headlines returns the README's summary of the benchmarks.
 func headlines(r *results) string {
-	plain := r.table("requests")
-	transactions := r.table("transactions")
-	queue := r.table("queue")
-	scaleout := r.table("scaleout")
-	ratios := r.table("etcd")
 	listing := r.table("listing")
 	cold := r.table("cold")
+	transactions := r.table("transactions")
 	trips := r.table("roundtrips")
-	memory := r.table("memory")
+	queue := r.table("queue")
+	volume := r.table("volume")
 
-	const conditional = "one condition, two writes"
-	const distant = "a conditional transaction on two new keys"
-	etcdOf := func(tb table) string { return etcdVersion.FindString(r.section(tb.part)) }
-	thousands := func(rate float64) string { return withCommas(math.Round(rate * 1000)) }
-	rows := [][2]string{
-		{"Reads per second", thousands(plain.at(diskRow, "reads"))},
-		{"Writes per second, each synced to disk", thousands(plain.at(diskRow, "writes"))},
-		{"Over HTTP, compared with " + etcdOf(ratios), fmt.Sprintf("reads are %.2f times as fast, and writes %.2f times",
-			ratios.at("reads", "ratio to etcd"), ratios.at("writes", "ratio to etcd"))},
-		{"200,000 documents in warm caches, compared with " + etcdOf(listing), documentRatios(listing)},
-		{"2,000,000 documents in mostly cold caches, compared with " + etcdOf(cold), documentRatios(cold)},
-		{"Conditional transactions on two keys per second", fmt.Sprintf("%s, where %s reaches %s",
-			thousands(transactions.at(conditional, "ThunderDB")), etcdOf(transactions), thousands(transactions.at(conditional, "etcd")))},
-		{"Round trips between zones for " + distant, fmt.Sprintf("%.1f, where %s needs %.1f",
-			trips.at(distant, "ThunderDB, one client"), etcdOf(trips), trips.at(distant, "etcd, one client"))},
-		{"[Job queues](docs/design/benchmarks.md#job-queues), compared with one Redis that syncs to disk", ratioRange(queue) + " of its speed"},
-		{"Memory for a record of 72 bytes (one node, in memory)", fmt.Sprintf("%.0f bytes, where Redis needs %.0f",
-			memory.at("ThunderDB, one node", "bytes per record"), memory.at("Redis, one node", "bytes per record"))},
-		{"Write capacity of twelve nodes, compared with three ([estimated](docs/design/scale.md#throughput), in memory)",
-			fmt.Sprintf("%.1f times as much", scaleout.at("SET | 12", "growth"))},
-	}
 	var text strings.Builder
-	text.WriteString("\n| Measurement | Result |\n| --- | --- |\n")
-	for _, row := range rows {
-		fmt.Fprintf(&text, "| %s | %s |\n", row[0], row[1])
+	row := func(cells ...string) { fmt.Fprintf(&text, "| %s |\n", strings.Join(cells, " | ")) }
+	ratesRow := func(name string, tb table, measured string) {
+		rate := func(system string) string { return withCommas(math.Round(1000 * tb.at(measured, system))) }
+		row(name, rate("ThunderDB"), rate("etcd"), "")
 	}
+	const single = "a single PUT, ms"
+	const distant = "a conditional transaction on two new keys"
+	slowest := slices.MinFunc(queue.rows(), func(a, b string) int { return cmp.Compare(queue.at(a, "ratio"), queue.at(b, "ratio")) })
+
+	text.WriteString("\n")
+	row("", "ThunderDB", etcdVersion.FindString(r.section("listing")), redisVersion.FindString(r.section("queue")))
+	row("---", "---:", "---:", "---:")
+	ratesRow("Reads per second", listing, "GET")
+	ratesRow("Writes per second", listing, "PUT")
+	row("Milliseconds for one write on an idle cluster",
+		fmt.Sprintf("%.2f", listing.at(single, "ThunderDB")), fmt.Sprintf("%.2f", listing.at(single, "etcd")), "")
+	ratesRow("Listings of ten documents per second, in cold caches", cold, "the same with their values")
+	ratesRow("Transactions on two keys per second", transactions, "one condition, two writes")
+	row("Round trips between nodes for a transaction on two new keys",
+		fmt.Sprintf("%.1f", trips.at(distant, "ThunderDB, one client")), fmt.Sprintf("%.1f", trips.at(distant, "etcd, one client")), "")
+	row(fmt.Sprintf("Jobs per second with %s, the [queue](docs/design/benchmarks.md#job-queues) that loses most", slowest),
+		withCommas(queue.at(slowest, "ThunderDB")), "", withCommas(queue.at(slowest, "Redis")))
+	row("Uncached reads per second on [simulated cloud volumes](docs/design/benchmarks.md#cloud-volumes) of 3,000 IOPS",
+		withCommas(twoDigits(volume.at("GET, 50 clients, per second", "ThunderDB"))), "", "")
 	return text.String() + "\n"
 }

@@ -15,6 +15,7 @@ func TestSizingGuideMatchesBenchmarks(t *testing.T) {
 
 // sizing returns the sizing guide's table of the requests per second that one core serves.
 func sizing(r *results) string {
+	const diskRow = "ThunderDB, RF=3, disk"
 	const cpu = "CPU per request (µs)"
 	cached := r.table("requests")
 	uncached := r.table("disk")

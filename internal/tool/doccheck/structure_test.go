@@ -2,6 +2,7 @@ package doccheck
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -25,20 +26,26 @@ func TestEveryPageIsWithinTwoLinksOfReadme(t *testing.T) {
 
 var releaseHeading = regexp.MustCompile(`(?m)^## (\d+\.\d+\.\d+) \(.*, commit (\w{7})\w*\)$`)
 
-func TestOnlyChangelogHeadingsNameReleaseCommits(t *testing.T) {
+var releaseRow = regexp.MustCompile(`(?m)^\| (\d+\.\d+\.\d+) \| (\w{7})\w* \|`)
+
+// A release's commit is in its heading in the changelog, or else in the table of older releases.
+func TestEachReleaseCommitIsNamedOnce(t *testing.T) {
 	t.Parallel()
 	pages := readFiles(t, repository, ".md")
 	releases := releaseHeading.FindAllStringSubmatch(pages["CHANGELOG.md"], -1)
-	if len(releases) == 0 {
-		t.Fatal("the changelog has no heading with a version and a commit")
+	older := releaseRow.FindAllStringSubmatch(pages["docs/reference/older-releases.md"], -1)
+	if len(releases) == 0 || len(older) == 0 {
+		t.Fatalf("the changelog has %d releases with a commit, and the table of older ones %d", len(releases), len(older))
 	}
-	for name, text := range pages {
-		text = releaseHeading.ReplaceAllString(text, "")
-		text = measuredAt.ReplaceAllString(text, "")
-		for _, release := range releases {
-			if strings.Contains(text, release[2]) {
-				t.Errorf("%s names commit %s; call it %s", name, release[2], release[1])
+	for _, release := range slices.Concat(releases, older) {
+		var namedIn []string
+		for name, text := range pages {
+			for range strings.Count(measuredAt.ReplaceAllString(text, ""), release[2]) {
+				namedIn = append(namedIn, name)
 			}
+		}
+		if len(namedIn) != 1 {
+			t.Errorf("commit %s is named in %q; name it once, and elsewhere call it %s", release[2], namedIn, release[1])
 		}
 	}
 }
