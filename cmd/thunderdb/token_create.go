@@ -45,9 +45,7 @@ func newTokenCreateCommand() *cobra.Command {
 the --tokens file, and prints the token. The token is not stored and cannot be shown again.
 
 Copy the file to every node and pass it to thunderdb serve --tokens. Nodes reload it when it
-changes. To revoke a token, delete its line.
-
-Upgrade all nodes before you use --no-flush: releases up to 0.6.0 reject a file that has it.`,
+changes. To revoke a token, delete its line.`,
 		Example: `  thunderdb token create shop --allow read,write --prefix shop/ --tokens clients
   thunderdb token create app --allow read,write --no-flush --tokens clients
   thunderdb token create grafana --allow metrics --tokens clients >grafana.token`,

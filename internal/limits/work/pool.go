@@ -34,7 +34,8 @@ var (
 
 // Exceeds returns the error for a request that needs more memory than a node has for one.
 func Exceeds(need, capacity int) error {
-	return fmt.Errorf("%w: the request needs at least %s, and the node's limit for one request is %s; ask for less at once, or give the nodes more memory",
+	return fmt.Errorf("%w: the request needs at least %s, and the node's limit for one request is %s; "+
+		"ask for less at once, such as a smaller range, or give the nodes more memory",
 		ErrTooLarge, humanize.IBytes(uint64(need)), humanize.IBytes(uint64(capacity)))
 }
 
