@@ -16,7 +16,7 @@ func TestPutStoresOnlyABodyThatMatchesItsDigest(t *testing.T) {
 		"right":              {"/v1/kv/k", "new", []string{ofNew}, true},
 		"without padding":    {"/v1/kv/k", "new", []string{strings.TrimRight(ofNew, "=")}, true},
 		"of an empty body":   {"/v1/kv/k", "", []string{ofNothing}, true},
-		"key in the query":   {"/v1/kv/?key=k", "new", []string{ofNew, "If-Match: *"}, true},
+		"with a condition":   {"/v1/kv/k", "new", []string{ofNew, "If-Match: *"}, true},
 		"wrong":              {"/v1/kv/k", "new", []string{ofNothing}, false},
 		"body is missing":    {"/v1/kv/k", "", []string{ofNew}, false},
 		"the second differs": {"/v1/kv/k", "new", []string{ofNew, ofNothing}, false},
