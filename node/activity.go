@@ -5,17 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/node/internal/activity"
 )
 
-// clientCounter is a layer that sees all requests of the node's clients, including transactions.
-type clientCounter interface {
-	ClientRequests() int64
-}
-
 // clientRequests returns the count for [activity.Query.ClientsOnly].
 func (n *Node) clientRequests() int64 {
-	if counter, ok := n.layer.(clientCounter); ok {
+	if counter, ok := n.layer.(wiring.ClientCounter); ok {
 		return counter.ClientRequests()
 	}
 	return n.monitor.Requests.Load()

@@ -1,8 +1,6 @@
 package node
 
 import (
-	"time"
-
 	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -15,8 +13,3 @@ type measuredPool struct {
 
 // Distances returns the table of round-trip times to the peers.
 func (p measuredPool) Distances() *distance.Table { return p.table }
-
-// distanceUser is a transaction layer that adapts to the round trip between nodes.
-type distanceUser interface {
-	MeasureDistanceWith(usual func() time.Duration)
-}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/replica"
 )
@@ -36,9 +37,11 @@ func (o *storeObserver) Evicted(key []byte) {
 	}
 }
 
+var _ wiring.RecoveryObserver = (*storeObserver)(nil)
+
 // Recovered tells the watch layer that keys may have vanished without a write.
 func (o *storeObserver) Recovered() {
-	if watches, ok := o.watches.(interface{ Recovered() }); ok {
+	if watches, ok := o.watches.(wiring.RecoveryObserver); ok {
 		watches.Recovered()
 	}
 }

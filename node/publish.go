@@ -85,12 +85,6 @@ func (n *Node) deliverMessage(op *kv.Op) int {
 	return 0
 }
 
-// publishingLayer is a transaction layer that can send messages in commit order.
-type publishingLayer interface {
-	Publications() *pubqueue.Queue
-	Updated(change *kv.Change, answer []byte)
-}
-
 // receiptChannel keeps the wait for a receipt from delaying transactions, which use the low channels.
 const receiptChannel = 255
 

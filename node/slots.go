@@ -9,12 +9,6 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/member"
 )
 
-// slotCountUser is an optional interface of a TransactionLayer, for the server's cluster ports.
-type slotCountUser interface {
-	// CountSlotsWith is called by Attach; see slotCounter.count.
-	CountSlotsWith(count func(context.Context, keyhash.SlotRange) (KeyCount, error))
-}
-
 // slotCounter counts the keys in Redis Cluster's hash slots.
 type slotCounter struct{ cluster keyspace.SlotCounter }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
+	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/keyspace"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -36,29 +37,24 @@ type Substrate struct{ n *Node }
 // Attach adds the transaction layer. It must be called before Run and before any operation.
 func (n *Node) Attach(layer TransactionLayer) Substrate {
 	n.layer = layer
-	if user, ok := layer.(slotCountUser); ok {
+	if user, ok := layer.(wiring.SlotCountUser[KeyCount]); ok {
 		user.CountSlotsWith(newSlotCounter(n).count)
 	}
-	if user, ok := layer.(slowPeerUser); ok {
+	if user, ok := layer.(wiring.SlowPeerUser); ok {
 		user.FindSlowPeersWith(func(name string) bool {
 			client, err := n.peers.Client(name)
 			return err == nil && client.Slow()
 		})
 	}
-	if user, ok := layer.(distanceUser); ok {
+	if user, ok := layer.(wiring.DistanceUser); ok {
 		user.MeasureDistanceWith(n.self.Distances.Usual)
 	}
-	if user, ok := layer.(publishingLayer); ok && user.Publications() != nil {
+	if user, ok := layer.(wiring.Publisher); ok && user.Publications() != nil {
 		n.publications = user.Publications()
 		n.publications.Node = queueNode{n}
 		n.coordinator.ObserveUpdates(user.Updated)
 	}
 	return Substrate{n}
-}
-
-// slowPeerUser is a layer that avoids waiting for slow nodes.
-type slowPeerUser interface {
-	FindSlowPeersWith(isSlow func(name string) bool)
 }
 
 // DoAll runs operations on the stored entries, bypassing the transaction layer. It may modify ops.

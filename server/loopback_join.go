@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/assembly"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -32,6 +33,8 @@ func (i *instance) checkedPool() assembly.Pool {
 	}
 	return &loopbackPool{Pool: i.pool, instance: i, fault: fault, remedy: remedy}
 }
+
+var _ wiring.JoinChecker = (*loopbackPool)(nil)
 
 // CheckJoin returns an error if a member is on another machine, unless this node is told to replace it.
 func (p *loopbackPool) CheckJoin(ctx context.Context, members []ring.Member) error {

@@ -19,7 +19,8 @@ var folders = []string{
 	// commands and transactions
 	"internal/redis", "internal/errclass", "internal/watch", "internal/txn",
 	// replication and storage
-	"node", "internal/pubqueue", "membership", "ring", "kv/kvtest", "kv/memcachekv", "kv/memorykv", "kv/pebblekv", "kv/rediskv",
+	"node", "internal/wiring", "internal/pubqueue", "membership", "ring",
+	"kv/kvtest", "kv/memcachekv", "kv/memorykv", "kv/pebblekv", "kv/rediskv",
 	// shared types and utilities
 	"internal/auth", "internal/evict", "internal/store", "internal/collection", "client", "internal/vocab", "kv",
 	"internal/ingest", "internal/limits", "internal/network", "internal/budget", "internal/base",

@@ -6,6 +6,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -15,6 +16,14 @@ type nodeLayer struct {
 	*txn.Layer
 	process *Process
 }
+
+var (
+	_ wiring.SlotCountUser[node.KeyCount] = nodeLayer{}
+	_ wiring.SlowPeerUser                 = nodeLayer{}
+	_ wiring.DistanceUser                 = nodeLayer{}
+	_ wiring.Publisher                    = nodeLayer{}
+	_ wiring.ClientCounter                = nodeLayer{}
+)
 
 // CountSlotsWith is called by node.Node.Attach.
 func (l nodeLayer) CountSlotsWith(count func(context.Context, keyhash.SlotRange) (node.KeyCount, error)) {

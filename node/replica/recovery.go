@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -50,14 +51,11 @@ func (r *Replica) Recovered() int64 {
 	return r.recovery.last.Load()
 }
 
-// recoveryObserver is an [Observer] that also learns of recoveries, in which keys vanish without a write.
-type recoveryObserver interface{ Recovered() }
-
 // MarkRecovered records the end of a recovery.
 func (r *Replica) MarkRecovered(ctx context.Context) error {
 	now := r.clock.Now()
 	r.recovery.last.Store(now)
-	if o, ok := r.Observer.(recoveryObserver); ok {
+	if o, ok := r.Observer.(wiring.RecoveryObserver); ok {
 		o.Recovered()
 	}
 	if r.recovery.meta == nil {

@@ -4,20 +4,15 @@ import (
 	"context"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/ring"
 )
-
-// joinChecker is a Pool that can tell if this node is unfit for a cluster.
-type joinChecker interface {
-	// CheckJoin returns why the node must not join these members, or the error of ctx. It is called concurrently.
-	CheckJoin(ctx context.Context, members []ring.Member) error
-}
 
 // checkJoin makes Run fail if the pool finds that this node must not join the ring in a received message. It
 // does nothing once the node has been admitted. Members admit a node only after it has accepted their ring, so
 // the check also protects members of earlier releases.
 func (k *Keeper) checkJoin(ctx context.Context, in *Knowledge) error {
-	checker, checks := k.pool.(joinChecker)
+	checker, checks := k.pool.(wiring.JoinChecker)
 	known := k.hardState()
 	if !checks || known.wasMember() {
 		return nil
