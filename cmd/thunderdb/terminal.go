@@ -39,7 +39,9 @@ func fit(w io.Writer, text string) string {
 	}
 	lines := strings.Split(escapeControls(text), "\n")
 	for i, line := range lines {
-		lines[i] = wrap(line, columns)
+		if !strings.HasPrefix(line, suggestionStart) {
+			lines[i] = wrap(line, columns)
+		}
 	}
 	return strings.Join(lines, "\n")
 }

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"maps"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// suggestionStart begins a line with a command to copy, which fit does not wrap.
+const suggestionStart = "  thunderdb "
+
+// retype returns further lines for a message: the user's command with another argument, and with some flags added or
+// replaced. It never repeats a token.
+func retype(cmd *cobra.Command, arg string, replaced map[string]string) string {
+	if arg != "-" && strings.HasPrefix(arg, "-") {
+		arg = "./" + arg
+	}
+	words := []string{cmd.Name(), shellQuote(arg)}
+	for _, name := range slices.Sorted(maps.Keys(replaced)) {
+		words = append(words, flagText(name, replaced[name]))
+	}
+	note := ""
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		value := f.Value.String()
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			value = strings.Join(list.GetSlice(), ",")
+		}
+		switch {
+		case originOf(f) != fromCommandLine, replaced[f.Name] != "":
+		case f.Name == tokenFlag && !strings.HasPrefix(value, "@"):
+			note = "\nAdd your --token, which is not shown here."
+		case f.NoOptDefVal == "":
+			words = append(words, flagText(f.Name, value))
+		case value == f.NoOptDefVal:
+			words = append(words, "--"+f.Name)
+		default:
+			words = append(words, "--"+f.Name+"="+value)
+		}
+	})
+	return "\n" + suggestionStart + strings.Join(words, " ") + note
+}
+
+// flagText returns a flag and its value as they are typed.
+func flagText(name, value string) string {
+	if strings.HasPrefix(value, "-") { // see missing_value.go
+		return "--" + name + "=" + shellQuote(value)
+	}
+	return "--" + name + " " + shellQuote(value)
+}
+
+var plainWord = regexp.MustCompile(`^[\w@+:,./-]+$`)
+
+// shellQuote returns text as one argument for the system's shell.
+func shellQuote(text string) string {
+	switch {
+	case plainWord.MatchString(text):
+		return text
+	case runtime.GOOS == "windows":
+		return `"` + strings.ReplaceAll(text, `"`, `""`) + `"`
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
