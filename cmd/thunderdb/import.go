@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/migrate"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 )
@@ -26,7 +27,8 @@ comes from --format or from the file extension:
 
   .csv .tsv              a table with a key column and a value column
   .ndjson .jsonl .json   {"key":...,"value":...} objects, as export writes them;
-                         they may also be indented or in an array
+                         they may also be indented or in an array; for other
+                         objects, select the field of the key with --key-column
   .json                  also a plain JSON object, or the output of consul kv export
                          or etcdctl get -w json; these are detected by content
   .rdb                   a Redis or Valkey snapshot; also detected by content
@@ -45,6 +47,7 @@ Rejected lines and keys are listed on standard error and the import continues.
 The exit code is 1 if any was rejected.`,
 		Example: `  thunderdb import pairs.txt
   thunderdb import users.csv.zst --key-column id --value-column email
+  thunderdb import towns.json --key-column code
   consul kv export | thunderdb import -
   thunderdb import dump.rdb --dry-run
   thunderdb import redis://old:6379
@@ -95,7 +98,7 @@ The exit code is 1 if any was rejected.`,
 		i.stdout = cmd.OutOrStdout()
 		i.stderr = cmd.ErrOrStderr()
 		i.began = time.Now()
-		return source(cmd.Context())
+		return suggestKeyColumn(cmd, args[0], source(cmd.Context()))
 	}
 	return cmd
 }
@@ -116,6 +119,7 @@ type importer struct {
 // source checks that the flags apply to a source, and returns the function that imports it.
 func (i *importer) source(name, format string, tls tlsconn.CertFiles, stdin io.Reader) (func(context.Context) error, error) {
 	hasLayout := i.layout != (client.CSVLayout{})
+	var fields ingest.Fields
 	switch base, _ := splitCompression(name); {
 	case migrate.IsURL(name) && (hasLayout || format != "" && format != "rdb"):
 		return nil, usageError{errors.New("--format and the CSV flags do not apply to a Redis server")}
@@ -125,13 +129,18 @@ func (i *importer) source(name, format string, tls tlsconn.CertFiles, stdin io.R
 	case tls != (tlsconn.CertFiles{}):
 		return nil, errSourceTLS
 	case !hasLayout:
-	case format == "text", formatOf(base, format) == client.NDJSON, formatOf(base, format) == formatRDB:
-		return nil, usageError{errors.New("the header, column and delimiter flags apply only to --format csv")}
-	default:
+	case format == "text", namesDialect(format), formatOf(base, format) == formatRDB:
+		return nil, usageError{errors.New("the header, column and delimiter flags apply only to --format csv, and the column flags also to json")}
+	case formatOf(base, format) == client.NDJSON:
+		if fields = jsonFields(i.layout, true); fields.Key == "" {
+			return nil, usageError{errors.New("the header and delimiter flags apply only to --format csv; in JSON, --value-column needs --key-column")}
+		}
+	case format == "":
+		fields = jsonFields(i.layout, false)
 		format = "csv"
 	}
 	return func(ctx context.Context) error {
-		in, err := openInput(name, format, stdin)
+		in, err := openInput(name, format, fields, stdin)
 		if err != nil {
 			return err
 		}
@@ -157,26 +166,20 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 		i.cmd.PrintErrf("importing into database %d, as %s says\n", c.DB(), databaseSetting(i.cmd))
 	}
 	// Progress is measured in bytes of the file, because the number of records is not known in advance.
-	bar := newProgress(i.stderr, in.size)
+	events := &importReport{in: in, bar: newProgress(i.stderr, in.size)}
+	if in.list != nil {
+		in.list.Reject = events.reject
+	}
 	layout := i.layout
 	layout.Delimiter = cmp.Or(layout.Delimiter, in.delimiter)
-	totals, err := c.Import(ctx, in.format, in, func(l client.BulkLine) {
-		switch {
-		case l.Line > 0:
-			bar.message(fmt.Sprintf("%s %d: %s", in.unit, l.Line, l.Error))
-		case l.Warning != "":
-			bar.message("warning: " + l.Warning)
-		case l.Error != "":
-			bar.message(l.Error)
-		default:
-			bar.update(in.read.Load(), l.Stored, l.Failed)
-		}
-	}, append(i.options(), client.WithCSVLayout(layout))...)
-	bar.finish()
-	for _, warning := range in.warnings() {
-		bar.message("warning: " + warning)
+	totals, err := c.Import(ctx, in.format, in, events.show, append(i.options(), client.WithCSVLayout(layout))...)
+	events.finish(&totals)
+	allRejected := err == nil && totals.Failed > 0 && totals.Stored == 0
+	err = i.report(totals, err)
+	if allRejected && in.needsKey != nil {
+		return errors.Join(err, in.needsKey)
 	}
-	return i.report(totals, err)
+	return err
 }
 
 // report prints the import's totals. It returns err, or a new error if any record was rejected.

@@ -32,24 +32,29 @@ type input struct {
 	unit      string // what positions in error reports count: "line" or "record"
 
 	converter *ingest.Converter // nil unless the file is JSON of another store
-	doubt     string            // a warning that the text may be in another format, or ""
+	doubt     string            // a warning that the input may be in another format, or ""
+
+	fields   ingest.Fields  // If it has a Key, JSON is read as a list of objects.
+	list     *ingest.List   // nil unless it is read that way
+	needsKey *keyFieldError // the likely cause if all records are rejected, or nil
 }
 
 // warnings describes what may have been misread or was dropped, once the input has been read.
 func (in *input) warnings() []string {
-	switch {
-	case in.converter != nil:
-		return in.converter.Warnings()
-	case in.doubt != "":
-		return []string{in.doubt}
+	var list []string
+	if in.doubt != "" {
+		list = append(list, in.doubt)
 	}
-	return nil
+	if in.converter != nil {
+		list = append(list, in.converter.Warnings()...)
+	}
+	return list
 }
 
 // openInput opens the named file, or stdin if name is "-". format is the value of --format. If it is empty, the
-// format is detected from the file's name and content.
-func openInput(name, format string, stdin io.Reader) (*input, error) {
-	in := &input{size: -1, unit: "line"}
+// format is detected from the file's name and content. fields applies if the input is or looks like JSON.
+func openInput(name, format string, fields ingest.Fields, stdin io.Reader) (*input, error) {
+	in := &input{size: -1, unit: "line", fields: fields}
 	raw := stdin
 	if name != "-" {
 		f, err := os.Open(name)

@@ -40,6 +40,9 @@ func sniff(r *bufio.Reader, name string) (isRDB bool, err error) {
 // directoryError explains why a directory with these entries cannot be imported.
 func directoryError(name string, entries []string) error {
 	for _, entry := range entries {
+		if entry == "000001.ndjson.zst" {
+			return fmt.Errorf("%s is the folder of a backup; use thunderdb restore", name)
+		}
 		if strings.HasSuffix(entry, ".aof") {
 			return fmt.Errorf("%s is the directory of a Redis append-only file (AOF); %s", name, aofAdvice)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 func TestOpenInput(t *testing.T) {
@@ -52,7 +53,7 @@ func TestOpenInput(t *testing.T) {
 		{"words", "", "set a group\nsetting a value\n", client.Text, "set a group\nsetting a value\n"},
 		{"stars", "", "*1 one\r\nfile x\r\n", client.Text, "*1 one\r\nfile x\r\n"},
 		{"export", "", "\xef\xbb\xbf" + `{"key":"a b"}`, "", "use --format ndjson"},
-		{"rows", "", `{ "id": 1 } { "id": 2 }`, "", "use --format ndjson"},
+		{"rows", "", `{ "id": 1 } { "id": 2 }`, "", "--key-column"},
 		{"object", "", "\ufeff{\r \"id\": \"1\"\r}\r", client.NDJSON, `{"key":"id","value":"1"}` + "\n"},
 		{"row.ndjson", "", `{"id":"1"}`, client.NDJSON, `{"id":"1"}`},
 		{"bad-first.json", "", "{\"id\":1,}\n{\"key\":\"a\"}\n", client.NDJSON, "{\"id\":1,}\n{\"key\":\"a\"}\n"},
@@ -64,7 +65,7 @@ func TestOpenInput(t *testing.T) {
 		if err := os.WriteFile(path, []byte(test.in), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		in, err := openInput(path, test.format, nil)
+		in, err := openInput(path, test.format, ingest.Fields{}, nil)
 		if test.want == "" {
 			if err == nil || !strings.Contains(err.Error(), test.text) {
 				t.Errorf("%s: %v, want %q", test.name, err, test.text)
@@ -87,15 +88,15 @@ func TestOpenInput(t *testing.T) {
 
 func TestRecognizesAnAOFInAPipeOrDirectory(t *testing.T) {
 	t.Parallel()
-	if _, err := openInput("-", "", iotest.OneByteReader(strings.NewReader("#TS:1\r\n"))); err == nil || !strings.Contains(err.Error(), "(AOF)") {
+	if _, err := openInput("-", "", ingest.Fields{}, iotest.OneByteReader(strings.NewReader("#TS:1\r\n"))); err == nil || !strings.Contains(err.Error(), "(AOF)") {
 		t.Errorf("a slow pipe: %v", err)
 	}
-	for file, want := range map[string]string{"appendonly.aof.1.incr.aof": "(AOF)", "other": "is a directory; name a file"} {
+	for file, want := range map[string]string{"appendonly.aof.1.incr.aof": "(AOF)", "000001.ndjson.zst": "thunderdb restore", "other": "is a directory; name a file"} {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, file), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := openInput(dir, "", nil); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := openInput(dir, "", ingest.Fields{}, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("a directory with %s: %v", file, err)
 		}
 	}

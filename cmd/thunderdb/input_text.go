@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -45,13 +46,21 @@ func (in *input) inspect(name, format string) error {
 	if ingest.HasCRLineEnds(head) {
 		in.Reader = ingest.ConvertCR(bufio.NewReader(in.Reader))
 	}
+	looksLikeJSON := ingest.IsJSONDocument(head) || jsonStart.Match(head)
 	switch {
+	case in.fields.Key != "" && (in.format == client.NDJSON || looksLikeJSON):
+		in.readList(head)
+		return nil
 	case in.format == client.NDJSON:
 		return in.readJSON(name, cmp.Or(format, strings.TrimPrefix(filepath.Ext(base), ".")), head)
 	case !assumed:
 		return nil
-	case ingest.IsJSONDocument(head) || jsonStart.Match(head):
-		if err := in.readJSON(name, "json", head); err != nil || in.converter != nil {
+	case looksLikeJSON:
+		err := in.readJSON(name, "json", head)
+		if _, needsKey := errors.AsType[*keyFieldError](err); needsKey {
+			return usageError{fmt.Errorf("%s looks like JSON; pass --format text to import the lines as they are\n%w", name, err)}
+		}
+		if err != nil || in.converter != nil {
 			return err
 		}
 		return looksLike(name, "JSON", "use --format ndjson")
@@ -89,7 +98,7 @@ func (in *input) readJSON(name, format string, head []byte) error {
 	var read bytes.Buffer
 	unchanged := io.MultiReader(&read, in.Reader)
 	dialect := ingest.Dialect(format)
-	if dialect != ingest.Object && dialect != ingest.Consul && dialect != ingest.Etcd {
+	if !namesDialect(format) {
 		var err error
 		dialect, err = ingest.DetectDialect(ingest.TrimMarks(io.TeeReader(in.Reader, &read)))
 		// In NDJSON, any other object is a faulty record, which does not stop the import.
@@ -101,19 +110,29 @@ func (in *input) readJSON(name, format string, head []byte) error {
 			dialect = ingest.Records
 		}
 	}
+	in.Reader = unchanged
+	if dialect == ingest.Records || format == string(ingest.Object) {
+		if err := in.checkForList(name, dialect); err != nil {
+			return err
+		}
+	}
 	switch {
 	case dialect != ingest.Records:
-		in.converter = ingest.Convert(ingest.TrimMarks(unchanged), dialect)
+		in.converter = ingest.Convert(ingest.TrimMarks(in.Reader), dialect)
 		in.Reader = in.converter
 		in.format = client.NDJSON
 		in.unit = "record"
 	case ingest.IsJSONDocument(head):
-		in.Reader = ingest.FlattenJSON(ingest.TrimMarks(unchanged))
+		in.Reader = ingest.FlattenJSON(ingest.TrimMarks(in.Reader))
 		in.unit = "record"
-	default:
-		in.Reader = unchanged
 	}
 	return nil
+}
+
+// namesDialect reports whether a value of --format is JSON that does not consist of records.
+func namesDialect(format string) bool {
+	dialect := ingest.Dialect(format)
+	return dialect == ingest.Object || dialect == ingest.Consul || dialect == ingest.Etcd
 }
 
 func looksLike(name, kind, advice string) error {

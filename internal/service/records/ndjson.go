@@ -322,7 +322,7 @@ func unknownField(name string) error {
 	case "header", "kvs", "create_revision", "mod_revision", "lease":
 		return fmt.Errorf("unknown field %q; etcd's keys and values are base64, so give its whole response to thunderdb import", name)
 	}
-	return fmt.Errorf(`unknown field %q; a record is {"key":"...","value":"..."}; for an object of keys, use thunderdb import --format object`, name)
+	return fmt.Errorf(`unknown field %q; a record is {"key":"...","value":"..."}; use thunderdb import, with --key-column FIELD for a list of other objects, or --format object for one object of keys`, name)
 }
 
 // skippedJSON discards the value that is decoded into it.

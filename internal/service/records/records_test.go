@@ -153,7 +153,7 @@ func TestParsers(t *testing.T) {
 			`{"key":"a","value":"` + "\t" + `"}`, `{"key":"a`, `{"key":"ok","value":"1"}`}, "\n"),
 			[]string{"1: " + errNotObject.Error(), "2: " + errNotObject.Error(), "3: neither key nor key_b64 is given",
 				"4: neither value nor value_b64 is given", "5: key and key_b64 are both given", "6: " + errNotString.Error(),
-				`7: unknown field "extra"; a record is {"key":"...","value":"..."}; for an object of keys, use thunderdb import --format object`, `8: duplicate field "key"`, "9: " + errNotObject.Error(),
+				`7: unknown field "extra"; a record is {"key":"...","value":"..."}; use thunderdb import, with --key-column FIELD for a list of other objects, or --format object for one object of keys`, `8: duplicate field "key"`, "9: " + errNotObject.Error(),
 				"10: JSON allows no comma before a closing brace", "11: " + errNotObject.Error(), "12: " + "the JSON has an unpaired UTF-16 surrogate",
 				"13: " + errBadEscape.Error(), "14: " + jsonvalue.ErrNotUTF8.Error(), "15: key_b64: illegal base64 data at input byte 0",
 				`16: expires "soon": want an RFC 3339 timestamp`,

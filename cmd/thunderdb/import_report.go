@@ -1,0 +1,56 @@
+package main
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/thunderdb/thunderdb/client"
+)
+
+// importReport shows the progress of an import, and the records that the node or the input's reader rejects. It is
+// safe for concurrent use.
+type importReport struct {
+	in *input
+
+	mu       sync.Mutex // guards the fields below
+	bar      *progress
+	rejected int64 // the records that the node never saw
+	finished bool  // The input may still be read after a failed import.
+}
+
+func (r *importReport) show(l client.BulkLine) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case l.Line > 0:
+		r.bar.message(fmt.Sprintf("%s %d: %s", r.in.unit, l.Line, l.Error))
+	case l.Warning != "":
+		r.bar.message("warning: " + l.Warning)
+	case l.Error != "":
+		r.bar.message(l.Error)
+	default:
+		r.bar.update(r.in.read.Load(), l.Stored, l.Failed+r.rejected)
+	}
+}
+
+func (r *importReport) reject(position int64, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.finished {
+		r.rejected++
+		r.bar.message(fmt.Sprintf("%s %d: %v", r.in.unit, position, err))
+	}
+}
+
+// finish shows the input's warnings, and adds the records that its reader has rejected to the node's totals.
+func (r *importReport) finish(totals *client.BulkLine) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.finished = true
+	r.bar.finish()
+	for _, warning := range r.in.warnings() {
+		r.bar.message("warning: " + warning)
+	}
+	totals.Read += r.rejected
+	totals.Failed += r.rejected
+}
