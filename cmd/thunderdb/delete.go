@@ -54,6 +54,7 @@ that, and asks for confirmation on a terminal.`,
 		}
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
 			if len(args) == 1 {
+				warnIfWildcardKey(cmd, c, args[0], "to delete several keys, use --prefix")
 				return c.Delete(cmd.Context(), args[0], consistency()...)
 			}
 			if err := confirmEmptyBounds(cmd, *selected, *dryRun || *yes); err != nil {
@@ -82,6 +83,9 @@ func deleteRange(cmd *cobra.Command, c *client.Client, r client.KeyRange, dryRun
 	count, err := c.DeleteRange(cmd.Context(), r, dryRun)
 	if err != nil && (dryRun || count == 0) {
 		return err
+	}
+	if count == 0 {
+		cmd.PrintErr(wildcardWarning(r.Prefix))
 	}
 	outcome := "deleted"
 	if dryRun {

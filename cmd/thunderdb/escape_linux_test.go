@@ -44,6 +44,7 @@ func TestStoredControlCharactersDoNotReachATerminal(t *testing.T) {
 		args  []string
 	}{
 		{"", []string{"keys"}}, {"", []string{"keys", "-o", "json"}}, {"", []string{"get", key}}, {"", []string{"get", "missing" + hostile}},
+		{"", []string{"keys", "--values"}}, {"", []string{"keys", "--values", "-o", "json"}},
 		{"", []string{"export"}}, {"", []string{"explain", key, "-o", "json"}}, {"", []string{"command", "GET", key}},
 		{"", []string{"command", "EVAL", `return redis.error_reply("ERR " .. redis.call("GET", KEYS[1]))`, "1", key}},
 		{"", []string{"watch", "--key", key, "--initial", "--limit", "1", "-o", "json"}},
@@ -53,6 +54,7 @@ func TestStoredControlCharactersDoNotReachATerminal(t *testing.T) {
 	}
 	want(t, shown(t, "", "--addr", n.addr, "get", "binary"), `é\x9b\xe2\x80`)
 	want(t, shown(t, "", "--addr", n.addr, "keys", "two"), `two\nlines`)
+	want(t, shown(t, "", "--addr", n.addr, "keys", "--values"), `two\nlines`, "binary\t"+`é\x9b\xe2\x80`)
 
 	for want, args := range map[string][]string{hostile: {"get", key}, key + "\n": {"keys", "k"}, "two\nlines\n": {"keys", "two"}} {
 		var piped bytes.Buffer

@@ -78,6 +78,9 @@ func exportRDB(ctx context.Context, from exportSource, out, stderr io.Writer) er
 	bar := newProgress(stderr, size)
 	defer bar.finish()
 	totals, err := migrate.Export(from.records(ctx), out, func(t migrate.Exported) { bar.update(t.Keys, t.Keys, 0) })
+	if err == nil && totals.Keys == 0 {
+		_, _ = io.WriteString(stderr, wildcardWarning(from.prefix)) // The export has succeeded anyway.
+	}
 	if err == nil && totals.Typed > 0 {
 		bar.message(fmt.Sprintf("warning: RDB has no content types; dropped those of %d of %d keys", totals.Typed, totals.Keys))
 	}
@@ -92,12 +95,16 @@ func exportRDB(ctx context.Context, from exportSource, out, stderr io.Writer) er
 // export writes the records to out as NDJSON. It shows a progress bar if stderr is a terminal, unless the
 // records go to a terminal too.
 func export(ctx context.Context, from exportSource, out, stderr io.Writer) error {
-	if isTerminal(out) || !isTerminal(stderr) {
-		return from.writeTo(ctx, out)
+	counter := &lineCounter{w: out}
+	if isTerminal(stderr) && !isTerminal(out) {
+		counter.bar = newProgress(stderr, expected(ctx, from))
+		defer counter.bar.finish()
 	}
-	bar := newProgress(stderr, expected(ctx, from))
-	defer bar.finish()
-	return from.writeTo(ctx, &lineCounter{w: out, bar: bar})
+	err := from.writeTo(ctx, counter)
+	if err == nil && counter.lines == 0 {
+		_, _ = io.WriteString(stderr, wildcardWarning(from.prefix)) // The export has succeeded anyway.
+	}
+	return err
 }
 
 // expected estimates the number of records in an export. It returns -1 if there is no estimate.
@@ -124,7 +131,7 @@ func expected(ctx context.Context, from exportSource) int64 {
 // lineCounter is a writer that forwards to w, and reports the number of lines written to a progress bar.
 type lineCounter struct {
 	w     io.Writer
-	bar   *progress
+	bar   *progress // may be nil
 	lines int64
 }
 
@@ -132,6 +139,8 @@ type lineCounter struct {
 func (l *lineCounter) Write(p []byte) (int, error) {
 	n, err := l.w.Write(p)
 	l.lines += int64(bytes.Count(p[:n], []byte("\n")))
-	l.bar.update(l.lines, l.lines, 0)
+	if l.bar != nil {
+		l.bar.update(l.lines, l.lines, 0)
+	}
 	return n, err
 }

@@ -56,6 +56,17 @@ func addressFlagAdvice(cmd *cobra.Command, name string) string {
 	return "to choose the node, use " + cmd.CommandPath() + " --addr HOST:PORT"
 }
 
+// listingFlagAdvice answers the flags with which other programs read several keys, and returns "" for others.
+func listingFlagAdvice(cmd *cobra.Command, name string) string {
+	switch {
+	case cmd.Name() == "get" && slices.Contains([]string{"prefix", "recurse", "recursive", "match", "values"}, name):
+		return "get reads one key; for several, use thunderdb keys PREFIX --values, or --match PATTERN"
+	case name == "prefix" && strings.HasSuffix(cmd.Use, "[PREFIX]"):
+		return "the prefix is an argument, as in " + cmd.CommandPath() + " PREFIX"
+	}
+	return ""
+}
+
 // misplacedFlagAdvice names the commands that have a flag which cmd lacks. It returns "" unless the user has
 // given no command, or one that is easily taken for serve.
 func misplacedFlagAdvice(cmd *cobra.Command, name string) string {

@@ -173,7 +173,7 @@ func suggestFlag(cmd *cobra.Command, name string) string {
 	if flag := flagKnownAs(cmd, name); flag != "" {
 		return ": did you mean --" + flag + "?"
 	}
-	if advice := cmp.Or(addressFlagAdvice(cmd, name), misplacedFlagAdvice(cmd, name)); advice != "" {
+	if advice := cmp.Or(addressFlagAdvice(cmd, name), listingFlagAdvice(cmd, name), misplacedFlagAdvice(cmd, name)); advice != "" {
 		return ": " + advice
 	}
 	return ""

@@ -12,12 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/glob"
 )
 
 func newKeysCommand() *cobra.Command {
-	var sorted bool
-	var limit int
-	var separator string
 	cmd := &cobra.Command{
 		Use:        "keys [PREFIX]",
 		Aliases:    []string{"ls"},
@@ -25,43 +23,93 @@ func newKeysCommand() *cobra.Command {
 		Short:      "List keys, one per line",
 		Long: `Keys lists the keys that start with PREFIX, one per line and unsorted by default.
 --start, --end, --limit and --separator imply --sort.
-Keys are written byte for byte; use -o json if they may contain line breaks.`,
+Keys and values are written byte for byte; use -o json if they may contain line breaks.`,
 		Example: `  thunderdb keys
   thunderdb keys session/ --sort
+  thunderdb keys config/ --values
+  thunderdb keys --match 'user/*/email'
   thunderdb keys user/ --separator /
   thunderdb keys --start log/2025 --end log/2026 --limit 100
   thunderdb keys images/ -o json | jq -s 'map(.size) | add'`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	asJSON := addOutput(cmd)
-	cmd.Flags().BoolVar(&sorted, "sort", false, "sort the keys bytewise; in memory unless a range or limit is given")
-	cmd.Flags().IntVar(&limit, "limit", 0, "list at most `N` keys; 0 lists all")
-	cmd.Flags().StringVar(&separator, "separator", "", "list one level: keys with `TEXT` after the prefix appear as their folder")
-	scopeEnv(cmd, "separator")
-	selected := addKeyRange(cmd)
+	l := keyListing{selected: addKeyRange(cmd)}
+	cmd.Flags().BoolVar(&l.sorted, "sort", false, "sort the keys bytewise; in memory unless a range, a limit or --values is given")
+	cmd.Flags().IntVar(&l.limit, "limit", 0, "list at most `N` keys; 0 lists all")
+	cmd.Flags().StringVar(&l.separator, "separator", "", "list one level: keys with `TEXT` after the prefix appear as their folder")
+	cmd.Flags().StringVar(&l.selected.Prefix, "prefix", "", "list the keys that start with `PREFIX`, like the argument")
+	cmd.Flags().StringVar(&l.pattern, "match", "", "list only keys that match the whole glob `PATTERN`, with *, ? and [a-z]")
+	cmd.Flags().BoolVar(&l.values, "values", false, "print a tab and the value after each key; a collection is JSON")
+	scopeEnv(cmd, "separator", "prefix", "match", "values")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if limit < 0 {
+		switch {
+		case l.limit < 0:
 			return usageError{errors.New("--limit must not be negative")}
+		case len(args) > 0 && originOf(cmd.Flag("prefix")) == fromCommandLine:
+			return usageError{errors.New("give the prefix as PREFIX or with --prefix, not both")}
+		case l.pattern != "" && l.separator != "":
+			return usageError{errors.New("--match cannot be combined with --separator, which skips the keys in folders; use a prefix")}
+		case len(args) > 0:
+			l.selected.Prefix = args[0]
 		}
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
 			// A listing can have many short lines, so buffer the output.
 			out := bufio.NewWriter(cmd.OutOrStdout())
-			selected.Prefix = prefixOf(args)
-			if separator != "" {
-				children := c.Children(cmd.Context(), *selected, separator, limit)
-				return errors.Join(printKeys(children, childPrinter(out, asJSON(), isTerminal(cmd.OutOrStdout()))), out.Flush())
+			err := errors.Join(l.print(cmd, c, out, asJSON()), out.Flush())
+			if err == nil && l.read == 0 {
+				cmd.PrintErr(wildcardWarning(l.selected.Prefix))
 			}
-			keys := c.Keys(cmd.Context(), selected.Prefix)
-			switch {
-			case limit > 0 || selected.Start != "" || selected.End != "":
-				keys = c.SortedKeys(cmd.Context(), *selected, limit)
-			case sorted: // faster than sorted pages if all keys are wanted, and works with older nodes
-				keys = sortKeys(keys)
-			}
-			return errors.Join(printKeys(keys, keyPrinter(out, asJSON(), isTerminal(cmd.OutOrStdout()))), out.Flush())
+			return err
 		})
 	}
 	return cmd
+}
+
+// keyListing is one run of keys. It applies the pattern itself, with the matcher of the nodes.
+type keyListing struct {
+	selected       *client.KeyRange
+	separator      string
+	pattern        string
+	limit          int
+	sorted, values bool
+
+	read int // the entries received, whether or not they match
+}
+
+// print writes the listing to out.
+func (l *keyListing) print(cmd *cobra.Command, c *client.Client, out io.Writer, asJSON bool) error {
+	ctx := cmd.Context()
+	terminal := isTerminal(cmd.OutOrStdout())
+	printValue := valuePrinter(out, cmd.ErrOrStderr(), asJSON, terminal)
+	r := *l.selected
+	limit := l.limit
+	if l.pattern != "" {
+		limit = 0 // Only matches count.
+	}
+	if literal := string(glob.Prefix([]byte(l.pattern))); strings.HasPrefix(literal, r.Prefix) {
+		r.Prefix = literal
+	}
+	isRange := r.Start != "" || r.End != ""
+	switch {
+	case l.values && l.separator != "":
+		return printKeys(l, levelWithValues(ctx, c, r, l.separator, limit), printValue)
+	case l.values:
+		if !isRange && (l.sorted || l.limit > 0) {
+			r.Start = "\x00" // Only a range is sorted, and this one has every key.
+		}
+		return printKeys(l, valuesOf(ctx, c, r, limit), printValue)
+	case l.separator != "":
+		return printKeys(l, c.Children(ctx, r, l.separator, limit), childPrinter(out, asJSON, terminal))
+	}
+	keys := c.Keys(ctx, r.Prefix)
+	switch {
+	case l.limit > 0 || isRange:
+		keys = c.SortedKeys(ctx, r, limit)
+	case l.sorted: // faster than sorted pages if all keys are wanted, and works with older nodes
+		keys = sortKeys(keys)
+	}
+	return printKeys(l, keys, keyPrinter(out, asJSON, terminal))
 }
 
 // addKeyRange adds the flags --start and --end.
@@ -73,13 +121,25 @@ func addKeyRange(cmd *cobra.Command) *client.KeyRange {
 	return r
 }
 
-// printKeys prints keys until the first error.
-func printKeys[T any](keys iter.Seq2[T, error], emit func(*T) error) error {
-	for k, err := range keys {
+// listed is a pointer to an entry of a listing.
+type listed[T any] interface {
+	*T
+	RawKey() string
+}
+
+// printKeys prints the entries that match, up to the limit or the first error.
+func printKeys[T any, P listed[T]](l *keyListing, entries iter.Seq2[T, error], emit func(P) error) error {
+	printed := 0
+	for e, err := range entries {
 		if err != nil {
 			return err
 		}
-		if err := emit(&k); err != nil {
+		l.read++
+		if l.pattern != "" && !glob.Match([]byte(l.pattern), []byte(P(&e).RawKey())) {
+			continue
+		}
+		printed++
+		if err := emit(&e); err != nil || printed == l.limit {
 			return err
 		}
 	}
@@ -112,14 +172,16 @@ func keyPrinter(w io.Writer, asJSON, terminal bool) func(*client.KeyInfo) error 
 		enc := json.NewEncoder(w)
 		return func(k *client.KeyInfo) error { return enc.Encode(k) }
 	}
-	return func(k *client.KeyInfo) error {
-		key := k.RawKey()
-		if terminal { // Keep each key on one line.
-			key = strings.ReplaceAll(key, "\n", `\n`)
-		}
-		_, err := io.WriteString(w, key+"\n")
-		return err
+	return func(k *client.KeyInfo) error { return printLine(w, k.RawKey(), terminal) }
+}
+
+// printLine prints an entry of a listing. On a terminal, it keeps the entry on one line.
+func printLine(w io.Writer, text string, terminal bool) error {
+	if terminal {
+		text = strings.ReplaceAll(text, "\n", `\n`)
 	}
+	_, err := io.WriteString(w, text+"\n")
+	return err
 }
 
 // childPrinter is keyPrinter for keys and folders. In JSON, a folder has no ETag or size.
