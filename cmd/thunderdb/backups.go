@@ -38,6 +38,11 @@ it also reads every file and checks its checksum. It needs no running cluster.
 			list = backup.Verify
 		}
 		all, err := withProgress(cmd, func(ctx context.Context) ([]*backup.Backup, error) { return list(ctx, at) })
+		if len(all) == 0 {
+			if folder, ok := findBackupFolder(cmd.Context(), args[0], err); ok {
+				cmd.PrintErrln("warning:", folder.advice(cmd, args[0], nil))
+			}
+		}
 		if err != nil {
 			return err
 		}

@@ -43,6 +43,11 @@ It verifies the backup and asks for confirmation before it writes anything.
 			}
 			defer c.Close()
 			listed, err := backup.List(cmd.Context(), from)
+			if len(listed) == 0 {
+				if folder, ok := findBackupFolder(cmd.Context(), args[0], err); ok {
+					return errors.New(folder.advice(cmd, args[0], map[string]string{"at": folder.name}))
+				}
+			}
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
@@ -73,7 +78,7 @@ It verifies the backup and asks for confirmation before it writes anything.
 				return err
 			}
 			if has.Records == 0 {
-				remarks += emptyBackupWarning(listed, b)
+				remarks += wildcardWarning(prefix) + emptyBackupWarning(listed, b)
 			}
 			if at == "" {
 				remarks += earlierBackupAdvice(earlier, has.Records, func(other *backup.Backup) (backup.Content, error) {
