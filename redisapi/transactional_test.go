@@ -5,12 +5,15 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -83,6 +86,12 @@ func (substrate) Room() (free, total int64) { return 0, 0 }
 func (substrate) Enabled(bool) error        { return nil }
 func (substrate) Members() []string         { return []string{"n1"} }
 func (substrate) Replicas([]byte) []string  { return []string{"n1"} }
+
+func (substrate) Slowness() *slowness.Verdict  { return nil }
+func (substrate) Cache() evict.Cache           { return nil }
+func (substrate) Evicted([]byte)               {}
+func (substrate) WriteLatency() time.Duration  { return 0 }
+func (substrate) CountRequests(int, time.Time) {}
 
 func (substrate) Send(context.Context, string, bool, []byte) ([]byte, error) {
 	return nil, errors.New("there is no other node")

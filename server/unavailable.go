@@ -83,7 +83,7 @@ func (u unavailable) Engines() service.Engines {
 
 // noSubstrate is never enabled, so a layer that does not run calls none of its other methods.
 type noSubstrate struct {
-	txn.Substrate
+	txn.NoNode
 	err error
 }
 

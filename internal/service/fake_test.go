@@ -91,7 +91,7 @@ func (*fakeNode) List(context.Context, node.ListRequest) (node.Page, error) {
 // withExecutor is a node whose cluster runs transactions. Its layer only says so.
 type withExecutor struct{ *fakeNode }
 
-type enabled struct{ txn.Substrate }
+type enabled struct{ txn.NoNode }
 
 func (enabled) Enabled(bool) error { return nil }
 

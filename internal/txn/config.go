@@ -2,7 +2,6 @@ package txn
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"time"
@@ -10,15 +9,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/spill"
-	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node"
-	"github.com/thunderdb/thunderdb/ring"
 )
 
 // Program is the body of a transaction. It may run several times, and only its last run counts. An
@@ -120,57 +115,4 @@ func (cfg *Config) checkValue(old, next *kv.Entry) error {
 		return fmt.Errorf("%w: the value would have %d bytes, the limit is %d", kv.ErrTooLarge, size, limit)
 	}
 	return nil
-}
-
-// Substrate is the node that a Layer runs on; see [node.Substrate].
-type Substrate interface {
-	DoAll(ctx context.Context, ops []kv.Op) []kv.Result
-	List(ctx context.Context, req node.ListRequest) (node.Page, error)
-	Peek(ctx context.Context, key []byte) (kv.Entry, error)
-	Now() int64
-	PinTombstones() (since int64, release func())
-	Name() string
-	Room() (free, total int64)
-	Enabled(wait bool) error
-	Members() []string
-	Replicas(key []byte) []string
-	Send(ctx context.Context, name string, urgent bool, message []byte) ([]byte, error)
-	SendOn(ctx context.Context, name string, channel uint8, message []byte) ([]byte, error)
-}
-
-// attachedNode is a Substrate with the methods that one may lack.
-type attachedNode struct {
-	Substrate
-	distance func() time.Duration // It may be nil.
-}
-
-// Ring returns nil if the node has none.
-func (n *attachedNode) Ring() *ring.Ring {
-	if s, ok := n.Substrate.(interface{ Ring() *ring.Ring }); ok {
-		return s.Ring()
-	}
-	return nil
-}
-
-// Slow reports whether the node is much slower than its peers.
-func (n *attachedNode) Slow() bool {
-	s, ok := n.Substrate.(interface{ Slowness() *slowness.Verdict })
-	return ok && s.Slowness() != nil
-}
-
-// Evicting returns the node's store, or nil unless that may evict at the moment.
-func (n *attachedNode) Evicting() evict.Cache {
-	if s, ok := n.Substrate.(interface{ Cache() evict.Cache }); ok {
-		if c := s.Cache(); c != nil && c.Scope() != evict.NoKeys {
-			return c
-		}
-	}
-	return nil
-}
-
-// Evicted reports that the layer has evicted a key.
-func (n *attachedNode) Evicted(key []byte) {
-	if s, ok := n.Substrate.(interface{ Evicted(key []byte) }); ok {
-		s.Evicted(key)
-	}
 }

@@ -28,9 +28,5 @@ func (n *attachedNode) Distance() time.Duration {
 
 // Delays returns the node's present delays.
 func (n *attachedNode) Delays() origin.Delays {
-	d := origin.Delays{Distance: n.Distance()}
-	if s, ok := n.Substrate.(interface{ WriteLatency() time.Duration }); ok {
-		d.Fsync = s.WriteLatency()
-	}
-	return d
+	return origin.Delays{Distance: n.Distance(), Fsync: n.WriteLatency()}
 }

@@ -45,6 +45,7 @@ type Layer struct {
 func New(cfg Config) *Layer {
 	cfg.setDefaults()
 	l := &Layer{cfg: cfg, systemPrograms: systemPrograms()}
+	l.node.Substrate = NoNode{}
 	l.endpoints.l = l
 	l.store = &storage.Store{Node: &l.node, Memory: cfg.Memory, MaxValue: cfg.MaxValue, OnStep: cfg.Step}
 	if derived.SummariesOf(cfg.Local) != nil { // Only such a store can be far larger than memory.

@@ -76,11 +76,7 @@ func MultiKeyReplies(ops []kv.Op, answer Answer) []node.Reply {
 func (l *Layer) Evicts() bool { return l.cfg.Lossy || l.node.Evicting() != nil }
 
 // CountRequests adds operations that have just run atomically to the node's statistics of client requests.
-func (l *Layer) CountRequests(ops int, began time.Time) {
-	if counter, ok := l.node.Substrate.(interface{ CountRequests(int, time.Time) }); ok {
-		counter.CountRequests(ops, began)
-	}
-}
+func (l *Layer) CountRequests(ops int, began time.Time) { l.node.CountRequests(ops, began) }
 
 var errReplacesTooMuch = format.TooLarge("it replaces more than %d MiB", maxReplacedBytes>>20)
 

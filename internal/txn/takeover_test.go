@@ -16,7 +16,7 @@ import (
 
 // mapStore is a Substrate that stores values in a map. It refuses the writes of one key.
 type mapStore struct {
-	Substrate
+	NoNode
 	mu      sync.Mutex // It serializes DoAll, because the chunks of a batch run concurrently.
 	values  map[string][]byte
 	refused string

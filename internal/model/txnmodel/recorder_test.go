@@ -10,11 +10,14 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	engine "github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 var (
@@ -74,6 +77,12 @@ type recordedNode struct {
 	// A commit that is repeated after an error is one call, which began with the first attempt.
 	commits sync.Map // the begin by encoded head
 }
+
+// The model has one journal and no notion of speed, so the layer sees no ring and no delays.
+
+func (*recordedNode) Ring() *ring.Ring            { return nil }
+func (*recordedNode) Slowness() *slowness.Verdict { return nil }
+func (*recordedNode) WriteLatency() time.Duration { return 0 }
 
 func (n *recordedNode) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
 	if n.killed() != nil { // the process reaches neither a store nor the network

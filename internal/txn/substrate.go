@@ -1,0 +1,77 @@
+package txn
+
+import (
+	"context"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// Substrate is the node that a Layer runs on; see [node.Substrate].
+type Substrate interface {
+	DoAll(ctx context.Context, ops []kv.Op) []kv.Result
+	List(ctx context.Context, req node.ListRequest) (node.Page, error)
+	Peek(ctx context.Context, key []byte) (kv.Entry, error)
+	Now() int64
+	PinTombstones() (since int64, release func())
+	Name() string
+	Room() (free, total int64)
+	Enabled(wait bool) error
+	Members() []string
+	Replicas(key []byte) []string
+	Send(ctx context.Context, name string, urgent bool, message []byte) ([]byte, error)
+	SendOn(ctx context.Context, name string, channel uint8, message []byte) ([]byte, error)
+
+	// A layer may call the following methods although it does not run; see [NoNode].
+
+	Ring() *ring.Ring
+	Slowness() *slowness.Verdict
+	Cache() evict.Cache
+	Evicted(key []byte)
+	WriteLatency() time.Duration
+	CountRequests(ops int, began time.Time)
+}
+
+var _ Substrate = node.Substrate{}
+
+// NoNode is the Substrate of a layer without a node, and a base for partial substrates. Its other methods panic.
+type NoNode struct{ Substrate }
+
+// Ring returns nil.
+func (NoNode) Ring() *ring.Ring { return nil }
+
+// Slowness returns nil.
+func (NoNode) Slowness() *slowness.Verdict { return nil }
+
+// Cache returns nil.
+func (NoNode) Cache() evict.Cache { return nil }
+
+// Evicted does nothing.
+func (NoNode) Evicted([]byte) {}
+
+// WriteLatency returns 0.
+func (NoNode) WriteLatency() time.Duration { return 0 }
+
+// CountRequests does nothing.
+func (NoNode) CountRequests(int, time.Time) {}
+
+// attachedNode is a Substrate with what the layer derives from it.
+type attachedNode struct {
+	Substrate
+	distance func() time.Duration // It may be nil.
+}
+
+// Slow reports whether the node is much slower than its peers.
+func (n *attachedNode) Slow() bool { return n.Slowness() != nil }
+
+// Evicting returns the node's store, or nil unless that may evict at the moment.
+func (n *attachedNode) Evicting() evict.Cache {
+	if c := n.Cache(); c != nil && c.Scope() != evict.NoKeys {
+		return c
+	}
+	return nil
+}
