@@ -10,6 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/internal/vocab/diskstats"
 	"github.com/thunderdb/thunderdb/internal/watch"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -33,10 +34,10 @@ func (i *instance) registerMetrics(registry *prometheus.Registry) {
 	if control := damage.Of(i.store); control != nil {
 		registry.MustRegister(newDamageMetrics(control, kv.DefaultPartitions))
 	}
-	if store, ok := damage.Of(i.store).(readCounter); ok {
+	if store, ok := damage.Of(i.store).(diskstats.ReadCounter); ok {
 		registry.MustRegister(readMetrics(store)...)
 	}
-	if store, ok := damage.Of(i.store).(diskReporter); ok {
+	if store, ok := damage.Of(i.store).(diskstats.Reporter); ok {
 		registry.MustRegister(diskMetrics(store.DiskStats))
 	}
 	if i.servesRedis() {

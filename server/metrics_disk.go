@@ -9,11 +9,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/diskstats"
 )
 
-// diskReporter is implemented by the disk store.
-type diskReporter interface {
-	DiskStats() (diskstats.Report, error)
-}
-
 // diskMetrics describes a disk store's caches and compactions. It omits them if the disk fails or hangs, because the
 // rest of the scrape has to report that.
 func diskMetrics(stats func() (diskstats.Report, error)) *metrics {

@@ -1,14 +1,13 @@
 package server
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
 
-// readCounter gives access to a disk store's read statistics.
-type readCounter interface {
-	BytesRead() (prompt, paced int64)
-}
+	"github.com/thunderdb/thunderdb/internal/vocab/diskstats"
+)
 
 // readMetrics describes how much a disk store reads.
-func readMetrics(store readCounter) []prometheus.Collector {
+func readMetrics(store diskstats.ReadCounter) []prometheus.Collector {
 	return []prometheus.Collector{
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "thunderdb_store_read_bytes_total",

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/store/ability"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -28,7 +29,7 @@ type ValueLimit struct {
 
 // within lowers the limit to what a store can hold.
 func (l ValueLimit) within(store kv.Store) ValueLimit {
-	if limited, ok := store.(interface{ MaxValue() int }); ok {
+	if limited, ok := store.(ability.ValueLimiter); ok {
 		l.Max = min(l.Max, limited.MaxValue())
 	}
 	return l

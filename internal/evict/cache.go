@@ -45,9 +45,15 @@ type Owner struct {
 	Removed func(partition int, e kv.Entry)
 }
 
+// CacheSource is a store that may have an eviction policy. A wrapper of a store must forward its method.
+type CacheSource interface {
+	// Cache returns nil if the store has no policy.
+	Cache() Cache
+}
+
 // CacheOf returns a store's Cache, or nil if it has no eviction policy.
 func CacheOf(store kv.Store) Cache {
-	if s, ok := store.(interface{ Cache() Cache }); ok {
+	if s, ok := store.(CacheSource); ok {
 		return s.Cache()
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/ability"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/internal/gate"
 )
@@ -186,6 +187,8 @@ func (st *Store) watch(ctx context.Context) {
 		group.Wait()
 	}
 }
+
+var _ ability.ValueLimiter = (*Store)(nil)
 
 // MaxValue returns the size in bytes of the largest value that the store accepts, regardless of its key and
 // content type.

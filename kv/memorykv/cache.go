@@ -42,6 +42,8 @@ func (m *Store) setEviction(name string) error {
 	return nil
 }
 
+var _ evict.CacheSource = (*Store)(nil)
+
 // Cache returns the eviction controls for the store's node, or nil without an eviction policy.
 func (m *Store) Cache() evict.Cache {
 	if m.cache == nil {

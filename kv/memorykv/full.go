@@ -1,5 +1,9 @@
 package memorykv
 
+import "github.com/thunderdb/thunderdb/internal/store/ability"
+
+var _ ability.FullChecker = (*Store)(nil)
+
 // Full returns [kv.ErrFull], wrapped with the reason, if the store would have almost no memory for new values
 // even after eviction and compaction. Writes that fit into already allocated memory may still succeed.
 func (m *Store) Full() error {

@@ -24,6 +24,8 @@ func (m *Store) Scan(ctx context.Context, partition int, from []byte, visit func
 	return m.ScanRange(ctx, partition, from, nil, visit)
 }
 
+var _ kv.RangeScanner = (*Store)(nil)
+
 // ScanRange implements [kv.RangeScanner].
 func (m *Store) ScanRange(ctx context.Context, partition int, from, end []byte, visit func(*kv.Entry) bool) error {
 	if partition < 0 || partition >= m.partitions {

@@ -11,6 +11,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
+var _ damage.ControlSource = (*Store)(nil)
+
 // DamageControl returns the interface through which a node repairs the store. Other programs do not need it.
 func (s *Store) DamageControl() damage.Control { return control{s} }
 

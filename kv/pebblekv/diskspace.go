@@ -13,6 +13,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/store/ability"
 	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -215,6 +216,8 @@ func (r *room) forValues() (free, total int64) {
 	kept := r.kept(forValue, usage)
 	return int64(usage.AvailBytes) - kept, int64(usage.TotalBytes) - kept
 }
+
+var _ ability.FullChecker = (*Store)(nil)
 
 // Full returns [kv.ErrFull] with the reason if the store is read-only, or has next to no space for values.
 func (s *Store) Full() error {

@@ -31,6 +31,8 @@ func (l *lookupCounts) countHit() {
 	l.hits.Add(1)
 }
 
+var _ diskstats.Reporter = control{}
+
 // DiskStats returns figures for the node's metrics. It may block while the disk hangs.
 func (c control) DiskStats() (report diskstats.Report, err error) {
 	err = c.readOnce(context.Background(), func(e *engine) error {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/thunderdb/thunderdb/internal/store/ability"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -19,6 +20,8 @@ func (s *Store) Get(ctx context.Context, key, dst []byte) (entry kv.Entry, err e
 	})
 	return entry, err
 }
+
+var _ ability.CachedGetter = (*Store)(nil)
 
 // GetCached returns a key's entry from the in-memory cache, with its value appended to dst[:0]. It never
 // blocks. It returns false if the entry is not cached or is being written, so the key may still exist.

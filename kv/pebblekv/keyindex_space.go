@@ -7,6 +7,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 )
 
@@ -34,6 +35,8 @@ type rebuildSpace struct {
 }
 
 func (e *engine) omitsKeyIndex() bool { return e.space.omitted.Load() > 0 }
+
+var _ derived.KeyIndexOmitter = control{}
 
 // OmittedKeyIndex provides derived.OmittedKeyIndex.
 func (c control) OmittedKeyIndex() int64 {

@@ -4,6 +4,8 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/diskstats"
 )
 
 // readMeter counts the bytes that a store reads, apart from compactions.
@@ -24,6 +26,8 @@ func (c *byteCounter) finish(it *pebble.Iterator) {
 	c.Add(int64(stats.KeyBytes + stats.ValueBytes))
 	_ = it.Close()
 }
+
+var _ diskstats.ReadCounter = control{}
 
 // BytesRead returns the counters of the store's readMeter, for the node's metrics.
 func (c control) BytesRead() (prompt, paced int64) {

@@ -25,6 +25,8 @@ func (s *Store) Scan(ctx context.Context, partition int, from []byte, visit func
 	return s.ScanRange(ctx, partition, from, nil, visit)
 }
 
+var _ kv.RangeScanner = (*Store)(nil)
+
 // ScanRange implements [kv.RangeScanner].
 func (s *Store) ScanRange(ctx context.Context, partition int, from, end []byte, visit func(*kv.Entry) bool) error {
 	if err := s.cfg.checkPartition(partition); err != nil {

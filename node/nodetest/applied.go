@@ -19,6 +19,8 @@ func (s *store) reportApplied(entries []kv.Entry, done []kv.Applied, err error) 
 	}
 }
 
+var _ evict.CacheSource = (*store)(nil)
+
 // Cache returns nil unless the store has an eviction policy.
 func (s *store) Cache() evict.Cache {
 	cache := s.Store.Cache()

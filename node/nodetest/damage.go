@@ -99,6 +99,8 @@ func (c *Cluster) damage(name string, partitions []int, readable func(*kv.Entry)
 	return func() { d.gate.MarkEmptied(partitions) }
 }
 
+var _ damage.ControlSource = (*store)(nil)
+
 // DamageControl is like the disk store's. It returns nil unless Options.damages is set.
 func (s *store) DamageControl() damage.Control {
 	if s.disk == nil {

@@ -9,6 +9,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
+var _ derived.IndexSource = (*store)(nil)
+
 // ChangeIndex is called by [derived.IndexOf].
 func (s *store) ChangeIndex() derived.Index { return s.index }
 

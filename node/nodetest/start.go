@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/store/ability"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/store/storekind"
 	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
@@ -125,6 +126,14 @@ type store struct {
 	mu   sync.RWMutex // guards dead; read-locked during each write
 	dead bool
 }
+
+var (
+	_ kv.NonBlocker        = (*store)(nil)
+	_ kv.Durable           = (*store)(nil)
+	_ kv.RangeScanner      = (*store)(nil)
+	_ ability.CachedGetter = (*store)(nil)
+	_ ability.FullChecker  = (*store)(nil)
+)
 
 // NonBlocking implements [kv.NonBlocker].
 func (s *store) NonBlocking() bool { return s.nonBlocking }

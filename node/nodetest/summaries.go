@@ -33,6 +33,8 @@ func (c *Cluster) addSummaries(l *life) {
 	l.store.summaries = storeSummaries{Summaries: kept, store: l.store}
 }
 
+var _ derived.SummarySource = (*store)(nil)
+
 // Summaries implements [derived.SummarySource].
 func (s *store) Summaries() derived.Summaries { return s.summaries }
 

@@ -6,14 +6,6 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// cachedGetter is a store that can read some entries without waiting for its disk. A coordinator
-// reads those on its own goroutine, which is much cheaper than [StallDetector.Await].
-type cachedGetter interface {
-	GetCached(key, dst []byte) (kv.Entry, bool)
-	// GetCachedVersion returns an entry without its value.
-	GetCachedVersion(key []byte) (kv.Entry, bool)
-}
-
 // getCached returns the cached entry for op's key, with its value only if op needs that.
 func (r *Replica) getCached(op *kv.Op, dst []byte) (kv.Entry, bool) {
 	if opkind.WantsValue(op) {

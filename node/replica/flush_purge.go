@@ -77,12 +77,15 @@ func (r *Replica) completeFlush(ctx context.Context) error {
 	return kv.SaveJSON(ctx, f.meta, flushesName, flushesWhat, flushRecord{Times: *times, Purged: true})
 }
 
+// purgeableStore is a store whose flushed entries can be found and removed.
+type purgeableStore interface {
+	kv.Scanner
+	kv.Purger
+}
+
 // purgeFlushed removes the entries that times covers, including those that a repair has copied into a damaged partition.
 func (r *Replica) purgeFlushed(ctx context.Context, times *FlushTimes) error {
-	store, ok := r.store.(interface {
-		kv.Scanner
-		kv.Purger
-	})
+	store, ok := r.store.(purgeableStore)
 	if !ok {
 		return nil
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/store/ability"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
@@ -47,14 +48,14 @@ type Replica struct {
 	partitions int
 	store      kv.Store
 	stall      *StallDetector
-	durable    bool               // whether the store is durable; see kv.Durable
-	batches    kv.BatchGetter     // the store, or nil if it lacks this interface
-	prefetcher derived.Prefetcher // nil if the store cannot prefetch
-	cached     cachedGetter       // the store, or nil if it lacks this interface
-	retries    bool               // whether the store retries requests to its server after a lost response
-	cache      evict.Cache        // nil without an eviction policy
-	damage     damage.Control     // nil if the store detects no damage
-	gate       *damage.Gate       // blocks access to damaged partitions; nil if damage is nil
+	durable    bool                 // whether the store is durable; see kv.Durable
+	batches    kv.BatchGetter       // the store, or nil if it lacks this interface
+	prefetcher derived.Prefetcher   // nil if the store cannot prefetch
+	cached     ability.CachedGetter // the store, or nil if it lacks this interface
+	retries    bool                 // whether the store retries requests to its server after a lost response
+	cache      evict.Cache          // nil without an eviction policy
+	damage     damage.Control       // nil if the store detects no damage
+	gate       *damage.Gate         // blocks access to damaged partitions; nil if damage is nil
 	keeper     *topology.Keeper
 	clock      *clock.Clock
 	trees      *antientropy.Trees // nil if the store cannot be scanned
@@ -129,7 +130,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	}
 	r.batches, _ = cfg.Store.(kv.BatchGetter)
 	r.prefetcher = derived.PrefetcherOf(cfg.Store)
-	r.cached, _ = cfg.Store.(cachedGetter)
+	r.cached, _ = cfg.Store.(ability.CachedGetter)
 	if _, ok := cfg.Store.(kv.Scanner); ok {
 		r.trees = antientropy.NewTrees(cfg.Partitions, cfg.Clock.Now)
 	}

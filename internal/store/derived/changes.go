@@ -45,10 +45,13 @@ type Index interface {
 	SetReach(reach time.Duration)
 }
 
+// IndexSource is a store that offers its index directly.
+type IndexSource interface{ ChangeIndex() Index }
+
 // IndexOf returns the index of a store, or nil if it has none. The disk store offers it through its damage control, which
 // keeps it out of the public API.
 func IndexOf(store kv.Store) Index {
-	if s, ok := store.(interface{ ChangeIndex() Index }); ok {
+	if s, ok := store.(IndexSource); ok {
 		return s.ChangeIndex()
 	}
 	index, _ := damage.Of(store).(Index)

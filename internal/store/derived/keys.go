@@ -26,10 +26,13 @@ func KeyIndexOf(store kv.Store) KeyIndex {
 	return index
 }
 
+// KeyIndexOmitter is the [Index] of a store that omits its key index if it has no space for it.
+type KeyIndexOmitter interface{ OmittedKeyIndex() int64 }
+
 // OmittedKeyIndex returns the estimated size of a key index for which a store had no space, or 0. It does not wait
 // for the disk.
 func OmittedKeyIndex(store kv.Store) int64 {
-	if index, ok := IndexOf(store).(interface{ OmittedKeyIndex() int64 }); ok {
+	if index, ok := IndexOf(store).(KeyIndexOmitter); ok {
 		return index.OmittedKeyIndex()
 	}
 	return 0

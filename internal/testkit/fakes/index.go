@@ -22,6 +22,8 @@ type Index struct {
 	Coverage func() (since uint64, ok bool)
 }
 
+var _ derived.IndexSource = Index{}
+
 // ChangeIndex returns x.
 func (x Index) ChangeIndex() derived.Index { return x }
 

@@ -35,6 +35,8 @@ func NewPages(limits collection.Limits, pageSize int) *Pages {
 // Limits implements collection.Pages.
 func (p *Pages) Limits() collection.Limits { return p.limits }
 
+var _ collection.PageSizer = (*Pages)(nil)
+
 // PageSize implements collection.PageSizer.
 func (p *Pages) PageSize() int { return p.pageSize }
 

@@ -111,6 +111,8 @@ type SummarizedStore struct {
 	Scans atomic.Int64
 }
 
+var _ derived.SummarySource = (*SummarizedStore)(nil)
+
 // Summaries implements [derived.SummarySource].
 func (s *SummarizedStore) Summaries() derived.Summaries { return s.Kept }
 

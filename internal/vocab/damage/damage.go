@@ -102,9 +102,15 @@ type LossControl interface {
 	EndRebuild(cluster string) error
 }
 
+// ControlSource is a store that may detect damage. A wrapper of a store must forward its method.
+type ControlSource interface {
+	// DamageControl returns nil if the store detects none.
+	DamageControl() Control
+}
+
 // Of returns the control of a store, or nil if it detects no damage.
 func Of(store kv.Store) Control {
-	if s, ok := store.(interface{ DamageControl() Control }); ok {
+	if s, ok := store.(ControlSource); ok {
 		return s.DamageControl()
 	}
 	return nil

@@ -19,6 +19,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/store/ability"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/member"
@@ -39,12 +40,6 @@ const (
 	// margin allows for other writes since a report, in bytes.
 	margin = 1 << 20
 )
-
-// fullChecker is a store that knows more about its refusals than [kv.Bounded] tells.
-type fullChecker interface {
-	// Full returns kv.ErrFull with the reason if the store has no space for new values.
-	Full() error
-}
 
 // report is the state of one store. It is also the message between nodes.
 type report struct {
@@ -92,7 +87,7 @@ func New(cfg Config) *Tracker { return &Tracker{cfg: cfg, low: map[uint64]report
 
 // Full returns kv.ErrFull with the current reason if the local store has no space for new values.
 func (t *Tracker) Full() error {
-	if store, ok := t.cfg.Store.(fullChecker); ok {
+	if store, ok := t.cfg.Store.(ability.FullChecker); ok {
 		return cmp.Or(store.Full(), t.cfg.Unwritable())
 	}
 	if free, total := t.cfg.Room(); health.Exhausted(free, total) {
