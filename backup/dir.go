@@ -51,6 +51,11 @@ func (d dir) list(ctx context.Context, folder string) (names []string, err error
 	return names, nil
 }
 
+var (
+	_ sizer  = dir("")
+	_ cloner = dir("")
+)
+
 // sizes implements sizer.
 func (d dir) sizes(ctx context.Context, folder string) (map[string]int64, error) {
 	entries, err := os.ReadDir(d.path(folder))

@@ -65,6 +65,11 @@ func (s *s3) List(ctx context.Context) ([]string, error) {
 	return slices.Collect(maps.Keys(sizes)), err
 }
 
+var (
+	_ sizer  = (*s3)(nil)
+	_ cloner = (*s3)(nil)
+)
+
 // sizes implements sizer.
 func (s *s3) sizes(ctx context.Context, folder string) (map[string]int64, error) {
 	return s.list(ctx, folder+"/")

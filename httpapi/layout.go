@@ -7,26 +7,18 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// layoutChanger is a Node that can change the ring's layout; see [node.Node.SetLayout].
-type layoutChanger interface {
-	PlanLayout(ctx context.Context, layout ring.Layout) (node.LayoutPlan, error)
-	SetLayout(ctx context.Context, layout ring.Layout) error
-}
-
-var _ layoutChanger = (*node.Node)(nil)
-
 // layoutRequest returns the layout that a request names, and the node that can change to it.
-func (s *Server) layoutRequest(r *http.Request) (ring.Layout, layoutChanger, error) {
+func (s *Server) layoutRequest(r *http.Request) (ring.Layout, service.LayoutChanger, error) {
 	layout, err := ring.ParseLayout(strings.TrimPrefix(r.URL.Path, "/v1/cluster/layout/"))
 	if err != nil {
 		return "", nil, invalid("%v", err)
 	}
-	changer, ok := s.node.(layoutChanger)
+	changer, ok := s.node.(service.LayoutChanger)
 	if !ok {
 		return "", nil, fmt.Errorf("%w: this node cannot change the layout", feature.ErrDisabled)
 	}

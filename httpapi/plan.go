@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -48,13 +49,6 @@ func (s *Server) changeTopology(r *http.Request, change func(context.Context) er
 	return err
 }
 
-// previewer is a Node that can forecast topology changes.
-type previewer interface {
-	Preview(ctx context.Context, change topology.Intent) (node.Forecast, error)
-}
-
-var _ previewer = (*node.Node)(nil)
-
 // planChange serves GET /v1/cluster/plan.
 func (s *Server) planChange(w http.ResponseWriter, r *http.Request) error {
 	query, err := parseQuery(r.URL)
@@ -65,7 +59,7 @@ func (s *Server) planChange(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	n, ok := s.node.(previewer)
+	n, ok := s.node.(service.Previewer)
 	if !ok {
 		return fmt.Errorf("%w: this node cannot preview topology changes", feature.ErrDisabled)
 	}

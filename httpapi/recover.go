@@ -1,16 +1,11 @@
 package httpapi
 
 import (
-	"context"
 	"net/http"
 
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/node"
 )
-
-// recoverer is a [Node] that supports recovery. A node that is still opening its store does not.
-type recoverer interface {
-	Recover(ctx context.Context, force bool) error
-}
 
 // recoverCluster serves POST /v1/cluster/recover.
 func (s *Server) recoverCluster(w http.ResponseWriter, r *http.Request) error {
@@ -18,7 +13,7 @@ func (s *Server) recoverCluster(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	n, ok := s.node.(recoverer)
+	n, ok := s.node.(service.Recoverer)
 	if !ok {
 		return node.ErrNotReady
 	}

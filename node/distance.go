@@ -11,5 +11,7 @@ type measuredPool struct {
 	table *distance.Table
 }
 
+var _ distance.Source = measuredPool{}
+
 // Distances returns the table of round-trip times to the peers.
 func (p measuredPool) Distances() *distance.Table { return p.table }

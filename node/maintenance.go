@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -21,6 +22,8 @@ func (m maintenanceCalls) Purge(ctx context.Context, s *topology.State, refs []k
 	purged, _ := m.PurgeChecked(ctx, s, refs)
 	return purged
 }
+
+var _ retention.CheckedPurger = maintenanceCalls{}
 
 // PurgeChecked purges tombstones, and unlike Purge also returns the first error. Package maintenance prefers
 // it.

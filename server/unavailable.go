@@ -19,6 +19,15 @@ type unavailable struct {
 	err  error
 }
 
+var (
+	_ service.Assembled      = unavailable{}
+	_ service.FeatureChecker = unavailable{}
+	_ service.Publisher      = unavailable{}
+	_ service.Canceller      = unavailable{}
+	_ service.LayoutChanger  = unavailable{}
+	_ service.Previewer      = unavailable{}
+)
+
 func (u unavailable) Do(context.Context, *kv.Op, []byte) node.Reply {
 	return node.Reply{Result: kv.Result{Err: u.err}}
 }

@@ -21,18 +21,20 @@ import (
 // optional has the methods of a *node.Node that the exported interfaces of the front ends cannot require.
 // Each but features is nil if the node lacks it.
 type optional struct {
-	features  featureChecker
-	publisher publisher
+	features  FeatureChecker
+	publisher Publisher
 	databases databases
 	pinner    pinner
 	isolator  isolator
 }
 
 type (
-	featureChecker interface {
+	// FeatureChecker is a Node that knows the cluster's feature level.
+	FeatureChecker interface {
 		CheckFeature(level feature.Level, what string) error
 	}
-	publisher interface {
+	// Publisher is a Node that delivers Pub/Sub messages to all nodes.
+	Publisher interface {
 		Publish(ctx context.Context, messages []kv.Op) []int
 	}
 	databases interface {
@@ -48,10 +50,10 @@ type (
 var _ = optional{(*node.Node)(nil), (*node.Node)(nil), (*node.Node)(nil), (*node.Node)(nil), (*node.Node)(nil)}
 
 func optionalOf(n Node) (o optional) {
-	if o.features, _ = n.(featureChecker); o.features == nil {
+	if o.features, _ = n.(FeatureChecker); o.features == nil {
 		o.features = &levelProbe{node: n}
 	}
-	o.publisher, _ = n.(publisher)
+	o.publisher, _ = n.(Publisher)
 	o.databases, _ = n.(databases)
 	o.pinner, _ = n.(pinner)
 	o.isolator, _ = n.(isolator)

@@ -6,6 +6,13 @@ import (
 )
 
 // Each wrapper of a replica forwards Recent; see [recent.SideOf]. Otherwise its partitions would always be walked.
+var (
+	_ recent.Replica = (*target)(nil)
+	_ recent.Replica = paced{}
+	_ recent.Replica = receiver{}
+	_ recent.Replica = measured{}
+	_ recent.Replica = filtered{}
+)
 
 func (t *target) Recent() recent.Side { return recent.SideOf(t.Replica) }
 

@@ -11,9 +11,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
-	"github.com/thunderdb/thunderdb/node/topology"
 )
 
 // Collection without marks needs every replica, but none of them has to be complete:
@@ -97,16 +97,10 @@ func (c *collection) purgeEverywhere(ctx context.Context, partitions []int) {
 	}
 }
 
-// checkedPurger is an optional interface of a Coordinator.
-type checkedPurger interface {
-	// PurgeChecked is Purge that also returns the first error.
-	PurgeChecked(ctx context.Context, s *topology.State, refs []kv.Ref) (int, error)
-}
-
 func (c *collection) purgeOnAll(ctx context.Context, refs []kv.Ref) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	purger, ok := c.Coordinator.(checkedPurger)
+	purger, ok := c.Coordinator.(retention.CheckedPurger)
 	if !ok {
 		return c.Coordinator.Purge(ctx, c.s, refs), nil
 	}

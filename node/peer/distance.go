@@ -5,7 +5,7 @@ import "github.com/thunderdb/thunderdb/node/internal/distance"
 // distancesOf returns the pool's table of round-trip times to peers, or a new table if the pool has none. The pool
 // of package node has one.
 func distancesOf(pool Pool) *distance.Table {
-	if measured, ok := pool.(interface{ Distances() *distance.Table }); ok {
+	if measured, ok := pool.(distance.Source); ok {
 		return measured.Distances()
 	}
 	return new(distance.Table)

@@ -22,6 +22,11 @@ type recentRequest struct {
 	recent.Request
 }
 
+var (
+	_ recent.Replica = (*Local)(nil)
+	_ recent.Replica = (*Remote)(nil)
+)
+
 // Recent returns the handle with which package antientropy compares only recently written entries. For a remote
 // replica, it is usable only after a call to Digests.
 func (s *side) Recent() recent.Side { return s.recent }

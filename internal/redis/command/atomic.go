@@ -189,6 +189,11 @@ type register struct {
 	log     *eventLog
 }
 
+var (
+	_ loggingKeys = (*register)(nil)
+	_ loggingKeys = (*host)(nil)
+)
+
 func (r *register) Now() int64           { return r.now }
 func (r *register) Get([]byte) *kv.Entry { return r.entry }
 func (r *register) events() *eventLog    { return r.log }

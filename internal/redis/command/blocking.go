@@ -84,10 +84,13 @@ func (p *blockingPop) run(ks Keyspace, args [][]byte) resp.Value {
 	return p.nothing
 }
 
+// quietKeys is a Keyspace that can write without waking blocked clients.
+type quietKeys interface{ Quietly(f func()) }
+
 // wakingNobody wraps the handler of a command whose writes never give a blocked client anything.
 func wakingNobody(run Handler) Handler {
 	return func(ks Keyspace, args [][]byte) (reply resp.Value) {
-		if q, ok := ks.(interface{ Quietly(func()) }); ok {
+		if q, ok := ks.(quietKeys); ok {
 			q.Quietly(func() { reply = run(ks, args) })
 			return reply
 		}

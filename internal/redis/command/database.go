@@ -113,6 +113,8 @@ type database struct {
 	id namespace.ID
 }
 
+var _ Databases = database{}
+
 func (d database) Get(key []byte) *kv.Entry    { return d.Keyspace.Get(d.id.Key(key)) }
 func (d database) Set(key []byte, e kv.Entry)  { d.Keyspace.Set(d.id.Key(key), e) }
 func (d database) Delete(key []byte)           { d.Keyspace.Delete(d.id.Key(key)) }

@@ -205,6 +205,11 @@ func (h *host) runStep(s Step, seed uint32, budget *script.Budget) (resp.Value, 
 // scriptKeys is the Keyspace of a command that a script calls.
 type scriptKeys interface{ inScript() }
 
+var (
+	_ scriptKeys = (*host)(nil)
+	_ scriptKeys = scriptView{}
+)
+
 func (*host) inScript() {}
 
 // scriptView is a view for such a command.

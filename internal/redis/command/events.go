@@ -61,9 +61,12 @@ func (l *eventLog) answer(answer []byte) []byte {
 	return l.Answer(answer)
 }
 
+// loggingKeys is a Keyspace that may record keyspace events.
+type loggingKeys interface{ events() *eventLog }
+
 // logOf returns the log of a Keyspace, or nil.
 func logOf(ks Keyspace) *eventLog {
-	if logging, ok := ks.(interface{ events() *eventLog }); ok {
+	if logging, ok := ks.(loggingKeys); ok {
 		return logging.events()
 	}
 	return nil

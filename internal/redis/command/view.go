@@ -23,6 +23,21 @@ type view struct {
 	replied int
 }
 
+// viewKeys has the optional methods that handlers look for in a view. A wrapper of a view must keep them all.
+type viewKeys interface {
+	Databases
+	Paged
+	loggingKeys
+	quietKeys
+	transactionKeys
+}
+
+var (
+	_ viewKeys = (*view)(nil)
+	_ viewKeys = waitingView{}
+	_ viewKeys = scriptView{}
+)
+
 func (v *view) Get(key []byte) *kv.Entry {
 	if len(key) == 0 || len(key) > MaxKey {
 		return nil
@@ -66,11 +81,14 @@ func (*view) Random(n int) int          { return rand.IntN(n) }
 
 func (v *view) Reserve(bytes int) error { return v.tx.Use(work.Scratch, bytes) }
 
+// transactionKeys is a view, or a Keyspace that wraps one.
+type transactionKeys interface{ transaction() *view }
+
 func (v *view) transaction() *view { return v }
 
 // viewOf returns the view behind a Keyspace, or nil outside the executor.
 func viewOf(ks Keyspace) *view {
-	if t, ok := ks.(interface{ transaction() *view }); ok {
+	if t, ok := ks.(transactionKeys); ok {
 		return t.transaction()
 	}
 	return nil
@@ -83,6 +101,8 @@ type waitingView struct {
 	*view
 	job *Job
 }
+
+var _ Waiter = waitingView{}
 
 func (w waitingView) Block(keys [][]byte, classes []string, args [][]byte) {
 	stored := make([][]byte, len(keys))

@@ -16,9 +16,12 @@ type Side struct {
 	filter func(page []kv.Entry, partition int) []kv.Entry // It may be nil.
 }
 
-// SideOf returns the result of a replica's Recent method, or the zero Side. A wrapper of a replica forwards that method.
+// Replica is a replica whose recent entries can be compared. A wrapper of a replica must forward its method.
+type Replica interface{ Recent() Side }
+
+// SideOf returns the side of a [Replica], or the zero Side for any other replica.
 func SideOf(replica any) Side {
-	if r, ok := replica.(interface{ Recent() Side }); ok {
+	if r, ok := replica.(Replica); ok {
 		return r.Recent()
 	}
 	return Side{}
