@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/pubqueue"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
@@ -44,7 +45,7 @@ func (n *Node) Publish(ctx context.Context, messages []kv.Op) []int {
 	receivers := make([]int, len(messages))
 	for _, call := range calls {
 		for i := range messages {
-			receivers[i] += call.Results[i].Receipt.Answered
+			receivers[i] += opkind.Receivers(&call.Results[i])
 		}
 	}
 	return receivers
@@ -55,14 +56,13 @@ func (n *Node) deliver(ctx context.Context, call *peer.Call) {
 	for i := range call.Ops {
 		op := &call.Ops[i]
 		r := &call.Results[i]
-		hasID := op.Verb == pubqueue.QueuedPublish || op.Verb == kv.Publish && !op.Version.IsZero()
 		switch {
-		case hasID && n.publications != nil:
-			r.Receipt.Answered = n.publications.DeliverOnce(op, n.deliverMessage)
+		case pubqueue.HasID(op) && n.publications != nil:
+			opkind.SetReceivers(r, n.publications.DeliverOnce(op, n.deliverMessage))
 		case op.Verb == pubqueue.GetReceipt && n.publications != nil:
 			r.Entry.Value = n.publications.Receipt(ctx, op.Version)
 		case op.Verb == kv.Publish:
-			r.Receipt.Answered = n.deliverMessage(op)
+			opkind.SetReceivers(r, n.deliverMessage(op))
 		case op.Verb != kv.Message:
 			*r = kv.Result{Err: n.self.Unsupported(fmt.Sprintf("message %d", op.Verb))}
 		case n.layer == nil:
@@ -76,7 +76,7 @@ func (n *Node) deliver(ctx context.Context, call *peer.Call) {
 
 // deliverMessage returns the number of subscribers that have received a message. It is 0 for an internal message.
 func (n *Node) deliverMessage(op *kv.Op) int {
-	if op.ContentType == "" {
+	if opkind.IsClientMessage(op) {
 		return n.cfg.Deliver(op)
 	}
 	if n.notifier != nil {

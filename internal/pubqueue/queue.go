@@ -17,6 +17,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -62,9 +63,9 @@ type Publication struct {
 // HasID reports whether the node that commits the transaction sends its messages, unless its request has OnlyEvents.
 func (p Publication) HasID() bool { return p.ID.Sender != "" }
 
-// OnlyEvents reports whether there are no messages but keyspace events, which unlike a client's have a content type.
+// OnlyEvents reports whether there are no messages but keyspace events.
 func OnlyEvents(messages []kv.Op) bool {
-	return !slices.ContainsFunc(messages, func(m kv.Op) bool { return m.ContentType == "" })
+	return !slices.ContainsFunc(messages, func(m kv.Op) bool { return opkind.IsClientMessage(&m) })
 }
 
 // Numbered returns the messages of publications, each with its own ID as its Version.
@@ -76,6 +77,11 @@ func Numbered(publications ...Publication) (messages []kv.Op) {
 		}
 	}
 	return messages
+}
+
+// HasID reports whether an operation is a message from [Numbered], which must pass through [Queue.DeliverOnce].
+func HasID(op *kv.Op) bool {
+	return op.Verb == QueuedPublish || op.Verb == kv.Publish && !op.Version.IsZero()
 }
 
 // Size returns the memory that messages take in a queue.
@@ -207,7 +213,7 @@ func (q *Queue) transmit(name string, batch []*delivery) (receivers []int) {
 			if cmp.Or(err, results[i].Err) != nil {
 				return receivers
 			}
-			receivers = append(receivers, results[i].Receipt.Answered)
+			receivers = append(receivers, opkind.Receivers(&results[i]))
 		}
 	}
 	return receivers

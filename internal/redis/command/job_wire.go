@@ -348,6 +348,16 @@ func encodeCommit(old, next *kv.Entry) [][]byte {
 	return [][]byte{entryDigest(old), next.Value, []byte(next.ContentType), binary.BigEndian.AppendUint64(nil, uint64(next.Expires))}
 }
 
+// splitCommit divides the arguments of a [Commit] into those from encodeCommit and the encoded messages. Only a
+// deletion, with two arguments, or a write, with four, can be followed by messages.
+func splitCommit(args [][]byte) (change [][]byte, messages []byte, hasMessages bool) {
+	last := len(args) - 1
+	if last != 2 && last != 4 {
+		return args, nil, false
+	}
+	return args[:last], args[last], true
+}
+
 // applyCommit is commitFunction.
 func applyCommit(old *kv.Entry, args [][]byte, _ int64) (next *kv.Entry, answer []byte, err error) {
 	switch {

@@ -51,14 +51,10 @@ func appendID(answer txn.Encoder, id pubqueue.ID) []byte {
 
 // commit is commitFunction on a node that queues messages.
 func (e *Engine) commit(old *kv.Entry, args [][]byte, now int64) (*kv.Entry, []byte, error) {
-	hasMessages := len(args) == 3 || len(args) == 5
-	if !hasMessages {
-		return applyCommit(old, args, now)
-	}
-	last := len(args) - 1
-	next, answer, err := applyCommit(old, args[:last], now)
-	if err == nil && answer[0] == answerDone {
-		answer = appendID(answer, e.queue.NewID(len(decodeMessages(args[last]))))
+	change, messages, hasMessages := splitCommit(args)
+	next, answer, err := applyCommit(old, change, now)
+	if hasMessages && err == nil && answer[0] == answerDone {
+		answer = appendID(answer, e.queue.NewID(len(decodeMessages(messages))))
 	}
 	return next, answer, err
 }

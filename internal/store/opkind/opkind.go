@@ -2,6 +2,7 @@
 // of the peer protocol, and what it says depends on the verb. Only this package and codecs use it directly.
 //
 // It also defines how a replica tells a reader that a missing key's writes may have been purged; see [ReportPurgeTime].
+// message.go names what the general fields mean in a Pub/Sub message and in its result.
 package opkind
 
 import "github.com/thunderdb/thunderdb/kv"
