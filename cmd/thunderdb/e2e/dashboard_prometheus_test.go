@@ -34,7 +34,7 @@ type dashboardPanel struct {
 }
 
 // startDashboard starts the nodes as a cluster, and a Prometheus with the sample configuration and rules. It only
-// shortens their times.
+// shortens their times, and removes the token and TLS.
 func startDashboard(t *testing.T, nodes ...*node) *dashboard {
 	t.Helper()
 	need(t, "prometheus")
@@ -52,6 +52,8 @@ func startDashboard(t *testing.T, nodes ...*node) *dashboard {
 	copySample(t, dir, "prometheus.yml", map[string]string{
 		`targets: .*`:         "targets: [" + strings.Join(targets, ", ") + "]",
 		`authorization: .*`:   "",
+		`scheme: .*`:          "",
+		`tls_config: .*`:      "",
 		`scrape_interval: .*`: "scrape_interval: 2s", // A scrape waits a second for a member that does not answer.
 		`rule_files:`:         "global: {evaluation_interval: 1s}\nrule_files:",
 	})
