@@ -70,7 +70,7 @@ func TestLegacyRoutesServeValidRequestsAndExplainRefusals(t *testing.T) {
 		"put bytes":           {"POST", "/put", "{\"a\":\"\xff\"}", 400, "UTF-8"},
 		"put no key":          {"POST", "/put", `{"":1}`, 400, "nothing was stored: pair 0: the key is empty"},
 		"put long key":        {"POST", "/put", `{"` + strings.Repeat("k", 1025) + `":1}`, 400, `"key":"` + strings.Repeat("k", 1025)},
-		"put key of any size": {"POST", "/put", `{"` + strings.Repeat("k", 5000) + `":1}`, 400, `limit is 1024","instance":"/put","code":"bad_request","node"`},
+		"put key of any size": {"POST", "/put", `{"` + strings.Repeat("k", 5000) + `":1}`, 400, `SHA-256","instance":"/put","code":"bad_request","node"`},
 		"put large":           {"POST", "/put", `{"a":"` + strings.Repeat("x", 101) + `"}`, 413, `"key":"a"`},
 		"put too many":        {"POST", "/put", `{"a":1,"b":2,"c":3,"d":4}`, 413, "nothing was stored: the object has more pairs than the limit of 3"},
 		"delete":              {"DELETE", "/delete/a/b", "", 200, ""},

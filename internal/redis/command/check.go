@@ -25,7 +25,7 @@ func Check(g *auth.Grant, op *kv.Op) error {
 	case len(op.Key) == 0:
 		return resp.Error("ERR an empty key is not supported")
 	case len(op.Key) > MaxKey:
-		return resp.Error("ERR the key is longer than 1024 bytes")
+		return resp.Error("ERR the key is longer than 1024 bytes; " + validate.LongKeyAdvice)
 	}
 	err := g.CheckOp(op)
 	if err == nil && op.Verb == kv.Update {

@@ -62,6 +62,9 @@ func TooLarge(what string, size int64, limit int) error {
 	return Errorf(client.ErrTooLarge, "the %s of %d bytes is above the limit of %d bytes", what, size, limit)
 }
 
+// LongKeyAdvice ends the error for a key above the limit, in every protocol.
+const LongKeyAdvice = "use a hash of it as the key, such as its SHA-256"
+
 // ErrLongKey is matched by the error for a key above the limit.
 var ErrLongKey = fmt.Errorf("%w: the key is too long", client.ErrBadRequest)
 
@@ -71,7 +74,7 @@ func Key(key []byte, limit int) error {
 	case len(key) == 0:
 		return Invalid("the key is empty")
 	case len(key) > limit:
-		return Errorf(ErrLongKey, "the key has %d bytes, the limit is %d", len(key), limit)
+		return Errorf(ErrLongKey, "the key has %d bytes, the limit is %d; %s", len(key), limit, LongKeyAdvice)
 	}
 	return nil
 }
