@@ -25,7 +25,7 @@ var pageBuffers = sync.Pool{New: func() any { return new(pageBuffer) }}
 // listing is a request to GET /v1/keys.
 type listing struct {
 	keyRange
-	separator []byte // It is empty unless one level of a tree is listed.
+	separators [][]byte // It is empty unless one level of a tree is listed.
 }
 
 // listKeys serves GET /v1/keys.
@@ -37,8 +37,8 @@ func (s *Server) listKeys(w http.ResponseWriter, r *http.Request) error {
 	session := s.open(w, r, new(room))
 	defer session.Close()
 	var page service.Level
-	if len(req.separator) > 0 {
-		page, err = session.DescribeLevel(req.ListRequest, req.separator)
+	if len(req.separators) > 0 {
+		page, err = session.DescribeLevel(req.ListRequest, req.separators)
 	} else {
 		page.Page, err = session.Describe(req.ListRequest)
 	}
@@ -57,9 +57,10 @@ func (s *Server) parseListing(u *url.URL, by *auth.Grant) (req listing, err erro
 	if err != nil {
 		return req, err
 	}
+	req.separators = parseSeparators(query)
 	sorted, err := parseSwitch(query, "sort")
 	isRange := query.Has("start") || query.Has("end")
-	sorted = sorted || query.Get("separator") != "" || isRange && !query.Has("sort")
+	sorted = sorted || len(req.separators) > 0 || isRange && !query.Has("sort")
 	if err := cmp.Or(err, checkListParams(query, sorted)); err != nil {
 		return req, err
 	}
@@ -72,14 +73,23 @@ func (s *Server) parseListing(u *url.URL, by *auth.Grant) (req listing, err erro
 	if req.Values, err = parseSwitch(query, "values"); err != nil {
 		return req, err
 	}
-	req.separator = []byte(query.Get("separator"))
-	if len(req.separator) > 0 && len(req.pattern) > 0 {
+	if len(req.separators) > 0 && len(req.pattern) > 0 {
 		return req, invalid("match cannot be combined with separator, which skips the keys in folders; use prefix")
 	}
 	if sorted {
 		req.Order = node.ByKey
 	}
 	return req, nil
+}
+
+// parseSeparators returns the values of the separator parameter that are not empty.
+func parseSeparators(query url.Values) (separators [][]byte) {
+	for _, text := range query["separator"] {
+		if text != "" {
+			separators = append(separators, []byte(text))
+		}
+	}
+	return separators
 }
 
 // writePage answers with a client.KeyPage. It sends a long one in pieces, because JSON can be much larger than the values.
@@ -108,7 +118,7 @@ func writePage(w http.ResponseWriter, req *listing, page *service.Level) error {
 		}
 		body = records.AppendListed(body, &page.Entries[i], req.Values)
 	}
-	if len(req.separator) > 0 {
+	if len(req.separators) > 0 {
 		body = append(body, `],"folders":[`...)
 	}
 	for i, folder := range page.Folders {
@@ -124,6 +134,9 @@ func writePage(w http.ResponseWriter, req *listing, page *service.Level) error {
 	}
 	if req.Values {
 		body = append(body, `,"values":true`...)
+	}
+	if len(req.separators) > 1 { // Release 0.10.0 uses only the first, which a client can tell from the missing field.
+		body = strconv.AppendInt(append(body, `,"separators":`...), int64(len(req.separators)), 10)
 	}
 	body = append(body, "}\n"...)
 	if whole { // Chunked encoding would take another system call.

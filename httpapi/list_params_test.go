@@ -34,3 +34,18 @@ func TestListingIgnoresHarmlessParameters(t *testing.T) {
 		}
 	}
 }
+
+func TestListingConfirmsSeveralSeparatorsAndIgnoresEmptyOnes(t *testing.T) {
+	t.Parallel()
+	s := newFake(t).serve(t, Config{})
+	for query, end := range map[string]string{
+		"separator=&separator=":              `{"keys":[],"cursor":"","complete":true}`,
+		"separator=/":                        `"folders":[],"cursor":"","complete":true,"sorted":true}`,
+		"separator=&separator=/":             `"folders":[],"cursor":"","complete":true,"sorted":true}`,
+		"separator=/&separator=&separator=:": `"folders":[],"cursor":"","complete":true,"sorted":true,"separators":2}`,
+	} {
+		if w := ask(s, "GET", "/v1/keys?"+query, ""); !strings.HasSuffix(w.Body.String(), end+"\n") {
+			t.Errorf("%s: got %d %s; want a page that ends with %s", query, w.Code, w.Body, end)
+		}
+	}
+}

@@ -10,6 +10,7 @@ servers:
   - url: /
 security:
   - token: []
+  - password: []
   - {} # where nodes run without --token
 tags:
   - {name: keys, description: Keys and their values}
@@ -58,6 +59,7 @@ paths:
         - $ref: "#/components/parameters/ttlHeader"
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/ifNoneMatch"
+        - {name: Content-MD5, in: header, description: "The body's MD5 in base64. A wrong one gets 400, and nothing is stored", schema: {type: string}}
       requestBody:
         description: Any bytes, up to the value limit of 1 to 16 MiB by default. The content type is stored too
         content: {"*/*": {}}
@@ -211,7 +213,13 @@ paths:
         - {name: end, in: query, description: The first key after the range, schema: {type: string}}
         - {name: sort, in: query, description: Sort the keys bytewise; the default with start or end, schema: {type: boolean}}
         - {name: values, in: query, description: Include values and elements, schema: {type: boolean, default: false}}
-        - {name: separator, in: query, description: "List one level, sorted: keys with this text after the prefix appear as their folder. Not with match", schema: {type: string}}
+        - name: separator
+          in: query
+          allowEmptyValue: true
+          description: >-
+            List one level, sorted: keys with this text after the prefix appear as their folder. If it is repeated,
+            a folder ends at the first that occurs. Not with match
+          schema: {type: array, items: {type: string}}
         - {name: limit, in: query, description: Maximum keys and folders per page, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
         - {name: cursor, in: query, description: The cursor of the previous page, schema: {type: string}}
       responses:
@@ -273,6 +281,7 @@ paths:
       operationId: loadRecords
       tags: [many keys]
       summary: Import a stream of records
+      description: db applies to the records that name no database.
       parameters:
         - $ref: "#/components/parameters/db"
         - $ref: "#/components/parameters/w"
@@ -292,7 +301,7 @@ paths:
           schema: {type: string}
         - name: verbatim
           in: query
-          description: Import text or CSV even if it looks like another kind of file, such as YAML
+          description: Import text or CSV even if it looks like another kind of file, such as YAML, which otherwise gets 415
           schema: {type: boolean}
         - name: versions
           in: query
@@ -413,6 +422,7 @@ paths:
       operationId: getCluster
       tags: [cluster]
       summary: Get the cluster's health, problems and members
+      description: Key counts are up to 2 s old.
       responses:
         "200":
           description: The cluster, as this node sees it
@@ -544,6 +554,7 @@ paths:
       operationId: listImports
       tags: [cluster]
       summary: List the last 64 finished live migrations
+      description: Needs read and write on all keys.
       responses:
         "200":
           description: The records, oldest first
@@ -554,6 +565,7 @@ paths:
       operationId: recordImport
       tags: [cluster]
       summary: Record a finished live migration, so that it is not repeated by accident
+      description: Needs read and write on all keys.
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/FinishedImport"}}}
@@ -672,7 +684,7 @@ paths:
       parameters:
         - {name: profile, in: path, required: true, schema: {type: string, enum: [profile, trace, goroutine, heap, allocs]}}
         - {name: seconds, in: query, description: The duration of profile (30) or trace (1), schema: {type: integer, minimum: 1, maximum: 120}}
-        - {name: debug, in: query, description: "1 or 2 for goroutine, heap or allocs as text", schema: {type: integer, minimum: 0, maximum: 2}}
+        - {name: debug, in: query, description: "1 for goroutine, heap or allocs as text; 2 also shows each goroutine with its waiting time", schema: {type: integer, minimum: 0, maximum: 2}}
         - {name: gc, in: query, description: Collect garbage before heap or allocs, schema: {type: boolean}}
       responses:
         "200":
@@ -787,6 +799,7 @@ paths:
 components:
   securitySchemes:
     token: {type: http, scheme: bearer, description: "The cluster token or a client token"}
+    password: {type: http, scheme: basic, description: "The token as the password, with its name or `default` as the user. Nodes send no Basic challenge"}
 
   parameters:
     ignoreSpace:
@@ -923,10 +936,13 @@ components:
         - description: Only with values=true
           properties:
             values: {type: boolean, description: "Confirms the parameter, which releases up to 0.8.0 ignore"}
+        - description: Only with several separators
+          properties:
+            separators: {type: integer, description: "Confirms their number; release 0.10.0 uses only the first, and omits this"}
     Folder:
       type: object
       properties:
-        key: {type: string, description: "The folder's full name, which ends with the separator"}
+        key: {type: string, description: "The folder's full name, which ends with a separator"}
         key_b64: {$ref: "#/components/schemas/Base64"}
     Deletion:
       type: object

@@ -1,9 +1,12 @@
 package server
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +17,14 @@ import (
 
 // startStores starts a cluster with a node for each kind of store, and returns a client of each node.
 func startStores(t *testing.T, kinds ...string) (nodes []*client.Client) {
+	t.Helper()
+	for _, s := range startStoreServers(t, kinds...) {
+		nodes = append(nodes, remoteOf(t, s))
+	}
+	return nodes
+}
+
+func startStoreServers(t *testing.T, kinds ...string) (servers []*Server) {
 	t.Helper()
 	var first *Server
 	for i, kind := range kinds {
@@ -28,12 +39,10 @@ func startStores(t *testing.T, kinds ...string) (nodes []*client.Client) {
 		if first == nil {
 			first = s
 		}
-		db := remoteOf(t, s)
-		t.Cleanup(func() { db.Close() })
-		nodes = append(nodes, db)
+		servers = append(servers, s)
 	}
 	awaitStores(t, first, kinds...)
-	return nodes
+	return servers
 }
 
 func mustBatch(t *testing.T, db *client.Client, keys []string, op func(key string) client.BatchOp) {
@@ -53,8 +62,18 @@ func putEmpty(key string) client.BatchOp { return client.PutOp(key, []byte{}) }
 // treeModel has the live keys of a cluster.
 type treeModel struct {
 	*rand.Rand
-	nodes []*client.Client
-	live  map[string]bool
+	servers []*Server
+	nodes   []*client.Client // a client of each server
+	live    map[string]bool
+}
+
+func newTreeModel(t *testing.T, seed int, kinds ...string) *treeModel {
+	t.Helper()
+	m := &treeModel{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), servers: startStoreServers(t, kinds...), live: map[string]bool{}}
+	for _, s := range m.servers {
+		m.nodes = append(m.nodes, remoteOf(t, s))
+	}
+	return m
 }
 
 func (m *treeModel) anyNode() *client.Client { return m.nodes[m.IntN(len(m.nodes))] }
@@ -90,14 +109,36 @@ func (m *treeModel) mutate(t *testing.T) {
 	maps.DeleteFunc(m.live, func(key string, _ bool) bool { return slices.Contains(deleted, key) })
 }
 
-func (m *treeModel) level(r client.KeyRange, separator string) (keys, folders []string) {
+// separators returns one or several in any order. They may overlap, contain each other or be equal.
+func (m *treeModel) separators() []string {
+	sets := [][]string{
+		{"/"}, {"/"}, {":"}, {"//"}, {"\xff"}, {"a/"},
+		{"/", ":"}, {"/", "/"}, {"/", "//"}, {"a/", "/"}, {"a/", "/b"}, {"a/b", "/"}, {"///", "//", "/:"}, {"\xff", "\x00", ":"},
+		{"/" + m.text(2), m.text(2) + ":", "a" + m.text(1)},
+	}
+	set := sets[m.IntN(len(sets))]
+	m.Shuffle(len(set), func(i, j int) { set[i], set[j] = set[j], set[i] })
+	return set
+}
+
+// firstFolder returns the shortest start of a name that ends with a separator.
+func firstFolder(name string, separators []string) (folder string, found bool) {
+	for end := range len(name) + 1 {
+		if slices.ContainsFunc(separators, func(separator string) bool { return strings.HasSuffix(name[:end], separator) }) {
+			return name[:end], true
+		}
+	}
+	return "", false
+}
+
+func (m *treeModel) level(r client.KeyRange, separators []string) (keys, folders []string) {
 	for _, key := range slices.Sorted(maps.Keys(m.live)) {
 		rest, hasPrefix := strings.CutPrefix(key, r.Prefix)
 		if !hasPrefix || key < r.Start || r.End != "" && key >= r.End {
 			continue
 		}
-		if name, _, inFolder := strings.Cut(rest, separator); inFolder {
-			folders = append(folders, r.Prefix+name+separator)
+		if name, inFolder := firstFolder(rest, separators); inFolder {
+			folders = append(folders, r.Prefix+name)
 		} else {
 			keys = append(keys, key)
 		}
@@ -105,16 +146,42 @@ func (m *treeModel) level(r client.KeyRange, separator string) (keys, folders []
 	return keys, slices.Compact(folders)
 }
 
+// page asks any node. The Go client takes only one separator.
+func (m *treeModel) page(t *testing.T, r client.KeyRange, separators []string, cursor string, limit int) (*client.KeyPage, error) {
+	if len(separators) == 1 {
+		return m.anyNode().ChildPage(t.Context(), r, separators[0], cursor, limit)
+	}
+	query := url.Values{
+		"prefix": {r.Prefix}, "start": {r.Start}, "end": {r.End}, "separator": separators, "cursor": {cursor}, "limit": {fmt.Sprint(limit)},
+	}
+	addr := m.servers[m.IntN(len(m.servers))].HTTPAddr()
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+"/v1/keys?"+query.Encode(), nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Close = true
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("GET %s: %s", req.URL, resp.Status)
+	}
+	page := new(client.KeyPage)
+	return page, json.NewDecoder(resp.Body).Decode(page)
+}
+
 // list gets each page from another node.
-func (m *treeModel) list(t *testing.T, r client.KeyRange, separator string, limit int) (keys, folders []string) {
+func (m *treeModel) list(t *testing.T, r client.KeyRange, separators []string, limit int) (keys, folders []string) {
 	t.Helper()
 	for page := new(client.KeyPage); !page.Complete; {
 		var err error
-		if page, err = m.anyNode().ChildPage(t.Context(), r, separator, page.Cursor, limit); err != nil {
+		if page, err = m.page(t, r, separators, page.Cursor, limit); err != nil {
 			t.Fatal(err)
 		}
 		if size := len(page.Keys) + len(page.Folders); size > limit || size < limit && !page.Complete {
-			t.Errorf("%q by %q: a page has %d entries, want %d", r, separator, size, limit)
+			t.Errorf("%q by %q: a page has %d entries, want %d", r, separators, size, limit)
 		}
 		for _, k := range page.Keys {
 			keys = append(keys, k.RawKey())
@@ -131,21 +198,21 @@ func TestFoldersMatchAModel(t *testing.T) {
 	for seed, kinds := range []string{"memory", "disk", "disk disk disk disk", "disk memory memory"} {
 		t.Run(kinds, func(t *testing.T) {
 			t.Parallel()
-			m := treeModel{rand.New(rand.NewPCG(uint64(seed), 0)), startStores(t, strings.Fields(kinds)...), map[string]bool{}}
-			for round := range 60 {
-				if round%15 == 0 {
+			m := newTreeModel(t, seed, strings.Fields(kinds)...)
+			for round := range 120 {
+				if round%30 == 0 {
 					m.mutate(t)
 				}
 				r := client.KeyRange{Prefix: m.text(2)}
 				if a, b := m.text(3), m.text(3); m.IntN(3) == 0 {
 					r = client.KeyRange{Prefix: m.text(1), Start: min(a, b), End: max(a, b)}
 				}
-				separator := []string{"/", "/", ":", "//", "\xff", "a/"}[m.IntN(6)]
+				separators := m.separators()
 				limit := []int{1, 7, 30, 1000}[m.IntN(4)]
-				wantKeys, wantFolders := m.level(r, separator)
-				keys, folders := m.list(t, r, separator, max(limit, len(wantKeys)/10))
+				wantKeys, wantFolders := m.level(r, separators)
+				keys, folders := m.list(t, r, separators, max(limit, len(wantKeys)/10))
 				if !slices.Equal(keys, wantKeys) || !slices.Equal(folders, wantFolders) {
-					t.Fatalf("%q by %q: got the keys %q and the folders %q, want %q and %q", r, separator, keys, folders, wantKeys, wantFolders)
+					t.Fatalf("%q by %q: got the keys %q and the folders %q, want %q and %q", r, separators, keys, folders, wantKeys, wantFolders)
 				}
 			}
 		})

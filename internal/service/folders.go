@@ -31,13 +31,13 @@ const (
 // Level is a page of the keys and folders directly below a prefix. Each list is sorted.
 type Level struct {
 	node.Page
-	Folders [][]byte // Each ends with the separator.
+	Folders [][]byte // Each ends with a separator.
 }
 
-// DescribeLevel is a sorted [Session.Describe] in which a folder replaces all keys that have the separator after
-// req.Prefix. Folders count toward req.Limit. The separator must not be empty.
-func (s *Session) DescribeLevel(req node.ListRequest, separator []byte) (Level, error) {
-	lister := levelLister{source: s.node.List, prefix: req.Prefix, separator: separator, limit: req.Limit}
+// DescribeLevel is a sorted [Session.Describe] in which a folder replaces all keys that have a separator after
+// req.Prefix. Folders count toward req.Limit. No separator may be empty.
+func (s *Session) DescribeLevel(req node.ListRequest, separators [][]byte) (Level, error) {
+	lister := levelLister{source: s.node.List, prefix: req.Prefix, separators: separators, limit: req.Limit}
 	switch {
 	case !s.HasKeyIndexes():
 		lister.minKeys = minScannedKeys
@@ -64,18 +64,23 @@ func (s *Session) DescribeLevel(req node.ListRequest, separator []byte) (Level, 
 
 // levelLister makes pages in which a folder is an entry with nothing but a key.
 type levelLister struct {
-	source            PageSource
-	prefix, separator []byte
-	limit, minKeys    int
+	source         PageSource
+	prefix         []byte
+	separators     [][]byte
+	limit, minKeys int
 }
 
-// folderOf returns the folder that replaces a key, or nil.
-func (l *levelLister) folderOf(key []byte) []byte {
-	name, _, found := bytes.Cut(bytes.TrimPrefix(key, l.prefix), l.separator)
-	if !found {
-		return nil
+// folderOf returns the folder that replaces a key, or nil. Of separators that overlap, the one that ends first counts.
+// So all keys that start with a folder's name are in that folder, and a listing can skip them.
+func (l *levelLister) folderOf(key []byte) (folder []byte) {
+	name := bytes.TrimPrefix(key, l.prefix)
+	for _, separator := range l.separators {
+		if at := bytes.Index(name, separator); at >= 0 {
+			name = name[:at+len(separator)]
+			folder = key[:len(l.prefix)+len(name)]
+		}
 	}
-	return key[:len(l.prefix)+len(name)+len(l.separator)]
+	return folder
 }
 
 // page implements [PageSource].

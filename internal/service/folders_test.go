@@ -46,7 +46,7 @@ func (s *treeSource) list(_ context.Context, req node.ListRequest) (page node.Pa
 // listLevel returns the number of folders in each page.
 func (s *treeSource) listLevel(t *testing.T, minKeys, bytes int) (pages []int) {
 	t.Helper()
-	lister := levelLister{source: s.list, separator: []byte("/"), limit: PageKeys, minKeys: minKeys}
+	lister := levelLister{source: s.list, separators: [][]byte{[]byte("/")}, limit: PageKeys, minKeys: minKeys}
 	synctest.Test(t, func(t *testing.T) {
 		for page := (node.Page{}); !page.Complete; {
 			var err error
