@@ -1,29 +1,32 @@
 // The folders in the name of a key. Keys, folders and separators are percent-encoded, as in key.js.
 
-import { fromText, show } from "./key.js";
+import { fromBytes, fromText, show, toBytes } from "./key.js";
 
 export const slash = fromText("/");
 export const colon = fromText(":");
+export const slashAndColon = slash + colon;
 
-/** @type {(key: string, separator?: string) => string[]} the folders that contain a key, from the root, which is "" */
-export function foldersOf(key, separator = slash) {
-  const matches = separator ? [...key.matchAll(separator)] : [];
-  return ["", ...matches.map(({ index }) => key.slice(0, index + separator.length))];
+/** @type {(separators: string) => string[]} splits a string in which each byte is a separator */
+export const eachOf = (separators) => separators.match(/%../g) ?? [];
+
+/** @type {(key: string, separators: string) => string[]} the folders that contain a key, from the root, which is "" */
+export function foldersOf(key, separators) {
+  const matches = separators ? [...key.matchAll(eachOf(separators).join("|"))] : [];
+  return ["", ...matches.map((match) => key.slice(0, match.index + match[0].length))];
 }
 
-/** @type {(keys: string[]) => string | undefined} the separator that comes first in most keys, if any has one */
-export function likelySeparator(keys) {
-  const firsts = keys.flatMap((key) => key.match(`${slash}|${colon}`) ?? []);
-  if (firsts.length === 0) return undefined;
-  const colons = firsts.filter((first) => first === colon);
-  return colons.length > firsts.length / 2 ? colon : slash;
+/** @type {(folder: string) => string} the first key after all keys of a folder */
+export function keyAfter(folder) {
+  const bytes = toBytes(folder);
+  bytes[bytes.length - 1]++;
+  return fromBytes(bytes);
 }
 
 /**
  * Reads a field that was filled with show(original). Folders that are still there keep their bytes, even if they are shown escaped.
- * @type {(text: string, original: string, separator?: string) => string}
+ * @type {(text: string, original: string, separators: string) => string}
  */
-export function fromEdited(text, original, separator) {
-  const kept = [...foldersOf(original, separator), original].findLast((start) => text.startsWith(show(start)));
+export function fromEdited(text, original, separators) {
+  const kept = [...foldersOf(original, separators), original].findLast((start) => text.startsWith(show(start)));
   return kept + fromText(text.slice(show(kept).length));
 }

@@ -1,7 +1,6 @@
 // The key browser: keeps the list in step with the place and with the cluster.
 
 import { byId, el } from "./dom.js";
-import { likelySeparator, slash } from "./folder.js";
 import { extend, missing, newListing } from "./listing.js";
 import { follow } from "./live.js";
 import { databaseLink, databases, link, place } from "./place.js";
@@ -55,7 +54,7 @@ async function update() {
 
 function showControls() {
   byId("database").value = place.db;
-  byId("separator").value = place.separator ?? slash;
+  byId("separator").value = place.separator;
   byId("new").href = link({ panel: "new" });
   byId("close")?.setAttribute("href", link({ panel: "" }));
 }
@@ -76,12 +75,10 @@ async function search(listing, prompted) {
 /** @type {(number: number, prompted: boolean) => Promise<void>} reads until the page is full or a newer search starts */
 async function load(number, prompted) {
   try {
-    decideSeparator();
     while (missing(found, place.page) > 0) {
       const longer = await extend(found, place.page);
       if (number !== asked) return;
       found = longer;
-      decideSeparator();
       if (prompted && missing(found, place.page) > 0) present(pageOf(found), prompted);
     }
     present(pageOf(found), prompted);
@@ -90,16 +87,6 @@ async function load(number, prompted) {
     if (prompted) present({ ...pageOf(found), status: problem.message }, prompted);
     else updateUnprompted(byId("results"), { render: () => byId("page").replaceChildren(problem.message), arrangement: problem.message });
   }
-}
-
-/** Lets the first rows choose the separator if the URL has none, and restarts a listing that has assumed another. */
-function decideSeparator() {
-  if (place.separator !== undefined) return;
-  place.separator = likelySeparator(found.rows.map(({ key }) => key));
-  if (place.separator === undefined) return;
-  showControls();
-  const wanted = newListing();
-  if (wanted.query !== found.query) found = wanted;
 }
 
 /** @type {(page: import("./results.js").Page, prompted: boolean) => void} */

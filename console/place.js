@@ -1,6 +1,6 @@
 // What the key browser shows, and its URL: #[DB/][new|key/KEY][?prefix=P&separator=S&page=N].
 
-import { colon, foldersOf, likelySeparator, slash } from "./folder.js";
+import { colon, foldersOf, slash, slashAndColon } from "./folder.js";
 import { fromBytes, toBytes } from "./key.js";
 
 /**
@@ -11,7 +11,7 @@ import { fromBytes, toBytes } from "./key.js";
  * @property {string} match
  * @property {string} start
  * @property {string} end
- * @property {string} [separator] "" for no folders; undefined until the user or the first page decides
+ * @property {string} [separator] one byte for each separator, or "" for no folders; undefined only in a link, for the default
  * @property {number} page from 1
  */
 
@@ -55,13 +55,10 @@ export function parse(fragment) {
     if (parameters.includes(name)) to[name] = fromBytes(toBytes(value));
   }
   to.page = Math.max(1, parseInt(to.page, 10) || 1);
-  if (![slash, colon, ""].includes(to.separator)) to.separator = undefined;
+  if (![slash, colon, ""].includes(to.separator)) to.separator = slashAndColon;
   if (!panel.startsWith("key/")) return to;
   const key = fromBytes(toBytes(panel.slice("key/".length)));
   to.panel = `key/${key}`;
-  if (!query) {
-    to.separator = likelySeparator([key]);
-    to.prefix = foldersOf(key, to.separator).at(-1);
-  }
+  if (!query) to.prefix = foldersOf(key, to.separator).at(-1);
   return to;
 }

@@ -1,8 +1,8 @@
 // The keys that the browser's filter selects, and their deletion.
 
 import { ask } from "./api.js";
-import { byId, count, question } from "./dom.js";
-import { fromEdited } from "./folder.js";
+import { byId, count, el, list, question } from "./dom.js";
+import { foldersOf, fromEdited } from "./folder.js";
 import { fromText, show } from "./key.js";
 import { amend, database, place } from "./place.js";
 import { prefix } from "./session.js";
@@ -56,6 +56,22 @@ async function run(query, dryRun) {
   return total;
 }
 
+/** @type {(name: string) => HTMLElement} the text of a field of the filter */
+const quoted = (name) => el("code", {}, el("bdi", {}, show(selected(name))));
+
+/** @returns {(string | Node)[]} a clause for each field that restricts the keys, and for a database other than 0 */
+function describeSelection() {
+  const isFolder = foldersOf(selectedPrefix(), place.separator).at(-1) === selectedPrefix();
+  const clauses = [
+    selectedPrefix() && (isFolder ? ["in the folder ", quoted("prefix"), " and its subfolders"] : ["starting with ", quoted("prefix")]),
+    place.match && ["matching the pattern ", quoted("match")],
+    place.start && ["from the key ", quoted("start")],
+    place.end && ["before the key ", quoted("end")],
+    place.db > 0 && `in database ${place.db}`,
+  ];
+  return list(clauses.filter(Boolean).map((clause, i) => [i > 0 && ", ", clause]));
+}
+
 /**
  * Counts the selected keys, and deletes them after a confirmation.
  * @returns {Promise<void>}
@@ -67,7 +83,8 @@ export async function deleteSelection() {
   try {
     const total = await run(query, true);
     say("");
-    if (filter === selection() && (await question(`Delete ${keys(total)} matching the filter in database ${db}?`, "Delete"))) {
+    const isUnchanged = filter === selection() && db === database();
+    if (isUnchanged && (await question([`Delete ${keys(total)} `, ...describeSelection(), "?"], "Delete"))) {
       say(`Deleted ${keys(await run(query, false))}.`);
     }
   } catch (problem) {

@@ -1,7 +1,7 @@
 // Draws one page of a listing, with its breadcrumbs.
 
 import { byId, bytes, count, duration, el, list, put } from "./dom.js";
-import { foldersOf, slash } from "./folder.js";
+import { foldersOf } from "./folder.js";
 import { show } from "./key.js";
 import { missing, pageSize } from "./listing.js";
 import { home, link, place } from "./place.js";
@@ -73,7 +73,7 @@ function showRows(rows) {
 }
 
 /** @type {(prefix: string) => string} */
-const folderLink = (prefix) => link({ ...home, db: place.db, separator: place.separator ?? slash, prefix });
+const folderLink = (prefix) => link({ ...home, db: place.db, separator: place.separator, prefix });
 
 /** @type {(key: string, folder: string) => HTMLElement} a key that is named like its folder keeps its whole name */
 const nameIn = (key, folder) => el("bdi", {}, show(key.slice(folder.length) || key));

@@ -42,7 +42,7 @@ func searchDatabases(w workbench) {
 	w.fill("#pattern", "*:name")
 	w.count("#list a", 2)
 	w.press("#delete-range")
-	w.confirm("Delete 2 keys matching the filter in database 3")
+	w.confirm("Delete 2 keys matching the pattern *:name, in database 3?")
 	w.see("#range-status", "Deleted 2 keys")
 	w.want("[user:2:mail]", "KEYS", "*")
 	w.redis("SELECT", 0)
@@ -155,7 +155,7 @@ func useLimitedTokens(w workbench) {
 	w.signIn(shopToken)
 	w.wantRows("cart", "other")
 	w.press("#crumbs a") // The root is the token's prefix.
-	w.wait(`location.hash === "#?separator=%3A"`)
+	w.wait(`location.hash === "#?separator=%2F%3A"`)
 	w.wantRows("cart", "other")
 	w.fill("#pattern", "*cart")
 	w.count("#list a", 1)

@@ -38,7 +38,8 @@ func TestConsoleBrowsesFolders(t *testing.T) {
 	}
 	w, n := newWorkbench(t)
 	for _, part := range []func(workbench, *node){
-		keepFolderAndPageInURL, keepFocusOnNext, chooseSeparator, browseUnusualNames, continueEmptyPages, dropLateListing, reportOlderNode,
+		keepFolderAndPageInURL, keepFocusOnNext, chooseSeparator, browseMixedKeys, browseUnusualNames,
+		continueEmptyPages, dropLateListing, reportOlderNode, foldPagesOfOneSeparator,
 	} {
 		w.do(chromedp.Navigate("about:blank"))
 		w.redis("FLUSHALL")
@@ -108,15 +109,35 @@ func keepFocusOnNext(w workbench, n *node) {
 func chooseSeparator(w workbench, n *node) {
 	w.redis("MSET", "cache:/a", "", "user:1", "", "web/a", "")
 	w.do(chromedp.Navigate(n.url("/")))
-	w.wantRows("cache:", "user:", "web/a")
+	w.wantRows("cache:", "user:", "web/")
 	w.focus("#separator")
-	w.do(chromedp.KeyEvent(kb.ArrowUp))
+	w.do(chromedp.KeyEvent(kb.ArrowDown))
 	w.wantRows("cache:/", "user:1", "web/")
 	w.do(chromedp.Reload())
 	w.wantRows("cache:/", "user:1", "web/")
 	w.focus("#separator")
 	w.do(chromedp.KeyEvent(kb.End))
 	w.wantRows("cache:/a", "user:1", "web/a")
+	w.eval(`location.hash = "#?separator=%3A"`)
+	w.wantRows("cache:", "user:", "web/a")
+}
+
+func browseMixedKeys(w workbench, n *node) {
+	paths := [][]string{{"a:", ":", "b"}, {"https:", "/", "/", "host/", "a"}, {"log/", "12:", "30:", "01"}}
+	for _, path := range paths {
+		w.redis("SET", strings.Join(path, ""), "")
+	}
+	w.do(chromedp.Navigate(n.url("/")))
+	for _, path := range paths {
+		w.wantRows("a:", "https:", "log/")
+		for i := 1; i < len(path); i++ {
+			w.press(rowOf(strings.Join(path[:i], "")))
+			w.wantRows(path[i])
+		}
+		w.press("#crumbs a")
+	}
+	w.open("log/12:30:01")
+	w.wantTexts("#crumbs a", "All keys", "log/", "12:", "30:")
 }
 
 func browseUnusualNames(w workbench, n *node) {
@@ -147,7 +168,7 @@ func browseUnusualNames(w workbench, n *node) {
 }
 
 // interceptListings opens a database without live updates, with the folders a/ and b/. From then on, the page gets
-// its listings from reply, a JavaScript function of the query and of a function that asks the node.
+// its listings from reply, a JavaScript function of the query and of a function that sends it to the node.
 func (w workbench) interceptListings(n *node, reply string) {
 	w.t.Helper()
 	w.redis("SELECT", 1)
@@ -158,7 +179,7 @@ func (w workbench) interceptListings(n *node, reply string) {
 	w.eval(fmt.Sprintf(`window.fetch = (real => async (path, options) => {
 		if (!path.startsWith("v1/keys?")) return real(path, options);
 		const query = new URL(path, location).searchParams;
-		const ask = async () => (await real(path, options)).json();
+		const ask = async () => (await real("v1/keys?" + query, options)).json();
 		return { ok: true, json: () => (%s)(query, ask) };
 	})(fetch)`, reply))
 }
@@ -190,4 +211,33 @@ func reportOlderNode(w workbench, n *node) {
 	w.wantRows()
 	w.do(chromedp.SendKeys(chromedp.CSS("#separator"), kb.End))
 	w.wantRows("a/1")
+}
+
+// Release 0.10.0 uses only the first separator. A load balancer may send it all requests, or every other one.
+func foldPagesOfOneSeparator(w workbench, n *node) {
+	var names []string
+	w.redis("SELECT", 1)
+	for i := range 20 {
+		name := fmt.Sprintf("%02d", i)
+		names = append(names, name, name+"/", name+":")
+		args := []any{"MSET", "a/" + name, "", "a/" + name + "/x:y", "", "a/" + name + ":x/y", ""}
+		for j := range 200 {
+			args = append(args, fmt.Sprintf("a/%s:%d", name, j), "")
+		}
+		w.redis(args...)
+	}
+	for _, isOld := range []string{"true", "requests % 2 === 0", "requests % 2 === 1"} {
+		w.do(chromedp.Navigate("about:blank"))
+		w.interceptListings(n, fmt.Sprintf(`(query, ask) => {
+			window.requests = (window.requests ?? 0) + 1;
+			if (%s) query.set("separator", query.get("separator"));
+			return ask();
+		}`, isOld))
+		w.press(rowOf("a/"))
+		w.wantRows(names[:30]...)
+		w.press("#more")
+		w.wantRows(names[30:]...)
+		w.see("#page", "Page 2 of 2")
+		w.wait(`requests <= 25`) // One request for each large folder, however many keys it has.
+	}
 }
