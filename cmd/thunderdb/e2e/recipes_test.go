@@ -16,10 +16,10 @@ func TestDocumentedTransfer(t *testing.T) {
 	startRecipeNode(t).followRecipe(t, recipeSteps(t, section, 2)...)
 }
 
-func TestDocumentedFoldersAndNewestEntries(t *testing.T) {
+func TestDocumentedBatchAndListings(t *testing.T) {
 	t.Parallel()
-	_, section, _ := strings.Cut(read(t, "../../../docs/use/http.md"), "\n### Folders\n")
-	startRecipeNode(t).followRecipe(t, recipeSteps(t, section, 5)...)
+	_, section, _ := strings.Cut(read(t, "../../../docs/use/http.md"), "\n## Many keys\n")
+	startRecipeNode(t).followRecipe(t, recipeSteps(t, section, 9)...)
 }
 
 func TestDocumentedSession(t *testing.T) {
