@@ -9,6 +9,8 @@ import (
 	"math"
 	"net/url"
 	"strconv"
+
+	"github.com/thunderdb/thunderdb/internal/network/listfilter"
 )
 
 // RawKey returns the key, which may hold any bytes.
@@ -65,6 +67,7 @@ func (c *Client) keyPage(ctx context.Context, q url.Values, limit int) (*KeyPage
 	if limit != 0 {
 		q.Set("limit", strconv.Itoa(limit))
 	}
+	listfilter.Apply(ctx, q)
 	page, err := getJSON[KeyPage](ctx, c, fmt.Sprintf("list keys %q", prefix), "/v1/keys", q.Encode())
 	if err != nil {
 		return nil, err

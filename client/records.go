@@ -8,6 +8,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/network/listfilter"
 )
 
 // recordPage is a page of a listing with values.
@@ -54,6 +56,7 @@ func (c *Client) recordPage(ctx context.Context, r KeyRange, cursor string, limi
 	q := r.query(cursor)
 	q.Set("values", "true")
 	q.Set("limit", strconv.Itoa(limit))
+	listfilter.Apply(ctx, q)
 	page, err := getJSON[recordPage](ctx, c, fmt.Sprintf("list keys %q", r.Prefix), "/v1/keys", q.Encode())
 	if err != nil {
 		return nil, err

@@ -43,9 +43,6 @@ before it started, in all databases. See also thunderdb backups and thunderdb re
 				return err
 			}
 			defer c.Close()
-			if _, name := splitLocation(args[0]); backupName.MatchString(name) {
-				cmd.PrintErrf("warning: %s is named like the folder of one backup; to continue its backups, give the directory that contains it\n", args[0])
-			}
 			began := time.Now()
 			b, err := withProgress(cmd, func(ctx context.Context) (*backup.Backup, error) { return backup.Save(ctx, c, to, whole) })
 			if err != nil {

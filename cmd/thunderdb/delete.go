@@ -54,7 +54,6 @@ that, and asks for confirmation on a terminal.`,
 		}
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
 			if len(args) == 1 {
-				warnIfWildcardKey(cmd, c, args[0], "to delete several keys, use --prefix")
 				return c.Delete(cmd.Context(), args[0], consistency()...)
 			}
 			if err := confirmEmptyBounds(cmd, *selected, *dryRun || *yes); err != nil {

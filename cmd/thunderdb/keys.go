@@ -13,6 +13,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/glob"
+	"github.com/thunderdb/thunderdb/internal/network/listfilter"
 )
 
 func newKeysCommand() *cobra.Command {
@@ -57,7 +58,7 @@ Keys and values are written byte for byte; use -o json if they may contain line 
 			// A listing can have many short lines, so buffer the output.
 			out := bufio.NewWriter(cmd.OutOrStdout())
 			err := errors.Join(l.print(cmd, c, out, asJSON()), out.Flush())
-			if err == nil && l.read == 0 {
+			if err == nil && l.printed == 0 && l.pattern == "" {
 				cmd.PrintErr(wildcardWarning(l.selected.Prefix))
 			}
 			return err
@@ -66,7 +67,7 @@ Keys and values are written byte for byte; use -o json if they may contain line 
 	return cmd
 }
 
-// keyListing is one run of keys. It applies the pattern itself, with the matcher of the nodes.
+// keyListing is one run of keys.
 type keyListing struct {
 	selected       *client.KeyRange
 	separator      string
@@ -74,7 +75,7 @@ type keyListing struct {
 	limit          int
 	sorted, values bool
 
-	read int // the entries received, whether or not they match
+	printed int // It counts the entries that were printed.
 }
 
 // print writes the listing to out.
@@ -85,10 +86,8 @@ func (l *keyListing) print(cmd *cobra.Command, c *client.Client, out io.Writer, 
 	r := *l.selected
 	limit := l.limit
 	if l.pattern != "" {
-		limit = 0 // Only matches count.
-	}
-	if literal := string(glob.Prefix([]byte(l.pattern))); strings.HasPrefix(literal, r.Prefix) {
-		r.Prefix = literal
+		ctx = listfilter.Match(ctx, l.pattern)
+		limit = 0 // A page's limit counts the keys that the node examines, not the matches.
 	}
 	isRange := r.Start != "" || r.End != ""
 	switch {
@@ -129,17 +128,15 @@ type listed[T any] interface {
 
 // printKeys prints the entries that match, up to the limit or the first error.
 func printKeys[T any, P listed[T]](l *keyListing, entries iter.Seq2[T, error], emit func(P) error) error {
-	printed := 0
 	for e, err := range entries {
 		if err != nil {
 			return err
 		}
-		l.read++
 		if l.pattern != "" && !glob.Match([]byte(l.pattern), []byte(P(&e).RawKey())) {
 			continue
 		}
-		printed++
-		if err := emit(&e); err != nil || printed == l.limit {
+		l.printed++
+		if err := emit(&e); err != nil || l.printed == l.limit {
 			return err
 		}
 	}

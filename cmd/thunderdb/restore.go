@@ -157,7 +157,7 @@ func describeRestore(b *backup.Backup, has backup.Content, prefix string, mode b
 	case backup.Overwrite:
 		others = "Existing values will be overwritten."
 	case backup.KeepVersions:
-		others += "\nRestored keys keep their versions, so the next backup will be full. If the nodes run 0.7.0 or earlier, pass it --whole."
+		others += "\nRestored keys keep their versions, so the next backup will be full."
 	}
 	if b.Resumed() {
 		others += "\nwarning: " + resumedCaveat

@@ -42,7 +42,6 @@ may be merged. Keys and values are quoted; -o json adds versions, cursors and he
 		}
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
 			warnIfWildcardPrefix(cmd, c, opts.Prefix)
-			warnIfWildcardKey(cmd, c, opts.Key, "to watch several keys, pass their prefix in place of --key")
 			for e, err := range c.Watch(cmd.Context(), opts) {
 				if err != nil && cmd.Context().Err() != nil && limit <= 0 {
 					return nil // an interrupt is the normal end

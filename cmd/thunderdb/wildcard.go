@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -12,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// Keys and prefixes may contain any character. So one that looks like a pattern gets a warning only if it selects
+// A prefix may contain any character. So one that looks like a pattern gets a warning only if it selects
 // nothing, and the exit code stays the same.
 
 const wildcards = "*?["
@@ -41,17 +40,4 @@ func warnIfWildcardPrefix(cmd *cobra.Command, c *client.Client, prefix string) {
 		return // There is a key, or the lookup has failed.
 	}
 	cmd.PrintErr(warning)
-}
-
-// warnIfWildcardKey looks up a key with a *, for a command that accepts a missing key. Other wildcards are too common
-// in keys, such as URLs, to spend a request on.
-func warnIfWildcardKey(cmd *cobra.Command, c *client.Client, key, advice string) {
-	if !strings.Contains(key, "*") {
-		return
-	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), timelimit.Of(lookupTimeout))
-	defer cancel()
-	if _, err := c.Head(ctx, key); errors.Is(err, client.ErrNotFound) {
-		cmd.PrintErrf("warning: there is no key %q, and a key has no wildcards; %s\n", key, advice)
-	}
 }

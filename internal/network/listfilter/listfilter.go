@@ -1,0 +1,22 @@
+// Package listfilter lets the command line add a pattern to the listings of package client, whose API has none.
+package listfilter
+
+import (
+	"context"
+	"net/url"
+)
+
+type patternKey struct{}
+
+// Match returns a context under which a listing asks the node for the keys that match a glob pattern.
+// Releases before 0.4.0 ignore the pattern, so the caller must apply it too.
+func Match(ctx context.Context, pattern string) context.Context {
+	return context.WithValue(ctx, patternKey{}, pattern)
+}
+
+// Apply adds the context's pattern, if it has one, to the query of a listing.
+func Apply(ctx context.Context, query url.Values) {
+	if pattern, ok := ctx.Value(patternKey{}).(string); ok {
+		query.Set("match", pattern)
+	}
+}
