@@ -217,8 +217,7 @@ func reportOlderNode(w workbench, n *node) {
 func foldPagesOfOneSeparator(w workbench, n *node) {
 	var names []string
 	w.redis("SELECT", 1)
-	for i := range 20 {
-		name := fmt.Sprintf("%02d", i)
+	for name := range strings.SplitSeq("0123456789abcdefghij", "") { // The key a/1 of interceptListings is among them.
 		names = append(names, name, name+"/", name+":")
 		args := []any{"MSET", "a/" + name, "", "a/" + name + "/x:y", "", "a/" + name + ":x/y", ""}
 		for j := range 200 {
