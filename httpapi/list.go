@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -57,7 +58,9 @@ func (s *Server) parseListing(u *url.URL, by *auth.Grant) (req listing, err erro
 	if err != nil {
 		return req, err
 	}
-	req.separators = parseSeparators(query)
+	if req.separators, err = parseSeparators(query); err != nil {
+		return req, err
+	}
 	sorted, err := parseSwitch(query, "sort")
 	isRange := query.Has("start") || query.Has("end")
 	sorted = sorted || len(req.separators) > 0 || isRange && !query.Has("sort")
@@ -82,14 +85,20 @@ func (s *Server) parseListing(u *url.URL, by *auth.Grant) (req listing, err erro
 	return req, nil
 }
 
-// parseSeparators returns the values of the separator parameter that are not empty.
-func parseSeparators(query url.Values) (separators [][]byte) {
-	for _, text := range query["separator"] {
+// maxSeparators bounds the work of a listing, which searches each key for each separator.
+const maxSeparators = 16
+
+// parseSeparators returns the different values of the separator parameter that are not empty.
+func parseSeparators(query url.Values) (separators [][]byte, err error) {
+	for _, text := range slices.Compact(slices.Sorted(slices.Values(query["separator"]))) {
 		if text != "" {
 			separators = append(separators, []byte(text))
 		}
 	}
-	return separators
+	if len(separators) > maxSeparators {
+		return nil, invalid("there are %d different separators, and the limit is %d", len(separators), maxSeparators)
+	}
+	return separators, nil
 }
 
 // writePage answers with a client.KeyPage. It sends a long one in pieces, because JSON can be much larger than the values.

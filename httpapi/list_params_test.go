@@ -14,6 +14,8 @@ func TestListingRefusesParametersThatWouldChangeItsResult(t *testing.T) {
 		"reverse=true": "newest", "reverse": "newest", "sort=true&order=desc": "newest", "sort_order=DESCEND": "newest",
 		"order=asc": "sort=true", "offset=4": "cursor", "page=2": "cursor", "start-after=a": "start", "max-keys=1": "limit",
 		"type=HASH": "SCAN with TYPE", "End=a": "end", "sart=a": "start", "revision=7": "current keys", "database=1": "db", "separator=/&match=a*": "use prefix",
+		"separator=" + strings.Join(strings.Split("abcdefghijklmnopq", ""), "&separator="): "the limit is 16",
+
 		"separator=/&cursor=~YQ": "not from a listing with a separator",
 	} {
 		if w := ask(s, "GET", "/v1/keys?"+query, ""); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), advice) {
@@ -41,6 +43,7 @@ func TestListingConfirmsSeveralSeparatorsAndIgnoresEmptyOnes(t *testing.T) {
 	for query, end := range map[string]string{
 		"separator=&separator=":              `{"keys":[],"cursor":"","complete":true}`,
 		"separator=/":                        `"folders":[],"cursor":"","complete":true,"sorted":true}`,
+		"separator=/&separator=/":            `"folders":[],"cursor":"","complete":true,"sorted":true}`,
 		"separator=&separator=/":             `"folders":[],"cursor":"","complete":true,"sorted":true}`,
 		"separator=/&separator=&separator=:": `"folders":[],"cursor":"","complete":true,"sorted":true,"separators":2}`,
 	} {

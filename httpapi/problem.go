@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"errors"
 	"net/http"
 	"strings"
@@ -128,10 +127,10 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 
 // writeProblem writes a problem, or a document that extends one.
 func (s *Server) writeProblem(w http.ResponseWriter, status int, code string, document any) {
-	body, err := json.Marshal(document)
+	body, err := marshal(document)
 	if err != nil {
 		s.logger.Error("problem could not be encoded", "code", code, "error", err)
-		body = nil
+		body = []byte("\n")
 	}
 	h := w.Header()
 	h["Content-Type"] = valueProblem
@@ -144,7 +143,7 @@ func (s *Server) writeProblem(w http.ResponseWriter, status int, code string, do
 		h["Www-Authenticate"] = valueBearer
 	}
 	w.WriteHeader(status)
-	s.write(w, append(body, '\n'))
+	s.write(w, body)
 }
 
 // write sends body. A failure means that the client has disconnected, so it is logged only at debug level.

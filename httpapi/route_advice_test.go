@@ -57,7 +57,7 @@ func TestConsulListingsAreToldTheRequestThatListsTheKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, listing, _ := strings.Cut(p.Detail, "use GET ")
-		if w.Code != c.status || listing != c.listing {
+		if w.Code != c.status || listing != c.listing || !strings.Contains(w.Body.String(), c.listing) { // Users copy it from curl.
 			t.Errorf("GET %s: got %d %q, want %d and the advice %q", c.path, w.Code, p.Detail, c.status, c.listing)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // backupFolder is the folder of one backup, which the user has given in place of the target that contains it.
 type backupFolder struct {
 	target  string
-	name    string // the backup's name
+	name    string // It is the backup's name. If that is lost, it lacks the microseconds, which the manifest does not keep.
 	renamed bool   // The folder has another name, so its target does not list it.
 }
 
@@ -76,7 +76,8 @@ func resolveLocation(location string) string {
 func (f backupFolder) advice(cmd *cobra.Command, location string, flags map[string]string) string {
 	step := "Run"
 	if f.renamed {
-		step = fmt.Sprintf("Move the backup's files to a folder named %s in %s, and run", f.name, f.target)
+		step = fmt.Sprintf("The folder has lost its name. If a later backup builds on it, restore the name that is in that backup's manifest.json. "+
+			"Otherwise move the files to a folder named %s in %s, and run", f.name, f.target)
 	}
 	return fmt.Sprintf("%s belongs to one backup, but %s takes the directory that contains the backups. %s:%s",
 		location, cmd.Name(), step, retype(cmd, f.target, flags))

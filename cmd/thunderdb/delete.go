@@ -83,7 +83,7 @@ func deleteRange(cmd *cobra.Command, c *client.Client, r client.KeyRange, dryRun
 	if err != nil && (dryRun || count == 0) {
 		return err
 	}
-	if count == 0 {
+	if count == 0 && r.Start == "" && r.End == "" {
 		cmd.PrintErr(wildcardWarning(r.Prefix))
 	}
 	outcome := "deleted"

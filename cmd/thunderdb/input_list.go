@@ -41,8 +41,8 @@ func (in *input) checkForList(name string, dialect ingest.Dialect) error {
 	}
 	some, most := sample.Overwrites()
 	switch {
-	case (most || sample.InArray) && !sample.IsForeign():
-		return fmt.Errorf("%s is a list of records with a key and a value; use --format json instead of --format object", name)
+	case (most || sample.InArray) && sample.HasKey():
+		return fmt.Errorf("%s is a list of records with keys; use --format json instead of --format object", name)
 	case sample.InArray:
 		return needsKey
 	case most:

@@ -40,7 +40,7 @@ Keys and values are written byte for byte; use -o json if they may contain line 
 	cmd.Flags().IntVar(&l.limit, "limit", 0, "list at most `N` keys; 0 lists all")
 	cmd.Flags().StringVar(&l.separator, "separator", "", "list one level: keys with `TEXT` after the prefix appear as their folder")
 	cmd.Flags().StringVar(&l.selected.Prefix, "prefix", "", "list the keys that start with `PREFIX`, like the argument")
-	cmd.Flags().StringVar(&l.pattern, "match", "", "list only keys that match the whole glob `PATTERN`, with *, ? and [a-z]")
+	cmd.Flags().StringVar(&l.pattern, "match", "", "list only keys that match the whole glob `PATTERN`, with *, [a-z] and ? for one byte")
 	cmd.Flags().BoolVar(&l.values, "values", false, "print a tab and the value after each key; a collection is JSON")
 	scopeEnv(cmd, "separator", "prefix", "match", "values")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -58,7 +58,8 @@ Keys and values are written byte for byte; use -o json if they may contain line 
 			// A listing can have many short lines, so buffer the output.
 			out := bufio.NewWriter(cmd.OutOrStdout())
 			err := errors.Join(l.print(cmd, c, out, asJSON()), out.Flush())
-			if err == nil && l.printed == 0 && l.pattern == "" {
+			onlyPrefix := l.pattern == "" && l.selected.Start == "" && l.selected.End == ""
+			if err == nil && l.printed == 0 && onlyPrefix {
 				cmd.PrintErr(wildcardWarning(l.selected.Prefix))
 			}
 			return err

@@ -41,7 +41,6 @@ may be merged. Keys and values are quoted; -o json adds versions, cursors and he
 			return usageError{errors.New("--key needs a key, and cannot be combined with PREFIX")}
 		}
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
-			warnIfWildcardPrefix(cmd, c, opts.Prefix)
 			for e, err := range c.Watch(cmd.Context(), opts) {
 				if err != nil && cmd.Context().Err() != nil && limit <= 0 {
 					return nil // an interrupt is the normal end

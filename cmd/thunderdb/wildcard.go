@@ -1,14 +1,8 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"strings"
-
-	"github.com/spf13/cobra"
-
-	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // A prefix may contain any character. So one that looks like a pattern gets a warning only if it selects
@@ -26,18 +20,4 @@ func wildcardWarning(prefix string) string {
 		advice = "leave out the *, or, " + advice
 	}
 	return fmt.Sprintf("warning: the prefix %q selects nothing, because a prefix has no wildcards; %s\n", prefix, advice)
-}
-
-// warnIfWildcardPrefix looks up a prefix with a wildcard, for a command whose result does not show that it is unused.
-func warnIfWildcardPrefix(cmd *cobra.Command, c *client.Client, prefix string) {
-	warning := wildcardWarning(prefix)
-	if warning == "" {
-		return
-	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), timelimit.Of(lookupTimeout))
-	defer cancel()
-	for range c.Keys(ctx, prefix) {
-		return // There is a key, or the lookup has failed.
-	}
-	cmd.PrintErr(warning)
 }

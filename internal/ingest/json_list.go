@@ -50,9 +50,11 @@ func HasObjectLines(head []byte) bool {
 	if end := bytes.IndexAny(line, "\r\n"); end >= 0 {
 		line = line[:end+1]
 	}
-	err := json.NewDecoder(bytes.NewReader(line)).Decode(new(json.RawMessage))
+	decoder := json.NewDecoder(bytes.NewReader(line))
+	err := decoder.Decode(new(json.RawMessage))
 	continues := errors.Is(err, io.ErrUnexpectedEOF)
-	return bytes.HasPrefix(line, []byte("{")) && !continues
+	hasAnother := err == nil && bytes.HasPrefix(bytes.TrimSpace(line[decoder.InputOffset():]), []byte("{"))
+	return bytes.HasPrefix(line, []byte("{")) && !continues && !hasAnother
 }
 
 // Read implements io.Reader.

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// sampleObjects is how many objects SampleJSON reads.
+// sampleObjects is how many objects SampleJSON keeps.
 const sampleObjects = 20
 
 // recordFields are the fields of a record of an export.
@@ -23,14 +23,21 @@ type JSONSample struct {
 	Keyless bool // it has objects and no syntax error, but none of them has the key of a record
 }
 
-// SampleJSON consumes the first objects of the input, and leaves errors to the parser. With untilKey, it stops at an
-// object that has the key of a record, so that it does not wait for more of an export.
+// SampleJSON consumes the first objects of the input, and leaves errors to the parser. With untilKey, it instead reads
+// up to dialectBytes until an object has the key of a record. So it neither waits for more of an export, nor misses
+// records behind faulty ones.
 func SampleJSON(input io.Reader, untilKey bool) JSONSample {
 	var s JSONSample
 	f := newFlattener(io.LimitReader(input, dialectBytes), dialectBytes)
 	keyed := false
 	var err error
-	for err == nil && len(s.objects) < sampleObjects && !(untilKey && keyed) {
+	isComplete := func() bool {
+		if untilKey {
+			return keyed
+		}
+		return len(s.objects) == sampleObjects
+	}
+	for err == nil && !isComplete() {
 		f.out.Reset()
 		if err = f.advance(); err != nil || f.out.Len() == 0 {
 			continue
@@ -42,10 +49,12 @@ func SampleJSON(input io.Reader, untilKey bool) JSONSample {
 		if len(s.objects) == 0 {
 			s.InArray = f.inArray
 		}
-		s.objects = append(s.objects, o)
+		if len(s.objects) < sampleObjects {
+			s.objects = append(s.objects, o)
+		}
 		keyed = keyed || o.has("key", "key_b64")
 	}
-	intact := err == nil || errors.Is(err, io.EOF)
+	intact := err == nil || errors.Is(err, io.EOF) || len(s.objects) == sampleObjects
 	s.Keyless = intact && !keyed && len(s.objects) > 0 && len(s.objects[0]) > 0
 	return s
 }
@@ -57,6 +66,9 @@ func (o object) has(names ...string) bool {
 // IsList reports whether the input is an array or has several objects.
 func (s JSONSample) IsList() bool { return s.InArray || len(s.objects) > 1 }
 
+// HasKey reports whether there is a first object, and it has the key of a record.
+func (s JSONSample) HasKey() bool { return len(s.objects) > 0 && s.objects[0].has("key", "key_b64") }
+
 // IsForeign reports whether there is a first object, and it lacks the key of a record or has a field that records do not.
 func (s JSONSample) IsForeign() bool {
 	if len(s.objects) == 0 {
@@ -64,7 +76,7 @@ func (s JSONSample) IsForeign() bool {
 	}
 	first := s.objects[0]
 	isUnknown := func(f field) bool { return !slices.Contains(recordFields, f.name) }
-	return !first.has("key", "key_b64") || slices.ContainsFunc(first, isUnknown)
+	return !s.HasKey() || slices.ContainsFunc(first, isUnknown)
 }
 
 // FirstFields lists the fields of the first object, which must exist.
