@@ -23,13 +23,24 @@ var intendedDifferences = []intendedDifference{
 		row: "BCAST NOLOOP with DEL", releases: []string{"cd2f5df3"}, was: "$a $b $end", now: "$end",
 		reason: "0.6.0 wrongly sent a client the invalidations of its own DEL",
 	},
+	longKeyAdvice("mixed pipeline with errors"),
+	longKeyAdvice("MSET beside a bad one"),
+	longKeyAdvice("MGET and DEL of invalid keys"),
+}
+
+func longKeyAdvice(row string) intendedDifference {
+	const was = "the key is longer than 1024 bytes"
+	return intendedDifference{
+		row: row, releases: []string{"43812518", "3db7558f"}, was: was, now: was + "; use a hash of it as the key, such as its SHA-256",
+		reason: "the error says what to do, for query caches whose key is the SQL text",
+	}
 }
 
 // intendedResult returns the transcript that this build must have, given that of a release.
 func (r *compatRow) intendedResult(of *release, transcript string) string {
 	for _, d := range intendedDifferences {
 		if d.row == r.name && slices.Contains(d.releases, of.commit) {
-			transcript = strings.Replace(transcript, d.was, d.now, 1)
+			transcript = strings.ReplaceAll(transcript, d.was, d.now)
 		}
 	}
 	return transcript

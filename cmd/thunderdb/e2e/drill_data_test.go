@@ -36,13 +36,17 @@ func writeGeneration(t *testing.T, m *machine, generation int) {
 	// atomically runs commands, in which # stands for the generation.
 	atomically := func(lines ...string) {
 		t.Helper()
-		tx := c.TxPipeline()
-		for _, line := range lines {
-			tx.Do(t.Context(), commandOf(strings.ReplaceAll(line, "#", fmt.Sprint(generation)))...)
-		}
-		if _, err := tx.Exec(t.Context()); err != nil {
-			t.Fatalf("%.60s: %v", lines[0], err)
-		}
+		await(t, time.Minute, func() error {
+			tx := c.TxPipeline()
+			for _, line := range lines {
+				tx.Do(t.Context(), commandOf(strings.ReplaceAll(line, "#", fmt.Sprint(generation)))...)
+			}
+			_, err := tx.Exec(t.Context())
+			if err != nil && !hasTimedOutUnstarted(err) {
+				t.Fatalf("%.60s: %v", lines[0], err)
+			}
+			return err
+		})
 	}
 	for _, size := range []int{3, 300} {
 		each := func(format string) (lines []string) {
@@ -79,6 +83,11 @@ func writeGeneration(t *testing.T, m *machine, generation int) {
 	other := m.redis(drillDatabase)
 	defer other.Close()
 	doRedis(t, other, "SET", "counter", generation)
+}
+
+// hasTimedOutUnstarted reports whether a transaction has waited so long that it was not run, as on a starved machine.
+func hasTimedOutUnstarted(err error) bool {
+	return redis.HasErrorPrefix(err, "UNAVAILABLE") && strings.Contains(err.Error(), "too little time was left to run it")
 }
 
 type datasetKey struct {
