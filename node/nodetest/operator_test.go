@@ -257,9 +257,10 @@ func (o *operator) repair() {
 				o.t.Fatalf("%+v must either be transient or have advice", p)
 			}
 		}
-		// A node that has just become OK can still warn of a past fault, which needs no repair.
+		// A node that has just become OK can still warn of a past fault, or advise more replicas. Neither needs a repair.
 		isPast := headline.Kind == problemkind.RecentDamage || headline.Kind == problemkind.OldCopy
-		if headline.Do == "" || isPast {
+		isNotice := headline.Kind == problemkind.LowRedundancy
+		if headline.Do == "" || isPast || isNotice {
 			o.mustRecover()
 		} else {
 			o.follow(asked, st.Problems)
