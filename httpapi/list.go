@@ -58,7 +58,8 @@ func (s *Server) parseListing(u *url.URL, by *auth.Grant) (req listing, err erro
 	if err != nil {
 		return req, err
 	}
-	if req.separators, err = parseSeparators(query); err != nil {
+	req.separators, err = parseSeparators(query)
+	if err != nil {
 		return req, err
 	}
 	sorted, err := parseSwitch(query, "sort")

@@ -50,7 +50,8 @@ type (
 var _ = optional{(*node.Node)(nil), (*node.Node)(nil), (*node.Node)(nil), (*node.Node)(nil), (*node.Node)(nil)}
 
 func optionalOf(n Node) (o optional) {
-	if o.features, _ = n.(FeatureChecker); o.features == nil {
+	o.features, _ = n.(FeatureChecker)
+	if o.features == nil {
 		o.features = &levelProbe{node: n}
 	}
 	o.publisher, _ = n.(Publisher)
