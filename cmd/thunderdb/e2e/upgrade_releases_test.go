@@ -34,7 +34,7 @@ var (
 	// releases lists every release, oldest first.
 	releases = []*release{
 		firstRelease, rollingRelease, txnRelease, newRelease("1fd8338", 2), lastWithoutLayouts, newRelease("cd2f5df3", 3),
-		summariesRelease, receiptsRelease, keyIndexRelease, newRelease("3db7558f", 3),
+		summariesRelease, receiptsRelease, keyIndexRelease, newRelease("3db7558f", 3), newRelease("ebadad34", 3),
 	}
 )
 
