@@ -68,7 +68,7 @@ func (x probedIndex) Lookup(ctx context.Context, key []byte, withValue bool, vis
 }
 
 // Prefetch covers a few keys, and only records them.
-func (x probedIndex) Prefetch(_ context.Context, count int, key func(int) ([]byte, derived.Use)) (covered int) {
+func (x probedIndex) Prefetch(_ context.Context, count, _ int, key func(int) ([]byte, derived.Use)) (covered int) {
 	covered = min(count, 7)
 	for i := range covered {
 		name, _ := key(i)

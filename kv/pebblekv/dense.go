@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 )
 
 const (
@@ -18,7 +20,7 @@ const (
 // It reads the entries between a few of them, unless the cache or the sizes of partitions settle the question.
 func (w *work) isDense(places []place) bool {
 	run := typicalRun(places)
-	isUncached := func(p place) bool { return !w.isCached(p.key(), replacing, &w.row) }
+	isUncached := func(p place) bool { return !w.isCached(p.key(), derived.Replace, &w.row) }
 	if !slices.ContainsFunc(run, isUncached) {
 		return false
 	}

@@ -151,8 +151,11 @@ func (s *changeScan) visitNext(ctx context.Context, e *engine, merge *keyMerge, 
 		keys = append(keys, key)
 		from = append(slices.Clip(key), 0)
 	}
-	e.prefetchAll(ctx, keys, derived.LookUpValue, foregroundReads)
-	for _, key := range keys {
+	prefetched := 0
+	for i, key := range keys {
+		if i == prefetched {
+			prefetched += e.prefetchKeys(ctx, keys[i:], derived.LookUpValue, foregroundReads)
+		}
 		stored := appendEntryKey(nil, s.partition, key)
 		if err := e.withEntry(ctx, s.partition, stored, func(entry *kv.Entry) { s.offer(entry) }); err != nil {
 			return err

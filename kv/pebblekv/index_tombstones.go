@@ -81,7 +81,7 @@ func (s *tombstoneScan) visitRecords(ctx context.Context, e *engine, records [][
 		}
 		keys[i] = record[listHeader+timeSize:]
 	}
-	e.prefetchAll(ctx, keys, derived.LookUpVersion, backgroundReads)
+	e.prefetchKeys(ctx, keys, derived.LookUpVersion, backgroundReads)
 	var stored []byte
 	for i, record := range records {
 		position := record[listHeader:]

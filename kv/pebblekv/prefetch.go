@@ -1,7 +1,9 @@
 package pebblekv
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -18,6 +20,8 @@ import (
 //  3. It reads a window of keys at a time, so that the caches still have them when they are used.
 //  4. The calls share a limited number of goroutines. A call that gets none reads by itself, and waits for no other.
 //  5. Values that may be large pass the gate for large reads. They are skipped if it is full, because they may also be small.
+//  6. A caller that will stop after some bytes of values gets no more than about those. Sizes are unknown beforehand, so
+//     the window is read in waves. The first assumes cautious sizes, and the others the largest size that has been found.
 const (
 	// windowKeys is the most keys of a window for reads. Writers keep only versions, so they take a whole piece.
 	windowKeys = 128
@@ -28,29 +32,29 @@ const (
 	backgroundReads = 4
 	// probedWindow is the size from which a window times its own first lookups, because fast ones of other calls may hide its need.
 	probedWindow = 16
+	// visitedBytes is the budget for the values of a scan, whose visitor usually stops after a page of that size.
+	visitedBytes = 1 << 20
 )
-
-// replacing extends [derived.Use] for a writer, which needs the version that it replaces.
-const replacing = derived.LookUpValue + 1
 
 var _ derived.Prefetcher = control{}
 
 // Prefetch implements [derived.Prefetcher].
-func (c control) Prefetch(ctx context.Context, count int, key func(int) ([]byte, derived.Use)) (covered int) {
+func (c control) Prefetch(ctx context.Context, count, valueBytes int, key func(int) ([]byte, derived.Use)) (covered int) {
 	count = min(count, windowKeys)
 	e := c.now.Load().engine
 	if count < 2 || e == nil || !e.users.enter() {
 		return count
 	}
 	defer e.users.leave()
-	return e.prefetch(ctx, count, key, foregroundReads)
+	return e.prefetch(ctx, count, valueBytes, key, foregroundReads)
 }
 
-// prefetchAll prefetches a few keys that the store itself will look up.
-func (e *engine) prefetchAll(ctx context.Context, keys [][]byte, use derived.Use, inFlight int) {
-	if len(keys) > 1 {
-		e.prefetch(ctx, len(keys), func(i int) ([]byte, derived.Use) { return keys[i], use }, inFlight)
+// prefetchKeys prefetches the first of some keys that the store itself will look up, and returns how many they are.
+func (e *engine) prefetchKeys(ctx context.Context, keys [][]byte, use derived.Use, inFlight int) (covered int) {
+	if len(keys) < 2 {
+		return len(keys)
 	}
+	return e.prefetch(ctx, len(keys), visitedBytes, func(i int) ([]byte, derived.Use) { return keys[i], use }, inFlight)
 }
 
 // prefetchPiece prepares the lookups of a writer, which has not locked its keys yet. places are sorted.
@@ -61,14 +65,14 @@ func (w *work) prefetchPiece(ctx context.Context, places []place, inFlight int) 
 	}
 	for done := 0; done < len(places); {
 		rest := places[done:]
-		done += w.prefetch(ctx, len(rest), func(i int) ([]byte, derived.Use) { return rest[i].key(), replacing }, inFlight)
+		done += w.prefetch(ctx, len(rest), math.MaxInt, func(i int) ([]byte, derived.Use) { return rest[i].key(), derived.Replace }, inFlight)
 	}
 }
 
 func (e *engine) mayPrefetch(keys int) bool { return keys >= probedWindow || e.waits.areCommon() }
 
-// prefetch reads one window of keys, and returns its length.
-func (e *engine) prefetch(ctx context.Context, count int, key func(int) ([]byte, derived.Use), inFlight int) (covered int) {
+// prefetch reads one window of keys, or those that reach valueBytes, and returns how many keys that covers.
+func (e *engine) prefetch(ctx context.Context, count, valueBytes int, key func(int) ([]byte, derived.Use), inFlight int) (covered int) {
 	if !e.mayPrefetch(count) {
 		return count
 	}
@@ -76,10 +80,48 @@ func (e *engine) prefetch(ctx context.Context, count int, key func(int) ([]byte,
 		return count
 	}
 	loads, covered := e.planWindow(count, key)
-	var next atomic.Int64
+	largest := 0
+	for len(loads) > 0 && ctx.Err() == nil {
+		wave := loads[:waveLen(loads, valueBytes, largest)]
+		read := e.warmAll(ctx, wave, valueBytes, inFlight)
+		for _, l := range wave[:read] {
+			valueBytes -= l.valueBytes
+			largest = max(largest, l.valueBytes)
+		}
+		loads = loads[read:]
+		if valueBytes <= 0 && len(loads) > 0 {
+			return loads[0].index
+		}
+	}
+	return covered
+}
+
+// waveLen returns how many of the first loads are expected to reach valueBytes. largest is the size of the largest
+// value that has been found, or 0.
+func waveLen(loads []keyLoad, valueBytes, largest int) int {
+	for i, l := range loads {
+		if l.use.NeedsValue() {
+			valueBytes -= cmp.Or(largest, l.bytes)
+		}
+		if valueBytes <= 0 {
+			return i + 1
+		}
+	}
+	return len(loads)
+}
+
+// warmAll reads the first loads concurrently, and starts no more once their values have reached valueBytes. It returns how
+// many it has read, which is at least one unless ctx is done.
+func (e *engine) warmAll(ctx context.Context, loads []keyLoad, valueBytes, inFlight int) (read int) {
+	var started, found atomic.Int64
 	run := func() {
-		for i := int(next.Add(1)) - 1; i < len(loads) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+		for ctx.Err() == nil && found.Load() < int64(max(1, valueBytes)) {
+			i := int(started.Add(1)) - 1
+			if i >= len(loads) {
+				return
+			}
 			e.warm(ctx, &loads[i])
+			found.Add(int64(loads[i].valueBytes))
 		}
 	}
 	var helpers sync.WaitGroup
@@ -94,7 +136,7 @@ func (e *engine) prefetch(ctx context.Context, count int, key func(int) ([]byte,
 	}
 	run()
 	helpers.Wait()
-	return covered
+	return min(int(started.Load()), len(loads))
 }
 
 // firstLookupsWait reads the first two keys in turn, and reports whether both have waited for the disk.
@@ -115,10 +157,12 @@ func (e *engine) firstLookupsWait(ctx context.Context, key func(int) ([]byte, de
 
 // keyLoad is a key that is missing from the entry cache.
 type keyLoad struct {
-	key       []byte
-	use       derived.Use
-	partition int
-	bytes     int // a cautious estimate of its entry's size
+	index      int // its position among the caller's keys
+	key        []byte
+	use        derived.Use
+	partition  int
+	bytes      int // a cautious estimate of its entry's size
+	valueBytes int // the size of the value that was read, if the caller needs that
 }
 
 // planWindow returns the uncached ones among the first keys, and how many keys that covers.
@@ -128,7 +172,7 @@ func (e *engine) planWindow(count int, key func(int) ([]byte, derived.Use)) (loa
 	total := e.ledger.load()
 	bytesLeft := int(e.largeBytes() / 2)
 	for i := range count {
-		var l keyLoad
+		l := keyLoad{index: i}
 		l.key, l.use = key(i)
 		if e.isCached(l.key, l.use, &room.row) {
 			continue
@@ -141,7 +185,7 @@ func (e *engine) planWindow(count int, key func(int) ([]byte, derived.Use)) (loa
 		}
 		loads = append(loads, l)
 	}
-	if len(loads) == 1 && loads[0].use != replacing && count > 1 { // One read has nothing to overlap.
+	if len(loads) == 1 && loads[0].use != derived.Replace && count > 1 { // One read has nothing to overlap.
 		return nil, count
 	}
 	return loads, count
@@ -149,7 +193,7 @@ func (e *engine) planWindow(count int, key func(int) ([]byte, derived.Use)) (loa
 
 // isCached takes no lock, so the answer may be outdated.
 func (e *engine) isCached(key []byte, use derived.Use, buffer *[maxRow]byte) (found bool) {
-	if use == derived.GetValue || use == derived.LookUpValue {
+	if use.NeedsValue() {
 		_, found = e.cached.entry(key, buffer)
 	} else {
 		_, found = e.cached.head(key, buffer)
@@ -190,7 +234,7 @@ func (e *engine) warm(ctx context.Context, l *keyLoad) {
 	defer scratches.Put(room)
 	room.key = appendEntryKey(room.key[:0], l.partition, l.key)
 	lookUp := e.lookUp
-	if l.use == replacing {
+	if l.use == derived.Replace {
 		lookUp = e.lookUpFiltered
 	}
 	data, closer, err := lookUp(room.key)
@@ -200,11 +244,17 @@ func (e *engine) warm(ctx context.Context, l *keyLoad) {
 	defer closer.Close()
 	e.largeReads.Record(l.key, len(data))
 	entry, err := kv.ParseEntry(data)
-	if err != nil || !keeps {
+	if err != nil {
+		return
+	}
+	if l.use.NeedsValue() {
+		l.valueBytes = len(entry.Value)
+	}
+	if !keeps {
 		return
 	}
 	entry.Key = l.key
-	if l.use == replacing {
+	if l.use == derived.Replace {
 		data = nil // The value is about to be replaced.
 	}
 	e.cached.put(&entry, data, &room.row)

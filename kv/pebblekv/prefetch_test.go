@@ -3,6 +3,7 @@ package pebblekv
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -32,7 +33,7 @@ func TestCallsOnUncachedKeysOverlapTheirReads(t *testing.T) {
 		call                 func(s *coldStore) error
 	}{
 		"values": {keys, foregroundReads, func(s *coldStore) error {
-			control{s.Store}.Prefetch(s.t.Context(), keys, keysFor(s.entries, derived.GetValue))
+			control{s.Store}.Prefetch(s.t.Context(), keys, math.MaxInt, keysFor(s.entries, derived.GetValue))
 			for _, e := range s.entries {
 				if got, err := s.Get(s.t.Context(), e.Key, nil); err != nil || !slices.Equal(got.Value, e.Value) {
 					return errors.Join(errors.New("wrong value"), err)
@@ -143,7 +144,7 @@ func TestHangingDiskHoldsALimitedNumberOfReads(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var calling sync.WaitGroup
 	for entries := range slices.Chunk(s.entries, keysEach) {
-		calling.Go(func() { control{s.Store}.Prefetch(ctx, keysEach, keysFor(entries, derived.GetValue)) })
+		calling.Go(func() { control{s.Store}.Prefetch(ctx, keysEach, math.MaxInt, keysFor(entries, derived.GetValue)) })
 	}
 	const want = prefetchHelpers + calls
 	awaitTrue(t, "all reads that may start", func() bool { return s.disk.mostInFlight() >= want })
@@ -179,7 +180,7 @@ func TestPrefetchSkipsKeysThatWouldWaitForLargeReads(t *testing.T) {
 	gate.Record(s.entries[0].Key, 1<<20)
 	must(t, gate.Enter(t.Context(), int(s.cfg.largeBytes())))
 	defer gate.Leave(int(s.cfg.largeBytes()))
-	control{s.Store}.Prefetch(t.Context(), len(s.entries), keysFor(s.entries, derived.GetValue))
+	control{s.Store}.Prefetch(t.Context(), len(s.entries), math.MaxInt, keysFor(s.entries, derived.GetValue))
 	if reads := s.disk.reads.Load(); reads != 1 {
 		t.Errorf("%d entries were read, want only the small one", reads)
 	}
@@ -189,7 +190,7 @@ func TestFailedPrefetchLeavesTheErrorToTheRead(t *testing.T) {
 	t.Parallel()
 	s := openCold(t, 100, coldEntries(20))
 	s.disk.failing.Store(true)
-	control{s.Store}.Prefetch(t.Context(), len(s.entries), keysFor(s.entries, derived.GetValue))
+	control{s.Store}.Prefetch(t.Context(), len(s.entries), math.MaxInt, keysFor(s.entries, derived.GetValue))
 	if _, err := s.Get(t.Context(), s.entries[0].Key, nil); !errors.Is(err, kv.ErrUnavailable) {
 		t.Errorf("Get from a failing disk = %v, want ErrUnavailable", err)
 	}
@@ -232,11 +233,42 @@ func TestFastLookupsStartNoGoroutines(t *testing.T) {
 	s := openCold(t, 100, coldEntries(probedWindow-1))
 	s.engine.waits.score.Store(0)
 	var asked atomic.Int64
-	control{s.Store}.Prefetch(t.Context(), len(s.entries), func(i int) ([]byte, derived.Use) {
+	control{s.Store}.Prefetch(t.Context(), len(s.entries), math.MaxInt, func(i int) ([]byte, derived.Use) {
 		asked.Add(1)
 		return s.entries[i].Key, derived.GetValue
 	})
 	if asked.Load() > 0 {
 		t.Errorf("the store has looked at %d keys although its lookups are fast", asked.Load())
+	}
+}
+
+func TestPrefetchStopsAtTheCallersBytes(t *testing.T) {
+	t.Parallel()
+	const (
+		largeValue = 250_000
+		pageBytes  = 1 << 20
+		large      = 30
+	)
+	for name, test := range map[string]struct{ keys, firstKey, want int }{
+		"only large values":        {large, 0, 5},
+		"large among small values": {2000, 0, 5},
+		"small among large values": {2 * large, large, large},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			entries := coldEntries(test.keys)
+			for i := range large {
+				entries[i].Value = make([]byte, largeValue)
+			}
+			s := openCold(t, kv.DefaultPartitions, entries)
+			for _, e := range entries {
+				s.engine.largeReads.Record(e.Key, 0) // A restart forgets the sizes.
+			}
+			keys := keysFor(entries[test.firstKey:], derived.LookUpValue)
+			covered := control{s.Store}.Prefetch(t.Context(), large, pageBytes, keys)
+			if covered != test.want {
+				t.Errorf("the prefetch covers %d keys, want %d", covered, test.want)
+			}
+		})
 	}
 }

@@ -50,7 +50,7 @@ func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, ro
 			return
 		}
 		if i == prefetched {
-			prefetched += r.prefetch(ctx, ops[i:])
+			prefetched += r.prefetch(ctx, ops[i:], left)
 		}
 		if opkind.WantsValue(&ops[i]) {
 			results[i].Entry, results[i].Err = r.store.Get(ctx, ops[i].Key, results[i].Entry.Value)
@@ -71,11 +71,11 @@ func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, ro
 }
 
 // prefetch prepares the store for the first of some reads, and returns how many they are.
-func (r *Replica) prefetch(ctx context.Context, ops []kv.Op) int {
+func (r *Replica) prefetch(ctx context.Context, ops []kv.Op, room space) int {
 	if r.prefetcher == nil || len(ops) == 1 {
 		return len(ops)
 	}
-	return r.prefetcher.Prefetch(ctx, len(ops), func(i int) ([]byte, derived.Use) {
+	return r.prefetcher.Prefetch(ctx, len(ops), room.left, func(i int) ([]byte, derived.Use) {
 		if opkind.WantsValue(&ops[i]) {
 			return ops[i].Key, derived.GetValue
 		}

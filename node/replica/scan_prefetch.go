@@ -43,7 +43,8 @@ func (c *collector) prefetchNext(ctx context.Context) {
 			use = derived.LookUpValue
 		}
 		keys := q.keys[:min(len(q.keys), max(1, c.req.Limit-c.examined+1))]
-		q.prefetched = c.prefetcher.Prefetch(ctx, len(keys), func(i int) ([]byte, derived.Use) { return keys[i], use })
+		bytesLeft := c.req.Bytes - c.bytes
+		q.prefetched = c.prefetcher.Prefetch(ctx, len(keys), bytesLeft, func(i int) ([]byte, derived.Use) { return keys[i], use })
 	}
 	q.keys = q.keys[1:]
 	q.prefetched--

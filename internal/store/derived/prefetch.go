@@ -15,14 +15,19 @@ const (
 	GetValue
 	LookUpVersion // See [KeyIndex.Lookup].
 	LookUpValue
+	Replace // A writer needs the version that it replaces.
 )
+
+// NeedsValue reports whether the caller takes the entry's value.
+func (u Use) NeedsValue() bool { return u == GetValue || u == LookUpValue }
 
 // Prefetcher is a store whose disk serves many reads at once. It is safe for concurrent use.
 type Prefetcher interface {
-	// Prefetch reads the first of count keys into the store's caches, concurrently, unless lookups are fast anyway. It returns
-	// for how many keys it need not be called again, which is at least one. It affects only speed, and leaves all
-	// errors to the reads that follow. The keys are not used after it returns.
-	Prefetch(ctx context.Context, count int, key func(i int) ([]byte, Use)) (covered int)
+	// Prefetch reads the first of count keys into the store's caches, concurrently, unless lookups are fast anyway. It stops
+	// when the values that the caller needs have about valueBytes. It returns for how many keys it need not be called
+	// again, which is at least one. It affects only speed, and leaves all errors to the reads that follow. The keys are not
+	// used after it returns.
+	Prefetch(ctx context.Context, count, valueBytes int, key func(i int) ([]byte, Use)) (covered int)
 }
 
 // PrefetcherOf returns nil if a store cannot prefetch.
