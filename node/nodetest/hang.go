@@ -6,6 +6,8 @@ import "github.com/thunderdb/thunderdb/kv"
 type hang struct {
 	over  chan struct{}
 	reads bool // Reads block too.
+	// onlyValues blocks only reads that the cache of versions cannot answer, and no writes.
+	onlyValues bool
 }
 
 // Hang simulates a stalled disk. Writes to the node's store block, and so do reads if reads is true. The
@@ -37,7 +39,7 @@ func (c *Cluster) hanging(name string) *hang {
 // pass blocks while the store hangs. It returns kv.ErrClosed if the process is killed meanwhile.
 func (s *store) pass(reads bool) error {
 	h := s.hanging()
-	if h == nil || reads && !h.reads {
+	if h == nil || reads && !h.reads || !reads && h.onlyValues {
 		return nil
 	}
 	select {

@@ -199,6 +199,11 @@ func (s *store) GetCached(key, dst []byte) (kv.Entry, bool) {
 // GetCachedVersion returns a cached entry without its value.
 func (s *store) GetCachedVersion(key []byte) (kv.Entry, bool) {
 	e, found := s.GetCached(key, nil)
+	if h := s.hanging(); h != nil && h.onlyValues {
+		var err error
+		e, err = s.Store.Get(context.Background(), key, nil)
+		found = err == nil
+	}
 	e.Value = nil
 	return e, found
 }

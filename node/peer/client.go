@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
@@ -101,6 +102,15 @@ func (c *Client) doOnce(ctx context.Context, call *Call) error {
 	p, err := c.begin(ctx, call, deadline)
 	if p == nil {
 		return err
+	}
+	patience := c.patienceFor(ctx, p)
+	for left := patience.left(); left < time.Until(deadline) && ctx.Err() == nil; left = patience.left() {
+		if left <= 0 {
+			return c.giveUp(p, timelimit.ErrOverdue)
+		}
+		if p.endsWithin(left, httpconn.Cancelled(ctx)) {
+			return c.calls.put(p)
+		}
 	}
 	// Waiting on the call's pooled timer is cheaper than making ctx create one.
 	if p.endsWithin(time.Until(deadline), httpconn.Cancelled(ctx)) {
@@ -232,6 +242,9 @@ func (c *Client) Close() error {
 func (c *Client) failure(err error) error {
 	if errors.Is(err, ErrForeign) {
 		return fmt.Errorf("%s: %w", c.name, err)
+	}
+	if errors.Is(err, timelimit.ErrOverdue) {
+		return fmt.Errorf("%s: %w: %w", c.name, ErrUnavailable, err)
 	}
 	return fmt.Errorf("%s: %w: %s", c.name, ErrUnavailable, err.Error())
 }

@@ -26,6 +26,8 @@ type lane struct {
 	// These times are for Client.Silent. They are in nanoseconds since the client was created.
 	asked atomic.Int64 // when the lane last became busy; 0 while it is idle
 	heard atomic.Int64 // when data last arrived from the peer; 0 if never
+	// downloaded is when a part of a large reply last arrived; see patience.go.
+	downloaded atomic.Int64
 
 	mu      sync.Mutex // guards the fields below; never held during I/O
 	blocked []*pending // calls waiting for space in queue, in order

@@ -53,6 +53,7 @@ type stream struct {
 	end     time.Time // when the connection reaches its maximum age
 	// transferring is set while the frame in flight or its reply is large.
 	transferring atomic.Bool
+	downloading  bool // The reader is in a large reply frame.
 	acceptsExtra bool // The peer accepts extra connections.
 
 	// Guarded by the lane's mu.
@@ -201,8 +202,11 @@ func (s *stream) receive() (last bool, err error) {
 	}
 	if size >= timelimit.LargeTransfer {
 		s.transferring.Store(true)
+		s.downloading = true
 	}
-	if s.in, err = readFrame(s.r, s.in, s.lane.c.cfg.MaxFrame); err != nil {
+	s.in, err = readFrame(s.r, s.in, s.lane.c.cfg.MaxFrame)
+	s.downloading = false
+	if err != nil {
 		return false, err
 	}
 	if isGoodbye(s.in) {
@@ -299,6 +303,9 @@ func (s *stream) Read(p []byte) (int, error) {
 			}
 			if s.transferring.Load() {
 				s.lane.c.noteTransfer(s.heard)
+			}
+			if s.downloading {
+				s.lane.downloaded.Store(s.lane.c.age(s.heard))
 			}
 			return n, nil
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -48,6 +49,7 @@ func (c *Client) doOnceWhileResponsive(ctx context.Context, call *Call) error {
 	if p == nil {
 		return err
 	}
+	patience := c.patienceFor(ctx, p)
 	// Count intervals instead of elapsed time, so that a pause of this process is not blamed on the peer.
 	for heard, silent := c.lastHeard(), time.Duration(0); silent < suspectAfter && (silent == 0 || !c.Suspect(time.Now())); {
 		interrupted := httpconn.Cancelled(ctx)
@@ -62,6 +64,9 @@ func (c *Client) doOnceWhileResponsive(ctx context.Context, call *Call) error {
 		}
 		if c.cannotServe(call.Lane) {
 			return c.giveUp(p, errCutOff)
+		}
+		if patience.left() <= 0 {
+			return c.giveUp(p, timelimit.ErrOverdue)
 		}
 		silent += probeEvery
 		if c.lastHeard() != heard {

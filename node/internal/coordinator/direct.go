@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
@@ -21,6 +20,7 @@ import (
 //  2. The version of a key without an entry is the GC threshold that this whole majority reports. Package
 //     readmodel checks this rule. Replicas of earlier releases report none.
 //  3. It leaves evicted keys to a coordinator, which has to adopt their eviction floors.
+//  4. If a replica is overdue, it asks the others itself. Each coordinator would wait for that replica again.
 //
 // Nodes make no direct reads during a rebalance, or if they have an eviction policy.
 
@@ -36,14 +36,21 @@ func (c *Coordinator) ReadDirectly(ctx context.Context, call *peer.Call, indexes
 	if !isSettledMember || c.Eviction.Cache != nil || !c.Self.Levels.Enabled(feature.Transactions) {
 		return indexes
 	}
+	undecided, metOverdue := c.askDirectly(ctx, s, call, indexes)
+	if metOverdue {
+		undecided, _ = c.askDirectly(ctx, s, call, undecided)
+	}
+	return undecided
+}
+
+// askDirectly is one attempt of ReadDirectly. It also reports whether it has waited for a replica in vain.
+func (c *Coordinator) askDirectly(ctx context.Context, s *topology.State, call *peer.Call, indexes []int) (undecided []int, metOverdue bool) {
 	ops := make([]kv.Op, len(indexes))
 	for i, index := range indexes {
 		ops[i] = call.Ops[index]
 	}
 	b := c.newBatchRead(s, ops)
 	b.direct = true
-	ctx, cancel := timelimit.WithProgress(ctx, batchReadPatience, c.Transport.LastTransferOfAny)
-	defer cancel()
 	b.collectAnswers(ctx, call.Room)
 
 	now := c.Clock.Now()
@@ -57,7 +64,7 @@ func (c *Coordinator) ReadDirectly(ctx context.Context, call *peer.Call, indexes
 		undecidedKeys[string(ops[i].Key)] = true
 		undecided = append(undecided, index)
 	}
-	return undecided
+	return undecided, b.metOverdue
 }
 
 // directResult returns an operation's result if the rules allow that.
@@ -93,9 +100,10 @@ func takeCommonThreshold(answers []quorum.Answer) uint64 {
 	return common
 }
 
-// anyImpaired reports whether one of a plan's chosen replicas is suspected or slow. A coordinator may have better links.
+// anyImpaired reports whether one of a plan's chosen replicas is suspected, slow or overdue. A coordinator may have better links.
 func (c *Coordinator) anyImpaired(plan *topology.ReplicaPlan, chosen []int) bool {
 	return slices.ContainsFunc(chosen, func(at int) bool {
-		return c.Transport.suspects(plan.Members[at]) || c.Self.Slow(plan.Members[at])
+		m := plan.Members[at]
+		return c.Transport.suspects(m) || c.Self.Slow(m) || c.Transport.isOverdue(m)
 	})
 }

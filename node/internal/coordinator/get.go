@@ -180,13 +180,8 @@ func (c *Coordinator) fetchValue(
 		return own, holders.With(plan.Self), nil
 	}
 	var faults []error
-	for at, m := range plan.Members {
-		if !holders.Has(at) {
-			continue
-		}
-		limited, cancel := timelimit.WithProgress(ctx, fetchPatience, func() time.Time { return c.Transport.LastTransfer(m.Name) })
-		r := c.Transport.Ask(limited, s, m, opkind.NewRead(e.Key, true))
-		cancel()
+	for _, at := range c.overdueLast(plan, holders) {
+		r := c.Transport.Ask(timelimit.WithPatience(ctx, fetchPatience), s, plan.Members[at], opkind.NewRead(e.Key, true))
 		switch {
 		case errors.Is(r.Err, peer.ErrStale):
 			return kv.Entry{}, 0, r.Err

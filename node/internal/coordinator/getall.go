@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
@@ -18,14 +19,9 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-const (
-	// maxIndividualReads limits the keys that are read individually for a call with limited memory, because
-	// the sizes of their values are unknown.
-	maxIndividualReads = 16
-	// batchReadPatience is how long the calls of a batchRead may take. The keys that lack answers are then
-	// read individually, which avoids slow replicas.
-	batchReadPatience = time.Second
-)
+// maxIndividualReads limits the keys that are read individually for a call with limited memory, because
+// the sizes of their values are unknown.
+const maxIndividualReads = 16
 
 // getAll reads many keys with one call to each replica. It reads a key individually if its answers differ or
 // are too few. The reads whose values exceed maxValueBytes fail with peer.ErrLater, unless that is 0.
@@ -77,13 +73,14 @@ func (c *Coordinator) readNewestOfAll(ctx context.Context, s *topology.State, re
 
 // batchRead is a read of many keys. Its slices and its map are indexed by operation.
 type batchRead struct {
-	c         *Coordinator
-	s         *topology.State
-	ops       []kv.Op
-	plans     []topology.ReplicaPlan // A plan has no members if its key must be read individually.
-	answers   [][]quorum.Answer
-	postponed map[int]bool // These operations' values did not fit into a replica's reply.
-	direct    bool         // See direct.go.
+	c          *Coordinator
+	s          *topology.State
+	ops        []kv.Op
+	plans      []topology.ReplicaPlan // A plan has no members if its key must be read individually.
+	answers    [][]quorum.Answer
+	postponed  map[int]bool // These operations' values did not fit into a replica's reply.
+	direct     bool         // See direct.go.
+	metOverdue bool         // A call has failed, and its replica is overdue.
 }
 
 func (c *Coordinator) newBatchRead(s *topology.State, ops []kv.Op) *batchRead {
@@ -104,16 +101,15 @@ func (b *batchRead) hasQuorum(i int) bool {
 
 // askReplicas gets the answers that arrive in time, and discards the obsolete entries among them.
 func (b *batchRead) askReplicas(ctx context.Context, maxValueBytes int) {
-	ctx, cancel := context.WithTimeout(ctx, batchReadPatience)
-	defer cancel()
 	b.collectAnswers(ctx, maxValueBytes)
 	for i := range b.ops {
 		b.c.discardObsolete(b.ops[i].Key, b.answers[i])
 	}
 }
 
-// collectAnswers calls the replicas concurrently, and records their answers.
+// collectAnswers calls the replicas concurrently, and records their answers. It gives up on those that are overdue.
 func (b *batchRead) collectAnswers(ctx context.Context, maxValueBytes int) {
+	ctx = timelimit.WithPatience(ctx, readPatience)
 	calls := b.callsByReplica()
 	var asking sync.WaitGroup
 	ask := func(mc *MemberCall) {
@@ -142,10 +138,12 @@ func (b *batchRead) collectAnswers(ctx context.Context, maxValueBytes int) {
 	asking.Wait()
 
 	for _, mc := range calls {
-		if mc.indexes != nil { // A failed call is not freed, because a stalled store may still use it.
-			b.record(mc)
-			mc.Free()
+		if mc.indexes == nil { // A failed call is not freed, because a stalled store may still use it.
+			b.metOverdue = b.metOverdue || b.c.Transport.isOverdue(mc.member)
+			continue
 		}
+		b.record(mc)
+		mc.Free()
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/kv"
@@ -56,7 +57,11 @@ const (
 // this node's replica does not get that version.
 func (c *Coordinator) awaitArrival(ctx context.Context, s *topology.State, plan *topology.ReplicaPlan, e *kv.Entry) (kv.Entry, bool) {
 	isRecent := c.ageOf(e) < skew.Timeout
-	if plan.Self < 0 || !isRecent || c.Stall.Silent() > hedgeAfter {
+	if plan.Self < 0 || !isRecent {
+		return kv.Entry{}, false
+	}
+	self := plan.Members[plan.Self]
+	if c.Stall.Silent() > hedgeAfter || c.Transport.isOverdue(self) {
 		return kv.Entry{}, false
 	}
 	deadline := time.Now().Add(arrivalPatience)
@@ -66,7 +71,7 @@ func (c *Coordinator) awaitArrival(ctx context.Context, s *topology.State, plan 
 		var own [1]kv.Result
 		c.Replica.Recall(ctx, []kv.Op{opkind.NewRead(e.Key, false)}, own[:])
 		if own[0].Entry.Version.Compare(e.Version) >= 0 {
-			r := c.Transport.Ask(ctx, s, plan.Members[plan.Self], opkind.NewRead(e.Key, true))
+			r := c.Transport.Ask(timelimit.WithPatience(ctx, readPatience), s, self, opkind.NewRead(e.Key, true))
 			return r.Entry, r.Err == nil && r.Entry.Version == e.Version
 		}
 		if !mayStillArrive || !sleep.For(ctx, arrivalPoll) {

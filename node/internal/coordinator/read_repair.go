@@ -91,7 +91,8 @@ func (c *Coordinator) fetchTrace(
 	if c.ageOf(e) > attempt.MaxWindow || !c.exactlyOnce() {
 		return nil, nil
 	}
-	r := c.Transport.Ask(ctx, s, plan.Members[holder], kv.Op{Verb: kv.Trace, Entry: kv.Entry{Key: e.Key, Version: e.Version}})
+	query := kv.Op{Verb: kv.Trace, Entry: kv.Entry{Key: e.Key, Version: e.Version}}
+	r := c.Transport.Ask(timelimit.WithPatience(ctx, fetchPatience), s, plan.Members[holder], query)
 	if errors.Is(r.Err, peer.ErrUnavailable) {
 		return nil, overtaken(r.Err) // Another majority may do without that replica.
 	}
@@ -115,12 +116,12 @@ func (c *Coordinator) runRepairRound(
 	return r
 }
 
-// findHolders returns the replicas that hold an entry. It asks all but the known holders, and slow
+// findHolders returns the replicas that hold an entry. It asks all but the known holders, and slow or overdue
 // replicas only if the others show no write quorum.
 func (c *Coordinator) findHolders(
 	ctx context.Context, s *topology.State, plan *topology.ReplicaPlan, e *kv.Entry, known quorum.Mask,
 ) quorum.Mask {
-	slow := c.slowReplicas(plan)
+	slow := c.slowReplicas(plan) | c.overdueAmong(plan)
 	known |= c.holdersAmong(ctx, s, plan, e, ^slow&^known)
 	if slow != 0 && !plan.Write.Reached(known) {
 		known |= c.holdersAmong(ctx, s, plan, e, slow&^known)
@@ -142,6 +143,7 @@ func (c *Coordinator) slowReplicas(plan *topology.ReplicaPlan) (slow quorum.Mask
 func (c *Coordinator) holdersAmong(
 	ctx context.Context, s *topology.State, plan *topology.ReplicaPlan, e *kv.Entry, asked quorum.Mask,
 ) (holders quorum.Mask) {
+	ctx = timelimit.WithPatience(ctx, fetchPatience)
 	holds := make([]bool, len(plan.Members))
 	inParallel(len(plan.Members), func(at int) func() {
 		if !asked.Has(at) || c.Transport.suspects(plan.Members[at]) {

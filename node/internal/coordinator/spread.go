@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
@@ -86,7 +87,9 @@ func (c *Coordinator) repairPastFloors(ctx context.Context, s *topology.State, e
 // rewrite restamps an entry that replicas refuse as too old, unless the key has been written since. Its
 // quorums include one of the holders, so that the entry is not lost.
 func (c *Coordinator) rewrite(ctx context.Context, s *topology.State, e *kv.Entry, holders quorum.Mask) error {
-	ctx, cancel := timelimit.WithProgress(ctx, fetchPatience, c.Transport.LastTransferOfAny) // The holder may have stopped.
+	replicas := c.majorityPlan(s, e.Key).Members
+	lastProgress := func() time.Time { return c.Transport.lastTransferAmong(replicas) }
+	ctx, cancel := timelimit.WithProgress(ctx, fetchPatience, lastProgress) // The holder may have stopped.
 	defer cancel()
 	justAbove := kv.Version{Time: e.Version.Time, Node: e.Version.Node + 1}
 	return acceptors{c: c, s: s, holders: holders}.barrier(ctx, e.Key, justAbove)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
@@ -32,6 +33,7 @@ type Transport struct {
 
 	receiving     atomic.Pointer[time.Time] // It is when a slow request last made progress, or nil.
 	delayedWrites atomic.Int32              // It counts the rounds that are sending in the order ownReplicaLast.
+	overdue       overdueReplicas
 }
 
 // NewTransport returns a node's transport.
@@ -90,15 +92,37 @@ func (t *Transport) sender(s *topology.State, m *ring.Member) sendFunc {
 	return (*peer.Client).DoWhileResponsive
 }
 
-// callWith runs a call on this node's replica, or sends it to another member with send.
-func (t *Transport) callWith(ctx context.Context, send sendFunc, m *ring.Member, call *peer.Call) error {
+// callWith runs a call on this node's replica, or sends it to another member with send. It notes if the replica is overdue.
+func (t *Transport) callWith(ctx context.Context, send sendFunc, m *ring.Member, call *peer.Call) (err error) {
 	if m.Storage == t.id {
-		err := t.stall.Await(ctx, nil, func() { t.replica.Serve(ctx, call) })
-		if err != nil {
-			return fmt.Errorf("%s: %w", m.Name, err)
-		}
-		return nil
+		err = t.callSelf(ctx, m, call)
+	} else {
+		err = t.callPeer(ctx, send, m, call)
 	}
+	if errors.Is(err, timelimit.ErrOverdue) {
+		t.overdue.add(m.Storage, time.Now())
+	}
+	return err
+}
+
+func (t *Transport) callSelf(ctx context.Context, m *ring.Member, call *peer.Call) error {
+	limited := ctx
+	if patience := timelimit.Patience(ctx); patience > 0 && t.stall.MayStall {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, patience)
+		defer cancel()
+	}
+	err := t.stall.Await(limited, nil, func() { t.replica.Serve(limited, call) })
+	switch {
+	case limited.Err() != nil && ctx.Err() == nil:
+		return fmt.Errorf("%s: %w: %w", m.Name, peer.ErrUnavailable, timelimit.ErrOverdue)
+	case err != nil:
+		return fmt.Errorf("%s: %w", m.Name, err)
+	}
+	return nil
+}
+
+func (t *Transport) callPeer(ctx context.Context, send sendFunc, m *ring.Member, call *peer.Call) error {
 	client, err := t.peers.To(m)
 	if err != nil {
 		return err
@@ -123,6 +147,9 @@ func (t *Transport) suspects(m *ring.Member) bool {
 	return err == nil && client.Suspect(time.Now())
 }
 
+// isOverdue reports whether a member's replica has recently kept a read waiting; see overdue.go.
+func (t *Transport) isOverdue(m *ring.Member) bool { return t.overdue.has(m.Storage, time.Now()) }
+
 // lags reports whether a member has recently been slow to answer.
 func (t *Transport) lags(m *ring.Member) bool {
 	client, err := t.peers.To(m)
@@ -130,13 +157,15 @@ func (t *Transport) lags(m *ring.Member) bool {
 }
 
 // readOrder returns the indexes in plan.Members of the replicas that a read may ask: this node, the others
-// by distance, and last those that lag at the moment, are slow, or are suspected. It also returns the errors of
+// by distance, and last those that lag at the moment, are slow, overdue or suspected. It also returns the errors of
 // those that are down. Among equally near replicas, it prefers those that have a call already.
 func (t *Transport) readOrder(plan *topology.ReplicaPlan, now time.Time, calls []*MemberCall) (order []int, down []error) {
 	order = make([]int, 0, len(plan.Members))
-	var lagging, slow, suspected []int
+	var lagging, slow, overdue, suspected []int
 	switch {
 	case plan.Self < 0 || !plan.Read.Of.Has(plan.Self):
+	case t.overdue.has(t.id, now):
+		overdue = append(overdue, plan.Self)
 	case t.stall.Silent() > hedgeAfter:
 		lagging = append(lagging, plan.Self)
 	default:
@@ -153,6 +182,8 @@ func (t *Transport) readOrder(plan *topology.ReplicaPlan, now time.Time, calls [
 			down = append(down, err)
 		case client.Suspect(now):
 			suspected = append(suspected, at)
+		case t.overdue.has(m.Storage, now):
+			overdue = append(overdue, at)
 		case client.Slow():
 			slow = append(slow, at)
 		case client.Silent(now) > hedgeAfter:
@@ -167,6 +198,7 @@ func (t *Transport) readOrder(plan *topology.ReplicaPlan, now time.Time, calls [
 	}
 	order = append(order, lagging...)
 	order = append(order, slow...)
+	order = append(order, overdue...)
 	return append(order, suspected...), down
 }
 
@@ -194,6 +226,16 @@ func (t *Transport) LastTransfer(name string) time.Time {
 		return time.Time{}
 	}
 	return client.LastTransfer()
+}
+
+// lastTransferAmong returns when a large value last made progress between this node and one of some members, or the zero time.
+func (t *Transport) lastTransferAmong(members []*ring.Member) (last time.Time) {
+	for _, m := range members {
+		if at := t.LastTransfer(m.Name); at.After(last) {
+			last = at
+		}
+	}
+	return last
 }
 
 // LastTransferOfAny returns when a large value last made progress between this node and any other, or the
