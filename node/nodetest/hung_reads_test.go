@@ -50,7 +50,7 @@ func TestDiskThatHangsForReadsCostsOneShortWait(t *testing.T) {
 	}{{five, "n1", 20}, {five, hung, 20}, {three, "n1", 20}, {three, hung, 20}, {three, hung, 1}} {
 		t.Run(fmt.Sprintf("%d keys through %s of %d", test.keys, test.through, len(test.nodes)), func(t *testing.T) {
 			t.Parallel()
-			scenario(t, Options{Nodes: test.nodes}, func(t *testing.T, c *Cluster) {
+			txnScenario(t, Options{Nodes: test.nodes}, func(t *testing.T, c *txnCluster) {
 				var gets []kv.Op
 				for i := range test.keys {
 					key := fmt.Sprint("k", i)
