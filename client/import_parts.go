@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/internal/base/charset"
+	"github.com/thunderdb/thunderdb/internal/base/strictjson"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
@@ -196,9 +197,10 @@ func (p *importParts) putRecord(ctx context.Context, line []byte, err error) {
 // exportedRecord parses a line, and reports whether it is an exported record that Put can store:
 // a string in database 0.
 func exportedRecord(line []byte) (rec Record, ok bool) {
-	decoder := json.NewDecoder(bytes.NewReader(line))
-	decoder.DisallowUnknownFields()
-	if !utf8.Valid(line) || decoder.Decode(&rec) != nil || decoder.More() || rec.Type != "" || rec.Elements != nil || rec.Part != 0 || rec.More || rec.DB != 0 {
+	if !utf8.Valid(line) || strictjson.Decode(line, &rec) != nil {
+		return rec, false
+	}
+	if rec.Type != "" || rec.Elements != nil || rec.Part != 0 || rec.More || rec.DB != 0 {
 		return rec, false
 	}
 	rec.ContentType = cmp.Or(rec.ContentType, string(rec.ContentTypeB64))

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/strictjson"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
@@ -22,9 +23,9 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) error {
 	var b body
 	defer s.release(&b)
 	needs, err := requestNeeds(r)
-	var elements *json.Decoder
+	var doc []byte
 	if err == nil {
-		elements, err = s.readJSON(r, &b, "batch")
+		doc, err = s.readJSON(r, &b, "batch")
 	}
 	if err != nil {
 		return validate.BadRequest(err)
@@ -34,7 +35,7 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) error {
 	if err := session.ReserveBatch(s.maxOps(&b, '{')); err != nil {
 		return err
 	}
-	ops, err := s.readBatch(elements)
+	ops, err := s.readBatch(doc)
 	if err != nil {
 		return validate.BadRequest(err)
 	}
@@ -71,7 +72,8 @@ func (s *Server) maxOps(b *body, mark byte) int {
 }
 
 // readBatch decodes the operations of a batch.
-func (s *Server) readBatch(elements *json.Decoder) ([]kv.Op, error) {
+func (s *Server) readBatch(doc []byte) ([]kv.Op, error) {
+	elements := json.NewDecoder(bytes.NewReader(doc))
 	elements.DisallowUnknownFields() // Otherwise a misspelled ttl would be silently ignored.
 	if begin, err := elements.Token(); err != nil || begin != json.Delim('[') {
 		return nil, errors.New("want a JSON array of operations")
@@ -90,7 +92,10 @@ func (s *Server) readBatch(elements *json.Decoder) ([]kv.Op, error) {
 		}
 		ops = append(ops, op)
 	}
-	return ops, endOfJSON(elements, json.Delim(']'))
+	if err := endOfJSON(elements, json.Delim(']')); err != nil {
+		return nil, err
+	}
+	return ops, strictjson.CheckRepeats(doc)
 }
 
 // endsEarly reports whether a decoding error means that the input ended before the next element. Since Go 1.27,
@@ -120,10 +125,7 @@ func endOfJSON(d *json.Decoder, end json.Delim) error {
 	if token, err := d.Token(); err != nil || token != end {
 		return fmt.Errorf("the JSON does not end with %s", end)
 	}
-	if _, err := d.Token(); err != io.EOF {
-		return fmt.Errorf("unexpected data after the JSON value")
-	}
-	return nil
+	return strictjson.CheckEnd(d)
 }
 
 // readBatchOp decodes the next element of a batch.

@@ -115,6 +115,9 @@ func TestBatchRunsInOrderOrIsRefusedWholeIfInvalid(t *testing.T) {
 	if w := ask(s, "POST", "/v1/batch", `[]`); w.Code != 200 || w.Body.String() != "[]\n" {
 		t.Errorf("empty batch: got %d %s, want 200 []", w.Code, w.Body)
 	}
+	if w := ask(s, "POST", "/v1/batch", `[{"op":"get","key":"a","key":"a"}]`); w.Code != http.StatusOK {
+		t.Errorf("a field that is repeated with the same value: got %d %s, want 200", w.Code, w.Body)
+	}
 	put := `{"op":"put","key":"new","value":"1"}`
 	for bad, want := range map[string]string{
 		``: "JSON array", `{}`: "JSON array", `[` + put: "does not end", `[` + put + `]x`: "unexpected data after",
@@ -124,6 +127,7 @@ func TestBatchRunsInOrderOrIsRefusedWholeIfInvalid(t *testing.T) {
 		`[{"op":"put","key":"a","value":"1","expires":"2030-01-01T00:00:00Z"}]`: `element 0: json: unknown field \"expires\"`,
 		`[{"op":"put","key":"a","value":1}]`:                                    "element 0: value: want a JSON string, not a number",
 		`["get"]`:                                                               "element 0: want a JSON object, not a string",
+		`[` + put + `,{"op":"get","key":"a","op":"delete"}]`:                    `element 1: field \"op\" is given twice`,
 		`[{"op":"get","key":""}]`:                                               "element 0: the key is empty",
 		`[{"op":"get","key":"a","key_b64":"YQ=="}]`:                             "element 0: key and key_b64 are both",
 		`[{"op":"put","key":"a","value":"1","ttl":"-1s"}]`:                      "element 0: ttl",

@@ -17,6 +17,8 @@ func TestAFinishedImportReplacesTheRecordOfItsSource(t *testing.T) {
 		{`{"source":"old:6379","ids":["a"],"finished":"2030-01-01T00:00:00Z"}`, http.StatusNoContent},
 		{latest, http.StatusNoContent},
 		{`{"source":"old:6379"}`, http.StatusBadRequest},
+		{`{"source":"a:1","source":"b:1","finished":"2030-01-02T00:00:00Z"}`, http.StatusBadRequest},
+		{latest + "]", http.StatusBadRequest},
 		{`[`, http.StatusBadRequest},
 		{strings.Repeat(" ", maxImportRecord) + latest, http.StatusRequestEntityTooLarge},
 	} {

@@ -47,11 +47,10 @@ func (s *Server) writeAs(w http.ResponseWriter, contentType []string, body []byt
 	return nil
 }
 
-// readJSON reads a batch's body into b, and returns a decoder for it. The argument what names the body in errors.
-func (s *Server) readJSON(r *http.Request, b *body, what string) (*json.Decoder, error) {
+// readJSON reads a batch's body into b, and returns its text. The argument what names the body in errors.
+func (s *Server) readJSON(r *http.Request, b *body, what string) ([]byte, error) {
 	if err := s.readBody(r, b, what, s.limits.BatchBytes); err != nil {
 		return nil, err
 	}
-	text, err := jsonvalue.CheckText(b.bytes)
-	return json.NewDecoder(bytes.NewReader(text)), err
+	return jsonvalue.CheckText(b.bytes)
 }

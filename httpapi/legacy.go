@@ -212,7 +212,8 @@ func (s *Server) legacyPing(w http.ResponseWriter, r *http.Request) error {
 }
 
 // readPairs returns one Put for each member of a JSON object, in order. A duplicate name yields another Put.
-func (s *Server) readPairs(pairs *json.Decoder, by *auth.Grant) ([]kv.Op, error) {
+func (s *Server) readPairs(doc []byte, by *auth.Grant) ([]kv.Op, error) {
+	pairs := json.NewDecoder(bytes.NewReader(doc))
 	if begin, err := pairs.Token(); err != nil || begin != json.Delim('{') {
 		return nil, errors.New("want a JSON object")
 	}

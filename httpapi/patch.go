@@ -1,13 +1,12 @@
 package httpapi
 
 import (
-	"bytes"
-	"encoding/json"
 	"net/http"
 	"strconv"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/base/strictjson"
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
@@ -53,9 +52,8 @@ func readChange(doc []byte) (*kv.Change, error) {
 		return nil, err
 	}
 	var p client.Patch
-	d := json.NewDecoder(bytes.NewReader(doc))
-	d.DisallowUnknownFields()
-	if d.Decode(&p) != nil || d.More() {
+	// Even an identical operation must not be repeated, because the client may expect it to apply twice.
+	if strictjson.Decode(doc, &p) != nil || strictjson.CountValues(doc) != 1 {
 		return nil, errPatch
 	}
 	return ChangeOf(&p)

@@ -27,6 +27,11 @@ func TestPatchAddsOrAppendsAndChangesNothingIfRefused(t *testing.T) {
 		"none":           {"4", `{}`, nil, 400, "want one JSON operation", "4"},
 		"unknown":        {"4", `{"add":1,"ttl":"1s"}`, nil, 400, "want one JSON operation", "4"},
 		"more":           {"4", `{"add":1}{"add":1}`, nil, 400, "want one JSON operation", "4"},
+		"a brace after":  {"4", `{"add":1}}{"add":5}`, nil, 400, "want one JSON operation", "4"},
+		"junk after":     {"4", `{"add":1}]junk`, nil, 400, "want one JSON operation", "4"},
+		"repeated":       {"4", `{"add":1,"ADD":100}`, nil, 400, "want one JSON operation", "4"},
+		"the same twice": {"4", `{"add":1,"add":1}`, nil, 400, "want one JSON operation", "4"},
+		"withdrawn":      {"4", `{"add":1,"add":null,"append":"1"}`, nil, 400, "want one JSON operation", "4"},
 		"no JSON":        {"4", `add=1`, nil, 400, "want one JSON operation", "4"},
 		"no text":        {"4", "{\"append\":\"\xff\"}", nil, 400, "not UTF-8", "4"},
 		"in part":        {"4", `{"add":1}`, []string{"Content-Range: bytes 0-0/2"}, 400, "whole value", "4"},
@@ -74,5 +79,13 @@ func TestPatchReturnsTheValueOnlyWithReadPermission(t *testing.T) {
 		if w.Code != want || (w.Body.Len() > 0) != (want == 200) {
 			t.Errorf("PATCH as %s: got %d %q, want %d, and a body only with 200", who, w.Code, w.Body, want)
 		}
+	}
+}
+
+func TestPatchAcceptsNullForTheOtherOperations(t *testing.T) {
+	t.Parallel()
+	change, err := readChange([]byte(`{"Add":1,"append":null,"append_b64":null}`))
+	if err != nil || change.Func != funcAdd {
+		t.Errorf("got %v, %v; want an addition", change, err)
 	}
 }

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/strictjson"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
@@ -133,9 +133,7 @@ func setIntent(in *topology.Intent, query url.Values, name string) (err error) {
 
 func parsePlannedNodes(text string) ([]topology.NodeIntent, error) {
 	var settings []client.NodeSettings
-	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&settings); err != nil {
+	if err := strictjson.Decode([]byte(text), &settings); err != nil {
 		return nil, invalid("nodes: want a JSON array of objects with name, weight, zone and capacity: %v", err)
 	}
 	if len(settings) > maxPlannedNodes {

@@ -54,15 +54,17 @@ func TestParseIntent(t *testing.T) {
 		}
 	}
 	for query, want := range map[string]string{
-		"leave=true&replicas=2":            "cannot be combined",
-		"force=true":                       "only to forget",
-		"forget=":                          "name is missing",
-		"forget=a&forget=b":                "more than once",
-		"replica=5":                        "unknown parameter",
-		"replicas=0":                       "want 1 to 7",
-		`nodes=[{}]`:                       "has no name",
-		`nodes=[{"name":"a","size":1}]`:    "unknown field",
-		`nodes=[{"name":"a","weight":-1}]`: "negative",
+		"leave=true&replicas=2":               "cannot be combined",
+		"force=true":                          "only to forget",
+		"forget=":                             "name is missing",
+		"forget=a&forget=b":                   "more than once",
+		"replica=5":                           "unknown parameter",
+		"replicas=0":                          "want 1 to 7",
+		`nodes=[{"name":"a"}],[{"name":"b"}]`: "after the JSON value",
+		`nodes=[{"name":"a","name":"b"}]`:     "given twice",
+		`nodes=[{}]`:                          "has no name",
+		`nodes=[{"name":"a","size":1}]`:       "unknown field",
+		`nodes=[{"name":"a","weight":-1}]`:    "negative",
 	} {
 		if _, err := parse(query); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", query, err, want)

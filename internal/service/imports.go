@@ -11,6 +11,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/base/strictjson"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
@@ -59,6 +60,9 @@ func (s *Session) RecordImport(doc []byte) error {
 	}
 	var record client.FinishedImport
 	if err := json.Unmarshal(doc, &record); err != nil {
+		return validate.Invalid("decode the record: %v", err)
+	}
+	if err := strictjson.CheckRepeats(doc); err != nil {
 		return validate.Invalid("decode the record: %v", err)
 	}
 	if record.Source == "" || record.Finished.IsZero() {

@@ -6,9 +6,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 
+	"github.com/thunderdb/thunderdb/internal/base/strictjson"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -92,8 +92,5 @@ func (d decoder) finish() error {
 	if _, err := d.Token(); err != nil {
 		return errors.New("invalid JSON: the closing bracket is missing")
 	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("unexpected data after the JSON value")
-	}
-	return nil
+	return strictjson.CheckEnd(d.Decoder)
 }

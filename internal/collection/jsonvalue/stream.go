@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/thunderdb/thunderdb/internal/base/strictjson"
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/collection/stream"
 )
@@ -129,7 +130,8 @@ func (d decoder) strings() (all [][]byte, err error) {
 // streamItem reads and checks one item of a stream.
 func (d decoder) streamItem() (collection.Element, error) {
 	r := &itemReader{}
-	if d.Decode(&r.members) != nil {
+	var item json.RawMessage
+	if d.Decode(&item) != nil || json.Unmarshal(item, &r.members) != nil {
 		return collection.Element{}, errors.New(`want a JSON object with a "kind"`)
 	}
 	var record stream.Record
@@ -157,6 +159,9 @@ func (d decoder) streamItem() (collection.Element, error) {
 		return collection.Element{}, r.err
 	case len(r.members) > 0:
 		return collection.Element{}, fmt.Errorf("unknown member %.64q", slices.Min(slices.Collect(maps.Keys(r.members))))
+	}
+	if err := strictjson.CheckRepeats(item); err != nil {
+		return collection.Element{}, err
 	}
 	return record.Element(), stream.Check(record)
 }

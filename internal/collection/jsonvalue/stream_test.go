@@ -32,6 +32,7 @@ func TestRejectsInvalidStreams(t *testing.T) {
 		{`[{`, `[7,{`, "want a JSON object"},
 		{`[{`, `[null,{`, `kind ""`},
 		{`"entry"`, `"entry","extra":1`, `unknown member "extra"`},
+		{`"id":"1-0",`, `"id":"1-1","id":"1-0",`, `"id" is given twice`},
 		{`"id":"1-0",`, ``, "id: missing"},
 		{`"1-0"`, `"1-x"`, "want an ID"},
 		{`"1-0"`, `"0-0"`, "above 0-0"},
