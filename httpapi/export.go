@@ -46,6 +46,9 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := checkExportParams(query); err != nil {
+		return err
+	}
 	prefix := []byte(query.Get("prefix"))
 	if err := grantOf(w).CheckListing(prefix); err != nil {
 		return err

@@ -52,11 +52,15 @@ var unsortedListOptions = append(slices.Clone(foreignListOptions), foreignOption
 })
 
 func checkListParams(query url.Values, sorted bool) error {
-	unread := maps.Clone(query)
-	maps.DeleteFunc(unread, func(name string, _ []string) bool { return slices.Contains(unrelatedWords, name) })
 	rules := paramRules{accepted: listParams, foreign: unsortedListOptions, typosFrom: listTyposFrom}
 	if sorted {
 		rules.foreign = foreignListOptions
 	}
-	return rules.check(unread)
+	return rules.check(withoutUnrelatedWords(query))
+}
+
+func withoutUnrelatedWords(query url.Values) url.Values {
+	related := maps.Clone(query)
+	maps.DeleteFunc(related, func(name string, _ []string) bool { return slices.Contains(unrelatedWords, name) })
+	return related
 }
