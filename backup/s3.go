@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -33,12 +34,19 @@ type s3 struct {
 	stall    time.Duration // stallTimeout, except in tests
 }
 
+// s3Credentials matches credentials before a bucket. A slash usually ends the bucket, whose name may have a colon,
+// so one is passed over only in a key pair of AWS.
+var s3Credentials = regexp.MustCompile(`^([^/]*|[A-Z0-9]{20}:[A-Za-z0-9+/]{40})@`)
+
 // openS3 returns the target for BUCKET/PREFIX. The endpoint and credentials come from the standard AWS sources:
 // environment variables, the credentials file and IAM.
 func openS3(text string) (Target, error) {
 	bucket, prefix, _ := strings.Cut(text, "/")
 	if bucket == "" {
 		return nil, errors.New("the target has no bucket: want s3://BUCKET/PREFIX")
+	}
+	if s3Credentials.MatchString(text) {
+		return nil, errors.New("the target takes no credentials: want s3://BUCKET/PREFIX, with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
 	endpoint, err := s3EndpointFromEnv()
 	if err != nil {

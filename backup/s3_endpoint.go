@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/thunderdb/thunderdb/internal/base/redact"
 )
 
 // s3Endpoint is the S3 server that the environment selects.
@@ -33,7 +35,7 @@ func s3EndpointFromEnv() (s3Endpoint, error) {
 	text := cmp.Or(os.Getenv(e.variable), "https://s3.amazonaws.com")
 	at, err := url.Parse(text)
 	if err != nil || at.Host == "" || at.Scheme != "http" && at.Scheme != "https" {
-		return e, fmt.Errorf("%s %q: want a URL such as http://10.0.0.1:9000", e.variable, text)
+		return e, fmt.Errorf("%s %q: want a URL such as http://10.0.0.1:9000", e.variable, redact.Address(text))
 	}
 	e.url = *at
 	if e.transport, err = minio.DefaultTransport(e.secure()); err != nil {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/base/redact"
 )
 
 // Target stores the files of backups under slash-separated names. Its methods must be safe for concurrent use.
@@ -30,5 +32,5 @@ func Open(text string) (Target, error) {
 	case scheme == "s3":
 		return openS3(rest)
 	}
-	return nil, fmt.Errorf("target %q: want a directory or s3://BUCKET/PREFIX", text)
+	return nil, fmt.Errorf("target %q: want a directory or s3://BUCKET/PREFIX", redact.Address(text))
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/redact"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 )
@@ -100,13 +101,11 @@ func (o Options) New(addrs ...string) (*Client, error) {
 	if c.tries <= 0 {
 		c.tries = 4
 	}
-	for _, addr := range addrs {
-		n, err := parseAddr(addr, o.TLS != nil)
-		if err != nil {
-			return nil, fmt.Errorf("address %q: %w", addr, err)
-		}
-		c.nodes = append(c.nodes, n)
+	nodes, err := parseAddrs(addrs, o.TLS != nil)
+	if err != nil {
+		return nil, err
 	}
+	c.nodes = nodes
 	if o.RouteToOwner {
 		c.router = &router{c: c}
 	}
@@ -136,6 +135,23 @@ func httpClient(base *http.Client, tlsConfig *tls.Config) *http.Client {
 }
 
 var errAddr = errors.New("expected host:port or a URL such as https://host:port/path")
+
+// parseAddrs parses all addresses. It reports credentials before other mistakes: if a list was split at a comma in a
+// password, the invalid address before them holds the start of that password.
+func parseAddrs(addrs []string, useTLS bool) (nodes []*endpoint, first error) {
+	for _, addr := range addrs {
+		n, err := parseAddr(addr, useTLS)
+		switch {
+		case err == nil:
+			nodes = append(nodes, n)
+		case strings.Contains(addr, "@"):
+			return nil, fmt.Errorf("address %q: %w", redact.Address(addr), nodehttp.ErrCredentials)
+		case first == nil:
+			first = fmt.Errorf("address %q: %w", redact.Address(addr), err)
+		}
+	}
+	return nodes, first
+}
 
 // parseAddr parses a host:port or a URL. If addr has no scheme, useTLS selects https instead of http.
 func parseAddr(addr string, useTLS bool) (*endpoint, error) {

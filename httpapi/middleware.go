@@ -117,7 +117,7 @@ func (s *Server) logAdminRequest(by *auth.Grant, r *http.Request, err error) {
 		}
 		what = "a client may have changed the cluster"
 	}
-	s.logger.Info(what, "client", by.Client, "remote", r.RemoteAddr, "method", r.Method, "uri", r.RequestURI)
+	s.logger.Info(what, "client", by.Client, "remote", r.RemoteAddr, "method", r.Method, "uri", loggedURI(r))
 }
 
 // hasBody reports whether the handlers of a method read a body.
@@ -179,7 +179,7 @@ func (s *Server) finish(w *response, r *http.Request, start time.Time) {
 	took := time.Since(start)
 	pick(w.route.endpoints, r.Method).observe(status, took)
 	if s.logger.IsDebug() {
-		s.logger.Debug("request", "method", r.Method, "uri", r.RequestURI, "status", status,
+		s.logger.Debug("request", "method", r.Method, "uri", loggedURI(r), "status", status,
 			"took", took, "remote", r.RemoteAddr)
 	}
 }
@@ -195,4 +195,12 @@ func (s *Server) handlePanic(w http.ResponseWriter, r *http.Request, begun bool,
 		panic(http.ErrAbortHandler)
 	}
 	s.fail(w, r, client.ErrInternal)
+}
+
+// loggedURI returns the target of a request. That can be a whole URL, as sent to a proxy, whose credentials it omits.
+func loggedURI(r *http.Request) string {
+	if r.URL.User != nil {
+		return r.URL.RequestURI()
+	}
+	return r.RequestURI
 }

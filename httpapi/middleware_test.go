@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/thunderdb/thunderdb/internal/auth"
 )
 
@@ -74,5 +76,16 @@ func TestUnknownTokensAreAnonymousWhileTokensAreOptional(t *testing.T) {
 		if got, err := s.authorize(s.route(r), r); err != nil || got != want {
 			t.Errorf("authorize with %q = %+v, %v; want %+v", shown, got, err, want)
 		}
+	}
+}
+
+func TestLogsOmitTheCredentialsOfARequestsURL(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	s := newFake(t).serve(t, Config{})
+	s.logger = hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Debug})
+	s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "http://default:hunter2@localhost/v1/kv/a?r=1", nil))
+	if got := log.String(); strings.Contains(got, "hunter2") || !strings.Contains(got, "/v1/kv/a?r=1") {
+		t.Errorf("got %q, want the path and no password", got)
 	}
 }

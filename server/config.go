@@ -281,6 +281,9 @@ func (c *Config) check() error {
 	if err := c.Store.check(c.setting); err != nil {
 		return err
 	}
+	if err := c.checkNoCredentials(); err != nil {
+		return err
+	}
 	if err := c.Listen.check(c.setting); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/thunderdb/thunderdb/internal/base/redact"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/store/storekind"
@@ -206,11 +207,10 @@ func (s *Store) redacted() string {
 	if s.kind() == storeCustom {
 		return storeCustom
 	}
-	at := strings.LastIndex(s.URL, "@")
-	if at < 0 || s.kind() == storeDisk {
+	if s.kind() == storeDisk {
 		return s.URL
 	}
-	return s.kind() + "***" + s.URL[at:] // This also redacts a URL with a misspelled scheme.
+	return redact.Address(s.URL)
 }
 
 // peersName is the metadata key for the addresses of known nodes.

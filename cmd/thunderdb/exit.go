@@ -5,11 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
+	"github.com/thunderdb/thunderdb/internal/base/redact"
+	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 )
 
 // The exit codes. An error returned by a command gives exitFailed, unless report maps it to a more specific
@@ -92,7 +96,7 @@ func advice(err error) string {
 	switch {
 	case errors.As(err, &s3): // The advice below is about nodes.
 		return ""
-	case errors.Is(err, client.ErrUnauthorized):
+	case errors.Is(err, client.ErrUnauthorized), errors.Is(err, nodehttp.ErrCredentials):
 		return "pass the token with --token @FILE or THUNDERDB_TOKEN"
 	case oserr.ConnectionRefused(err) && !errors.Is(err, errNoAnswer):
 		return "no node is listening at that address: start one (try thunderdb demo), or give another node with --addr"
@@ -100,15 +104,16 @@ func advice(err error) string {
 	return tlsAdvice(err)
 }
 
-// report prints the error that cmd has returned, if any, and returns the process's exit code.
-func report(stderr io.Writer, cmd *cobra.Command, err error) int {
+// report prints the error that cmd has returned, if any, and returns the process's exit code. It hides the
+// credentials of URLs in args and in the environment, because cobra and the operating system quote their input.
+func report(stderr io.Writer, cmd *cobra.Command, args []string, err error) int {
 	if err == nil {
 		return exitDone
 	}
 	if code := exitCode(0); errors.As(err, &code) {
 		return int(code)
 	}
-	text := err.Error()
+	text := redact.Message(err.Error(), givenValues(args))
 	if errors.Is(err, context.Canceled) && cmd.Context().Err() != nil {
 		text = "interrupted"
 	}
@@ -129,4 +134,20 @@ func report(stderr io.Writer, cmd *cobra.Command, err error) int {
 		return exitSilent
 	}
 	return exitFailed
+}
+
+// givenValues returns the arguments, without the name in --name=value, and the values of the flags' variables.
+func givenValues(args []string) (values []string) {
+	for _, arg := range args {
+		if _, value, isAttached := strings.Cut(arg, "="); isAttached && strings.HasPrefix(arg, "-") {
+			arg = value
+		}
+		values = append(values, arg)
+	}
+	for _, variable := range os.Environ() {
+		if name, value, _ := strings.Cut(variable, "="); strings.HasPrefix(name, envPrefix) {
+			values = append(values, value)
+		}
+	}
+	return values
 }

@@ -53,7 +53,7 @@ func (p *invocation) run(ctx context.Context, args []string) int {
 	root := newRootCommand()
 	args = markNumbers(args)
 	if cmd, err := checkFlagValues(root, args); err != nil {
-		return report(stderr, cmd, err)
+		return report(stderr, cmd, args, err)
 	}
 	root.SetArgs(args)
 	root.SetIn(p.stdin)
@@ -70,7 +70,7 @@ func (p *invocation) run(ctx context.Context, args []string) int {
 	}
 	ctx = nodehttp.WithPingFirst(ctx)
 	cmd, err := root.ExecuteContextC(context.WithValue(ctx, invocationKey{}, p))
-	return report(root.ErrOrStderr(), cmd, err)
+	return report(root.ErrOrStderr(), cmd, args, err)
 }
 
 // flush waits for queued output, for at most flushTimeout. It may be called while run is in progress.

@@ -5,6 +5,7 @@ package nodehttp
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/http"
 	"net/url"
@@ -13,6 +14,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/network/localaddr"
 )
+
+// ErrCredentials is the error for the address of a node that has a user or password.
+var ErrCredentials = errors.New("the address of a node takes no user or password")
 
 // Client returns a client that suits many small requests to few nodes. Either argument may be nil.
 func Client(config *tls.Config, proxy func(*http.Request) (*url.URL, error)) *http.Client {
