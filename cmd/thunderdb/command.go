@@ -33,6 +33,9 @@ Flags must come before NAME: everything after it is passed to the command.`,
 					if err != nil {
 						return fmt.Errorf("read standard input: %w", err)
 					}
+					if len(last) == 0 {
+						cmd.PrintErrf("warning: standard input is empty, so the last argument of %s is empty\n", args[0])
+					}
 					args = append(args, string(last))
 				}
 				reply, err := c.Command(cmd.Context(), databaseOf(cmd), args, consistency()...)

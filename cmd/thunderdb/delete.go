@@ -20,13 +20,16 @@ func newDeleteCommand() *cobra.Command {
 all matching keys, one by one, and prints their number.
 
 An empty bound is no bound: --end "" deletes up to the last key. The command warns of
-that, and asks for confirmation on a terminal.`,
+that, and asks for confirmation on a terminal. Write a bound that resembles a flag
+with "=", as in --start=-n.`,
 		Example: `  thunderdb delete greeting
   thunderdb delete --prefix session/ --dry-run
   thunderdb delete --start log/2024 --end log/2025`,
 	}
 	consistency := addConsistency(cmd)
 	selected := addKeyRange(cmd)
+	annotate(cmd.Flag("start"), refusesFlagLike, "true")
+	annotate(cmd.Flag("end"), refusesFlagLike, "true")
 	cmd.Flags().StringVar(&selected.Prefix, "prefix", "", "delete all keys that start with `PREFIX`")
 	dryRun := cmd.Flags().Bool("dry-run", false, "only count the keys of the prefix or range")
 	yes := cmd.Flags().Bool("yes", false, "do not ask for confirmation if --prefix, --start or --end is empty")

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/redact"
 )
 
 func newPutCommand() *cobra.Command {
@@ -21,7 +22,7 @@ func newPutCommand() *cobra.Command {
 		Aliases: []string{"set"},
 		Short:   "Store a value under a key",
 		Long: `Put stores VALUE, or the contents of FILE, under KEY. With - or no value it reads
-standard input.
+standard input, and warns if that is empty.
 
 Put -- before a VALUE that starts with a dash and is not a number: put -- KEY -x.
 
@@ -49,6 +50,11 @@ as application/octet-stream.`,
 			}
 			return withClient(cmd, client.Options{}, func(c *client.Client) error {
 				_, err := c.Put(cmd.Context(), args[0], value, opts...)
+				if err == nil && len(value) == 0 && meansStdin(args[1:]) {
+					warning := fmt.Sprintf("warning: standard input is empty, so the value of %q is now empty; "+
+						"is a shell variable empty? To store an empty value without this warning, pass \"\"", args[0])
+					cmd.PrintErrln(fit(cmd.ErrOrStderr(), redact.Message(warning, args)))
+				}
 				return err
 			})
 		},
@@ -62,7 +68,7 @@ as application/octet-stream.`,
 // putValue returns the value to store: standard input if args is empty or "-", a file's content for "@FILE",
 // and otherwise the argument itself.
 func putValue(args []string, stdin io.Reader) ([]byte, error) {
-	if len(args) == 0 || args[0] == "-" {
+	if meansStdin(args) {
 		value, err := io.ReadAll(stdin)
 		if err != nil {
 			return nil, fmt.Errorf("read standard input: %w", err)
@@ -74,6 +80,9 @@ func putValue(args []string, stdin io.Reader) ([]byte, error) {
 	}
 	return []byte(args[0]), nil
 }
+
+// meansStdin reports whether an optional argument selects standard input.
+func meansStdin(args []string) bool { return len(args) == 0 || args[0] == "-" }
 
 // guessType returns the default media type for value, by the same rule as imports: text if it is valid UTF-8.
 func guessType(value []byte) string {

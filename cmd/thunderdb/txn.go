@@ -44,7 +44,7 @@ and the exit code is 8. If an operation fails, nothing is changed. See docs/use/
 }
 
 func readTxn(stdin io.Reader, args []string) ([]byte, error) {
-	if len(args) == 0 || args[0] == "-" {
+	if meansStdin(args) {
 		return io.ReadAll(stdin)
 	}
 	return os.ReadFile(args[0])
