@@ -348,6 +348,7 @@ paths:
       operationId: exportRecords
       tags: [many keys]
       summary: Export records in the NDJSON format of /v1/bulk
+      description: The other filters of /v1/keys get 400, and so do typos of `prefix` and `since`. Unrelated parameters are ignored.
       parameters:
         - $ref: "#/components/parameters/prefix"
         - name: versions
@@ -1056,7 +1057,7 @@ components:
         succeeded: {type: boolean, description: Whether all conditions held}
         results: {type: array, items: {$ref: "#/components/schemas/BatchResult"}}
     Patch:
-      description: One of these changes
+      description: Exactly one of these changes, given once
       type: object
       minProperties: 1
       maxProperties: 1

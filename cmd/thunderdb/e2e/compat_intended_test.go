@@ -26,6 +26,17 @@ var intendedDifferences = []intendedDifference{
 	longKeyAdvice("mixed pipeline with errors"),
 	longKeyAdvice("MSET beside a bad one"),
 	longKeyAdvice("MGET and DEL of invalid keys"),
+	nowRefused("HTTP PATCH with junk", "a part of the body was ignored"),
+	nowRefused("HTTP batch with two keys in one operation", "the first key was ignored"),
+	nowRefused("HTTP export with filters", "the filters were ignored"),
+	{
+		row: "CLI bound that resembles a flag", releases: []string{"3db7558f", "ebadad34"}, was: "exit 0", now: "exit 2",
+		reason: "after an empty variable, a misspelled --dry-run became the bound, and all keys were deleted",
+	},
+}
+
+func nowRefused(row, reason string) intendedDifference {
+	return intendedDifference{row: row, releases: []string{"3db7558f", "ebadad34"}, was: "http: 200", now: "http: 400", reason: reason}
 }
 
 func longKeyAdvice(row string) intendedDifference {

@@ -150,11 +150,18 @@ func messageRows() []*compatRow {
 }
 
 func httpRows() []*compatRow {
+	const eitherStatus = ` => ^[24]00 ~ ^\d+`
 	return []*compatRow{
 		newRow("HTTP key", smallRow|coreRow, `http PUT /v1/kv/$a?ttl=1h Content-Type:text/plain hello ; http GET /v1/kv/$a ; http HEAD /v1/kv/$a`,
 			`http GET /v1/kv/?key=$a Range:bytes=1-2 ; http DELETE /v1/kv/$a ; http GET /v1/kv/$a => ^404 ~ "code":"\w+"`),
 		newRow("HTTP conditions", smallRow, `http PUT /v1/kv/$a If-None-Match:* 1 ; http PUT /v1/kv/$a If-None-Match:* 2 => ^412 ~ "code":"\w+"`),
 		newRow("HTTP PATCH", smallRow, `http PATCH /v1/kv/$a {"add":5} ; http PATCH /v1/kv/$a {"append":"x"} ; GET $a`),
+		newRow("HTTP PATCH with junk", smallRow, `http PATCH /v1/kv/$a {"add":1}]junk`+eitherStatus, `http PATCH /v1/kv/$a {"add":1,"add":2}`+eitherStatus),
+		newRow("HTTP batch with two keys in one operation", smallRow, `http POST /v1/batch [{"op":"get","key":"$a","key":"$b"}]`+eitherStatus),
+		newRow("HTTP redundant fields", smallRow, `http PATCH /v1/kv/$a {"add":1,"append":null} ; http POST /v1/batch [{"op":"get","key":"$a","key":"$a"}]`),
+		newRow("HTTP export with filters", smallRow|anyKeyRow|listingRow, `http GET /v1/export?prefix=$P&match=$P*`+eitherStatus,
+			`http GET /v1/export?prefix=$P&prefx=$P`+eitherStatus),
+		newRow("HTTP export through a gateway", smallRow|anyKeyRow|listingRow, `SET $a 1 ; http GET /v1/export?prefix=$P&_=17&rnd=1&key=k&version=3&match=`),
 		newRow("HTTP collection", smallRow, `http PUT /v1/kv/$a?type=hash {"f":"v"} ; http GET /v1/kv/$a ; HGETALL $a`),
 		newRow("HTTP consistency", smallRow|allNodesRow, `http PUT /v1/kv/$a ThunderDB-Consistency:all v ; http GET /v1/kv/$a?r=1`,
 			`http POST /v1/command ThunderDB-Consistency:all ["MSET","$a","1","$b","2"] ; http GET /v1/kv/$b?r=1`),
@@ -197,6 +204,9 @@ func commandLineRows() []*compatRow {
 		newRow("CLI status table", smallRow, `sorted cli status => ^exit [04] ~ (?m)^.*PARTITIONS.*$`),
 		newRow("CLI dry runs", smallRow, `cli replicas 2 --dry-run ~ ^exit 0 ; cli plan n4 ~ ^exit 0 ; cli layout ~ grouped`).since(3),
 		newRow("CLI empty bound", smallRow, `SELECT 5 ; SET $a v ; cli delete --db 5 --start $P --end '' ; GET $a`),
+		newRow("CLI bounds with a dash", smallRow, `cli delete --start -5 --end -Nx3k9 ; cli delete --start=--a --end=-n`),
+		newRow("CLI bound that resembles a flag", smallRow, `cli delete --start --a --end -n => ^exit [02] ~ ^exit.\d`),
+		newRow("CLI empty input", smallRow, `SET $a v ; cli put $a ; GET $a`),
 		newRow("CLI credentials", smallRow, `cli certs ca --dir $D ~ ^exit 0 ; cli token create app --allow read --tokens $D/t ~ ^exit 0`),
 		newRow("CLI usage", smallRow, `cli version ~ ^exit 0 ; cli get => ^exit 2 ; cli nosuch => ^exit 2 ; cli forget nobody --yes => ^exit 3`),
 	}
