@@ -239,7 +239,9 @@ func (c Config) withDefaults() (Config, error) {
 	c.Cluster.Weight = cmp.Or(c.Cluster.Weight, 1)
 	c.Cluster.ForgetAfter = cmp.Or(c.Cluster.ForgetAfter, time.Hour)
 	c.Cluster.ReplaceAfter = cmp.Or(c.Cluster.ReplaceAfter, time.Minute) // longer than a restart takes
-	return c, c.check()
+	err := c.check()
+	c.Cluster.Join = withoutCredentials(c.Cluster.Join)
+	return c, err
 }
 
 // trimAll returns a copy of a list without the spaces around its items.

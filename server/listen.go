@@ -36,11 +36,16 @@ func (l *Listen) check(name settingNames) error {
 		}
 	}
 	for _, allowed := range l.AllowHost {
-		if host, err := advertisedHost(allowed); err != nil || host == "" {
+		if isBadHost(allowed) {
 			return fmt.Errorf("%s %q: want a host name without a scheme or port, as in db.example.org", name("Listen.AllowHost"), allowed)
 		}
 	}
 	return l.checkRedisCluster(name)
+}
+
+func isBadHost(text string) bool {
+	host, err := advertisedHost(text)
+	return err != nil || host == ""
 }
 
 // address is the name and value of one field of Listen.
