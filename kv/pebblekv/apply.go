@@ -160,6 +160,26 @@ func (w *work) inPieces(ctx context.Context, inFlight int, commit func(*work, []
 	return cmp.Or(w.readErr, w.full)
 }
 
+// worse returns the error that promises less, or a if they are alike. Either may be nil. A full disk says that entries were
+// refused, and damage that only some partitions are affected.
+func worse(a, b error) error {
+	severity := func(err error) int {
+		switch {
+		case err == nil:
+			return 0
+		case errors.Is(err, kv.ErrFull):
+			return 1
+		case errors.Is(err, damage.ErrPartition):
+			return 2
+		}
+		return 3
+	}
+	if severity(b) > severity(a) {
+		return b
+	}
+	return a
+}
+
 // largeBytesOf returns the size of the large values that a piece writes or replaces.
 func (w *work) largeBytesOf(places []place) (bytes int) {
 	for _, p := range places {
@@ -258,7 +278,7 @@ func (w *work) applyKey(places []place) error {
 	old, err := w.held()
 	if err != nil {
 		for _, p := range places {
-			p.of.readErr = cmp.Or(p.of.readErr, err)
+			p.of.readErr = worse(p.of.readErr, err)
 		}
 		return nil
 	}
@@ -300,7 +320,7 @@ func (w *work) passGate(places []place) []place {
 	}
 	return slices.DeleteFunc(slices.Clone(places), func(p place) bool {
 		err := w.gate.Check(p.of.caller, partition)
-		p.of.readErr = cmp.Or(p.of.readErr, err)
+		p.of.readErr = worse(p.of.readErr, err)
 		return err != nil
 	})
 }

@@ -101,6 +101,17 @@ func (w *work) commit(sync bool) error {
 // send adds the index, count and summary updates to the batch, and submits it to Pebble. The writes become
 // visible in Pebble, but send does not wait for the write-ahead log to be synced.
 func (w *work) send(sync bool) error {
+	if err := w.completeBatch(); err != nil {
+		return err
+	}
+	if err := w.sums.Begin(w.batch, &w.summarized); err != nil {
+		return w.mapError("write summaries", err)
+	}
+	return w.submit(sync)
+}
+
+// completeBatch adds the updates of the indexes and counts to the batch.
+func (w *work) completeBatch() error {
 	for _, records := range w.indexBatches() {
 		if err := w.batch.Apply(records, nil); err != nil {
 			return w.mapError("write the indexes", err)
@@ -114,9 +125,11 @@ func (w *work) send(sync bool) error {
 			return w.mapError("write counts", err)
 		}
 	}
-	if err := w.sums.Begin(w.batch, &w.summarized); err != nil {
-		return w.mapError("write summaries", err)
-	}
+	return nil
+}
+
+// submit passes the batch to Pebble, unless it is empty.
+func (w *work) submit(sync bool) error {
 	w.sent = !w.batch.Empty()
 	if !w.sent {
 		return nil

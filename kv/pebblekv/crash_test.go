@@ -141,6 +141,8 @@ func (m *model) checkScan(t testing.TB, s *Store) {
 type workload struct {
 	rnd  *rand.Rand
 	time uint64
+	// large makes each batch large enough for several shares.
+	large bool
 }
 
 func (w *workload) entry() kv.Entry {
@@ -169,6 +171,9 @@ func (w *workload) entry() kv.Entry {
 
 func (w *workload) batch() []kv.Entry {
 	batch := make([]kv.Entry, 1+w.rnd.IntN(8))
+	if w.large {
+		batch = make([]kv.Entry, (2+w.rnd.IntN(3))*leastShare)
+	}
 	for i := range batch {
 		batch[i] = w.entry()
 	}
@@ -249,10 +254,10 @@ func TestPowerCutsKeepAcknowledgedWritesAndExactCounts(t *testing.T) {
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			w := &workload{rnd: rand.New(rand.NewPCG(seed, 1))}
+			w := &workload{rnd: rand.New(rand.NewPCG(seed, 1)), large: seed%4 == 3}
 			m, fs := newModel(), vfs.NewCrashableMem()
 			for range 8 {
-				s := mustOpen(t, crashConfig(fs))
+				s := mustOpen(t, sharingConfig(fs))
 				m.check(t, s)
 				checkMeta(t, s, m.meta)
 				for range w.rnd.IntN(40) {

@@ -78,6 +78,7 @@ type room struct {
 	dir string
 
 	credit     atomic.Int64 // the bytes that may be written before free space is measured again
+	spare      atomic.Int64 // the free bytes above the reserve, at the last measurement
 	measuredAt atomic.Int64 // the time of the last measurement, in Unix nanoseconds
 	// short is the time, in Unix nanoseconds, until which values are rejected because a compaction ran out of
 	// space.
@@ -111,6 +112,7 @@ func (r *room) measure() (usage vfs.DiskUsage, known bool) {
 	if r.known {
 		spare = int64(usage.AvailBytes) - r.kept(forValue, usage)
 	}
+	r.spare.Store(max(0, spare))
 	r.credit.Store(max(0, spare/4))
 	return r.usage, r.known
 }

@@ -61,6 +61,7 @@ type engine struct {
 	largeReads, largeWrites *budget.Gate
 	waits                   diskWaits
 	helpers                 *semaphore.Weighted // limits the goroutines that prefetch
+	sharers                 *semaphore.Weighted // limits the goroutines that help with writes; see cpus.go
 
 	metaMu      sync.RWMutex // guards meta; held while metadata is being saved
 	meta        map[string][]byte
@@ -86,7 +87,7 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 	e = &engine{
 		config: cfg, room: room, readOnly: readOnly, seed: maphash.MakeSeed(), users: newUsers(),
 		groups: newGroups(), largeReads: budget.NewGate(cfg.largeBytes()), largeWrites: budget.NewGate(cfg.largeBytes()),
-		helpers: semaphore.NewWeighted(prefetchHelpers),
+		helpers: semaphore.NewWeighted(prefetchHelpers), sharers: semaphore.NewWeighted(cfg.cpus.sharers),
 	}
 	e.stopping, e.stop = context.WithCancel(cfg.tasks.Context(context.Background()))
 	e.upkeep.task = task.New(e.stopping, e.log, task.Spec{Name: "flush and compaction"})
@@ -213,6 +214,7 @@ func (e *engine) openDB(known verified) (err error) {
 	opts.FS = trimmingFS{FS: opts.FS, trimming: &e.garbage.trimming}
 	opts.FS = deletingFS{FS: opts.FS, failed: e.undeleted}
 	opts.FS = checkedFS{FS: opts.FS, engine: e, damagedOptions: known.damagedOptions}
+	opts.CompactionConcurrencyRange = e.compactionRange
 	opts.Cleaner = lineageCleaner{lineage: e.lineage}
 	opts.AddEventListener(e.listener())
 	e.db, err = pebble.Open(path, opts)

@@ -84,7 +84,7 @@ func (w *work) applyPiece(places []place) error {
 		bytes += sizeOf(w.entry(p))
 	}
 	if w.noSync || len(places) > smallKeys || bytes > smallBytes {
-		return w.commitPiece(places, (*work).applyKey)
+		return w.commitShared(places)
 	}
 	g, leads := w.groups.join(places, bytes)
 	if leads {

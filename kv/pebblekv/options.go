@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -26,7 +27,7 @@ type Options struct {
 	Partitions int
 	// NoSync lets Apply return without waiting for the disk. A crash of the process or the machine can then
 	// lose acknowledged writes. Only the most recent writes are lost, and a call is lost as a whole unless it
-	// was large enough to be split into several batches.
+	// was large enough to be split into several batches, which takes at least 96 entries or 2 MiB.
 	NoSync bool
 	// CacheBytes is the memory for caching recently used entries and SSTable blocks. 0 means 64 MiB.
 	CacheBytes int64
@@ -72,6 +73,7 @@ type config struct {
 	stripes      int    // a power of two
 	headHashMask uint64 // a mask for the cache's key hashes, which tests narrow to force collisions
 	pace         pace
+	cpus         cpus
 	log          hclog.Logger
 	observer     *atomic.Pointer[kv.Observer]
 	indexReach   *atomic.Int64 // the change index's retention time in nanoseconds; 0 means the default
@@ -141,6 +143,7 @@ func (o Options) config(dir string) (config, error) {
 	c.partitions = cmp.Or(c.partitions, kv.DefaultPartitions)
 	c.cache = cmp.Or(c.cache, defaultCache)
 	c.memTable = cmp.Or(c.memTable, defaultMemTable)
+	c.cpus = cpusFor(runtime.GOMAXPROCS(0), c.memTable)
 	c.openTables = cmp.Or(c.openTables, defaultOpenTables)
 	if c.log == nil {
 		c.log = hclog.NewNullLogger()
@@ -199,11 +202,10 @@ func (c *config) pebble(disk *guard, memory *cacheMemory, total int64, readOnly 
 		DisableAutomaticCompactions: c.manualCompactions,
 		// Keep Pebble from stalling writes, because on a full disk the stall would never end. There is still
 		// backpressure: Apply reads before it writes, so it slows down if compactions fall behind.
-		L0StopWritesThreshold:      1000,
-		LBaseMaxBytes:              4 * memTable,
-		CompactionConcurrencyRange: func() (int, int) { return 1, 2 },
-		Logger:                     pebbleLog{disk: disk, log: c.log},
-		EventListener:              disk.listener(c.log),
+		L0StopWritesThreshold: 1000,
+		LBaseMaxBytes:         4 * memTable,
+		Logger:                pebbleLog{disk: disk, log: c.log},
+		EventListener:         disk.listener(c.log),
 	}
 	opts.EventListener.WALCreated = func(pebble.WALCreateInfo) { memory.signal() } // a memtable is added
 	opts.EventListener.FlushEnd = func(pebble.FlushInfo) { memory.signal() }

@@ -6,6 +6,8 @@ import (
 	"math"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 // stripe is a read-write lock shared by all keys that hash to it. A writer holds it from before it reads the
@@ -50,9 +52,13 @@ func (e *engine) lockAll() (unlock func()) {
 	}
 }
 
-// stripe returns the index of a key's lock in e.stripes.
+// stripe returns the index of a key's lock in e.stripes. Each partition has locks of its own, if there are enough, so that
+// large writes to different partitions do not wait for each other.
 func (e *engine) stripe(key []byte) uint32 {
-	return uint32(maphash.Bytes(e.seed, key)) & uint32(len(e.stripes)-1)
+	each := max(1, len(e.stripes)/e.partitions)
+	first := kv.Partition(key, e.partitions) * each
+	own := int(maphash.Bytes(e.seed, key) % uint64(each))
+	return uint32(first+own) & uint32(len(e.stripes)-1)
 }
 
 // readLock waits for any write to key to finish, and blocks further writes until the caller releases one unit

@@ -128,6 +128,22 @@ func (b *Book) Begin(batch *pebble.Batch, r *Record) error {
 		return nil
 	}
 	b.writers.RLock()
+	r.locked = true
+	return b.BeginHeld(batch, r)
+}
+
+// Hold is for a writer of several batches, which could deadlock if it called Begin for each. It calls BeginHeld instead, and
+// release after the last End.
+func (b *Book) Hold() (release func()) {
+	b.writers.RLock()
+	return b.writers.RUnlock
+}
+
+// BeginHeld is Begin for a caller of [Book.Hold].
+func (b *Book) BeginHeld(batch *pebble.Batch, r *Record) error {
+	if len(r.data) == 0 {
+		return nil
+	}
 	r.begun = true
 	op := batch.SetDeferred(keySize, len(r.data))
 	b.appendKey(op.Key[:0], b.reserve(1))
@@ -137,10 +153,10 @@ func (b *Book) Begin(batch *pebble.Batch, r *Record) error {
 
 // End applies a record to the summaries if its batch was committed, and empties the record.
 func (b *Book) End(r *Record, committed bool) {
-	if r.begun {
-		if committed {
-			b.add(r)
-		}
+	if r.begun && committed {
+		b.add(r)
+	}
+	if r.locked {
 		b.writers.RUnlock()
 	}
 	*r = Record{data: r.data[:0]}

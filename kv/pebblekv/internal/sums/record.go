@@ -26,8 +26,9 @@ const (
 
 // Record is what one batch does to the summaries. The zero value is empty.
 type Record struct {
-	data  []byte
-	begun bool // It is between Begin and End.
+	data   []byte
+	begun  bool // It is between Begin and End.
+	locked bool // End must unlock Book.writers.
 }
 
 func (r *Record) start(op operation, partition int) {
