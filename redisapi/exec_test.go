@@ -31,6 +31,15 @@ func TestExecIsAtomicAcrossKeys(t *testing.T) {
 	dialRaw(t, "tcp", addr).wantReply(t, "$3 400 $4 -400 ", "MGET", "a", "b")
 }
 
+func TestQueuedScriptRunsInTheDatabaseSelectedBeforeIt(t *testing.T) {
+	t.Parallel()
+	c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	c.each(t, "MULTI;SELECT 1;EVAL redis.call('SET',KEYS[1],'v') 1 k;EXEC")
+	if got, want := c.each(t, "EXISTS k;SELECT 0;EXISTS k"), ":1 +OK :0"; got != want {
+		t.Errorf("EXISTS in the databases 1 and 0: got %q, want %q", got, want)
+	}
+}
+
 // Each line runs on ThunderDB and on Redis, and must get the same replies.
 func TestExecMatchesRedis(t *testing.T) {
 	t.Parallel()
