@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 )
@@ -21,12 +23,17 @@ type acceptor struct {
 	trace    []byte  // accepted last
 	refuse   error   // the next accept
 	preVote  []error // the result of every pre-vote
+
+	stale    *kv.Entry // the proposer's own copy, if that differs from held
+	unstable bool      // only a minority has the entries in held
+	readErr  error
+	need     int // of the entry accepted last
 }
 
 func (a *acceptor) Read(_ context.Context, ops []kv.Op) (results []kv.Result) {
 	a.rounds = append(a.rounds, "read")
 	for _, op := range ops {
-		results = append(results, kv.Result{Entry: a.local(op.Key)})
+		results = append(results, kv.Result{Entry: a.answer(&op), Err: a.readErr})
 	}
 	return results
 }
@@ -45,6 +52,7 @@ func (a *acceptor) Accept(_ context.Context, ops []kv.Op) []kv.Result {
 		results[i].Err = a.refuse
 		if a.refuse == nil {
 			a.held[string(op.Key)], a.trace = op.Entry, op.Tag
+			a.need = op.Need
 		}
 	}
 	a.refuse = nil
@@ -52,14 +60,29 @@ func (a *acceptor) Accept(_ context.Context, ops []kv.Op) []kv.Result {
 }
 
 func (a *acceptor) Result(_ context.Context, i int) kv.Result {
-	return kv.Result{Entry: a.local(a.promised[i].Key)}
+	return kv.Result{Entry: a.answer(&a.promised[i])}
 }
 func (a *acceptor) Floor(int) kv.Version             { return a.floor }
-func (a *acceptor) Stable(context.Context, int) bool { return true }
+func (a *acceptor) Stable(context.Context, int) bool { return !a.unstable }
 func (a *acceptor) Withdraw(context.Context, []int)  { a.rounds = append(a.rounds, "withdraw") }
-func (a *acceptor) local(key []byte) kv.Entry        { return a.held[string(key)] }
 
-// setUp returns an acceptor, and a function that runs appends and checks which rounds they took.
+func (a *acceptor) local(key []byte) kv.Entry {
+	if a.stale != nil {
+		return *a.stale
+	}
+	return a.held[string(key)]
+}
+
+// answer returns the entry for a read or a promise, with its value only if op asks for that.
+func (a *acceptor) answer(op *kv.Op) kv.Entry {
+	e := a.held[string(op.Key)]
+	if !opkind.WantsValue(op) {
+		e.Value = nil
+	}
+	return e
+}
+
+// setUp returns an acceptor, and a function that runs operations and checks which rounds they took.
 func setUp(t *testing.T) (*acceptor, func(rounds string, ops ...kv.Op) []kv.Result) {
 	a, clock := &acceptor{held: map[string]kv.Entry{}}, uint64(100)
 	p := New(Config{
@@ -70,6 +93,9 @@ func setUp(t *testing.T) (*acceptor, func(rounds string, ops ...kv.Op) []kv.Resu
 			return kv.Version{Time: clock, Node: 1 << 32}, nil
 		},
 		Evaluate: func(op *kv.Op, old *kv.Entry, v kv.Version, _ int64) (kv.Entry, kv.Result, bool) {
+			if op.Deleted {
+				return kv.Entry{Deleted: true, Version: v}, kv.Result{}, bytes.Equal(old.Value, op.Value)
+			}
 			next := kv.Entry{Value: []byte(string(old.Value) + string(op.Value)), Version: v}
 			return next, kv.Result{Entry: next}, len(op.Value) > 0
 		},
@@ -88,6 +114,17 @@ func setUp(t *testing.T) (*acceptor, func(rounds string, ops ...kv.Op) []kv.Resu
 
 func appending(key, value string) kv.Op {
 	return kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: []byte(key), Value: []byte(value)}}
+}
+
+// deleting returns an operation that deletes a key if it holds value.
+func deleting(key, value string) kv.Op {
+	op := appending(key, value)
+	op.Deleted = true
+	return op
+}
+
+func entryAt(at uint64, value string) kv.Entry {
+	return kv.Entry{Value: []byte(value), Version: kv.Version{Time: at, Node: 2 << 32}}
 }
 
 func TestOperationsShareRoundsAndGetAscendingVersions(t *testing.T) {
@@ -187,5 +224,78 @@ func TestAKeyThatFailsThePreVoteIsNotPrepared(t *testing.T) {
 	}
 	if len(a.promised) != 1 || string(a.held["b"].Value) != "b" {
 		t.Errorf("prepared %v and stored %v, want only b", a.promised, a.held)
+	}
+}
+
+func TestAStaleCopyDoesNotDecideThatNothingChanges(t *testing.T) {
+	t.Parallel()
+	a, run := setUp(t)
+	run("prepare accept", appending("k", "mine"))
+	a.stale = new(a.held["k"])
+	a.held["k"] = entryAt(200, "theirs")
+	run("read prepare accept", deleting("k", "theirs"))
+	if !a.held["k"].Deleted {
+		t.Errorf("the key holds %q, want it deleted", a.held["k"].Value)
+	}
+}
+
+func TestAFailedReadDoesNotDecideThatNothingChanges(t *testing.T) {
+	t.Parallel()
+	a, run := setUp(t)
+	a.readErr = kv.ErrClosed
+	if r := run("read", deleting("k", "v"))[0]; !errors.Is(r.Err, kv.ErrClosed) {
+		t.Errorf("got %v, want %v", r.Err, kv.ErrClosed)
+	}
+}
+
+// Otherwise a later read could miss the entry that the operation has seen.
+func TestAnEntryOfAMinorityIsStoredAgainUnchanged(t *testing.T) {
+	t.Parallel()
+	tombstone := entryAt(50, "")
+	tombstone.Deleted = true
+	for name, c := range map[string]struct {
+		found   kv.Entry
+		deleted bool
+	}{
+		"value":     {entryAt(50, "new"), false},
+		"tombstone": {tombstone, true},
+		"nothing":   {kv.Entry{}, true},
+	} {
+		a, run := setUp(t)
+		a.stale = new(entryAt(40, "old"))
+		a.held["k"] = c.found
+		a.unstable = true
+		run("prepare accept", deleting("k", "old"))
+		if got := a.held["k"]; got.Deleted != c.deleted || !bytes.Equal(got.Value, c.found.Value) {
+			t.Errorf("%s: stored %q with Deleted=%t, want %q and %t", name, got.Value, got.Deleted, c.found.Value, c.deleted)
+		}
+	}
+}
+
+func TestAnUpdateStartsFromTheNewestLargeValue(t *testing.T) {
+	t.Parallel()
+	own := entryAt(40, strings.Repeat("o", timelimit.LargeTransfer))
+	for rounds, newest := range map[string]kv.Entry{
+		"prepare accept":                  own,
+		"prepare withdraw prepare accept": entryAt(50, strings.Repeat("n", timelimit.LargeTransfer)),
+	} {
+		a, run := setUp(t)
+		a.stale = &own
+		a.held["k"] = newest
+		run(rounds, appending("k", "+"))
+		if got := a.held["k"].Value; string(got) != string(newest.Value)+"+" {
+			t.Errorf("%s: stored %d bytes that start with %.1q, want an append to %.1q", rounds, len(got), got, newest.Value)
+		}
+	}
+}
+
+func TestAChangeNeedsAsManyReplicasAsItsOperations(t *testing.T) {
+	t.Parallel()
+	a, run := setUp(t)
+	op := appending("k", "a")
+	op.Need = 3
+	run("prepare accept", op)
+	if a.need != op.Need {
+		t.Errorf("the accept round needs %d replicas, want %d", a.need, op.Need)
 	}
 }
