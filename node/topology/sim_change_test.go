@@ -97,6 +97,7 @@ func (n *simNode) proposeRecord(record ring.Record) {
 		n.sim.send(func() {
 			to.vote(n, p, know, func(h *hardState) vote { return h.prepare(p.version, p.ballot) }, func(v vote) {
 				if !n.asked {
+					n.sim.noteDispute(p, v)
 					p.onPromise(to.id, v)
 				}
 			})

@@ -39,6 +39,8 @@ type sim struct {
 	early   int    // how often a node has synced before it knew that all have acknowledged
 	acked   uint64 // a bit for each write that was acknowledged
 	log     []string
+
+	disputes int // how often a proposer has heard of two different accepted records
 }
 
 // simNode is one storage identity.
