@@ -154,3 +154,17 @@ func TestCounterOfAnUnknownVersionDoesNotMoveReads(t *testing.T) {
 		}
 	}
 }
+
+// Other nodes may already read from a version that this node has reported as synced.
+func TestAMemberCannotVetoAVersionThatItHasSynced(t *testing.T) {
+	t.Parallel()
+	cancellation := record(4, "c", "a")
+	cancellation.Cancels = 2
+	for synced, want := range map[uint64]error{1: nil, 2: ErrNotCancellable, 3: ErrNotCancellable} {
+		h := knows(1, record(1, "c", "a"), record(2, "c", "a", "b"), record(3, "c", "a", "b", "d"))
+		h.raise(Progress{Ack: 3, Sync: synced})
+		if err := h.saveVeto(&cancellation); !errors.Is(err, want) {
+			t.Errorf("after syncing version %d: saveVeto = %v, want %v", synced, err, want)
+		}
+	}
+}

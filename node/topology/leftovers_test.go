@@ -80,3 +80,44 @@ func TestForcedRemovalKeepsLastCopyAwaitingCleanup(t *testing.T) {
 		t.Errorf("empties %v, want %v", got, gained[1:])
 	}
 }
+
+func TestEntriesThatAwaitAMergeAreNotDeleted(t *testing.T) {
+	t.Parallel()
+	cancellation := record(3, "c", "a")
+	cancellation.Cancels = 2
+	for _, merge := range []bool{false, true} {
+		h := knows(2, record(1, "c", "a"), record(2, "c", "a", "b"), cancellation)
+		h.Clean = allPartitions(worldPartitions)
+		h.Merge = merge
+		rings := made(t, h.Records...)
+		if deletes := len(newState("b", h, rings, nil).cancelledPartitions()) > 0; deletes == merge {
+			t.Errorf("with Merge=%t, the partitions of a cancelled version are deleted: %t", merge, deletes)
+		}
+		if empties := len(new(Keeper).toEmpty(h, h.live(rings), []int{0})) > 0; empties == merge {
+			t.Errorf("with Merge=%t, a gained partition is emptied: %t", merge, empties)
+		}
+	}
+}
+
+func TestResumedReplicaBackfillsBeforeItMerges(t *testing.T) {
+	t.Parallel()
+	h := knows(1, record(1, "c", "a", "b", "d"))
+	rings := made(t, h.Records...)
+	checkpoint, err := newState("a", h, rings, nil).Checkpoint()
+	if err != nil {
+		t.Fatal(err)
+	}
+	resumed := new(hardState)
+	if err := json.Unmarshal(checkpoint, resumed); err != nil {
+		t.Fatal(err)
+	}
+	s := newState("a", resumed, rings, nil)
+	s.Confirmed = true
+	if !s.Backfilling() || s.toClean() {
+		t.Errorf("Backfilling = %t and toClean = %t, want only the first", s.Backfilling(), s.toClean())
+	}
+	resumed.Backfill = false
+	if !s.toClean() {
+		t.Error("the merge does not begin after the backfill")
+	}
+}

@@ -98,6 +98,33 @@ func TestOnlyStayingReplicasMaySkipASync(t *testing.T) {
 	}
 }
 
+func TestEverySurvivorIsASourceIfAnyVersionHasLostItsQuorum(t *testing.T) {
+	t.Parallel()
+	names := []string{"a", "b", "c", "d", "e"}
+	one, two, three := record(1, "c", names[:3]...), record(2, "c", names...), record(3, "forced", names...)
+	two.Members = two.Members[2:]
+	remove(&three, 4, true)
+	remove(&three, 5, true)
+	survives := func(m ring.Member) bool { return m.Storage <= 3 }
+	tasks := plan(1, made(t, one, two, three), &three, survives, nil)
+	if len(tasks) != worldPartitions {
+		t.Fatalf("plan has %d tasks, want %d", len(tasks), worldPartitions)
+	}
+	if g := tasks[0].Groups[0]; g.Version != 1 || g.Need != 2 {
+		t.Errorf("plan has the group %+v, want both other replicas of version 1", g)
+	}
+}
+
+func TestADamagedReplicaIsNotItsOwnOnlySource(t *testing.T) {
+	t.Parallel()
+	next := record(2, "c", "a", "b", "c")
+	isDamaged := func(partition int) bool { return partition == 5 }
+	tasks := plan(1, made(t, record(1, "c", "a", "b"), next), &next, func(ring.Member) bool { return true }, isDamaged)
+	if len(tasks) != 1 || tasks[0].Partition != 5 || tasks[0].Groups[0].Need != 1 {
+		t.Errorf("plan = %+v, want one source for partition 5", tasks)
+	}
+}
+
 func made(t *testing.T, records ...ring.Record) []*ring.Ring {
 	t.Helper()
 	rings, err := build(records, nil, ring.New)
