@@ -70,8 +70,50 @@ func TestALargeCommandHasACheckpointOnlyAfterItsLastPart(t *testing.T) {
 	for i, want := range []string{"0", "1"} {
 		f.must(f.apply(t.Context(), &feed{}, units[i:i+1]))
 		f.want("HEXISTS "+stateKey+" "+checkpointField(0), want)
+		if acknowledges := f.progress.Load().applied.Offset > 0; acknowledges != (want == "1") {
+			t.Errorf("after part %d, the command counts as applied: %t", i+1, acknowledges)
+		}
 	}
 	f.want("LLEN list", "2")
+}
+
+func TestAFlushHasACheckpointOnlyAfterItsKeysAreDeleted(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.must(f.replicate("SET a 1"))
+	hasCheckpoint := "HEXISTS " + stateKey + " " + checkpointField(0)
+	f.want("LSET "+f.manifest.name+" 0 invalid", `"OK"`) // This interrupts the flush before its first deletion.
+	if err := f.replicate("FLUSHALL"); err == nil {
+		t.Fatal("the flush was not interrupted")
+	}
+	f.want("EXISTS a", "1")
+	f.want(hasCheckpoint, "0")
+
+	f.must(f.target.do(t.Context(), call(0, "LSET", f.manifest.name, "0", key{0, "a"}.entry())))
+	f.must(f.replicate("FLUSHALL"))
+	f.want("EXISTS a", "0")
+	f.want(hasCheckpoint, "1")
+}
+
+func TestAFlushOfOneDatabaseLeavesTheOthersToALaterFlush(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.replicateAll("SET a 1; SELECT 1; SET b 1; FLUSHDB")
+	f.want("EXISTS a", "1")
+	f.replicateAll("FLUSHALL")
+	f.want("EXISTS a", "0")
+}
+
+func TestACheckpointHasTheSelectedDatabase(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	stream := encodeStream("SELECT 3; SET a 1")
+	units, _ := readUnits(stream)
+	f.must(f.apply(t.Context(), newFeed(t.Context(), checkpoint{Position: Position{ID: "id"}}, nil), units))
+	want := checkpoint{Position{"id", int64(len(stream))}, 3}
+	if got := f.storedState().checkpoint(0); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
 }
 
 func TestEachKeyIsEitherCopiedOrSkipped(t *testing.T) {

@@ -29,6 +29,8 @@ type fixture struct {
 	*shard
 	t    *testing.T
 	lose sync.Map // The next reply for each of these paths is lost.
+	// The next request for each of these paths arrives without its body.
+	strip sync.Map
 	// If timeOut is set, it handles the requests above 16 KiB, which then time out.
 	timeOut func(*http.Request)
 }
@@ -38,6 +40,12 @@ func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
 	if f.timeOut != nil && r.ContentLength > 16<<10 {
 		f.timeOut(r)
 		return nil, context.DeadlineExceeded
+	}
+	if _, stripped := f.strip.LoadAndDelete(r.URL.Path); stripped {
+		io.Copy(io.Discard, r.Body)
+		r.Body.Close()
+		r = r.Clone(r.Context())
+		r.Body = http.NoBody
 	}
 	reply, err := http.DefaultTransport.RoundTrip(r)
 	if _, lost := f.lose.LoadAndDelete(r.URL.Path); lost && err == nil {
@@ -124,6 +132,16 @@ func TestABatchThatTimesOutIsDividedOnlyIfItWasNotApplied(t *testing.T) {
 	}
 	f.must(f.target.do(t.Context(), increments...))
 	f.want("GET n", `"2000"`)
+}
+
+func TestASupersededImportDoesNotTakeOverAgain(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.want("HSET "+stateKey+" "+fieldToken+" successor-1", "0")
+	if _, err := f.target.acquire(t.Context(), sourceName(f.source)); !errors.Is(err, errSuperseded) {
+		t.Errorf("got %v, want %v", err, errSuperseded)
+	}
+	f.want("HGET "+stateKey+" "+fieldToken, `"successor-1"`)
 }
 
 func TestOnlyTheSourceExpiresKeysAndFields(t *testing.T) {
