@@ -41,7 +41,7 @@ func TestAnOffsetCountsOnlyInItsOwnStream(t *testing.T) {
 		t.Error("the shard has reached a position in a stream that it has not received")
 	}
 	s.offer(newFeed(t.Context(), checkpoint{Position: head}, nil))
-	if s.applied().reached(head) {
-		t.Error("the shard has reached the start of a feed that it has not loaded")
+	if offset := s.applied().Offset; offset != 0 {
+		t.Errorf("the shard would acknowledge offset %d of a feed that it has not loaded", offset)
 	}
 }
