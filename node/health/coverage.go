@@ -12,6 +12,7 @@ type Coverage struct {
 	Unserved int  // partitions that cannot be read or written at the default consistency
 	Lacking  int  // partitions with at least one unavailable replica
 	copies   int  // the fewest available replicas of any partition, in the ring that reads use
+	weakest  int  // the fewest available replicas of any partition, in any live ring
 	spare    bool // whether every partition would keep its quorums after one more failure
 }
 
@@ -24,10 +25,11 @@ func Cover(s *topology.State, here func(*ring.Member) bool) Coverage {
 // coverEach computes the availability of all partitions. votes reports whether a member's replica of a
 // partition counts toward quorums.
 func coverEach(s *topology.State, votes func(m *ring.Member, partition int) bool) Coverage {
-	out := Coverage{copies: s.Read.Copies(), spare: true}
+	out := Coverage{copies: s.Read.Copies(), weakest: s.Ring.Copies(), spare: true}
 	for p := range s.Ring.Partitions() {
 		replicas, spare := coverPartition(s, p, func(m *ring.Member) bool { return votes(m, p) })
 		out.copies = min(out.copies, replicas.read)
+		out.weakest = min(out.weakest, replicas.weakest)
 		out.spare = out.spare && spare > 0
 		if replicas.incomplete {
 			out.Lacking++
@@ -42,6 +44,7 @@ func coverEach(s *topology.State, votes func(m *ring.Member, partition int) bool
 // voters summarizes the available replicas of a partition.
 type voters struct {
 	read       int  // number of available replicas in the ring that reads use
+	weakest    int  // the fewest available replicas in any live ring
 	incomplete bool // whether any replica in a live ring is unavailable
 }
 
@@ -56,11 +59,15 @@ func coverPartition(s *topology.State, partition int, votes func(*ring.Member) b
 		}
 	}
 	found.read = (up & to.Read.Of).Count()
+	found.weakest = found.read
 	spare = len(to.Members)
 	for _, g := range append(quorum.Joint{to.Read}, to.Write...) {
 		there := (up & g.Of).Count()
 		found.incomplete = found.incomplete || there < g.Of.Count()
 		spare = min(spare, there-g.Need)
+		if g.Of != 0 { // No quorum is needed in a ring whose replicas were all force-removed.
+			found.weakest = min(found.weakest, there)
+		}
 	}
 	return found, spare
 }

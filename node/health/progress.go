@@ -151,11 +151,23 @@ func (v *View) hindrances() []Problem {
 
 // moving reports a rebalance in progress. It reports nothing if a member is unavailable, because absences
 // covers that case.
+//
+// A rebalance that adds missing replicas degrades the cluster until it ends. Copying the data is not enough,
+// because a write needs a quorum in the older rings too, until they are dropped.
 func (v *View) moving() []Problem {
 	if v.Change == nil || len(v.away()) > 0 {
 		return nil
 	}
 	p := Problem{Kind: problemkind.Rebalance, State: OK, What: v.purpose() + v.moved()}
+	wanted := v.State.Ring.Record().Replicas
+	hasEnoughMembers := v.State.Ring.Copies() == wanted // Otherwise tooFew reports the lack, which outlasts the rebalance.
+	if c := Cover(v.State, func(*ring.Member) bool { return true }); hasEnoughMembers && c.weakest < wanted {
+		p.State = Degraded
+		p.What += fmt.Sprintf("; until that ends, some keys have only %d of %d replicas", c.weakest, wanted)
+		if !c.spare {
+			p.What += " and cannot tolerate a failure"
+		}
+	}
 	return []Problem{p.endedBy(v.rebalance())}
 }
 
@@ -172,6 +184,9 @@ func (v *View) purpose() string {
 	}
 	if len(leaving) > 0 {
 		return fmt.Sprintf("%s %s being decommissioned", list(leaving), english.PluralWord(len(leaving), "is", "are"))
+	}
+	if replicas := v.State.Ring.Record().Replicas; replicas > v.State.Live[0].Record().Replicas {
+		return fmt.Sprintf("the replication factor is being raised to %d", replicas)
 	}
 	return "a rebalance is in progress"
 }
