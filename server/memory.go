@@ -24,8 +24,8 @@ const (
 	maxInFlight = 4096
 )
 
-// memoryPlan divides a node's memory among its components. Sizes are in bytes. Everything is on the Go heap,
-// including the memory store's entries and the disk store's cache. The zero value sets no limits.
+// memoryPlan divides a node's memory among its components. Sizes are in bytes. Heap covers all of them, even
+// what the disk store allocates in C in a build with cgo; see package cmemory. The zero value sets no limits.
 type memoryPlan struct {
 	Limit       int64 // total memory, by default that of the container or machine
 	Heap        int64 // the Go runtime's limit (GOMEMLIMIT)
@@ -124,7 +124,8 @@ func systemMemory() int64 {
 }
 
 // HeapLimit returns the recommended [debug.SetMemoryLimit] for a process that only runs nodes, or
-// 0 if the available memory is unknown. Nodes respect that limit but never set it.
+// 0 if the available memory is unknown. Nodes respect that limit but never set it. With cgo, the
+// runtime does not count the disk store's cache, so build such a program with CGO_ENABLED=0.
 func HeapLimit() int64 { return heapOf(systemMemory()) }
 
 // heapOf returns the Go memory limit for a total of limit bytes. It leaves space for the executable and for the

@@ -14,6 +14,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/backup"
 	"github.com/thunderdb/thunderdb/internal/base/process"
+	"github.com/thunderdb/thunderdb/internal/limits/cmemory"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -161,6 +162,7 @@ func serve(ctx context.Context, cfg server.Config, data string, schedule *backup
 	running, stop := context.WithCancel(ctx)
 	var beside sync.WaitGroup
 	beside.Go(func() { process.TuneHeap(running) })
+	beside.Go(func() { cmemory.Run(running) })
 	beside.Go(func() {
 		if err := notifySystemd(running, s); err != nil {
 			cfg.Logger.Warn("cannot notify systemd of readiness", "error", err)
