@@ -3,7 +3,6 @@ package pebblekv
 import (
 	"context"
 	"os"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -36,8 +35,8 @@ func TestStoreWithManyTablesKeepsFewFilesOpen(t *testing.T) {
 	if err != nil || len(tables) < 150 {
 		t.Fatalf("ReadDir = %d files, %v; want at least 150 for a meaningful test", len(tables), err)
 	}
-	// Pebble caches an equal number of tables per CPU, and closes the others in the background.
-	most := 64 + runtime.GOMAXPROCS(0) + 20 // with the logs, and the tables of compactions
+	// Pebble closes the other tables in the background.
+	most := 64 + 20 // with the logs, and the tables of compactions
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		open := openFiles(t, cfg.dir)
 		if open <= most {

@@ -58,7 +58,7 @@ type levelFilter struct {
 
 func (f levelFilter) NewWriter(kind pebble.FilterType) pebble.FilterWriter {
 	writer := f.FilterPolicy.NewWriter(kind)
-	if bytes := f.memory.entries.Load() / f.divisor * filterBits / 8; bytes <= f.memory.blocks.MaxSize() {
+	if bytes := f.memory.entries.Load() / f.divisor * filterBits / 8; bytes <= f.memory.size {
 		return writer
 	}
 	return &limitedFilter{FilterWriter: writer}

@@ -2,6 +2,7 @@ package pebblekv
 
 import (
 	"hash/maphash"
+	"runtime"
 	"sync"
 	"sync/atomic"
 
@@ -14,6 +15,7 @@ import (
 // to the block cache at first, and the entry cache borrows what it uses.
 type cacheMemory struct {
 	blocks   *pebble.Cache
+	size     int64         // the capacity of blocks, which can exceed its MaxSize
 	rowBytes atomic.Int64  // what the row cache has borrowed
 	entries  atomic.Int64  // the store's entry count, as of the last flush
 	changed  chan struct{} // signaled when the size limit of entryCache.heads may have changed
@@ -30,14 +32,28 @@ const borrowSteps = 256
 const dataPerIndex = 64
 
 func newCacheMemory(bytes int64) *cacheMemory {
-	return &cacheMemory{blocks: pebble.NewCache(bytes), changed: make(chan struct{}, 1)}
+	return &cacheMemory{blocks: newBlockCache(bytes), size: bytes, changed: make(chan struct{}, 1)}
+}
+
+// newBlockCache returns a cache whose shards still hold filters after memtables and the entry cache have taken
+// their part. Pebble makes four shards per CPU if each gets 4 MiB, and otherwise four in all. It has no
+// option for that, so this gets the four from a smaller cache, which a negative reservation then enlarges.
+func newBlockCache(bytes int64) *pebble.Cache {
+	const pebbleMinShard, minShard = 4 << 20, 16 << 20
+	shards := int64(4 * runtime.GOMAXPROCS(0))
+	if bytes/shards < pebbleMinShard || bytes/shards >= minShard {
+		return pebble.NewCache(bytes)
+	}
+	blocks := pebble.NewCache(shards*pebbleMinShard - 1)
+	blocks.Reserve(int(blocks.MaxSize() - bytes))
+	return blocks
 }
 
 // newEntryCache returns a cache that borrows this memory.
 func (m *cacheMemory) newEntryCache(hashMask uint64) entryCache {
 	seed := maphash.MakeSeed()
 	hash := func(key []byte) uint64 { return maphash.Bytes(seed, key) & hashMask }
-	size := m.blocks.MaxSize()
+	size := m.size
 	rowsAllocated := func() {
 		m.rowBytes.Store(2 * size / rowShare)
 		m.borrow(m.rowBytes.Load())
@@ -57,7 +73,7 @@ func (m *cacheMemory) borrow(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.borrowed += bytes
-	step := max(1, m.blocks.MaxSize()/borrowSteps)
+	step := max(1, m.size/borrowSteps)
 	steps := int((m.borrowed + step - 1) / step)
 	for len(m.releases) < steps {
 		m.releases = append(m.releases, m.blocks.Reserve(int(step)))
@@ -80,7 +96,7 @@ func (m *cacheMemory) signal() {
 // The rest must hold the SSTables' filters and indexes, or every miss would read several large blocks.
 func (m *cacheMemory) headLimit(memTables int64, stored counts) int64 {
 	const filterBytes = 2 * filterBits / 8 // per entry, assuming that it appears in two levels
-	size := m.blocks.MaxSize()
+	size := m.size
 	needed := memTables + m.rowBytes.Load() + stored.entries*filterBytes + stored.bytes/dataPerIndex
 	return max(size/8, (size-needed)/8*7)
 }

@@ -32,8 +32,8 @@ type Options struct {
 	// CacheBytes is the memory for caching recently used entries and SSTable blocks. 0 means 64 MiB.
 	CacheBytes int64
 	// MemTableBytes is the size of a memtable, which buffers writes until they are flushed to an SSTable. 0
-	// means 8 MiB. In addition to the cache, the store uses up to about eight times this much memory for
-	// unflushed writes and Bloom filters.
+	// means 8 MiB, or an eighth of a cache under 64 MiB, because memtables displace cached blocks. In addition to the
+	// cache, the store uses up to about eight times this much memory for unflushed writes and Bloom filters.
 	MemTableBytes int64
 	// OpenTables limits the number of SSTable files that are kept open. 0 means 1,000. There is about one
 	// SSTable for every few MiB of data. The store also needs a few other file descriptors.
@@ -58,6 +58,8 @@ const (
 	stripeCount = 1 << 15
 	// filterBits is the number of Bloom filter bits per key.
 	filterBits = 16
+	// otherFiles is how much of its MaxOpenFiles Pebble does not use for SSTables.
+	otherFiles = 10
 )
 
 // config holds the settings and state that all engines of one store share.
@@ -142,7 +144,7 @@ func (o Options) config(dir string) (config, error) {
 	}
 	c.partitions = cmp.Or(c.partitions, kv.DefaultPartitions)
 	c.cache = cmp.Or(c.cache, defaultCache)
-	c.memTable = cmp.Or(c.memTable, defaultMemTable)
+	c.memTable = cmp.Or(c.memTable, min(defaultMemTable, max(1<<20, c.cache/8)))
 	c.cpus = cpusFor(runtime.GOMAXPROCS(0), c.memTable)
 	c.openTables = cmp.Or(c.openTables, defaultOpenTables)
 	if c.log == nil {
@@ -196,7 +198,7 @@ func (c *config) pebble(disk *guard, memory *cacheMemory, total int64, readOnly 
 		Cache:                       memory.blocks,
 		ReadOnly:                    readOnly,
 		MemTableSize:                uint64(memTable),
-		MaxOpenFiles:                c.openTables,
+		MaxOpenFiles:                c.openTables + otherFiles,
 		MemTableStopWritesThreshold: 4,
 		L0CompactionThreshold:       4,
 		DisableAutomaticCompactions: c.manualCompactions,
@@ -210,6 +212,8 @@ func (c *config) pebble(disk *guard, memory *cacheMemory, total int64, readOnly 
 	opts.EventListener.WALCreated = func(pebble.WALCreateInfo) { memory.signal() } // a memtable is added
 	opts.EventListener.FlushEnd = func(pebble.FlushInfo) { memory.signal() }
 	opts.Experimental.SpanPolicyFunc = c.endOfPart
+	// With several shards, one would close tables while others have space. A deleted table cannot be reopened.
+	opts.Experimental.FileCacheShards = 1
 	// Keep excisions out of flushes, because a flush would retry forever if it hit a bad block.
 	opts.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	// Keep the MANIFEST small, because opening holds every table that it has ever listed in memory. Pebble
