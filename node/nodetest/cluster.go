@@ -19,6 +19,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
 )
 
@@ -79,6 +80,10 @@ type Options struct {
 	saveTime time.Duration
 	// syncTime bounds how long a store takes to sync a write. A crash meanwhile may lose the write.
 	syncTime time.Duration
+	// parallelism is how the nodes overlap groups, frames and the batches of loads. By default they overlap none.
+	parallelism distance.Parallelism
+	// shares, if above 1, makes the stores divide each write by partition, and store the parts independently.
+	shares int
 	// nonBlocking makes the stores say that they never wait, as the memory store does. They must not hang or be slow then.
 	nonBlocking bool
 	// applied, unless it is nil, is called for each entry that a node's store accepts. Calls may be concurrent.

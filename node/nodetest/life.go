@@ -96,7 +96,7 @@ func (c *Cluster) start(name string) (*life, error) {
 		name: name, boot: boot,
 		host: c.net.Host(name),
 		store: &store{
-			name: name, trace: c.net.trace, disk: c.diskOf(name), applied: c.opts.applied,
+			name: name, trace: c.net.trace, disk: c.diskOf(name), applied: c.opts.applied, shares: c.opts.shares,
 			Store: memory, lasts: !c.opts.Forgetful, saveTime: &c.saveTime, syncs: c.opts.syncTime, nonBlocking: c.opts.nonBlocking,
 			capacity: func() int64 { return c.machineOf(name).capacity },
 			fail:     func() error { return c.failing(name) },
@@ -107,6 +107,7 @@ func (c *Cluster) start(name string) (*life, error) {
 	l.store.index = c.newIndex(l)
 	c.addSummaries(l)
 	l.pool = c.gossip.join(name, c.facts(l), time.Now())
+	l.pool.parallelism = c.opts.parallelism
 	l.clients, l.hangUp = context.WithCancel(context.Background())
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
+	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -95,7 +96,16 @@ func drawPlan(seed uint64) searchPlan {
 	}
 	p.options.summaries = !p.options.Forgetful && dice.IntN(8) > 0
 	p.drawFirstFault(dice)
+	p.drawParallelism(dice)
 	return p
+}
+
+// drawParallelism chooses what the nodes overlap. The searches have few clients, so a few operations fill a batch.
+func (p *searchPlan) drawParallelism(dice *rand.Rand) {
+	p.options.parallelism = distance.Parallelism{Batches: oneOf(dice, 1, 2, 4, 8), FullOps: oneOf(dice, 1, 2, 4)}
+	if !p.options.nonBlocking {
+		p.options.shares = oneOf(dice, 1, 2, 4)
+	}
 }
 
 // drawStore chooses a disk that gets damaged, a memory store, or a durable store without damage.
@@ -227,10 +237,10 @@ func (p *searchPlan) String() string {
 	o := &p.options
 	return fmt.Sprintf("%d nodes, %d replicas, %d partitions, %v, %d MiB of work memory, eviction %q, timeout %v, links %+v, "+
 		"sync %v, metadata saves %v, non-blocking %t, one batch in %d runs in the background\nworkloads %q every %v for %v\nfaults %q every %v for up to %v, skew %v, final outage %v\n"+
-		"memory stores %t, up to %d lost stores, exceeds the guarantees %t, first fault %q",
+		"memory stores %t, up to %d lost stores, exceeds the guarantees %t, first fault %q, parallelism %+v, %d shares",
 		p.nodes, o.Replicas, o.Partitions, p.layout, p.workMemory>>20, o.Eviction[""], o.Timeout, *o.Transit,
 		o.syncTime, p.saveTime, o.nonBlocking, p.longEvery, p.workloads, p.pace, p.duration, p.faults, p.faultEvery, p.faultLength, p.skew, p.outage,
-		o.Forgetful, p.lostStores, p.exceedsGuarantees, p.firstFault)
+		o.Forgetful, p.lostStores, p.exceedsGuarantees, p.firstFault, o.parallelism, o.shares)
 }
 
 func TestPlansCombineAllFaultsThatAStoreCanSuffer(t *testing.T) {

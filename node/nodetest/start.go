@@ -111,6 +111,7 @@ type store struct {
 	hanging func() *hang  // see Cluster.Hang
 	gone    chan struct{} // closed by kill
 	syncs   time.Duration // see Options.syncTime
+	shares  int           // see Options.shares
 	// nonBlocking is Options.nonBlocking.
 	nonBlocking bool
 	// saveTime is Cluster.saveTime, and saveDelay is how many nanoseconds this store adds to it.
@@ -210,6 +211,14 @@ func (s *store) GetCachedVersion(key []byte) (kv.Entry, bool) {
 
 // Apply implements kv.Store.
 func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
+	if s.shares > 1 && len(entries) > 1 {
+		return s.applyInShares(ctx, entries, done)
+	}
+	return s.applyBatch(ctx, entries, done)
+}
+
+// applyBatch stores entries as a whole.
+func (s *store) applyBatch(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
 	time.Sleep(time.Duration(s.applyTime.Load()))
 	s.awaitSync()
 	defer s.awaitSync()

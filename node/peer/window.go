@@ -17,6 +17,8 @@ import (
 //  3. Each peer gets an equal share of distance.ExtraConns, which bounds a node's connections in both directions.
 //     Older releases have not allowed for them in their limit, and get none.
 //  4. After any failure, the lane uses only its main connection for a while, whose circuit tracks the peer's health.
+//  5. On a machine with many CPUs, the lanes of small writes also send a full frame at once; see [distance.Parallelism].
+//     Bulk connections never overlap, because each would hold a large frame in memory.
 //
 // Concurrent calls can thus overtake each other, as they can on a bulk connection. The operations of one call stay
 // in order, because a call is in one frame at a time.
@@ -81,11 +83,37 @@ type window struct {
 
 // overlaps reports whether the lane should use extra connections now. The caller holds mu.
 func (l *lane) overlaps(now time.Time) bool {
-	if l.bulk || l.channel != 0 || !l.window.frameTime.FavorsOverlap(l.waits()) {
+	if l.bulk || l.channel != 0 {
+		return false
+	}
+	if !l.window.frameTime.FavorsOverlap(l.waits()) && !l.hasFullFrame() {
 		return false
 	}
 	healthy := l.stream != nil && l.circuit.err == nil && !l.closed
 	return healthy && l.stream.acceptsExtra && !now.Before(l.window.pausedUntil)
+}
+
+// hasFullFrame reports whether rule 5 allows another frame. The caller holds mu.
+func (l *lane) hasFullFrame() bool {
+	parallelism := l.c.cfg.distances.Parallelism
+	inFlight := 1
+	for _, s := range l.window.streams {
+		if s.flight {
+			inFlight++
+		}
+	}
+	carriesWrites := l.id == Writes || l.id == ReplicaWrites
+	if !carriesWrites || !parallelism.AllowsAnother(inFlight) {
+		return false
+	}
+	ops := 0
+	for _, p := range l.queue {
+		ops += p.total
+		if ops >= parallelism.FullOps {
+			return true
+		}
+	}
+	return false
 }
 
 // waits estimates a frame's latency on an unloaded cluster, as the duration of one network or disk wait and the
@@ -128,7 +156,7 @@ func (l *lane) dueExtra(now time.Time) *stream {
 // paceDelay returns how long the next extra frame must wait under rule 2. The caller holds mu.
 func (l *lane) paceDelay(now time.Time) time.Duration {
 	w := &l.window
-	if !slices.ContainsFunc(w.streams, func(s *stream) bool { return s.flight }) {
+	if l.hasFullFrame() || !slices.ContainsFunc(w.streams, func(s *stream) bool { return s.flight }) {
 		return 0
 	}
 	conns := min(windowFrames, 1+len(w.streams)+w.opening+max(0, l.c.spareConns()))

@@ -308,3 +308,31 @@ func TestCallBehindACancelledOneUsesTheIdleMainConnection(t *testing.T) {
 		}
 	})
 }
+
+func TestFullFramesOfWritesOverlapOnManyCPUs(t *testing.T) {
+	const fullOps = 4
+	for name, test := range map[string]struct {
+		lane             Lane
+		batches, fullOps int
+		wantsExtra       bool
+	}{
+		"writes":          {Writes, 2, fullOps, true},
+		"replica writes":  {ReplicaWrites, 2, fullOps, true},
+		"few CPUs":        {ReplicaWrites, 1, fullOps, false},
+		"no full frame":   {ReplicaWrites, 2, 100, false},
+		"reads":           {ReplicaReads, 2, fullOps, false},
+		"an ordered lane": {Transactions, 2, fullOps, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDistantPeer(t, currentRelease(), func(_ *testing.T, p *distantPeer) {
+				p.distance.Bound(time.Now(), time.Microsecond) // The peer is near, and its CPU takes the time.
+				p.cfg.distances.Parallelism = distance.Parallelism{Batches: test.batches, FullOps: test.fullOps}
+				if test.wantsExtra {
+					p.expect(test.lane, (overlapped+serial)/2, test.batches-1)
+				} else {
+					p.expect(test.lane, serial, 0)
+				}
+			})
+		})
+	}
+}

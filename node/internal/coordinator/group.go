@@ -21,7 +21,8 @@ import (
 //  1. If no group is running, a call runs at once, on its caller's goroutine. It never waits for more calls.
 //  2. The calls that arrive meanwhile wait in a queue. They start together when the newest group has ended,
 //     or has run for groupPatience. An eager queue omits this rule. So does one whose groups mostly wait for the
-//     network or a disk, up to maxOverlappingGroups; their rounds then share frames instead.
+//     network or a disk, up to maxOverlappingGroups; their rounds then share frames instead. On a machine with
+//     many CPUs, so do calls that fill a group; see [distance.Parallelism].
 //  3. A call also waits until no running group has one of its keys, and no earlier call waits for one. So the
 //     writes of a busy key gather however long a round takes, and a stuck key does not delay the others.
 //  4. A group has copies of its writes, and the earliest of their deadlines. So a caller may leave, and no
@@ -177,7 +178,25 @@ func (q *groupQueue) leave(qc *queuedCall) {
 
 // mayStart applies rule 2. The caller holds mu.
 func (q *groupQueue) mayStart(now time.Time) bool {
-	return q.eager || q.newest == nil || now.Sub(q.newest.started) >= groupPatience || q.overlaps()
+	return q.eager || q.newest == nil || now.Sub(q.newest.started) >= groupPatience || q.overlaps() || q.hasFullGroup()
+}
+
+// hasFullGroup reports whether enough operations wait to start another group on another CPU. The caller holds mu.
+func (q *groupQueue) hasFullGroup() bool {
+	if q.distances == nil || !q.distances.Parallelism.AllowsAnother(q.running) {
+		return false
+	}
+	ops := 0
+	for _, qc := range q.waiting {
+		if q.busy.hasAny(qc.stripes) {
+			continue
+		}
+		ops += len(qc.call.Ops)
+		if ops >= q.distances.Parallelism.FullOps {
+			return true
+		}
+	}
+	return false
 }
 
 // overlaps reports whether one more group should run while the others wait for their replicas. The caller holds mu.

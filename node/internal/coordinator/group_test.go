@@ -253,3 +253,21 @@ func TestGroupsOverlapOnlyWhileTheyMostlyWait(t *testing.T) {
 		h.want("b", "cd")
 	})
 }
+
+func TestFullGroupStartsBesideTheOthersOnManyCPUs(t *testing.T) {
+	t.Parallel()
+	withGroups(t, func(h *heldGroups) {
+		h.distances = &distance.Table{Parallelism: distance.Parallelism{Batches: 2, FullOps: 3}}
+		h.put("a")
+		h.put("b")
+		h.put("a") // It cannot start, so it fills no group.
+		h.put("c")
+		h.want("a")
+		h.put("d")
+		h.want("a", "bcd")
+		h.put("efg")
+		h.want("a", "bcd")
+		h.finish("a")
+		h.want("aefg", "bcd")
+	})
+}

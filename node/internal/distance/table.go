@@ -8,6 +8,9 @@ import (
 
 // Table holds the distances of a node's peers. The zero value has no peers. It is safe for concurrent use.
 type Table struct {
+	// Parallelism must not change once the table is in use.
+	Parallelism Parallelism
+
 	links  atomic.Pointer[map[string]*Link]
 	usual  atomic.Int64
 	fsyncs fsyncs
