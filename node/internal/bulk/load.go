@@ -6,6 +6,7 @@
 //  3. Large windows take memory from a shared budget. A load that gets none uses windows of one batch.
 //  4. Records that fail during a short outage are sent again if that is safe (resend.go).
 //  5. Batches are small while the cluster has other clients (clients.go).
+//  6. With enough CPUs, an owner has several streams, each with its own windows (streams.go).
 //
 // A [Seeder] loads the files of --data in that way.
 package bulk
@@ -18,6 +19,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/budget"
@@ -135,16 +138,17 @@ type Load struct {
 	exhausted    atomic.Bool // A batch has used up its retries.
 	sampled      atomic.Bool // The nodes have been asked whether they have clients.
 
-	mu     sync.Mutex // guards what follows
-	ring   *ring.Ring
-	most   int           // bytes of a window
-	queues []*ownerQueue // indexed like the members of ring
+	mu      sync.Mutex // guards what follows
+	ring    *ring.Ring
+	most    int           // bytes of a window
+	streams int           // for each owner
+	queues  []*ownerQueue // those of each member of ring, in turn
 
 	workers sync.WaitGroup
 	stop    context.CancelFunc // stops the flusher, the pause detector and watchClients
 }
 
-// ownerQueue carries records to one owner.
+// ownerQueue carries the records of one stream to their owner.
 type ownerQueue struct {
 	filling *window
 	full    chan *window // to its worker
@@ -187,8 +191,9 @@ func (l *Load) Add(record Record) error {
 		l.follow(r)
 	}
 	p := r.Partition(record.Key)
-	q := l.queues[r.Replicas(p)[0]]
-	if !q.filling.fits(&record, l.most) {
+	q := l.queues[r.Replicas(p)[0]*l.streams+p%l.streams]
+	feedsIdleStream := l.streams > 1 && len(q.filling.data) >= batchBytes && len(q.free) > 0
+	if feedsIdleStream || !q.filling.fits(&record, l.most) {
 		q.send()
 	}
 	q.filling.add(p, &record, l.most)
@@ -235,23 +240,28 @@ func (l *Load) Close() error {
 // order. mu is held.
 func (l *Load) follow(r *ring.Ring) {
 	l.finish()
-	l.ring, l.queues = r, make([]*ownerQueue, len(r.Members()))
-	l.most = max(batchBytes, int(l.sizes.windows)/(2*len(l.queues)))
-	for i, owner := range r.Members() {
-		l.queues[i] = l.open(owner.Name)
+	l.ring = r
+	l.streams = l.streamsFor(len(r.Members()))
+	for _, owner := range r.Members() {
+		inFlight := semaphore.NewWeighted(ownerBytes)
+		for range l.streams {
+			l.queues = append(l.queues, l.open(owner.Name, &turns{inFlight: inFlight}))
+		}
 	}
+	l.most = max(batchBytes, int(l.sizes.windows)/(2*len(l.queues)))
 }
 
-// open starts an owner's queue and its worker.
-func (l *Load) open(owner string) *ownerQueue {
+// open starts a stream's queue and its worker.
+func (l *Load) open(owner string, turns *turns) *ownerQueue {
 	q := &ownerQueue{filling: new(window), full: make(chan *window), free: make(chan *window, 1)}
 	q.free <- new(window)
 	l.workers.Go(func() {
 		s := sender{load: l}
 		var b batch
 		for w := range q.full {
-			for w.sort(); w.take(&b, l.nextBatch(owner)); {
-				s.store(&b)
+			w.sort()
+			for limits := l.nextBatch(owner); w.take(&b, limits); limits = l.nextBatch(owner) {
+				turns.run(limits, func() { s.store(&b) })
 			}
 			q.free <- w
 		}
