@@ -25,7 +25,7 @@ const (
 
 // streamsFor returns the number of streams for each of some owners. The load's memory must suffice for their windows.
 func (l *Load) streamsFor(owners int) int {
-	batches := l.loader.self.Distances.Parallelism.Batches
+	batches := l.loader.self.Distances.Parallelism.Batches / 2 // The others are left to clients, who would wait for them.
 	affordable := int(l.sizes.windows) / (2 * owners * batchBytes)
 	streams := keyhash.Classes
 	for streams > max(1, min(batches, affordable)) {

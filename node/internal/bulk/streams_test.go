@@ -56,8 +56,8 @@ func TestBatchesOfAnOwnerOverlapAndKeepEachKeysOrder(t *testing.T) {
 		hasClients bool
 		want       int
 	}{
-		"two CPUs":      {2, time.Millisecond, true, 1},
-		"four CPUs":     {4, time.Millisecond, true, 2},
+		"four CPUs":     {4, time.Millisecond, true, 1},
+		"eight CPUs":    {8, time.Millisecond, true, 2},
 		"small batches": {64, time.Millisecond, true, 4},
 		"large batches": {64, time.Millisecond, false, 2},
 		"a slow owner":  {64, quickBatch, false, 1},
