@@ -1,6 +1,6 @@
 # The Makefile includes this file. It has the lists of tests, the stages of make check, and the parts of make soak.
 
-.PHONY: test-sim test-units test-full sim-quick example deploycheck race-sim race-units race-build race-quick race-quick-build
+.PHONY: test-sim test-units test-full sim-quick example deploycheck race-sim race-units race-build race-quick race-quick-build race-cpus cgo
 .PHONY: e2e-quick release-binaries heavy check-stages workflows vuln list-soak
 
 ## Required packages
@@ -83,6 +83,13 @@ race-units: servers
 race-build: # compiles the packages for race, and runs no test
 	$(RACE_BUILD) $(RACE_PACKAGES) ./node/nodetest
 
+# Stores and nodes overlap their work only if they see many CPUs.
+race-cpus: servers # the quick tests of stores, nodes and transactions under the race detector, as on a machine with 16 cores
+	GOMAXPROCS=16 $(RACE) -cpu 16 -p 2 -parallel 4 -short $$($(GO) list ./kv/... ./node/... ./internal/txn/... | grep -vE '/(kvtest|nodetest)$$')
+
+cgo: # the code that only a build with cgo has
+	CGO_ENABLED=1 $(GOTEST) ./internal/limits/cmemory
+
 QUICK_RACE_PACKAGES = ./node/peer ./node/internal/coordinator ./node/replica ./internal/service ./internal/txn/...
 race-quick: # the quick tests of replication and transactions under the race detector
 	$(RACE) -short $(QUICK_RACE_PACKAGES)
@@ -129,7 +136,7 @@ heavy: tools # heavy clients on small nodes, and counters and clients through fa
 # uses the CPU that they leave, and prints its output last.
 check: export CHECK_TIMED = test example deploycheck e2e-quick race-quick
 check: export CHECK_UNTIMED = apidiff race-quick-build lint workflows sim-quick
-check-all: export CHECK_TIMED = test-full example deploycheck e2e heavy race
+check-all: export CHECK_TIMED = test-full example deploycheck e2e heavy race race-cpus cgo
 check-all: export CHECK_UNTIMED = apidiff race-build lint workflows sim
 SUBMAKE = $(MAKE) --no-print-directory -j1
 

@@ -23,6 +23,7 @@ jobs:
           - test-full example deploycheck
           - e2e heavy
           - race
+          - race-cpus cgo
           - sim
           - chart
     steps:
