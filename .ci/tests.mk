@@ -85,7 +85,7 @@ race-build: # compiles the packages for race, and runs no test
 
 # Stores and nodes overlap their work only if they see many CPUs.
 race-cpus: servers # the quick tests of stores, nodes and transactions under the race detector, as on a machine with 16 cores
-	GOMAXPROCS=16 $(RACE) -cpu 16 -p 2 -parallel 4 -short $$($(GO) list ./kv/... ./node/... ./internal/txn/... | grep -vE '/(kvtest|nodetest)$$')
+	.ci/race-runtime GOMAXPROCS=16 $(RACE) -cpu 16 -p 2 -parallel 4 -short $$($(GO) list ./kv/... ./node/... ./internal/txn/... | grep -vE '/(kvtest|nodetest)$$')
 
 cgo: # the code that only a build with cgo has
 	CGO_ENABLED=1 $(GOTEST) ./internal/limits/cmemory

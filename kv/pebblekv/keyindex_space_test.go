@@ -71,7 +71,13 @@ func (s *hashStore) restartWithout(records pebble.KeyRange, percent int64) {
 }
 
 func (s *hashStore) awaitBuild() {
-	awaitTrue(s.t, "the build", func() bool { return s.engine.sums.AllBuilt(s.cfg.partitions) })
+	const buildPatience = 10 * time.Minute // Under the race detector, the build takes most of a minute of CPU time.
+	await(s.t, buildPatience, "the build", func() error {
+		if !s.engine.sums.AllBuilt(s.cfg.partitions) {
+			return kv.ErrUnavailable
+		}
+		return nil
+	})
 }
 
 // wantNoKeyIndex checks that the store takes writes, and neither uses nor keeps a key index.
