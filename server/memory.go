@@ -66,9 +66,6 @@ func planMemory(limit, heap int64, store *Store) (memoryPlan, error) {
 		taken = p.Store
 	case storeDisk:
 		p.MemTable = min(32*mib, limit/64)
-		if store.DiskCache > 0 { // Pebble charges the memtables to the cache.
-			p.MemTable = min(p.MemTable, max(mib, store.DiskCache/8))
-		}
 		tables := 6 * p.MemTable                      // the active memtable, and those queued or being flushed
 		usual := min(limit/8, max(192*mib, p.Heap/6)) // less than an eighth only under a low GOMEMLIMIT
 		p.Store = cmp.Or(store.DiskCache, usual)

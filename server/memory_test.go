@@ -20,8 +20,6 @@ func TestPlanMemory(t *testing.T) {
 		{"disk", 256, 0, Store{URL: "disk:data"}, memoryPlan{Heap: 208, Store: 32, MemTable: 4, Requests: 28, Peers: 28, Connections: 512}, false},
 		{"large disk", 16 << 10, 0, Store{URL: "disk:data"}, memoryPlan{Heap: 15344, Store: 2048, MemTable: 32, Requests: 1024, Peers: 1024, Connections: 1 << 15}, false},
 		{"disk under a low GOMEMLIMIT", 16 << 10, 1536, Store{URL: "disk:data"}, memoryPlan{Heap: 1536, Store: 256, MemTable: 32, Requests: 262, Peers: 262, Connections: 1 << 15}, false},
-		{"small cache", 16 << 10, 0, Store{URL: "disk:data", DiskCache: 64 * mib}, memoryPlan{Heap: 15344, Store: 64, MemTable: 8, Requests: 1024, Peers: 1024, Connections: 1 << 15}, false},
-		{"tiny cache", 16 << 10, 0, Store{URL: "disk:data", DiskCache: 4 * mib}, memoryPlan{Heap: 15344, Store: 4, MemTable: 1, Requests: 1024, Peers: 1024, Connections: 1 << 15}, false},
 		{"largest cache", 256, 0, Store{URL: "disk:data", DiskCache: 104 * mib}, memoryPlan{Heap: 208, Store: 104, MemTable: 4, Requests: 10, Peers: 10, Connections: 512}, false},
 		{"too large a cache", 256, 0, Store{URL: "disk:data", DiskCache: 105 * mib}, memoryPlan{}, true},
 		{"tiny", 64, 0, Store{URL: storeMemory}, memoryPlan{Heap: 40, Store: 16, Requests: 8, Peers: 8, Connections: 256}, false},

@@ -46,7 +46,7 @@ func openBare(b *testing.B, fs vfs.FS) *bare {
 		b.Fatal(err)
 	}
 	g := newGuard(cfg.fs, func() {}, 0)
-	opts := cfg.pebble(g, newCacheMemory(cfg.cache), 1<<60, false)
+	opts := cfg.pebble(g, newCacheMemory(cfg.cache, 0), 1<<60, false)
 	opts.FS, opts.Merger = fs, nil
 	db, err := pebble.Open(cfg.dir, opts)
 	if err != nil {

@@ -100,7 +100,7 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 		return nil, err
 	}
 	cfg.notifyReopened()
-	e.memory = newCacheMemory(cfg.cache)
+	e.memory = newCacheMemory(cfg.cache, cfg.memTableBytes(room.total()))
 	defer e.memory.blocks.Unref() // the database holds a reference while it is open
 	if err := e.openDB(known); err != nil {
 		e.stop()

@@ -34,7 +34,7 @@ func TestTablesGrowOnlyOnLargeDisks(t *testing.T) {
 
 func TestLargeFilterIsWrittenOnlyIfCacheCanHoldIt(t *testing.T) {
 	t.Parallel()
-	memory := newCacheMemory(64 << 20)
+	memory := newCacheMemory(64<<20, 0)
 	defer memory.blocks.Unref()
 	var opts pebble.Options
 	(&config{memTable: defaultMemTable}).configureLevels(&opts, memory, 1<<40)

@@ -13,9 +13,13 @@ import (
 
 // cacheMemory shares Options.CacheBytes between Pebble's block cache and the [entryCache]. All of it belongs
 // to the block cache at first, and the entry cache borrows what it uses.
+//
+// Pebble also charges its memtables to the block cache. They would take all of a small one, so that even filters were read
+// from files. So the block cache grows with the memtables, by what two of them take beyond a quarter of its size.
 type cacheMemory struct {
 	blocks   *pebble.Cache
-	size     int64         // the capacity of blocks, which can exceed its MaxSize
+	size     int64         // Options.CacheBytes
+	exempt   int64         // the bytes of memtables that do not count toward size
 	rowBytes atomic.Int64  // what the row cache has borrowed
 	entries  atomic.Int64  // the store's entry count, as of the last flush
 	changed  chan struct{} // signaled when the size limit of entryCache.heads may have changed
@@ -23,6 +27,8 @@ type cacheMemory struct {
 	mu       sync.Mutex // guards what follows
 	borrowed int64
 	releases []func() // one function per borrowed step, which returns it to the block cache
+	// releaseUnused returns the part of exempt that the memtables do not need at present.
+	releaseUnused func()
 }
 
 // Memory is borrowed in steps of 1/borrowSteps of the block cache.
@@ -31,8 +37,19 @@ const borrowSteps = 256
 // dataPerIndex is about how many bytes of data a table has for each byte of its index.
 const dataPerIndex = 64
 
-func newCacheMemory(bytes int64) *cacheMemory {
-	return &cacheMemory{blocks: newBlockCache(bytes), size: bytes, changed: make(chan struct{}, 1)}
+func newCacheMemory(bytes, memTable int64) *cacheMemory {
+	exempt := max(0, 2*memTable-bytes/4)
+	m := &cacheMemory{blocks: newBlockCache(bytes + exempt), size: bytes, exempt: exempt, changed: make(chan struct{}, 1)}
+	m.releaseUnused = m.blocks.Reserve(int(exempt))
+	return m
+}
+
+// allowFor adjusts the block cache to the current size of the memtables.
+func (m *cacheMemory) allowFor(memTables int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.releaseUnused()
+	m.releaseUnused = m.blocks.Reserve(int(max(0, m.exempt-memTables)))
 }
 
 // newBlockCache returns a cache whose shards still hold filters after memtables and the entry cache have taken
@@ -97,7 +114,7 @@ func (m *cacheMemory) signal() {
 func (m *cacheMemory) headLimit(memTables int64, stored counts) int64 {
 	const filterBytes = 2 * filterBits / 8 // per entry, assuming that it appears in two levels
 	size := m.size
-	needed := memTables + m.rowBytes.Load() + stored.entries*filterBytes + stored.bytes/dataPerIndex
+	needed := max(0, memTables-m.exempt) + m.rowBytes.Load() + stored.entries*filterBytes + stored.bytes/dataPerIndex
 	return max(size/8, (size-needed)/8*7)
 }
 
@@ -105,7 +122,9 @@ func (m *cacheMemory) headLimit(memTables int64, stored counts) int64 {
 func (e *engine) limitHeads() {
 	memTables := e.db.Metrics().MemTable
 	usual := 2 * e.memTableBytes(e.room.total()) // One memtable is active, and one is being flushed or kept for reuse.
-	reserved := max(usual, int64(memTables.Size+memTables.ZombieSize))
+	current := int64(memTables.Size + memTables.ZombieSize)
+	e.memory.allowFor(current)
+	reserved := max(usual, current)
 	stored := e.ledger.load()
 	e.memory.entries.Store(stored.entries)
 	e.cached.heads.SetLimit(e.memory.headLimit(reserved, stored))

@@ -9,7 +9,7 @@ import (
 func TestHeadsLeaveMemoryForFiltersAndMemtables(t *testing.T) {
 	t.Parallel()
 	const mib = 1 << 20
-	m := newCacheMemory(128 * mib)
+	m := newCacheMemory(128*mib, 0)
 	defer m.blocks.Unref()
 	for _, test := range []struct {
 		name            string
@@ -43,8 +43,8 @@ func TestHeadsStayWithinTheCacheAndReturnItsMemory(t *testing.T) {
 		defer e.memory.mu.Unlock()
 		return int64(len(e.memory.releases)) * e.cache / borrowSteps
 	}
-	if got := reserved(); got < e.cache/10 || got > e.cache/2 {
-		t.Errorf("the heads have reserved %d bytes of a cache of %d, of which memtables take half", got, e.cache)
+	if got := reserved(); got < e.cache/10 || got > e.cache*3/4 {
+		t.Errorf("the heads have reserved %d bytes of a cache of %d, of which memtables take a quarter", got, e.cache)
 	}
 	e.cached.clear()
 	if got := reserved(); got != 0 {

@@ -32,8 +32,8 @@ type Options struct {
 	// CacheBytes is the memory for caching recently used entries and SSTable blocks. 0 means 64 MiB.
 	CacheBytes int64
 	// MemTableBytes is the size of a memtable, which buffers writes until they are flushed to an SSTable. 0
-	// means 8 MiB, or an eighth of a cache under 64 MiB, because memtables displace cached blocks. In addition to the
-	// cache, the store uses up to about eight times this much memory for unflushed writes and Bloom filters.
+	// means 8 MiB. In addition to the cache, the store uses up to about eight times this much memory for
+	// unflushed writes and Bloom filters.
 	MemTableBytes int64
 	// OpenTables limits the number of SSTable files that are kept open. 0 means 1,000. There is about one
 	// SSTable for every few MiB of data. The store also needs a few other file descriptors.
@@ -144,7 +144,7 @@ func (o Options) config(dir string) (config, error) {
 	}
 	c.partitions = cmp.Or(c.partitions, kv.DefaultPartitions)
 	c.cache = cmp.Or(c.cache, defaultCache)
-	c.memTable = cmp.Or(c.memTable, min(defaultMemTable, max(1<<20, c.cache/8)))
+	c.memTable = cmp.Or(c.memTable, defaultMemTable)
 	c.cpus = cpusFor(runtime.GOMAXPROCS(0), c.memTable)
 	c.openTables = cmp.Or(c.openTables, defaultOpenTables)
 	if c.log == nil {

@@ -239,7 +239,7 @@ func TestLosingTheRecordOfARepairIsALoss(t *testing.T) {
 // useAsEarlierRelease opens the database without keeping SYNCED, and writes entries again.
 func (d *fixture) useAsEarlierRelease(t *testing.T, entries int) {
 	t.Helper()
-	memory := newCacheMemory(d.cfg.cache)
+	memory := newCacheMemory(d.cfg.cache, 0)
 	defer memory.blocks.Unref()
 	db, err := pebble.Open(d.cfg.path(databaseName), d.cfg.pebble(newGuard(d.cfg.fs, func() {}, 0), memory, 1<<60, false))
 	must(t, err)
