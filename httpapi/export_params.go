@@ -10,14 +10,14 @@ var exportSelectors = []string{"prefix", "since"}
 
 const adviceExport = "an export selects keys only by prefix and since; for other filters, use GET /v1/keys with values=true"
 
-// foreignExportOptions are the other filters of GET /v1/keys.
+// foreignExportOptions are the other filters of GET /v1/keys. Their neutral values ask for all keys.
 var foreignExportOptions = []foreignOption{
-	{names: "match pattern glob", advice: adviceExport, neutral: neutralEmpty, typos: true},
-	{names: "start startafter startkey", advice: adviceExport, neutral: neutralEmpty, typos: true},
+	{names: "match pattern glob", advice: adviceExport, neutral: []string{"", "*"}},
+	{names: "start startafter startkey", advice: adviceExport, neutral: neutralEmpty},
 	{names: "end endkey rangeend", advice: adviceExport, neutral: neutralEmpty},
-	{names: "separator delimiter", advice: adviceExport, neutral: neutralEmpty, typos: true},
-	{names: "cursor", advice: adviceExport, neutral: neutralEmpty, typos: true},
-	{names: "limit", advice: adviceExport, neutral: neutralZero, typos: true},
+	{names: "separator delimiter", advice: adviceExport, neutral: neutralEmpty},
+	{names: "cursor", advice: adviceExport, neutral: neutralZero},
+	{names: "limit", advice: adviceExport, neutral: []string{"", "0", "-1"}},
 	{names: "db database", advice: adviceDB, neutral: neutralZero},
 }
 

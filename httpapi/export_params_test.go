@@ -10,8 +10,8 @@ func TestExportRefusesFiltersThatItWouldIgnore(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{})
 	for query, advice := range map[string]string{
-		"match=a*": "/v1/keys", "start=a": "/v1/keys", "end=b": "/v1/keys", "prefix=a&Match=a*": "/v1/keys", "macth=a*": "/v1/keys",
-		"strat=a": "/v1/keys", "separator=/": "/v1/keys", "limit=1": "/v1/keys", "cursor=x": "/v1/keys", "pattern=a*": "/v1/keys",
+		"match=a*": "/v1/keys", "start=a": "/v1/keys", "end=b": "/v1/keys", "prefix=a&Match=a*": "/v1/keys",
+		"separator=/": "/v1/keys", "limit=1": "/v1/keys", "cursor=x": "/v1/keys", "pattern=a*": "/v1/keys",
 		"prefx=a": `mean \"prefix`, "Prefix=a": `mean \"prefix`, "prefix[]=a": `mean \"prefix`, "snice=2030-01-01T00:00:00Z": `mean \"since`,
 		"db=1": "db applies only", "database=1": "db applies only",
 	} {
@@ -25,7 +25,7 @@ func TestExportIgnoresHarmlessParameters(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{})
 	ask(s, "PUT", "/v1/kv/a", "1")
-	const queries = "prefix=a versions=true db=0 match= start= end= cursor= separator= limit=0 values=true consistency=quorum r=2 " +
+	const queries = "prefix=a versions=true db=0 match= start= end= cursor= separator= limit=0 match=* limit=-1 cursor=0 stat=1 values=true consistency=quorum r=2 " +
 		"trace_id=1 _=17 t=1 cb=2 v=3 version=3 env=prod rnd=0.42 rev=7 key=apikey batch=7 patch=1 watch=false port=80 eid=1 dbg=1 dc=eu1"
 	for query := range strings.FieldsSeq(queries) {
 		if w := ask(s, "GET", "/v1/export?"+query, ""); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"key":"a"`) {
