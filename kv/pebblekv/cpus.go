@@ -22,8 +22,8 @@ type cpus struct {
 }
 
 // cpusFor returns what a store with memtables of some size may use of count CPUs.
-func cpusFor(count int, memTable int64) cpus {
-	c := cpus{count: count, idle: process.IdleCPUs}
+func cpusFor(count int, memTable int64) *cpus {
+	c := &cpus{count: count, idle: process.IdleCPUs}
 	if count > fewCPUs {
 		c.sharers = min(int64(count-1), memTable/memTablePerShare)
 	}

@@ -75,7 +75,7 @@ type config struct {
 	stripes      int    // a power of two
 	headHashMask uint64 // a mask for the cache's key hashes, which tests narrow to force collisions
 	pace         pace
-	cpus         cpus
+	cpus         *cpus // It is a pointer, so that Store stays comparable.
 	log          hclog.Logger
 	observer     *atomic.Pointer[kv.Observer]
 	indexReach   *atomic.Int64 // the change index's retention time in nanoseconds; 0 means the default

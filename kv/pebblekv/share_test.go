@@ -25,7 +25,7 @@ const testShares = 4
 // sharingConfig is crashConfig for a store that always has idle CPUs for testShares shares.
 func sharingConfig(fs vfs.FS) config {
 	cfg := crashConfig(fs)
-	cfg.cpus = cpus{count: 2 * testShares, sharers: testShares - 1, idle: func() int { return testShares }}
+	cfg.cpus = &cpus{count: 2 * testShares, sharers: testShares - 1, idle: func() int { return testShares }}
 	return cfg
 }
 
@@ -145,7 +145,7 @@ func TestCompactionsAreLimitedByCPUsMemoryAndDisk(t *testing.T) {
 		"some space":      {64, 32 << 20, maxReserve, false, 3},
 		"slow disk":       {64, 32 << 20, 1 << 40, true, 2},
 	} {
-		e := &engine{config: &config{cpus: cpus{count: test.count}, memTable: test.memTable}, room: new(room)}
+		e := &engine{config: &config{cpus: &cpus{count: test.count}, memTable: test.memTable}, room: new(room)}
 		e.room.spare.Store(test.spare)
 		if test.slowDisk {
 			e.waits.score.Store(maxScore)
