@@ -75,7 +75,8 @@ func (r *Replica) prefetch(ctx context.Context, ops []kv.Op, room space) int {
 	if r.prefetcher == nil || len(ops) == 1 {
 		return len(ops)
 	}
-	return r.prefetcher.Prefetch(ctx, len(ops), room.left, func(i int) ([]byte, derived.Use) {
+	valueBytes := max(room.left, readBytes) // A small limit only postpones the other reads, which would each wait for the disk again.
+	return r.prefetcher.Prefetch(ctx, len(ops), valueBytes, func(i int) ([]byte, derived.Use) {
 		if opkind.WantsValue(&ops[i]) {
 			return ops[i].Key, derived.GetValue
 		}
