@@ -13,7 +13,8 @@ import (
 // operator see. It runs against real processes, and on a simulated clock.
 
 const (
-	calibration        = 4 * time.Second
+	// calibration is long enough that the write-backs which transactions leave for later do not inflate the capacity.
+	calibration        = 16 * time.Second
 	calibrationClients = 24
 	burstLength        = Seconds * time.Second
 	recoverySeconds    = 5
