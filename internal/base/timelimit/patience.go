@@ -11,7 +11,7 @@ var ErrOverdue = errors.New("its store has not answered in time")
 
 type patienceKey struct{}
 
-// WithPatience limits how long each read under the context waits for one replica, while no answers arrive from it. Unlike a
+// WithPatience limits how long each read under the context waits for one replica, while no large reply arrives from it. Unlike a
 // deadline, it lets a large reply take as long as it needs, and applies to concurrent reads separately.
 func WithPatience(parent context.Context, patience time.Duration) context.Context {
 	return context.WithValue(parent, patienceKey{}, patience)
