@@ -1,8 +1,6 @@
 package client
 
 import (
-	"bytes"
-	"encoding/json"
 	"io"
 
 	"github.com/thunderdb/thunderdb/internal/base/charset"
@@ -24,54 +22,10 @@ type CSVLayout struct {
 // WithCSVLayout sets the header, columns and delimiter for an import of [CSV].
 func WithCSVLayout(layout CSVLayout) Option { return func(s *Settings) { s.CSVLayout = layout } }
 
-// maxRecord exceeds the largest key and value that a node can be configured to accept.
-const maxRecord = 65 << 20
-
-// csvConverter turns CSV into NDJSON, which needs no layout and can be split at any line.
-// Blank lines keep each record on its original line number.
-type csvConverter struct {
-	lines    *ingest.Lines
-	table    *ingest.Table
-	progress *importProgress
-	out      bytes.Buffer
-	encoder  *json.Encoder // writes to out
-	written  int64         // the number of lines written
-	err      error
-}
-
-func newCSVConverter(input io.Reader, layout CSVLayout, progress *importProgress) *csvConverter {
-	c := &csvConverter{lines: ingest.NewLines(charset.NewReader(input), nil, 2*maxRecord), progress: progress}
-	c.table = ingest.NewTable(c.lines, ingest.Layout(layout), func(message string) { progress.relay(BulkLine{Warning: message}) })
-	c.encoder = json.NewEncoder(&c.out)
-	c.encoder.SetEscapeHTML(false)
-	return c
-}
-
-// Read implements io.Reader.
-func (c *csvConverter) Read(p []byte) (int, error) {
-	for c.err == nil && (c.out.Len() == 0 || c.out.Len() < len(p) && c.lines.Ready()) {
-		c.err = c.convertRow()
-	}
-	if c.out.Len() == 0 {
-		return 0, c.err
-	}
-	return c.out.Read(p)
-}
-
-func (c *csvConverter) convertRow() error {
-	row, err := c.table.Next()
-	if err != nil && !ingest.IsBadLine(err) {
-		return err
-	}
-	for c.written++; c.written < row.Line; c.written++ {
-		c.out.WriteByte('\n')
-	}
-	if err != nil {
-		c.progress.reject(row.Line, err)
-		return c.out.WriteByte('\n')
-	}
-	return c.encoder.Encode(struct {
-		Key   string `json:"key"`
-		Value string `json:"value"`
-	}{string(row.Key), string(row.Value)})
+// newCSVConverter turns CSV into NDJSON, which needs no layout and can be split at any line.
+func newCSVConverter(input io.Reader, layout CSVLayout, progress *importProgress) io.Reader {
+	rows := ingest.SelectRows(charset.NewReader(input), ingest.Layout(layout), nil)
+	rows.Reject = progress.reject
+	rows.Warn = func(message string) { progress.relay(BulkLine{Warning: message}) }
+	return rows
 }

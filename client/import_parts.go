@@ -108,7 +108,7 @@ func partOf(line []byte) (rec Record) {
 
 // readLines sends the input to chunks as runs of complete lines.
 func (p *importParts) readLines(input io.Reader, chunks chan<- []byte) error {
-	lines := ingest.NewLines(charset.NewReader(input), nil, maxEscape*maxRecord)
+	lines := ingest.NewLines(charset.NewReader(input), nil, maxEscape*ingest.MaxRecordBytes)
 	var chunk []byte
 	for {
 		switch line, err := lines.Line(); {

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 	"github.com/thunderdb/thunderdb/server"
@@ -48,7 +47,7 @@ func loadFile(ctx context.Context, s *server.Server, path string, logger hclog.L
 	report := func(line int64, err error) { logger.Warn("not stored", "line", line, "error", err) }
 	var first *input // The checksum pass reads this input completely, so it has all warnings.
 	result, err := s.LoadOnce(ctx, server.Seed{Modified: info.ModTime(), Report: report, Open: func() (server.Records, error) {
-		in, err := openInput(path, "", ingest.Fields{}, nil)
+		in, err := openInput(path, "", jsonSelection{}, nil)
 		if _, needsFlag := errors.AsType[usageError](err); needsFlag {
 			err = fmt.Errorf("%w (--format is a flag of thunderdb import)", err)
 		}

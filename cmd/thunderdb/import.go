@@ -28,12 +28,16 @@ comes from --format or from the file extension:
   .csv .tsv              a table with a key column and a value column
   .ndjson .jsonl .json   {"key":...,"value":...} objects, as export writes them;
                          they may also be indented or in an array; for other
-                         objects, select the field of the key with --key-column
+                         objects, select the field of the key with --key-column,
+                         and a list inside an object with --records
   .json                  also a plain JSON object, or the output of consul kv export
                          or etcdctl get -w json; these are detected by content
   .rdb                   a Redis or Valkey snapshot; also detected by content
   anything else          text: a key, a space or tab, and a value on each line;
                          keys may contain spaces if all lines have a tab
+
+--key-template builds each key from CSV columns or JSON fields, and stores the
+whole record as JSON. A dot reaches a nested field, and {{ and }} are braces.
 
 Text must be UTF-8, or UTF-16 with a byte order mark. Any file may be compressed
 with gzip or zstd. Content that looks like YAML, .env, .properties or Redis
@@ -47,12 +51,14 @@ Rejected lines and keys are listed on standard error and the import continues.
 The exit code is 1 if any was rejected.`,
 		Example: `  thunderdb import pairs.txt
   thunderdb import users.csv.zst --key-column id --value-column email
+  thunderdb import users.csv --key-template 'users/{id}'
   thunderdb import towns.json --key-column code
+  thunderdb import map.geojson --records features --key-template '{properties.id}'
   consul kv export | thunderdb import -
   thunderdb import dump.rdb --dry-run
   thunderdb import redis://old:6379
   thunderdb import redis://old:6379 --follow
-  thunderdb export --addr old:8080 | thunderdb import - --format ndjson`,
+  thunderdb export --addr old:8080 | thunderdb import -`,
 		ValidArgsFunction: completeFiles,
 	}
 	cmd.Flags().Var(format, "format", "input format (default: from the file extension)")
@@ -65,7 +71,7 @@ The exit code is 1 if any was rejected.`,
 	cmd.Flags().BoolVar(&i.live.SkipUnsupported, "skip-unsupported", false, "with --follow, leave out and list the keys and function libraries that cannot be stored")
 	cmd.Flags().BoolVar(&i.live.StartOver, "start-over", false, "with --follow, replace the keys of an earlier import, even if clients have changed them or the source has lost them")
 	finish := cmd.Flags().Bool("finish", false, "end an interrupted --follow without its source: restore the TTLs, and change no value")
-	scopeEnv(cmd, "dry-run", "follow", "verify", "skip-unsupported", "start-over", "finish")
+	scopeEnv(cmd, "dry-run", "follow", "verify", "skip-unsupported", "start-over", "finish", "key-template", "records")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if *finish {
 			return nil
@@ -98,7 +104,8 @@ The exit code is 1 if any was rejected.`,
 		i.stdout = cmd.OutOrStdout()
 		i.stderr = cmd.ErrOrStderr()
 		i.began = time.Now()
-		return suggestKeyColumn(cmd, args[0], source(cmd.Context()))
+		i.file = args[0]
+		return withCommand(cmd, i.file, source(cmd.Context()))
 	}
 	return cmd
 }
@@ -107,7 +114,8 @@ The exit code is 1 if any was rejected.`,
 type importer struct {
 	cmd            *cobra.Command
 	client         *client.Client // ignores --db
-	layout         client.CSVLayout
+	layout         importLayout
+	file           string // as the user has named it
 	dryRun         bool
 	follow, verify bool
 	live           migrate.FollowOptions
@@ -118,29 +126,35 @@ type importer struct {
 
 // source checks that the flags apply to a source, and returns the function that imports it.
 func (i *importer) source(name, format string, tls tlsconn.CertFiles, stdin io.Reader) (func(context.Context) error, error) {
-	hasLayout := i.layout != (client.CSVLayout{})
-	var fields ingest.Fields
+	hasLayout := i.layout.CSVLayout != (client.CSVLayout{}) || i.layout.template != nil
+	hasRecords := i.layout.records != ""
+	if hasRecords && format == "" {
+		format = "json"
+	}
+	selected := jsonSelection{records: i.layout.records}
 	switch base, _ := splitCompression(name); {
-	case migrate.IsURL(name) && (hasLayout || format != "" && format != "rdb"):
-		return nil, usageError{errors.New("--format and the CSV flags do not apply to a Redis server")}
+	case migrate.IsURL(name) && (hasLayout || hasRecords || format != "" && format != "rdb"):
+		return nil, usageError{errors.New("--format and the flags for tables and JSON do not apply to a Redis server")}
 	case migrate.IsURL(name):
 		redis, err := parseRedisSource(name, tls)
 		return func(ctx context.Context) error { return i.fromRedis(ctx, redis) }, err
 	case tls != (tlsconn.CertFiles{}):
 		return nil, errSourceTLS
+	case hasRecords && (formatOf(base, format) != client.NDJSON || format == string(ingest.Object)):
+		return nil, usageError{fmt.Errorf("--records selects a list in JSON, and does not apply to --format %s", format)}
 	case !hasLayout:
-	case format == "text", namesDialect(format), formatOf(base, format) == formatRDB:
-		return nil, usageError{errors.New("the header, column and delimiter flags apply only to --format csv, and the column flags also to json")}
+	case format == "text", namesContent(format), formatOf(base, format) == formatRDB:
+		return nil, usageError{errors.New("the header, column, template and delimiter flags apply only to --format csv, and the column and template flags also to json")}
 	case formatOf(base, format) == client.NDJSON:
-		if fields = jsonFields(i.layout, true); fields.Key == "" {
-			return nil, usageError{errors.New("the header and delimiter flags apply only to --format csv; in JSON, --value-column needs --key-column")}
+		if selected = i.layout.forJSON(true); selected.Key == nil {
+			return nil, usageError{errors.New("the header and delimiter flags apply only to --format csv; in JSON, --value-column needs --key-column or --key-template")}
 		}
 	case format == "":
-		fields = jsonFields(i.layout, false)
+		selected = i.layout.forJSON(false)
 		format = "csv"
 	}
 	return func(ctx context.Context) error {
-		in, err := openInput(name, format, fields, stdin)
+		in, err := openInput(name, format, selected, stdin)
 		if err != nil {
 			return err
 		}
@@ -167,17 +181,27 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 	}
 	// Progress is measured in bytes of the file, because the number of records is not known in advance.
 	events := &importReport{in: in, bar: newProgress(i.stderr, in.size)}
-	if in.list != nil {
-		in.list.Reject = events.reject
-	}
-	layout := i.layout
+	layout := i.layout.CSVLayout
 	layout.Delimiter = cmp.Or(layout.Delimiter, in.delimiter)
+	if in.format == client.CSV && (layout.KeyColumn != "" || i.layout.template != nil) {
+		in.selection = ingest.SelectRows(in.Reader, ingest.Layout(layout), i.layout.template)
+		in.Reader = in.selection
+		in.format = client.NDJSON
+	}
+	if in.selection != nil {
+		in.selection.Reject = events.reject
+		in.selection.Warn = events.warn
+		in.selection.CountRepeats()
+	}
 	totals, err := c.Import(ctx, in.format, in, events.show, append(i.options(), client.WithCSVLayout(layout))...)
 	events.finish(&totals)
-	allRejected := err == nil && totals.Failed > 0 && totals.Stored == 0
+	a := in.adviceOnResult(totals.Stored, totals.Failed, err)
+	if a != nil && totals.Stored > 0 {
+		i.cmd.PrintErrln("warning:", withCommand(i.cmd, i.file, a))
+	}
 	err = i.report(totals, err)
-	if allRejected && in.needsKey != nil {
-		return errors.Join(err, in.needsKey)
+	if a != nil && totals.Stored == 0 && err != nil {
+		return errors.Join(err, a)
 	}
 	return err
 }

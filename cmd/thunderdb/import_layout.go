@@ -11,27 +11,40 @@ import (
 	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
-// jsonFields returns the fields that the layout selects if the input is JSON. With explicit, the format or the file's
-// extension says so. Otherwise the key must be selected by name, because a table without a header may start with JSON.
-func jsonFields(layout client.CSVLayout, explicit bool) ingest.Fields {
-	onlyColumns := layout == client.CSVLayout{KeyColumn: layout.KeyColumn, ValueColumn: layout.ValueColumn}
-	_, err := strconv.Atoi(layout.KeyColumn)
-	byNumber := err == nil
-	if !onlyColumns || byNumber && !explicit {
-		return ingest.Fields{}
-	}
-	return ingest.Fields{Key: layout.KeyColumn, Value: layout.ValueColumn}
+// importLayout is what the flags say about the records of a file.
+type importLayout struct {
+	client.CSVLayout
+	template *ingest.Template // replaces KeyColumn
+	records  string
 }
 
-// addLayoutFlags defines the flags that describe a CSV file. The returned function reads them.
-func addLayoutFlags(f *pflag.FlagSet) func() (client.CSVLayout, error) {
-	var layout client.CSVLayout
+// forJSON returns what the layout selects if the input is JSON. With explicit, the format or the file's extension says
+// so. Otherwise the key must be selected by name, because a table without a header may start with JSON.
+func (l importLayout) forJSON(explicit bool) jsonSelection {
+	onlyColumns := l.CSVLayout == client.CSVLayout{KeyColumn: l.KeyColumn, ValueColumn: l.ValueColumn}
+	_, err := strconv.Atoi(l.KeyColumn)
+	byNumber := err == nil
+	if !onlyColumns || byNumber && !explicit {
+		return jsonSelection{}
+	}
+	fields := ingest.Fields{Key: l.template, Value: l.ValueColumn}
+	if l.KeyColumn != "" {
+		fields.Key = ingest.Column(l.KeyColumn)
+	}
+	return jsonSelection{Fields: fields, records: l.records}
+}
+
+// addLayoutFlags defines the flags that describe a table. The returned function reads them.
+func addLayoutFlags(f *pflag.FlagSet) func() (importLayout, error) {
+	var layout importLayout
 	f.BoolVar(&layout.Header, "header", false, "the CSV has a header row; --header=false imports every row (default: only a row that names key and value is a header)")
 	f.IntVar(&layout.HeaderLine, "header-line", 0, "the CSV header is on line `N`; earlier lines are skipped")
 	f.StringVar(&layout.KeyColumn, "key-column", "", "`COLUMN` of the keys: a CSV header name or number from 1, or a field of JSON objects")
-	f.StringVar(&layout.ValueColumn, "value-column", "", "`COLUMN` of the values, like --key-column (default for JSON: the whole object)")
+	template := f.String("key-template", "", "`TEMPLATE` of the keys, such as 'users/{id}', with CSV header names or JSON fields in braces")
+	f.StringVar(&layout.records, "records", "", "`PATH` of the list inside a JSON object, such as features or data.items")
+	f.StringVar(&layout.ValueColumn, "value-column", "", "`COLUMN` of the values, like --key-column (default for JSON and with --key-template: the whole record)")
 	delimiter := f.String("delimiter", "", "`CHAR` between CSV columns, or \"tab\" (default: detected)")
-	return func() (client.CSVLayout, error) {
+	return func() (importLayout, error) {
 		layout.NoHeader = f.Changed("header") && !layout.Header
 		switch d := *delimiter; {
 		case d == "tab", d == `\t`:
@@ -44,6 +57,25 @@ func addLayoutFlags(f *pflag.FlagSet) func() (client.CSVLayout, error) {
 		if f.Changed("header-line") && layout.HeaderLine == 0 {
 			return layout, errors.New("--header-line counts from 1; use --header=false for a file without a header")
 		}
-		return layout, ingest.Layout(layout).Check()
+		if f.Changed("records") && layout.records == "" {
+			return layout, errors.New("--records is empty; name the field that holds the list")
+		}
+		if f.Changed("key-template") {
+			if err := layout.setTemplate(*template); err != nil {
+				return layout, fmt.Errorf("--key-template %q: %w", *template, err)
+			}
+		}
+		return layout, ingest.Layout(layout.CSVLayout).Check()
 	}
+}
+
+func (l *importLayout) setTemplate(text string) (err error) {
+	switch {
+	case l.KeyColumn != "":
+		return errors.New("it cannot be combined with --key-column")
+	case l.NoHeader:
+		return errors.New("it takes the names of a header, so it cannot be combined with --header=false")
+	}
+	l.template, err = ingest.ParseTemplate(text)
+	return err
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/collection/rdb"
-	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/migrate"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 )
@@ -108,7 +107,7 @@ func (i *importer) fromRDB(ctx context.Context, name string, in *input) error {
 }
 
 func (i *importer) verifyRDB(ctx context.Context, name string) error {
-	in, err := openInput(name, "rdb", ingest.Fields{}, nil)
+	in, err := openInput(name, "rdb", jsonSelection{}, nil)
 	if err != nil {
 		return err
 	}

@@ -42,6 +42,14 @@ func (r *importReport) reject(position int64, err error) {
 	}
 }
 
+func (r *importReport) warn(message string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.finished {
+		r.bar.message("warning: " + message)
+	}
+}
+
 // finish shows the input's warnings, and adds the records that its reader has rejected to the node's totals.
 func (r *importReport) finish(totals *client.BulkLine) {
 	r.mu.Lock()

@@ -23,6 +23,7 @@ import (
 // input reads the decompressed content of a file, or of standard input, for import.
 type input struct {
 	io.Reader
+	name   string // for messages
 	format client.Format
 	size   int64        // the file's size before decompression, or -1 if unknown
 	read   atomic.Int64 // the bytes read so far, before decompression
@@ -34,9 +35,9 @@ type input struct {
 	converter *ingest.Converter // nil unless the file is JSON of another store
 	doubt     string            // a warning that the input may be in another format, or ""
 
-	fields   ingest.Fields  // If it has a Key, JSON is read as a list of objects.
-	list     *ingest.List   // nil unless it is read that way
-	needsKey *keyFieldError // the likely cause if all records are rejected, or nil
+	selected  jsonSelection
+	shape     *ingest.Shape     // nil unless the input is JSON
+	selection *ingest.Selection // nil unless the flags select the key
 }
 
 // warnings describes what may have been misread or was dropped, once the input has been read.
@@ -52,9 +53,9 @@ func (in *input) warnings() []string {
 }
 
 // openInput opens the named file, or stdin if name is "-". format is the value of --format. If it is empty, the
-// format is detected from the file's name and content. fields applies if the input is or looks like JSON.
-func openInput(name, format string, fields ingest.Fields, stdin io.Reader) (*input, error) {
-	in := &input{size: -1, unit: "line", fields: fields}
+// format is detected from the file's name and content. selected applies if the input is or looks like JSON.
+func openInput(name, format string, selected jsonSelection, stdin io.Reader) (*input, error) {
+	in := &input{size: -1, unit: "line", selected: selected}
 	raw := stdin
 	if name != "-" {
 		f, err := os.Open(name)
@@ -75,6 +76,7 @@ func openInput(name, format string, fields ingest.Fields, stdin io.Reader) (*inp
 	if name == "-" {
 		name = "standard input"
 	}
+	in.name = name
 	if err := in.decompress(raw, compression); err != nil {
 		return nil, errors.Join(fmt.Errorf("decompress %s: %w", name, err), in.Close())
 	}

@@ -11,11 +11,10 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 func readInput(name string, stdin string) (string, error) {
-	in, err := openInput(name, "", ingest.Fields{}, strings.NewReader(stdin))
+	in, err := openInput(name, "", jsonSelection{}, strings.NewReader(stdin))
 	if err != nil {
 		return "", err
 	}

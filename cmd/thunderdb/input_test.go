@@ -12,7 +12,6 @@ import (
 	"github.com/klauspost/compress/gzip"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 func TestOpenInput(t *testing.T) {
@@ -65,7 +64,7 @@ func TestOpenInput(t *testing.T) {
 		if err := os.WriteFile(path, []byte(test.in), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		in, err := openInput(path, test.format, ingest.Fields{}, nil)
+		in, err := openInput(path, test.format, jsonSelection{}, nil)
 		if test.want == "" {
 			if err == nil || !strings.Contains(err.Error(), test.text) {
 				t.Errorf("%s: %v, want %q", test.name, err, test.text)
@@ -88,7 +87,7 @@ func TestOpenInput(t *testing.T) {
 
 func TestRecognizesAnAOFInAPipeOrDirectory(t *testing.T) {
 	t.Parallel()
-	if _, err := openInput("-", "", ingest.Fields{}, iotest.OneByteReader(strings.NewReader("#TS:1\r\n"))); err == nil || !strings.Contains(err.Error(), "(AOF)") {
+	if _, err := openInput("-", "", jsonSelection{}, iotest.OneByteReader(strings.NewReader("#TS:1\r\n"))); err == nil || !strings.Contains(err.Error(), "(AOF)") {
 		t.Errorf("a slow pipe: %v", err)
 	}
 	for file, want := range map[string]string{"appendonly.aof.1.incr.aof": "(AOF)", "000001.ndjson.zst": "thunderdb restore", "other": "is a directory; name a file"} {
@@ -96,7 +95,7 @@ func TestRecognizesAnAOFInAPipeOrDirectory(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, file), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := openInput(dir, "", ingest.Fields{}, nil); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := openInput(dir, "", jsonSelection{}, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("a directory with %s: %v", file, err)
 		}
 	}

@@ -4,11 +4,9 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
@@ -18,13 +16,6 @@ import (
 
 // headSize is how much of a file is examined to find its format.
 const headSize = 64 << 10
-
-var (
-	// jsonStart matches an object, or an array of objects.
-	jsonStart = regexp.MustCompile(`^\s*(\[\s*)?\{\s*"`)
-	// recordLine matches a record of NDJSON after the first line.
-	recordLine = regexp.MustCompile(`[^,\[\s]\s*\n\{ ?"key`)
-)
 
 // inspect examines the start of an input that is not a snapshot. format is the value of --format. It
 // rejects binary files and, if the format is only assumed to be text, other kinds of files. It converts
@@ -46,24 +37,13 @@ func (in *input) inspect(name, format string) error {
 	if ingest.HasCRLineEnds(head) {
 		in.Reader = ingest.ConvertCR(bufio.NewReader(in.Reader))
 	}
-	looksLikeJSON := ingest.IsJSONDocument(head) || jsonStart.Match(head)
 	switch {
-	case in.fields.Key != "" && (in.format == client.NDJSON || looksLikeJSON):
-		in.readList(head)
-		return nil
 	case in.format == client.NDJSON:
-		return in.readJSON(name, cmp.Or(format, strings.TrimPrefix(filepath.Ext(base), ".")), head)
+		return in.readJSON(cmp.Or(format, strings.TrimPrefix(filepath.Ext(base), ".")))
+	case (assumed || in.selected.Key != nil) && ingest.LooksLikeJSON(head):
+		return in.readJSON("")
 	case !assumed:
 		return nil
-	case looksLikeJSON:
-		err := in.readJSON(name, "json", head)
-		if _, needsKey := errors.AsType[*keyFieldError](err); needsKey {
-			return usageError{fmt.Errorf("%s looks like JSON; pass --format text to import the lines as they are\n%w", name, err)}
-		}
-		if err != nil || in.converter != nil {
-			return err
-		}
-		return looksLike(name, "JSON", "use --format ndjson")
 	case ingest.IsTableHeader(string(line)):
 		return looksLike(name, "CSV", "use --format csv")
 	}
@@ -90,49 +70,6 @@ func (in *input) peek() []byte {
 	_, _ = r.Peek(enough) // the next Read repeats any error
 	head, _ := r.Peek(r.Buffered())
 	return bytes.Clone(bytes.TrimLeft(head, charset.Mark))
-}
-
-// readJSON makes in read its JSON as NDJSON records. format is the value of --format or the file's
-// extension. head is the start of the input.
-func (in *input) readJSON(name, format string, head []byte) error {
-	var read bytes.Buffer
-	unchanged := io.MultiReader(&read, in.Reader)
-	dialect := ingest.Dialect(format)
-	if !namesDialect(format) {
-		var err error
-		dialect, err = ingest.DetectDialect(ingest.TrimMarks(io.TeeReader(in.Reader, &read)))
-		// In NDJSON, any other object is a faulty record, which does not stop the import.
-		inLines := format != "json" || recordLine.Match(head)
-		if err != nil && !inLines {
-			return fmt.Errorf("read %s as JSON: %w", name, err)
-		}
-		if dialect == ingest.Object && inLines {
-			dialect = ingest.Records
-		}
-	}
-	in.Reader = unchanged
-	if dialect == ingest.Records || format == string(ingest.Object) {
-		if err := in.checkForList(name, dialect); err != nil {
-			return err
-		}
-	}
-	switch {
-	case dialect != ingest.Records:
-		in.converter = ingest.Convert(ingest.TrimMarks(in.Reader), dialect)
-		in.Reader = in.converter
-		in.format = client.NDJSON
-		in.unit = "record"
-	case ingest.IsJSONDocument(head):
-		in.Reader = ingest.FlattenJSON(ingest.TrimMarks(in.Reader))
-		in.unit = "record"
-	}
-	return nil
-}
-
-// namesDialect reports whether a value of --format is JSON that does not consist of records.
-func namesDialect(format string) bool {
-	dialect := ingest.Dialect(format)
-	return dialect == ingest.Object || dialect == ingest.Consul || dialect == ingest.Etcd
 }
 
 func looksLike(name, kind, advice string) error {

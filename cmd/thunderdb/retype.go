@@ -15,14 +15,16 @@ import (
 const suggestionStart = "  thunderdb "
 
 // retype returns further lines for a message: the user's command with another argument, and with some flags added or
-// replaced. It never repeats a token.
+// replaced. An empty value removes its flag. It never repeats a token.
 func retype(cmd *cobra.Command, arg string, replaced map[string]string) string {
 	if arg != "-" && strings.HasPrefix(arg, "-") {
 		arg = "./" + arg
 	}
 	words := []string{cmd.Name(), shellQuote(arg)}
 	for _, name := range slices.Sorted(maps.Keys(replaced)) {
-		words = append(words, flagText(name, replaced[name]))
+		if replaced[name] != "" {
+			words = append(words, flagText(name, replaced[name]))
+		}
 	}
 	note := ""
 	cmd.Flags().Visit(func(f *pflag.Flag) {
@@ -30,8 +32,9 @@ func retype(cmd *cobra.Command, arg string, replaced map[string]string) string {
 		if list, ok := f.Value.(pflag.SliceValue); ok {
 			value = strings.Join(list.GetSlice(), ",")
 		}
+		_, isReplaced := replaced[f.Name]
 		switch {
-		case originOf(f) != fromCommandLine, replaced[f.Name] != "":
+		case originOf(f) != fromCommandLine, isReplaced:
 		case f.Name == tokenFlag && !strings.HasPrefix(value, "@"):
 			note = "\nAdd your --token, which is not shown here."
 		case f.NoOptDefVal == "":

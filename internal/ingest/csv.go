@@ -15,6 +15,7 @@ type Table struct {
 	layout Layout
 	warn   func(message string)
 	shape  // detected by the first call of Next
+	templateColumns
 
 	// The row being read.
 	columns    int    // completed fields
@@ -77,7 +78,7 @@ func (p *Table) Next() (Row, error) {
 
 // plain is the fast path for a row of an unquoted key and value. It reports whether line is one.
 func (p *Table) plain(line []byte) bool {
-	if p.width != 2 || p.keyAt != 0 || p.valueAt != 1 || len(line) < 2 || bytes.IndexByte(line, '"') >= 0 {
+	if p.template != nil || p.width != 2 || p.keyAt != 0 || p.valueAt != 1 || len(line) < 2 || bytes.IndexByte(line, '"') >= 0 {
 		return false
 	}
 	var found bool
@@ -95,24 +96,30 @@ func (p *Table) record(line int64, piece []byte, ends bool) error {
 	if !ends {
 		return p.lines.skip()
 	}
-	p.columns = 0
-	p.start = 0
-	p.quoted = false
-	p.text = p.text[:0]
 	if first, _, _ := bytes.Cut(piece, []byte{p.separator}); bytes.IndexByte(piece, '"') < 0 && p.ambiguous(first) {
 		return ErrSeparator
 	}
-	err := p.feed(piece)
-	if err == nil && p.quoted {
-		err = p.readContinuation(line, p.lines.most-len(piece))
-	}
-	if err != nil {
+	if err := p.parse(line, piece); err != nil {
 		return err
 	}
 	if p.columns != p.width && (len(p.text) > 0 || p.columns == 1) {
 		return BadLine(fmt.Errorf("expected %d columns, found %d", p.width, p.columns))
 	}
 	return checkText(p.text)
+}
+
+// parse splits the record whose first line is piece into fields.
+func (p *Table) parse(line int64, piece []byte) error {
+	p.columns = 0
+	p.start = 0
+	p.quoted = false
+	p.text = p.text[:0]
+	p.ends = p.ends[:0]
+	err := p.feed(piece)
+	if err == nil && p.quoted {
+		err = p.readContinuation(line, p.lines.most-len(piece))
+	}
+	return err
 }
 
 // readContinuation reads the remaining lines of a record whose first line ended inside quotes. first is that line's number,
@@ -209,6 +216,10 @@ func (p *Table) endField() {
 	}
 	if p.columns == p.valueAt {
 		p.value = p.text[p.start:]
+	}
+	isHeader := p.placeholders == nil
+	if p.template != nil && (isHeader || p.columns < p.width) {
+		p.ends = append(p.ends, len(p.text))
 	}
 	p.start = len(p.text)
 	p.columns++

@@ -8,22 +8,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
-	"regexp"
 
 	"github.com/thunderdb/thunderdb/internal/base/charset"
 )
 
-// documentStart matches an array of objects, or an object that continues on the next line.
-var documentStart = regexp.MustCompile(`^\s*(\[\s*(\{|\]?\s*$)|\{([^\n]*,)?[ \t\r]*\n\s*("|$))`)
+// ErrLargeObject is the error for a JSON object that is too large to be a record.
+var ErrLargeObject = errors.New("it exceeds")
 
-// IsJSONDocument reports whether input that starts with head is a JSON array or indented JSON,
-// as opposed to NDJSON.
-func IsJSONDocument(head []byte) bool { return documentStart.Match(head) }
-
-// TrimMarks skips the byte order marks at the start of the input, which JSON does not allow.
-func TrimMarks(input io.Reader) io.Reader {
-	r := bufio.NewReader(charset.Sticky(input))
+// trimMarks skips the byte order marks at the start of the input, which JSON does not allow.
+func trimMarks(input io.Reader) io.Reader {
+	r := bufio.NewReaderSize(charset.Sticky(input), sampleBytes)
 	for {
 		head, _ := r.Peek(len(charset.Mark)) // the next Read repeats any error
 		if string(head) != charset.Mark {
@@ -33,25 +27,26 @@ func TrimMarks(input io.Reader) io.Reader {
 	}
 }
 
-// FlattenJSON converts JSON objects, which may be indented and enclosed in arrays, to NDJSON.
-// It holds one object in memory at a time. Reading fails at the first syntax error.
-func FlattenJSON(input io.Reader) io.Reader { return newFlattener(input, math.MaxInt64) }
-
-// newFlattener returns a flattener that fails at an object of more than about most bytes.
-func newFlattener(input io.Reader, most int64) *flattener {
-	f := &flattener{input: io.LimitedReader{R: input}, most: most}
+// newFlattener returns a flattener that fails at an object of more than about most bytes. If path is not "", the
+// input's objects are wrappers, and it reads the list at that path in each.
+func newFlattener(input io.Reader, path string, most int64) *flattener {
+	f := &flattener{input: io.LimitedReader{R: input}, path: path, most: most}
 	f.decoder = json.NewDecoder(&f.input)
+	f.decoder.UseNumber() // A skipped number need not fit a float.
 	return f
 }
 
 // ctrlZ is the DOS end-of-file marker.
 const ctrlZ = "\x1a"
 
+// flattener converts JSON objects, which may be indented and enclosed in arrays, to NDJSON.
 type flattener struct {
 	input   io.LimitedReader // limited to most bytes for each record
 	most    int64
+	path    string
 	decoder *json.Decoder
 	inArray bool
+	wrapper
 	records int
 	out     bytes.Buffer
 	err     error
@@ -60,43 +55,73 @@ type flattener struct {
 // Read implements io.Reader.
 func (f *flattener) Read(p []byte) (int, error) {
 	for f.err == nil && f.out.Len() < len(p) {
-		if f.err = f.advance(); errors.Is(f.err, io.EOF) && f.inArray {
-			f.err = io.ErrUnexpectedEOF
+		var record json.RawMessage
+		if record, f.err = f.next(); f.err == nil {
+			f.err = errors.Join(json.Compact(&f.out, record), f.out.WriteByte('\n'))
 		}
 	}
 	switch {
 	case f.out.Len() > 0 || f.err == nil:
 		return f.out.Read(p)
 	case f.input.N == 0:
-		return 0, fmt.Errorf("parse JSON record %d: it exceeds %d MiB", f.records+1, f.most>>20)
+		return 0, fmt.Errorf("parse JSON record %d: %w %d MiB", f.records+1, ErrLargeObject, f.most>>20)
 	case errors.Is(f.err, io.EOF):
 		return 0, io.EOF
 	case errors.Is(f.err, io.ErrUnexpectedEOF):
 		return 0, fmt.Errorf("parse JSON record %d: %w: the input is truncated", f.records+1, f.err)
+	case errors.Is(f.err, ErrNoList) && f.records == 0:
+		return 0, f.err
 	}
 	return 0, fmt.Errorf("parse JSON record %d: %w", f.records+1, f.err)
 }
 
-// advance consumes one record or one bracket of a top-level array.
-func (f *flattener) advance() error {
+// next returns the next record.
+func (f *flattener) next() (record json.RawMessage, err error) {
+	for record == nil && err == nil {
+		record, err = f.advance()
+	}
+	if f.inArray || len(f.wanted) > 0 {
+		err = unexpectedEnd(err)
+	}
+	return record, err
+}
+
+// advance consumes one record, or else a piece of what encloses the records.
+func (f *flattener) advance() (record json.RawMessage, err error) {
 	f.input.N = f.most
 	more := f.decoder.More()
-	if more && !f.inArray && f.nextByte() == ctrlZ[0] {
-		return f.readEnd()
-	}
-	if !more || !f.inArray && f.nextByte() == '[' {
+	switch {
+	case f.inList && more: // a record follows
+	case f.inList:
+		f.inList = false
+		_, err = f.decoder.Token()
+		return nil, err
+	case len(f.wanted) > 0:
+		return nil, f.readMember()
+	case more && !f.inArray && f.nextByte() == ctrlZ[0]:
+		return nil, f.readEnd()
+	case !more, !f.inArray && f.nextByte() == '[':
 		bracket, err := f.decoder.Token()
 		if err == nil {
 			f.inArray = bracket == json.Delim('[')
 		}
-		return err
+		return nil, err
+	case f.path != "":
+		return nil, f.openWrapper()
 	}
-	var record json.RawMessage
 	if err := f.decoder.Decode(&record); err != nil {
-		return err
+		return nil, err
 	}
 	f.records++
-	return errors.Join(json.Compact(&f.out, record), f.out.WriteByte('\n'))
+	return record, nil
+}
+
+// unexpectedEnd keeps the end of the input inside a value from being taken for a regular one.
+func unexpectedEnd(err error) error {
+	if errors.Is(err, io.EOF) {
+		return io.ErrUnexpectedEOF
+	}
+	return err
 }
 
 // readEnd consumes the rest of the input, and returns io.EOF if it is blank.

@@ -15,10 +15,10 @@ import (
 	"github.com/dustin/go-humanize/english"
 )
 
-// Converter reads JSON in a dialect other than Records as NDJSON records. It holds one entry in
+// Converter reads an Object, or the JSON of Consul or etcd, as NDJSON records. It holds one entry in
 // memory at a time. Reading fails at the first error.
 type Converter struct {
-	dialect Dialect
+	content Content
 	decoder *json.Decoder
 	next    func() error // consumes the next piece of the input
 	out     bytes.Buffer
@@ -31,8 +31,8 @@ type Converter struct {
 }
 
 // Convert returns a Converter of the input.
-func Convert(input io.Reader, dialect Dialect) *Converter {
-	c := &Converter{dialect: dialect, decoder: json.NewDecoder(input), dropped: map[string]int{}}
+func Convert(input io.Reader, content Content) *Converter {
+	c := &Converter{content: content, decoder: json.NewDecoder(input), dropped: map[string]int{}}
 	c.next = c.begin
 	return c
 }
@@ -57,7 +57,7 @@ func (c *Converter) Read(p []byte) (int, error) {
 	case errors.Is(c.err, io.EOF):
 		return 0, io.EOF
 	}
-	return 0, fmt.Errorf("parse JSON record %d as format %s: %w", c.records+1, c.dialect, c.err)
+	return 0, fmt.Errorf("parse JSON record %d as format %s: %w", c.records+1, c.content, c.err)
 }
 
 // begin reads the start of a document, or the end of the input.
@@ -69,27 +69,55 @@ func (c *Converter) begin() error {
 	switch {
 	case err != nil:
 		return err
-	case c.dialect == Consul && token == json.Delim('['):
-		c.next = func() error { return c.entry(c.begin) }
-	case c.dialect == Consul:
-		return errors.New("expected an array")
+	case c.content != Object && token == json.Delim('['):
+		c.next = func() error { return c.element(c.begin) }
 	case token != json.Delim('{'):
 		return errors.New("expected an object")
-	case c.dialect == Etcd:
-		c.next = c.etcdMember
-	default:
+	case c.content == Object:
 		c.next = c.objectMember
+	default:
+		return c.entryOrResponse()
 	}
 	return nil
 }
 
+// etcdResponseFields are the members of a range response.
+var etcdResponseFields = []string{"header", "kvs", "count", "more"}
+
+// entryOrResponse reads an entry whose opening brace has been read, or else the first member of etcd's response.
+func (c *Converter) entryOrResponse() error {
+	fields := members{}
+	for {
+		name, ok, err := c.memberName()
+		switch {
+		case !ok && (err != nil || c.content == Etcd && len(fields) == 0):
+			return err
+		case !ok:
+			return c.entry(fields)
+		case c.content == Etcd && len(fields) == 0 && slices.Contains(etcdResponseFields, name):
+			return c.etcdValue(name)
+		}
+		var value json.RawMessage
+		if err := c.decoder.Decode(&value); err != nil {
+			return unexpectedEnd(err)
+		}
+		fields[name] = value
+	}
+}
+
+var errNameNotUTF8 = errors.New("a key is not UTF-8, or contains U+FFFD; save the file as UTF-8, or use records with key_b64")
+
 // memberName reads the name of the next member. At the end of the document, ok is false.
 func (c *Converter) memberName() (name string, ok bool, err error) {
-	name, ok, err = nextName(c.decoder)
+	token, err := c.decoder.Token()
+	name, ok = token.(string)
+	if strings.Contains(name, "\ufffd") { // the decoder's replacement for invalid text
+		return "", false, errNameNotUTF8
+	}
 	if !ok {
 		c.next = c.begin
 	}
-	return name, ok, err
+	return name, ok, unexpectedEnd(err)
 }
 
 // objectMember converts one member of a plain object.
@@ -118,9 +146,16 @@ func (c *Converter) objectMember() error {
 // etcdMember reads one member of a range response.
 func (c *Converter) etcdMember() error {
 	name, ok, err := c.memberName()
-	switch {
-	case !ok:
+	if !ok {
 		return err
+	}
+	return c.etcdValue(name)
+}
+
+// etcdValue reads the value of a member of a range response.
+func (c *Converter) etcdValue(name string) error {
+	c.next = c.etcdMember
+	switch {
 	case name == "more":
 		return unexpectedEnd(c.decoder.Decode(&c.partial))
 	case name == "header", name == "count":
@@ -132,7 +167,7 @@ func (c *Converter) etcdMember() error {
 	if err == nil && token != json.Delim('[') {
 		return errors.New("kvs is not an array")
 	}
-	c.next = func() error { return c.entry(c.etcdMember) }
+	c.next = func() error { return c.element(c.etcdMember) }
 	return unexpectedEnd(err)
 }
 
@@ -149,8 +184,8 @@ var losses = map[string]string{
 	"create_revision": "", "version": "", "createindex": "", "lockindex": "", // covered by the two above
 }
 
-// entry converts one element of an array of Consul or etcd. At the end of the array it continues with after.
-func (c *Converter) entry(after func() error) error {
+// element converts one element of an array of Consul or etcd. At the end of the array it continues with after.
+func (c *Converter) element(after func() error) error {
 	if !c.decoder.More() {
 		c.next = after
 		_, err := c.decoder.Token()
@@ -160,13 +195,21 @@ func (c *Converter) entry(after func() error) error {
 	if err := c.decoder.Decode(&fields); err != nil {
 		return unexpectedEnd(err)
 	}
+	return c.entry(fields)
+}
+
+// members is a JSON object.
+type members map[string]json.RawMessage
+
+// entry converts one key of Consul or etcd.
+func (c *Converter) entry(fields members) error {
 	record := map[string]any{"value": ""} // both omit an empty value
 	for name, raw := range fields {
 		if err := c.convertField(record, strings.ToLower(name), raw); err != nil {
 			return fmt.Errorf("field %.64q: %w", name, err)
 		}
 	}
-	if c.dialect == Etcd && fields["value"] == nil {
+	if c.content == Etcd && fields["value"] == nil {
 		c.dropped["the input has no value for %s, as with --keys-only; an empty one is stored"]++
 	}
 	return c.write(record)
@@ -175,7 +218,7 @@ func (c *Converter) entry(after func() error) error {
 func (c *Converter) convertField(record map[string]any, name string, raw json.RawMessage) error {
 	loss, known := losses[name]
 	switch {
-	case name == "key" && c.dialect == Consul:
+	case name == "key" && c.content == Consul:
 		record["key"] = raw
 	case name == "key":
 		record["key_b64"] = raw

@@ -8,7 +8,7 @@ import (
 )
 
 var foreignJSON = []struct {
-	dialect            Dialect
+	content            Content
 	in, want, warnings string
 }{
 	{Object, `{"a":"<1>", "b": {"c": 12345678901234567890}, "d":null}`,
@@ -24,45 +24,23 @@ var foreignJSON = []struct {
 		`{"key_b64":"/w==","value":null,"value_b64":"AP8="}` + "\n",
 		"dropped the leases of 1 key, which will not expire|the input is only a part of etcd's keys; export them without --limit"},
 	{Etcd, `{"header":{"revision":1}}`, "", ""},
+	{Consul, `{"key":"a","flags":1,"value":"ZGIx"}`, `{"key":"a","value":"db1"}` + "\n", "dropped the flags of 1 key"},
+	{Etcd, `{"key":"YQ==","version":1,"value":"ZGIx"}`, `{"key_b64":"YQ==","value":"db1"}` + "\n", ""},
+	{Etcd, `[{"key":"YQ==","value":"ZGIx"}]`, `{"key_b64":"YQ==","value":"db1"}` + "\n", ""},
 }
 
 func TestConvertsForeignJSON(t *testing.T) {
 	t.Parallel()
 	for _, test := range foreignJSON {
-		dialect, err := DetectDialect(iotest.OneByteReader(strings.NewReader(test.in)))
-		if dialect != test.dialect || err != nil {
-			t.Errorf("%s: detected %q, %v", test.in, dialect, err)
-		}
-		c := Convert(iotest.OneByteReader(strings.NewReader(test.in)), test.dialect)
+		c := Convert(iotest.OneByteReader(strings.NewReader(test.in)), test.content)
 		got, err := io.ReadAll(c)
 		if string(got) != test.want || err != nil || strings.Join(c.Warnings(), "|") != test.warnings {
 			t.Errorf("%s: got %s, %v, warnings %q", test.in, got, err, c.Warnings())
 		}
 		for end := 1; end < len(test.in); end++ {
-			if got, err := io.ReadAll(Convert(strings.NewReader(test.in[:end]), test.dialect)); err == nil {
+			if got, err := io.ReadAll(Convert(strings.NewReader(test.in[:end]), test.content)); err == nil {
 				t.Errorf("%s was read as %q", test.in[:end], got)
 			}
-		}
-	}
-}
-
-func TestDoubtfulJSONIsNotConverted(t *testing.T) {
-	t.Parallel()
-	for in, wantErr := range map[string]string{
-		`{"key":"a","value":"ZGIx"}`:                       "",
-		`[{"key":"a","value":"ZGIx"}]`:                     "",
-		`[{"key":"a","value":"ZGIx","flags":1,"ttl":"1"}]`: "",
-		`{"Key":"a","vaule":"1"}`:                          "",
-		`{"id":1,"name":"a"}` + "\n" + `{"id":2}`:          "",
-		`{"a":"1","b":`:                                    "unexpected EOF",
-		`{"a":"1","caf` + "\xe9" + `":"2"}`:                "not UTF-8",
-		`{"a":"1",}`:                                       "invalid character",
-		`{"action":"get","node":{"key":"/a"}}`:             "v2 API",
-		`{"data":[{"key":"a","value":"1"}]}`:               `member "data"`,
-	} {
-		dialect, err := DetectDialect(strings.NewReader(in))
-		if dialect != Records || (err == nil) != (wantErr == "") || err != nil && !strings.Contains(err.Error(), wantErr) {
-			t.Errorf("%s: %q, %v", in, dialect, err)
 		}
 	}
 }
@@ -72,13 +50,11 @@ func FuzzConvert(f *testing.F) {
 		f.Add(test.in)
 	}
 	f.Fuzz(func(t *testing.T, in string) {
-		dialect, err := DetectDialect(strings.NewReader(in))
-		if dialect == Records || err != nil {
-			return
-		}
-		c := Convert(strings.NewReader(in), dialect)
-		if got, _ := io.ReadAll(c); strings.Count(string(got), "\n") != c.records {
-			t.Errorf("%q: %d records in %q", in, c.records, got)
+		for _, content := range []Content{Object, Consul, Etcd} {
+			c := Convert(strings.NewReader(in), content)
+			if got, _ := io.ReadAll(c); strings.Count(string(got), "\n") != c.records {
+				t.Errorf("%q as %s: %d records in %q", in, content, c.records, got)
+			}
 		}
 	})
 }

@@ -7,31 +7,12 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"unicode/utf8"
 )
 
-// readList returns a line for each record and rejection of a list, in the order of their positions.
-func readList(in string, fields Fields) (string, error) {
-	rejected := map[int]error{}
-	list := NewList(iotest.OneByteReader(strings.NewReader(in)), fields, HasObjectLines([]byte(in)))
-	list.Reject = func(position int64, err error) { rejected[int(position)] = err }
-	out, err := io.ReadAll(list)
-	var got []string
-	for i, line := range strings.Split(string(out), "\n") {
-		var record struct {
-			Key, Value  string
-			ContentType string `json:"content_type"`
-		}
-		switch {
-		case rejected[i+1] != nil && line == "":
-			got = append(got, fmt.Sprintf("%d! %v", i+1, rejected[i+1]))
-		case line == "":
-		case json.Unmarshal([]byte(line), &record) != nil:
-			panic("invalid record " + line)
-		default:
-			got = append(got, strings.TrimSpace(fmt.Sprintf("%d: %s=%s %s", i+1, record.Key, record.Value, record.ContentType)))
-		}
-	}
-	return strings.Join(got, "\n"), err
+func selectObjects(in, records string, fields Fields) *Selection {
+	shape, input := DetectShape(iotest.OneByteReader(strings.NewReader(in)), ShapeOptions{Records: records, AnyObjects: true})
+	return SelectObjects(input, shape, fields)
 }
 
 var lists = []struct{ in, value, want, wantErr string }{
@@ -52,6 +33,9 @@ var lists = []struct{ in, value, want, wantErr string }{
 2! the record is not UTF-8; save the file as UTF-8
 3! expected one complete JSON object per line: invalid character '{' after top-level value
 4: b=b`},
+	{in: `{"id":"a","v":"x","pad":"` + strings.Repeat(" ", 70000) + "\"}\n{bad\n" + `{"id":"c","v":"y"}`, value: "v",
+		want: "1: a=x\n2! expected one complete JSON object per line: invalid character 'b' looking for beginning of object key string\n3: c=y"},
+	{in: `[{"id":"a","v":{"x":1}}]`, value: "v.x", want: `1! no field "v.x"; the record has "id", "v"`},
 	{in: "[]"},
 	{in: `[{"id":"a"}`, value: "id", want: "1: a=a", wantErr: "truncated"},
 	{in: `[{"id":"a"}] x`, value: "id", want: "1: a=a", wantErr: "record 2: invalid character 'x'"},
@@ -61,7 +45,7 @@ var lists = []struct{ in, value, want, wantErr string }{
 func TestListSelectsFieldsAndRejectsByPosition(t *testing.T) {
 	t.Parallel()
 	for _, test := range lists {
-		got, err := readList(test.in, Fields{Key: "id", Value: test.value})
+		got, err := readSelection(selectObjects(test.in, "", Fields{Key: Column("id"), Value: test.value}))
 		if got != test.want {
 			t.Errorf("%s: got\n%s\nwant\n%s", test.in, got, test.want)
 		}
@@ -75,42 +59,73 @@ func TestOnlyEachObjectOfAnArrayIsLimited(t *testing.T) {
 	t.Parallel()
 	const most = 1 << 20
 	small := "[" + strings.Repeat(`{"id":"`+strings.Repeat("x", most/2)+`"},`, 4)
-	if _, err := io.ReadAll(newFlattener(strings.NewReader(small+"{}]"), most)); err != nil {
+	if _, err := io.ReadAll(newFlattener(strings.NewReader(small+"{}]"), "", most)); err != nil {
 		t.Error(err)
 	}
 	large := `{"id":"` + strings.Repeat("x", 3*most) + `"}]`
-	_, err := io.ReadAll(newFlattener(strings.NewReader(small+large), most))
+	_, err := io.ReadAll(newFlattener(strings.NewReader(small+large), "", most))
 	if err == nil || !strings.Contains(err.Error(), "record 5: it exceeds 1 MiB") {
 		t.Errorf("a large object: %v", err)
 	}
 }
 
-// Each element of a valid array is either converted or rejected.
+// Each element of a valid array is either converted or rejected, also inside a wrapper.
 func FuzzList(f *testing.F) {
 	for _, test := range lists {
-		f.Add(test.in, test.value)
+		f.Add(test.in, "{id}", test.value, "data")
 	}
-	f.Fuzz(func(t *testing.T, in, value string) {
-		if sample := SampleJSON(strings.NewReader(in), false); sample.IsForeign() {
-			sample.LikelyKey()
-		}
-		list := NewList(strings.NewReader(in), Fields{Key: "id", Value: value}, HasObjectLines([]byte(in)))
-		count := 0
-		list.Reject = func(int64, error) { count++ }
-		out, err := io.ReadAll(list)
-		for line := range strings.Lines(string(out)) {
-			if line == "\n" {
-				continue
-			}
-			count++
-			if !json.Valid([]byte(line)) {
-				t.Errorf("%q gave the record %q", in, line)
-			}
+	for _, test := range objectTemplates {
+		f.Add("["+test.in+"]", test.template, "", "a.b")
+	}
+	f.Fuzz(func(t *testing.T, in, template, value, path string) {
+		describeShape(in, path)
+		key, err := ParseTemplate(template)
+		if err != nil {
+			key = Column(template)
 		}
 		var elements []json.RawMessage
 		isArray := json.Unmarshal([]byte(in), &elements) == nil && elements != nil
-		if isArray && (err != nil || count != len(elements)) {
-			t.Errorf("%q: %d of %d elements, %v", in, count, len(elements), err)
+		inputs := [][2]string{{in, ""}}
+		if isArray && path != "" && utf8.ValidString(path) {
+			wrapped := fmt.Sprintf(`{"":[{}],"%s":%s}`, appendEscaped(nil, []byte(path)), in)
+			inputs = append(inputs, [2]string{wrapped, path})
 		}
+		for _, input := range inputs {
+			count, err := countRecords(t, selectObjects(input[0], input[1], Fields{Key: key, Value: value}))
+			if isArray && (err != nil || count != len(elements)) {
+				t.Errorf("%q: %d of %d elements, %v", input, count, len(elements), err)
+			}
+		}
+		_, _ = countRecords(t, selectObjects(in, path, Fields{Key: key, Value: value}))
+		_, _ = countRecords(t, SelectRows(strings.NewReader(in), Layout{ValueColumn: value}, key))
 	})
+}
+
+// describeShape asks all that advice may ask about an input.
+func describeShape(in, path string) {
+	shape, _ := DetectShape(strings.NewReader(in), ShapeOptions{Records: path})
+	shape.IsMostlyList()
+	for _, list := range append(shape.Lists(), List{Sample: shape.Sample}) {
+		if len(list.Sample) > 0 {
+			list.Sample.LikelyKey()
+			list.Sample.Fields()
+		}
+	}
+}
+
+// countRecords returns the number of records and rejections, and checks that the records are JSON.
+func countRecords(t *testing.T, s *Selection) (count int, err error) {
+	s.Reject = func(int64, error) { count++ }
+	s.Warn = func(string) {}
+	out, err := io.ReadAll(s)
+	for line := range strings.Lines(string(out)) {
+		if line == "\n" {
+			continue
+		}
+		count++
+		if !json.Valid([]byte(line)) {
+			t.Errorf("invalid record %q", line)
+		}
+	}
+	return count, err
 }

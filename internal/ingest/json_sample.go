@@ -1,13 +1,18 @@
 package ingest
 
 import (
-	"errors"
-	"io"
+	"bytes"
+	"encoding/json"
 	"slices"
+	"strings"
 )
 
-// sampleObjects is how many objects SampleJSON keeps.
-const sampleObjects = 20
+const (
+	// sampleObjects is the size of a full Sample.
+	sampleObjects = 20
+	// maxRecordMembers is the most members that an object can have and still be taken for a faulty record.
+	maxRecordMembers = 10
+)
 
 // recordFields are the fields of a record of an export.
 var recordFields = []string{
@@ -15,103 +20,134 @@ var recordFields = []string{
 	"db", "type", "elements", "part", "more",
 }
 
-// JSONSample is the first objects of a JSON input.
-type JSONSample struct {
-	objects []object
+// identifiers are the names that say that a field identifies its object, in order of preference. A name such as user_id
+// may refer to another table, and repeat.
+var identifiers = []string{"id", "_id", "@id", "uuid", "guid", "key"}
 
-	InArray bool // the first object is in an array
-	Keyless bool // it has objects and no syntax error, but none of them has the key of a record
+func (o object) isRecord() bool {
+	isUnknown := func(f field) bool { return !slices.Contains(recordFields, string(f.name)) }
+	return !slices.ContainsFunc(o, isUnknown) && o.has("key", "key_b64")
 }
 
-// SampleJSON consumes the first objects of the input, and leaves errors to the parser. With untilKey, it instead reads
-// up to dialectBytes until an object has the key of a record. So it neither waits for more of an export, nor misses
-// records behind faulty ones.
-func SampleJSON(input io.Reader, untilKey bool) JSONSample {
-	var s JSONSample
-	f := newFlattener(io.LimitReader(input, dialectBytes), dialectBytes)
-	keyed := false
-	var err error
-	isComplete := func() bool {
-		if untilKey {
-			return keyed
-		}
-		return len(s.objects) == sampleObjects
+func (o object) resemblesRecord() bool {
+	return len(o) <= maxRecordMembers && o.anyCase("key", "key_b64", "value", "value_b64", "elements") != nil
+}
+
+func (o object) isConsulEntry() bool {
+	return o.only("key", "value", "flags", "namespace", "partition", "session", "lockindex", "createindex", "modifyindex") &&
+		o.anyCase("key") != nil && o.anyCase("flags", "lockindex", "createindex", "modifyindex") != nil
+}
+
+func (o object) isEtcdEntry() bool {
+	return o.only("key", "value", "create_revision", "mod_revision", "version", "lease") &&
+		o.has("key") && o.has("create_revision", "mod_revision", "lease")
+}
+
+func (o object) isEtcdResponse() bool {
+	return o.only(etcdResponseFields...) &&
+		(bytes.Contains(o.anyCase("header"), []byte(`"revision"`)) || bytes.Contains(o.anyCase("kvs"), []byte(`_revision"`)))
+}
+
+// Sample is the first objects of a list.
+type Sample []object
+
+// Content returns Records, ConsulEntries, EtcdEntries or Rows.
+func (s Sample) Content() Content {
+	switch {
+	case len(s) == 0, s[0].isRecord():
+		return Records
+	case s[0].isConsulEntry() && s.isBase64("value"):
+		return ConsulEntries
+	case s[0].isEtcdEntry() && s.isBase64("key") && s.isBase64("value"):
+		return EtcdEntries
 	}
-	for err == nil && !isComplete() {
-		f.out.Reset()
-		if err = f.advance(); err != nil || f.out.Len() == 0 {
-			continue
-		}
-		var o object
-		if o, err = parseObject(f.out.Bytes()); err != nil {
-			continue
-		}
-		if len(s.objects) == 0 {
-			s.InArray = f.inArray
-		}
-		if len(s.objects) < sampleObjects {
-			s.objects = append(s.objects, o)
-		}
-		keyed = keyed || o.has("key", "key_b64")
-	}
-	intact := err == nil || errors.Is(err, io.EOF) || len(s.objects) == sampleObjects
-	s.Keyless = intact && !keyed && len(s.objects) > 0 && len(s.objects[0]) > 0
-	return s
+	return Rows
 }
 
-func (o object) has(names ...string) bool {
-	return slices.ContainsFunc(o, func(f field) bool { return slices.Contains(names, f.name) })
+// isBase64 reports whether a field is base64 in all objects that have it.
+func (s Sample) isBase64(name string) bool {
+	return !slices.ContainsFunc(s, func(o object) bool {
+		value := o.anyCase(name)
+		return value != nil && json.Unmarshal(value, new([]byte)) != nil
+	})
 }
-
-// IsList reports whether the input is an array or has several objects.
-func (s JSONSample) IsList() bool { return s.InArray || len(s.objects) > 1 }
 
 // HasKey reports whether there is a first object, and it has the key of a record.
-func (s JSONSample) HasKey() bool { return len(s.objects) > 0 && s.objects[0].has("key", "key_b64") }
+func (s Sample) HasKey() bool { return len(s) > 0 && s[0].has("key", "key_b64") }
 
-// IsForeign reports whether there is a first object, and it lacks the key of a record or has a field that records do not.
-func (s JSONSample) IsForeign() bool {
-	if len(s.objects) == 0 {
-		return false
-	}
-	first := s.objects[0]
-	isUnknown := func(f field) bool { return !slices.Contains(recordFields, f.name) }
-	return !s.HasKey() || slices.ContainsFunc(first, isUnknown)
+// StartsWithRecord reports whether the first object is a record with a value.
+func (s Sample) StartsWithRecord() bool {
+	return len(s) > 0 && s[0].isRecord() && s[0].has("value", "value_b64", "elements")
 }
 
-// FirstFields lists the fields of the first object, which must exist.
-func (s JSONSample) FirstFields() string { return s.objects[0].describe() }
+// IsExport reports whether the objects are records that hold more than a plain key and value.
+func (s Sample) IsExport() bool {
+	return s.StartsWithRecord() && slices.ContainsFunc(s, func(o object) bool {
+		return o.has("key_b64", "value_b64", "content_type", "expires", "ttl", "db", "elements")
+	})
+}
 
-// LikelyKey returns a field that gives each object its own key, preferably "id". It returns "" if there is none.
-func (s JSONSample) LikelyKey() string {
-	const mostTried = 100
-	first := s.objects[0]
-	for _, f := range slices.Concat(object{{name: "id"}}, first[:min(mostTried, len(first))]) {
-		keys := map[string]bool{}
-		for _, o := range s.objects {
-			if key, err := o.key(f.name); err == nil {
-				keys[string(key)] = true
-			}
+// Fields lists the fields of the first object, which must exist.
+func (s Sample) Fields() string { return s[0].describe() }
+
+// Fits reports whether a template gives the first object a key.
+func (s Sample) Fits(t *Template) bool {
+	_, err := t.appendKey(nil, s[0])
+	return err == nil
+}
+
+// LikelyKey returns a field whose name says that it is an identifier, and which gives each object its own key. It
+// returns nil if there is none, or if the objects may have another store's encoded values.
+func (s Sample) LikelyKey() *Template {
+	if s[0].anyCase("key") != nil && s[0].anyCase("value") != nil && s.isBase64("value") {
+		return nil
+	}
+	for _, name := range identifiers {
+		at := slices.IndexFunc(s[0], func(f field) bool { return strings.EqualFold(string(f.name), name) })
+		if at < 0 {
+			continue
 		}
-		if len(keys) == len(s.objects) {
-			return f.name
+		if t := s.KeyIn(string(s[0][at].name)); s.isUnique(t) {
+			return t
 		}
 	}
-	return ""
+	return nil
+}
+
+// KeyIn returns the template that takes the key from a field. If that is an object with one field, such as MongoDB's
+// {"$oid":...}, the template reaches into it.
+func (s Sample) KeyIn(name string) *Template {
+	value, _ := s[0].find(name, false) // a duplicate is no key either way
+	if inner := parseObject(nil, value); len(inner) == 1 {
+		if t, err := ParseTemplate("{" + name + "." + string(inner[0].name) + "}"); err == nil {
+			return t
+		}
+	}
+	return Column(name)
+}
+
+func (s Sample) isUnique(t *Template) bool {
+	keys := map[string]bool{}
+	for _, o := range s {
+		if key, err := t.appendKey(nil, o); err == nil {
+			keys[string(key)] = true
+		}
+	}
+	return len(keys) == len(s)
 }
 
 // Overwrites reports whether later objects repeat any fields of earlier ones, and whether they repeat most of them,
 // as the rows of a table do.
-func (s JSONSample) Overwrites() (some, most bool) {
+func (s Sample) Overwrites() (some, most bool) {
 	later := map[string]bool{}
 	var earlier, repeated int
-	for i := len(s.objects) - 1; i > 0; i-- {
-		for _, f := range s.objects[i] {
-			later[f.name] = true
+	for i := len(s) - 1; i > 0; i-- {
+		for _, f := range s[i] {
+			later[string(f.name)] = true
 		}
-		for _, f := range s.objects[i-1] {
+		for _, f := range s[i-1] {
 			earlier++
-			if later[f.name] {
+			if later[string(f.name)] {
 				repeated++
 			}
 		}

@@ -45,6 +45,14 @@ func (l Layout) names() []string {
 	})
 }
 
+// wantedNames returns the names that the header must have.
+func (p *Table) wantedNames() []string {
+	if p.template != nil {
+		return slices.Concat(p.template.names, p.layout.names())
+	}
+	return p.layout.names()
+}
+
 // shape is a Layout resolved against a file.
 type shape struct {
 	separator      byte
@@ -79,9 +87,9 @@ func (p *Table) detect() error {
 		return nil
 	case l.HeaderLine > 0:
 		return p.useHeader(rows, 0)
-	case named && (l.Header || len(l.names()) > 0 || isPreamble(rows)):
+	case named && (l.Header || len(p.wantedNames()) > 0 || isPreamble(rows)):
 		return p.useHeader(rows, last)
-	case l.Header || len(l.names()) > 0:
+	case l.Header || len(p.wantedNames()) > 0:
 		return p.useHeader(rows, first)
 	case named:
 		p.warnOfHeader(rows[last])
@@ -97,17 +105,24 @@ func (p *Table) detect() error {
 // useHeader makes rows[at] the header and skips the rows above it.
 func (p *Table) useHeader(rows []sampleRow, at int) error {
 	header := rows[at]
-	if err := p.selectColumns(header.cells); err != nil {
+	p.skip, p.knownSeparator = header.line, true
+	var err error
+	if p.template != nil {
+		header.cells, err = p.readHeader(header.line)
+	}
+	if err == nil {
+		err = p.selectColumns(header.cells)
+	}
+	if err != nil {
 		return fmt.Errorf("header on line %d (%.200q): %w", header.line, header.text, err)
 	}
-	p.skip, p.knownSeparator = header.line, true
 	for _, row := range rows[:at] {
 		p.warn(fmt.Sprintf("skipped line %d (%.60q) above the header", row.line, row.text))
 	}
 	if p.separator != ' ' && strings.Contains(header.text, string(p.separator)+" ") {
 		p.warn("the header has a space after a delimiter; in data rows, such spaces become part of the key or value")
 	}
-	if p.layout.ValueColumn == "" && header.filled() > 2 {
+	if p.template == nil && p.layout.ValueColumn == "" && header.filled() > 2 {
 		p.warn(fmt.Sprintf("only the key and value columns of %.200q are imported", header.text))
 	}
 	return nil
@@ -115,6 +130,9 @@ func (p *Table) useHeader(rows []sampleRow, at int) error {
 
 // selectColumns finds the key and value among the columns of a header.
 func (p *Table) selectColumns(names []string) error {
+	if p.template != nil {
+		return p.selectPlaceholders(names)
+	}
 	key, keyErr := findColumn(names, cmp.Or(p.layout.KeyColumn, "key"))
 	value, valueErr := findColumn(names, cmp.Or(p.layout.ValueColumn, "value"))
 	switch {
@@ -123,7 +141,7 @@ func (p *Table) selectColumns(names []string) error {
 	case valueErr != nil && p.layout.ValueColumn != "":
 		return valueErr
 	case len(names) != 2 && (keyErr != nil || valueErr != nil):
-		return fmt.Errorf("found %d columns; select two with --key-column and --value-column", len(names))
+		return fmt.Errorf("found %d columns; select two with --key-column and --value-column, or import whole rows with --key-template", len(names))
 	case keyErr != nil && valueErr != nil:
 		key, value = 0, 1
 	case len(names) == 2 && (keyErr != nil || key == value && p.layout.KeyColumn == ""):
@@ -154,7 +172,7 @@ func findColumn(names []string, column string) (int, error) {
 // namedHeader reports whether a line has the selected column names, by default key and value,
 // and with which of the delimiters.
 func (p *Table) namedHeader(text, candidates string) (delimiter byte, ok bool) {
-	names := p.layout.names()
+	names := p.wantedNames()
 	if len(names) == 0 {
 		names = []string{"key", "value"}
 	}

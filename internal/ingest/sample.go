@@ -37,14 +37,16 @@ func (p *Table) sample() (rows []sampleRow, named bool) {
 	}
 	p.lines.hold()
 	defer p.lines.rewind(p.lines.number)
-	quoted, apart := false, false
+	quoted := false // the last line ended inside quotes
+	apart := false  // an empty row follows the last one
 	for len(rows) < sampleRows && p.lines.held < sampleBytes {
 		piece, ends, err := p.lines.piece()
 		nextFile := len(rows) > 0 && bytes.HasPrefix(piece, []byte(charset.Mark))
 		if err != nil || !ends || nextFile {
 			break
 		}
-		text, continued := sampleText(piece), quoted
+		text := sampleText(piece)
+		continued := quoted
 		quoted = quoted != (strings.Count(text, `"`)%2 == 1)
 		if delimiter, ok := declaredDelimiter(text); ok && len(rows) == 0 {
 			p.separator = delimiter
@@ -56,13 +58,15 @@ func (p *Table) sample() (rows []sampleRow, named bool) {
 			apart = !continued
 			continue
 		}
-		rows, apart = append(rows, sampleRow{line: p.lines.number, text: text, apart: apart}), false
+		rows = append(rows, sampleRow{line: p.lines.number, text: text, apart: apart})
+		apart = false
 		candidates := delimiters
 		if p.knownSeparator {
 			candidates = string(p.separator)
 		}
 		if delimiter, ok := p.namedHeader(text, candidates); ok {
-			p.separator, p.knownSeparator = delimiter, true
+			p.separator = delimiter
+			p.knownSeparator = true
 			return rows, true
 		}
 	}
@@ -167,7 +171,7 @@ func (p *Table) warnOfGuesses(rows []sampleRow, first int) {
 		}
 	}
 	if n := len(rows[first].cells); n > 2 && p.layout.KeyColumn+p.layout.ValueColumn == "" {
-		p.warn(fmt.Sprintf("line %d has %d columns; to select two, import with --key-column and --value-column", rows[first].line, n))
+		p.warn(fmt.Sprintf("line %d has %d columns; to select two, import with --key-column and --value-column, or keep all with --key-template", rows[first].line, n))
 	}
 }
 

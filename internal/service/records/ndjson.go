@@ -318,9 +318,9 @@ func (p *jsonParser) member(rest []byte) ([]byte, error) {
 func unknownField(name string) error {
 	switch name {
 	case "flags", "Flags", "LockIndex":
-		return fmt.Errorf("unknown field %q; Consul's values are base64, so give its whole export to thunderdb import", name)
+		return fmt.Errorf("unknown field %q; Consul's values are base64, so use thunderdb import --format consul", name)
 	case "header", "kvs", "create_revision", "mod_revision", "lease":
-		return fmt.Errorf("unknown field %q; etcd's keys and values are base64, so give its whole response to thunderdb import", name)
+		return fmt.Errorf("unknown field %q; etcd's keys and values are base64, so use thunderdb import --format etcd", name)
 	}
 	return fmt.Errorf(`unknown field %q; a record is {"key":"...","value":"..."}; use thunderdb import, with --key-column FIELD for a list of other objects, or --format object for one object of keys`, name)
 }

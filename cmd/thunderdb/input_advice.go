@@ -1,0 +1,159 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/thunderdb/thunderdb/internal/ingest"
+)
+
+// importAdvice says how to import JSON that the flags do not fit.
+type importAdvice struct {
+	text  string
+	flags map[string]string // the changes to the user's command, as for retype; nil if no command is known to work
+}
+
+func (a *importAdvice) Error() string { return a.text }
+
+func (a *importAdvice) withFormat(format string) *importAdvice {
+	a.flags["format"] = format
+	return a
+}
+
+// withCommand adds the command that imports a file to an error that has advice. It returns other errors unchanged.
+func withCommand(cmd *cobra.Command, file string, err error) error {
+	a, ok := errors.AsType[*importAdvice](err)
+	if !ok || a.flags == nil {
+		return err
+	}
+	return fmt.Errorf("%w:%s", err, retype(cmd, file, a.flags))
+}
+
+// adviceOnResult returns the likely cause if an import of JSON has stored nothing, or else a warning that it may have
+// been misread. It returns nil if it has neither. err is the import's own error.
+func (in *input) adviceOnResult(stored, failed int64, err error) *importAdvice {
+	switch {
+	case in.shape == nil:
+		return nil
+	case stored == 0 && errors.Is(err, ingest.ErrNoList):
+		return in.listAdvice()
+	case stored == 0 && in.converter == nil && (err == nil && failed > 0 || errors.Is(err, ingest.ErrLargeObject)):
+		return in.adviceOnRejection()
+	case err != nil:
+		return nil
+	case in.selected.Key != nil && in.formatAdvice() != nil:
+		return in.formatAdvice()
+	}
+	isOneRecord := in.selected.Key != nil && in.selected.Value == "" && stored+failed == 1 && in.shape.Framing < ingest.InArray
+	if !isOneRecord && in.shape.Content != ingest.Object || !in.shape.IsMostlyList() {
+		return nil
+	}
+	a := in.listAdvice()
+	a.text = "a whole list is in one value: " + a.text
+	return a
+}
+
+// adviceOnRejection says why no record of JSON is accepted, or returns nil.
+func (in *input) adviceOnRejection() *importAdvice {
+	shape := in.shape
+	if a := in.formatAdvice(); a != nil || len(shape.Sample) == 0 {
+		return a
+	}
+	key := in.selected.Key
+	isSingle := len(shape.Sample) == 1 && shape.Framing < ingest.InArray
+	hasPages := shape.IsMostlyList() && shape.Sample.LikelyKey() == nil
+	switch {
+	case key != nil && key.IsColumn() && !shape.Sample.Fits(key) && shape.Sample.Fits(shape.Sample.KeyIn(key.String())):
+		return &importAdvice{"the key is inside an object", keyFlags(shape.Sample.KeyIn(key.String()))}
+	case shape.Framing != ingest.InWrapper && (isSingle || hasPages) && len(shape.Lists()) > 0:
+		return in.listAdvice()
+	case key == nil && shape.Content == ingest.Rows:
+		return in.keyAdvice()
+	}
+	return nil
+}
+
+// formatAdvice names the format of an export that the flags would misread. It returns nil for other input.
+func (in *input) formatAdvice() *importAdvice {
+	a := &importAdvice{flags: keyFlags(nil)}
+	a.flags["value-column"] = ""
+	switch content := in.shape.Content; {
+	case content == ingest.Consul, content == ingest.ConsulEntries:
+		a.text = in.name + " looks like an export of Consul, whose values are base64; only --format consul decodes them"
+		return a.withFormat(string(ingest.Consul))
+	case content == ingest.Etcd, content == ingest.EtcdEntries:
+		a.text = in.name + " looks like an export of etcd, whose keys and values are base64; only --format etcd decodes them"
+		return a.withFormat(string(ingest.Etcd))
+	case in.selected.Key != nil && in.shape.Sample.IsExport():
+		a.text = in.name + " looks like an export of ThunderDB; it keeps its TTLs, databases and types only if no key is selected"
+		return a.withFormat("json")
+	}
+	return nil
+}
+
+// keyAdvice lists the fields of objects that need a key.
+func (in *input) keyAdvice() *importAdvice {
+	sample := in.shape.Sample
+	text := fmt.Sprintf("the first record of %s has the fields %s; select the key with import's --key-column or --key-template, "+
+		"and the value with --value-column unless it is the whole object", in.name, sample.Fields())
+	if len(sample) == 1 && in.shape.Framing < ingest.InArray {
+		text = "if each field is a key, use --format object; otherwise " + text
+	}
+	return &importAdvice{text, likelyKeyFlags(sample)}
+}
+
+// listAdvice names the lists inside a wrapper, and suggests the largest that fits the selected key. It returns nil if
+// there are none.
+func (in *input) listAdvice() *importAdvice {
+	lists := in.shape.Lists()
+	if len(lists) == 0 {
+		return nil
+	}
+	paths := ingest.QuoteNames(len(lists), func(i int) string { return lists[i].Path })
+	a := &importAdvice{text: fmt.Sprintf("%s has lists of objects at %s; import's --records reads one as records", in.name, paths)}
+	if in.selected.Key == nil && in.selected.records == "" {
+		a.text += ", and --format object as a single value"
+	}
+	key := in.selected.Key
+	at := slices.IndexFunc(lists, func(l ingest.List) bool { return key == nil || l.Sample.Fits(key) })
+	if at < 0 || lists[at].Path == "" {
+		return a
+	}
+	a.flags = map[string]string{}
+	switch sample := lists[at].Sample; {
+	case key != nil, sample.StartsWithRecord():
+	case sample.Content() == ingest.ConsulEntries:
+		a.flags["format"] = string(ingest.Consul)
+	case sample.Content() == ingest.EtcdEntries:
+		a.flags["format"] = string(ingest.Etcd)
+	default:
+		a.text += "; the largest has the fields " + sample.Fields()
+		a.flags = likelyKeyFlags(sample)
+	}
+	a.flags["records"] = lists[at].Path
+	return a
+}
+
+// likelyKeyFlags selects the identifier of the objects, or leaves the choice to the user.
+func likelyKeyFlags(sample ingest.Sample) map[string]string {
+	if key := sample.LikelyKey(); key != nil {
+		return keyFlags(key)
+	}
+	return keyFlags(ingest.Column("FIELD"))
+}
+
+// keyFlags returns the flags that select a key, and remove any other.
+func keyFlags(key *ingest.Template) map[string]string {
+	flags := map[string]string{"key-column": "", "key-template": ""}
+	switch {
+	case key == nil:
+	case key.IsColumn():
+		flags["key-column"] = key.String()
+	default:
+		flags["key-template"] = key.String()
+	}
+	return flags
+}

@@ -1,0 +1,153 @@
+package ingest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// This file reads a table whose keys come from a Template. The header names the fields.
+
+// wholeRow is the value's column if the value is the whole row.
+const wholeRow = -1
+
+// templateColumns is the state of a Table that has a template.
+type templateColumns struct {
+	template     *Template
+	placeholders []int    // the column of each
+	members      [][]byte // each column's name and a colon, as in a JSON object
+	ends         []int    // the offset in text after each field of the current row
+	row          []byte   // the current row as a JSON object
+}
+
+// unnamedMember is the member of a column whose header is empty.
+const unnamedMember = `"":`
+
+func (p *Table) field(column int) []byte {
+	if column == 0 {
+		return p.text[:p.ends[0]]
+	}
+	return p.text[p.ends[column-1]:p.ends[column]]
+}
+
+// readHeader consumes the input through the header that starts on a line, and returns its names. Unlike the sample, it
+// follows a quoted name over several lines.
+func (p *Table) readHeader(line int64) ([]string, error) {
+	for p.lines.number+1 < line {
+		if _, err := p.lines.Line(); err != nil {
+			return nil, err
+		}
+	}
+	piece, _, err := p.lines.piece()
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(p.parse(line, piece), checkText(p.text)); err != nil {
+		return nil, errors.New(err.Error()) // not a BadLine, because no row can be read without the header
+	}
+	names := make([]string, p.columns)
+	for i := range names {
+		names[i] = strings.Trim(string(p.field(i)), " \t\u00a0")
+	}
+	return names, nil
+}
+
+// selectPlaceholders finds the template's fields and the value among the columns of a header.
+func (p *Table) selectPlaceholders(names []string) (err error) {
+	placeholders := make([]int, len(p.template.names))
+	for i, name := range p.template.names {
+		if placeholders[i], err = findPlaceholder(names, name); err != nil {
+			return err
+		}
+	}
+	valueAt := wholeRow
+	if p.layout.ValueColumn != "" {
+		if valueAt, err = findColumn(names, p.layout.ValueColumn); err != nil {
+			return err
+		}
+	}
+	members := make([][]byte, len(names))
+	seen := map[string]bool{}
+	for i, name := range names {
+		if valueAt == wholeRow && name != "" && seen[name] {
+			return fmt.Errorf("several columns are named %q; rename one, or select a value with --value-column", name)
+		}
+		seen[name] = true
+		members[i] = fmt.Appendf(nil, `"%s":`, appendEscaped(nil, []byte(name)))
+	}
+	p.placeholders = placeholders
+	p.members = members
+	p.width = len(names)
+	p.valueAt = valueAt
+	return nil
+}
+
+// findPlaceholder returns the index of the column with a name. Letter case counts only if that name is in the header.
+func findPlaceholder(names []string, wanted string) (int, error) {
+	matches := func(name string) bool { return name == wanted }
+	if !slices.Contains(names, wanted) {
+		matches = func(name string) bool { return strings.EqualFold(name, wanted) }
+	}
+	at := slices.IndexFunc(names, matches)
+	switch {
+	case at < 0:
+		return 0, fmt.Errorf("no column %q among the %d columns", wanted, len(names))
+	case slices.ContainsFunc(names[at+1:], matches):
+		return 0, fmt.Errorf("several columns are named %q; rename one", wanted)
+	}
+	return at, nil
+}
+
+// nextRecord reads a row for a Selection.
+func (p *Table) nextRecord(r *record) error {
+	row, err := p.Next()
+	r.line = row.Line
+	if err != nil {
+		return err
+	}
+	switch {
+	case p.template == nil:
+		r.key = appendEscaped(r.key, row.Key)
+	case p.placeholders == nil:
+		return fmt.Errorf("found no header above line %d; name its line with --header-line", row.Line)
+	default:
+		r.key, err = p.template.expand(r.key, func(key []byte, placeholder int) ([]byte, error) {
+			return appendEscaped(key, p.field(p.placeholders[placeholder])), nil
+		})
+	}
+	if err == nil && p.valueAt == wholeRow {
+		r.isJSON = true
+		row.Value, err = p.rowObject()
+	}
+	r.value = appendEscaped(r.value, row.Value)
+	return BadLine(err)
+}
+
+// rowObject returns the current row as a JSON object of strings. It omits empty fields that have no name, which
+// spreadsheets add.
+func (p *Table) rowObject() ([]byte, error) {
+	p.row = append(Reuse(p.row), '{')
+	hasUnnamed := false
+	for column, member := range p.members {
+		text := p.field(column)
+		if string(member) == unnamedMember {
+			if len(text) == 0 {
+				continue
+			}
+			if hasUnnamed {
+				return nil, errors.New("several fields have no name in the header")
+			}
+			hasUnnamed = true
+		}
+		if len(p.row) > 1 {
+			p.row = append(p.row, ',')
+		}
+		p.row = append(p.row, member...)
+		p.row = append(p.row, '"')
+		p.row = appendEscaped(p.row, text)
+		p.row = append(p.row, '"')
+	}
+	p.row = append(p.row, '}')
+	return p.row, nil
+}

@@ -1,0 +1,248 @@
+package ingest
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"regexp"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/thunderdb/thunderdb/internal/base/charset"
+)
+
+// Framing is the way in which JSON separates its objects.
+type Framing int
+
+// The framings. Only with InLines can reading continue after a syntax error.
+const (
+	InLines   Framing = iota // one object on each line
+	InStream                 // objects that span or share lines
+	InArray                  // the elements of arrays
+	InWrapper                // the elements of a list inside an object, which ShapeOptions.Records selects
+)
+
+// Content is what the objects of JSON hold.
+type Content string
+
+// The contents. Object, Consul and Etcd are named as in the flag --format, and are read by a [Converter].
+const (
+	Records       Content = "records"        // {"key":...,"value":...}, as an export writes them; also input without objects
+	Object        Content = "object"         // a single object whose members are the keys
+	Consul        Content = "consul"         // consul kv export, or Consul's GET /v1/kv/?recurse
+	Etcd          Content = "etcd"           // etcdctl get -w json, or the response to /v3/kv/range
+	ConsulEntries Content = "consul entries" // objects that seem to be taken from Consul's export
+	EtcdEntries   Content = "etcd entries"   // objects that seem to be taken from etcd's response
+	Rows          Content = "rows"           // any other objects
+)
+
+// aheadBytes limits how far DetectShape reads.
+const aheadBytes = 16 << 20
+
+var (
+	// documentStart matches an array of objects, or an object that continues on the next line.
+	documentStart = regexp.MustCompile(`^\s*(\[\s*(\{|\]?\s*$)|\{([^\n]*,)?[ \t\r]*\n\s*("|$))`)
+	// objectStart matches an object that has a field.
+	objectStart = regexp.MustCompile(`^\s*\{\s*"`)
+	// recordLine matches a record of NDJSON after the first line.
+	recordLine = regexp.MustCompile(`[^,\[\s]\s*\n\{ ?"key`)
+)
+
+// LooksLikeJSON reports whether input that starts with head is JSON rather than text or a table.
+func LooksLikeJSON(head []byte) bool { return documentStart.Match(head) || objectStart.Match(head) }
+
+// ShapeOptions is what the user has said about JSON input.
+type ShapeOptions struct {
+	Records    string // the path of the list to read, or ""
+	NDJSON     bool   // a single object is a faulty record rather than an Object
+	AnyObjects bool   // the objects need not be records, so none is searched for
+	Slow       bool   // the input may be a slow pipe, so only the objects that decide how to read it are waited for
+	IsKnown    bool   // the content is known, so no object is waited for
+}
+
+// Shape describes JSON input.
+type Shape struct {
+	Framing Framing
+	Content Content
+	Sample  Sample // the first objects
+	// Keyless is set if the input has objects, but no record: there is none among them, or they are inside a wrapper.
+	Keyless bool
+	// Err says why the input cannot be read without a selected key or format.
+	Err error
+
+	records string // as in ShapeOptions
+	outer   object // the fields at the top of the input, as far as they were read
+}
+
+// DetectShape reads ahead in JSON, and returns its shape and a reader of the whole input without byte order marks.
+// It leaves read errors to that reader.
+func DetectShape(input io.Reader, opts ShapeOptions) (*Shape, io.Reader) {
+	a := &readAhead{opts: opts}
+	a.input = io.LimitedReader{R: io.TeeReader(input, &a.read), N: aheadBytes}
+	a.takeSample()
+	s := &Shape{Framing: a.framing(), Sample: a.sample, records: opts.Records}
+	if len(a.sample) > 0 && s.Framing != InWrapper {
+		s.outer = a.sample[0]
+	} else {
+		s.outer = parseObject(nil, bytes.TrimLeft(a.text(), jsonSpace+"["))
+	}
+	if a.firstIsTooLarge() && s.Framing != InWrapper && len(s.outer) > 0 {
+		s.Sample = Sample{s.outer}
+	}
+	s.Content = s.Sample.Content()
+	isList := s.Framing >= InArray || len(a.sample) > 1
+	s.Keyless = isList && a.isIntact() && !a.hasRecord && len(a.sample) > 0 && len(a.sample[0]) > 0
+	switch {
+	case s.Framing == InArray && s.Content == ConsulEntries && s.outer.anyCase("flags") != nil:
+		s.Content = Consul
+	case s.Framing < InArray && a.startsWith('{'):
+		a.classifyOuter(s)
+	}
+	return s, io.MultiReader(bytes.NewReader(a.text()), input)
+}
+
+// readAhead is the state of DetectShape.
+type readAhead struct {
+	opts  ShapeOptions
+	input io.LimitedReader
+	read  bytes.Buffer // all that input has returned
+
+	sample    Sample
+	ends      []int // the offset in text after each object of the sample
+	hasRecord bool  // an object has the key of a record
+	err       error // why the sample ended early
+}
+
+// text returns the input so far.
+func (a *readAhead) text() []byte { return bytes.TrimLeft(a.read.Bytes(), charset.Mark) }
+
+// head returns as much of text as is cheap to search.
+func (a *readAhead) head() []byte { return a.text()[:min(len(a.text()), sampleBytes)] }
+
+func (a *readAhead) startsWith(c byte) bool {
+	_, found := cutByte(a.text(), c)
+	return found
+}
+
+// isIntact reports whether no error has cut the sample short.
+func (a *readAhead) isIntact() bool {
+	return a.err == nil || errors.Is(a.err, io.EOF) || len(a.sample) == sampleObjects
+}
+
+func (a *readAhead) firstIsTooLarge() bool {
+	return len(a.sample) == 0 && a.input.N == 0 && errors.Is(a.err, io.ErrUnexpectedEOF)
+}
+
+func (a *readAhead) takeSample() {
+	f := newFlattener(trimMarks(&a.input), a.opts.Records, 2*aheadBytes)
+	for !a.hasEnough() {
+		var value json.RawMessage
+		if value, a.err = f.next(); a.err != nil {
+			return
+		}
+		if value[0] != '{' {
+			a.err = errNoObject
+			return
+		}
+		o := parseObject(nil, value)
+		a.hasRecord = a.hasRecord || o.has("key", "key_b64")
+		if len(a.sample) < sampleObjects {
+			a.sample = append(a.sample, o)
+			a.ends = append(a.ends, int(f.decoder.InputOffset()))
+		}
+	}
+}
+
+// hasEnough reports whether the sample is complete. It neither waits for more of an export, nor misses records behind
+// faulty ones.
+func (a *readAhead) hasEnough() bool {
+	if len(a.sample) == 0 {
+		return a.opts.IsKnown
+	}
+	first := a.sample[0]
+	isFull := len(a.sample) == sampleObjects
+	switch {
+	case a.opts.AnyObjects:
+		return isFull || a.opts.Slow
+	case first.isRecord(), first.isEtcdResponse():
+		return true
+	case first.isConsulEntry() && a.startsWith('['):
+		return true
+	}
+	mayBeSingle := len(a.sample) == 1 && !first.resemblesRecord() && a.startsWith('{')
+	return a.hasRecord && (isFull || a.opts.Slow && !mayBeSingle)
+}
+
+func (a *readAhead) framing() Framing {
+	switch {
+	case a.opts.Records != "":
+		return InWrapper
+	case a.startsWith('['):
+		line, _, _ := bytes.Cut(bytes.TrimLeft(a.head(), jsonSpace), []byte("\n"))
+		err := json.NewDecoder(bytes.NewReader(line)).Decode(new(json.RawMessage))
+		if _, isFaultyLine := errors.AsType[*json.SyntaxError](err); isFaultyLine && !documentStart.Match(a.head()) {
+			return InLines
+		}
+		return InArray
+	case len(a.sample) == 0:
+		if documentStart.Match(a.head()) || a.firstIsTooLarge() && spansLines(a.text()) {
+			return InStream
+		}
+		return InLines
+	case spansLines(a.text()[:a.ends[0]]), a.sharesLine(a.ends[0]):
+		return InStream
+	case len(a.sample) > 1 && a.isIntact() && spansLines(a.text()[a.ends[0]:a.ends[1]]):
+		return InStream
+	}
+	return InLines
+}
+
+func spansLines(value []byte) bool { return bytes.IndexByte(bytes.TrimSpace(value), '\n') >= 0 }
+
+// sharesLine reports whether an object follows an offset on the same line. It may wait for the end of that line.
+func (a *readAhead) sharesLine(offset int) bool {
+	for {
+		if rest := bytes.TrimLeft(a.text()[offset:], " \t\r"); len(rest) > 0 {
+			return rest[0] == '{'
+		}
+		offset = len(a.text())
+		if n, _ := io.ReadAtLeast(&a.input, make([]byte, 512), 1); n == 0 {
+			return false
+		}
+	}
+}
+
+// classifyOuter corrects the content if the first object is a whole document. If in doubt it does not, because the
+// parser of records rejects every unknown field.
+func (a *readAhead) classifyOuter(s *Shape) {
+	hasInvalidName := func(f field) bool { return bytes.ContainsRune(f.name, utf8.RuneError) }
+	switch {
+	case s.outer.isEtcdResponse():
+		s.Content = Etcd
+	case a.opts.NDJSON, a.opts.AnyObjects, recordLine.Match(a.head()):
+	case s.outer.has("action") && bytes.HasPrefix(s.outer.anyCase("node"), []byte("{")):
+		s.Err = errors.New("it is a response of etcd's v2 API; convert it to records of key and value, or export with etcdctl get -w json")
+	case s.outer.resemblesRecord():
+	case slices.ContainsFunc(s.outer, hasInvalidName):
+		s.Err = errNameNotUTF8
+	case a.firstIsTooLarge():
+		s.Content = Object
+	case len(a.sample) == 0:
+		s.Err = a.err
+	case len(s.outer) == 0, len(bytes.TrimSpace(a.text()[a.ends[0]:])) > 0: // Several objects are rows, not maps of keys.
+	case s.outer.wrapsRecords():
+		s.Keyless = true
+	default:
+		s.Content = Object
+	}
+}
+
+// Lines returns a reader with one of the input's objects on each line. Unless they are InLines already, it holds one
+// object of up to about most bytes in memory, and fails at the first syntax error.
+func (s *Shape) Lines(input io.Reader, most int64) io.Reader {
+	if s.Framing == InLines {
+		return input
+	}
+	return newFlattener(input, s.records, most)
+}

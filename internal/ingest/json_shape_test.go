@@ -1,0 +1,128 @@
+package ingest
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"testing/iotest"
+)
+
+const (
+	ownRecord   = `{"key":"a","value":"1"}`
+	consulEntry = `{"key":"a","flags":0,"value":"ZGIx"}`
+	etcdEntry   = `{"key":"YQ==","mod_revision":2,"value":"ZGIx"}`
+)
+
+func TestDetectShape(t *testing.T) {
+	t.Parallel()
+	long := `{"id":"` + strings.Repeat("x", 2*sampleBytes) + `"}`
+	for _, test := range []struct {
+		in      string
+		opts    ShapeOptions
+		framing Framing
+		content Content
+		keyless bool
+		err     string
+	}{
+		{in: "", content: Records},
+		{in: "\ufeff\n" + ownRecord + "\r\n" + ownRecord, content: Records},
+		{in: `{"key":"a","value":"ZGIx"}`, content: Records},
+		{in: ownRecord + " " + ownRecord, framing: InStream, content: Records},
+		{in: "{\n\"key\":\"a\"}", framing: InStream, content: Records},
+		{in: "[" + ownRecord + "]", framing: InArray, content: Records},
+		{in: " [\n]", framing: InArray, content: Records},
+
+		// Faulty lines do not hide the records behind them.
+		{in: "[INFO] start\n" + ownRecord, content: Records},
+		{in: `{"key":"a","value":` + "\n" + ownRecord + "\n" + ownRecord, content: Records},
+		{in: strings.Repeat(`{"note":1}`+"\n", 30) + ownRecord, content: Rows},
+		{in: `{"Key":"a","vaule":"1"}`, content: Rows},
+
+		{in: `{"id":1}` + "\n" + `{"id":2}`, content: Rows, keyless: true},
+		{in: `[{"id":1}]`, framing: InArray, content: Rows, keyless: true},
+		{in: long + "\n{bad\n", opts: ShapeOptions{AnyObjects: true}, content: Rows},
+		{in: long + "\n{\n\"id\":2}", opts: ShapeOptions{AnyObjects: true}, framing: InStream, content: Rows, keyless: true},
+
+		{in: `{"a":"1","b":{"c":2}}`, content: Object},
+		{in: "{\n\"a\":\"1\"}\n", framing: InStream, content: Object},
+		{in: `{"a":"1"}`, opts: ShapeOptions{NDJSON: true}, content: Rows},
+		{in: `{"key":"secret","host":"db1"}`, content: Rows},
+		{in: `{"key":0,"a":1,"b":2,"c":3,"d":4,"e":5,"f":6,"g":7,"h":8,"i":9,"j":10}`, opts: ShapeOptions{Slow: true}, content: Object},
+		{in: `{"a":"1","b":`, content: Records, err: "unexpected EOF"},
+		{in: `{"a":"1",}`, content: Records, err: "invalid character"},
+		{in: `{"a":"1","caf` + "\xe9" + `":"2"}`, content: Rows, err: "not UTF-8"},
+
+		{in: "[" + consulEntry + "]", framing: InArray, content: Consul},
+		{in: consulEntry + "\n" + consulEntry, content: ConsulEntries},
+		{in: `[{"key":"a","flags":0,"value":"not base64"}]`, framing: InArray, content: Rows},
+		{in: `[{"key":"a","value":"ZGIx","flags":1,"ttl":"1"}]`, framing: InArray, content: Rows},
+		{in: `{"header":{"revision":1}}`, opts: ShapeOptions{NDJSON: true}, content: Etcd},
+		{in: `{"kvs":[` + etcdEntry + `]}`, content: Etcd},
+		{in: "[" + etcdEntry + "]", framing: InArray, content: EtcdEntries},
+		{in: `{"action":"get","node":{"key":"/a"}}`, content: Rows, err: "v2 API"},
+
+		{in: `{"data":[` + ownRecord + `]}`, content: Rows, keyless: true},
+		{in: `{"data":[` + ownRecord + `]}`, opts: ShapeOptions{Records: "data"}, framing: InWrapper, content: Records},
+		{in: `{"data":[{"id":1}]}`, opts: ShapeOptions{Records: "data"}, framing: InWrapper, content: Rows, keyless: true},
+	} {
+		// The shape must not depend on how the input arrives.
+		for _, input := range []io.Reader{strings.NewReader(test.in), iotest.OneByteReader(strings.NewReader(test.in))} {
+			shape, rest := DetectShape(input, test.opts)
+			got := fmt.Sprintln(shape.Framing, shape.Content, shape.Keyless, shape.Err != nil)
+			want := fmt.Sprintln(test.framing, test.content, test.keyless, test.err != "")
+			if got != want || !strings.Contains(fmt.Sprint(shape.Err), test.err) {
+				t.Errorf("%.80q: got %s and error %v, want %s", test.in, got, shape.Err, want)
+			}
+			if all, err := io.ReadAll(rest); string(all) != strings.TrimPrefix(test.in, "\ufeff") || err != nil {
+				t.Errorf("%.80q was passed on as %.80q, %v", test.in, all, err)
+			}
+		}
+	}
+}
+
+// stalledPipe fails a test that waits for it.
+type stalledPipe struct {
+	t     *testing.T
+	after string
+}
+
+func (p stalledPipe) Read([]byte) (int, error) {
+	p.t.Errorf("waited for input after %q", p.after)
+	return 0, io.EOF
+}
+
+func TestDetectShapeDoesNotWaitForASlowPipe(t *testing.T) {
+	t.Parallel()
+	for in, opts := range map[string]ShapeOptions{
+		ownRecord + "\n":                       {Slow: true},
+		`{"note":1}` + "\n" + ownRecord + "\n": {Slow: true},
+		`{"key":"a","vaule":"1"}` + "\n":       {Slow: true},
+		"[" + consulEntry:                      {Slow: true},
+		`{"id":1}` + "\n":                      {Slow: true, AnyObjects: true},
+		`{"data":[{"id":1}`:                    {Slow: true, AnyObjects: true, Records: "data"},
+		`{"kvs":[`:                             {Slow: true, AnyObjects: true, IsKnown: true},
+	} {
+		DetectShape(io.MultiReader(strings.NewReader(in), stalledPipe{t, in}), opts)
+	}
+}
+
+func TestOnlyAnIdentifierIsALikelyKey(t *testing.T) {
+	t.Parallel()
+	for in, want := range map[string]string{
+		`[{"aisle":1,"user_id":1},{"aisle":2,"user_id":2}]`: "",
+		`[{"name":"a","ID":1},{"name":"b","ID":2}]`:         "ID",
+		`[{"id":1,"uuid":"a"},{"id":1,"uuid":"b"}]`:         "uuid",
+		`[{"id":1},{"name":"b"}]`:                           "",
+		`[{"_id":{"$oid":"a"}},{"_id":{"$oid":"b"}}]`:       "{_id.$oid}",
+		`[{"Key":"a","Value":"ZGIx"}]`:                      "",
+	} {
+		got := ""
+		if key := sampleArray([]byte(in)).LikelyKey(); key != nil {
+			got = key.String()
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", in, got, want)
+		}
+	}
+}

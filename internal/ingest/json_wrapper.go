@@ -1,0 +1,156 @@
+package ingest
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// This file finds and reads the lists inside a wrapper, such as GeoJSON or the reply of an API.
+
+const (
+	// maxListDepth is how many objects deep lists are looked for, to name them in a message.
+	maxListDepth = 8
+	// maxDepth is the deepest nesting that encoding/json decodes.
+	maxDepth = 10000
+)
+
+// ErrNoList is the error for a wrapper that lacks the selected list.
+var ErrNoList = errors.New("found no list")
+
+// List is an array of objects inside another object.
+type List struct {
+	Path   string
+	Sample Sample
+	bytes  int
+}
+
+// Lists returns the lists that were seen in the input's first object, the largest first.
+func (s *Shape) Lists() []List {
+	lists := s.outer.lists("", 0, maxListDepth)
+	slices.SortStableFunc(lists, func(a, b List) int { return b.bytes - a.bytes })
+	return lists
+}
+
+// IsMostlyList reports whether one list of several objects is most of the input's first object.
+func (s *Shape) IsMostlyList() bool {
+	total := 0
+	for _, f := range s.outer {
+		total += len(f.name) + len(f.value)
+	}
+	lists := s.outer.lists("", total/2, maxListDepth)
+	return len(lists) > 0 && len(lists[0].Sample) > 1
+}
+
+// lists returns the lists of more than minBytes, up to depth objects deep. Their paths start with prefix.
+func (o object) lists(prefix string, minBytes, depth int) (found []List) {
+	for _, f := range o {
+		if len(f.value) <= minBytes {
+			continue
+		}
+		path := prefix + string(f.name)
+		if sample := sampleArray(f.value); len(sample) > 0 {
+			found = append(found, List{path, sample, len(f.value)})
+		} else if depth > 1 {
+			found = append(found, parseObject(nil, f.value).lists(path+".", minBytes, depth-1)...)
+		}
+	}
+	return found
+}
+
+// sampleArray returns the objects at the start of an array, and none for another value.
+func sampleArray(value []byte) (s Sample) {
+	rest, more := cutByte(value, '[')
+	for more && len(s) < sampleObjects {
+		var element []byte
+		element, rest = cutValue(rest)
+		o := parseObject(nil, element)
+		if len(o) == 0 {
+			break
+		}
+		s = append(s, o)
+		rest, more = cutByte(rest, ',')
+	}
+	return s
+}
+
+// wrapsRecords reports whether a member is an array of records, as in {"records":[...]}.
+func (o object) wrapsRecords() bool {
+	return len(o) <= maxRecordMembers && slices.ContainsFunc(o, func(f field) bool {
+		s := sampleArray(f.value)
+		return len(s) > 0 && s[0].anyCase("key") != nil && s[0].anyCase("value") != nil && json.Unmarshal(f.value, new([]struct{})) == nil
+	})
+}
+
+// wrapper is the position of a flattener in an object that holds the selected list.
+type wrapper struct {
+	wanted []string // the rest of the path, for each open object
+	found  bool     // the list has begun
+	inList bool
+}
+
+// openWrapper consumes the start of a wrapper.
+func (f *flattener) openWrapper() error {
+	token, err := f.decoder.Token()
+	if err == nil && token != json.Delim('{') {
+		return fmt.Errorf("%w %q, because the input is not an object", ErrNoList, f.path)
+	}
+	f.wrapper = wrapper{wanted: []string{f.path}}
+	return err
+}
+
+// readMember consumes the end of an object in a wrapper, or a member. If that is on the path, it consumes only its start.
+func (f *flattener) readMember() error {
+	last := len(f.wanted) - 1
+	token, err := f.decoder.Token()
+	if err != nil {
+		return err
+	}
+	name, isMember := token.(string)
+	if !isMember {
+		f.wanted = f.wanted[:last]
+		if last == 0 && !f.found {
+			return fmt.Errorf("%w %q", ErrNoList, f.path)
+		}
+		return nil
+	}
+	start, err := f.decoder.Token()
+	rest, isOnPath := strings.CutPrefix(f.wanted[last], name+".")
+	isList := name == f.wanted[last] && start == json.Delim('[')
+	switch {
+	case err != nil:
+		return err
+	case isList && f.found:
+		return fmt.Errorf("the object has a second list %q", f.path)
+	case isList:
+		f.found = true
+		f.inList = true
+	case isOnPath && start == json.Delim('{'):
+		f.wanted = append(f.wanted, rest)
+	default:
+		return f.skipValue(start)
+	}
+	return nil
+}
+
+// skipValue consumes the rest of the value that starts with token, in constant memory.
+func (f *flattener) skipValue(token json.Token) (err error) {
+	for depth := 0; err == nil; token, err = f.decoder.Token() {
+		switch token {
+		case json.Delim('{'), json.Delim('['):
+			depth++
+		case json.Delim('}'), json.Delim(']'):
+			depth--
+		}
+		if depth == 0 {
+			return nil
+		}
+		if depth > maxDepth {
+			return errors.New("the nesting is too deep")
+		}
+		f.input.N = f.most
+	}
+	return err
+}

@@ -1,0 +1,107 @@
+package ingest
+
+import (
+	"bytes"
+	"io"
+)
+
+// MaxRecordBytes exceeds the largest key and value that a node can be configured to accept.
+const MaxRecordBytes = 65 << 20
+
+// Fields selects the key and the value of each record.
+type Fields struct {
+	Key   *Template
+	Value string // "" selects the whole record
+}
+
+// Selection reads the rows of a table, or arbitrary JSON objects, as NDJSON records. It holds one in memory at a time.
+// Blank lines keep each record on the line that has the number of its row or object.
+type Selection struct {
+	// Reject is called by Read for each row or object that gives no record, and Warn for each doubt about the input.
+	// Both must be set before the first Read.
+	Reject func(position int64, err error)
+	Warn   func(message string)
+
+	lines   *Lines
+	next    func(*record) error // returns errors like Table.Next
+	record  record
+	repeats *repeats // nil unless they are counted
+	out     bytes.Buffer
+	written int64 // the number of lines written
+	err     error
+}
+
+// record is what a Selection writes. The key and the value are the contents of JSON strings.
+type record struct {
+	line       int64
+	key, value []byte
+	isJSON     bool // the value is a JSON document
+}
+
+// CountRepeats makes the Selection warn at the end if records replace each other. It must be called before the first Read.
+func (s *Selection) CountRepeats() { s.repeats = newRepeats(repeatSlots) }
+
+// Read implements io.Reader.
+func (s *Selection) Read(p []byte) (int, error) {
+	for s.err == nil && (s.out.Len() == 0 || s.out.Len() < len(p) && s.lines.Ready()) {
+		s.err = s.convert()
+		if s.err != nil && s.repeats != nil && s.repeats.count > 0 {
+			s.Warn(s.repeats.warning())
+		}
+	}
+	if s.out.Len() == 0 {
+		return 0, s.err
+	}
+	return s.out.Read(p)
+}
+
+func (s *Selection) convert() error {
+	r := &s.record
+	*r = record{key: Reuse(r.key), value: Reuse(r.value)}
+	err := s.next(r)
+	if err != nil && !IsBadLine(err) {
+		return err
+	}
+	for s.written++; s.written < r.line; s.written++ {
+		s.out.WriteByte('\n')
+	}
+	if err != nil {
+		s.Reject(r.line, err)
+	} else {
+		s.write(r)
+	}
+	return s.out.WriteByte('\n')
+}
+
+func (s *Selection) write(r *record) {
+	s.out.WriteString(`{"key":`)
+	start := s.out.Len()
+	s.out.WriteByte('"')
+	s.out.Write(r.key)
+	s.out.WriteByte('"')
+	if s.repeats != nil && len(r.key) > 0 { // The node rejects an empty key.
+		s.repeats.add(unquote(s.out.Bytes()[start:]))
+	}
+	s.out.WriteString(`,"value":"`)
+	s.out.Write(r.value)
+	if r.isJSON {
+		s.out.WriteString(`","content_type":"application/json`)
+	}
+	s.out.WriteString(`"}`)
+}
+
+// SelectRows returns a Selection of a table. If key is not nil, it replaces the layout's key column, and the value is
+// the whole row unless the layout has a value column.
+func SelectRows(input io.Reader, layout Layout, key *Template) *Selection {
+	s := &Selection{lines: NewLines(input, nil, 2*MaxRecordBytes)}
+	table := NewTable(s.lines, layout, func(message string) { s.Warn(message) })
+	table.template = key
+	s.next = table.nextRecord
+	return s
+}
+
+// SelectObjects returns a Selection of JSON that has a shape.
+func SelectObjects(input io.Reader, shape *Shape, fields Fields) *Selection {
+	objects := &objectLines{lines: NewLines(shape.Lines(input, MaxRecordBytes), nil, MaxRecordBytes), fields: fields}
+	return &Selection{lines: objects.lines, next: objects.next}
+}

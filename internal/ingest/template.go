@@ -1,0 +1,108 @@
+package ingest
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+)
+
+// Template builds the key of a record from its fields.
+type Template struct {
+	text     string
+	names    []string // of the placeholders
+	literals [][]byte // the text before each placeholder and after the last, escaped for JSON
+	isColumn bool     // it is the exact name of one field
+}
+
+// Column returns the template whose key is the field with exactly this name.
+func Column(name string) *Template {
+	return &Template{text: name, names: []string{name}, literals: make([][]byte, 2), isColumn: true}
+}
+
+// ParseTemplate parses text such as users/{id}, in which {{ and }} are literal braces.
+func ParseTemplate(text string) (*Template, error) {
+	if !utf8.ValidString(text) {
+		return nil, errors.New("it is not UTF-8")
+	}
+	t := &Template{text: text}
+	var literal []byte
+	for rest := text; rest != ""; {
+		switch {
+		case strings.HasPrefix(rest, "{{"), strings.HasPrefix(rest, "}}"):
+			literal = append(literal, rest[0])
+			rest = rest[2:]
+		case rest[0] == '}':
+			return nil, errors.New("a } closes no placeholder; write }} for a literal brace")
+		case rest[0] == '{':
+			name, after, isClosed := strings.Cut(rest[1:], "}")
+			if !isClosed || strings.Contains(name, "{") {
+				return nil, errors.New("a placeholder is not closed; write {{ for a literal brace")
+			}
+			if name == "" {
+				return nil, errors.New("a placeholder is empty; name a field, as in {id}")
+			}
+			t.names = append(t.names, name)
+			t.literals = append(t.literals, appendEscaped(nil, literal))
+			literal = nil
+			rest = after
+		default:
+			literal = append(literal, rest[0])
+			rest = rest[1:]
+		}
+	}
+	if len(t.names) == 0 {
+		return nil, errors.New("it has no placeholder such as {id}, so all records would get the same key")
+	}
+	t.literals = append(t.literals, appendEscaped(nil, literal))
+	return t, nil
+}
+
+// String returns the text of the template, or the name of its column.
+func (t *Template) String() string { return t.text }
+
+// IsColumn reports whether the template is from Column.
+func (t *Template) IsColumn() bool { return t.isColumn }
+
+// expand appends a key as the content of a JSON string. appendField appends the field of a placeholder in the same way.
+func (t *Template) expand(key []byte, appendField func(key []byte, placeholder int) ([]byte, error)) (_ []byte, err error) {
+	filled := 0
+	for i := range t.names {
+		key = append(key, t.literals[i]...)
+		before := len(key)
+		if key, err = appendField(key, i); err != nil {
+			return nil, err
+		}
+		filled += len(key) - before
+	}
+	if filled == 0 {
+		return nil, fmt.Errorf("field %q is empty, but the key needs it", t.names[0])
+	}
+	return append(key, t.literals[len(t.names)]...), nil
+}
+
+// plainName matches names that need no escaping in a suggested template.
+var plainName = regexp.MustCompile(`^[\pL\d_$@.-]{1,80}$`)
+
+// appendKey appends the key of an object as the content of a JSON string. A number keeps its spelling. Strings stay
+// undecoded, so that the node sees any invalid escape.
+func (t *Template) appendKey(key []byte, o object) ([]byte, error) {
+	return t.expand(key, func(key []byte, placeholder int) ([]byte, error) {
+		name := t.names[placeholder]
+		value, err := o.get(name, !t.isColumn)
+		switch {
+		case err != nil:
+			return nil, err
+		case isString(value):
+			return append(key, value[1:len(value)-1]...), nil
+		case strings.IndexByte("-0123456789", value[0]) >= 0:
+			return append(key, value...), nil
+		}
+		err = fmt.Errorf("field %q is %.32s, but a key must be a string or a number", name, value)
+		if inner := parseObject(nil, value); len(inner) > 0 && plainName.MatchString(name+string(inner[0].name)) {
+			err = fmt.Errorf("%w; reach into it with --key-template '{%s.%s}'", err, name, inner[0].name)
+		}
+		return nil, err
+	})
+}

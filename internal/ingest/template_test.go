@@ -1,0 +1,89 @@
+package ingest
+
+import (
+	"strings"
+	"testing"
+	"testing/iotest"
+)
+
+func mustParse(t testing.TB, text string) *Template {
+	t.Helper()
+	template, err := ParseTemplate(text)
+	if err != nil {
+		t.Fatalf("%s: %v", text, err)
+	}
+	return template
+}
+
+func TestFaultyTemplatesAreRefused(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"": "no placeholder", "users/id": "no placeholder", "{{id}}": "no placeholder",
+		"{id": "not closed", "{a{b}": "not closed", "{id}/{": "not closed",
+		"{id}}": "closes no placeholder", "id}": "closes no placeholder",
+		"a/{}": "empty", "\xff{id}": "not UTF-8",
+	} {
+		if _, err := ParseTemplate(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+}
+
+// Each object has the field v, which is selected as the value.
+var objectTemplates = []struct{ template, in, want string }{
+	{"users/{id}", `{"id":1.50,"v":""}`, "1: users/1.50="},
+	{`{{{a}}}"\{b}`, `{"a":"é\n","b":"\"","v":""}`, "1: {é\n}\"\\\"="},
+	{"{_id.$oid}", `{"_id":{"$oid":"65ab"},"v":""}`, "1: 65ab="},
+	{"{a.b}", `{"a":{"b":"nested"},"a.b":"exact","v":""}`, "1: exact="},
+	{"{a.b.c}", `{"a":{"b.c":"x"},"v":""}`, "1: x="},
+	{"{a.b.c}", `{"a.b":{"d":"x"},"a":{"b":{"c":"y"}},"v":""}`, "1: y="},
+	{"{a}/{b}", `{"a":"","b":"x","v":""}`, "1: /x="},
+	{"users/{a}", `{"a":"","v":""}`, `1! field "a" is empty, but the key needs it`},
+	{"{a}/{b}", `{"a":1,"v":""}`, `1! no field "b"; the record has "a", "v"`},
+	{"{a.b}", `{"a":[{"b":1}],"v":""}`, `1! no field "a.b"; the record has "a", "v"`},
+	{"{a.b}", `{"a":{"b":1,"b":2},"v":""}`, `1! duplicate field "b"`},
+	{"u/{a}", `{"a":true,"v":""}`, `1! field "a" is true, but a key must be a string or a number`},
+	{"u/{a}", `{"a":{"$n":1},"v":""}`, `1! field "a" is {"$n":1}, but a key must be a string or a number; reach into it with --key-template '{a.$n}'`},
+}
+
+func TestTemplateBuildsKeysOfObjects(t *testing.T) {
+	t.Parallel()
+	for _, test := range objectTemplates {
+		got, err := readSelection(selectObjects(test.in, "", Fields{Key: mustParse(t, test.template), Value: "v"}))
+		if got != test.want || err != nil {
+			t.Errorf("%s of %s: got %q, %v, want %q", test.template, test.in, got, err, test.want)
+		}
+	}
+}
+
+func TestTemplateBuildsKeysOfRows(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ template, value, in, want, wantErr string }{
+		{template: "t/{zip}", in: "zip,town,note\n01067,Dresden,\"a \"\"b\"\"\r\n\\\"\n\n01069,,\n",
+			want: `2: t/01067={"zip":"01067","town":"Dresden","note":"a \"b\"\r\n\\"} J` + "\n" + `5: t/01069={"zip":"01069","town":"","note":""} J`},
+		{template: "{b}:{A}", in: "a;b\n1;2", want: `2: 2:1={"a":"1","b":"2"} J`},
+		{template: "{id}", in: "id,ID\n1,2", want: `2: 1={"id":"1","ID":"2"} J`},
+		{template: "{id}", in: "id\n1\n2", want: `2: 1={"id":"1"} J` + "\n" + `3: 2={"id":"2"} J`},
+		{template: "{2}", in: "a,b,2\n1,2,3", want: `2: 3={"a":"1","b":"2","2":"3"} J`},
+		{template: "{a.b}", value: "c", in: "a.b,c,x,x\n1,2,3,4", want: "2: 1=2"},
+		{template: "{id}", in: "id,\"size \"\"\n(cm)\"\n1,2", want: `3: 1={"id":"1","size \"\n(cm)":"2"} J`},
+		{template: "{id}", in: "Report\n\nid,a\n1,2", want: `4: 1={"id":"1","a":"2"} J` + "\n" + `warning: skipped line 1 ("Report") above the header`},
+		{template: "{id}", in: "id,a\n1,2\n\ufeffb,id\n3,4", want: `2: 1={"id":"1","a":"2"} J` + "\n" + `4: 4={"b":"3","id":"4"} J`},
+		{template: "{id}", in: ",id,\n0,1,\n,2,\n0,3,x", want: `2: 1={"":"0","id":"1"} J` + "\n" + `3: 2={"id":"2"} J` + "\n4! several fields have no name in the header"},
+		{template: "u/{id}", value: "a", in: "id,a\n,1\n2\n3,4,5\n6,7",
+			want: "2! field \"id\" is empty, but the key needs it\n3! expected 2 columns, found 1\n4! expected 2 columns, found 3\n5: u/6=7"},
+		{template: "{id}", in: ""},
+		{template: "{id}", in: "a,b\n1,2", wantErr: `no column "id"`},
+		{template: "{id}", in: "id,a,a\n1,2,3", wantErr: `several columns are named "a"`},
+		{template: "{id}", in: "id,caf\xe9\n1,2", wantErr: "not UTF-8"},
+		{template: "{id}", in: "|,|\n", wantErr: "found no header"},
+	} {
+		got, err := readSelection(SelectRows(iotest.OneByteReader(strings.NewReader(test.in)), Layout{ValueColumn: test.value}, mustParse(t, test.template)))
+		if want := strings.ReplaceAll(test.want, "} J", "} application/json"); got != want {
+			t.Errorf("%q: got\n%s\nwant\n%s", test.in, got, want)
+		}
+		if (err == nil) != (test.wantErr == "") || err != nil && !strings.Contains(err.Error(), test.wantErr) {
+			t.Errorf("%q: got error %v, want %q", test.in, err, test.wantErr)
+		}
+	}
+}
