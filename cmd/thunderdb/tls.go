@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -75,7 +76,7 @@ func clientTLS(files tlsconn.CertFiles) (*tls.Config, error) {
 	if files == (tlsconn.CertFiles{}) {
 		return nil, nil
 	}
-	cfg := &tls.Config{MinVersion: tls.VersionTLS13}
+	cfg := &tls.Config{MinVersion: tls.VersionTLS12} // A proxy may have nothing newer.
 	var err error
 	if files.CA != "" {
 		if cfg.RootCAs, err = files.ReadCA(); err != nil {
@@ -110,8 +111,29 @@ func tlsAdvice(err error) string {
 		}
 		return "issue a certificate for this address with thunderdb certs node HOST"
 	}
-	if alert := (*net.OpError)(nil); errors.As(err, &alert) && alert.Op == "remote error" {
+	switch {
+	case receivedAlert(err, alertCertificateRequired):
 		return "the node requires a client certificate from its CA (mTLS); pass --tls-cert and --tls-key"
+	case receivedAlert(err, alertBadCertificate, alertCertificateExpired, alertUnknownCA):
+		return "the server did not accept this client; pass a valid certificate from its CA with --tls-cert and --tls-key"
 	}
 	return ""
+}
+
+// The alerts with which a server refuses a client's certificate (RFC 8446, section 6).
+const (
+	alertBadCertificate      tls.AlertError = 42
+	alertCertificateExpired  tls.AlertError = 45
+	alertUnknownCA           tls.AlertError = 48
+	alertCertificateRequired tls.AlertError = 116
+)
+
+// receivedAlert reports whether err is one of the alerts, sent by the server. crypto/tls does not export the type of
+// a received alert, so only its text can be compared.
+func receivedAlert(err error, alerts ...tls.AlertError) bool {
+	received, ok := errors.AsType[*net.OpError](err)
+	if !ok || received.Op != "remote error" {
+		return false
+	}
+	return slices.ContainsFunc(alerts, func(alert tls.AlertError) bool { return alert.Error() == received.Err.Error() })
 }

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -106,5 +109,51 @@ func TestTLSAdvice(t *testing.T) {
 		if got := tlsAdvice(fmt.Errorf("dial: %w", err)); !strings.Contains(got, want) {
 			t.Errorf("%T: %q, want %q in it", err, got, want)
 		}
+	}
+}
+
+func TestCommandsAcceptTLS12AndAdviseOnlyForTheirAlert(t *testing.T) {
+	t.Parallel()
+	dir := tlsconn.CertDir(t.TempDir())
+	if err := errors.Join(dir.MakeCA(), dir.MakeNode("node", nil), dir.MakeClient("client")); err != nil {
+		t.Fatal(err)
+	}
+	pair, err := dir.Files("node").ReadPair()
+	if err != nil {
+		t.Fatal(err)
+	}
+	own := dir.Files("client")
+	withCert := []string{"--tls-cert", own.Cert, "--tls-key", own.Key}
+	for name, c := range map[string]struct {
+		proxy *tls.Config
+		args  []string
+		want  string // the end of the output
+	}{
+		"TLS 1.2":               {&tls.Config{MaxVersion: tls.VersionTLS12}, nil, "value"},
+		"TLS 1.1":               {&tls.Config{MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}, nil, "protocol version not supported"},
+		"no common cipher":      {&tls.Config{MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{tls.TLS_RSA_WITH_RC4_128_SHA}}, nil, "handshake failure"},
+		"a missing certificate": {&tls.Config{ClientAuth: tls.RequireAnyClientCert}, nil, "(mTLS); pass --tls-cert and --tls-key"},
+		"a refused certificate": {
+			&tls.Config{MaxVersion: tls.VersionTLS12, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: x509.NewCertPool()},
+			withCert, "a valid certificate from its CA with --tls-cert and --tls-key",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			proxy := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("ThunderDB-Node", "n1")
+				io.WriteString(w, "value")
+			}))
+			proxy.Config.ErrorLog = log.New(io.Discard, "", 0)
+			proxy.TLS = c.proxy
+			proxy.TLS.Certificates = []tls.Certificate{pair}
+			proxy.StartTLS()
+			defer proxy.Close()
+			var out strings.Builder
+			run(t.Context(), append([]string{"get", "k", "--tls-ca", own.CA, "--addr", proxy.URL}, c.args...), nil, &out, &out)
+			if !strings.HasSuffix(strings.TrimSpace(out.String()), c.want) {
+				t.Errorf("got %q, want it to end with %q", &out, c.want)
+			}
+		})
 	}
 }
