@@ -23,6 +23,7 @@ func (s *Server) open(w http.ResponseWriter, r *http.Request, kept *room) *servi
 func (s *Server) openWith(ctx context.Context, w http.ResponseWriter, r *http.Request, kept *room) *service.Session {
 	kept.Conn = httpconn.Of(r)
 	session := s.service.Open(ctx, kept, grantOf(w))
+	session.Header = r.Header
 	session.Limit(s.timeLimit(r))
 	return session
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/errclass"
+	"github.com/thunderdb/thunderdb/internal/network/forwarded"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 )
@@ -117,7 +118,8 @@ func (s *Server) logAdminRequest(by *auth.Grant, r *http.Request, err error) {
 		}
 		what = "a client may have changed the cluster"
 	}
-	s.logger.Info(what, "client", by.Client, "remote", r.RemoteAddr, "method", r.Method, "uri", loggedURI(r))
+	fields := []any{"client", by.Client, "remote", r.RemoteAddr, "method", r.Method, "uri", loggedURI(r)}
+	s.logger.Info(what, append(fields, forwarded.LogFields(r.Header)...)...)
 }
 
 // hasBody reports whether the handlers of a method read a body.
@@ -179,8 +181,8 @@ func (s *Server) finish(w *response, r *http.Request, start time.Time) {
 	took := time.Since(start)
 	pick(w.route.endpoints, r.Method).observe(status, took)
 	if s.logger.IsDebug() {
-		s.logger.Debug("request", "method", r.Method, "uri", loggedURI(r), "status", status,
-			"took", took, "remote", r.RemoteAddr)
+		fields := []any{"method", r.Method, "uri", loggedURI(r), "status", status, "took", took, "remote", r.RemoteAddr}
+		s.logger.Debug("request", append(fields, forwarded.LogFields(r.Header)...)...)
 	}
 }
 

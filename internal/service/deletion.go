@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/network/forwarded"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -45,6 +46,7 @@ func newMassDeletion(s *Session, name string, level hclog.Level, db int) *MassDe
 	}
 	d := &MassDeletion{session: s, name: name, level: level}
 	d.facts = []any{"client", client, "token_name", s.Grant.Client, "db", database}
+	d.facts = append(d.facts, forwarded.LogFields(s.Header)...)
 	d.Note("client_name", s.request.ClientName)
 	return d
 }

@@ -31,6 +31,7 @@ func (r *observedRequest) arrive() { r.monitor.Arrive(&r.flight) }
 func (s *Session) Begin() *top.Request {
 	r := &s.request.Request
 	r.DB = s.DB
+	r.Header = s.Header
 	if s.room.Conn != nil {
 		r.Conn = s.room.Conn
 	}

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
 	"runtime/debug"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
+	"github.com/thunderdb/thunderdb/internal/network/forwarded"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
@@ -51,6 +53,8 @@ type Client struct {
 	Grant *auth.Grant
 	DB    namespace.ID // of Redis commands
 	Needs Needs
+	// Header is that of an HTTP request, and otherwise nil. Only the log uses it.
+	Header http.Header
 	// Slots limits the listings of scripts. It is zero except for a Redis Cluster client.
 	Slots keyhash.SlotRange
 	// Copies is how often the front end holds a value while it encodes it as JSON, or 0 if it does not.
@@ -208,5 +212,6 @@ func (s *Session) LogPanic(p any) {
 	if conn := s.room.Conn; conn != nil {
 		from = conn.RemoteAddr()
 	}
-	s.Logger.Error("request panicked", "client", from, "panic", p, "stack", string(debug.Stack()))
+	fields := append([]any{"client", from}, forwarded.LogFields(s.Header)...)
+	s.Logger.Error("request panicked", append(fields, "panic", p, "stack", string(debug.Stack()))...)
 }

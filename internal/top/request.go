@@ -2,6 +2,7 @@ package top
 
 import (
 	"net"
+	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
+	"github.com/thunderdb/thunderdb/internal/network/forwarded"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 )
 
@@ -30,6 +32,7 @@ type Request struct {
 
 	Conn       net.Conn // nil for the embedded client
 	ClientName string
+	Header     http.Header // of an HTTP request, for the log
 }
 
 // kind identifies a command or script.
@@ -121,8 +124,9 @@ func (m *Monitor) Record(r *Request, c *Cost) {
 	what := r.kind()
 	if c.Took >= loggedCall && m.logged.Allow(what.label()) {
 		t := c.phases()
-		m.logger.Info("slow request", "command", what.label(), "client", m.caller(r).Client, "took", c.Took,
-			"memory_wait", t.Memory, "executor_wait", t.Executor, "running", t.Running, "replica_wait", t.Replicas)
+		fields := []any{"command", what.label(), "client", m.caller(r).Client, "took", c.Took,
+			"memory_wait", t.Memory, "executor_wait", t.Executor, "running", t.Running, "replica_wait", t.Replicas}
+		m.logger.Info("slow request", append(fields, forwarded.LogFields(r.Header)...)...)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
