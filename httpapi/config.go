@@ -70,8 +70,8 @@ type Timeouts struct {
 	// Stream is how long a bulk load, an export or a snapshot may make no
 	// progress at all; 60 s by default.
 	Stream time.Duration
-	// Idle is how long a connection may wait for its next request; 2 min by
-	// default.
+	// Idle is how long a connection may wait for its next request. The default is 620 s, which outlasts the 600 s
+	// for which a load balancer may reuse a connection.
 	Idle time.Duration
 	// Age limits a connection's lifetime, so that it cannot remain in use long after certificates are rotated.
 	// The first response after this age has "Connection: close". The default is 10 min.
@@ -106,7 +106,7 @@ func (cfg Config) withDefaults() (Config, error) {
 		setDefault(&t.Request, timelimit.Of(10*time.Second), "request timeout"),
 		setDefault(&t.Write, time.Minute, "write timeout"),
 		setDefault(&t.Stream, time.Minute, "stream timeout"),
-		setDefault(&t.Idle, 2*time.Minute, "idle timeout"),
+		setDefault(&t.Idle, 620*time.Second, "idle timeout"),
 		setDefault(&t.Age, 10*time.Minute, "maximum connection age"),
 		setDefault(&t.Drain, timelimit.Of(10*time.Second), "drain timeout"),
 	)

@@ -135,7 +135,7 @@ func TestHeaderAndIdleTimeoutsCloseTheConnection(t *testing.T) {
 		for sent, want := range map[string]time.Duration{
 			"":                                      30 * time.Second,
 			"GET /ping HTTP/1.1\r\nHo":              30 * time.Second,
-			"GET /ping HTTP/1.1\r\nHost: n\r\n\r\n": 2 * time.Minute,
+			"GET /ping HTTP/1.1\r\nHost: n\r\n\r\n": 620 * time.Second,
 		} {
 			c := dial()
 			begin := time.Now()
