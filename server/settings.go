@@ -24,6 +24,7 @@ var flagOf = map[string]string{
 	"TLS.Key":                  "--tls-key",
 	"TLS.ClientAuth":           "--tls-client-auth",
 	"TLS.Optional":             "--tls-optional",
+	"TLS.MinVersion":           "--tls-min-version",
 	"Listen.HTTP":              "--http",
 	"RedisCluster":             "--redis-cluster",
 	"RedisStrictOrder":         "--redis-strict-order",

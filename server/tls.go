@@ -22,6 +22,9 @@ type TLS struct {
 	ClientAuth bool
 	// Optional also accepts plaintext connections, while TLS is enabled node by node.
 	Optional bool
+	// MinVersion is the oldest version of TLS that clients may use: "1.2", or by default "1.3". Nodes always use
+	// 1.3 with each other.
+	MinVersion string
 }
 
 // check validates the TLS settings, which require all three files and a cluster token.
@@ -29,6 +32,10 @@ func (t *TLS) check(token string, name settingNames) error {
 	switch {
 	case *t == TLS{}:
 		return nil
+	case !slices.Contains([]string{"", "1.2", "1.3"}, t.MinVersion):
+		return fmt.Errorf("%s %q: want 1.2 or 1.3", name("TLS.MinVersion"), t.MinVersion)
+	case t.MinVersion != "" && t.Cert == "":
+		return fmt.Errorf("%s is for a node with TLS: it needs %s, %s and %s", name("TLS.MinVersion"), name("TLS.CA"), name("TLS.Cert"), name("TLS.Key"))
 	case t.CA == "" || t.Cert == "" || t.Key == "":
 		return fmt.Errorf("TLS needs %s, %s and %s: create the files with thunderdb certs", name("TLS.CA"), name("TLS.Cert"), name("TLS.Key"))
 	case token == "":
@@ -38,12 +45,13 @@ func (t *TLS) check(token string, name settingNames) error {
 }
 
 // open loads the certificates and key. It returns nil if TLS is disabled.
-func (t *TLS) open(logger hclog.Logger) (*tlsconn.TLS, error) {
+func (t *TLS) open(logger hclog.Logger, name settingNames) (*tlsconn.TLS, error) {
 	if *t == (TLS{}) {
 		return nil, nil
 	}
 	opened, err := tlsconn.New(tlsconn.Config{
 		Files: tlsconn.CertFiles{CA: t.CA, Cert: t.Cert, Key: t.Key}, ClientAuth: t.ClientAuth, Optional: t.Optional, Logger: logger,
+		AllowTLS12: t.MinVersion == "1.2", VersionSetting: name("TLS.MinVersion"),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("load the TLS files: %w", err)

@@ -38,7 +38,7 @@ func TestWarnsOnceIfTheCertificateLacksAClientAddress(t *testing.T) {
 		i.bound = bound{http: netip.MustParseAddrPort(c.http), redis: netip.MustParseAddrPort(c.redis)}
 		i.announced.http = c.advertised
 		var err error
-		if i.tls, err = i.TLS.open(i.Logger); err != nil {
+		if i.tls, err = i.TLS.open(i.Logger, i.setting); err != nil {
 			t.Fatal(err)
 		}
 		i.warnOfUncertifiedAddresses()

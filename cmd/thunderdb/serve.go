@@ -108,7 +108,7 @@ func useStandardPorts(f *pflag.FlagSet, l *server.Listen) {
 // defaults. It also converts an unset --replicas, and durations of 0 that mean never, to their server.Config
 // values.
 func checkServe(f *pflag.FlagSet, c *server.Cluster) error {
-	for _, name := range []string{"name", "http", "gossip", "peer", "store", "gossip-advertise", "peer-advertise", "http-advertise"} {
+	for _, name := range []string{"name", "http", "gossip", "peer", "store", "gossip-advertise", "peer-advertise", "http-advertise", "tls-min-version"} {
 		if f.Changed(name) && f.Lookup(name).Value.String() == "" {
 			return fmt.Errorf("--%s is empty", name)
 		}

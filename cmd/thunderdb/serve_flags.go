@@ -107,6 +107,7 @@ func (o *serveOptions) securityFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.cfg.Tokens, "tokens", "", "`FILE` of scoped client tokens (see thunderdb token create); reloaded on change; needs --token")
 	f.BoolVar(&o.cfg.TLS.ClientAuth, "tls-client-auth", false, "require a client certificate signed by --tls-ca (mTLS)")
 	f.BoolVar(&o.cfg.TLS.Optional, "tls-optional", false, "also accept plaintext connections, while enabling TLS node by node")
+	f.StringVar(&o.cfg.TLS.MinVersion, "tls-min-version", "", "oldest TLS `VERSION` that clients and proxies may use, 1.2 or 1.3; nodes always use 1.3 with each other (default: 1.3)")
 	f.StringSliceVar(&o.cfg.Listen.AllowHost, "allow-host", nil, "additional `HOST` name to accept, such as a proxy's; repeatable. Without --token, unknown names are rejected to prevent DNS rebinding")
 	f.BoolVar(&o.cfg.Insecure, "insecure", false, insecureUsage)
 }

@@ -24,10 +24,10 @@ http {
 	client_body_temp_path tmp; proxy_temp_path tmp; fastcgi_temp_path tmp; uwsgi_temp_path tmp; scgi_temp_path tmp;
 	server {
 		listen %[1]s:8090;
-		location / { proxy_pass http://%[1]s:8080; }
-		location /db/ { proxy_pass http://%[1]s:8080/; }
-		location /small/ { proxy_pass http://%[1]s:8080/; client_max_body_size 100k; }
-		location /unbuffered/ { proxy_pass http://%[1]s:8080/; proxy_max_temp_file_size 0; gzip off; }
+		location / { proxy_pass %[2]s; }
+		location /db/ { proxy_pass %[2]s/; }
+		location /small/ { proxy_pass %[2]s/; client_max_body_size 100k; }
+		location /unbuffered/ { proxy_pass %[2]s/; proxy_max_temp_file_size 0; gzip off; }
 	}
 }`
 
@@ -35,8 +35,17 @@ http {
 func startBehindNginx(t *testing.T, args ...string) (*node, string) {
 	t.Helper()
 	need(t, "nginx")
-	n, dir := startCluster(t, 1, args...)[0], t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), fmt.Appendf(nil, nginxConfig, n.ip), 0o600); err != nil {
+	n := startCluster(t, 1, args...)[0]
+	proxy := startNginx(t, n, fmt.Sprintf(nginxConfig, n.ip, n.base))
+	await(t, time.Minute, func() error { return proxyClient(t, proxy).Ready(t.Context()) })
+	return n, proxy
+}
+
+// startNginx starts nginx on n's address, and returns its URL.
+func startNginx(t *testing.T, n *node, config string) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	nginx := exec.CommandContext(t.Context(), "nginx", "-p", dir, "-e", "stderr", "-c", "nginx.conf")
@@ -45,9 +54,7 @@ func startBehindNginx(t *testing.T, args ...string) (*node, string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nginx.Wait() })
-	proxy := "http://" + n.ip + ":8090"
-	await(t, time.Minute, func() error { return proxyClient(t, proxy).Ready(t.Context()) })
-	return n, proxy
+	return "http://" + n.ip + ":8090"
 }
 
 // proxyClient returns a client that accepts gzip.

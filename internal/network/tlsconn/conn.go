@@ -34,8 +34,9 @@ func (c *conn) NetConn() net.Conn { return c.under }
 // handshake.
 type peeked struct {
 	net.Conn
-	first []byte
-	taken int // bytes received since TLS last returned application data
+	first  []byte
+	taken  int    // bytes received since TLS last returned application data
+	advice string // for the log if the handshake fails; may be empty
 }
 
 // maxHandshake limits the bytes that a peer may send without any application data. crypto/tls alone would buffer
@@ -107,7 +108,11 @@ func (c *conn) begin() error {
 		return nil
 	}
 	if host := socket.Host(c).String(); t.logged.Allow(host) {
-		t.cfg.Logger.Warn("refused a connection", "from", host, "to", c.LocalAddr().String(), "error", err)
+		fields := []any{"from", host, "to", c.LocalAddr().String(), "error", err}
+		if c.under.advice != "" {
+			fields = append(fields, "advice", c.under.advice)
+		}
+		t.cfg.Logger.Warn("refused a connection", fields...)
 	}
 	return io.EOF
 }

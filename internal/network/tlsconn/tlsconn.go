@@ -1,4 +1,4 @@
-// Package tlsconn secures a node's client and peer connections with TLS 1.3.
+// Package tlsconn secures a node's client and peer connections with TLS 1.3. Clients can be allowed TLS 1.2.
 //
 // Certificate files are reloaded when they change, so they can be rotated without a restart. Nodes recognize each
 // other by the NodeName in their certificates.
@@ -29,7 +29,11 @@ type Config struct {
 	ClientAuth bool
 	// Optional also allows plaintext, both from clients and to and from other nodes.
 	Optional bool
-	Logger   hclog.Logger
+	// AllowTLS12 lets clients, but not other nodes, use TLS 1.2.
+	AllowTLS12 bool
+	// VersionSetting is the user's name for the oldest version of TLS, for the log.
+	VersionSetting string
+	Logger         hclog.Logger
 }
 
 // TLS dials and accepts a node's connections. A nil *TLS uses plaintext. It is safe for concurrent use.
@@ -74,6 +78,10 @@ func (t *TLS) read() (*credentials, error) {
 	}
 	if t.cfg.ClientAuth {
 		h.clients.ClientAuth = tls.RequireAndVerifyClientCert
+	}
+	if t.cfg.AllowTLS12 {
+		h.clients.MinVersion = tls.VersionTLS12
+		h.clients.CipherSuites = tls12Ciphers
 	}
 	h.peers.ClientAuth = tls.RequireAndVerifyClientCert
 	h.peers.VerifyConnection = func(s tls.ConnectionState) error {
@@ -131,7 +139,10 @@ func (t *TLS) Clients(l net.Listener) net.Listener {
 	if t == nil {
 		return l
 	}
-	return t.listener(l, func(h *credentials) *tls.Config { return h.clients })
+	return t.listener(l, func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		hello.Conn.(*peeked).advice = t.versionAdvice(hello.SupportedVersions)
+		return t.current().clients, nil
+	})
 }
 
 // Peers wraps l with TLS for connections from other nodes, which must present a node certificate.
@@ -139,13 +150,11 @@ func (t *TLS) Peers(l net.Listener) net.Listener {
 	if t == nil {
 		return l
 	}
-	return t.listener(l, func(h *credentials) *tls.Config { return h.peers })
+	return t.listener(l, func(*tls.ClientHelloInfo) (*tls.Config, error) { return t.current().peers, nil })
 }
 
-func (t *TLS) listener(l net.Listener, of func(*credentials) *tls.Config) net.Listener {
-	return &listener{Listener: l, tls: t, config: &tls.Config{
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return of(t.current()), nil },
-	}}
+func (t *TLS) listener(l net.Listener, configFor func(*tls.ClientHelloInfo) (*tls.Config, error)) net.Listener {
+	return &listener{Listener: l, tls: t, config: &tls.Config{GetConfigForClient: configFor}}
 }
 
 type listener struct {
