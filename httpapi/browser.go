@@ -12,7 +12,7 @@ import (
 // checks in this file prevent four attacks by such a page:
 //
 //   - Cross-origin writes, which http.CrossOriginProtection rejects. Requests for profiles count as writes. The
-//     browser itself hides the responses to cross-origin reads.
+//     browser itself hides the responses to cross-origin reads. cors.go makes an exception for chosen origins.
 //   - Loading a value as a script, style sheet or image, which would leak its contents.
 //   - DNS rebinding, in which the page's host name resolves to a node so that both share an origin. The Host
 //     header then contains that name.
@@ -25,8 +25,8 @@ var sandbox = []byte("Content-Security-Policy: sandbox\r\nCross-Origin-Resource-
 
 // isProxiedConsole reports whether a request is from the console behind a proxy that replaced
 // Host. Over plain HTTP, browsers send no Sec-Fetch-Site to show that. Another origin cannot set
-// the console's header without a CORS preflight, which a node never grants, and the origin must
-// pass the DNS rebinding check in place of Host.
+// the console's header without a CORS preflight, which a node grants only where that origin may write
+// anyway, and the origin must pass the DNS rebinding check in place of Host.
 func (s *Server) isProxiedConsole(r *http.Request) bool {
 	host, plainHTTP := strings.CutPrefix(r.Header.Get("Origin"), "http://")
 	return plainHTTP && r.Header[requestConsole] != nil && r.Header["Sec-Fetch-Site"] == nil && (s.known == nil || s.known(host))
@@ -41,7 +41,7 @@ func (s *Server) checkBrowser(to *route, r *http.Request) error {
 		checked.Method = http.MethodPost // The check passes every GET.
 		refused = "requests for " + to.prefix
 	}
-	if s.origins.Check(checked) != nil && !s.isProxiedConsole(r) {
+	if s.origins.Check(checked) != nil && !to.cors.allows(r) && !s.isProxiedConsole(r) {
 		return validate.Errorf(client.ErrCrossOrigin,
 			"%s from other origins are not allowed (Origin %q, Host %q); behind a proxy, forward the Host header "+
 				"and start the node with --token or --allow-host", refused, r.Header.Get("Origin"), r.Host)

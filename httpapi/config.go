@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/network/weborigin"
 )
 
 // Config holds the settings of a Server. Its zero value is ready to use.
@@ -24,8 +25,11 @@ type Config struct {
 	// KnownHost reports whether a Host header, including its port, names this server. Requests for other hosts
 	// are rejected, except on the public routes. If it is nil, all hosts are allowed.
 	KnownHost func(host string) bool
-	Limits    Limits
-	Timeouts  Timeouts
+	// AllowOrigin lists the origins, such as https://app.example.org, whose pages may use the routes for keys,
+	// listings, batches, transactions and watches.
+	AllowOrigin []string
+	Limits      Limits
+	Timeouts    Timeouts
 	// Memory is the budget for data that is buffered while clients send or read it: request bodies, responses,
 	// long headers and long lines. Small buffers are not counted. Reads in progress in the node can use up to 50%
 	// more. The default is 1 GiB.
@@ -86,6 +90,11 @@ func (cfg Config) withDefaults() (Config, error) {
 	if err := cfg.applyDeprecated(); err != nil {
 		return cfg, err
 	}
+	origins, err := weborigin.ParseAll(cfg.AllowOrigin)
+	if err != nil {
+		return cfg, fmt.Errorf("allowed origin %w", err)
+	}
+	cfg.AllowOrigin = origins
 	cfg.Software = cmp.Or(cfg.Software, "unknown")
 	if cfg.Now == nil {
 		cfg.Now = time.Now

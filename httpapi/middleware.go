@@ -59,11 +59,16 @@ func clientLeft(r *http.Request, err error) bool {
 
 // serve runs the checks that all routes share, and then calls the request's handler.
 func (s *Server) serve(w *response, r *http.Request) error {
+	pages := w.route.cors
+	pages.setHeaders(w, r) // This comes first, so that a page can read every error.
 	if err := checkFraming(w, r); err != nil {
 		return err
 	}
 	if err := s.checkBrowser(w.route, r); err != nil {
 		return err
+	}
+	if pages.isPreflight(r) { // Browsers send it without the token.
+		return pages.answerPreflight(w, r)
 	}
 	var err error
 	if w.grant, err = s.authorize(w.route, r); err != nil {

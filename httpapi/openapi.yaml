@@ -5,6 +5,9 @@ info:
   title: ThunderDB
   version: "1"
   summary: A key-value cluster. Any node answers any request.
+  description: >-
+    With --allow-origin, pages of the listed origins may use /v1/kv/{key}, /v1/keys, /v1/batch, /v1/txn and /v1/watch.
+    Those paths then answer CORS preflights without a token.
   license: {name: Apache-2.0, identifier: Apache-2.0}
 servers:
   - url: /

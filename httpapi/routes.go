@@ -72,28 +72,30 @@ type route struct {
 
 	databases bool // The handlers accept ?db=.
 
+	cors *corsPolicy // nil unless pages of other origins may use the route
+
 	prefix    string // The path before the placeholder, or "" if there is no placeholder.
 	hasKey    bool   // The placeholder is {key}.
 	endpoints map[string]*endpoint
 }
 
-// newRoutes returns the routes of the API.
-func (s *Server) newRoutes(registry *prometheus.Registry) []route {
+// newRoutes returns the routes of the API. pages is the policy of those that can be opened to other origins.
+func (s *Server) newRoutes(registry *prometheus.Registry, pages *corsPolicy) []route {
 	profiler := newProfiles(s)
 	all := []route{
-		{path: keyPrefix + "{key}", databases: true, methods: methods{
+		{path: keyPrefix + "{key}", databases: true, cors: pages, methods: methods{
 			http.MethodGet:    read(auth.Read, s.onKey(kv.Get, s.getKey)),
 			http.MethodHead:   read(auth.Read, s.onKey(kv.Get, s.getKey)),
 			http.MethodPut:    write(auth.Write, s.onKey(kv.Put, s.putKey), "db", "r", "w", "consistency", "ttl", "type"),
 			http.MethodPatch:  write(auth.Write, s.onKey(kv.Update, s.patchKey), "db", "r", "w", "consistency", "ttl"),
 			http.MethodDelete: write(auth.Write, s.onKey(kv.Delete, s.deleteKey), "db", "r", "w", "consistency", "ttl"),
 		}},
-		{path: "/v1/keys", checksKeys: true, databases: true, methods: methods{
+		{path: "/v1/keys", checksKeys: true, databases: true, cors: pages, methods: methods{
 			http.MethodGet: read(auth.Read, s.listKeys), http.MethodHead: read(auth.Read, s.listKeys),
 			http.MethodDelete: write(auth.Write, s.deleteKeys, deletionParams...),
 		}},
-		{path: "/v1/batch", methods: post(auth.Read|auth.Write, s.batch, "r", "w", "consistency"), checksKeys: true},
-		{path: "/v1/txn", methods: post(auth.Read|auth.Write, s.runTxn, "db", "r", "w", "consistency"), checksKeys: true, databases: true},
+		{path: "/v1/batch", methods: post(auth.Read|auth.Write, s.batch, "r", "w", "consistency"), checksKeys: true, cors: pages},
+		{path: "/v1/txn", methods: post(auth.Read|auth.Write, s.runTxn, "db", "r", "w", "consistency"), checksKeys: true, databases: true, cors: pages},
 		{path: commandPath, methods: post(auth.Read|auth.Write, s.runCommand, "db", "r", "w", "consistency"), checksKeys: true, databases: true},
 		{path: commandCheckPath, methods: post(auth.Read|auth.Write, s.runCommand, "db", "r", "w", "consistency", "dry_run"), checksKeys: true, databases: true},
 		{path: bulkPath, methods: post(auth.Write, s.bulk, bulkParams...), checksKeys: true, databases: true},
@@ -102,7 +104,7 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 			http.MethodGet: read(auth.Read, s.listImports), http.MethodPost: write(auth.Write, s.recordImport),
 		}},
 		{path: "/v1/export", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.export))}, checksKeys: true},
-		{path: watchPath, methods: methods{http.MethodGet: read(auth.Read, s.watchKeys)}, checksKeys: true, databases: true},
+		{path: watchPath, methods: methods{http.MethodGet: read(auth.Read, s.watchKeys)}, checksKeys: true, databases: true, cors: pages},
 		{path: "/v1/explain/{key}", methods: get(auth.Read, s.explain), databases: true},
 		{path: "/v1/cluster", methods: get(auth.Metrics, s.clusterStatus), urgent: true},
 		{path: "/v1/cluster/leave", methods: post(auth.Admin, s.leaveCluster, ignoreSpaceParam)},
@@ -137,7 +139,7 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: "/snapshot", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.legacySnapshot))}},
 		{path: "/ping", methods: probe(s.legacyPing), urgent: true},
 
-		{path: noRoute},
+		{path: noRoute, cors: pages}, // A page can read the advice for a wrong path.
 	}
 	for i := range all {
 		rt := &all[i]

@@ -93,7 +93,7 @@ func New(cfg Config, n Node, logger hclog.Logger, registry *prometheus.Registry)
 	s.head = appendLine(s.head, headerNode, s.name)
 	s.metrics = newMetrics(registry, cfg.Software, s.inFlight.Load)
 	s.router = mux.NewRouter().UseEncodedPath()
-	s.routes = s.newRoutes(registry)
+	s.routes = s.newRoutes(registry, newCORSPolicy(cfg.AllowOrigin))
 	return s, nil
 }
 

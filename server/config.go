@@ -128,6 +128,9 @@ type Listen struct {
 	// prevent DNS rebinding, a node without a Token accepts only these, Name, Advertise, the
 	// machine's host name, localhost and IP addresses.
 	AllowHost []string
+	// AllowOrigin lists the origins, such as https://app.example.org, whose web pages may use the routes for keys,
+	// listings, batches, transactions and watches. An origin must match exactly, by scheme, host and port.
+	AllowOrigin []string
 }
 
 // Cluster configures membership and replication.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/internal/network/weborigin"
 )
 
 // check validates the addresses, and strips the brackets from an IPv6 address in Advertise.
@@ -39,6 +40,9 @@ func (l *Listen) check(name settingNames) error {
 		if isBadHost(allowed) {
 			return fmt.Errorf("%s %q: want a host name without a scheme or port, as in db.example.org", name("Listen.AllowHost"), allowed)
 		}
+	}
+	if _, err := weborigin.ParseAll(l.AllowOrigin); err != nil {
+		return fmt.Errorf("%s %w", name("Listen.AllowOrigin"), err)
 	}
 	return l.checkRedisCluster(name)
 }

@@ -40,6 +40,7 @@ var flagOf = map[string]string{
 	"Listen.HTTPAdvertise":     "--http-advertise",
 	"Listen.ConsoleAdvertise":  "--console-advertise",
 	"Listen.AllowHost":         "--allow-host",
+	"Listen.AllowOrigin":       "--allow-origin",
 	"Cluster.Join":             "--join",
 	"Cluster.Bootstrap":        "--bootstrap",
 	"Cluster.BootstrapExpect":  "--bootstrap-expect",

@@ -116,6 +116,8 @@ func checkServe(f *pflag.FlagSet, c *server.Cluster) error {
 	switch {
 	case f.Changed("join") && len(c.Join) == 0:
 		return errors.New("--join is empty: list seed nodes, or omit it to bootstrap a new cluster")
+	case f.Changed("allow-origin") && f.Lookup("allow-origin").Value.String() == "[]":
+		return errors.New("--allow-origin is empty: specify an origin such as https://app.example.org, or omit it")
 	case f.Changed("advertise") && f.Lookup("advertise").Value.String() == "":
 		return errors.New("--advertise is empty: specify a host that other nodes can reach, or omit it")
 	case f.Changed("bootstrap-expect") && c.BootstrapExpect < 1:

@@ -109,6 +109,7 @@ func (o *serveOptions) securityFlags(f *pflag.FlagSet) {
 	f.BoolVar(&o.cfg.TLS.Optional, "tls-optional", false, "also accept plaintext connections, while enabling TLS node by node")
 	f.StringVar(&o.cfg.TLS.MinVersion, "tls-min-version", "", "oldest TLS `VERSION` that clients and proxies may use, 1.2 or 1.3; nodes always use 1.3 with each other (default: 1.3)")
 	f.StringSliceVar(&o.cfg.Listen.AllowHost, "allow-host", nil, "additional `HOST` name to accept, such as a proxy's; repeatable. Without --token, unknown names are rejected to prevent DNS rebinding")
+	f.StringSliceVar(&o.cfg.Listen.AllowOrigin, "allow-origin", nil, "let web pages of `ORIGIN`, such as https://app.example.org, read, write and watch keys (CORS); repeatable")
 	f.BoolVar(&o.cfg.Insecure, "insecure", false, insecureUsage)
 }
 
