@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bufio"
 	"errors"
 	"io"
 	"net"
@@ -107,5 +108,45 @@ func TestWhileOpening(t *testing.T) {
 		if err := <-answered; err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+// Idle clients must not take the files that the store is about to open.
+func TestConnectionsAreLimitedWhileOpening(t *testing.T) {
+	t.Parallel()
+	cfg := Config{Name: "n1", Logger: hclog.NewNullLogger(), Insecure: true}
+	l, err := cfg.listenAt("HTTP", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	secret, err := newSecret(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := instance{start: start{Config: cfg, secret: secret, memory: memoryPlan{Connections: 4}}, http: l}
+	err = i.whileOpening(t.Context(), func() error {
+		closed := make(chan error, 16)
+		for range cap(closed) {
+			c, err := net.Dial("tcp", l.Addr().String())
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			c.SetDeadline(time.Now().Add(patience))
+			io.WriteString(c, "GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n")
+			in := bufio.NewReader(c)
+			if _, err := http.ReadResponse(in, nil); err != nil {
+				return err
+			}
+			go func() {
+				_, err := io.Copy(io.Discard, in)
+				closed <- err
+			}()
+		}
+		return <-closed
+	})
+	if err != nil {
+		t.Errorf("got %v, want all clients served and an idle one disconnected", err)
 	}
 }

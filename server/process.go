@@ -34,11 +34,9 @@ func (i *instance) processConfig() assembly.Config {
 
 	httpCfg := i.httpAccess()
 	httpCfg.KnownHost = i.knownHost(i.secret.open)
-	httpCfg.Limits = clients.limits()
 	httpCfg.Memory = i.httpMemory
 
 	redisCfg := i.redisAccess()
-	redisCfg.Connections = clients.Connections
 	redisCfg.Memory = i.redisMemory
 	redisCfg.MemoryUsage = i.storeMemoryUsage()
 	redisCfg.StrictOrder = i.RedisStrictOrder
@@ -84,7 +82,14 @@ func (i *instance) nodeConfig() node.Config {
 
 // httpAccess returns the HTTP settings that also apply while the store is being opened.
 func (i *instance) httpAccess() httpapi.Config {
-	return httpapi.Config{Software: Version(), Accepts: i.secret.check(), Clients: i.clients}
+	clients := i.memory.perProtocol(i.servesRedis())
+	return httpapi.Config{
+		Software:    Version(),
+		Accepts:     i.secret.check(),
+		Clients:     i.clients,
+		AllowOrigin: i.Listen.AllowOrigin,
+		Limits:      clients.limits(),
+	}
 }
 
 // redisAccess returns the Redis settings that also apply while the store is being opened.
@@ -95,5 +100,6 @@ func (i *instance) redisAccess() redisapi.Config {
 		Clients:        i.clients,
 		PublicSentinel: i.Sentinel.Public,
 		Cluster:        i.RedisCluster,
+		Connections:    i.memory.perProtocol(i.servesRedis()).Connections,
 	}
 }
