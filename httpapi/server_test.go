@@ -402,3 +402,31 @@ func TestShutdownDoesNotWaitForConnectionsWithoutARequest(t *testing.T) {
 		})
 	}
 }
+
+func TestIdleConnectionsOutlastABalancerButDoNotDelayShutdown(t *testing.T) {
+	t.Parallel()
+	const request = "GET /livez HTTP/1.1\r\nHost: n\r\n\r\n"
+	synctest.Test(t, func(t *testing.T) {
+		s := newFake(t).serve(t, Config{})
+		l := &connListener{conns: make(chan net.Conn), closed: make(chan struct{})}
+		ctx, stop := context.WithCancel(t.Context())
+		served := make(chan error, 1)
+		go func() { served <- s.Serve(ctx, l) }()
+		var conns []net.Conn
+		for range 10 {
+			server, client := net.Pipe()
+			defer client.Close()
+			l.conns <- server
+			exchangeRaw(t, client, bufio.NewReader(client), request)
+			conns = append(conns, client)
+		}
+		time.Sleep(600 * time.Second)
+		exchangeRaw(t, conns[0], bufio.NewReader(conns[0]), request)
+		time.Sleep(time.Second)
+		began := time.Now()
+		stop()
+		if err := <-served; err != nil || time.Since(began) > 10*time.Millisecond {
+			t.Errorf("the shutdown took %v: %v", time.Since(began), err)
+		}
+	})
+}
