@@ -45,9 +45,11 @@ func (s *Server) authorize(to *route, r *http.Request) (*auth.Grant, error) {
 // credentials returns a request's user name and token. Either is "" if the request has none.
 func credentials(r *http.Request) (user, token string) {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	token = strings.TrimLeft(token, " ")
 	if strings.EqualFold(scheme, "Bearer") {
 		return "", token
 	}
-	user, token, _ = r.BasicAuth()
+	oneSpace := http.Request{Header: http.Header{"Authorization": {scheme + " " + token}}} // BasicAuth allows no more.
+	user, token, _ = oneSpace.BasicAuth()
 	return user, token
 }

@@ -53,3 +53,21 @@ func TestBasicPasswordDoesNotAdmitWritesFromOtherOrigins(t *testing.T) {
 		t.Errorf("got %d %s and %d entries, want 403 and none", w.Code, w.Body, len(f.entries))
 	}
 }
+
+func TestSeveralSpacesMayFollowTheScheme(t *testing.T) {
+	t.Parallel()
+	s := newFake(t).serve(t, Config{Accepts: only(clusterToken)})
+	for line, want := range map[string]int{
+		"Authorization: Bearer  " + clusterToken:                                       200,
+		"Authorization: bearer     " + clusterToken:                                    200,
+		strings.Replace(basicHeader("default", clusterToken), "Basic ", "Basic   ", 1): 200,
+		strings.Replace(basicHeader("nobody", clusterToken), "Basic ", "Basic   ", 1):  401,
+		"Authorization: Bearer  x " + clusterToken:                                     401,
+		"Authorization: Bearer" + clusterToken:                                         401,
+		"Authorization: Bearer   ":                                                     401,
+	} {
+		if w := ask(s, "GET", "/v1/keys", "", line); w.Code != want {
+			t.Errorf("%q: got %d %s, want %d", line, w.Code, w.Body, want)
+		}
+	}
+}
