@@ -15,7 +15,7 @@ type Item struct {
 	Size        int64  // the value's size in bytes
 	ContentType string
 	ETag        string    // quotes included, ready for IfMatch
-	Modified    time.Time // the time of the last write, truncated to seconds
+	Modified    time.Time // the time of the last write, truncated to seconds; an earlier one until that second is over
 	Expires     time.Time // zero if the key has no TTL
 	Owner       string    // the node that owns the key
 	Receipt     string    // replica counts: n=3; r=2; answered=2; ...

@@ -13,6 +13,8 @@ import (
 	"path"
 	"strings"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/network/byterange"
 )
 
 //go:embed index.html *.js style.css icon.svg
@@ -76,6 +78,7 @@ func Handler() http.Handler {
 		} {
 			w.Header().Set(name, value)
 		}
+		byterange.Normalize(r.Header, len(found.body))
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(found.body))
 	})
 }

@@ -52,9 +52,9 @@ func (s *Server) release(b *body) {
 	}
 }
 
-// readBody reads a request's whole body into b, reusing b's buffer if it is large enough. A body of more than
-// limit bytes is rejected with 413, without being read if Content-Length gives its size. The argument what names
-// the body in that error. Every error is suitable for the client. The caller must release b, even after an error.
+// readBody reads a request's whole body into b, and verifies its digest. It reuses b's buffer if that is large enough.
+// A body of more than limit bytes is rejected with 413, without being read if Content-Length gives its size. The argument
+// what names the body in that error. Every error is suitable for the client. The caller must release b, even after an error.
 func (s *Server) readBody(r *http.Request, b *body, what string, limit int) error {
 	announced := r.ContentLength
 	if announced > int64(limit) {
@@ -90,7 +90,7 @@ func (s *Server) readBody(r *http.Request, b *body, what string, limit int) erro
 			return s.rejectOverLimit()
 		}
 	}
-	return nil
+	return checkDigest(r, b.bytes)
 }
 
 // bodyError says why a body could not be read after n bytes.

@@ -1,6 +1,10 @@
 package httpapi
 
 import (
+	"bufio"
+	"crypto/md5"
+	"encoding/base64"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -34,6 +38,69 @@ func TestPutStoresOnlyABodyThatMatchesItsDigest(t *testing.T) {
 		refused := w.Code == 400 && strings.Contains(w.Body.String(), "does not match the body")
 		if !c.stored && (!refused || value != "old") {
 			t.Errorf("%s: got %d %s and the value %q, want 400 and the old value", name, w.Code, w.Body, value)
+		}
+	}
+}
+
+func md5Of(body string) string {
+	sum := md5.Sum([]byte(body))
+	return "Content-MD5: " + base64.StdEncoding.EncodeToString(sum[:])
+}
+
+// sendWithTrailer sends a chunked request to a node whose key k is "old". It returns the response's status and body,
+// and whether k has changed.
+func sendWithTrailer(t *testing.T, request, body, trailer string, declared bool) (status int, reply string, changed bool) {
+	t.Helper()
+	s := newFake(t).serve(t, Config{})
+	before := header(ask(s, "PUT", "/v1/kv/k", "old"), "ETag")
+	head := request + " HTTP/1.1\r\nHost: n\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n"
+	if declared {
+		name, _, _ := strings.Cut(trailer, ":")
+		head += "Trailer: " + strings.ToLower(name) + "\r\n"
+	}
+	c := dial(t, start(t, s))
+	resp, reply := exchangeRaw(t, c, bufio.NewReader(c), fmt.Sprintf("%s\r\n%x\r\n%s\r\n0\r\n%s\r\n\r\n", head, len(body), body, trailer))
+	return resp.StatusCode, reply, header(ask(s, "HEAD", "/v1/kv/k", ""), "ETag") != before
+}
+
+func TestDigestInATrailerIsVerifiedOrRefused(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ request, body string }{
+		{"PUT /v1/kv/k", "new"},
+		{"PUT /v1/kv/k", strings.Repeat("x", 300_000)},
+		{"PUT /v1/kv/?key=k", "new"},
+		{"PATCH /v1/kv/k", `{"append":"new"}`},
+		{"POST /v1/batch", `[{"op":"put","key":"k","value":"new"}]`},
+		{"POST /put", `{"k":"new"}`},
+	} {
+		for trailer, refusal := range map[string]string{
+			md5Of(c.body):                           "",
+			"X-Note: harmless":                      "",
+			md5Of("other"):                          "does not match the body",
+			md5Of(c.body) + "\r\n" + md5Of("other"): "does not match the body",
+			"Content-Digest: sha-256=:YQ==:":        "Content-Digest",
+			"Repr-Digest: sha-256=:YQ==:":           "Repr-Digest",
+			"Digest: sha-256=YQ==":                  "Digest",
+		} {
+			for _, declared := range []bool{true, false} {
+				status, reply, changed := sendWithTrailer(t, c.request, c.body, trailer, declared)
+				stored := status < 300 && changed
+				refused := status == 400 && !changed && strings.Contains(reply, refusal)
+				if refusal == "" && !stored || refusal != "" && !refused {
+					t.Errorf("%s with %q, declared %t: got %d %.200s, changed %t; want the refusal %q",
+						c.request, trailer, declared, status, reply, changed, refusal)
+				}
+			}
+		}
+	}
+}
+
+func TestDeclaredDigestIsRefusedIfItWouldComeTooLate(t *testing.T) {
+	t.Parallel()
+	for _, request := range []string{"POST /v1/bulk", "POST " + bulkCheckPath} {
+		status, reply, changed := sendWithTrailer(t, request, "k new\n", md5Of("other"), true)
+		if status != 400 || changed || !strings.Contains(reply, "trailer Content-Md5") {
+			t.Errorf("%s: got %d %s, changed %t; want 400 and no change", request, status, reply, changed)
 		}
 	}
 }

@@ -104,9 +104,8 @@ func appendCount(dst []byte, name string, n int64) []byte {
 	return strconv.AppendInt(dst, n, 10)
 }
 
-// appendReply appends the header lines for a reply's owner and receipt. If e is not nil, it also appends the
-// entry's ETag, modification time and expiry.
-func appendReply(dst []byte, reply *node.Reply, write bool, e *kv.Entry) []byte {
+// appendReply appends the header lines for a reply's owner and receipt.
+func appendReply(dst []byte, reply *node.Reply, write bool) []byte {
 	if reply.Owner != "" {
 		dst = appendLine(dst, headerOwner, reply.Owner)
 	}
@@ -115,13 +114,21 @@ func appendReply(dst []byte, reply *node.Reply, write bool, e *kv.Entry) []byte 
 		dst = appendReceipt(dst, &reply.Receipt, write)
 		dst = append(dst, lineEnd...)
 	}
-	if e == nil {
-		return dst
-	}
+	return dst
+}
+
+// lastModified returns the date of a version for a request that began at the given time. Until the version's second is
+// over, another write can get the same date. So the date is then an earlier one, which no condition takes for current.
+func lastModified(v kv.Version, began time.Time) time.Time {
+	return time.Unix(min(v.Wall().Unix(), began.Unix()-1), 0).UTC()
+}
+
+// appendEntryHeaders appends the header lines for an entry's ETag, modification time and expiry.
+func appendEntryHeaders(dst []byte, e *kv.Entry, began time.Time) []byte {
 	dst = append(dst, headerETag+": "...)
 	dst = appendETag(dst, e.Version)
 	dst = append(dst, lineEnd+headerModified+": "...)
-	dst = appendHTTPDate(dst, e.Version.Wall().UTC())
+	dst = appendHTTPDate(dst, lastModified(e.Version, began))
 	dst = append(dst, lineEnd...)
 	if e.Expires != 0 {
 		dst = append(dst, headerExpires+": "...)

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
@@ -31,6 +32,7 @@ type exchange struct {
 	session   *service.Session // nil until the request has been parsed
 	header    []byte           // the response header lines built from the reply
 	selects   bool             // true for a GET with a precondition or a Range header
+	began     time.Time        // before the key was read or written
 
 	typ collection.Type // the data type that a PUT stores
 }
@@ -139,13 +141,13 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 	x.op.ContentType = r.Header.Get("Content-Type")
 	var reply *node.Reply
 	if x.typ == collection.String {
-		if err := s.readValue(r, x, "value", s.service.MaxValue()); err != nil {
+		if err := s.readBody(r, &x.body, "value", s.service.MaxValue()); err != nil {
 			return err
 		}
 		x.op.Value = x.body.bytes
 		reply = s.do(w, r, x)
 	} else {
-		if err := s.readValue(r, x, "JSON", s.service.DocumentLimit(jsonvalue.Expansion*s.limits.Value)); err != nil {
+		if err := s.readBody(r, &x.body, "JSON", s.service.DocumentLimit(jsonvalue.Expansion*s.limits.Value)); err != nil {
 			return err
 		}
 		importing, cancel := loadContext(r)
@@ -161,14 +163,6 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 		w.WriteHeader(http.StatusCreated)
 	}
 	return nil
-}
-
-// readValue reads the body of a PUT with [Server.readBody], and verifies its digest.
-func (s *Server) readValue(r *http.Request, x *exchange, what string, limit int) error {
-	if err := s.readBody(r, &x.body, what, limit); err != nil {
-		return err
-	}
-	return checkDigest(r.Header, x.body.bytes)
 }
 
 // deleteKey serves DELETE of a key. Deleting a missing key succeeds.
@@ -204,6 +198,7 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 // sessionOf opens x.session with the request's database and consistency level, and returns it.
 func (s *Server) sessionOf(w http.ResponseWriter, r *http.Request, x *exchange) *service.Session {
 	x.session = s.open(w, r, &x.body.room)
+	x.began = s.now()
 	x.session.DB = x.db
 	x.session.Needs = x.needs
 	x.session.Copies = 1
@@ -230,10 +225,10 @@ func (s *Server) setReplyHeaders(w http.ResponseWriter, r *http.Request, x *exch
 			w.Header()[headerDeleted] = []string{"true"}
 		}
 	}
-	if e != nil && (e.Deleted || e.Version.IsZero()) {
-		e = nil
+	x.header = appendReply(x.header, reply, x.op.Verb.IsWrite())
+	if e != nil && !e.Deleted && !e.Version.IsZero() {
+		x.header = appendEntryHeaders(x.header, e, x.began)
 	}
-	x.header = appendReply(x.header, reply, x.op.Verb.IsWrite(), e)
 	httpconn.Of(r).AddHeader(w, x.header)
 	if reply.Err != nil {
 		return failureOf(&x.op, reply, x.session)

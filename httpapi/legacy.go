@@ -60,7 +60,7 @@ func doLegacy(w http.ResponseWriter, r *http.Request, session *service.Session, 
 	}
 	session.Copies = replyCopies
 	reply = session.Do(op)
-	httpconn.Of(r).AddHeader(w, appendReply(nil, reply, op.Verb.IsWrite(), nil))
+	httpconn.Of(r).AddHeader(w, appendReply(nil, reply, op.Verb.IsWrite()))
 	if reply.Err != nil {
 		return nil, failureOf(op, reply, session)
 	}

@@ -38,10 +38,14 @@ func withQueryKey(w *response, r *http.Request) (*http.Request, error) {
 	}
 	w.Header()[headerQueryKey] = valueTrue
 	key, err := singleValue("key is given twice", query["key"])
-	r = r.Clone(r.Context())
-	r.URL.Path = w.route.prefix + key
-	r.URL.RawPath = ""
-	return r, err
+	if r.Trailer == nil {
+		r.Trailer = http.Header{}
+	}
+	rewritten := r.Clone(r.Context())
+	rewritten.Trailer = r.Trailer // Reading the body fills the map of the original.
+	rewritten.URL.Path = w.route.prefix + key
+	rewritten.URL.RawPath = ""
+	return rewritten, err
 }
 
 // resetIfKilled wraps a handler that streams. HTTP/1.0 has no chunks, so if the process died

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/network/byterange"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -28,9 +29,7 @@ func (s *Server) writeSelected(w http.ResponseWriter, r *http.Request, e *kv.Ent
 			r.Header[name] = []string{strings.Join(lines, ", ")}
 		}
 	}
-	if !strings.HasPrefix(r.Header.Get("Range"), "bytes=") {
-		r.Header.Del("Range") // The RFC requires unknown range units to be ignored.
-	}
+	byterange.Normalize(r.Header, len(e.Value))
 	part := &selection{to: w, header: http.Header{"Content-Type": contentType(e), "Etag": {service.ETag(e.Version)}}}
 	// For a multipart range, ServeContent's goroutine may still read the value after this function returns, when
 	// the entry's buffer is reused.
