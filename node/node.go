@@ -233,8 +233,8 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	if n.clock, err = clock.New(ctx, cfg.Name, n.hlc, meta); err != nil {
 		return nil, err
 	}
+	own, _ := pool.View().Find(cfg.Name)
 	if cfg.Quarantine {
-		own, _ := pool.View().Find(cfg.Name)
 		mayPersist := storekind.Kind(own.Store).MayPersist(own.Lasts)
 		n.witness = recovery.NewWitness(witness.Config{Storage: n.id, Meta: meta, Logger: logger}, &n.self, store, mayPersist)
 	}
@@ -256,7 +256,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	cfg.Ring.Dial = cfg.Dial
 	n.keeper = topology.New(cfg.Ring, meta, pool, n.peers, n.hlc, logger.Named("topology"))
 	n.self = member.Self{
-		Name: cfg.Name, ID: n.id, Started: time.Now(), Timeout: cfg.Timeout,
+		Name: cfg.Name, ID: n.id, Zone: distance.Zone(own.Zone), Started: time.Now(), Timeout: cfg.Timeout,
 		Keeper: n.keeper, Pool: pool, Peers: n.peers, Distances: distances, Logger: logger, Background: &n.background,
 	}
 	negotiation := member.NegotiatorConfig{Pool: pool, State: n.keeper.State, Convert: n.legacy.MoveAll, Hold: cfg.HoldFeatureLevel, Logger: logger}
@@ -351,7 +351,7 @@ func (n *Node) assemble() {
 		Self: self, Store: n.store, Room: n.Room, Unwritable: n.clock.Full, Crowded: n.retention.Crowded,
 		Freed: n.replica.Lacks.NoteSpace, CatchUp: n.upkeep.Wake,
 	})
-	n.router = router{self: self, stall: n.stall, clock: n.clock, space: n.space}
+	n.router = router{self: self, transport: n.transport, stall: n.stall, clock: n.clock, space: n.space}
 	n.throttle = writeThrottle{self: self, retention: n.retention, space: n.space}
 	n.monitor = monitor.Monitor{
 		Self: self, Space: n.space, Boot: cfg.Boot, Store: n.store, Stall: n.stall, Replica: n.replica, Clock: n.clock, Upkeep: n.upkeep,

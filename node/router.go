@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/clock"
+	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/space"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -19,10 +20,11 @@ import (
 
 // router chooses the replica that coordinates an operation. It is safe for concurrent use.
 type router struct {
-	self  *member.Self
-	stall *replica.StallDetector
-	clock *clock.Clock
-	space *space.Tracker
+	self      *member.Self
+	transport *coordinator.Transport
+	stall     *replica.StallDetector
+	clock     *clock.Clock
+	space     *space.Tracker
 }
 
 // rank rates a replica's suitability as coordinator. Lower is better.
@@ -37,7 +39,8 @@ const (
 
 // coordinatorOf chooses a partition's coordinator, and returns its index in the members of s.Read, or -1 if all
 // replicas have been tried. It normally picks the first replica with the best rank. If here is true, as for
-// reads, it prefers this node unless it is slow, and otherwise the nearest healthy replica.
+// reads, it prefers this node unless it is slow, and otherwise the nearest healthy replica, or among
+// equally near ones the first in this node's zone.
 func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(at int) rank) int {
 	replicas := s.Read.Replicas(p)
 	members := s.Read.Members()
@@ -64,12 +67,21 @@ func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(
 	}
 	if here && lowest == fit {
 		for _, at := range replicas {
-			if r.self.Distances.LikelyNearer(members[at].Name, members[best].Name) && rankOf(at) == fit {
+			if r.prefers(&members[at], &members[best]) && rankOf(at) == fit {
 				best = at
 			}
 		}
 	}
 	return best
+}
+
+// prefers reports whether a read should be forwarded to a rather than b. Its zone is no reason to wait for a.
+func (r *router) prefers(a, b *ring.Member) bool {
+	zone := r.self.Zone
+	if zone.Has(a) && r.transport.DelaysReads(a) {
+		zone = ""
+	}
+	return zone.Prefers(a, b, r.self.Distances.LikelyNearer, false)
 }
 
 // rankOf rates a member as coordinator from its current health. It never returns tried.

@@ -50,6 +50,13 @@ func (n *Network) Sent() (bytes int) {
 	return bytes
 }
 
+// SentBy returns how many bytes one host has written to its connections.
+func (n *Network) SentBy(name string) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.uplink(name).sent
+}
+
 // uplink returns a host's uplink.
 func (n *Network) uplink(name string) *uplink {
 	if n.uplinks[name] == nil {

@@ -26,6 +26,7 @@ type Transport struct {
 	Outstanding attempt.Outstanding
 
 	id        uint64 // It is this node's storage ID.
+	zone      distance.Zone
 	peers     *peer.Directory
 	distances *distance.Table
 	replica   *replica.Replica
@@ -38,7 +39,7 @@ type Transport struct {
 
 // NewTransport returns a node's transport.
 func NewTransport(self *member.Self, local *replica.Replica, stall *replica.StallDetector) *Transport {
-	return &Transport{id: self.ID, peers: self.Peers, distances: self.Distances, replica: local, stall: stall}
+	return &Transport{id: self.ID, zone: self.Zone, peers: self.Peers, distances: self.Distances, replica: local, stall: stall}
 }
 
 // Call runs a call on a member's replica; see [peer.Client.Do]. A peer's ErrStale becomes a [member.Refused].
@@ -156,9 +157,13 @@ func (t *Transport) lags(m *ring.Member) bool {
 	return err == nil && client.Silent(time.Now()) > hedgeAfter
 }
 
+// DelaysReads reports whether another member lags or is overdue.
+func (t *Transport) DelaysReads(m *ring.Member) bool { return t.lags(m) || t.isOverdue(m) }
+
 // readOrder returns the indexes in plan.Members of the replicas that a read may ask: this node, the others
 // by distance, and last those that lag at the moment, are slow, overdue or suspected. It also returns the errors of
-// those that are down. Among equally near replicas, it prefers those that have a call already.
+// those that are down. Among equally near replicas, it prefers those in this node's zone, and then those that have a
+// call already.
 func (t *Transport) readOrder(plan *topology.ReplicaPlan, now time.Time, calls []*MemberCall) (order []int, down []error) {
 	order = make([]int, 0, len(plan.Members))
 	var lagging, slow, overdue, suspected []int
@@ -207,10 +212,7 @@ func (t *Transport) prefers(a, b *ring.Member, calls []*MemberCall) bool {
 	isCalled := func(m *ring.Member) bool {
 		return slices.ContainsFunc(calls, func(mc *MemberCall) bool { return mc.member.Storage == m.Storage })
 	}
-	if isCalled(a) && !isCalled(b) {
-		return !t.distances.Nearer(b.Name, a.Name)
-	}
-	return t.distances.Nearer(a.Name, b.Name)
+	return t.zone.Prefers(a, b, t.distances.Nearer, isCalled(a) && !isCalled(b))
 }
 
 // NoteReceiving records that a request from another node has been arriving for a noticeable time.

@@ -31,6 +31,7 @@ var ErrNotReady = errors.New("node not ready")
 type Self struct {
 	Name       string
 	ID         uint64 // the storage ID
+	Zone       distance.Zone
 	Started    time.Time
 	Timeout    time.Duration // for calls without a deadline
 	Keeper     *topology.Keeper
