@@ -65,6 +65,7 @@ func (c *Client) Import(
 		r.path += "/check"
 	}
 	r.applyOptions(append(opts[:len(opts):len(opts)], ContentType(string(format))))
+	r.header.Set("ThunderDB-Full-Duplex", "true") // The node then omits no error, however long report takes.
 	if format.is(Text) {
 		r.addQuery("verbatim=true") // the caller has chosen the format
 	}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -27,8 +28,8 @@ import (
 var bulkParams = []string{"db", "r", "w", "consistency", "versions", "half_duplex", "import", "verbatim"}
 
 // bulk serves POST /v1/bulk and bulkCheckPath. It passes records to the node as it reads them, while it streams
-// the response. Only records in flight are buffered, so a slow node slows the upload. So does a client that does
-// not read the response, until the stream timeout expires.
+// the response. Only records in flight are buffered, so a slow node slows the upload. So does a client that reads
+// the response slowly, but not one that has stopped reading: see outbox.
 //
 // The last line of the response says "done" only if every record was processed.
 func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
@@ -77,10 +78,10 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	defer s.loads.Add(-1)
 	// Without full-duplex support, the response is delayed until the body has been read.
 	_ = in.controller.EnableFullDuplex()
-	if options.halfDuplex {
-		answer.awaitBody(in, r.ContentLength)
-	}
+	answer.out.state = chooseDelivery(r, in, options.halfDuplex)
 	w.Header()["Content-Type"] = valueNDJSON
+	stopSending := answer.out.start(httpconn.Of(r), s.memory)
+	defer stopSending()
 
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -94,10 +95,28 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	line, err := s.readRecords(r, parser, options, answer)
 	loaded()
 	background.Wait()
-	if errors.Is(err, client.ErrMediaType) && !answer.started() {
+	if errors.Is(err, client.ErrMediaType) && !answer.out.started() {
 		return err
 	}
 	return answer.end(line, err)
+}
+
+// chooseDelivery returns the first state of a load's outbox. It reads a small half-duplex body ahead, so that all
+// its errors can be listed.
+func chooseDelivery(r *http.Request, in *timeoutReader, halfDuplex bool) delivery {
+	switch {
+	case !halfDuplex && r.Header.Get(requestFullDuplex) == "true":
+		return deliveryCertain
+	case !halfDuplex:
+		return deliveryProbing
+	case r.ContentLength < 0 || r.ContentLength > maxHeld:
+		return deliveryHeld
+	}
+	body := make([]byte, r.ContentLength)
+	n, err := io.ReadFull(in, body)
+	in.body = bytes.NewReader(body[:n])
+	in.failed = err
+	return deliveryCertain
 }
 
 // bulkOptions holds the options that apply to every record of a bulk load.
@@ -168,13 +187,13 @@ func (s *Server) readRecords(r *http.Request, parser records.Parser, options bul
 			err = answer.load.Add(rec)
 		case errors.Is(err, io.EOF):
 			whole = true
-			answer.release()
+			answer.out.release()
 			return rec.Line, nil
 		case ingest.IsBadLine(err):
 			answer.read.Add(1)
 			answer.bad.Add(1)
 			answer.report(node.Failure{Line: rec.Line, Err: validate.BadRequest(err)})
-			err = answer.broken()
+			err = answer.out.broken()
 		}
 		if err != nil {
 			return rec.Line, err

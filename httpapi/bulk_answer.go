@@ -1,12 +1,10 @@
 package httpapi
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,20 +28,13 @@ const (
 // lines with the counts so far.
 type bulkAnswer struct {
 	load      Load
+	out       *outbox
 	read, bad atomic.Int64 // the number of records read, and how many of them were invalid
 
 	metrics *metrics
 	sizes   *service.Sizes
 	counted client.BulkLine // the counts already added to the metrics
 	dry     bool            // a dry run, which does not change the metrics
-
-	cancel context.CancelFunc // aborts the load
-	mu     sync.Mutex         // guards the fields below
-	out    *bufio.Writer
-	flush  func() error
-	held   *heldLines // not nil while the response must not start
-	begun  bool       // a line has been written to out
-	err    error      // the first write error, after which nothing more is sent
 }
 
 // bulkError is the response line for a record that was not stored.
@@ -56,22 +47,17 @@ type bulkError struct {
 }
 
 func (s *Server) newBulkAnswer(w http.ResponseWriter, cancel context.CancelFunc) *bulkAnswer {
-	to := s.newTimeoutWriter(w)
-	return &bulkAnswer{
-		metrics: s.metrics, sizes: s.service.Sizes, cancel: cancel,
-		out: bufio.NewWriter(to), flush: to.controller.Flush,
-	}
+	return &bulkAnswer{out: s.newOutbox(w, cancel), metrics: s.metrics, sizes: s.service.Sizes}
 }
 
-// report sends the error line for a record that was not stored. It blocks while the client is not reading, and
-// sends nothing after a write has failed.
+// report sends the error line for a record that was not stored. It may block while the client reads slowly.
 func (a *bulkAnswer) report(f node.Failure) {
 	if !a.dry {
 		a.sizes.Note("import", f.Err)
 	}
 	text, until := failure{err: f.Err, write: true, acked: f.Answered > 0, until: latestTimestamp(f.Until)}.describe()
 	line := bulkError{Line: f.Line, Error: text[:min(len(text), maxBulkError)], Until: until, TooLarge: exceedsValueLimit(f.Err)}
-	_ = a.write(line, false) // write aborts the load if it fails.
+	a.out.addError(encodeLine(line))
 }
 
 // exceedsValueLimit reports whether a record failed only because of a limit that --max-value raises.
@@ -82,13 +68,13 @@ func exceedsValueLimit(err error) bool {
 
 // warn sends a warning about the input's layout. Its counts are 0.
 func (a *bulkAnswer) warn(message string) {
-	_ = a.write(client.BulkLine{Warning: message}, false) // write aborts the load if it fails.
+	a.out.addWarning(encodeLine(client.BulkLine{Warning: message}))
 }
 
 // reportProgress sends the counts every progressInterval until ctx is done.
 func (a *bulkAnswer) reportProgress(ctx context.Context) {
 	for range sleep.Ticks(ctx, progressInterval) {
-		_ = a.write(a.progress(), true) // write aborts the load if it fails.
+		a.out.addProgress(encodeLine(a.progress()))
 	}
 }
 
@@ -113,56 +99,17 @@ func (a *bulkAnswer) progress() client.BulkLine {
 // end writes the last line of the response, and returns any write error. The line has the totals if err is nil.
 // Otherwise it has err and the input line at which the load was aborted.
 func (a *bulkAnswer) end(line int64, err error) error {
-	a.release()
 	totals := a.progress()
 	if err != nil {
-		return a.write(bulkError{Line: line, Error: "import aborted: " + err.Error()}, true)
+		return a.out.end(encodeLine(bulkError{Line: line, Error: "import aborted: " + err.Error()}))
 	}
 	totals.Done = true
-	return a.write(totals, true)
+	return a.out.end(encodeLine(totals))
 }
 
-// write encodes one response line, and optionally flushes the response. A failure aborts the load, and all later
-// calls return the same error.
-func (a *bulkAnswer) write(line any, flush bool) error {
-	text, err := json.Marshal(line)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.err != nil {
-		return a.err
-	}
-	if err == nil && a.held != nil {
-		if !flush { // progress would be stale by the time it is sent
-			a.held.add(text)
-		}
-		return nil
-	}
-	if err == nil {
-		a.begun = true
-		_, err = a.out.Write(append(text, '\n'))
-	}
-	if err == nil && flush {
-		err = errors.Join(a.out.Flush(), a.flush())
-	}
-	if err != nil && !errors.Is(err, http.ErrNotSupported) {
-		a.err = err
-		a.cancel()
-	}
-	return a.err
-}
-
-// started reports whether the response may have begun, so that its status cannot change.
-func (a *bulkAnswer) started() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.begun
-}
-
-// broken returns the error that interrupted the response, or nil.
-func (a *bulkAnswer) broken() error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.err
+func encodeLine[T bulkError | client.BulkLine](line T) []byte {
+	text, _ := json.Marshal(line) // These types always encode.
+	return text
 }
 
 // addLarge adds a record that is written by its own Store function. Such a record may span several requests, and

@@ -246,12 +246,12 @@ func TestTruncatedImportDropsThePartialLineAndSendsNoTotals(t *testing.T) {
 	}
 }
 
-func TestImportDisconnectsAClientThatNeverReadsItsErrors(t *testing.T) {
+func TestImportDisconnectsAFullDuplexClientThatNeverReadsItsErrors(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Timeouts: Timeouts{Stream: 100 * time.Millisecond}})
 	c := dial(t, start(t, s))
 	if _, err := io.WriteString(c, "POST /v1/bulk HTTP/1.1\r\nHost: n\r\nContent-Type: text/plain\r\n"+
-		"Content-Length: 100000000000\r\n\r\n"); err != nil {
+		"ThunderDB-Full-Duplex: true\r\nContent-Length: 100000000000\r\n\r\n"); err != nil {
 		t.Fatal(err)
 	}
 	_, err := io.Copy(c, repeat(strings.Repeat("x\n", 1<<10)))

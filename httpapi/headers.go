@@ -33,6 +33,7 @@ const (
 	requestTTL         = "Thunderdb-Ttl"
 	requestConsistency = "Thunderdb-Consistency"
 	requestConsole     = "Thunderdb-Console"
+	requestFullDuplex  = "Thunderdb-Full-Duplex"
 	requestTimeout     = "Thunderdb-Timeout"
 )
 

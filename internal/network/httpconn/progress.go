@@ -41,6 +41,14 @@ func (c *Conn) Queue(waits bool) {
 	}
 }
 
+// Acknowledged returns the number of bytes that the client has received, or 0 if that is unknown.
+func (c *Conn) Acknowledged() int64 {
+	if c == nil {
+		return 0
+	}
+	return socket.Of(c.Conn).Acknowledged
+}
+
 // WaitsSince implements socket.Client.
 func (c *Conn) WaitsSince() (nanoseconds int64, waits bool) {
 	return c.idleSince(), c.reads.Load() > 0 || c.writes.Load() > 0 || c.queued.Load()

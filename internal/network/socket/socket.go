@@ -24,6 +24,8 @@ type State struct {
 	// Aborted is set if the peer reset the connection before this end sent anything. The time of the reset is
 	// unknown.
 	Aborted bool
+	// Acknowledged is the number of bytes that the peer has received, or 0 if that is unknown.
+	Acknowledged int64
 }
 
 // Of returns the state of a connection. It is a system call. A simulated connection may have a method SocketState instead.

@@ -52,6 +52,7 @@ func ofDescriptor(fd uintptr) State {
 
 		ClosedAtOnce: info.State == closeWait && info.Last_data_recv <= info.Last_ack_recv+atOnceMillis,
 		Aborted:      info.State == closed && info.Data_segs_out == 0,
+		Acknowledged: int64(info.Bytes_acked),
 	}
 	unanswered := info.Last_data_sent >= info.Last_data_recv // Otherwise a later packet may have acknowledged a reply.
 	if info.State == closeWait && !s.ClosedAtOnce && unanswered && s.Waited < keepAliveSeconds*time.Second {
