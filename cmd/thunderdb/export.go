@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
+	"regexp"
 
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
@@ -24,7 +24,8 @@ func newExportCommand() *cobra.Command {
 		Short:      "Export records as NDJSON, or as an RDB file for Redis",
 		Long: `Export writes every key that starts with PREFIX as one JSON object per line, with
 its value, content type and expiry. Import reads this format. If the export is
-interrupted, the exit code is 1 and the output is incomplete.
+interrupted, the exit code is 1 and the output is incomplete. The records go to
+standard output, unless --file names a file.
 
 The rdb format is a snapshot that Redis 7.0 and later and Valkey load. It has all
 databases, types and expiry times, but no content types. If a hash has field
@@ -43,15 +44,13 @@ TTLs, only Redis 7.4 and later load it, and export warns.`,
 				return usageError{errors.New("the rdb format is binary; redirect the output, or use --file")}
 			case asRDB:
 				write = exportRDB
-			case format.value == "" && strings.HasSuffix(prefixOf(args), ".rdb"):
-				_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "warning: %q is taken as a key prefix; to write a file, use --file\n", args[0])
 			}
 			c, err := newClusterClient(cmd, client.Options{})
 			if err != nil {
 				return err
 			}
 			defer c.Close()
-			from := exportSource{client: c, prefix: prefixOf(args)}
+			from := exportSource{client: c, prefix: prefixOf(args), hasFile: file != ""}
 			from.db, from.oneDB = selectedDatabase(cmd)
 			if from.oneDB {
 				cmd.PrintErrf("exporting only database %d, as %s says\n", from.db, databaseSetting(cmd))
@@ -79,7 +78,7 @@ func exportRDB(ctx context.Context, from exportSource, out, stderr io.Writer) er
 	defer bar.finish()
 	totals, err := migrate.Export(from.records(ctx), out, func(t migrate.Exported) { bar.update(t.Keys, t.Keys, 0) })
 	if err == nil && totals.Keys == 0 {
-		_, _ = io.WriteString(stderr, wildcardWarning(from.prefix)) // The export has succeeded anyway.
+		_, _ = io.WriteString(stderr, from.emptyWarning()) // The export has succeeded anyway.
 	}
 	if err == nil && totals.Typed > 0 {
 		bar.message(fmt.Sprintf("warning: RDB has no content types; dropped those of %d of %d keys", totals.Typed, totals.Keys))
@@ -102,9 +101,20 @@ func export(ctx context.Context, from exportSource, out, stderr io.Writer) error
 	}
 	err := from.writeTo(ctx, counter)
 	if err == nil && counter.lines == 0 {
-		_, _ = io.WriteString(stderr, wildcardWarning(from.prefix)) // The export has succeeded anyway.
+		_, _ = io.WriteString(stderr, from.emptyWarning()) // The export has succeeded anyway.
 	}
 	return err
+}
+
+// fileLike matches a name with an extension, a path that starts with a dot or a tilde, and "-".
+var fileLike = regexp.MustCompile(`\.\pL[\pL\d]{0,7}$|^(\.\.?|~)[/\\]|^-$`)
+
+// emptyWarning returns a line of warning for an export that has selected nothing, or "" if its prefix looks intended.
+func (s exportSource) emptyWarning() string {
+	if warning := wildcardWarning(s.prefix); warning != "" || s.hasFile || !fileLike.MatchString(s.prefix) {
+		return warning
+	}
+	return fmt.Sprintf("warning: %q is taken as a key prefix, and selects nothing; to write a file, use --file\n", s.prefix)
 }
 
 // expected estimates the number of records in an export. It returns -1 if there is no estimate.
