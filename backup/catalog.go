@@ -53,11 +53,13 @@ type Backup struct {
 	Fallback string `json:"-"`
 
 	irregular  atomic.Value // *irregular, once Check has succeeded
+	kept       atomic.Value // []record, the selected records of OnlyKeys if Check could keep them
 	target     Target
-	onlyDB     *int    // set by OnlyDatabase
-	after      *Backup // the base of an incremental backup; nil for a full one
-	understood bool    // its manifest was parsed and has a known format
-	denied     bool    // its manifest, or that of a base, cannot be read for lack of permission
+	onlyDB     *int            // set by OnlyDatabase
+	onlyKeys   map[string]bool // set by OnlyKeys; nil selects all
+	after      *Backup         // the base of an incremental backup; nil for a full one
+	understood bool            // its manifest was parsed and has a known format
+	denied     bool            // its manifest, or that of a base, cannot be read for lack of permission
 	resumed    bool
 }
 

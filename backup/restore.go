@@ -1,83 +1,15 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
 	"sync"
-	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 )
-
-// Content holds the counts of records that [Backup.Check] found under a key prefix.
-type Content struct {
-	Records int64 // live keys
-	Expired int64 // keys that have expired since the backup
-	Invalid int64 // records that cannot be restored; those without a readable key count for every prefix
-}
-
-// OnlyDatabase returns a view of the backup whose Check, Restore and DryRun skip the keys of other databases.
-func (b *Backup) OnlyDatabase(db int) *Backup {
-	return &Backup{
-		Name: b.Name, Manifest: b.Manifest, Fault: b.Fault, Invalid: b.Invalid, Fallback: b.Fallback,
-		target: b.target, onlyDB: &db, after: b.after, understood: b.understood, denied: b.denied, resumed: b.resumed,
-	}
-}
-
-// Check reads the backup and all its base backups, and counts the keys that start with prefix. It returns
-// [ErrDamaged] if a file is corrupted.
-func (b *Backup) Check(ctx context.Context, prefix string) (Content, error) {
-	known := b.surveyed()
-	for {
-		var found Content
-		finish := progress.Of(ctx).Start(stepVerify, 0, known.passes()*sizeOf(b.chain()))
-		odd, err := b.values(ctx, prefix, known, func(r *record, expired bool) error {
-			switch {
-			case r.invalid != nil:
-				found.Invalid++
-			case r.more: // a collection counts once
-			case expired:
-				found.Expired++
-			default:
-				found.Records++
-			}
-			return nil
-		})
-		finish()
-		if err != nil {
-			return found, err
-		}
-		b.irregular.Store(odd)
-		if known != nil || len(odd.keys) == 0 {
-			return found, nil
-		}
-		known = odd
-	}
-}
-
-// values reads the backup's chain, and calls visit for each record under prefix, except deletions and the backup
-// lease. See read for known and the result.
-func (b *Backup) values(ctx context.Context, prefix string, known *irregular, visit func(r *record, expired bool) error) (*irregular, error) {
-	now := time.Now()
-	return b.read(ctx, known, func(r *record) error {
-		if r.invalid != nil && r.key == "" {
-			return visit(r, false)
-		}
-		db, key := namespace.Split([]byte(r.key))
-		if b.onlyDB != nil && int(db) != *b.onlyDB {
-			return nil
-		}
-		if r.deleted || r.key == LeaseKey || !bytes.HasPrefix(key, []byte(prefix)) {
-			return nil
-		}
-		return visit(r, !r.expires.IsZero() && !r.expires.After(now))
-	})
-}
 
 // Mode says how a backup is restored.
 type Mode int

@@ -12,11 +12,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/backup"
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 )
 
 func newRestoreCommand() *cobra.Command {
 	var at, prefix, cluster string
+	var keys []string
 	var overwrite, keepVersions, dryRun, yes bool
 	cmd := &cobra.Command{
 		Use:   "restore TARGET",
@@ -25,16 +28,24 @@ func newRestoreCommand() *cobra.Command {
 It writes only missing keys, so it can undo deletions or fill an empty cluster. With
 --overwrite it also replaces existing values. It never deletes keys.
 
+--key restores one key, and can be repeated. If the backup lacks a key, restore names
+it, restores the others, and exits with 3. If it has a key in several databases,
+--overwrite needs --db.
+
 It verifies the backup and asks for confirmation before it writes anything.
 
 ` + targetHelp,
 		Example: `  thunderdb restore /mnt/backups
+  thunderdb restore /mnt/backups --key user/1 --overwrite --dry-run
   thunderdb restore s3://backups/thunderdb --prefix session/ --at 2026-12-19T14:00:00Z`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			moment, err := parseMoment(at)
 			if err != nil {
+				return usageError{err}
+			}
+			if err := checkKeyFlag(cmd, keys); err != nil {
 				return usageError{err}
 			}
 			from, c, err := openBackups(cmd, args[0])
@@ -66,50 +77,81 @@ It verifies the backup and asks for confirmation before it writes anything.
 				remarks += originWarning(cmd.Context(), c, b)
 			}
 			earlier := all[:slices.Index(all, b)]
-			b = inSelectedDatabase(cmd, b)
+			b = narrow(cmd, b, keys)
 			if db, selected := selectedDatabase(cmd); selected {
 				remarks += fmt.Sprintf("Restoring only database %d, as %s says.\n", db, databaseSetting(cmd))
 			}
-			has, err := withProgress(cmd, func(ctx context.Context) (backup.Content, error) { return b.Check(ctx, prefix) })
+			var found []client.KeyName
+			has, err := withProgress(cmd, func(ctx context.Context) (has backup.Content, err error) {
+				has, found, err = b.CheckKeys(ctx, prefix, max(maxPreviewed, len(keys)*namespace.Databases))
+				return has, err
+			})
 			if errors.Is(err, backup.ErrDamaged) {
 				return fmt.Errorf("%w\nNothing was restored. Find an intact backup with `thunderdb backups TARGET --verify` and select it with --at", err)
 			}
 			if err != nil {
 				return err
 			}
+			if err := checkOneDatabaseEach(keys, found); err != nil && overwrite {
+				return usageError{err}
+			}
+			missing := missingOf(keys, found)
+			if len(missing) > 0 {
+				remarks += "warning: " + missing.Error() + "\n"
+			}
 			if has.Records == 0 {
 				remarks += wildcardWarning(prefix) + emptyBackupWarning(listed, b)
 			}
-			if at == "" {
-				remarks += earlierBackupAdvice(earlier, has.Records, func(other *backup.Backup) (backup.Content, error) {
-					return inSelectedDatabase(cmd, other).Check(cmd.Context(), prefix)
-				})
+			count := func(other *backup.Backup) (backup.Content, error) {
+				return narrow(cmd, other, missing).Check(cmd.Context(), prefix)
+			}
+			switch {
+			case at != "":
+			case len(keys) == 0:
+				remarks += earlierBackupAdvice(earlier, has.Records, count)
+			case len(missing) > 0:
+				remarks += earlierBackupAdvice(earlier, 0, count)
 			}
 			remarks += emptySelectionWarnings(cmd, b)
 			mode := modeOf(overwrite, keepVersions)
-			if err := confirmRestore(cmd, describeRestore(b, has, prefix, mode)+remarks, dryRun, yes); err != nil {
+			plan := describeRestore(b, has, describeSelection(prefix, keys, found), mode) + remarks
+			hasNothing := len(keys) > 0 && has.Records+has.Invalid == 0
+			if err := confirmRestore(cmd, plan, dryRun, yes || hasNothing); err != nil {
 				return err
 			}
-			if dryRun {
-				return dryRestore(cmd, c, b, has, prefix)
+			switch {
+			case hasNothing:
+			case dryRun:
+				previewRestore(cmd, c, found, has.Records, mode)
+				err = dryRestore(cmd, c, b, has, prefix)
+			default:
+				err = restore(cmd, c, b, has, prefix, mode)
 			}
-			return restore(cmd, c, b, has, prefix, mode)
+			if err == nil && len(missing) > 0 {
+				return missing
+			}
+			return err
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&at, "at", "", "restore the newest backup completed by `TIME`, such as 2026-12-19T14:00:00Z, or the backup with this name (default: the newest)")
 	f.StringVar(&prefix, "prefix", "", "restore only keys with this prefix")
+	f.StringArrayVar(&keys, "key", nil, "restore only this `KEY`; repeat the flag for several")
 	f.StringVar(&cluster, "cluster", "", "`ID` of the cluster whose backup to restore, if several share TARGET (default: this cluster)")
 	f.BoolVar(&overwrite, "overwrite", false, "replace existing values")
 	f.BoolVar(&keepVersions, "keep-versions", false, "preserve ETags and timestamps, except for keys deleted since the backup")
-	f.BoolVar(&dryRun, "dry-run", false, "verify the backup, and show what would be restored and what the cluster would reject")
+	f.BoolVar(&dryRun, "dry-run", false, "verify the backup, and list the first keys that would be restored or replaced, and what the cluster would reject")
 	f.BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	cmd.MarkFlagsMutuallyExclusive("overwrite", "keep-versions")
+	scopeEnv(cmd, "key")
 	return cmd
 }
 
-// inSelectedDatabase limits a backup to the database of --db, if there is one.
-func inSelectedDatabase(cmd *cobra.Command, b *backup.Backup) *backup.Backup {
+// narrow limits a backup to the given keys and to the database of --db, if there are any.
+func narrow(cmd *cobra.Command, b *backup.Backup, keys []string) *backup.Backup {
+	if len(keys) > 0 {
+		b = b.OnlyKeys(keys...)
+	}
 	if db, selected := selectedDatabase(cmd); selected {
 		return b.OnlyDatabase(db)
 	}
@@ -117,9 +159,12 @@ func inSelectedDatabase(cmd *cobra.Command, b *backup.Backup) *backup.Backup {
 }
 
 func emptySelectionWarnings(cmd *cobra.Command, chosen *backup.Backup) string {
-	return emptyBoundWarning(cmd, "the backups of cluster "+chosen.ClusterID(), "cluster") +
-		emptyBoundWarning(cmd, "the newest backup", "at") +
-		emptyBoundWarning(cmd, "all keys of the backup", "prefix")
+	text := emptyBoundWarning(cmd, "the backups of cluster "+chosen.ClusterID(), "cluster") +
+		emptyBoundWarning(cmd, "the newest backup", "at")
+	if cmd.Flag("key").Changed {
+		return text
+	}
+	return text + emptyBoundWarning(cmd, "all keys of the backup", "prefix")
 }
 
 func modeOf(overwrite, keepVersions bool) backup.Mode {
@@ -147,12 +192,8 @@ func parseMoment(text string) (time.Time, error) {
 const resumedCaveat = "this backup was resumed, and may contain parts of transactions unless the incremental backup after it is restored"
 
 // describeRestore explains what a restore will do, for the confirmation prompt.
-func describeRestore(b *backup.Backup, has backup.Content, prefix string, mode backup.Mode) string {
-	which := ""
+func describeRestore(b *backup.Backup, has backup.Content, which string, mode backup.Mode) string {
 	others := "Existing keys are left unchanged."
-	if prefix != "" {
-		which = fmt.Sprintf(" whose keys begin with %q", prefix)
-	}
 	switch mode {
 	case backup.Overwrite:
 		others = "Existing values will be overwritten."

@@ -37,6 +37,10 @@ func retype(cmd *cobra.Command, arg string, replaced map[string]string) string {
 		case originOf(f) != fromCommandLine, isReplaced:
 		case f.Name == tokenFlag && !strings.HasPrefix(value, "@"):
 			note = "\nAdd your --token, which is not shown here."
+		case f.Value.Type() == "stringArray": // Its items may contain commas.
+			for _, item := range f.Value.(pflag.SliceValue).GetSlice() {
+				words = append(words, flagText(f.Name, item))
+			}
 		case f.NoOptDefVal == "":
 			words = append(words, flagText(f.Name, value))
 		case value == f.NoOptDefVal:

@@ -43,7 +43,7 @@ func (v *View) mixedCollectionsAdvice() string {
 		return ""
 	}
 	return " With more members than replicas, large collections can become unreadable, or mix old and new elements without an error. " +
-		"Replace each one with `thunderdb restore --overwrite --prefix KEY --at TIME TARGET`, where TIME is before the loss."
+		"Replace each one with `thunderdb restore --overwrite --key KEY --at TIME TARGET`, where TIME is before the loss."
 }
 
 func (v *View) oldCopyWarning(names []string, verb, advice string) []Problem {

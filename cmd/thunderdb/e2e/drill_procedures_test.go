@@ -264,8 +264,12 @@ func (d *drill) expectNewest() {
 		return
 	}
 	d.restoreLostKeys()
-	for _, large := range []string{"hash300", "set300", "sorted300", "stream300", "'{'"} {
-		d.typed("thunderdb restore /mnt/backups --overwrite --prefix KEY", "KEY", large)
+	large := []string{"hash300", "set300", "sorted300", "stream300"}
+	for i := range drillLists {
+		large = append(large, drillList(i))
+	}
+	for _, key := range large {
+		d.typed("thunderdb restore /mnt/backups --overwrite --key KEY", "KEY", "'"+key+"'")
 	}
 }
 
@@ -356,6 +360,7 @@ func (d *drill) undoDeletion() {
 	d.backUp()
 	d.open("backup.md", "Restore")
 	d.typed("thunderdb restore /mnt/backups --prefix session/ --at 2026-12-19T14:10:00Z", "2026-12-19T14:10:00Z", before)
+	d.typed("thunderdb restore /mnt/backups --key user/1 --key user/7 --overwrite --dry-run", "user/1", "hash300", "user/7", "set300")
 }
 
 func (d *drill) recoverFromDisaster() {

@@ -12,7 +12,7 @@ import (
 )
 
 // Advice says what to do about unreadable keys. A restore writes only missing keys.
-const Advice = "Delete or overwrite each such key. To get a deleted one back from a backup, run `thunderdb restore TARGET --prefix KEY`."
+const Advice = "Delete or overwrite each such key. To get a deleted one back from a backup, run `thunderdb restore TARGET --key KEY`."
 
 // Unnamed replaces [Report.String] for a client that may not list all keys.
 const Unnamed = "some keys are damaged and cannot be read or backed up; their names need the permission to read all keys"
