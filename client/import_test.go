@@ -226,3 +226,20 @@ func TestBulkIsFlatInMemory(t *testing.T) {
 		}
 	}
 }
+
+// Without the header, a node omits errors if report blocks for some seconds.
+func TestImportDeclaresThatItReadsWhileItSends(t *testing.T) {
+	t.Parallel()
+	var declared string
+	c := newClient(t, client.Options{HTTP: &http.Client{Transport: transport(func(r *http.Request) (*http.Response, error) {
+		if r.URL.Path == "/v1/bulk" {
+			declared = r.Header.Get("ThunderDB-Full-Duplex")
+		}
+		resp := answer(r, http.StatusOK)
+		resp.Body = io.NopCloser(strings.NewReader(`{"done":true}`))
+		return resp, nil
+	})}})
+	if _, err := c.Import(t.Context(), client.Text, strings.NewReader("a 1\n"), nil); err != nil || declared != "true" {
+		t.Errorf("ThunderDB-Full-Duplex = %q, %v; want true", declared, err)
+	}
+}

@@ -13,6 +13,7 @@ import (
 func TestEveryFlagHasAnEnvironmentVariable(t *testing.T) {
 	samples := map[string]string{
 		"string": "x", "bool": "true", "int": "7", "float64": "0.7", "duration": "7s", "stringSlice": "a,b", "bytes": "7KiB",
+		"stringArray": "a,b",
 	}
 	var names []string
 	everyFlag(newRootCommand(), func(cmd *cobra.Command, f *pflag.Flag) {
