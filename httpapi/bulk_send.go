@@ -73,16 +73,14 @@ func (o *outbox) send() {
 	}
 }
 
-// limitWrite sets the deadline of the write in progress. There is none while the client may be busy sending, because
+// limitWrite sets the deadline for writes. There is none while the client may be busy sending, because
 // reads have their own. The caller must hold mu.
 func (o *outbox) limitWrite() {
 	var deadline time.Time
 	switch {
-	case !o.writing:
-		return
-	case o.err != nil:
+	case o.err != nil && o.writing:
 		deadline = time.Now()
-	case o.state == deliveryCertain:
+	case o.err != nil, o.state == deliveryCertain: // After the handler, net/http writes the last chunk.
 		deadline = time.Now().Add(o.timeout)
 	}
 	_ = o.controller.SetWriteDeadline(deadline) // This fails harmlessly if deadlines are not supported, as in tests.
