@@ -53,3 +53,18 @@ func TestPrepareRoundIsSkippedOnlyIfTheSuccessorIsSafe(t *testing.T) {
 		}
 	}
 }
+
+// A read in the new second has got the old one as Last-Modified, so the next write must not have that date too.
+func TestSuccessorIsNotDatedIntoAPastSecond(t *testing.T) {
+	t.Parallel()
+	accepted := kv.Version{Time: 5700 << 16, Node: 1}
+	for now, want := range map[int64]bool{5999: true, 6000: false} {
+		replicas := new(acceptor)
+		var writes recentWrites
+		writes.remember(&register{key: []byte("k"), ballot: accepted}, replicas)
+		next := &register{key: []byte("k"), base: kv.Entry{Version: accepted}}
+		if got := writes.follow(next, replicas, now); got != want {
+			t.Errorf("at %d ms, the round is skipped: %t, want %t", now, got, want)
+		}
+	}
+}
