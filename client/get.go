@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 // Item is a value with its metadata.
@@ -15,7 +17,7 @@ type Item struct {
 	Size        int64  // the value's size in bytes
 	ContentType string
 	ETag        string    // quotes included, ready for IfMatch
-	Modified    time.Time // the time of the last write, truncated to seconds; an earlier one until that second is over
+	Modified    time.Time // the time of the last write, truncated to seconds
 	Expires     time.Time // zero if the key has no TTL
 	Owner       string    // the node that owns the key
 	Receipt     string    // replica counts: n=3; r=2; answered=2; ...
@@ -76,10 +78,14 @@ func itemOf(resp *http.Response) Item {
 	// A missing or invalid time is left zero.
 	modified, _ := http.ParseTime(h.Get("Last-Modified"))
 	expires, _ := time.Parse(time.RFC3339Nano, h.Get(headerExpires))
+	etag := strings.TrimPrefix(h.Get(headerETag), "W/") // added by a compressing proxy
+	if version, err := kv.ParseVersion(strings.Trim(etag, `"`)); err == nil && version.Wall().After(modified) {
+		modified = version.Wall().Truncate(time.Second).UTC() // The header is early until that second is over.
+	}
 	return Item{
 		Size:        max(0, resp.ContentLength),
 		ContentType: h.Get("Content-Type"),
-		ETag:        strings.TrimPrefix(h.Get(headerETag), "W/"), // added by a compressing proxy
+		ETag:        etag,
 		Type:        h.Get(headerType),
 		Modified:    modified,
 		Expires:     expires,
