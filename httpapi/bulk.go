@@ -33,7 +33,8 @@ var bulkParams = []string{"db", "r", "w", "consistency", "versions", "half_duple
 //
 // The last line of the response says "done" only if every record was processed.
 func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
-	in := &timeoutReader{body: r.Body, controller: http.NewResponseController(w), timeout: s.timeouts.Stream}
+	var digest streamDigest
+	in := &timeoutReader{body: digest.wrap(r), controller: http.NewResponseController(w), timeout: s.timeouts.Stream}
 	kept := room{Conn: httpconn.Of(r)}
 	defer s.memory.Free(&kept)
 	ctx, cancel := loadContext(r)
@@ -97,6 +98,9 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	background.Wait()
 	if errors.Is(err, client.ErrMediaType) && !answer.out.started() {
 		return err
+	}
+	if err == nil {
+		err = digest.check(r, answer.warn)
 	}
 	return answer.end(line, err)
 }

@@ -68,9 +68,6 @@ func (s *Server) checkWriteHeaders(r *http.Request, onKey bool) error {
 		}
 		return validate.Errorf(kind, "%s %q: %s", name, strings.Join(values, ", "), d.advice)
 	}
-	if strings.HasPrefix(r.URL.Path, bulkPath) { // It stores records before the trailer arrives.
-		return checkTrailer(r, "")
-	}
 	return nil
 }
 

@@ -63,7 +63,7 @@ func sendWithTrailer(t *testing.T, request, body, trailer string, declared bool)
 	return resp.StatusCode, reply, header(ask(s, "HEAD", "/v1/kv/k", ""), "ETag") != before
 }
 
-func TestDigestInATrailerIsVerifiedOrRefused(t *testing.T) {
+func TestDigestInATrailerIsVerified(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ request, body string }{
 		{"PUT /v1/kv/k", "new"},
@@ -78,9 +78,6 @@ func TestDigestInATrailerIsVerifiedOrRefused(t *testing.T) {
 			"X-Note: harmless":                      "",
 			md5Of("other"):                          "does not match the body",
 			md5Of(c.body) + "\r\n" + md5Of("other"): "does not match the body",
-			"Content-Digest: sha-256=:YQ==:":        "Content-Digest",
-			"Repr-Digest: sha-256=:YQ==:":           "Repr-Digest",
-			"Digest: sha-256=YQ==":                  "Digest",
 		} {
 			for _, declared := range []bool{true, false} {
 				status, reply, changed := sendWithTrailer(t, c.request, c.body, trailer, declared)
@@ -95,12 +92,21 @@ func TestDigestInATrailerIsVerifiedOrRefused(t *testing.T) {
 	}
 }
 
-func TestDeclaredDigestIsRefusedIfItWouldComeTooLate(t *testing.T) {
+func TestBulkLoadReportsItsTrailerDigest(t *testing.T) {
 	t.Parallel()
-	for _, request := range []string{"POST /v1/bulk", "POST " + bulkCheckPath} {
-		status, reply, changed := sendWithTrailer(t, request, "k new\n", md5Of("other"), true)
-		if status != 400 || changed || !strings.Contains(reply, "trailer Content-Md5") {
-			t.Errorf("%s: got %d %s, changed %t; want 400 and no change", request, status, reply, changed)
+	const body = "k new\n"
+	for _, c := range []struct {
+		trailer        string
+		declared, done bool
+		want           string
+	}{
+		{md5Of(body), true, true, ""},
+		{md5Of("other"), true, false, "does not match the body"},
+		{md5Of("other"), false, true, "was not verified"},
+	} {
+		_, reply, _ := sendWithTrailer(t, "POST /v1/bulk", body, c.trailer, c.declared)
+		if strings.Contains(reply, `"done":true`) != c.done || !strings.Contains(reply, c.want) || c.want == "" && strings.Contains(reply, "MD5") {
+			t.Errorf("%s, declared %t: got %s", c.trailer, c.declared, reply)
 		}
 	}
 }
