@@ -294,6 +294,10 @@ paths:
           in: header
           description: With `*`, existing keys are skipped
           schema: {const: "*"}
+        - name: ThunderDB-Full-Duplex
+          in: header
+          description: The client reads while it sends, so the node waits for it instead of leaving out errors
+          schema: {const: "true"}
         - name: half_duplex
           in: query
           description: Respond only after the whole body has arrived. On by default if the request appears to come from a proxy
@@ -331,6 +335,7 @@ paths:
       summary: Report what /v1/bulk would reject, and store nothing
       parameters:
         - $ref: "#/components/parameters/db"
+        - {name: ThunderDB-Full-Duplex, in: header, description: As for /v1/bulk, schema: {const: "true"}}
         - {name: half_duplex, in: query, description: As for /v1/bulk, schema: {type: boolean}}
         - {name: import, in: query, description: As for /v1/bulk, schema: {type: string}}
         - {name: verbatim, in: query, description: As for /v1/bulk, schema: {type: boolean}}
@@ -849,7 +854,7 @@ components:
 
   headers:
     ETag: {description: The version of the value, schema: {$ref: "#/components/schemas/ETag"}}
-    Last-Modified: {description: When it was written, schema: {type: string}}
+    Last-Modified: {description: "When it was written, or earlier until that second is over", schema: {type: string}}
     ThunderDB-Expires: {description: When it expires, schema: {type: string, format: date-time}}
     ThunderDB-Owner: {description: The node that owns the key, schema: {type: string}}
     ThunderDB-Receipt:
