@@ -83,6 +83,9 @@ func (f *flattener) next() (record json.RawMessage, err error) {
 	if f.inArray || len(f.wanted) > 0 {
 		err = unexpectedEnd(err)
 	}
+	if errors.Is(err, io.EOF) && f.path != "" && !f.found {
+		err = fmt.Errorf("%w %q, because the input is empty", ErrNoList, f.path)
+	}
 	return record, err
 }
 

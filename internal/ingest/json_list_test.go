@@ -72,11 +72,15 @@ func TestOnlyEachObjectOfAnArrayIsLimited(t *testing.T) {
 // Each element of a valid array is either converted or rejected, also inside a wrapper.
 func FuzzList(f *testing.F) {
 	for _, test := range lists {
-		f.Add(test.in, "{id}", test.value, "data")
+		if len(test.in) < sampleBytes { // Minimizing a large input takes minutes.
+			f.Add(test.in, "{id}", test.value, "data")
+		}
 	}
 	for _, test := range objectTemplates {
 		f.Add("["+test.in+"]", test.template, "", "a.b")
 	}
+	f.Add("id,\"a\nb\",\n1,\"x\"\"\",\n", "{{{id}}}/{a\nb}", "", "")
+	f.Add(`{"a":{"x":[1e999],"b":[{"id":{"$oid":"1"}}]}}`, "{id.$oid}", "id", "a.b")
 	f.Fuzz(func(t *testing.T, in, template, value, path string) {
 		describeShape(in, path)
 		key, err := ParseTemplate(template)

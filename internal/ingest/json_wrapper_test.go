@@ -30,7 +30,7 @@ func TestReadsTheListInAWrapper(t *testing.T) {
 
 func TestAMissingListIsAnError(t *testing.T) {
 	t.Parallel()
-	for _, in := range []string{`{}`, `{"Data":[]}`, `{"data":null}`, `{"data":{"n":1}}`, `[{"n":1}]`, `5`, `{"data":[{"n":1}]} {"error":"x"}`} {
+	for _, in := range []string{``, `[]`, `{}`, `{"Data":[]}`, `{"data":null}`, `{"data":{"n":1}}`, `[{"n":1}]`, `5`, `{"data":[{"n":1}]} {"error":"x"}`} {
 		if _, err := io.ReadAll(flatten(in, "data")); !errors.Is(err, ErrNoList) {
 			t.Errorf("%s: %v", in, err)
 		}
