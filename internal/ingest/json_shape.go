@@ -186,7 +186,8 @@ func (a *readAhead) framing() Framing {
 		}
 		return InArray
 	case len(a.sample) == 0:
-		if documentStart.Match(a.head()) || a.firstIsTooLarge() && spansLines(a.text()) {
+		mayBeWrapper := a.firstIsTooLarge() && a.opts.AnyObjects // A stream fails at it without reading to its end.
+		if mayBeWrapper || documentStart.Match(a.head()) || a.firstIsTooLarge() && spansLines(a.text()) {
 			return InStream
 		}
 		return InLines

@@ -81,6 +81,16 @@ func TestDetectShape(t *testing.T) {
 	}
 }
 
+func TestDetectShapeReadsOnlyTheStartOfALargeObject(t *testing.T) {
+	t.Parallel()
+	element := `{"id":1,"text":"` + strings.Repeat("x", 1<<20) + `"},`
+	input := strings.NewReader(`{"data":[` + strings.Repeat(element, 20))
+	shape, _ := DetectShape(input, ShapeOptions{AnyObjects: true})
+	if input.Len() == 0 || shape.Framing != InStream || !shape.IsMostlyList() {
+		t.Errorf("%d bytes are left, the framing is %d, and a list was seen: %t", input.Len(), shape.Framing, shape.IsMostlyList())
+	}
+}
+
 // stalledPipe fails a test that waits for it.
 type stalledPipe struct {
 	t     *testing.T
