@@ -142,3 +142,29 @@ func TestOverdueReplicaGetsNoMoreReadsForItsZone(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowDiskInTheZoneDelaysFewSingleReads(t *testing.T) {
+	t.Parallel()
+	zonedScenario(t, func(t *testing.T, c *zonedCluster) {
+		r := c.Node("n1").Ring()
+		others := slices.DeleteFunc(slices.Clone(c.gets), func(get kv.Op) bool { return r.Members()[r.Owner(get.Key)].Name == "n4" })
+		late := 0
+		for _, get := range others {
+			c.hangValues("n4")
+			time.AfterFunc(50*time.Millisecond, func() { c.Unhang("n4") }) // too soon for it to be overdue
+			began := time.Now()
+			mustDo(c.Cluster, "n1", get)
+			if time.Since(began) > 25*time.Millisecond {
+				late++
+			}
+			c.Pass(60 * time.Millisecond)
+		}
+		if late != 1 {
+			t.Errorf("%d of %d reads of keys that n4 does not own waited for it, want only the first", late, len(others))
+		}
+		for _, get := range c.gets {
+			mustDo(c.Cluster, "n1", get)
+		}
+		c.expectFromOtherZones(0, 0.05)
+	})
+}

@@ -35,6 +35,7 @@ type Transport struct {
 	receiving     atomic.Pointer[time.Time] // It is when a slow request last made progress, or nil.
 	delayedWrites atomic.Int32              // It counts the rounds that are sending in the order ownReplicaLast.
 	overdue       overdueReplicas
+	zonePause     atomic.Int32 // It counts down the reads that are forwarded regardless of zones.
 }
 
 // NewTransport returns a node's transport.
@@ -72,6 +73,8 @@ func (t *Transport) Forward(ctx context.Context, s *topology.State, m *ring.Memb
 	if call.Lane == peer.Writes {
 		t.Outstanding.Add(call.Ops)
 		defer t.Outstanding.Remove(call.Ops)
+	} else if t.zone != "" {
+		defer t.noteZoneRead(m, call, time.Now())
 	}
 	if err := t.callWith(ctx, send, m, call); err != nil {
 		for i := range call.Results {
@@ -156,9 +159,6 @@ func (t *Transport) lags(m *ring.Member) bool {
 	client, err := t.peers.To(m)
 	return err == nil && client.Silent(time.Now()) > hedgeAfter
 }
-
-// DelaysReads reports whether another member lags or is overdue.
-func (t *Transport) DelaysReads(m *ring.Member) bool { return t.lags(m) || t.isOverdue(m) }
 
 // readOrder returns the indexes in plan.Members of the replicas that a read may ask: this node, the others
 // by distance, and last those that lag at the moment, are slow, overdue or suspected. It also returns the errors of
