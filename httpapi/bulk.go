@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -108,8 +109,10 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 // chooseDelivery returns the first state of a load's outbox. It reads a small half-duplex body ahead, so that all
 // its errors can be listed.
 func chooseDelivery(r *http.Request, in *timeoutReader, halfDuplex bool) delivery {
+	// The clients of releases up to 0.11.0 lack the header, and look like any other upload from Go.
+	isOlderClient := r.ContentLength < 0 && strings.HasPrefix(r.UserAgent(), "Go-http-client/")
 	switch {
-	case !halfDuplex && r.Header.Get(requestFullDuplex) == "true":
+	case !halfDuplex && (r.Header.Get(requestFullDuplex) == "true" || isOlderClient):
 		return deliveryCertain
 	case !halfDuplex:
 		return deliveryProbing

@@ -97,6 +97,24 @@ func TestImportListsEveryErrorForAClientThatReadsWhileItSends(t *testing.T) {
 	}
 }
 
+func TestImportWaitsForTheClientOfAnOlderRelease(t *testing.T) {
+	t.Parallel()
+	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(...string) net.Conn) {
+		c := dial()
+		defer c.Close()
+		request, err := http.ReadRequest(bufio.NewReader(strings.NewReader(badImport(bulkPath, ""))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.ContentLength = -1
+		go request.Write(c) // in chunks, with Go's User-Agent
+		time.Sleep(50 * time.Second)
+		if omitted := omittedErrors(t, c); omitted > 0 {
+			t.Errorf("%d errors were omitted", omitted)
+		}
+	})
+}
+
 func TestImportDisconnectsAClientThatNeverReads(t *testing.T) {
 	t.Parallel()
 	for _, unsent := range []int{0, 10} {
