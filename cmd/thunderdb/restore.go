@@ -96,7 +96,8 @@ It verifies the backup and asks for confirmation before it writes anything.
 				return usageError{err}
 			}
 			missing := missingOf(keys, found)
-			if len(missing) > 0 {
+			hasNothing := len(keys) > 0 && has.Records+has.Invalid == 0
+			if len(missing) > 0 && !hasNothing {
 				remarks += "warning: " + missing.Error() + "\n"
 			}
 			if has.Records == 0 {
@@ -109,13 +110,12 @@ It verifies the backup and asks for confirmation before it writes anything.
 			case at != "":
 			case len(keys) == 0:
 				remarks += earlierBackupAdvice(earlier, has.Records, count)
-			case len(missing) > 0:
+			case int64(len(missing)) > has.Expired: // No backup brings back an expired key.
 				remarks += earlierBackupAdvice(earlier, 0, count)
 			}
 			remarks += emptySelectionWarnings(cmd, b)
 			mode := modeOf(overwrite, keepVersions)
 			plan := describeRestore(b, has, describeSelection(prefix, keys, found), mode) + remarks
-			hasNothing := len(keys) > 0 && has.Records+has.Invalid == 0
 			if err := confirmRestore(cmd, plan, dryRun, yes || hasNothing); err != nil {
 				return err
 			}
