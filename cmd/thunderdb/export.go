@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"regexp"
 
 	"github.com/dustin/go-humanize/english"
@@ -109,9 +111,16 @@ func export(ctx context.Context, from exportSource, out, stderr io.Writer) error
 // fileLike matches a name with an extension, a path that starts with a dot or a tilde, and "-".
 var fileLike = regexp.MustCompile(`\.\pL[\pL\d]{0,7}$|^(\.\.?|~)[/\\]|^-$`)
 
+// looksLikeFile reports whether a name matches fileLike, or is inside an existing directory.
+func looksLikeFile(name string) bool {
+	dir, file := filepath.Split(name)
+	_, err := os.Stat(dir)
+	return fileLike.MatchString(name) || len(dir) > 1 && file != "" && err == nil
+}
+
 // emptyWarning returns a line of warning for an export that has selected nothing, or "" if its prefix looks intended.
 func (s exportSource) emptyWarning() string {
-	if warning := wildcardWarning(s.prefix); warning != "" || s.hasFile || !fileLike.MatchString(s.prefix) {
+	if warning := wildcardWarning(s.prefix); warning != "" || s.hasFile || !looksLikeFile(s.prefix) {
 		return warning
 	}
 	return fmt.Sprintf("warning: %q is taken as a key prefix, and selects nothing; to write a file, use --file\n", s.prefix)

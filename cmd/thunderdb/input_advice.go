@@ -38,22 +38,20 @@ func (in *input) adviceOnResult(stored, failed int64, err error) *importAdvice {
 	switch {
 	case in.shape == nil:
 		return nil
-	case stored == 0 && errors.Is(err, ingest.ErrNoList):
+	case errors.Is(err, ingest.ErrNoList) && len(in.shape.Sample) == 0:
 		return in.listAdvice()
 	case stored == 0 && in.converter == nil && (err == nil && failed > 0 || errors.Is(err, ingest.ErrLargeObject)):
 		return in.adviceOnRejection()
 	case err != nil:
 		return nil
-	case in.selected.Key != nil && in.formatAdvice() != nil:
+	case in.selected.Key != nil:
 		return in.formatAdvice()
+	case in.shape.Content == ingest.Object && in.shape.MainList().IsFull(): // A short list is common in settings.
+		a := in.listAdvice()
+		a.text = "a whole list is in one value: " + a.text
+		return a
 	}
-	isOneRecord := in.selected.Key != nil && in.selected.Value == "" && stored+failed == 1 && in.shape.Framing < ingest.InArray
-	if !isOneRecord && in.shape.Content != ingest.Object || !in.shape.IsMostlyList() {
-		return nil
-	}
-	a := in.listAdvice()
-	a.text = "a whole list is in one value: " + a.text
-	return a
+	return nil
 }
 
 // adviceOnRejection says why no record of JSON is accepted, or returns nil.
@@ -64,7 +62,7 @@ func (in *input) adviceOnRejection() *importAdvice {
 	}
 	key := in.selected.Key
 	isSingle := len(shape.Sample) == 1 && shape.Framing < ingest.InArray
-	hasPages := shape.IsMostlyList() && shape.Sample.LikelyKey() == nil
+	hasPages := len(shape.MainList()) > 1 && shape.Sample.LikelyKey() == nil
 	switch {
 	case key != nil && key.IsColumn() && !shape.Sample.Fits(key) && shape.Sample.Fits(shape.Sample.KeyIn(key.String())):
 		return &importAdvice{"the key is inside an object", keyFlags(shape.Sample.KeyIn(key.String()))}
@@ -97,10 +95,13 @@ func (in *input) formatAdvice() *importAdvice {
 // keyAdvice lists the fields of objects that need a key.
 func (in *input) keyAdvice() *importAdvice {
 	sample := in.shape.Sample
-	text := fmt.Sprintf("the first record of %s has the fields %s; select the key with import's --key-column or --key-template, "+
+	text := fmt.Sprintf("the first record of %s has %s; select the key with import's --key-column or --key-template, "+
 		"and the value with --value-column unless it is the whole object", in.name, sample.Fields())
 	if len(sample) == 1 && in.shape.Framing < ingest.InArray {
 		text = "if each field is a key, use --format object; otherwise " + text
+	}
+	if sample.MayBeEncoded() {
+		text += "; if its values are base64 from Consul or etcd, use --format consul or --format etcd instead"
 	}
 	return &importAdvice{text, likelyKeyFlags(sample)}
 }
@@ -113,13 +114,18 @@ func (in *input) listAdvice() *importAdvice {
 		return nil
 	}
 	paths := ingest.QuoteNames(len(lists), func(i int) string { return lists[i].Path })
-	a := &importAdvice{text: fmt.Sprintf("%s has lists of objects at %s; import's --records reads one as records", in.name, paths)}
+	where := in.name
+	if in.shape.IsPartial {
+		where = "the start of " + in.name
+	}
+	a := &importAdvice{text: fmt.Sprintf("%s has lists of objects at %s; import's --records reads one as records", where, paths)}
 	if in.selected.Key == nil && in.selected.records == "" {
 		a.text += ", and --format object as a single value"
 	}
 	key := in.selected.Key
 	at := slices.IndexFunc(lists, func(l ingest.List) bool { return key == nil || l.Sample.Fits(key) })
-	if at < 0 || lists[at].Path == "" {
+	mayMeanAnother := in.shape.IsPartial && in.selected.records != ""
+	if at < 0 || lists[at].Path == "" || mayMeanAnother {
 		return a
 	}
 	a.flags = map[string]string{}
@@ -130,7 +136,7 @@ func (in *input) listAdvice() *importAdvice {
 	case sample.Content() == ingest.EtcdEntries:
 		a.flags["format"] = string(ingest.Etcd)
 	default:
-		a.text += "; the largest has the fields " + sample.Fields()
+		a.text += "; the largest has " + sample.Fields()
 		a.flags = likelyKeyFlags(sample)
 	}
 	a.flags["records"] = lists[at].Path

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -33,7 +34,12 @@ func TestSuggestedImportsStoreTheRightRecords(t *testing.T) {
 	decoded := map[string]string{"0 app/a": "on"}
 	rows := map[string]string{"0 1": one, "0 2": two}
 	wrapped := `{"links":[{"rel":"next"}],"page":{"data":[` + one + "," + two + `]}}`
+	many := map[string]string{}
+	for i := range 30 {
+		many[fmt.Sprint("0 ", i)] = fmt.Sprintf(`{"id":%d}`, i)
+	}
 	node := serveNode(t, "a")
+	node.awaitCluster(settledWith(1))
 	for _, test := range []struct {
 		in, flags string
 		want      map[string]string // by database and key; nil if the user must choose the key
@@ -46,6 +52,7 @@ func TestSuggestedImportsStoreTheRightRecords(t *testing.T) {
 		{consul + "\n" + consul, "", decoded},
 		{`{"Key":"app/a","Value":"b24=","ModifyIndex":5}`, "--format ndjson", decoded},
 		{etcd, "", decoded},
+		{`{"key":"YXBwL2E=","version":1,"value":"b24="}`, "", decoded},
 		{"[\n" + etcd + "\n]", "", decoded},
 		{"[" + consul + "]", columns, decoded},
 		{etcd, "--key-template x/{key}", decoded},
@@ -55,17 +62,17 @@ func TestSuggestedImportsStoreTheRightRecords(t *testing.T) {
 		{export, columns, map[string]string{"3 session": "x, expiring"}},
 
 		{mongo + "\n" + mongo[:1] + `"_id":{"$oid":"65ac"}}`, "", map[string]string{"0 65ab": mongo, "0 65ac": `{"_id":{"$oid":"65ac"}}`}},
+		{mongo, "--key-column _id.$oid", map[string]string{"0 65ab": mongo}},
 		{mongo, "--key-column _id --value-column n", map[string]string{"0 65ab": "1"}},
 
-		{wrapped, "", rows},
+		{`{"data":[` + strings.Join(slices.Collect(maps.Values(many)), ",") + `]}`, "", many},
 		{wrapped + "\n" + wrapped, "", rows},
 		{wrapped, "--key-column id", rows},
 		{wrapped, "--records data", rows},
 		{wrapped, "--records page.data", rows},
 		{wrapped, "--key-template u/{id} --value-column name", map[string]string{"0 u/1": "Ada", "0 u/2": "Ada"}},
-		{`{"id":"reply","data":[` + one + "," + two + `]}`, "--key-column id", rows},
 		{`{"data":[{"key":"a","value":"1"}]}`, "", map[string]string{"0 a": "1"}},
-		{`{"features":[{"type":"Feature"},{"type":"Feature"}]}`, "", nil},
+		{`{"features":[` + strings.Repeat(`{"type":"Feature"},`, 30) + `{}]}`, "", nil},
 	} {
 		file := filepath.Join(t.TempDir(), "my data.json")
 		if err := os.WriteFile(file, []byte(test.in), 0o600); err != nil {

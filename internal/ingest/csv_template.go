@@ -92,7 +92,7 @@ func findPlaceholder(names []string, wanted string) (int, error) {
 	at := slices.IndexFunc(names, matches)
 	switch {
 	case at < 0:
-		return 0, fmt.Errorf("no column %q among the %d columns", wanted, len(names))
+		return 0, fmt.Errorf("no column %q; use a name in the header, or select another header with --header-line", wanted)
 	case slices.ContainsFunc(names[at+1:], matches):
 		return 0, fmt.Errorf("several columns are named %q; rename one", wanted)
 	}

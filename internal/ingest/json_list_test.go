@@ -108,7 +108,7 @@ func FuzzList(f *testing.F) {
 // describeShape asks all that advice may ask about an input.
 func describeShape(in, path string) {
 	shape, _ := DetectShape(strings.NewReader(in), ShapeOptions{Records: path})
-	shape.IsMostlyList()
+	shape.MainList()
 	for _, list := range append(shape.Lists(), List{Sample: shape.Sample}) {
 		if len(list.Sample) > 0 {
 			list.Sample.LikelyKey()

@@ -39,8 +39,9 @@ func (o object) isConsulEntry() bool {
 }
 
 func (o object) isEtcdEntry() bool {
-	return o.only("key", "value", "create_revision", "mod_revision", "version", "lease") &&
-		o.has("key") && o.has("create_revision", "mod_revision", "lease")
+	hasRevision := o.has("create_revision", "mod_revision", "lease")
+	hasCounter := json.Unmarshal(o.anyCase("version"), new(json.Number)) == nil && !bytes.Equal(o.anyCase("version"), []byte("null"))
+	return o.only("key", "value", "create_revision", "mod_revision", "version", "lease") && o.has("key") && (hasRevision || hasCounter)
 }
 
 func (o object) isEtcdResponse() bool {
@@ -54,12 +55,14 @@ type Sample []object
 // Content returns Records, ConsulEntries, EtcdEntries or Rows.
 func (s Sample) Content() Content {
 	switch {
-	case len(s) == 0, s[0].isRecord():
+	case len(s) == 0:
 		return Records
 	case s[0].isConsulEntry() && s.isBase64("value"):
 		return ConsulEntries
 	case s[0].isEtcdEntry() && s.isBase64("key") && s.isBase64("value"):
 		return EtcdEntries
+	case s[0].isRecord():
+		return Records
 	}
 	return Rows
 }
@@ -88,7 +91,20 @@ func (s Sample) IsExport() bool {
 }
 
 // Fields lists the fields of the first object, which must exist.
-func (s Sample) Fields() string { return s[0].describe() }
+func (s Sample) Fields() string {
+	if len(s[0]) == 0 {
+		return s[0].describe()
+	}
+	return "the fields " + s[0].describe()
+}
+
+// IsFull reports whether the list may have more objects than the sample.
+func (s Sample) IsFull() bool { return len(s) == sampleObjects }
+
+// MayBeEncoded reports whether the objects have a key and a value that is valid base64, like those of other stores.
+func (s Sample) MayBeEncoded() bool {
+	return s[0].anyCase("key") != nil && s[0].anyCase("value") != nil && s.isBase64("value")
+}
 
 // Fits reports whether a template gives the first object a key.
 func (s Sample) Fits(t *Template) bool {
@@ -99,7 +115,7 @@ func (s Sample) Fits(t *Template) bool {
 // LikelyKey returns a field whose name says that it is an identifier, and which gives each object its own key. It
 // returns nil if there is none, or if the objects may have another store's encoded values.
 func (s Sample) LikelyKey() *Template {
-	if s[0].anyCase("key") != nil && s[0].anyCase("value") != nil && s.isBase64("value") {
+	if s.MayBeEncoded() {
 		return nil
 	}
 	for _, name := range identifiers {
@@ -115,13 +131,15 @@ func (s Sample) LikelyKey() *Template {
 }
 
 // KeyIn returns the template that takes the key from a field. If that is an object with one field, such as MongoDB's
-// {"$oid":...}, the template reaches into it.
+// {"$oid":...}, the template reaches into it. A name that no field has may be a path.
 func (s Sample) KeyIn(name string) *Template {
 	value, _ := s[0].find(name, false) // a duplicate is no key either way
+	path := name
 	if inner := parseObject(nil, value); len(inner) == 1 {
-		if t, err := ParseTemplate("{" + name + "." + string(inner[0].name) + "}"); err == nil {
-			return t
-		}
+		path += "." + string(inner[0].name)
+	}
+	if t, err := ParseTemplate("{" + path + "}"); err == nil && (value == nil || path != name) {
+		return t
 	}
 	return Column(name)
 }

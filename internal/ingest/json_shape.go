@@ -68,6 +68,8 @@ type Shape struct {
 	Sample  Sample // the first objects
 	// Keyless is set if the input has objects, but no record: there is none among them, or they are inside a wrapper.
 	Keyless bool
+	// IsPartial is set if the first object exceeds what was read ahead.
+	IsPartial bool
 	// Err says why the input cannot be read without a selected key or format.
 	Err error
 
@@ -81,13 +83,13 @@ func DetectShape(input io.Reader, opts ShapeOptions) (*Shape, io.Reader) {
 	a := &readAhead{opts: opts}
 	a.input = io.LimitedReader{R: io.TeeReader(input, &a.read), N: aheadBytes}
 	a.takeSample()
-	s := &Shape{Framing: a.framing(), Sample: a.sample, records: opts.Records}
+	s := &Shape{Framing: a.framing(), Sample: a.sample, IsPartial: a.firstIsTooLarge(), records: opts.Records}
 	if len(a.sample) > 0 && s.Framing != InWrapper {
 		s.outer = a.sample[0]
 	} else {
 		s.outer = parseObject(nil, bytes.TrimLeft(a.text(), jsonSpace+"["))
 	}
-	if a.firstIsTooLarge() && s.Framing != InWrapper && len(s.outer) > 0 {
+	if s.IsPartial && s.Framing != InWrapper && len(s.outer) > 0 {
 		s.Sample = Sample{s.outer}
 	}
 	s.Content = s.Sample.Content()
@@ -127,7 +129,7 @@ func (a *readAhead) startsWith(c byte) bool {
 
 // isIntact reports whether no error has cut the sample short.
 func (a *readAhead) isIntact() bool {
-	return a.err == nil || errors.Is(a.err, io.EOF) || len(a.sample) == sampleObjects
+	return a.err == nil || errors.Is(a.err, io.EOF) || a.sample.IsFull()
 }
 
 func (a *readAhead) firstIsTooLarge() bool {
@@ -161,7 +163,7 @@ func (a *readAhead) hasEnough() bool {
 		return a.opts.IsKnown
 	}
 	first := a.sample[0]
-	isFull := len(a.sample) == sampleObjects
+	isFull := a.sample.IsFull()
 	switch {
 	case a.opts.AnyObjects:
 		return isFull || a.opts.Slow
@@ -227,7 +229,7 @@ func (a *readAhead) classifyOuter(s *Shape) {
 	case s.outer.resemblesRecord():
 	case slices.ContainsFunc(s.outer, hasInvalidName):
 		s.Err = errNameNotUTF8
-	case a.firstIsTooLarge():
+	case s.IsPartial:
 		s.Content = Object
 	case len(a.sample) == 0:
 		s.Err = a.err

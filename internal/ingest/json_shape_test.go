@@ -86,8 +86,8 @@ func TestDetectShapeReadsOnlyTheStartOfALargeObject(t *testing.T) {
 	element := `{"id":1,"text":"` + strings.Repeat("x", 1<<20) + `"},`
 	input := strings.NewReader(`{"data":[` + strings.Repeat(element, 20))
 	shape, _ := DetectShape(input, ShapeOptions{AnyObjects: true})
-	if input.Len() == 0 || shape.Framing != InStream || !shape.IsMostlyList() {
-		t.Errorf("%d bytes are left, the framing is %d, and a list was seen: %t", input.Len(), shape.Framing, shape.IsMostlyList())
+	if input.Len() == 0 || shape.Framing != InStream || shape.MainList() == nil {
+		t.Errorf("%d bytes are left, the framing is %d, and a list was seen: %t", input.Len(), shape.Framing, shape.MainList() != nil)
 	}
 }
 

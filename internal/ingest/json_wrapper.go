@@ -34,14 +34,16 @@ func (s *Shape) Lists() []List {
 	return lists
 }
 
-// IsMostlyList reports whether one list of several objects is most of the input's first object.
-func (s *Shape) IsMostlyList() bool {
+// MainList returns a sample of the list that is most of the input's first object, or nil if there is none.
+func (s *Shape) MainList() Sample {
 	total := 0
 	for _, f := range s.outer {
 		total += len(f.name) + len(f.value)
 	}
-	lists := s.outer.lists("", total/2, maxListDepth)
-	return len(lists) > 0 && len(lists[0].Sample) > 1
+	if lists := s.outer.lists("", total/2, maxListDepth); len(lists) > 0 {
+		return lists[0].Sample
+	}
+	return nil
 }
 
 // lists returns the lists of more than minBytes, up to depth objects deep. Their paths start with prefix.

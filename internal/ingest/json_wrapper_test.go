@@ -57,7 +57,7 @@ func TestShapeNamesListsEvenIfTheInputIsCutOff(t *testing.T) {
 	for _, list := range shape.Lists() {
 		paths = append(paths, list.Path)
 	}
-	if !slices.Equal(paths, []string{"hits.hits", "links"}) || !shape.IsMostlyList() {
-		t.Errorf("lists %q, mostly a list: %t", paths, shape.IsMostlyList())
+	if !slices.Equal(paths, []string{"hits.hits", "links"}) || shape.MainList() == nil {
+		t.Errorf("lists %q, mostly a list: %t", paths, shape.MainList() != nil)
 	}
 }

@@ -87,6 +87,8 @@ func (p *Table) detect() error {
 		return nil
 	case l.HeaderLine > 0:
 		return p.useHeader(rows, 0)
+	case named && p.template != nil && hasRowAbove(rows): // A cell of the data has the placeholder's text.
+		return p.useHeader(rows, first)
 	case named && (l.Header || len(p.wantedNames()) > 0 || isPreamble(rows)):
 		return p.useHeader(rows, last)
 	case l.Header || len(p.wantedNames()) > 0:

@@ -139,6 +139,12 @@ func isPreamble(rows []sampleRow) bool {
 	})
 }
 
+// hasRowAbove reports whether a row of the same table precedes the last one.
+func hasRowAbove(rows []sampleRow) bool {
+	last := rows[len(rows)-1]
+	return slices.ContainsFunc(rows[:len(rows)-1], func(r sampleRow) bool { return !r.isTitle() && len(r.cells) == len(last.cells) })
+}
+
 // keyName matches common names of a key column.
 var keyName = regexp.MustCompile(`^(?i:(.*[ _-])?(id|key|name|code|sku|uuid|e-?mail|user(name|id)?))$|[a-z]I[dD]$`)
 

@@ -74,6 +74,8 @@ func TestTemplateBuildsKeysOfRows(t *testing.T) {
 			want: "2! field \"id\" is empty, but the key needs it\n3! expected 2 columns, found 1\n4! expected 2 columns, found 3\n5: u/6=7"},
 		{template: "{id}", in: ""},
 		{template: "{id}", in: "a,b\n1,2", wantErr: `no column "id"`},
+		{template: "{1}", in: "id,name\n1,Ada\n2,Bob", wantErr: `no column "1"`},
+		{template: "{id}", in: "code,name\n\nID,Idaho\nIL,Illinois", wantErr: `no column "id"`},
 		{template: "{id}", in: "id,a,a\n1,2,3", wantErr: `several columns are named "a"`},
 		{template: "{id}", in: "id,caf\xe9\n1,2", wantErr: "not UTF-8"},
 		{template: "{id}", in: "|,|\n", wantErr: "found no header"},

@@ -3,6 +3,7 @@ package e2e
 import (
 	"bufio"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -107,7 +108,7 @@ func TestKeptConnectionsBlockNeitherClientsNorShutdown(t *testing.T) {
 		t.Errorf("the shutdown took %v: %v", took, err)
 	}
 	t.Logf("the shutdown took %v", time.Since(began))
-	if _, err := last.Read(make([]byte, 1)); err != io.EOF {
+	if _, err := last.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("a kept connection ended with %v, want a clean close", err)
 	}
 	if strings.Contains(n.logText(), "too many open files") {
