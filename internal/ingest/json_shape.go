@@ -37,8 +37,13 @@ const (
 	Rows          Content = "rows"           // any other objects
 )
 
-// aheadBytes limits how far DetectShape reads.
-const aheadBytes = 16 << 20
+const (
+	// aheadBytes limits how far DetectShape reads.
+	aheadBytes = 16 << 20
+	// shortObject is the size up to which one object from a pipe settles the framing. A longer one may be a whole
+	// minified file that an indented one follows, which releases up to 0.11.0 import.
+	shortObject = 4 << 10
+)
 
 var (
 	// documentStart matches an array of objects, or an object that continues on the next line.
@@ -166,7 +171,8 @@ func (a *readAhead) hasEnough() bool {
 	isFull := a.sample.IsFull()
 	switch {
 	case a.opts.AnyObjects:
-		return isFull || a.opts.Slow
+		isSettled := len(a.sample) > 1 || a.ends[0] <= shortObject
+		return isFull || a.opts.Slow && isSettled
 	case first.isRecord(), first.isEtcdResponse():
 		return true
 	case first.isConsulEntry() && a.startsWith('['):

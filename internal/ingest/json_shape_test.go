@@ -43,6 +43,7 @@ func TestDetectShape(t *testing.T) {
 		{in: `[{"id":1}]`, framing: InArray, content: Rows, keyless: true},
 		{in: long + "\n{bad\n", opts: ShapeOptions{AnyObjects: true}, content: Rows},
 		{in: long + "\n{\n\"id\":2}", opts: ShapeOptions{AnyObjects: true}, framing: InStream, content: Rows, keyless: true},
+		{in: long + "\n{\n\"id\":2}", opts: ShapeOptions{AnyObjects: true, Slow: true}, framing: InStream, content: Rows, keyless: true},
 
 		{in: `{"a":"1","b":{"c":2}}`, content: Object},
 		{in: "{\n\"a\":\"1\"}\n", framing: InStream, content: Object},
