@@ -71,7 +71,8 @@ func newInstance(from start) (*instance, error) {
 }
 
 func (i *instance) listen() (err error) {
-	if i.tls, err = i.TLS.open(i.Logger.Named("tls"), i.setting); err != nil {
+	i.tls, err = i.TLS.open(i.Logger.Named("tls"), i.setting)
+	if err != nil {
 		return err
 	}
 	if i.http, err = i.listenAt("HTTP", i.Listen.HTTP); err != nil {

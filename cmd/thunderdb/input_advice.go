@@ -61,7 +61,7 @@ func (in *input) adviceOnRejection() *importAdvice {
 		return a
 	}
 	key := in.selected.Key
-	isSingle := len(shape.Sample) == 1 && shape.Framing < ingest.InArray
+	isSingle := len(shape.Sample) == 1 && !shape.Framing.IsList()
 	hasPages := len(shape.MainList()) > 1 && shape.Sample.LikelyKey() == nil
 	switch {
 	case key != nil && key.IsColumn() && !shape.Sample.Fits(key) && shape.Sample.Fits(shape.Sample.KeyIn(key.String())):
@@ -97,7 +97,7 @@ func (in *input) keyAdvice() *importAdvice {
 	sample := in.shape.Sample
 	text := fmt.Sprintf("the first record of %s has %s; select the key with import's --key-column or --key-template, "+
 		"and the value with --value-column unless it is the whole object", in.name, sample.Fields())
-	if len(sample) == 1 && in.shape.Framing < ingest.InArray {
+	if len(sample) == 1 && !in.shape.Framing.IsList() {
 		text = "if each field is a key, use --format object; otherwise " + text
 	}
 	if sample.MayBeEncoded() {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 )
 
 // This file reads a table whose keys come from a Template. The header names the fields.
@@ -74,7 +76,7 @@ func (p *Table) selectPlaceholders(names []string) (err error) {
 			return fmt.Errorf("several columns are named %q; rename one, or select a value with --value-column", name)
 		}
 		seen[name] = true
-		members[i] = fmt.Appendf(nil, `"%s":`, appendEscaped(nil, []byte(name)))
+		members[i] = fmt.Appendf(nil, `"%s":`, rawjson.AppendEscaped(nil, []byte(name)))
 	}
 	p.placeholders = placeholders
 	p.members = members
@@ -108,19 +110,19 @@ func (p *Table) nextRecord(r *record) error {
 	}
 	switch {
 	case p.template == nil:
-		r.key = appendEscaped(r.key, row.Key)
+		r.key = rawjson.AppendEscaped(r.key, row.Key)
 	case p.placeholders == nil:
 		return fmt.Errorf("found no header above line %d; name its line with --header-line", row.Line)
 	default:
 		r.key, err = p.template.expand(r.key, func(key []byte, placeholder int) ([]byte, error) {
-			return appendEscaped(key, p.field(p.placeholders[placeholder])), nil
+			return rawjson.AppendEscaped(key, p.field(p.placeholders[placeholder])), nil
 		})
 	}
 	if err == nil && p.valueAt == wholeRow {
 		r.isJSON = true
 		row.Value, err = p.rowObject()
 	}
-	r.value = appendEscaped(r.value, row.Value)
+	r.value = rawjson.AppendEscaped(r.value, row.Value)
 	return BadLine(err)
 }
 
@@ -145,7 +147,7 @@ func (p *Table) rowObject() ([]byte, error) {
 		}
 		p.row = append(p.row, member...)
 		p.row = append(p.row, '"')
-		p.row = appendEscaped(p.row, text)
+		p.row = rawjson.AppendEscaped(p.row, text)
 		p.row = append(p.row, '"')
 	}
 	p.row = append(p.row, '}')

@@ -56,7 +56,8 @@ type flattener struct {
 func (f *flattener) Read(p []byte) (int, error) {
 	for f.err == nil && f.out.Len() < len(p) {
 		var record json.RawMessage
-		if record, f.err = f.next(); f.err == nil {
+		record, f.err = f.next()
+		if f.err == nil {
 			f.err = errors.Join(json.Compact(&f.out, record), f.out.WriteByte('\n'))
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"unicode/utf8"
+
+	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 )
 
 var errNoObject = errors.New("expected a JSON object")
@@ -46,7 +48,8 @@ func (l *objectLines) convert(line []byte, r *record) (err error) {
 		return errNoObject
 	}
 	l.object = parseObject(l.object[:0], value)
-	if r.key, err = l.fields.Key.appendKey(r.key, l.object); err != nil {
+	r.key, err = l.fields.Key.appendKey(r.key, l.object)
+	if err != nil {
 		return err
 	}
 	if l.fields.Value != "" {
@@ -54,11 +57,11 @@ func (l *objectLines) convert(line []byte, r *record) (err error) {
 			return err
 		}
 	}
-	if isString(value) {
+	if rawjson.IsString(value) {
 		r.value = append(r.value, value[1:len(value)-1]...)
 		return nil
 	}
-	r.value = appendEscaped(r.value, value)
+	r.value = rawjson.AppendEscaped(r.value, value)
 	r.isJSON = true
 	return nil
 }

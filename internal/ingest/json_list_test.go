@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/iotest"
 	"unicode/utf8"
+
+	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 )
 
 func selectObjects(in, records string, fields Fields) *Selection {
@@ -91,7 +93,7 @@ func FuzzList(f *testing.F) {
 		isArray := json.Unmarshal([]byte(in), &elements) == nil && elements != nil
 		inputs := [][2]string{{in, ""}}
 		if isArray && path != "" && utf8.ValidString(path) {
-			wrapped := fmt.Sprintf(`{"":[{}],"%s":%s}`, appendEscaped(nil, []byte(path)), in)
+			wrapped := fmt.Sprintf(`{"":[{}],"%s":%s}`, rawjson.AppendEscaped(nil, []byte(path)), in)
 			inputs = append(inputs, [2]string{wrapped, path})
 		}
 		for _, input := range inputs {

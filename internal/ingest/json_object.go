@@ -1,16 +1,13 @@
 package ingest
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 )
-
-// This file splits JSON that encoding/json has validated, without copying it. The text may be cut off.
-
-const jsonSpace = " \t\r\n"
 
 // object is the fields of a JSON object, in order and with any duplicates.
 type object []field
@@ -22,96 +19,10 @@ type field struct {
 
 // parseObject appends the fields of the object at the start of text to o. It appends none for any other value.
 func parseObject(o object, text []byte) object {
-	rest, more := cutByte(text, '{')
-	for more {
-		var name, value []byte
-		name, rest = cutValue(rest)
-		rest, more = cutByte(rest, ':')
-		value, rest = cutValue(rest)
-		if !more || !isString(name) || len(value) == 0 {
-			break
-		}
-		o = append(o, field{unquote(name), value})
-		rest, more = cutByte(rest, ',')
+	for name, value := range rawjson.Fields(text) {
+		o = append(o, field{name, value})
 	}
 	return o
-}
-
-// cutByte removes white space and c from the start of text, and reports whether c was there.
-func cutByte(text []byte, c byte) (rest []byte, found bool) {
-	return bytes.CutPrefix(bytes.TrimLeft(text, jsonSpace), []byte{c})
-}
-
-// cutValue splits text after its first value.
-func cutValue(text []byte) (value, rest []byte) {
-	text = bytes.TrimLeft(text, jsonSpace)
-	depth := 0
-	for i := 0; i < len(text); i++ {
-		switch c := text[i]; {
-		case c == '"':
-			i = closingQuote(text, i)
-		case c == '{' || c == '[':
-			depth++
-		case depth > 0 && (c == '}' || c == ']'):
-			depth--
-		case depth == 0 && (c <= ' ' || c == ',' || c == '}' || c == ']'):
-			return text[:i], text[i:]
-		default:
-			continue
-		}
-		if depth == 0 && i < len(text) {
-			return text[:i+1], text[i+1:]
-		}
-	}
-	return text, nil
-}
-
-// closingQuote returns the index of the quote that closes the string at start, or len(text).
-func closingQuote(text []byte, start int) int {
-	for i := start + 1; i < len(text); i++ {
-		switch text[i] {
-		case '\\':
-			i++
-		case '"':
-			return i
-		}
-	}
-	return len(text)
-}
-
-func isString(value []byte) bool { return len(value) >= 2 && value[0] == '"' }
-
-// unquote decodes a JSON string. The result may share its memory.
-func unquote(value []byte) []byte {
-	if bytes.IndexByte(value, '\\') >= 0 {
-		var text string
-		if json.Unmarshal(value, &text) == nil {
-			return []byte(text)
-		}
-	}
-	return value[1 : len(value)-1]
-}
-
-// appendEscaped appends UTF-8 text as the content of a JSON string.
-func appendEscaped(out, text []byte) []byte {
-	const hex = "0123456789abcdef"
-	for _, c := range text {
-		switch {
-		case c == '"' || c == '\\':
-			out = append(out, '\\', c)
-		case c == '\n':
-			out = append(out, `\n`...)
-		case c == '\r':
-			out = append(out, `\r`...)
-		case c == '\t':
-			out = append(out, `\t`...)
-		case c < ' ':
-			out = append(out, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
-		default:
-			out = append(out, c)
-		}
-	}
-	return out
 }
 
 // find returns the value of the only field with a name, or nil. With nested, a dot reaches into an object, unless a

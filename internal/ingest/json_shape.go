@@ -23,6 +23,9 @@ const (
 	InWrapper                // the elements of a list inside an object, which ShapeOptions.Records selects
 )
 
+// IsList reports whether the objects are the elements of a list, rather than at the top of the input.
+func (f Framing) IsList() bool { return f == InArray || f == InWrapper }
+
 // Content is what the objects of JSON hold.
 type Content string
 
@@ -43,6 +46,8 @@ const (
 	// shortObject is the size up to which one object from a pipe settles the framing. A longer one may be a whole
 	// minified file that an indented one follows, which releases up to 0.11.0 import.
 	shortObject = 4 << 10
+
+	jsonSpace = " \t\r\n"
 )
 
 var (
@@ -98,12 +103,13 @@ func DetectShape(input io.Reader, opts ShapeOptions) (*Shape, io.Reader) {
 		s.Sample = Sample{s.outer}
 	}
 	s.Content = s.Sample.Content()
-	isList := s.Framing >= InArray || len(a.sample) > 1
-	s.Keyless = isList && a.isIntact() && !a.hasRecord && len(a.sample) > 0 && len(a.sample[0]) > 0
+	isList := s.Framing.IsList() || len(a.sample) > 1
+	hasFields := len(a.sample) > 0 && len(a.sample[0]) > 0
+	s.Keyless = isList && hasFields && a.isIntact() && !a.hasRecord
 	switch {
 	case s.Framing == InArray && s.Content == ConsulEntries && s.outer.anyCase("flags") != nil:
 		s.Content = Consul
-	case s.Framing < InArray && a.startsWith('{'):
+	case !s.Framing.IsList() && a.startsWith('{'):
 		a.classifyOuter(s)
 	}
 	return s, io.MultiReader(bytes.NewReader(a.text()), input)
@@ -128,8 +134,7 @@ func (a *readAhead) text() []byte { return bytes.TrimLeft(a.read.Bytes(), charse
 func (a *readAhead) head() []byte { return a.text()[:min(len(a.text()), sampleBytes)] }
 
 func (a *readAhead) startsWith(c byte) bool {
-	_, found := cutByte(a.text(), c)
-	return found
+	return bytes.HasPrefix(bytes.TrimLeft(a.text(), jsonSpace), []byte{c})
 }
 
 // isIntact reports whether no error has cut the sample short.
@@ -144,8 +149,9 @@ func (a *readAhead) firstIsTooLarge() bool {
 func (a *readAhead) takeSample() {
 	f := newFlattener(trimMarks(&a.input), a.opts.Records, 2*aheadBytes)
 	for !a.hasEnough() {
-		var value json.RawMessage
-		if value, a.err = f.next(); a.err != nil {
+		value, err := f.next()
+		if err != nil {
+			a.err = err
 			return
 		}
 		if value[0] != '{' {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 )
 
 // This file finds and reads the lists inside a wrapper, such as GeoJSON or the reply of an API.
@@ -64,16 +66,12 @@ func (o object) lists(prefix string, minBytes, depth int) (found []List) {
 
 // sampleArray returns the objects at the start of an array, and none for another value.
 func sampleArray(value []byte) (s Sample) {
-	rest, more := cutByte(value, '[')
-	for more && len(s) < sampleObjects {
-		var element []byte
-		element, rest = cutValue(rest)
+	for element := range rawjson.Elements(value) {
 		o := parseObject(nil, element)
-		if len(o) == 0 {
+		if len(o) == 0 || s.IsFull() {
 			break
 		}
 		s = append(s, o)
-		rest, more = cutByte(rest, ',')
 	}
 	return s
 }

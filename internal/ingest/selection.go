@@ -3,6 +3,8 @@ package ingest
 import (
 	"bytes"
 	"io"
+
+	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 )
 
 // MaxRecordBytes exceeds the largest key and value that a node can be configured to accept.
@@ -62,9 +64,10 @@ func (s *Selection) convert() error {
 	if err != nil && !IsBadLine(err) {
 		return err
 	}
-	for s.written++; s.written < r.line; s.written++ {
+	for range r.line - s.written - 1 {
 		s.out.WriteByte('\n')
 	}
+	s.written = r.line
 	if err != nil {
 		s.Reject(r.line, err)
 	} else {
@@ -80,7 +83,7 @@ func (s *Selection) write(r *record) {
 	s.out.Write(r.key)
 	s.out.WriteByte('"')
 	if s.repeats != nil && len(r.key) > 0 { // The node rejects an empty key.
-		s.repeats.add(unquote(s.out.Bytes()[start:]))
+		s.repeats.add(rawjson.Unquote(s.out.Bytes()[start:]))
 	}
 	s.out.WriteString(`,"value":"`)
 	s.out.Write(r.value)

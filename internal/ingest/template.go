@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 )
 
 // Template builds the key of a record from its fields.
@@ -44,7 +46,7 @@ func ParseTemplate(text string) (*Template, error) {
 				return nil, errors.New("a placeholder is empty; name a field, as in {id}")
 			}
 			t.names = append(t.names, name)
-			t.literals = append(t.literals, appendEscaped(nil, literal))
+			t.literals = append(t.literals, rawjson.AppendEscaped(nil, literal))
 			literal = nil
 			rest = after
 		default:
@@ -55,7 +57,7 @@ func ParseTemplate(text string) (*Template, error) {
 	if len(t.names) == 0 {
 		return nil, errors.New("it has no placeholder such as {id}, so all records would get the same key")
 	}
-	t.literals = append(t.literals, appendEscaped(nil, literal))
+	t.literals = append(t.literals, rawjson.AppendEscaped(nil, literal))
 	return t, nil
 }
 
@@ -94,7 +96,7 @@ func (t *Template) appendKey(key []byte, o object) ([]byte, error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case isString(value):
+		case rawjson.IsString(value):
 			return append(key, value[1:len(value)-1]...), nil
 		case strings.IndexByte("-0123456789", value[0]) >= 0:
 			return append(key, value...), nil

@@ -8,8 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 )
 
 // Decode is like [json.Unmarshal] into a struct or a slice of structs, but also refuses unknown fields, and what
@@ -40,16 +41,15 @@ func CheckEnd(d *json.Decoder) error {
 //
 // Each name is compared with all different names before it, so refuse unknown fields first, or limit the size of doc.
 func CheckRepeats(doc []byte) error {
-	doc = trimSeparators(doc)
-	if !bytes.HasPrefix(doc, []byte("[")) {
+	if !bytes.HasPrefix(bytes.TrimSpace(doc), []byte("[")) {
 		return checkObject(doc)
 	}
-	element, rest := cutValue(doc[1:])
-	for i := 0; len(element) > 0; i++ {
+	i := 0
+	for element := range rawjson.Elements(doc) {
 		if err := checkObject(element); err != nil {
 			return fmt.Errorf("element %d: %w", i, err)
 		}
-		element, rest = cutValue(rest)
+		i++
 	}
 	return nil
 }
@@ -57,7 +57,8 @@ func CheckRepeats(doc []byte) error {
 // CountValues returns the number of non-null fields in a valid JSON object, including repeated ones.
 func CountValues(object []byte) int {
 	count := 0
-	for f := range fields(object) {
+	for name, value := range rawjson.Fields(object) {
+		f := field{name, value}
 		if !f.isNull() {
 			count++
 		}
@@ -67,7 +68,8 @@ func CountValues(object []byte) int {
 
 func checkObject(object []byte) error {
 	seen := make([]field, 0, 8)
-	for f := range fields(object) {
+	for name, value := range rawjson.Fields(object) {
+		f := field{name, value}
 		earlier := slices.IndexFunc(seen, func(s field) bool { return bytes.EqualFold(s.name, f.name) })
 		switch {
 		case earlier >= 0 && !bytes.Equal(seen[earlier].value, f.value):
@@ -83,73 +85,3 @@ func checkObject(object []byte) error {
 type field struct{ name, value []byte }
 
 func (f field) isNull() bool { return string(f.value) == "null" }
-
-// fields iterates over the members of valid JSON, and over none if it is not an object. It avoids
-// [json.Decoder.Token], which would take longer than decoding the object.
-func fields(object []byte) iter.Seq[field] {
-	return func(yield func(field) bool) {
-		rest, isObject := bytes.CutPrefix(trimSeparators(object), []byte("{"))
-		if !isObject {
-			return
-		}
-		for {
-			var name, value []byte
-			name, rest = cutValue(rest)
-			value, rest = cutValue(rest)
-			if len(value) == 0 || !yield(field{unquote(name), value}) {
-				return
-			}
-		}
-	}
-}
-
-func unquote(quoted []byte) []byte {
-	if bytes.IndexByte(quoted, '\\') < 0 {
-		return quoted[1 : len(quoted)-1]
-	}
-	var text string
-	_ = json.Unmarshal(quoted, &text) // The JSON is valid.
-	return []byte(text)
-}
-
-// cutValue splits off the next name or value. It is empty at the end of the enclosing object or array.
-func cutValue(doc []byte) (value, rest []byte) {
-	doc = trimSeparators(doc)
-	depth := 0
-	for i := 0; i < len(doc); i++ {
-		switch c := doc[i]; {
-		case c == '"':
-			i = closingQuote(doc, i)
-		case c == '{' || c == '[':
-			depth++
-		case c == '}' || c == ']':
-			depth--
-			if depth < 0 {
-				return doc[:i], doc[i:]
-			}
-		case depth == 0 && isSeparator(c):
-			return doc[:i], doc[i:]
-		}
-	}
-	return doc, nil
-}
-
-func closingQuote(doc []byte, opening int) int {
-	i := opening + 1
-	for i < len(doc) && doc[i] != '"' {
-		if doc[i] == '\\' {
-			i++
-		}
-		i++
-	}
-	return i
-}
-
-func trimSeparators(doc []byte) []byte {
-	for len(doc) > 0 && isSeparator(doc[0]) {
-		doc = doc[1:]
-	}
-	return doc
-}
-
-func isSeparator(c byte) bool { return c <= ' ' || c == ',' || c == ':' }

@@ -1,8 +1,6 @@
 package strictjson
 
 import (
-	"bytes"
-	"encoding/json"
 	"strings"
 	"testing"
 )
@@ -33,30 +31,4 @@ func TestDecodeRefusesOnlyWhatWouldBeIgnored(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", doc, err, want)
 		}
 	}
-}
-
-func FuzzFieldsAreThoseOfEncodingJSON(f *testing.F) {
-	for _, doc := range []string{`{}`, `7`, `[{"a":1}]`, ` { "a" : [1, {"b":"]"}] , "\u0061":null,"":"\\"}`} {
-		f.Add([]byte(doc))
-	}
-	f.Fuzz(func(t *testing.T, doc []byte) {
-		doc = bytes.ToValidUTF8(doc, nil)
-		if !json.Valid(doc) {
-			return
-		}
-		var want map[string]json.RawMessage
-		_ = json.Unmarshal(doc, &want) // Only an object has fields.
-		got := map[string][]byte{}
-		for f := range fields(doc) {
-			got[string(f.name)] = f.value
-		}
-		for name, value := range want {
-			if !bytes.Equal(got[name], value) {
-				t.Errorf("%s: field %q is %s, want %s", doc, name, got[name], value)
-			}
-		}
-		if len(got) != len(want) {
-			t.Errorf("%s: got %d fields, want %d", doc, len(got), len(want))
-		}
-	})
 }

@@ -17,6 +17,7 @@ import (
 	"math"
 	"unicode/utf8"
 
+	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 )
 
@@ -62,28 +63,7 @@ func appendFloat(dst []byte, f float64) []byte {
 
 // AppendText appends text, which is UTF-8, as a JSON string.
 func AppendText(dst, text []byte) []byte {
-	const hex = "0123456789abcdef"
 	dst = append(dst, '"')
-	plain := 0
-	for i, c := range text {
-		if c >= ' ' && c != '"' && c != '\\' {
-			continue
-		}
-		dst = append(dst, text[plain:i]...)
-		plain = i + 1
-		switch c {
-		case '"', '\\':
-			dst = append(dst, '\\', c)
-		case '\n':
-			dst = append(dst, '\\', 'n')
-		case '\r':
-			dst = append(dst, '\\', 'r')
-		case '\t':
-			dst = append(dst, '\\', 't')
-		default:
-			dst = append(dst, '\\', 'u', '0', '0', hex[c>>4], hex[c&0xf])
-		}
-	}
-	dst = append(dst, text[plain:]...)
+	dst = rawjson.AppendEscaped(dst, text)
 	return append(dst, '"')
 }
