@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/base/timespan"
 )
 
 // GetOp returns the batch operation that reads key.
@@ -26,6 +29,17 @@ func keyOp(verb, key string) BatchOp {
 	op := BatchOp{Op: verb}
 	op.Key, op.KeyB64 = encode(key)
 	return op
+}
+
+// withPortableTTLs returns a copy of ops whose TTLs older nodes understand too. Those have no unit for days.
+func withPortableTTLs[Op any](ops []Op, ttlOf func(*Op) *string) []Op {
+	ops = slices.Clone(ops)
+	for i := range ops {
+		if ttl := ttlOf(&ops[i]); *ttl != "" {
+			*ttl = timespan.Portable(*ttl)
+		}
+	}
+	return ops
 }
 
 // RawKey returns the key, which may hold any bytes.
@@ -60,7 +74,7 @@ func (r *BatchResult) Err() error {
 // the batch was accepted: check [BatchResult.Err] for each operation. Consistency options
 // apply to every operation.
 func (c *Client) Batch(ctx context.Context, ops []BatchOp, opts ...Option) ([]BatchResult, error) {
-	body, err := json.Marshal(ops)
+	body, err := json.Marshal(withPortableTTLs(ops, func(op *BatchOp) *string { return &op.TTL }))
 	if err != nil {
 		return nil, fmt.Errorf("batch: encode: %w", err)
 	}

@@ -74,7 +74,7 @@ type BatchOp struct {
 	Value       *string `json:"value,omitempty"`
 	ValueB64    []byte  `json:"value_b64,omitempty"`
 	ContentType string  `json:"content_type,omitempty"`
-	TTL         string  `json:"ttl,omitempty"` // a Go duration: 60s, 12h
+	TTL         string  `json:"ttl,omitempty"` // such as 60s, 12h or 7d
 }
 
 // BatchResult is the result of one [BatchOp]. Status is the HTTP status that the operation

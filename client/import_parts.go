@@ -98,12 +98,16 @@ func (p *importParts) followParts(lines []byte) {
 }
 
 // partOf returns the record in a line without its elements, or the zero Record if it is invalid.
-func partOf(line []byte) (rec Record) {
-	if json.Unmarshal(line, &rec) != nil {
+func partOf(line []byte) Record {
+	var doc struct {
+		Record
+		TTL json.RawMessage `json:"ttl"` // It may be a number.
+	}
+	if json.Unmarshal(line, &doc) != nil {
 		return Record{}
 	}
-	rec.Elements = nil
-	return rec
+	doc.Elements = nil
+	return doc.Record
 }
 
 // readLines sends the input to chunks as runs of complete lines.

@@ -15,3 +15,11 @@ func TestOnlyAValidRecordIsSentAsAPut(t *testing.T) {
 		}
 	}
 }
+
+func TestLastPartMayHaveANumericTTL(t *testing.T) {
+	t.Parallel()
+	rec := partOf([]byte(`{"key":"jobs","type":"list","elements":["c"],"part":2,"ttl":60}`))
+	if rec.Part != 2 || rec.RawKey() != "jobs" {
+		t.Errorf("got part %d of %q, want part 2 of jobs", rec.Part, rec.RawKey())
+	}
+}

@@ -108,6 +108,9 @@ type TxnResult struct {
 // is changed. After an error that matches [ErrUnclear], the transaction was applied either entirely or
 // not at all, and it is never retried.
 func (c *Client) Txn(ctx context.Context, t Txn) (*TxnResult, error) {
+	ttlOf := func(op *TxnOp) *string { return &op.TTL }
+	t.Then = withPortableTTLs(t.Then, ttlOf)
+	t.Else = withPortableTTLs(t.Else, ttlOf)
 	doc, err := json.Marshal(t)
 	if err != nil {
 		return nil, fmt.Errorf("transaction: encode: %w", err)

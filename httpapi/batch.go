@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bufio"
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 	"github.com/thunderdb/thunderdb/internal/base/strictjson"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
@@ -106,9 +108,12 @@ func endsEarly(d *json.Decoder, err error) bool {
 	return syntax && len(bytes.TrimSpace(rest)) == 0
 }
 
-// plainType rewrites a JSON type error so that it names no Go types, and returns other errors unchanged. It
-// relies on a batch operation being an object whose fields are all strings.
+// plainType rewrites a JSON type error so that it names its field and no Go types, and returns other errors unchanged. It
+// relies on a batch operation being an object whose fields are strings, except for ttl.
 func plainType(err error) error {
+	if _, isBase64 := errors.AsType[base64.CorruptInputError](err); isBase64 {
+		return fmt.Errorf("key_b64 or value_b64: %w", err)
+	}
 	wrong := (*json.UnmarshalTypeError)(nil)
 	switch {
 	case !errors.As(err, &wrong):
@@ -132,14 +137,33 @@ func endOfJSON(d *json.Decoder, end json.Delim) error {
 func (s *Server) readBatchOp(elements *json.Decoder) (kv.Op, error) {
 	var e struct {
 		client.BatchOp
-		TTL *string `json:"ttl"` // A pointer, so that an empty string can be rejected.
+		TTL jsonTTL `json:"ttl"`
 	}
 	if err := plainType(elements.Decode(&e)); err != nil {
 		return kv.Op{}, err
 	}
 	op, err := s.service.BatchOp(&e.BatchOp)
-	if err == nil && e.TTL != nil && op.Verb == kv.Put {
-		op.Expires, err = s.service.Expiry(*e.TTL)
+	if err == nil && e.TTL.isGiven && op.Verb == kv.Put {
+		op.Expires, err = s.service.Expiry(e.TTL.text)
 	}
 	return op, err
+}
+
+// jsonTTL is the ttl of a batch operation, which is a string or a number.
+type jsonTTL struct {
+	text    string
+	isGiven bool // An empty string is an error, unlike null.
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *jsonTTL) UnmarshalJSON(value []byte) error {
+	switch {
+	case rawjson.IsString(value):
+		*t = jsonTTL{text: string(rawjson.Unquote(value)), isGiven: true}
+	case rawjson.IsNumber(value):
+		*t = jsonTTL{text: string(value), isGiven: true}
+	case string(value) != "null":
+		return fmt.Errorf("ttl: %w", validate.ErrTTLType)
+	}
+	return nil
 }

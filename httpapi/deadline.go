@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timespan"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -53,7 +53,7 @@ func parseTimeout(h http.Header) (time.Duration, error) {
 	if len(given) == 0 {
 		return 0, nil
 	}
-	timeout, err := validate.ParseDuration(given[0])
+	timeout, err := timespan.Parse(given[0])
 	if err != nil || timeout <= 0 || len(given) > 1 {
 		return 0, invalid("ThunderDB-Timeout %q: want one duration above zero, such as 5s", given)
 	}

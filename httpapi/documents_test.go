@@ -133,6 +133,9 @@ func TestBatchRunsInOrderOrIsRefusedWholeIfInvalid(t *testing.T) {
 		`[{"op":"put","key":"a","value":"1","ttl":"-1s"}]`:                      "element 0: ttl",
 		`[{"op":"put","key":"a","value":"1","ttl":""}]`:                         "element 0: ttl",
 		`[{"op":"put","key":"a","value":"1","content_type":"\n"}]`:              "element 0: the content type",
+		`[{"op":"put","key":"a","value":"1","ttl":0}]`:                          "above zero",
+		`[{"op":"put","key":"a","value":"1","ttl":true}]`:                       "element 0: ttl: want a number of seconds",
+		`[{"op":"put","key":"a","value_b64":"!"}]`:                              "value_b64: illegal base64",
 		`[{"op":"get","key":"\ud800"}]`:                                         "surrogate",
 		"[{\"op\":\"get\",\"key\":\"\xff\"}]":                                   "not UTF-8",
 	} {
@@ -152,6 +155,20 @@ func TestBatchRunsInOrderOrIsRefusedWholeIfInvalid(t *testing.T) {
 	}
 	if w := ask(s, "GET", "/v1/kv/new", ""); w.Code != http.StatusNotFound {
 		t.Errorf("GET of a key that only refused batches write: got %d, want 404", w.Code)
+	}
+}
+
+func TestBatchTakesANumericTTLAsSeconds(t *testing.T) {
+	t.Parallel()
+	s := newFake(t).serve(t, Config{})
+	for _, ttl := range []string{`86400`, `8.64e4`, `"86400"`, `"1d"`} {
+		earliest := time.Now().Add(24 * time.Hour).Truncate(time.Millisecond)
+		wantResponse(t, ask(s, "POST", "/v1/batch", `[{"op":"put","key":"a","value":"1","ttl":`+ttl+`}]`), http.StatusOK, `"status":20`)
+		latest := time.Now().Add(24 * time.Hour)
+		expires, err := time.Parse(time.RFC3339, header(ask(s, "GET", "/v1/kv/a", ""), "ThunderDB-Expires"))
+		if err != nil || expires.Before(earliest) || expires.After(latest) {
+			t.Errorf("ttl %s: the key expires at %v (%v), want about %v", ttl, expires, err, latest)
+		}
 	}
 }
 

@@ -81,7 +81,8 @@ func TestKeyRouteChecksLimitsOptionsAndPreconditions(t *testing.T) {
 		"ttl twice, differing": {"PUT", "/v1/kv/k?ttl=60s", "w", []string{"ThunderDB-TTL: 61s"}, 400, "conflicting TTLs"},
 		"ttl zero":             {"PUT", "/v1/kv/k?ttl=0s", "w", nil, 400, "above zero"},
 		"ttl negative":         {"PUT", "/v1/kv/k", "w", []string{"ThunderDB-TTL: -1s"}, 400, "above zero"},
-		"ttl empty":            {"PUT", "/v1/kv/k?ttl=", "w", nil, 400, "above zero"},
+		"ttl empty":            {"PUT", "/v1/kv/k?ttl=", "w", nil, 400, "want a duration such as"},
+		"ttl in days":          {"PUT", "/v1/kv/k?ttl=7d", "w", []string{"ThunderDB-Timeout: 1d"}, 204, ""},
 		"ttl above 292 years":  {"PUT", "/v1/kv/k?ttl=2570000h", "w", nil, 400, "292 years"},
 		"ttl of many seconds":  {"PUT", "/v1/kv/k?ttl=18446744074", "w", nil, 400, "292 years"},
 

@@ -888,9 +888,14 @@ components:
 
   schemas:
     Duration:
-      description: Such as 90s or 12h; a number alone is seconds
+      description: Such as 90s, 12h or 7d; a day is 24 hours, and a number alone is seconds
       type: string
-      pattern: "^([0-9.]+(ns|us|µs|ms|s|m|h))+$|^[0-9]+$"
+      pattern: "^([0-9.]+d)?([0-9.]+(ns|us|µs|ms|s|m|h))+$|^[0-9.]+d?$"
+    TTL:
+      description: A duration, or a number of seconds
+      oneOf:
+        - $ref: "#/components/schemas/Duration"
+        - {type: number}
     ETag: {type: string, pattern: '^"[0-9a-f]{16}-[0-9a-f]{16}"$'}
     Base64: {type: string, contentEncoding: base64}
     Type: {description: Responses omit it for strings, enum: [string, hash, list, set, zset, stream]}
@@ -973,7 +978,7 @@ components:
         content_type: {type: string}
         content_type_b64: {$ref: "#/components/schemas/Base64"}
         expires: {type: string, format: date-time}
-        ttl: {$ref: "#/components/schemas/Duration", description: "In place of expires; never in an export"}
+        ttl: {$ref: "#/components/schemas/TTL", description: "In place of expires; never in an export"}
         version: {type: string, description: "The ETag without its quotes; only with versions=true"}
         db: {type: integer, minimum: 0, maximum: 15, description: The Redis database; omitted for 0}
         deleted: {type: boolean, description: The key has no value; only in an export of changes}
@@ -1005,7 +1010,7 @@ components:
         value: {type: string}
         value_b64: {$ref: "#/components/schemas/Base64"}
         content_type: {type: string}
-        ttl: {$ref: "#/components/schemas/Duration"}
+        ttl: {$ref: "#/components/schemas/TTL"}
     BatchResult:
       type: object
       required: [op, status]
@@ -1057,7 +1062,7 @@ components:
         value_b64: {$ref: "#/components/schemas/Base64"}
         by: {type: integer, format: int64, description: For add}
         content_type: {type: string, description: For put}
-        ttl: {$ref: "#/components/schemas/Duration"}
+        ttl: {$ref: "#/components/schemas/TTL"}
     TxnResult:
       type: object
       required: [succeeded, results]

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/timespan"
 )
 
 // This file defines custom flag types, and the flags that several commands share.
@@ -42,17 +42,14 @@ func (c *choice) Type() string { return strings.Join(c.words, "|") }
 
 var _ pflag.Value = (*duration)(nil)
 
-// duration is a flag value such as 90s or 12h. A plain integer means seconds, as in the HTTP API.
+// duration is a flag value such as 90s, 12h or 7d. A plain number means seconds, as in the HTTP API.
 type duration time.Duration
 
 // Set implements pflag.Value.
 func (d *duration) Set(text string) error {
-	if _, err := strconv.Atoi(text); err == nil {
-		text += "s"
-	}
-	value, err := time.ParseDuration(text)
+	value, err := timespan.Parse(text)
 	if err != nil {
-		return errors.New("want a duration, as in 90s or 12h")
+		return err
 	}
 	*d = duration(value)
 	return nil

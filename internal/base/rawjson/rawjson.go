@@ -47,6 +47,11 @@ func Elements(array []byte) iter.Seq[[]byte] {
 // IsString reports whether a value is a string.
 func IsString(value []byte) bool { return len(value) >= 2 && value[0] == '"' }
 
+// IsNumber reports whether a value is a number. Further text may follow the value.
+func IsNumber(value []byte) bool {
+	return len(value) > 0 && (value[0] == '-' || '0' <= value[0] && value[0] <= '9')
+}
+
 // Unquote decodes a string. The result may share its memory.
 func Unquote(quoted []byte) []byte {
 	if bytes.IndexByte(quoted, '\\') < 0 {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/ingest"
@@ -39,6 +40,7 @@ var recordMembers = [...]string{"key", "key_b64", "value", "value_b64", "content
 const (
 	memberValue       = 2
 	memberContentType = 4
+	memberTTL         = 6
 	memberTypeB64     = 8
 	memberType        = 9
 	memberElements    = 10 // kept as JSON, as are all that follow
@@ -297,11 +299,13 @@ func (p *jsonParser) member(rest []byte) ([]byte, error) {
 	if p.members[at] != nil {
 		return nil, ingest.BadLine(fmt.Errorf("duplicate field %q", name))
 	}
-	jsonValue := at == memberValue && !bytes.HasPrefix(rest, []byte(`"`))
+	isString := bytes.HasPrefix(rest, []byte(`"`))
+	isSeconds := at == memberTTL && rawjson.IsNumber(rest)
+	jsonValue := at == memberValue && !isString
 	if jsonValue {
 		p.isJSON = true
 	}
-	if at >= memberElements || jsonValue {
+	if at >= memberElements || jsonValue || isSeconds {
 		d := json.NewDecoder(bytes.NewReader(rest))
 		if err := d.Decode(new(skippedJSON)); err != nil {
 			return nil, ingest.BadLine(errors.New(recordMembers[at] + ": invalid JSON: " + err.Error())) // io.EOF would end the import
@@ -309,8 +313,14 @@ func (p *jsonParser) member(rest []byte) ([]byte, error) {
 		p.members[at] = rest[:d.InputOffset()]
 		return skipSpace(rest[d.InputOffset():]), nil
 	}
+	if at == memberTTL && !isString {
+		return nil, ingest.BadLine(fmt.Errorf("ttl: %w", validate.ErrTTLType))
+	}
 	p.members[at], rest, err = p.text(rest)
-	return rest, err
+	if err != nil {
+		return nil, ingest.BadLine(fmt.Errorf("%s: %w", recordMembers[at], err))
+	}
+	return rest, nil
 }
 
 // unknownField returns the error for a member that records do not have. It names the exports of other

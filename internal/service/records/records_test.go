@@ -137,6 +137,12 @@ func TestParsers(t *testing.T) {
 {"key":"d","value":"4","ttl":"1s"}`,
 			[]string{`1: "a" = "1"` + text, `2: "b" = "\"\\/\b\f\n\r\té😀" x/y`, `3: "\xff" = ""` + binary,
 				`5: "c" = "3"` + text + " until 2000000000500", `6: "d" = "4"` + text + " until 1000001000"}},
+		"ndjson seconds": {client.NDJSON, strings.Join([]string{
+			`{"key":"a","ttl": 60 ,"value":"1"}`, `{"key":"a","value":"1","ttl":1.5}`, `{"key":"a","value":"1","ttl":-1}`,
+			`{"key":"a","value":"1","ttl":60s}`, `{"key":"a","value":"1","ttl":{}}`}, "\n"),
+			[]string{`1: "a" = "1"` + text + " until 1000060000", `2: "a" = "1"` + text + " until 1000001500",
+				`3: ttl "-1": want a duration above zero`, "4: " + errNotObject.Error(),
+				`5: ttl: want a number of seconds, or a string such as "12h"`}},
 		"ndjson expiries": {client.NDJSON, strings.Join([]string{
 			`{"key":"a","value":"1","expires":"9999-12-31T23:59:59.999Z"}`, `{"key":"a","value":"1","expires":"9999-12-31T23:59:59-05:00"}`,
 			`{"key":"a","value":"1","expires":"1970-01-01T00:00:00Z"}`, `{"key":"a","value":"1","expires":"0001-01-01T00:00:00Z"}`,
@@ -144,7 +150,7 @@ func TestParsers(t *testing.T) {
 			[]string{`1: "a" = "1"` + text + " until 253402300799999", `2: expires "9999-12-31T23:59:59-05:00": ` + outside,
 				`3: expires "1970-01-01T00:00:00Z": ` + outside, `4: expires "0001-01-01T00:00:00Z": ` + outside,
 				`5: expires "10000-01-01T00:00:00Z": want an RFC 3339 timestamp`,
-				`6: ttl "2562048h": want a duration above zero and up to 292 years, such as 60s or 12h`}},
+				`6: ttl "2562048h": want a duration of at most 292 years`}},
 		"ndjson errors": {client.NDJSON, strings.Join([]string{
 			`[]`, `{`, `{}`, `{"key":"a"}`, `{"key":"a","key_b64":"YQ==","value":"1"}`, `{"key":1,"value":"1"}`,
 			`{"key":"a","value":"1","extra":"2"}`, `{"key":"a","key":"b","value":"1"}`, `{"key":"a","value":"1"}x`,
@@ -153,14 +159,14 @@ func TestParsers(t *testing.T) {
 			`{"key":"a","value":"1","ttl":"0s"}`, `{"key":"","value":"1"}`, `{"key":"a","value":"1","content_type":"\n"}`,
 			`{"key":"a","value":"` + "\t" + `"}`, `{"key":"a`, `{"key":"ok","value":"1"}`}, "\n"),
 			[]string{"1: " + errNotObject.Error(), "2: " + errNotObject.Error(), "3: neither key nor key_b64 is given",
-				"4: neither value nor value_b64 is given", "5: key and key_b64 are both given", "6: " + errNotString.Error(),
+				"4: neither value nor value_b64 is given", "5: key and key_b64 are both given", "6: key: " + errNotString.Error(),
 				`7: unknown field "extra"; a record is {"key":"...","value":"..."}; use thunderdb import, with --key-column FIELD for a list of other objects, or --format object for one object of keys`, `8: duplicate field "key"`, "9: " + errNotObject.Error(),
-				"10: JSON allows no comma before a closing brace", "11: " + errNotObject.Error(), "12: " + "the JSON has an unpaired UTF-16 surrogate",
-				"13: " + errBadEscape.Error(), "14: " + jsonvalue.ErrNotUTF8.Error(), "15: key_b64: illegal base64 data at input byte 0",
+				"10: JSON allows no comma before a closing brace", "11: " + errNotObject.Error(), "12: key: the JSON has an unpaired UTF-16 surrogate",
+				"13: key: " + errBadEscape.Error(), "14: " + jsonvalue.ErrNotUTF8.Error(), "15: key_b64: illegal base64 data at input byte 0",
 				`16: expires "soon": want an RFC 3339 timestamp`,
-				`17: ttl "0s": want a duration above zero and up to 292 years, such as 60s or 12h`, "18: the key is empty",
-				`19: the content type "\n" has a control character`, "20: " + errNotString.Error(),
-				"21: " + errNotString.Error(), `22: "ok" = "1"` + text}},
+				`17: ttl "0s": want a duration above zero`, "18: the key is empty",
+				`19: the content type "\n" has a control character`, "20: value: " + errNotString.Error(),
+				"21: key: " + errNotString.Error(), `22: "ok" = "1"` + text}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

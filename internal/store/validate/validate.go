@@ -11,6 +11,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/timespan"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 )
 
@@ -99,19 +100,17 @@ func ContentType(text string) error {
 	return nil
 }
 
-// ParseDuration accepts a Go duration or an integer number of seconds.
-func ParseDuration(text string) (time.Duration, error) {
-	if _, err := strconv.ParseUint(text, 10, 64); err == nil {
-		text += "s"
-	}
-	return time.ParseDuration(text)
-}
+// ErrTTLType is the error for a ttl in JSON that is neither a string nor a number.
+var ErrTTLType = errors.New(`want a number of seconds, or a string such as "12h"`)
 
-// ParseTTL returns a TTL of at least a millisecond.
+// ParseTTL returns a TTL of at least a millisecond. text is as for [timespan.Parse].
 func ParseTTL(text string) (time.Duration, error) {
-	ttl, err := ParseDuration(text)
-	if err != nil || ttl <= 0 {
-		return 0, Invalid("ttl %q: want a duration above zero and up to 292 years, such as 60s or 12h", text)
+	ttl, err := timespan.Parse(text)
+	if err != nil {
+		return 0, Invalid("ttl %q: %v", text, err)
+	}
+	if ttl <= 0 {
+		return 0, Invalid("ttl %q: want a duration above zero", text)
 	}
 	return max(ttl, time.Millisecond), nil
 }

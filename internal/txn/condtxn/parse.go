@@ -12,6 +12,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
@@ -175,7 +176,13 @@ func (p *parser) value(f int) ([]byte, error) {
 		if text, ok := p.text(); ok {
 			return text, nil
 		}
-		return nil, errors.New("want a JSON string")
+		switch {
+		case f != ttlField:
+			return nil, errors.New("want a JSON string")
+		case !rawjson.IsNumber(p.rest):
+			return nil, validate.ErrTTLType
+		}
+		return p.literal(), nil
 	}
 	literal := p.literal()
 	if f == existsField {
