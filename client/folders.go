@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/network/listfilter"
 )
 
 // Folder stands for all keys that start with its name, which ends with a listing's separator.
@@ -39,7 +41,7 @@ func (c *Client) ChildPage(ctx context.Context, r KeyRange, separator, cursor st
 		return nil, fmt.Errorf("list keys %q: %w: the separator is empty", r.Prefix, ErrBadRequest)
 	}
 	q := r.query(cursor)
-	q.Set("separator", separator)
+	q["separator"] = append([]string{separator}, listfilter.Separators(ctx)...)
 	page, err := c.keyPage(ctx, q, limit)
 	if err == nil && page.Folders == nil {
 		return nil, tooOldError("listings with a separator")

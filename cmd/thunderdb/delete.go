@@ -17,7 +17,8 @@ func newDeleteCommand() *cobra.Command {
 		SuggestFor: []string{"rm", "remove"},
 		Short:      "Delete a key; a missing key is not an error",
 		Long: `Delete deletes KEY. With --prefix, --start or --end in place of KEY, it deletes
-all matching keys, one by one, and prints their number.
+all matching keys, one by one, and prints their number. One of these flags must be on
+the command line: their environment variables can only narrow its range.
 
 An empty bound is no bound: --end "" deletes up to the last key. The command warns of
 that, and asks for confirmation on a terminal. Write a bound that resembles a flag
@@ -30,7 +31,7 @@ with "=", as in --start=-n.`,
 	selected := addKeyRange(cmd)
 	annotate(cmd.Flag("start"), refusesFlagLike, "true")
 	annotate(cmd.Flag("end"), refusesFlagLike, "true")
-	cmd.Flags().StringVar(&selected.Prefix, "prefix", "", "delete all keys that start with `PREFIX`")
+	cmd.Flags().StringVar(&selected.Prefix, "prefix", "", "delete all keys that start with `PREFIX`; its variable alone deletes nothing")
 	dryRun := cmd.Flags().Bool("dry-run", false, "only count the keys of the prefix or range")
 	yes := cmd.Flags().Bool("yes", false, "do not ask for confirmation if --prefix, --start or --end is empty")
 	scopeEnv(cmd, "yes")
@@ -57,7 +58,7 @@ with "=", as in --start=-n.`,
 		}
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
 			if len(args) == 1 {
-				return c.Delete(cmd.Context(), args[0], consistency()...)
+				return deleteKey(cmd, c, args[0], consistency())
 			}
 			if err := confirmEmptyBounds(cmd, *selected, *dryRun || *yes); err != nil {
 				return err
@@ -78,6 +79,15 @@ func confirmEmptyBounds(cmd *cobra.Command, r client.KeyRange, skipPrompt bool) 
 		return ask(cmd, warning, "delete")
 	}
 	cmd.PrintErr(fit(cmd.ErrOrStderr(), warning))
+	return nil
+}
+
+func deleteKey(cmd *cobra.Command, c *client.Client, key string, opts []client.Option) error {
+	warning := keyWildcardWarning(cmd.Context(), c, key, "--prefix ", opts...)
+	if err := c.Delete(cmd.Context(), key, opts...); err != nil {
+		return err
+	}
+	cmd.PrintErr(warning)
 	return nil
 }
 

@@ -38,18 +38,20 @@ Keys and values are written byte for byte; use -o json if they may contain line 
 	l := keyListing{selected: addKeyRange(cmd)}
 	cmd.Flags().BoolVar(&l.sorted, "sort", false, "sort the keys bytewise; in memory unless a range, a limit or --values is given")
 	cmd.Flags().IntVar(&l.limit, "limit", 0, "list at most `N` keys; 0 lists all")
-	cmd.Flags().StringVar(&l.separator, "separator", "", "list one level: keys with `TEXT` after the prefix appear as their folder")
+	cmd.Flags().StringArrayVar(&l.separators, "separator", nil, "list one level: keys with `TEXT` after the prefix appear as their folder; may be repeated")
 	cmd.Flags().StringVar(&l.selected.Prefix, "prefix", "", "list the keys that start with `PREFIX`, like the argument")
 	cmd.Flags().StringVar(&l.pattern, "match", "", "list only keys that match the whole glob `PATTERN`, with *, [a-z] and ? for one byte")
 	cmd.Flags().BoolVar(&l.values, "values", false, "print a tab and the value after each key; a collection is JSON")
 	scopeEnv(cmd, "separator", "prefix", "match", "values")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		l.separators = slices.Compact(slices.Sorted(slices.Values(l.separators)))
+		l.separators = slices.DeleteFunc(l.separators, func(s string) bool { return s == "" })
 		switch {
 		case l.limit < 0:
 			return usageError{errors.New("--limit must not be negative")}
 		case len(args) > 0 && originOf(cmd.Flag("prefix")) == fromCommandLine:
 			return usageError{errors.New("give the prefix as PREFIX or with --prefix, not both")}
-		case l.pattern != "" && l.separator != "":
+		case l.pattern != "" && len(l.separators) > 0:
 			return usageError{errors.New("--match cannot be combined with --separator, which skips the keys in folders; use a prefix")}
 		case len(args) > 0:
 			l.selected.Prefix = args[0]
@@ -71,7 +73,7 @@ Keys and values are written byte for byte; use -o json if they may contain line 
 // keyListing is one run of keys.
 type keyListing struct {
 	selected       *client.KeyRange
-	separator      string
+	separators     []string
 	pattern        string
 	limit          int
 	sorted, values bool
@@ -90,17 +92,19 @@ func (l *keyListing) print(cmd *cobra.Command, c *client.Client, out io.Writer, 
 		ctx = listfilter.Match(ctx, l.pattern)
 		limit = 0 // A page's limit counts the keys that the node examines, not the matches.
 	}
+	if len(l.separators) > 0 {
+		ctx = listfilter.WithSeparators(ctx, l.separators[1:])
+		if l.values {
+			return printKeys(l, levelWithValues(ctx, c, r, l.separators[0], limit), printValue)
+		}
+		return printKeys(l, c.Children(ctx, r, l.separators[0], limit), childPrinter(out, asJSON, terminal))
+	}
 	isRange := r.Start != "" || r.End != ""
-	switch {
-	case l.values && l.separator != "":
-		return printKeys(l, levelWithValues(ctx, c, r, l.separator, limit), printValue)
-	case l.values:
+	if l.values {
 		if !isRange && (l.sorted || l.limit > 0) {
 			r.Start = "\x00" // Only a range is sorted, and this one has every key.
 		}
 		return printKeys(l, valuesOf(ctx, c, r, limit), printValue)
-	case l.separator != "":
-		return printKeys(l, c.Children(ctx, r, l.separator, limit), childPrinter(out, asJSON, terminal))
 	}
 	keys := c.Keys(ctx, r.Prefix)
 	switch {

@@ -41,6 +41,7 @@ may be merged. Keys and values are quoted; -o json adds versions, cursors and he
 			return usageError{errors.New("--key needs a key, and cannot be combined with PREFIX")}
 		}
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
+			hasStarted := false
 			for e, err := range c.Watch(cmd.Context(), opts) {
 				if err != nil && cmd.Context().Err() != nil && limit <= 0 {
 					return nil // an interrupt is the normal end
@@ -50,6 +51,10 @@ may be merged. Keys and values are quoted; -o json adds versions, cursors and he
 				}
 				if err != nil {
 					return err
+				}
+				if !hasStarted { // Before the watch has started, the lookup would make it miss changes.
+					hasStarted = true
+					cmd.PrintErr(watchWildcardWarning(cmd.Context(), c, opts))
 				}
 				if e.Kind == client.EventPut || e.Kind == client.EventDelete {
 					if limit--; limit == 0 {

@@ -1,4 +1,5 @@
-// Package listfilter lets the command line add a pattern to the listings of package client, whose API has none.
+// Package listfilter lets the command line add a pattern and further separators to the listings of package client,
+// whose API has neither.
 package listfilter
 
 import (
@@ -19,4 +20,18 @@ func Apply(ctx context.Context, query url.Values) {
 	if pattern, ok := ctx.Value(patternKey{}).(string); ok {
 		query.Set("match", pattern)
 	}
+}
+
+type separatorsKey struct{}
+
+// WithSeparators returns a context under which a listing of one level has further separators. They must differ
+// from each other and from the listing's own, and must not be empty.
+func WithSeparators(ctx context.Context, separators []string) context.Context {
+	return context.WithValue(ctx, separatorsKey{}, separators)
+}
+
+// Separators returns the context's further separators.
+func Separators(ctx context.Context) []string {
+	separators, _ := ctx.Value(separatorsKey{}).([]string)
+	return separators
 }
