@@ -82,7 +82,7 @@ func spool(ctx context.Context, path string) (string, error) {
 	defer context.AfterFunc(ctx, closePipe)()
 	to, err := os.CreateTemp("", "thunderdb-*-"+filepath.Base(path))
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("buffer the pipe: %w; set TMPDIR to a writable directory", err)
 	}
 	_, err = io.Copy(to, from)
 	if err = errors.Join(err, to.Close()); err != nil {

@@ -255,6 +255,21 @@ func TestWriterSpillsLargeCollections(t *testing.T) {
 	}
 }
 
+func TestWriterNamesTMPDIRIfItCannotBuffer(t *testing.T) {
+	for _, name := range []string{"TMPDIR", "TMP"} { // Windows reads the second.
+		t.Setenv(name, "/no/such/directory")
+	}
+	w := NewWriter(new(bytes.Buffer))
+	w.Begin(collection.List)
+	err := w.Add(collection.Element{Name: make([]byte, spillSize)})
+	if err == nil {
+		err = w.Add(collection.Element{Name: make([]byte, spillSize)})
+	}
+	if err == nil || !strings.Contains(err.Error(), "set TMPDIR") {
+		t.Errorf("got %v, want an error that names TMPDIR", err)
+	}
+}
+
 func FuzzReadFile(f *testing.F) {
 	for _, s := range samples() {
 		f.Add(file(s.header, s.items))

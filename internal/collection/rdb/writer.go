@@ -75,13 +75,16 @@ func (w *Writer) Add(e collection.Element) (err error) {
 	}
 	if w.spill == nil {
 		if w.spill, err = os.CreateTemp("", "thunderdb-export-"); err != nil {
-			return fmt.Errorf("buffer a large collection: %w", err)
+			return fmt.Errorf("buffer a large collection: %w; set TMPDIR to a writable directory", err)
 		}
 		w.named = os.Remove(w.spill.Name()) != nil // so that a killed process leaves no data behind
 	}
 	_, err = w.spill.Write(w.value.body)
 	w.value.body = w.value.body[:0]
-	return err
+	if err != nil {
+		return fmt.Errorf("buffer a large collection: %w; set TMPDIR to a directory with enough space", err)
+	}
+	return nil
 }
 
 // End writes the value under a key that the file does not have yet. expires is as in [Item].
