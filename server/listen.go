@@ -18,7 +18,7 @@ import (
 // check validates the addresses, and strips the brackets from an IPv6 address in Advertise.
 func (l *Listen) check(name settingNames) error {
 	for _, a := range l.all() {
-		if _, _, err := splitPort(a.addr); err != nil {
+		if _, _, err := socket.SplitAddr(a.addr); err != nil {
 			return fmt.Errorf("%s %q: %w", name("Listen."+a.field), a.addr, err)
 		}
 	}
@@ -83,7 +83,7 @@ func (l *Listen) advertised() []address {
 
 // gossipBind returns the address that Listen.Gossip names.
 func (c *Config) gossipBind(n *network) (netip.AddrPort, error) {
-	host, port, _ := splitPort(c.Listen.Gossip) // Listen.check has passed
+	host, port, _ := socket.SplitAddr(c.Listen.Gossip) // Listen.check has passed
 	ip, err := n.resolve(cmp.Or(host, "0.0.0.0"))
 	if err != nil {
 		return netip.AddrPort{}, c.listenFault("Gossip", c.Listen.Gossip, err)
@@ -155,14 +155,4 @@ func advertisedHost(text string) (string, error) {
 		return "", errors.New("want one host, as in 10.0.0.5 or db1.example.org")
 	}
 	return host, nil
-}
-
-// splitPort splits host:port, whose port may be the name of a service.
-func splitPort(addr string) (host string, port int, err error) {
-	host, text, err := net.SplitHostPort(addr)
-	if err != nil {
-		return "", 0, err
-	}
-	port, err = net.LookupPort("tcp", text)
-	return host, port, err
 }

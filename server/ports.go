@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
 // This file implements Listen.StandardPorts. The ports come in numbered sets, and a node that joins takes
@@ -86,7 +87,7 @@ func (s *start) withPortSet(number int, fields []string) start {
 	for _, field := range fields {
 		*next.Listen.required()[field] = portSet(number)[field].String()
 	}
-	_, gossipPort, _ := splitPort(next.Listen.Gossip) // Listen.check has passed.
+	_, gossipPort, _ := socket.SplitAddr(next.Listen.Gossip) // Listen.check has passed.
 	if number > 0 && gossipPort != 0 && next.mayChooseName() {
 		// The host name belongs to the node on the standard ports, even while that is stopped.
 		next.Name = next.distinctName(next.Listen.Gossip)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 	"github.com/thunderdb/thunderdb/internal/redis/discovery"
 )
 
@@ -29,7 +30,7 @@ func (l *Listen) checkRedisCluster(name settingNames) error {
 	if l.RedisCluster == "" {
 		return nil
 	}
-	host, port, _ := splitPort(l.RedisCluster)
+	host, port, _ := socket.SplitAddr(l.RedisCluster)
 	_, advertised, _ := splitAdvertised(l.RedisClusterAdvertise)
 	if translated := advertised != 0 && int(advertised) != port; translated && l.RedisStandbyAdvertise == "" {
 		return fmt.Errorf("%s names another port, so also set %s: clients must reach both ports",

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/assembly"
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
 // This file carries out the result of assembly.Decide: it passes the store, the name and the listen addresses from one
@@ -161,8 +162,8 @@ func (i *instance) sameAddresses() start {
 
 // atPort returns addr with the port of found, if its own port is 0.
 func atPort(addr, found string) string {
-	host, port, err := splitPort(addr)
-	_, at, foundErr := splitPort(found)
+	host, port, err := socket.SplitAddr(addr)
+	_, at, foundErr := socket.SplitAddr(found)
 	if err != nil || foundErr != nil || port != 0 {
 		return addr
 	}

@@ -23,15 +23,16 @@ func newBackupCommand() *cobra.Command {
 	var whole bool
 	var keep time.Duration
 	cmd := &cobra.Command{
-		Use:   "backup TARGET",
-		Short: "Back up a running cluster to a directory or S3",
+		Use:        "backup TARGET",
+		SuggestFor: []string{"save", "snapshot"},
+		Short:      "Back up a running cluster to a directory or S3",
 		Long: `Backup takes an incremental backup if TARGET has a recent, intact backup of this
 cluster, and a full backup otherwise. It includes every write that was acknowledged
 before it started, in all databases. See also thunderdb backups and thunderdb restore.
 
 ` + targetHelp,
 		Example: `  thunderdb backup /mnt/backups
-  thunderdb backup s3://backups/thunderdb --keep 168h`,
+  thunderdb backup s3://backups/thunderdb --keep 7d`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -15,7 +15,7 @@ func newDataCommand() *cobra.Command {
 	var fromStdin bool
 	cmd := &cobra.Command{
 		Use:        "command [flags] NAME [ARG...]",
-		SuggestFor: []string{"redis", "eval", "hset", "hgetall", "lpush", "sadd", "zadd"},
+		SuggestFor: []string{"redis", "eval"},
 		Short:      "Run a Redis data command and print its reply as JSON",
 		Long: `Command runs a Redis data command over HTTP and prints its reply as JSON.
 Flags must come before NAME: everything after it is passed to the command.`,

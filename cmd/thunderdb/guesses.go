@@ -17,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
+	rediscommand "github.com/thunderdb/thunderdb/internal/redis/command"
 )
 
 // This file answers command lines that are reasonable guesses, but for which a similar spelling is no help.
@@ -24,7 +25,7 @@ import (
 // lookupTimeout limits a request that only improves an error message.
 const lookupTimeout = 2 * time.Second
 
-// commandAdvice says what to do in place of a command that does not exist, or returns "".
+// commandAdvice says what to do in place of a command that does not exist, or returns "". name is in lower case.
 func commandAdvice(name string) string {
 	switch name {
 	case "stop", "shutdown", "quit", "exit", "kill", "down":
@@ -34,6 +35,9 @@ func commandAdvice(name string) string {
 		return "stop the node with Ctrl-C or SIGTERM, and run the same thunderdb serve again"
 	case "join":
 		return "to add a node, run thunderdb serve --join HOST:PORT, with the gossip address of any member"
+	}
+	if slices.ContainsFunc(rediscommand.All(), func(c rediscommand.Command) bool { return c.Name == name }) {
+		return "to run this Redis command, use thunderdb command " + strings.ToUpper(name) + " with its arguments"
 	}
 	return ""
 }

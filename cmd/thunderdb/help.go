@@ -40,7 +40,7 @@ func wrongArgs(cmd *cobra.Command, args []string) error {
 	case len(args) == 0:
 		return fmt.Errorf("%s requires %s", name, wanted)
 	}
-	return fmt.Errorf("%s takes %s, got %d arguments: quote values that contain spaces", name, wanted, len(args))
+	return fmt.Errorf("%s takes %s, got %d arguments: quote any that contains spaces", name, wanted, len(args))
 }
 
 // printUsage prints a command's usage, because cobra's default text is too wide. It avoids a custom template,
@@ -127,18 +127,21 @@ func noCommand(cmd *cobra.Command, args []string) error {
 // suggestCommand returns a suffix for the error about an unknown subcommand, such as ": did you mean get?". It
 // returns "" if it has no suggestion.
 func suggestCommand(cmd *cobra.Command, name string) string {
+	name = strings.ToLower(name)
+	var names []string
+	for _, sub := range cmd.Commands() {
+		if !sub.IsAvailableCommand() {
+			continue
+		}
+		if sub.Name() == name || sub.HasAlias(name) || slices.Contains(sub.SuggestFor, name) {
+			return ": did you mean " + sub.Name() + "?"
+		}
+		names = append(names, sub.Name())
+	}
 	if advice := commandAdvice(name); advice != "" && !cmd.HasParent() {
 		return ": " + advice
 	}
-	var names []string
-	for distance := 1; distance <= 2 && len(names) == 0; distance++ { // Suggest only the closest matches.
-		cmd.SuggestionsMinimumDistance = min(distance, len(name)-1)
-		names = cmd.SuggestionsFor(name)
-	}
-	if len(names) == 0 || name == "" {
-		return ""
-	}
-	return ": did you mean " + strings.Join(names, " or ") + "?"
+	return typoQuestion(name, names, "")
 }
 
 // flagUsageError adds a suggestion to the error for an unknown flag.
@@ -152,16 +155,26 @@ func flagUsageError(cmd *cobra.Command, err error) error {
 	}
 	if letters := unknown.GetSpecifiedShortnames(); letters != "" {
 		name, _, _ := strings.Cut(letters, "=")
-		return fmt.Errorf("%w%s\nPut -- before an argument that starts with a dash, as in: %s -- -text", err, suggestFlag(cmd, name), cmd.CommandPath())
+		return fmt.Errorf("%w%s%s", err, suggestFlag(cmd, name), dashAdvice(cmd))
 	}
 	if question := suggestFlag(cmd, unknown.GetSpecifiedName()); question != "" {
 		return fmt.Errorf("%w%s", err, question)
 	}
-	flags := &cobra.Command{} // Cobra suggests only similar commands, so present the flags as commands.
+	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		flags.AddCommand(&cobra.Command{Use: "--" + f.Name, Hidden: f.Hidden, Run: func(*cobra.Command, []string) {}})
+		if !f.Hidden {
+			names = append(names, f.Name)
+		}
 	})
-	return fmt.Errorf("%w%s", err, suggestCommand(flags, "--"+unknown.GetSpecifiedName()))
+	return fmt.Errorf("%w%s", err, typoQuestion(unknown.GetSpecifiedName(), names, "--"))
+}
+
+// dashAdvice returns a line on arguments that look like flags, or "" if cmd takes no arguments.
+func dashAdvice(cmd *cobra.Command) string {
+	if cmd.HasSubCommands() || !strings.Contains(cmd.Use, " ") {
+		return ""
+	}
+	return "\nIf it is not a flag, put -- before an argument that starts with a dash, as in: " + cmd.CommandPath() + " -- -text"
 }
 
 // suggestFor is a flag annotation that lists what other programs call the flag.

@@ -59,7 +59,8 @@ as application/octet-stream.`,
 			})
 		},
 	}
-	cmd.Flags().Var((*duration)(&ttl), "ttl", "time to live, a `duration` such as 90s or 12h; a plain number is seconds")
+	cmd.Flags().Var((*duration)(&ttl), "ttl", "time to live, a `duration` such as 90s, 12h or 7d; a plain number is seconds")
+	annotate(cmd.Flag("ttl"), suggestFor, "--ex", "--expire", "--expires")
 	cmd.Flags().StringVar(&contentType, "content-type", "", "media type to store with the value")
 	consistency = addConsistency(cmd)
 	return cmd

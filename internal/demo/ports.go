@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"net"
 	"strconv"
+
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 )
 
 // AddrError reports a listen address that is not a valid host:port.
@@ -49,16 +51,12 @@ type ports struct {
 	first int // If it is 0, the system chooses each node's port.
 }
 
-func newPorts(flag, addr string) (p ports, err error) {
-	host, port, err := net.SplitHostPort(addr)
-	if err == nil {
-		p.host = host
-		p.first, err = net.LookupPort("tcp", port)
-	}
+func newPorts(flag, addr string) (ports, error) {
+	host, first, err := socket.SplitAddr(addr)
 	if err != nil {
-		return p, AddrError{fmt.Errorf("--%s: %w", flag, err)}
+		return ports{}, AddrError{fmt.Errorf("--%s %q: %w", flag, addr, err)}
 	}
-	return p, nil
+	return ports{host: host, first: first}, nil
 }
 
 // of returns the address of a node.
