@@ -54,6 +54,6 @@ func (s *Schedule) Metrics() prometheus.Collector {
 		step := s.step
 		s.mu.Unlock()
 		gauge("thunderdb_backup_progress_ratio", "Finished share of the running backup's current step; 0 if none is running.", step.Share)
-		gauge("thunderdb_backup_remaining_seconds", "Estimated time left of that step; 0 if unknown.", step.Left.Seconds())
+		gauge("thunderdb_backup_remaining_seconds", "Estimated time left in the running backup's current step; 0 if unknown.", step.Left.Seconds())
 	})
 }

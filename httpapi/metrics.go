@@ -35,11 +35,11 @@ func newMetrics(registry *prometheus.Registry, software string, inFlight func() 
 	return &metrics{
 		requests: to.NewCounterVec(prometheus.CounterOpts{
 			Name: "thunderdb_http_requests_total",
-			Help: "Requests answered. Code 499 counts those that their clients cancelled.",
+			Help: "HTTP requests answered. Code 499 counts those that their clients cancelled.",
 		}, []string{"route", "method", "code"}),
 		seconds: to.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "thunderdb_http_request_duration_seconds",
-			Help:    "Time from a request's headers to the end of its handler.",
+			Help:    "Time from an HTTP request's headers to the end of its handler.",
 			Buckets: prometheus.ExponentialBuckets(50e-6, 2.5, 14), // 50 µs to 7.5 s
 		}, []string{"route", "method"}),
 		stored: records.WithLabelValues("stored"), failed: records.WithLabelValues("failed"),

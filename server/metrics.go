@@ -98,12 +98,12 @@ func oneIf(is bool) float64 {
 // as when a remote store does not respond.
 func storeMetrics(n *node.Node) *metrics {
 	return &metrics{[]metric{
-		gauge("thunderdb_keys", "Live keys that this node holds."),
-		gauge("thunderdb_tombstones", "Deleted and expired keys that still take space on this node."),
+		gauge("thunderdb_keys", "Live keys of which this node holds a replica."),
+		gauge("thunderdb_tombstones", "Deleted and expired keys that this node has not purged yet."),
 		gauge("thunderdb_live_bytes", "Bytes of the live keys and their values that this node holds."),
 		gauge("thunderdb_store_bytes", "Bytes of memory or disk used by the store."),
-		gauge("thunderdb_store_free_bytes", "Free capacity of the store in bytes; writes fail at 0."),
-		gauge("thunderdb_store_size_bytes", "Total capacity of the store in bytes."),
+		gauge("thunderdb_store_free_bytes", "Free capacity of the store in bytes; at 0, writes fail or evict keys. Absent if the capacity is unknown."),
+		gauge("thunderdb_store_size_bytes", "Total capacity of the store in bytes. Absent if it is unknown."),
 	}, func() ([]float64, error) {
 		held := n.Stats()
 		free, size := math.NaN(), math.NaN()
@@ -131,7 +131,7 @@ func readiness(n *node.Node) *metrics {
 		gauge("thunderdb_ring_version", "Ring version that this node routes by; 0 before it joins a cluster."),
 		gauge("thunderdb_ready", "1 when this node is ready for clients, else 0."),
 		gauge("thunderdb_store_hanging_seconds", "How long the store has been unresponsive; 0 if it responds."),
-		gauge("thunderdb_clock_offset_seconds", "Clock skew of this node relative to the majority; positive if it is ahead."),
+		gauge("thunderdb_clock_offset_seconds", "Offset of this node's clock from those of the majority; positive if it is ahead."),
 		gauge("thunderdb_clock_skew_seconds", "Largest difference between this node's clock and another member's, without the network delay."),
 		gauge("thunderdb_slow", "1 while other members do this node's work because it is, or recently was, much slower than they are; else 0."),
 	}, func() ([]float64, error) {
@@ -150,7 +150,7 @@ func readiness(n *node.Node) *metrics {
 func networkMetrics(n *node.Node) *metrics {
 	return &metrics{[]metric{
 		gauge("thunderdb_network_faults", "Faults of this node's links to running nodes, such as a blocked port; at most 8."),
-		gauge("thunderdb_foreign_seeds", "Seeds of this node that answer for another cluster; at least 1 if it has found its cluster split."),
+		gauge("thunderdb_foreign_seeds", "Addresses in this node's --join that belong to another cluster; at least 1 if it has found that its cluster has split."),
 	}, func() ([]float64, error) {
 		links, foreignSeeds := n.NetworkFaults()
 		return []float64{float64(links), float64(foreignSeeds)}, nil
@@ -195,7 +195,7 @@ func transactionMetrics(stats func() txn.Stats) *metrics {
 		counter("thunderdb_txn_background_seconds_total", "Time in which this node has run at least one long request in the background."),
 		counter("thunderdb_txn_wait_seconds_total", "Time that requests have waited at this node for their batch to start."),
 		counter("thunderdb_txn_client_wait_seconds_total", "Time that this node's clients have waited for any executor, including in this node's queue."),
-		gauge("thunderdb_txn_claimed_keys", "Keys that this node's executors hold."),
+		gauge("thunderdb_txn_claimed_keys", "Keys that this node's executors have claimed for transactions."),
 		gauge("thunderdb_txn_journal_bytes", "Size of the journals of this node's executors."),
 		gauge("thunderdb_txn_blocked_requests", "Blocking commands of this node's clients that are waiting for a key."),
 		gauge("thunderdb_txn_blocked_keys", "Keys that blocking commands are waiting for at this node's executors."),
@@ -213,11 +213,11 @@ func transactionMetrics(stats func() txn.Stats) *metrics {
 // workMetrics describes a node's memory for scripts, transactions and large replies.
 func workMetrics(stats func() work.Stats) *metrics {
 	return &metrics{[]metric{
-		gauge("thunderdb_work_memory_limit_bytes", "Memory for scripts, transactions and large replies."),
-		gauge("thunderdb_work_memory_used_bytes", "How much of that memory requests hold."),
-		gauge("thunderdb_work_memory_waiting_requests", "Requests that are waiting for that memory."),
-		counter("thunderdb_work_memory_refusals_total", "Requests that needed too much of that memory, or waited for it in vain."),
-		counter("thunderdb_work_memory_wait_seconds_total", "Time that requests have waited for that memory."),
+		gauge("thunderdb_work_memory_limit_bytes", "Limit of the work memory, which is for scripts, transactions and large replies."),
+		gauge("thunderdb_work_memory_used_bytes", "Work memory that requests hold."),
+		gauge("thunderdb_work_memory_waiting_requests", "Requests that are waiting for work memory."),
+		counter("thunderdb_work_memory_refusals_total", "Requests that were refused because they needed too much work memory, or waited too long for it."),
+		counter("thunderdb_work_memory_wait_seconds_total", "Time that requests have waited for work memory."),
 	}, func() ([]float64, error) {
 		s := stats()
 		return []float64{float64(s.Size), float64(s.Used), float64(s.Waiting), float64(s.Refused), s.Waited.Seconds()}, nil
@@ -246,7 +246,8 @@ func clusterMetrics(status func(context.Context) (node.Status, error)) *metrics 
 	statuses := []membership.Status{membership.Alive, membership.Suspect, membership.Down, membership.Joining, membership.Leaving}
 	for _, is := range statuses {
 		descs = append(descs, metric{prometheus.GaugeValue, prometheus.NewDesc(
-			"thunderdb_members", "Nodes of the cluster by status, as this node sees them.", nil, prometheus.Labels{"status": string(is)})})
+			"thunderdb_members", "Nodes of the cluster as this node sees them, by status: alive, suspect, down, joining or leaving.",
+			nil, prometheus.Labels{"status": string(is)})})
 	}
 	return &metrics{descs, func() ([]float64, error) {
 		now, err := status(context.Background()) // It waits at most a second for the other members.

@@ -42,11 +42,11 @@ func (m *damageMetrics) Collect(to chan<- prometheus.Metric) {
 	send := func(one metric, value float64, labels ...string) {
 		to <- prometheus.MustNewConstMetric(one.Desc, one.kind, value, labels...)
 	}
-	send(fileGauge("thunderdb_store_damage_open", "1 until all damage to the store is repaired, with the last damaged file; else 0."),
+	send(fileGauge("thunderdb_store_damage_open", "1 while the store has unrepaired damage, else 0. The label names the last such file."),
 		oneIf(lastOpen.File != ""), fileLabel(lastOpen.File))
 	send(gauge("thunderdb_store_damaged_ratio", "Share of the keys that this node does not serve because of damage; 1 if its store is set aside."),
 		m.share(closed, setAside))
-	send(counter("thunderdb_store_damaged_files_total", "Damaged files in the life of the store."), float64(report.Found))
+	send(counter("thunderdb_store_damaged_files_total", "Damaged files found since the store was created."), float64(report.Found))
 	send(fileGauge("thunderdb_store_last_damage_timestamp_seconds", "Unix time at which the last damaged file was found; 0 if there was none."),
 		unixSeconds(last.Found), fileLabel(last.File))
 	send(fileGauge("thunderdb_store_last_damage_ratio", "Share of the keys that the last damaged file affected."),

@@ -15,8 +15,8 @@ func diskMetrics(stats func() (diskstats.Report, error)) *metrics {
 	var calls singleflight.Group
 	return &metrics{[]metric{
 		counter("thunderdb_store_entry_cache_hits_total", "Lookups of a key, by reads and writes, that the disk store's entry cache has answered."),
-		counter("thunderdb_store_entry_cache_misses_total", "Lookups of a key that went on to the block cache, including those of absent keys."),
-		counter("thunderdb_store_block_cache_miss_bytes_total", "Bytes that lookups found in neither cache, and read from files; without scans and compactions."),
+		counter("thunderdb_store_entry_cache_misses_total", "Lookups of a key that missed the disk store's entry cache, including those of absent keys."),
+		counter("thunderdb_store_block_cache_miss_bytes_total", "Bytes that lookups read from files because they were not cached, excluding scans and compactions."),
 		gauge("thunderdb_store_compaction_debt_bytes", "Estimated bytes that the disk store's compactions must rewrite to catch up."),
 		gauge("thunderdb_store_read_amplification", "The most tables that the disk store searches for one key."),
 	}, func() ([]float64, error) {

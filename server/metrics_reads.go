@@ -11,7 +11,7 @@ func readMetrics(store diskstats.ReadCounter) []prometheus.Collector {
 	return []prometheus.Collector{
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "thunderdb_store_read_bytes_total",
-			Help: "Bytes of keys and values that the disk store has read, also from its block cache; without paced reads and compactions.",
+			Help: "Bytes of keys and values that the disk store has read from files or its block cache, excluding paced reads and compactions.",
 		}, func() float64 {
 			prompt, _ := store.BytesRead()
 			return float64(prompt)

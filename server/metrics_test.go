@@ -33,7 +33,7 @@ thunderdb_hints 8
 # HELP thunderdb_last_comparison_timestamp_seconds Unix start time of this node's last successful anti-entropy round; 0 if there was none.
 # TYPE thunderdb_last_comparison_timestamp_seconds gauge
 thunderdb_last_comparison_timestamp_seconds 12.5
-# HELP thunderdb_members Nodes of the cluster by status, as this node sees them.
+# HELP thunderdb_members Nodes of the cluster as this node sees them, by status: alive, suspect, down, joining or leaving.
 # TYPE thunderdb_members gauge
 thunderdb_members{status="alive"} 2
 thunderdb_members{status="down"} 1
