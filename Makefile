@@ -36,7 +36,7 @@ help:
 	@echo 'make lint       runs go vet and golangci-lint'
 	@echo 'make check      runs what every change must pass'
 	@echo 'make check-all  runs what a release must pass'
-	@echo 'make docs       regenerates the configuration reference and the quoted figures'
+	@echo 'make docs       regenerates the references of flags, metrics and alerts, and the quoted figures'
 	@echo 'make api        regenerates the list of exported names'
 	@echo 'make bench      runs the microbenchmarks, or with NAME=name one from docs/design/benchmarks.md'
 	@echo 'The Makefile and .ci/tests.mk describe the other targets.'
@@ -107,8 +107,9 @@ apidiff: # fails on an incompatible change to the Go API since the last release,
 api: # regenerates .ci/api.txt, the list of exported names
 	$(GO) run ./internal/tool/apilist >.ci/api.txt
 
-docs: # regenerates docs/reference/configuration.md from the commands, and the figures of the README and the sizing guide from the benchmarks' tables
+docs: # regenerates configuration.md and metrics.md in docs/reference from the definitions, and the figures of the README and the sizing guide from the benchmarks' tables
 	$(GOTEST) ./cmd/thunderdb -run TestConfigurationReference -update-reference
+	$(GOTEST) ./deploy -run TestMetricsReference -update-reference
 	$(GOTEST) ./internal/tool/doccheck -run 'TestReadmeHeadlines|TestSizingGuide' -update
 
 chart: # the Helm chart, as helm renders it: a separate module, because of helm's dependencies

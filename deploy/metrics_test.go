@@ -32,7 +32,7 @@ const (
 // they choose by.
 func TestMetricsExist(t *testing.T) {
 	t.Parallel()
-	text := scrape(t)
+	text := scrape(t, useDisk, serveRedis, useTLS, scheduleBackups, joinAnother)
 	told := map[string]string{} // the labels of each metric
 	for _, s := range series.FindAllStringSubmatch(text, -1) {
 		told[s[1]] += s[2]
@@ -66,50 +66,71 @@ var (
 	label  = regexp.MustCompile(`(\w+)\s*(?:=~|!~|!=|=)\s*"`)
 )
 
-// scrape returns what a node tells that has another beside it, and has had clients of all kinds.
-func scrape(t *testing.T) string {
+// scrape returns the metrics of a node that has had clients of all kinds. It is a single memory node, unless
+// the options change that.
+func scrape(t *testing.T, options ...func(*testing.T, *server.Config)) string {
+	cfg := server.Config{Name: "n1", Token: token, Metrics: logqueue.Metrics()} // thunderdb serve adds these metrics.
+	for _, option := range options {
+		option(t, &cfg)
+	}
+	node := startNode(t, cfg)
+	if cfg.Listen.Redis != "" {
+		redis, err := net.Dial("tcp", node.RedisAddr())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer redis.Close()
+		fmt.Fprint(redis, "AUTH "+token+"\r\nSET k v\r\nNONSENSE\r\n")
+		for replies := bufio.NewScanner(redis); replies.Scan() && !strings.HasPrefix(replies.Text(), "-ERR"); {
+		}
+	}
+	web := "http://" + node.HTTPAddr()
+	get(t, web+"/v1/whoami")
+	return get(t, web+"/metrics")
+}
+
+func startNode(t *testing.T, cfg server.Config) *server.Server {
+	node, err := server.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- node.Run(t.Context()) }()
+	t.Cleanup(func() {
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
+	if err := node.AwaitReady(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return node
+}
+
+func useDisk(t *testing.T, cfg *server.Config) { cfg.Store.URL = "disk:" + t.TempDir() }
+
+func serveRedis(_ *testing.T, cfg *server.Config) { cfg.Listen.Redis = "127.0.0.1:0" }
+
+func useTLS(t *testing.T, cfg *server.Config) {
 	dir := tlsconn.CertDir(t.TempDir())
 	if err := errors.Join(dir.MakeCA(), dir.MakeNode("node", nil)); err != nil {
 		t.Fatal(err)
 	}
 	files := dir.Files("node")
-	ofCommand := prometheus.NewRegistry() // thunderdb serve adds these metrics.
-	ofCommand.MustRegister(new(backup.Schedule).Metrics(), logqueue.Metrics())
-	var nodes []*server.Server
-	for _, name := range []string{"n1", "n2"} {
-		cfg := server.Config{Name: name, Listen: server.Listen{Redis: "127.0.0.1:0"}, Metrics: ofCommand}
-		cfg.Store.URL = "disk:" + t.TempDir() // Only a disk store reports damage.
-		cfg.Token, cfg.TLS = token, server.TLS{CA: files.CA, Cert: files.Cert, Key: files.Key, Optional: true}
-		if len(nodes) > 0 {
-			cfg.Cluster.Join = []string{nodes[0].GossipAddr()}
-		}
-		node, err := server.New(cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		nodes = append(nodes, node)
-		ended := make(chan error, 1)
-		go func() { ended <- node.Run(t.Context()) }()
-		t.Cleanup(func() {
-			if err := <-ended; err != nil {
-				t.Error(err)
-			}
-		})
-		if err := node.AwaitReady(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	redis, err := net.Dial("tcp", nodes[0].RedisAddr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer redis.Close()
-	fmt.Fprint(redis, "AUTH "+token+"\r\nSET k v\r\nNONSENSE\r\n")
-	for replies := bufio.NewScanner(redis); replies.Scan() && !strings.HasPrefix(replies.Text(), "-ERR"); {
-	}
-	web := "http://" + nodes[0].HTTPAddr()
-	get(t, web+"/v1/kv/k")
-	return get(t, web+"/metrics")
+	cfg.TLS = server.TLS{CA: files.CA, Cert: files.Cert, Key: files.Key, Optional: true}
+}
+
+// scheduleBackups adds the metrics that thunderdb serve adds for --backup.
+func scheduleBackups(_ *testing.T, cfg *server.Config) {
+	all := prometheus.NewRegistry()
+	all.MustRegister(cfg.Metrics, new(backup.Schedule).Metrics())
+	cfg.Metrics = all
+}
+
+// joinAnother starts a first member. It must follow useTLS.
+func joinAnother(t *testing.T, cfg *server.Config) {
+	first := startNode(t, server.Config{Name: "n0", Token: token, TLS: cfg.TLS})
+	cfg.Cluster.Join = []string{first.GossipAddr()}
 }
 
 func get(t *testing.T, url string) string {
