@@ -110,7 +110,7 @@ E2E_RUN = $(GO) run ./internal/tool/e2erun -first '$(E2E_FIRST)' -times '$(CHECK
 E2E_EXTRA = RollingUpgradeFromOlderReleases|RealNetworks|FirstClusterSurvivesRestarts|JoinRelievesFullCluster|JoinerDiesHalfWay
 E2E_EXTRA := $(E2E_EXTRA)|ClusterClientsSurviveARollingRestart|SentinelFailover|MemoryIsBounded|CancelledJoinKeepsAllWrites
 E2E_EXTRA := $(E2E_EXTRA)|TwoJoinAtOnce|JoinUnderLoad|WatchMirrorEqualsExport|ChangeToTLS|Release|RecoverReadsFilesThatWereSetAside.+
-E2E_EXTRA := $(E2E_EXTRA)|RollingUpgradeDeliversEachMessage.+
+E2E_EXTRA := $(E2E_EXTRA)|RollingUpgradeDeliversEachMessage.+|EraseNodeByNode
 # One test remains for each of the console, chaos, import --follow, nginx and job queues.
 E2E_EXTRA := $(E2E_EXTRA)|Console.+|DemoChaos.+|TheChaosPage|Follow.+|ASecondFollower.+|HeldTTLs.+|StoppingWithoutTheSource.+
 E2E_EXTRA := $(E2E_EXTRA)|Nginx(Console|Export.+|Import.+)|DjangoChannels.+|Dashboard.+

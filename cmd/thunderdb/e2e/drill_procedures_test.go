@@ -53,6 +53,7 @@ func procedures() []procedure {
 		{name: "undo a deletion", run: (*drill).undoDeletion, incremental: true},
 		{name: "restore into a new cluster", run: (*drill).recoverFromDisaster, incremental: true},
 		{name: "make a test copy", run: (*drill).makeTestCopy, incremental: true, quick: true},
+		{name: "erase data", run: (*drill).eraseValues, incremental: true},
 	}
 }
 
