@@ -161,6 +161,7 @@ func serve(ctx context.Context, cfg server.Config, data string, schedule *backup
 	if cfg.Listen.HTTP == "" && s.HTTPAddr() != standardHTTP {
 		_, _ = fmt.Fprintln(stdout, "This node serves", s.URL()) // The log has the URL too.
 	}
+	logOmittedFlags(&cfg)
 	running, stop := context.WithCancel(ctx)
 	var beside sync.WaitGroup
 	beside.Go(func() { process.TuneHeap(running) })
@@ -180,4 +181,14 @@ func serve(ctx context.Context, cfg server.Config, data string, schedule *backup
 	stop()
 	beside.Wait()
 	return err
+}
+
+// logOmittedFlags names the flags for two things that new users expect by default: durable data and a Redis port.
+func logOmittedFlags(cfg *server.Config) {
+	if cfg.Store.URL == "memory" {
+		cfg.Logger.Info("this node keeps its data only in memory; to keep it on disk, use --data-dir DIR")
+	}
+	if cfg.Listen.Redis == "" && cfg.Listen.RedisCluster == "" {
+		cfg.Logger.Info("the Redis port is off; to serve Redis clients, use --redis HOST:PORT")
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -131,11 +132,41 @@ func TestServe(t *testing.T) {
 	}
 }
 
+func TestServeFirstNamesTheFlagsForDiskAndRedis(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		flags []string
+		want  []string
+	}{
+		"plain":         {nil, []string{"--data-dir", "--redis"}},
+		"disk":          {[]string{"--data-dir", t.TempDir()}, []string{"--redis"}},
+		"Redis":         {[]string{"--redis", "127.0.0.1:0"}, []string{"--data-dir"}},
+		"Redis Cluster": {[]string{"--redis-cluster-addr", "127.0.0.1:0", "--redis-standby-addr", "127.0.0.1:0"}, []string{"--data-dir"}},
+		"both":          {[]string{"--store", "disk:" + t.TempDir(), "--redis", "127.0.0.1:0"}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := start(t, append([]string{"serve", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0"}, c.flags...)...)
+			var named []string
+			for {
+				flag := p.await(p.stderr, `\[INFO\].*(?:(--data-dir|--redis) | serving: )`)[0]
+				if flag == "" {
+					break
+				}
+				named = append(named, flag)
+			}
+			if !slices.Equal(named, c.want) {
+				t.Errorf("the first lines name %q, want %q", named, c.want)
+			}
+		})
+	}
+}
+
 // The lines that demo prints work as they stand.
 func TestDemo(t *testing.T) {
 	t.Parallel()
 	p := start(t, "demo", "--nodes", "2", "--http", "127.0.0.1:0")
-	addrs := p.await(p.stdout, `(?s)curl -X PUT -d 'good morning' http://(\S+)/v1/kv/greeting\n  curl http://(\S+)/v1/kv/greeting\n.*mymaster at (\S+)\.\n`)
+	addrs := p.await(p.stdout, `(?s)curl -X PUT -H 'Content-Type: text/plain' -d 'good morning' http://(\S+)/v1/kv/greeting\n  curl http://(\S+)/v1/kv/greeting\n.*mymaster at (\S+)\.\n`)
 	if addrs[0] == addrs[1] {
 		t.Errorf("both lines name %s", addrs[0])
 	}
