@@ -102,6 +102,7 @@ type Listen struct {
 	Peer   string // replication between nodes; 127.0.0.1:0 by default
 	// StandardPorts makes HTTP, Gossip and Peer default to the ports 8080, 7946 and 7947. If one of them
 	// is in use, a node with Cluster.Join takes 8081, 7956 and 7957, or the next such set that is free.
+	// A node with the disk store then prefers that set when it restarts, with or without Cluster.Join.
 	StandardPorts bool
 	// Sentinel is the address of a listener that serves only the Redis Sentinel protocol, conventionally on port
 	// 26379. It is disabled by default, and requires Listen.Redis.

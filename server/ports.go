@@ -15,7 +15,7 @@ import (
 
 // This file implements Listen.StandardPorts. The ports come in numbered sets, and a node that joins takes
 // the first set that is free. So a node that restarts beside the same nodes gets the same ports. A node
-// with the disk store starts its search at the set that it had before.
+// with the disk store starts its search at the set that it had before, even if it restarts without seeds.
 
 // maxPortSets keeps the gossip and peer ports within a small range.
 const maxPortSets = 64
@@ -57,10 +57,11 @@ func (e *listenError) Unwrap() error { return e.err }
 
 // firstInstance opens the node's listeners, with the given fields of Listen taken from a port set.
 func firstInstance(from start, fields []string) (*instance, error) {
-	if len(fields) == 0 || len(from.Cluster.Join) == 0 {
+	former, used := from.Store.formerPortSet()
+	isFirstNode := len(from.Cluster.Join) == 0 && former == 0
+	if len(fields) == 0 || isFirstNode {
 		return newInstance(from.withPortSet(0, fields))
 	}
-	former, used := from.Store.formerPortSet()
 	mayBeOwnSeed := from.join.MayBootstrap() || used && former == 0
 	reserved := from.reservedAddrs(mayBeOwnSeed)
 	var lastErr error

@@ -117,6 +117,36 @@ func diskNodesKeepTheirPorts(t *testing.T) {
 	h.awaitLog("ready: name=laptop url=http://127.0.0.1:8080")
 }
 
+func diskNodesKeepTheirPortsWithoutJoin(t *testing.T) {
+	h := newHost(t, "laptop")
+	first := h.run("serve --data-dir a")
+	second := h.run("serve --data-dir b --join 127.0.0.1:7946")
+	h.awaitText("cat "+second.log, "url=http://127.0.0.1:8081")
+	first.kill()
+	second.kill()
+
+	// The standard ports are free, but the second node leaves them to the first.
+	h.node = h.run("serve --data-dir b")
+	h.awaitLog("This node serves http://127.0.0.1:8081\n")
+	first.start()
+	h.await("thunderdb status", func(out string) bool { return strings.Count(out, " alive ") == 2 })
+	h.node.kill()
+	first.kill()
+
+	// A flag takes precedence. The first node never moves, even if its port is taken.
+	second = h.run("serve --data-dir b --http 127.0.0.1:8080")
+	h.awaitText("cat "+second.log, "http=127.0.0.1:8080 peer=127.0.0.1:7957")
+	h.node = h.run("serve --data-dir a")
+	h.awaitFailure("--http 127.0.0.1:8080: ", "address already in use")
+	second.kill()
+
+	// If a former port is taken, the node takes the next set.
+	h.node = h.run("serve --http 127.0.0.1:8081 --gossip 127.0.0.1:0 --peer 127.0.0.1:0")
+	h.awaitLog("serving: ")
+	h.node = h.run("serve --data-dir b")
+	h.awaitLog("This node serves http://127.0.0.1:8082\n")
+}
+
 func demoBesideANodeOfAnEarlierDemo(t *testing.T) {
 	h := newHost(t, "laptop")
 	demo := h.run("demo")

@@ -31,6 +31,7 @@ func TestRealNetworks(t *testing.T) {
 		{"a cluster is lost after its call", clusterIsLostAfterItsCall},
 		{"joining takes one flag", joinWithOneFlag},
 		{"disk nodes keep their ports", diskNodesKeepTheirPorts},
+		{"disk nodes keep their ports without join", diskNodesKeepTheirPortsWithoutJoin},
 		{"a node of an earlier demo", demoBesideANodeOfAnEarlierDemo},
 		{"two networks and Docker bridges", unreachableDefaultNetworks},
 		{"the first node guesses wrong", firstNodeGuessesWrong},
