@@ -28,7 +28,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 // hello is the plain-text response to GET / for clients such as curl.
 const hello = `This is a ThunderDB node. In a browser, this address shows its console.
 
-  curl -X PUT -d 'good morning' %[1]s/v1/kv/greeting
+  curl -X PUT -H 'Content-Type: text/plain' -d 'good morning' %[1]s/v1/kv/greeting
   curl %[1]s/v1/kv/greeting
   curl %[1]s/v1/cluster
 `

@@ -64,3 +64,14 @@ func TestHello(t *testing.T) {
 		t.Errorf("a file that there is not: %d", w.Code)
 	}
 }
+
+// Without a content type, curl stores that of a form, and a browser downloads the value instead of showing it.
+func TestCurlExamplesStoreText(t *testing.T) {
+	t.Parallel()
+	for _, path := range []string{"/", "/console/results.js"} {
+		example := regexp.MustCompile(`curl -X PUT .*`).FindString(ask(path).Body.String())
+		if !strings.Contains(example, "-H 'Content-Type: text/plain'") {
+			t.Errorf("%s suggests %q", path, example)
+		}
+	}
+}

@@ -36,7 +36,7 @@ function describe(listing, number, pages) {
   if (selectedPrefix()) return "No keys have this prefix.";
   if (place.db > 0) return `Database ${place.db} is empty.`;
   return ["There are no keys yet. Create one here, or run ",
-    el("code", {}, `curl -X PUT -d 'good morning' ${new URL("v1/kv/greeting", location.href)}`)];
+    el("code", {}, `curl -X PUT -H 'Content-Type: text/plain' -d 'good morning' ${new URL("v1/kv/greeting", location.href)}`)];
 }
 
 /** @type {(page: Page, prompted: boolean) => void} */

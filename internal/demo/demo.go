@@ -116,7 +116,7 @@ func greet(w io.Writer, servers []*server.Server, cfg *server.Config) error {
 
 Or put a value through one node, and get it through another:
 
-  %[4]s -X PUT -d 'good morning' %[5]s://%[2]s/v1/kv/greeting
+  %[4]s -X PUT -H 'Content-Type: text/plain' -d 'good morning' %[5]s://%[2]s/v1/kv/greeting
   %[4]s %[5]s://%[3]s/v1/kv/greeting
   redis-cli -p %[6]s get greeting
 
