@@ -22,7 +22,7 @@ func TestArchiveHasOnlyTheProjectsFiles(t *testing.T) {
 	need(t, "git")
 	readFile(t, "../.ci/manual") // A change to it invalidates the cached test result.
 	source := t.TempDir()
-	shell(t, "..", `.ci/manual "$1"; cp .ci/manual "$1/.ci"`, source)
+	shell(t, "..", `.ci/manual "$1"; cp .ci/manual "$1/.ci"; cp README.md "$1"`, source)
 	check := func(private []string) {
 		t.Helper()
 		for _, name := range private {
@@ -40,6 +40,45 @@ func TestArchiveHasOnlyTheProjectsFiles(t *testing.T) {
 	check(secrets())
 	shell(t, source, "git init -q; git add -f deploy/systemd/thunderdb.env")
 	check(append(secrets(), "deploy/helm/my-values.yaml"))
+}
+
+func TestArchiveReadmeStartsWithItsProgram(t *testing.T) {
+	t.Parallel()
+	readFile(t, "../.ci/manual") // A change to these invalidates the cached test result.
+	readFile(t, "../README.md")
+	for system, want := range map[string][]string{
+		"linux":   {"./thunderdb demo", "./thunderdb serve --join 127.0.0.1:7946", "$ curl -X PUT -H 'Content-Type: text/plain' -d 'good morning' "},
+		"windows": {`.\thunderdb.exe demo`, `.\thunderdb.exe serve --join 127.0.0.1:7946`, `$ curl.exe -X PUT -H "Content-Type: text/plain" -d "good morning" `},
+	} {
+		readme := shell(t, "..", `.ci/manual "$1" "$2"; cat "$1/README.md"`, t.TempDir(), system)
+		for _, line := range want {
+			if !strings.Contains(readme, "\n"+line) {
+				t.Errorf("the README for %s lacks %s", system, line)
+			}
+		}
+		for _, unwanted := range []string{"clone", "go run", "With Go", "`make ", "docker compose"} {
+			if strings.Contains(readme, unwanted) {
+				t.Errorf("the README for %s mentions %q", system, unwanted)
+			}
+		}
+	}
+}
+
+func TestArchiveFailsIfItsReadmeCannotBeRewritten(t *testing.T) {
+	t.Parallel()
+	readFile(t, "../.ci/manual") // A change to it invalidates the cached test result.
+	readme := readFile(t, "../README.md")
+	source := t.TempDir()
+	shell(t, "..", `.ci/manual "$1"; cp .ci/manual "$1/.ci"`, source)
+	for want, changed := range map[string]string{
+		"no longer applies": strings.Replace(readme, "Add a fourth node.", "Add another node.", 1),
+		"asks for more":     strings.Replace(readme, "## Quick start\n", "## Quick start\n\nRun `make build` first.\n", 1),
+	} {
+		writeFiles(t, source, map[string]string{"README.md": changed})
+		if out := shell(t, source, `! .ci/manual "$1"`, t.TempDir()); !strings.Contains(out, want) {
+			t.Errorf("got %q, want %q", out, want)
+		}
+	}
 }
 
 func TestGitIgnoresSecretsAtAnyDepth(t *testing.T) {

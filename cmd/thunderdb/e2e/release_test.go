@@ -26,8 +26,12 @@ func TestRelease(t *testing.T) {
 		t.Errorf("got %v, want the archive, its checksum and one directory", files)
 	}
 	dir = filepath.Join(dir, "thunderdb-linux-"+runtime.GOARCH)
-	if read(t, filepath.Join(dir, "README.md")) != read(t, "../../../README.md") {
-		t.Error("the archive has a different README")
+	quickStart, rest, _ := strings.Cut(read(t, filepath.Join(dir, "README.md")), "\n## How it works\n")
+	if !strings.Contains(quickStart, "```sh\n./thunderdb demo\n") {
+		t.Errorf("the archive's README does not start its program:\n%s", quickStart)
+	}
+	if rest == "" || !strings.HasSuffix(read(t, "../../../README.md"), rest) {
+		t.Error("the archive has a different README after the quick start")
 	}
 	checkArchiveSource(t, dir)
 	program, err := elf.Open(filepath.Join(dir, "thunderdb"))
@@ -53,7 +57,7 @@ func TestRelease(t *testing.T) {
 	}
 }
 
-// checkArchiveSource checks that an archive has what its Dockerfile and its README's commands need.
+// checkArchiveSource checks that an archive has what its Dockerfile and its manual's commands need.
 func checkArchiveSource(t *testing.T, dir string) {
 	t.Helper()
 	check := exec.Command("sh", "-ec", `ls Dockerfile .dockerignore docker-compose.yml .ci/licenses >/dev/null
