@@ -159,7 +159,7 @@ function showEntry(said) {
     el("div", { id: "value" }, showValue(readonly)),
     el("div", { class: "fields" },
       !entry.collection && labelled("Content type", el("input", { name: "type", value: entry.type, readonly: readonly || !entry.bytes })),
-      labelled(ttlLabel, el("input", { name: "ttl", value: formatTTL(entry.expires), placeholder: `${noTTL}, or 90s, 12h`, readonly }))),
+      labelled(ttlLabel, el("input", { name: "ttl", value: formatTTL(entry.expires), placeholder: `${noTTL}, or 90s, 12h, 7d`, readonly }))),
     el("div", { id: "conflict" }),
     el("div", { class: "actions" },
       !readonly && el("button", { class: "main", id: "save", click: save }, isNew ? "Create" : entry.bytes ? "Save" : "Set TTL"),

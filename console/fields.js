@@ -59,7 +59,7 @@ function fileField(label, bytes, readonly) {
  * @returns {Field & {isChanged: () => boolean}}
  */
 export function ttlField(expires = 0, readonly = false) {
-  const input = el("input", { name: "field-ttl", value: formatTTL(expires), placeholder: "no TTL, or 90s, 12h", autocapitalize: "off", readonly });
+  const input = el("input", { name: "field-ttl", value: formatTTL(expires), placeholder: "no TTL, or 90s, 12h, 7d", autocapitalize: "off", readonly });
   return { element: el("label", {}, "Field expires in", input), read: () => parseTTL(input.value), isChanged: () => input.value !== input.defaultValue };
 }
 

@@ -15,7 +15,7 @@ export function parseTTL(text) {
     total += n * units[unit];
     return "";
   });
-  if (text && (rest || total < 1)) throw new Error("Enter a TTL above zero, such as 90s or 12h, or none.");
+  if (text && (rest || total < 1)) throw new Error("Enter a TTL above zero, such as 90s, 12h or 7d, or none.");
   return text && Math.round(total);
 }
 
