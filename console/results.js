@@ -10,7 +10,7 @@ import { may } from "./session.js";
 
 /** @typedef {import("./listing.js").Listing} Listing */
 /** @typedef {import("./listing.js").Row} Row */
-/** @typedef {{number: number, rows: Row[], folder: string, hasNext: boolean, status: string | (string | Node)[]}} Page */
+/** @typedef {{number: number, rows: Row[], folder: string, hasNext: boolean, wider: string, status: string | (string | Node)[]}} Page */
 
 /** @type {(listing: Listing) => Page} the page of the current place, or the last one if there are fewer */
 export function pageOf(listing) {
@@ -21,8 +21,19 @@ export function pageOf(listing) {
     rows: listing.rows.slice((number - 1) * pageSize, number * pageSize),
     folder: foldersOf(selectedPrefix(), listing.separator).at(-1),
     hasNext: listing.complete ? number < pages : pages > 1, // The button keeps the focus while a slow page loads.
+    wider: listing.complete && listing.rows.length === 0 ? containing(place.match) : "",
     status: describe(listing, number, pages),
   };
+}
+
+/**
+ * Returns the pattern for the keys that contain a word, in which ?, [ and \ stand for themselves.
+ * @param {string} word percent-encoded, like the result
+ * @returns {string} "" if the word is empty, or already has a *
+ */
+function containing(word) {
+  if (!word || word.includes("%2A")) return "";
+  return `%2A${word.replace(/%3F|%5B|%5C/g, "%5C$&")}%2A`;
 }
 
 /** @type {(listing: Listing, number: number, pages: number) => Page["status"]} */
@@ -40,12 +51,15 @@ function describe(listing, number, pages) {
 }
 
 /** @type {(page: Page, prompted: boolean) => void} */
-export function showPage({ number, rows, folder, hasNext, status }, prompted) {
+export function showPage({ number, rows, folder, hasNext, wider, status }, prompted) {
   const focused = byId("results").contains(document.activeElement) && document.activeElement;
   const folders = foldersOf(selectedPrefix(), place.separator);
   put(byId("crumbs"), folders.map(folderLink), () => folders.map(crumb));
   showRows(rows.map((row) => (row.isFolder ? folderRow(row, folder) : keyRow(row, folder))));
   byId("page").replaceChildren(...list(status));
+  byId("wider").hidden = !wider;
+  byId("wider").href = link({ match: wider, page: 1 });
+  put(byId("wider"), wider, () => ["Search for ", el("bdi", {}, show(wider))]);
   byId("back").hidden = number === 1;
   byId("back").value = number - 1;
   byId("more").hidden = !hasNext;

@@ -144,6 +144,10 @@ func useLimitedTokens(w workbench) {
 	if history := w.eval(`sessionStorage.getItem("thunderdb-history")`); history != "null" {
 		w.t.Errorf("the history outlives its token: %s", history)
 	}
+	w.fill("#pattern", "other")
+	w.press("#wider")
+	w.see("#list", "shop:other")
+	w.count(".danger", 0)
 	w.open("list")
 	w.press(labelled("View 0"))
 	w.see(labelled("Element")+"[readonly]", "head")
