@@ -42,6 +42,7 @@ func main() {
 		"etcd":         peersCommand((*peers).besideEtcd, 3),
 		"follow":       followCommand,
 		"keyspace":     keyspaceCommand,
+		"idle":         idleCommand,
 		"latency":      latencyCommand,
 		"listing":      listingCommand,
 		"memory":       memoryCommand,

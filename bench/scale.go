@@ -19,9 +19,9 @@ import (
 const (
 	// settleTime is how long work continues after a rebalance: gossip, deleting moved data, and repair.
 	settleTime = 5 * time.Second
-	idleTime   = 10 * time.Second
-	observers  = 5  // the nodes that are asked for /v1/cluster
-	startBatch = 10 // the nodes that start together
+	idleTime   = 10 * time.Second // It misses most repair; see idleWindow.
+	observers  = 5                // the nodes that are asked for /v1/cluster
+	startBatch = 10               // the nodes that start together
 )
 
 // scaleFigures are the columns of the table, in the order of fleet.measure, with their cells in the chart.
@@ -30,7 +30,7 @@ var scaleFigures = []struct {
 	column, row int
 }{
 	{"Join: time until ready (s)", 0, 0}, {"Join: CPU, all nodes (s)", 1, 0}, {"Join: traffic, all nodes (MiB)", 2, 0},
-	{"Idle: CPU, per node (% of a core)", 0, 1}, {"Idle: traffic, per node (KiB/s)", 1, 1},
+	{"Idle: CPU, per node (% of a core)", 0, 1},
 	{"Failure detection (s)", 0, 2}, {"/v1/cluster latency (ms)", 1, 2},
 }
 
@@ -112,7 +112,7 @@ func (f *fleet) measure(ctx context.Context, size int, profiles string) ([]float
 	detection, err := f.detectFailure(ctx)
 	nodeSeconds := float64(size) * idleTime.Seconds()
 	return []float64{
-		ready.Seconds(), join.cpu, join.bytes / mib, 100 * idle.cpu / nodeSeconds, idle.bytes / 1024 / nodeSeconds, detection.Seconds(), status,
+		ready.Seconds(), join.cpu, join.bytes / mib, 100 * idle.cpu / nodeSeconds, detection.Seconds(), status,
 	}, err
 }
 
