@@ -61,9 +61,9 @@ func headlines(r *results) string {
 	ratesRow("Transactions on two keys per second", transactions, "one condition, two writes")
 	row("Round trips between nodes for a transaction on two new keys",
 		fmt.Sprintf("%.1f", trips.at(distant, "ThunderDB, one client")), fmt.Sprintf("%.1f", trips.at(distant, "etcd, one client")), "")
-	row(fmt.Sprintf("Jobs per second with %s, the [queue](docs/design/benchmarks.md#job-queues) that loses most", slowest),
+	row(fmt.Sprintf("Jobs per second with %s, the [queue](docs/design/benchmarks.md#job-queues) that is slowest relative to Redis", slowest),
 		withCommas(queue.at(slowest, "ThunderDB")), "", withCommas(queue.at(slowest, "Redis")))
-	row("Uncached reads per second on [simulated cloud volumes](docs/design/benchmarks.md#cloud-volumes) of 3,000 IOPS",
+	row("Uncached reads per second on [simulated cloud volumes](docs/design/benchmarks.md#cloud-volumes) of 3,000 IOPS, limited by the simulator",
 		withCommas(twoDigits(volume.at("GET, 50 clients, per second", "ThunderDB"))), "", "")
 	return text.String() + "\n"
 }

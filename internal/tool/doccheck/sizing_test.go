@@ -17,17 +17,22 @@ func TestSizingGuideMatchesBenchmarks(t *testing.T) {
 func sizing(r *results) string {
 	const diskRow = "ThunderDB, RF=3, disk"
 	const cpu = "CPU per request (µs)"
+	const httpCPU = "ThunderDB's CPU"
 	cached := r.table("requests")
+	documents := readResults(r.t).table("listing") // It has its own row, so it may be of another commit.
 	uncached := r.table("disk")
 	perCore := func(micros float64) string { return withCommas(twoDigits(1e6 / micros)) }
 
 	var text strings.Builder
-	text.WriteString("\n| Cached reads | Cached writes | Uncached reads | Uncached writes |\n")
-	text.WriteString("| ---: | ---: | ---: | ---: |\n")
-	fmt.Fprintf(&text, "| %s | %s | %s | %s |\n\n",
-		perCore(cached.at(diskRow, "CPU per read")), perCore(cached.at(diskRow, "CPU per write")),
-		perCore(uncached.at("reads", cpu)), perCore(uncached.at("writes", cpu)))
-	return text.String()
+	row := func(name string, read, write float64) {
+		fmt.Fprintf(&text, "| %s | %s | %s |\n", name, perCore(read), perCore(write))
+	}
+	text.WriteString("\n| Protocol | Values | Reads | Writes |\n")
+	text.WriteString("| --- | --- | ---: | ---: |\n")
+	row("Redis | 36 bytes, cached", cached.at(diskRow, "CPU per read"), cached.at(diskRow, "CPU per write"))
+	row("HTTP | 1 KB, cached", documents.at("GET", httpCPU), documents.at("PUT", httpCPU))
+	row("Redis | 4 KB, uncached", uncached.at("reads", cpu), uncached.at("writes", cpu))
+	return text.String() + "\n"
 }
 
 // twoDigits rounds a positive number to two significant digits.
