@@ -160,7 +160,8 @@ func (d *drill) upgradeAndRollBack() {
 	for _, program := range []string{binary, d.members[0].program} {
 		for _, m := range d.members {
 			m.restartAs(program)
-			d.typed("thunderdb status --wait")
+			d.typed("set -a; . /etc/thunderdb/thunderdb.env; set +a")
+			d.typed("thunderdb status --wait --timeout 10m")
 		}
 		d.backUp()
 		d.change()

@@ -1,10 +1,13 @@
 package doccheck
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 func TestEveryPageIsWithinTwoLinksOfReadme(t *testing.T) {
@@ -21,6 +24,14 @@ func TestEveryPageIsWithinTwoLinksOfReadme(t *testing.T) {
 		if strings.HasPrefix(name, "docs/") && !reached[name] {
 			t.Errorf("%s is in no index; add it to docs/README.md or docs/design/README.md", name)
 		}
+	}
+}
+
+func TestUpgradeGuideStatesTheSupportedFeatureLevel(t *testing.T) {
+	t.Parallel()
+	want := fmt.Sprintf("This version has feature level %d,", feature.Supported)
+	if !strings.Contains(readFile(t, "docs/operate/upgrade.md"), want) {
+		t.Errorf("docs/operate/upgrade.md does not say %q", want)
 	}
 }
 
