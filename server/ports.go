@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"net/netip"
 	"os"
@@ -58,15 +59,15 @@ func (e *listenError) Unwrap() error { return e.err }
 // firstInstance opens the node's listeners, with the given fields of Listen taken from a port set.
 func firstInstance(from start, fields []string) (*instance, error) {
 	former, used := from.Store.formerPortSet()
-	isFirstNode := len(from.Cluster.Join) == 0 && former == 0
+	isFirstNode := len(from.Cluster.Join) == 0 && !former.withoutSeeds
 	if len(fields) == 0 || isFirstNode {
 		return newInstance(from.withPortSet(0, fields))
 	}
-	mayBeOwnSeed := from.join.MayBootstrap() || used && former == 0
+	mayBeOwnSeed := from.join.MayBootstrap() || used && former.number == 0
 	reserved := from.reservedAddrs(mayBeOwnSeed)
 	var lastErr error
 	for tried := range maxPortSets {
-		number := (former + tried) % maxPortSets
+		number := (former.number + tried) % maxPortSets
 		set := portSet(number)
 		if slices.ContainsFunc(fields, func(field string) bool { return slices.Contains(reserved, set[field]) }) {
 			continue
@@ -117,20 +118,29 @@ func (s *start) reservedAddrs(mayBeOwnSeed bool) []netip.AddrPort {
 // not part of the store's metadata, because the listeners open before the store.
 const portsFile = "PORTS"
 
+// savedPortSet is the content of portsFile.
+type savedPortSet struct {
+	number int
+	// withoutSeeds says that the set also applies to a start without seeds. It is written as a plus sign before the
+	// number, which releases up to 0.11.0 accept but do not write. Without seeds those took set 0, whatever the
+	// file said, and an upgrade must not move such a node.
+	withoutSeeds bool
+}
+
 // formerPortSet returns the port set of the node that has used the store, and false if the store is
 // known to be new.
-func (s *Store) formerPortSet() (number int, used bool) {
+func (s *Store) formerPortSet() (former savedPortSet, used bool) {
 	if s.kind() != storeDisk {
-		return 0, s.kind() != storeMemory
+		return savedPortSet{}, s.kind() != storeMemory
 	}
 	// Opening the store reports an unreadable directory, and the number is only a preference.
 	files, _ := os.ReadDir(s.dir())
-	text, _ := os.ReadFile(filepath.Join(s.dir(), portsFile))
-	number, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil || number < 0 || number >= maxPortSets {
-		number = 0
+	content, _ := os.ReadFile(filepath.Join(s.dir(), portsFile))
+	text := strings.TrimSpace(string(content))
+	if number, err := strconv.Atoi(text); err == nil && number > 0 && number < maxPortSets {
+		former = savedPortSet{number: number, withoutSeeds: strings.HasPrefix(text, "+")}
 	}
-	return number, len(files) > 0
+	return former, len(files) > 0
 }
 
 // savePortSet records the first port set other than 0 that the node of an open disk store has taken.
@@ -138,10 +148,11 @@ func (i *instance) savePortSet() {
 	if i.portSet == 0 || i.Store.kind() != storeDisk {
 		return
 	}
-	if former, _ := i.Store.formerPortSet(); former != 0 {
+	former, _ := i.Store.formerPortSet()
+	if former.withoutSeeds {
 		return
 	}
-	text := strconv.Itoa(i.portSet) + "\n"
+	text := "+" + strconv.Itoa(cmp.Or(former.number, i.portSet)) + "\n"
 	if err := os.WriteFile(filepath.Join(i.Store.dir(), portsFile), []byte(text), 0o600); err != nil {
 		i.Logger.Warn("cannot save this node's ports; they may change when it restarts", "error", err)
 	}

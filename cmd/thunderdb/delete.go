@@ -83,7 +83,8 @@ func confirmEmptyBounds(cmd *cobra.Command, r client.KeyRange, skipPrompt bool) 
 }
 
 func deleteKey(cmd *cobra.Command, c *client.Client, key string, opts []client.Option) error {
-	warning := keyWildcardWarning(cmd.Context(), c, key, "--prefix ", opts...)
+	asPrefix := func(prefix string) string { return flagText("prefix", prefix) + ", and try that with --dry-run first" }
+	warning := keyWildcardWarning(cmd.Context(), c, key, asPrefix, opts...)
 	if err := c.Delete(cmd.Context(), key, opts...); err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func wrongArgs(cmd *cobra.Command, args []string) error {
 	case len(args) == 0:
 		return fmt.Errorf("%s requires %s", name, wanted)
 	}
-	return fmt.Errorf("%s takes %s, got %d arguments: quote any that contains spaces", name, wanted, len(args))
+	return fmt.Errorf("%s takes %s, got %d arguments: quote an argument that contains spaces", name, wanted, len(args))
 }
 
 // printUsage prints a command's usage, because cobra's default text is too wide. It avoids a custom template,

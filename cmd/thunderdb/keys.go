@@ -44,8 +44,7 @@ Keys and values are written byte for byte; use -o json if they may contain line 
 	cmd.Flags().BoolVar(&l.values, "values", false, "print a tab and the value after each key; a collection is JSON")
 	scopeEnv(cmd, "separator", "prefix", "match", "values")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		l.separators = slices.Compact(slices.Sorted(slices.Values(l.separators)))
-		l.separators = slices.DeleteFunc(l.separators, func(s string) bool { return s == "" })
+		l.separators = separatorsInEffect(l.separators)
 		switch {
 		case l.limit < 0:
 			return usageError{errors.New("--limit must not be negative")}
@@ -68,6 +67,20 @@ Keys and values are written byte for byte; use -o json if they may contain line 
 		})
 	}
 	return cmd
+}
+
+// separatorsInEffect returns the distinct values of --separator. An empty one cancels those before it.
+func separatorsInEffect(given []string) []string {
+	var separators []string
+	for _, separator := range given {
+		switch {
+		case separator == "":
+			separators = nil
+		case !slices.Contains(separators, separator):
+			separators = append(separators, separator)
+		}
+	}
+	return separators
 }
 
 // keyListing is one run of keys.

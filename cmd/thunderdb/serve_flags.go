@@ -92,6 +92,7 @@ func (o *serveOptions) failureFlags(f *pflag.FlagSet) {
 
 func (o *serveOptions) storageFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.cfg.Store.URL, "store", "memory", "storage backend `URL`: memory, disk:DIR, redis://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...][/DB] or memcached://HOST:PORT[,HOST:PORT...]")
+	annotate(f.Lookup("store"), suggestFor, "--storage")
 	f.String("data-dir", "", "keep the data on disk in `DIR`, which is created if missing; short for --store disk:DIR")
 	annotate(f.Lookup("data-dir"), suggestFor, "--dir", "--datadir", "--dbpath", "--disk", "--path", "--persist")
 	f.BoolVar(&o.sync, "sync", true, "on the disk store, fsync before acknowledging a write; with --sync=false a process or machine crash loses the latest acknowledged writes")

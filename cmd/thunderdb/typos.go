@@ -17,22 +17,27 @@ func typoQuestion(typed string, names []string, dashes string) string {
 	return ": did you mean " + strings.Join(similar, " or ") + "?"
 }
 
-// isTypo reports whether typed is the start of name, or has one letter too many, missing, wrong or swapped. A wider
-// match would find a name for most short words.
+// isTypo reports whether typed is the start of name, adds a short ending to it, or has one letter too many, missing,
+// wrong or swapped. A wider match would find a name for most short words.
 func isTypo(typed, name string) bool {
 	same := 0
 	for same < min(len(typed), len(name)) && typed[same] == name[same] {
 		same++
 	}
+	isShort := len(name) < 4
 	switch {
 	case typed == name:
 		return true
-	case len(typed) < 3, same == 0 && len(name) < 6: // patch is no typo of watch.
+	case len(typed) < 2:
 		return false
+	case same == 0 && len(name) < 6: // patch is no typo of watch.
+		return !isShort && typed == name[1:]
 	case same == len(typed):
 		return true
-	case same == len(name):
+	case same == len(name) && isShort:
 		return len(typed) == same+1
+	case same == len(name):
+		return len(typed) <= same+2
 	}
 	typed = typed[same:]
 	name = name[same:]

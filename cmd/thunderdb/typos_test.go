@@ -8,7 +8,8 @@ func TestTyposDifferByOneLetter(t *testing.T) {
 	for typed, want := range map[string]string{
 		"gte": "get", "gets": "get", "delte": "delete", "deleete": "delete", "selete": "delete", "stauts": "status",
 		"stat": "status", "toen": "token", "tok": "token or top", "DB": "db", "eport": "export",
-		"": "", "nx": "", "to": "", "ttl": "", "log": "", "patch": "", "expire": "", "getset": "", "é": "",
+		"gt": "get", "tx": "txn", "to": "token or top", "atch": "watch", "exporter": "export",
+		"": "", "t": "", "nx": "", "topic": "", "ttl": "", "log": "", "patch": "", "expire": "", "getset": "", "é": "",
 	} {
 		if want != "" {
 			want = ": did you mean " + want + "?"

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
+	"sync"
 	"unicode/utf16"
 
 	"github.com/spf13/cobra"
@@ -41,31 +43,43 @@ may be merged. Keys and values are quoted; -o json adds versions, cursors and he
 			return usageError{errors.New("--key needs a key, and cannot be combined with PREFIX")}
 		}
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
-			hasStarted := false
-			for e, err := range c.Watch(cmd.Context(), opts) {
-				if err != nil && cmd.Context().Err() != nil && limit <= 0 {
-					return nil // an interrupt is the normal end
-				}
-				if err == nil {
-					err = printEvent(cmd.OutOrStdout(), &e, asJSON())
-				}
-				if err != nil {
-					return err
-				}
-				if !hasStarted { // Before the watch has started, the lookup would make it miss changes.
-					hasStarted = true
-					cmd.PrintErr(watchWildcardWarning(cmd.Context(), c, opts))
-				}
-				if e.Kind == client.EventPut || e.Kind == client.EventDelete {
-					if limit--; limit == 0 {
-						break
-					}
-				}
-			}
-			return nil
+			return printEvents(cmd, c, opts, limit, asJSON())
 		})
 	}
 	return cmd
+}
+
+// printEvents prints the events of a watch, and stops after limit changes unless that is 0.
+func printEvents(cmd *cobra.Command, c *client.Client, opts client.WatchOptions, limit int, asJSON bool) error {
+	// The lookup for the warning runs beside the watch, so that it delays no event.
+	var lookup sync.WaitGroup
+	defer lookup.Wait()
+	lookupCtx, cancelLookup := context.WithCancel(cmd.Context())
+	defer cancelLookup()
+	startLookup := sync.OnceFunc(func() {
+		lookup.Go(func() { cmd.PrintErr(watchWildcardWarning(lookupCtx, c, opts)) })
+	})
+	for e, err := range c.Watch(cmd.Context(), opts) {
+		if err != nil && cmd.Context().Err() != nil && limit <= 0 {
+			return nil // an interrupt is the normal end
+		}
+		if err == nil {
+			err = printEvent(cmd.OutOrStdout(), &e, asJSON)
+		}
+		if err != nil {
+			return err
+		}
+		if e.Kind != client.EventPut && e.Kind != client.EventDelete {
+			startLookup()
+			continue
+		}
+		cancelLookup() // The watch selects something.
+		limit--
+		if limit == 0 {
+			break
+		}
+	}
+	return nil
 }
 
 func printEvent(w io.Writer, e *client.Event, asJSON bool) (err error) {

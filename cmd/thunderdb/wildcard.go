@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
@@ -14,6 +15,9 @@ import (
 // nothing, and the exit code stays the same.
 
 const wildcards = "*?["
+
+// likeAPattern matches the keys that may be meant as patterns. Many others have a ? or a [, as URLs do.
+var likeAPattern = regexp.MustCompile(`\*|\?$|\[\w-\w\]`)
 
 // wildcardWarning returns a line of warning about a prefix that has selected nothing, or "" if it has no wildcard.
 func wildcardWarning(prefix string) string {
@@ -27,10 +31,10 @@ func wildcardWarning(prefix string) string {
 	return fmt.Sprintf("warning: the prefix %q selects nothing, because a prefix has no wildcards; %s\n", prefix, advice)
 }
 
-// keyWildcardWarning returns a line of warning if key has a wildcard and does not exist, and otherwise "". It also
-// returns "" if the lookup fails. asPrefix goes before a prefix on the command line.
-func keyWildcardWarning(ctx context.Context, c *client.Client, key, asPrefix string, opts ...client.Option) string {
-	if !strings.ContainsAny(key, wildcards) {
+// keyWildcardWarning returns a line of warning if key resembles a pattern and does not exist, and otherwise "". It also
+// returns "" if the lookup fails. asPrefix says how to give the command a prefix.
+func keyWildcardWarning(ctx context.Context, c *client.Client, key string, asPrefix func(string) string, opts ...client.Option) string {
+	if !likeAPattern.MatchString(key) {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(lookupTimeout))
@@ -40,7 +44,7 @@ func keyWildcardWarning(ctx context.Context, c *client.Client, key, asPrefix str
 	}
 	advice := "to list keys by pattern, use thunderdb keys " + flagText("match", key)
 	if literal := strings.TrimRight(key, "*"); literal != "" && !strings.ContainsAny(literal, wildcards) {
-		advice = "for all keys with a prefix, replace it with " + asPrefix + shellQuote(literal)
+		advice = "for all keys with a prefix, replace it with " + asPrefix(literal)
 	}
 	return fmt.Sprintf("warning: the key %q does not exist, and a key has no wildcards; %s\n", key, advice)
 }
@@ -49,7 +53,7 @@ func keyWildcardWarning(ctx context.Context, c *client.Client, key, asPrefix str
 // It also returns "" if the lookup fails.
 func watchWildcardWarning(ctx context.Context, c *client.Client, opts client.WatchOptions) string {
 	if !strings.ContainsAny(opts.Prefix, wildcards) {
-		return keyWildcardWarning(ctx, c, opts.Key, "the argument ")
+		return keyWildcardWarning(ctx, c, opts.Key, asArgument)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(lookupTimeout))
 	defer cancel()
@@ -57,4 +61,12 @@ func watchWildcardWarning(ctx context.Context, c *client.Client, opts client.Wat
 		return ""
 	}
 	return wildcardWarning(opts.Prefix)
+}
+
+// asArgument says how to pass text as an argument.
+func asArgument(text string) string {
+	if strings.HasPrefix(text, "-") {
+		return "the arguments -- " + shellQuote(text)
+	}
+	return "the argument " + shellQuote(text)
 }

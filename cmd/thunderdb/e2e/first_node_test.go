@@ -147,6 +147,22 @@ func diskNodesKeepTheirPortsWithoutJoin(t *testing.T) {
 	h.awaitLog("This node serves http://127.0.0.1:8082\n")
 }
 
+// Releases up to 0.11.0 ran a node without --join on the standard ports, whatever its PORTS file said.
+func upgradedDiskNodesKeepTheirPorts(t *testing.T) {
+	h := newHost(t, "laptop")
+	dir := t.TempDir()
+	h.sh("echo 1 >%s/PORTS", dir)
+	h.node = h.run("serve --data-dir " + dir)
+	h.awaitLog("http=127.0.0.1:8080 peer=127.0.0.1:7947")
+	h.node.kill()
+
+	h.node = h.run("serve --data-dir " + dir + " --join 127.0.0.1:7946")
+	h.awaitLog("serving: ", "http=127.0.0.1:8081")
+	h.node.kill()
+	h.node = h.run("serve --data-dir " + dir)
+	h.awaitLog("This node serves http://127.0.0.1:8081\n")
+}
+
 func demoBesideANodeOfAnEarlierDemo(t *testing.T) {
 	h := newHost(t, "laptop")
 	demo := h.run("demo")

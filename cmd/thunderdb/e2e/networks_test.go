@@ -32,6 +32,7 @@ func TestRealNetworks(t *testing.T) {
 		{"joining takes one flag", joinWithOneFlag},
 		{"disk nodes keep their ports", diskNodesKeepTheirPorts},
 		{"disk nodes keep their ports without join", diskNodesKeepTheirPortsWithoutJoin},
+		{"upgraded disk nodes keep their ports", upgradedDiskNodesKeepTheirPorts},
 		{"a node of an earlier demo", demoBesideANodeOfAnEarlierDemo},
 		{"two networks and Docker bridges", unreachableDefaultNetworks},
 		{"the first node guesses wrong", firstNodeGuessesWrong},
