@@ -60,6 +60,8 @@ func (f *fleet) idleCost(ctx context.Context, size int) (cost, error) {
 		return cost{}, fmt.Errorf("load the keys: %w", err)
 	}
 	// Nodes that start together also repair together, so the window begins and ends between two rounds.
-	time.Sleep(repairPeriod / 2)
+	if err := launch.Sleep(ctx, repairPeriod/2); err != nil {
+		return cost{}, err
+	}
 	return f.costOf(func() error { return launch.Sleep(ctx, idleWindow) })
 }

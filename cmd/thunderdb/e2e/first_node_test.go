@@ -151,6 +151,9 @@ func diskNodesKeepTheirPortsWithoutJoin(t *testing.T) {
 func upgradedDiskNodesKeepTheirPorts(t *testing.T) {
 	h := newHost(t, "laptop")
 	dir := t.TempDir()
+	h.node = h.run("serve --data-dir " + dir)
+	h.awaitLog("ready: ")
+	h.node.kill()
 	h.sh("echo 1 >%s/PORTS", dir)
 	h.node = h.run("serve --data-dir " + dir)
 	h.awaitLog("http=127.0.0.1:8080 peer=127.0.0.1:7947")
