@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/base/spelling"
 )
 
 // A write must not succeed if it ignores a parameter that was meant to change its effect. So a
@@ -124,7 +126,7 @@ func (p paramRules) check(query url.Values) error {
 func (p paramRules) checkUnread(name string, values []string) error {
 	folded := foldName(name)
 	for _, ours := range p.accepted {
-		if folded == foldName(ours) || len(ours) >= p.typosFrom && isTypo(folded, foldName(ours)) {
+		if folded == foldName(ours) || len(ours) >= p.typosFrom && spelling.IsTypo(folded, foldName(ours)) {
 			return invalid("unknown parameter %.64q; did you mean %q?", name, ours)
 		}
 	}
@@ -144,7 +146,7 @@ func (o *foreignOption) matches(folded string) bool {
 		}
 	}
 	first, _, _ := strings.Cut(o.names, " ")
-	return o.typos && isTypo(folded, first)
+	return o.typos && spelling.IsTypo(folded, first)
 }
 
 func (o *foreignOption) isNeutral(values []string) bool {
@@ -164,22 +166,4 @@ func foldName(name string) string {
 		return joined
 	}
 	return name
-}
-
-// isTypo reports whether given is name with one letter added, dropped, replaced or swapped with the
-// next. Short names allow fewer edits, because they would turn into unrelated ones: r into t, db into cb.
-func isTypo(given, name string) bool {
-	if len(name) == 1 || given == name {
-		return false
-	}
-	same := 0
-	for same < min(len(given), len(name)) && given[same] == name[same] {
-		same++
-	}
-	g, n := given[same:], name[same:]
-	added := g != "" && g[1:] == n
-	swapped := len(g) > 1 && len(n) > 1 && g[0] == n[1] && g[1] == n[0] && g[2:] == n[2:]
-	dropped := n != "" && g == n[1:]
-	replaced := g != "" && n != "" && g[1:] == n[1:]
-	return added || swapped || len(name) > 2 && (dropped || replaced)
 }

@@ -1,13 +1,17 @@
 package main
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/base/spelling"
+)
 
 // typoQuestion returns a suffix for an error, such as ": did you mean get?", with the names that typed is a typo or an
 // abbreviation of. It returns "" if there are none. dashes goes before each name.
 func typoQuestion(typed string, names []string, dashes string) string {
 	var similar []string
 	for _, name := range names {
-		if isTypo(strings.ToLower(typed), name) {
+		if mayMean(strings.ToLower(typed), name) {
 			similar = append(similar, dashes+name)
 		}
 	}
@@ -17,30 +21,22 @@ func typoQuestion(typed string, names []string, dashes string) string {
 	return ": did you mean " + strings.Join(similar, " or ") + "?"
 }
 
-// isTypo reports whether typed is the start of name, adds a short ending to it, or has one letter too many, missing,
-// wrong or swapped. A wider match would find a name for most short words.
-func isTypo(typed, name string) bool {
-	same := 0
-	for same < min(len(typed), len(name)) && typed[same] == name[same] {
-		same++
-	}
+// mayMean reports whether typed is the start of name, name with a short ending, or a typo of it. A wider match would
+// find a name for most short words.
+func mayMean(typed, name string) bool {
+	ending, hasEnding := strings.CutPrefix(typed, name)
 	isShort := len(name) < 4
 	switch {
 	case typed == name:
 		return true
 	case len(typed) < 2:
 		return false
-	case same == 0 && len(name) < 6: // patch is no typo of watch.
-		return !isShort && typed == name[1:]
-	case same == len(typed):
+	case strings.HasPrefix(name, typed):
 		return true
-	case same == len(name) && isShort:
-		return len(typed) == same+1
-	case same == len(name):
-		return len(typed) <= same+2
+	case hasEnding && !isShort:
+		return len(ending) <= 2
+	case typed[0] != name[0] && len(name) < 6: // patch is no typo of watch.
+		return !isShort && typed == name[1:]
 	}
-	typed = typed[same:]
-	name = name[same:]
-	isSwapped := len(name) > 1 && typed == name[1:2]+name[:1]+name[2:]
-	return typed[1:] == name || typed == name[1:] || typed[1:] == name[1:] || isSwapped
+	return spelling.IsTypo(typed, name)
 }

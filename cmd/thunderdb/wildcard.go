@@ -57,7 +57,8 @@ func watchWildcardWarning(ctx context.Context, c *client.Client, opts client.Wat
 	}
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(lookupTimeout))
 	defer cancel()
-	for range c.SortedKeys(ctx, client.KeyRange{Prefix: opts.Prefix}, 1) { //nolint:errcheck // Both a key and an error mean no warning.
+	page, err := c.SortedKeyPage(ctx, client.KeyRange{Prefix: opts.Prefix}, "", 1)
+	if err != nil || len(page.Keys) > 0 || !page.Complete {
 		return ""
 	}
 	return wildcardWarning(opts.Prefix)
