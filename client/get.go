@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"time"
-
-	"github.com/thunderdb/thunderdb/kv"
 )
 
 // Item is a value with its metadata.
@@ -78,14 +76,10 @@ func itemOf(resp *http.Response) Item {
 	// A missing or invalid time is left zero.
 	modified, _ := http.ParseTime(h.Get("Last-Modified"))
 	expires, _ := time.Parse(time.RFC3339Nano, h.Get(headerExpires))
-	etag := strings.TrimPrefix(h.Get(headerETag), "W/") // added by a compressing proxy
-	if version, err := kv.ParseVersion(strings.Trim(etag, `"`)); err == nil && version.Wall().After(modified) {
-		modified = version.Wall().Truncate(time.Second).UTC() // The header is early until that second is over.
-	}
 	return Item{
 		Size:        max(0, resp.ContentLength),
 		ContentType: h.Get("Content-Type"),
-		ETag:        etag,
+		ETag:        strings.TrimPrefix(h.Get(headerETag), "W/"), // added by a compressing proxy
 		Type:        h.Get(headerType),
 		Modified:    modified,
 		Expires:     expires,

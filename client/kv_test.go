@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/kv"
 )
 
 func TestGetReturnsTheValueAndWhatIsKnownOfIt(t *testing.T) {
@@ -54,19 +53,6 @@ func TestGetOfAValueOfUnknownLength(t *testing.T) {
 	got, err := newClient(t, client.Options{}, addr).Get(t.Context(), "k")
 	if err != nil || string(got.Value) != "in pieces" || got.Size != 9 {
 		t.Errorf("Get = %+v, %v", got, err)
-	}
-}
-
-func TestModifiedIsExactWhileTheHeaderIsEarly(t *testing.T) {
-	t.Parallel()
-	written := time.Date(2026, 3, 3, 10, 0, 1, 7e8, time.UTC)
-	addr := fakeNode(t, func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("ETag", `"`+kv.Version{Time: uint64(written.UnixMilli()) << 16, Node: 1}.String()+`"`)
-		w.Header().Set("Last-Modified", "Tue, 03 Mar 2026 10:00:00 GMT")
-	})
-	item, err := newClient(t, client.Options{}, addr).Get(t.Context(), "k")
-	if err != nil || !item.Modified.Equal(written.Truncate(time.Second)) {
-		t.Errorf("Get = %+v, %v, want the second of %v", item, err, written)
 	}
 }
 

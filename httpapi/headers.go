@@ -118,18 +118,12 @@ func appendReply(dst []byte, reply *node.Reply, write bool) []byte {
 	return dst
 }
 
-// lastModified returns the date of a version for a request that began at the given time. Until the version's second is
-// over, another write can get the same date. So the date is then an earlier one, which no condition takes for current.
-func lastModified(v kv.Version, began time.Time) time.Time {
-	return time.Unix(min(v.Wall().Unix(), began.Unix()-1), 0).UTC()
-}
-
 // appendEntryHeaders appends the header lines for an entry's ETag, modification time and expiry.
-func appendEntryHeaders(dst []byte, e *kv.Entry, began time.Time) []byte {
+func appendEntryHeaders(dst []byte, e *kv.Entry) []byte {
 	dst = append(dst, headerETag+": "...)
 	dst = appendETag(dst, e.Version)
 	dst = append(dst, lineEnd+headerModified+": "...)
-	dst = appendHTTPDate(dst, lastModified(e.Version, began))
+	dst = appendHTTPDate(dst, e.Version.Wall().UTC())
 	dst = append(dst, lineEnd...)
 	if e.Expires != 0 {
 		dst = append(dst, headerExpires+": "...)

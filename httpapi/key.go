@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
@@ -32,7 +31,6 @@ type exchange struct {
 	session   *service.Session // nil until the request has been parsed
 	header    []byte           // the response header lines built from the reply
 	selects   bool             // true for a GET with a precondition or a Range header
-	began     time.Time        // before the key was read or written
 
 	typ collection.Type // the data type that a PUT stores
 }
@@ -198,7 +196,6 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 // sessionOf opens x.session with the request's database and consistency level, and returns it.
 func (s *Server) sessionOf(w http.ResponseWriter, r *http.Request, x *exchange) *service.Session {
 	x.session = s.open(w, r, &x.body.room)
-	x.began = s.now()
 	x.session.DB = x.db
 	x.session.Needs = x.needs
 	x.session.Copies = 1
@@ -227,7 +224,7 @@ func (s *Server) setReplyHeaders(w http.ResponseWriter, r *http.Request, x *exch
 	}
 	x.header = appendReply(x.header, reply, x.op.Verb.IsWrite())
 	if e != nil && !e.Deleted && !e.Version.IsZero() {
-		x.header = appendEntryHeaders(x.header, e, x.began)
+		x.header = appendEntryHeaders(x.header, e)
 	}
 	httpconn.Of(r).AddHeader(w, x.header)
 	if reply.Err != nil {

@@ -854,7 +854,7 @@ components:
 
   headers:
     ETag: {description: The version of the value, schema: {$ref: "#/components/schemas/ETag"}}
-    Last-Modified: {description: "When it was written, or earlier until that second is over", schema: {type: string}}
+    Last-Modified: {description: "The second in which it was written", schema: {type: string}}
     ThunderDB-Expires: {description: When it expires, schema: {type: string, format: date-time}}
     ThunderDB-Owner: {description: The node that owns the key, schema: {type: string}}
     ThunderDB-Receipt:

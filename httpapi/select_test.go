@@ -10,31 +10,25 @@ import (
 // fakeWriteSecond is the second in which all writes to a fake happen.
 var fakeWriteSecond = time.Date(2024, time.June, 10, 2, 35, 18, 0, time.UTC)
 
-func TestDatesTellTwoWritesOfOneSecondApart(t *testing.T) {
+// A date that is a second early would be that of the value before, and so caches and downloaders would keep that value.
+func TestLastModifiedIsTheSecondOfTheWrite(t *testing.T) {
 	t.Parallel()
-	for name, clock := range map[string]time.Duration{"early": 0, "late": 999 * time.Millisecond, "behind the writer": -300 * time.Millisecond} {
-		f := newFake(t)
-		during := f.serve(t, Config{Now: func() time.Time { return fakeWriteSecond.Add(clock) }})
-		after := f.serve(t, Config{Now: func() time.Time { return fakeWriteSecond.Add(time.Second) }})
-		var dates []string
+	want := fakeWriteSecond.Format(http.TimeFormat)
+	for name, clock := range map[string]time.Duration{
+		"at its start":      0,
+		"at its end":        999 * time.Millisecond,
+		"afterward":         time.Second,
+		"behind the writer": -300 * time.Millisecond,
+	} {
+		s := newFake(t).serve(t, Config{Now: func() time.Time { return fakeWriteSecond.Add(clock) }})
 		for _, method := range []string{"PUT", "GET", "HEAD"} {
-			dates = append(dates, header(ask(during, method, "/v1/kv/k", "off"), "Last-Modified"))
-		}
-		ask(during, "PUT", "/v1/kv/k", "on")
-		for _, date := range dates {
-			if _, err := http.ParseTime(date); err != nil {
-				t.Fatalf("%s: Last-Modified: %v", name, err)
+			date := header(ask(s, method, "/v1/kv/k", "on"), "Last-Modified")
+			if date != want {
+				t.Errorf("%s: a %s has the date %q, want %q", name, method, date, want)
 			}
-			expectDateMatches(t, during, date, false)
-			expectDateMatches(t, after, date, false)
+			expectDateMatches(t, s, date, true)
 		}
-
-		date := header(ask(after, "GET", "/v1/kv/k", ""), "Last-Modified")
-		if want := fakeWriteSecond.Format(http.TimeFormat); date != want {
-			t.Errorf("%s: after its second, the value is dated %q, want %q", name, date, want)
-		}
-		expectDateMatches(t, during, date, true)
-		expectDateMatches(t, after, date, true)
+		expectDateMatches(t, s, fakeWriteSecond.Add(-time.Second).Format(http.TimeFormat), false)
 	}
 }
 

@@ -46,7 +46,6 @@ func (w *recentWrites) follow(r *register, under Replicas, now int64) bool {
 	switch {
 	case last.version != r.base.Version, last.under != under, last.follows == maxFollows, next.Node < MaxBatch:
 	case time.UnixMilli(now).Sub(next.Wall()) > skew.Backdate:
-	case time.UnixMilli(now).Unix() > next.Wall().Unix(): // HTTP caches take a date of a past second for final
 	case r.base.Deleted && r.base.Expires != 0: // it has expired by one clock only
 	case slices.ContainsFunc(r.requests, func(q request) bool { return !attempt.Allows(q.Op, next) }):
 	case slices.ContainsFunc(r.requests, func(q request) bool { return q.Version.Time > next.Time }): // a claim needs a later time

@@ -34,13 +34,14 @@ func TestPrepareRoundIsSkippedOnlyIfTheSuccessorIsSafe(t *testing.T) {
 		now   int64
 		want  bool
 	}{
-		"own value":         {base: kv.Entry{Version: accepted}, want: true},
-		"own tombstone":     {base: kv.Entry{Version: accepted, Deleted: true}, want: true},
-		"older copy":        {base: kv.Entry{Version: kv.Version{Time: 99, Node: 1}}},
-		"another's write":   {base: kv.Entry{Version: later}},
-		"expired value":     {base: kv.Entry{Version: accepted, Deleted: true, Expires: 1}},
-		"later claim":       {base: kv.Entry{Version: accepted}, claim: later},
-		"backdated too far": {base: kv.Entry{Version: accepted}, now: skew.Backdate.Milliseconds() + 1},
+		"own value":          {base: kv.Entry{Version: accepted}, want: true},
+		"own tombstone":      {base: kv.Entry{Version: accepted, Deleted: true}, want: true},
+		"in the next second": {base: kv.Entry{Version: accepted}, now: skew.Backdate.Milliseconds(), want: true},
+		"older copy":         {base: kv.Entry{Version: kv.Version{Time: 99, Node: 1}}},
+		"another's write":    {base: kv.Entry{Version: later}},
+		"expired value":      {base: kv.Entry{Version: accepted, Deleted: true, Expires: 1}},
+		"later claim":        {base: kv.Entry{Version: accepted}, claim: later},
+		"backdated too far":  {base: kv.Entry{Version: accepted}, now: skew.Backdate.Milliseconds() + 1},
 	} {
 		replicas := new(acceptor)
 		var writes recentWrites
@@ -50,21 +51,6 @@ func TestPrepareRoundIsSkippedOnlyIfTheSuccessorIsSafe(t *testing.T) {
 		next := &register{key: op.Key, base: c.base, requests: []request{{Op: &op}}}
 		if got := writes.follow(next, replicas, c.now); got != c.want {
 			t.Errorf("%s: the round is skipped: %t, want %t", name, got, c.want)
-		}
-	}
-}
-
-// A read in the new second has got the old one as Last-Modified, so the next write must not have that date too.
-func TestSuccessorIsNotDatedIntoAPastSecond(t *testing.T) {
-	t.Parallel()
-	accepted := kv.Version{Time: 5700 << 16, Node: 1}
-	for now, want := range map[int64]bool{5999: true, 6000: false} {
-		replicas := new(acceptor)
-		var writes recentWrites
-		writes.remember(&register{key: []byte("k"), ballot: accepted}, replicas)
-		next := &register{key: []byte("k"), base: kv.Entry{Version: accepted}}
-		if got := writes.follow(next, replicas, now); got != want {
-			t.Errorf("at %d ms, the round is skipped: %t, want %t", now, got, want)
 		}
 	}
 }
