@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"math"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
@@ -13,28 +12,30 @@ import (
 
 // patience tracks how long a call may still wait. The zero value has no limit.
 type patience struct {
-	lane  *lane
-	limit time.Duration
-	began int64 // the client's age when the call was queued
+	timelimit.Patience
+	lane       *lane
+	downloaded int64 // the lane's value at the last check
 }
 
 // patienceFor returns the patience of a call that has just been queued.
-func (c *Client) patienceFor(ctx context.Context, p *pending) patience {
+func patienceFor(ctx context.Context, p *pending) patience {
 	if p.lane.id != ReplicaReads {
 		return patience{}
 	}
-	limit := timelimit.Patience(ctx)
-	if limit == 0 {
-		return patience{}
-	}
-	return patience{lane: p.lane, limit: limit + timelimit.ForTransfer(p.size), began: c.age(time.Now())}
+	limit := timelimit.PatienceOf(ctx)
+	limit.Extend(timelimit.ForTransfer(p.size))
+	return patience{Patience: limit, lane: p.lane, downloaded: p.lane.downloaded.Load()}
 }
 
-// left returns how much longer the call may wait without progress.
-func (p patience) left() time.Duration {
-	if p.limit == 0 {
-		return math.MaxInt64
+// isOverdueAfter records that the call has waited for another interval, and reports whether it must give up.
+func (p *patience) isOverdueAfter(interval time.Duration) bool {
+	if !p.IsLimited() {
+		return false
 	}
-	idle := p.lane.c.age(time.Now()) - max(p.began, p.lane.downloaded.Load())
-	return p.limit - time.Duration(idle)
+	if downloaded := p.lane.downloaded.Load(); downloaded != p.downloaded {
+		p.downloaded = downloaded
+		p.Restart()
+		return false
+	}
+	return p.Spend(interval)
 }

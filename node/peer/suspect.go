@@ -49,7 +49,7 @@ func (c *Client) doOnceWhileResponsive(ctx context.Context, call *Call) error {
 	if p == nil {
 		return err
 	}
-	patience := c.patienceFor(ctx, p)
+	patience := patienceFor(ctx, p)
 	// Count intervals instead of elapsed time, so that a pause of this process is not blamed on the peer.
 	for heard, silent := c.lastHeard(), time.Duration(0); silent < suspectAfter && (silent == 0 || !c.Suspect(time.Now())); {
 		interrupted := httpconn.Cancelled(ctx)
@@ -65,7 +65,7 @@ func (c *Client) doOnceWhileResponsive(ctx context.Context, call *Call) error {
 		if c.cannotServe(call.Lane) {
 			return c.giveUp(p, errCutOff)
 		}
-		if patience.left() <= 0 {
+		if patience.isOverdueAfter(probeEvery) {
 			return c.giveUp(p, timelimit.ErrOverdue)
 		}
 		silent += probeEvery

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -124,8 +125,9 @@ var errSlow = fmt.Errorf("%w: it is responding slowly", kv.ErrUnavailable)
 var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
 
 // Await runs do, which uses the store, on a new goroutine, and waits for it. It gives up and returns an error
-// if ctx is done, if the store is stalled, or at most [Patience] after enough is closed. enough may be nil.
-// After an error, do may still be running, so the caller must not touch the data that it uses.
+// if ctx is done, if the store is stalled, if a read under ctx has waited too long for one replica, or at most
+// [Patience] after enough is closed. enough may be nil. After an error, do may still be running, so the caller
+// must not touch the data that it uses.
 //
 // If the store never blocks, Await calls do directly and returns nil.
 func (d *StallDetector) Await(ctx context.Context, enough <-chan struct{}, do func()) error {
@@ -140,6 +142,7 @@ func (d *StallDetector) Await(ctx context.Context, enough <-chan struct{}, do fu
 	})
 	timer := time.NewTimer(Patience)
 	defer timer.Stop()
+	read := timelimit.PatienceOf(ctx)
 	for last := false; ; {
 		select {
 		case <-done:
@@ -159,6 +162,8 @@ func (d *StallDetector) Await(ctx context.Context, enough <-chan struct{}, do fu
 			return errSlow
 		case ctx.Err() != nil:
 			return fmt.Errorf("wait for the store: %w", ctx.Err())
+		case read.Spend(Patience):
+			return timelimit.ErrOverdue
 		}
 		timer.Reset(Patience)
 	}

@@ -17,8 +17,34 @@ func WithPatience(parent context.Context, patience time.Duration) context.Contex
 	return context.WithValue(parent, patienceKey{}, patience)
 }
 
-// Patience returns the limit of [WithPatience], or 0 if ctx has none.
-func Patience(ctx context.Context) time.Duration {
-	patience, _ := ctx.Value(patienceKey{}).(time.Duration)
-	return patience
+// Patience is how much longer one read may wait. It counts the short intervals that the reader has waited, instead of
+// elapsed time, so that a pause of this process is not blamed on a replica. The zero value has no limit.
+type Patience struct {
+	limit  time.Duration
+	waited time.Duration
+}
+
+// PatienceOf returns the patience of a read that starts under ctx; see [WithPatience].
+func PatienceOf(ctx context.Context) Patience {
+	limit, _ := ctx.Value(patienceKey{}).(time.Duration)
+	return Patience{limit: limit}
+}
+
+// IsLimited reports whether the patience can run out.
+func (p *Patience) IsLimited() bool { return p.limit > 0 }
+
+// Extend raises the limit, if there is one.
+func (p *Patience) Extend(by time.Duration) {
+	if p.IsLimited() {
+		p.limit += by
+	}
+}
+
+// Restart forgets the waits so far.
+func (p *Patience) Restart() { p.waited = 0 }
+
+// Spend counts a wait by the interval of its timer, however late that has fired. It reports whether the patience has run out.
+func (p *Patience) Spend(interval time.Duration) (exhausted bool) {
+	p.waited += interval
+	return p.IsLimited() && p.waited >= p.limit
 }

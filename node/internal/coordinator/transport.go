@@ -110,16 +110,15 @@ func (t *Transport) callWith(ctx context.Context, send sendFunc, m *ring.Member,
 }
 
 func (t *Transport) callSelf(ctx context.Context, m *ring.Member, call *peer.Call) error {
-	limited := ctx
-	if patience := timelimit.Patience(ctx); patience > 0 && t.stall.MayStall {
-		var cancel context.CancelFunc
-		limited, cancel = context.WithTimeout(ctx, patience)
-		defer cancel()
+	if patience := timelimit.PatienceOf(ctx); patience.IsLimited() && t.stall.MayStall {
+		var abandon context.CancelFunc
+		ctx, abandon = context.WithCancel(ctx) // An overdue call should not go on reading.
+		defer abandon()
 	}
-	err := t.stall.Await(limited, nil, func() { t.replica.Serve(limited, call) })
+	err := t.stall.Await(ctx, nil, func() { t.replica.Serve(ctx, call) })
 	switch {
-	case limited.Err() != nil && ctx.Err() == nil:
-		return fmt.Errorf("%s: %w: %w", m.Name, peer.ErrUnavailable, timelimit.ErrOverdue)
+	case errors.Is(err, timelimit.ErrOverdue):
+		return fmt.Errorf("%s: %w: %w", m.Name, peer.ErrUnavailable, err)
 	case err != nil:
 		return fmt.Errorf("%s: %w", m.Name, err)
 	}
