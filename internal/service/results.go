@@ -131,6 +131,7 @@ func (s *Session) performPart(ops []kv.Op, held int) (replies []node.Reply, byte
 		}
 	}
 	replies, bytes = s.perform(part, held)
+	anyUndone := false
 	for i := 0; h.Brief && i < len(replies); i++ {
 		switch err := replies[i].Err; {
 		case err == nil, err == kv.ErrNotFound: //nolint:errorlint // fast path
@@ -140,11 +141,29 @@ func (s *Session) performPart(ops []kv.Op, held int) (replies []node.Reply, byte
 			s.reads.atOnce = min(s.reads.atOnce, 2*i)
 		case errors.Is(err, work.ErrBusy), errors.Is(err, peer.ErrLater):
 			replies[i].Err = errUndone
+			anyUndone = true
 		}
+	}
+	if anyUndone && part[0].Verb == kv.Get {
+		undoLaterReads(part, replies)
 	}
 	h.Brief = false
 	h.MaxRead = 0
 	return replies, bytes
+}
+
+// undoLaterReads drops the replies of the reads that follow an undone one on their key. That one will be
+// repeated, and may then get a newer value.
+func undoLaterReads(reads []kv.Op, replies []node.Reply) {
+	undoneKeys := map[string]bool{}
+	for i := range replies {
+		switch key := reads[i].Key; {
+		case undoneKeys[string(key)]:
+			replies[i] = node.Reply{Result: kv.Result{Err: errUndone}}
+		case errors.Is(replies[i].Err, errUndone):
+			undoneKeys[string(key)] = true
+		}
+	}
 }
 
 // allReturnData reports whether all operations have the given verb and return data.

@@ -18,9 +18,10 @@ import (
 // missing keys a version too. The replies are fit for clients only after [Layer.ValidateReads].
 func (l *Layer) ReadStored(ctx context.Context, ops []kv.Op) []node.Reply {
 	reads := make([]kv.Op, len(ops))
+	readInFull := keysReadInFull(ops)
 	for i := range ops {
 		reads[i] = storage.ReadOp(ops[i].Key)
-		if !opkind.WantsValue(&ops[i]) {
+		if !opkind.WantsValue(&ops[i]) && !readInFull[string(ops[i].Key)] {
 			opkind.OmitValue(&reads[i])
 		}
 	}
@@ -29,6 +30,21 @@ func (l *Layer) ReadStored(ctx context.Context, ops []kv.Op) []node.Reply {
 		replies[i].Result = r
 	}
 	return replies
+}
+
+// keysReadInFull returns the keys whose values are wanted, or nil if no operation can do without its value. The node
+// would need another round to read such a key's version separately.
+func keysReadInFull(ops []kv.Op) map[string]bool {
+	if !slices.ContainsFunc(ops, func(op kv.Op) bool { return !opkind.WantsValue(&op) }) {
+		return nil
+	}
+	keys := map[string]bool{}
+	for i := range ops {
+		if opkind.WantsValue(&ops[i]) {
+			keys[string(ops[i].Key)] = true
+		}
+	}
+	return keys
 }
 
 // ValidateReads is the second round. It reports whether the successful replies of ReadStored form a snapshot. If so,

@@ -112,3 +112,24 @@ func TestNearNodesReadDirectly(t *testing.T) {
 		}
 	})
 }
+
+func TestReadsOfAKeyWithAndWithoutItsValueShareTheirRounds(t *testing.T) {
+	t.Parallel()
+	distantRounds(t, "", Options{Nodes: five}, func(t *testing.T, c *txnCluster) {
+		keys := c.keysElsewhere("n1", 2)
+		c.expect("OK", "n2", "SET", keys[0], "v")
+		exists := onKeys("EXISTS", keys)
+		fastest := time.Hour
+		for range 3 {
+			began := time.Now()
+			replies := c.pipeline("n1", exists, onKeys("MGET", keys), exists)
+			fastest = min(fastest, time.Since(began))
+			if want := []string{"1", "[v nil]", "1"}; !slices.Equal(replies, want) {
+				t.Fatalf("got %q, want %q", replies, want)
+			}
+		}
+		if int(fastest/zoneRoundTrip) != 2 {
+			t.Errorf("the pipeline took %v, want 2 round trips", fastest)
+		}
+	})
+}

@@ -43,6 +43,7 @@ var searchWorkloads = map[string]func(*search) workload{
 	"cached lists":        (*search).startCachedLists,
 	"wide transactions":   (*search).startWideTransactions,
 	"pipelines":           (*search).startPipelines,
+	"repeated keys":       (*search).startRepeatedKeys,
 	"counters":            (*search).startCounters,
 	"messages":            (*search).startMessages,
 }

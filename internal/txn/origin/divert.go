@@ -168,7 +168,8 @@ func (d *Diverter) repeatAtReplicas(ctx context.Context, ops []kv.Op, results []
 	}
 }
 
-// choose returns the operations, among the ones with the given indexes, whose results need the executor.
+// choose returns the operations, among the ones with the given indexes, whose results need the executor, and the
+// later reads of their keys.
 func (d *Diverter) choose(ops []kv.Op, results []kv.Result, which []int) []*keyOps {
 	var diverted []*keyOps
 	var byKey map[string]*keyOps
@@ -192,7 +193,7 @@ func (d *Diverter) choose(ops []kv.Op, results []kv.Result, which []int) []*keyO
 			diverted = append(diverted, k)
 		}
 		switch {
-		case needed:
+		case needed, k != nil && isAnsweredRead(op, r): // The executor may give an earlier read a newer value.
 			k.indexes = append(k.indexes, i)
 		case k != nil && op.Verb.IsWrite() && !errors.Is(r.Err, peer.ErrNotSent):
 			for _, earlier := range k.indexes {
@@ -202,6 +203,11 @@ func (d *Diverter) choose(ops []kv.Op, results []kv.Result, which []int) []*keyO
 		}
 	}
 	return diverted
+}
+
+// isAnsweredRead reports whether an operation is a Get that the key's replicas have answered.
+func isAnsweredRead(op *kv.Op, r *kv.Result) bool {
+	return op.Verb == kv.Get && storage.ReadError(r) == nil
 }
 
 // send starts all requests, and then collects their results.
@@ -264,6 +270,9 @@ func (d *Diverter) collect(ctx context.Context, ops []kv.Op, results []kv.Result
 	stays := decoder.Bool()
 	receipt := decoder.Receipt()
 	for _, i := range k.indexes {
+		if k.err != nil && isAnsweredRead(&ops[i], &results[i]) && !d.needsExecutor(&ops[i], &results[i]) {
+			continue // It was sent only to keep its order, so the replicas' answer stands.
+		}
 		r := kv.Result{Err: k.err}
 		if k.err == nil {
 			r = decoder.OpResult(&ops[i], receipt)

@@ -33,8 +33,8 @@ func (c *Coordinator) One(ctx context.Context, s *topology.State, call *peer.Cal
 	c.runOnPath(ctx, a, p, call.Ops, call.Results, dst)
 }
 
-// All runs the operations of a call, in order for each key, and fills their results. s is this node's ring
-// state, which may be nil.
+// All runs the operations of a call, in order for each key, and fills their results. Adjacent reads are
+// concurrent, even of one key, so a caller sends only one of those. s is this node's ring state, which may be nil.
 //
 // If this node is not a replica of a key, that operation and all later ones fail with peer.ErrStale. Those
 // whose values exceed the call's Room fail with peer.ErrLater.

@@ -27,8 +27,8 @@ import (
 // askingThreshold marks the reads for which a replica reports its GC threshold.
 var askingThreshold = &kv.Condition{Tombstones: true, Since: 1}
 
-// ReadDirectly tries to run the Gets at the given indexes, at the default consistency. It returns the indexes of
-// those that still have no result, including all that follow them on the same key.
+// ReadDirectly tries to run the Gets at the given indexes, at the default consistency and in any order. It returns
+// the indexes of those that still have no result.
 func (c *Coordinator) ReadDirectly(ctx context.Context, call *peer.Call, indexes []int) (undecided []int) {
 	s := c.Self.Keeper.Acquire()
 	defer s.Release()
@@ -54,14 +54,12 @@ func (c *Coordinator) askDirectly(ctx context.Context, s *topology.State, call *
 	b.collectAnswers(ctx, call.Room)
 
 	now := c.Clock.Now()
-	undecidedKeys := map[string]bool{}
 	for i, index := range indexes {
 		result, decided := b.directResult(i, now)
-		if decided && !undecidedKeys[string(ops[i].Key)] {
+		if decided {
 			call.Results[index] = result
 			continue
 		}
-		undecidedKeys[string(ops[i].Key)] = true
 		undecided = append(undecided, index)
 	}
 	return undecided, b.metOverdue

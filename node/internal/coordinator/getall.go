@@ -23,7 +23,7 @@ import (
 // the sizes of their values are unknown.
 const maxIndividualReads = 16
 
-// getAll reads many keys with one call to each replica. It reads a key individually if its answers differ or
+// getAll reads many keys, in any order, with one call to each replica. It reads a key individually if its answers differ or
 // are too few. The reads whose values exceed maxValueBytes fail with peer.ErrLater, unless that is 0.
 func (c *Coordinator) getAll(ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result, maxValueBytes int) {
 	if allAlone(s, ops) {

@@ -1,26 +1,21 @@
 package coordinator
 
 import (
-	"bytes"
-	"math/bits"
-	"slices"
 	"sync"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/keytable"
 )
 
 // none stands for the index of an operation that does not exist.
-const none = -1
+const none = keytable.None
 
 // keyLinks links the operations of a batch that have the same key. Its slices are indexed by operation.
 type keyLinks struct {
 	ops      []kv.Op
 	previous []int
 	next     []int
-	// latest is a hash table with linear probing. A slot has the index of a key's last operation so far, plus one.
-	latest []int32
+	latest   keytable.Table
 }
 
 var keyLinksPool = sync.Pool{New: func() any { return new(keyLinks) }}
@@ -29,9 +24,7 @@ var keyLinksPool = sync.Pool{New: func() any { return new(keyLinks) }}
 func newKeyLinks(ops []kv.Op) *keyLinks {
 	l := keyLinksPool.Get().(*keyLinks)
 	l.ops = ops
-	slots := 2 << bits.Len(uint(len(ops)))
-	l.latest = slices.Grow(l.latest, slots)[:slots]
-	clear(l.latest)
+	l.latest.Reset(len(ops))
 	return l
 }
 
@@ -47,14 +40,7 @@ func linkKeys(ops []kv.Op) *keyLinks {
 // linkNext links the first operation that is not linked yet. It returns the previous one on its key, or none.
 func (l *keyLinks) linkNext() (previous int) {
 	at := len(l.previous)
-	key := l.ops[at].Key
-	mask := uint64(len(l.latest) - 1)
-	slot := xxhash.Sum64(key) >> 32 & mask // The lower bits choose the partition, so a batch may have them in common.
-	for l.latest[slot] != 0 && !bytes.Equal(l.ops[l.latest[slot]-1].Key, key) {
-		slot = (slot + 1) & mask
-	}
-	previous = int(l.latest[slot]) - 1
-	l.latest[slot] = int32(at + 1)
+	previous = l.latest.Swap(l.ops, at)
 	l.previous = append(l.previous, previous)
 	l.next = append(l.next, none)
 	if previous != none {
@@ -77,6 +63,6 @@ func (l *keyLinks) anyFrom(at int, condition func(*kv.Op) bool) bool {
 }
 
 func (l *keyLinks) free() {
-	*l = keyLinks{previous: l.previous[:0], next: l.next[:0], latest: l.latest[:0]}
+	*l = keyLinks{previous: l.previous[:0], next: l.next[:0], latest: l.latest}
 	keyLinksPool.Put(l)
 }
