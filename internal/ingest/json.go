@@ -3,7 +3,6 @@ package ingest
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +13,8 @@ import (
 
 // ErrLargeObject is the error for a JSON object that is too large to be a record.
 var ErrLargeObject = errors.New("it exceeds")
+
+var errAfterEnd = errors.New("data follows the end-of-file marker Ctrl-Z")
 
 // trimMarks skips the byte order marks at the start of the input, which JSON does not allow.
 func trimMarks(input io.Reader) io.Reader {
@@ -48,6 +49,7 @@ type flattener struct {
 	inArray bool
 	wrapper
 	records int
+	end     bytes.Buffer // what readEnd has read past the decoder's buffer
 	out     bytes.Buffer
 	err     error
 }
@@ -130,11 +132,17 @@ func unexpectedEnd(err error) error {
 
 // readEnd consumes the rest of the input, and returns io.EOF if it is blank.
 func (f *flattener) readEnd() error {
-	rest, err := io.ReadAll(io.LimitReader(io.MultiReader(f.decoder.Buffered(), &f.input), BufferSize))
-	if !Blank(rest) || len(rest) == BufferSize {
-		return errors.New("data follows the end-of-file marker Ctrl-Z")
+	_, err := io.CopyN(&f.end, &f.input, BufferSize)
+	rest, _ := io.ReadAll(f.unread()) // It is in memory.
+	if !Blank(rest) || len(rest) >= BufferSize {
+		return errAfterEnd
 	}
-	return cmp.Or(err, io.EOF)
+	return err
+}
+
+// unread returns what has been read from the input, but not consumed.
+func (f *flattener) unread() io.Reader {
+	return io.MultiReader(f.decoder.Buffered(), bytes.NewReader(f.end.Bytes()))
 }
 
 // nextByte returns the first byte of the next value, which More has buffered.

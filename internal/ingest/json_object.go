@@ -63,6 +63,24 @@ func (o object) has(names ...string) bool {
 	return slices.ContainsFunc(o, func(f field) bool { return slices.Contains(names, string(f.name)) })
 }
 
+// hasValue reports whether a field has exactly this name, and a value for which match(value, text) is true.
+func (o object) hasValue(name string, match func(value, text []byte) bool, text string) bool {
+	return slices.ContainsFunc(o, func(f field) bool { return string(f.name) == name && match(f.value, []byte(text)) })
+}
+
+// withoutReplaced returns the last field of each name, which is what importing the object would leave.
+func (o object) withoutReplaced() (last object) {
+	seen := map[string]bool{}
+	for _, f := range slices.Backward(o) {
+		if !seen[string(f.name)] {
+			last = append(last, f)
+		}
+		seen[string(f.name)] = true
+	}
+	slices.Reverse(last)
+	return last
+}
+
 // anyCase returns the value of the first field that has one of the names in any letter case, or nil.
 func (o object) anyCase(names ...string) json.RawMessage {
 	for _, f := range o {

@@ -44,9 +44,14 @@ func (o object) isEtcdEntry() bool {
 	return o.only("key", "value", "create_revision", "mod_revision", "version", "lease") && o.has("key") && (hasRevision || hasCounter)
 }
 
+// isEtcdResponse needs a name as etcd spells it, in lower case. Header or Kvs may be a key of a plain object.
 func (o object) isEtcdResponse() bool {
-	return o.only(etcdResponseFields...) &&
-		(bytes.Contains(o.anyCase("header"), []byte(`"revision"`)) || bytes.Contains(o.anyCase("kvs"), []byte(`_revision"`)))
+	hasRevision := o.hasValue("header", bytes.Contains, `"revision"`) || o.hasValue("kvs", bytes.Contains, `_revision"`)
+	return hasRevision && o.only(etcdResponseFields...)
+}
+
+func (o object) isEtcdV2Response() bool {
+	return o.has("action") && o.withoutReplaced().hasValue("node", bytes.HasPrefix, "{")
 }
 
 // Sample is the first objects of a list.

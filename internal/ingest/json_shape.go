@@ -15,7 +15,7 @@ import (
 // Framing is the way in which JSON separates its objects.
 type Framing int
 
-// The framings. Only with InLines can reading continue after a syntax error.
+// The framings.
 const (
 	InLines   Framing = iota // one object on each line
 	InStream                 // objects that span or share lines
@@ -83,8 +83,9 @@ type Shape struct {
 	// Err says why the input cannot be read without a selected key or format.
 	Err error
 
-	records string // as in ShapeOptions
-	outer   object // the fields at the top of the input, as far as they were read
+	records    string // as in ShapeOptions
+	outer      object // the fields at the top of the input, as far as they were read
+	mayBeLines bool   // a syntax error may be a faulty line of NDJSON, whatever the framing
 }
 
 // DetectShape reads ahead in JSON, and returns its shape and a reader of the whole input without byte order marks.
@@ -102,6 +103,7 @@ func DetectShape(input io.Reader, opts ShapeOptions) (*Shape, io.Reader) {
 	if s.IsPartial && s.Framing != InWrapper && len(s.outer) > 0 {
 		s.Sample = Sample{s.outer}
 	}
+	s.mayBeLines = a.mayBeLines()
 	s.Content = s.Sample.Content()
 	isList := s.Framing.IsList() || len(a.sample) > 1
 	hasFields := len(a.sample) > 0 && len(a.sample[0]) > 0
@@ -135,6 +137,18 @@ func (a *readAhead) head() []byte { return a.text()[:min(len(a.text()), sampleBy
 
 func (a *readAhead) startsWith(c byte) bool {
 	return bytes.HasPrefix(bytes.TrimLeft(a.text(), jsonSpace), []byte{c})
+}
+
+// firstLine returns the first line of head that is not blank.
+func (a *readAhead) firstLine() []byte {
+	line, _, _ := bytes.Cut(bytes.TrimLeft(a.head(), jsonSpace), []byte("\n"))
+	return line
+}
+
+// startsWithScalar reports whether the input starts with a value such as null, rather than with text such as a date.
+func (a *readAhead) startsWithScalar() bool {
+	beforeObject, _, _ := bytes.Cut(a.firstLine(), []byte("{"))
+	return !a.startsWith('[') && json.Valid(beforeObject)
 }
 
 // isIntact reports whether no error has cut the sample short.
@@ -193,12 +207,13 @@ func (a *readAhead) framing() Framing {
 	case a.opts.Records != "":
 		return InWrapper
 	case a.startsWith('['):
-		line, _, _ := bytes.Cut(bytes.TrimLeft(a.head(), jsonSpace), []byte("\n"))
-		err := json.NewDecoder(bytes.NewReader(line)).Decode(new(json.RawMessage))
+		err := json.NewDecoder(bytes.NewReader(a.firstLine())).Decode(new(json.RawMessage))
 		if _, isFaultyLine := errors.AsType[*json.SyntaxError](err); isFaultyLine && !documentStart.Match(a.head()) {
 			return InLines
 		}
 		return InArray
+	case a.opts.AnyObjects && a.startsWithScalar(): // The sample ends there, and the objects after it may be indented.
+		return InStream
 	case len(a.sample) == 0:
 		mayBeWrapper := a.firstIsTooLarge() && a.opts.AnyObjects // A stream fails at it without reading to its end.
 		if mayBeWrapper || documentStart.Match(a.head()) || a.firstIsTooLarge() && spansLines(a.text()) {
@@ -211,6 +226,22 @@ func (a *readAhead) framing() Framing {
 		return InStream
 	}
 	return InLines
+}
+
+// mayBeLines reports whether the input starts like NDJSON rather than like a document. If any object can be a record, the
+// first must be on one line, because the lines of a broken document may hold its nested objects.
+func (a *readAhead) mayBeLines() bool {
+	switch {
+	case a.opts.Records != "", documentStart.Match(a.head()):
+		return false
+	case !a.opts.AnyObjects, a.startsWithScalar():
+		return true
+	}
+	first := a.text()
+	if len(a.sample) > 0 {
+		first = first[:a.ends[0]]
+	}
+	return a.startsWith('{') && !spansLines(first)
 }
 
 func spansLines(value []byte) bool { return bytes.IndexByte(bytes.TrimSpace(value), '\n') >= 0 }
@@ -236,7 +267,7 @@ func (a *readAhead) classifyOuter(s *Shape) {
 	case s.outer.isEtcdResponse():
 		s.Content = Etcd
 	case a.opts.NDJSON, a.opts.AnyObjects, recordLine.Match(a.head()):
-	case s.outer.has("action") && bytes.HasPrefix(s.outer.anyCase("node"), []byte("{")):
+	case s.outer.isEtcdV2Response():
 		s.Err = errors.New("it is a response of etcd's v2 API; convert it to records of key and value, or export with etcdctl get -w json")
 	case s.outer.resemblesRecord():
 	case slices.ContainsFunc(s.outer, hasInvalidName):
@@ -254,10 +285,15 @@ func (a *readAhead) classifyOuter(s *Shape) {
 }
 
 // Lines returns a reader with one of the input's objects on each line. Unless they are InLines already, it holds one
-// object of up to about most bytes in memory, and fails at the first syntax error.
+// object of up to about most bytes in memory. In a document, it fails at the first syntax error. In what may be NDJSON, it
+// passes on the input from the faulty value onward unchanged, so that only faulty lines are rejected.
 func (s *Shape) Lines(input io.Reader, most int64) io.Reader {
 	if s.Framing == InLines {
 		return input
 	}
-	return newFlattener(input, s.records, most)
+	f := newFlattener(charset.Sticky(input), s.records, most)
+	if s.mayBeLines {
+		return &lineFallback{flattener: f}
+	}
+	return f
 }

@@ -63,6 +63,14 @@ func TestDetectShape(t *testing.T) {
 		{in: "[" + etcdEntry + "]", framing: InArray, content: EtcdEntries},
 		{in: `{"action":"get","node":{"key":"/a"}}`, content: Rows, err: "v2 API"},
 
+		// etcd writes its names in lower case, and only the last of equal names counts.
+		{in: `{"action":"deploy","Node":{"name":"a"}}`, content: Object},
+		{in: `{"Header":{"revision":3},"count":1}`, content: Object},
+		{in: `{"KVS":{"last_revision":3}}`, content: Object},
+		{in: `{"Node":1,"action":"get","node":{"key":"/a"}}`, content: Rows, err: "v2 API"},
+		{in: `{"action":"deploy","node":{},"node":"a"}`, content: Object},
+		{in: `{"data":[` + ownRecord + `],"data":[]}`, content: Object},
+
 		{in: `{"data":[` + ownRecord + `]}`, content: Rows, keyless: true},
 		{in: `{"data":[` + ownRecord + `]}`, opts: ShapeOptions{Records: "data"}, framing: InWrapper, content: Records},
 		{in: `{"data":[{"id":1}]}`, opts: ShapeOptions{Records: "data"}, framing: InWrapper, content: Rows, keyless: true},

@@ -78,7 +78,7 @@ func sampleArray(value []byte) (s Sample) {
 
 // wrapsRecords reports whether a member is an array of records, as in {"records":[...]}.
 func (o object) wrapsRecords() bool {
-	return len(o) <= maxRecordMembers && slices.ContainsFunc(o, func(f field) bool {
+	return len(o) <= maxRecordMembers && slices.ContainsFunc(o.withoutReplaced(), func(f field) bool {
 		s := sampleArray(f.value)
 		return len(s) > 0 && s[0].anyCase("key") != nil && s[0].anyCase("value") != nil && json.Unmarshal(f.value, new([]struct{})) == nil
 	})
