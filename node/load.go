@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/bulk"
 )
@@ -89,7 +90,9 @@ type SeedResult struct {
 // missing records.
 func (n *Node) LoadOnce(ctx context.Context, file Seed) (SeedResult, error) {
 	result, err := n.seeder.LoadOnce(ctx, bulk.SeedFile{
-		ID: file.ID, Modified: file.Modified, Report: func(f bulk.Failure) { file.Report(Failure(f)) },
+		IDs:      append([]string{file.ID}, wiring.SeedAliases(ctx)...),
+		Modified: file.Modified,
+		Report:   func(f bulk.Failure) { file.Report(Failure(f)) },
 		Read: func(add func(bulk.Record) error) error {
 			return file.Read(func(r Record) error { return add(bulk.Record(r)) })
 		},

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -65,6 +66,44 @@ func TestInterruptedSeedKeepsNewerWrites(t *testing.T) {
 	}
 	if value, err := c.get(second, "deleted"); !errors.Is(err, kv.ErrNotFound) {
 		t.Errorf("the deleted key is %q, %v", value, err)
+	}
+}
+
+// loadAs loads a seed under the given IDs.
+func loadAs(t *testing.T, n *Node, seed Seed, ids ...string) (SeedResult, error) {
+	seed.ID = ids[0]
+	return n.LoadOnce(wiring.WithSeedAliases(t.Context(), ids[1:]), seed)
+}
+
+func TestSkippedSeedIsRecordedUnderAllItsIDs(t *testing.T) {
+	t.Parallel()
+	c := newReplicated(t, 3, 3)
+	for i, ids := range [][]string{{"old"}, {"current", "old", "next"}, {"current"}, {"next"}} {
+		result, err := loadAs(t, c.nodes()[i%3], seedOf(t, "a=file", nil), ids...)
+		if result.Skipped != (i > 0) || err != nil {
+			t.Errorf("with the IDs %q: %+v, %v", ids, result, err)
+		}
+	}
+}
+
+func TestInterruptedSeedIsFinishedUnderAnyOfItsIDs(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	n := c.nodes()[0]
+	interrupted := errors.New("interrupted")
+	for _, ids := range [][]string{{"old"}, {"current", "old", "next"}} {
+		if _, err := loadAs(t, n, seedOf(t, "changed=file", interrupted), ids...); !errors.Is(err, interrupted) {
+			t.Fatal(err)
+		}
+		c.put(n, "changed", "new")
+	}
+	if _, err := loadAs(t, n, seedOf(t, "changed=file rest=file", nil), "next", "old", "current"); err != nil {
+		t.Fatal(err)
+	}
+	c.want("changed", "new")
+	c.want("rest", "file")
+	if started := n.seeds.Unfinished(); started != 0 {
+		t.Errorf("a load that started at %d still keeps tombstones", started)
 	}
 }
 

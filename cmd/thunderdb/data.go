@@ -11,8 +11,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/seedid"
 	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -44,6 +46,11 @@ func loadFile(ctx context.Context, s *server.Server, path string, logger hclog.L
 		}
 		defer func() { _ = os.Remove(path) }()
 	}
+	ids, err := seedid.Of(path)
+	if err != nil {
+		return server.SeedResult{}, err
+	}
+	ctx = wiring.WithSeedAliases(ctx, ids)
 	report := func(line int64, err error) { logger.Warn("not stored", "line", line, "error", err) }
 	var first *input // The checksum pass reads this input completely, so it has all warnings.
 	result, err := s.LoadOnce(ctx, server.Seed{Modified: info.ModTime(), Report: report, Open: func() (server.Records, error) {

@@ -24,10 +24,12 @@ import (
 //     last. The records are node metadata, not keys: see seed_log.go.
 //  3. An interrupted load is finished without touching keys that were written or deleted since
 //     it started: see seed_resume.go.
+//  4. A file can have several IDs, because releases identify it differently. A record under one of
+//     them counts for all, and is copied to the others for the releases that know only those.
 
 // SeedFile is converted from node.Seed, which documents the fields.
 type SeedFile struct {
-	ID       string
+	IDs      []string // node.Seed.ID and its aliases
 	Modified time.Time
 	Read     func(add func(Record) error) error
 	Report   func(Failure)
@@ -70,10 +72,10 @@ func (s *Seeder) LoadOnce(ctx context.Context, seed SeedFile) (SeedResult, error
 		return SeedResult{}, err
 	}
 	defer s.Log.loading.Store(false)
-	mark, started := s.Log.snapshot()[seed.ID]
+	mark, started := s.Log.snapshot().find(seed.IDs)
 	switch now := s.Now(); {
 	case mark.Done:
-		return SeedResult{Skipped: true}, nil
+		return SeedResult{Skipped: true}, s.completeRecords(ctx, seed.IDs, mark)
 	case started && now.Sub(time.UnixMilli(mark.Started)) > s.MaxGrace:
 		return SeedResult{}, fmt.Errorf("a load of this file was interrupted more than %v ago, and finishing it could restore deleted keys: "+
 			"run `thunderdb import` to load it anyway", s.MaxGrace)
@@ -83,7 +85,7 @@ func (s *Seeder) LoadOnce(ctx context.Context, seed SeedFile) (SeedResult, error
 			mark.Cutoff = min(mark.Cutoff, kv.Reading(max(0, seed.Modified.UnixMilli())))
 		}
 	}
-	if err := s.recordSeed(ctx, seed.ID, mark); err != nil {
+	if err := s.recordSeed(ctx, seed.IDs, mark); err != nil {
 		return SeedResult{}, err
 	}
 	var result SeedResult
@@ -98,7 +100,7 @@ func (s *Seeder) LoadOnce(ctx context.Context, seed SeedFile) (SeedResult, error
 		return result, err
 	}
 	mark.Done = true
-	return result, s.recordSeed(ctx, seed.ID, mark)
+	return result, s.recordSeed(ctx, seed.IDs, mark)
 }
 
 // claimSeeds waits until this node is the only one that is loading, and knows the others' records.
@@ -117,9 +119,25 @@ func (s *Seeder) claimSeeds(ctx context.Context) (unrecorded bool, err error) {
 	return unrecorded, err
 }
 
-// recordSeed saves a mark on this node and on a majority of the members.
-func (s *Seeder) recordSeed(ctx context.Context, id string, mark seedMark) error {
-	if err := s.Log.merge(ctx, seedMarks{id: mark}); err != nil {
+// completeRecords records a finished load under those IDs of its file that lack it.
+func (s *Seeder) completeRecords(ctx context.Context, ids []string, mark seedMark) error {
+	marks := s.Log.snapshot()
+	if !slices.ContainsFunc(ids, func(id string) bool { return !marks[id].Done }) {
+		return nil
+	}
+	if err := s.recordSeed(ctx, ids, mark); err != nil {
+		return fmt.Errorf("record that the file is already loaded: %w", err)
+	}
+	return nil
+}
+
+// recordSeed saves a mark under each ID, on this node and on a majority of the members.
+func (s *Seeder) recordSeed(ctx context.Context, ids []string, mark seedMark) error {
+	marks := seedMarks{}
+	for _, id := range ids {
+		marks[id] = mark
+	}
+	if err := s.Log.merge(ctx, marks); err != nil {
 		return err
 	}
 	return retrySeed(ctx, func() (bool, error) {

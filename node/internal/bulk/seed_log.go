@@ -34,8 +34,28 @@ type seedMark struct {
 	Done    bool   `json:"done,omitempty"`
 }
 
-// seedMarks is keyed by SeedFile.ID.
+// join combines two records of the same file.
+func (m seedMark) join(other seedMark) seedMark {
+	return seedMark{min(m.Started, other.Started), min(m.Cutoff, other.Cutoff), m.Done || other.Done}
+}
+
+// seedMarks is keyed by the IDs of files.
 type seedMarks map[string]seedMark
+
+// find returns what is recorded under any of a file's IDs.
+func (m seedMarks) find(ids []string) (joined seedMark, found bool) {
+	for _, id := range ids {
+		mark, ok := m[id]
+		switch {
+		case ok && found:
+			joined = joined.join(mark)
+		case ok:
+			joined = mark
+			found = true
+		}
+	}
+	return joined, found
+}
 
 type savedSeeds struct {
 	Format int       `json:"format"`
@@ -106,7 +126,7 @@ func (l *SeedLog) merge(ctx context.Context, in seedMarks) error {
 	maps.Copy(next, l.snapshot())
 	for id, mark := range in {
 		if own, ok := next[id]; ok {
-			mark = seedMark{min(own.Started, mark.Started), min(own.Cutoff, mark.Cutoff), own.Done || mark.Done}
+			mark = own.join(mark)
 		}
 		next[id] = mark
 	}
