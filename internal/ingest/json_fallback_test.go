@@ -36,6 +36,7 @@ func TestSyntaxErrorStopsOnlyADocument(t *testing.T) {
 		{in: r + r + "|bad|" + r, opts: anyObjects, want: r + "|" + r + "|bad|" + r},
 		{in: `null|{|"id":1}|bad|` + r, opts: anyObjects, want: `null|{"id":1}|bad|` + r},
 		{in: "null" + r + r, opts: anyObjects, want: "null|" + r + "|" + r + "|"},
+		{in: "null[" + r + "]", opts: anyObjects, want: "null|" + r + "|"},
 		{in: "2026-01-01 start|" + r, opts: anyObjects, want: "2026-01-01 start|" + r},
 		{in: r + "|" + strings.Repeat(`{|"id":1}|`, sampleObjects) + "bad|" + r, opts: anyObjects,
 			want: r + "|" + strings.Repeat(`{"id":1}|`, sampleObjects) + "bad|" + r},

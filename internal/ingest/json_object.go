@@ -63,9 +63,13 @@ func (o object) has(names ...string) bool {
 	return slices.ContainsFunc(o, func(f field) bool { return slices.Contains(names, string(f.name)) })
 }
 
-// hasValue reports whether a field has exactly this name, and a value for which match(value, text) is true.
-func (o object) hasValue(name string, match func(value, text []byte) bool, text string) bool {
-	return slices.ContainsFunc(o, func(f field) bool { return string(f.name) == name && match(f.value, []byte(text)) })
+// lowerCase is like anyCase, but returns nil unless that field is spelled exactly as name.
+func (o object) lowerCase(name string) json.RawMessage {
+	at := slices.IndexFunc(o, func(f field) bool { return strings.ToLower(string(f.name)) == name })
+	if at < 0 || string(o[at].name) != name {
+		return nil
+	}
+	return o[at].value
 }
 
 // withoutReplaced returns the last field of each name, which is what importing the object would leave.

@@ -46,12 +46,13 @@ func (o object) isEtcdEntry() bool {
 
 // isEtcdResponse needs a name as etcd spells it, in lower case. Header or Kvs may be a key of a plain object.
 func (o object) isEtcdResponse() bool {
-	hasRevision := o.hasValue("header", bytes.Contains, `"revision"`) || o.hasValue("kvs", bytes.Contains, `_revision"`)
+	hasRevision := bytes.Contains(o.lowerCase("header"), []byte(`"revision"`)) || bytes.Contains(o.lowerCase("kvs"), []byte(`_revision"`))
 	return hasRevision && o.only(etcdResponseFields...)
 }
 
 func (o object) isEtcdV2Response() bool {
-	return o.has("action") && o.withoutReplaced().hasValue("node", bytes.HasPrefix, "{")
+	hasNode := func(o object) bool { return bytes.HasPrefix(o.lowerCase("node"), []byte("{")) }
+	return o.has("action") && hasNode(o) && hasNode(o.withoutReplaced())
 }
 
 // Sample is the first objects of a list.

@@ -147,8 +147,11 @@ func (a *readAhead) firstLine() []byte {
 
 // startsWithScalar reports whether the input starts with a value such as null, rather than with text such as a date.
 func (a *readAhead) startsWithScalar() bool {
-	beforeObject, _, _ := bytes.Cut(a.firstLine(), []byte("{"))
-	return !a.startsWith('[') && json.Valid(beforeObject)
+	line := a.firstLine()
+	if next := bytes.IndexAny(line, "{["); next >= 0 {
+		line = line[:next]
+	}
+	return json.Valid(line)
 }
 
 // isIntact reports whether no error has cut the sample short.

@@ -63,11 +63,12 @@ func TestDetectShape(t *testing.T) {
 		{in: "[" + etcdEntry + "]", framing: InArray, content: EtcdEntries},
 		{in: `{"action":"get","node":{"key":"/a"}}`, content: Rows, err: "v2 API"},
 
-		// etcd writes its names in lower case, and only the last of equal names counts.
+		// etcd writes its names in lower case, and each once.
 		{in: `{"action":"deploy","Node":{"name":"a"}}`, content: Object},
 		{in: `{"Header":{"revision":3},"count":1}`, content: Object},
 		{in: `{"KVS":{"last_revision":3}}`, content: Object},
-		{in: `{"Node":1,"action":"get","node":{"key":"/a"}}`, content: Rows, err: "v2 API"},
+		{in: `{"Node":1,"action":"get","node":{"key":"/a"}}`, content: Object},
+		{in: `{"Header":1,"header":{"revision":3}}`, content: Object},
 		{in: `{"action":"deploy","node":{},"node":"a"}`, content: Object},
 		{in: `{"data":[` + ownRecord + `],"data":[]}`, content: Object},
 
