@@ -63,6 +63,28 @@ func (o object) has(names ...string) bool {
 	return slices.ContainsFunc(o, func(f field) bool { return slices.Contains(names, string(f.name)) })
 }
 
+// lowerCase is like anyCase, but returns nil unless that field is spelled exactly as name.
+func (o object) lowerCase(name string) json.RawMessage {
+	at := slices.IndexFunc(o, func(f field) bool { return strings.ToLower(string(f.name)) == name })
+	if at < 0 || string(o[at].name) != name {
+		return nil
+	}
+	return o[at].value
+}
+
+// withoutReplaced returns the last field of each name, which is what importing the object would leave.
+func (o object) withoutReplaced() (last object) {
+	seen := map[string]bool{}
+	for _, f := range slices.Backward(o) {
+		if !seen[string(f.name)] {
+			last = append(last, f)
+		}
+		seen[string(f.name)] = true
+	}
+	slices.Reverse(last)
+	return last
+}
+
 // anyCase returns the value of the first field that has one of the names in any letter case, or nil.
 func (o object) anyCase(names ...string) json.RawMessage {
 	for _, f := range o {

@@ -44,9 +44,15 @@ func (o object) isEtcdEntry() bool {
 	return o.only("key", "value", "create_revision", "mod_revision", "version", "lease") && o.has("key") && (hasRevision || hasCounter)
 }
 
+// isEtcdResponse needs a name as etcd spells it, in lower case. Header or Kvs may be a key of a plain object.
 func (o object) isEtcdResponse() bool {
-	return o.only(etcdResponseFields...) &&
-		(bytes.Contains(o.anyCase("header"), []byte(`"revision"`)) || bytes.Contains(o.anyCase("kvs"), []byte(`_revision"`)))
+	hasRevision := bytes.Contains(o.lowerCase("header"), []byte(`"revision"`)) || bytes.Contains(o.lowerCase("kvs"), []byte(`_revision"`))
+	return hasRevision && o.only(etcdResponseFields...)
+}
+
+func (o object) isEtcdV2Response() bool {
+	hasNode := func(o object) bool { return bytes.HasPrefix(o.lowerCase("node"), []byte("{")) }
+	return o.has("action") && hasNode(o) && hasNode(o.withoutReplaced())
 }
 
 // Sample is the first objects of a list.
