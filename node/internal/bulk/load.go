@@ -7,6 +7,7 @@
 //  4. Records that fail during a short outage are sent again if that is safe (resend.go).
 //  5. Batches are small while the cluster has other clients (clients.go).
 //  6. With enough CPUs, an owner has several streams, each with its own windows (streams.go).
+//  7. Records that exceed a window have a limit for each owner, whatever its number of streams (oversize.go).
 //
 // A [Seeder] loads the files of --data in that way.
 package bulk
@@ -150,9 +151,10 @@ type Load struct {
 
 // ownerQueue carries the records of one stream to their owner.
 type ownerQueue struct {
-	filling *window
-	full    chan *window // to its worker
-	free    chan *window // holds the other window while the worker is idle
+	filling  *window
+	full     chan *window   // to its worker
+	free     chan *window   // holds the other window while the worker is idle
+	oversize *oversizeLimit // shared by the owner's streams
 }
 
 // Start begins a load. It calls report, from any goroutine, for each record that fails.
@@ -196,7 +198,14 @@ func (l *Load) Add(record Record) error {
 	if feedsIdleStream || !q.filling.fits(&record, l.most) {
 		q.send()
 	}
+	size := sizeInWindow(&record)
+	if size <= l.most {
+		q.filling.add(p, &record, l.most)
+		return nil
+	}
+	q.oversize.acquire(q.filling, size)
 	q.filling.add(p, &record, l.most)
+	q.sendIfIdle()
 	return nil
 }
 
@@ -242,18 +251,21 @@ func (l *Load) follow(r *ring.Ring) {
 	l.finish()
 	l.ring = r
 	l.streams = l.streamsFor(len(r.Members()))
+	windowsPerOwner := 2 * l.streams
+	l.most = max(batchBytes, int(l.sizes.windows)/(windowsPerOwner*len(r.Members())))
 	for _, owner := range r.Members() {
 		inFlight := semaphore.NewWeighted(ownerBytes)
+		oversize := newOversizeLimit(windowsPerOwner * l.most)
 		for range l.streams {
-			l.queues = append(l.queues, l.open(owner.Name, &turns{inFlight: inFlight}))
+			oversize.queues = append(oversize.queues, l.open(owner.Name, &turns{inFlight: inFlight}, oversize))
 		}
+		l.queues = append(l.queues, oversize.queues...)
 	}
-	l.most = max(batchBytes, int(l.sizes.windows)/(2*len(l.queues)))
 }
 
 // open starts a stream's queue and its worker.
-func (l *Load) open(owner string, turns *turns) *ownerQueue {
-	q := &ownerQueue{filling: new(window), full: make(chan *window), free: make(chan *window, 1)}
+func (l *Load) open(owner string, turns *turns, oversize *oversizeLimit) *ownerQueue {
+	q := &ownerQueue{filling: new(window), full: make(chan *window), free: make(chan *window, 1), oversize: oversize}
 	q.free <- new(window)
 	l.workers.Go(func() {
 		s := sender{load: l}
@@ -261,8 +273,9 @@ func (l *Load) open(owner string, turns *turns) *ownerQueue {
 		for w := range q.full {
 			w.sort()
 			for limits := l.nextBatch(owner); w.take(&b, limits); limits = l.nextBatch(owner) {
-				turns.run(limits, func() { s.store(&b) })
+				turns.run(max(limits.bytes, b.bytes), func() { s.store(&b) })
 			}
+			oversize.release(w)
 			q.free <- w
 		}
 		s.awaitAbandoned()
@@ -288,6 +301,13 @@ func (q *ownerQueue) send() {
 		next := <-q.free
 		q.full <- q.filling
 		q.filling = next
+	}
+}
+
+// sendIfIdle passes the filling window to the worker, unless that is busy. The load's mu is held.
+func (q *ownerQueue) sendIfIdle() {
+	if len(q.free) > 0 {
+		q.send()
 	}
 }
 
@@ -323,9 +343,7 @@ func (l *Load) flushRegularly(ctx context.Context) {
 			continue // Add is running
 		}
 		for _, q := range l.queues {
-			if len(q.free) > 0 {
-				q.send()
-			}
+			q.sendIfIdle()
 		}
 		l.mu.Unlock()
 	}

@@ -40,11 +40,11 @@ type turns struct {
 	wasQuick bool
 }
 
-// run calls store once a batch with these limits may be sent.
-func (t *turns) run(limits batchLimits, store func()) {
+// run calls store once a batch of up to some bytes may be sent.
+func (t *turns) run(bytes int, store func()) {
 	weight := int64(ownerBytes)
 	if t.wasQuick {
-		weight = int64(limits.bytes)
+		weight = int64(min(bytes, batchBytes))
 	}
 	_ = t.inFlight.Acquire(context.Background(), weight) // A cancelled load must still fail each record, and its batches end at once.
 	defer t.inFlight.Release(weight)

@@ -15,6 +15,8 @@ type window struct {
 	order []uint64 // per record: the partition in the high 32 bits, the offset in data in the low 32
 	taken int      // number of records that take has consumed
 
+	oversize int64 // the bytes that its only record has taken from an oversizeLimit, or 0
+
 	spare   []uint64 // scratch space for sort
 	touched byte     // keeps the compiler from removing the reads in fetch
 }
@@ -34,6 +36,7 @@ type batch struct {
 	ops     []kv.Op // Their keys and values point into a window.
 	lines   []int64
 	results []kv.Result
+	bytes   int // of the keys and values
 }
 
 // batchLimits bounds a batch. Its bytes are those of keys and values.
@@ -96,17 +99,20 @@ func (w *window) sort() {
 // when the window is empty and can be filled again.
 func (w *window) take(b *batch, limits batchLimits) bool {
 	clear(b.ops)
+	clear(b.results) // They may point into a large record too.
 	b.ops = b.ops[:0]
 	b.lines = b.lines[:0]
-	for size := 0; w.taken < len(w.order) && len(b.ops) < limits.records; w.taken++ {
+	b.bytes = 0
+	for ; w.taken < len(w.order) && len(b.ops) < limits.records; w.taken++ {
 		if w.taken%fetched == 0 {
 			w.fetch(w.order[w.taken:min(w.taken+fetched, len(w.order))])
 		}
 		op, line := opOfRecord(w.data[uint32(w.order[w.taken]):])
-		size += len(op.Key) + len(op.Value)
+		size := b.bytes + len(op.Key) + len(op.Value)
 		if size > limits.bytes && len(b.ops) > 0 {
 			break
 		}
+		b.bytes = size
 		b.ops = append(b.ops, op)
 		b.lines = append(b.lines, line)
 		if opkind.Of(&op) == opkind.Create { // A batch of these takes many round trips, which share one timeout.
