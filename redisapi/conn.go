@@ -53,6 +53,8 @@ type conn struct {
 	token   string
 	waiting *waiter     // set while a command is blocked
 	grant   *auth.Grant // nil before authentication
+	// wider replaces grant before the next command, if the token has gained permissions. It changes only while mu is held.
+	wider atomic.Pointer[auth.Grant]
 }
 
 // about is what CLIENT LIST shows of a connection.
@@ -111,6 +113,7 @@ func (c *conn) serve() {
 		switch {
 		case len(args) > 0 || resp.Skipped(err):
 			c.idleSince.Store(0)
+			c.adoptWiderGrant()
 			c.receive(c.parse(args, err))
 		case err != nil:
 			c.closeWith(err)

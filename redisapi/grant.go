@@ -25,10 +25,40 @@ func (c *conn) admit(token string) {
 	c.token = token
 	c.grant = grant
 	c.session.Grant = grant
+	c.wider.Store(nil)
 	c.in.Unauthenticated = grant == nil
 }
 
-// expel periodically closes the connections whose tokens were revoked or now grant different permissions, until
+// keepsGrant reports whether the connection's token still allows all that it did. If it allows more, that takes effect
+// with the next command. Any goroutine may call it.
+func (c *conn) keepsGrant(authorize func(token string) *auth.Grant) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	has := authorize(c.token)
+	c.wider.Store(nil)
+	if !has.Covers(c.grant) {
+		return false
+	}
+	if !has.Equal(c.grant) {
+		c.wider.Store(has)
+	}
+	return true
+}
+
+// adoptWiderGrant applies the permissions that keepsGrant has found. Only the serving goroutine may call it.
+func (c *conn) adoptWiderGrant() {
+	if c.wider.Load() == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if grant := c.wider.Swap(nil); grant != nil {
+		c.grant = grant
+		c.session.Grant = grant
+	}
+}
+
+// expel periodically closes the connections whose tokens were revoked or have lost a permission, until
 // ctx is done. Their clients must reconnect and authenticate again. A check on each command would not be
 // enough, because a subscriber may never send another.
 func (s *Server) expel(ctx context.Context) {
@@ -44,17 +74,16 @@ func (s *Server) expel(ctx context.Context) {
 		case <-tick.C:
 		}
 		grants := map[string]*auth.Grant{} // Lookups are cached, because most connections use the same token.
-		for other := range s.conns.All() {
-			c := other.(*conn)
-			c.mu.Lock()
-			token, had := c.token, c.grant
-			c.mu.Unlock()
-			has, looked := grants[token]
+		authorize := func(token string) *auth.Grant {
+			grant, looked := grants[token]
 			if !looked {
-				has = s.authorize(token)
-				grants[token] = has
+				grant = s.authorize(token)
+				grants[token] = grant
 			}
-			if !has.Equal(had) {
+			return grant
+		}
+		for other := range s.conns.All() {
+			if c := other.(*conn); !c.keepsGrant(authorize) {
 				c.disconnect()
 			}
 		}

@@ -155,7 +155,7 @@ func mayBeNotified(g *auth.Grant, k kind, name []byte) bool {
 func (who *subscriber) grant() *auth.Grant {
 	who.c.mu.Lock()
 	defer who.c.mu.Unlock()
-	return who.c.grant
+	return cmp.Or(who.c.wider.Load(), who.c.grant)
 }
 
 // update tells the other members which events this node's subscribers can receive.

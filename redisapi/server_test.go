@@ -215,6 +215,35 @@ func TestRevokingATokenOrPermissionDisconnectsOnlyItsClients(t *testing.T) {
 	}
 }
 
+func TestTokenThatGainsPermissionsKeepsItsConnections(t *testing.T) {
+	t.Parallel()
+	kept, revoked := strings.Repeat("k", 32), strings.Repeat("r", 32)
+	var clients httpapi.Clients
+	if err := clients.Set(fmt.Appendf(nil, "kept sha256:%x read prefix=app/\nrevoked sha256:%x read\n",
+		sha256.Sum256([]byte(kept)), sha256.Sum256([]byte(revoked)))); err != nil {
+		t.Fatal(err)
+	}
+	addr := start(t, newFake(t), Config{Accepts: func(string) bool { return false }, Clients: &clients})
+	c, witness := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
+	if got := c.do(t, "AUTH", kept) + witness.do(t, "AUTH", revoked); got != "+OK\r\n+OK\r\n" {
+		t.Fatalf("AUTH: got %q, want +OK twice", got)
+	}
+	if err := clients.Set(fmt.Appendf(nil, "kept sha256:%x read write\n", sha256.Sum256([]byte(kept)))); err != nil {
+		t.Fatal(err)
+	}
+	_ = witness.SetReadDeadline(time.Now().Add(time.Minute))
+	if _, err := io.ReadAll(witness); err != nil {
+		t.Fatalf("wait for the check of the tokens: %v", err)
+	}
+	got := "-NOPERM"
+	for end := time.Now().Add(time.Minute); strings.HasPrefix(got, "-NOPERM") && time.Now().Before(end); { // The check may not have reached c yet.
+		got = c.do(t, "SET", "other", "v")
+	}
+	if got != "+OK\r\n" {
+		t.Errorf("SET with the new permissions: got %q, want +OK", got)
+	}
+}
+
 func TestAuthIsOptionalWhileTheEmptyTokenIsAccepted(t *testing.T) {
 	t.Parallel()
 	c := dialRaw(t, "tcp", start(t, newFake(t), Config{Accepts: func(shown string) bool { return shown == "" || shown == testToken }}))

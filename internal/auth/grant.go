@@ -93,6 +93,29 @@ func (g *Grant) Check(anyOf Permission) error {
 	return nil
 }
 
+// Covers reports whether the client may do all that an earlier grant allowed. Either may be nil, which covers only nil.
+func (g *Grant) Covers(earlier *Grant) bool {
+	if g == nil || earlier == nil {
+		return g == earlier
+	}
+	return g.CheckCovers(earlier, all) == nil
+}
+
+// CheckCovers returns an error unless the client may do all that an earlier grant allowed with some permissions.
+func (g *Grant) CheckCovers(earlier *Grant, permissions Permission) error {
+	used := earlier.Permissions & permissions
+	if lost := used &^ g.Permissions; lost != 0 {
+		return g.deny("lacks the %s permission", strings.Join(lost.Names(), " and "))
+	}
+	if used&Write != 0 && g.NoFlush && !earlier.NoFlush {
+		return g.CheckMassDeletion()
+	}
+	if used&(Read|Write) != 0 {
+		return g.CheckKey(earlier.Prefix)
+	}
+	return nil
+}
+
 // CheckKey returns an error if a key is outside the client's prefix.
 func (g *Grant) CheckKey(key []byte) error {
 	if !bytes.HasPrefix(key, g.Prefix) {

@@ -115,3 +115,28 @@ func TestAuthenticate(t *testing.T) {
 		}
 	}
 }
+
+func TestGrantCoversAnEarlierOneOnlyIfItHasLostNothing(t *testing.T) {
+	t.Parallel()
+	earlier := &Grant{Permissions: Read | Write, Prefix: []byte("app/")}
+	for _, test := range []struct {
+		now           Grant
+		covers, reads bool
+	}{
+		{*earlier, true, true},
+		{Grant{Client: "renamed", Permissions: all}, true, true},
+		{Grant{Permissions: Read | Write, Prefix: []byte("a")}, true, true},
+		{Grant{Permissions: Read | Write, NoFlush: true}, false, true},
+		{Grant{Permissions: Read}, false, true},
+		{Grant{Permissions: Write}, false, false},
+		{Grant{Permissions: all, Prefix: []byte("app/1")}, false, false},
+	} {
+		covers, reads := test.now.Covers(earlier), test.now.CheckCovers(earlier, Read) == nil
+		if covers != test.covers || reads != test.reads {
+			t.Errorf("%+v covers everything: %t, and reads: %t; want %t and %t", test.now, covers, reads, test.covers, test.reads)
+		}
+	}
+	if earlier.Covers(nil) || (*Grant)(nil).Covers(earlier) {
+		t.Error("a missing grant covers another, or is covered by one")
+	}
+}
