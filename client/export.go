@@ -110,12 +110,13 @@ func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.H
 	defer cancel(nil)
 	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
 	defer stall.Stop()
+	var records *exportReader
 	err := c.send(ctx, r, func(resp *http.Response) error {
 		stall.Stop()
 		exchange.Resumable = resp.Header.Get(backupproto.ResumeHeader) == "true"
 		exchange.Ticket = resp.Header.Get(backupproto.ReceiptHeader)
 		body := bufio.NewReaderSize(watchedReader{resp.Body, stall, stallTimeout}, 64<<10)
-		records := &exportReader{body: body, marked: resp.Header.Get(headerEndMarker) != ""}
+		records = &exportReader{body: body, marked: resp.Header.Get(headerEndMarker) != ""}
 		if err := use(resp.Header, records); err != nil || errors.Is(records.err, io.EOF) {
 			return err
 		}
@@ -123,6 +124,10 @@ func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.H
 	})
 	if err != nil && errors.Is(context.Cause(ctx), errStalled) {
 		err = errStalled
+	}
+	wasCut := records != nil && records.wasCut() && errors.Is(err, records.err)
+	if wasCut && c.token != "" {
+		err = c.explainCutExport(ctx, query.Get("prefix"), err)
 	}
 	if err != nil {
 		return fmt.Errorf("export %q: %w", query.Get("prefix"), err)

@@ -68,6 +68,12 @@ func (r *exportReader) Read(p []byte) (n int, err error) {
 	return n, nil
 }
 
+// wasCut reports whether the export has ended early without a reason from the node.
+func (r *exportReader) wasCut() bool {
+	_, isExplained := errors.AsType[*Problem](r.err)
+	return r.err != nil && !errors.Is(r.err, io.EOF) && !isExplained
+}
+
 // lineBuffered reports whether readLine can return without blocking.
 func (r *exportReader) lineBuffered() bool {
 	buffered, _ := r.body.Peek(r.body.Buffered())

@@ -42,6 +42,9 @@ const maxBulkLine = 1 << 20
 //
 // On error, the totals are the last ones received, and later records may or may not have been
 // stored. Import does not wait for a pending Read of input; the bytes of that Read are lost.
+//
+// If the token is revoked or loses a permission during the import, the error matches [ErrUnauthorized]
+// or [ErrForbidden], and the totals are final.
 func (c *Client) Import(
 	ctx context.Context, format Format, input io.Reader, report func(BulkLine), opts ...Option,
 ) (BulkLine, error) {
@@ -124,10 +127,17 @@ func readBulk(body io.Reader, totals *BulkLine, report func(BulkLine)) error {
 		if len(lines.Bytes()) == 0 {
 			continue
 		}
-		var line BulkLine
-		if err := json.Unmarshal(lines.Bytes(), &line); err != nil {
+		var doc struct {
+			BulkLine
+			Problem *Problem `json:"problem"`
+		}
+		if err := json.Unmarshal(lines.Bytes(), &doc); err != nil {
 			return fmt.Errorf("decode progress: %w", err)
 		}
+		if doc.Problem != nil {
+			return doc.Problem // The node has ended the load, and the line before had its final counts.
+		}
+		line := doc.BulkLine
 		isProgress := line.Error == "" && line.Warning == ""
 		if line.Done || isProgress {
 			*totals = line

@@ -195,7 +195,10 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 		f.again = f.again || !r.write && resp.StatusCode == http.StatusBadGateway // the node behind a proxy is down
 		return f
 	}
-	if err := use(resp); err != nil {
+	switch err := use(resp); {
+	case isDenial(err): // The node has ended a stream, and has said why.
+		return &failure{err: err}
+	case err != nil:
 		f := broken(err)
 		f.again = !r.stream // A stream cannot be retried after part of it was consumed.
 		return f
