@@ -20,15 +20,15 @@ var (
 		`the user name does not belong to this token; use "default", or the name of a client token`)
 )
 
-// authorize returns the permissions of a request's token. It fails if a required token is missing or unknown.
-func (s *Server) authorize(to *route, r *http.Request) (*auth.Grant, error) {
+// authorize returns the permissions of the token in an Authorization header. It fails if a required token is missing or unknown.
+func (s *Server) authorize(to *route, authorization string) (*auth.Grant, error) {
 	if s.accepts == nil || to.public {
 		return auth.Anonymous, nil
 	}
-	user, token := credentials(r)
+	user, token := credentials(authorization)
 	found := auth.Authenticate(s.accepts, s.clients, token)
 	switch {
-	case found == nil && r.Header.Get("Authorization") == "":
+	case found == nil && authorization == "":
 		return nil, errNoToken
 	case found == nil:
 		return nil, errBadToken
@@ -42,9 +42,9 @@ func (s *Server) authorize(to *route, r *http.Request) (*auth.Grant, error) {
 	return nil, errBadUser
 }
 
-// credentials returns a request's user name and token. Either is "" if the request has none.
-func credentials(r *http.Request) (user, token string) {
-	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+// credentials returns the user name and token in an Authorization header. Either is "" if it has none.
+func credentials(authorization string) (user, token string) {
+	scheme, token, _ := strings.Cut(authorization, " ")
 	token = strings.TrimLeft(token, " ")
 	if strings.EqualFold(scheme, "Bearer") {
 		return "", token

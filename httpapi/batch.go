@@ -51,7 +51,12 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) error {
 		result := service.BatchResult(op, reply)
 		if reply.Err != nil {
 			s.service.Sizes.Note("http", reply.Err)
-			result.Error, result.Until = failureOf(op, reply, session).describe()
+			f := failureOf(op, reply, session).blameRevocation(r)
+			result.Error, result.Until = f.describe()
+			if isRevocation(f.err) {
+				code, _ := f.classify()
+				result.Status = code.Status
+			}
 		}
 		doc, err := marshal(result)
 		if err != nil {

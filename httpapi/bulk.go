@@ -14,11 +14,10 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/base/winddown"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/service/records"
-	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -32,13 +31,20 @@ var bulkParams = []string{"db", "r", "w", "consistency", "versions", "half_duple
 // the response. Only records in flight are buffered, so a slow node slows the upload. So does a client that reads
 // the response slowly, but not one that has stopped reading: see outbox.
 //
-// The last line of the response says "done" only if every record was processed.
+// The last line of the response says "done" only if every record was processed. After a revocation, the batches in
+// flight finish and the others are dropped, so that the totals are exact.
 func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	var digest streamDigest
-	in := &timeoutReader{body: digest.wrap(r), controller: http.NewResponseController(w), timeout: s.timeouts.Stream}
+	in := &timeoutReader{request: r, body: digest.wrap(r), controller: http.NewResponseController(w), timeout: s.timeouts.Stream}
 	kept := room{Conn: httpconn.Of(r)}
 	defer s.memory.Free(&kept)
-	ctx, cancel := loadContext(r)
+	ctx := httpconn.Context(r)
+	if guardOf(w) != nil {
+		var release context.CancelFunc
+		ctx, release = winddown.On(ctx, isRevocation)
+		defer release()
+	}
+	ctx, cancel := loadContext(ctx, r)
 	defer cancel()
 	answer := s.newBulkAnswer(w, cancel)
 	answer.dry = r.URL.Path == bulkCheckPath
@@ -65,7 +71,7 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	if kv.Late(s.deadline(r)) {
 		return peer.ErrLate
 	}
-	options, err := s.parseBulkOptions(r, grantOf(w))
+	options, err := s.parseBulkOptions(w, r)
 	if err != nil {
 		return err
 	}
@@ -97,6 +103,9 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	line, err := s.readRecords(r, parser, options, answer)
 	loaded()
 	background.Wait()
+	if err := cmp.Or(revocationOf(r), err); isRevocation(err) {
+		return answer.endRevoked(s.problem(r, asFailure(err)))
+	}
 	if errors.Is(err, client.ErrMediaType) && !answer.out.started() {
 		return err
 	}
@@ -128,7 +137,7 @@ func chooseDelivery(r *http.Request, in *timeoutReader, halfDuplex bool) deliver
 
 // bulkOptions holds the options that apply to every record of a bulk load.
 type bulkOptions struct {
-	by       *auth.Grant
+	permit   *bulkPermit
 	need     int  // The number of replicas that must acknowledge, as in kv.Op.
 	create   bool // Skip keys that already have a value.
 	versions bool // Keep the records' versions instead of assigning new ones.
@@ -136,8 +145,8 @@ type bulkOptions struct {
 	halfDuplex bool // Respond only after the whole body has arrived.
 }
 
-func (s *Server) parseBulkOptions(r *http.Request, by *auth.Grant) (bulkOptions, error) {
-	t := bulkOptions{by: by, create: r.Header["If-None-Match"] != nil} // checkWriteHeaders allows only "*" here.
+func (s *Server) parseBulkOptions(w http.ResponseWriter, r *http.Request) (bulkOptions, error) {
+	t := bulkOptions{create: r.Header["If-None-Match"] != nil} // checkWriteHeaders allows only "*" here.
 	var err error
 	if t.need, err = s.bulkNeed(r); err != nil {
 		return t, err
@@ -148,22 +157,22 @@ func (s *Server) parseBulkOptions(r *http.Request, by *auth.Grant) (bulkOptions,
 	if !r.URL.Query().Has("half_duplex") {
 		t.halfDuplex = viaProxy(r)
 	}
-	t.versions, err = parseSwitch(r.URL.Query(), "versions")
-	if !t.versions {
+	if t.versions, err = parseSwitch(r.URL.Query(), "versions"); err != nil {
 		return t, err
 	}
-	if !t.create {
+	if t.versions && !t.create {
 		return t, invalid("versions=true requires If-None-Match: *, because an old version cannot overwrite a value")
 	}
-	return t, by.Check(auth.Admin) // Incremental backups miss entries written with old versions.
+	t.permit, err = newBulkPermit(w, t.versions)
+	return t, err
 }
 
 // loadContext returns the context for a bulk load. It has a deadline only if the client sent ThunderDB-Timeout.
-func loadContext(r *http.Request) (context.Context, context.CancelFunc) {
+func loadContext(parent context.Context, r *http.Request) (context.Context, context.CancelFunc) {
 	if asked, err := parseTimeout(r.Header); err == nil && asked > 0 {
-		return context.WithDeadline(httpconn.Context(r), httpconn.Arrival(r, asked/100).Add(asked))
+		return context.WithDeadline(parent, httpconn.Arrival(r, asked/100).Add(asked))
 	}
-	return context.WithCancel(httpconn.Context(r))
+	return context.WithCancel(parent)
 }
 
 // readRecords applies options to each record, adds it to the load, and finally closes the load. It returns the
@@ -181,14 +190,14 @@ func (s *Server) readRecords(r *http.Request, parser records.Parser, options bul
 	for {
 		err := parser.Next(&rec)
 		if err == nil {
-			err = ingest.BadLine(options.by.CheckKey(namespace.ClientKey(rec.Key)))
+			err = options.permit.checkRecord(&rec)
 		}
 		if !options.versions {
 			rec.Version = kv.Version{}
 		}
 		switch {
 		case err == nil && rec.Store != nil:
-			err = answer.addLarge(rec)
+			err = options.permit.whileStoring(rec.Key, func() error { return answer.addLarge(rec) })
 		case err == nil:
 			answer.read.Add(1)
 			err = answer.load.Add(rec)
@@ -210,6 +219,7 @@ func (s *Server) readRecords(r *http.Request, parser records.Parser, options bul
 
 // timeoutReader reads a streamed request body, and applies the timeout to each read separately.
 type timeoutReader struct {
+	request    *http.Request
 	body       io.Reader
 	controller *http.ResponseController
 	timeout    time.Duration
@@ -226,6 +236,8 @@ func (p *timeoutReader) Read(b []byte) (int, error) {
 		return n, nil
 	case err == io.EOF:
 		return n, cmp.Or(p.failed, err)
+	case revocationOf(p.request) != nil:
+		return n, revocationOf(p.request)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return n, fmt.Errorf("the request body stalled for %v", p.timeout)
 	}

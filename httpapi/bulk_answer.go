@@ -107,7 +107,21 @@ func (a *bulkAnswer) end(line int64, err error) error {
 	return a.out.end(encodeLine(totals))
 }
 
-func encodeLine[T bulkError | client.BulkLine](line T) []byte {
+// bulkRevoked is the last line of an import that its token no longer allows.
+type bulkRevoked struct {
+	Error   string         `json:"error"`
+	Problem client.Problem `json:"problem"`
+}
+
+// endRevoked writes the final counts and then the reason, and returns any write error. They are separate lines, because
+// clients take no counts from a line with an error.
+func (a *bulkAnswer) endRevoked(p client.Problem) error {
+	counts := append(encodeLine(a.progress()), '\n')
+	reason := encodeLine(bulkRevoked{Error: "import aborted: " + p.Detail, Problem: p})
+	return a.out.end(append(counts, reason...))
+}
+
+func encodeLine[T bulkError | bulkRevoked | client.BulkLine](line T) []byte {
 	text, _ := json.Marshal(line) // These types always encode.
 	return text
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 	"github.com/thunderdb/thunderdb/internal/service"
@@ -50,9 +51,11 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	prefix := []byte(query.Get("prefix"))
-	if err := grantOf(w).CheckListing(prefix); err != nil {
+	permit := func(g *auth.Grant) error { return g.CheckListing(prefix) }
+	if err := permit(grantOf(w)); err != nil {
 		return err
 	}
+	guardOf(w).require(permit)
 	req := node.ListRequest{DB: node.AllDatabases, Prefix: prefix, Limit: exportPage, Values: true, Retain: true}
 	if req.Since, err = parseSince(query); err != nil {
 		return err
@@ -87,6 +90,7 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 		x.heartbeat = s.heartbeat(w, x.stream)
 	}
 	err = x.run(r, req)
+	err = cmp.Or(revocationOf(r), err)
 	// An intact collection can look damaged if the snapshot was lost, so other errors take precedence.
 	isDamaged := len(x.damaged) > 0 && (err == nil || isDamage(err))
 	switch {
@@ -98,7 +102,7 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 		s.logger.Warn("export failed", "error", err)
 		err = validate.Errorf(client.ErrSnapshotLost, "%s", strings.TrimPrefix(err.Error(), txn.ErrSnapshotLost.Error()+": "))
 	}
-	isExplained := isDamaged || x.begun && errors.Is(err, client.ErrSnapshotLost)
+	isExplained := isDamaged || x.begun && (errors.Is(err, client.ErrSnapshotLost) || isRevocation(err))
 	if isExplained && marked && r.Header.Get(headerErrorMarker) == "true" {
 		problem := s.problem(r, asFailure(err))
 		if isDamaged {
@@ -206,6 +210,9 @@ func (x *exporter) list(ctx context.Context, shot *txn.Snapshot, req *node.ListR
 // entry writes the record of an entry, or the parts of a large collection.
 func (x *exporter) entry(ctx context.Context, shot *txn.Snapshot, e *node.Listed) (err error) {
 	write := func(e *node.Listed, part int, more bool) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		line, err := records.Append(x.stream.line, e, x.versions)
 		if err != nil {
 			return err

@@ -150,7 +150,7 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 		if err := s.readBody(r, &x.body, "JSON", s.service.DocumentLimit(jsonvalue.Expansion*s.limits.Value)); err != nil {
 			return err
 		}
-		importing, cancel := loadContext(r)
+		importing, cancel := loadContext(httpconn.Context(r), r)
 		defer cancel()
 		reply = s.sessionOf(w, r, x).PutCollection(importing, x.op, x.typ, x.body.bytes)
 	}

@@ -314,6 +314,7 @@ func (s *Server) legacySnapshot(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		err = shot.addLarge(session)
 	}
+	err = cmp.Or(revocationOf(r), err)
 	if err == nil {
 		err = shot.finish()
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
@@ -23,6 +24,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	conn := httpconn.Of(r)
 	if to.route.prefix == keyPrefix {
 		conn.SkipWatch()
+	}
+	g, r := attachGuard(s, to, r)
+	if g != nil {
+		defer g.detach(conn)
 	}
 	defer s.finish(to, r, now)
 	conn.AddHeader(w, s.head)
@@ -70,11 +75,16 @@ func (s *Server) serve(w *response, r *http.Request) error {
 	if pages.isPreflight(r) { // Browsers send it without the token.
 		return pages.answerPreflight(w, r)
 	}
-	var err error
-	if w.grant, err = s.authorize(w.route, r); err != nil {
+	var authorization string
+	if s.accepts != nil {
+		authorization = r.Header.Get("Authorization")
+	}
+	grant, err := s.authorize(w.route, authorization)
+	if err != nil {
 		w.route = s.noRoute() // Reveal nothing about routes to unauthenticated clients, even in metrics.
 		return err
 	}
+	w.grant.Store(grant)
 	if r.ContentLength == 0 || !hasBody(r.Method) { // readBody admits requests that have a body.
 		admitted := s.enter()
 		defer s.leave()
@@ -93,7 +103,7 @@ func (s *Server) serve(w *response, r *http.Request) error {
 		w.Header()["Allow"] = w.route.methods.allow()
 		return methodError(w.route, r)
 	}
-	err = cmp.Or(checkRequest(w.grant, w.route, do.needs, r), checkNoDatabase(w.route, r.URL))
+	err = cmp.Or(checkRequest(grant, w.route, do.needs, r), checkNoDatabase(w.route, r.URL))
 	writes := !isRead(r.Method)
 	if err == nil && writes {
 		err = checkWriteParams(r, w.route, do.params)
@@ -104,12 +114,16 @@ func (s *Server) serve(w *response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	guardOf(w).watch(claim{w: w, r: r, authorization: authorization, needs: do.needs})
 	if !w.route.public && !w.route.urgent {
 		s.service.AwaitStartup(r.Context())
 	}
 	err = do.handle(w, r)
 	if writes && do.needs == auth.Admin {
-		s.logAdminRequest(w.grant, r, err)
+		s.logAdminRequest(grant, r, err)
+		if err != nil && revocationOf(r) != nil {
+			return failure{err: err, write: true} // The client must not take it for a refusal.
+		}
 	}
 	return err
 }
@@ -151,8 +165,8 @@ var errTooMany = validate.Errorf(client.ErrOverloaded, "too many requests in fli
 type response struct {
 	http.ResponseWriter
 	route  *route
-	grant  *auth.Grant // nil until the client is authenticated
-	status int         // 0 until the response starts
+	grant  atomic.Pointer[auth.Grant] // nil until the client is authenticated; its guard updates it
+	status int                        // 0 until the response starts
 	// abandoned is set if the request has failed because its client left.
 	abandoned bool
 }

@@ -73,7 +73,7 @@ func TestUnknownTokensAreAnonymousWhileTokensAreOptional(t *testing.T) {
 	} {
 		r := httptest.NewRequest(http.MethodPut, "/v1/kv/k", nil)
 		r.Header.Set("Authorization", shown)
-		if got, err := s.authorize(s.route(r), r); err != nil || got != want {
+		if got, err := s.authorize(s.route(r), r.Header.Get("Authorization")); err != nil || got != want {
 			t.Errorf("authorize with %q = %+v, %v; want %+v", shown, got, err, want)
 		}
 	}

@@ -325,7 +325,15 @@ paths:
           description: |
             One object per line: progress, warnings, rejected records, and finally the totals with
             `done`. If that line is missing, the import is incomplete; run it again.
-          content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BulkLine"}}}
+            If the token stops allowing the import, it ends with the final counts and a line with `problem`.
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - $ref: "#/components/schemas/BulkLine"
+                  - type: object
+                    required: [error, problem]
+                    properties: {error: {type: string}, problem: {$ref: "#/components/schemas/Problem"}}
         "4XX": {$ref: "#/components/responses/problem"}
         "5XX": {$ref: "#/components/responses/problem"}
   /v1/bulk/check:
@@ -369,7 +377,7 @@ paths:
           schema: {type: boolean}
         - name: ThunderDB-Error-Marker
           in: header
-          description: 'With the end marker, end an export that loses its snapshot or meets an unreadable key with the line `{"error":PROBLEM}`'
+          description: 'With the end marker, end an export that loses its snapshot or its permission, or meets an unreadable key with the line `{"error":PROBLEM}`'
           schema: {type: boolean}
         - name: ThunderDB-Receipt
           in: header

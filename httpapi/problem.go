@@ -23,7 +23,7 @@ const urnPrefix = "urn:thunderdb:problem:"
 // classify returns the code for a failure, and whether it is a write with an unknown outcome.
 func (f failure) classify() (code client.Code, unknown bool) {
 	code, unknown = errclass.Of(f.err, f.acked)
-	return code, unknown && f.write
+	return code, unknown && f.write || f.unknown
 }
 
 // describe returns a failure's text for responses that are not problem documents. If the outcome
@@ -54,6 +54,8 @@ type failure struct {
 	write bool      // whether the operation was a write
 	acked bool      // whether any replica acknowledged the write
 	until time.Time // the latest timestamp that the write can still get
+
+	unknown bool // The write's outcome is unknown, although err does not say so.
 }
 
 func (f failure) Error() string { return f.err.Error() }
@@ -81,6 +83,7 @@ func ownTitle() []error {
 
 // problem returns the document for a failure.
 func (s *Server) problem(r *http.Request, f failure) client.Problem {
+	f = f.blameRevocation(r)
 	s.service.Sizes.Note("http", f.err)
 	code, unknown := f.classify()
 	p := client.Problem{

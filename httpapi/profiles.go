@@ -82,7 +82,7 @@ func (p profiles) record(w http.ResponseWriter, r *http.Request, recorder func(c
 	defer cancel()
 	defer context.AfterFunc(p.server.stopping, cancel)()
 	data, err := recorder(ctx)
-	if err != nil {
+	if err := cmp.Or(revocationOf(r), err); err != nil {
 		return err
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")

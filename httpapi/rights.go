@@ -17,8 +17,8 @@ type Clients auth.Clients
 // nothing changes.
 func (c *Clients) Set(text []byte) error { return (*auth.Clients)(c).Set(text) }
 
-// grantOf returns the permissions of the client that sent w's request.
-func grantOf(w http.ResponseWriter) *auth.Grant { return w.(*response).grant }
+// grantOf returns the current permissions of the client that sent w's request.
+func grantOf(w http.ResponseWriter) *auth.Grant { return w.(*response).grant.Load() }
 
 // whoAmI serves GET /v1/whoami.
 func (s *Server) whoAmI(w http.ResponseWriter, _ *http.Request) error {

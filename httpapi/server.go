@@ -145,6 +145,10 @@ func (s *Server) listener(l net.Listener) net.Listener {
 // httpServer returns an http.Server that derives request contexts from ctx, and tracks its open connections in
 // connections.
 func (s *Server) httpServer(ctx context.Context, connections *sync.WaitGroup) *http.Server {
+	connContext := httpconn.NewContext
+	if s.accepts != nil {
+		connContext = s.guardedContext
+	}
 	return &http.Server{
 		Handler:        s,
 		ReadTimeout:    s.timeouts.Read,
@@ -153,7 +157,7 @@ func (s *Server) httpServer(ctx context.Context, connections *sync.WaitGroup) *h
 		MaxHeaderBytes: s.limits.Header,
 		ErrorLog:       s.logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 		BaseContext:    func(net.Listener) context.Context { return ctx },
-		ConnContext:    httpconn.NewContext,
+		ConnContext:    connContext,
 		ConnState: func(c net.Conn, state http.ConnState) {
 			c.(*httpconn.Conn).Follow(state)
 			switch state {

@@ -24,16 +24,8 @@ import (
 
 const watchPath = "/v1/watch"
 
-// grantAge is how long a watch trusts its last authorization, and so how long it may send events after its token
-// is revoked.
-const grantAge = time.Second
-
-const (
-	// eventBuffer is the size of a watch's buffer, and the most that it writes at once.
-	eventBuffer = 32 << 10
-	// lastWrite is how long a watch that has ended may take to finish its response.
-	lastWrite = time.Second
-)
+// eventBuffer is the size of a watch's buffer, and the most that it writes at once.
+const eventBuffer = 32 << 10
 
 // eventBuffers pools *bufio.Writer values, so that an idle watch holds no buffer.
 var eventBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, eventBuffer) }}
@@ -66,6 +58,7 @@ func (s *Server) watchKeys(w http.ResponseWriter, r *http.Request) error {
 	if err := permit(grantOf(w)); err != nil {
 		return err
 	}
+	guardOf(w).require(permit)
 	asked, err := parseWatch(r)
 	if err != nil {
 		return err
@@ -99,26 +92,17 @@ func (s *Server) watchKeys(w http.ResponseWriter, r *http.Request) error {
 		conn = c
 	}
 	watcher.SetClient(conn, cancel)
-	out := eventStream{server: s, w: w, watcher: watcher, checked: time.Now()}
-	out.permitted = func() error {
-		g, err := s.authorize(w.(*response).route, r)
-		if err != nil {
-			return err
-		}
-		return permit(g)
-	}
+	out := eventStream{server: s, w: w, watcher: watcher}
 	return out.run(ctx, r)
 }
 
 // eventStream writes server-sent events. All data is JSON on one line, so no key or value can add a field.
 type eventStream struct {
-	server    *Server
-	w         http.ResponseWriter
-	watcher   *watch.Watcher
-	permitted func() error
-	checked   time.Time
-	begun     bool
-	broken    bool // a write has failed, possibly within an event
+	server  *Server
+	w       http.ResponseWriter
+	watcher *watch.Watcher
+	begun   bool
+	broken  bool // a write has failed, possibly within an event
 
 	mu    sync.Mutex // guards ended and the write deadline
 	ended bool
@@ -154,7 +138,7 @@ func (st *eventStream) send(ctx context.Context, events []watch.Event) (err erro
 	defer eventBuffers.Put(out)
 	defer out.Reset(nil)
 	for i := 0; i < len(events) && err == nil; i++ {
-		if err = cmp.Or(ctx.Err(), st.authorize()); err == nil {
+		if err = ctx.Err(); err == nil {
 			err = writeEvent(out, events[i])
 		}
 	}
@@ -176,15 +160,6 @@ func writeEvent(out *bufio.Writer, e watch.Event) error {
 	}
 	_, err := out.WriteString("\n\n")
 	return err
-}
-
-// authorize checks the token again if the last check is older than grantAge.
-func (st *eventStream) authorize() error {
-	if time.Since(st.checked) < grantAge {
-		return nil
-	}
-	st.checked = time.Now()
-	return st.permitted()
 }
 
 // Write sends b in chunks and reports progress after each, so that a slow client is not mistaken for a stalled

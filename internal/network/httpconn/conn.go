@@ -50,7 +50,7 @@ type Conn struct {
 	// served is canceled when the connection closes or the server aborts its remaining requests. Each connection
 	// has its own, because every call waits on it.
 	served context.Context
-	end    context.CancelFunc
+	end    context.CancelCauseFunc
 
 	reading, writing alarm
 	readsStopped     atomic.Bool  // set by StopReading
@@ -87,9 +87,12 @@ func NewContext(ctx context.Context, conn net.Conn) context.Context {
 	if !ok {
 		return ctx
 	}
-	c.served, c.end = context.WithCancel(ctx)
-	return context.WithValue(ctx, connKey{}, c)
+	c.served, c.end = context.WithCancelCause(ctx)
+	return context.WithValue(c.served, connKey{}, c)
 }
+
+// Cancel cancels the contexts of the connection's current request, and of any later one.
+func (c *Conn) Cancel(cause error) { c.end(cause) }
 
 // Of returns a request's connection, or nil if it was not accepted by a Listener.
 func Of(r *http.Request) *Conn {
@@ -228,7 +231,7 @@ const lingerTime = 500 * time.Millisecond
 // and finishes in the background. It must not block, because net/http may call it with the server's lock held.
 func (c *Conn) Close() error {
 	if c.end != nil {
-		c.end()
+		c.end(nil)
 	}
 	if c.readsStopped.Load() && c.CloseWrite() == nil {
 		time.AfterFunc(lingerTime, func() { _ = c.Conn.Close() }) // There is no caller to report an error to.

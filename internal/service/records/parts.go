@@ -8,6 +8,7 @@ import (
 	"io"
 	"strconv"
 
+	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
@@ -91,6 +92,9 @@ func (p *partsParser) nextPart() error {
 	p.last.more, p.aheadErr, p.haveAhead = false, err, true
 	if errors.Is(err, io.EOF) && p.id != "" {
 		return node.ErrContinued
+	}
+	if errors.Is(err, client.ErrUnauthorized) || errors.Is(err, client.ErrForbidden) { // The input is not at fault.
+		return fmt.Errorf("the %s was not stored: %w", p.last.typ, err)
 	}
 	return validate.Invalid("the %s is truncated: part %d is missing; nothing was stored", p.last.typ, want)
 }

@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/winddown"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/activity"
@@ -131,6 +132,7 @@ type Load struct {
 
 	loader *Loader
 	ctx    context.Context
+	wanted context.Context // When it ends, the records that have not been sent are dropped; see package winddown.
 	report func(Failure)
 	pause  *pauseDetector
 	sizes  loadSizes
@@ -159,7 +161,7 @@ type ownerQueue struct {
 
 // Start begins a load. It calls report, from any goroutine, for each record that fails.
 func (ld *Loader) Start(ctx context.Context, report func(Failure)) *Load {
-	l := &Load{loader: ld, ctx: ctx, report: report, pause: newPauseDetector(), sizes: ld.reserveWindows()}
+	l := &Load{loader: ld, ctx: ctx, wanted: winddown.Signal(ctx), report: report, pause: newPauseDetector(), sizes: ld.reserveWindows()}
 	flushing, stop := context.WithCancel(ctx)
 	l.stop = stop
 	l.workers.Go(func() { l.pause.run(flushing) })
@@ -170,8 +172,8 @@ func (ld *Loader) Start(ctx context.Context, report func(Failure)) *Load {
 
 // Add copies a record, and waits if its owner is behind.
 func (l *Load) Add(record Record) error {
-	if err := l.ctx.Err(); err != nil {
-		return fmt.Errorf("bulk load: %w", err)
+	if err := l.interruption(); err != nil {
+		return err
 	}
 	if l.pause.seen.Load() { // write checks the clock
 		return peer.Late(l.loader.self.Name)
@@ -215,6 +217,9 @@ func (l *Load) storeLarge(record *Record) {
 	l.finish()
 	l.ring = nil // the next Add makes new queues
 	l.mu.Unlock()
+	if l.wanted.Err() != nil {
+		return
+	}
 	var cond *kv.Condition
 	if record.Create {
 		cond = &kv.Condition{NoneMatchAny: true}
@@ -239,7 +244,12 @@ func (l *Load) Close() error {
 	l.announceEnd()
 	l.loader.windows.Release(l.sizes.windows)
 	l.sizes.windows = 0
-	if err := l.ctx.Err(); err != nil {
+	return l.interruption()
+}
+
+// interruption returns an error if the load was cancelled or is winding down.
+func (l *Load) interruption() error {
+	if err := cmp.Or(l.ctx.Err(), l.wanted.Err()); err != nil {
 		return fmt.Errorf("bulk load: %w", err)
 	}
 	return nil

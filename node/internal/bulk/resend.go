@@ -80,7 +80,7 @@ func (r *resend) run() {
 			l.exhausted.Store(true)
 			return
 		}
-		if !sleep.For(l.ctx, backoff.Delay(retries)) {
+		if !sleep.For(l.ctx, backoff.Delay(retries)) || l.wanted.Err() != nil {
 			return
 		}
 		if slices.ContainsFunc(r.open(), r.mustWait) {

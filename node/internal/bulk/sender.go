@@ -15,9 +15,12 @@ type sender struct {
 	quietAt time.Time
 }
 
-// store writes a batch, and counts the outcomes.
+// store writes a batch, and counts the outcomes. A load that is winding down drops the batch.
 func (s *sender) store(b *batch) {
 	l := s.load
+	if l.wanted.Err() != nil {
+		return
+	}
 	b.results = append(b.results[:0], make([]kv.Result, len(b.ops))...)
 	first := l.write(b.ops, b.results)
 	r := newResend(l, b, first)
