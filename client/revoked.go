@@ -27,7 +27,7 @@ func (c *Client) explainCutExport(ctx context.Context, prefix string, cut error)
 	me, err := c.WhoAmI(ctx)
 	denial := &Problem{Status: http.StatusForbidden, Code: "forbidden", Title: ErrForbidden.Error()}
 	switch {
-	case isDenial(err):
+	case errors.Is(err, ErrUnauthorized):
 		denial = &Problem{Status: http.StatusUnauthorized, Code: "unauthorized", Title: ErrUnauthorized.Error()}
 		denial.Detail = "the token was revoked during the request"
 	case err != nil, me.Client == "":
