@@ -7,6 +7,7 @@
 //  4. Records that fail during a short outage are sent again if that is safe (resend.go).
 //  5. Batches are small while the cluster has other clients (clients.go).
 //  6. With enough CPUs, an owner has several streams, each with its own windows (streams.go).
+//  7. Records that exceed a window have a limit for each owner, whatever its number of streams (oversize.go).
 //
 // A [Seeder] loads the files of --data in that way.
 package bulk
@@ -23,6 +24,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/winddown"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/activity"
@@ -130,6 +132,7 @@ type Load struct {
 
 	loader *Loader
 	ctx    context.Context
+	wanted context.Context // When it ends, the records that have not been sent are dropped; see package winddown.
 	report func(Failure)
 	pause  *pauseDetector
 	sizes  loadSizes
@@ -150,14 +153,15 @@ type Load struct {
 
 // ownerQueue carries the records of one stream to their owner.
 type ownerQueue struct {
-	filling *window
-	full    chan *window // to its worker
-	free    chan *window // holds the other window while the worker is idle
+	filling  *window
+	full     chan *window   // to its worker
+	free     chan *window   // holds the other window while the worker is idle
+	oversize *oversizeLimit // shared by the owner's streams
 }
 
 // Start begins a load. It calls report, from any goroutine, for each record that fails.
 func (ld *Loader) Start(ctx context.Context, report func(Failure)) *Load {
-	l := &Load{loader: ld, ctx: ctx, report: report, pause: newPauseDetector(), sizes: ld.reserveWindows()}
+	l := &Load{loader: ld, ctx: ctx, wanted: winddown.Signal(ctx), report: report, pause: newPauseDetector(), sizes: ld.reserveWindows()}
 	flushing, stop := context.WithCancel(ctx)
 	l.stop = stop
 	l.workers.Go(func() { l.pause.run(flushing) })
@@ -168,8 +172,8 @@ func (ld *Loader) Start(ctx context.Context, report func(Failure)) *Load {
 
 // Add copies a record, and waits if its owner is behind.
 func (l *Load) Add(record Record) error {
-	if err := l.ctx.Err(); err != nil {
-		return fmt.Errorf("bulk load: %w", err)
+	if err := l.interruption(); err != nil {
+		return err
 	}
 	if l.pause.seen.Load() { // write checks the clock
 		return peer.Late(l.loader.self.Name)
@@ -196,7 +200,14 @@ func (l *Load) Add(record Record) error {
 	if feedsIdleStream || !q.filling.fits(&record, l.most) {
 		q.send()
 	}
+	size := sizeInWindow(&record)
+	if size <= l.most {
+		q.filling.add(p, &record, l.most)
+		return nil
+	}
+	q.oversize.acquire(q.filling, size)
 	q.filling.add(p, &record, l.most)
+	q.sendIfIdle()
 	return nil
 }
 
@@ -206,6 +217,9 @@ func (l *Load) storeLarge(record *Record) {
 	l.finish()
 	l.ring = nil // the next Add makes new queues
 	l.mu.Unlock()
+	if l.wanted.Err() != nil {
+		return
+	}
 	var cond *kv.Condition
 	if record.Create {
 		cond = &kv.Condition{NoneMatchAny: true}
@@ -230,7 +244,12 @@ func (l *Load) Close() error {
 	l.announceEnd()
 	l.loader.windows.Release(l.sizes.windows)
 	l.sizes.windows = 0
-	if err := l.ctx.Err(); err != nil {
+	return l.interruption()
+}
+
+// interruption returns an error if the load was cancelled or is winding down.
+func (l *Load) interruption() error {
+	if err := cmp.Or(l.ctx.Err(), l.wanted.Err()); err != nil {
 		return fmt.Errorf("bulk load: %w", err)
 	}
 	return nil
@@ -242,18 +261,21 @@ func (l *Load) follow(r *ring.Ring) {
 	l.finish()
 	l.ring = r
 	l.streams = l.streamsFor(len(r.Members()))
+	windowsPerOwner := 2 * l.streams
+	l.most = max(batchBytes, int(l.sizes.windows)/(windowsPerOwner*len(r.Members())))
 	for _, owner := range r.Members() {
 		inFlight := semaphore.NewWeighted(ownerBytes)
+		oversize := newOversizeLimit(windowsPerOwner * l.most)
 		for range l.streams {
-			l.queues = append(l.queues, l.open(owner.Name, &turns{inFlight: inFlight}))
+			oversize.queues = append(oversize.queues, l.open(owner.Name, &turns{inFlight: inFlight}, oversize))
 		}
+		l.queues = append(l.queues, oversize.queues...)
 	}
-	l.most = max(batchBytes, int(l.sizes.windows)/(2*len(l.queues)))
 }
 
 // open starts a stream's queue and its worker.
-func (l *Load) open(owner string, turns *turns) *ownerQueue {
-	q := &ownerQueue{filling: new(window), full: make(chan *window), free: make(chan *window, 1)}
+func (l *Load) open(owner string, turns *turns, oversize *oversizeLimit) *ownerQueue {
+	q := &ownerQueue{filling: new(window), full: make(chan *window), free: make(chan *window, 1), oversize: oversize}
 	q.free <- new(window)
 	l.workers.Go(func() {
 		s := sender{load: l}
@@ -261,8 +283,9 @@ func (l *Load) open(owner string, turns *turns) *ownerQueue {
 		for w := range q.full {
 			w.sort()
 			for limits := l.nextBatch(owner); w.take(&b, limits); limits = l.nextBatch(owner) {
-				turns.run(limits, func() { s.store(&b) })
+				turns.run(max(limits.bytes, b.bytes), func() { s.store(&b) })
 			}
+			oversize.release(w)
 			q.free <- w
 		}
 		s.awaitAbandoned()
@@ -288,6 +311,13 @@ func (q *ownerQueue) send() {
 		next := <-q.free
 		q.full <- q.filling
 		q.filling = next
+	}
+}
+
+// sendIfIdle passes the filling window to the worker, unless that is busy. The load's mu is held.
+func (q *ownerQueue) sendIfIdle() {
+	if len(q.free) > 0 {
+		q.send()
 	}
 }
 
@@ -323,9 +353,7 @@ func (l *Load) flushRegularly(ctx context.Context) {
 			continue // Add is running
 		}
 		for _, q := range l.queues {
-			if len(q.free) > 0 {
-				q.send()
-			}
+			q.sendIfIdle()
 		}
 		l.mu.Unlock()
 	}
