@@ -120,6 +120,7 @@ BENCH_FLAGS_trial = --before "$$(cd .. && .ci/release-binary $$(.ci/releases | t
 # These compare with the last release, unless they write into the manual.
 BENCH_FLAGS_latency = $(if $(BENCH_DOCS),,$(BENCH_FLAGS_trial))
 BENCH_FLAGS_volume = $(BENCH_FLAGS_latency)
+BENCH_FLAGS_growth = $(BENCH_FLAGS_latency)
 BENCH_FLAGS_burst = --repeat
 BENCH_WITH_ETCD = burst cold etcd latency listing roundtrips transactions
 # These only print their results. The others write them into the manual, unless ARGS is set.

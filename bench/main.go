@@ -41,6 +41,7 @@ func main() {
 		"disk":         diskCommand,
 		"etcd":         peersCommand((*peers).besideEtcd, 3),
 		"follow":       followCommand,
+		"growth":       growthCommand,
 		"keyspace":     keyspaceCommand,
 		"idle":         idleCommand,
 		"latency":      latencyCommand,

@@ -99,12 +99,18 @@ func (f *fleet) used() (sum cost, err error) {
 		}
 		sum.cpu += cpu.Seconds()
 	}
+	sum.bytes, err = loopbackBytes()
+	return sum, err
+}
+
+// loopbackBytes returns the bytes that have crossed the loopback interface, with packet headers.
+func loopbackBytes() (float64, error) {
 	process, err := procfs.Self()
 	if err != nil {
-		return sum, err
+		return 0, err
 	}
 	devices, err := process.NetDev()
-	return cost{sum.cpu, float64(devices["lo"].TxBytes)}, err
+	return float64(devices["lo"].TxBytes), err
 }
 
 // costOf returns what is used while do runs.
