@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"os"
 	"time"
 
 	thunder "github.com/thunderdb/thunderdb/client"
@@ -42,7 +43,11 @@ func (s growthStore) withCluster(ctx context.Context, program string, nodes int,
 		if err := c.measureIdleCost(ctx); err != nil {
 			return err
 		}
-		return use(c)
+		if err := use(c); err != nil {
+			output, _ := os.ReadFile(c.path("log", 0)) // Only the log says why a node has aborted an export.
+			return fmt.Errorf("%w\nthe first node's log ends with:\n%s", err, output[max(0, len(output)-2000):])
+		}
+		return nil
 	})
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -91,7 +92,7 @@ func (c *growthCluster) export(ctx context.Context) error {
 		for lines.Scan() {
 			record, err := parser.ParseBytes(lines.Bytes())
 			if err != nil {
-				return err
+				return cmp.Or(lines.Err(), err) // An aborted export ends within a line.
 			}
 			key, err := c.checkRecord(record)
 			if err != nil {
