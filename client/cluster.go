@@ -172,12 +172,20 @@ func (c *Client) getBody(ctx context.Context, path, query string) ([]byte, error
 	r := &request{method: http.MethodGet, path: path, query: query}
 	err := c.send(ctx, r, func(resp *http.Response) (err error) {
 		body, err = readBody(resp)
-		if err == nil && resp.ContentLength < 0 && resp.Header.Get("Content-Type") == "application/json" && !json.Valid(body) {
-			return fmt.Errorf("the response was truncated: %w", io.ErrUnexpectedEOF) // a proxy can hide the break
+		if err != nil {
+			return err
 		}
-		return err
+		return checkWhole(resp, body)
 	})
 	return body, err
+}
+
+// checkWhole returns an error if a JSON response without a length is invalid. A proxy can hide that it broke off.
+func checkWhole(resp *http.Response, body []byte) error {
+	if resp.ContentLength < 0 && resp.Header.Get("Content-Type") == "application/json" && !json.Valid(body) {
+		return fmt.Errorf("the response was truncated: %w", io.ErrUnexpectedEOF)
+	}
+	return nil
 }
 
 // changeCluster posts to a route below /v1/cluster/. what names the operation in the error.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"net/http"
 	"net/url"
 	"strconv"
 
@@ -95,13 +96,26 @@ func (p *KeyPage) checkProgress(prefix, cursor string) error {
 
 // getJSON returns the document at path. what names the operation in the error.
 func getJSON[T any](ctx context.Context, c *Client, what, path, query string) (*T, error) {
-	body, err := c.getBody(ctx, path, query)
+	var doc *T
+	var decodeErr error // Another attempt would not help, unless the response was truncated.
+	r := &request{method: http.MethodGet, path: path, query: query}
+	err := c.send(ctx, r, func(resp *http.Response) error {
+		body, err := readBody(resp)
+		if err != nil {
+			return err
+		}
+		doc = new(T)
+		decodeErr = json.Unmarshal(body, doc)
+		if decodeErr != nil { // Otherwise Unmarshal has validated the body, which is most of its work.
+			return checkWhole(resp, body)
+		}
+		return nil
+	})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}
-	doc := new(T)
-	if err := json.Unmarshal(body, doc); err != nil {
-		return nil, fmt.Errorf("%s: decode %s: %w", what, path, err)
+	if decodeErr != nil {
+		return nil, fmt.Errorf("%s: decode %s: %w", what, path, decodeErr)
 	}
 	return doc, nil
 }
