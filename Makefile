@@ -122,7 +122,7 @@ BENCH_FLAGS_latency = $(if $(BENCH_DOCS),,$(BENCH_FLAGS_trial))
 BENCH_FLAGS_volume = $(BENCH_FLAGS_latency)
 BENCH_FLAGS_growth = $(BENCH_FLAGS_latency)
 BENCH_FLAGS_burst = --repeat
-BENCH_WITH_ETCD = burst cold etcd latency listing roundtrips transactions
+BENCH_WITH_ETCD = burst cold etcd latency listing roundtrips transactions ycsb
 # These only print their results. The others write them into the manual, unless ARGS is set.
 BENCH_PRINTED = cache follow multikey release slownode trial upkeep
 BENCH_DOCS = $(if $(ARGS)$(filter $(BENCH_PRINTED),$(NAME)),,--docs ../docs)
@@ -146,8 +146,8 @@ bench-etcd: # bin/etcd, at the version in bench/go.mod
 
 # Each part saves its own results, and the others go on if it fails. To repeat one, set PARTS, and do not commit in between.
 # Parts that + joins run at once: memory waits for a minute, while disk is still loading its data.
-PARTS = requests etcd listing cold transactions roundtrips queue volume scaleout memory+disk
-bench-headlines: servers bench-build bench-etcd # all that the README and the sizing guide quote, from one binary: about 40 minutes, on Linux, as root
+PARTS = requests etcd listing cold ycsb transactions roundtrips queue volume scaleout memory+disk
+bench-headlines: servers bench-build bench-etcd # all that the README and the sizing guide quote, from one binary: about 45 minutes, on Linux, as root
 	@.ci/install install strace:strace $(QUEUE_CLIENTS)
 	@cd bench && failed= && for part in $(PARTS); do \
 		echo "$$(date +%T) $$part"; \

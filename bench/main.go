@@ -63,6 +63,7 @@ func main() {
 		"trial":        trialCommand,
 		"upkeep":       upkeepCommand,
 		"volume":       volumeCommand,
+		"ycsb":         ycsbCommand,
 	}
 	if len(os.Args) < 2 || subcommands[os.Args[1]] == nil {
 		log.Fatalf("usage: bench NAME [flags], where NAME is one of %v", slices.Sorted(maps.Keys(subcommands)))

@@ -35,6 +35,7 @@ func TestComparisonsWithEtcdNameItsVersion(t *testing.T) {
 func headlines(r *results) string {
 	listing := r.table("listing")
 	cold := r.table("cold")
+	ycsb := r.table("ycsb")
 	transactions := r.table("transactions")
 	trips := r.table("roundtrips")
 	queue := r.table("queue")
@@ -42,10 +43,13 @@ func headlines(r *results) string {
 
 	var text strings.Builder
 	row := func(cells ...string) { fmt.Fprintf(&text, "| %s |\n", strings.Join(cells, " | ")) }
-	ratesRow := func(name string, tb table, measured string) {
-		rate := func(system string) string { return withCommas(math.Round(1000 * tb.at(measured, system))) }
-		row(name, rate("ThunderDB"), rate("etcd"), "")
+	rate := func(tb table, measured, system string) string {
+		return withCommas(math.Round(1000 * tb.at(measured, system)))
 	}
+	ratesRow := func(name string, tb table, measured string) {
+		row(name, rate(tb, measured, "ThunderDB"), rate(tb, measured, "etcd"), "")
+	}
+	const mixed = "A: 50% reads, 50% updates"
 	const single = "a single PUT, ms"
 	const distant = "a conditional transaction on two new keys"
 	slowest := slices.MinFunc(queue.rows(), func(a, b string) int { return cmp.Compare(queue.at(a, "ratio"), queue.at(b, "ratio")) })
@@ -55,6 +59,8 @@ func headlines(r *results) string {
 	row("---", "---:", "---:", "---:")
 	ratesRow("Reads per second", listing, "GET")
 	ratesRow("Writes per second", listing, "PUT")
+	row("Operations per second in [YCSB's](docs/design/benchmarks.md#ycsb) workload A, half reads and half updates",
+		rate(ycsb, mixed, "ThunderDB"), rate(ycsb, mixed, "etcd"), rate(ycsb, mixed, "Redis"))
 	row("Milliseconds for one write on an idle cluster",
 		fmt.Sprintf("%.2f", listing.at(single, "ThunderDB")), fmt.Sprintf("%.2f", listing.at(single, "etcd")), "")
 	ratesRow("Listings of ten documents per second, in cold caches", cold, "the same with their values")
