@@ -60,7 +60,8 @@ func (c *growthCluster) growTo(ctx context.Context, nodes int) error {
 			}
 			c.nodes++
 		}
-		if err := c.form(ctx, c.cluster); err != nil {
+		// On a busy machine, a large cluster takes longer than one call of form waits.
+		if err := launch.Await(ctx, time.Second, 10*time.Minute, func() error { return c.form(ctx, c.cluster) }); err != nil {
 			return err
 		}
 	}
