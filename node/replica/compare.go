@@ -57,7 +57,7 @@ func (r *Replica) Local(incoming bool) *Local {
 }
 
 func (l *Local) scanStore(ctx context.Context, req peer.ScanRequest) (peer.ScanPage, error) {
-	return l.r.scan(l.access(ctx), req)
+	return l.r.scan(l.access(ctx), req, nil)
 }
 
 // Repairs returns r in the form that [antientropy.NewRepairer] needs. ok is false if the store cannot be
