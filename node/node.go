@@ -334,6 +334,7 @@ func (n *Node) assemble() {
 	n.lister = keyspace.Lister{
 		Self: self, Reader: path, Replica: n.replica, Store: n.store, Retention: n.retention,
 		Memory: n.memory.Coordinator, Now: n.clock.Now, MaxGrace: cfg.TombstoneGrace, AwaitUpgrade: n.legacy.Await,
+		Send: n.transport.Call,
 	}
 	n.legacy = keyspace.LegacyMover{Self: self, List: n.lister.RawKeys, Do: path.doRaw}
 	n.counter = keyspace.NewCounter(self, n.replica)

@@ -18,6 +18,8 @@ type place struct {
 	key       []byte
 }
 
+func placeOf(e *peer.ScanEntry) place { return place{e.Partition, e.Key} }
+
 func (a place) compare(b place) int {
 	return cmp.Or(cmp.Compare(a.partition, b.partition), bytes.Compare(a.key, b.key))
 }

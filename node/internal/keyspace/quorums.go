@@ -15,16 +15,20 @@ type quorums struct {
 	last []int // It has the last partition of each set of replicas, in descending order.
 	// most is the largest number of replicas of a partition. It can exceed the replication factor after a forced removal.
 	most int
+	// share is the largest part of all partitions that one member holds.
+	share float64
 }
 
 func newQuorums(r *ring.Ring) *quorums {
 	q := &quorums{ring: r}
 	seen := map[string]bool{}
+	held := make([]int, len(r.Members()))
 	var id []byte
 	for p := r.Partitions() - 1; p >= 0; p-- {
 		id = binary.AppendUvarint(id[:0], uint64(r.Majority(p)))
 		for _, at := range r.Replicas(p) {
 			id = binary.AppendUvarint(id, uint64(at))
+			held[at]++
 		}
 		if !seen[string(id)] {
 			seen[string(id)] = true
@@ -32,6 +36,7 @@ func newQuorums(r *ring.Ring) *quorums {
 			q.most = max(q.most, len(r.Replicas(p)))
 		}
 	}
+	q.share = float64(slices.Max(held)) / float64(r.Partitions())
 	return q
 }
 
@@ -58,6 +63,21 @@ func (q *quorums) reached(first, end int, absent []bool) bool {
 		return true
 	}
 	return !slices.ContainsFunc(q.last, func(p int) bool { return p >= first && !q.hasMajority(p, absent) })
+}
+
+// holdingNone reports for each member whether it holds none of the partitions from first to before end.
+func (q *quorums) holdingNone(first, end int) []bool {
+	none := slices.Repeat([]bool{true}, len(q.ring.Members()))
+	left := len(none)
+	for p := first; p < end && left > 0; p++ {
+		for _, at := range q.ring.Replicas(p) {
+			if none[at] {
+				none[at] = false
+				left--
+			}
+		}
+	}
+	return none
 }
 
 func (q *quorums) hasMajority(partition int, absent []bool) bool {

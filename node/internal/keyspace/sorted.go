@@ -33,8 +33,7 @@ func (ls *Lister) sortedPage(ctx context.Context, s *topology.State, l listing) 
 	began, now, size := time.Now(), ls.Now(), 0
 	full := func() bool { return len(page.Entries) >= l.Limit || size >= l.Bytes }
 	isLate := false
-	// Further rounds get past tombstones.
-	for want := l.Limit + 1; ; want = min(8*want, replica.ScanMax) {
+	for want := l.Limit + 1; ; {
 		if l.ranges = l.ranges.Intersect(kv.Range{Start: from}); len(l.ranges) == 0 {
 			page.Complete = true
 			return page, nil
@@ -47,6 +46,7 @@ func (ls *Lister) sortedPage(ctx context.Context, s *topology.State, l listing) 
 		if found, from, err = ls.smallest(ctx, s, l, want); err != nil {
 			return Page{}, err
 		}
+		before := len(page.Entries)
 		for _, e := range found {
 			if !l.shows(&e, now) {
 				continue
@@ -57,6 +57,11 @@ func (ls *Lister) sortedPage(ctx context.Context, s *topology.State, l listing) 
 			}
 			page.Entries = append(page.Entries, l.listed(&e))
 			size += len(e.Key) + len(e.Value) + replica.EntryOverhead
+		}
+		if shown := len(page.Entries) - before; shown == len(found) && shown > want/2 {
+			want = 2 * (l.Limit + 1 - len(page.Entries)) // One member had more than its share of the keys.
+		} else {
+			want = min(8*want, replica.ScanMax) // The next round must get past tombstones.
 		}
 		isLate = time.Since(began) > 2*listPatience || timelimit.SoftLimitPassed(ctx)
 		if len(from) == 0 {
@@ -69,7 +74,7 @@ func (ls *Lister) sortedPage(ctx context.Context, s *topology.State, l listing) 
 // below bound, which is empty if there are no more.
 func (ls *Lister) smallest(ctx context.Context, s *topology.State, l listing, want int) (all []peer.ScanEntry, bound []byte, err error) {
 	for at := (place{}); at.partition < s.Ring.Partitions() && len(l.ranges) > 0; {
-		got, err := ls.scanMembers(ctx, s, at, &l, want)
+		got, err := ls.scanMembers(ctx, s, &l, ls.newScanRequest(s, at, &l, want, l.Bytes))
 		if err != nil {
 			return nil, nil, err
 		}
