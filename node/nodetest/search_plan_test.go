@@ -90,6 +90,9 @@ func drawPlan(seed uint64) searchPlan {
 	}
 	p.drawStore(dice)
 	p.drawWorkloads(dice)
+	if p.runs(walksWorkload) { // Only then do the members hold different partitions.
+		p.nodes = max(p.nodes, p.options.Replicas+1+dice.IntN(3))
+	}
 	p.drawFaults(dice)
 	if !p.storesMayWait() {
 		p.options.nonBlocking = dice.IntN(4) > 0
@@ -227,7 +230,7 @@ func (p *searchPlan) storesMayWait() bool {
 
 // usesExecutors reports whether any workload runs transactions.
 func (p *searchPlan) usesExecutors() bool {
-	plain := []string{"registers", "HTTP", "unique keys", "eviction"}
+	plain := []string{"registers", "HTTP", "unique keys", "eviction", walksWorkload}
 	return slices.ContainsFunc(p.workloads, func(workload string) bool { return !slices.Contains(plain, workload) })
 }
 

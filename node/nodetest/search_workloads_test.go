@@ -44,6 +44,7 @@ var searchWorkloads = map[string]func(*search) workload{
 	"wide transactions":   (*search).startWideTransactions,
 	"pipelines":           (*search).startPipelines,
 	"repeated keys":       (*search).startRepeatedKeys,
+	walksWorkload:         (*search).startWalks,
 	"counters":            (*search).startCounters,
 	"messages":            (*search).startMessages,
 }
