@@ -174,6 +174,18 @@ func (c *cluster) cpuByNode() (samples, error) {
 	return seconds, nil
 }
 
+// pageFaults returns the minor page faults of all nodes so far.
+func (c *cluster) pageFaults() (total int64, err error) {
+	for node := range c.nodes {
+		faults, err := minorFaults(c.processes[node].Process.Pid)
+		if err != nil {
+			return 0, fmt.Errorf("read the page faults of node %d: %w", node, err)
+		}
+		total += faults
+	}
+	return total, nil
+}
+
 // cpuDuring returns the CPU seconds that all nodes use while do runs.
 func (c *cluster) cpuDuring(do func() error) (float64, error) {
 	before, _, err := c.usage()

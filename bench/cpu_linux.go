@@ -4,6 +4,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -14,6 +15,16 @@ func cpuTime(pid int) (time.Duration, error) {
 	var used unix.Timespec
 	err := unix.ClockGettime(clock, &used)
 	return time.Duration(used.Nano()), err
+}
+
+// minorFaults returns how many page faults of a process have needed no disk.
+func minorFaults(pid int) (int64, error) {
+	process, err := procfs.NewProc(pid)
+	if err != nil {
+		return 0, err
+	}
+	stat, err := process.Stat()
+	return int64(stat.MinFlt), err
 }
 
 // allowedCPUs returns the numbers of the CPUs on which this process may run.

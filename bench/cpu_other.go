@@ -12,6 +12,8 @@ var errNeedsLinux = errors.New("measuring CPU time needs Linux")
 
 func cpuTime(int) (time.Duration, error) { return 0, errNeedsLinux }
 
+func minorFaults(int) (int64, error) { return 0, errNeedsLinux }
+
 func allowedCPUs() ([]int, error) { return nil, errNeedsLinux }
 
 // suspend needs Linux. Elsewhere, slownode fails because no node becomes slow.

@@ -18,7 +18,7 @@ func listingCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	return documentsCommand(flags, 200_000, (*peers).listing)
 }
 
-// coldCommand is listingCommand for more documents than its reads can bring into the caches.
+// coldCommand is listingCommand for more documents than the caches of the nodes hold.
 func coldCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	return documentsCommand(flags, 2*million, (*peers).coldListing)
 }
@@ -38,7 +38,7 @@ func documentsCommand(flags *pflag.FlagSet, usual int, measure func(*peers, cont
 }
 
 func (p *peers) listing(ctx context.Context, d *documents) error {
-	return p.compareDocuments(ctx, d, d.workloads(), func(both []*cluster, shares [][]string) error {
+	return p.compareDocuments(ctx, d, onDisk(p.program), d.workloads(), func(both []*cluster, shares [][]string) error {
 		if err := p.singleRequests(ctx, both, d.keys); err != nil {
 			return err
 		}
@@ -51,12 +51,14 @@ func (p *peers) listing(ctx context.Context, d *documents) error {
 // coldListing omits the listing from a start key, for which etcd would count a million keys.
 func (p *peers) coldListing(ctx context.Context, d *documents) error {
 	rows := slices.DeleteFunc(d.workloads(), func(w workload) bool { return w.name == fromStartRow })
-	return p.compareDocuments(ctx, d, rows, func([]*cluster, [][]string) error { return nil })
+	// The default cache is an eighth of the machine for each node. It would grow throughout the run.
+	ours := thunderdb(p.program, "RF=3, disk", 3, 3, "--store", "disk:DIR", "--disk-cache", "256MiB")
+	return p.compareDocuments(ctx, d, ours, rows, func([]*cluster, [][]string) error { return nil })
 }
 
 // compareDocuments prints the table of both systems, and then calls more with ThunderDB and etcd.
-func (p *peers) compareDocuments(ctx context.Context, d *documents, rows []workload, more func([]*cluster, [][]string) error) error {
-	ours := onDisk(p.program).variant("", d.dialHTTP)
+func (p *peers) compareDocuments(ctx context.Context, d *documents, ours *system, rows []workload, more func([]*cluster, [][]string) error) error {
+	ours = ours.variant("", d.dialHTTP)
 	ours.staysEmpty = true
 	theirs := etcd().variant("", d.dialEtcd)
 	theirs.staysEmpty = true
@@ -67,8 +69,7 @@ func (p *peers) compareDocuments(ctx context.Context, d *documents, rows []workl
 			if err := d.load(ctx, both[i]); err != nil {
 				return fmt.Errorf("load %s: %w", both[i].name, err)
 			}
-			_, err := alternate(ctx, []side{{both[i], shares, rows[1]}}, 1, 2*p.length) // This warms the caches.
-			return err
+			return warmUp(ctx, side{both[i], shares, rows[1]}, 2*p.length)
 		}); err != nil {
 			return err
 		}
@@ -83,6 +84,30 @@ func (p *peers) compareDocuments(ctx context.Context, d *documents, rows []workl
 		}
 		return more(both, shares)
 	})
+}
+
+// warmUp runs turns of a workload until the nodes no longer touch new memory, which costs more than a request. A growing
+// cache and a mapped file both do that.
+func warmUp(ctx context.Context, s side, turn time.Duration) error {
+	const maxTurns = 30
+	for range maxTurns {
+		before, err := s.cluster.pageFaults()
+		if err != nil {
+			return err
+		}
+		var done throughput
+		if err := s.cluster.saturate(ctx, s.shares, s.workload, turn, &done); err != nil {
+			return fmt.Errorf("warm up %s: %w", s.cluster.name, err)
+		}
+		after, err := s.cluster.pageFaults()
+		if err != nil {
+			return err
+		}
+		if float64(after-before) < done.requests {
+			return s.cluster.awaitIdle(ctx)
+		}
+	}
+	return fmt.Errorf("%s still has more page faults than requests after %v", s.cluster.name, maxTurns*turn)
 }
 
 // costsInGets reports the CPU time of each side as a multiple of the first one's.

@@ -63,7 +63,7 @@ func headlines(r *results) string {
 		rate(ycsb, mixed, "ThunderDB"), rate(ycsb, mixed, "etcd"), rate(ycsb, mixed, "Redis"))
 	row("Milliseconds for one write on an idle cluster",
 		fmt.Sprintf("%.2f", listing.at(single, "ThunderDB")), fmt.Sprintf("%.2f", listing.at(single, "etcd")), "")
-	ratesRow("Listings of ten documents per second, in cold caches", cold, "the same with their values")
+	ratesRow("Listings of ten documents per second, among 2,000,000", cold, "the same with their values")
 	ratesRow("Transactions on two keys per second", transactions, "one condition, two writes")
 	row("Round trips between nodes for a transaction on two new keys",
 		fmt.Sprintf("%.1f", trips.at(distant, "ThunderDB, one client")), fmt.Sprintf("%.1f", trips.at(distant, "etcd, one client")), "")
