@@ -33,7 +33,6 @@ func TestSyntaxErrorStopsOnlyADocument(t *testing.T) {
 		{in: r + r + "|[" + r, want: r + "|" + r + "|" + r + "|[|"},
 		{in: `{"key":"a","value":|"1"}|bad|` + r, want: r + "|bad|" + r},
 		{in: `["key"]|bad|` + r, want: `"key"|bad|` + r},
-		{in: r + r + "|bad|" + r, opts: anyObjects, want: r + "|" + r + "|bad|" + r},
 		{in: `null|{|"id":1}|bad|` + r, opts: anyObjects, want: `null|{"id":1}|bad|` + r},
 		{in: "null" + r + r, opts: anyObjects, want: "null|" + r + "|" + r + "|"},
 		{in: "null[" + r + "]", opts: anyObjects, want: "null|" + r + "|"},
@@ -44,6 +43,7 @@ func TestSyntaxErrorStopsOnlyADocument(t *testing.T) {
 		{in: "[" + r + "|" + r + "]", want: r + "|", stops: true},
 		{in: `{|"key":"a","value":"1"}|bad|` + r, want: r + "|", stops: true},
 		{in: `{"id":1,"parts":[|]}|{"id":2,"parts":[|{"id":3}|`, opts: anyObjects, want: `{"id":1,"parts":[]}|`, stops: true},
+		{in: r + r + `|{"id":3 "parts":[|{"id":1}|]}`, opts: anyObjects, want: r + "|" + r + "|", stops: true},
 		{in: `{"data":[` + r + "]}|bad|" + r, opts: ShapeOptions{Records: "data"}, want: r + "|", stops: true},
 	} {
 		in := strings.ReplaceAll(test.in, "|", "\n")

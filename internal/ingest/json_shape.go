@@ -232,7 +232,7 @@ func (a *readAhead) framing() Framing {
 }
 
 // mayBeLines reports whether the input starts like NDJSON rather than like a document. If any object can be a record, the
-// first must be on one line, because the lines of a broken document may hold its nested objects.
+// first must have a line of its own, because the lines of a broken document may hold its nested objects.
 func (a *readAhead) mayBeLines() bool {
 	switch {
 	case a.opts.Records != "", documentStart.Match(a.head()):
@@ -240,11 +240,10 @@ func (a *readAhead) mayBeLines() bool {
 	case !a.opts.AnyObjects, a.startsWithScalar():
 		return true
 	}
-	first := a.text()
-	if len(a.sample) > 0 {
-		first = first[:a.ends[0]]
+	if len(a.sample) == 0 {
+		return a.startsWith('{') && !spansLines(a.text())
 	}
-	return a.startsWith('{') && !spansLines(first)
+	return a.startsWith('{') && !spansLines(a.text()[:a.ends[0]]) && !a.sharesLine(a.ends[0])
 }
 
 func spansLines(value []byte) bool { return bytes.IndexByte(bytes.TrimSpace(value), '\n') >= 0 }
