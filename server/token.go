@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/base/charset"
 	"github.com/thunderdb/thunderdb/membership"
 )
@@ -194,9 +195,10 @@ func (s *secret) check() func(presented string) bool {
 	return s.accepts
 }
 
-// accepts reports whether a client's token is one of the cluster tokens. It compares in constant time.
+// accepts reports whether a client's token is one of the cluster tokens, or that of this process. It compares in
+// constant time.
 func (s *secret) accepts(presented string) bool {
-	right := 0
+	right := subtle.ConstantTimeCompare([]byte(presented), []byte(auth.ProcessToken()))
 	for _, token := range s.accepted.Load().tokens {
 		right |= subtle.ConstantTimeCompare([]byte(presented), token)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/seedid"
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 	"github.com/thunderdb/thunderdb/internal/wiring"
@@ -29,7 +30,7 @@ func load(ctx context.Context, s *server.Server, cfg *server.Config, path string
 	case err != nil:
 		logger.Error("load failed", "file", path, "stored", totals.Stored, "error", err)
 	case totals.Skipped:
-		logger.Info("skipping a file that the cluster has already loaded", "file", path)
+		logger.Info("skipping a file that the cluster has already loaded; thunderdb import would load it again", "file", path)
 	default:
 		logger.Info("loaded", "file", path, "read", totals.Read, "stored", totals.Stored, "failed", totals.Failed)
 	}
@@ -102,8 +103,8 @@ func spool(ctx context.Context, path string) (string, error) {
 func connectOwn(s *server.Server, cfg *server.Config) (*client.Client, error) {
 	var opts client.Options
 	var err error
-	if opts.Token, err = server.ClientToken(cfg.Token); err != nil {
-		return nil, err
+	if cfg.Token != "" {
+		opts.Token = auth.ProcessToken()
 	}
 	if opts.TLS, err = clientTLS(tlsconn.CertFiles{CA: cfg.TLS.CA, Cert: cfg.TLS.Cert, Key: cfg.TLS.Key}); err != nil {
 		return nil, err
