@@ -66,7 +66,7 @@ func ycsbCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 }
 
 func (p *peers) ycsbResults(ctx context.Context, runners []*ycsbRunner) ([]ycsbResult, error) {
-	load, err := p.ycsbRow(ctx, runners, ycsbLoad, func(r *ycsbRunner, round int) error { return r.load(ctx, round, p.rounds) })
+	load, err := p.ycsbRow(runners, ycsbLoad, func(r *ycsbRunner, round int) error { return r.load(ctx, round, p.rounds) })
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (p *peers) ycsbResults(ctx context.Context, runners []*ycsbRunner) ([]ycsbR
 		if w.scan > 0 {
 			able = runners[:2] // The Redis protocol has no sorted scan.
 		}
-		result, err := p.ycsbRow(ctx, able, w, func(r *ycsbRunner, _ int) error { return r.run(ctx, p.length) })
+		result, err := p.ycsbRow(able, w, func(r *ycsbRunner, _ int) error { return r.run(ctx, p.length) })
 		if err != nil {
 			return nil, err
 		}
@@ -86,7 +86,7 @@ func (p *peers) ycsbResults(ctx context.Context, runners []*ycsbRunner) ([]ycsbR
 }
 
 // ycsbRow lets the runners take turns at a workload.
-func (p *peers) ycsbRow(ctx context.Context, runners []*ycsbRunner, w ycsbWorkload, turn func(r *ycsbRunner, round int) error) (ycsbResult, error) {
+func (p *peers) ycsbRow(runners []*ycsbRunner, w ycsbWorkload, turn func(r *ycsbRunner, round int) error) (ycsbResult, error) {
 	log.Print(w.name)
 	for _, r := range runners {
 		if err := r.begin(w); err != nil {
