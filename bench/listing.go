@@ -86,7 +86,7 @@ func (p *peers) compareDocuments(ctx context.Context, d *documents, ours *system
 	})
 }
 
-// warmUp runs turns of a workload until the nodes no longer touch new memory, which costs more than a request. A growing
+// warmUp runs turns of a workload until the nodes no longer touch new memory, which has a cost of its own. A growing
 // cache and a mapped file both do that.
 func warmUp(ctx context.Context, s side, turn time.Duration) error {
 	const maxTurns = 30
