@@ -118,3 +118,28 @@ func TestLicensesNeedNoLicenseInGOROOT(t *testing.T) {
 		t.Errorf("the license of Go is %q", section)
 	}
 }
+
+func TestLicensesStateEachTextOnce(t *testing.T) {
+	t.Parallel()
+	readFile(t, "../.ci/licenses") // A change to it invalidates the cached test result.
+	sections := strings.Split(shell(t, "..", ".ci/licenses"), "\n======== ")[1:]
+	labelOf := map[string]string{}
+	references := map[string]bool{}
+	for _, section := range sections {
+		module, body, _ := strings.Cut(section, "\n\n")
+		label, text, _ := strings.Cut(body, ":\n\n")
+		switch {
+		case references[body]:
+		case !strings.HasPrefix(label, "Text "):
+			t.Errorf("%s has neither a text nor a reference to an earlier one: %.80q", module, body)
+		case labelOf[text] != "":
+			t.Errorf("%s repeats %s", module, labelOf[text])
+		default:
+			labelOf[text] = label
+			references["See "+strings.ToLower(label)+" above.\n"] = true
+		}
+	}
+	if len(labelOf) == 0 {
+		t.Error("there are no licenses")
+	}
+}

@@ -27,7 +27,7 @@ func (c *compose) standIn() {
 	c.output("mkdir", "-p", root+"/bin", root+"/tmp", root+"/etc/ssl/certs")
 	c.output("cp", c.output("which", "busybox"), root+"/bin/busybox")
 	c.output("cp", "/etc/ssl/certs/ca-certificates.crt", root+"/etc/ssl/certs/")
-	for _, tool := range []string{"sh", "mkdir", "cat", "find", "sed", "sort", "sha256sum"} {
+	for _, tool := range []string{"sh", "mkdir", "cat", "find", "sed", "sort", "sha256sum", "cmp", "mktemp", "rm", "wc"} {
 		c.output("ln", "-s", "busybox", root+"/bin/"+tool)
 	}
 	pack := exec.Command("tar", "-c", "--exclude", "*_test.go", "--exclude", "testdata", "--exclude", env[0][1:]+"/test",
