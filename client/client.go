@@ -56,6 +56,10 @@ type Client struct {
 	nodes []*endpoint
 	next  atomic.Uint32 // the round-robin counter that selects a request's first node
 
+	// These are nil if Options.HTTP was set.
+	names     *nodehttp.Failover // It dials for http.
+	plainHTTP *http.Client       // It skips no address of a name.
+
 	router *router // nil without RouteToOwner
 	prober *prober
 
@@ -82,13 +86,19 @@ func (o Options) New(addrs ...string) (*Client, error) {
 		addrs = []string{DefaultAddr}
 	}
 	c := &Client{
-		http:         httpClient(o.HTTP, o.TLS),
 		token:        o.Token,
 		timeout:      o.Timeout,
 		db:           o.DB,
 		tries:        o.Tries,
 		repeatWrites: o.RepeatWrites,
 		customHTTP:   o.HTTP != nil,
+	}
+	if c.customHTTP {
+		c.http = withoutRedirects(o.HTTP)
+	} else {
+		c.names = nodehttp.NewFailover(o.TLS, http.ProxyFromEnvironment)
+		c.http = withoutRedirects(c.names.HTTP)
+		c.plainHTTP = withoutRedirects(nodehttp.Client(o.TLS, http.ProxyFromEnvironment))
 	}
 	c.mayQueue = mayQueue(c.http)
 	c.prober = &prober{c: c, running: map[*endpoint]func(){}}
@@ -119,14 +129,13 @@ func (c *Client) Close() {
 	}
 	c.prober.stop()
 	c.http.CloseIdleConnections()
+	if c.plainHTTP != nil {
+		c.plainHTTP.CloseIdleConnections()
+	}
 }
 
-// httpClient returns a copy of base that does not follow redirects unless base sets CheckRedirect. If base is
-// nil, it uses a client tuned for many small requests to a few nodes.
-func httpClient(base *http.Client, tlsConfig *tls.Config) *http.Client {
-	if base == nil {
-		base = nodehttp.Client(tlsConfig, http.ProxyFromEnvironment)
-	}
+// withoutRedirects returns a copy of base that does not follow redirects unless base sets CheckRedirect.
+func withoutRedirects(base *http.Client) *http.Client {
 	h := *base
 	if h.CheckRedirect == nil {
 		h.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
@@ -170,5 +179,5 @@ func parseAddr(addr string, useTLS bool) (*endpoint, error) {
 		return nil, errAddr
 	}
 	base := strings.TrimRight(u.EscapedPath(), "/")
-	return &endpoint{url: u.Scheme + "://" + u.Host + base, scheme: u.Scheme, base: base}, nil
+	return &endpoint{url: u.Scheme + "://" + u.Host + base, scheme: u.Scheme, name: nodehttp.HostPort(u), base: base}, nil
 }

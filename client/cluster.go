@@ -65,7 +65,7 @@ func (c *Client) Leave(ctx context.Context) (node string, err error) {
 		return "", fmt.Errorf("leave: the client has %d addresses; give only the address of the node to decommission", len(c.nodes))
 	}
 	// The request is idempotent, so it is not marked as a write and can be retried.
-	r := &request{method: http.MethodPost, path: "/v1/cluster/leave"}
+	r := &request{method: http.MethodPost, path: "/v1/cluster/leave", oneNode: true}
 	r.applyIgnoreSpace(ctx)
 	err = c.send(ctx, r, func(resp *http.Response) error {
 		node = resp.Header.Get("ThunderDB-Node")

@@ -26,6 +26,7 @@ const (
 type endpoint struct {
 	url    string // without a trailing slash
 	scheme string
+	name   string // host:port if the host is a DNS name, or else ""
 	base   string // escaped path prefix at a proxy, without a trailing slash
 
 	// After a failure, other nodes are preferred until avoidUntil. retryAt is when the node's Retry-After delay

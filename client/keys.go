@@ -96,9 +96,12 @@ func (p *KeyPage) checkProgress(prefix, cursor string) error {
 
 // getJSON returns the document at path. what names the operation in the error.
 func getJSON[T any](ctx context.Context, c *Client, what, path, query string) (*T, error) {
+	return requestJSON[T](ctx, c, what, &request{method: http.MethodGet, path: path, query: query})
+}
+
+func requestJSON[T any](ctx context.Context, c *Client, what string, r *request) (*T, error) {
 	var doc *T
 	var decodeErr error // Another attempt would not help, unless the response was truncated.
-	r := &request{method: http.MethodGet, path: path, query: query}
 	err := c.send(ctx, r, func(resp *http.Response) error {
 		body, err := readBody(resp)
 		if err != nil {
@@ -115,7 +118,7 @@ func getJSON[T any](ctx context.Context, c *Client, what, path, query string) (*
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}
 	if decodeErr != nil {
-		return nil, fmt.Errorf("%s: decode %s: %w", what, path, decodeErr)
+		return nil, fmt.Errorf("%s: decode %s: %w", what, r.path, decodeErr)
 	}
 	return doc, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strconv"
 )
@@ -95,7 +96,8 @@ func (c *Client) Plan(ctx context.Context, change TopologyChange) (*Plan, error)
 		}
 		query.Set("nodes", string(nodes))
 	}
-	return getJSON[Plan](ctx, c, "plan", "/v1/cluster/plan", query.Encode())
+	r := &request{method: http.MethodGet, path: "/v1/cluster/plan", query: query.Encode(), oneNode: change.Leave}
+	return requestJSON[Plan](ctx, c, "plan", r)
 }
 
 type ignoreSpaceKey struct{}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 )
 
 const (
@@ -31,6 +32,14 @@ func (c *Client) ping(ctx context.Context, n *endpoint, plan failover) (http.Hea
 		return nil, f
 	}
 	return header, nil
+}
+
+// greetsFirst reports whether r is a first write to n that could go elsewhere if n is silent. See [nodehttp.WithPingFirst].
+func (c *Client) greetsFirst(ctx context.Context, n *endpoint, r *request) bool {
+	if !r.write || n.hasAnswered() || !nodehttp.PingsFirst(ctx) {
+		return false
+	}
+	return len(r.failover.nodes) > 1 || c.names != nil && c.names.HasSeveralNodes(ctx, n.url)
 }
 
 // greet pings n before its first write, and returns a failure if the write should go to another node. Gateways may drop

@@ -17,7 +17,6 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 )
 
 // maxDrain is the maximum number of unread response bytes that are discarded to keep a connection reusable.
@@ -41,6 +40,8 @@ type request struct {
 	stream bool
 	// anonymous omits the token.
 	anonymous bool
+	// oneNode is true if the request acts on the node that gets it, so it must not move to another address of a name.
+	oneNode bool
 	// failover applies to the current attempt.
 	failover failover
 
@@ -78,18 +79,18 @@ func (c *Client) sendTo(ctx context.Context, nodes []*endpoint, r *request, use 
 		start = int(c.next.Add(1)-1) % len(nodes)
 	}
 	r.failover.nodes = nodes
-	var last *failure
-	unclear := false // Whether any attempt may have been applied.
+	var failed failures
 	for attempt := range c.tries {
 		n, wait := c.pick(nodes, start, attempt, time.Now())
 		if wait > 0 && !sleep.BeforeRetry(ctx, wait) {
 			break
 		}
 		r.failover.movable = c.mayMove(attempt)
-		if last = c.try(ctx, n, r, use); last == nil {
+		last := c.try(ctx, n, r, use)
+		if last == nil {
 			return nil
 		}
-		unclear = unclear || last.unclear
+		failed.add(last)
 		if !last.again || ctx.Err() != nil {
 			break
 		}
@@ -98,22 +99,11 @@ func (c *Client) sendTo(ctx context.Context, nodes []*endpoint, r *request, use 
 			break
 		}
 	}
-	return finalError(ctx, last.err, r.write && unclear)
+	return failed.err(ctx, r.write)
 }
 
 // mayMove reports whether enough attempts remain to try another node, and to come back if that one fails.
 func (c *Client) mayMove(attempt int) bool { return attempt+2 < c.tries }
-
-// finalError wraps the last attempt's error with ctx.Err() if ctx is done, and with ErrUnclear if unclear is set.
-func finalError(ctx context.Context, err error, unclear bool) error {
-	if end := ctx.Err(); end != nil && !errors.Is(err, end) {
-		err = fmt.Errorf("%w: %w", end, err)
-	}
-	if unclear {
-		err = fmt.Errorf("%w: %w", ErrUnclear, err)
-	}
-	return err
-}
 
 // repeatable reports whether it is safe to retry r after the failure f.
 func (c *Client) repeatable(r *request, f *failure) bool {
@@ -131,8 +121,7 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	if r.queryKey != "" {
 		return c.tryQueryKey(ctx, n, *r, use)
 	}
-	isFirstContact := !n.hasAnswered() && len(r.failover.nodes) > 1
-	if r.write && isFirstContact && nodehttp.PingsFirst(ctx) {
+	if c.greetsFirst(ctx, n, r) {
 		if f := c.greet(ctx, n, r.failover); f != nil {
 			return f
 		}
@@ -144,11 +133,15 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	if r.write || c.mayQueue {
 		ctx = dog.delivery.trace(ctx, c.customHTTP)
 	}
+	sender, ctx, unanswered := c.senderFor(ctx, n, r)
 	// broken converts a dial or connection error to a failure.
 	broken := func(err error) *failure {
 		state := dog.stop()
 		if state == awaitingResponse && (ctx.Err() != nil || os.IsTimeout(err)) {
 			c.prober.suspect(n)
+		}
+		if state == abandoned || timedOut(ctx, err) {
+			unanswered()
 		}
 		if state == abandoned {
 			err = errAbandoned
@@ -172,7 +165,7 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	}
 	dog.start(ctx)
 	defer dog.stop()
-	resp, err := c.http.Do(req)
+	resp, err := sender.Do(req)
 	if err != nil {
 		var wrapped *url.Error // Unwrap it, because it repeats the method and the whole URL.
 		if errors.As(err, &wrapped) {
@@ -204,6 +197,24 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 		return f
 	}
 	return nil
+}
+
+// senderFor returns the HTTP client and context for an attempt, and a function to call if it gets no answer.
+func (c *Client) senderFor(ctx context.Context, n *endpoint, r *request) (_ *http.Client, _ context.Context, unanswered func()) {
+	switch {
+	case c.names == nil || n.name == "":
+		return c.http, ctx, func() {}
+	case r.oneNode:
+		return c.plainHTTP, ctx, func() {}
+	}
+	ctx, unanswered = c.names.Trace(ctx, n.name)
+	return c.http, ctx, unanswered
+}
+
+// timedOut reports whether an attempt has failed because of a time limit, and was not cancelled by the caller.
+func timedOut(ctx context.Context, err error) bool {
+	cause := context.Cause(ctx)
+	return os.IsTimeout(err) || errors.Is(cause, ErrTimeout) || errors.Is(ctx.Err(), context.DeadlineExceeded)
 }
 
 // attemptContext applies [Options.Timeout] to an attempt of r.

@@ -95,6 +95,7 @@ func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, 
 	return func(yield func(Event, error) bool) {
 		opts, started, stopped := opts, false, false
 		start := int(c.next.Add(1)-1) % len(c.nodes)
+		var failed failures // since the last event
 		for attempt := 0; ; attempt++ {
 			n, wait := c.pick(c.nodes, start, attempt, time.Now())
 			if wait > 0 && !sleep.BeforeRetry(ctx, wait) {
@@ -108,14 +109,16 @@ func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, 
 				}
 				opts.Cursor = e.Cursor
 				started = true
+				failed = failures{}
 				stopped = !yield(e, nil)
 				return !stopped
 			})
 			if stopped {
 				return
 			}
+			failed.add(f)
 			if ctx.Err() != nil || !f.again || !started && attempt+1 >= c.tries {
-				yield(Event{}, fmt.Errorf("watch %q: %w", opts.Key+opts.Prefix, finalError(ctx, f.err, false)))
+				yield(Event{}, fmt.Errorf("watch %q: %w", opts.Key+opts.Prefix, failed.err(ctx, false)))
 				return
 			}
 			n.recordFailure(time.Now(), f)

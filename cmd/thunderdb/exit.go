@@ -31,7 +31,7 @@ const (
 
 	exitLost = 7 // chaos found that an acknowledged write was lost
 
-	exitConditionFailed = 8 // a condition of txn did not hold
+	exitConditionFailed = 8 // a condition of txn did not hold, or lock found the lock held
 )
 
 // exitMeanings describes each exit code, for the help and docs/reference/configuration.md.
@@ -46,7 +46,7 @@ func exitMeanings() []string {
 		exitSilent:   "status: no node answers",
 		exitLost:     "chaos: an acknowledged write was lost, or the bank's total was wrong",
 
-		exitConditionFailed: "txn: a condition did not hold",
+		exitConditionFailed: "txn: a condition did not hold; lock: someone else has the lock",
 	}
 }
 
@@ -98,10 +98,16 @@ func advice(err error) string {
 		return ""
 	case errors.Is(err, client.ErrUnauthorized), errors.Is(err, nodehttp.ErrCredentials):
 		return "pass the token with --token @FILE or THUNDERDB_TOKEN"
-	case oserr.ConnectionRefused(err) && !errors.Is(err, errNoAnswer):
+	case oserr.ConnectionRefused(err) && !errors.Is(err, errNoAnswer) && !nodeAnswered(err):
 		return "no node is listening at that address: start one (try thunderdb demo), or give another node with --addr"
 	}
 	return tlsAdvice(err)
+}
+
+// nodeAnswered reports whether any attempt of a failed request has got a response.
+func nodeAnswered(err error) bool {
+	_, answered := errors.AsType[*client.Problem](err)
+	return answered
 }
 
 // report prints the error that cmd has returned, if any, and returns the process's exit code. It hides the

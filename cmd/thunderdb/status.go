@@ -108,11 +108,8 @@ type statusReport struct {
 // fetchStatus requests the cluster's status. It returns errNoAnswer if no node responds.
 func fetchStatus(ctx context.Context, c *client.Client) (*statusReport, error) {
 	doc, err := c.Document(ctx, "/v1/cluster")
-	if answered := (*client.Problem)(nil); err != nil && (!errors.As(err, &answered) || fromGateway(answered)) {
-		return nil, fmt.Errorf("%w\n%w", errNoAnswer, err)
-	}
 	if err != nil {
-		return nil, err
+		return nil, statusError(err)
 	}
 	seen := &statusReport{doc: doc}
 	if err := json.Unmarshal(doc, &seen.state); err != nil {
@@ -123,6 +120,28 @@ func fetchStatus(ctx context.Context, c *client.Client) (*statusReport, error) {
 	}
 	return seen, nil
 }
+
+// statusError makes the error of a status request match errNoAnswer if its last attempt has reached no node.
+func statusError(err error) error {
+	last := err
+	var several interface{ LastAttempt() error }
+	if errors.As(err, &several) {
+		last = several.LastAttempt()
+	}
+	problem, isResponse := errors.AsType[*client.Problem](last)
+	switch {
+	case isResponse && !fromGateway(problem):
+		return err
+	case errors.Is(err, client.ErrUnavailable), errors.Is(err, client.ErrOverloaded):
+		return noStatusError{err}
+	}
+	return fmt.Errorf("%w\n%w", errNoAnswer, err)
+}
+
+// noStatusError has the exit code of errNoAnswer, but not its advice, because a node has said why it gives no status.
+type noStatusError struct{ error }
+
+func (e noStatusError) Unwrap() []error { return []error{errNoAnswer, e.error} }
 
 // fromGateway reports whether a proxy has answered because it reached no node.
 func fromGateway(p *client.Problem) bool {

@@ -20,6 +20,14 @@ var ErrCredentials = errors.New("the address of a node takes no user or password
 
 // Client returns a client that suits many small requests to few nodes. Either argument may be nil.
 func Client(config *tls.Config, proxy func(*http.Request) (*url.URL, error)) *http.Client {
+	return newClient(config, proxy, func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return dialWith(ctx, net.Dialer{}, network, addr)
+	})
+}
+
+type dialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
+
+func newClient(config *tls.Config, proxy func(*http.Request) (*url.URL, error), dial dialFunc) *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		Proxy:                 proxy,
 		DialContext:           dial,
@@ -61,10 +69,11 @@ func isLocal(ctx context.Context, host string) bool {
 	return false
 }
 
-// dial connects to a node with lingering disabled, so that Close discards unsent data. Otherwise the kernel would
+// dialWith connects to a node with lingering disabled, so that Close discards unsent data. Otherwise the kernel would
 // keep retransmitting an abandoned write during a network partition, and the node could apply it minutes later.
-func dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: timelimit.Of(3 * time.Second)}).DialContext(ctx, network, addr)
+func dialWith(ctx context.Context, dialer net.Dialer, network, addr string) (net.Conn, error) {
+	dialer.Timeout = timelimit.Of(3 * time.Second)
+	conn, err := dialer.DialContext(ctx, network, addr)
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0) // This fails only if the connection is closed.
 	}

@@ -1,0 +1,71 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// failures collects the failed attempts of one request.
+type failures struct {
+	last    *failure
+	telling *failure // the latest of those that say most
+	unclear bool     // Some attempt may have been applied.
+}
+
+// detail ranks a failure by how much it says about its cause.
+type detail int
+
+const (
+	noResponse detail = iota
+	proxyResponse
+	nodeResponse
+)
+
+func (f *failure) detail() detail {
+	p, isResponse := errors.AsType[*Problem](f.err)
+	switch {
+	case !isResponse:
+		return noResponse
+	case p.Node == "":
+		return proxyResponse
+	}
+	return nodeResponse
+}
+
+func (s *failures) add(f *failure) {
+	s.last = f
+	s.unclear = s.unclear || f.unclear
+	if s.telling == nil || !f.again || f.detail() >= s.telling.detail() {
+		s.telling = f
+	}
+}
+
+// err returns the request's error. It also matches ctx.Err() if ctx is done, and ErrUnclear if a write may have
+// been applied.
+func (s *failures) err(ctx context.Context, write bool) error {
+	err := s.last.err
+	if s.telling != s.last {
+		err = &attemptsError{telling: s.telling.err, last: s.last.err}
+	}
+	if end := ctx.Err(); end != nil && !errors.Is(err, end) {
+		err = fmt.Errorf("%w: %w", end, err)
+	}
+	if write && s.unclear {
+		err = fmt.Errorf("%w: %w", ErrUnclear, err)
+	}
+	return err
+}
+
+// attemptsError is the error of a request whose last attempt says less than an earlier one. It matches both.
+type attemptsError struct{ telling, last error }
+
+func (e *attemptsError) Error() string {
+	return fmt.Sprintf("%v (last attempt: %v)", e.telling, e.last)
+}
+
+// Unwrap returns the last error first, so that errors.As prefers it.
+func (e *attemptsError) Unwrap() []error { return []error{e.last, e.telling} }
+
+// LastAttempt returns the error of the last attempt, which decides the exit code of thunderdb status.
+func (e *attemptsError) LastAttempt() error { return e.last }
