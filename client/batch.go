@@ -1,12 +1,15 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
+	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/internal/base/timespan"
 )
@@ -31,15 +34,27 @@ func keyOp(verb, key string) BatchOp {
 	return op
 }
 
-// withPortableTTLs returns a copy of ops whose TTLs older nodes understand too. Those have no unit for days.
-func withPortableTTLs[Op any](ops []Op, ttlOf func(*Op) *string) []Op {
-	ops = slices.Clone(ops)
-	for i := range ops {
-		if ttl := ttlOf(&ops[i]); *ttl != "" {
-			*ttl = timespan.Portable(*ttl)
-		}
+// encodable returns op in a form that JSON carries without loss. It gets the batch's TTL, if any, unless it has its own.
+func encodable(op BatchOp, batchTTL *time.Duration) BatchOp {
+	if op.Key != nil && op.KeyB64 == nil {
+		op.Key, op.KeyB64 = encode(*op.Key)
 	}
-	return ops
+	switch {
+	case op.Op != "put" || len(op.ValueB64) > 0:
+	case op.Value == nil: // Empty bytes would be omitted.
+		op.Value = new("")
+		op.ContentType = cmp.Or(op.ContentType, "application/octet-stream")
+	case !utf8.ValidString(*op.Value):
+		op.Value, op.ValueB64 = encode(*op.Value)
+		op.ContentType = cmp.Or(op.ContentType, "text/plain; charset=utf-8")
+	}
+	switch {
+	case op.TTL != "":
+		op.TTL = timespan.Portable(op.TTL)
+	case batchTTL != nil:
+		op.TTL = batchTTL.String()
+	}
+	return op
 }
 
 // RawKey returns the key, which may hold any bytes.
@@ -74,12 +89,21 @@ func (r *BatchResult) Err() error {
 // the batch was accepted: check [BatchResult.Err] for each operation. Consistency options
 // apply to every operation.
 func (c *Client) Batch(ctx context.Context, ops []BatchOp, opts ...Option) ([]BatchResult, error) {
-	body, err := json.Marshal(withPortableTTLs(ops, func(op *BatchOp) *string { return &op.TTL }))
+	settings := settingsOf(opts)
+	sent := make([]BatchOp, len(ops))
+	for i, op := range ops {
+		sent[i] = encodable(op, settings.TTL)
+	}
+	body, err := json.Marshal(sent)
 	if err != nil {
 		return nil, fmt.Errorf("batch: encode: %w", err)
 	}
 	r := &request{method: http.MethodPost, path: "/v1/batch", body: body}
-	r.applyOptions(append(opts[:len(opts):len(opts)], ContentType("application/json")))
+	if !slices.ContainsFunc(ops, func(op BatchOp) bool { return op.Op != "put" }) {
+		settings.TTL = nil // The operations have it. Otherwise the node rejects it.
+	}
+	settings.ContentType = "application/json"
+	r.applySettings(settings)
 	for i := range ops {
 		r.write = r.write || ops[i].Op != "get"
 	}

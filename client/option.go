@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -51,7 +52,8 @@ func ReadReplicas(n int) Option { return func(s *Settings) { s.ReadReplicas = &n
 // The request fails with [ErrBadRequest] if the key has fewer replicas.
 func WriteReplicas(n int) Option { return func(s *Settings) { s.WriteReplicas = &n } }
 
-// TTL makes the key of a Put, Add or Append expire after d, which must be positive.
+// TTL makes the key of a Put, Add or Append expire after d, which must be positive. In a Batch
+// of puts, it applies to those that have no TTL of their own.
 func TTL(d time.Duration) Option { return func(s *Settings) { s.TTL = &d } }
 
 // ContentType sets the media type that Put stores and Get returns. The default is
@@ -68,7 +70,8 @@ func IfMatch(etags ...string) Option {
 }
 
 // IfNoneMatch requires the key to have none of the ETags, or with "*" not to exist. Otherwise
-// a write returns [ErrPrecondition] and a read returns [ErrNotModified].
+// a write returns [ErrPrecondition] and a read returns [ErrNotModified]. Without ETags it always
+// holds, so a write that must only create the key needs IfNoneMatch("*").
 func IfNoneMatch(etags ...string) Option {
 	return func(s *Settings) { s.IfNoneMatch = quoteVersions(etags) }
 }
@@ -97,8 +100,27 @@ func ImportDryRun() Option { return func(s *Settings) { s.ImportDryRun = true } 
 func keyRequest(method, key string, opts []Option) *request {
 	r := &request{method: method, path: "/v1/kv/", key: key}
 	r.setKey(key)
-	r.applyOptions(opts)
+	if len(opts) > 0 {
+		r.applySettings(withKeyConditions(settingsOf(opts)))
+	}
 	return r
+}
+
+// withKeyConditions rewrites the lists of ETags that a header cannot express: an empty one, and "*" beside others.
+func withKeyConditions(s Settings) Settings {
+	if s.IfMatch != nil && len(s.IfMatch) == 0 {
+		s.IfMatch = []string{`""`} // No version has this tag.
+	}
+	if len(s.IfNoneMatch) == 0 {
+		s.IfNoneMatch = nil
+	}
+	if slices.Contains(s.IfMatch, "*") {
+		s.IfMatch = []string{"*"}
+	}
+	if slices.Contains(s.IfNoneMatch, "*") {
+		s.IfNoneMatch = []string{"*"}
+	}
+	return s
 }
 
 func settingsOf(opts []Option) (s Settings) {
@@ -110,10 +132,12 @@ func settingsOf(opts []Option) (s Settings) {
 
 // applyOptions sets the request's headers and query from opts.
 func (r *request) applyOptions(opts []Option) {
-	if len(opts) == 0 {
-		return
+	if len(opts) > 0 {
+		r.applySettings(settingsOf(opts))
 	}
-	s := settingsOf(opts)
+}
+
+func (r *request) applySettings(s Settings) {
 	r.header = make(http.Header)
 	set := func(name, value string, asked bool) {
 		if asked {

@@ -22,7 +22,7 @@ func TestParseTags(t *testing.T) {
 		"*, " + a: {-1, -1}, a + ", *": {-1, -1}, `"a b"`: {-1, -1}, strings.Trim(a, `"`): {-1, -1},
 	} {
 		for _, strong := range []bool{true, false} {
-			versions, anyVersion, err := parseTags([]string{list}, strong)
+			versions, anyVersion, err := service.ParseETags([]string{list}, strong)
 			got, wanted := len(versions), want.weak
 			if strong {
 				wanted = want.strong
@@ -34,7 +34,7 @@ func TestParseTags(t *testing.T) {
 				got = -2
 			}
 			if got != wanted {
-				t.Errorf("parseTags(%q, %v): got %d versions, want %d", list, strong, got, wanted)
+				t.Errorf("ParseETags(%q, %v): got %d versions, want %d", list, strong, got, wanted)
 			}
 		}
 	}
@@ -43,29 +43,29 @@ func TestParseTags(t *testing.T) {
 // Entity tags are opaque, so a tag that differs only in case is another tag.
 func TestEntityTagsAreCaseSensitive(t *testing.T) {
 	t.Parallel()
-	if found, _, _ := parseTags([]string{`"01900000000a0000-0000000000000007"`}, true); len(found) != 1 {
-		t.Error("parseTags of a lower-case tag did not return exactly one version")
+	if found, _, _ := service.ParseETags([]string{`"01900000000a0000-0000000000000007"`}, true); len(found) != 1 {
+		t.Error("ParseETags of a lower-case tag did not return exactly one version")
 	}
-	if found, _, _ := parseTags([]string{`"01900000000A0000-0000000000000007"`}, true); len(found) != 0 {
-		t.Error("parseTags of an upper-case tag returned a version, want none")
+	if found, _, _ := service.ParseETags([]string{`"01900000000A0000-0000000000000007"`}, true); len(found) != 0 {
+		t.Error("ParseETags of an upper-case tag returned a version, want none")
 	}
 }
 
-// FuzzTags checks that every version that parseTags returns occurs in its input, and that a weak comparison finds at
+// FuzzTags checks that every version that ParseETags returns occurs in its input, and that a weak comparison finds at
 // least as many as a strong one.
 func FuzzTags(f *testing.F) {
 	f.Add(`"0190000000010000-0000000000000007", W/"x",`)
 	f.Add(`*`)
 	f.Fuzz(func(t *testing.T, list string) {
-		strong, any1, err1 := parseTags([]string{list}, true)
-		weak, any2, err2 := parseTags([]string{list}, false)
+		strong, any1, err1 := service.ParseETags([]string{list}, true)
+		weak, any2, err2 := service.ParseETags([]string{list}, false)
 		if (err1 == nil) != (err2 == nil) || any1 != any2 || len(strong) > len(weak) {
-			t.Errorf("parseTags: strong = %v, %v, %v and weak = %v, %v, %v; want them to differ only by extra weak versions",
+			t.Errorf("ParseETags: strong = %v, %v, %v and weak = %v, %v, %v; want them to differ only by extra weak versions",
 				strong, any1, err1, weak, any2, err2)
 		}
 		for _, v := range weak {
 			if !strings.Contains(list, service.ETag(v)) {
-				t.Errorf("parseTags returned %v, which is not in %q", v, list)
+				t.Errorf("ParseETags returned %v, which is not in %q", v, list)
 			}
 		}
 		var c kv.Condition

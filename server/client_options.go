@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
@@ -66,25 +67,23 @@ func precondition(s *client.Settings) (*kv.Condition, error) {
 	}
 	c := &kv.Condition{Matches: s.IfMatch != nil}
 	var err, noneErr error
-	c.Match, c.MatchAny, err = versions(s.IfMatch)
-	c.NoneMatch, c.NoneMatchAny, noneErr = versions(s.IfNoneMatch)
+	c.Match, c.MatchAny, err = versions(s.IfMatch, true)
+	c.NoneMatch, c.NoneMatchAny, noneErr = versions(s.IfNoneMatch, false)
 	return c, errors.Join(err, noneErr)
 }
 
-// versions parses ETags into versions, and sets any if one of them is "*". It skips a quoted tag that is not a
-// valid version, so that tag matches nothing.
-func versions(etags []string) (found []kv.Version, any bool, err error) {
+// versions parses ETags as the HTTP API does, and sets any if one of them is "*". Other text in quotes matches nothing.
+func versions(etags []string, strong bool) (found []kv.Version, any bool, err error) {
+	hasTag := slices.ContainsFunc(etags, func(tag string) bool { return tag != "" })
 	for _, tag := range etags {
-		text, quoted := strings.CutPrefix(tag, `"`)
-		text, ends := strings.CutSuffix(text, `"`)
-		switch v, err := kv.ParseVersion(text); {
-		case tag == "*":
-			any = true
-		case !quoted || !ends:
+		parsed, isStar, err := service.ParseETags([]string{tag}, strong)
+		isQuoted := len(tag) >= 2 && strings.HasPrefix(tag, `"`) && strings.HasSuffix(tag, `"`)
+		isGap := tag == "" && hasTag
+		if err != nil && !isQuoted && !isGap {
 			return nil, false, fmt.Errorf("%w: ETag %q must be in double quotes", client.ErrBadRequest, tag)
-		case err == nil:
-			found = append(found, v)
 		}
+		found = append(found, parsed...)
+		any = any || isStar
 	}
 	return found, any, nil
 }
