@@ -22,7 +22,7 @@ var folders = []string{
 	"node", "internal/wiring", "internal/pubqueue", "membership", "ring",
 	"kv/kvtest", "kv/memcachekv", "kv/memorykv", "kv/pebblekv", "kv/rediskv",
 	// shared types and utilities
-	"internal/auth", "internal/evict", "internal/store", "internal/collection", "client", "internal/vocab", "kv",
+	"client/lock", "internal/auth", "internal/evict", "internal/store", "internal/collection", "client", "internal/vocab", "kv",
 	"internal/ingest", "internal/limits", "internal/network", "internal/budget", "internal/base",
 }
 
