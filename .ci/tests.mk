@@ -65,7 +65,7 @@ RACE_BUILD = CGO_ENABLED=1 $(GO) build -race -tags assertions,pebblegozstd
 SIZE_LIMITS = TestLargeTransactionRunsOrNamesTheLimit|TestOneTransactionBuildsALargeCollection
 AT_SIZE = TestTransactionRepliesAreLimitedOnlyByMemory
 # The packages whose goroutines share state. The others compute on one goroutine, or wait for a disk or another server; soak-race has them.
-RACE_PACKAGES = ./client ./httpapi ./redisapi ./server ./internal/assembly ./membership ./kv/memorykv ./internal/service ./internal/budget
+RACE_PACKAGES = ./client/... ./httpapi ./redisapi ./server ./internal/assembly ./membership ./kv/memorykv ./internal/service ./internal/budget
 RACE_PACKAGES += $(addprefix ./node/,. antientropy clock hints internal/... maintenance peer replica topology)
 RACE_PACKAGES += $(addprefix ./internal/,redis/discovery redis/fieldexpiry pubqueue redis/roster top txn/... watch watch/notify limits/...)
 RACE_PACKAGES += $(addprefix ./internal/,base/ask base/timelimit network/httpconn network/socket network/tlsconn testkit/simnet)
@@ -126,7 +126,7 @@ release-binaries: # builds E2E_RELEASES, by default all, unless they are cached 
 
 # These accept no timeout of a client or a node. Beside other tests or a compiler, they would measure the machine.
 HEAVY = TestHeavyClientsHarmNobody
-RUN_ALONE = $(HEAVY)|TestCountsExactlyThroughFailures|TestFailoverRecipes
+RUN_ALONE = $(HEAVY)|TestCountsExactlyThroughFailures|TestFailoverRecipes|TestLocksSurviveTheFailureOfANode
 heavy: tools # heavy clients on small nodes, and counters and clients through failures, one test at a time
 	$(GOTEST) -count 1 -run '$(RUN_ALONE)' $(E2E)
 

@@ -81,7 +81,7 @@ func trimList(f *pflag.Flag) error {
 // strayEnv returns the THUNDERDB_ variables in environ that match no flag, and are probably misspelled. It
 // ignores the variables that Kubernetes sets for a service named thunderdb.
 func strayEnv(root *cobra.Command, environ []string) (stray []string) {
-	known := map[string]bool{}
+	known := map[string]bool{fencingTokenVariable: true}
 	eachCommand(root, func(cmd *cobra.Command) {
 		eachFlag(cmd, func(f *pflag.Flag) { known[envName(f)] = true })
 	})

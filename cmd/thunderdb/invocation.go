@@ -29,13 +29,15 @@ type invocation struct {
 
 	// beforeNodes is called before a command that runs nodes, to change the state of the whole program.
 	beforeNodes func()
+	// outlastSignals keeps a second SIGINT or SIGTERM from killing the process.
+	outlastSignals func()
 }
 
 // invocationKey is the context key of a command's invocation.
 type invocationKey struct{}
 
 func newInvocation(stdin io.Reader, stdout, stderr io.Writer) *invocation {
-	p := &invocation{stdin: stdin, stdout: stdout, stderr: stderr, beforeNodes: func() {}}
+	p := &invocation{stdin: stdin, stdout: stdout, stderr: stderr, beforeNodes: func() {}, outlastSignals: func() {}}
 	p.queuedOut = logqueue.New(stdout, nil)
 	p.queuedErr = logqueue.New(stderr, p.droppedNotice)
 	p.logFlags.Store(newLogFlags("info"))
@@ -99,6 +101,13 @@ const runsNodesKey = "runs-nodes"
 func runsNodes(cmd *cobra.Command) *cobra.Command {
 	annotateCommand(cmd, runsNodesKey, "true")
 	return cmd
+}
+
+// outlastSignals is for a command that passes signals on to a child process, and must not exit before that.
+func outlastSignals(cmd *cobra.Command) {
+	if p, ok := cmd.Context().Value(invocationKey{}).(*invocation); ok {
+		p.outlastSignals()
+	}
 }
 
 // setLogging gives the nodes of a command their logger, and the metric of dropped lines.

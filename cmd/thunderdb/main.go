@@ -6,11 +6,16 @@ import (
 	"context"
 	"log"
 	"os"
+
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/supervise"
 )
 
 func main() {
+	supervise.RunIfSupervisor()
 	p := newInvocation(os.Stdin, os.Stdout, os.Stderr)
-	ctx, shutDown := context.WithCancel(untilSignal(p.flush))
+	signalled, outlast := untilSignal(p.flush)
+	p.outlastSignals = outlast
+	ctx, shutDown := context.WithCancel(signalled)
 	p.beforeNodes = func() {
 		log.SetOutput(p.queuedErr) // Some libraries use the standard logger.
 		surviveBrokenPipes()

@@ -50,7 +50,7 @@ control characters are shown as escapes; output to a pipe or file is unchanged.
 	addGroup(root, "Nodes:", runsNodes(newDemoCommand()), runsNodes(newServeCommand()), newHealthCommand(), newCertsCommand(), newTokenCommand())
 	addGroup(root, "Keys:", inAnyDatabase(newGetCommand()), inAnyDatabase(newPutCommand()), inAnyDatabase(newAddCommand()),
 		inAnyDatabase(newDeleteCommand()), inAnyDatabase(newKeysCommand()), inAnyDatabase(newWatchCommand()),
-		inAnyDatabase(newTxnCommand()), inAnyDatabase(newDataCommand()), inAnyDatabase(newExplainCommand()),
+		inAnyDatabase(newTxnCommand()), inAnyDatabase(newLockCommand()), inAnyDatabase(newDataCommand()), inAnyDatabase(newExplainCommand()),
 		inAllDatabases(newImportCommand(), "database for the records that name none, 0 to 15"),
 		inAllDatabases(newExportCommand(), "export only this database, 0 to 15 (default: all)"))
 	addGroup(root, "Cluster:", newStatusCommand(), newTopCommand(), newLeaveCommand(), newForgetCommand(), newRecoverCommand(),

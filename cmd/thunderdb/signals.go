@@ -24,10 +24,11 @@ import (
 // their child and its process group, which must not keep a node from draining.
 const repeatedSignal = 100 * time.Millisecond
 
-// untilSignal returns a context that the first signal cancels. The second calls flush and kills the process.
-func untilSignal(flush func()) context.Context {
+// untilSignal returns a context that the first signal cancels. The second calls flush and kills the process,
+// unless outlast was called before the first.
+func untilSignal(flush func()) (_ context.Context, outlast func()) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, func() {
+	disarm := context.AfterFunc(ctx, func() {
 		time.Sleep(repeatedSignal)
 		signals := make(chan os.Signal, 1)
 		signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -37,7 +38,7 @@ func untilSignal(flush func()) context.Context {
 		signal.Stop(signals)
 		dieFrom(second.(syscall.Signal))
 	})
-	return ctx
+	return ctx, func() { disarm() }
 }
 
 // dieFrom raises a signal, so that the parent sees it as the cause of the exit. If the signal cannot be
