@@ -111,8 +111,7 @@ func (c *cluster) start(name string, store kv.Store) *testNode {
 		c.t.Fatal(err)
 	}
 	// Package node is public, so it has no accessor for its coordinator.
-	field := reflect.ValueOf(n.Node).Elem().FieldByName("coordinator")
-	n.Coordinator = reflect.NewAt(field.Type().Elem(), field.UnsafePointer()).Interface().(*coordinator.Coordinator)
+	n.Coordinator = *field[*coordinator.Coordinator](n.Node, "coordinator")
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -128,6 +127,18 @@ func (c *cluster) start(name string, store kv.Store) *testNode {
 		}
 	})
 	return n
+}
+
+// field returns the address of an unexported field, which a path of names leads to. It panics unless that is a T.
+func field[T any](of any, path ...string) *T { return addressOf(of, path...).Interface().(*T) }
+
+// addressOf is field for a type that has no exported name.
+func addressOf(of any, path ...string) reflect.Value {
+	v := reflect.ValueOf(of)
+	for _, name := range path {
+		v = reflect.Indirect(v).FieldByName(name)
+	}
+	return reflect.NewAt(v.Type(), v.Addr().UnsafePointer())
 }
 
 // kill marks a node as down, and stops it.

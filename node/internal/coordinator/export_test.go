@@ -7,6 +7,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // This file exports internals to the tests that need a cluster. These import package node, so they
@@ -76,3 +78,19 @@ func (c *Coordinator) Resend(ctx context.Context, op kv.Op) error {
 func (c *Coordinator) ReplicasAsked(reads []kv.Op) int {
 	return len(c.newBatchRead(c.Self.Keeper.State(), reads).callsByReplica())
 }
+
+var (
+	ReadOrder   = (*Transport).readOrder
+	AnyImpaired = (*Coordinator).anyImpaired
+)
+
+// FindHolders looks for further replicas that hold some entry.
+func (c *Coordinator) FindHolders(ctx context.Context, plan *topology.ReplicaPlan, known quorum.Mask) {
+	c.findHolders(ctx, c.Self.Keeper.State(), plan, &kv.Entry{Key: []byte("k")}, known)
+}
+
+// MarkOverdue records that a member has kept a read waiting.
+func (t *Transport) MarkOverdue(m *ring.Member) { t.overdue.add(m.Storage, time.Now()) }
+
+// PauseZone has the effect of a late answer from this node's zone.
+func (t *Transport) PauseZone() { t.zonePause.Store(readsWithoutZone) }
