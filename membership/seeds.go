@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
 )
 
@@ -115,7 +116,7 @@ func (p *Pool) counted(seeds [][]string) []Seed {
 			out[i].Boot = p.cfg.Facts.Boot
 		}
 	}
-	slices.SortFunc(out, func(a, b Seed) int { return strings.Compare(a.Addr, b.Addr) })
+	coldsort.Sort(out, func(a, b Seed) int { return strings.Compare(a.Addr, b.Addr) })
 	return slices.Compact(out)
 }
 

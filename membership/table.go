@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
@@ -249,7 +250,7 @@ func (t *table) known() []knownPeer {
 	for name, addr := range t.loaded {
 		out = append(out, knownPeer{Name: name, Gossip: addr})
 	}
-	slices.SortFunc(out, func(a, b knownPeer) int { return strings.Compare(a.Name, b.Name) })
+	coldsort.Sort(out, func(a, b knownPeer) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
