@@ -28,41 +28,45 @@ type Reply[M, Out any] struct {
 // All runs call concurrently for the selected members, and returns their replies in the order of members.
 // It waits for every call, so call must return when its context is done.
 func All[Out, M any](ctx context.Context, members []M, opts Options[M], call func(context.Context, M) (Out, error)) []Reply[M, Out] {
-	var calls sync.WaitGroup
-	defer calls.Wait() // After a panic, this waits for the cancelled calls.
-	var cancel context.CancelFunc
-	if opts.Timeout != 0 {
-		ctx, cancel = context.WithTimeout(ctx, opts.Timeout)
-	} else {
-		ctx, cancel = context.WithCancel(ctx)
-	}
-	defer cancel()
 	replies := make([]Reply[M, Out], 0, len(members))
 	for _, m := range members {
 		if opts.Filter == nil || opts.Filter(m) {
 			replies = append(replies, Reply[M, Out]{Member: m})
 		}
 	}
-	run := func(r *Reply[M, Out]) {
-		answer, err := call(ctx, r.Member)
+	isInline := func(i int) bool { return opts.Inline != nil && opts.Inline(replies[i].Member) }
+	runAll(ctx, opts.Timeout, len(replies), isInline, func(ctx context.Context, i int) {
+		answer, err := call(ctx, replies[i].Member)
 		if err != nil {
-			r.Err = err
+			replies[i].Err = err
 			return
 		}
-		r.Answer = answer
+		replies[i].Answer = answer
+	})
+	return replies
+}
+
+// runAll calls run for each index below count, and waits for all calls. It is not generic, so that the binary has its code only once.
+func runAll(ctx context.Context, timeout time.Duration, count int, isInline func(int) bool, run func(context.Context, int)) {
+	var calls sync.WaitGroup
+	defer calls.Wait() // After a panic, this waits for the cancelled calls.
+	var cancel context.CancelFunc
+	if timeout != 0 {
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+	} else {
+		ctx, cancel = context.WithCancel(ctx)
 	}
-	var inline []*Reply[M, Out]
-	for i := range replies {
-		r := &replies[i]
-		if opts.Inline != nil && opts.Inline(r.Member) {
-			inline = append(inline, r)
+	defer cancel()
+	var inline []int
+	for i := range count {
+		if isInline(i) {
+			inline = append(inline, i)
 		} else {
-			calls.Go(func() { run(r) })
+			calls.Go(func() { run(ctx, i) })
 		}
 	}
-	for _, r := range inline {
-		run(r)
+	for _, i := range inline {
+		run(ctx, i)
 	}
 	calls.Wait()
-	return replies
 }
