@@ -15,6 +15,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
@@ -98,7 +99,7 @@ func (v *View) Problems() []Problem {
 }
 
 func worstFirst(problems []Problem) []Problem {
-	slices.SortStableFunc(problems, func(a, b Problem) int { return cmp.Compare(b.State.Severity(), a.State.Severity()) })
+	coldsort.Stable(problems, func(a, b Problem) int { return cmp.Compare(b.State.Severity(), a.State.Severity()) })
 	return problems
 }
 
@@ -222,7 +223,7 @@ func (v *View) lacks() []Problem {
 			}
 			return 2
 		}
-		slices.SortStableFunc(out, func(a, b Problem) int { return cmp.Compare(rank(a), rank(b)) })
+		coldsort.Stable(out, func(a, b Problem) int { return cmp.Compare(rank(a), rank(b)) })
 	}
 	othersAreWell := len(v.away()) == 0 && len(v.fullStores()) == 0 && len(v.damagedMembers()) == 0
 	mayBeLarger := remedy.Deployment(deploymentOf(v.Stats)) != remedy.Kubernetes // A new pod gets a volume of the same size.

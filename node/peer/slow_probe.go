@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
@@ -116,7 +117,7 @@ func (d *Directory) nextMembers() []*Client {
 			members = append(members, l.Client)
 		}
 	}
-	slices.SortFunc(members, func(a, b *Client) int { return cmp.Compare(a.name, b.name) })
+	coldsort.Sort(members, func(a, b *Client) int { return cmp.Compare(a.name, b.name) })
 	next := max(0, slices.IndexFunc(members, func(c *Client) bool { return c.name > self.Name }))
 	return slices.Concat(members[next:], members[:next])[:min(len(members), comparedPeers)]
 }
