@@ -24,7 +24,8 @@ func writeHeaders() map[string]writeHeader {
 	const (
 		whole     = "partial writes are not supported; send the whole value"
 		tag       = "dates are too coarse for a conditional write; send the ETag in "
-		unchecked = "only Content-MD5 is verified, and only on PUT of /v1/kv/; remove this header"
+		unchecked = "only Content-MD5 is verified: as a header on PUT of /v1/kv/, and as a trailer on any write with a body; remove this header"
+		trailer   = "only PUT of /v1/kv/ accepts this header; remove it, or send it as a trailer of a chunked body"
 		method    = "method overrides are not supported; use the HTTP method itself"
 		condition = "preconditions apply only to PUT, PATCH and DELETE of /v1/kv/, and If-None-Match: * to " + bulkPath
 	)
@@ -42,7 +43,7 @@ func writeHeaders() map[string]writeHeader {
 		requestTTL:          {onKeys: true, advice: "applies only to PUT and PATCH of /v1/kv/; elsewhere, set ttl on each record"},
 		"Thunderdb-Expires": {advice: "set the expiry with ThunderDB-TTL"},
 
-		requestMD5:       {onPut: true, advice: unchecked},
+		requestMD5:       {onPut: true, advice: trailer},
 		"Content-Digest": {advice: unchecked},
 		"Repr-Digest":    {advice: unchecked},
 		"Digest":         {advice: unchecked},

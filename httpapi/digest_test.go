@@ -92,6 +92,21 @@ func TestDigestInATrailerIsVerified(t *testing.T) {
 	}
 }
 
+func TestRefusedDigestSaysWhereOneIsVerified(t *testing.T) {
+	t.Parallel()
+	const body = `[{"op":"put","key":"k","value":"new"}]`
+	s := newFake(t).serve(t, Config{})
+	for line, want := range map[string]string{
+		md5Of(body):                      "send it as a trailer",
+		"Content-Digest: sha-256=:YQ==:": "as a header on PUT of /v1/kv/, and as a trailer on any write with a body",
+	} {
+		for _, target := range []string{"/v1/batch", "/v1/txn", "/v1/bulk"} {
+			wantResponse(t, ask(s, "POST", target, body, line), 400, want)
+		}
+		wantResponse(t, ask(s, "PATCH", "/v1/kv/k", body, line), 400, want)
+	}
+}
+
 func TestBulkLoadReportsItsTrailerDigest(t *testing.T) {
 	t.Parallel()
 	const body = "k new\n"
