@@ -41,10 +41,20 @@ func (s *Server) checkBrowser(to *route, r *http.Request) error {
 		checked.Method = http.MethodPost // The check passes every GET.
 		refused = "requests for " + to.prefix
 	}
-	if s.origins.Check(checked) != nil && !to.cors.allows(r) && !s.isProxiedConsole(r) {
+	isRefused := s.origins.Check(checked) != nil && !to.cors.allows(r) && !s.isProxiedConsole(r)
+	isRouteClosed := to.cors == nil && s.pages.allows(r) // The origin is allowed, but only on other routes.
+	switch {
+	case isRouteClosed && (isRefused || s.pages.isPreflight(r)):
 		return validate.Errorf(client.ErrCrossOrigin,
-			"%s from other origins are not allowed (Origin %q, Host %q); behind a proxy, forward the Host header "+
-				"and start the node with --token or --allow-host", refused, r.Header.Get("Origin"), r.Host)
+			"--allow-origin does not open this route; a page of %q can use only /v1/kv/, /v1/keys, /v1/batch, /v1/txn and /v1/watch",
+			r.Header.Get("Origin"))
+	case isRefused:
+		advice := "behind a proxy, forward the Host header and start the node with --token or --allow-host"
+		if to.cors != nil {
+			advice = "for a web page, list the origin in --allow-origin; " + advice
+		}
+		return validate.Errorf(client.ErrCrossOrigin,
+			"%s from other origins are not allowed (Origin %q, Host %q); %s", refused, r.Header.Get("Origin"), r.Host, advice)
 	}
 	if s.known == nil || to.public || s.known(r.Host) {
 		return nil

@@ -43,7 +43,7 @@ func (p *corsPolicy) setHeaders(w http.ResponseWriter, r *http.Request) {
 // allows reports whether r is from an allowed page.
 func (p *corsPolicy) allows(r *http.Request) bool { return p != nil && p.cors.OriginAllowed(r) }
 
-// isPreflight reports whether a browser asks if it may send a request to an open route.
+// isPreflight reports whether a browser asks if it may send a request. It is false for a nil policy.
 func (p *corsPolicy) isPreflight(r *http.Request) bool {
 	return p != nil && r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != ""
 }

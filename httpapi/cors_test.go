@@ -145,6 +145,18 @@ func TestOnlyTheRoutesForKeysAreOpened(t *testing.T) {
 	}
 }
 
+func TestRefusedPageIsToldWhatAllowOriginDoes(t *testing.T) {
+	t.Parallel()
+	const closed = "--allow-origin does not open this route"
+	const fromOther = "Origin: https://other.example"
+	s := serveApp(t, newFake(t))
+	wantResponse(t, ask(s, "POST", commandPath, `["PING"]`, asCluster, fromApp, crossSite), 403, closed)
+	wantResponse(t, ask(s, "GET", "/debug/pprof/heap", "", asCluster, fromApp, crossSite), 403, closed)
+	wantResponse(t, preflight(s, "POST", commandPath, appOrigin), 403, closed)
+	wantResponse(t, ask(s, "PUT", "/v1/kv/k", "v", asCluster, fromOther, crossSite), 403, "list the origin in --allow-origin")
+	wantResponse(t, ask(s, "POST", commandPath, `["PING"]`, asCluster, fromOther, crossSite), 403, "forward the Host header")
+}
+
 func TestNoCORSHeadersWithoutAllowedOrigins(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{})

@@ -49,7 +49,8 @@ type Server struct {
 	clients      *auth.Clients
 	known        func(host string) bool // Config.KnownHost
 	origins      http.CrossOriginProtection
-	head         []byte // the header lines of every response
+	pages        *corsPolicy // Config.AllowOrigin; a route has it only if it is open
+	head         []byte      // the header lines of every response
 	logger       hclog.Logger
 	writeHeaders map[string]writeHeader
 	metrics      *metrics
@@ -93,7 +94,8 @@ func New(cfg Config, n Node, logger hclog.Logger, registry *prometheus.Registry)
 	s.head = appendLine(s.head, headerNode, s.name)
 	s.metrics = newMetrics(registry, cfg.Software, s.inFlight.Load)
 	s.router = mux.NewRouter().UseEncodedPath()
-	s.routes = s.newRoutes(registry, newCORSPolicy(cfg.AllowOrigin))
+	s.pages = newCORSPolicy(cfg.AllowOrigin)
+	s.routes = s.newRoutes(registry, s.pages)
 	return s, nil
 }
 
