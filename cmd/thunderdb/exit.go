@@ -119,7 +119,7 @@ func report(stderr io.Writer, cmd *cobra.Command, args []string, err error) int 
 	if code := exitCode(0); errors.As(err, &code) {
 		return int(code)
 	}
-	text := redact.Message(err.Error(), givenValues(args))
+	text := redact.Message(err.Error(), redact.WithoutKeys(givenValues(args), givenKeys(cmd)))
 	if errors.Is(err, context.Canceled) && cmd.Context().Err() != nil {
 		text = "interrupted"
 	}

@@ -53,7 +53,7 @@ as application/octet-stream.`,
 				if err == nil && len(value) == 0 && meansStdin(args[1:]) {
 					warning := fmt.Sprintf("warning: standard input is empty, so the value of %q is now empty; "+
 						"is a shell variable empty? To store an empty value without this warning, pass \"\"", args[0])
-					cmd.PrintErrln(fit(cmd.ErrOrStderr(), redact.Message(warning, args)))
+					cmd.PrintErrln(fit(cmd.ErrOrStderr(), redact.Message(warning, redact.WithoutKeys(args, args[:1]))))
 				}
 				return err
 			})

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -50,6 +51,21 @@ func Message(text string, inputs []string) string {
 		text = strings.ReplaceAll(text, secret+"@", mask+"@")
 	}
 	return text
+}
+
+// WithoutKeys returns the inputs for [Message] without those that were given as keys, so that a key such as root@db:22 is
+// shown as it is. A key with a scheme or a password remains, because it may be an address in the wrong place. So does
+// the same text if it was also given as something else.
+func WithoutKeys(inputs, keys []string) []string {
+	inputs = slices.Clone(inputs)
+	for _, key := range keys {
+		credentials := key[:max(0, strings.LastIndexByte(key, '@'))]
+		hasSchemeOrPassword := strings.Contains(credentials, ":")
+		if i := slices.Index(inputs, key); i >= 0 && !hasSchemeOrPassword {
+			inputs = slices.Delete(inputs, i, i+1)
+		}
+	}
+	return inputs
 }
 
 // credentialsIn returns the credentials of the addresses in input. It passes over email addresses, and paths as in
