@@ -10,7 +10,7 @@ import (
 
 func TestSizingGuideMatchesBenchmarks(t *testing.T) {
 	t.Parallel()
-	checkGenerated(t, "docs/operate/deploy.md", sizing(readResults(t)))
+	checkGenerated(t, "docs/operate/sizing.md", sizing(readResults(t)))
 }
 
 // sizing returns the sizing guide's table of the requests per second that one core serves.
