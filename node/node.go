@@ -329,7 +329,7 @@ func (n *Node) assemble() {
 	self := &n.self
 	cfg := &n.cfg
 	path := requests{n}
-	n.transport = coordinator.NewTransport(self, n.replica, n.stall)
+	n.transport = coordinator.NewTransport(self, n.replica, n.stall, n.clock)
 	n.eviction = space.Evictor{Self: self, Cache: evict.CacheOf(n.store), Replica: n.replica, Send: n.transport.Call}
 	n.lister = keyspace.Lister{
 		Self: self, Reader: path, Replica: n.replica, Store: n.store, Retention: n.retention,

@@ -10,6 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
+	"github.com/thunderdb/thunderdb/node/internal/ranking"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -64,7 +65,8 @@ func (n *Node) doOne(ctx context.Context, s *topology.State, c *coordinator.Call
 	var t tickets
 	t.issue(n, s, c.Ops, onlyFirst)
 	members := s.Read.Members()
-	at := n.router.coordinatorOf(s, s.Ring.Partition(op.Key), op.Verb == kv.Get, func(at int) rank { return n.router.rankOf(&members[at]) })
+	rankOf := func(at int) ranking.Rank { return n.router.rankOf(&members[at]) }
+	at := n.router.coordinatorOf(s, s.Ring.Partition(op.Key), op.Verb == kv.Get, rankOf)
 	if members[at].Storage == n.id {
 		n.coordinator.One(ctx, s, &c.Call, dst)
 	} else {

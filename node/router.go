@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/internal/ranking"
 	"github.com/thunderdb/thunderdb/node/internal/space"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
@@ -27,21 +27,14 @@ type router struct {
 	space     *space.Tracker
 }
 
-// rank rates a replica's suitability as coordinator. Lower is better.
-type rank int
-
-const (
-	fit   rank = iota
-	slow       // much slower than its peers
-	unfit      // down, silent, partitioned, or its clock is too far ahead
-	tried      // it has failed this operation
-)
+// tried ranks a replica that has failed this operation, below all others.
+const tried = ranking.Unfit + 1
 
 // coordinatorOf chooses a partition's coordinator, and returns its index in the members of s.Read, or -1 if all
 // replicas have been tried. It normally picks the first replica with the best rank. If here is true, as for
 // reads, it prefers this node unless it is slow, and otherwise the nearest healthy replica, or among
 // equally near ones the first in this node's zone.
-func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(at int) rank) int {
+func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(at int) ranking.Rank) int {
 	replicas := s.Read.Replicas(p)
 	members := s.Read.Members()
 	if here {
@@ -49,7 +42,7 @@ func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(
 			if members[at].Storage != r.self.ID {
 				continue
 			}
-			if own := rankOf(at); own != slow && own != tried {
+			if own := rankOf(at); own != ranking.Degraded && own != tried {
 				return at
 			}
 		}
@@ -61,13 +54,13 @@ func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(
 			best = at
 			lowest = got
 		}
-		if lowest == fit {
+		if lowest == ranking.Healthy {
 			break
 		}
 	}
-	if here && lowest == fit {
+	if here && lowest == ranking.Healthy {
 		for _, at := range replicas {
-			if r.prefers(&members[at], &members[best]) && rankOf(at) == fit {
+			if r.prefers(&members[at], &members[best]) && rankOf(at) == ranking.Healthy {
 				best = at
 			}
 		}
@@ -78,41 +71,15 @@ func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(
 // prefers reports whether a read should be forwarded to a rather than b. Its zone is no reason to wait for a.
 func (r *router) prefers(a, b *ring.Member) bool {
 	zone := r.self.Zone
-	if zone.Has(a) && r.transport.DelaysReads(a) {
+	if zone.Has(a) && r.transport.Rank(a, ranking.ForZone) > ranking.Healthy {
 		zone = ""
 	}
 	return zone.Prefers(a, b, r.self.Distances.LikelyNearer, false)
 }
 
 // rankOf rates a member as coordinator from its current health. It never returns tried.
-func (r *router) rankOf(m *ring.Member) rank {
-	if m.Storage == r.self.ID {
-		return r.ownRank()
-	}
-	client, err := r.self.Peers.To(m)
-	if err != nil {
-		return unfit
-	}
-	now := time.Now()
-	responds := client.Silent(now) < replica.Silence && !client.Suspect(now)
-	switch {
-	case !responds, client.Ahead(), client.CutOff():
-		return unfit
-	case client.Slow():
-		return slow
-	}
-	return fit
-}
-
-func (r *router) ownRank() rank {
-	s := r.self.Keeper.State()
-	switch {
-	case !s.Confirmed, s.Backfilling(), r.checkWritable() != nil:
-		return unfit
-	case r.self.Peers.Slowness() != nil:
-		return slow
-	}
-	return fit
+func (r *router) rankOf(m *ring.Member) ranking.Rank {
+	return r.transport.Rank(m, ranking.ForCoordinator)
 }
 
 // majorityUp reports whether gossip shows a majority of a key's replicas under every live ring.

@@ -7,6 +7,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/ranking"
 	"github.com/thunderdb/thunderdb/node/internal/space"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
@@ -98,10 +99,9 @@ func takeCommonThreshold(answers []quorum.Answer) uint64 {
 	return common
 }
 
-// anyImpaired reports whether one of a plan's chosen replicas is suspected, slow or overdue. A coordinator may have better links.
+// anyImpaired reports whether one of a plan's chosen replicas is a reason to leave the read to a coordinator.
 func (c *Coordinator) anyImpaired(plan *topology.ReplicaPlan, chosen []int) bool {
 	return slices.ContainsFunc(chosen, func(at int) bool {
-		m := plan.Members[at]
-		return c.Transport.suspects(m) || c.Self.Slow(m) || c.Transport.isOverdue(m)
+		return c.Transport.Rank(plan.Members[at], ranking.ForDirectRead) > ranking.Healthy
 	})
 }

@@ -36,6 +36,7 @@
 // # The other files
 //
 //   - transport.go sends calls to members, and call.go pools them. Package node shares both.
+//   - signals.go collects the signals by which package ranking orders the members.
 //   - trust.go decides whether a write may rely on the local copy instead of a quorum read.
 //   - admit_values.go limits the memory of writes to large values, and large_value.go avoids sending one twice.
 //   - ticket_extend.go gives a forwarded write more time, and errors.go classifies failures.

@@ -9,6 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/ranking"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -61,7 +62,7 @@ func (c *Coordinator) awaitArrival(ctx context.Context, s *topology.State, plan 
 		return kv.Entry{}, false
 	}
 	self := plan.Members[plan.Self]
-	if c.Stall.Silent() > hedgeAfter || c.Transport.isOverdue(self) {
+	if c.Transport.Rank(self, ranking.ForOwnCopy) > ranking.Healthy {
 		return kv.Entry{}, false
 	}
 	deadline := time.Now().Add(arrivalPatience)

@@ -13,6 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/internal/ranking"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -116,27 +117,22 @@ func (c *Coordinator) runRepairRound(
 	return r
 }
 
-// findHolders returns the replicas that hold an entry. It asks all but the known holders, and slow or overdue
+// findHolders returns the replicas that hold an entry. It asks all but the known holders, and impaired
 // replicas only if the others show no write quorum.
 func (c *Coordinator) findHolders(
 	ctx context.Context, s *topology.State, plan *topology.ReplicaPlan, e *kv.Entry, known quorum.Mask,
 ) quorum.Mask {
-	slow := c.slowReplicas(plan) | c.overdueAmong(plan)
-	known |= c.holdersAmong(ctx, s, plan, e, ^slow&^known)
-	if slow != 0 && !plan.Write.Reached(known) {
-		known |= c.holdersAmong(ctx, s, plan, e, slow&^known)
-	}
-	return known
-}
-
-// slowReplicas returns the replicas that are much slower than their peers.
-func (c *Coordinator) slowReplicas(plan *topology.ReplicaPlan) (slow quorum.Mask) {
+	var impaired quorum.Mask
 	for at, m := range plan.Members {
-		if c.Self.Slow(m) {
-			slow = slow.With(at)
+		if c.Transport.Rank(m, ranking.ForHolders) > ranking.Healthy {
+			impaired = impaired.With(at)
 		}
 	}
-	return slow
+	known |= c.holdersAmong(ctx, s, plan, e, ^impaired&^known)
+	if impaired != 0 && !plan.Write.Reached(known) {
+		known |= c.holdersAmong(ctx, s, plan, e, impaired&^known)
+	}
+	return known
 }
 
 // holdersAmong asks some replicas, and returns those that hold an entry.

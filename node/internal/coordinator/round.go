@@ -375,3 +375,13 @@ func (r *round) outcome(ctx context.Context, op int) (kv.Receipt, error) {
 	}
 	return receipt, t.err()
 }
+
+// slowReplicas returns the replicas that are much slower than their peers.
+func (c *Coordinator) slowReplicas(plan *topology.ReplicaPlan) (slow quorum.Mask) {
+	for at, m := range plan.Members {
+		if c.Self.Slow(m) {
+			slow = slow.With(at)
+		}
+	}
+	return slow
+}

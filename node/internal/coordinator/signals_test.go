@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
+	"github.com/thunderdb/thunderdb/node/internal/ranking"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
@@ -84,7 +85,7 @@ func (n *idleNode) choicesFor(name string) (c choices) {
 	plan := n.planOf(name)
 	c.readOrder = n.placeInReadOrder(name, &plan)
 	c.direct = !coordinator.AnyImpaired(n.Coordinator, &plan, []int{0})
-	c.zone = !n.Transport.DelaysReads(plan.Members[0])
+	c.zone = n.Transport.Rank(plan.Members[0], ranking.ForZone) == ranking.Healthy
 	c.coordinator = n.placeAmongCoordinators(name)
 	c.holders = n.turnAmongHolders(name, &plan) // This comes last, because its calls change the signals.
 	return c

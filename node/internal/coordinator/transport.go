@@ -10,9 +10,11 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/internal/ranking"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -29,6 +31,8 @@ type Transport struct {
 	zone      distance.Zone
 	peers     *peer.Directory
 	distances *distance.Table
+	keeper    *topology.Keeper
+	clock     *clock.Clock
 	replica   *replica.Replica
 	stall     *replica.StallDetector
 
@@ -39,8 +43,11 @@ type Transport struct {
 }
 
 // NewTransport returns a node's transport.
-func NewTransport(self *member.Self, local *replica.Replica, stall *replica.StallDetector) *Transport {
-	return &Transport{id: self.ID, zone: self.Zone, peers: self.Peers, distances: self.Distances, replica: local, stall: stall}
+func NewTransport(self *member.Self, local *replica.Replica, stall *replica.StallDetector, clock *clock.Clock) *Transport {
+	return &Transport{
+		id: self.ID, zone: self.Zone, peers: self.Peers, distances: self.Distances, keeper: self.Keeper,
+		clock: clock, replica: local, stall: stall,
+	}
 }
 
 // Call runs a call on a member's replica; see [peer.Client.Do]. A peer's ErrStale becomes a [member.Refused].
@@ -141,72 +148,43 @@ func (t *Transport) callPeer(ctx context.Context, send sendFunc, m *ring.Member,
 	return nil
 }
 
-// suspects reports whether a member has recently stopped responding.
-func (t *Transport) suspects(m *ring.Member) bool {
-	if m.Storage == t.id {
-		return false
-	}
-	client, err := t.peers.To(m)
-	return err == nil && client.Suspect(time.Now())
-}
-
-// isOverdue reports whether a member's replica has recently kept a read waiting; see overdue.go.
-func (t *Transport) isOverdue(m *ring.Member) bool { return t.overdue.has(m.Storage, time.Now()) }
-
-// lags reports whether a member has recently been slow to answer.
-func (t *Transport) lags(m *ring.Member) bool {
-	client, err := t.peers.To(m)
-	return err == nil && client.Silent(time.Now()) > hedgeAfter
-}
-
-// readOrder returns the indexes in plan.Members of the replicas that a read may ask: this node, the others
-// by distance, and last those that lag at the moment, are slow, overdue or suspected. It also returns the errors of
-// those that are down. Among equally near replicas, it prefers those in this node's zone, and then those that have a
-// call already.
+// readOrder returns the indexes in plan.Members of the replicas that a read may ask, by rank, and the errors of
+// those that are down. This node is the first of its rank. Healthy peers are in the order of [Transport.prefers].
 func (t *Transport) readOrder(plan *topology.ReplicaPlan, now time.Time, calls []*MemberCall) (order []int, down []error) {
-	order = make([]int, 0, len(plan.Members))
-	var lagging, slow, overdue, suspected []int
-	switch {
-	case plan.Self < 0 || !plan.Read.Of.Has(plan.Self):
-	case t.overdue.has(t.id, now):
-		overdue = append(overdue, plan.Self)
-	case t.stall.Silent() > hedgeAfter:
-		lagging = append(lagging, plan.Self)
-	default:
-		order = append(order, plan.Self)
+	var ranked [ranking.Unfit + 1][]int
+	ranked[ranking.Healthy] = make([]int, 0, len(plan.Members))
+	if plan.Self >= 0 && plan.Read.Of.Has(plan.Self) {
+		signals, _ := t.signalsOf(plan.Members[plan.Self], now) // This node is never down.
+		rank := ranking.Of(signals, ranking.ForOwnCopy)
+		ranked[rank] = append(ranked[rank], plan.Self)
 	}
-	firstPeer := len(order)
+	firstPeer := len(ranked[ranking.Healthy])
 	for at, m := range plan.Members {
 		if at == plan.Self || !plan.Read.Of.Has(at) {
 			continue
 		}
-		client, err := t.peers.To(m)
-		switch {
-		case err != nil:
+		signals, err := t.signalsOf(m, now)
+		if err != nil {
 			down = append(down, err)
-		case client.Suspect(now):
-			suspected = append(suspected, at)
-		case t.overdue.has(m.Storage, now):
-			overdue = append(overdue, at)
-		case client.Slow():
-			slow = append(slow, at)
-		case client.Silent(now) > hedgeAfter:
-			lagging = append(lagging, at)
-		default:
-			place := len(order)
-			for place > firstPeer && t.prefers(m, plan.Members[order[place-1]], calls) {
-				place--
-			}
-			order = slices.Insert(order, place, at)
+			continue
 		}
+		rank := ranking.Of(signals, ranking.ForQuorum)
+		equals := ranked[rank]
+		place := len(equals)
+		for rank == ranking.Healthy && place > firstPeer && t.prefers(m, plan.Members[equals[place-1]], calls) {
+			place--
+		}
+		ranked[rank] = slices.Insert(equals, place, at)
 	}
-	order = append(order, lagging...)
-	order = append(order, slow...)
-	order = append(order, overdue...)
-	return append(order, suspected...), down
+	order = ranked[ranking.Healthy]
+	for _, worse := range ranked[ranking.Healthy+1:] {
+		order = append(order, worse...)
+	}
+	return order, down
 }
 
-// prefers reports whether a read should ask a rather than b.
+// prefers reports whether a read should ask a rather than b. The nearer one wins, then one in this node's zone, and then
+// one that has a call already.
 func (t *Transport) prefers(a, b *ring.Member, calls []*MemberCall) bool {
 	isCalled := func(m *ring.Member) bool {
 		return slices.ContainsFunc(calls, func(mc *MemberCall) bool { return mc.member.Storage == m.Storage })

@@ -26,8 +26,3 @@ func (t *Transport) noteZoneRead(m *ring.Member, call *peer.Call, began time.Tim
 		t.zonePause.Add(-1)
 	}
 }
-
-// DelaysReads reports whether reads should not be forwarded to a member only for being in this node's zone.
-func (t *Transport) DelaysReads(m *ring.Member) bool {
-	return t.zonePause.Load() > 0 || t.lags(m) || t.isOverdue(m)
-}
