@@ -54,7 +54,7 @@ func (m *cacheMemory) allowFor(memTables int64) {
 
 // newBlockCache returns a cache whose shards still hold filters after memtables and the entry cache have taken
 // their part. Pebble makes four shards per CPU if each gets 4 MiB, and otherwise four in all. It has no
-// option for that, so this gets the four from a smaller cache, which a negative reservation then enlarges.
+// option for that, so this gets the four from a smaller cache, and then enlarges that.
 func newBlockCache(bytes int64) *pebble.Cache {
 	const pebbleMinShard, minShard = 4 << 20, 16 << 20
 	shards := int64(4 * runtime.GOMAXPROCS(0))
@@ -62,8 +62,14 @@ func newBlockCache(bytes int64) *pebble.Cache {
 		return pebble.NewCache(bytes)
 	}
 	blocks := pebble.NewCache(shards*pebbleMinShard - 1)
-	blocks.Reserve(int(blocks.MaxSize() - bytes))
+	enlargeCache(blocks, bytes)
 	return blocks
+}
+
+// enlargeCache lets a cache hold more bytes than it was created with, by a negative reservation. Pebble does not document
+// that, so TestPebbleEnlargesACacheByANegativeReservation checks it.
+func enlargeCache(blocks *pebble.Cache, bytes int64) {
+	blocks.Reserve(int(blocks.MaxSize() - bytes))
 }
 
 // newEntryCache returns a cache that borrows this memory.

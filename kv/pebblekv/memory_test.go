@@ -1,8 +1,10 @@
 package pebblekv
 
 import (
+	"fmt"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -49,5 +51,32 @@ func TestHeadsStayWithinTheCacheAndReturnItsMemory(t *testing.T) {
 	e.cached.clear()
 	if got := reserved(); got != 0 {
 		t.Errorf("without heads, %d bytes are reserved", got)
+	}
+}
+
+// If an upgrade of Pebble fails this test, newBlockCache needs another way to choose the number of shards.
+func TestPebbleEnlargesACacheByANegativeReservation(t *testing.T) {
+	t.Parallel()
+	const created, enlarged, valueBytes = 1 << 20, 8 << 20, 16 << 10
+	blocks := pebble.NewCache(created)
+	defer blocks.Unref()
+	enlargeCache(blocks, enlarged)
+	db, err := pebble.Open("store", &pebble.Options{FS: vfs.NewMem(), Cache: blocks, MemTableSize: 256 << 10, DisableAutomaticCompactions: true})
+	must(t, err)
+	defer db.Close()
+
+	batch := db.NewBatch()
+	for i := range 2 * enlarged / valueBytes {
+		must(t, batch.Set(fmt.Append(nil, i), make([]byte, valueBytes), nil))
+	}
+	must(t, batch.Commit(pebble.NoSync))
+	must(t, db.Flush())
+	for i := range 2 * enlarged / valueBytes {
+		_, value, err := db.Get(fmt.Append(nil, i))
+		must(t, err)
+		must(t, value.Close())
+	}
+	if cached := blocks.Size(); cached < enlarged*3/4 || cached > enlarged*5/4 {
+		t.Errorf("after reading twice its size, a cache of %d bytes holds %d", enlarged, cached)
 	}
 }
