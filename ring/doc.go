@@ -1,5 +1,8 @@
 // Package ring maps a key to the cluster members that store it.
 //
+// Applications use the packages client, server, kv and backup instead. This package stays compatible, but gains no
+// exported names.
+//
 // Each key is hashed to a partition, and each partition is assigned to one or more members, called its
 // replicas. The first replica is the partition's owner. Describe the cluster in a [Record], and pass it to
 // [New]. Then use [Ring.Partition] and [Ring.Replicas] to locate a key.
