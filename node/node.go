@@ -240,7 +240,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	}
 	n.ownCopy.Distrust()
 	distances := distance.NewTable(process.FileLimit())
-	distances.Parallelism = parallelismOf(pool)
+	distances.Parallelism = distance.ParallelismFrom(ctx)
 	n.peers = peer.NewDirectory(peer.ClientConfig{
 		Self: n.identity(), Clock: n.hlc, Logger: logger.Named("peer"), Dial: cfg.Dial,
 		FrameBytes: n.memory.FrameBytes(), QueueBytes: n.memory.QueueBytes(), Removed: n.self.Removed,

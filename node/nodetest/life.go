@@ -107,7 +107,6 @@ func (c *Cluster) start(name string) (*life, error) {
 	l.store.index = c.newIndex(l)
 	c.addSummaries(l)
 	l.pool = c.gossip.join(name, c.facts(l), time.Now())
-	l.pool.parallelism = c.opts.parallelism
 	l.clients, l.hangUp = context.WithCancel(context.Background())
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop

@@ -9,7 +9,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -30,14 +29,7 @@ type pool struct {
 	network netdiag.Gossip       // network diagnostics injected by a test
 	view    *membership.View
 	watches map[chan struct{}]struct{}
-
-	parallelism distance.Parallelism // It is set before the node is created.
 }
-
-var _ distance.ParallelismSource = (*pool)(nil)
-
-// Parallelism implements [distance.ParallelismSource].
-func (p *pool) Parallelism() distance.Parallelism { return p.parallelism }
 
 // sighting is one node's view of another node.
 type sighting struct {

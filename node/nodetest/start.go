@@ -20,6 +20,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -44,6 +45,7 @@ func (c *Cluster) newProgram(ctx context.Context, l *life) (program, error) {
 		Dial:           l.host.Dial,
 	}
 	ctx = gcrule.Disable(ctx, c.opts.disabled)
+	ctx = distance.WithParallelism(ctx, c.opts.parallelism)
 	if c.opts.assemble != nil {
 		return c.opts.assemble(ctx, l, cfg)
 	}

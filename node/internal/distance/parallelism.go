@@ -1,5 +1,10 @@
 package distance
 
+import (
+	"context"
+	"runtime"
+)
+
 // Parallelism says how a node overlaps batches of writes to use more CPUs. Batches go one at a time, because a larger one takes less
 // CPU time for each operation. Once one is full, that saves little more, and it may start beside the others. The zero value overlaps none.
 type Parallelism struct {
@@ -20,5 +25,18 @@ func ParallelismOf(cpus int) Parallelism {
 // AllowsAnother reports whether a full batch may start while some others are running.
 func (p Parallelism) AllowsAnother(running int) bool { return running < p.Batches }
 
-// ParallelismSource is the peer.Pool of a simulation, which chooses its node's parallelism.
-type ParallelismSource interface{ Parallelism() Parallelism }
+type parallelismKey struct{}
+
+// WithParallelism returns a context with which node.New creates a node that has a given parallelism. Simulations use it. The
+// value travels in the context, because a field of node.Config would be a permanent part of the API.
+func WithParallelism(ctx context.Context, p Parallelism) context.Context {
+	return context.WithValue(ctx, parallelismKey{}, p)
+}
+
+// ParallelismFrom returns the value of [WithParallelism], or by default the parallelism for the process's CPUs.
+func ParallelismFrom(ctx context.Context) Parallelism {
+	if p, ok := ctx.Value(parallelismKey{}).(Parallelism); ok {
+		return p
+	}
+	return ParallelismOf(runtime.GOMAXPROCS(0))
+}
