@@ -196,6 +196,7 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 // sessionOf opens x.session with the request's database and consistency level, and returns it.
 func (s *Server) sessionOf(w http.ResponseWriter, r *http.Request, x *exchange) *service.Session {
 	x.session = s.open(w, r, &x.body.room)
+	s.awaitJoin()
 	x.session.DB = x.db
 	x.session.Needs = x.needs
 	x.session.Copies = 1
@@ -203,6 +204,14 @@ func (s *Server) sessionOf(w http.ResponseWriter, r *http.Request, x *exchange) 
 		x.session.Copies = 2
 	}
 	return x.session
+}
+
+// awaitJoin gives a node that has just started up to a second to join its cluster, so that a client of a new cluster
+// gets an answer instead of a 503. The node's clock does the waiting; see [node.Node.Now].
+func (s *Server) awaitJoin() {
+	if s.node.Serves() != nil {
+		s.now()
+	}
 }
 
 func (s *Server) do(w http.ResponseWriter, r *http.Request, x *exchange) *node.Reply {
