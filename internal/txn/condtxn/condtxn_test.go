@@ -76,3 +76,27 @@ func BenchmarkParseAndRender(b *testing.B) {
 		addAnswer(b, transfer, auth.Cluster)
 	}
 }
+
+func BenchmarkParse(b *testing.B) {
+	puts := func(count int, value string) string {
+		put := `{"op":"put","key":"user/1","value":"` + value + `"}`
+		return `{"then":[` + strings.Repeat(put+",", count-1) + put + `]}`
+	}
+	limits := Limits{Key: 100, Value: 1 << 20, Steps: 100}
+	for _, test := range []struct{ name, doc string }{
+		{"transfer", transfer},
+		{"many", puts(100, strings.Repeat("v", 100))},
+		{"large", puts(1, strings.Repeat("v", 64<<10))},
+		{"escaped", puts(10, strings.Repeat(`{\"name\":\"value\"}`, 50))},
+	} {
+		b.Run(test.name, func(b *testing.B) {
+			doc := []byte(test.doc)
+			b.ReportAllocs()
+			for b.Loop() {
+				if _, err := Parse(doc, limits, auth.Cluster); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/bits"
@@ -28,43 +29,56 @@ type Limits struct {
 // Parse validates a client.Txn in JSON, and checks the client's permissions for both branches. doc must
 // be UTF-8 without unpaired surrogates. Errors match client.ErrBadRequest, ErrTooLarge or ErrForbidden.
 func Parse(doc []byte, limits Limits, grant *auth.Grant) (*Request, error) {
-	p := parser{limits: limits, grant: grant}
-	p.request = &Request{maxRead: limits.Read, mayRead: grant.Check(auth.Read) == nil}
-	var err error
-	if p.scanner, err = newScanner(doc); err == nil {
-		err = p.document()
+	if err := checkSyntax(doc); err != nil {
+		return nil, validate.BadRequest(err)
 	}
-	if err != nil {
+	p := parser{in: rawjson.NewCursor(doc), limits: limits, grant: grant}
+	p.request = &Request{maxRead: limits.Read, mayRead: grant.Check(auth.Read) == nil}
+	if err := p.document(); err != nil {
 		return nil, validate.BadRequest(err)
 	}
 	return p.request, nil
 }
 
+// checkSyntax returns an error unless doc is valid JSON.
+func checkSyntax(doc []byte) error {
+	if json.Valid(doc) {
+		return nil
+	}
+	err := json.Unmarshal(doc, new(json.RawMessage))
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return fmt.Errorf("invalid JSON at byte %d: %w", syntax.Offset, err)
+	}
+	return fmt.Errorf("invalid JSON: %w", err)
+}
+
+// parser reads a transaction with package rawjson. Unlike encoding/json, that does not allocate for each token, ignore
+// the case of names, or hide duplicate names and nulls.
 type parser struct {
-	scanner
+	in      rawjson.Cursor
 	limits  Limits
 	grant   *auth.Grant
 	request *Request
 }
 
 func (p *parser) document() error {
-	if !p.consume('{') {
+	if !p.in.AtObject() {
 		return errors.New(`want a JSON object with the arrays "if", "then" and "else"`)
 	}
 	var seen [sections]bool
-	for !p.consume('}') {
-		name, _ := p.text()
+	for name := range p.in.Names() {
 		section := slices.Index(sectionNames[:], string(name))
 		switch {
 		case section < 0:
 			return fmt.Errorf("unknown field %.64q: want if, then or else", name)
 		case seen[section]:
 			return fmt.Errorf("%s is given twice", name)
-		case !p.consume('['):
+		case !p.in.AtArray():
 			return fmt.Errorf("%s: want a JSON array", name)
 		}
-		seen[section], p.request.sections[section] = true, make(txn.Encoder, 0, min(len(p.rest), 512))
-		for i := 0; !p.consume(']'); i++ {
+		seen[section] = true
+		p.request.sections[section] = make(txn.Encoder, 0, min(p.in.Len(), 512))
+		for i := range p.in.Indexes() {
 			if err := p.element(section); err != nil {
 				return fmt.Errorf("%s[%d]: %w", name, i, err)
 			}
@@ -141,11 +155,10 @@ type object struct {
 }
 
 func (p *parser) object(o *object) (err error) {
-	if !p.consume('{') {
+	if !p.in.AtObject() {
 		return errors.New("want a JSON object")
 	}
-	for !p.consume('}') {
-		name, _ := p.text()
+	for name := range p.in.Names() {
 		base, binary := bytes.CutSuffix(name, []byte("_b64"))
 		f := slices.Index(fieldNames[:], string(base))
 		switch {
@@ -156,7 +169,8 @@ func (p *parser) object(o *object) (err error) {
 		case o.given&(1<<f) != 0:
 			return fmt.Errorf("%s is given twice", name)
 		}
-		if o.values[f], err = p.value(f); err == nil && binary {
+		o.values[f], err = decodeField(f, p.in.Value())
+		if err == nil && binary {
 			o.binary |= 1 << f
 			o.values[f], err = base64.StdEncoding.AppendDecode(nil, o.values[f])
 		}
@@ -171,28 +185,28 @@ func (p *parser) object(o *object) (err error) {
 	return nil
 }
 
-func (p *parser) value(f int) ([]byte, error) {
-	if f < existsField {
-		if text, ok := p.text(); ok {
-			return text, nil
-		}
-		switch {
-		case f != ttlField:
-			return nil, errors.New("want a JSON string")
-		case !rawjson.IsNumber(p.rest):
+// decodeField checks the type of a field's value, and returns its text.
+func decodeField(f int, value []byte) ([]byte, error) {
+	takesString := f < existsField
+	switch {
+	case takesString && rawjson.IsString(value):
+		return rawjson.Unquote(value), nil
+	case f == ttlField:
+		if !rawjson.IsNumber(value) {
 			return nil, validate.ErrTTLType
 		}
-		return p.literal(), nil
-	}
-	literal := p.literal()
-	if f == existsField {
-		if string(literal) != "true" && string(literal) != "false" {
+	case takesString:
+		return nil, errors.New("want a JSON string")
+	case f == existsField:
+		if string(value) != "true" && string(value) != "false" {
 			return nil, errors.New("want true or false")
 		}
-	} else if _, ok := parseInteger(literal); !ok {
-		return nil, errors.New("want a 64-bit integer, without quotes")
+	default:
+		if _, ok := parseInteger(value); !ok {
+			return nil, errors.New("want a 64-bit integer, without quotes")
+		}
 	}
-	return literal, nil
+	return value, nil
 }
 
 // tests maps the fields of a condition to its kind.
