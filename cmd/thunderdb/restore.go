@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,15 +11,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/backup"
-	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 )
 
+// restoreFlags holds the flags of the restore command.
+type restoreFlags struct {
+	at, prefix, cluster     string
+	keys                    []string
+	overwrite, keepVersions bool
+	dryRun, yes             bool
+}
+
 func newRestoreCommand() *cobra.Command {
-	var at, prefix, cluster string
-	var keys []string
-	var overwrite, keepVersions, dryRun, yes bool
+	var flags restoreFlags
 	cmd := &cobra.Command{
 		Use:   "restore TARGET",
 		Short: "Restore keys from a backup",
@@ -40,111 +43,56 @@ It verifies the backup and asks for confirmation before it writes anything.
   thunderdb restore s3://backups/thunderdb --prefix session/ --at 2026-12-19T14:00:00Z`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeFiles,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			moment, err := parseMoment(at)
-			if err != nil {
-				return usageError{err}
-			}
-			if err := checkKeyFlag(cmd, keys); err != nil {
-				return usageError{err}
-			}
-			from, c, err := openBackups(cmd, args[0])
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			listed, err := backup.List(cmd.Context(), from)
-			if len(listed) == 0 {
-				if folder, ok := findBackupFolder(cmd.Context(), args[0], err); ok {
-					return errors.New(folder.advice(cmd, args[0], map[string]string{"at": folder.name}))
-				}
-			}
-			if err != nil {
-				return fmt.Errorf("%s: %w", args[0], err)
-			}
-			var b *backup.Backup
-			var all []*backup.Backup
-			if backupName.MatchString(at) {
-				b, all, err = findBackup(listed, cluster, at)
-			} else {
-				b, all, err = chooseBackup(cmd.Context(), c, listed, cluster, moment)
-			}
-			if err != nil {
-				return fmt.Errorf("%s: %w", args[0], err)
-			}
-			remarks := leftOut(all, b, moment)
-			if cluster == "" {
-				remarks += originWarning(cmd.Context(), c, b)
-			}
-			earlier := all[:slices.Index(all, b)]
-			b = narrow(cmd, b, keys)
-			if db, selected := selectedDatabase(cmd); selected {
-				remarks += fmt.Sprintf("Restoring only database %d, as %s says.\n", db, databaseSetting(cmd))
-			}
-			var found []client.KeyName
-			has, err := withProgress(cmd, func(ctx context.Context) (has backup.Content, err error) {
-				has, found, err = b.CheckKeys(ctx, prefix, max(maxPreviewed, len(keys)*namespace.Databases))
-				return has, err
-			})
-			if errors.Is(err, backup.ErrDamaged) {
-				return fmt.Errorf("%w\nNothing was restored. Find an intact backup with `thunderdb backups TARGET --verify` and select it with --at", err)
-			}
-			if err != nil {
-				return err
-			}
-			if err := checkOneDatabaseEach(keys, found); err != nil && overwrite {
-				return usageError{err}
-			}
-			missing := missingOf(keys, found)
-			hasNothing := len(keys) > 0 && has.Records+has.Invalid == 0
-			if len(missing) > 0 && !hasNothing {
-				remarks += "warning: " + missing.Error() + "\n"
-			}
-			if has.Records == 0 {
-				remarks += wildcardWarning(prefix) + emptyBackupWarning(listed, b)
-			}
-			count := func(other *backup.Backup) (backup.Content, error) {
-				return narrow(cmd, other, missing).Check(cmd.Context(), prefix)
-			}
-			switch {
-			case at != "":
-			case len(keys) == 0:
-				remarks += earlierBackupAdvice(earlier, has.Records, count)
-			case int64(len(missing)) > has.Expired: // No backup brings back an expired key.
-				remarks += earlierBackupAdvice(earlier, 0, count)
-			}
-			remarks += emptySelectionWarnings(cmd, b)
-			mode := modeOf(overwrite, keepVersions)
-			plan := describeRestore(b, has, describeSelection(prefix, keys, found), mode) + remarks
-			if err := confirmRestore(cmd, plan, dryRun, yes || hasNothing); err != nil {
-				return err
-			}
-			switch {
-			case hasNothing:
-			case dryRun:
-				previewRestore(cmd, c, found, has.Records, mode)
-				err = dryRestore(cmd, c, b, has, prefix)
-			default:
-				err = restore(cmd, c, b, has, prefix, mode)
-			}
-			if err == nil && len(missing) > 0 {
-				return missing
-			}
-			return err
-		},
+		RunE:              func(cmd *cobra.Command, args []string) error { return runRestore(cmd, args[0], &flags) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&at, "at", "", "restore the newest backup completed by `TIME`, such as 2026-12-19T14:00:00Z, or the backup with this name (default: the newest)")
-	f.StringVar(&prefix, "prefix", "", "restore only keys with this prefix")
-	f.StringArrayVar(&keys, "key", nil, "restore only this `KEY`; repeat the flag for several")
-	f.StringVar(&cluster, "cluster", "", "`ID` of the cluster whose backup to restore, if several share TARGET (default: this cluster)")
-	f.BoolVar(&overwrite, "overwrite", false, "replace existing values")
-	f.BoolVar(&keepVersions, "keep-versions", false, "preserve ETags and timestamps, except for keys deleted since the backup")
-	f.BoolVar(&dryRun, "dry-run", false, "verify the backup, and list the first keys that would be restored or replaced, and what the cluster would reject")
-	f.BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	f.StringVar(&flags.at, "at", "", "restore the newest backup completed by `TIME`, such as 2026-12-19T14:00:00Z, or the backup with this name (default: the newest)")
+	f.StringVar(&flags.prefix, "prefix", "", "restore only keys with this prefix")
+	f.StringArrayVar(&flags.keys, "key", nil, "restore only this `KEY`; repeat the flag for several")
+	f.StringVar(&flags.cluster, "cluster", "", "`ID` of the cluster whose backup to restore, if several share TARGET (default: this cluster)")
+	f.BoolVar(&flags.overwrite, "overwrite", false, "replace existing values")
+	f.BoolVar(&flags.keepVersions, "keep-versions", false, "preserve ETags and timestamps, except for keys deleted since the backup")
+	f.BoolVar(&flags.dryRun, "dry-run", false, "verify the backup, and list the first keys that would be restored or replaced, and what the cluster would reject")
+	f.BoolVar(&flags.yes, "yes", false, "skip the confirmation prompt")
 	cmd.MarkFlagsMutuallyExclusive("overwrite", "keep-versions")
 	scopeEnv(cmd, "key")
 	return cmd
+}
+
+func runRestore(cmd *cobra.Command, target string, flags *restoreFlags) error {
+	moment, err := parseMoment(flags.at)
+	if err != nil {
+		return usageError{err}
+	}
+	if err := checkKeyFlag(cmd, flags.keys); err != nil {
+		return usageError{err}
+	}
+	from, c, err := openBackups(cmd, target)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	listed, err := backup.List(cmd.Context(), from)
+	if len(listed) == 0 {
+		if folder, ok := findBackupFolder(cmd.Context(), target, err); ok {
+			return errors.New(folder.advice(cmd, target, map[string]string{"at": folder.name}))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", target, err)
+	}
+	plan := &restorePlan{restoreFlags: flags, cmd: cmd, client: c, listed: listed}
+	if err := plan.choose(moment); err != nil {
+		return fmt.Errorf("%s: %w", target, err)
+	}
+	if err := plan.verify(); err != nil {
+		return err
+	}
+	plan.addContentRemarks()
+	if err := confirmRestore(cmd, plan.describe(), flags.dryRun, flags.yes || plan.lacksAllKeys()); err != nil {
+		return err
+	}
+	return plan.execute()
 }
 
 // narrow limits a backup to the given keys and to the database of --db, if there are any.
@@ -167,11 +115,11 @@ func emptySelectionWarnings(cmd *cobra.Command, chosen *backup.Backup) string {
 	return text + emptyBoundWarning(cmd, "all keys of the backup", "prefix")
 }
 
-func modeOf(overwrite, keepVersions bool) backup.Mode {
+func (f *restoreFlags) mode() backup.Mode {
 	switch {
-	case overwrite:
+	case f.overwrite:
 		return backup.Overwrite
-	case keepVersions:
+	case f.keepVersions:
 		return backup.KeepVersions
 	}
 	return backup.Missing

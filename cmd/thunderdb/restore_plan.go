@@ -1,0 +1,126 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/thunderdb/thunderdb/backup"
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+)
+
+// restorePlan is what a restore finds out before it writes. runRestore calls its steps in the order of this file.
+type restorePlan struct {
+	*restoreFlags
+	cmd     *cobra.Command
+	client  *client.Client
+	listed  []*backup.Backup // all backups at the target
+	remarks string           // the lines that follow the description
+
+	// choose sets these.
+	chosen  *backup.Backup // limited to --key and --db
+	earlier []*backup.Backup
+
+	// verify sets these.
+	content backup.Content
+	found   []client.KeyName // the first keys to restore
+	missing missingKeys
+}
+
+// choose selects the backup. moment is the time of --at, or zero.
+func (p *restorePlan) choose(moment time.Time) error {
+	chosen, candidates, err := p.lookUp(moment)
+	if err != nil {
+		return err
+	}
+	p.remarks += leftOut(candidates, chosen, moment)
+	if p.cluster == "" {
+		p.remarks += originWarning(p.cmd.Context(), p.client, chosen)
+	}
+	p.earlier = candidates[:slices.Index(candidates, chosen)]
+	p.chosen = narrow(p.cmd, chosen, p.keys)
+	if db, selected := selectedDatabase(p.cmd); selected {
+		p.remarks += fmt.Sprintf("Restoring only database %d, as %s says.\n", db, databaseSetting(p.cmd))
+	}
+	return nil
+}
+
+func (p *restorePlan) lookUp(moment time.Time) (chosen *backup.Backup, candidates []*backup.Backup, err error) {
+	if backupName.MatchString(p.at) {
+		return findBackup(p.listed, p.cluster, p.at)
+	}
+	return chooseBackup(p.cmd.Context(), p.client, p.listed, p.cluster, moment)
+}
+
+// verify reads the chosen backup. It fails if that is damaged, or if --overwrite is ambiguous.
+func (p *restorePlan) verify() (err error) {
+	maxFound := max(maxPreviewed, len(p.keys)*namespace.Databases)
+	p.content, err = withProgress(p.cmd, func(ctx context.Context) (content backup.Content, err error) {
+		content, p.found, err = p.chosen.CheckKeys(ctx, p.prefix, maxFound)
+		return content, err
+	})
+	if errors.Is(err, backup.ErrDamaged) {
+		return fmt.Errorf("%w\nNothing was restored. Find an intact backup with `thunderdb backups TARGET --verify` and select it with --at", err)
+	}
+	if err != nil {
+		return err
+	}
+	if err := checkOneDatabaseEach(p.keys, p.found); err != nil && p.overwrite {
+		return usageError{err}
+	}
+	p.missing = missingOf(p.keys, p.found)
+	return nil
+}
+
+// lacksAllKeys reports whether --key was given, and the backup has none of those keys.
+func (p *restorePlan) lacksAllKeys() bool {
+	return len(p.keys) > 0 && p.content.Records+p.content.Invalid == 0
+}
+
+// addContentRemarks warns of what the backup lacks. It may read earlier backups to suggest one.
+func (p *restorePlan) addContentRemarks() {
+	if len(p.missing) > 0 && !p.lacksAllKeys() {
+		p.remarks += "warning: " + p.missing.Error() + "\n"
+	}
+	if p.content.Records == 0 {
+		p.remarks += wildcardWarning(p.prefix) + emptyBackupWarning(p.listed, p.chosen)
+	}
+	count := func(other *backup.Backup) (backup.Content, error) {
+		return narrow(p.cmd, other, p.missing).Check(p.cmd.Context(), p.prefix)
+	}
+	switch {
+	case p.at != "":
+	case len(p.keys) == 0:
+		p.remarks += earlierBackupAdvice(p.earlier, p.content.Records, count)
+	case int64(len(p.missing)) > p.content.Expired: // No backup brings back an expired key.
+		p.remarks += earlierBackupAdvice(p.earlier, 0, count)
+	}
+	p.remarks += emptySelectionWarnings(p.cmd, p.chosen)
+}
+
+// describe returns the text of the confirmation prompt.
+func (p *restorePlan) describe() string {
+	selection := describeSelection(p.prefix, p.keys, p.found)
+	return describeRestore(p.chosen, p.content, selection, p.mode()) + p.remarks
+}
+
+// execute performs the restore or its dry run. If that succeeds, the error names the missing keys, if any.
+func (p *restorePlan) execute() (err error) {
+	switch {
+	case p.lacksAllKeys():
+	case p.dryRun:
+		previewRestore(p.cmd, p.client, p.found, p.content.Records, p.mode())
+		err = dryRestore(p.cmd, p.client, p.chosen, p.content, p.prefix)
+	default:
+		err = restore(p.cmd, p.client, p.chosen, p.content, p.prefix, p.mode())
+	}
+	if err == nil && len(p.missing) > 0 {
+		return p.missing
+	}
+	return err
+}
