@@ -24,7 +24,8 @@
 //
 // Test errors with [errors.Is], for example against [ErrNotFound]. An error response is a
 // [*Problem] with further details. A failed write may still take effect if its error matches
-// [ErrUnclear]; otherwise it was not applied. A truncated response is an error.
+// [ErrUnclear]; otherwise it was not applied. A truncated response is an error. If the last attempt
+// reached no node, the error also matches the reason that a node gave to an earlier one.
 //
 // # Retries
 //
@@ -40,6 +41,9 @@
 // and happens only while two more remain. If requests occupy all connections that the transport's
 // MaxConnsPerHost allows, the node cannot be probed, so those requests keep their whole time limit.
 // So do requests whose transport wraps another one, and hangs in a dialer that net/http/httptrace cannot see.
+//
+// If a DNS name has several addresses, the client uses the first that accepts a connection. After an
+// attempt without an answer, it prefers the others for ten minutes, unless [Options.HTTP] is set.
 //
 // # Many keys
 //

@@ -11,7 +11,7 @@ import (
 // givenKeys returns the keys, prefixes and patterns in the arguments and flags that cmd has parsed.
 func givenKeys(cmd *cobra.Command) (keys []string) {
 	usage := strings.Fields(cmd.Use)
-	startsWithKey := len(usage) > 1 && (usage[1] == "KEY" || usage[1] == "[PREFIX]")
+	startsWithKey := len(usage) > 1 && (usage[1] == "KEY" || usage[1] == "[PREFIX]" || cmd.Name() == "lock")
 	if startsWithKey && cmd.Flags().NArg() > 0 {
 		keys = append(keys, cmd.Flags().Arg(0))
 	}

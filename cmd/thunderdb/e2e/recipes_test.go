@@ -52,7 +52,7 @@ func TestDocumentedSession(t *testing.T) {
 func TestDocumentedLockCommands(t *testing.T) {
 	t.Parallel()
 	need(t, "redis-cli")
-	startRecipeNode(t).followRecipe(t, recipeSteps(t, read(t, "../../../docs/use/locks.md"), 6)...)
+	startRecipeNode(t).followRecipe(t, recipeSteps(t, read(t, "../../../docs/use/locks.md"), 7)...)
 }
 
 func TestDocumentedLockInGo(t *testing.T) {
@@ -62,13 +62,12 @@ func TestDocumentedLockInGo(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "lock.go")
 	write(t, program, read(t, "testdata/lock_main.txt")+code)
 
-	const want = `first: token 1, stops before the expiry: true
-rival: another owner has the lock
-rival: another owner has the lock
+	const want = `leader: web1 with token 1, my token 1
+rival: true
 first: context canceled
-second: token 2
+leader: web2 with token 2, my token 2
 second: <nil>
-owner: successor`
+free: true`
 	if got := output(t, nil, "go", "run", program, startRecipeNode(t).base); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
@@ -108,7 +107,8 @@ func (n *node) followRecipe(t *testing.T, steps ...step) {
 // runRecipeCommand runs a command with the node's address in place of the default, and returns its output.
 func (n *node) runRecipeCommand(t *testing.T, command string) string {
 	t.Helper()
-	local := strings.NewReplacer("localhost:8080", n.base, "redis-cli", "redis-cli -h "+n.ip)
+	local := strings.NewReplacer("localhost:8080", n.base, "redis-cli", "redis-cli -h "+n.ip,
+		"thunderdb lock", binary+" lock --addr "+n.base)
 	out, err := runScript(t, t.TempDir(), local.Replace(command))
 	if err != nil {
 		t.Fatal(err)
