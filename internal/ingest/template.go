@@ -98,7 +98,7 @@ func (t *Template) appendKey(key []byte, o object) ([]byte, error) {
 			return nil, err
 		case rawjson.IsString(value):
 			return append(key, value[1:len(value)-1]...), nil
-		case strings.IndexByte("-0123456789", value[0]) >= 0:
+		case rawjson.IsNumber(value):
 			return append(key, value...), nil
 		}
 		err = fmt.Errorf("field %q is %.32s, but a key must be a string or a number", name, value)
