@@ -14,18 +14,14 @@ const (
 	maxRecordMembers = 10
 )
 
-// recordFields are the fields of a record of an export.
-var recordFields = []string{
-	"key", "key_b64", "value", "value_b64", "content_type", "content_type_b64", "expires", "ttl", "version", "deleted",
-	"db", "type", "elements", "part", "more",
-}
-
 // identifiers are the names that say that a field identifies its object, in order of preference. A name such as user_id
 // may refer to another table, and repeat.
 var identifiers = []string{"id", "_id", "@id", "uuid", "guid", "key"}
 
 func (o object) isRecord() bool {
-	isUnknown := func(f field) bool { return !slices.Contains(recordFields, string(f.name)) }
+	isUnknown := func(f field) bool {
+		return !slices.Contains(RecordMembers[:], string(f.name)) && string(f.name) != deletedMember
+	}
 	return !slices.ContainsFunc(o, isUnknown) && o.has("key", "key_b64")
 }
 

@@ -25,29 +25,14 @@ type jsonParser struct {
 	lines   *ingest.Lines
 	service *service.Service
 	reserve func(bytes int) error
-	db      namespace.ID               // the default database
-	warn    func(string)               // nil after the first warning
-	members [len(recordMembers)][]byte // field values in the order of recordMembers; nil if absent
-	space   []byte                     // scratch buffer for unescaped and base64-decoded strings
-	typ     string                     // the last content type, cached because it rarely changes
-	isJSON  bool                       // whether the "value" field is raw JSON rather than a string
-	piece   piece                      // set if the last record is part of a large collection
+	db      namespace.ID                      // the default database
+	warn    func(string)                      // nil after the first warning
+	members [len(ingest.RecordMembers)][]byte // field values in the order of ingest.RecordMembers; nil if absent
+	space   []byte                            // scratch buffer for unescaped and base64-decoded strings
+	typ     string                            // the last content type, cached because it rarely changes
+	isJSON  bool                              // whether the "value" field is raw JSON rather than a string
+	piece   piece                             // set if the last record is part of a large collection
 }
-
-// recordMembers lists the JSON field names of a record.
-var recordMembers = [...]string{"key", "key_b64", "value", "value_b64", "content_type", "expires", "ttl", "version", memberTypeB64: "content_type_b64", memberType: "type", memberElements: "elements", memberDB: "db", memberPart: "part", memberMore: "more"}
-
-const (
-	memberValue       = 2
-	memberContentType = 4
-	memberTTL         = 6
-	memberTypeB64     = 8
-	memberType        = 9
-	memberElements    = 10 // kept as JSON, as are all that follow
-	memberDB          = 11
-	memberPart        = 12
-	memberMore        = 13
-)
 
 var (
 	errNotObject = ingest.BadLine(errors.New("expected one complete JSON object per line; for indented JSON or an array, use thunderdb import or jq -c"))
@@ -85,7 +70,7 @@ func (p *jsonParser) Next(rec *node.Record) error {
 
 // database returns the database of the current record.
 func (p *jsonParser) database() (namespace.ID, error) {
-	text := p.members[memberDB]
+	text := p.members[ingest.MemberDB]
 	if text == nil {
 		return p.db, nil
 	}
@@ -104,7 +89,7 @@ func (p *jsonParser) database() (namespace.ID, error) {
 // type's bytes unchanged.
 func (p *jsonParser) onlyContentTypeIsBinary() bool {
 	for i, member := range p.members {
-		if i != memberContentType && !utf8.Valid(member) {
+		if i != ingest.MemberContentType && !utf8.Valid(member) {
 			return false
 		}
 	}
@@ -152,21 +137,21 @@ func (p *jsonParser) record(rec *node.Record) (err error) {
 func (p *jsonParser) value(rec *node.Record) (err error) {
 	m := &p.members
 	t := collection.String
-	if m[memberType] != nil {
-		if t, err = service.ParseType(string(m[memberType])); err != nil {
+	if m[ingest.MemberType] != nil {
+		if t, err = service.ParseType(string(m[ingest.MemberType])); err != nil {
 			return err
 		}
 	}
-	if p.piece, err = parsePiece(m[memberPart], m[memberMore]); err != nil {
+	if p.piece, err = parsePiece(m[ingest.MemberPart], m[ingest.MemberMore]); err != nil {
 		return err
 	}
 	if t != collection.String {
-		if m[memberElements] == nil || m[2] != nil || m[3] != nil || m[memberContentType] != nil || m[memberTypeB64] != nil {
+		if m[ingest.MemberElements] == nil || m[2] != nil || m[3] != nil || m[ingest.MemberContentType] != nil || m[ingest.MemberTypeB64] != nil {
 			return fmt.Errorf("a %s needs elements, and no value, value_b64 or content_type", t)
 		}
 		return p.collection(rec, t)
 	}
-	if m[memberElements] != nil {
+	if m[ingest.MemberElements] != nil {
 		return errors.New("elements needs the type hash, list, set, zset or stream")
 	}
 	if p.piece.part > 0 {
@@ -175,9 +160,9 @@ func (p *jsonParser) value(rec *node.Record) (err error) {
 	if rec.Value, err = p.choose("value", m[2], m[3]); err != nil {
 		return err
 	}
-	name := m[memberContentType]
-	if m[memberTypeB64] != nil {
-		if name, err = p.choose("content_type", name, m[memberTypeB64]); err != nil {
+	name := m[ingest.MemberContentType]
+	if m[ingest.MemberTypeB64] != nil {
+		if name, err = p.choose("content_type", name, m[ingest.MemberTypeB64]); err != nil {
 			return err
 		}
 	}
@@ -200,7 +185,7 @@ func (p *jsonParser) value(rec *node.Record) (err error) {
 
 // collection sets the value and content type of rec, or p.piece if the collection is large.
 func (p *jsonParser) collection(rec *node.Record, t collection.Type) (err error) {
-	doc := p.members[memberElements]
+	doc := p.members[ingest.MemberElements]
 	large := p.piece.part > 0
 	rec.ContentType = t.ContentType()
 	rec.Value = nil
@@ -242,7 +227,7 @@ func (p *jsonParser) choose(name string, text, b64 []byte) ([]byte, error) {
 
 // object parses line as a JSON object into p.members.
 func (p *jsonParser) object(line []byte) error {
-	p.members = [len(recordMembers)][]byte{}
+	p.members = [len(ingest.RecordMembers)][]byte{}
 	p.space = p.space[:0]
 	p.isJSON = false
 	rest, ok := cutByte(skipSpace(line), '{')
@@ -300,25 +285,25 @@ func (p *jsonParser) member(rest []byte) ([]byte, error) {
 		return nil, ingest.BadLine(fmt.Errorf("duplicate field %q", name))
 	}
 	isString := bytes.HasPrefix(rest, []byte(`"`))
-	isSeconds := at == memberTTL && rawjson.IsNumber(rest)
-	jsonValue := at == memberValue && !isString
+	isSeconds := at == ingest.MemberTTL && rawjson.IsNumber(rest)
+	jsonValue := at == ingest.MemberValue && !isString
 	if jsonValue {
 		p.isJSON = true
 	}
-	if at >= memberElements || jsonValue || isSeconds {
+	if at >= ingest.MemberElements || jsonValue || isSeconds {
 		d := json.NewDecoder(bytes.NewReader(rest))
 		if err := d.Decode(new(skippedJSON)); err != nil {
-			return nil, ingest.BadLine(errors.New(recordMembers[at] + ": invalid JSON: " + err.Error())) // io.EOF would end the import
+			return nil, ingest.BadLine(errors.New(ingest.RecordMembers[at] + ": invalid JSON: " + err.Error())) // io.EOF would end the import
 		}
 		p.members[at] = rest[:d.InputOffset()]
 		return skipSpace(rest[d.InputOffset():]), nil
 	}
-	if at == memberTTL && !isString {
+	if at == ingest.MemberTTL && !isString {
 		return nil, ingest.BadLine(fmt.Errorf("ttl: %w", validate.ErrTTLType))
 	}
 	p.members[at], rest, err = p.text(rest)
 	if err != nil {
-		return nil, ingest.BadLine(fmt.Errorf("%s: %w", recordMembers[at], err))
+		return nil, ingest.BadLine(fmt.Errorf("%s: %w", ingest.RecordMembers[at], err))
 	}
 	return rest, nil
 }
@@ -341,7 +326,7 @@ type skippedJSON struct{}
 func (*skippedJSON) UnmarshalJSON([]byte) error { return nil }
 
 func memberIndex(name []byte) int {
-	for i, known := range recordMembers {
+	for i, known := range ingest.RecordMembers {
 		if string(name) == known {
 			return i
 		}
