@@ -8,21 +8,30 @@ import (
 )
 
 // Table reads keys and values from CSV (RFC 4180) and TSV. A quoted field may span lines, and
-// its bytes are preserved. Unlike encoding/csv, Table recovers from a stray quote: if a field
-// is not closed within the record size limit, only its first line is rejected.
+// its bytes are preserved. A quote inside an unquoted field is literal. Unlike encoding/csv, Table recovers
+// from a stray quote: if a field is not closed within the record size limit, only its first line is rejected.
 type Table struct {
 	lines  *Lines
 	layout Layout
 	warn   func(message string)
-	shape  // detected by the first call of Next
+	warned [rowWarnings]int // how often each has been given
+	shape                   // detected by the first call of Next
 	templateColumns
+	broken brokenQuote
 
 	// The row being read.
+	line       int64  // where it starts
 	columns    int    // completed fields
 	quoted     bool   // inside a quoted field
 	text       []byte // the fields without their quotes
 	start      int    // offset in text of the current field
 	key, value []byte
+}
+
+// brokenQuote is the last quoted field that spanned lines and turned out to be invalid.
+type brokenQuote struct {
+	line int64 // where the error was found
+	err  error
 }
 
 // NewTable returns a Table that reads lines. It calls warn a few times at most, about rows or
@@ -34,7 +43,6 @@ func NewTable(lines *Lines, layout Layout, warn func(message string)) *Table {
 // Errors that reject one row of a Table.
 var (
 	ErrSeparator  = BadLine(errors.New("the key contains a semicolon or tab; if that is the delimiter, add a header such as key;value or import with --delimiter, otherwise quote the key"))
-	ErrBareQuote  = BadLine(errors.New("quote in an unquoted field; quote the field and double the quotes in it"))
 	ErrAfterQuote = BadLine(errors.New("unexpected text after a closing quote"))
 	ErrOpenQuote  = BadLine(errors.New("missing closing quote"))
 )
@@ -96,7 +104,8 @@ func (p *Table) record(line int64, piece []byte, ends bool) error {
 	if !ends {
 		return p.lines.skip()
 	}
-	if first, _, _ := bytes.Cut(piece, []byte{p.separator}); bytes.IndexByte(piece, '"') < 0 && p.ambiguous(first) {
+	first, _, _ := bytes.Cut(piece, []byte{p.separator})
+	if p.ambiguous(first) && !p.hasQuotedField(piece) {
 		return ErrSeparator
 	}
 	if err := p.parse(line, piece); err != nil {
@@ -108,8 +117,17 @@ func (p *Table) record(line int64, piece []byte, ends bool) error {
 	return checkText(p.text)
 }
 
+// hasQuotedField reports whether a field starts with a quote on the first line of a record.
+func (p *Table) hasQuotedField(line []byte) bool {
+	return p.startsQuoted(line) || bytes.Contains(line, []byte{p.separator, '"'})
+}
+
+// startsQuoted reports whether the field at the start of text is quoted.
+func (p *Table) startsQuoted(text []byte) bool { return len(text) > 0 && text[0] == '"' }
+
 // parse splits the record whose first line is piece into fields.
 func (p *Table) parse(line int64, piece []byte) error {
+	p.line = line
 	p.columns = 0
 	p.start = 0
 	p.quoted = false
@@ -117,19 +135,21 @@ func (p *Table) parse(line int64, piece []byte) error {
 	p.ends = p.ends[:0]
 	err := p.feed(piece)
 	if err == nil && p.quoted {
-		err = p.readContinuation(line, p.lines.most-len(piece))
+		err = p.readContinuation(p.lines.most - len(piece))
 	}
 	return err
 }
 
-// readContinuation reads the remaining lines of a record whose first line ended inside quotes. first is that line's number,
-// and most limits the remaining bytes. If the quoting turns out to be invalid, only the first line is rejected,
-// and the input is rewound to the line after it.
+// readContinuation reads the remaining lines of a record whose first line ended inside quotes. most limits the
+// remaining bytes. If the quoting turns out to be invalid, only the first line is rejected, and the input is rewound to
+// the line after it.
 //
-// Even with hostile input, no line is read more than three times. Every continuation line except the last starts
-// and ends inside quotes, so it has an even number of them. After a rewind it starts outside quotes, so it also
-// ends outside, and cannot begin another multi-line record.
-func (p *Table) readContinuation(first int64, most int) error {
+// Even with hostile input, no line is parsed more than twice. If a rewound line ends inside quotes again, its record
+// would continue like the broken one, so it gets the same error without reading on.
+func (p *Table) readContinuation(most int) error {
+	if p.line < p.broken.line {
+		return p.broken.err
+	}
 	p.lines.hold()
 	for p.quoted {
 		piece, _, err := p.lines.piece()
@@ -140,7 +160,8 @@ func (p *Table) readContinuation(first int64, most int) error {
 			err = p.feed(piece)
 		}
 		if err != nil {
-			p.lines.rewind(first)
+			p.broken = brokenQuote{p.lines.number, err}
+			p.lines.rewind(p.line)
 			return err
 		}
 	}
@@ -152,7 +173,7 @@ func (p *Table) readContinuation(first int64, most int) error {
 func (p *Table) feed(line []byte) error {
 	for {
 		if !p.quoted {
-			if len(line) == 0 || line[0] != '"' {
+			if !p.startsQuoted(line) {
 				field, rest, more := bytes.Cut(line, []byte{p.separator})
 				if !more {
 					field = trimEnd(field)
@@ -160,8 +181,8 @@ func (p *Table) feed(line []byte) error {
 				if bytes.IndexByte(field, '\r') >= 0 {
 					return ErrReturn
 				}
-				if p.separator != '\t' && bytes.IndexByte(field, '"') >= 0 { // most TSV writers do not quote
-					return ErrBareQuote
+				if p.startsQuoted(bytes.TrimLeft(field, " ")) {
+					p.warnOfRow(spaceBeforeQuote, "line %d has a space before a quote, so both are part of the field; if the field is meant to be quoted, remove the space", p.line)
 				}
 				p.text = append(p.text, field...)
 				p.endField()

@@ -116,7 +116,7 @@ func TestParsers(t *testing.T) {
 			[]string{`1: "a" = "1"` + text, `2: "\ufeffb" = "2"` + text}},
 		"csv errors": {client.CSV, "a\na,b,c\n\"a\",\"b\",\"c\"\na\"b,c\n\"a\"b,c\n\"a\"\nok,1\n\"a\nb",
 			[]string{"1: expected 2 columns, found 1", "2: expected 2 columns, found 3",
-				"3: expected 2 columns, found 3", "4: " + ingest.ErrBareQuote.Error(), "5: " + ingest.ErrAfterQuote.Error(),
+				"3: expected 2 columns, found 3", `4: "a\"b" = "c"` + text, "5: " + ingest.ErrAfterQuote.Error(),
 				"6: expected 2 columns, found 1", `7: "ok" = "1"` + text, "8: " + ingest.ErrOpenQuote.Error(), "9: expected 2 columns, found 1"}},
 		"csv too long": {client.CSV, "a," + long + "\nb,2\n\"c\",\"x\n" + strings.Repeat(long+"\"\"\n", 3) + "\"\nd,4\n",
 			[]string{"1: " + ingest.ErrLongLine.Error(), `2: "b" = "2"` + text, "3: " + ingest.ErrOpenQuote.Error(), "4: " + ingest.ErrLongLine.Error(),
@@ -128,7 +128,7 @@ func TestParsers(t *testing.T) {
 			[]string{`1: "a1" = "1"` + text, "2: " + ingest.ErrOpenQuote.Error(), `3: "b1" = "3"` + text, `4: "c1" = "4"` + text}},
 		"csv with two stray quotes": {client.CSV, "\"a,1\nb,2\nc,\"3\"\nd,\"\n4\",\"\ne,5\nf,\"6",
 			[]string{"1: " + ingest.ErrAfterQuote.Error(), `2: "b" = "2"` + text, `3: "c" = "3"` + text,
-				"4: " + ingest.ErrAfterQuote.Error(), "5: " + ingest.ErrBareQuote.Error(), `6: "e" = "5"` + text, "7: " + ingest.ErrOpenQuote.Error()}},
+				"4: " + ingest.ErrAfterQuote.Error(), "5: " + ingest.ErrAfterQuote.Error(), `6: "e" = "5"` + text, "7: " + ingest.ErrOpenQuote.Error()}},
 		"ndjson": {client.NDJSON, `{"key":"a","value":"1"}
  { "value" : "\"\\\/\b\f\n\r\t\u00e9\ud83d\ude00" , "key" : "b" , "content_type": "x/y", "ttl":null } ` + `
 {"key_b64":"/w==","value_b64":""}
@@ -291,7 +291,7 @@ func FuzzText(f *testing.F) {
 }
 
 // FuzzCSV compares with encoding/csv, which is as strict, but for the ends of
-// lines within quotes and for what is blank.
+// lines within quotes, quotes in unquoted fields, and what is blank.
 func FuzzCSV(f *testing.F) {
 	f.Add([]byte("a,1\n\"b\"\"\",\"2\n3\"\nc\nd,\"\"\n"))
 	f.Add([]byte("\"a,1\nb,\"2\"x\n,\n\"\",\"\n\""))
@@ -319,6 +319,9 @@ func FuzzCSV(f *testing.F) {
 			if err == nil && emptyRow {
 				i--
 				continue
+			}
+			if errors.Is(err, csv.ErrBareQuote) {
+				return // FuzzTable in package ingest covers literal quotes.
 			}
 			if err != nil {
 				if errors.Is(err, io.EOF) != (i == len(got)) {
