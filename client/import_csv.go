@@ -24,7 +24,7 @@ func WithCSVLayout(layout CSVLayout) Option { return func(s *Settings) { s.CSVLa
 
 // newCSVConverter turns CSV into NDJSON, which needs no layout and can be split at any line.
 func newCSVConverter(input io.Reader, layout CSVLayout, progress *importProgress) io.Reader {
-	rows := ingest.SelectRows(charset.NewReader(input), ingest.Layout(layout), nil)
+	rows := ingest.SelectRows(charset.NewReader(input), ingest.Layout(layout), ingest.Dialect{}, nil)
 	rows.Reject = progress.reject
 	rows.Warn = func(message string) { progress.relay(BulkLine{Warning: message}) }
 	return rows

@@ -71,7 +71,7 @@ The exit code is 1 if any was rejected.`,
 	cmd.Flags().BoolVar(&i.live.SkipUnsupported, "skip-unsupported", false, "with --follow, leave out and list the keys and function libraries that cannot be stored")
 	cmd.Flags().BoolVar(&i.live.StartOver, "start-over", false, "with --follow, replace the keys of an earlier import, even if clients have changed them or the source has lost them")
 	finish := cmd.Flags().Bool("finish", false, "end an interrupted --follow without its source: restore the TTLs, and change no value")
-	scopeEnv(cmd, "dry-run", "follow", "verify", "skip-unsupported", "start-over", "finish", "key-template", "records")
+	scopeEnv(cmd, "dry-run", "follow", "verify", "skip-unsupported", "start-over", "finish", "key-template", "records", "literal-quotes", "short-rows")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if *finish {
 			return nil
@@ -128,12 +128,14 @@ type importer struct {
 func (i *importer) source(name, format string, tls tlsconn.CertFiles, stdin io.Reader) (func(context.Context) error, error) {
 	hasLayout := i.layout.CSVLayout != (client.CSVLayout{}) || i.layout.template != nil
 	hasRecords := i.layout.records != ""
+	hasDialect := i.layout.dialectFlag() != ""
+	namedFormat := format
 	if hasRecords && format == "" {
 		format = "json"
 	}
 	selected := jsonSelection{records: i.layout.records}
 	switch base, _ := splitCompression(name); {
-	case migrate.IsURL(name) && (hasLayout || hasRecords || format != "" && format != "rdb"):
+	case migrate.IsURL(name) && (hasLayout || hasDialect || hasRecords || format != "" && format != "rdb"):
 		return nil, usageError{errors.New("--format and the flags for tables and JSON do not apply to a Redis server")}
 	case migrate.IsURL(name):
 		redis, err := parseRedisSource(name, tls)
@@ -157,6 +159,9 @@ func (i *importer) source(name, format string, tls tlsconn.CertFiles, stdin io.R
 		in, err := openInput(name, format, selected, stdin)
 		if err != nil {
 			return err
+		}
+		if err := i.layout.checkDialect(in, namedFormat); err != nil {
+			return errors.Join(err, in.Close())
 		}
 		if in.format == formatRDB {
 			err = i.fromRDB(ctx, name, in)
@@ -183,8 +188,9 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 	events := &importReport{in: in, bar: newProgress(i.stderr, in.size)}
 	layout := i.layout.CSVLayout
 	layout.Delimiter = cmp.Or(layout.Delimiter, in.delimiter)
-	if in.format == client.CSV && (layout.KeyColumn != "" || i.layout.template != nil) {
-		in.selection = ingest.SelectRows(in.Reader, ingest.Layout(layout), i.layout.template)
+	selectsKey := layout.KeyColumn != "" || i.layout.template != nil
+	if in.format == client.CSV && (selectsKey || i.layout.dialectFlag() != "") {
+		in.selection = ingest.SelectRows(in.Reader, ingest.Layout(layout), i.layout.dialect, i.layout.template)
 		in.Reader = in.selection
 		in.format = client.NDJSON
 	}

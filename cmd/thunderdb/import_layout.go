@@ -16,6 +16,32 @@ type importLayout struct {
 	client.CSVLayout
 	template *ingest.Template // replaces KeyColumn
 	records  string
+	dialect  ingest.Dialect
+}
+
+// dialectFlag returns one of the flags that have set the dialect, or "".
+func (l importLayout) dialectFlag() string {
+	switch {
+	case l.dialect.LiteralQuotes:
+		return "--literal-quotes"
+	case l.dialect.ShortRows:
+		return "--short-rows"
+	}
+	return ""
+}
+
+// checkDialect returns an error if the dialect is set for input that is not known to be a table. Unlike the other flags for
+// tables, its flags do not imply CSV, because they would let text and JSON pass as rows. format is the value of --format.
+func (l importLayout) checkDialect(in *input, format string) error {
+	flag := l.dialectFlag()
+	isTable := in.format == client.CSV && (format == "csv" || !in.looksLikeJSON)
+	switch {
+	case flag == "", isTable:
+		return nil
+	case format != "", in.format == formatRDB:
+		return usageError{fmt.Errorf("%s applies only to CSV and TSV", flag)}
+	}
+	return usageError{fmt.Errorf("%s applies only to CSV and TSV; if %s is such a table, add --format csv", flag, in.name)}
 }
 
 // forJSON returns what the layout selects if the input is JSON. With explicit, the format or the file's extension says
@@ -43,6 +69,8 @@ func addLayoutFlags(f *pflag.FlagSet) func() (importLayout, error) {
 	template := f.String("key-template", "", "`TEMPLATE` of the keys, such as 'users/{id}', with CSV header names or JSON fields in braces")
 	f.StringVar(&layout.records, "records", "", "`PATH` of the list inside a JSON object, such as features or data.items")
 	f.StringVar(&layout.ValueColumn, "value-column", "", "`COLUMN` of the values, like --key-column (default for JSON and with --key-template: the whole record)")
+	f.BoolVar(&layout.dialect.LiteralQuotes, "literal-quotes", false, "quotes in the CSV or TSV are ordinary characters, so no field is quoted")
+	f.BoolVar(&layout.dialect.ShortRows, "short-rows", false, "accept CSV rows that omit their last fields, and read those as empty")
 	delimiter := f.String("delimiter", "", "`CHAR` between CSV columns, or \"tab\" (default: detected)")
 	return func() (importLayout, error) {
 		layout.NoHeader = f.Changed("header") && !layout.Header

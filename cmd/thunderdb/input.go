@@ -29,6 +29,8 @@ type input struct {
 	read   atomic.Int64 // the bytes read so far, before decompression
 	file   io.Closer    // nil for standard input
 
+	looksLikeJSON bool // the content starts like JSON, whatever the format
+
 	delimiter byte   // implied by the file name; 0 to detect it
 	unit      string // what positions in error reports count: "line" or "record"
 

@@ -33,6 +33,7 @@ func (in *input) inspect(name, format string) error {
 	if strings.HasSuffix(base, ".tsv") && bytes.IndexByte(line, '\t') >= 0 {
 		in.delimiter = '\t'
 	}
+	in.looksLikeJSON = ingest.LooksLikeJSON(head)
 	assumed := format == "" && in.format == client.Text
 	if ingest.HasCRLineEnds(head) {
 		in.Reader = ingest.ConvertCR(bufio.NewReader(in.Reader))
@@ -40,7 +41,7 @@ func (in *input) inspect(name, format string) error {
 	switch {
 	case in.format == client.NDJSON:
 		return in.readJSON(cmp.Or(format, strings.TrimPrefix(filepath.Ext(base), ".")))
-	case (assumed || in.selected.Key != nil) && ingest.LooksLikeJSON(head):
+	case (assumed || in.selected.Key != nil) && in.looksLikeJSON:
 		return in.readJSON("")
 	case !assumed:
 		return nil

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,17 +12,19 @@ import (
 // its bytes are preserved. A quote inside an unquoted field is literal. Unlike encoding/csv, Table recovers
 // from a stray quote: if a field is not closed within the record size limit, only its first line is rejected.
 type Table struct {
-	lines  *Lines
-	layout Layout
-	warn   func(message string)
-	warned [rowWarnings]int // how often each has been given
-	shape                   // detected by the first call of Next
+	lines   *Lines
+	layout  Layout
+	dialect Dialect
+	warn    func(message string)
+	warned  [rowWarnings]int // how often each has been given
+	shape                    // detected by the first call of Next
 	templateColumns
 	broken brokenQuote
 
 	// The row being read.
 	line       int64  // where it starts
 	columns    int    // completed fields
+	filled     int    // fields up to the last that is not empty
 	quoted     bool   // inside a quoted field
 	text       []byte // the fields without their quotes
 	start      int    // offset in text of the current field
@@ -43,9 +46,11 @@ func NewTable(lines *Lines, layout Layout, warn func(message string)) *Table {
 // Errors that reject one row of a Table.
 var (
 	ErrSeparator  = BadLine(errors.New("the key contains a semicolon or tab; if that is the delimiter, add a header such as key;value or import with --delimiter, otherwise quote the key"))
-	ErrAfterQuote = BadLine(errors.New("unexpected text after a closing quote"))
-	ErrOpenQuote  = BadLine(errors.New("missing closing quote"))
+	ErrAfterQuote = BadLine(errors.New("unexpected text after a closing quote" + literalQuotesAdvice))
+	ErrOpenQuote  = BadLine(errors.New("missing closing quote" + literalQuotesAdvice))
 )
+
+const literalQuotesAdvice = "; if quotes are ordinary characters in this file, import with --literal-quotes"
 
 // Row is one record of a Table.
 type Row struct {
@@ -105,30 +110,61 @@ func (p *Table) record(line int64, piece []byte, ends bool) error {
 		return p.lines.skip()
 	}
 	first, _, _ := bytes.Cut(piece, []byte{p.separator})
-	if p.ambiguous(first) && !p.hasQuotedField(piece) {
+	hasQuotedField := p.hasQuotedField(piece)
+	if p.ambiguous(first) && !hasQuotedField {
 		return ErrSeparator
 	}
 	if err := p.parse(line, piece); err != nil {
 		return err
 	}
-	if p.columns != p.width && (len(p.text) > 0 || p.columns == 1) {
-		return BadLine(fmt.Errorf("expected %d columns, found %d", p.width, p.columns))
+	if err := p.fitToWidth(hasQuotedField); err != nil {
+		return err
 	}
 	return checkText(p.text)
 }
 
+// fitToWidth ignores empty fields beyond the table's width, and completes a short row if the dialect allows it.
+// It rejects any other row of the wrong width.
+func (p *Table) fitToWidth(hasQuotedField bool) error {
+	isEmptyRow := p.filled == 0 && p.columns > 1
+	isShort := p.columns < p.width
+	// If the header ends with a delimiter too, a field in that column means that the row has shifted.
+	hasEmptyExtras := p.columns > p.width && p.filled <= cmp.Or(len(p.header), p.width)
+	switch {
+	case isEmptyRow, p.columns == p.width, hasEmptyExtras:
+		return nil
+	case isShort && p.dialect.ShortRows:
+		for p.columns < p.width {
+			p.endField()
+		}
+		return nil
+	}
+	advice := ""
+	spansLines := p.lines.number > p.line
+	if isShort {
+		advice = "; if the missing fields are empty, import with --short-rows"
+	}
+	if spansLines || hasQuotedField && p.separator == '\t' {
+		advice += literalQuotesAdvice
+	}
+	return BadLine(fmt.Errorf("expected %d columns, found %d%s", p.width, p.columns, advice))
+}
+
 // hasQuotedField reports whether a field starts with a quote on the first line of a record.
 func (p *Table) hasQuotedField(line []byte) bool {
-	return p.startsQuoted(line) || bytes.Contains(line, []byte{p.separator, '"'})
+	return p.startsQuoted(line) || !p.dialect.LiteralQuotes && bytes.Contains(line, []byte{p.separator, '"'})
 }
 
 // startsQuoted reports whether the field at the start of text is quoted.
-func (p *Table) startsQuoted(text []byte) bool { return len(text) > 0 && text[0] == '"' }
+func (p *Table) startsQuoted(text []byte) bool {
+	return len(text) > 0 && text[0] == '"' && !p.dialect.LiteralQuotes
+}
 
 // parse splits the record whose first line is piece into fields.
 func (p *Table) parse(line int64, piece []byte) error {
 	p.line = line
 	p.columns = 0
+	p.filled = 0
 	p.start = 0
 	p.quoted = false
 	p.text = p.text[:0]
@@ -166,6 +202,9 @@ func (p *Table) readContinuation(most int) error {
 		}
 	}
 	p.lines.release()
+	if p.separator == '\t' { // Most TSV writers do not quote.
+		p.warnOfRow(multilineField, "a quoted field spans lines %d to %d, which are read as one row"+literalQuotesAdvice, p.line, p.lines.number)
+	}
 	return nil
 }
 
@@ -242,6 +281,9 @@ func (p *Table) endField() {
 	if p.template != nil && (isHeader || p.columns < p.width) {
 		p.ends = append(p.ends, len(p.text))
 	}
-	p.start = len(p.text)
 	p.columns++
+	if len(p.text) > p.start {
+		p.filled = p.columns
+	}
+	p.start = len(p.text)
 }

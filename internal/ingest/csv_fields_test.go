@@ -12,6 +12,7 @@ type tableCase struct {
 	in       string
 	template string // "" reads a key and a value
 	layout   Layout
+	dialect  Dialect
 	want     []string // the records, rejections, warnings and error; a final ... matches any text
 }
 
@@ -22,7 +23,7 @@ func checkTables(t *testing.T, cases []tableCase) {
 		if test.template != "" {
 			key = mustParse(t, test.template)
 		}
-		s := SelectRows(strings.NewReader(test.in), test.layout, key)
+		s := SelectRows(strings.NewReader(test.in), test.layout, test.dialect, key)
 		s.CountRepeats()
 		out, err := readSelection(s)
 		if err != nil {
@@ -71,4 +72,41 @@ func TestUnclosedQuotesAreParsedInLinearTime(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestLiteralQuotes(t *testing.T) {
+	t.Parallel()
+	const (
+		songs  = "a\t\"Half open\nb\tPlain\nc\tMix 12\"\n"
+		advice = "; if quotes are ordinary characters in this file, import with --literal-quotes"
+	)
+	literal := Dialect{LiteralQuotes: true}
+	checkTables(t, []tableCase{
+		{in: songs, want: []string{"1: a=Half open", "b\tPlain", "c\tMix 12", "warning: a quoted field spans lines 1 to 3, which are read as one row" + advice}},
+		{in: songs, dialect: literal, want: []string{`1: a="Half open`, "2: b=Plain", `3: c=Mix 12"`}},
+		{in: "a1,\"x\ny\"", want: []string{"1: a1=x", "y"}},
+		{in: "a1\t\"Blue\" again\nb2\t\"open", want: []string{"1! unexpected text after a closing quote" + advice, "2! missing closing quote" + advice}},
+		{in: "a1,1\n\"b2,2\nc3,3\"", want: []string{"1: a1=1", "2! expected 2 columns, found 1; if the missing fields are empty, import with --short-rows" + advice}},
+		{in: "\"a;1\n\"b;\"\"", layout: Layout{Delimiter: ';'}, dialect: literal, want: []string{`1: "a=1`, `2: "b=""`}},
+		{in: "\"a1\t1\n\"b2\t2", dialect: literal, want: []string{`1: "a1=1`, `2: "b2=2`}},
+		{in: "\"Title\n\"size\tid\n\"3\t1", template: "{id}", dialect: literal,
+			want: []string{`3: 1={"\"size":"\"3","id":"1"}`, "warning: skipped line 1..."}},
+	})
+}
+
+func TestRaggedRows(t *testing.T) {
+	t.Parallel()
+	const short = "expected 3 columns, found 2; if the missing fields are empty, import with --short-rows"
+	checkTables(t, []tableCase{
+		{in: "id,a\n1,x,\n2,,,\"\"\n3,x,,y\n4,x, ", template: "{id}",
+			want: []string{`2: 1={"id":"1","a":"x"}`, `3: 2={"id":"2","a":""}`, "4! expected 2 columns, found 4", "5! expected 2 columns, found 3"}},
+		{in: "key,value\na,1,", want: []string{"2: a=1"}},
+		{in: "a1,1,\nb2,2,", want: []string{"1: a1=1", "2: b2=2"}},
+		{in: "a1,1,\nb2,2,x", want: []string{"1: a1=1", "2! expected 2 columns, found 3", "warning: line 2 has 3 columns..."}},
+		{in: "id,a,b\n1,x", template: "{id}", want: []string{"2! " + short}},
+		{in: "a,id,b\nx,1\ny\n,\nx,2,y,z", template: "{id}", dialect: Dialect{ShortRows: true},
+			want: []string{`2: 1={"a":"x","id":"1","b":""}`, `3! field "id" is empty, but the key needs it`, "5! expected 3 columns, found 4"}},
+		{in: "key,value\na,1\nb\n\"c\"", dialect: Dialect{ShortRows: true}, want: []string{"2: a=1", "3: b=", "4: c="}},
+		{in: "a 1\nb 2", dialect: Dialect{ShortRows: true}, want: []string{"error: found no delimiter..."}},
+	})
 }

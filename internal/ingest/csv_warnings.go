@@ -7,7 +7,8 @@ type rowWarning int
 
 const (
 	spaceBeforeQuote rowWarning = iota
-	rowWarnings                 // the number of kinds
+	multilineField
+	rowWarnings // the number of kinds
 )
 
 // warnOfRow gives a warning, unless one of its kind has been given.

@@ -103,7 +103,7 @@ func FuzzList(f *testing.F) {
 			}
 		}
 		_, _ = countRecords(t, selectObjects(in, path, Fields{Key: key, Value: value}))
-		_, _ = countRecords(t, SelectRows(strings.NewReader(in), Layout{ValueColumn: value}, key))
+		_, _ = countRecords(t, SelectRows(strings.NewReader(in), Layout{ValueColumn: value}, Dialect{}, key))
 	})
 }
 

@@ -19,6 +19,12 @@ type Layout struct {
 	Delimiter   byte
 }
 
+// Dialect describes a table that departs from RFC 4180. It is never detected.
+type Dialect struct {
+	LiteralQuotes bool // no field is quoted
+	ShortRows     bool // a row may omit its last fields, which are then empty
+}
+
 // Check returns an error if the layout cannot describe any table.
 func (l Layout) Check() error {
 	for _, column := range []string{l.KeyColumn, l.ValueColumn} {
@@ -56,11 +62,12 @@ func (p *Table) wantedNames() []string {
 // shape is a Layout resolved against a file.
 type shape struct {
 	separator      byte
-	knownSeparator bool  // the separator is known, rather than the default
-	skip           int64 // last line before the data
-	declared       int64 // line of a concatenated file's sep= declaration, which its header may follow
-	width          int   // columns per row
-	keyAt, valueAt int   // column indexes
+	knownSeparator bool     // the separator is known, rather than the default
+	skip           int64    // last line before the data
+	declared       int64    // line of a concatenated file's sep= declaration, which its header may follow
+	width          int      // columns per row
+	keyAt, valueAt int      // column indexes
+	header         []string // the names up to the last that is not empty; nil without a header
 }
 
 // detect resolves the layout from the first lines. It skips rows only above a certain header,
@@ -73,11 +80,11 @@ func (p *Table) detect() error {
 	p.shape = shape{separator: cmp.Or(p.layout.Delimiter, ','), knownSeparator: p.layout.Delimiter != 0, width: 2, valueAt: 1}
 	rows, named := p.sample()
 	if !p.knownSeparator {
-		p.separator = guessDelimiter(rows)
+		p.separator = p.dialect.guessDelimiter(rows)
 		p.knownSeparator = p.separator != ','
 	}
 	for i := range rows {
-		rows[i].cells = split(rows[i].text, p.separator)
+		rows[i].cells = p.dialect.split(rows[i].text, p.separator)
 	}
 	first := max(0, slices.IndexFunc(rows, func(r sampleRow) bool { return !r.isTitle() }))
 	switch l, last := p.layout, len(rows)-1; {
@@ -93,6 +100,8 @@ func (p *Table) detect() error {
 		return p.useHeader(rows, last)
 	case l.Header || len(p.wantedNames()) > 0:
 		return p.useHeader(rows, first)
+	case p.dialect.ShortRows && !p.knownSeparator && !slices.ContainsFunc(rows, sampleRow.hasDelimiter):
+		return errors.New("found no delimiter in the first rows, so --short-rows would store each line as a key; name it with --delimiter")
 	case named:
 		p.warnOfHeader(rows[last])
 	case !l.NoHeader:
@@ -118,6 +127,7 @@ func (p *Table) useHeader(rows []sampleRow, at int) error {
 	if err != nil {
 		return fmt.Errorf("header on line %d (%.200q): %w", header.line, header.text, err)
 	}
+	p.setHeader(header.cells)
 	for _, row := range rows[:at] {
 		p.warn(fmt.Sprintf("skipped line %d (%.60q) above the header", row.line, row.text))
 	}
@@ -128,6 +138,14 @@ func (p *Table) useHeader(rows []sampleRow, at int) error {
 		p.warn(fmt.Sprintf("only the key and value columns of %.200q are imported", header.text))
 	}
 	return nil
+}
+
+// setHeader records the header whose columns have been selected.
+func (p *Table) setHeader(names []string) {
+	for len(names) > 0 && names[len(names)-1] == "" {
+		names = names[:len(names)-1]
+	}
+	p.header = names
 }
 
 // selectColumns finds the key and value among the columns of a header.
@@ -179,7 +197,7 @@ func (p *Table) namedHeader(text, candidates string) (delimiter byte, ok bool) {
 		names = []string{"key", "value"}
 	}
 	for _, delimiter := range []byte(candidates) {
-		cells := split(strings.ToLower(text), delimiter)
+		cells := p.dialect.split(strings.ToLower(text), delimiter)
 		missing := func(name string) bool { return !slices.Contains(cells, strings.ToLower(name)) }
 		if !p.layout.NoHeader && len(cells) > 1 && !slices.ContainsFunc(names, missing) {
 			return delimiter, true
@@ -202,9 +220,14 @@ func (p *Table) nextFile(line int64, piece []byte) bool {
 		return true
 	}
 	delimiter, ok := p.namedHeader(text, string(p.separator)+delimiters)
-	if !ok || p.selectColumns(split(text, delimiter)) != nil {
+	if !ok {
 		return false
 	}
+	names := p.dialect.split(text, delimiter)
+	if err := p.selectColumns(names); err != nil {
+		return false
+	}
+	p.setHeader(names)
 	p.separator, p.knownSeparator = delimiter, true
 	return true
 }

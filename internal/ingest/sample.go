@@ -47,7 +47,8 @@ func (p *Table) sample() (rows []sampleRow, named bool) {
 		}
 		text := sampleText(piece)
 		continued := quoted
-		quoted = quoted != (strings.Count(text, `"`)%2 == 1)
+		togglesQuote := strings.Count(text, `"`)%2 == 1 && !p.dialect.LiteralQuotes
+		quoted = quoted != togglesQuote
 		if delimiter, ok := declaredDelimiter(text); ok && len(rows) == 0 {
 			p.separator = delimiter
 			p.knownSeparator = true
@@ -87,10 +88,15 @@ func declaredDelimiter(text string) (byte, bool) {
 }
 
 // split returns the trimmed cells of a line, tolerating bad quoting.
-func split(text string, delimiter byte) []string {
-	r := csv.NewReader(strings.NewReader(text))
-	r.Comma, r.LazyQuotes = rune(delimiter), true
-	cells, _ := r.Read() // fails only on an empty line
+func (d Dialect) split(text string, delimiter byte) (cells []string) {
+	if d.LiteralQuotes {
+		cells = strings.Split(text, string(delimiter))
+	} else {
+		r := csv.NewReader(strings.NewReader(text))
+		r.Comma = rune(delimiter)
+		r.LazyQuotes = true
+		cells, _ = r.Read() // fails only on an empty line
+	}
 	for i, cell := range cells {
 		cells[i] = strings.Trim(cell, "\" \t\u00a0")
 	}
@@ -99,12 +105,12 @@ func split(text string, delimiter byte) []string {
 
 // guessDelimiter returns the delimiter that splits the most rows. A comma wins a tie, except
 // against a tab that comes first. So "a;1,5" stays ambiguous, and is rejected later.
-func guessDelimiter(rows []sampleRow) byte {
+func (d Dialect) guessDelimiter(rows []sampleRow) byte {
 	best, most := byte(','), 0
 	for _, delimiter := range []byte(delimiters) {
 		splits, leads := 0, 0
 		for _, row := range rows {
-			if cells := split(row.text, delimiter); len(cells) > 1 {
+			if cells := d.split(row.text, delimiter); len(cells) > 1 {
 				splits++
 				if !strings.Contains(cells[0], ",") {
 					leads++
@@ -126,6 +132,13 @@ func (r sampleRow) filled() (n int) {
 		}
 	}
 	return n
+}
+
+func (r sampleRow) hasDelimiter() bool { return len(r.cells) > 1 }
+
+// hasThirdColumn reports whether a cell after the second is not empty.
+func (r sampleRow) hasThirdColumn() bool {
+	return len(r.cells) > 2 && strings.Join(r.cells[2:], "") != ""
 }
 
 // isTitle reports whether the row could be a title or comment.
@@ -176,8 +189,10 @@ func (p *Table) warnOfGuesses(rows []sampleRow, first int) {
 			break
 		}
 	}
-	if n := len(rows[first].cells); n > 2 && p.layout.KeyColumn+p.layout.ValueColumn == "" {
-		p.warn(fmt.Sprintf("line %d has %d columns; to select two, import with --key-column and --value-column, or keep all with --key-template", rows[first].line, n))
+	wide := slices.IndexFunc(rows[first:], sampleRow.hasThirdColumn)
+	if wide >= 0 && len(rows[first].cells) > 2 && p.layout.KeyColumn+p.layout.ValueColumn == "" {
+		row := rows[first+wide]
+		p.warn(fmt.Sprintf("line %d has %d columns; to select two, import with --key-column and --value-column, or keep all with --key-template", row.line, len(row.cells)))
 	}
 }
 

@@ -95,9 +95,10 @@ func (s *Selection) write(r *record) {
 
 // SelectRows returns a Selection of a table. If key is not nil, it replaces the layout's key column, and the value is
 // the whole row unless the layout has a value column.
-func SelectRows(input io.Reader, layout Layout, key *Template) *Selection {
+func SelectRows(input io.Reader, layout Layout, dialect Dialect, key *Template) *Selection {
 	s := &Selection{lines: NewLines(input, nil, 2*MaxRecordBytes)}
 	table := NewTable(s.lines, layout, func(message string) { s.Warn(message) })
+	table.dialect = dialect
 	table.template = key
 	s.next = table.nextRecord
 	return s

@@ -39,7 +39,7 @@ func TestSelectionWarnsOfRepeatedKeys(t *testing.T) {
 	for name, s := range map[string]*Selection{
 		"JSON":      selectObjects(`[{"id":1},{"id":2},{"id":"\u0031"},{"id":"2"},{},{}]`, "", Fields{Key: Column("id")}),
 		"truncated": selectObjects(`[{"id":1},{"id":1},{"id":1},`, "", Fields{Key: Column("id")}),
-		"CSV":       SelectRows(strings.NewReader("id,v\n1,a\n,b\n,c\n\"1\",d\n1,e"), Layout{KeyColumn: "id"}, nil),
+		"CSV":       SelectRows(strings.NewReader("id,v\n1,a\n,b\n,c\n\"1\",d\n1,e"), Layout{KeyColumn: "id"}, Dialect{}, nil),
 	} {
 		s.CountRepeats()
 		if got, _ := readSelection(s); strings.Count(got, warning) != 1 {
@@ -71,7 +71,7 @@ func BenchmarkSelection(b *testing.B) {
 	key := mustParse(b, "users/{id}")
 	for name, open := range map[string]func() *Selection{
 		"objects": func() *Selection { return SelectObjects(strings.NewReader(objects), &Shape{}, Fields{Key: key}) },
-		"rows":    func() *Selection { return SelectRows(strings.NewReader(rows), Layout{}, key) },
+		"rows":    func() *Selection { return SelectRows(strings.NewReader(rows), Layout{}, Dialect{}, key) },
 	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {

@@ -74,6 +74,7 @@ func TestParsers(t *testing.T) {
 	t.Parallel()
 	const text, binary, mark = " text/plain; charset=utf-8", " application/octet-stream", charset.Mark
 	const outside = "want a time after 1970-01-01T00:00:00Z and before the year 10000 in UTC"
+	const short = "expected 2 columns, found 1; if the missing fields are empty, import with --short-rows"
 	long := strings.Repeat("v", 300<<10)
 	for name, test := range map[string]struct {
 		format client.Format
@@ -115,9 +116,9 @@ func TestParsers(t *testing.T) {
 		"ndjson from Windows": {client.NDJSON, mark + `{"key":"a","value":"1"}` + "\r\n" + mark + `{"key":"` + mark + `b","value":"2"}` + "\r\n\x1a",
 			[]string{`1: "a" = "1"` + text, `2: "\ufeffb" = "2"` + text}},
 		"csv errors": {client.CSV, "a\na,b,c\n\"a\",\"b\",\"c\"\na\"b,c\n\"a\"b,c\n\"a\"\nok,1\n\"a\nb",
-			[]string{"1: expected 2 columns, found 1", "2: expected 2 columns, found 3",
+			[]string{"1: " + short, "2: expected 2 columns, found 3",
 				"3: expected 2 columns, found 3", `4: "a\"b" = "c"` + text, "5: " + ingest.ErrAfterQuote.Error(),
-				"6: expected 2 columns, found 1", `7: "ok" = "1"` + text, "8: " + ingest.ErrOpenQuote.Error(), "9: expected 2 columns, found 1"}},
+				"6: " + short, `7: "ok" = "1"` + text, "8: " + ingest.ErrOpenQuote.Error(), "9: " + short}},
 		"csv too long": {client.CSV, "a," + long + "\nb,2\n\"c\",\"x\n" + strings.Repeat(long+"\"\"\n", 3) + "\"\nd,4\n",
 			[]string{"1: " + ingest.ErrLongLine.Error(), `2: "b" = "2"` + text, "3: " + ingest.ErrOpenQuote.Error(), "4: " + ingest.ErrLongLine.Error(),
 				"5: " + ingest.ErrLongLine.Error(), "6: " + ingest.ErrLongLine.Error(), "7: " + ingest.ErrOpenQuote.Error(), `8: "d" = "4"` + text}},
