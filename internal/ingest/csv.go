@@ -16,10 +16,13 @@ type Table struct {
 	layout  Layout
 	dialect Dialect
 	warn    func(message string)
-	warned  [rowWarnings]int // how often each has been given
-	shape                    // detected by the first call of Next
+	shape   // detected by the first call of Next
 	templateColumns
+	match  headerMatch
 	broken brokenQuote
+
+	warned          [rowWarnings]bool
+	possibleHeaders []int64 // the lines that warnings have named
 
 	// The row being read.
 	line       int64  // where it starts
@@ -52,6 +55,9 @@ var (
 
 const literalQuotesAdvice = "; if quotes are ordinary characters in this file, import with --literal-quotes"
 
+// errSkipRow is the result of a row that holds no data.
+var errSkipRow = errors.New("the row is empty or a header")
+
 // Row is one record of a Table.
 type Row struct {
 	Line       int64 // where the record starts, from 1
@@ -79,13 +85,13 @@ func (p *Table) Next() (Row, error) {
 		case line <= p.skip, ends && (Blank(piece) || p.nextFile(line, piece)):
 			continue
 		case ends && p.plain(trimEnd(piece)):
-			err = checkLine(trimEnd(piece))
+			err = p.checkPlain(line, trimEnd(piece))
 		default:
-			if err = p.record(line, piece, ends); err == nil && len(p.text) == 0 {
-				continue // an empty row of a spreadsheet
-			}
+			err = p.record(line, piece, ends)
 		}
-		return Row{line, p.key, p.value}, err
+		if !errors.Is(err, errSkipRow) {
+			return Row{line, p.key, p.value}, err
+		}
 	}
 }
 
@@ -99,6 +105,19 @@ func (p *Table) plain(line []byte) bool {
 	return found && bytes.IndexByte(p.value, p.separator) < 0 && !p.ambiguous(p.key)
 }
 
+// checkPlain checks the row that plain has split.
+func (p *Table) checkPlain(line int64, text []byte) error {
+	if err := checkLine(text); err != nil {
+		return err
+	}
+	p.line = line
+	p.columns = 2
+	p.match.startRow()
+	p.match.addField(0, p.key)
+	p.match.addField(1, p.value)
+	return p.checkForHeader()
+}
+
 // ambiguous reports whether an unquoted key suggests that the default delimiter is wrong.
 func (p *Table) ambiguous(key []byte) bool {
 	return !p.knownSeparator && (bytes.IndexByte(key, ';') >= 0 || bytes.IndexByte(key, '\t') >= 0)
@@ -109,6 +128,7 @@ func (p *Table) record(line int64, piece []byte, ends bool) error {
 	if !ends {
 		return p.lines.skip()
 	}
+	p.checkOtherDelimiters(line, piece)
 	first, _, _ := bytes.Cut(piece, []byte{p.separator})
 	hasQuotedField := p.hasQuotedField(piece)
 	if p.ambiguous(first) && !hasQuotedField {
@@ -117,8 +137,14 @@ func (p *Table) record(line int64, piece []byte, ends bool) error {
 	if err := p.parse(line, piece); err != nil {
 		return err
 	}
+	if err := p.checkForHeader(); err != nil {
+		return err
+	}
 	if err := p.fitToWidth(hasQuotedField); err != nil {
 		return err
+	}
+	if len(p.text) == 0 {
+		return errSkipRow // an empty row of a spreadsheet
 	}
 	return checkText(p.text)
 }
@@ -129,7 +155,7 @@ func (p *Table) fitToWidth(hasQuotedField bool) error {
 	isEmptyRow := p.filled == 0 && p.columns > 1
 	isShort := p.columns < p.width
 	// If the header ends with a delimiter too, a field in that column means that the row has shifted.
-	hasEmptyExtras := p.columns > p.width && p.filled <= cmp.Or(len(p.header), p.width)
+	hasEmptyExtras := p.columns > p.width && p.filled <= cmp.Or(len(p.match.header), p.width)
 	switch {
 	case isEmptyRow, p.columns == p.width, hasEmptyExtras:
 		return nil
@@ -169,6 +195,7 @@ func (p *Table) parse(line int64, piece []byte) error {
 	p.quoted = false
 	p.text = p.text[:0]
 	p.ends = p.ends[:0]
+	p.match.startRow()
 	err := p.feed(piece)
 	if err == nil && p.quoted {
 		err = p.readContinuation(p.lines.most - len(piece))
@@ -203,7 +230,7 @@ func (p *Table) readContinuation(most int) error {
 	}
 	p.lines.release()
 	if p.separator == '\t' { // Most TSV writers do not quote.
-		p.warnOfRow(multilineField, "a quoted field spans lines %d to %d, which are read as one row"+literalQuotesAdvice, p.line, p.lines.number)
+		p.warnOnce(multilineField, "a quoted field spans lines %d to %d, which are read as one row"+literalQuotesAdvice, p.line, p.lines.number)
 	}
 	return nil
 }
@@ -221,7 +248,7 @@ func (p *Table) feed(line []byte) error {
 					return ErrReturn
 				}
 				if p.startsQuoted(bytes.TrimLeft(field, " ")) {
-					p.warnOfRow(spaceBeforeQuote, "line %d has a space before a quote, so both are part of the field; if the field is meant to be quoted, remove the space", p.line)
+					p.warnOnce(spaceBeforeQuote, "line %d has a space before a quote, so both are part of the field; if the field is meant to be quoted, remove the space", p.line)
 				}
 				p.text = append(p.text, field...)
 				p.endField()
@@ -277,6 +304,7 @@ func (p *Table) endField() {
 	if p.columns == p.valueAt {
 		p.value = p.text[p.start:]
 	}
+	p.match.addField(p.columns, p.text[p.start:])
 	isHeader := p.placeholders == nil
 	if p.template != nil && (isHeader || p.columns < p.width) {
 		p.ends = append(p.ends, len(p.text))

@@ -8,13 +8,14 @@ type rowWarning int
 const (
 	spaceBeforeQuote rowWarning = iota
 	multilineField
+	repeatedHeader
 	rowWarnings // the number of kinds
 )
 
-// warnOfRow gives a warning, unless one of its kind has been given.
-func (p *Table) warnOfRow(kind rowWarning, format string, args ...any) {
-	if p.warned[kind] == 0 {
-		p.warned[kind]++
+// warnOnce gives a warning, unless one of its kind has been given.
+func (p *Table) warnOnce(kind rowWarning, format string, args ...any) {
+	if !p.warned[kind] {
+		p.warned[kind] = true
 		p.warn(fmt.Sprintf(format, args...))
 	}
 }

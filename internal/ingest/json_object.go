@@ -120,3 +120,7 @@ func QuoteNames(count int, name func(int) string) string {
 	}
 	return strings.Join(names, ", ")
 }
+
+func quoteAll(names []string) string {
+	return QuoteNames(len(names), func(i int) string { return names[i] })
+}

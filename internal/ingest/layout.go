@@ -59,15 +59,22 @@ func (p *Table) wantedNames() []string {
 	return p.layout.names()
 }
 
+// headerNames returns the names by which the header is found.
+func (p *Table) headerNames() []string {
+	if names := p.wantedNames(); len(names) > 0 {
+		return names
+	}
+	return []string{"key", "value"}
+}
+
 // shape is a Layout resolved against a file.
 type shape struct {
 	separator      byte
-	knownSeparator bool     // the separator is known, rather than the default
-	skip           int64    // last line before the data
-	declared       int64    // line of a concatenated file's sep= declaration, which its header may follow
-	width          int      // columns per row
-	keyAt, valueAt int      // column indexes
-	header         []string // the names up to the last that is not empty; nil without a header
+	knownSeparator bool  // the separator is known, rather than the default
+	skip           int64 // last line before the data
+	declared       int64 // line of a concatenated file's sep= declaration, which its header may follow
+	width          int   // columns per row
+	keyAt, valueAt int   // column indexes
 }
 
 // detect resolves the layout from the first lines. It skips rows only above a certain header,
@@ -78,6 +85,9 @@ func (p *Table) detect() error {
 		return err
 	}
 	p.shape = shape{separator: cmp.Or(p.layout.Delimiter, ','), knownSeparator: p.layout.Delimiter != 0, width: 2, valueAt: 1}
+	if !p.layout.NoHeader {
+		p.match = newHeaderMatch(nil, p.headerNames())
+	}
 	rows, named := p.sample()
 	if !p.knownSeparator {
 		p.separator = p.dialect.guessDelimiter(rows)
@@ -140,14 +150,6 @@ func (p *Table) useHeader(rows []sampleRow, at int) error {
 	return nil
 }
 
-// setHeader records the header whose columns have been selected.
-func (p *Table) setHeader(names []string) {
-	for len(names) > 0 && names[len(names)-1] == "" {
-		names = names[:len(names)-1]
-	}
-	p.header = names
-}
-
 // selectColumns finds the key and value among the columns of a header.
 func (p *Table) selectColumns(names []string) error {
 	if p.template != nil {
@@ -192,10 +194,7 @@ func findColumn(names []string, column string) (int, error) {
 // namedHeader reports whether a line has the selected column names, by default key and value,
 // and with which of the delimiters.
 func (p *Table) namedHeader(text, candidates string) (delimiter byte, ok bool) {
-	names := p.wantedNames()
-	if len(names) == 0 {
-		names = []string{"key", "value"}
-	}
+	names := p.headerNames()
 	for _, delimiter := range []byte(candidates) {
 		cells := p.dialect.split(strings.ToLower(text), delimiter)
 		missing := func(name string) bool { return !slices.Contains(cells, strings.ToLower(name)) }

@@ -16,6 +16,9 @@ const (
 	sampleRows  = 20
 	sampleBytes = 64 << 10
 
+	// headerSearchLines is how far a header that the sample has missed is looked for, to name its line.
+	headerSearchLines = 1000
+
 	delimiters = ",\t;|" // in order of preference
 )
 
@@ -98,7 +101,7 @@ func (d Dialect) split(text string, delimiter byte) (cells []string) {
 		cells, _ = r.Read() // fails only on an empty line
 	}
 	for i, cell := range cells {
-		cells[i] = strings.Trim(cell, "\" \t\u00a0")
+		cells[i] = strings.TrimFunc(cell, isPadding)
 	}
 	return cells
 }
@@ -197,6 +200,7 @@ func (p *Table) warnOfGuesses(rows []sampleRow, first int) {
 }
 
 func (p *Table) warnOfHeader(row sampleRow) {
+	p.possibleHeaders = append(p.possibleHeaders, row.line)
 	flag := "--header"
 	if row.line > 1 {
 		flag = fmt.Sprint("--header-line ", row.line)

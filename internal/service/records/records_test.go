@@ -98,7 +98,7 @@ func TestParsers(t *testing.T) {
 				`3: "b" = "2"` + text}},
 		"csv": {client.CSV, "key,value\na,1\r\n\"b\"\"x\",\"2,\r\n3\"\n\nc,\"\"\nkey,value\nd,4",
 			[]string{`2: "a" = "1"` + text, `3: "b\"x" = "2,\r\n3"` + text, `6: "c" = ""` + text,
-				`7: "key" = "value"` + text, `8: "d" = "4"` + text}},
+				`8: "d" = "4"` + text}},
 		"csv without a header": {client.CSV, "\nKeys,value\n,x\n",
 			[]string{`2: "Keys" = "value"` + text, "3: the key is empty"}},
 		"csv with a header": {client.CSV, mark + "\"Key\", \"VALUE\"\r\nkey,value\r\n\"" + mark + "a\",\"1\r\n" + mark + "2\"\r\n" + mark + "key,value\r\nb,3\r\n",

@@ -1,0 +1,49 @@
+package ingest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestRepeatedHeaderIsSkipped(t *testing.T) {
+	t.Parallel()
+	const warning = "warning: skipped line 3, which repeats the header; further repeats are skipped too"
+	checkTables(t, []tableCase{
+		{in: "key,value\na,1\nkey,value\nb,2\n\"key\",\"value\",", want: []string{"2: a=1", "4: b=2", warning}},
+		{in: "id,n\n1,a\nid,n\n2,b", layout: Layout{Header: true}, want: []string{"2: 1=a", "4: 2=b", warning}},
+		{in: "id,n,\n1,a,\nid ,n\n2,n,", template: "{id}", want: []string{`2: 1={"id":"1","n":"a"}`, `4: 2={"id":"2","n":"n"}`, warning}},
+		{in: "id\n1\nid", template: "{id}", want: []string{`2: 1={"id":"1"}`, warning}},
+		{in: "id,n\n1,a\n\ufeffn,id\nb,2\nn,id", template: "{id}",
+			want: []string{`2: 1={"id":"1","n":"a"}`, `4: 2={"n":"b","id":"2"}`, "warning: skipped line 5..."}},
+		{in: "a1,1\nb2,2\na1,1", want: []string{"1: a1=1", "2: b2=2", "3: a1=1", "warning: 1 record replaces..."}},
+		{in: "key,value\nkey,value", layout: Layout{NoHeader: true}, want: []string{"1: key=value", "2: key=value", "warning: 1 record replaces..."}},
+	})
+}
+
+func TestRowWithTheSelectedNamesCausesAWarning(t *testing.T) {
+	t.Parallel()
+	warning := func(line int, names string) string {
+		return fmt.Sprintf("warning: line %d looks like a header because it has %s, but is read as data; "+
+			"import with --header-line %[1]d if it is the header, or split the file there if it starts another table", line, names)
+	}
+	const titled = "Date,May,\n,,\nDate,Sales,Staff\n1,2,3"
+	checkTables(t, []tableCase{
+		{in: titled, template: "{date}", layout: Layout{ValueColumn: "2"}, want: []string{"3: Date=Sales", "4: 1=2", warning(3, `"date"`)}},
+		{in: titled, template: "{date}", layout: Layout{HeaderLine: 3}, want: []string{`4: 1={"Date":"1","Sales":"2","Staff":"3"}`}},
+		{in: "id,May\na,b,id", template: "{id}", want: []string{"2! expected 2 columns, found 3", warning(2, `"id"`)}},
+		{in: "a,b\na,1\nb,a", template: "{a}{b}", layout: Layout{ValueColumn: "1"}, want: []string{"2: a1=a", "3: ba=b", warning(3, `"a", "b"`)}},
+		{in: "key,value\nValue,Key", want: []string{"2: Value=Key", warning(2, `"key", "value"`)}},
+		{in: "id,n\nn,id", layout: Layout{Header: true}, want: []string{"2: n=id", warning(2, `"id", "n"`)}},
+		{in: "Pipes 3\",\nkey,value", want: []string{`1: Pipes 3"=`, "2: key=value", warning(2, `"key", "value"`)}},
+		{in: "a,1\nkey,value", want: []string{"1: a=1", "2: key=value", "warning: line 2..."}},
+	})
+	late := strings.Repeat("# remark\n", 25) + "key;value\n"
+	if _, warnings := readTable(late, Layout{}); !strings.Contains(warnings, "--header-line 26") {
+		t.Errorf("a late header with another delimiter: %q", warnings)
+	}
+	many := "key,value\n" + strings.Repeat("value,key\n", 100)
+	if _, warnings := readTable(many, Layout{}); strings.Count(warnings, "--header-line") != 10 || !strings.Contains(warnings, "not listed") {
+		t.Errorf("many such rows: %q", warnings)
+	}
+}
