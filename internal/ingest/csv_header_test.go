@@ -47,3 +47,17 @@ func TestRowWithTheSelectedNamesCausesAWarning(t *testing.T) {
 		t.Errorf("many such rows: %q", warnings)
 	}
 }
+
+func TestColumnsOfOneNameAreNumbered(t *testing.T) {
+	t.Parallel()
+	const warning = `warning: several columns have the same name, so the later ones are read as `
+	checkTables(t, []tableCase{
+		{in: "id,a,a,a\n1,x,y,z", template: "{id}", want: []string{`2: 1={"id":"1","a":"x","a_2":"y","a_3":"z"}`, warning + `"a_2", "a_3"`}},
+		{in: "id,a,a,A_2,a_3,a_3\n1,2,3,4,5,6", template: "{a_2}",
+			want: []string{`2: 4={"id":"1","a":"2","a_4":"3","A_2":"4","a_3":"5","a_3_2":"6"}`, warning + `"a_4", "a_3_2"`}},
+		{in: "id,id\n1,2", template: "{id}/{id_2}", want: []string{`2: 1/2={"id":"1","id_2":"2"}`, warning + `"id_2"`}},
+		{in: "id,a,a\n1,x,y", template: "{id}", layout: Layout{ValueColumn: "a"}, want: []string{"2: 1=x", warning + `"a_2"`}},
+		{in: "id,a,a\n1,x,y", template: "{id}", layout: Layout{ValueColumn: "a_2"}, want: []string{"2: 1=y", warning + `"a_2"`}},
+		{in: "id,a,a,b\n1,x,y,z", template: "{id}", layout: Layout{ValueColumn: "b"}, want: []string{"2: 1=z"}},
+	})
+}

@@ -56,7 +56,8 @@ func (p *Table) readHeader(line int64) ([]string, error) {
 }
 
 // selectPlaceholders finds the template's fields and the value among the columns of a header.
-func (p *Table) selectPlaceholders(names []string) (err error) {
+func (p *Table) selectPlaceholders(header []string) (err error) {
+	names, renamed := distinctNames(header)
 	placeholders := make([]int, len(p.template.names))
 	for i, name := range p.template.names {
 		if placeholders[i], err = findPlaceholder(names, name); err != nil {
@@ -70,19 +71,44 @@ func (p *Table) selectPlaceholders(names []string) (err error) {
 		}
 	}
 	members := make([][]byte, len(names))
-	seen := map[string]bool{}
 	for i, name := range names {
-		if valueAt == wholeRow && name != "" && seen[name] {
-			return fmt.Errorf("several columns are named %q; rename one, or select a value with --value-column", name)
-		}
-		seen[name] = true
 		members[i] = fmt.Appendf(nil, `"%s":`, rawjson.AppendEscaped(nil, []byte(name)))
+	}
+	readsDuplicate := func(column int) bool {
+		return column == wholeRow || names[column] != header[column] || slices.Contains(header[column+1:], header[column])
+	}
+	if len(renamed) > 0 && (readsDuplicate(valueAt) || slices.ContainsFunc(placeholders, readsDuplicate)) {
+		p.warnOnce(duplicateNames, "several columns have the same name, so the later ones are read as %s", quoteAll(renamed))
 	}
 	p.placeholders = placeholders
 	p.members = members
 	p.width = len(names)
 	p.valueAt = valueAt
 	return nil
+}
+
+// distinctNames gives each repetition of a name in a header a suffix, as in note_2. No new name equals one of the
+// header in any letter case. Empty names stay empty.
+func distinctNames(header []string) (names, renamed []string) {
+	taken := map[string]bool{}
+	for _, name := range header {
+		taken[strings.ToLower(name)] = true
+	}
+	lastSuffix := map[string]int{}
+	for _, name := range header {
+		lastSuffix[name]++
+		if name == "" || lastSuffix[name] == 1 {
+			names = append(names, name)
+			continue
+		}
+		for taken[fmt.Sprintf("%s_%d", strings.ToLower(name), lastSuffix[name])] {
+			lastSuffix[name]++
+		}
+		distinct := fmt.Sprintf("%s_%d", name, lastSuffix[name])
+		names = append(names, distinct)
+		renamed = append(renamed, distinct)
+	}
+	return names, renamed
 }
 
 // findPlaceholder returns the index of the column with a name. Letter case counts only if that name is in the header.
@@ -96,7 +122,7 @@ func findPlaceholder(names []string, wanted string) (int, error) {
 	case at < 0:
 		return 0, fmt.Errorf("no column %q; use a name in the header, or select another header with --header-line", wanted)
 	case slices.ContainsFunc(names[at+1:], matches):
-		return 0, fmt.Errorf("several columns are named %q; rename one", wanted)
+		return 0, fmt.Errorf("several columns are named %q in some letter case; spell it exactly as in the header", wanted)
 	}
 	return at, nil
 }

@@ -9,6 +9,7 @@ const (
 	spaceBeforeQuote rowWarning = iota
 	multilineField
 	repeatedHeader
+	duplicateNames
 	rowWarnings // the number of kinds
 )
 

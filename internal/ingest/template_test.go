@@ -76,7 +76,7 @@ func TestTemplateBuildsKeysOfRows(t *testing.T) {
 		{template: "{id}", in: "a,b\n1,2", wantErr: `no column "id"`},
 		{template: "{1}", in: "id,name\n1,Ada\n2,Bob", wantErr: `no column "1"`},
 		{template: "{id}", in: "code,name\n\nID,Idaho\nIL,Illinois", wantErr: `no column "id"`},
-		{template: "{id}", in: "id,a,a\n1,2,3", wantErr: `several columns are named "a"`},
+		{template: "{id}", in: "Id,ID\n1,2", wantErr: `several columns are named "id"`},
 		{template: "{id}", in: "id,caf\xe9\n1,2", wantErr: "not UTF-8"},
 		{template: "{id}", in: "|,|\n", wantErr: "found no header"},
 	} {
