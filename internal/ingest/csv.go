@@ -18,8 +18,9 @@ type Table struct {
 	warn    func(message string)
 	shape   // detected by the first call of Next
 	templateColumns
-	match  headerMatch
-	broken brokenQuote
+	skippedHeader int64 // the first skipped line that has the names of the header, or 0
+	match         headerMatch
+	broken        brokenQuote
 
 	warned          [rowWarnings]bool
 	possibleHeaders []int64 // the lines that warnings have named

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -59,5 +60,84 @@ func TestColumnsOfOneNameAreNumbered(t *testing.T) {
 		{in: "id,a,a\n1,x,y", template: "{id}", layout: Layout{ValueColumn: "a"}, want: []string{"2: 1=x", warning + `"a_2"`}},
 		{in: "id,a,a\n1,x,y", template: "{id}", layout: Layout{ValueColumn: "a_2"}, want: []string{"2: 1=y", warning + `"a_2"`}},
 		{in: "id,a,a,b\n1,x,y,z", template: "{id}", layout: Layout{ValueColumn: "b"}, want: []string{"2: 1=z"}},
+	})
+}
+
+func TestMissingHeaderIsSearchedFor(t *testing.T) {
+	t.Parallel()
+	remarks := func(n int) string { return strings.Repeat("# remark\n", n) }
+	for _, test := range []struct {
+		in, template string
+		layout       Layout
+		line         int // 0 if none must be suggested
+	}{
+		{"Report,May,\n,,\nid,a,b\n1,2,3", "{id}", Layout{}, 3},
+		{remarks(25) + "ID;a\n1;2", "{id}", Layout{}, 26},
+		{remarks(25) + "id\n1", "{id}", Layout{}, 26},
+		{remarks(25) + "id,a,b\n1,2,3", "", Layout{KeyColumn: "id", ValueColumn: "b"}, 26},
+		{remarks(25) + "key,a,value\n1,2,3", "", Layout{Header: true}, 26},
+		{"Pipes 3\"\nid,a\n1,2", "{id}", Layout{}, 2},
+		{"Report\nid,a\n1,2\n3,4", "{id}", Layout{HeaderLine: 3}, 2},
+		{"Report\n\nid,a\n1,2", "{id}", Layout{HeaderLine: 2}, 3},
+		{remarks(999) + "id,a\n1,2", "{id}", Layout{}, 1000},
+		{remarks(1000) + "id,a\n1,2", "{id}", Layout{}, 0},
+		{"Id,ID\n1,2", "{id}", Layout{}, 0},
+		{"7,a\n8,b\n1,c", "{1}", Layout{}, 0},
+	} {
+		var key *Template
+		if test.template != "" {
+			key = mustParse(t, test.template)
+		}
+		_, err := readSelection(SelectRows(strings.NewReader(test.in), test.layout, Dialect{}, key))
+		if err == nil {
+			t.Errorf("%.40q: no error", test.in)
+			continue
+		}
+		_, number, _ := strings.Cut(err.Error(), "--header-line ")
+		if line, _ := strconv.Atoi(number); line != test.line {
+			t.Errorf("%.40q: %v, want line %d", test.in, err, test.line)
+		}
+		if test.line == 0 {
+			continue
+		}
+		test.layout.HeaderLine = test.line
+		if got, err := readSelection(SelectRows(strings.NewReader(test.in), test.layout, Dialect{}, key)); err != nil || !strings.Contains(got, ": 1=") {
+			t.Errorf("%.40q with the suggested line: %q, %v", test.in, got, err)
+		}
+	}
+}
+
+func TestTemplateIsAdvisedOnlyForATableWithAHeader(t *testing.T) {
+	t.Parallel()
+	const rows = "1,Kettle,19\n1,Rake,12\n"
+	for _, test := range []struct {
+		in        string
+		layout    Layout
+		isAdvised bool
+	}{
+		{rows, Layout{}, false},
+		{rows, Layout{KeyColumn: "1"}, false},
+		{rows, Layout{KeyColumn: "1", NoHeader: true}, false},
+		{rows, Layout{KeyColumn: "1", ValueColumn: "2"}, false},
+		{"id,name,price\n" + rows, Layout{}, true},
+		{"id,name,price\n" + rows, Layout{KeyColumn: "id"}, true},
+		{"id,name,price\n" + rows, Layout{KeyColumn: "id", ValueColumn: "2"}, true},
+	} {
+		s := SelectRows(strings.NewReader(test.in), test.layout, Dialect{}, nil)
+		s.CountRepeats()
+		got, err := readSelection(s)
+		if got = fmt.Sprint(got, err); strings.Contains(got, "--key-template") != test.isAdvised {
+			t.Errorf("%q %+v: %s", test.in, test.layout, got)
+		}
+	}
+}
+
+func TestHeaderChosenByANumberCausesAWarning(t *testing.T) {
+	t.Parallel()
+	checkTables(t, []tableCase{
+		{in: "1,a\n2,1", template: "{1}", want: []string{`2: 2={"1":"2","a":"1"}`, `warning: line 1 ("1,a") is read as the header because it has "1"; ` +
+			"a placeholder is a name in the header, so for a table without one, select columns by number with --key-column and --value-column"}},
+		{in: "1,a\n2,b", template: "{1}", layout: Layout{HeaderLine: 1}, want: []string{`2: 2={"1":"2","a":"b"}`}},
+		{in: "town,2020\na,5", template: "{town}/{2020}", want: []string{`2: a/5={"town":"a","2020":"5"}`}},
 	})
 }

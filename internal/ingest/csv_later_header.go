@@ -75,6 +75,9 @@ func (p *Table) setHeader(names []string) {
 	p.match = newHeaderMatch(header, selected)
 }
 
+// hasHeader reports whether the columns have names. It is valid after the first call of Next.
+func (p *Table) hasHeader() bool { return len(p.match.header) > 0 }
+
 // isWord reports whether a name is evidence of a header. Empty fields and integers are common in data.
 func isWord(name string) bool { return strings.Trim(name, "0123456789") != "" }
 

@@ -36,10 +36,8 @@ func (p *Table) field(column int) []byte {
 // readHeader consumes the input through the header that starts on a line, and returns its names. Unlike the sample, it
 // follows a quoted name over several lines.
 func (p *Table) readHeader(line int64) ([]string, error) {
-	for p.lines.number+1 < line {
-		if _, err := p.lines.Line(); err != nil {
-			return nil, err
-		}
+	if err := p.skipTo(line); err != nil {
+		return nil, err
 	}
 	piece, _, err := p.lines.piece()
 	if err != nil {
@@ -120,7 +118,7 @@ func findPlaceholder(names []string, wanted string) (int, error) {
 	at := slices.IndexFunc(names, matches)
 	switch {
 	case at < 0:
-		return 0, fmt.Errorf("no column %q; use a name in the header, or select another header with --header-line", wanted)
+		return 0, fmt.Errorf("%w %q", errNoColumn, wanted)
 	case slices.ContainsFunc(names[at+1:], matches):
 		return 0, fmt.Errorf("several columns are named %q in some letter case; spell it exactly as in the header", wanted)
 	}

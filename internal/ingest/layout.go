@@ -99,7 +99,10 @@ func (p *Table) detect() error {
 	first := max(0, slices.IndexFunc(rows, func(r sampleRow) bool { return !r.isTitle() }))
 	switch l, last := p.layout, len(rows)-1; {
 	case l.HeaderLine > 0 && (last < 0 || rows[0].line != int64(l.HeaderLine)):
-		return cmp.Or(p.lines.failure(), fmt.Errorf("header line %d is empty or past the end of the input", l.HeaderLine))
+		if err := p.lines.failure(); err != nil {
+			return err
+		}
+		return p.withHeaderAdvice(fmt.Errorf("header line %d is empty or past the end of the input", l.HeaderLine))
 	case last < 0:
 		return nil
 	case l.HeaderLine > 0:
@@ -135,7 +138,10 @@ func (p *Table) useHeader(rows []sampleRow, at int) error {
 		err = p.selectColumns(header.cells)
 	}
 	if err != nil {
-		return fmt.Errorf("header on line %d (%.200q): %w", header.line, header.text, err)
+		return p.withHeaderAdvice(fmt.Errorf("header on line %d (%.200q): %w", header.line, header.text, err))
+	}
+	if p.layout.HeaderLine == 0 && p.hasOnlyNumbers() {
+		p.warn(fmt.Sprintf("line %d (%.60q) is read as the header because it has %s; %s", header.line, header.text, quoteAll(p.headerNames()), numberAdvice))
 	}
 	p.setHeader(header.cells)
 	for _, row := range rows[:at] {
@@ -163,7 +169,11 @@ func (p *Table) selectColumns(names []string) error {
 	case valueErr != nil && p.layout.ValueColumn != "":
 		return valueErr
 	case len(names) != 2 && (keyErr != nil || valueErr != nil):
-		return fmt.Errorf("found %d columns; select two with --key-column and --value-column, or import whole rows with --key-template", len(names))
+		templateAdvice := ""
+		if slices.ContainsFunc(names, isWord) {
+			templateAdvice = ", or import whole rows with --key-template"
+		}
+		return fmt.Errorf("found %d columns; select two with --key-column and --value-column%s", len(names), templateAdvice)
 	case keyErr != nil && valueErr != nil:
 		key, value = 0, 1
 	case len(names) == 2 && (keyErr != nil || key == value && p.layout.KeyColumn == ""):
@@ -194,15 +204,19 @@ func findColumn(names []string, column string) (int, error) {
 // namedHeader reports whether a line has the selected column names, by default key and value,
 // and with which of the delimiters.
 func (p *Table) namedHeader(text, candidates string) (delimiter byte, ok bool) {
-	names := p.headerNames()
 	for _, delimiter := range []byte(candidates) {
 		cells := p.dialect.split(strings.ToLower(text), delimiter)
-		missing := func(name string) bool { return !slices.Contains(cells, strings.ToLower(name)) }
-		if !p.layout.NoHeader && len(cells) > 1 && !slices.ContainsFunc(names, missing) {
+		if !p.layout.NoHeader && len(cells) > 1 && hasNames(cells, p.headerNames()) {
 			return delimiter, true
 		}
 	}
 	return 0, false
+}
+
+// hasNames reports whether cells in lower case include all the names.
+func hasNames(cells, names []string) bool {
+	isMissing := func(name string) bool { return !slices.Contains(cells, strings.ToLower(name)) }
+	return !slices.ContainsFunc(names, isMissing)
 }
 
 // nextFile reports whether a line is the header or delimiter declaration of a concatenated

@@ -59,5 +59,5 @@ func (r *repeats) warning() string {
 	if r.forgot {
 		count = "at least " + count
 	}
-	return fmt.Sprintf("%s an earlier one with the same key, such as %s; to keep all, build a unique key with --key-template", count, r.example)
+	return fmt.Sprintf("%s an earlier one with the same key, such as %s", count, r.example)
 }

@@ -16,9 +16,6 @@ const (
 	sampleRows  = 20
 	sampleBytes = 64 << 10
 
-	// headerSearchLines is how far a header that the sample has missed is looked for, to name its line.
-	headerSearchLines = 1000
-
 	delimiters = ",\t;|" // in order of preference
 )
 
@@ -33,10 +30,8 @@ type sampleRow struct {
 // sample returns the first rows without consuming them. It stops at a header with the expected
 // column names, and then reports named. Read errors are left for Next to report.
 func (p *Table) sample() (rows []sampleRow, named bool) {
-	for p.lines.number+1 < int64(p.layout.HeaderLine) {
-		if _, err := p.lines.Line(); err != nil && !IsBadLine(err) {
-			return nil, false
-		}
+	if err := p.skipTo(int64(p.layout.HeaderLine)); err != nil {
+		return nil, false
 	}
 	p.lines.hold()
 	defer p.lines.rewind(p.lines.number)
@@ -186,16 +181,18 @@ func (p *Table) warnOfGuesses(rows []sampleRow, first int) {
 	if first > 0 && len(rows[0].cells) > 1 { // a single cell is rejected anyway
 		p.warn(fmt.Sprintf("line %d (%.60q) may be a title but is read as data; import with --header=false if it is data", rows[0].line, rows[0].text))
 	}
+	templateAdvice := ""
 	for i := first; i < len(rows); i++ {
 		if (i == first || rows[i].apart) && looksLikeHeader(rows[i:]) {
 			p.warnOfHeader(rows[i])
+			templateAdvice = ", or keep all with --key-template"
 			break
 		}
 	}
 	wide := slices.IndexFunc(rows[first:], sampleRow.hasThirdColumn)
 	if wide >= 0 && len(rows[first].cells) > 2 && p.layout.KeyColumn+p.layout.ValueColumn == "" {
 		row := rows[first+wide]
-		p.warn(fmt.Sprintf("line %d has %d columns; to select two, import with --key-column and --value-column, or keep all with --key-template", row.line, len(row.cells)))
+		p.warn(fmt.Sprintf("line %d has %d columns; to select two, import with --key-column and --value-column%s", row.line, len(row.cells), templateAdvice))
 	}
 }
 

@@ -25,6 +25,7 @@ type Selection struct {
 	Warn   func(message string)
 
 	lines   *Lines
+	table   *Table              // nil for JSON
 	next    func(*record) error // returns errors like Table.Next
 	record  record
 	repeats *repeats // nil unless they are counted
@@ -48,13 +49,21 @@ func (s *Selection) Read(p []byte) (int, error) {
 	for s.err == nil && (s.out.Len() == 0 || s.out.Len() < len(p) && s.lines.Ready()) {
 		s.err = s.convert()
 		if s.err != nil && s.repeats != nil && s.repeats.count > 0 {
-			s.Warn(s.repeats.warning())
+			s.warnOfRepeats()
 		}
 	}
 	if s.out.Len() == 0 {
 		return 0, s.err
 	}
 	return s.out.Read(p)
+}
+
+func (s *Selection) warnOfRepeats() {
+	advice := "build a unique key with --key-template"
+	if s.table != nil && !s.table.hasHeader() {
+		advice = "select a column of unique keys with --key-column"
+	}
+	s.Warn(s.repeats.warning() + "; to keep all, " + advice)
 }
 
 func (s *Selection) convert() error {
@@ -97,10 +106,10 @@ func (s *Selection) write(r *record) {
 // the whole row unless the layout has a value column.
 func SelectRows(input io.Reader, layout Layout, dialect Dialect, key *Template) *Selection {
 	s := &Selection{lines: NewLines(input, nil, 2*MaxRecordBytes)}
-	table := NewTable(s.lines, layout, func(message string) { s.Warn(message) })
-	table.dialect = dialect
-	table.template = key
-	s.next = table.nextRecord
+	s.table = NewTable(s.lines, layout, func(message string) { s.Warn(message) })
+	s.table.dialect = dialect
+	s.table.template = key
+	s.next = s.table.nextRecord
 	return s
 }
 

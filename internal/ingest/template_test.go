@@ -64,7 +64,7 @@ func TestTemplateBuildsKeysOfRows(t *testing.T) {
 		{template: "{b}:{A}", in: "a;b\n1;2", want: `2: 2:1={"a":"1","b":"2"} J`},
 		{template: "{id}", in: "id,ID\n1,2", want: `2: 1={"id":"1","ID":"2"} J`},
 		{template: "{id}", in: "id\n1\n2", want: `2: 1={"id":"1"} J` + "\n" + `3: 2={"id":"2"} J`},
-		{template: "{2}", in: "a,b,2\n1,2,3", want: `2: 3={"a":"1","b":"2","2":"3"} J`},
+		{template: "{2}", in: "a,b,2\n1,2,3", want: `2: 3={"a":"1","b":"2","2":"3"} J` + "\n" + `warning: line 1 ("a,b,2") is read as the header because it has "2"; ` + numberAdvice},
 		{template: "{a.b}", value: "c", in: "a.b,c,x,x\n1,2,3,4", want: "2: 1=2"},
 		{template: "{id}", in: "id,\"size \"\"\n(cm)\"\n1,2", want: `3: 1={"id":"1","size \"\n(cm)":"2"} J`},
 		{template: "{id}", in: "Report\n\nid,a\n1,2", want: `4: 1={"id":"1","a":"2"} J` + "\n" + `warning: skipped line 1 ("Report") above the header`},
