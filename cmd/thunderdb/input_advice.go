@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -45,13 +46,25 @@ func (in *input) adviceOnResult(stored, failed int64, err error) *importAdvice {
 	case err != nil:
 		return nil
 	case in.selected.Key != nil:
-		return in.formatAdvice()
-	case in.shape.Content == ingest.Object && in.shape.MainList().IsFull(): // A short list is common in settings.
-		a := in.listAdvice()
-		a.text = "a whole list is in one value: " + a.text
-		return a
+		isWholeInput := stored == 1 && failed == 0 && in.selected.records == "" && in.selected.Value == ""
+		if a := in.formatAdvice(); a != nil || !isWholeInput {
+			return a
+		}
+		return in.wholeListAdvice()
+	case in.shape.Content == ingest.Object:
+		return in.wholeListAdvice()
 	}
 	return nil
+}
+
+// wholeListAdvice returns a warning if a long list is most of the input's first object, which was not read as a wrapper.
+func (in *input) wholeListAdvice() *importAdvice {
+	if !in.shape.MainList().IsFull() { // A short list is common in settings and in records.
+		return nil
+	}
+	a := in.listAdvice()
+	a.text = "a whole list is in one value: " + a.text
+	return a
 }
 
 // adviceOnRejection says why no record of JSON is accepted, or returns nil.
@@ -63,11 +76,15 @@ func (in *input) adviceOnRejection() *importAdvice {
 	key := in.selected.Key
 	isSingle := len(shape.Sample) == 1 && !shape.Framing.IsList()
 	hasPages := len(shape.MainList()) > 1 && shape.Sample.LikelyKey() == nil
+	isWrapper := shape.Framing != ingest.InWrapper && (isSingle || hasPages) && len(shape.Lists()) > 0
+	nested := in.nestedFlags(shape.Sample)
 	switch {
 	case key != nil && key.IsColumn() && !shape.Sample.Fits(key) && shape.Sample.Fits(shape.Sample.KeyIn(key.String())):
 		return &importAdvice{"the key is inside an object", keyFlags(shape.Sample.KeyIn(key.String()))}
-	case shape.Framing != ingest.InWrapper && (isSingle || hasPages) && len(shape.Lists()) > 0:
+	case isWrapper && (nested == nil || in.listAdvice().flags != nil):
 		return in.listAdvice()
+	case nested != nil:
+		return &importAdvice{"a selected field is inside an object", nested}
 	case key == nil && shape.Content == ingest.Rows:
 		return in.keyAdvice()
 	}
@@ -124,13 +141,18 @@ func (in *input) listAdvice() *importAdvice {
 	}
 	key := in.selected.Key
 	at := slices.IndexFunc(lists, func(l ingest.List) bool { return key == nil || l.Sample.Fits(key) })
+	if at < 0 {
+		at = slices.IndexFunc(lists, func(l ingest.List) bool { return in.nestedFlags(l.Sample) != nil })
+	}
 	mayMeanAnother := in.shape.IsPartial && in.selected.records != ""
 	if at < 0 || lists[at].Path == "" || mayMeanAnother {
 		return a
 	}
 	a.flags = map[string]string{}
 	switch sample := lists[at].Sample; {
-	case key != nil, sample.StartsWithRecord():
+	case key != nil:
+		maps.Copy(a.flags, in.nestedFlags(sample))
+	case sample.StartsWithRecord():
 	case sample.Content() == ingest.ConsulEntries:
 		a.flags["format"] = string(ingest.Consul)
 	case sample.Content() == ingest.EtcdEntries:
@@ -141,6 +163,21 @@ func (in *input) listAdvice() *importAdvice {
 	}
 	a.flags["records"] = lists[at].Path
 	return a
+}
+
+// nestedFlags returns the flags that reach the selected fields if some are one level down in the objects. Otherwise it
+// returns nil.
+func (in *input) nestedFlags(sample ingest.Sample) map[string]string {
+	if in.selected.Key == nil {
+		return nil
+	}
+	located, ok := sample.Locate(in.selected.Fields)
+	if !ok || located == in.selected.Fields {
+		return nil
+	}
+	flags := keyFlags(located.Key)
+	flags["value-column"] = located.Value
+	return flags
 }
 
 // likelyKeyFlags selects the identifier of the objects, or leaves the choice to the user.

@@ -29,6 +29,7 @@ func TestSuggestedImportsStoreTheRightRecords(t *testing.T) {
 		mongo   = `{"_id":{"$oid":"65ab"},"n":1}`
 		one     = `{"name":"Ada","id":1}`
 		two     = `{"name":"Ada","id":2}`
+		feature = `{"type":"Feature","properties":` + one + `}`
 		columns = "--key-column key --value-column value"
 	)
 	decoded := map[string]string{"0 app/a": "on"}
@@ -71,6 +72,11 @@ func TestSuggestedImportsStoreTheRightRecords(t *testing.T) {
 		{wrapped, "--records data", rows},
 		{wrapped, "--records page.data", rows},
 		{wrapped, "--key-template u/{id} --value-column name", map[string]string{"0 u/1": "Ada", "0 u/2": "Ada"}},
+		{`{"id":"all","data":[` + strings.Join(slices.Collect(maps.Values(many)), ",") + `]}`, "--key-column id", many},
+		{`{"id":"all","data":[` + strings.Repeat(feature+",", 30) + feature + `]}`, "--key-template {id}", map[string]string{"0 1": feature}},
+		{`{"data":[` + feature + `]}`, "--records data --key-template {{{id}}}/{type}", map[string]string{"0 {1}/Feature": feature}},
+		{`{"data":[` + feature + `]}`, "--key-column id --value-column name", map[string]string{"0 1": "Ada"}},
+		{feature + "\n" + feature, "--key-column type --value-column name", map[string]string{"0 Feature": "Ada"}},
 		{`{"data":[{"key":"a","value":"1"}]}`, "", map[string]string{"0 a": "1"}},
 		{`{"features":[` + strings.Repeat(`{"type":"Feature"},`, 30) + `{}]}`, "", nil},
 	} {

@@ -24,7 +24,7 @@ var lists = []struct{ in, value, want, wantErr string }{
 		want: "1: a=x\n3: -1e999=[1,2] application/json\n4: c=null application/json"},
 	{in: "{\"id\":1,\"v\":[\n{\"id\":2}\n]}\n{\n\"id\":3,\"v\":\"\"}\n\x1a", value: "v", want: "1: 1=[{\"id\":2}] application/json\n2: 3="},
 	{in: `[{"ID":1,"x":{"id":2}}, 5, {"id":null}, {"id":1,"id":2}, {"id":3}, {"id":4,"v":"ok"}]`, value: "v",
-		want: `1! no field "id"; the record has "ID", "x"
+		want: `1! no field "id"; the record has "ID", "x"; did you mean "x.id"? Only --key-template reads nested fields
 2! expected a JSON object
 3! field "id" is null, but a key must be a string or a number
 4! duplicate field "id"

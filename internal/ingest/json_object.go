@@ -53,7 +53,7 @@ func (o object) find(name string, nested bool) (value json.RawMessage, err error
 func (o object) get(name string, nested bool) (json.RawMessage, error) {
 	value, err := o.find(name, nested)
 	if value == nil && err == nil {
-		return nil, fmt.Errorf("no field %q; the record has %s", name, o.describe())
+		return nil, fmt.Errorf("no field %q; the record has %s%s", name, o.describe(), o.nestedAdvice(name, nested))
 	}
 	return value, err
 }
