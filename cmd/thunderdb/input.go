@@ -29,7 +29,8 @@ type input struct {
 	read   atomic.Int64 // the bytes read so far, before decompression
 	file   io.Closer    // nil for standard input
 
-	looksLikeJSON bool // the content starts like JSON, whatever the format
+	decoders      []string // the programs that would turn the file into UTF-8 text, for advice
+	looksLikeJSON bool     // the content starts like JSON, whatever the format
 
 	delimiter byte   // implied by the file name; 0 to detect it
 	unit      string // what positions in error reports count: "line" or "record"
@@ -85,6 +86,10 @@ func openInput(name, format string, selected jsonSelection, stdin io.Reader) (*i
 	r := bufio.NewReader(charset.Sticky(in.Reader))
 	in.Reader = r
 	isRDB, err := sniff(r, name)
+	head, _ := r.Peek(r.Buffered())
+	if bytes.HasPrefix(head, []byte("\xff\xfe")) || bytes.HasPrefix(head, []byte("\xfe\xff")) {
+		in.decoders = append(in.decoders, "iconv -f UTF-16 -t UTF-8")
+	}
 	switch {
 	case err != nil && format != "text":
 	case isRDB && format != "" && format != "rdb":
@@ -114,6 +119,7 @@ func (in *input) decompress(raw io.Reader, compression string) error {
 			return err
 		}
 		in.Reader = z
+		in.decoders = append(in.decoders, "gzip -dc")
 	case ".zst":
 		if _, err := counted.Peek(1); errors.Is(err, io.EOF) {
 			return io.ErrUnexpectedEOF // the decoder would take it for an empty stream
@@ -124,6 +130,7 @@ func (in *input) decompress(raw io.Reader, compression string) error {
 			return err
 		}
 		in.Reader = z
+		in.decoders = append(in.decoders, "zstd -dc")
 	default:
 		in.Reader = counted
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,8 +14,9 @@ import (
 
 // importAdvice says how to import JSON that the flags do not fit.
 type importAdvice struct {
-	text  string
-	flags map[string]string // the changes to the user's command, as for retype; nil if no command is known to work
+	text     string
+	flags    map[string]string // the changes to the user's command, as for retype; nil if no command is known to work
+	pipeline []string          // the programs that convert the file for that command, if any
 }
 
 func (a *importAdvice) Error() string { return a.text }
@@ -30,6 +32,9 @@ func withCommand(cmd *cobra.Command, file string, err error) error {
 	if !ok || a.flags == nil {
 		return err
 	}
+	if a.pipeline != nil {
+		return fmt.Errorf("%w:%s", err, pipeInto(retype(cmd, "-", a.flags), a.pipeline, file))
+	}
 	return fmt.Errorf("%w:%s", err, retype(cmd, file, a.flags))
 }
 
@@ -40,7 +45,7 @@ func (in *input) adviceOnResult(stored, failed int64, err error) *importAdvice {
 	case in.shape == nil:
 		return nil
 	case errors.Is(err, ingest.ErrNoList) && len(in.shape.Sample) == 0:
-		return in.listAdvice()
+		return cmp.Or(in.keyedAdvice(in.shape.KeyedAtRecords()), in.listAdvice())
 	case stored == 0 && in.converter == nil && (err == nil && failed > 0 || errors.Is(err, ingest.ErrLargeObject)):
 		return in.adviceOnRejection()
 	case err != nil:
@@ -73,22 +78,36 @@ func (in *input) adviceOnRejection() *importAdvice {
 	if a := in.formatAdvice(); a != nil || len(shape.Sample) == 0 {
 		return a
 	}
-	key := in.selected.Key
 	isSingle := len(shape.Sample) == 1 && !shape.Framing.IsList()
 	hasPages := len(shape.MainList()) > 1 && shape.Sample.LikelyKey() == nil
-	isWrapper := shape.Framing != ingest.InWrapper && (isSingle || hasPages) && len(shape.Lists()) > 0
+	var lists *importAdvice
+	if shape.Framing != ingest.InWrapper && (isSingle || hasPages) {
+		lists = in.listAdvice()
+	}
+	key := in.selected.Key
+	if key == nil {
+		if lists == nil && shape.Content == ingest.Rows {
+			return in.keyAdvice()
+		}
+		return lists
+	}
+	var keyed *ingest.Keyed
+	if isSingle {
+		keyed = shape.MainKeyed()
+	}
+	inner := shape.Sample.KeyIn(key.String())
 	nested := in.nestedFlags(shape.Sample)
 	switch {
-	case key != nil && key.IsColumn() && !shape.Sample.Fits(key) && shape.Sample.Fits(shape.Sample.KeyIn(key.String())):
-		return &importAdvice{"the key is inside an object", keyFlags(shape.Sample.KeyIn(key.String()))}
-	case isWrapper && (nested == nil || in.listAdvice().flags != nil):
-		return in.listAdvice()
+	case key.IsColumn() && !shape.Sample.Fits(key) && shape.Sample.Fits(inner):
+		return &importAdvice{text: "the key is inside an object", flags: keyFlags(inner)}
+	case keyed != nil && keyed.HasFields(in.selected.Fields):
+		return in.keyedAdvice(keyed)
+	case lists != nil && lists.flags != nil:
+		return lists
 	case nested != nil:
-		return &importAdvice{"a selected field is inside an object", nested}
-	case key == nil && shape.Content == ingest.Rows:
-		return in.keyAdvice()
+		return &importAdvice{text: "a selected field is inside an object", flags: nested}
 	}
-	return nil
+	return cmp.Or(in.keyedAdvice(keyed), lists)
 }
 
 // formatAdvice names the format of an export that the flags would misread. It returns nil for other input.
@@ -120,7 +139,7 @@ func (in *input) keyAdvice() *importAdvice {
 	if sample.MayBeEncoded() {
 		text += "; if its values are base64 from Consul or etcd, use --format consul or --format etcd instead"
 	}
-	return &importAdvice{text, likelyKeyFlags(sample)}
+	return &importAdvice{text: text, flags: likelyKeyFlags(sample)}
 }
 
 // listAdvice names the lists inside a wrapper, and suggests the largest that fits the selected key. It returns nil if

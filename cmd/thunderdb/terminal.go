@@ -39,7 +39,8 @@ func fit(w io.Writer, text string) string {
 	}
 	lines := strings.Split(escapeControls(text), "\n")
 	for i, line := range lines {
-		if !strings.HasPrefix(line, suggestionStart) {
+		isSuggestion := strings.HasPrefix(line, suggestionStart) || strings.HasPrefix(line, "  ") && strings.Contains(line, pipedSuggestion)
+		if !isSuggestion {
 			lines[i] = wrap(line, columns)
 		}
 	}

@@ -111,6 +111,13 @@ func FuzzList(f *testing.F) {
 func describeShape(in, path string) {
 	shape, _ := DetectShape(strings.NewReader(in), ShapeOptions{Records: path})
 	shape.MainList()
+	fields := Fields{Key: Column(path)}
+	for _, keyed := range []*Keyed{shape.MainKeyed(), shape.KeyedAtRecords()} {
+		if keyed != nil {
+			keyed.HasFields(fields)
+			keyed.NameField(fields)
+		}
+	}
 	for _, list := range append(shape.Lists(), List{Sample: shape.Sample}) {
 		if len(list.Sample) > 0 {
 			list.Sample.LikelyKey()

@@ -58,6 +58,14 @@ func (o object) get(name string, nested bool) (json.RawMessage, error) {
 	return value, err
 }
 
+// size returns the bytes of the names and values.
+func (o object) size() (total int) {
+	for _, f := range o {
+		total += len(f.name) + len(f.value)
+	}
+	return total
+}
+
 // has reports whether the object has one of the names.
 func (o object) has(names ...string) bool {
 	return slices.ContainsFunc(o, func(f field) bool { return slices.Contains(names, string(f.name)) })

@@ -38,11 +38,7 @@ func (s *Shape) Lists() []List {
 
 // MainList returns a sample of the list that is most of the input's first object, or nil if there is none.
 func (s *Shape) MainList() Sample {
-	total := 0
-	for _, f := range s.outer {
-		total += len(f.name) + len(f.value)
-	}
-	if lists := s.outer.lists("", total/2, maxListDepth); len(lists) > 0 {
+	if lists := s.outer.lists("", s.outer.size()/2, maxListDepth); len(lists) > 0 {
 		return lists[0].Sample
 	}
 	return nil
