@@ -19,7 +19,12 @@ var suggestedPipeline = regexp.MustCompile(`(?m)^  (.*jq .*) \| thunderdb (impor
 func TestSuggestedPipelinesStoreTheRightRecords(t *testing.T) {
 	t.Parallel()
 	for _, tool := range []string{"sh", "jq", "gzip"} {
-		if _, err := exec.LookPath(tool); err != nil {
+		_, err := exec.LookPath(tool)
+		switch {
+		case err == nil:
+		case os.Getenv("CI") == "true":
+			t.Fatal(err)
+		default:
 			t.Skip(err)
 		}
 	}
