@@ -79,10 +79,13 @@ The exit code is 1 if any was rejected.`,
 		return cobra.ExactArgs(1)(cmd, args)
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if *finish {
+		i.layout, err = readLayout()
+		switch flag := i.layout.dialectFlag(); {
+		case *finish && flag != "":
+			return usageError{fmt.Errorf("%s does not apply to --finish", flag)}
+		case *finish:
 			return i.finishImport(cmd.Context(), args)
-		}
-		if i.layout, err = readLayout(); err != nil {
+		case err != nil:
 			return usageError{err}
 		}
 		if err := i.checkLiveFlags(args[0]); err != nil {

@@ -38,7 +38,7 @@ func (l importLayout) checkDialect(in *input, format string) error {
 	switch {
 	case flag == "", isTable:
 		return nil
-	case format != "", in.format == formatRDB:
+	case format != "", in.format == formatRDB, in.format == client.NDJSON:
 		return usageError{fmt.Errorf("%s applies only to CSV and TSV", flag)}
 	}
 	return usageError{fmt.Errorf("%s applies only to CSV and TSV; if %s is such a table, add --format csv", flag, in.name)}
