@@ -5,8 +5,8 @@
 
 ## Required packages
 
-# What tests and benchmarks run, as FILE:PACKAGE. Servers are only unpacked, and clients are installed.
-SERVERS = redis-server:redis-server redis-cli:redis-tools redis-check-rdb:redis-tools memcached:memcached
+# What tests and benchmarks run, as FILE:PACKAGE. Servers and the tools of unit tests are only unpacked, and clients are installed.
+SERVERS = redis-server:redis-server redis-cli:redis-tools redis-check-rdb:redis-tools memcached:memcached jq:jq
 PYTHON = /usr/lib/python3/dist-packages
 QUEUE_CLIENTS = sidekiq:ruby-sidekiq rq:python3-rq $(PYTHON)/celery:python3-celery
 CLIENTS = curl:curl bash:bash ip:iproute2 nft:nftables busybox:busybox-static chromium:chromium
