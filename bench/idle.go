@@ -20,7 +20,7 @@ const (
 	idleKeys     = 20_000 // enough that nearly every partition has one
 )
 
-// idleCommand measures the traffic of idle clusters, including their repair.
+// idleCommand measures the traffic and CPU time of idle clusters, including their repair.
 func idleCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	sizes := flags.IntSlice("nodes", []int{5, 20, 40}, "the sizes of the clusters")
 	docs := docsFlag(flags)
@@ -33,7 +33,7 @@ func idleCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 }
 
 func measureIdle(ctx context.Context, r *report, sizes []int, docs string) error {
-	r.table("", "Nodes", "Traffic per node (KiB/s)")
+	r.table("", "Nodes", "Traffic per node (KiB/s)", "CPU per node (% of a core)")
 	for _, size := range sizes {
 		var f fleet
 		idle, err := f.idleCost(ctx, size)
@@ -41,7 +41,8 @@ func measureIdle(ctx context.Context, r *report, sizes []int, docs string) error
 		if err != nil {
 			return fmt.Errorf("%d nodes: %w", size, err)
 		}
-		r.row(fmt.Sprint(size), fmt.Sprintf("%.1f", idle.bytes/1024/float64(size)/idleWindow.Seconds()))
+		nodeSeconds := float64(size) * idleWindow.Seconds()
+		r.row(fmt.Sprint(size), fmt.Sprintf("%.1f", idle.bytes/1024/nodeSeconds), fmt.Sprintf("%.1f", 100*idle.cpu/nodeSeconds))
 	}
 	return r.save(docs, "design/scale.md")
 }

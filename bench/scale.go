@@ -19,7 +19,7 @@ import (
 const (
 	// settleTime is how long work continues after a rebalance: gossip, deleting moved data, and repair.
 	settleTime = 5 * time.Second
-	idleTime   = 10 * time.Second // It misses most repair; see idleWindow.
+	idleTime   = 10 * time.Second // It measures the background work that is subtracted from a join.
 	observers  = 5                // the nodes that are asked for /v1/cluster
 	startBatch = 10               // the nodes that start together
 )
@@ -30,8 +30,7 @@ var scaleFigures = []struct {
 	column, row int
 }{
 	{"Join: time until ready (s)", 0, 0}, {"Join: CPU, all nodes (s)", 1, 0}, {"Join: traffic, all nodes (MiB)", 2, 0},
-	{"Idle: CPU, per node (% of a core)", 0, 1},
-	{"Failure detection (s)", 0, 2}, {"/v1/cluster latency (ms)", 1, 2},
+	{"Failure detection (s)", 0, 1}, {"/v1/cluster latency (ms)", 1, 1},
 }
 
 // scaleCommand measures clusters of 5 to 100 nodes on this machine.
@@ -71,7 +70,7 @@ func measureScale(ctx context.Context, r *report, sizes []int, docs, profiles st
 		c.curve(figure.column, figure.row, figure.title, "nodes",
 			each(sizes, func(n int) float64 { return float64(n) }), series{blue, each(results, func(all []float64) float64 { return all[i] })})
 	}
-	r.images["scale.svg"] = c.svg(720, 570)
+	r.images["scale.svg"] = c.svg(720, 380)
 	return r.save(docs, "design/scale.md")
 }
 
@@ -110,10 +109,7 @@ func (f *fleet) measure(ctx context.Context, size int, profiles string) ([]float
 		return nil, fmt.Errorf("join: %w", err)
 	}
 	detection, err := f.detectFailure(ctx)
-	nodeSeconds := float64(size) * idleTime.Seconds()
-	return []float64{
-		ready.Seconds(), join.cpu, join.bytes / mib, 100 * idle.cpu / nodeSeconds, detection.Seconds(), status,
-	}, err
+	return []float64{ready.Seconds(), join.cpu, join.bytes / mib, detection.Seconds(), status}, err
 }
 
 // statusLatency returns the median milliseconds of /v1/cluster. Each observer is asked once, because
