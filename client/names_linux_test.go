@@ -145,7 +145,7 @@ func TestPooledConnectionsToASilentAddressAreDropped(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		c.Put(ctx, "k", nil)
 		cancel()
-		if nodes[1].writes.Load() > 0 {
+		if nodes[1].writes.Load()+nodes[2].writes.Load() > 0 {
 			break
 		}
 	}

@@ -51,7 +51,7 @@ func (in *input) adviceOnResult(stored, failed int64, err error) *importAdvice {
 	case err != nil:
 		return nil
 	case in.selected.Key != nil:
-		isWholeInput := stored == 1 && failed == 0 && in.selected.records == "" && in.selected.Value == ""
+		isWholeInput := stored == 1 && failed == 0 && !in.shape.Framing.IsList() && in.selected.Value == ""
 		if a := in.formatAdvice(); a != nil || !isWholeInput {
 			return a
 		}

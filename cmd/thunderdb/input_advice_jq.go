@@ -24,6 +24,7 @@ func (in *input) keyedAdvice(k *ingest.Keyed) *importAdvice {
 	var filters []string
 	if len(k.Path) > 0 {
 		filters = append(filters, jqPath(k.Path))
+		a.text += " (the command below reads nothing outside " + jqPath(k.Path) + ")"
 	}
 	switch fields := in.selected.Fields; {
 	case fields.Key == nil:
@@ -42,6 +43,9 @@ func (in *input) keyedAdvice(k *ingest.Keyed) *importAdvice {
 		filters = append(filters, "to_entries[]", "{"+jqString(name)+": .key} + (.value | objects)")
 	default:
 		return nil
+	}
+	if k.HasLongNumbers() {
+		a.text += " 1.7 or later, because earlier versions would round the long numbers in this file"
 	}
 	a.pipeline = append(slices.Clone(in.decoders), "jq -c "+shellQuote(strings.Join(filters, " | ")))
 	return a

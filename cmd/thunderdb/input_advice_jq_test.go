@@ -84,3 +84,29 @@ func TestSuggestedPipelinesStoreTheRightRecords(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceOnObjectsNamesWhatCanBeLost(t *testing.T) {
+	t.Parallel()
+	node := serveNode(t, "a")
+	node.awaitCluster(settledWith(1))
+	said := func(input string) string {
+		var output bytes.Buffer
+		run(t.Context(), []string{"import", "-", "--addr", node.addr, "--key-template", "{id}"}, strings.NewReader(input), &bytes.Buffer{}, &output)
+		return output.String()
+	}
+	for input, want := range map[string]string{
+		`{"new":{"a":{"id":1},"b":{"id":2},"c":{"id":3}},"old":{"d":{"id":4}}}`: "nothing outside .new",
+		`{"a":{"id":1234567890123456789},"b":{"id":1}}`:                         "jq 1.7",
+		`{"a":{"id":1,"of":[1234567890123456789]},"b":{"id":2}}`:                "jq 1.7",
+	} {
+		if got := said(input); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", input, got, want)
+		}
+	}
+	if got := said(`{"a":{"id":"1234567890123456789"},"b":{"id":1}}`); strings.Contains(got, "jq 1.7") || strings.Contains(got, "outside") {
+		t.Errorf("needless advice: %q", got)
+	}
+	if got := said(`[{"id":1,"items":[` + strings.Repeat(`{"id":2},`, 25) + `{"id":3}]}]`); strings.Contains(got, "warning") {
+		t.Errorf("a list of one record: %q", got)
+	}
+}

@@ -179,7 +179,7 @@ func TestLockPassesOnSignalsAndOutlastsThem(t *testing.T) {
 	const script = `for s in INT TERM QUIT; do trap "echo got $s" $s; done; echo ready; until read line; do :; done; exit 9`
 	p := startLock(t, n.addr, "job", "--", "sh", "-c", script)
 	p.await("ready")
-	for range 3 {
+	for began := time.Now(); time.Since(began) < 3*repeatedSignal; { // Later signals would kill other commands.
 		for name, sig := range map[string]syscall.Signal{"INT": syscall.SIGINT, "TERM": syscall.SIGTERM, "QUIT": syscall.SIGQUIT} {
 			syscall.Kill(-p.cmd.Process.Pid, sig)
 			p.await("^\ngot " + name)

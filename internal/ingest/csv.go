@@ -248,9 +248,7 @@ func (p *Table) feed(line []byte) error {
 				if bytes.IndexByte(field, '\r') >= 0 {
 					return ErrReturn
 				}
-				if p.startsQuoted(bytes.TrimLeft(field, " ")) {
-					p.warnOnce(spaceBeforeQuote, "line %d has a space before a quote, so both are part of the field; if the field is meant to be quoted, remove the space", p.line)
-				}
+				p.checkLiteralQuotes(field)
 				p.text = append(p.text, field...)
 				p.endField()
 				if !more {

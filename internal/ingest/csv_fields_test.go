@@ -47,6 +47,12 @@ func TestQuoteInsideAnUnquotedFieldIsLiteral(t *testing.T) {
 		{in: "a1,3\" pipe\nb\"2,say \"\"hi\"\"\nc3,\"x,y\"", want: []string{`1: a1=3" pipe`, `2: b"2=say ""hi""`, "3: c3=x,y"}},
 		{in: "id|size \"\n1|3\"", template: "{id}", want: []string{`2: 1={"id":"1","size \"":"3\""}`}},
 		{in: "a1, \"x\"\nb2, \"y\"", want: []string{`1: a1= "x"`, `2: b2= "y"`, "warning: line 1 has a space before a quote..."}},
+		{in: "a1\t \"x\" y", want: []string{`1: a1= "x" y`}},
+		{in: `1|"Smith, John"`, want: []string{`1: 1|"Smith= John"`, `warning: line 1 has a quote after "|", but is split at commas...`}},
+		{in: `1|"Smith, John"`, layout: Layout{Delimiter: ','}, want: []string{`1: 1|"Smith= John"`}},
+		{in: "a|3\" pipe, red\nb|x\nc|y", want: []string{`1: a=3" pipe, red`, "2: b=x", "3: c=y"}},
+		{in: "item,price\n3\" pipe,\"1,5\"\ntee,2", want: []string{"1: item=price", `2: 3" pipe=1,5`, "3: tee=2", "warning: line 1..."}},
+		{in: "Pipes 3\"\nid,a\n1,2", template: "{id}", want: []string{`3: 1={"id":"1","a":"2"}`, "warning: skipped line 1..."}},
 		{in: `a;"1,5"`, want: []string{"1! " + ErrSeparator.Error()}},
 		{in: `a;b,"1"`, want: []string{"1: a;b=1"}},
 	})

@@ -36,7 +36,7 @@ func TestRowWithTheSelectedNamesCausesAWarning(t *testing.T) {
 		{in: "a,b\na,1\nb,a", template: "{a}{b}", layout: Layout{ValueColumn: "1"}, want: []string{"2: a1=a", "3: ba=b", warning(3, `"a", "b"`)}},
 		{in: "key,value\nValue,Key", want: []string{"2: Value=Key", warning(2, `"key", "value"`)}},
 		{in: "id,n\nn,id", layout: Layout{Header: true}, want: []string{"2: n=id", warning(2, `"id", "n"`)}},
-		{in: "Pipes 3\",\nkey,value", want: []string{`1: Pipes 3"=`, "2: key=value", warning(2, `"key", "value"`)}},
+		{in: "Pipes\t3\"\nkey\tvalue", want: []string{`1: Pipes=3"`, "2: key=value", warning(2, `"key", "value"`)}},
 		{in: "a,1\nkey,value", want: []string{"1: a=1", "2: key=value", "warning: line 2..."}},
 	})
 	late := strings.Repeat("# remark\n", 25) + "key;value\n"
@@ -56,6 +56,7 @@ func TestColumnsOfOneNameAreNumbered(t *testing.T) {
 		{in: "id,a,a,a\n1,x,y,z", template: "{id}", want: []string{`2: 1={"id":"1","a":"x","a_2":"y","a_3":"z"}`, warning + `"a_2", "a_3"`}},
 		{in: "id,a,a,A_2,a_3,a_3\n1,2,3,4,5,6", template: "{a_2}",
 			want: []string{`2: 4={"id":"1","a":"2","a_4":"3","A_2":"4","a_3":"5","a_3_2":"6"}`, warning + `"a_4", "a_3_2"`}},
+		{in: "id,a,a,A,A\n1,2,3,4,5", template: "{id}", layout: Layout{ValueColumn: "a_2"}, want: []string{"2: 1=3", warning + `"a_2", "A_3"`}},
 		{in: "id,id\n1,2", template: "{id}/{id_2}", want: []string{`2: 1/2={"id":"1","id_2":"2"}`, warning + `"id_2"`}},
 		{in: "id,a,a\n1,x,y", template: "{id}", layout: Layout{ValueColumn: "a"}, want: []string{"2: 1=x", warning + `"a_2"`}},
 		{in: "id,a,a\n1,x,y", template: "{id}", layout: Layout{ValueColumn: "a_2"}, want: []string{"2: 1=y", warning + `"a_2"`}},
@@ -76,7 +77,7 @@ func TestMissingHeaderIsSearchedFor(t *testing.T) {
 		{remarks(25) + "id\n1", "{id}", Layout{}, 26},
 		{remarks(25) + "id,a,b\n1,2,3", "", Layout{KeyColumn: "id", ValueColumn: "b"}, 26},
 		{remarks(25) + "key,a,value\n1,2,3", "", Layout{Header: true}, 26},
-		{"Pipes 3\"\nid,a\n1,2", "{id}", Layout{}, 2},
+		{"Pipes\t3\"\nid\ta\n1\t2", "{id}", Layout{}, 2},
 		{"Report\nid,a\n1,2\n3,4", "{id}", Layout{HeaderLine: 3}, 2},
 		{"Report\n\nid,a\n1,2", "{id}", Layout{HeaderLine: 2}, 3},
 		{remarks(999) + "id,a\n1,2", "{id}", Layout{}, 1000},

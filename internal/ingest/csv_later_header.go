@@ -13,6 +13,9 @@ import (
 // maxHeaderWarnings is how many rows are reported as possible headers.
 const maxHeaderWarnings = 10
 
+// maxSearchedHeader is the longest line that is split with other delimiters too, which takes much longer than parsing it.
+const maxSearchedHeader = 4 << 10
+
 // headerMatch compares a row with the header field by field, so a wide row takes no memory.
 type headerMatch struct {
 	header   []string // its names up to the last that is not empty; nil if there is none
@@ -96,7 +99,7 @@ func (p *Table) checkForHeader() error {
 // checkOtherDelimiters warns if a line near the start is a header with another delimiter than the default. Long titles
 // can hide it from the sample.
 func (p *Table) checkOtherDelimiters(line int64, piece []byte) {
-	if p.knownSeparator || line > headerSearchLines {
+	if p.knownSeparator || line > headerSearchLines || len(piece) > maxSearchedHeader {
 		return
 	}
 	if _, isNamed := p.namedHeader(sampleText(piece), delimiters); isNamed {

@@ -85,8 +85,8 @@ func (p *Table) selectPlaceholders(header []string) (err error) {
 	return nil
 }
 
-// distinctNames gives each repetition of a name in a header a suffix, as in note_2. No new name equals one of the
-// header in any letter case. Empty names stay empty.
+// distinctNames gives each repetition of a name in a header a suffix, as in note_2. No new name equals another
+// name in any letter case. Empty names stay empty.
 func distinctNames(header []string) (names, renamed []string) {
 	taken := map[string]bool{}
 	for _, name := range header {
@@ -103,6 +103,7 @@ func distinctNames(header []string) (names, renamed []string) {
 			lastSuffix[name]++
 		}
 		distinct := fmt.Sprintf("%s_%d", name, lastSuffix[name])
+		taken[strings.ToLower(distinct)] = true
 		names = append(names, distinct)
 		renamed = append(renamed, distinct)
 	}

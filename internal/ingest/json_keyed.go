@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -85,6 +86,15 @@ func (k *Keyed) HasFields(fields Fields) bool {
 		}
 	}
 	return ok && 2*matching > len(k.Sample)
+}
+
+// longNumber finds a number with more digits than a float64 is certain to keep. It may also match inside a string.
+var longNumber = regexp.MustCompile(`(^|[:,[])\s*-?\d{16}`)
+
+// HasLongNumbers reports whether the sample has a number that a conversion to floating point could change.
+func (k *Keyed) HasLongNumbers() bool {
+	isLong := func(f field) bool { return longNumber.Match(f.value) }
+	return slices.ContainsFunc(k.Sample, func(o object) bool { return slices.ContainsFunc(o, isLong) })
 }
 
 // NameField returns the placeholder that the names of the members could fill, because it is all that the records lack.

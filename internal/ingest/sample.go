@@ -45,8 +45,7 @@ func (p *Table) sample() (rows []sampleRow, named bool) {
 		}
 		text := sampleText(piece)
 		continued := quoted
-		togglesQuote := strings.Count(text, `"`)%2 == 1 && !p.dialect.LiteralQuotes
-		quoted = quoted != togglesQuote
+		quoted = !p.dialect.LiteralQuotes && p.endsInQuotes(text, quoted)
 		if delimiter, ok := declaredDelimiter(text); ok && len(rows) == 0 {
 			p.separator = delimiter
 			p.knownSeparator = true
@@ -70,6 +69,22 @@ func (p *Table) sample() (rows []sampleRow, named bool) {
 		}
 	}
 	return rows, false
+}
+
+// endsInQuotes reports whether a line ends inside a quoted field, with any of the delimiters. quoted says that it starts
+// inside one. In a line with a tab every quote counts, which keeps the layout that earlier releases detect for TSV.
+func (p *Table) endsInQuotes(text string, quoted bool) bool {
+	anyQuoteCounts := strings.Contains(text, "\t")
+	mayOpen := true // at the start of a field, or after a closing quote
+	for _, c := range []byte(text) {
+		if c == '"' && (quoted || mayOpen || anyQuoteCounts) {
+			quoted = !quoted
+			mayOpen = true
+		} else {
+			mayOpen = c == p.separator || strings.IndexByte(delimiters, c) >= 0
+		}
+	}
+	return quoted
 }
 
 func sampleText(line []byte) string {

@@ -172,7 +172,7 @@ func (c *contest) holder(db *client.Client) (process *os.Process) {
 		defer c.mu.Unlock()
 		process = c.holders[pid]
 		if process == nil || !slices.Contains(c.tokens(), int(holder.Token)) {
-			return fmt.Errorf("the holder is %+v, %v", holder, err)
+			return fmt.Errorf("the holder is %+v: %w", holder, err)
 		}
 		return nil
 	})
