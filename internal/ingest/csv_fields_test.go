@@ -52,7 +52,8 @@ func TestQuoteInsideAnUnquotedFieldIsLiteral(t *testing.T) {
 		{in: `1|"Smith, John"`, layout: Layout{Delimiter: ','}, want: []string{`1: 1|"Smith= John"`}},
 		{in: "a|3\" pipe, red\nb|x\nc|y", want: []string{`1: a=3" pipe, red`, "2: b=x", "3: c=y"}},
 		{in: "item,price\n3\" pipe,\"1,5\"\ntee,2", want: []string{"1: item=price", `2: 3" pipe=1,5`, "3: tee=2", "warning: line 1..."}},
-		{in: "Pipes 3\"\nid,a\n1,2", template: "{id}", want: []string{`3: 1={"id":"1","a":"2"}`, "warning: skipped line 1..."}},
+		{in: "Pipes 3\"\nid,a\n1,2", template: "{id}", want: []string{"error: header on line 1..."}},
+		{in: "size 3\",\nn,id\nm,2", layout: Layout{Header: true}, want: []string{"2: n=id", "3: m=2"}},
 		{in: `a;"1,5"`, want: []string{"1! " + ErrSeparator.Error()}},
 		{in: `a;b,"1"`, want: []string{"1: a;b=1"}},
 	})

@@ -88,7 +88,11 @@ func (p *Table) detect() error {
 	if !p.layout.NoHeader {
 		p.match = newHeaderMatch(nil, p.headerNames())
 	}
-	rows, named := p.sample()
+	rows, named := p.sample(anyQuote)
+	hasHeader := named || p.layout.Header || p.layout.HeaderLine > 0 || len(p.wantedNames()) > 0
+	if !hasHeader {
+		rows, named = p.sample(quoteAtFieldStart)
+	}
 	if !p.knownSeparator {
 		p.separator = p.dialect.guessDelimiter(rows)
 		p.knownSeparator = p.separator != ','

@@ -29,7 +29,7 @@ type sampleRow struct {
 
 // sample returns the first rows without consuming them. It stops at a header with the expected
 // column names, and then reports named. Read errors are left for Next to report.
-func (p *Table) sample() (rows []sampleRow, named bool) {
+func (p *Table) sample(rule quoteRule) (rows []sampleRow, named bool) {
 	if err := p.skipTo(int64(p.layout.HeaderLine)); err != nil {
 		return nil, false
 	}
@@ -45,7 +45,7 @@ func (p *Table) sample() (rows []sampleRow, named bool) {
 		}
 		text := sampleText(piece)
 		continued := quoted
-		quoted = !p.dialect.LiteralQuotes && p.endsInQuotes(text, quoted)
+		quoted = !p.dialect.LiteralQuotes && p.endsInQuotes(text, quoted, rule)
 		if delimiter, ok := declaredDelimiter(text); ok && len(rows) == 0 {
 			p.separator = delimiter
 			p.knownSeparator = true
@@ -71,10 +71,20 @@ func (p *Table) sample() (rows []sampleRow, named bool) {
 	return rows, false
 }
 
-// endsInQuotes reports whether a line ends inside a quoted field, with any of the delimiters. quoted says that it starts
-// inside one. In a line with a tab every quote counts, which keeps the layout that earlier releases detect for TSV.
-func (p *Table) endsInQuotes(text string, quoted bool) bool {
-	anyQuoteCounts := strings.Contains(text, "\t")
+// quoteRule says which quotes open a field for the sample, which does not know the delimiter.
+type quoteRule int
+
+const (
+	// anyQuote is wrong for a quote inside an unquoted field. But earlier releases accept those in titles, headers and TSV,
+	// and such files must keep their layout.
+	anyQuote quoteRule = iota
+	// quoteAtFieldStart requires one of the delimiters before the quote, unless the line has a tab.
+	quoteAtFieldStart
+)
+
+// endsInQuotes reports whether a line ends inside a quoted field. quoted says that it starts inside one.
+func (p *Table) endsInQuotes(text string, quoted bool, rule quoteRule) bool {
+	anyQuoteCounts := rule == anyQuote || strings.Contains(text, "\t")
 	mayOpen := true // at the start of a field, or after a closing quote
 	for _, c := range []byte(text) {
 		if c == '"' && (quoted || mayOpen || anyQuoteCounts) {
