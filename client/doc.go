@@ -42,8 +42,8 @@
 // MaxConnsPerHost allows, the node cannot be probed, so those requests keep their whole time limit.
 // So do requests whose transport wraps another one, and hangs in a dialer that net/http/httptrace cannot see.
 //
-// If a DNS name has several addresses, the client uses the first that accepts a connection. After an
-// attempt without an answer, it prefers the others for ten minutes, unless [Options.HTTP] is set.
+// If a DNS name has several addresses, the client uses the first that accepts a connection. If that
+// one is silent or unavailable, it prefers the others for ten minutes, unless [Options.HTTP] is set.
 //
 // # Many keys
 //

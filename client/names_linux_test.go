@@ -53,6 +53,7 @@ func answerLookup(conn net.Conn) {
 type namedNode struct {
 	server   *http.Server
 	frozen   atomic.Bool
+	isolated atomic.Bool // It has no majority.
 	accepted atomic.Int32
 	writes   atomic.Int32
 	gate     sync.WaitGroup // Reads of the key "gate" wait for each other.
@@ -63,8 +64,18 @@ func (n *namedNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		n.writes.Add(1)
 	}
 	io.Copy(io.Discard, r.Body)
-	if n.frozen.Load() {
+	if r.URL.Path == "/v1/watch" {
+		w.Header().Set("Content-Type", "text/event-stream")
+		io.WriteString(w, "event: progress\n\n")
+		http.NewResponseController(w).Flush()
+	}
+	isDropped := r.URL.Path == "/livez" // as by some gateways
+	if n.frozen.Load() || isDropped || r.URL.Path == "/v1/watch" {
 		<-r.Context().Done()
+		return
+	}
+	if n.isolated.Load() {
+		refuse(w, "unavailable", "")
 		return
 	}
 	if r.URL.Path == "/v1/kv/gate" {
@@ -201,5 +212,33 @@ func TestLeaveAndOwnTransportsStayAtTheFirstAddress(t *testing.T) {
 	}
 	if others := nodes[1].accepted.Load() + nodes[2].accepted.Load(); others > 0 {
 		t.Errorf("the other addresses got %d connections", others)
+	}
+}
+
+func TestWriteLeavesAnAddressWithoutAMajority(t *testing.T) {
+	t.Parallel()
+	nodes, addr := startNamedNodes(t)
+	nodes[0].isolated.Store(true)
+	if _, err := newClient(t, client.Options{}, addr).Put(t.Context(), "k", nil); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestHealthyAddressIsKeptAfterAWatchAndAGreeting(t *testing.T) {
+	t.Parallel()
+	nodes, addr := startNamedNodes(t)
+	c := newClient(t, client.Options{}, addr)
+	if _, err := c.Put(nodehttp.WithPingFirst(t.Context()), "k", nil); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	defer cancel()
+	hasStarted := false
+	for _, err := range c.Watch(ctx, client.WatchOptions{Key: "k"}) {
+		hasStarted = hasStarted || err == nil
+	}
+	_, err := c.Put(t.Context(), "k", nil)
+	if err != nil || hasStarted && nodes[0].writes.Load() != 2 {
+		t.Errorf("got %v, and %d of 2 writes at the first address", err, nodes[0].writes.Load())
 	}
 }

@@ -34,12 +34,25 @@ func (c *Client) ping(ctx context.Context, n *endpoint, plan failover) (http.Hea
 	return header, nil
 }
 
-// greetsFirst reports whether r is a first write to n that could go elsewhere if n is silent. See [nodehttp.WithPingFirst].
-func (c *Client) greetsFirst(ctx context.Context, n *endpoint, r *request) bool {
-	if !r.write || n.hasAnswered() || !nodehttp.PingsFirst(ctx) {
-		return false
+// checkFirstContact keeps a first write from a silent node, if it could go elsewhere; see [nodehttp.WithPingFirst]. It
+// returns a failure if the write should go to another of the client's addresses.
+func (c *Client) checkFirstContact(ctx context.Context, n *endpoint, r *request) *failure {
+	switch {
+	case !r.write || n.hasAnswered() || !nodehttp.PingsFirst(ctx):
+	case len(r.failover.nodes) > 1:
+		return c.greet(ctx, n, r.failover)
+	case c.names != nil && c.names.HasSeveralNodes(ctx, n.url):
+		c.greetName(ctx, n)
 	}
-	return len(r.failover.nodes) > 1 || c.names != nil && c.names.HasSeveralNodes(ctx, n.url)
+	return nil
+}
+
+// greetName sends a cheap read, after which the dialer skips the name's first address if that is silent. Unlike a ping,
+// the read passes a gateway that admits only /v1/.
+func (c *Client) greetName(ctx context.Context, n *endpoint) {
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(greetTimeout))
+	defer cancel()
+	c.try(ctx, n, &request{method: http.MethodGet, path: "/v1/whoami"}, func(*http.Response) error { return nil }) // The write reports any failure.
 }
 
 // greet pings n before its first write, and returns a failure if the write should go to another node. Gateways may drop

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 )
 
 // maxDrain is the maximum number of unread response bytes that are discarded to keep a connection reusable.
@@ -121,10 +122,8 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	if r.queryKey != "" {
 		return c.tryQueryKey(ctx, n, *r, use)
 	}
-	if c.greetsFirst(ctx, n, r) {
-		if f := c.greet(ctx, n, r.failover); f != nil {
-			return f
-		}
+	if f := c.checkFirstContact(ctx, n, r); f != nil {
+		return f
 	}
 	whole := ctx
 	ctx, cancel := c.attemptContext(ctx, r)
@@ -133,15 +132,18 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	if r.write || c.mayQueue {
 		ctx = dog.delivery.trace(ctx, c.customHTTP)
 	}
-	sender, ctx, unanswered := c.senderFor(ctx, n, r)
+	sender, ctx, address := c.senderFor(ctx, n, r)
 	// broken converts a dial or connection error to a failure.
 	broken := func(err error) *failure {
 		state := dog.stop()
 		if state == awaitingResponse && (ctx.Err() != nil || os.IsTimeout(err)) {
 			c.prober.suspect(n)
 		}
-		if state == abandoned || timedOut(ctx, err) {
-			unanswered()
+		switch {
+		case state == abandoned, errors.Is(context.Cause(ctx), ErrTimeout): // A stream has gone silent.
+			address.Avoid()
+		case os.IsTimeout(err), errors.Is(ctx.Err(), context.DeadlineExceeded):
+			address.TimedOut()
 		}
 		if state == abandoned {
 			err = errAbandoned
@@ -180,12 +182,16 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 		_ = resp.Body.Close()
 	}()
 	resp.Body = dog.responded(resp.Body)
+	address.Answered()
 	if r.inspect != nil {
 		r.inspect(resp.Header)
 	}
 	if resp.StatusCode >= 300 && resp.StatusCode != http.StatusNotModified {
 		f := responseFailure(resp)
 		f.again = f.again || !r.write && resp.StatusCode == http.StatusBadGateway // the node behind a proxy is down
+		if f.detail() == nodeResponse && errors.Is(f.err, ErrUnavailable) {       // The name's other nodes may have a majority.
+			address.Avoid()
+		}
 		return f
 	}
 	switch err := use(resp); {
@@ -199,22 +205,17 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	return nil
 }
 
-// senderFor returns the HTTP client and context for an attempt, and a function to call if it gets no answer.
-func (c *Client) senderFor(ctx context.Context, n *endpoint, r *request) (_ *http.Client, _ context.Context, unanswered func()) {
+// senderFor returns the HTTP client and context for an attempt. The last result is nil unless it may move between the
+// addresses of a name.
+func (c *Client) senderFor(ctx context.Context, n *endpoint, r *request) (*http.Client, context.Context, *nodehttp.Attempt) {
 	switch {
 	case c.names == nil || n.name == "":
-		return c.http, ctx, func() {}
+		return c.http, ctx, nil
 	case r.oneNode:
-		return c.plainHTTP, ctx, func() {}
+		return c.plainHTTP, ctx, nil
 	}
-	ctx, unanswered = c.names.Trace(ctx, n.name)
-	return c.http, ctx, unanswered
-}
-
-// timedOut reports whether an attempt has failed because of a time limit, and was not cancelled by the caller.
-func timedOut(ctx context.Context, err error) bool {
-	cause := context.Cause(ctx)
-	return os.IsTimeout(err) || errors.Is(cause, ErrTimeout) || errors.Is(ctx.Err(), context.DeadlineExceeded)
+	ctx, attempt := c.names.Trace(ctx, n.name)
+	return c.http, ctx, attempt
 }
 
 // attemptContext applies [Options.Timeout] to an attempt of r.

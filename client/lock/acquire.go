@@ -158,6 +158,9 @@ func (t *taker) giveUp(ctx context.Context, err error) error {
 		var once attempts
 		_, _ = once.run(context.WithoutCancel(ctx), t.db, t.ifOwned(client.TxnDelete(t.lock))) // Otherwise it expires.
 	}
+	if errors.Is(err, client.ErrForbidden) {
+		err = fmt.Errorf("%w; the lock's keys are %q and %q, and a name such as app/{report} keeps its prefix", err, t.lock, t.token)
+	}
 	if end := ctx.Err(); end != nil && !errors.Is(err, end) {
 		err = fmt.Errorf("%w; stopped waiting: %w", err, end)
 	}

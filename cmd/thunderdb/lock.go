@@ -13,6 +13,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/client/lock"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 )
 
 // fencingTokenVariable passes the fencing token to the command of thunderdb lock.
@@ -20,6 +22,9 @@ const fencingTokenVariable = envPrefix + "FENCING_TOKEN"
 
 // minLockTTL is that of package lock.
 const minLockTTL = 2 * time.Second
+
+// minTry lets even --wait 0s outlast the failover of a frozen node.
+const minTry = 5 * time.Second
 
 func newLockCommand() *cobra.Command {
 	ttl := 15 * time.Second
@@ -99,10 +104,10 @@ type lockedRun struct {
 
 // acquire takes the lock. It waits through an outage only if a node has answered, because the address may be wrong.
 func (r *lockedRun) acquire() (*lock.Lock, error) {
-	ctx := r.cmd.Context()
-	host, _ := os.Hostname() // The text only describes the holder.
+	ctx := nodehttp.WithoutPingFirst(r.cmd.Context()) // A lock's requests are safe to repeat.
+	host, _ := os.Hostname()                          // The text only describes the holder.
 	opts := lock.Options{TTL: r.ttl, Text: fmt.Sprintf("process %d on %s", os.Getpid(), host)}
-	held, err := lock.Try(ctx, r.db, r.name, opts)
+	held, err := r.tryOnce(ctx, opts)
 	if err == nil {
 		return held, nil
 	}
@@ -130,6 +135,16 @@ func (r *lockedRun) acquire() (*lock.Lock, error) {
 		return nil, r.notAcquired(err)
 	}
 	return nil, r.notAcquired(waitErr)
+}
+
+// tryOnce makes the first try, which has until the end of --wait, but at least minTry.
+func (r *lockedRun) tryOnce(ctx context.Context, opts lock.Options) (*lock.Lock, error) {
+	if !r.waitUntil.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, max(time.Until(r.waitUntil), timelimit.Of(minTry)))
+		defer cancel()
+	}
+	return lock.Try(ctx, r.db, r.name, opts)
 }
 
 // notAcquired returns the command's error for one of package lock.

@@ -191,16 +191,22 @@ func TestLockPassesOnSignalsAndOutlastsThem(t *testing.T) {
 	n.expectLock("job", false)
 }
 
-func TestLockIsKeptForTheChildrenOfAKilledShell(t *testing.T) {
+func TestLockIsKeptForTheDescendantsOfASignalledShell(t *testing.T) {
 	n := lockNode(t)
 	const worker = `trap 'echo cleaning; read line; exit' TERM; echo ready; until read line; do :; done`
-	p := startLock(t, n.addr, "job", "--", "sh", "-c", `sh -c "$0"; echo unreachable`, worker)
-	p.await("ready")
-	p.cmd.Process.Signal(syscall.SIGTERM)
-	p.await("cleaning")
-	startLock(t, n.addr, "--wait", "200ms", "job", "--", "true").expectExit(8)
-	p.send("\n")
-	p.expectExit(128 + int(syscall.SIGTERM))
+	for script, code := range map[string]int{
+		`sh -c "$0"; echo unreachable`:                         128 + int(syscall.SIGTERM),
+		`setsid sh -c "$0"; echo unreachable`:                  128 + int(syscall.SIGTERM),
+		`trap "exit 3" TERM; exec 3<&0; sh -c "$0" <&3 & wait`: 3,
+	} {
+		p := startLock(t, n.addr, "job", "--", "sh", "-c", script, worker)
+		p.await("ready")
+		p.cmd.Process.Signal(syscall.SIGTERM)
+		p.await("cleaning")
+		startLock(t, n.addr, "--wait", "200ms", "job", "--", "true").expectExit(8)
+		p.send("\n")
+		p.expectExit(code)
+	}
 }
 
 // stubborn ignores SIGTERM, and has a child and an orphan in other sessions that do too.
@@ -254,7 +260,7 @@ func TestLockEndsAllDescendantsIfItIsStopped(t *testing.T) {
 
 func TestLockEndsTheCommandIfItsSupervisorIsKilled(t *testing.T) {
 	n := lockNode(t)
-	p := startLock(t, n.addr, "job", "--", "sh", "-c", `trap "echo child of $PPID." INT; sleep 600 & echo ready; wait; wait`)
+	p := startLock(t, n.addr, "job", "--", "sh", "-c", `trap "echo child of $PPID." INT; setsid sleep 600 & echo ready; wait; wait`)
 	p.await("ready")
 	p.cmd.Process.Signal(syscall.SIGINT) // Its arrival shows that the start is complete.
 	supervisor, _ := strconv.Atoi(p.await(`child of (\d+)\.`)[0])
@@ -301,4 +307,30 @@ func TestLockIsAJobOfItsShell(t *testing.T) {
 	shell.send("exit\n")
 	shell.expectExit(0)
 	n.expectLock("job", false)
+}
+
+func TestCtrlCEndsTheScriptThatCalledLock(t *testing.T) {
+	n := lockNode(t)
+	for _, redirection := range []string{"", "</dev/null"} {
+		p := startOnTerminal(t, n.addr, "bash", "-c", `thunderdb lock job -- sh -c "echo ready; exec sleep 600" `+redirection+`; echo next step`)
+		p.await("ready")
+		p.send("\x03")
+		if said := p.expectExit(-1); strings.Contains(said, "next step") {
+			t.Errorf("%q: the script went on", redirection)
+		}
+		n.expectLock("job", false)
+	}
+}
+
+func TestLockReturnsTheTerminalToAPager(t *testing.T) {
+	n := lockNode(t)
+	shell := startOnTerminal(t, n.addr, "bash", "--norc", "--noediting", "-i")
+	shell.send(`thunderdb lock job -- sh -c 'echo token $THUNDERDB_FENCING_TOKEN >&2; read a; yes $a' | ` +
+		`(read a; echo "got $a."; read b </dev/tty; echo "got $b."); exit` + "\n")
+	shell.await("token 1")
+	shell.send("one\n")
+	shell.await(`got one\.`)
+	shell.send("two\n")
+	shell.await(`got two\.`)
+	shell.expectExit(0)
 }

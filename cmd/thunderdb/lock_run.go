@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client/lock"
@@ -41,6 +43,10 @@ func (r *lockedRun) runAndRelease(held *lock.Lock, command []string) error {
 	}
 	if releaseErr != nil {
 		r.cmd.PrintErrf("thunderdb: warning: %v\n", releaseErr)
+	}
+	if outcome.Interrupted {
+		signal.Reset(os.Interrupt)
+		dieFrom(syscall.SIGINT)
 	}
 	return exitCode(outcome.Code)
 }

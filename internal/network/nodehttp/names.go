@@ -12,7 +12,6 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -35,6 +34,9 @@ type Failover struct {
 	HTTP *http.Client
 
 	proxy func(*http.Request) (*url.URL, error)
+
+	// waitedSince maps an address to the start of the first request that has timed out there since its last answer.
+	waitedSince sync.Map
 
 	mu         sync.Mutex // guards the fields below
 	names      map[string]*name
@@ -103,36 +105,6 @@ func hasAlternative(addrs []netip.Addr, addr netip.Addr) bool {
 		other = other.Unmap()
 		return other != addr && other.Is4() == addr.Is4()
 	})
-}
-
-// Trace returns the context for one request to hostPort, and a function to call if that request gets no answer.
-func (f *Failover) Trace(ctx context.Context, hostPort string) (_ context.Context, unanswered func()) {
-	var dialed, used atomic.Pointer[netip.Addr]
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		ConnectDone: func(_, remote string, err error) { // A TLS handshake can hang before GotConn.
-			if err == nil {
-				dialed.Store(new(ipOf(remote)))
-			}
-		},
-		GotConn: func(info httptrace.GotConnInfo) {
-			if remote, isTCP := info.Conn.RemoteAddr().(*net.TCPAddr); isTCP {
-				used.Store(new(remote.AddrPort().Addr().Unmap()))
-			}
-		},
-	})
-	return ctx, func() {
-		addr := used.Load()
-		if addr == nil {
-			addr = dialed.Load()
-		}
-		if addr == nil {
-			return
-		}
-		isAvoided := f.avoid(hostPort, *addr)
-		if isAvoided {
-			f.closeIdle()
-		}
-	}
 }
 
 // ipOf returns the IP address of an ip:port, or the zero value.

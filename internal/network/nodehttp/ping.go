@@ -11,5 +11,10 @@ func WithPingFirst(ctx context.Context) context.Context {
 	return context.WithValue(ctx, pingFirstKey{}, true)
 }
 
+// WithoutPingFirst undoes [WithPingFirst].
+func WithoutPingFirst(ctx context.Context) context.Context {
+	return context.WithValue(ctx, pingFirstKey{}, nil)
+}
+
 // PingsFirst reports whether ctx derives from [WithPingFirst].
 func PingsFirst(ctx context.Context) bool { return ctx.Value(pingFirstKey{}) != nil }

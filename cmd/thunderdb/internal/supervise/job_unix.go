@@ -3,6 +3,7 @@
 package supervise
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -49,7 +50,8 @@ type Job struct {
 
 // Notify relays the signals that belong to a command. Under nohup, SIGHUP stays ignored, and the command inherits that.
 func Notify(signals chan<- os.Signal) {
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGTSTP, syscall.SIGCONT, syscall.SIGWINCH)
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT)
+	signal.Notify(signals, syscall.SIGTSTP, syscall.SIGCONT, syscall.SIGTTIN, syscall.SIGTTOU, syscall.SIGWINCH)
 	if !signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(signals, syscall.SIGHUP)
 	}
@@ -57,6 +59,7 @@ func Notify(signals chan<- os.Signal) {
 
 // Start starts a command. The program's main function must call [RunIfSupervisor].
 func Start(c Command) (*Job, error) {
+	adoptOrphans()
 	j, err := startSupervisor(c)
 	if err != nil {
 		return nil, fmt.Errorf("start the supervisor: %w", err)
@@ -64,7 +67,7 @@ func Start(c Command) (*Job, error) {
 	j.send(setup{Deadline: byWallClock(c.Deadline), Grace: c.Grace, Group: syscall.Getpgrp()})
 	var report startReport
 	if err := j.reports.Decode(&report); err != nil {
-		return nil, fmt.Errorf("the supervisor has not started the command: %w", errors.Join(err, j.close()))
+		return nil, fmt.Errorf("the supervisor has not started the command: %w", cmp.Or(j.close(), err))
 	}
 	if report.Error != "" {
 		return nil, errors.Join(errors.New(report.Error), j.close())
@@ -125,10 +128,30 @@ func (j *Job) Signal(s os.Signal) { j.send(order{Signal: s.(syscall.Signal)}) }
 func (j *Job) Wait() (Outcome, error) {
 	var outcome Outcome
 	if err := j.reports.Decode(&outcome); err != nil {
-		_ = syscall.Kill(-j.pid, syscall.SIGKILL) // This fails if the group is already empty.
-		return Outcome{}, fmt.Errorf("killed the command, because its supervisor has ended: %w", errors.Join(j.close(), err))
+		closeErr := j.close()
+		j.killOrphans()
+		return Outcome{}, fmt.Errorf("killed the command, because its supervisor has ended: %w", cmp.Or(closeErr, err))
 	}
 	return outcome, j.close()
 }
 
-func (j *Job) close() error { return errors.Join(j.socket.Close(), j.supervisor.Wait()) }
+// killOrphans kills what a dead supervisor has left, which this process has adopted. It spares the children that were
+// inherited from a shell, which are in this process's group.
+func (j *Job) killOrphans() {
+	for began := time.Now(); time.Since(began) < abandonAfter; time.Sleep(checkEvery) {
+		_ = syscall.Kill(-j.pid, syscall.SIGKILL) // This fails if the group is already empty.
+		orphans := descendantsOutside(syscall.Getpgrp())
+		if len(orphans) == 0 {
+			return
+		}
+		for _, pid := range orphans {
+			_ = syscall.Kill(pid, syscall.SIGKILL)               // It may have exited meanwhile.
+			_, _ = syscall.Wait4(pid, nil, syscall.WNOHANG, nil) // It may not be a child yet.
+		}
+	}
+}
+
+func (j *Job) close() error {
+	signal.Ignore(syscall.SIGTTOU) // While it is caught, a message from the background could be retried for ever.
+	return errors.Join(j.socket.Close(), j.supervisor.Wait())
+}

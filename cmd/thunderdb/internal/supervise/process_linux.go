@@ -19,10 +19,17 @@ func executable() (string, error) {
 	return self, nil
 }
 
-// adoptDescendants makes this process the parent of a command's orphans, and has the command die with it.
-func adoptDescendants(command *syscall.SysProcAttr) {
+// adoptOrphans makes this process the parent of its descendants' orphans.
+func adoptOrphans() {
 	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) // If a sandbox forbids this, orphans are found only by their group.
-	command.Pdeathsig = syscall.SIGKILL
+}
+
+// dieWithParent has a command killed when the thread that starts it ends.
+func dieWithParent(command *syscall.SysProcAttr) { command.Pdeathsig = syscall.SIGKILL }
+
+// setProcessName replaces the name "exe", which top would show.
+func setProcessName(name string) {
+	_ = os.WriteFile("/proc/self/comm", []byte(name), 0) // The name only informs.
 }
 
 // descendantsOutside returns the descendants of this process that are not in a process group.

@@ -9,8 +9,10 @@ import (
 
 func executable() (string, error) { return os.Executable() }
 
-// adoptDescendants does nothing, because only Linux lets a process adopt orphans portably.
-func adoptDescendants(*syscall.SysProcAttr) {}
+// These do nothing outside Linux.
+func adoptOrphans()                      {}
+func dieWithParent(*syscall.SysProcAttr) {}
+func setProcessName(string)              {}
 
 // descendantsOutside finds none, so only the command's process group is signalled.
 func descendantsOutside(int) []int { return nil }

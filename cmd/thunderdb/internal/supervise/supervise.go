@@ -31,6 +31,9 @@ type Command struct {
 type Outcome struct {
 	Code    int  // its exit code, or 128 plus the number of the signal that killed it
 	Stopped bool // It was ended because of the deadline or of Job.Stop.
+	// Interrupted is set if SIGINT has killed it in the foreground of a terminal. The caller should then die from SIGINT
+	// too, because only that ends the script of a shell.
+	Interrupted bool
 }
 
 // phase is how far the end of a command has come. It never goes back.

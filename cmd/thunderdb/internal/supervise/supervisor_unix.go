@@ -38,9 +38,9 @@ type supervisor struct {
 
 	status      *syscall.WaitStatus // nil while the command runs
 	hasChildren bool
-	sentSIGTERM bool      // The caller has passed it on to the group.
-	enforced    phase     // the phase whose signals were sent
-	killedAt    time.Time // when the killing phase began
+	passedOn    map[syscall.Signal]bool // the signals that the caller has sent to the group
+	enforced    phase                   // the phase whose signals were sent
+	killedAt    time.Time               // when the killing phase began
 }
 
 func supervise(descriptor string, args []string) error {
@@ -56,11 +56,14 @@ func supervise(descriptor string, args []string) error {
 		return err
 	}
 
-	runtime.LockOSThread()          // On Linux, the command is killed when the thread that started it ends.
+	setProcessName(marker)
+	adoptOrphans()
+	runtime.LockOSThread()          // See dieWithParent.
 	Notify(make(chan os.Signal, 1)) // A signal to all processes of a service must not end the supervision.
 	childChanged := make(chan os.Signal, 1)
 	signal.Notify(childChanged, syscall.SIGCHLD)
 	s := &supervisor{countdown: countdown{deadline: byOwnClock(given.Deadline), grace: given.Grace}}
+	s.passedOn = map[syscall.Signal]bool{}
 	s.terminal = openTerminal(given.Group)
 	if err := s.start(args); err != nil {
 		return out.Encode(startReport{Error: err.Error()})
@@ -103,7 +106,7 @@ func (s *supervisor) start(args []string) error {
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	adoptDescendants(cmd.SysProcAttr)
+	dieWithParent(cmd.SysProcAttr)
 	s.terminal.prepare(cmd.SysProcAttr)
 	err := cmd.Start()
 	signal.Ignore(syscall.SIGTTOU) // The terminal is now changed from the background. The command must not inherit this.
@@ -147,8 +150,10 @@ func (s *supervisor) run(orders <-chan order, childChanged <-chan os.Signal) Out
 	default:
 		outcome.Code = s.status.ExitStatus()
 	}
-	wasCutShort := s.status == nil || s.status.Signaled()
-	s.terminal.finish(wasCutShort)
+	if s.status != nil && s.status.Signal() == syscall.SIGINT {
+		outcome.Interrupted = s.terminal.reportInterrupt(s.passedOn[syscall.SIGINT])
+	}
+	s.terminal.finish(s.status == nil || s.status.Signaled())
 	return outcome
 }
 
@@ -160,8 +165,10 @@ func (s *supervisor) obey(o order) {
 		s.enforce() // A command that was stopped past its deadline must not run again.
 		s.terminal.resume()
 		s.signalGroup(o.Signal)
+	case o.Signal == syscall.SIGTTIN, o.Signal == syscall.SIGTTOU:
+		s.terminal.callerRequested()
 	case o.Signal != 0:
-		s.sentSIGTERM = s.sentSIGTERM || o.Signal == syscall.SIGTERM
+		s.passedOn[o.Signal] = true
 		s.signalGroup(o.Signal)
 	default:
 		s.countdown.extend(byOwnClock(o.Deadline))
@@ -195,13 +202,24 @@ func stopSignal(status syscall.WaitStatus) syscall.Signal {
 	return status.StopSignal()
 }
 
-// commandEnded records the command's end. If a signal has killed it, the rest of its group is unfinished work.
+// commandEnded records the command's end. If a signal has cut it short, its descendants are unfinished work, and each gets
+// one SIGTERM.
 func (s *supervisor) commandEnded(status syscall.WaitStatus) {
 	s.status = &status
-	if status.Signaled() && !s.sentSIGTERM && s.enforced == running {
-		s.signalGroup(syscall.SIGTERM)
-		s.signalGroup(syscall.SIGCONT)
+	if s.enforced != running || !s.wasCutShort() {
+		return
 	}
+	s.signalOutsiders(syscall.SIGTERM)
+	if !s.passedOn[syscall.SIGTERM] {
+		s.signalGroup(syscall.SIGTERM)
+	}
+	s.signalAll(syscall.SIGCONT)
+}
+
+// wasCutShort reports whether the command, which has ended, did not do so of its own accord.
+func (s *supervisor) wasCutShort() bool {
+	wasAskedToEnd := s.passedOn[syscall.SIGINT] || s.passedOn[syscall.SIGTERM] || s.passedOn[syscall.SIGHUP] || s.passedOn[syscall.SIGQUIT]
+	return s.status.Signaled() || wasAskedToEnd || s.enforced != running
 }
 
 // isFinished reports whether nothing is left to wait for. A command that exits by itself may leave daemons behind.
@@ -211,10 +229,10 @@ func (s *supervisor) isFinished() bool {
 		return true
 	case s.status == nil:
 		return false
-	case s.enforced != running:
+	case s.wasCutShort():
 		return !s.hasChildren && s.groupIsEmpty()
 	}
-	return !s.status.Signaled() || s.groupIsEmpty()
+	return true
 }
 
 func (s *supervisor) groupIsEmpty() bool { return errors.Is(syscall.Kill(-s.pid, 0), syscall.ESRCH) }
@@ -241,11 +259,14 @@ func (s *supervisor) signalGroup(sig syscall.Signal) {
 	_ = syscall.Kill(-s.pid, sig) // This fails if the group is empty, or belongs to another user.
 }
 
-// signalAll signals the command's process group, and each descendant that has left it.
-func (s *supervisor) signalAll(sig syscall.Signal) {
-	others := descendantsOutside(s.pid)
-	s.signalGroup(sig)
-	for _, pid := range others {
+// signalOutsiders signals each descendant that has left the command's process group.
+func (s *supervisor) signalOutsiders(sig syscall.Signal) {
+	for _, pid := range descendantsOutside(s.pid) {
 		_ = syscall.Kill(pid, sig) // It may have exited meanwhile.
 	}
+}
+
+func (s *supervisor) signalAll(sig syscall.Signal) {
+	s.signalGroup(sig)
+	s.signalOutsiders(sig)
 }

@@ -17,6 +17,8 @@ type terminal struct {
 	caller  int // a process group
 	command int // a process group
 
+	callerPID int
+
 	isInteractive bool        // The command's input and output are the terminal.
 	isRequested   bool        // The command is stopped until it gets the terminal.
 	modes         *term.State // from before the command first got it, or nil
@@ -27,7 +29,8 @@ func openTerminal(caller int) *terminal {
 	if err != nil || caller <= 0 { // A group outside the PID namespace has no ID.
 		return &terminal{fd: -1}
 	}
-	return &terminal{fd: fd, caller: caller, isInteractive: term.IsTerminal(syscall.Stdin) && term.IsTerminal(syscall.Stdout)}
+	isInteractive := term.IsTerminal(syscall.Stdin) && term.IsTerminal(syscall.Stdout)
+	return &terminal{fd: fd, caller: caller, callerPID: syscall.Getppid(), isInteractive: isInteractive}
 }
 
 func (t *terminal) belongsTo(group int) bool {
@@ -77,20 +80,46 @@ func (t *terminal) commandStopped(by syscall.Signal) {
 	if t.fd < 0 {
 		return
 	}
-	session, _ := unix.Getsid(0) // This cannot fail for the own process.
-	hasShell := t.caller != session
 	switch {
 	case by == syscall.SIGTTIN, by == syscall.SIGTTOU:
 		t.isRequested = true
 		if !t.belongsTo(t.caller) {
 			_ = syscall.Kill(-t.caller, by) // If the caller is gone, the command is killed.
 		}
-	case hasShell && (by == syscall.SIGTSTP || t.belongsTo(t.command)):
+	case t.hasShell() && (by == syscall.SIGTSTP || t.belongsTo(t.command)):
 		t.takeBack()
 		_ = syscall.Kill(-t.caller, syscall.SIGSTOP) // The caller would only pass SIGTSTP on.
 	case by == syscall.SIGTSTP: // Nobody could continue the job.
 		_ = syscall.Kill(-t.command, syscall.SIGCONT)
 	}
+}
+
+// hasShell reports whether the caller's group is a job that a shell can continue. The group of a session's leader is not.
+func (t *terminal) hasShell() bool {
+	session, _ := unix.Getsid(0) // This cannot fail for the own process.
+	return t.caller != session
+}
+
+// callerRequested handles a SIGTTIN or SIGTTOU to the caller's group, which has stopped all its members but the caller.
+func (t *terminal) callerRequested() {
+	switch {
+	case t.belongsTo(t.command): // Another program of the pipeline needs the terminal.
+		t.isInteractive = false
+		t.giveTo(t.caller)
+		_ = syscall.Kill(-t.caller, syscall.SIGCONT) // If the caller is gone, the command is killed.
+	case t.isRequested && t.hasShell() && !t.belongsTo(t.caller): // The signal is from commandStopped.
+		_ = syscall.Kill(t.callerPID, syscall.SIGSTOP)
+	}
+}
+
+// reportInterrupt is called if SIGINT has killed the command, and returns whether that was in the foreground. If the
+// command had the terminal, the caller's group has missed the Ctrl-C, and gets it now.
+func (t *terminal) reportInterrupt(cameFromCaller bool) bool {
+	hadTerminal := t.belongsTo(t.command)
+	if hadTerminal && !cameFromCaller {
+		_ = syscall.Kill(-t.caller, syscall.SIGINT) // The caller may be gone.
+	}
+	return hadTerminal || t.belongsTo(t.caller)
 }
 
 // resume is called before a stopped job continues.
