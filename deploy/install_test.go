@@ -37,7 +37,7 @@ func runMake(t *testing.T, target string, env ...string) (string, error) {
 func TestMakeTestAnnouncesOnlyTheServersThatItNeeds(t *testing.T) {
 	t.Parallel()
 	out, err := runMake(t, "test")
-	if first, _, _ := strings.Cut(out, "\n"); !strings.HasSuffix(first, "starting them: redis-server redis-tools memcached") {
+	if first, _, _ := strings.Cut(out, "\n"); !strings.HasSuffix(first, "starting them: redis-server redis-tools memcached jq") {
 		t.Errorf("the first line does not announce the packages:\n%s", out)
 	}
 	if strings.Contains(out, "prometheus") || strings.Contains(out, "systemd") {
