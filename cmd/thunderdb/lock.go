@@ -13,6 +13,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/client/lock"
+	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 )
@@ -102,7 +103,7 @@ type lockedRun struct {
 	waitUntil time.Time // zero for no limit
 }
 
-// acquire takes the lock. It waits through an outage only if a node has answered, because the address may be wrong.
+// acquire takes the lock.
 func (r *lockedRun) acquire() (*lock.Lock, error) {
 	ctx := nodehttp.WithoutPingFirst(r.cmd.Context()) // A lock's requests are safe to repeat.
 	host, _ := os.Hostname()                          // The text only describes the holder.
@@ -112,7 +113,7 @@ func (r *lockedRun) acquire() (*lock.Lock, error) {
 		return held, nil
 	}
 	isHeld := errors.Is(err, lock.ErrHeld)
-	isOutage := errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOverloaded) || errors.Is(err, client.ErrTimeout)
+	isOutage := r.isOutage(err)
 	hasTime := r.waitUntil.IsZero() || time.Now().Before(r.waitUntil)
 	if !isHeld && !isOutage || !hasTime || ctx.Err() != nil {
 		return nil, r.notAcquired(err)
@@ -135,6 +136,17 @@ func (r *lockedRun) acquire() (*lock.Lock, error) {
 		return nil, r.notAcquired(err)
 	}
 	return nil, r.notAcquired(waitErr)
+}
+
+// isOutage reports whether the error of the first try is worth waiting out. A refused connection may mean a wrong
+// address, which must not block the command for ever.
+func (r *lockedRun) isOutage(err error) bool {
+	for _, transient := range []error{client.ErrUnavailable, client.ErrOverloaded, client.ErrTimeout, client.ErrUnclear, context.DeadlineExceeded} {
+		if errors.Is(err, transient) {
+			return true
+		}
+	}
+	return oserr.ConnectionRefused(err) && !r.waitUntil.IsZero()
 }
 
 // tryOnce makes the first try, which has until the end of --wait, but at least minTry.

@@ -174,6 +174,22 @@ func TestLockRejectsMistakesBeforeItTakesTheLock(t *testing.T) {
 	n.expectValue("{job}:token", "")
 }
 
+func TestLockWaitsForARefusingAddressOnlyWithALimit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for several retries")
+	}
+	t.Parallel()
+	const refusing = "127.0.0.1:0"
+	endless := startLock(t, refusing, "job", "--", "true")
+	limited := startLock(t, refusing, "--wait", "1h", "job", "--", "true")
+	endless.await("no node is listening")
+	endless.expectExit(1)
+	limited.await("waiting for lock")
+	limited.cmd.Process.Signal(syscall.SIGINT)
+	limited.await("interrupted")
+	limited.expectExit(1)
+}
+
 func TestLockPassesOnSignalsAndOutlastsThem(t *testing.T) {
 	n := lockNode(t)
 	const script = `for s in INT TERM QUIT; do trap "echo got $s" $s; done; echo ready; until read line; do :; done; exit 9`

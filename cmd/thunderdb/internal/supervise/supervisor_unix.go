@@ -167,6 +167,8 @@ func (s *supervisor) obey(o order) {
 		s.signalGroup(o.Signal)
 	case o.Signal == syscall.SIGTTIN, o.Signal == syscall.SIGTTOU:
 		s.terminal.callerRequested()
+	case o.Signal != 0 && s.status != nil: // Only descendants are left.
+		s.signalAll(o.Signal)
 	case o.Signal != 0:
 		s.passedOn[o.Signal] = true
 		s.signalGroup(o.Signal)
