@@ -35,6 +35,7 @@ type attempts struct {
 
 // run makes one attempt.
 func (a *attempts) run(ctx context.Context, db Client, t client.Txn) (*client.TxnResult, error) {
+	began := time.Now()
 	limited, cancel := context.WithTimeout(ctx, timelimit.Of(a.limit()))
 	defer cancel()
 	result, err := db.Txn(limited, t)
@@ -42,7 +43,8 @@ func (a *attempts) run(ctx context.Context, db Client, t client.Txn) (*client.Tx
 		return result, nil
 	}
 	a.failures++
-	if limited.Err() != nil || errors.Is(err, client.ErrTimeout) {
+	ranOutOfTime := time.Since(began) >= a.limit()*3/4 // A node gives up shortly before the limit, with any error.
+	if ranOutOfTime {
 		a.timeouts++
 	}
 	wasInterrupted := ctx.Err() != nil

@@ -104,6 +104,27 @@ func TestLockWorksOnAClusterThatIsSlowerThanAFirstAttempt(t *testing.T) {
 	})
 }
 
+// A node is told nine tenths of the client's time limit, and rejects a transaction that cannot start by then.
+func TestAttemptsGrowIfNodesRejectThemForLackOfTime(t *testing.T) {
+	onFakeClock(t, func(t *testing.T, db *fakeStore) {
+		const needed = 1200 * time.Millisecond
+		l := mustTake(t, db, Options{})
+		db.inject(func(ctx context.Context, apply func() *client.TxnResult) (*client.TxnResult, error) {
+			deadline, _ := ctx.Deadline()
+			allowed := time.Until(deadline) * 9 / 10
+			sleep.For(ctx, min(needed, allowed))
+			if allowed < needed {
+				return nil, client.ErrUnavailable
+			}
+			return apply(), nil
+		})
+		time.Sleep(time.Minute)
+		if err := l.Release(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestContextEndsWithTheCauseBeforeTheKeyExpires(t *testing.T) {
 	onFakeClock(t, func(t *testing.T, db *fakeStore) {
 		taken := time.Now()
