@@ -189,8 +189,8 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	if resp.StatusCode >= 300 && resp.StatusCode != http.StatusNotModified {
 		f := responseFailure(resp)
 		f.again = f.again || !r.write && resp.StatusCode == http.StatusBadGateway // the node behind a proxy is down
-		if f.detail() == nodeResponse && errors.Is(f.err, ErrUnavailable) {       // The name's other nodes may have a majority.
-			address.Avoid()
+		if f.detail() == nodeResponse && errors.Is(f.err, ErrUnavailable) {
+			address.Avoid() // The name's other nodes may have a majority.
 		}
 		return f
 	}

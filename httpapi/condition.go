@@ -27,12 +27,14 @@ func parseCondition(h http.Header, c *kv.Condition) (bool, error) {
 	*c = kv.Condition{Matches: matches}
 	var err error
 	if matches {
-		if c.Match, c.MatchAny, err = service.ParseETags(match, true); err != nil {
+		c.Match, c.MatchAny, err = service.ParseETags(match, true)
+		if err != nil {
 			return false, fmt.Errorf("If-Match: %w", err)
 		}
 	}
 	if noneMatches {
-		if c.NoneMatch, c.NoneMatchAny, err = service.ParseETags(none, false); err != nil {
+		c.NoneMatch, c.NoneMatchAny, err = service.ParseETags(none, false)
+		if err != nil {
 			return false, fmt.Errorf("If-None-Match: %w", err)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"sync/atomic"
 	"time"
@@ -12,10 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/client/lock"
-	"github.com/thunderdb/thunderdb/internal/base/oserr"
-	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 )
 
 // fencingTokenVariable passes the fencing token to the command of thunderdb lock.
@@ -23,9 +18,6 @@ const fencingTokenVariable = envPrefix + "FENCING_TOKEN"
 
 // minLockTTL is that of package lock.
 const minLockTTL = 2 * time.Second
-
-// minTry lets even --wait 0s outlast the failover of a frozen node.
-const minTry = 5 * time.Second
 
 func newLockCommand() *cobra.Command {
 	ttl := 15 * time.Second
@@ -101,74 +93,6 @@ type lockedRun struct {
 	name      string
 	ttl       time.Duration
 	waitUntil time.Time // zero for no limit
-}
-
-// acquire takes the lock.
-func (r *lockedRun) acquire() (*lock.Lock, error) {
-	ctx := nodehttp.WithoutPingFirst(r.cmd.Context()) // A lock's requests are safe to repeat.
-	host, _ := os.Hostname()                          // The text only describes the holder.
-	opts := lock.Options{TTL: r.ttl, Text: fmt.Sprintf("process %d on %s", os.Getpid(), host)}
-	held, err := r.tryOnce(ctx, opts)
-	if err == nil {
-		return held, nil
-	}
-	isHeld := errors.Is(err, lock.ErrHeld)
-	isOutage := r.isOutage(err)
-	hasTime := r.waitUntil.IsZero() || time.Now().Before(r.waitUntil)
-	if !isHeld && !isOutage || !hasTime || ctx.Err() != nil {
-		return nil, r.notAcquired(err)
-	}
-	if isOutage || isTerminal(r.cmd.ErrOrStderr()) { // Cron would mail every wait.
-		r.cmd.PrintErrf("thunderdb: waiting for %v\n", err)
-	}
-	isBrief := false // A request may fail only for lack of time.
-	if !r.waitUntil.IsZero() {
-		isBrief = time.Until(r.waitUntil) < time.Second
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, r.waitUntil)
-		defer cancel()
-	}
-	held, waitErr := lock.Acquire(ctx, r.db, r.name, opts)
-	switch {
-	case waitErr == nil:
-		return held, nil
-	case isBrief && errors.Is(waitErr, context.DeadlineExceeded) && !errors.Is(waitErr, lock.ErrHeld):
-		return nil, r.notAcquired(err)
-	}
-	return nil, r.notAcquired(waitErr)
-}
-
-// isOutage reports whether the error of the first try is worth waiting out. A refused connection may mean a wrong
-// address, which must not block the command for ever.
-func (r *lockedRun) isOutage(err error) bool {
-	for _, transient := range []error{client.ErrUnavailable, client.ErrOverloaded, client.ErrTimeout, client.ErrUnclear, context.DeadlineExceeded} {
-		if errors.Is(err, transient) {
-			return true
-		}
-	}
-	return oserr.ConnectionRefused(err) && !r.waitUntil.IsZero()
-}
-
-// tryOnce makes the first try, which has until the end of --wait, but at least minTry.
-func (r *lockedRun) tryOnce(ctx context.Context, opts lock.Options) (*lock.Lock, error) {
-	if !r.waitUntil.IsZero() {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, max(time.Until(r.waitUntil), timelimit.Of(minTry)))
-		defer cancel()
-	}
-	return lock.Try(ctx, r.db, r.name, opts)
-}
-
-// notAcquired returns the command's error for one of package lock.
-func (r *lockedRun) notAcquired(err error) error {
-	if interrupted := r.cmd.Context().Err(); interrupted != nil {
-		return interrupted
-	}
-	if errors.Is(err, lock.ErrHeld) {
-		r.cmd.PrintErrln(fit(r.cmd.ErrOrStderr(), "thunderdb: "+err.Error()))
-		return exitCode(exitConditionFailed)
-	}
-	return err
 }
 
 // observedClient remembers why a lock's requests fail. The lock sends one at a time.

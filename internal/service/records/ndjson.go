@@ -142,7 +142,8 @@ func (p *jsonParser) value(rec *node.Record) (err error) {
 			return err
 		}
 	}
-	if p.piece, err = parsePiece(m[ingest.MemberPart], m[ingest.MemberMore]); err != nil {
+	p.piece, err = parsePiece(m[ingest.MemberPart], m[ingest.MemberMore])
+	if err != nil {
 		return err
 	}
 	if t != collection.String {
