@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -40,7 +41,7 @@ func TestEraseFromABackup(t *testing.T) {
 				e.typed("rm -r /mnt/backups/NAME", "NAME", name)
 			}
 
-			e.mustBeErased(e.secrets())
+			e.mustBeErased(e.values, e.names)
 			checkDataset(t, "the cluster", readDataset(t, e.members[0]), live)
 			e.checkNextBackup(live, true)
 		})
@@ -65,8 +66,38 @@ func TestEraseNodeByNode(t *testing.T) {
 	}
 	e.replaceStoresNodeByNode()
 
-	e.mustBeErased(e.secrets())
+	e.mustBeErased(e.values, e.names)
 	checkDataset(t, "the cluster", readDataset(t, e.members[0]), live)
+}
+
+func TestErasureAcceptsOnlyAKeyNameInALoggedError(t *testing.T) {
+	t.Parallel()
+	const name = "THE-NAME-OF-A-KEY-THAT-MUST-BE-ERASED"
+	const value = "a-secret-value-which-has-to-disappear"
+	inError := func(text string) string { return `[WARN] failed: error="no answer for \"` + text + `\", 2 are needed"` }
+	for _, c := range []struct {
+		title, file, content string
+		want                 []string
+	}{
+		{"a name in an error", "n1.log", inError(name), nil},
+		{"a value in an error", "n1.log", inError(value), []string{"value"}},
+		{"a name after an error", "n1.log", inError("other") + ` key="` + name + `"`, []string{"name"}},
+		{"a name in a write-ahead log", "000001.log", inError(name), []string{"name"}},
+	} {
+		t.Run(c.title, func(t *testing.T) {
+			t.Parallel()
+			root := t.TempDir()
+			if err := os.WriteFile(filepath.Join(root, c.file), []byte(c.content), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			m := &machine{node: &node{log: filepath.Join(root, "n1.log")}, disk: filepath.Join(root, "disk")}
+			e := &erasure{drill: &drill{t: t, members: []*machine{m}}}
+			found := e.remaining(map[string]string{"value": value}, map[string]string{"name": name})
+			if got := slices.Sorted(maps.Keys(found)); !slices.Equal(got, c.want) {
+				t.Errorf("the search finds %q, want %q", got, c.want)
+			}
+		})
+	}
 }
 
 // eraseValues does not wait for tombstones, so the names of the keys remain.
@@ -79,7 +110,7 @@ func (d *drill) eraseValues() {
 	d.clients.runFor(writtenBackAge)
 	e.replaceStoresNodeByNode()
 	e.replaceBackups()
-	e.mustBeErased(e.values)
+	e.mustBeErased(e.values, nil)
 }
 
 // startForErasure starts a cluster that has keys of every type, and no clients.
@@ -281,7 +312,7 @@ func (e *erasure) stores() (dirs []string) {
 
 func (e *erasure) mustFind(wanted map[string]string, dirs ...string) {
 	e.t.Helper()
-	found := searchFiles(e.t, wanted, dirs...)
+	found := searchFiles(e.t, readDecompressed, wanted, dirs...)
 	for what := range wanted {
 		if found[what] == "" {
 			e.t.Fatalf("the search of %q does not find %q", dirs, what)
@@ -289,21 +320,41 @@ func (e *erasure) mustFind(wanted map[string]string, dirs ...string) {
 	}
 }
 
-// mustBeErased searches all temporary directories of the test, which include the nodes' logs and the backups.
-func (e *erasure) mustBeErased(secrets map[string]string) {
+func (e *erasure) mustBeErased(values, names map[string]string) {
 	e.t.Helper()
 	e.awaitOK()
 	e.mustFind(e.kept, e.stores()...)
-	found := searchFiles(e.t, secrets, filepath.Dir(e.members[0].disk))
+	found := e.remaining(values, names)
 	descriptions := slices.Sorted(maps.Keys(found))
 	for _, what := range descriptions[:min(10, len(descriptions))] {
 		e.t.Errorf("%s still has %q, one of %d secrets that remain", found[what], what, len(found))
 	}
 }
 
+// remaining searches all temporary directories of the test, which include the nodes' logs and the backups. As the
+// manual says, a logged error may name a key. The executor logs one if it is the last node to stop after a transaction.
+func (e *erasure) remaining(values, names map[string]string) map[string]string {
+	e.t.Helper()
+	root := filepath.Dir(e.members[0].disk)
+	found := searchFiles(e.t, readDecompressed, values, root)
+	maps.Copy(found, searchFiles(e.t, e.readWithoutLoggedErrors, names, root))
+	return found
+}
+
+var loggedError = regexp.MustCompile(` error="(?:[^"\\\n]|\\.)*"`)
+
+func (e *erasure) readWithoutLoggedErrors(path string) ([]byte, error) {
+	data, err := readDecompressed(path)
+	isNodeLog := slices.ContainsFunc(e.members, func(m *machine) bool { return m.log == path })
+	if isNodeLog {
+		data = loggedError.ReplaceAll(data, nil)
+	}
+	return data, err
+}
+
 // searchFiles returns a file for each of the wanted texts that it finds, raw or in base64. It looks for either half
 // of a text, because the end of a block may split one.
-func searchFiles(t *testing.T, wanted map[string]string, dirs ...string) map[string]string {
+func searchFiles(t *testing.T, readFile func(path string) ([]byte, error), wanted map[string]string, dirs ...string) map[string]string {
 	t.Helper()
 	const needleBytes = 24
 	needles := map[string]string{}
@@ -317,7 +368,7 @@ func searchFiles(t *testing.T, wanted map[string]string, dirs ...string) map[str
 	visit := func(path string, entry fs.DirEntry, err error) error {
 		var data []byte
 		if err == nil && entry.Type().IsRegular() && entry.Name() != "thunderdb" { // The program is large.
-			data, err = readDecompressed(path)
+			data, err = readFile(path)
 		}
 		data = bytes.TrimRight(data, "\x00") // A log is allocated in advance.
 		for i := range len(data) - needleBytes + 1 {
