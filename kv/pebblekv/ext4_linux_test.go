@@ -37,22 +37,12 @@ func mountExt4(t *testing.T, size string) *ext4 {
 	if err != nil {
 		t.Fatalf("create and mount an ext4 image: %v: %s", err, out)
 	}
-	t.Cleanup(fs.unmount)
+	t.Cleanup(func() { unmount(t, fs.dir) })
 	return fs
 }
 
 func (fs *ext4) mount() (output []byte, err error) {
 	return exec.CommandContext(fs.t.Context(), "mount", "-o", "loop", fs.image, fs.dir).CombinedOutput()
-}
-
-// unmount waits for the children of parallel tests, which hold this process's files until they execute a program.
-func (fs *ext4) unmount() {
-	await(fs.t, upkeepPatience, "unmount", func() error {
-		if err := unix.Unmount(fs.dir, 0); err != nil {
-			return hiding(kv.ErrUnavailable, err)
-		}
-		return nil
-	})
 }
 
 // cutPower makes the file system fail all further calls, and discard what it has not written to its device.
@@ -71,7 +61,7 @@ func (fs *ext4) cutPower() {
 // restart mounts a copy of the image. A mount namespace that another test has created meanwhile keeps the
 // failed file system alive, and mounting the same image would return that one.
 func (fs *ext4) restart() {
-	fs.unmount()
+	unmount(fs.t, fs.dir)
 	copied := filepath.Join(fs.t.TempDir(), "image")
 	if out, err := exec.CommandContext(fs.t.Context(), "cp", fs.image, copied).CombinedOutput(); err != nil {
 		fs.t.Fatalf("copy the disk image: %v: %s", err, out)

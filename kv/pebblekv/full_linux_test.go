@@ -26,12 +26,27 @@ func mountSmall(t *testing.T, size int64) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, 0); err != nil {
-			t.Error(err)
-		}
-	})
+	t.Cleanup(func() { unmount(t, dir) })
 	return dir
+}
+
+// unmount waits for the children of parallel tests, which hold this process's files until they execute a program.
+// A file that the store has left open fails the test at once.
+func unmount(t *testing.T, dir string) {
+	t.Helper()
+	descriptors, err := filepath.Glob("/proc/self/fd/*")
+	must(t, err)
+	for _, descriptor := range descriptors {
+		if file, err := os.Readlink(descriptor); err == nil && strings.HasPrefix(file, dir) {
+			t.Errorf("%s is still open", file)
+		}
+	}
+	await(t, upkeepPatience, "unmount", func() error {
+		if err := syscall.Unmount(dir, 0); err != nil {
+			return hiding(kv.ErrUnavailable, err)
+		}
+		return nil
+	})
 }
 
 // fillUp writes a file until the file system has no byte left.
