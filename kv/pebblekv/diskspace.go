@@ -22,9 +22,9 @@ import (
 //
 //  1. It keeps some free space, the reserve, for flushes, compactions, deletions and metadata. Writes of values
 //     fail with ErrFull if they would use the reserve, or if a compaction recently ran out of space.
-//  2. Deletions must leave a quarter of the reserve free, and compactions an eighth. Purges free space, so they
-//     need leave only a sixteenth. For deletions, space that a compaction holds temporarily counts as free, as
-//     long as a sixteenth really remains.
+//  2. Deletions must leave a quarter of the reserve free. Compactions must leave an eighth, and the space that
+//     waiting flushes need. Purges free space, so they need leave only a sixteenth. For deletions, space that a
+//     compaction holds temporarily counts as free, as long as a sixteenth really remains.
 //  3. The measured free space is cached. It is measured again once a quarter of the space above the reserve has
 //     been written, or after a second, because other programs also use the disk.
 //  4. If the disk fills up anyway, the failed write breaks the guard (guard.go). The store is then reopened
@@ -199,6 +199,12 @@ func (r *room) spares(size int) bool {
 	usage, err := r.fs.GetDiskUsage(r.dir) // Calling measure would also renew the write credit.
 	return err != nil || usage.TotalBytes == 0 ||
 		int64(usage.AvailBytes)-int64(size) >= reserve(usage)/int64(forUpkeep)
+}
+
+// sparesBesideFlushes is like [room.spares], but counts what the flushes have yet to write as used. Unlike a
+// compaction, a flush that runs out of space breaks the guard.
+func (e *engine) sparesBesideFlushes(size int) bool {
+	return e.room.spares(size + int(e.unflushed.Load()))
 }
 
 // Room implements [kv.Bounded]. It returns the free and total bytes of the file system, both excluding the

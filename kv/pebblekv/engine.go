@@ -33,7 +33,8 @@ type engine struct {
 	handles   *handleFS
 	tracker   *integrity.SyncTracker // It is nil if the engine is read-only.
 	room      *room
-	readOnly  bool // The disk was full when the engine was opened.
+	readOnly  bool         // The disk was full when the engine was opened.
+	unflushed atomic.Int64 // the bytes that await a flush, as of the last change to the memtables
 	ledger    ledger
 	garbage   garbage
 	users     users
@@ -159,7 +160,7 @@ func (e *engine) openDisk(known verified) error {
 	e.placement = newPlacement(fs, e.dirs)
 	e.handles = newHandleFS(e.placement, e.openTables)
 	e.disk = newGuard(e.handles, e.room.noteShort, e.pace.shortPause)
-	e.disk.spare = e.room.spares
+	e.disk.spare = e.sparesBesideFlushes
 	e.disk.suspect = func(path string) { e.suspects.add(path, false) }
 	return nil
 }
@@ -190,7 +191,7 @@ func (e *engine) closeTracker() {
 func (e *engine) startCache() {
 	e.cached = e.memory.newEntryCache(e.headHashMask)
 	e.limitHeads()
-	e.background.Go(e.keepHeadsLimited)
+	e.background.Go(e.followMemTables)
 	e.uncached = make(chan struct{}, 1)
 	if e.worthPreloading() {
 		e.background.Go(func() { e.preload(preloadRest) })

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -214,14 +215,15 @@ func TestOpenExplainsAFullOrReadOnlyFileSystem(t *testing.T) {
 	}
 }
 
-// lagging is a file system on which compactions wait until goOn is closed.
+// lagging is a file system on which the files of one category wait until goOn is closed.
 type lagging struct {
 	vfs.FS
-	goOn chan struct{}
+	category vfs.DiskWriteCategory
+	goOn     chan struct{}
 }
 
 func (l lagging) Create(path string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if category == compaction {
+	if category == l.category {
 		<-l.goOn
 	}
 	return l.FS.Create(path, category)
@@ -229,7 +231,7 @@ func (l lagging) Create(path string, category vfs.DiskWriteCategory) (vfs.File, 
 
 func TestDeletionsFreeSpaceIfTheDiskFilledBeforeCompaction(t *testing.T) {
 	t.Parallel()
-	disk := lagging{vfs.Default, make(chan struct{})}
+	disk := lagging{vfs.Default, compaction, make(chan struct{})}
 	cfg := small(filepath.Join(mountSmall(t, 16<<20), "store"), disk)
 	cfg.partitions, cfg.memTable = reclaimParts, defaultMemTable
 	s, m := mustOpen(t, cfg), newModel()
@@ -245,6 +247,42 @@ func TestDeletionsFreeSpaceIfTheDiskFilledBeforeCompaction(t *testing.T) {
 		untilTaken(t, s, m, wideEntry(2_000_000+i, 20_000))
 	}
 	m.check(t, s)
+}
+
+// A flush that runs out of space makes the store read-only, and then nothing removes the compaction's files.
+func TestCompactionLeavesSpaceForWaitingFlushes(t *testing.T) {
+	t.Parallel()
+	mount := mountSmall(t, 16<<20)
+	disk := lagging{vfs.Default, "pebble-memtable-flush", make(chan struct{})}
+	cfg := small(filepath.Join(mount, "store"), disk)
+	cfg.partitions = reclaimParts
+	s := mustOpen(t, cfg)
+	defer s.Close()
+	resumeFlushes := sync.OnceFunc(func() { close(disk.goOn) })
+	defer resumeFlushes()
+	e := s.now.Load().engine
+	m := newModel()
+	for n := 0; e.db.Metrics().MemTable.Count < 4; n++ {
+		untilTaken(t, s, m, wideEntry(n, 20_000))
+	}
+	awaitTrue(t, "noticing three full memtables", func() bool { return e.unflushed.Load() > 5*minMemTable/2 })
+
+	output, err := e.disk.Create(filepath.Join(mount, "output"), compaction)
+	must(t, err)
+	defer output.Close()
+	for chunk := make([]byte, 4<<10); err == nil; {
+		_, err = output.Write(chunk)
+	}
+	if !isDiskFull(err) {
+		t.Fatalf("the compaction gets %v, want a full disk", err)
+	}
+
+	resumeFlushes()
+	if err := e.flushMemTables(t.Context()); err != nil {
+		t.Fatalf("the flush gets %v, want nil", err)
+	}
+	m.check(t, s)
+	awaitTrue(t, "noticing the flush", func() bool { return e.unflushed.Load() < minMemTable })
 }
 
 // The store knows that other files have filled its disk before any write has failed.

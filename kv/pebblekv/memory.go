@@ -136,11 +136,12 @@ func (e *engine) limitHeads() {
 	e.cached.heads.SetLimit(e.memory.headLimit(reserved, stored))
 }
 
-// keepHeadsLimited calls limitHeads whenever that is signaled, until the engine stops.
-func (e *engine) keepHeadsLimited() {
+// followMemTables updates what depends on the memtables whenever that is signaled, until the engine stops.
+func (e *engine) followMemTables() {
 	for {
 		select {
 		case <-e.memory.changed:
+			e.unflushed.Store(int64(e.db.Metrics().WAL.Size))
 			e.limitHeads()
 		case <-e.stopping.Done():
 			return
