@@ -285,6 +285,29 @@ func TestCompactionLeavesSpaceForWaitingFlushes(t *testing.T) {
 	awaitTrue(t, "noticing the flush", func() bool { return e.unflushed.Load() < minMemTable })
 }
 
+// A small disk gets smaller memtables than the configured ones, so it also needs less space to reopen.
+func TestSmallStoreBecomesWritableDespiteLargeConfiguredMemTables(t *testing.T) {
+	t.Parallel()
+	mount := mountSmall(t, 16<<20)
+	cfg := small(filepath.Join(mount, "store"), vfs.Default)
+	cfg.memTable = 64 << 20
+	s := mustOpen(t, cfg)
+	m := newModel()
+	untilTaken(t, s, m, wideEntry(0, 20_000))
+	must(t, s.Close())
+
+	filler := filepath.Join(mount, "filler")
+	fillUp(t, filler)
+	s = mustOpen(t, cfg)
+	defer s.Close()
+	if !s.now.Load().engine.readOnly {
+		t.Fatal("the store is writable on a full disk")
+	}
+	must(t, os.Remove(filler))
+	untilTaken(t, s, m, wideEntry(1, 20_000))
+	m.check(t, s)
+}
+
 // The store knows that other files have filled its disk before any write has failed.
 func TestFullNeedsNoWrite(t *testing.T) {
 	t.Parallel()

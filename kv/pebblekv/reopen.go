@@ -109,7 +109,7 @@ func (s *Store) roomAgain(e *engine) <-chan struct{} {
 	}
 	again := make(chan struct{})
 	s.work.Go(func() {
-		need := openRoom + int64(e.db.Metrics().WAL.Size) + e.memTable/4
+		need := openRoom + int64(e.db.Metrics().WAL.Size) + e.memTableBytes(e.room.total())/4
 		backoff := sleep.Backoff{First: s.cfg.pace.roomCheck, Max: s.cfg.pace.lastRetry}
 		for n := 0; ; n++ {
 			select {
