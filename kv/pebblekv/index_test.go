@@ -212,7 +212,9 @@ func TestNumberOfPeriodsIsBounded(t *testing.T) {
 func TestFullDiskDropsChangesButFindsTombstones(t *testing.T) {
 	t.Parallel()
 	disk := newSizedFS(vfs.NewMem())
-	s := openIndexed(t, crashConfig(disk))
+	cfg := crashConfig(disk)
+	cfg.manualCompactions = true // An automatic one can overtake the trimming, and then frees the space only later.
+	s := openIndexed(t, cfg)
 	s.write(0, 0, 5000, 200)
 	must(t, s.e.db.Flush())
 	disk.free.Store(maxReserve / 2)
