@@ -190,7 +190,7 @@ func (e *engine) closeTracker() {
 // startCache creates the entry cache, and starts the goroutines that maintain it until close.
 func (e *engine) startCache() {
 	e.cached = e.memory.newEntryCache(e.headHashMask)
-	e.limitHeads()
+	e.limitHeads(e.db.Metrics())
 	e.background.Go(e.followMemTables)
 	e.uncached = make(chan struct{}, 1)
 	if e.worthPreloading() {

@@ -22,7 +22,7 @@ type cacheMemory struct {
 	exempt   int64         // the bytes of memtables that do not count toward size
 	rowBytes atomic.Int64  // what the row cache has borrowed
 	entries  atomic.Int64  // the store's entry count, as of the last flush
-	changed  chan struct{} // signaled when the size limit of entryCache.heads may have changed
+	changed  chan struct{} // signaled when the memtables or the size of the row cache have changed
 
 	mu       sync.Mutex // guards what follows
 	borrowed int64
@@ -107,7 +107,7 @@ func (m *cacheMemory) borrow(bytes int64) {
 	m.releases = m.releases[:steps]
 }
 
-// signal requests that the size limit of entryCache.heads be recomputed. It does not block.
+// signal wakes [engine.followMemTables]. It does not block.
 func (m *cacheMemory) signal() {
 	select {
 	case m.changed <- struct{}{}:
@@ -125,8 +125,8 @@ func (m *cacheMemory) headLimit(memTables int64, stored counts) int64 {
 }
 
 // limitHeads adjusts the size limit of entryCache.heads to the current size of the database and its memtables.
-func (e *engine) limitHeads() {
-	memTables := e.db.Metrics().MemTable
+func (e *engine) limitHeads(metrics *pebble.Metrics) {
+	memTables := metrics.MemTable
 	usual := 2 * e.memTableBytes(e.room.total()) // One memtable is active, and one is being flushed or kept for reuse.
 	current := int64(memTables.Size + memTables.ZombieSize)
 	e.memory.allowFor(current)
@@ -141,8 +141,9 @@ func (e *engine) followMemTables() {
 	for {
 		select {
 		case <-e.memory.changed:
-			e.unflushed.Store(int64(e.db.Metrics().WAL.Size))
-			e.limitHeads()
+			metrics := e.db.Metrics()
+			e.unflushed.Store(int64(metrics.WAL.Size))
+			e.limitHeads(metrics)
 		case <-e.stopping.Done():
 			return
 		}

@@ -19,7 +19,8 @@ func TestSmallCacheHoldsBlocksBesideTheDefaultMemtables(t *testing.T) {
 	for n := range 3 * defaultMemTable / size { // The memtables grow to their full size.
 		must(t, put(s, wideEntry(n, size)))
 	}
-	s.now.Load().engine.limitHeads() // This would otherwise happen in the background.
+	e := s.now.Load().engine
+	e.limitHeads(e.db.Metrics()) // This would otherwise happen in the background.
 	checkBlockIsCached(t, s, wideEntry(0, size))
 }
 
