@@ -190,9 +190,17 @@ func TestLockWaitsForARefusingAddressOnlyWithALimit(t *testing.T) {
 	limited.expectExit(1)
 }
 
+// A script that expects a signal must block in wait. If a signal arrives just before dash blocks in read, its trap
+// runs only when a line has been read.
+
 func TestLockPassesOnSignalsAndOutlastsThem(t *testing.T) {
 	n := lockNode(t)
-	const script = `for s in INT TERM QUIT; do trap "echo got $s" $s; done; echo ready; until read line; do :; done; exit 9`
+	const script = `
+		for s in INT TERM QUIT; do trap "echo got $s" $s; done
+		exec 3<&0
+		(trap "" INT TERM QUIT; echo ready; read line <&3; exit 0) &
+		until wait $!; do :; done
+		exit 9`
 	p := startLock(t, n.addr, "job", "--", "sh", "-c", script)
 	p.await("ready")
 	for began := time.Now(); time.Since(began) < 3*repeatedSignal; { // Later signals would kill other commands.
@@ -209,7 +217,7 @@ func TestLockPassesOnSignalsAndOutlastsThem(t *testing.T) {
 
 func TestLockIsKeptForTheDescendantsOfASignalledShell(t *testing.T) {
 	n := lockNode(t)
-	const worker = `trap 'echo cleaning; read line; exit' TERM; echo ready; until read line; do :; done`
+	const worker = `trap 'echo cleaning; read line; exit' TERM; (echo ready; exec sleep 600) & wait`
 	for script, code := range map[string]int{
 		`sh -c "$0"; echo unreachable`:                         128 + int(syscall.SIGTERM),
 		`setsid sh -c "$0"; echo unreachable`:                  128 + int(syscall.SIGTERM),
@@ -226,7 +234,7 @@ func TestLockIsKeptForTheDescendantsOfASignalledShell(t *testing.T) {
 }
 
 // stubborn ignores SIGTERM, and has a child and an orphan in other sessions that do too.
-const stubborn = `trap "" TERM; setsid sleep 600 & (setsid sleep 600 &); trap "echo got TERM" TERM; echo ready; while :; do read line; done`
+const stubborn = `trap "" TERM; setsid sleep 600 & (setsid sleep 600 &); trap "echo got TERM" TERM; echo ready; while :; do wait; done`
 
 func TestLockEndsAllDescendantsIfRenewalsFail(t *testing.T) {
 	if testing.Short() {
@@ -288,7 +296,12 @@ func TestLockEndsTheCommandIfItsSupervisorIsKilled(t *testing.T) {
 
 func TestLockSharesTheTerminal(t *testing.T) {
 	n := lockNode(t)
-	const script = `trap 'echo "got INT."' INT; echo ready; until read line; do :; done; echo "read $line."`
+	const script = `
+		trap 'echo "got INT."; kill $!' INT
+		(echo ready; exec sleep 600) &
+		wait
+		until read line; do :; done
+		echo "read $line."`
 	for _, redirection := range []string{"", "| cat"} { // With a pipe, the command gets the terminal when it reads.
 		p := startOnTerminal(t, n.addr, "sh", "-c", `thunderdb lock job -- sh -c "read first; $0" `+redirection+`; read after; echo "then $after."`, script)
 		p.send("first\n")
