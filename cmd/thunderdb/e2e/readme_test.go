@@ -43,11 +43,12 @@ func TestReadmeCommandsRunAsWritten(t *testing.T) {
 	if len(started) < 2 || typed < 3 {
 		t.Fatalf("the README starts %d programs and has %d further commands", len(started), typed)
 	}
+	// The fourth node may have joined too soon for the gossip about the others, which it then gets at the next push/pull.
+	awaitMembers(t, []*node{first, fourth}, 4)
 	term.check(step{
 		command: "go run ./cmd/thunderdb status --wait --addr 127.0.0.1:8083",
 		want:    regexp.MustCompile(`(?s)^OK: .*n1 alive 127.0.0.1:8080 .*n2 alive 127.0.0.1:8081 .*n3 alive 127.0.0.1:8082 `),
 	})
-	awaitMembers(t, []*node{first, fourth}, 4)
 
 	// The fourth node gets Ctrl-C, starts again, and leaves.
 	stopWhileBusy(t, started[1].interrupt, busyClient{term.ip + ":8083", exchangeHTTP})
