@@ -101,13 +101,13 @@ race-quick-build:
 
 E2E = ./cmd/thunderdb/e2e
 # These take longest, so they start first.
-E2E_FIRST = TestCompose TestOpensTheStoresOfEachRelease TestPartition TestRealNetworks TestRollingUpgradeFromOlderReleases TestSameAsRelease
+E2E_FIRST = TestCompose TestOpensTheStoresOfEachRelease TestPartition TestRealNetworks TestSameAsRelease
 E2E_FIRST += TestConsole TestMarksOfEachReleaseKeepKeysDeleted TestSentinelFailover TestClusterClientsSurviveARollingRestart
 E2E_FIRST += TestFirstClusterSurvivesRestarts TestDrill
 E2E_RUN = $(GO) run ./internal/tool/e2erun -first '$(E2E_FIRST)' -times '$(CHECK_TIMES)'
 
 # These take much CPU time, and are left to check-all.
-E2E_EXTRA = RollingUpgradeFromOlderReleases|RealNetworks|FirstClusterSurvivesRestarts|JoinRelievesFullCluster|JoinerDiesHalfWay
+E2E_EXTRA = RealNetworks|FirstClusterSurvivesRestarts|JoinRelievesFullCluster|JoinerDiesHalfWay
 E2E_EXTRA := $(E2E_EXTRA)|ClusterClientsSurviveARollingRestart|SentinelFailover|MemoryIsBounded|CancelledJoinKeepsAllWrites
 E2E_EXTRA := $(E2E_EXTRA)|TwoJoinAtOnce|JoinUnderLoad|WatchMirrorEqualsExport|ChangeToTLS|Release|RecoverReadsFilesThatWereSetAside.+
 E2E_EXTRA := $(E2E_EXTRA)|RollingUpgradeDeliversEachMessage.+|EraseNodeByNode
@@ -127,7 +127,9 @@ release-binaries: # builds E2E_RELEASES, by default all, unless they are cached 
 # These accept no timeout of a client or a node. Beside other tests or a compiler, they would measure the machine.
 HEAVY = TestHeavyClientsHarmNobody
 RUN_ALONE = $(HEAVY)|TestCountsExactlyThroughFailures|TestFailoverRecipes|TestLocksSurviveTheFailureOfANode
-heavy: tools # heavy clients on small nodes, and counters and clients through failures, one test at a time
+# This keeps two CPUs busy for minutes, and would starve the nodes of TestOpensTheStoresOfEachRelease.
+RUN_ALONE := $(RUN_ALONE)|TestRollingUpgradeFromOlderReleases
+heavy: tools release-binaries # heavy clients on small nodes, counters and clients through failures, and upgrades, one test at a time
 	$(GOTEST) -count 1 -run '$(RUN_ALONE)' $(E2E)
 
 ## The stages of check and check-all
