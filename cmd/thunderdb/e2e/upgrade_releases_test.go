@@ -35,7 +35,7 @@ var (
 	releases = []*release{
 		firstRelease, rollingRelease, txnRelease, newRelease("1fd8338", 2), lastWithoutLayouts, newRelease("cd2f5df3", 3),
 		summariesRelease, receiptsRelease, keyIndexRelease, newRelease("3db7558f", 3), newRelease("ebadad34", 3),
-		newRelease("ea7a29c2", 3),
+		newRelease("ea7a29c2", 3), newRelease("03c38143", 3),
 	}
 )
 
