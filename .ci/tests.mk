@@ -103,7 +103,7 @@ E2E = ./cmd/thunderdb/e2e
 # These take longest, so they start first.
 E2E_FIRST = TestCompose TestOpensTheStoresOfEachRelease TestPartition TestRealNetworks TestSameAsRelease
 E2E_FIRST += TestConsole TestMarksOfEachReleaseKeepKeysDeleted TestSentinelFailover TestClusterClientsSurviveARollingRestart
-E2E_FIRST += TestFirstClusterSurvivesRestarts TestDrill
+E2E_FIRST += TestFirstClusterSurvivesRestarts TestDefaultStore TestDrill
 E2E_RUN = $(GO) run ./internal/tool/e2erun -first '$(E2E_FIRST)' -times '$(CHECK_TIMES)'
 
 # These take much CPU time, and are left to check-all.

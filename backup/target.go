@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/redact"
+	"github.com/thunderdb/thunderdb/internal/base/unexpanded"
 )
 
 // Target stores the files of backups under slash-separated names. Its methods must be safe for concurrent use.
@@ -21,13 +22,16 @@ type Target interface {
 	Remove(ctx context.Context, name string) error
 }
 
-// Open returns the target for s3://BUCKET/PREFIX or a directory path. It does not access the target.
+// Open returns the target for s3://BUCKET/PREFIX or a directory path. It does not read or create the target.
 func Open(text string) (Target, error) {
 	scheme, rest, isURL := strings.Cut(text, "://")
 	switch {
 	case text == "":
 		return nil, errors.New("the target is empty: want a directory or s3://BUCKET/PREFIX")
 	case !isURL:
+		if err := unexpanded.CheckDir(text); err != nil {
+			return nil, fmt.Errorf("target %q: %w", text, err)
+		}
 		return dir(text), nil
 	case scheme == "s3":
 		return openS3(rest)

@@ -43,6 +43,7 @@ func (h *Host) Start(n Node, started *Node) error {
 	s, err := server.New(server.Config{
 		Name:    n.Name,
 		Cluster: server.Cluster{Join: n.Seeds},
+		Store:   server.Store{URL: "memory"},
 		Limits:  server.Limits{Memory: 1 << 30},
 		Cut:     func() bool { return h.isolated.Load() == n.Name },
 	})

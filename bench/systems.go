@@ -87,6 +87,9 @@ func thunderdb(program, name string, nodes, replicas int, flags ...string) *syst
 				"serve", "--name", fmt.Sprint("n", i), "--replicas", strconv.Itoa(replicas), "--redis", c.addr(i, clientPort),
 				"--http", c.addr(i, httpPort), "--peer", c.addr(i, peerPort), "--gossip", c.addr(i, gossipPort),
 			}
+			if !slices.Contains(flags, "--store") {
+				args = append(args, "--store", "memory")
+			}
 			if c.roundTrip > 0 {
 				args = append(args, "--peer-advertise", c.peerAddr(i))
 			}

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -90,6 +91,7 @@ func scrape(t *testing.T, options ...func(*testing.T, *server.Config)) string {
 }
 
 func startNode(t *testing.T, cfg server.Config) *server.Server {
+	cfg.Store.URL = cmp.Or(cfg.Store.URL, "memory")
 	node, err := server.New(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -21,7 +21,7 @@ import (
 )
 
 // Config configures a node. The zero value is a single node with the memory store, listening on
-// free loopback ports.
+// free loopback ports. A Config with a name, a seed or a fixed port must choose its store; see [Store].
 type Config struct {
 	// Name identifies the node and must be unique in the cluster. It defaults to the name saved in a disk or
 	// custom store, or else to the host name. A joining node with the memory or disk store adds a suffix if
@@ -145,6 +145,9 @@ type Cluster struct {
 	// New makes a node without seeds bootstrap immediately, even if a cluster expects it. It is for
 	// temporary clusters, as in tests and demos.
 	New bool
+	// Temporary says that a cluster which this node creates discards its data when it stops, as the demo does. A node
+	// with Store.Shared that joins such a cluster uses the memory store.
+	Temporary bool
 	// Bootstrap lets a node with seeds create a cluster, once a majority of them is up and none
 	// is in a cluster. If DNS names in Join give fewer addresses than Replicas, the node first waits
 	// a minute for more. Nodes that DNS hides from each other for longer create separate clusters,
@@ -178,8 +181,14 @@ type Cluster struct {
 // Store selects and configures the storage backend. See docs/reference/stores.md.
 type Store struct {
 	// URL is memory, disk:DIR, redis://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...][/DB] or
-	// memcached://HOST:PORT[,HOST:PORT...]. The default is memory. It must be empty with Config.OpenStore.
+	// memcached://HOST:PORT[,HOST:PORT...]. It must be empty with Config.OpenStore.
+	//
+	// MaxMemory, an Eviction policy or Discard alone selects memory. Otherwise URL defaults to memory only for a node
+	// without a name, a seed and a fixed port, as in a test. [New] fails for any other node.
 	URL string
+	// Shared says that the directory in a URL of the form disk:DIR is for several nodes. Each keeps its store in a
+	// subdirectory, which is named after Config.Name, or else after its gossip port.
+	Shared bool
 	// NoSync makes the disk store acknowledge writes without fsync. A process or machine crash
 	// then loses the latest writes.
 	NoSync bool
@@ -227,6 +236,7 @@ func (c Config) Validate() error {
 
 // withDefaults returns c with its zero fields filled.
 func (c Config) withDefaults() (Config, error) {
+	given := c
 	if c.Name == "" {
 		c.Name, _ = os.Hostname() // On failure, check rejects the empty name.
 	}
@@ -243,7 +253,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.Cluster.Weight = cmp.Or(c.Cluster.Weight, 1)
 	c.Cluster.ForgetAfter = cmp.Or(c.Cluster.ForgetAfter, time.Hour)
 	c.Cluster.ReplaceAfter = cmp.Or(c.Cluster.ReplaceAfter, time.Minute) // longer than a restart takes
-	err := c.check()
+	err := cmp.Or(c.check(), given.checkStoreIsChosen(), given.checkShared())
 	c.Cluster.Join = withoutCredentials(c.Cluster.Join)
 	return c, err
 }

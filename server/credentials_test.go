@@ -28,7 +28,7 @@ func TestAddressesWithCredentialsAreRefusedWithoutShowingThem(t *testing.T) {
 
 func TestOneSeedWithCredentialsDoesNotKeepANodeFromStarting(t *testing.T) {
 	t.Parallel()
-	cfg, err := Config{Cluster: Cluster{Join: []string{"127.0.0.1:1", "hunter2@127.0.0.1:1"}}}.withDefaults()
+	cfg, err := Config{Store: Store{URL: storeMemory}, Cluster: Cluster{Join: []string{"127.0.0.1:1", "hunter2@127.0.0.1:1"}}}.withDefaults()
 	if got, want := strings.Join(cfg.Cluster.Join, ","), "127.0.0.1:1,***@127.0.0.1:1"; err != nil || got != want {
 		t.Errorf("the seeds are %q (%v), want %q", got, err, want)
 	}

@@ -52,6 +52,7 @@ func Example_cluster() {
 	var nodes []*server.Server
 	for _, name := range []string{"n1", "n2", "n3"} {
 		cfg := server.Config{Name: name}
+		cfg.Store.URL = "memory"
 		cfg.Store.Discard = true // all nodes stop together, so there is nowhere to drain to
 		if len(nodes) > 0 {
 			cfg.Cluster.Join = []string{nodes[0].GossipAddr()}

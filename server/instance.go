@@ -21,6 +21,7 @@ type start struct {
 	secret  *secret          // loaded from Config.Token
 	clients *httpapi.Clients // loaded from Config.Tokens
 	seeder  *seeder          // shared by all instances
+	shared  *sharedDir       // set with Store.Shared, in which case Store.URL names a subdirectory of it
 	// join replaces the seeds and bootstrap settings of Config.Cluster, because a restart may change them.
 	join assembly.Join
 
@@ -173,6 +174,7 @@ func (i *instance) open(ctx context.Context) error {
 		return err
 	}
 	i.savePortSet()
+	i.claimSharedStore()
 	i.known.meta = i.store
 	if err := i.adoptStore(ctx); err != nil {
 		return err

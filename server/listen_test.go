@@ -44,7 +44,7 @@ func TestNoListener(t *testing.T) {
 		"no such address":                           {HTTP: "192.0.2.1:0"},
 		"Config.Listen.Advertise nosuch.invalid":    {Advertise: "nosuch.invalid"},
 	} {
-		if _, err := New(Config{Listen: at, Insecure: true}); err == nil || !strings.Contains(err.Error(), says) {
+		if _, err := New(Config{Listen: at, Store: Store{URL: storeMemory}, Insecure: true}); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%v, want %s", err, says)
 		}
 	}

@@ -8,9 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/assembly"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -18,26 +16,15 @@ import (
 // A node that announces loopback can meet a cluster through a member on its own machine. It must not join if other
 // members are elsewhere, because they could not reach the partitions that it takes.
 
-// loopbackPool is the pool of such a node. Package topology calls its CheckJoin until the node is admitted.
+// loopbackPool is the pool of such a node.
 type loopbackPool struct {
 	*membership.Pool
 	instance      *instance
 	fault, remedy string
 }
 
-// checkedPool returns the pool for the node.
-func (i *instance) checkedPool() assembly.Pool {
-	fault, remedy := i.loopbackFault(i.bound, i.announced, thisNetwork())
-	if fault == "" {
-		return i.pool
-	}
-	return &loopbackPool{Pool: i.pool, instance: i, fault: fault, remedy: remedy}
-}
-
-var _ wiring.JoinChecker = (*loopbackPool)(nil)
-
-// CheckJoin returns an error if a member is on another machine, unless this node is told to replace it.
-func (p *loopbackPool) CheckJoin(ctx context.Context, members []ring.Member) error {
+// checkMembersAreLocal returns an error if a member is on another machine, unless this node is told to replace it.
+func (p *loopbackPool) checkMembersAreLocal(ctx context.Context, members []ring.Member) error {
 	i := p.instance
 	var staying []string
 	for _, m := range members {

@@ -17,14 +17,15 @@ func (s *start) mayChooseName() bool {
 }
 
 // distinctName returns the host name with a suffix that is the same after a restart. A disk store keeps
-// its name when the node's ports change, so its suffix comes from the directory instead of the port.
+// its name when the node's ports change, so its suffix comes from the directory instead of the port. In a shared
+// directory, the port selects the store.
 func (s *start) distinctName(gossip string) string {
 	name := s.Name
 	host, port, _ := net.SplitHostPort(gossip) // It has been validated.
 	if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() && host != "127.0.0.1" {
 		name += "-" + host
 	}
-	if s.Store.kind() != storeDisk {
+	if s.Store.kind() != storeDisk || s.Store.Shared {
 		return name + "-" + port
 	}
 	dir, err := filepath.Abs(s.Store.dir())

@@ -58,20 +58,8 @@ func (e *listenError) Unwrap() error { return e.err }
 
 // firstInstance opens the node's listeners, with the given fields of Listen taken from a port set.
 func firstInstance(from start, fields []string) (*instance, error) {
-	former, used := from.Store.formerPortSet()
-	isFirstNode := len(from.Cluster.Join) == 0 && !former.withoutSeeds
-	if len(fields) == 0 || isFirstNode {
-		return newInstance(from.withPortSet(0, fields))
-	}
-	mayBeOwnSeed := from.join.MayBootstrap() || used && former.number == 0
-	reserved := from.reservedAddrs(mayBeOwnSeed)
 	var lastErr error
-	for tried := range maxPortSets {
-		number := (former.number + tried) % maxPortSets
-		set := portSet(number)
-		if slices.ContainsFunc(fields, func(field string) bool { return slices.Contains(reserved, set[field]) }) {
-			continue
-		}
+	for _, number := range from.portSetsToTry(fields) {
 		i, err := newInstance(from.withPortSet(number, fields))
 		failed, ok := errors.AsType[*listenError](err)
 		if !ok || !oserr.AddressInUse(err) || !slices.Contains(fields, failed.field) {
@@ -82,12 +70,44 @@ func firstInstance(from start, fields []string) (*instance, error) {
 	return nil, lastErr
 }
 
+// portSetsToTry returns the numbers of the port sets that the node may take, in order of preference.
+func (s *start) portSetsToTry(fields []string) []int {
+	portsSelectStore := s.shared != nil && s.defaultName && slices.Contains(fields, "Gossip")
+	var former savedPortSet
+	var used bool
+	if !portsSelectStore {
+		store := s.withPortSet(0, fields).Store
+		former, used = store.formerPortSet()
+	}
+	isFirstNode := len(s.Cluster.Join) == 0 && !former.withoutSeeds
+	if len(fields) == 0 || isFirstNode {
+		return []int{0}
+	}
+	mayBeOwnSeed := s.join.MayBootstrap() || used && former.number == 0
+	reserved := s.reservedAddrs(mayBeOwnSeed)
+	var numbers []int
+	for offset := range maxPortSets {
+		number := (former.number + offset) % maxPortSets
+		set := portSet(number)
+		if !slices.ContainsFunc(fields, func(field string) bool { return slices.Contains(reserved, set[field]) }) {
+			numbers = append(numbers, number)
+		}
+	}
+	if portsSelectStore {
+		s.shared.sortPortSets(numbers)
+	}
+	return numbers
+}
+
 // withPortSet returns the settings with the given fields of Listen taken from a port set.
 func (s *start) withPortSet(number int, fields []string) start {
 	next := *s
 	next.portSet = number
 	for _, field := range fields {
 		*next.Listen.required()[field] = portSet(number)[field].String()
+	}
+	if next.shared != nil {
+		next.Store.URL = next.ownStoreURL()
 	}
 	_, gossipPort, _ := socket.SplitAddr(next.Listen.Gossip) // Listen.check has passed.
 	if number > 0 && gossipPort != 0 && next.mayChooseName() {

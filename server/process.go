@@ -19,6 +19,7 @@ func (c *Cluster) firstJoin() assembly.Join {
 	return assembly.Join{
 		Seeds:     c.Join,
 		New:       c.New,
+		Temporary: c.Temporary,
 		Bootstrap: c.Bootstrap,
 		Expect:    c.BootstrapExpect,
 		Replicas:  c.Replicas,

@@ -31,6 +31,7 @@ type predecessor struct {
 // returns nil and the node's error.
 func (i *instance) restart(ctx context.Context, cause error) (*start, error) {
 	if isOut := cause == nil && ctx.Err() == nil; isOut {
+		i.releaseSharedStore()
 		if reason, idles := i.reasonToIdle(); idles {
 			return nil, i.stayIdle(ctx, reason)
 		}
@@ -62,6 +63,9 @@ func (i *instance) restart(ctx context.Context, cause error) (*start, error) {
 		next.previous.store = i.store
 		i.store = nil
 		return &next, nil
+	}
+	if decision.Store == assembly.UseMemory {
+		return &next, i.continueInMemory(&next)
 	}
 	next.previous.handoff, err = i.process.PrepareRestart(ctx, decision, cause, next.Name)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 // and founds none, though its configuration would let it.
 func TestStartOver(t *testing.T) {
 	t.Parallel()
-	cfg, err := Config{Name: "n1", Listen: Listen{Redis: "127.0.0.1:0"}}.withDefaults()
+	cfg, err := Config{Name: "n1", Store: Store{URL: storeMemory}, Listen: Listen{Redis: "127.0.0.1:0"}}.withDefaults()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -50,6 +50,11 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	from := start{Config: cfg, memory: memory, secret: secret, clients: &clients.clients, join: cfg.Cluster.firstJoin(), defaultName: defaultName}
+	if cfg.Store.Shared {
+		if from.shared, err = newSharedDir(&cfg); err != nil {
+			return nil, err
+		}
+	}
 	first, err := firstInstance(from, standardFields)
 	if err != nil {
 		return nil, err

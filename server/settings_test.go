@@ -38,7 +38,7 @@ func TestFieldsHaveFlags(t *testing.T) {
 		}
 	}
 	visit(reflect.TypeFor[Config](), "")
-	if want := []string{"Listen.StandardPorts", "Cluster.New", "Store.Discard", "Limits.Memory", "OpenStore", "Metrics", "BackupErr", "Logger", "FlagNames", "Cut"}; !slices.Equal(without, want) {
+	if want := []string{"Listen.StandardPorts", "Cluster.New", "Cluster.Temporary", "Store.Shared", "Store.Discard", "Limits.Memory", "OpenStore", "Metrics", "BackupErr", "Logger", "FlagNames", "Cut"}; !slices.Equal(without, want) {
 		t.Errorf("fields without a flag: %v, want %v", without, want)
 	}
 }

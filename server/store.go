@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -13,7 +14,9 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/redact"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/base/unexpanded"
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
 	"github.com/thunderdb/thunderdb/internal/store/storekind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memcachekv"
@@ -73,9 +76,7 @@ func (s *Store) check(setting settingNames) error {
 	switch s.kind() {
 	case storeMemory, storeCustom:
 	case storeDisk:
-		if s.dir() == "" {
-			err = errors.New("specify a directory, as in disk:/var/lib/thunderdb")
-		}
+		err = checkDir(s.dir())
 	case storeRedis, storeRedisTLS:
 		err = rediskv.Check(s.URL)
 	case storeMemcached:
@@ -88,6 +89,9 @@ func (s *Store) check(setting settingNames) error {
 	}
 	if s.NoSync && s.kind() != storeDisk {
 		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.NoSync"), setting("Store.URL"), s.redacted())
+	}
+	if s.Shared && s.kind() != storeDisk {
+		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.Shared"), setting("Store.URL"), s.redacted())
 	}
 	if s.Salvage && s.kind() != storeDisk {
 		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.Salvage"), setting("Store.URL"), s.redacted())
@@ -102,6 +106,32 @@ func (s *Store) check(setting settingNames) error {
 		return err
 	}
 	return s.checkMaxMemory(setting)
+}
+
+func checkDir(dir string) error {
+	if dir == "" {
+		return errors.New("specify a directory, as in disk:/var/lib/thunderdb")
+	}
+	return unexpanded.CheckDir(dir)
+}
+
+// checkStoreIsChosen returns an error if a node that is meant to last would get the memory store by default. c has no
+// defaults yet.
+func (c *Config) checkStoreIsChosen() error {
+	policy, _ := evict.ParsePolicy(c.Store.Eviction) // checkEviction reports an invalid one.
+	impliesMemory := c.Store.MaxMemory != 0 || policy != evict.None || c.Store.Discard
+	if c.Store.URL != "" || c.OpenStore != nil || impliesMemory {
+		return nil
+	}
+	hasFixedPort := c.Listen.StandardPorts || slices.ContainsFunc(c.Listen.all(), func(a address) bool {
+		_, port, _ := socket.SplitAddr(a.addr) // Listen.check reports an invalid one.
+		return port != 0
+	})
+	if c.Name == "" && len(c.Cluster.Join) == 0 && !hasFixedPort {
+		return nil
+	}
+	return fmt.Errorf(`a node with a name, a seed or a fixed port must choose its store: set %s to "disk:DIR" to keep its data, `+
+		`or to "memory" if the data may be lost when the nodes stop`, c.setting("Store.URL"))
 }
 
 func (s *Store) checkEviction(setting settingNames) error {
@@ -168,7 +198,7 @@ func (i *instance) openBackend(ctx context.Context, s *Store) (nodeStore, error)
 		store, err = openCustom(ctx, i.OpenStore)
 	}
 	if err != nil {
-		return nil, s.fault(err, i.setting)
+		return nil, i.adviseIfUnwritable(s.fault(err, i.setting))
 	}
 	return store, nil
 }
@@ -198,6 +228,9 @@ func (i *instance) storeIsPersistent() bool {
 func (s *Store) fault(err error, setting settingNames) error {
 	if s.kind() == storeCustom {
 		return fmt.Errorf("%s: %w", s.redacted(), err)
+	}
+	if s.Shared {
+		return fmt.Errorf("the store in %s: %w", s.dir(), err)
 	}
 	return fmt.Errorf("%s %s: %w", setting("Store.URL"), s.redacted(), err)
 }

@@ -76,7 +76,7 @@ func TestCursorResyncsAfterARestoreOfOldVersions(t *testing.T) {
 
 func TestEventSourceIsToldToRetry(t *testing.T) {
 	t.Parallel()
-	s, err := New(Config{Cluster: Cluster{Join: []string{silentSeed(t)}}}) // never ready
+	s, err := New(Config{Store: Store{URL: storeMemory}, Cluster: Cluster{Join: []string{silentSeed(t)}}}) // never ready
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/thunderdb/thunderdb/internal/base/unexpanded"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 )
 
@@ -48,6 +49,9 @@ func newCACommand(dir *string) *cobra.Command {
 		Example: "  thunderdb certs ca",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := unexpanded.CheckDir(*dir); err != nil {
+				return usageError{fmt.Errorf("--dir %q: %w", *dir, err)}
+			}
 			d := tlsconn.CertDir(*dir)
 			if err := d.MakeCA(); err != nil {
 				return err

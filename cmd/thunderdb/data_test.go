@@ -61,7 +61,7 @@ func TestDataFileIsConvertedOrRefusedByItsKind(t *testing.T) {
 			t.Fatal(err)
 		}
 		// Not serveNode, which skips the log up to a line that may come later.
-		p := start(t, "serve", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--data", path)
+		p := start(t, "serve", "--store", "memory", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--data", path)
 		p.await(p.stderr, logged)
 	}
 }

@@ -99,7 +99,7 @@ func TestLostStoreOfAMember(t *testing.T) {
 	t.Parallel()
 	redis := startRedis(t)
 	args := []string{"serve", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0"}
-	first := start(t, append(args, "--name", "first")...)
+	first := start(t, append(args, "--name", "first", "--store", "memory")...)
 	db := connect(t, first.await(first.stderr, `serving: .*http=(\S+)`)[0])
 	ready(t, db)
 	gossip := func() string {
@@ -109,7 +109,7 @@ func TestLostStoreOfAMember(t *testing.T) {
 		}
 		return state.Members[0].Gossip
 	}()
-	start(t, append(args, "--name", "third", "--join", gossip)...)
+	start(t, append(args, "--name", "third", "--store", "memory", "--join", gossip)...)
 	second := start(t, append(args, "--name", "second", "--join", gossip, "--store", "redis://"+redis.Addr)...)
 	other := connect(t, second.await(second.stderr, `serving: .*http=(\S+)`)[0])
 	members := func() {

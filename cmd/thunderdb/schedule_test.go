@@ -61,7 +61,7 @@ func TestOwnBackupsOutlastARotationOfTheClusterToken(t *testing.T) {
 func TestServeBacksUp(t *testing.T) {
 	t.Parallel()
 	target := filepath.Join(t.TempDir(), "backups")
-	p := start(t, "serve", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0",
+	p := start(t, "serve", "--store", "memory", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0",
 		"--name", "n1", "--backup", target, "--backup-keep", "0")
 	addr := p.await(p.stderr, `serving: .*http=(\S+)`)[0]
 	name := p.await(p.stderr, `backed up: backup=(\S+)`)[0]

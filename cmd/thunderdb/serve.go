@@ -28,7 +28,7 @@ func newServeCommand() *cobra.Command {
 		Long: `Start a node. Most nodes need only these flags:
 
       --join HOST:PORT    join a cluster, through the gossip address of any member
-      --data-dir DIR      keep the data on disk; by default it is only in memory
+      --data-dir DIR      keep the data here (default: under ./thunderdb-data)
       --store URL         or choose any store: memory, disk:DIR, redis://... or memcached://...
       --name NAME         name the node (default: the host name)
       --http HOST:PORT    serve HTTP clients here (default: 127.0.0.1:8080)
@@ -79,6 +79,9 @@ func (o *serveOptions) complete(f *pflag.FlagSet) error {
 		return err
 	}
 	o.cfg.Store.URL = store
+	if store == "" {
+		useDefaultStore(&o.cfg.Store)
+	}
 	o.cfg.Store.NoSync = !o.sync
 	if o.cfg.Deployment == "" {
 		o.cfg.Deployment = string(ownSurroundings().deployment(o.cfg.Name))
@@ -183,7 +186,7 @@ func serve(ctx context.Context, cfg server.Config, data string, schedule *backup
 	return err
 }
 
-// logOmittedFlags names the flags for two things that new users expect by default: durable data and a Redis port.
+// logOmittedFlags names the flags for two things that new users expect: durable data and a Redis port.
 func logOmittedFlags(cfg *server.Config) {
 	if cfg.Store.URL == "memory" {
 		cfg.Logger.Info("this node keeps its data only in memory; to keep it on disk, use --data-dir DIR")

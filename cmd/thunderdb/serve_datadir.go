@@ -8,15 +8,19 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/server"
 )
 
 const (
 	diskScheme    = "disk:"
+	defaultDir    = "thunderdb-data"
 	dataDirAdvice = "to keep the node's data in a directory, use --data-dir DIR (short for --store disk:DIR)"
 )
 
-// chooseStore returns the URL of the store that --store or --data-dir selects. They are two forms of one
-// setting, so either flag takes precedence over the other's environment variable.
+// chooseStore returns the URL of the store that --store or --data-dir selects, or "". They are two forms of
+// one setting, so either flag takes precedence over the other's environment variable.
 func chooseStore(f *pflag.FlagSet) (string, error) {
 	store := f.Lookup("store")
 	dataDir := f.Lookup("data-dir")
@@ -38,13 +42,23 @@ func chooseStore(f *pflag.FlagSet) (string, error) {
 	return diskScheme + dir, nil
 }
 
+// useDefaultStore selects the store of a node that was given none. A setting that only the memory store has selects that.
+func useDefaultStore(s *server.Store) {
+	policy, _ := evict.ParsePolicy(s.Eviction) // Config.Validate reports an invalid one.
+	if s.MaxMemory != 0 || policy != evict.None {
+		s.URL = "memory"
+		return
+	}
+	s.URL = diskScheme + defaultDir
+	s.Shared = true
+}
+
 func isDiskStoreIn(url, dir string) bool {
 	path, isDisk := strings.CutPrefix(url, diskScheme)
 	return isDisk && filepath.Clean(path) == filepath.Clean(dir)
 }
 
-// checkDataFile rejects a --data that may be meant as the data directory. The node would otherwise keep
-// its keys only in memory.
+// checkDataFile rejects a --data that may be meant as the data directory.
 func checkDataFile(data *pflag.Flag) error {
 	path := data.Value.String()
 	if path == "" {

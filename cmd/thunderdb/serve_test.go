@@ -100,7 +100,7 @@ func TestServe(t *testing.T) {
 	if err := os.WriteFile(file, []byte("key,value\na,1\nno second column\nb,2\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	args := []string{"serve", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0"}
+	args := []string{"serve", "--store", "memory", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0"}
 	first := start(t, append(args, "--name", "first", "--data", file)...)
 	addr := first.await(first.stderr, `serving: .*http=(\S+)`)[0]
 	if line := first.await(first.stderr, `not stored: .*line=(\d+)`)[0]; line != "3" {
@@ -138,10 +138,10 @@ func TestServeFirstNamesTheFlagsForDiskAndRedis(t *testing.T) {
 		flags []string
 		want  []string
 	}{
-		"plain":         {nil, []string{"--data-dir", "--redis"}},
+		"memory":        {[]string{"--store", "memory"}, []string{"--data-dir", "--redis"}},
 		"disk":          {[]string{"--data-dir", t.TempDir()}, []string{"--redis"}},
-		"Redis":         {[]string{"--redis", "127.0.0.1:0"}, []string{"--data-dir"}},
-		"Redis Cluster": {[]string{"--redis-cluster-addr", "127.0.0.1:0", "--redis-standby-addr", "127.0.0.1:0"}, []string{"--data-dir"}},
+		"Redis":         {[]string{"--max-memory", "64MiB", "--redis", "127.0.0.1:0"}, []string{"--data-dir"}},
+		"Redis Cluster": {[]string{"--eviction", "allkeys-lru", "--redis-cluster-addr", "127.0.0.1:0", "--redis-standby-addr", "127.0.0.1:0"}, []string{"--data-dir"}},
 		"both":          {[]string{"--store", "disk:" + t.TempDir(), "--redis", "127.0.0.1:0"}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -191,7 +191,7 @@ func TestServeOnAnAddressThatIsTaken(t *testing.T) {
 	t.Parallel()
 	first := start(t, "demo", "--nodes", "1", "--http", "127.0.0.1:0")
 	addr := first.await(first.stdout, `http://(\S+)\n`)[0]
-	second := start(t, "serve", "--http", addr, "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0")
+	second := start(t, "serve", "--store", "memory", "--http", addr, "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0")
 	second.await(second.stderr, `--http`)
 	if code := <-second.code; code != exitFailed {
 		t.Errorf("ended with %d, want %d", code, exitFailed)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -18,6 +19,9 @@ type servedNode struct {
 func serveNode(t *testing.T, name string, flags ...string) *servedNode {
 	t.Helper()
 	args := []string{"serve", "--name", name, "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0"}
+	if !slices.Contains(flags, "--store") && !slices.Contains(flags, "--data-dir") {
+		args = append(args, "--store", "memory")
+	}
 	n := &servedNode{program: start(t, append(args, flags...)...)}
 	n.addr = n.await(n.stderr, `serving: .*http=(\S+)`)[0]
 	n.db = connect(t, n.addr)

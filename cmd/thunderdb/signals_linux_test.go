@@ -41,7 +41,7 @@ func startNodeProcess(t *testing.T, tty *os.File) *nodeProcess {
 		t.Fatal(err)
 	}
 	defer stderr.Close()
-	n.cmd = exec.CommandContext(ctx, "thunderdb", "serve", "--log-format", "json", "--backup", t.TempDir(),
+	n.cmd = exec.CommandContext(ctx, "thunderdb", "serve", "--store", "memory", "--log-format", "json", "--backup", t.TempDir(),
 		"--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0")
 	n.cmd.Stderr = stderr
 	n.cmd.ExtraFiles = []*os.File{tty}

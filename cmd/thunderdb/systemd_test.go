@@ -60,7 +60,7 @@ func TestSystemd(t *testing.T) {
 		}
 		return rest
 	}
-	p := start(t, "serve")
+	p := start(t, "serve", "--store", "memory")
 	hears("EXTEND_TIMEOUT_USEC=")
 	addr := strings.TrimSuffix(hears("READY=1\nSTATUS=Serving clients at "), ".")
 	if code := run(t.Context(), []string{"health", "--addr", addr}, nil, io.Discard, t.Output()); code != exitDone {

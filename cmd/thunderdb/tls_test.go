@@ -36,7 +36,7 @@ func TestTLS(t *testing.T) {
 	}
 	token, ca := []string{"--token", "@" + file("token")}, []string{"--tls-ca", file("ca.crt")}
 	node := append(append([]string{
-		"serve", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0",
+		"serve", "--store", "memory", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0",
 		"--tls-cert", file("node.crt"), "--tls-key", file("node.key"), "--tls-client-auth",
 	}, token...), ca...)
 	first := start(t, append(node, "--name", "first", "--data", pairs)...)

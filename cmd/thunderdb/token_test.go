@@ -21,7 +21,7 @@ func TestToken(t *testing.T) {
 	if err := os.WriteFile(file, []byte(token+"\nthe-one-before-this\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	args := []string{"serve", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0"}
+	args := []string{"serve", "--store", "memory", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0"}
 	pairs := filepath.Join(t.TempDir(), "pairs")
 	if err := os.WriteFile(pairs, []byte("a 1\n"), 0o600); err != nil {
 		t.Fatal(err)

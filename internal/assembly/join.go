@@ -30,6 +30,7 @@ const (
 type Join struct {
 	Seeds     []string
 	New       bool
+	Temporary bool
 	Bootstrap bool
 	Expect    int
 	Replicas  int
@@ -108,6 +109,7 @@ func (j *Join) configure(cfg *node.Config) {
 	cfg.Others = j.expectsOthers()
 	cfg.Ring.Founder = j.MayBootstrap()
 	cfg.Ring.FoundingWait = j.bootstrapWait()
+	cfg.Ring.Temporary = j.Temporary
 	cfg.Ring.Expect = j.Expect
 	cfg.Ring.Replicas = j.Replicas
 	cfg.Ring.Replace = j.Replace

@@ -13,6 +13,9 @@ import (
 // ErrReannounce stops a process whose node has to announce another name or address.
 var ErrReannounce = errors.New("the node's name or address has changed")
 
+// ErrTemporary stops a process whose store would outlive the cluster that it is about to join.
+var ErrTemporary = errors.New("the cluster is temporary, but this node's store is not")
+
 // Exit is what a node knows when its process has stopped.
 type Exit struct {
 	// Err is the result of [Process.Run].
@@ -40,6 +43,8 @@ const (
 	ReopenStore
 	// EmptyStore deletes all entries and gives the store a new storage ID.
 	EmptyStore
+	// UseMemory deletes the store, which is unused, and continues with the memory store.
+	UseMemory
 )
 
 // Restart says how a node continues in a new process.
@@ -58,7 +63,7 @@ type Restart struct {
 func Decide(join Join, exit Exit) (*Restart, error) {
 	is := func(reason error) bool { return errors.Is(exit.Err, reason) }
 	switch {
-	case exit.Requested && is(ErrReannounce):
+	case exit.Requested && (is(ErrReannounce) || is(ErrTemporary)):
 		return nil, nil
 	case exit.Requested:
 		return nil, exit.Err
@@ -66,6 +71,8 @@ func Decide(join Join, exit Exit) (*Restart, error) {
 		return &Restart{Store: KeepStore, Join: join}, nil
 	case is(membership.ErrDuplicateName) && exit.MayRename && exit.Unused:
 		return &Restart{Store: EmptyStore, Join: join, Rename: true}, nil
+	case is(ErrTemporary) && exit.Unused:
+		return &Restart{Store: UseMemory, Join: join}, nil
 	case is(node.ErrRemoved):
 		// A majority has confirmed a settled ring without this store, so the other nodes have the data.
 		const warning = "this node was removed from the cluster: emptying its store and rejoining"
@@ -111,7 +118,8 @@ func (p *Process) Exit(err error) Exit {
 	exit := Exit{Err: err}
 	if r := p.Node.Ring(); r != nil {
 		exit.Cluster = r.Cluster()
-	} else if errors.Is(err, membership.ErrDuplicateName) { // Counting may wait for the store, and no other reason needs it.
+	} else if errors.Is(err, membership.ErrDuplicateName) || errors.Is(err, ErrTemporary) {
+		// Counting may wait for the store, and no other reason needs it.
 		exit.Unused = p.hasNoKeys()
 	}
 	for _, n := range view.Nodes() {
@@ -141,7 +149,7 @@ type Handoff func(context.Context, kv.Store) error
 // the node's name in the next process. The Handoff is nil unless the action is ReopenStore.
 func (p *Process) PrepareRestart(ctx context.Context, restart *Restart, cause error, name string) (Handoff, error) {
 	switch restart.Store {
-	case KeepStore:
+	case KeepStore, UseMemory:
 	case ReopenStore:
 		return p.Node.Handoff(cause), nil
 	case EmptyStore:

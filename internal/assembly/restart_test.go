@@ -25,6 +25,7 @@ func TestDecideRestarts(t *testing.T) {
 		"a lost store":        {replacing, member(node.ErrLostStore), Restart{Store: ReopenStore, Join: rejoining}},
 		"a rolled-back store": {replacing, member(node.ErrSetBack), Restart{Store: ReopenStore, Join: rejoining}},
 		"recovery":            {replacing, member(node.ErrResume), Restart{Store: ReopenStore, Join: rejoining}},
+		"a temporary cluster": {replacing, Exit{Err: ErrTemporary, Unused: true}, Restart{Store: UseMemory, Join: replacing}},
 		"a taken host name": {
 			replacing,
 			Exit{Err: membership.ErrDuplicateName, MayRename: true, Unused: true},
@@ -65,6 +66,8 @@ func TestDecideStops(t *testing.T) {
 		"a shutdown":                     {Exit{Requested: true}, nil},
 		"a new address during shutdown":  {Exit{Err: ErrReannounce, Requested: true}, nil},
 		"a removal during shutdown":      {Exit{Err: node.ErrRemoved, Requested: true}, node.ErrRemoved},
+		"a demo and a used store":        {Exit{Err: ErrTemporary}, ErrTemporary},
+		"a demo during shutdown":         {Exit{Err: ErrTemporary, Requested: true, Unused: true}, nil},
 		"an unknown failure":             {Exit{Err: errUnexpectedStop}, errUnexpectedStop},
 		"a taken name that the user set": {Exit{Err: taken, Unused: true}, taken},
 		"a taken name and a used store":  {Exit{Err: taken, MayRename: true}, taken},

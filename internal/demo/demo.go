@@ -69,6 +69,7 @@ func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error
 	cfg.Listen.Gossip = seedAddr(http)
 	logger := cfg.Logger
 	cfg.Store.Discard = true
+	cfg.Cluster.Temporary = true
 	cfg.Limits.Memory = min(server.HeapLimit(), debug.SetMemoryLimit(-1)) / int64(nodes)
 	for i := range nodes {
 		cfg.Name = fmt.Sprintf("n%d", i+1)
@@ -127,7 +128,7 @@ Add a node, in another terminal:
   %[7]s serve --join %[8]s
 
 Kill nodes while clients write to them: %[7]s demo --chaos
-Ctrl-C stops these. Nothing is kept.
+Ctrl-C stops these. The demo is temporary: nothing is kept, not even on a node that you add.
 `, len(servers), first, last, curl, scheme, redisPort, invocation(os.Args[0]), servers[0].GossipAddr(), servers[0].SentinelAddr())
 	return err
 }

@@ -77,6 +77,7 @@ func newFleet(cfg server.Config, count int, dir string, say func(string, ...any)
 		return nil, err
 	}
 	f := &fleet{page: http.of(0), say: say}
+	cfg.Cluster.Temporary = true
 	var seeds []string
 	for i := range count {
 		seeds = append(seeds, inner.of(i))

@@ -47,6 +47,12 @@ const (
 	underRepair
 )
 
+// Exists reports whether a store has been created in dir.
+func Exists(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, formatName))
+	return err == nil
+}
+
 // formatText is the content of FORMAT.
 func formatText(version, partitions int) string {
 	return fmt.Sprintf("%s\nformat %d\npartitions %d\n", formatTitle, version, partitions)

@@ -19,7 +19,7 @@ func (v *View) mixedStores() (out []Problem) {
 	return out
 }
 
-// storeFlag returns the flag that all advice to start a new node must include, because the default store is memory.
+// storeFlag returns the flag that gives a new node the same kind of store as the members.
 func (v *View) storeFlag() string {
 	if v.State == nil || v.Pool == nil {
 		return storekind.Unknown.Flag()

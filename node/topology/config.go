@@ -108,6 +108,8 @@ type Config struct {
 	// without a cluster for FoundingWait. Its store must be empty.
 	Founder      bool
 	FoundingWait time.Duration
+	// Temporary marks a cluster that this node bootstraps as one that discards its data when it stops.
+	Temporary bool
 	// Expect is how many nodes, including this one, must be up without a cluster before this node bootstraps
 	// one. With 0, only the seeds are counted.
 	Expect int

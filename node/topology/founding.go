@@ -131,6 +131,9 @@ func (d *driver) createCluster(ctx context.Context, view *membership.View) {
 		Members:    []ring.Member{{Name: d.cfg.Name, Storage: d.cfg.Storage, Weight: max(1, self.Weight), Zone: self.Zone}},
 		Cache:      d.cfg.Cache,
 	}
+	if d.cfg.Temporary {
+		record.Cluster = bootstrap.TemporaryPrefix + record.Cluster
+	}
 	d.logger.Info("bootstrapping a cluster", "cluster", record.Cluster, "layout", record.Layout)
 	err := d.update(ctx, func(h *hardState) error {
 		if h.hi() > 0 {

@@ -25,6 +25,7 @@ func TestCompose(t *testing.T) {
 	t.Parallel() // beside the network that is cut
 	c := newCompose(t)
 	c.checkImage()
+	c.checkImageKeepsItsData()
 	c.checkMachines()
 	checkQuiet := watchQuiet(t, c.node(0), c.node(1), c.node(2))
 	c.start()
@@ -252,7 +253,7 @@ func (c *compose) checkImage() {
 		c.t.Errorf("the image has %s bytes, want less than 40 MB", fields[0])
 	}
 	made := c.docker("create", "thunderdb")
-	defer c.docker("rm", made)
+	defer c.docker("rm", "-v", made)
 	if licences := c.docker("cp", made+":/LICENSES", "-"); !strings.Contains(licences, "Apache License") {
 		c.t.Errorf("the image has no licences, but %d bytes", len(licences))
 	}
@@ -266,6 +267,26 @@ func (c *compose) checkImage() {
 	if got := c.docker("run", "--rm", "--network", "none", "thunderdb", "version"); !strings.HasPrefix(got, "thunderdb "+want) {
 		c.t.Errorf("the image reports %q, want version %s", got, want)
 	}
+}
+
+// checkImageKeepsItsData runs the image's own command in two containers, of which the second has the first one's volumes.
+func (c *compose) checkImageKeepsItsData() {
+	c.t.Helper()
+	serve := func(flags ...string) string {
+		isolated := []string{"run", "-d", "--network", "none", "-e", "THUNDERDB_INSECURE=true", "-e", "THUNDERDB_ADVERTISE=127.0.0.1"}
+		container := c.docker(slices.Concat(isolated, flags, []string{"thunderdb"})...)
+		c.t.Cleanup(func() { c.docker("rm", "-f", "-v", container) })
+		c.docker("exec", container, "/thunderdb", "status", "--wait", "--timeout=2m")
+		return container
+	}
+	first := serve()
+	c.docker("exec", first, "/thunderdb", "put", "key", "kept")
+	c.docker("kill", first)
+	second := serve("--volumes-from", first)
+	if got := c.docker("exec", second, "/thunderdb", "get", "key"); got != "kept" {
+		c.t.Errorf("the second container reads %q", got)
+	}
+	c.docker("kill", second)
 }
 
 // checkMachines starts the compose file for three machines at three addresses of this one.

@@ -53,9 +53,13 @@ type firstCluster struct {
 	acknowledged []string   // keys, each of which is also its value
 }
 
-// run starts thunderdb on the host, with arguments that are separated by spaces.
-func (h *host) run(args string) *node {
+// run starts thunderdb on the host, with arguments that are separated by spaces. A node has the default store.
+func (h *host) run(args string) *node { return h.runProgram(binary, args) }
+
+func (h *host) runProgram(program, args string) *node {
 	n := newNode(h.t, h.name, "127.0.0.1")
+	n.program = program
+	n.env = nil
 	n.inside = h.enter
 	n.args = strings.Fields(args)
 	n.start()
@@ -63,8 +67,10 @@ func (h *host) run(args string) *node {
 }
 
 // add starts a node, and waits until it listens at the HTTP port that it should take.
-func (c *firstCluster) add(port int, args string) *node {
-	n := c.run(args)
+func (c *firstCluster) add(port int, args string) *node { return c.addProgram(binary, port, args) }
+
+func (c *firstCluster) addProgram(program string, port int, args string) *node {
+	n := c.runProgram(program, args)
 	c.nodes = append(c.nodes, n)
 	c.ports = append(c.ports, port)
 	c.awaitText(fmt.Sprintf("curl -si 127.0.0.1:%d/livez", port), "200 OK")
@@ -87,6 +93,9 @@ func (c *firstCluster) startByHelp() {
 	c.add(8080, examples[0])
 	c.add(8081, examples[1])
 	c.add(8082, examples[1])
+	for i, port := range []string{"7946", "7956", "7966"} {
+		c.nodes[i].dir = filepath.Join(c.dir, "thunderdb-data", port)
+	}
 }
 
 func (c *firstCluster) startByBootstrapExpect() {
@@ -116,14 +125,10 @@ func (c *firstCluster) startByReadme() {
 
 func (c *firstCluster) restartEachNode() {
 	c.awaitOneCluster()
-	ctx, stopWriting := context.WithCancel(c.t.Context())
-	var writing sync.WaitGroup
-	defer writing.Wait()
-	defer stopWriting()
-	writing.Go(func() { c.keepWriting(ctx) })
+	defer c.startWriting()()
 
 	stops := []func(*node){c.terminate, (*node).kill}
-	if c.nodes[0].dir != "" { // A memory store is empty after each restart.
+	if c.nodes[0].dir != "" {
 		stops = append(stops, c.wipe)
 	}
 	for _, stop := range stops {
@@ -145,8 +150,19 @@ func (c *firstCluster) terminate(n *node) {
 
 func (c *firstCluster) wipe(n *node) {
 	n.kill()
-	if err := os.Rename(n.dir, n.dir+".lost"); err != nil {
+	if err := os.RemoveAll(n.dir); err != nil {
 		c.t.Fatal(err)
+	}
+}
+
+// startWriting runs keepWriting until the result is called.
+func (c *firstCluster) startWriting() (stop func()) {
+	ctx, cancel := context.WithCancel(c.t.Context())
+	var writing sync.WaitGroup
+	writing.Go(func() { c.keepWriting(ctx) })
+	return func() {
+		cancel()
+		writing.Wait()
 	}
 }
 

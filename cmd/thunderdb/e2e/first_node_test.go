@@ -141,7 +141,7 @@ func diskNodesKeepTheirPortsWithoutJoin(t *testing.T) {
 	second.kill()
 
 	// If a former port is taken, the node takes the next set.
-	h.node = h.run("serve --http 127.0.0.1:8081 --gossip 127.0.0.1:0 --peer 127.0.0.1:0")
+	h.node = h.run("serve --store memory --http 127.0.0.1:8081 --gossip 127.0.0.1:0 --peer 127.0.0.1:0")
 	h.awaitLog("serving: ")
 	h.node = h.run("serve --data-dir b")
 	h.awaitLog("This node serves http://127.0.0.1:8082\n")

@@ -33,6 +33,7 @@ type node struct {
 	log  string         // file
 	dir  string         // of its store, where that is on disk
 	args []string
+	env  []string // added to the test's environment
 	cmd  *exec.Cmd
 	// inside begins the command line of what runs where the node does: nothing,
 	// or `ip netns exec` of its namespace.
@@ -77,6 +78,7 @@ func newNode(t testing.TB, name, ip string) *node {
 		"--http", ip + ":8080", "--gossip", ip + ":7946", "--peer", ip + ":7947",
 		"--log-level", "debug",
 	}
+	n.env = []string{"THUNDERDB_STORE=memory"} // A flag takes precedence.
 	report := postmortemOf(t)
 	report.add(n)
 	t.Cleanup(func() {
@@ -94,6 +96,7 @@ func (n *node) start() {
 	n.t.Helper()
 	line := slices.Concat(n.cgroup, n.inside, []string{n.program}, n.args)
 	n.cmd = exec.Command(line[0], line[1:]...)
+	n.cmd.Env = append(os.Environ(), n.env...)
 	if err := launch.Start(n.cmd, n.log); err != nil {
 		n.cmd = nil
 		n.t.Fatal(err)

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"errors"
+	"os"
 	"os/exec"
 	"strings"
 	"sync"
@@ -32,6 +33,7 @@ func supervisePod(t *testing.T, n *node) *supervisedPod {
 	loop.Go(func() {
 		for ctx.Err() == nil {
 			cmd := exec.CommandContext(ctx, n.program, n.args...)
+			cmd.Env = append(os.Environ(), n.env...)
 			cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 			cmd.WaitDelay = time.Minute
 			pod.starts.Add(1)

@@ -31,11 +31,13 @@ var (
 	receiptsRelease  = newRelease("b3f4f735", 3) // It is the first with backup receipts.
 	keyIndexRelease  = newRelease("43812518", 3) // It is the first with the key index.
 
+	lastMemoryDefault = newRelease("03c38143", 3) // It is the last whose default store is memory.
+
 	// releases lists every release, oldest first.
 	releases = []*release{
 		firstRelease, rollingRelease, txnRelease, newRelease("1fd8338", 2), lastWithoutLayouts, newRelease("cd2f5df3", 3),
 		summariesRelease, receiptsRelease, keyIndexRelease, newRelease("3db7558f", 3), newRelease("ebadad34", 3),
-		newRelease("ea7a29c2", 3), newRelease("03c38143", 3),
+		newRelease("ea7a29c2", 3), lastMemoryDefault,
 	}
 )
 

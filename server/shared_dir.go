@@ -1,0 +1,177 @@
+package server
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/thunderdb/thunderdb/internal/base/coldsort"
+	"github.com/thunderdb/thunderdb/internal/base/oserr"
+	"github.com/thunderdb/thunderdb/internal/network/socket"
+	"github.com/thunderdb/thunderdb/kv/pebblekv"
+)
+
+// This file implements Store.Shared. A node finds its store in the shared directory by these rules:
+//
+//  1. If it was given a name, that selects the subdirectory.
+//  2. Otherwise its gossip port does. Only one process can listen on a port, so two nodes do not choose the same store.
+//     The host name would not do, because it changes with a new container, or with a laptop's network.
+//  3. If it also chooses its ports, it prefers those of a store that was last used with the same settings, and then
+//     those of any other member's store. Nodes with equal settings are interchangeable.
+
+// sharedDir is a directory with the stores of several nodes. It is immutable.
+type sharedDir struct {
+	path     string // absolute
+	settings string // what this node writes to settingsFile
+}
+
+// settingsFile, in a store's directory, has the settings that tell the store's node from others. It is removed when
+// the node leaves its cluster.
+const settingsFile = "SETTINGS"
+
+// ignoreFile keeps the stores out of Git, because the shared directory is often in a project's working tree.
+const ignoreFile = ".gitignore"
+
+// newSharedDir returns the directory that cfg selects. No port set must have been applied to cfg.
+func newSharedDir(cfg *Config) (*sharedDir, error) {
+	path, err := filepath.Abs(cfg.Store.dir())
+	if err != nil {
+		return nil, cfg.adviseAnotherStore(fmt.Errorf("find the directory %s: %w", cfg.Store.dir(), err))
+	}
+	if pebblekv.Exists(path) {
+		return nil, fmt.Errorf("%s is itself a node's store, so it cannot hold others: to use it, set %s disk:%[1]s", path, cfg.setting("Store.URL"))
+	}
+	var settings strings.Builder
+	fmt.Fprintf(&settings, "Join %q\nZone %q\nWeight %d\n", cfg.Cluster.Join, cfg.Cluster.Zone, cfg.Cluster.Weight)
+	for _, a := range cfg.Listen.all() {
+		fmt.Fprintf(&settings, "%s %q\n", a.field, a.addr)
+	}
+	return &sharedDir{path: path, settings: settings.String()}, nil
+}
+
+// checkShared returns an error if the node could not find its store again. c has no defaults yet.
+func (c *Config) checkShared() error {
+	if !c.Store.Shared || c.Name != "" || slices.Contains(c.Listen.standardFields(), "Gossip") {
+		return nil
+	}
+	if _, port, _ := socket.SplitAddr(c.Listen.Gossip); port != 0 {
+		return nil
+	}
+	return c.adviseAnotherStore(fmt.Errorf("without %s, a node on a random gossip port could not find its store again", c.setting("Name")))
+}
+
+// adviseAnotherStore adds the flags that avoid the shared directory to err.
+func (c *Config) adviseAnotherStore(err error) error {
+	if !c.FlagNames {
+		return err
+	}
+	return fmt.Errorf("%w; choose a directory with --data-dir DIR, or use --store memory if the data may be lost when the nodes stop", err)
+}
+
+// adviseIfUnwritable adds advice to the error of opening the store, if a shared directory cannot be written.
+func (s *start) adviseIfUnwritable(err error) error {
+	if s.shared == nil {
+		return err
+	}
+	if errors.Is(err, fs.ErrPermission) || oserr.ReadOnlyDisk(err) || !pebblekv.Exists(s.Store.dir()) {
+		return s.adviseAnotherStore(err)
+	}
+	return err
+}
+
+// ownStoreURL returns the URL of the node's store in the shared directory (rules 1 and 2).
+func (s *start) ownStoreURL() string {
+	if !s.defaultName {
+		return storeDisk + filepath.Join(s.shared.path, "name-"+url.QueryEscape(s.Name))
+	}
+	return storeDisk + s.shared.storeAt(s.Listen.Gossip)
+}
+
+// storeAt returns the directory of the unnamed node with a valid gossip address. Of the hosts, only further loopback
+// addresses count, because a machine's other addresses can change while the node stays the same.
+func (d *sharedDir) storeAt(gossip string) string {
+	host, port, _ := net.SplitHostPort(gossip)
+	ip := net.ParseIP(host).To4()
+	if ip.IsLoopback() && host != "127.0.0.1" {
+		return filepath.Join(d.path, ip.String()+"-"+port)
+	}
+	return filepath.Join(d.path, port)
+}
+
+// sortPortSets puts the port sets that the node prefers first (rule 3).
+func (d *sharedDir) sortPortSets(numbers []int) {
+	const (
+		sameSettings = iota
+		otherSettings
+		noMember
+	)
+	rank := map[int]int{}
+	for _, number := range numbers {
+		saved, err := os.ReadFile(filepath.Join(d.storeAt(portSet(number)["Gossip"].String()), settingsFile))
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			rank[number] = noMember
+		case string(saved) == d.settings:
+			rank[number] = sameSettings
+		default:
+			rank[number] = otherSettings
+		}
+	}
+	coldsort.Stable(numbers, func(a, b int) int { return cmp.Compare(rank[a], rank[b]) })
+}
+
+// claimSharedStore logs where the open store is, and records that this node uses it.
+func (i *instance) claimSharedStore() {
+	if i.shared == nil || i.previous != nil {
+		return
+	}
+	dir, err := filepath.EvalSymlinks(i.Store.dir())
+	if err != nil {
+		dir = i.Store.dir()
+	}
+	i.Logger.Info("this node keeps its data on disk", "dir", dir)
+	ignoreErr := writeIfChanged(filepath.Join(i.shared.path, ignoreFile), "*\n")
+	settingsErr := writeIfChanged(filepath.Join(dir, settingsFile), i.shared.settings)
+	if err := errors.Join(ignoreErr, settingsErr); err != nil {
+		i.Logger.Warn("cannot mark the store as this node's", "error", err)
+	}
+}
+
+// releaseSharedStore records that the node has left its cluster, so that restarting members find their own stores first.
+func (i *instance) releaseSharedStore() {
+	if i.shared == nil {
+		return
+	}
+	if err := os.Remove(filepath.Join(i.Store.dir(), settingsFile)); err != nil {
+		i.Logger.Warn("cannot mark the store as unused; delete it", "error", err)
+	}
+}
+
+// remove deletes a closed store, and the shared directory too if no other store is in it.
+func (d *sharedDir) remove(store string) error {
+	if err := os.RemoveAll(store); err != nil {
+		return err
+	}
+	// A failure leaves only an empty directory behind.
+	if files, _ := os.ReadDir(d.path); len(files) == 1 && files[0].Name() == ignoreFile {
+		_ = os.Remove(filepath.Join(d.path, ignoreFile))
+		_ = syscall.Rmdir(d.path) // os.Remove would delete a symbolic link to a volume.
+	}
+	return nil
+}
+
+// writeIfChanged leaves a file alone if it has the text, so that a restart on a full disk does not empty it.
+func writeIfChanged(path, text string) error {
+	if saved, err := os.ReadFile(path); err == nil && string(saved) == text {
+		return nil
+	}
+	return os.WriteFile(path, []byte(text), 0o600)
+}
