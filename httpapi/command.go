@@ -63,8 +63,13 @@ func (s *Server) runCommand(w http.ResponseWriter, r *http.Request) error {
 
 // checkNoDatabase rejects ?db= on the routes that would silently use database 0.
 func checkNoDatabase(to *route, u *url.URL) error {
-	if !to.databases && strings.Contains(u.RawQuery, "db=") && cmp.Or(u.Query().Get("db"), "0") != "0" {
-		return invalid(adviceDB)
+	if to.databases || !strings.Contains(u.RawQuery, "db=") {
+		return nil
+	}
+	for _, db := range u.Query()["db"] {
+		if cmp.Or(db, "0") != "0" {
+			return invalid(adviceDB)
+		}
 	}
 	return nil
 }
@@ -74,11 +79,7 @@ func (s *Server) parseDatabase(query url.Values) (namespace.ID, error) {
 	if !query.Has("db") {
 		return 0, nil
 	}
-	text, err := singleValue("db is given twice", query["db"])
-	if err != nil {
-		return 0, err
-	}
-	db, err := validate.Database(text)
+	db, err := validate.Database(query.Get("db"))
 	if err != nil {
 		return 0, err
 	}

@@ -272,14 +272,10 @@ func (x *exporter) reportDamage() error {
 // parseSince returns the start of an incremental export in Unix milliseconds, including sinceOverlap. It returns
 // 0 for a full export.
 func parseSince(query url.Values) (int64, error) {
-	given, ok := query["since"]
-	if !ok {
+	if !query.Has("since") {
 		return 0, nil
 	}
-	text, err := singleValue("since is given twice", given)
-	if err != nil {
-		return 0, err
-	}
+	text := query.Get("since")
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
 		return 0, invalid("since=%q: want an RFC 3339 timestamp, such as ThunderDB-Began of an earlier export", text)

@@ -106,11 +106,7 @@ func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 		return err
 	}
 	if query.Has("type") && x.op.Verb == kv.Put {
-		name, err := singleValue("type is given twice", query["type"])
-		if err != nil {
-			return err
-		}
-		if x.typ, err = service.ParseType(name); err != nil {
+		if x.typ, err = service.ParseType(query.Get("type")); err != nil {
 			return err
 		}
 	}

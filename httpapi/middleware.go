@@ -105,8 +105,8 @@ func (s *Server) serve(w *response, r *http.Request) error {
 	}
 	err = cmp.Or(checkRequest(grant, w.route, do.needs, r), checkNoDatabase(w.route, r.URL))
 	writes := !isRead(r.Method)
-	if err == nil && writes {
-		err = checkWriteParams(r, w.route, do.params)
+	if err == nil {
+		err = checkParams(r, w.route, do.params)
 	}
 	if err == nil && writes && w.route.prefix != keyPrefix {
 		err = s.checkWriteHeaders(r, false)

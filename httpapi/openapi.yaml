@@ -8,6 +8,7 @@ info:
   description: >-
     With --allow-origin, pages of the listed origins may use /v1/kv/{key}, /v1/keys, /v1/batch, /v1/txn and /v1/watch.
     Those paths then answer CORS preflights without a token.
+    A query parameter other than separator gets 400 if it is repeated with another value.
   license: {name: Apache-2.0, identifier: Apache-2.0}
 servers:
   - url: /

@@ -14,6 +14,24 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
+// checkParams applies the rules for query parameters that all routes share. params are those that the handler reads.
+func checkParams(r *http.Request, to *route, params []string) error {
+	if isRead(r.Method) {
+		if !strings.Contains(r.URL.RawQuery, "&") { // Nothing is repeated, so most reads need no parsing here.
+			return nil
+		}
+		return checkRepeats(r.URL.Query(), params)
+	}
+	query, err := parseQuery(r.URL)
+	if err != nil || len(query) == 0 {
+		return err
+	}
+	if err := checkWriteParams(r, to, query, params); err != nil {
+		return err
+	}
+	return checkRepeats(query, params)
+}
+
 // requestExpiry returns the expiry time set by the ThunderDB-TTL header or the ttl parameter, or 0 for none. If
 // both are present, they must be equal.
 func (s *Server) requestExpiry(h http.Header, query url.Values) (int64, error) {
@@ -44,14 +62,10 @@ func singleValue(fault string, given []string) (string, error) {
 
 // parseCount parses an integer parameter between 1 and limit. It returns absent if the parameter is missing.
 func parseCount(query url.Values, name string, absent, limit int) (int, error) {
-	given, ok := query[name]
-	if !ok {
+	if !query.Has(name) {
 		return absent, nil
 	}
-	text, err := singleValue(name+" is given twice", given)
-	if err != nil {
-		return 0, err
-	}
+	text := query.Get(name)
 	n, err := strconv.Atoi(text)
 	switch {
 	case (err != nil || n < 1 || n > limit) && limit == math.MaxInt32: // There is no practical upper limit.
@@ -74,15 +88,15 @@ func parseQuery(u *url.URL) (url.Values, error) {
 	return query, nil
 }
 
-// parseStrictQuery returns a URL's query parameters, and rejects those that are unknown or repeated.
+// parseStrictQuery returns a URL's query parameters, and rejects those that are unknown.
 func parseStrictQuery(u *url.URL, known ...string) (url.Values, error) {
 	query, err := parseQuery(u)
 	if err != nil {
 		return nil, err
 	}
-	for name, values := range query {
-		if !slices.Contains(known, name) || len(values) > 1 {
-			return nil, invalid("unknown or repeated parameter %q: want %s", name, strings.Join(known, ", "))
+	for name := range query {
+		if !slices.Contains(known, name) {
+			return nil, invalid("unknown parameter %q: want %s", name, strings.Join(known, ", "))
 		}
 	}
 	return query, nil
@@ -93,10 +107,7 @@ func parseSwitch(query url.Values, name string) (bool, error) {
 	if !query.Has(name) {
 		return false, nil
 	}
-	text, err := singleValue(name+" is given twice", query[name])
-	if err != nil {
-		return false, err
-	}
+	text := query.Get(name)
 	on, err := strconv.ParseBool(text)
 	if err != nil {
 		return false, invalid("%s=%q: want true or false", name, text)

@@ -84,9 +84,6 @@ func (s *Server) planChange(w http.ResponseWriter, r *http.Request) error {
 func parseIntent(query url.Values) (in topology.Intent, err error) {
 	var changes []string
 	for _, name := range slices.Sorted(maps.Keys(query)) {
-		if len(query[name]) > 1 {
-			return in, invalid("parameter %.64q is given more than once", name)
-		}
 		if err := setIntent(&in, query, name); err != nil {
 			return in, err
 		}

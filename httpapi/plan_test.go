@@ -57,7 +57,6 @@ func TestParseIntent(t *testing.T) {
 		"leave=true&replicas=2":               "cannot be combined",
 		"force=true":                          "only to forget",
 		"forget=":                             "name is missing",
-		"forget=a&forget=b":                   "more than once",
 		"replica=5":                           "unknown parameter",
 		"replicas=0":                          "want 1 to 7",
 		`nodes=[{"name":"a"}],[{"name":"b"}]`: "after the JSON value",

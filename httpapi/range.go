@@ -60,9 +60,9 @@ func (s *Server) parseDeletion(u *url.URL, by *auth.Grant) (req keyRange, dryRun
 	if req, err = s.parseRange(query, by); err != nil {
 		return req, false, err
 	}
-	for name, values := range query {
-		if !slices.Contains(deletionParams, name) || len(values) > 1 {
-			return req, false, invalid("unknown or repeated parameter %q: want %s", name, strings.Join(deletionParams, ", "))
+	for name := range query {
+		if !slices.Contains(deletionParams, name) {
+			return req, false, invalid("unknown parameter %q: want %s", name, strings.Join(deletionParams, ", "))
 		}
 	}
 	if query.Get("prefix")+query.Get("match")+query.Get("start")+query.Get("end") == "" {

@@ -20,7 +20,7 @@ func TestRangeDeletionChecksParametersAndPermissions(t *testing.T) {
 		"match=a/*x": nil, "prefix=a/&match=*": nil, "match=a*": client.ErrForbidden, "prefix=a/&db=16": client.ErrBadRequest,
 		"prefix=a": client.ErrForbidden, "start=a/1": client.ErrForbidden, "end=a/1": client.ErrForbidden,
 		"prefix=a/&dryrun=true": client.ErrBadRequest,
-		"prefix=a/&dry_run":     client.ErrBadRequest, "prefix=a/&prefix=a/b": client.ErrBadRequest, "start=a/2&end=a/1": client.ErrBadRequest,
+		"prefix=a/&dry_run":     client.ErrBadRequest, "start=a/2&end=a/1": client.ErrBadRequest,
 	} {
 		if _, _, err := s.parseDeletion(&url.URL{RawQuery: query}, limited); !errors.Is(err, want) {
 			t.Errorf("%q: got %v, want %v", query, err, want)

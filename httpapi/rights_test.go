@@ -148,7 +148,8 @@ func TestNoRouteReachesKeysOutsideTheTokensPrefix(t *testing.T) {
 				name, _, _ := strings.Cut(strings.TrimPrefix(query, "?"), "=")
 				writes := method != http.MethodGet && method != http.MethodHead
 				misplaced := writes && name != "" && !slices.Contains(rt.methods[method].params, name)
-				if misplaced && w.Code == http.StatusBadRequest {
+				repeated := strings.Contains(w.Body.String(), "prefix is given twice")
+				if (misplaced || repeated) && w.Code == http.StatusBadRequest {
 					continue // refused before its keys were read
 				}
 				filters := rt.path == "/v1/top" || rt.path == "/v1/slowlog" // package top tests what they leave out

@@ -29,10 +29,12 @@ type handler func(w http.ResponseWriter, r *http.Request) error
 type action struct {
 	needs  auth.Permission
 	handle handler
-	params []string // the query parameters that a write reads: see checkWriteParams
+	params []string // the query parameters that the handler reads: see checkParams
 }
 
-func read(needs auth.Permission, h handler) action { return action{needs: needs, handle: h} }
+func read(needs auth.Permission, h handler, params ...string) action {
+	return action{needs: needs, handle: h, params: params}
+}
 
 func write(needs auth.Permission, h handler, params ...string) action {
 	return action{needs: needs, handle: h, params: params}
@@ -41,13 +43,13 @@ func write(needs auth.Permission, h handler, params ...string) action {
 // methods maps a route's HTTP methods to their actions.
 type methods map[string]action
 
-func get(needs auth.Permission, h handler) methods {
-	return methods{http.MethodGet: read(needs, h), http.MethodHead: read(needs, h)}
+func get(needs auth.Permission, h handler, params ...string) methods {
+	return methods{http.MethodGet: read(needs, h, params...), http.MethodHead: read(needs, h, params...)}
 }
 
 // probe returns the methods of a health check route. They include OPTIONS, which HAProxy uses by default.
-func probe(h handler) methods {
-	m := get(auth.Metrics, h)
+func probe(h handler, params ...string) methods {
+	m := get(auth.Metrics, h, params...)
 	m[http.MethodOptions] = m[http.MethodGet]
 	return m
 }
@@ -84,14 +86,14 @@ func (s *Server) newRoutes(registry *prometheus.Registry, pages *corsPolicy) []r
 	profiler := newProfiles(s)
 	all := []route{
 		{path: keyPrefix + "{key}", databases: true, cors: pages, methods: methods{
-			http.MethodGet:    read(auth.Read, s.onKey(kv.Get, s.getKey)),
-			http.MethodHead:   read(auth.Read, s.onKey(kv.Get, s.getKey)),
+			http.MethodGet:    read(auth.Read, s.onKey(kv.Get, s.getKey), "db", "r", "w", "consistency"),
+			http.MethodHead:   read(auth.Read, s.onKey(kv.Get, s.getKey), "db", "r", "w", "consistency"),
 			http.MethodPut:    write(auth.Write, s.onKey(kv.Put, s.putKey), "db", "r", "w", "consistency", "ttl", "type"),
 			http.MethodPatch:  write(auth.Write, s.onKey(kv.Update, s.patchKey), "db", "r", "w", "consistency", "ttl"),
 			http.MethodDelete: write(auth.Write, s.onKey(kv.Delete, s.deleteKey), "db", "r", "w", "consistency", "ttl"),
 		}},
 		{path: "/v1/keys", checksKeys: true, databases: true, cors: pages, methods: methods{
-			http.MethodGet: read(auth.Read, s.listKeys), http.MethodHead: read(auth.Read, s.listKeys),
+			http.MethodGet: read(auth.Read, s.listKeys, listParams...), http.MethodHead: read(auth.Read, s.listKeys, listParams...),
 			http.MethodDelete: write(auth.Write, s.deleteKeys, deletionParams...),
 		}},
 		{path: "/v1/batch", methods: post(auth.Read|auth.Write, s.batch, "r", "w", "consistency"), checksKeys: true, cors: pages},
@@ -103,9 +105,9 @@ func (s *Server) newRoutes(registry *prometheus.Registry, pages *corsPolicy) []r
 		{path: "/v1/imports", checksKeys: true, methods: methods{
 			http.MethodGet: read(auth.Read, s.listImports), http.MethodPost: write(auth.Write, s.recordImport),
 		}},
-		{path: "/v1/export", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.export))}, checksKeys: true},
-		{path: watchPath, methods: methods{http.MethodGet: read(auth.Read, s.watchKeys)}, checksKeys: true, databases: true, cors: pages},
-		{path: "/v1/explain/{key}", methods: get(auth.Read, s.explain), databases: true},
+		{path: "/v1/export", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.export), "prefix", "since", "versions")}, checksKeys: true},
+		{path: watchPath, methods: methods{http.MethodGet: read(auth.Read, s.watchKeys, watchParams...)}, checksKeys: true, databases: true, cors: pages},
+		{path: "/v1/explain/{key}", methods: get(auth.Read, s.explain, "db"), databases: true},
 		{path: "/v1/cluster", methods: get(auth.Metrics, s.clusterStatus), urgent: true},
 		{path: "/v1/cluster/leave", methods: post(auth.Admin, s.leaveCluster, ignoreSpaceParam)},
 		{path: "/v1/cluster/recover", methods: post(auth.Admin, s.recoverCluster, "force")},
@@ -116,9 +118,9 @@ func (s *Server) newRoutes(registry *prometheus.Registry, pages *corsPolicy) []r
 		{path: "/v1/cluster/layout/{name}", methods: methods{
 			http.MethodGet: read(auth.Metrics, s.planLayout), http.MethodPost: write(auth.Admin, s.setLayout, ignoreSpaceParam),
 		}},
-		{path: "/v1/cluster/plan", methods: get(auth.Metrics, s.planChange)},
-		{path: "/v1/top", methods: get(auth.Read|auth.Admin, s.showTop), checksKeys: true, urgent: true},
-		{path: "/v1/slowlog", methods: get(auth.Read|auth.Admin, s.showSlowLog), checksKeys: true, urgent: true},
+		{path: "/v1/cluster/plan", methods: get(auth.Metrics, s.planChange, "leave", "forget", "force", "replicas", "layout", "nodes")},
+		{path: "/v1/top", methods: get(auth.Read|auth.Admin, s.showTop, "limit"), checksKeys: true, urgent: true},
+		{path: "/v1/slowlog", methods: get(auth.Read|auth.Admin, s.showSlowLog, "limit"), checksKeys: true, urgent: true},
 		{path: "/v1/cluster/cancel", methods: post(auth.Admin, s.cancelRebalance)},
 		{path: "/v1/ring", methods: get(auth.Metrics, s.ringTable)},
 		{path: "/v1/whoami", methods: get(auth.Metrics, s.whoAmI)},
@@ -126,17 +128,19 @@ func (s *Server) newRoutes(registry *prometheus.Registry, pages *corsPolicy) []r
 		{path: "/console/{file}", methods: get(auth.Metrics, s.showConsole), public: true},
 		{path: "/v1/openapi.yaml", methods: get(auth.Metrics, s.describe), public: true},
 		{path: "/livez", methods: probe(s.live), public: true, urgent: true},
-		{path: "/readyz", methods: probe(s.ready), public: true, urgent: true},
+		{path: "/readyz", methods: probe(s.ready, "r"), public: true, urgent: true},
 		{path: "/startupz", methods: probe(s.started), public: true, urgent: true},
 		{path: "/metrics", methods: get(auth.Metrics, serveMetrics(registry)), urgent: true},
 		{path: profilePrefix, methods: methods{http.MethodGet: read(auth.Admin, profiler.index)}, urgent: true},
-		{path: profilePrefix + "{profile}", methods: methods{http.MethodGet: read(auth.Admin, profiler.serve)}, urgent: true, sameOrigin: true},
+		{path: profilePrefix + "{profile}", urgent: true, sameOrigin: true, methods: methods{
+			http.MethodGet: read(auth.Admin, profiler.serve, "seconds", "debug", "gc"),
+		}},
 
-		{path: "/get/{key}", methods: get(auth.Read, s.legacyGet)},
+		{path: "/get/{key}", methods: get(auth.Read, s.legacyGet, "r", "w", "consistency")},
 		{path: "/put", methods: post(auth.Write, s.legacyPut, "r", "w", "consistency"), checksKeys: true},
 		{path: "/delete/{key}", methods: methods{http.MethodDelete: write(auth.Write, s.legacyDelete, "r", "w", "consistency")}},
 		{path: "/batch", methods: post(auth.Write, s.legacyBatch, "r", "w", "consistency"), checksKeys: true},
-		{path: "/snapshot", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.legacySnapshot))}},
+		{path: "/snapshot", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.legacySnapshot), "scope")}},
 		{path: "/ping", methods: probe(s.legacyPing), urgent: true},
 
 		{path: noRoute, cors: pages}, // A page can read the advice for a wrong path.

@@ -30,10 +30,13 @@ const eventBuffer = 32 << 10
 // eventBuffers pools *bufio.Writer values, so that an idle watch holds no buffer.
 var eventBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, eventBuffer) }}
 
+// watchParams are the query parameters of GET /v1/watch.
+var watchParams = []string{"key", "prefix", "initial", "cursor", "values", "scan", "db"}
+
 // parseWatch parses the options of GET /v1/watch. It rejects unknown parameters, because ignoring a misspelled one
 // could watch all keys.
 func parseWatch(r *http.Request) (opts client.WatchOptions, err error) {
-	query, err := parseStrictQuery(r.URL, "key", "prefix", "initial", "cursor", "values", "scan", "db")
+	query, err := parseStrictQuery(r.URL, watchParams...)
 	if err != nil {
 		return opts, err
 	}

@@ -87,11 +87,7 @@ var foreignOptions = []foreignOption{
 
 // checkWriteParams returns an error if a write has an unsupported query parameter that is unsafe to ignore.
 // accepted lists the parameters that the handler supports.
-func checkWriteParams(r *http.Request, to *route, accepted []string) error {
-	query, err := parseQuery(r.URL)
-	if err != nil || len(query) == 0 {
-		return err
-	}
+func checkWriteParams(r *http.Request, to *route, query url.Values, accepted []string) error {
 	if to.hasKey {
 		// withQueryKey has moved the parameter into the path, unless that had a key already.
 		inPath := strings.TrimPrefix(r.URL.Path, to.prefix)

@@ -57,6 +57,9 @@ func (p *invocation) run(ctx context.Context, args []string) int {
 	if cmd, err := checkFlagValues(root, args); err != nil {
 		return report(stderr, cmd, args, err)
 	}
+	if cmd, err := checkRepeatedFlags(root, args); err != nil {
+		return report(stderr, cmd, args, err)
+	}
 	root.SetArgs(args)
 	root.SetIn(p.stdin)
 	root.SetOut(stdout)

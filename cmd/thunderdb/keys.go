@@ -69,14 +69,11 @@ Keys and values are written byte for byte; use -o json if they may contain line 
 	return cmd
 }
 
-// separatorsInEffect returns the distinct values of --separator. An empty one cancels those before it.
+// separatorsInEffect returns the distinct values of --separator that are not empty.
 func separatorsInEffect(given []string) []string {
 	var separators []string
 	for _, separator := range given {
-		switch {
-		case separator == "":
-			separators = nil
-		case !slices.Contains(separators, separator):
+		if separator != "" && !slices.Contains(separators, separator) {
 			separators = append(separators, separator)
 		}
 	}

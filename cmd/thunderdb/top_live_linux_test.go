@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -33,9 +34,12 @@ func startTop(t *testing.T, handler http.HandlerFunc, args ...string) *topSessio
 	s.tty, s.control = openPTY(t)
 	s.modes = s.currentModes()
 	s.resize(100, 30)
+	if !slices.Contains(args, "--interval") {
+		args = append(args, "--interval", "100ms")
+	}
 	go func() {
 		defer close(s.exited)
-		s.exited <- run(ctx, append([]string{"top", "--addr", srv.URL, "--interval", "100ms"}, args...), s.tty, s.tty, s.tty)
+		s.exited <- run(ctx, append([]string{"top", "--addr", srv.URL}, args...), s.tty, s.tty, s.tty)
 	}()
 	t.Cleanup(func() {
 		s.control.Close()
