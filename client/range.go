@@ -58,6 +58,7 @@ type Deletion struct {
 
 // DeleteRange deletes the keys of a range, which must not be the zero KeyRange, and returns their
 // number. With dryRun it only counts them. It is not atomic: keys written meanwhile may remain.
+// An empty field sets no limit, so check bounds that come from input. To delete all keys, set Start to "\x00".
 // After an error or a retry, more keys than reported may be gone.
 func (c *Client) DeleteRange(ctx context.Context, r KeyRange, dryRun bool) (count int64, err error) {
 	for step := (Deletion{}); !step.Complete; count += step.Count {

@@ -52,7 +52,7 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	db, err := s.parseOptionalDatabase(r.URL.Query())
+	db, err := s.parseDatabase(r.URL.Query())
 	if err != nil {
 		return err
 	}

@@ -236,7 +236,9 @@ paths:
       operationId: deleteKeys
       tags: [many keys]
       summary: Delete the keys of a prefix or range
-      description: Needs prefix, match, start or end, and the read and write permissions without no-flush. An empty bound is no bound. Not atomic.
+      description: >-
+        Needs prefix, match, start or end, none of which may be empty, and the read and write permissions without no-flush.
+        `start=%00` selects all keys. Not atomic.
       parameters:
         - $ref: "#/components/parameters/w"
         - $ref: "#/components/parameters/consistency"

@@ -65,11 +65,27 @@ func (s *Server) parseDeletion(u *url.URL, by *auth.Grant) (req keyRange, dryRun
 			return req, false, invalid("unknown parameter %q: want %s", name, strings.Join(deletionParams, ", "))
 		}
 	}
-	if query.Get("prefix")+query.Get("match")+query.Get("start")+query.Get("end") == "" {
-		return req, false, invalid("prefix, match, start or end is required; to delete all keys, use start=%%00 or FLUSHDB")
+	if err := checkSelectors(query); err != nil {
+		return req, false, err
 	}
 	dryRun, err = parseSwitch(query, "dry_run")
 	return req, dryRun, err
+}
+
+// checkSelectors returns an error unless a deletion has a parameter that selects keys, and none of those is empty. An
+// empty one is what an unset variable gives, and would set no limit.
+func checkSelectors(query url.Values) error {
+	const adviceAll = "to delete all keys, use start=%00 or FLUSHDB"
+	selectors := []string{"prefix", "match", "start", "end"}
+	for _, name := range selectors {
+		if query.Has(name) && query.Get(name) == "" {
+			return invalid("%s is empty; if it should set no limit, omit it; %s", name, adviceAll)
+		}
+	}
+	if !slices.ContainsFunc(selectors, query.Has) {
+		return invalid("prefix, match, start or end is required; %s", adviceAll)
+	}
+	return nil
 }
 
 // deleteKeys serves DELETE /v1/keys. It works for a third of the request timeout, and then returns a

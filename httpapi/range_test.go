@@ -39,3 +39,22 @@ func TestRangeDeletionChecksParametersAndPermissions(t *testing.T) {
 		}
 	}
 }
+
+func TestRangeDeletionRefusesAnEmptySelector(t *testing.T) {
+	t.Parallel()
+	s := newFake(t).serve(t, Config{})
+	ask(s, "PUT", "/v1/kv/k", "v")
+	for query, name := range map[string]string{
+		"start=a&end=": "end", "start=a&end": "end", "start=&end=z": "start", "prefix=&start=a": "prefix", "prefix=&match=*": "prefix",
+		"prefix=k&match=": "match", "start=a&end=&dry_run=true": "end", "prefix=": "prefix",
+	} {
+		w := ask(s, "DELETE", "/v1/keys?"+query, "")
+		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), name+" is empty") || !strings.Contains(w.Body.String(), "start=%00") {
+			t.Errorf("%s: got %d %s, want a 400 that names %s and says how to delete all keys", query, w.Code, w.Body, name)
+		}
+	}
+	// The console sends an empty cursor.
+	if w := ask(s, "DELETE", "/v1/keys?start=%00&cursor=", ""); !strings.Contains(w.Body.String(), `"count":1`) {
+		t.Errorf("start=%%00: got %d %s, want the key deleted only now", w.Code, w.Body)
+	}
+}

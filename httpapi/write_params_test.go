@@ -118,3 +118,15 @@ func TestWritesIgnoreOptionsThatCannotChangeTheirEffect(t *testing.T) {
 		}
 	}
 }
+
+func TestWritesRefuseAnEmptyDatabase(t *testing.T) {
+	t.Parallel()
+	for _, request := range []string{
+		"PUT /v1/kv/k", "PATCH /v1/kv/k", "DELETE /v1/kv/k", "POST /v1/bulk", "POST /v1/bulk/check", "POST /v1/txn", "POST /v1/command",
+	} {
+		status, detail, changed := writeWithQuery(t, request, "db=")
+		if status != http.StatusBadRequest || changed || !strings.HasPrefix(detail, `db ""`) {
+			t.Errorf("%s?db=: %d %q, changed %t; want 400 that names db", request, status, detail, changed)
+		}
+	}
+}

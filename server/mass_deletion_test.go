@@ -109,6 +109,6 @@ func TestMassDeletionsAreLoggedWithTheirClient(t *testing.T) {
 	n.expectStatus(ownerToken, "POST", "/v1/command?db=3", `["FLUSHDB"]`, http.StatusOK)
 	n.expectLog("flush started", `token_name="cluster token" db=3`)
 	expectPipeline(t, n.RedisAddr(), auth+"SET b 1", "+OK +OK")
-	n.expectStatus(shopToken, "DELETE", "/v1/keys?start=a%0A&end=", "", http.StatusOK)
+	n.expectStatus(shopToken, "DELETE", "/v1/keys?start=a%0A", "", http.StatusOK)
 	n.expectLog("range deletion finished", `token_name=shop db=0 start="a\n" keys=1 complete=true`)
 }

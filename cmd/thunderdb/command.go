@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -29,12 +28,9 @@ Flags must come before NAME: everything after it is passed to the command.`,
 			}
 			return withClient(cmd, client.Options{}, func(c *client.Client) error {
 				if fromStdin {
-					last, err := io.ReadAll(cmd.InOrStdin())
+					last, err := readStdinValue(cmd.InOrStdin(), `for an empty argument, pass "" without --stdin`)
 					if err != nil {
-						return fmt.Errorf("read standard input: %w", err)
-					}
-					if len(last) == 0 {
-						cmd.PrintErrf("warning: standard input is empty, so the last argument of %s is empty\n", args[0])
+						return err
 					}
 					args = append(args, string(last))
 				}
@@ -48,7 +44,7 @@ Flags must come before NAME: everything after it is passed to the command.`,
 		},
 	}
 	cmd.Flags().SetInterspersed(false) // -inf is an argument
-	cmd.Flags().BoolVar(&fromStdin, "stdin", false, "read the last argument from standard input")
+	cmd.Flags().BoolVar(&fromStdin, "stdin", false, "read the last argument from standard input, which must not be empty")
 	consistency = addConsistency(cmd)
 	return cmd
 }

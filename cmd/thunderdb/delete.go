@@ -20,9 +20,9 @@ func newDeleteCommand() *cobra.Command {
 all matching keys, one by one, and prints their number. One of these flags must be on
 the command line: their environment variables can only narrow its range.
 
-An empty bound is no bound: --end "" deletes up to the last key. The command warns of
-that, and asks for confirmation on a terminal. Write a bound that resembles a flag
-with "=", as in --start=-n.`,
+None of them may be empty. To delete up to the last key, omit --end, and to delete all
+keys, run thunderdb command FLUSHDB. Write a bound that resembles a flag with "=",
+as in --start=-n.`,
 		Example: `  thunderdb delete greeting
   thunderdb delete --prefix session/ --dry-run
   thunderdb delete --start log/2024 --end log/2025`,
@@ -33,16 +33,15 @@ with "=", as in --start=-n.`,
 	annotate(cmd.Flag("end"), refusesFlagLike, "true")
 	cmd.Flags().StringVar(&selected.Prefix, "prefix", "", "delete all keys that start with `PREFIX`; its variable alone deletes nothing")
 	dryRun := cmd.Flags().Bool("dry-run", false, "only count the keys of the prefix or range")
-	yes := cmd.Flags().Bool("yes", false, "do not ask for confirmation if --prefix, --start or --end is empty")
+	cmd.Flags().Bool("yes", false, "no effect, because delete never asks for confirmation")
+	cmd.Flag("yes").Hidden = true
 	scopeEnv(cmd, "yes")
 	var many, dryRunGiven bool
-	var given client.KeyRange
 	// Args runs before the environment is read, so a variable alone never starts a mass deletion.
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		dryRunGiven = *dryRun // THUNDERDB_DRY_RUN does not apply to a single key
 		many = cmd.Flags().Changed("prefix") || cmd.Flags().Changed("start") || cmd.Flags().Changed("end")
 		if many {
-			given = *selected
 			return nil
 		}
 		return cobra.ExactArgs(1)(cmd, args)
@@ -51,8 +50,8 @@ with "=", as in --start=-n.`,
 		switch {
 		case many && len(args) > 0:
 			return usageError{errors.New("KEY cannot be combined with --prefix, --start or --end")}
-		case (many || dryRunGiven) && given == (client.KeyRange{}):
-			return usageError{errors.New("a range deletion or dry run needs a non-empty --prefix, --start or --end")}
+		case dryRunGiven && !many:
+			return usageError{errors.New("a dry run needs --prefix, --start or --end")}
 		case many && len(consistency()) > 0:
 			return usageError{errors.New("ranges are always deleted at quorum; remove the consistency flags")}
 		}
@@ -60,26 +59,13 @@ with "=", as in --start=-n.`,
 			if len(args) == 1 {
 				return deleteKey(cmd, c, args[0], consistency())
 			}
-			if err := confirmEmptyBounds(cmd, *selected, *dryRun || *yes); err != nil {
+			if err := checkBounds(cmd); err != nil {
 				return err
 			}
 			return deleteRange(cmd, c, *selected, *dryRun)
 		})
 	}
 	return cmd
-}
-
-// confirmEmptyBounds warns of bounds that are given but empty. On a terminal it also asks, unless skipPrompt is set.
-func confirmEmptyBounds(cmd *cobra.Command, r client.KeyRange, skipPrompt bool) error {
-	warning := emptyBoundWarning(cmd, describeRange(r), "prefix", "start", "end")
-	if warning == "" {
-		return nil
-	}
-	if !skipPrompt && isTerminal(cmd.InOrStdin()) {
-		return ask(cmd, warning, "delete")
-	}
-	cmd.PrintErr(fit(cmd.ErrOrStderr(), warning))
-	return nil
 }
 
 func deleteKey(cmd *cobra.Command, c *client.Client, key string, opts []client.Option) error {

@@ -3,19 +3,35 @@ package main
 import (
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
-
-	"github.com/thunderdb/thunderdb/client"
 )
 
-// An empty bound is no bound, and scripts may rely on that. But it is also what an unset shell variable
-// gives, so commands that destroy data say what it selects.
+// An empty bound is what an unset shell variable gives. It would set no limit, so a deletion refuses it.
+
+// checkBounds returns an error if a bound or the prefix of a deletion is given but empty.
+func checkBounds(cmd *cobra.Command) error {
+	empty := describeEmpty(cmd, "prefix", "start", "end")
+	if empty == "" {
+		return nil
+	}
+	return usageError{fmt.Errorf("%s; is a shell variable unset? If a bound or prefix should set no limit, omit it.\n"+
+		"To delete all keys of a database, run thunderdb command FLUSHDB, with the same --addr and --db before FLUSHDB", empty)}
+}
 
 // emptyBoundWarning returns a line of warning if any of the flags is given but empty, and otherwise "".
 func emptyBoundWarning(cmd *cobra.Command, selection string, flags ...string) string {
+	empty := describeEmpty(cmd, flags...)
+	if empty == "" {
+		return ""
+	}
+	return fmt.Sprintf("warning: %s, so this selects %s\n", empty, selection)
+}
+
+// describeEmpty returns a clause that names those of the flags or their variables that are given but empty, or "" if
+// none is.
+func describeEmpty(cmd *cobra.Command, flags ...string) string {
 	var empty []string
 	for _, name := range flags {
 		f := cmd.Flag(name)
@@ -31,23 +47,5 @@ func emptyBoundWarning(cmd *cobra.Command, selection string, flags ...string) st
 	if len(empty) == 0 {
 		return ""
 	}
-	verb := english.PluralWord(len(empty), "is", "are")
-	return fmt.Sprintf("warning: %s %s empty, so this selects %s\n", english.WordSeries(empty, "and"), verb, selection)
-}
-
-// describeRange says in words which keys a range selects.
-func describeRange(r client.KeyRange) string {
-	parts := []string{"all keys"}
-	if r.Prefix != "" {
-		parts = append(parts, fmt.Sprintf("that begin with %q", r.Prefix))
-	}
-	switch {
-	case r.Start != "" && r.End != "":
-		parts = append(parts, fmt.Sprintf("from %q up to but not including %q", r.Start, r.End))
-	case r.Start != "":
-		parts = append(parts, fmt.Sprintf("from %q to the last key", r.Start))
-	case r.End != "":
-		parts = append(parts, fmt.Sprintf("from the first key up to but not including %q", r.End))
-	}
-	return strings.Join(parts, " ")
+	return english.WordSeries(empty, "and") + " " + english.PluralWord(len(empty), "is", "are") + " empty"
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/redact"
 )
 
 func newPutCommand() *cobra.Command {
@@ -22,7 +21,7 @@ func newPutCommand() *cobra.Command {
 		Aliases: []string{"set"},
 		Short:   "Store a value under a key",
 		Long: `Put stores VALUE, or the contents of FILE, under KEY. With - or no value it reads
-standard input, and warns if that is empty.
+standard input, which must not be empty. To store an empty value, pass "".
 
 Put -- before a VALUE that starts with a dash and is not a number: put -- KEY -x.
 
@@ -50,11 +49,6 @@ as application/octet-stream.`,
 			}
 			return withClient(cmd, client.Options{}, func(c *client.Client) error {
 				_, err := c.Put(cmd.Context(), args[0], value, opts...)
-				if err == nil && len(value) == 0 && meansStdin(args[1:]) {
-					warning := fmt.Sprintf("warning: standard input is empty, so the value of %q is now empty; "+
-						"is a shell variable empty? To store an empty value without this warning, pass \"\"", args[0])
-					cmd.PrintErrln(fit(cmd.ErrOrStderr(), redact.Message(warning, redact.WithoutKeys(args, args[:1]))))
-				}
 				return err
 			})
 		},
@@ -70,16 +64,25 @@ as application/octet-stream.`,
 // and otherwise the argument itself.
 func putValue(args []string, stdin io.Reader) ([]byte, error) {
 	if meansStdin(args) {
-		value, err := io.ReadAll(stdin)
-		if err != nil {
-			return nil, fmt.Errorf("read standard input: %w", err)
-		}
-		return value, nil
+		return readStdinValue(stdin, `to store an empty value, pass "" as VALUE`)
 	}
 	if arg := args[0]; len(arg) > 0 && arg[0] == '@' {
 		return os.ReadFile(arg[1:])
 	}
 	return []byte(args[0]), nil
+}
+
+// readStdinValue returns all of standard input. It refuses an empty one, which is what an unset shell variable or a failed
+// command in a pipeline leaves. advice says how to ask for an empty value.
+func readStdinValue(stdin io.Reader, advice string) ([]byte, error) {
+	value, err := io.ReadAll(stdin)
+	if err != nil {
+		return nil, fmt.Errorf("read standard input: %w", err)
+	}
+	if len(value) == 0 {
+		return nil, usageError{fmt.Errorf("there is no value, because standard input is empty; %s", advice)}
+	}
+	return value, nil
 }
 
 // meansStdin reports whether an optional argument selects standard input.
