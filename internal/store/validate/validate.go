@@ -103,6 +103,9 @@ func ContentType(text string) error {
 // ErrTTLType is the error for a ttl in JSON that is neither a string nor a number.
 var ErrTTLType = errors.New(`want a number of seconds, or a string such as "12h"`)
 
+// ErrTTLOnRead is the error for a read that is given a TTL, which it would not renew.
+var ErrTTLOnRead = Invalid("a read does not renew a TTL; to read a key and renew its TTL, run the command GETEX")
+
 // ParseTTL returns a TTL of at least a millisecond. text is as for [timespan.Parse].
 func ParseTTL(text string) (time.Duration, error) {
 	ttl, err := timespan.Parse(text)

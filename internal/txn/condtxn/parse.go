@@ -254,6 +254,9 @@ func (o *object) operation(s *step) error {
 	if i < int(opGet) {
 		return fmt.Errorf("op %.64q: want one of %s", o.values[opField], strings.Join(opNames[opGet:], ", "))
 	}
+	if kind(i) == opGet && o.given&(1<<ttlField) != 0 {
+		return validate.ErrTTLOnRead
+	}
 	takes := operations[i]
 	if extra := o.given &^ (1<<opField | 1<<keyField | takes.operand | takes.optional); extra != 0 {
 		return fmt.Errorf("%s does not apply to %s", fieldNames[extra.first()], opNames[i])
