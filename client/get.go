@@ -26,7 +26,8 @@ type Item struct {
 }
 
 // Get returns the value of key. It returns [ErrNotFound] if the key is missing or expired, and
-// [ErrNotModified] if an [IfNoneMatch] ETag matches.
+// [ErrNotModified] if an [IfNoneMatch] ETag matches. A [TTL] is an [ErrBadRequest]: to read a key and
+// renew its TTL, run GETEX with [Client.Command].
 func (c *Client) Get(ctx context.Context, key string, opts ...Option) (*Item, error) {
 	item, err := c.read(ctx, keyRequest(http.MethodGet, key, opts))
 	if err != nil {
@@ -44,7 +45,12 @@ func (c *Client) Head(ctx context.Context, key string, opts ...Option) (*Item, e
 	return item, nil
 }
 
+var errTTLOnRead = fmt.Errorf("%w: a read does not renew a TTL; to read a key and renew its TTL, run the command GETEX", ErrBadRequest)
+
 func (c *Client) read(ctx context.Context, r *request) (*Item, error) {
+	if r.header != nil && r.header.Get("ThunderDB-TTL") != "" { // A node would ignore it.
+		return nil, errTTLOnRead
+	}
 	var item Item
 	var modified = true
 	err := c.send(ctx, r, func(resp *http.Response) error {

@@ -148,9 +148,13 @@ func (s *Server) readBatchOp(elements *json.Decoder) (kv.Op, error) {
 		return kv.Op{}, err
 	}
 	op, err := s.service.BatchOp(&e.BatchOp)
-	if err == nil && e.TTL.isGiven && op.Verb == kv.Put {
-		op.Expires, err = s.service.Expiry(e.TTL.text)
+	if err != nil || !e.TTL.isGiven {
+		return op, err
 	}
+	if err := service.CheckTakesTTL(op.Verb); err != nil {
+		return op, err
+	}
+	op.Expires, err = s.service.Expiry(e.TTL.text)
 	return op, err
 }
 

@@ -97,7 +97,7 @@ func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 	}
 	if !x.op.Verb.IsWrite() {
 		x.selects = selects(r.Header)
-		return nil
+		return checkNoTTL(query)
 	}
 	if conditional {
 		x.op.If = &x.condition

@@ -37,6 +37,9 @@ func (s *Server) legacyGet(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := checkNoTTL(r.URL.Query()); err != nil {
+		return err
+	}
 	session := s.open(w, r, new(room))
 	defer session.Close()
 	reply, err := doLegacy(w, r, session, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}})

@@ -854,8 +854,8 @@ components:
       in: header
       description: How long the client waits for the answer
       schema: {$ref: "#/components/schemas/Duration"}
-    ttl: {name: ttl, in: query, description: "The key expires after this long. A GET ignores it; to read and renew, run the command GETEX", schema: {$ref: "#/components/schemas/Duration"}}
-    ttlHeader: {name: ThunderDB-TTL, in: header, description: The same as ttl, schema: {$ref: "#/components/schemas/Duration"}}
+    ttl: {name: ttl, in: query, description: "The key expires after this long. A GET refuses it; to read and renew, run the command GETEX", schema: {$ref: "#/components/schemas/Duration"}}
+    ttlHeader: {name: ThunderDB-TTL, in: header, description: "The same as ttl, except that a GET ignores it", schema: {$ref: "#/components/schemas/Duration"}}
     ifMatch: {name: If-Match, in: header, description: Proceed only if the value has this ETag (compare-and-swap), schema: {type: string}}
     ifNoneMatch:
       name: If-None-Match

@@ -11,6 +11,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -47,6 +48,17 @@ func (s *Server) requestExpiry(h http.Header, query url.Values) (int64, error) {
 		return 0, err
 	}
 	return s.service.Expiry(ttl)
+}
+
+// checkNoTTL returns an error if the read of a key has the ttl parameter. The ThunderDB-TTL header is ignored instead,
+// because clients may set it on every request.
+func checkNoTTL(query url.Values) error {
+	for name := range query {
+		if strings.EqualFold(name, "ttl") {
+			return validate.ErrTTLOnRead
+		}
+	}
+	return nil
 }
 
 // singleValue returns the value of a header or parameter that may be repeated. If the values differ, it returns an

@@ -29,8 +29,8 @@ func settings(opts []client.Option) (s client.Settings) {
 func apply(session *service.Session, op *kv.Op, s *client.Settings) (err error) {
 	op.ContentType = cmp.Or(op.ContentType, s.ContentType)
 	if s.TTL != nil {
-		if op.Verb != kv.Put && op.Verb != kv.Update {
-			return validate.Invalid("a TTL does not apply to %s", op.Verb)
+		if err := service.CheckTakesTTL(op.Verb); err != nil {
+			return err
 		}
 		if op.Expires, err = session.Expiry(s.TTL.String()); err != nil {
 			return err

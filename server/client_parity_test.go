@@ -226,20 +226,18 @@ func outcomeOf(t *testing.T, db anyClient, key string, call parityCall) string {
 	return outcome
 }
 
-// refusedBy names the client that rejects a mistaken call, if the other one has always accepted it. Accepting it in
+// isRefusedOnlyOverHTTP reports whether a call is a mistake that the embedded client has always accepted. Accepting it in
 // both would hide the mistake, and rejecting it in both would break programs. docs/use/go.md lists these.
-func refusedBy(call string) string {
+func isRefusedOnlyOverHTTP(call string) bool {
 	method, option, _ := strings.Cut(call, ", ")
 	isRead := method == "get" || method == "batch get"
 	switch {
 	case call == "op with two keys", call == "op with two values", option == "KeepVersions" && method != "get":
-		return "http"
+		return true
 	case option == "WriteReplicas(0)" && isRead, option == "ReadReplicas(0)" && !isRead && method != "command":
-		return "http"
-	case method == "get" && strings.HasPrefix(option, "TTL("):
-		return "embedded"
+		return true
 	}
-	return ""
+	return false
 }
 
 func TestClientsAgreeOnUnusualCalls(t *testing.T) {
@@ -255,11 +253,8 @@ func TestClientsAgreeOnUnusualCalls(t *testing.T) {
 		overHTTP := outcomeOf(t, remote, "http/"+name+"/", call)
 		const refused = `error: malformed request; "1", application/octet-stream`
 		isExpected := embedded == overHTTP
-		switch refusedBy(name) {
-		case "http":
+		if isRefusedOnlyOverHTTP(name) {
 			isExpected = overHTTP == refused && !strings.HasPrefix(embedded, "error")
-		case "embedded":
-			isExpected = embedded == refused && !strings.HasPrefix(overHTTP, "error")
 		}
 		if !isExpected {
 			t.Errorf("%s: embedded %s; over HTTP %s", name, embedded, overHTTP)

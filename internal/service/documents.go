@@ -35,6 +35,11 @@ func (s *Service) BatchOp(e *client.BatchOp) (op kv.Op, err error) {
 	if op.Verb == 0 {
 		return op, validate.Invalid("op %q: want get, put or delete", e.Op)
 	}
+	if e.TTL != "" {
+		if err := CheckTakesTTL(op.Verb); err != nil {
+			return op, err
+		}
+	}
 	if op.Key, err = either("key", e.Key, e.KeyB64); err != nil || op.Verb != kv.Put {
 		return op, err
 	}
@@ -43,6 +48,17 @@ func (s *Service) BatchOp(e *client.BatchOp) (op kv.Op, err error) {
 	}
 	op.ContentType = cmp.Or(e.ContentType, DefaultType(e.ValueB64))
 	return op, err
+}
+
+// CheckTakesTTL returns an error for the operations that cannot apply a TTL.
+func CheckTakesTTL(verb kv.Verb) error {
+	switch {
+	case !verb.IsWrite():
+		return validate.ErrTTLOnRead
+	case verb == kv.Delete:
+		return validate.Invalid("a TTL does not apply to delete; to delete a key later, run the command EXPIRE")
+	}
+	return nil
 }
 
 // either returns the contents of a pair of members such as key and key_b64.
