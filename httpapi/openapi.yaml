@@ -40,6 +40,8 @@ paths:
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/ifNoneMatch"
         - {name: Range, in: header, schema: {type: string}, example: bytes=0-99}
+        - {name: If-Range, in: header, description: Apply Range only if the value has this ETag. A date never matches, schema: {type: string}}
+        - {name: If-Modified-Since, in: header, description: Return 304 if this date is later than Last-Modified, schema: {type: string}}
       responses:
         "200": {$ref: "#/components/responses/value"}
         "206": {$ref: "#/components/responses/value", description: The requested range}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/network/byterange"
@@ -29,6 +30,7 @@ func (s *Server) writeSelected(w http.ResponseWriter, r *http.Request, e *kv.Ent
 			r.Header[name] = []string{strings.Join(lines, ", ")}
 		}
 	}
+	dropAmbiguousDates(r.Header, e.Version.Wall())
 	byterange.Normalize(r.Header, len(e.Value))
 	part := &selection{to: w, header: http.Header{"Content-Type": contentType(e), "Etag": {service.ETag(e.Version)}}}
 	// For a multipart range, ServeContent's goroutine may still read the value after this function returns, when
@@ -42,6 +44,27 @@ func (s *Server) writeSelected(w http.ResponseWriter, r *http.Request, e *kv.Ent
 		return client.ErrRange
 	}
 	return nil
+}
+
+// dropAmbiguousDates removes the headers by which a date would identify a value that was written at modified. The client's
+// copy may be from an earlier write in the same second, so only a later date proves that it is current.
+func dropAmbiguousDates(h http.Header, modified time.Time) {
+	if since, isDate := headerDate(h, "If-Modified-Since"); isDate && since.Unix() == modified.Unix() {
+		h.Del("If-Modified-Since")
+	}
+	if _, isDate := headerDate(h, "If-Range"); isDate {
+		h.Del("Range")
+	}
+}
+
+// headerDate returns the date in a header, and whether it has one.
+func headerDate(h http.Header, name string) (time.Time, bool) {
+	text := h.Get(name)
+	if text == "" { // A failed parse allocates.
+		return time.Time{}, false
+	}
+	date, err := http.ParseTime(text)
+	return date, err == nil
 }
 
 // selection is the http.ResponseWriter passed to http.ServeContent. It forwards only the content and range

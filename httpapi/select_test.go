@@ -26,29 +26,42 @@ func TestLastModifiedIsTheSecondOfTheWrite(t *testing.T) {
 			if date != want {
 				t.Errorf("%s: a %s has the date %q, want %q", name, method, date, want)
 			}
-			expectDateMatches(t, s, date, true)
 		}
-		expectDateMatches(t, s, fakeWriteSecond.Add(-time.Second).Format(http.TimeFormat), false)
 	}
 }
 
-// expectDateMatches checks whether each condition takes a date for that of the key k.
-func expectDateMatches(t *testing.T, s *Server, date string, matches bool) {
-	t.Helper()
+// The second of a write may have had an earlier one, which is the one that the client has.
+func TestOnlyALaterDateProvesThatAValueIsUnchanged(t *testing.T) {
+	t.Parallel()
+	s := newFake(t).serve(t, Config{})
+	etag := header(ask(s, "PUT", "/v1/kv/k", "on"), "ETag")
+	before := fakeWriteSecond.Add(-time.Second).Format(http.TimeFormat)
+	same := fakeWriteSecond.Format(http.TimeFormat)
+	after := fakeWriteSecond.Add(time.Second).Format(http.TimeFormat)
+	const part = "Range: bytes=1-"
 	for _, c := range []struct {
-		headers       []string
-		same, changed int
+		headers []string
+		want    int
 	}{
-		{[]string{"If-Modified-Since: " + date}, 304, 200},
-		{[]string{"If-Unmodified-Since: " + date}, 200, 412},
-		{[]string{"If-Range: " + date, "Range: bytes=1-"}, 206, 200},
+		{[]string{"If-Modified-Since: " + before}, 200},
+		{[]string{"If-Modified-Since: " + same}, 200},
+		{[]string{"If-Modified-Since: " + fakeWriteSecond.Format(time.ANSIC)}, 200},
+		{[]string{"If-Modified-Since: " + same, part}, 206},
+		{[]string{"If-Modified-Since: " + same, "If-None-Match: " + etag}, 304},
+		{[]string{"If-Modified-Since: " + after}, 304},
+		{[]string{"If-Unmodified-Since: " + before}, 412},
+		{[]string{"If-Unmodified-Since: " + same}, 200},
+		{[]string{"If-Range: " + before, part}, 200},
+		{[]string{"If-Range: " + same, part}, 200},
+		{[]string{"If-Range: " + same, "Range: bytes=9-"}, 200},
+		{[]string{"If-Range: " + after, part}, 200},
+		{[]string{"If-Range: " + etag, part}, 206},
+		{[]string{"If-Range: W/" + etag, part}, 200},
 	} {
-		want := c.changed
-		if matches {
-			want = c.same
-		}
-		if w := ask(s, "GET", "/v1/kv/k", "", c.headers...); w.Code != want {
-			t.Errorf("GET with %q: got %d, want %d", c.headers, w.Code, want)
+		for _, method := range []string{"GET", "HEAD"} {
+			if w := ask(s, method, "/v1/kv/k", "", c.headers...); w.Code != c.want {
+				t.Errorf("%s with %q: got %d, want %d", method, c.headers, w.Code, c.want)
+			}
 		}
 	}
 }
