@@ -2,19 +2,17 @@ package httpapi
 
 import (
 	"bytes"
-	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"mime"
 	"net/http"
 	"strconv"
-	"time"
 	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/service"
@@ -29,7 +27,7 @@ import (
 //   - A JSON string is stored unquoted, as service.TextType. Any other JSON value is stored verbatim, as
 //     application/json.
 //   - Valid JSON stored as application/json is returned verbatim. Any other value is returned as a JSON string.
-//   - Keys and values that are not UTF-8 cannot be returned.
+//   - A key that is not UTF-8 cannot be returned. Only /snapshot returns such a value, as {"b64":"..."}.
 
 // legacyGet serves GET /get/{key}.
 func (s *Server) legacyGet(w http.ResponseWriter, r *http.Request) error {
@@ -49,10 +47,10 @@ func (s *Server) legacyGet(w http.ResponseWriter, r *http.Request) error {
 	if _, err := jsonvalue.Render(&reply.Entry); err != nil {
 		return err
 	}
-	pair, ok := appendPair([]byte("{"), key, &reply.Entry)
-	if !ok {
+	if !utf8.Valid(key) || !utf8.Valid(reply.Entry.Value) {
 		return failure{err: errNotText, key: key}
 	}
+	pair := appendPair([]byte("{"), key, &reply.Entry)
 	return s.writeAs(w, valueJSON, append(pair, "}\n"...))
 }
 
@@ -73,17 +71,19 @@ func doLegacy(w http.ResponseWriter, r *http.Request, session *service.Session, 
 // errNotText is the error for a key or value that JSON cannot represent.
 var errNotText = validate.Errorf(client.ErrNotText, "the key or its value is not UTF-8; use GET /v1/kv/ for binary data")
 
-// appendPair appends a key and its value as a member of a JSON object. It returns false if either is not UTF-8.
-func appendPair(dst, key []byte, e *kv.Entry) ([]byte, bool) {
-	if !utf8.Valid(key) || !utf8.Valid(e.Value) {
-		return dst, false
-	}
+// appendPair appends a key, which must be UTF-8, and its value as a member of a JSON object.
+func appendPair(dst, key []byte, e *kv.Entry) []byte {
 	dst = jsonvalue.AppendText(dst, key)
 	dst = append(dst, ':', ' ')
-	if isJSON(e.ContentType) && json.Valid(e.Value) && nesting(e.Value) <= maxNesting {
-		return append(dst, e.Value...), true
+	switch {
+	case !utf8.Valid(e.Value):
+		dst = append(dst, `{"b64":"`...)
+		dst = base64.StdEncoding.AppendEncode(dst, e.Value)
+		return append(dst, `"}`...)
+	case isJSON(e.ContentType) && json.Valid(e.Value) && nesting(e.Value) <= maxNesting:
+		return append(dst, e.Value...)
 	}
-	return jsonvalue.AppendText(dst, e.Value), true
+	return jsonvalue.AppendText(dst, e.Value)
 }
 
 // maxNesting is the maximum depth of JSON that is returned verbatim rather than as a string. Python's parser
@@ -286,119 +286,4 @@ func (s *Server) readPair(pairs *json.Decoder) (kv.Op, error) {
 		op.ContentType = service.TextType
 	}
 	return op, nil
-}
-
-// legacySnapshot serves GET /snapshot. It returns this node's pairs as one JSON object, or the whole cluster's
-// with ?scope=cluster. It skips pairs that are too large or not UTF-8. Their number is known only at the end, so
-// ThunderDB-Skipped is a trailer.
-func (s *Server) legacySnapshot(w http.ResponseWriter, r *http.Request) error {
-	query, err := parseQuery(r.URL)
-	scope := query.Get("scope")
-	if err == nil && scope != "" && scope != "node" && scope != "cluster" {
-		err = invalid("scope=%q: want node or cluster", scope)
-	}
-	if err != nil {
-		return err
-	}
-	session := s.openWith(r.Context(), w, r, new(room))
-	defer session.Close()
-	shot := &snapshot{now: s.now, separator: "{", stream: s.newStream(w, valueJSON)}
-	w.Header()["Trailer"] = []string{headerSkipped}
-	if scope == "cluster" {
-		err = session.EachPage(node.ListRequest{Limit: exportPage, Values: true}, func(page *node.Page) (err error) {
-			for i := 0; i < len(page.Entries) && err == nil; i++ {
-				err = shot.add(&page.Entries[i].Entry)
-			}
-			return err
-		})
-	} else {
-		err = s.snapshotOfNode(r, session, shot)
-	}
-	if err == nil {
-		err = shot.addLarge(session)
-	}
-	err = cmp.Or(revocationOf(r), err)
-	if err == nil {
-		err = shot.finish()
-	}
-	if err != nil {
-		return err
-	}
-	w.Header()[http.TrailerPrefix+headerSkipped] = []string{strconv.Itoa(shot.skipped)}
-	return nil
-}
-
-// snapshotOfNode adds this node's entries to shot. It first reserves memory for the largest possible entry,
-// because it must not wait for memory during the scan.
-func (s *Server) snapshotOfNode(r *http.Request, session *service.Session, shot *snapshot) error {
-	if err := session.Hold(service.PageCopies * s.limits.Value); err != nil {
-		return err
-	}
-	err := s.node.Snapshot(r.Context(), func(e *kv.Entry) bool {
-		shot.err = shot.add(e)
-		return shot.err == nil
-	})
-	return cmp.Or(err, shot.err)
-}
-
-// snapshot streams key-value pairs as one JSON object.
-type snapshot struct {
-	stream    *stream
-	now       func() time.Time
-	separator string // the text to write before the next pair
-	skipped   int
-	large     [][]byte // the keys of large collections, which are added last
-	err       error    // the error from the last call of add
-}
-
-func (shot *snapshot) add(stored *kv.Entry) error {
-	e := *stored
-	if collection.TreeOf(&e) != 0 {
-		shot.large = append(shot.large, bytes.Clone(e.Key))
-		return nil
-	}
-	if collection.HasFieldTTLs(&e) && !collection.DropExpired(&e, shot.now().UnixMilli()) {
-		return nil
-	}
-	if _, err := jsonvalue.Render(&e); err != nil {
-		return err
-	}
-	line, ok := appendPair(append(shot.stream.line, shot.separator...), e.Key, &e)
-	if !ok {
-		shot.skipped++
-		return nil
-	}
-	shot.separator = ",\n"
-	return shot.stream.writeLine(line)
-}
-
-// addLarge reads and adds the large collections.
-func (shot *snapshot) addLarge(session *service.Session) error {
-	session.Copies = replyCopies
-	for _, key := range shot.large {
-		reply := session.Do(&kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}})
-		reply.Entry.Key = key
-		switch {
-		case errors.Is(reply.Err, kv.ErrNotFound):
-		case errors.Is(reply.Err, kv.ErrTooLarge):
-			shot.skipped++
-		case reply.Err != nil:
-			return reply.Err
-		default:
-			if err := shot.add(&reply.Entry); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// finish closes the JSON object and flushes the response.
-func (shot *snapshot) finish() error {
-	end := "}\n"
-	if shot.separator == "{" {
-		end = "{}\n"
-	}
-	_, _ = shot.stream.out.WriteString(end) // Flush returns the first error
-	return shot.stream.out.Flush()
 }

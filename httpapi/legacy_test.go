@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -110,7 +112,7 @@ func TestLegacyRoutesServeValidRequestsAndExplainRefusals(t *testing.T) {
 	}
 }
 
-func TestSnapshotReturnsLiveKeysAndCountsSkippedBinaryOnes(t *testing.T) {
+func TestSnapshotReturnsAllLiveKeys(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
@@ -127,14 +129,51 @@ func TestSnapshotReturnsLiveKeysAndCountsSkippedBinaryOnes(t *testing.T) {
 		t.Errorf("GET /snapshot of an empty store: got %s with %q skipped, want {} with 0", body, skipped)
 	}
 	ask(s, "POST", "/batch", `{"a":"1","b":{"x":[null]},"c":0}`)
-	ask(s, "PUT", "/v1/kv/bytes", "\xff")
-	ask(s, "PUT", "/v1/kv/%FF", "1")
+	ask(s, "PUT", "/v1/kv/bytes", "\x00\xff")
+	ask(s, "PUT", "/v1/kv/d", "\"\xff\"", "Content-Type: application/json")
 	ask(s, "PUT", "/v1/kv/gone", "1")
 	ask(s, "DELETE", "/v1/kv/gone", "")
 	for _, query := range []string{"", "?scope=node", "?scope=cluster"} {
 		body, skipped := get(query)
-		if want := "{\"a\": \"1\",\n\"b\": {\"x\":[null]},\n\"c\": 0}\n"; body != want || skipped != "2" {
-			t.Errorf("GET /snapshot%s: got %s with %q skipped, want %s with 2", query, body, skipped, want)
+		const want = `{"a": "1",
+"b": {"x":[null]},
+"bytes": {"b64":"AP8="},
+"c": 0,
+"d": {"b64":"Iv8i"}}
+`
+		if body != want || skipped != "0" {
+			t.Errorf("GET /snapshot%s: got %s with %q skipped, want %s with 0", query, body, skipped, want)
+		}
+	}
+}
+
+func TestSnapshotFailsOnAKeyThatIsNotUTF8(t *testing.T) {
+	t.Parallel()
+	s := newFake(t).serve(t, Config{})
+	addr := start(t, s)
+	ask(s, "PUT", "/v1/kv/%FF", "1")
+	namesCause := func(text string) bool {
+		return strings.Contains(text, `"key_b64":"/w=="`) && strings.Contains(text, "/v1/export")
+	}
+	targets := []string{"/snapshot", "/snapshot?scope=cluster"}
+	for _, target := range targets {
+		if w := ask(s, "GET", target, ""); w.Code != http.StatusNotAcceptable || !namesCause(w.Body.String()) {
+			t.Errorf("GET %s: got %d %s, want a 406 that names the key", target, w.Code, w.Body)
+		}
+	}
+
+	ask(s, "PUT", "/v1/kv/a", strings.Repeat("x", 2*streamBuffer)) // Now the response starts before that key.
+	for _, target := range targets {
+		c := dial(t, addr)
+		fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: n\r\n\r\n", target)
+		resp, err := http.ReadResponse(bufio.NewReader(c), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(resp.Body)
+		end := string(body[max(0, len(body)-500):])
+		if err == nil || json.Valid(body) || !namesCause(end) {
+			t.Errorf("GET %s: got %v after %s, want an aborted response that is no JSON and names the key", target, err, end)
 		}
 	}
 }

@@ -171,6 +171,9 @@ type response struct {
 	abandoned bool
 }
 
+// hasBegun reports whether the response that w writes has a status already.
+func hasBegun(w http.ResponseWriter) bool { return w.(*response).status != 0 }
+
 // WriteHeader implements http.ResponseWriter.
 func (w *response) WriteHeader(status int) {
 	w.status = cmp.Or(w.status, status)

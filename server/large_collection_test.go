@@ -43,20 +43,28 @@ func jsonList(prefix string, n int) string {
 	return string(doc)
 }
 
+func TestSnapshotFailsOnACollectionThatIsTooLargeToRead(t *testing.T) {
+	t.Parallel()
+	s := run(t, Config{Limits: Limits{Value: 128 << 10}})
+	wantHTTP(t, s, "PUT", "/v1/kv/huge?type=set", jsonList("item", 20_000), 201, "")
+	wantHTTP(t, s, "GET", "/snapshot", "", 413, `"key":"huge"`)
+	wantHTTP(t, s, "GET", "/snapshot?scope=cluster", "", 413, "/v1/export")
+}
+
 func TestLargeCollectionsOverHTTP(t *testing.T) {
 	t.Parallel()
 	s := run(t, Config{Limits: Limits{Value: 128 << 10}})
 	medium, huge := jsonList("item", 5000), jsonList("item", 20_000)
 	wantHTTP(t, s, "PUT", "/v1/kv/medium?type=list&ttl=1h", medium, 201, "")
+	for _, path := range []string{"/v1/kv/medium", "/get/medium", "/snapshot", "/snapshot?scope=cluster"} {
+		wantHTTP(t, s, "GET", path, "", 200, medium)
+	}
 	wantHTTP(t, s, "PUT", "/v1/kv/huge?type=set", huge, 201, "")
 	wantHTTP(t, s, "PUT", "/v1/kv/huge?type=set", huge[:len(huge)-1]+`,"item7"]`, 400, "occurs twice")
 	wantHTTP(t, s, "PUT", "/v1/kv/huge?type=set", huge[:len(huge)-1], 400, "JSON")
 	wantHTTP(t, s, "PUT", "/v1/kv/huge?type=list", `["`+strings.Repeat("x", 129<<10)+`"]`, 413, "element")
 	if got := mustCommand(t, s, "SCARD", "huge"); got != "20000" {
 		t.Errorf("rejected writes left %s members", got)
-	}
-	for _, path := range []string{"/v1/kv/medium", "/get/medium", "/snapshot", "/snapshot?scope=cluster"} {
-		wantHTTP(t, s, "GET", path, "", 200, medium)
 	}
 	wantHTTP(t, s, "POST", "/v1/command", `["SISMEMBER","huge","item7"]`, 200, "1")
 	wantHTTP(t, s, "POST", "/v1/command", `["TYPE","huge"]`, 200, "set")
