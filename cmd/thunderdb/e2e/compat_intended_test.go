@@ -33,6 +33,19 @@ var intendedDifferences = []intendedDifference{
 		row: "CLI bound that resembles a flag", releases: []string{"3db7558f", "ebadad34"}, was: "exit 0", now: "exit 2",
 		reason: "after an empty variable, a misspelled --dry-run became the bound, and all keys were deleted",
 	},
+	changedAfter013("CLI empty bound", "exit 0\nEXISTS: :0", "exit 2\nEXISTS: :1", "an unset variable deleted all later keys"),
+	changedAfter013("CLI empty input", "exit 0\nSTRLEN: :0", "exit 2\nSTRLEN: :1", "an unset variable erased the value"),
+	changedAfter013("CLI repeated prefix", "exit 0", "exit 2", "the first prefix was ignored"),
+	changedAfter013("HTTP deletion with an empty selector", "http: 200", "http: 400", "an unset variable widened the deletion"),
+	changedAfter013("HTTP write with an empty db", "http: 200", "http: 400", "an unset variable selected database 0"),
+	changedAfter013("HTTP repeated prefix", "http: 200", "http: 400", "the second prefix was ignored"),
+	changedAfter013("HTTP read with a ttl", "http: 200", "http: 400", "the TTL was not renewed"),
+	changedAfter013("HTTP snapshot of a binary value", "http: 200", `http: 200 {"b64":"gA=="}`, "the value was omitted"),
+}
+
+// changedAfter013 returns a difference from releases 0.12.0 and 0.13.0.
+func changedAfter013(row, was, now, reason string) intendedDifference {
+	return intendedDifference{row: row, releases: []string{"ea7a29c2", "03c38143"}, was: was, now: now, reason: reason}
 }
 
 func nowRefused(row, reason string) intendedDifference {

@@ -162,6 +162,14 @@ func httpRows() []*compatRow {
 		newRow("HTTP export with filters", smallRow|anyKeyRow|listingRow, `http GET /v1/export?prefix=$P&match=$P*`+eitherStatus,
 			`http GET /v1/export?prefix=$P&prefx=$P`+eitherStatus),
 		newRow("HTTP export through a gateway", smallRow|anyKeyRow|listingRow, `SET $a 1 ; http GET /v1/export?prefix=$P&_=17&rnd=1&key=k&version=3&match=`),
+		newRow("HTTP deletion with an empty selector", smallRow|anyKeyRow|listingRow, `http DELETE /v1/keys?prefix=$P&end=`+eitherStatus),
+		newRow("HTTP deletion as the console sends it", smallRow|anyKeyRow|listingRow, `SET $a 1 ; http DELETE /v1/keys?prefix=$P&db=0&dry_run=false&cursor=`),
+		newRow("HTTP write with an empty db", smallRow, `http POST /v1/txn?db= {"then":[{"op":"delete","key":"$a"}]}`+eitherStatus),
+		newRow("HTTP repeated prefix", smallRow|anyKeyRow|listingRow, `http GET /v1/keys?prefix=$a&prefix=$b`+eitherStatus),
+		newRow("HTTP redundant parameters", smallRow|anyKeyRow|listingRow, `SET $a 1 ; http GET /v1/keys?prefix=$a&prefix=$a&tag=1&tag=2`),
+		newRow("HTTP read with a ttl", smallRow, `SET $a 1 ; http GET /v1/kv/$a?ttl=1h`+eitherStatus,
+			`http POST /v1/batch [{"op":"get","key":"$a","ttl":60}]`+eitherStatus),
+		newRow("HTTP read with the TTL header", smallRow, `SET $a 1 ; http GET /v1/kv/$a ThunderDB-TTL:1h ; TTL $a`),
 		newRow("HTTP collection", smallRow, `http PUT /v1/kv/$a?type=hash {"f":"v"} ; http GET /v1/kv/$a ; HGETALL $a`),
 		newRow("HTTP consistency", smallRow|allNodesRow, `http PUT /v1/kv/$a ThunderDB-Consistency:all v ; http GET /v1/kv/$a?r=1`,
 			`http POST /v1/command ThunderDB-Consistency:all ["MSET","$a","1","$b","2"] ; http GET /v1/kv/$b?r=1`),
@@ -197,16 +205,21 @@ func cliRows() []*compatRow {
 
 // commandLineRows run only on a healthy cluster, while it is still nearly empty.
 func commandLineRows() []*compatRow {
+	const eitherExit = ` => ^exit [02] ~ ^exit.\d`
 	return []*compatRow{
 		newRow("CLI backup and restore", smallRow, `MSET $a 1 $b 2 ; cli backup $D ~ ^exit 0 ; DEL $a $b ; cli backups $D --verify ~ ^exit 0`,
 			`cli restore $D --prefix $P --yes ~ ^exit 0 ; MGET $a $b`),
 		newRow("CLI RDB file", smallRow, `HSET $a f v ; cli export $P --file $D/x.rdb ; DEL $a ; cli import $D/x.rdb ~ ^exit 0 ; HGETALL $a`),
 		newRow("CLI status table", smallRow, `sorted cli status => ^exit [04] ~ (?m)^.*PARTITIONS.*$`),
 		newRow("CLI dry runs", smallRow, `cli replicas 2 --dry-run ~ ^exit 0 ; cli plan n4 ~ ^exit 0 ; cli layout ~ grouped`).since(3),
-		newRow("CLI empty bound", smallRow, `SELECT 5 ; SET $a v ; cli delete --db 5 --start $P --end '' ; GET $a`),
+		newRow("CLI empty bound", smallRow, `SELECT 5 ; SET $a v ; cli delete --db 5 --start $P --end ''`+eitherExit, `EXISTS $a`),
+		newRow("CLI repeated prefix", smallRow, `cli keys --prefix $a --prefix $b`+eitherExit),
+		newRow("CLI redundant flags", smallRow, `SET $a v ; cli delete --prefix $a --prefix $a --yes`),
 		newRow("CLI bounds with a dash", smallRow|anyKeyRow|listingRow, `cli delete --start -5 --end -Nx3k9 ; cli delete --start=--a --end=-n`),
-		newRow("CLI bound that resembles a flag", smallRow|anyKeyRow|listingRow, `cli delete --start --a --end -n => ^exit [02] ~ ^exit.\d`),
-		newRow("CLI empty input", smallRow, `SET $a v ; cli put $a ; GET $a`),
+		newRow("CLI bound that resembles a flag", smallRow|anyKeyRow|listingRow, `cli delete --start --a --end -n`+eitherExit),
+		newRow("CLI empty input", smallRow, `SET $a v ; cli put $a`+eitherExit, `STRLEN $a`),
+		newRow("CLI empty value", smallRow, `SET $a v ; cli put $a '' ; GET $a`),
+		newRow("HTTP snapshot of a binary value", smallRow, `SETBIT $a 0 1 ; http GET /snapshot?scope=cluster ~ ^200|\{"b64":"gA=="\} ; DEL $a`),
 		newRow("CLI credentials", smallRow, `cli certs ca --dir $D ~ ^exit 0 ; cli token create app --allow read --tokens $D/t ~ ^exit 0`),
 		newRow("CLI usage", smallRow, `cli version ~ ^exit 0 ; cli get => ^exit 2 ; cli nosuch => ^exit 2 ; cli forget nobody --yes => ^exit 3`),
 	}
