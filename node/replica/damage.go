@@ -104,6 +104,9 @@ func (r *Replica) SalvageSetAside(ctx context.Context, flushed FlushTimes) error
 	ctx = damage.Repairing(ctx)
 	return damage.LossOf(r.store).SalvageSetAside(ctx, func(entries []kv.Entry) error {
 		entries = slices.DeleteFunc(entries, func(e kv.Entry) bool { return flushed.Covers(e.Key, e.Version) })
+		for i := range entries {
+			r.flushes.pause.highest.raise(entries[i].Version.Time)
+		}
 		applied := make([]kv.Applied, len(entries))
 		return r.change(entries, func() error { return r.store.Apply(ctx, entries, applied) }, applied)
 	})

@@ -166,10 +166,14 @@ func (r *Replica) MaskFlushed(key []byte, e *kv.Entry, err *error) {
 
 // CheckFlushTime returns peer.ErrClock for a time that would also delete future writes.
 func (r *Replica) CheckFlushTime(at uint64) error {
-	if at > kv.Reading(r.flushes.hlc.Now()+maxFlushAhead.Milliseconds()) {
-		return fmt.Errorf("%w: the flush time is ahead of the clock of %s; synchronize the clocks", peer.ErrClock, r.name)
+	now := r.flushes.hlc.Now()
+	if at <= kv.Reading(now+maxFlushAhead.Milliseconds()) {
+		return nil
 	}
-	return nil
+	ahead := kv.Version{Time: at}.Wall().Sub(time.UnixMilli(now)).Round(time.Second)
+	return fmt.Errorf("%w: the cluster has timestamps %v ahead of the clock of %s, because a clock is wrong or was set back; "+
+		"synchronize the clocks and flush again after that time, or delete the keys as a range (see `thunderdb delete --help`)",
+		peer.ErrClock, ahead, r.name)
 }
 
 // adoptFlushes saves and applies flushes. If any is new, it returns a channel that is closed after
@@ -217,12 +221,14 @@ type FlushRequest struct {
 	ID    uint64     `json:"id"` // identifies the flush attempt
 	Ring  uint64     `json:"ring"`
 	Times FlushTimes `json:"times"`
+	// Database is the only database that is flushed. If it is nil, any may be.
+	Database *uint8 `json:"database,omitempty"`
 }
 
 // FlushAnswer is the reply to a FlushRequest.
 type FlushAnswer struct {
 	Times FlushTimes `json:"times"`
-	// Clock is an upper bound on the timestamps that the replica has stored or promised.
+	// Clock is an upper bound on the timestamps of the values that the flush must delete, and of the replica's promises.
 	Clock uint64 `json:"clock"`
 	// Paused is true if the pause that [Replica.PrepareFlush] started was still in effect when the replica applied
 	// the flush times.

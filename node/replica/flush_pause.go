@@ -22,8 +22,8 @@ import (
 const maxPause = 2 * time.Second
 
 type pause struct {
-	highest atomic.Uint64 // the time of the newest version stored or promised
-	active  atomic.Bool   // whether pending has any elements
+	highest highestTime // the time of the newest version stored or promised
+	active  atomic.Bool // whether pending has any elements
 
 	mu      sync.Mutex               // guards all below
 	pending map[uint64]chan struct{} // by attempt ID; each channel is closed when its pause ends
@@ -64,8 +64,15 @@ func (p *pause) observe(ops []kv.Op) {
 	for i := range ops {
 		newest = max(newest, ops[i].Version.Time)
 	}
-	for old := p.highest.Load(); old < newest && !p.highest.CompareAndSwap(old, newest); {
-		old = p.highest.Load()
+	p.highest.raise(newest)
+}
+
+// highestTime is the highest Version.Time that it was given. It is safe for concurrent use.
+type highestTime struct{ atomic.Uint64 }
+
+func (h *highestTime) raise(to uint64) {
+	for old := h.Load(); old < to && !h.CompareAndSwap(old, to); {
+		old = h.Load()
 	}
 }
 
@@ -96,6 +103,10 @@ func (r *Replica) PrepareFlush(ctx context.Context, req FlushRequest) (FlushAnsw
 	if r.census == nil {
 		return FlushAnswer{}, kv.ErrNoScan
 	}
+	inherited, err := r.futureValues(ctx, &req)
+	if err != nil {
+		return FlushAnswer{}, err
+	}
 	if err := r.AwaitRing(ctx, req.Ring, 0); err != nil {
 		return FlushAnswer{}, err
 	}
@@ -104,5 +115,5 @@ func (r *Replica) PrepareFlush(ctx context.Context, req FlushRequest) (FlushAnsw
 	}
 	f := r.flushes
 	f.pause.begin(req.ID)
-	return FlushAnswer{Clock: max(f.hlc.Last(), f.pause.highest.Load())}, nil
+	return FlushAnswer{Clock: max(f.hlc.Last(), f.pause.highest.Load(), inherited)}, nil
 }

@@ -68,6 +68,7 @@ type Replica struct {
 	fenced     atomic.Uint64 // the newest ring version that Fence was called for
 	Served     atomic.Int64  // number of calls handled by Serve and ServeCached
 	flushes    *flushes
+	future     *futureSearch
 	purges     *purgeLog
 	recovery   *recovery
 	census     *census.Census // nil if the store cannot be scanned
@@ -121,6 +122,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 		Lacks: Lacks{meta: cfg.Meta}, Log: attempt.NewLog(cfg.HLC.Last()), Due: retention.NewDue(cfg.Partitions),
 		flushes: new(flushes), purges: new(purgeLog), recovery: new(recovery), levels: cfg.Levels, Disabled: gcrule.Disabled(ctx),
 	}
+	r.future = &futureSearch{turn: make(chan struct{}, 1)}
 	durable, _ := cfg.Store.(kv.Durable)
 	r.durable = durable != nil && durable.Durable()
 	r.cache = evict.CacheOf(cfg.Store)
@@ -167,6 +169,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 		if e, err := r.store.Get(ctx, key, nil); err == nil {
 			r.Promises.dropIfFulfilled(key, e.Version) // The saved list may include promises that were already fulfilled.
 		}
+		r.flushes.pause.highest.raise(r.Promises.of(key).Time)
 	}
 	return r, nil
 }

@@ -21,6 +21,8 @@ import (
 //  3. Send the entry to the replicas of all live rings, and acknowledge it when a quorum of each has exactly
 //     this version (replicate.go). It never gets a second version, because a replica may have stored the first.
 //
+// A blind write takes its version from the clock alone, unless this node holds versions that are ahead of that.
+//
 // The writes of one key in a run are evaluated in order, and only the last entry is sent. Each has a result
 // and a version of its own, and all succeed or fail with that entry.
 
@@ -53,7 +55,11 @@ func (w *batchWrite) evaluate(ctx context.Context, s *topology.State, ops []kv.O
 	highestHeld := c.Replica.Log.Highest()
 	w.bounds = slices.Grow(w.bounds, len(ops))[:len(ops)]
 	clear(w.bounds)
-	firstReading, current, err := c.stampAll(ctx, s, links, w.bounds)
+	needsEntry := readsKey
+	if c.Replica.HoldsFutureVersions() {
+		needsEntry = anyWrite
+	}
+	firstReading, current, err := c.stampAll(ctx, s, links, needsEntry, w.bounds)
 	if err != nil {
 		kv.FailAll(results, notSent(err))
 		return
@@ -65,7 +71,7 @@ func (w *batchWrite) evaluate(ctx context.Context, s *topology.State, ops []kv.O
 			continue
 		}
 		old := &unread
-		if links.anyFrom(i, readsKey) {
+		if links.anyFrom(i, needsEntry) {
 			old = &current[0]
 			current = current[1:]
 		}
@@ -73,6 +79,10 @@ func (w *batchWrite) evaluate(ctx context.Context, s *topology.State, ops []kv.O
 		if links.next[i] != none {
 			w.evaluateRepeated(links, i, old, reading, now, results)
 			continue
+		}
+		if !readsKey(&ops[i]) { // Only its version may depend on the entry.
+			reading = c.evaluator.versionAbove(reading, old.Entry.Version).Time
+			old = &unread
 		}
 		e, result, changed := c.evaluator.decide(&ops[i], &old.Entry, old.Err, reading, now)
 		results[i] = result
@@ -87,6 +97,8 @@ func (w *batchWrite) evaluate(ctx context.Context, s *topology.State, ops []kv.O
 
 // readsKey reports whether a write of a quorum run needs its key's current entry.
 func readsKey(op *kv.Op) bool { return opkind.Of(op) != opkind.Blind }
+
+func anyWrite(*kv.Op) bool { return true }
 
 // evaluateRepeated evaluates the plain writes of a key that has several, of which ops[first] is the first. old
 // is the result of reading the key.
@@ -154,12 +166,12 @@ func (c *Coordinator) checkClock(s *topology.State, ops []kv.Op) error {
 }
 
 // stampAll reserves consecutive clock readings for a run's operations, and returns the first. It also returns
-// the current entries of the keys that any operation reads, in the order of their first operations. It sets
+// the current entries of the keys for which any operation needsEntry, in the order of their first operations. It sets
 // the bounds of the plain writes whose keys it reads from a quorum.
 func (c *Coordinator) stampAll(
-	ctx context.Context, s *topology.State, links *keyLinks, bounds []quorumBound,
+	ctx context.Context, s *topology.State, links *keyLinks, needsEntry func(*kv.Op) bool, bounds []quorumBound,
 ) (first uint64, current []kv.Result, err error) {
-	current = c.currentEntries(ctx, s, links, bounds)
+	current = c.currentEntries(ctx, s, links, needsEntry, bounds)
 	for i := range current {
 		c.HLC.Observe(current[i].Entry.Version.Time)
 	}
@@ -168,12 +180,14 @@ func (c *Coordinator) stampAll(
 }
 
 // currentEntries returns the entries for stampAll. Their values are undefined.
-func (c *Coordinator) currentEntries(ctx context.Context, s *topology.State, links *keyLinks, bounds []quorumBound) []kv.Result {
+func (c *Coordinator) currentEntries(
+	ctx context.Context, s *topology.State, links *keyLinks, needsEntry func(*kv.Op) bool, bounds []quorumBound,
+) []kv.Result {
 	ops := links.ops
 	var reads []kv.Op
 	var firsts []int // For each read, this is the index of its key's first operation.
 	for i := range ops {
-		if !links.isFirst(i) || !links.anyFrom(i, readsKey) {
+		if !links.isFirst(i) || !links.anyFrom(i, needsEntry) {
 			continue
 		}
 		if reads == nil {

@@ -70,6 +70,9 @@ var errSlowFlush = fmt.Errorf("flush: %w: replicas responded too slowly, so keys
 // flushOnce flushes the databases from first up to, but excluding, end.
 func (f *Flusher) flushOnce(ctx context.Context, first, end namespace.ID) error {
 	req := replica.FlushRequest{ID: rand.Uint64() | 1}
+	if end == first+1 {
+		req.Database = new(uint8(first))
+	}
 	var at uint64
 	prepared, _, err := f.flushStep(ctx, f.prepare(), req)
 	if err == nil {
