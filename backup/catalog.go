@@ -63,6 +63,7 @@ type Backup struct {
 	understood bool            // its manifest was parsed and has a known format
 	denied     bool            // its manifest, or that of a base, cannot be read for lack of permission
 	resumed    bool
+	marked     bool // damage has been found in its own files; see damage.go
 }
 
 const (
@@ -155,6 +156,7 @@ func List(ctx context.Context, at Target) ([]*Backup, error) {
 			continue
 		}
 		b.resumed = files[b.Name+"/"+resumedName]
+		b.marked = files[b.Name+"/"+damagedName]
 		reading.Go(func() error {
 			if filesIn[b.Name] >= manyFiles {
 				readingLarge.Lock()

@@ -51,10 +51,18 @@ func verifyReplacement(ctx context.Context, all, old []*Backup) error {
 	newest := latest(all)
 	next := successorInChain(all, old)
 	inEarlierLargeChain := next != nil && next.root() != newest.root() && sizeOf(newest.chain()) > smallChain
-	if inEarlierLargeChain && verifyChecksums(ctx, replacing(next, old), allFiles) == nil {
+	if inEarlierLargeChain && verifyLinks(ctx, replacing(next, old)) == nil {
 		return nil
 	}
-	return verifyChecksums(ctx, replacing(newest, old), allFiles)
+	return verifyLinks(ctx, replacing(newest, old))
+}
+
+// verifyLinks returns an error if any of the backups is marked as damaged, or has a wrong checksum.
+func verifyLinks(ctx context.Context, links []*Backup) error {
+	if err := checkMarks(links); err != nil {
+		return err
+	}
+	return verifyChecksums(ctx, links, allFiles)
 }
 
 // successorInChain returns the first backup after the old ones that has the same full backup as all of them, or nil.

@@ -36,7 +36,9 @@ func newReader(b *Backup) (*reader, error) {
 func (r *reader) next(ctx context.Context) error {
 	for r.lines == nil || !r.lines.Scan() {
 		if r.lines != nil && r.lines.Err() != nil {
-			return fmt.Errorf("backup %s: %w", r.from.Name, r.lines.Err())
+			err := fmt.Errorf("backup %s: %w", r.from.Name, r.lines.Err())
+			r.from.markDamaged(ctx, err) // The file is in memory, so it is its content that cannot be decompressed.
+			return err
 		}
 		if len(r.files) == 0 {
 			r.now = record{}

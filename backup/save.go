@@ -30,7 +30,7 @@ const (
 )
 
 // Save backs up a cluster. The backup is incremental if the cluster has a recent chain at the
-// target in which no damage is found, and has not been rolled back since. Otherwise, or if whole is set, it is a full
+// target in which no damage is known or found, and has not been rolled back since. Otherwise, or if whole is set, it is a full
 // backup. Unless whole is set, Save refuses a target that holds only other clusters' backups, or backups that
 // this user is not permitted to read.
 //
@@ -111,6 +111,9 @@ var errChainDamaged = errors.New("the previous one failed verification")
 
 // saveChanges takes an incremental backup on base, which is in the chain of the previous backup.
 func (s *saver) saveChanges(ctx context.Context, base, previous *Backup) (b *Backup, err error) {
+	if err := checkMarks(previous.chain()); err != nil {
+		return nil, chainFailure(err)
+	}
 	scrubbed := base.scrubbed(s.smallChain)
 	if scrubbed {
 		err = verifySizes(ctx, base.chain())

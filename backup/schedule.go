@@ -2,9 +2,7 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,8 +32,6 @@ type Schedule struct {
 	// Only the goroutine that calls work uses these.
 	next   time.Time // when to look at the target again
 	failed bool      // whether this node's last attempt failed
-	// damaged says that retention has found damage in the newest chain, and no backup has succeeded since.
-	damaged bool
 
 	// holderOK is when renew last saw a new lease holder or one without an error.
 	holderOK time.Time
@@ -190,7 +186,6 @@ func (s *Schedule) saveAndPrune(ctx context.Context) (time.Duration, error) {
 	b, taken, err := s.saveIfDue(ctx)
 	if err == nil && taken && s.Keep > 0 {
 		b, err = s.pruneBesideBackups(ctx, b)
-		s.damaged = errors.Is(err, ErrDamaged)
 	}
 	if err != nil {
 		return 0, err
@@ -220,18 +215,15 @@ func (s *Schedule) saveIfDue(ctx context.Context) (b *Backup, taken bool, err er
 	}
 	if b = latest(known); b != nil {
 		s.set(func(state *State) { state.Last = b.Began })
-		urgent := s.damaged && b.After != "" // A target that damages every backup must not get a full one at each retry.
+		damaged := checkMarks(b.chain()) != nil
+		urgent := damaged && b.After != "" // A target that damages every backup must not get a full one at each retry.
 		if time.Since(b.Began) < s.Every && !urgent {
 			return b, false, nil
 		}
 	}
-	if s.damaged {
-		saving.smallChain = math.MaxInt64 // The rotation may not reach the damaged file for a day.
-	}
 	if b, err = saving.saveNext(ctx, known); err != nil {
 		return nil, false, err
 	}
-	s.damaged = false
 	if b.Fallback != "" {
 		s.Logger.Warn("took a full backup instead of an incremental one", "reason", b.Fallback)
 	}

@@ -44,12 +44,12 @@ func (b *Backup) view() *Backup {
 	return &Backup{
 		Name: b.Name, Manifest: b.Manifest, Fault: b.Fault, Invalid: b.Invalid, Fallback: b.Fallback,
 		target: b.target, onlyDB: b.onlyDB, onlyKeys: b.onlyKeys,
-		after: b.after, understood: b.understood, denied: b.denied, resumed: b.resumed,
+		after: b.after, understood: b.understood, denied: b.denied, resumed: b.resumed, marked: b.marked,
 	}
 }
 
 // Check reads the backup and all its base backups, and counts the keys that start with prefix. It returns
-// [ErrDamaged] if a file is corrupted.
+// [ErrDamaged] if a file is corrupted, and records that at the target as [Verify] does.
 func (b *Backup) Check(ctx context.Context, prefix string) (Content, error) {
 	found, _, err := b.CheckKeys(ctx, prefix, 0)
 	return found, err

@@ -19,6 +19,7 @@ func newBackupsCommand() *cobra.Command {
 		Short:      "List or verify the backups in a directory or S3",
 		Long: `Backups lists the backups at TARGET, oldest first, from their manifests. With --verify
 it also reads every file and checks its checksum. It needs no running cluster.
+It records any damage at TARGET, so that the next backup is a full one.
 
 ` + targetHelp,
 		Example: `  thunderdb backups /mnt/backups
