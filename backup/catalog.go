@@ -54,16 +54,17 @@ type Backup struct {
 	// verification or the cluster cannot list the changes since then, and gives the reason.
 	Fallback string `json:"-"`
 
-	irregular  atomic.Value // *irregular, once Check has succeeded
-	kept       atomic.Value // []record, the selected records of OnlyKeys if Check could keep them
-	target     Target
-	onlyDB     *int            // set by OnlyDatabase
-	onlyKeys   map[string]bool // set by OnlyKeys; nil selects all
-	after      *Backup         // the base of an incremental backup; nil for a full one
-	understood bool            // its manifest was parsed and has a known format
-	denied     bool            // its manifest, or that of a base, cannot be read for lack of permission
-	resumed    bool
-	marked     bool // damage has been found in its own files; see damage.go
+	irregular    atomic.Value // *irregular, once Check has succeeded
+	kept         atomic.Value // []record, the selected records of OnlyKeys if Check could keep them
+	target       Target
+	onlyDB       *int            // set by OnlyDatabase
+	onlyKeys     map[string]bool // set by OnlyKeys; nil selects all
+	onlyPrefixes [][]string      // the arguments of each call of OnlyPrefixes
+	after        *Backup         // the base of an incremental backup; nil for a full one
+	understood   bool            // its manifest was parsed and has a known format
+	denied       bool            // its manifest, or that of a base, cannot be read for lack of permission
+	resumed      bool
+	marked       bool // damage has been found in its own files; see damage.go
 }
 
 const (

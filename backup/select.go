@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"context"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -39,11 +40,36 @@ func (b *Backup) OnlyKeys(keys ...string) *Backup {
 	return view
 }
 
+// OnlyPrefixes returns a view of the backup whose Check, Restore and DryRun skip the keys that start with none of the
+// prefixes. These may overlap. Without prefixes, it selects nothing.
+func (b *Backup) OnlyPrefixes(prefixes ...string) *Backup {
+	view := b.view()
+	view.onlyPrefixes = append(slices.Clip(b.onlyPrefixes), slices.Clone(prefixes))
+	return view
+}
+
+// selects reports whether the view includes a key.
+func (b *Backup) selects(db namespace.ID, key []byte) bool {
+	if b.onlyDB != nil && int(db) != *b.onlyDB {
+		return false
+	}
+	if b.onlyKeys != nil && !b.onlyKeys[string(key)] {
+		return false
+	}
+	matches := func(prefix string) bool { return bytes.HasPrefix(key, []byte(prefix)) }
+	for _, prefixes := range b.onlyPrefixes {
+		if !slices.ContainsFunc(prefixes, matches) {
+			return false
+		}
+	}
+	return true
+}
+
 // view returns a copy of b without the results of Check.
 func (b *Backup) view() *Backup {
 	return &Backup{
 		Name: b.Name, Manifest: b.Manifest, Fault: b.Fault, Invalid: b.Invalid, Fallback: b.Fallback,
-		target: b.target, onlyDB: b.onlyDB, onlyKeys: b.onlyKeys,
+		target: b.target, onlyDB: b.onlyDB, onlyKeys: b.onlyKeys, onlyPrefixes: b.onlyPrefixes,
 		after: b.after, understood: b.understood, denied: b.denied, resumed: b.resumed, marked: b.marked,
 	}
 }
@@ -130,10 +156,7 @@ func (b *Backup) values(ctx context.Context, prefix string, known *irregular, vi
 			return visit(r, false)
 		}
 		db, key := namespace.Split([]byte(r.key))
-		if b.onlyDB != nil && int(db) != *b.onlyDB {
-			return nil
-		}
-		if b.onlyKeys != nil && !b.onlyKeys[string(key)] {
+		if !b.selects(db, key) {
 			return nil
 		}
 		if r.deleted || r.key == LeaseKey || !bytes.HasPrefix(key, []byte(prefix)) {

@@ -96,6 +96,11 @@ func TestViewsOfABackupCombine(t *testing.T) {
 		{b.OnlyKeys("a").OnlyDatabase(0), 1},
 		{b.OnlyDatabase(1).OnlyKeys("a", "b"), 1},
 		{b.OnlyKeys("b").OnlyKeys("a", "b"), 1},
+		{b.OnlyPrefixes(), 0},
+		{b.OnlyPrefixes("a", "b", "a"), 3},
+		{b.OnlyPrefixes("a", "b").OnlyDatabase(0), 2},
+		{b.OnlyPrefixes("a", "c").OnlyPrefixes("a", "b"), 2},
+		{b.OnlyKeys("b").OnlyPrefixes("a"), 0},
 	} {
 		if has, err := test.view.Check(t.Context(), ""); err != nil || has.Records != test.want {
 			t.Errorf("view %d: %+v, %v; want %d records", i, has, err, test.want)

@@ -16,8 +16,8 @@ import (
 
 // restoreFlags holds the flags of the restore command.
 type restoreFlags struct {
-	at, prefix, cluster     string
-	keys                    []string
+	at, cluster             string
+	keys, prefixes          []string
 	overwrite, keepVersions bool
 	dryRun, yes             bool
 }
@@ -31,9 +31,9 @@ func newRestoreCommand() *cobra.Command {
 It writes only missing keys, so it can undo deletions or fill an empty cluster. With
 --overwrite it also replaces existing values. It never deletes keys.
 
---key restores one key, and can be repeated. If the backup lacks a key, restore names
-it, restores the others, and exits with 3. If it has a key in several databases,
---overwrite needs --db.
+It covers all keys, unless you select some with --prefix or --key. Either can be
+repeated. If the backup lacks a --key, restore names it, restores the others, and
+exits with 3. If it has that key in several databases, --overwrite needs --db.
 
 It verifies the backup and asks for confirmation before it writes anything.
 
@@ -47,7 +47,7 @@ It verifies the backup and asks for confirmation before it writes anything.
 	}
 	f := cmd.Flags()
 	f.StringVar(&flags.at, "at", "", "restore the newest backup completed by `TIME`, such as 2026-12-19T14:00:00Z, or the backup with this name (default: the newest)")
-	f.StringVar(&flags.prefix, "prefix", "", "restore only keys with this prefix")
+	f.StringArrayVar(&flags.prefixes, "prefix", nil, "restore only keys with this `PREFIX`; repeat the flag for several")
 	f.StringArrayVar(&flags.keys, "key", nil, "restore only this `KEY`; repeat the flag for several")
 	f.StringVar(&flags.cluster, "cluster", "", "`ID` of the cluster whose backup to restore, if several share TARGET (default: this cluster)")
 	f.BoolVar(&flags.overwrite, "overwrite", false, "replace existing values")
@@ -64,7 +64,7 @@ func runRestore(cmd *cobra.Command, target string, flags *restoreFlags) error {
 	if err != nil {
 		return usageError{err}
 	}
-	if err := checkKeyFlag(cmd, flags.keys); err != nil {
+	if err := flags.checkSelection(cmd); err != nil {
 		return usageError{err}
 	}
 	from, c, err := openBackups(cmd, target)
@@ -95,8 +95,11 @@ func runRestore(cmd *cobra.Command, target string, flags *restoreFlags) error {
 	return plan.execute()
 }
 
-// narrow limits a backup to the given keys and to the database of --db, if there are any.
-func narrow(cmd *cobra.Command, b *backup.Backup, keys []string) *backup.Backup {
+// narrow limits a backup to the given keys and prefixes and to the database of --db, if there are any.
+func narrow(cmd *cobra.Command, b *backup.Backup, keys, prefixes []string) *backup.Backup {
+	if len(prefixes) > 0 {
+		b = b.OnlyPrefixes(prefixes...)
+	}
 	if len(keys) > 0 {
 		b = b.OnlyKeys(keys...)
 	}
@@ -107,12 +110,8 @@ func narrow(cmd *cobra.Command, b *backup.Backup, keys []string) *backup.Backup 
 }
 
 func emptySelectionWarnings(cmd *cobra.Command, chosen *backup.Backup) string {
-	text := emptyBoundWarning(cmd, "the backups of cluster "+chosen.ClusterID(), "cluster") +
+	return emptyBoundWarning(cmd, "the backups of cluster "+chosen.ClusterID(), "cluster") +
 		emptyBoundWarning(cmd, "the newest backup", "at")
-	if cmd.Flag("key").Changed {
-		return text
-	}
-	return text + emptyBoundWarning(cmd, "all keys of the backup", "prefix")
 }
 
 func (f *restoreFlags) mode() backup.Mode {

@@ -1,28 +1,40 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"slices"
 
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// checkKeyFlag refuses a --key that could select more than the user has meant.
-func checkKeyFlag(cmd *cobra.Command, keys []string) error {
-	variable := envName(cmd.Flag("key"))
-	_, hasVariable := os.LookupEnv(variable)
+// checkSelection refuses a --key or --prefix that could select more than the user has meant.
+func (f *restoreFlags) checkSelection(cmd *cobra.Command) error {
+	key, prefix := cmd.Flag("key"), cmd.Flag("prefix")
+	if err := checkSelector(key, f.keys); err != nil {
+		return err
+	}
 	switch {
-	case len(keys) == 0 && hasVariable:
+	case len(f.keys) == 0:
+		return checkSelector(prefix, f.prefixes)
+	case len(f.prefixes) > 0:
+		return fmt.Errorf("%s cannot be combined with %s; run restore once for each", settingName(key), settingName(prefix))
+	}
+	return nil
+}
+
+// checkSelector returns an error if one of a flag's values is empty, or if it has none because its variable is.
+func checkSelector(flag *pflag.Flag, values []string) error {
+	variable := envName(flag)
+	if _, isSet := os.LookupEnv(variable); isSet && len(values) == 0 {
 		return fmt.Errorf("%s is empty; unset it to restore all keys", variable)
-	case slices.Contains(keys, ""):
-		return errors.New("--key is empty; is a shell variable unset?")
-	case len(keys) > 0 && cmd.Flag("prefix").Changed:
-		return fmt.Errorf("%s cannot be combined with %s; run restore once for each", settingName(cmd.Flag("key")), settingName(cmd.Flag("prefix")))
+	}
+	if slices.Contains(values, "") {
+		return fmt.Errorf("--%s is empty, perhaps because a shell variable is unset; to restore all keys, leave it out", flag.Name)
 	}
 	return nil
 }
@@ -55,19 +67,22 @@ func missingOf(keys []string, found []client.KeyName) missingKeys {
 }
 
 func (m missingKeys) Error() string {
-	var names []string
-	for _, key := range m {
-		names = append(names, fmt.Sprintf("%q", key))
+	return fmt.Sprintf("the backup has nothing to restore for the %s %s", english.PluralWord(len(m), "key", ""), english.WordSeries(quoteEach(m), "and"))
+}
+
+func quoteEach(texts []string) (quoted []string) {
+	for _, text := range texts {
+		quoted = append(quoted, fmt.Sprintf("%q", text))
 	}
-	return fmt.Sprintf("the backup has nothing to restore for the %s %s", english.PluralWord(len(m), "key", ""), english.WordSeries(names, "and"))
+	return quoted
 }
 
 func (missingKeys) Unwrap() error { return client.ErrNotFound }
 
 // describeSelection returns the words that follow the number of records in the plan of a restore.
-func describeSelection(prefix string, keys []string, found []client.KeyName) string {
-	if prefix != "" {
-		return fmt.Sprintf(" whose keys begin with %q", prefix)
+func describeSelection(prefixes, keys []string, found []client.KeyName) string {
+	if len(prefixes) > 0 {
+		return " whose keys begin with " + english.WordSeries(quoteEach(prefixes), "or")
 	}
 	if len(keys) == 0 || len(found) == 0 {
 		return ""

@@ -23,7 +23,7 @@ type restorePlan struct {
 	remarks string           // the lines that follow the description
 
 	// choose sets these.
-	chosen  *backup.Backup // limited to --key and --db
+	chosen  *backup.Backup // limited to --key, --prefix and --db
 	earlier []*backup.Backup
 
 	// verify sets these.
@@ -43,7 +43,7 @@ func (p *restorePlan) choose(moment time.Time) error {
 		p.remarks += originWarning(p.cmd.Context(), p.client, chosen)
 	}
 	p.earlier = candidates[:slices.Index(candidates, chosen)]
-	p.chosen = narrow(p.cmd, chosen, p.keys)
+	p.chosen = narrow(p.cmd, chosen, p.keys, p.prefixes)
 	if db, selected := selectedDatabase(p.cmd); selected {
 		p.remarks += fmt.Sprintf("Restoring only database %d, as %s says.\n", db, databaseSetting(p.cmd))
 	}
@@ -61,7 +61,7 @@ func (p *restorePlan) lookUp(moment time.Time) (chosen *backup.Backup, candidate
 func (p *restorePlan) verify() (err error) {
 	maxFound := max(maxPreviewed, len(p.keys)*namespace.Databases)
 	p.content, err = withProgress(p.cmd, func(ctx context.Context) (content backup.Content, err error) {
-		content, p.found, err = p.chosen.CheckKeys(ctx, p.prefix, maxFound)
+		content, p.found, err = p.chosen.CheckKeys(ctx, "", maxFound)
 		return content, err
 	})
 	if errors.Is(err, backup.ErrDamaged) {
@@ -88,10 +88,13 @@ func (p *restorePlan) addContentRemarks() {
 		p.remarks += "warning: " + p.missing.Error() + "\n"
 	}
 	if p.content.Records == 0 {
-		p.remarks += wildcardWarning(p.prefix) + emptyBackupWarning(p.listed, p.chosen)
+		for _, prefix := range p.prefixes {
+			p.remarks += wildcardWarning(prefix)
+		}
+		p.remarks += emptyBackupWarning(p.listed, p.chosen)
 	}
 	count := func(other *backup.Backup) (backup.Content, error) {
-		return narrow(p.cmd, other, p.missing).Check(p.cmd.Context(), p.prefix)
+		return narrow(p.cmd, other, p.missing, p.prefixes).Check(p.cmd.Context(), "")
 	}
 	switch {
 	case p.at != "":
@@ -105,7 +108,7 @@ func (p *restorePlan) addContentRemarks() {
 
 // describe returns the text of the confirmation prompt.
 func (p *restorePlan) describe() string {
-	selection := describeSelection(p.prefix, p.keys, p.found)
+	selection := describeSelection(p.prefixes, p.keys, p.found)
 	return describeRestore(p.chosen, p.content, selection, p.mode()) + p.remarks
 }
 
@@ -115,9 +118,9 @@ func (p *restorePlan) execute() (err error) {
 	case p.lacksAllKeys():
 	case p.dryRun:
 		previewRestore(p.cmd, p.client, p.found, p.content.Records, p.mode())
-		err = dryRestore(p.cmd, p.client, p.chosen, p.content, p.prefix)
+		err = dryRestore(p.cmd, p.client, p.chosen, p.content)
 	default:
-		err = restore(p.cmd, p.client, p.chosen, p.content, p.prefix, p.mode())
+		err = restore(p.cmd, p.client, p.chosen, p.content, p.mode())
 	}
 	if err == nil && len(p.missing) > 0 {
 		return p.missing

@@ -53,10 +53,10 @@ func (r *restoreReport) advise(err error) error {
 }
 
 // restore writes a backup's records to the cluster, and prints the progress, failures and totals.
-func restore(cmd *cobra.Command, c *client.Client, b *backup.Backup, has backup.Content, prefix string, mode backup.Mode) error {
+func restore(cmd *cobra.Command, c *client.Client, b *backup.Backup, has backup.Content, mode backup.Mode) error {
 	began := time.Now()
 	report := restoreReport{bar: newProgress(cmd.ErrOrStderr(), max(1, has.Records))}
-	totals, err := b.Restore(cmd.Context(), c, prefix, mode, report.show)
+	totals, err := b.Restore(cmd.Context(), c, "", mode, report.show)
 	report.finish()
 	if err != nil && totals.Read == 0 {
 		return err // Nothing was read, so there are no totals to print.
@@ -75,9 +75,9 @@ func restore(cmd *cobra.Command, c *client.Client, b *backup.Backup, has backup.
 
 // dryRestore lists the records that the cluster would reject. A dry run also serves to inspect a backup
 // without a cluster, so it is only a warning if no node can check them.
-func dryRestore(cmd *cobra.Command, c *client.Client, b *backup.Backup, has backup.Content, prefix string) error {
+func dryRestore(cmd *cobra.Command, c *client.Client, b *backup.Backup, has backup.Content) error {
 	report := restoreReport{bar: newProgress(cmd.ErrOrStderr(), max(1, has.Records))}
-	totals, err := b.DryRun(cmd.Context(), c, prefix, report.show)
+	totals, err := b.DryRun(cmd.Context(), c, "", report.show)
 	report.finish()
 	rejected := report.tooLarge + report.others
 	switch {
