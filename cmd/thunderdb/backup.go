@@ -44,6 +44,7 @@ before it started, in all databases. See also thunderdb backups and thunderdb re
 				return err
 			}
 			defer c.Close()
+			cleanUpOnSignals(cmd)
 			began := time.Now()
 			b, err := withProgress(cmd, func(ctx context.Context) (*backup.Backup, error) { return backup.Save(ctx, c, to, whole) })
 			if err != nil {

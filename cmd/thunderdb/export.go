@@ -61,7 +61,7 @@ TTLs, only Redis 7.4 and later load it, and export warns.`,
 			if file == "" || file == "-" {
 				return to(cmd.OutOrStdout())
 			}
-			return replaceFile(file, to)
+			return exportToFile(cmd, file, to)
 		},
 	}
 	cmd.Flags().Var(format, "format", "output format (default: rdb for a --file named *.rdb, otherwise ndjson)")

@@ -6,11 +6,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"github.com/spf13/cobra"
 )
 
-// replaceFile replaces a file atomically with what write produces, and leaves it unchanged on any error.
+// exportToFile replaces a file atomically with what write produces, and leaves it unchanged on any error.
 // A new file is private; an existing one keeps its permissions. A device or pipe is written directly.
-func replaceFile(name string, write func(io.Writer) error) error {
+func exportToFile(cmd *cobra.Command, name string, write func(io.Writer) error) error {
 	if target, err := filepath.EvalSymlinks(name); err == nil {
 		name = target
 	}
@@ -22,7 +24,9 @@ func replaceFile(name string, write func(io.Writer) error) error {
 		}
 		return errors.Join(write(f), f.Close())
 	}
-	f, err := os.CreateTemp(filepath.Dir(name), ".unfinished-export-")
+	cleanUpOnSignals(cmd)
+	removeAbandonedExports(name)
+	f, err := createUnfinishedExport(name)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
@@ -32,10 +36,11 @@ func replaceFile(name string, write func(io.Writer) error) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), name)
+	if err == nil {
+		err = renameAndClose(f, name)
 	}
 	if err != nil {
+		_ = f.Close() // It may be closed already.
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	if dir, err := os.Open(filepath.Dir(name)); err == nil {

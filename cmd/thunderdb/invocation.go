@@ -29,6 +29,8 @@ type invocation struct {
 
 	// beforeNodes is called before a command that runs nodes, to change the state of the whole program.
 	beforeNodes func()
+	// beforePartialFiles is called before a command writes files that it must complete or remove.
+	beforePartialFiles func()
 	// outlastSignals keeps a second SIGINT or SIGTERM from killing the process.
 	outlastSignals func()
 }
@@ -38,6 +40,7 @@ type invocationKey struct{}
 
 func newInvocation(stdin io.Reader, stdout, stderr io.Writer) *invocation {
 	p := &invocation{stdin: stdin, stdout: stdout, stderr: stderr, beforeNodes: func() {}, outlastSignals: func() {}}
+	p.beforePartialFiles = func() {}
 	p.queuedOut = logqueue.New(stdout, nil)
 	p.queuedErr = logqueue.New(stderr, p.droppedNotice)
 	p.logFlags.Store(newLogFlags("info"))

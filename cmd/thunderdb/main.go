@@ -21,5 +21,12 @@ func main() {
 		surviveBrokenPipes()
 		shutDownOnHangUp(ctx, shutDown, p.logger)
 	}
-	os.Exit(p.run(ctx, os.Args[1:]))
+	var postponed postponedSignal
+	p.beforePartialFiles = func() {
+		surviveBrokenPipes()
+		postponed.catch(shutDown)
+	}
+	code := p.run(ctx, os.Args[1:])
+	postponed.raise()
+	os.Exit(code)
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"os"
 	"os/signal"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/hangup"
 )
@@ -19,6 +21,12 @@ import (
 //     because a closing session sends several, and nobody has chosen to abandon the node's data.
 //   - Any other SIGHUP is ignored.
 //   - SIGPIPE is ignored. Other commands keep the default, so that they exit quietly in `| head`.
+
+// A command that writes an export or a backup to files must clean up before it exits:
+//
+//   - SIGHUP and SIGQUIT ask it to shut down, and take their usual effect afterward. A second SIGQUIT does so at once.
+//   - SIGHUP stays ignored under nohup.
+//   - SIGPIPE is ignored.
 
 // repeatedSignal is the time within which signals count as one. Programs such as timeout signal both
 // their child and its process group, which must not keep a node from draining.
@@ -69,4 +77,41 @@ func shutDownOnHangUp(ctx context.Context, shutDown func(), logger func() hclog.
 			shutDown()
 		}
 	}()
+}
+
+// postponedSignal holds back SIGHUP or SIGQUIT until a command has returned.
+type postponedSignal struct {
+	caught atomic.Int64 // the first of these signals, or 0
+}
+
+// catch makes these signals call shutDown from now on.
+func (p *postponedSignal) catch(shutDown func()) {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGQUIT)
+	if !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(signals, syscall.SIGHUP)
+	}
+	go func() {
+		first := <-signals
+		p.caught.Store(int64(first.(syscall.Signal)))
+		shutDown()
+		time.Sleep(repeatedSignal)
+		signal.Reset(syscall.SIGQUIT)
+	}()
+}
+
+// raise ends the process with the signal that was caught, if any.
+func (p *postponedSignal) raise() {
+	if sig := syscall.Signal(p.caught.Load()); sig != 0 {
+		signal.Reset(sig)
+		dieFrom(sig)
+	}
+}
+
+// cleanUpOnSignals is for a command that is about to write files which it must complete or remove. The command must
+// return soon after its context is done.
+func cleanUpOnSignals(cmd *cobra.Command) {
+	if p, ok := cmd.Context().Value(invocationKey{}).(*invocation); ok {
+		p.beforePartialFiles()
+	}
 }
