@@ -163,3 +163,20 @@ func TestComposePassesTheHoldToEveryNode(t *testing.T) {
 		}
 	}
 }
+
+// Docker can give containers a proxy. Go prefers NO_PROXY to no_proxy, and the latter must keep Docker's exceptions.
+func TestComposeExemptsEveryNodeFromTheProxy(t *testing.T) {
+	t.Parallel()
+	services := composeServices(t, nil)
+	for name, s := range services {
+		exempt := strings.Split(s.getenv("NO_PROXY"), ",")
+		for node := range composeNodes(t, nil) {
+			if !slices.Contains(exempt, node) {
+				t.Errorf("%s would reach %s through the proxy", name, node)
+			}
+		}
+		if s.getenv("THUNDERDB_DEPLOYMENT") != "compose" || s.getenv("no_proxy") != "" {
+			t.Errorf("%s would lose Docker's own exceptions: %q", name, s.Environment)
+		}
+	}
+}

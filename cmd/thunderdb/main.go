@@ -12,6 +12,7 @@ import (
 
 func main() {
 	supervise.RunIfSupervisor()
+	extendProxyExceptions()
 	p := newInvocation(os.Stdin, os.Stdout, os.Stderr)
 	signalled, outlast := untilSignal(p.flush)
 	p.outlastSignals = outlast

@@ -36,6 +36,7 @@ services:
       THUNDERDB_ADDR: ${ADDRESS:?set ADDRESS in .env to the IP address of this machine}:8080
       THUNDERDB_JOIN: ${SEEDS:?set SEEDS in .env to the gossip addresses of the nodes}
       THUNDERDB_DEPLOYMENT: compose-machines
+      NO_PROXY: ${ADDRESS} # for commands, if Docker gives containers a proxy; thunderdb also follows Docker's no_proxy
       THUNDERDB_HOLD_FEATURE_LEVEL: ${THUNDERDB_HOLD_FEATURE_LEVEL:-} # true in .env lets you roll back an upgrade
       THUNDERDB_TOKEN: "@/certs/token"
       # THUNDERDB_TOKENS: /certs/clients # the applications' tokens, from `thunderdb token create`

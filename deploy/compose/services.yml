@@ -6,6 +6,8 @@ x-container: &container
     - &deployment THUNDERDB_DEPLOYMENT=compose
     - &hold THUNDERDB_HOLD_FEATURE_LEVEL=${THUNDERDB_HOLD_FEATURE_LEVEL:-}
     - &advertise THUNDERDB_SENTINEL_ADVERTISE=${THUNDERDB_SENTINEL_ADVERTISE-none}
+    # Docker can give containers a proxy, which must not get the token. thunderdb also follows Docker's no_proxy.
+    - &direct NO_PROXY=thunder1,thunder2,thunder3,thunder4,thunder5,thunder6,node,added
   stop_grace_period: 30s # draining takes up to 10 s; a memory store also needs time to move its data
   restart: unless-stopped
   read_only: true # except the volumes
@@ -34,6 +36,7 @@ services:
       - *deployment
       - *hold
       - *advertise
+      - *direct
       # This overrides the line above unless you set that variable, which changes the name here to
       # an unused one. docker-compose 1.29 cannot nest one variable in the default of another.
       - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER1_REDIS_PORT:-6379}
@@ -50,6 +53,7 @@ services:
       - *deployment
       - *hold
       - *advertise
+      - *direct
       - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER2_REDIS_PORT:-6380}
       - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER2_SENTINEL_PORT:-26380}
       - THUNDERDB_CONSOLE_ADVERTISE=:${THUNDER2_HTTP_PORT:-8081}
@@ -64,6 +68,7 @@ services:
       - *deployment
       - *hold
       - *advertise
+      - *direct
       - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER3_REDIS_PORT:-6381}
       - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER3_SENTINEL_PORT:-26381}
       - THUNDERDB_CONSOLE_ADVERTISE=:${THUNDER3_HTTP_PORT:-8082}
@@ -78,6 +83,7 @@ services:
       - *deployment
       - *hold
       - *advertise
+      - *direct
       - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER4_REDIS_PORT:-6382}
       - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER4_SENTINEL_PORT:-26382}
       - THUNDERDB_CONSOLE_ADVERTISE=:${THUNDER4_HTTP_PORT:-8083}
@@ -92,6 +98,7 @@ services:
       - *deployment
       - *hold
       - *advertise
+      - *direct
       - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER5_REDIS_PORT:-6383}
       - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER5_SENTINEL_PORT:-26383}
       - THUNDERDB_CONSOLE_ADVERTISE=:${THUNDER5_HTTP_PORT:-8084}
@@ -106,6 +113,7 @@ services:
       - *deployment
       - *hold
       - *advertise
+      - *direct
       - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER6_REDIS_PORT:-6384}
       - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER6_SENTINEL_PORT:-26384}
       - THUNDERDB_CONSOLE_ADVERTISE=:${THUNDER6_HTTP_PORT:-8085}
@@ -117,6 +125,8 @@ services:
     command: [status]
     environment:
       - *token
+      - *deployment
+      - *direct
       - THUNDERDB_ADDR=thunder1:8080,thunder2:8080,thunder3:8080
     restart: "no"
     # The host's backup directory belongs to root if Docker creates it, and otherwise to you.
@@ -129,7 +139,7 @@ services:
   node:
     <<: *node
     image: thunderdb # built for thunder1
-    environment: [*token, *deployment, *hold, *advertise, THUNDERDB_SCALED_SERVICE=node]
+    environment: [*token, *deployment, *hold, *advertise, *direct, THUNDERDB_SCALED_SERVICE=node]
     command:
       - serve-added
       - &seeds --addr=thunder1:8080,thunder2:8080,thunder3:8080

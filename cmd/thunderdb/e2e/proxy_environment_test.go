@@ -19,3 +19,16 @@ func TestNodeReachesItselfWithoutTheProxy(t *testing.T) {
 	})
 	h.sh("%s NO_PROXY=localhost no_proxy= thunderdb health --probe live --addr %s:8080", deadProxy, h.ip)
 }
+
+func TestCommandsInComposeReachTheirNetworkWithoutTheProxy(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 2)
+	s.hosts[0].serve()
+	cli := s.hosts[1]
+	cli.awaitText("thunderdb status --addr 10.77.0.1:8080", "OK")
+	const keys = "no_proxy= HTTP_PROXY=http://127.0.0.1:3128 thunderdb keys --addr 10.77.0.1:8080"
+	if out, err := cli.try(keys); err == nil {
+		t.Errorf("the proxy was not used: %s", out)
+	}
+	cli.sh("THUNDERDB_DEPLOYMENT=compose " + keys)
+}
