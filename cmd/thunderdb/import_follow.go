@@ -53,7 +53,7 @@ func connector(cmd *cobra.Command) (migrate.Connect, error) {
 		if strings.HasPrefix(addrs[0], "https://") && !strings.Contains(member, "://") {
 			member = "https://" + member
 		}
-		return opts.New(member)
+		return connectToMember(opts, addrs[0], member)
 	}, err
 }
 

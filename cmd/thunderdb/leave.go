@@ -55,7 +55,7 @@ In a Kubernetes StatefulSet, the node stays idle instead of exiting: scale down 
 					cmd.PrintErrln("the node has already left, and is idle")
 					return nil
 				}
-				d := &departure{db: c, opts: opts, out: cmd.ErrOrStderr(), every: 300 * time.Millisecond, patience: 30 * time.Second}
+				d := &departure{db: c, addr: addrs[0], opts: opts, out: cmd.ErrOrStderr(), every: 300 * time.Millisecond, patience: 30 * time.Second}
 				return flags.run(cmd, c, client.TopologyChange{Leave: true}, d.run)
 			})
 		},
@@ -67,6 +67,7 @@ In a Kubernetes StatefulSet, the node stays idle instead of exiting: scale down 
 // departure decommissions a node, and tracks its progress until it has left.
 type departure struct {
 	db   *client.Client // a client of the leaving node
+	addr string         // its address, as the user has given it
 	opts client.Options // the options for clients of other members
 	out  io.Writer
 
@@ -259,7 +260,7 @@ func isLeaving(state *client.Cluster, node string) bool {
 // ask returns the state of the cluster as another node sees it, and whether that confirms the drain. The state is nil
 // if that node does not answer, is not in this cluster, or has an outdated ring.
 func (d *departure) ask(ctx context.Context, addr string) (state *client.Cluster, drained bool) {
-	c, err := d.opts.New(addr)
+	c, err := connectToMember(d.opts, d.addr, addr)
 	if err != nil {
 		return nil, false
 	}
