@@ -91,7 +91,8 @@ func (v *View) futureTimestamps(nodes []string) (out []Problem) {
 				What: fmt.Sprintf("the timestamps of %s are %s its clock, which was set back", name, DescribeOffset(ahead)),
 				Advice: remedy.Manual(remedy.Wait,
 					fmt.Sprintf("Leave the clock correct: this ends in %s, and a restart does not shorten it. "+
-						"Until then, a flush of over 1,000 keys is refused. To stop such timestamps sooner, replace the node (docs/operate/change-the-cluster.md).", formatDuration(ahead))),
+						"Until then, a flush of over 1,000 keys is refused. "+
+						"To stop such timestamps sooner, replace the node (docs/operate/change-the-cluster.md).", formatDuration(ahead))),
 			})
 		}
 	}
