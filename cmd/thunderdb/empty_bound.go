@@ -20,15 +20,6 @@ func checkBounds(cmd *cobra.Command) error {
 		"To delete all keys of a database, run thunderdb command FLUSHDB, with the same --addr and --db before FLUSHDB", empty)}
 }
 
-// emptyBoundWarning returns a line of warning if any of the flags is given but empty, and otherwise "".
-func emptyBoundWarning(cmd *cobra.Command, selection string, flags ...string) string {
-	empty := describeEmpty(cmd, flags...)
-	if empty == "" {
-		return ""
-	}
-	return fmt.Sprintf("warning: %s, so this selects %s\n", empty, selection)
-}
-
 // describeEmpty returns a clause that names those of the flags or their variables that are given but empty, or "" if
 // none is.
 func describeEmpty(cmd *cobra.Command, flags ...string) string {

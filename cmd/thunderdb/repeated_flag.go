@@ -15,7 +15,7 @@ import (
 // The settings of a node are the exception. Helm's extraArgs and wrapper scripts override them by appending a flag.
 
 // nodeSelectors are the flags of a node that name what it loads or where it saves, and so are no mere settings.
-var nodeSelectors = []string{"data", "backup"}
+var nodeSelectors = []string{"data", "data-dir", "backup"}
 
 // errRepeatedFlag is the cause of checkRepeatedFlags's errors. They omit the values, which may be secrets.
 var errRepeatedFlag = errors.New("is given twice with different values")

@@ -22,6 +22,7 @@ func TestFlagThatTakesOneValueRefusesAnother(t *testing.T) {
 		"token create app --prefix a --prefix b":          "prefix",
 		"--token a get k --token b":                       "token",
 		"serve --data a.csv --data b.csv":                 "data",
+		"serve --data-dir a --data-dir b":                 "data-dir",
 		"serve --backup a --backup b":                     "backup",
 		"delete --prefix a --prefix=a":                    "",
 		"delete --prefix a --dry-run --dry-run=true":      "",

@@ -109,11 +109,6 @@ func narrow(cmd *cobra.Command, b *backup.Backup, keys, prefixes []string) *back
 	return b
 }
 
-func emptySelectionWarnings(cmd *cobra.Command, chosen *backup.Backup) string {
-	return emptyBoundWarning(cmd, "the backups of cluster "+chosen.ClusterID(), "cluster") +
-		emptyBoundWarning(cmd, "the newest backup", "at")
-}
-
 func (f *restoreFlags) mode() backup.Mode {
 	switch {
 	case f.overwrite:

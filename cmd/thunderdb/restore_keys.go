@@ -12,9 +12,13 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// checkSelection refuses a --key or --prefix that could select more than the user has meant.
+// checkSelection refuses flags that could select more keys, or another backup, than the user has meant.
 func (f *restoreFlags) checkSelection(cmd *cobra.Command) error {
-	key, prefix := cmd.Flag("key"), cmd.Flag("prefix")
+	if empty := describeEmpty(cmd, "at", "cluster"); empty != "" {
+		return fmt.Errorf("%s, perhaps because a shell variable is unset; to restore this cluster's newest backup, give neither --at nor --cluster", empty)
+	}
+	key := cmd.Flag("key")
+	prefix := cmd.Flag("prefix")
 	if err := checkSelector(key, f.keys); err != nil {
 		return err
 	}

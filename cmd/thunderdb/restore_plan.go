@@ -103,7 +103,6 @@ func (p *restorePlan) addContentRemarks() {
 	case int64(len(p.missing)) > p.content.Expired: // No backup brings back an expired key.
 		p.remarks += earlierBackupAdvice(p.earlier, 0, count)
 	}
-	p.remarks += emptySelectionWarnings(p.cmd, p.chosen)
 }
 
 // describe returns the text of the confirmation prompt.
