@@ -31,11 +31,15 @@ type caller struct {
 type callerKey struct{}
 
 func withCaller(ctx context.Context, conn net.Conn) context.Context {
-	return context.WithValue(ctx, callerKey{}, &caller{conn: conn, since: time.Now()})
+	c := &caller{conn: conn, since: time.Now()}
+	if encrypted, ok := conn.(*resumed); ok {
+		c.auth = encrypted.auth
+	}
+	return context.WithValue(ctx, callerKey{}, c)
 }
 
 // follow updates the connection counts when a connection opens or closes. net/http does not report the closing
-// of a hijacked connection, so Server.stream removes those.
+// of a hijacked connection, so Server.stream and Server.encrypt remove those.
 func (s *Server) follow(conn net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:

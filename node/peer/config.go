@@ -41,8 +41,8 @@ type Identity struct {
 	// store. It is called for every connection and every frame served.
 	Storage func() uint64
 	// Secrets returns the cluster's shared secrets, and must return at least one. On each new connection, both
-	// nodes first prove that they know a common secret; see proof.go. As a server, this node uses the first
-	// non-empty secret. As a client, it accepts any of them.
+	// nodes first prove that they know a common secret, and start TLS unless the connection has it; see proof.go.
+	// As a server, this node uses the first non-empty secret. As a client, it accepts any of them.
 	//
 	// An empty secret disables authentication: for incoming connections if it is anywhere in the list, and for
 	// outgoing connections too if it comes first. If Secrets is nil and Secret is empty, anyone may connect.

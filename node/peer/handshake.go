@@ -141,9 +141,17 @@ func sameCluster(theirs, ours string) error {
 	return nil
 }
 
-// recognize checks that a response comes from the expected node, store and cluster, and that the node's feature
-// level is acceptable. It then processes the witness note in the response.
+// recognize checks the sender of a response, and then processes its witness note.
 func (c *Client) recognize(h http.Header) error {
+	if err := c.checkSender(h); err != nil {
+		return err
+	}
+	return receiveNote(h, &c.cfg.Self)
+}
+
+// checkSender checks that a response comes from the expected node, store and cluster, and that the node's feature
+// level is acceptable.
+func (c *Client) checkSender(h http.Header) error {
 	if name := header(h, headerFrom); c.name != "" && name != c.name {
 		return fmt.Errorf("%w: %q answers at %s", ErrForeign, name, c.addr)
 	}
@@ -153,10 +161,7 @@ func (c *Client) recognize(h http.Header) error {
 	if err := sameCluster(header(h, headerCluster), c.cfg.Self.Cluster()); err != nil {
 		return err
 	}
-	if err := c.cfg.Self.acceptsLevel(header(h, headerFrom), levelOf(h)); err != nil {
-		return err
-	}
-	return receiveNote(h, &c.cfg.Self)
+	return c.cfg.Self.acceptsLevel(header(h, headerFrom), levelOf(h))
 }
 
 // connect dials the peer, and upgrades the connection to a stream for lane l.
@@ -238,6 +243,16 @@ func (c *Client) get(conn net.Conn, path string, h http.Header, status int) (htt
 		return nil, errUnexpected
 	}
 	return resp.Header, nil
+}
+
+// writeHead sends a response without a body on a hijacked connection, in one write.
+func writeHead(w io.Writer, status int, h http.Header) error {
+	var head bytes.Buffer
+	fmt.Fprintf(&head, "HTTP/1.1 %d %s\r\n", status, http.StatusText(status))
+	_ = h.Write(&head) // Writing to a bytes.Buffer never fails.
+	head.WriteString("\r\n")
+	_, err := w.Write(head.Bytes())
+	return err
 }
 
 // refusal decodes the error in an HTTP error response.

@@ -3,7 +3,6 @@ package peer
 import (
 	"context"
 	"crypto/hmac"
-	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/hex"
@@ -19,19 +18,19 @@ import (
 //
 //	GET /v1/hello    the client's challenge
 //	204              the server's challenge, identity and proof
+//	TLS handshake    unless the connection already has TLS, or a node is too old; see compat.go
 //	GET /v1/proof    the client's identity, the intended receiver, and the client's proof
-//	204
+//	204              the server's second proof
 //
 // A proof is an HMAC over the handshake so far. Both challenges are random, so a proof cannot be replayed on
-// another connection. The client's proof covers more messages than the server's, so neither can be reflected to
+// another connection. Each proof covers more messages than the one before, so none can be reflected to
 // its sender. Proofs cover the server's identity, so one node cannot be made to answer for another.
 //
 // The server sends its proof first, so a fake server learns only a random challenge. However, any client can
 // obtain a proof and use it to guess secrets offline, so secrets must be too long to guess.
 //
-// Without TLS, only the start of the connection is authenticated. A man in the middle can relay the proofs, and
-// then read or change the traffic, or impersonate either node. With TLS, the proofs cover the channel binding,
-// which differs on the two sides of a relay. The attack then fails even if certificates are not verified.
+// The proofs that are sent over TLS cover its channel binding, which differs on the two sides of a relay. So a man in
+// the middle fails even though no certificate is verified, and before either node has sent data.
 const (
 	pathHello = "/v1/hello"
 	pathProof = "/v1/proof"
@@ -58,6 +57,16 @@ func newTranscript(secret, channel []byte, messages ...http.Header) *transcript 
 		t.add(h)
 	}
 	return t
+}
+
+// bind appends the channel binding of a connection on which TLS has started since the transcript began.
+func (t *transcript) bind(conn net.Conn) error {
+	channel, err := channelBinding(conn)
+	if err != nil {
+		return err
+	}
+	_, _ = fmt.Fprintf(t, "%x\n", channel)
+	return nil
 }
 
 // covered lists the headers that a proof authenticates.
@@ -107,9 +116,14 @@ func (s *Server) hello(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	h := w.Header() // routes has already added this node's identity.
-	h.Set(headerChallenge, rand.Text())
-	c.auth = newTranscript(secrets[first], channel, r.Header, h)
-	h.Set(headerProof, c.auth.proof())
+	h.Set(headerChallenge, newChallenge())
+	auth := newTranscript(secrets[first], channel, r.Header, h)
+	h.Set(headerProof, auth.proof())
+	if channel == nil && !needsPlaintext(r.Header) {
+		s.encrypt(w, r, auth)
+		return
+	}
+	c.auth = auth
 	write(w, http.StatusNoContent, nil)
 }
 
@@ -126,6 +140,8 @@ func (s *Server) prove(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.trust(c)
+	auth.add(w.Header())
+	w.Header().Set(headerProof, auth.proof())
 	write(w, http.StatusNoContent, nil)
 }
 
@@ -140,40 +156,74 @@ func (c *Client) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if isNone(secrets[0]) {
 		return conn, nil
 	}
-	if err := during(ctx, conn, func() error { return c.prove(conn, secrets) }); err != nil {
+	var proved net.Conn
+	err = during(ctx, conn, func() (err error) {
+		proved, err = c.prove(conn, secrets)
+		return err
+	})
+	if err != nil {
 		_ = conn.Close()
 		return nil, err
 	}
-	return conn, nil
+	return proved, nil
 }
 
-// prove runs the client's side of authentication on a new connection. The server may use any of the secrets.
-func (c *Client) prove(conn net.Conn, secrets [][]byte) error {
-	hello := http.Header{headerChallenge: {rand.Text()}}
+// prove runs the client's side of authentication on a new connection, and returns the connection to use from then on.
+// The server may use any of the secrets.
+func (c *Client) prove(conn net.Conn, secrets [][]byte) (net.Conn, error) {
+	hello := http.Header{headerChallenge: {newChallenge()}}
 	answer, err := c.get(conn, pathHello, hello, http.StatusNoContent)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	channel, err := channelBinding(conn) // The first request has completed the TLS handshake.
+	channel, err := channelBinding(conn) // With certificates, the first request has completed the TLS handshake.
 	if err != nil {
-		return err
+		return nil, err
 	}
+	auth := verifiedTranscript(secrets, channel, hello, answer)
+	if auth == nil {
+		return nil, errSecret
+	}
+	if err := c.checkSender(answer); err != nil { // Anyone could have added a witness note, which no proof covers.
+		return nil, err
+	}
+	if channel != nil || needsPlaintext(answer) {
+		_, err := c.sendProof(conn, auth)
+		return conn, err
+	}
+	encrypted, err := encrypt(conn, auth)
+	if err != nil {
+		return nil, err
+	}
+	confirmation, err := c.sendProof(encrypted, auth)
+	if err != nil {
+		return nil, err
+	}
+	auth.add(confirmation)
+	if !auth.isProvedBy(confirmation) {
+		return nil, errSecret
+	}
+	return encrypted, nil
+}
+
+// verifiedTranscript returns the transcript under the secret that the answer proves, or nil if there is none.
+func verifiedTranscript(secrets [][]byte, channel []byte, hello, answer http.Header) *transcript {
 	for _, secret := range secrets {
 		auth := newTranscript(secret, channel, hello, answer)
-		if isNone(secret) || !auth.isProvedBy(answer) { // Anyone could forge a proof with an empty key.
-			continue
+		if !isNone(secret) && auth.isProvedBy(answer) { // Anyone could forge a proof with an empty key.
+			return auth
 		}
-		if err := c.recognize(answer); err != nil {
-			return err
-		}
-		h := http.Header{}
-		c.introduce(h)
-		auth.add(h)
-		h.Set(headerProof, auth.proof())
-		_, err := c.get(conn, pathProof, h, http.StatusNoContent)
-		return err
 	}
-	return errSecret
+	return nil
+}
+
+// sendProof sends the client's identity and proof, and returns the headers of the response.
+func (c *Client) sendProof(conn net.Conn, auth *transcript) (http.Header, error) {
+	h := http.Header{}
+	c.introduce(h)
+	auth.add(h)
+	h.Set(headerProof, auth.proof())
+	return c.get(conn, pathProof, h, http.StatusNoContent)
 }
 
 // during calls do, and interrupts its I/O on conn if ctx is done first.

@@ -9,36 +9,21 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
-	"net/url"
 	"regexp"
 	"testing"
 )
 
-// overheard holds the handshake headers that a proxy between two nodes sees.
+// overheard holds the headers of a handshake in plaintext.
 type overheard struct {
 	hello, answer, proof http.Header
 }
 
-// overhear records a handshake between the nodes called client and server.
-func overhear(t *testing.T, addr string) (o overheard) {
+// overhear records a handshake between a client of an earlier release and the node called server.
+func overhear(t *testing.T, addr string) overheard {
 	t.Helper()
-	between := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr})
-	between.Transport = &http.Transport{MaxConnsPerHost: 1}
-	between.ModifyResponse = func(resp *http.Response) error {
-		switch resp.Request.URL.Path {
-		case pathHello:
-			o.hello, o.answer = resp.Request.Header.Clone(), resp.Header.Clone()
-		case pathProof:
-			o.proof = resp.Request.Header.Clone()
-		}
-		return nil
-	}
-	l := httptest.NewServer(between)
-	defer between.Transport.(*http.Transport).CloseIdleConnections()
-	defer l.Close()
-	c := dialled(t, ClientConfig{Self: knowing("client", "s3cret")}, l.Listener.Addr().String())
-	if err := c.Ask(within(t, testPatience), "question", nil, nil); err != nil || o.proof.Get(headerProof) == "" {
-		t.Fatalf("Ask through the proxy = %v, want success and a recorded proof", err)
+	o, err := proveAsEarlierRelease(t, connectTo(t, addr), "s3cret")
+	if err != nil {
+		t.Fatal(err)
 	}
 	return o
 }
@@ -115,7 +100,7 @@ func TestImpostorServerSeesOnlyAChallengeAndIsRefused(t *testing.T) {
 }
 
 // onlyChallenge matches all that a client may send to an unauthenticated server.
-var onlyChallenge = regexp.MustCompile(`^GET /v1/hello HTTP/1\.1\r\nHost: [0-9.:]+\r\nThunderdb-Challenge: [A-Z2-7]{26}\r\nUser-Agent: Go-http-client/1\.1\r\n\r\n$`)
+var onlyChallenge = regexp.MustCompile(`^GET /v1/hello HTTP/1\.1\r\nHost: [0-9.:]+\r\nThunderdb-Challenge: tls-[A-Z2-7]{26}\r\nUser-Agent: Go-http-client/1\.1\r\n\r\n$`)
 
 func TestServerRefusesReplayedLateAndMissingProofs(t *testing.T) {
 	t.Parallel()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 )
 
 // Limits of the peer listener's HTTP server.
@@ -40,6 +41,7 @@ type Server struct {
 
 	group   sync.WaitGroup // requests and sessions in progress
 	callers callers
+	tls     tlsconn.Anonymous
 
 	mu       sync.Mutex // guards all below
 	draining bool

@@ -223,6 +223,7 @@ func TestGarbageDoesNotFillTheLog(t *testing.T) {
 			"\x16\x03\x01\x00\x05hello", "GET / HTTP/1.1\r\n\r\n", "GET " + pathStream + " HTTP/1.1\r\nHost: x\r\nUpgrade: " + protocol + "\r\nConnection: close\r\n\r\n",
 			"GET " + pathProof + " HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", "POST " + pathAsk + "x HTTP/1.1\r\nHost: x\r\nContent-Length: -1\r\n\r\n",
 			"GET " + pathHello + " HTTP/1.1\r\nHost: x\r\nConnection: close\r\nThunderdb-Challenge: " + strconv.Itoa(i) + "\r\n\r\n",
+			"GET " + pathHello + " HTTP/1.1\r\nHost: x\r\nThunderdb-Challenge: " + newChallenge() + "\r\n\r\n",
 		} {
 			conn, err := net.Dial("tcp", l.Addr().String())
 			if err != nil {

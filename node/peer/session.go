@@ -171,18 +171,13 @@ func (t *session) readError(err error) error {
 
 // welcome answers the handshake with the headers h.
 func (t *session) welcome(h http.Header) error {
-	head := &strings.Builder{}
-	head.WriteString("HTTP/1.1 101 Switching Protocols\r\n")
 	h.Set("Connection", "Upgrade")
 	h.Set("Upgrade", protocol)
 	if t.server.acceptsExtra() {
 		h.Set(headerExtra, "1")
 	}
-	_ = h.Write(head) // Writing to a strings.Builder never fails.
-	head.WriteString("\r\n")
 	t.lastReply = time.Now()
-	_, err := io.WriteString(&t.w, head.String())
-	return err
+	return writeHead(&t.w, http.StatusSwitchingProtocols, h)
 }
 
 // frame waits for a frame, and serves it.

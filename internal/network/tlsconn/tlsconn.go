@@ -1,7 +1,7 @@
 // Package tlsconn secures a node's client and peer connections with TLS 1.3. Clients can be allowed TLS 1.2.
 //
 // Certificate files are reloaded when they change, so they can be rotated without a restart. Nodes recognize each
-// other by the NodeName in their certificates.
+// other by the NodeName in their certificates. Nodes without certificates use [Anonymous].
 //
 // The package also creates and reads a cluster's certificates; see certs_files.go.
 package tlsconn
