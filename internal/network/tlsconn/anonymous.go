@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 )
 
@@ -65,16 +66,38 @@ func anonymousServerConfig() (*tls.Config, error) {
 }
 
 func startAnonymous(c net.Conn, side func(net.Conn, *tls.Config) *tls.Conn, config *tls.Config) (*AnonymousConn, error) {
-	under := &peeked{Conn: c}
+	records := &batcher{Conn: c}
+	under := &peeked{Conn: records}
 	secure := side(under, config)
 	if err := secure.Handshake(); err != nil {
 		return nil, fmt.Errorf("start TLS: %w", err)
 	}
-	return &AnonymousConn{&conn{Conn: secure, secure: secure, under: under}}, nil
+	return &AnonymousConn{conn: &conn{Conn: secure, secure: secure, under: under}, records: records}, nil
 }
 
 // AnonymousConn is a connection that [Anonymous] has encrypted.
-type AnonymousConn struct{ *conn }
+type AnonymousConn struct {
+	*conn
+
+	writing sync.Mutex // held during Write
+	records *batcher
+}
+
+// Write implements net.Conn.
+func (c *AnonymousConn) Write(b []byte) (n int, err error) {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if len(b) <= recordBytes {
+		return c.secure.Write(b)
+	}
+	for data := range slices.Chunk(b, batchBytes) {
+		if err := c.records.batch(c.secure, data); err != nil {
+			return n, err
+		}
+		n += len(data)
+	}
+	return n, nil
+}
 
 // Close sends no close_notify alert. The other node's kernel would count it as data, which would hide how long an
 // abandoned request has waited; see socket.State.GivenUp. Messages between nodes state their length, so a truncated one

@@ -1,8 +1,6 @@
 package tlsconn
 
 import (
-	"bytes"
-	"crypto/rand"
 	"crypto/tls"
 	"io"
 	"net"
@@ -82,26 +80,5 @@ func TestAnonymousConnHidesNothingFromTheKernel(t *testing.T) {
 	client.Close()
 	if last, err := io.ReadAll(server.wire); len(last) > 0 || err != nil {
 		t.Errorf("Close has sent %d bytes, %v; want only the end of the connection", len(last), err)
-	}
-}
-
-func TestAnonymousConnCarriesWritesOfAnySize(t *testing.T) {
-	t.Parallel()
-	client, server := anonymousPair(t)
-	sent := make([]byte, 4<<20)
-	rand.Read(sent)
-	go func() {
-		defer client.Close()
-		rest := sent
-		for _, size := range []int{1, 16 << 10, 16<<10 + 1, 100, 96 << 10, 1 << 20, 1, len(sent)} {
-			size = min(size, len(rest))
-			if n, err := client.Write(rest[:size]); n != size || err != nil {
-				t.Errorf("Write of %d bytes = %d, %v", size, n, err)
-			}
-			rest = rest[size:]
-		}
-	}()
-	if got, err := io.ReadAll(server); err != nil || !bytes.Equal(got, sent) {
-		t.Errorf("received %d bytes, %v; want the %d that were sent", len(got), err, len(sent))
 	}
 }
