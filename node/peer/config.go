@@ -44,8 +44,8 @@ type Identity struct {
 	// nodes first prove that they know a common secret, and start TLS unless the connection has it; see proof.go.
 	// As a server, this node uses the first non-empty secret. As a client, it accepts any of them.
 	//
-	// An empty secret disables authentication: for incoming connections if it is anywhere in the list, and for
-	// outgoing connections too if it comes first. If Secrets is nil and Secret is empty, anyone may connect.
+	// An empty secret makes authentication optional: for incoming connections if it is anywhere in the list, and
+	// for outgoing connections too if it comes first. If Secrets is nil and Secret is empty, anyone may connect.
 	// Secrets may be called for every connection and every control call.
 	Secrets func() [][]byte
 	// Levels returns the node's feature levels; nil means all 0. It is called for every connection and every

@@ -135,6 +135,7 @@ func TestEavesdropperSeesNoData(t *testing.T) {
 		"one secret":                    {[]string{"s3cret"}, []string{"s3cret"}},
 		"the client has rotated":        {[]string{"new", "old"}, []string{"old", "new"}},
 		"the server has rotated":        {[]string{"old", "new"}, []string{"new"}},
+		"both are getting a secret":     {[]string{"", "new"}, []string{"", "new"}},
 		"the server admits all callers": {[]string{"new", ""}, []string{"", "new"}},
 	} {
 		for how, contact := range privateContacts {

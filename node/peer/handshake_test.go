@@ -103,7 +103,9 @@ func TestOnlyCallersThatKnowTheSecretAreServed(t *testing.T) {
 		{[]string{"new", ""}, []string{"", "new"}, nil},
 		{[]string{"new", ""}, []string{"new"}, nil},
 		{[]string{"new"}, []string{"new", ""}, nil},
-		{[]string{"", "new"}, []string{"new"}, ErrForeign},
+		{[]string{"", "new"}, []string{"new"}, nil},
+		{[]string{"", "other"}, []string{"new"}, ErrForeign},
+		{[]string{"", "other"}, []string{"", "new"}, nil},
 	} {
 		for how, contact := range contacts {
 			var served atomic.Bool

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"hash"
 	"net"
@@ -44,6 +45,8 @@ var errSecret = fmt.Errorf("%w: the two nodes have different cluster tokens", Er
 
 // isNone reports whether secret is empty, which disables authentication; see Identity.Secrets.
 func isNone(secret []byte) bool { return len(secret) == 0 }
+
+func isSet(secret []byte) bool { return !isNone(secret) }
 
 // transcript is a running HMAC of a connection's handshake messages.
 type transcript struct{ hash.Hash }
@@ -104,7 +107,7 @@ func channelBinding(conn net.Conn) ([]byte, error) {
 // hello responds to the client's challenge with the server's proof and its own challenge.
 func (s *Server) hello(w http.ResponseWriter, r *http.Request) {
 	secrets := s.cfg.Self.Secrets()
-	first := slices.IndexFunc(secrets, func(secret []byte) bool { return !isNone(secret) })
+	first := slices.IndexFunc(secrets, isSet)
 	if first < 0 {
 		fail(w, http.StatusMisdirectedRequest, errSecret)
 		return
@@ -145,16 +148,24 @@ func (s *Server) prove(w http.ResponseWriter, r *http.Request) {
 	write(w, http.StatusNoContent, nil)
 }
 
-// dial connects to the peer and performs mutual authentication, which it skips if this node's first secret is
-// empty.
+// dial connects to the peer and performs mutual authentication. If this node's first secret is empty, it also accepts
+// a peer that shares no secret. It still tries the others first, because the connection can outlast the empty secret.
 func (c *Client) dial(ctx context.Context, addr string) (net.Conn, error) {
+	secrets := c.cfg.Self.Secrets()
+	if !slices.ContainsFunc(secrets, isSet) {
+		return c.cfg.Dial(ctx, addr)
+	}
+	conn, err := c.dialAndProve(ctx, addr, secrets)
+	if isNone(secrets[0]) && errors.Is(err, ErrForeign) {
+		return c.cfg.Dial(ctx, addr)
+	}
+	return conn, err
+}
+
+func (c *Client) dialAndProve(ctx context.Context, addr string, secrets [][]byte) (net.Conn, error) {
 	conn, err := c.cfg.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
-	}
-	secrets := c.cfg.Self.Secrets()
-	if isNone(secrets[0]) {
-		return conn, nil
 	}
 	var proved net.Conn
 	err = during(ctx, conn, func() (err error) {
@@ -210,7 +221,7 @@ func (c *Client) prove(conn net.Conn, secrets [][]byte) (net.Conn, error) {
 func verifiedTranscript(secrets [][]byte, channel []byte, hello, answer http.Header) *transcript {
 	for _, secret := range secrets {
 		auth := newTranscript(secret, channel, hello, answer)
-		if !isNone(secret) && auth.isProvedBy(answer) { // Anyone could forge a proof with an empty key.
+		if isSet(secret) && auth.isProvedBy(answer) { // Anyone could forge a proof with an empty key.
 			return auth
 		}
 	}
