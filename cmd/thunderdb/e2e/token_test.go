@@ -45,6 +45,7 @@ func TestOpenClusterGetsAToken(t *testing.T) {
 	t.Parallel()
 	const token = "the-first-token-of-the-cluster"
 	nodes := durable(t, 3)
+	spy := eavesdrop(t, nodes)
 	var db shared
 	for _, n := range nodes {
 		db.addrs = append(db.addrs, n.ip+":8080")
@@ -76,4 +77,5 @@ func TestOpenClusterGetsAToken(t *testing.T) {
 		}
 	}
 	awaitMembers(t, nodes, 3)
+	spy.expectReadable(nodes) // The connections are older than the last change of the file.
 }

@@ -33,6 +33,8 @@ var (
 
 	lastMemoryDefault = newRelease("03c38143", 3) // It is the last whose default store is memory.
 
+	lastWithoutEncryption = lastMemoryDefault // Its peer connections need certificates for TLS.
+
 	// releases lists every release, oldest first.
 	releases = []*release{
 		firstRelease, rollingRelease, txnRelease, newRelease("1fd8338", 2), lastWithoutLayouts, newRelease("cd2f5df3", 3),
