@@ -28,7 +28,7 @@ type Config struct {
 	// another node already uses the host name.
 	Name string
 	// Token is the cluster token. It authenticates nodes and fully privileged clients, and
-	// encrypts gossip. If it is empty, anyone who can reach the node has full access.
+	// encrypts the traffic between nodes. If it is empty, anyone who can reach the node has full access.
 	//
 	// "@FILE" names a file with one token per line, which is reloaded on change. The node accepts
 	// all of them and uses the first, so tokens can be rotated without downtime. The line "none"

@@ -23,7 +23,7 @@
 //		Cluster: server.Cluster{Join: []string{"db1:7946", "db2:7946", "db3:7946"}, Bootstrap: true},
 //	}
 //
-// Non-loopback addresses require a Token. Add [TLS] to encrypt client and replication traffic.
+// Non-loopback addresses require a Token, which also encrypts the traffic between nodes. Add [TLS] to encrypt that of clients.
 // To keep the data in a storage engine of your own, set Config.OpenStore.
 //
 // # Reading and writing
