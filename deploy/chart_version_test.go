@@ -18,6 +18,7 @@ var chartDigests = map[string]string{
 	"0.2.0": "several", // Releases up to 0.6.0 have different charts with this version.
 	"0.3.0": "fae71d9e69627857",
 	"0.4.0": "dcf3b62ba0fc37d6",
+	"0.4.1": "0654cd15cc1fb7f1",
 }
 
 func chartDigest(t *testing.T) string {

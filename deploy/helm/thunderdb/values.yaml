@@ -17,7 +17,7 @@ secret: thunderdb
 clients: false
 
 tls:
-  # A Secret with ca.crt, tls.crt and tls.key. Without one, only gossip is encrypted.
+  # A Secret with ca.crt, tls.crt and tls.key. Without one, only the traffic between pods is encrypted, not that of clients.
   # A running cluster first needs --tls-optional; see README.md.
   secret: ""
   # Require client certificates (mTLS).
