@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
@@ -16,7 +17,8 @@ import (
 
 // createAll runs operations of kind Create, which have distinct keys and the same Need.
 func (c *Coordinator) createAll(ctx context.Context, a *admittedCall, ops []kv.Op, results []kv.Result) {
-	if allAlone(a.s, ops) { // The keys' locks make the conditions atomic.
+	readsNoKey := !slices.ContainsFunc(ops, func(op kv.Op) bool { return readsKey(&op) })
+	if readsNoKey || allAlone(a.s, ops) { // On an only replica, the keys' locks make the conditions atomic.
 		c.writeAll(ctx, a, ops, results)
 		return
 	}

@@ -61,7 +61,12 @@ func (ev *evaluator) decide(op *kv.Op, old *kv.Entry, readErr error, reading uin
 // keepsVersion reports whether a Create from a backup may keep its version. Replicas see it as a delayed
 // write, so the key must have no entry, not even a purged one. The version must also be well below the clock
 // reading, so that new writes win even if their coordinator's clock is behind.
+//
+// For initial data, the condition and the sender ensure that.
 func (ev *evaluator) keepsVersion(op *kv.Op, old *kv.Entry, reading uint64) bool {
+	if opkind.IsInitial(op) {
+		return true
+	}
 	isOld := op.Version.Time < reading-kv.Reading(skew.Backdate.Milliseconds())
 	return isOld && old.Version.IsZero() && ev.replica.PurgedBelow(op.Key) < op.Version.Time
 }
@@ -72,8 +77,13 @@ func (ev *evaluator) evaluate(op *kv.Op, old *kv.Entry, version kv.Version, now 
 	if err != nil {
 		return kv.Entry{}, kv.Result{Err: err}, false
 	}
-	if op.If != nil && (!op.If.Holds(old, now) || ev.mayBePurged(op, old)) {
+	switch {
+	case op.If == nil, op.If.Holds(old, now) && !ev.mayBePurged(op, old):
+	case !opkind.IsInitial(op):
 		return kv.Entry{}, kv.Result{Entry: reported(*old, now), Err: kv.ErrPrecondition}, false
+	case old.Version.Node != op.Version.Node || old.Version.Time > op.Version.Time:
+		// The sender must be able to tell an expired key from one that may have been purged.
+		return kv.Entry{}, kv.Result{Entry: kv.Entry{Version: old.Version}, Err: kv.ErrPrecondition}, false
 	}
 	result.Existed = !old.Version.IsZero() && old.Live(now)
 	if at := opkind.Unreported(old, now); at != 0 && ev.levels.Enabled(feature.Notifications) {

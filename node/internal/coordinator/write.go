@@ -26,7 +26,7 @@ import (
 // The writes of one key in a run are evaluated in order, and only the last entry is sent. Each has a result
 // and a version of its own, and all succeed or fail with that entry.
 
-// writeAll runs plain writes, or operations of kind Create on distinct keys of which this node is the only replica.
+// writeAll runs plain writes, or operations of kind Create on distinct keys that need no quorum read.
 func (c *Coordinator) writeAll(ctx context.Context, a *admittedCall, ops []kv.Op, results []kv.Result) {
 	if err := c.checkClock(a.s, ops); err != nil {
 		kv.FailAll(results, err)
@@ -96,7 +96,7 @@ func (w *batchWrite) evaluate(ctx context.Context, s *topology.State, ops []kv.O
 }
 
 // readsKey reports whether a write of a quorum run needs its key's current entry.
-func readsKey(op *kv.Op) bool { return opkind.Of(op) != opkind.Blind }
+func readsKey(op *kv.Op) bool { return opkind.Of(op) != opkind.Blind && !opkind.IsUnread(op) }
 
 func anyWrite(*kv.Op) bool { return true }
 
