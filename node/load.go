@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/bulk"
 )
@@ -70,8 +69,9 @@ func (l *Load) Existing() int64 { return l.load.Existing.Load() }
 type Seed struct {
 	// ID identifies the content, for example by its checksum.
 	ID string
-	// Modified is when the file last changed. If an older release may have loaded the file without
-	// recording it, keys that were written since then are left alone.
+	// Modified is ignored.
+	//
+	// Deprecated: A cluster that may have loaded a file without recording it loads none.
 	Modified time.Time
 	// Read passes each record to add, and stops at its first error. It may be called twice.
 	Read func(add func(Record) error) error
@@ -81,18 +81,19 @@ type Seed struct {
 
 // SeedResult is the outcome of [Node.LoadOnce].
 type SeedResult struct {
-	Skipped        bool // the cluster has loaded the file before
+	Skipped        bool // the cluster has finished loading this file or another
 	Stored, Failed int64
 }
 
-// LoadOnce loads a file of initial data, unless the cluster has already loaded it. It waits for a majority of
-// the members, and for any other node that is loading. After an error or failed records, another call loads the
-// missing records.
+// LoadOnce loads a file of initial data, unless the cluster has finished loading one. The nodes that have called it by
+// then still load their own. It never replaces a key that a client has written, or restores one that a client has deleted.
+//
+// It waits for a majority of the members, and for any other node that is loading. After an error or reported failures,
+// another call continues the load, also with other content.
 func (n *Node) LoadOnce(ctx context.Context, file Seed) (SeedResult, error) {
 	result, err := n.seeder.LoadOnce(ctx, bulk.SeedFile{
-		IDs:      append([]string{file.ID}, wiring.SeedAliases(ctx)...),
-		Modified: file.Modified,
-		Report:   func(f bulk.Failure) { file.Report(Failure(f)) },
+		ID:     file.ID,
+		Report: func(f bulk.Failure) { file.Report(Failure(f)) },
 		Read: func(add func(bulk.Record) error) error {
 			return file.Read(func(r Record) error { return add(bulk.Record(r)) })
 		},

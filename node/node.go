@@ -20,6 +20,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/internal/store/storekind"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/clock"
@@ -196,6 +197,7 @@ type Node struct {
 	loader   *bulk.Loader
 	seeds    bulk.SeedLog
 	seeder   bulk.Seeder
+	dataFile *datafile.Tracker
 	legacy   keyspace.LegacyMover
 	recovery recovery.Manager
 	healer   recovery.Healer
@@ -219,7 +221,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	n := &Node{
 		cfg: cfg, store: store, pool: pool, logger: logger,
 		hlc: kv.NewClock(cfg.Wall), hangUp: func() {},
-		memory: peer.NewMemory(cfg.Memory),
+		memory: peer.NewMemory(cfg.Memory), dataFile: datafile.TrackerFrom(ctx),
 	}
 	n.stall = replica.NewStallDetector(store, n.ownCopy.Distrust, &n.background)
 	meta := n.stall.Metadata(store)
@@ -341,8 +343,7 @@ func (n *Node) assemble() {
 	n.flusher = keyspace.Flusher{Self: self, Replica: n.replica, Now: n.clock.Now}
 	n.loader = bulk.NewLoader(self, path, n.store, cfg.Memory.Size()/16)
 	n.seeder = bulk.Seeder{
-		Self: self, Log: &n.seeds, Keyspace: path, Loader: n.loader, Retention: n.retention,
-		HLC: n.hlc, Now: n.Now, Stalled: n.stall.Stalled, MaxGrace: cfg.TombstoneGrace,
+		Self: self, Log: &n.seeds, File: n.dataFile, Loader: n.loader, Replica: n.replica, Now: n.clock.Now, Stalled: n.stall.Stalled,
 	}
 	n.links = monitor.NewLinkChecker(monitor.LinkConfig{
 		Pool: n.pool, Logger: n.logger.Named("network"), ExpectsMove: n.expectsMove,
@@ -362,6 +363,7 @@ func (n *Node) assemble() {
 			stats.Rollback = n.witness.Report()
 			stats.Backfilling = n.recovery.Backfilling()
 			stats.Damage = n.healer.Report()
+			stats.DataFile = n.dataFile.Report()
 			stats.Quarantine = n.recovery.State()
 			if cfg.Process != nil {
 				stats.Process = cfg.Process()

@@ -41,11 +41,6 @@ func (r requests) ReadClaimed(ctx context.Context, keys ...[]byte) []kv.Result {
 	return results
 }
 
-// DoStored implements [bulk.Keyspace].
-func (r requests) DoStored(ctx context.Context, ops []kv.Op) []kv.Result {
-	return Substrate(r).DoAll(ctx, ops)
-}
-
 // WriteBatch implements [bulk.Writer].
 func (r requests) WriteBatch(ctx context.Context, ops []kv.Op, results []kv.Result) error {
 	if r.n.notifier != nil {

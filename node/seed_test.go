@@ -2,19 +2,20 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/wiring"
+	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// seedOf returns a seed of key=value pairs whose Read ends with err.
-func seedOf(t *testing.T, pairs string, err error) Seed {
-	return Seed{ID: "file", Report: func(f Failure) { t.Error(f.Err) }, Read: func(add func(Record) error) error {
+// seedOf returns a seed of key=value pairs, which are also its ID. Its Read ends with err.
+func seedOf(t testing.TB, pairs string, err error) Seed {
+	return Seed{ID: pairs, Report: func(f Failure) { t.Error(f.Err) }, Read: func(add func(Record) error) error {
 		for pair := range strings.FieldsSeq(pairs) {
 			key, value, _ := strings.Cut(pair, "=")
 			if err := add(Record{Key: []byte(key), Value: []byte(value)}); err != nil {
@@ -45,79 +46,166 @@ func TestConcurrentNodesLoadSeedOnce(t *testing.T) {
 	}
 }
 
-func TestInterruptedSeedKeepsNewerWrites(t *testing.T) {
-	t.Parallel()
-	c := newReplicated(t, 3, 3)
-	first, second := c.nodes()[0], c.nodes()[1]
-	c.put(first, "older", "before")
-	const head = "changed=file deleted=file twice=1 "
-	interrupted := errors.New("interrupted")
-	if _, err := first.LoadOnce(t.Context(), seedOf(t, head, interrupted)); !errors.Is(err, interrupted) {
-		t.Fatal(err)
+var errInterrupted = errors.New("interrupted")
+
+func (c *cluster) loadSeed(n *Node, pairs string) SeedResult {
+	c.t.Helper()
+	result, err := n.LoadOnce(c.t.Context(), seedOf(c.t, pairs, nil))
+	if err != nil {
+		c.t.Fatal(err)
 	}
-	c.put(first, "changed", "new")
-	c.put(first, "ahead", "new")
-	c.mustDo(first, &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: []byte("deleted")}})
-	if _, err := second.LoadOnce(t.Context(), seedOf(t, head+"ahead=file older=file rest=file twice=2", nil)); err != nil {
-		t.Fatal(err)
+	return result
+}
+
+// interruptSeed stores only the head of a seed.
+func (c *cluster) interruptSeed(n *Node, head, tail string) {
+	c.t.Helper()
+	seed := seedOf(c.t, head, errInterrupted)
+	seed.ID = head + tail
+	if _, err := n.LoadOnce(c.t.Context(), seed); !errors.Is(err, errInterrupted) {
+		c.t.Fatal(err)
 	}
-	for key, value := range map[string]string{"changed": "new", "ahead": "new", "older": "file", "rest": "file", "twice": "2"} {
-		c.want(key, value)
+	c.wantOutcome(n, datafile.Failed)
+}
+
+func (c *cluster) wantOutcome(n *Node, want datafile.Outcome) {
+	c.t.Helper()
+	got := datafile.Loaded
+	if report := n.dataFile.Report(); report != nil {
+		got = report.Outcome
 	}
-	if value, err := c.get(second, "deleted"); !errors.Is(err, kv.ErrNotFound) {
-		t.Errorf("the deleted key is %q, %v", value, err)
+	if got != want {
+		c.t.Errorf("the file of %s is %q, want %q", n.Name(), got, want)
 	}
 }
 
-// loadAs loads a seed under the given IDs.
-func loadAs(t *testing.T, n *Node, seed Seed, ids ...string) (SeedResult, error) {
-	seed.ID = ids[0]
-	return n.LoadOnce(wiring.WithSeedAliases(t.Context(), ids[1:]), seed)
-}
-
-func TestSkippedSeedIsRecordedUnderAllItsIDs(t *testing.T) {
-	t.Parallel()
-	c := newReplicated(t, 3, 3)
-	for i, ids := range [][]string{{"old"}, {"current", "old", "next"}, {"current"}, {"next"}} {
-		result, err := loadAs(t, c.nodes()[i%3], seedOf(t, "a=file", nil), ids...)
-		if result.Skipped != (i > 0) || err != nil {
-			t.Errorf("with the IDs %q: %+v, %v", ids, result, err)
+// wantPairs checks key=value pairs, in which an empty value stands for a missing key.
+func (c *cluster) wantPairs(pairs string) {
+	c.t.Helper()
+	for pair := range strings.FieldsSeq(pairs) {
+		key, want, _ := strings.Cut(pair, "=")
+		if got, err := c.get(c.nodes()[0], key); got != want || err != nil && !errors.Is(err, kv.ErrNotFound) {
+			c.t.Errorf("%s is %q, %v; want %q", key, got, err, want)
 		}
 	}
 }
 
-func TestInterruptedSeedIsFinishedUnderAnyOfItsIDs(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1)
-	n := c.nodes()[0]
-	interrupted := errors.New("interrupted")
-	for _, ids := range [][]string{{"old"}, {"current", "old", "next"}} {
-		if _, err := loadAs(t, n, seedOf(t, "changed=file", interrupted), ids...); !errors.Is(err, interrupted) {
-			t.Fatal(err)
-		}
-		c.put(n, "changed", "new")
-	}
-	if _, err := loadAs(t, n, seedOf(t, "changed=file rest=file", nil), "next", "old", "current"); err != nil {
-		t.Fatal(err)
-	}
-	c.want("changed", "new")
-	c.want("rest", "file")
-	if started := n.seeds.Unfinished(); started != 0 {
-		t.Errorf("a load that started at %d still keeps tombstones", started)
+func (c *cluster) deleteKey(key string) {
+	c.t.Helper()
+	c.mustDo(c.nodes()[0], &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: []byte(key)}})
+}
+
+// withOneAndThreeNodes runs a test on both paths of a write.
+func withOneAndThreeNodes(t *testing.T, test func(c *cluster, n *Node)) {
+	for _, size := range []int{1, 3} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			t.Parallel()
+			c := newReplicated(t, size, size)
+			test(c, c.node("n1"))
+		})
 	}
 }
 
-func TestSeedLoadedByOlderReleaseKeepsNewerWrites(t *testing.T) {
+func TestFirstSeedKeepsEarlierWrites(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
-	n := c.nodes()[0]
-	n.seeds.Unrecorded = true
-	c.put(n, "changed", "new")
-	seed := seedOf(t, "changed=file rest=file", nil)
-	seed.Modified = c.now().Add(-time.Hour)
-	if _, err := n.LoadOnce(t.Context(), seed); err != nil {
-		t.Fatal(err)
+	withOneAndThreeNodes(t, func(c *cluster, n *Node) {
+		c.put(n, "changed", "client")
+		c.put(n, "deleted", "client")
+		c.deleteKey("deleted")
+		c.mustDo(n, &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte("expired"), Expires: c.now().Add(time.Second).UnixMilli()}})
+		c.advance(time.Minute) // The writes are then older than the seed's versions.
+		c.loadSeed(n, "twice=1 changed=file deleted=file expired=file rest=file twice=2")
+		c.wantPairs("changed=client deleted= expired= rest=file twice=2")
+		c.wantOutcome(n, datafile.Loaded)
+	})
+}
+
+func TestSeedOfAnEmptyClusterKeepsConcurrentWrites(t *testing.T) {
+	t.Parallel()
+	withOneAndThreeNodes(t, func(c *cluster, n *Node) {
+		seed := seedOf(c.t, "twice=1 changed=file deleted=file rest=file twice=2", nil)
+		read := seed.Read
+		seed.Read = func(add func(Record) error) error {
+			c.put(n, "changed", "client")
+			c.deleteKey("deleted")
+			return read(add)
+		}
+		if result, err := n.LoadOnce(c.t.Context(), seed); err != nil || result.Stored != 3 {
+			c.t.Errorf("got %+v, %v", result, err)
+		}
+		c.wantPairs("changed=client deleted= rest=file twice=2")
+		c.wantOutcome(n, datafile.Loaded)
+	})
+}
+
+func TestInterruptedSeedContinuesOnAnyNode(t *testing.T) {
+	t.Parallel()
+	c := newReplicated(t, 3, 3)
+	const head, tail = "changed=file deleted=file twice=1 ", "ahead=file rest=file twice=2"
+	c.interruptSeed(c.node("n1"), head, tail)
+	c.put(c.node("n1"), "changed", "client")
+	c.put(c.node("n1"), "ahead", "client")
+	c.deleteKey("deleted")
+	c.loadSeed(c.node("n2"), head+tail)
+	c.wantPairs("changed=client deleted= ahead=client rest=file twice=2")
+	if result := c.loadSeed(c.node("n1"), "edited=file"); !result.Skipped {
+		t.Errorf("an edited file was loaded after another node had finished: %+v", result)
 	}
-	c.want("changed", "new")
-	c.want("rest", "file")
+}
+
+func TestInterruptedSeedContinuesWithAnEditedFile(t *testing.T) {
+	t.Parallel()
+	withOneAndThreeNodes(t, func(c *cluster, n *Node) {
+		const head, tail = "changed=old deleted=old edited=old ", "rest=old"
+		c.interruptSeed(n, head, tail)
+		c.put(n, "changed", "client")
+		c.deleteKey("deleted")
+		c.loadSeed(n, "edited=new changed=new deleted=new rest=new")
+		if started := n.seeds.Unfinished(); started != 0 {
+			c.t.Errorf("a load that started at %d still keeps tombstones", started)
+		}
+		c.loadSeed(n, head+tail)
+		c.wantOutcome(n, datafile.Skipped)
+		c.wantPairs("changed=client deleted= edited=new rest=new")
+	})
+}
+
+func TestNodesThatStartTogetherLoadAllTheirSeeds(t *testing.T) {
+	t.Parallel()
+	c := newReplicated(t, 5, 3)
+	c.node("n2").dataFile.Announce("") // It is still reading its file.
+	silent := c.node("n3").store
+	c.kill("n3")
+	c.loadSeed(c.node("n1"), "a=1")
+	if c.node("n1").seeds.Unfinished() == 0 {
+		t.Error("no tombstones are kept for the other files")
+	}
+	c.loadSeed(c.node("n2"), "b=2")
+	c.prepare = func(n *Node) { n.dataFile.Announce("") }
+	n3 := c.startOver("n3", silent)
+	c.await(func() bool { return n3.Ready() == nil })
+	c.loadSeed(n3, "c=3")
+
+	// Each has had its turn, and n4 had no file.
+	for _, name := range []string{"n1", "n2", "n3", "n4"} {
+		c.loadSeed(c.node(name), "late="+name)
+		c.wantOutcome(c.node(name), datafile.Skipped)
+	}
+	c.wantPairs("a=1 b=2 c=3 late=")
+}
+
+func TestSeedReportsKeysThatMayHaveBeenFlushed(t *testing.T) {
+	t.Parallel()
+	withOneAndThreeNodes(t, func(c *cluster, n *Node) {
+		c.await(func() bool { return n.Ready() == nil })
+		if err := n.flusher.Flush(c.t.Context(), 0); err != nil {
+			c.t.Fatal(err)
+		}
+		c.advance(time.Minute)
+		if result := c.loadSeed(n, "flushed=file"); result.Failed != 1 {
+			c.t.Errorf("got %+v", result)
+		}
+		c.wantPairs("flushed=")
+		c.wantOutcome(n, datafile.Doubtful)
+	})
 }

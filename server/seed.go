@@ -11,6 +11,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/service/records"
+	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -22,8 +23,9 @@ type Seed struct {
 	// Open returns the records and their format. It is called several times, and must return the
 	// same content each time.
 	Open func() (Records, error)
-	// Modified is when the content last changed. If an older release may have loaded it without
-	// recording that, keys that were written since then are left alone.
+	// Modified is ignored.
+	//
+	// Deprecated: A cluster that may have loaded a seed without recording it loads none.
 	Modified time.Time
 	// Report, if not nil, is called from any goroutine for each record that is not stored.
 	Report func(line int64, err error)
@@ -31,18 +33,26 @@ type Seed struct {
 
 // SeedResult is the outcome of [Server.LoadOnce].
 type SeedResult struct {
-	Skipped              bool // the cluster has loaded the same content before
+	Skipped              bool // the cluster has finished loading this content or another
 	Read, Stored, Failed int64
 }
 
-// LoadOnce waits until the node is ready and imports a seed, unless any node of the cluster has
-// imported the same content before. If that import was interrupted, LoadOnce finishes it without
-// touching keys that were written or deleted since. Failed records are counted and are not an error.
+// LoadOnce waits until the node is ready and imports a seed, unless the cluster has finished loading
+// one. The nodes that have called it by then still load their own. So give each node at most one
+// seed, and call LoadOnce before or together with [Server.Run], from another goroutine.
+//
+// It never replaces a key that a client has written, or restores one that a client has deleted.
+// Failed records are counted and are not an error. After those, or after an interruption, a call with
+// a corrected seed continues the load. The cluster's status warns of content that was not loaded.
 func (s *Server) LoadOnce(ctx context.Context, seed Seed) (SeedResult, error) {
+	file := &s.first.seeder.file
+	file.Announce(datafile.PathFrom(ctx))
 	id, err := seed.checksum()
 	if err != nil {
+		file.Fail(err)
 		return SeedResult{}, err
 	}
+	file.Identify(id)
 	for {
 		if err := s.AwaitReady(ctx); err != nil {
 			return SeedResult{}, err
@@ -53,6 +63,7 @@ func (s *Server) LoadOnce(ctx context.Context, seed Seed) (SeedResult, error) {
 	}
 }
 
+// checksum returns the ID under which releases since 0.3.0 look for the seed's mark.
 func (s *Seed) checksum() (string, error) {
 	in, err := s.Open()
 	if err != nil {
@@ -67,6 +78,8 @@ var errRestarted = errors.New("the node stopped during the load")
 
 // seeder runs loads on whichever instance is current.
 type seeder struct {
+	file datafile.Tracker // shared by all instances
+
 	mu       sync.RWMutex // held for reading by each load, so that the instance's shutdown waits for it
 	instance *instance    // nil while none is running
 	running  context.Context
@@ -132,8 +145,15 @@ func (i *instance) loadSeed(ctx context.Context, id string, seed *Seed) (SeedRes
 			valid++
 			return add(rec)
 		}, reject)
-		return errors.Join(err, in.Close())
+		err = errors.Join(err, in.Close())
+		if err == nil && invalid > 0 {
+			return datafile.ErrInvalidLines
+		}
+		return err
 	}
-	done, err := i.process.Node.LoadOnce(ctx, node.Seed{ID: id, Modified: seed.Modified, Read: read, Report: report})
+	done, err := i.process.Node.LoadOnce(ctx, node.Seed{ID: id, Read: read, Report: report})
+	if report := i.seeder.file.Report(); err == nil && report != nil {
+		i.Logger.Named("data").Warn("the initial data is not fully loaded; thunderdb status says what to do", "outcome", report.Outcome)
+	}
 	return SeedResult{Skipped: done.Skipped, Read: valid + invalid, Stored: done.Stored, Failed: done.Failed + invalid}, err
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,16 +12,15 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/seedid"
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
-	"github.com/thunderdb/thunderdb/internal/wiring"
+	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/server"
 )
 
-// load imports the file of --data unless the cluster has done so before. Errors are logged, and
-// the node keeps serving.
+// load imports the file of --data unless the cluster has its initial data. Errors are logged and shown by
+// status, and the node keeps serving.
 func load(ctx context.Context, s *server.Server, cfg *server.Config, path string) {
 	logger := cfg.Logger.Named("data")
 	totals, err := loadFile(ctx, s, path, logger)
@@ -30,32 +30,22 @@ func load(ctx context.Context, s *server.Server, cfg *server.Config, path string
 	case err != nil:
 		logger.Error("load failed", "file", path, "stored", totals.Stored, "error", err)
 	case totals.Skipped:
-		logger.Info("skipping a file that the cluster has already loaded; thunderdb import would load it again", "file", path)
+		logger.Info("skipping the file, because the cluster has already loaded its initial data", "file", path)
 	default:
 		logger.Info("loaded", "file", path, "read", totals.Read, "stored", totals.Stored, "failed", totals.Failed)
 	}
 }
 
 func loadFile(ctx context.Context, s *server.Server, path string, logger hclog.Logger) (server.SeedResult, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return server.SeedResult{}, err
+	source := dataSource{path: path}
+	defer source.close()
+	if absolute, err := filepath.Abs(path); err == nil && !isPipe(path) {
+		ctx = datafile.WithPath(ctx, shellQuote(absolute))
 	}
-	if !info.Mode().IsRegular() {
-		if path, err = spool(ctx, path); err != nil {
-			return server.SeedResult{}, err
-		}
-		defer func() { _ = os.Remove(path) }()
-	}
-	ids, err := seedid.Of(path)
-	if err != nil {
-		return server.SeedResult{}, err
-	}
-	ctx = wiring.WithSeedAliases(ctx, ids)
 	report := func(line int64, err error) { logger.Warn("not stored", "line", line, "error", err) }
 	var first *input // The checksum pass reads this input completely, so it has all warnings.
-	result, err := s.LoadOnce(ctx, server.Seed{Modified: info.ModTime(), Report: report, Open: func() (server.Records, error) {
-		in, err := openInput(path, "", jsonSelection{}, nil)
+	result, err := s.LoadOnce(ctx, server.Seed{Report: report, Open: func() (server.Records, error) {
+		in, err := source.open(ctx)
 		if _, needsFlag := errors.AsType[usageError](err); needsFlag {
 			err = fmt.Errorf("%w (--format is a flag of thunderdb import)", err)
 		}
@@ -76,6 +66,34 @@ func loadFile(ctx context.Context, s *server.Server, path string, logger hclog.L
 		}
 	}
 	return result, err
+}
+
+// dataSource opens the --data file several times, even if it is a pipe. It reads a pipe only once it is opened, so that the
+// node can announce its file first.
+type dataSource struct {
+	path    string
+	spooled string // the copy of a pipe, or ""
+}
+
+func (d *dataSource) open(ctx context.Context) (_ *input, err error) {
+	if d.spooled == "" && isPipe(d.path) {
+		if d.spooled, err = spool(ctx, d.path); err != nil {
+			return nil, err
+		}
+	}
+	return openInput(cmp.Or(d.spooled, d.path), "", jsonSelection{}, nil)
+}
+
+func (d *dataSource) close() {
+	if d.spooled != "" {
+		_ = os.Remove(d.spooled)
+	}
+}
+
+// isPipe reports whether a path exists, and is not a regular file.
+func isPipe(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.Mode().IsRegular()
 }
 
 // spool copies a pipe to a temporary file with the same extension, because the --data file is read more than

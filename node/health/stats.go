@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/progress"
+	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 	"github.com/thunderdb/thunderdb/node/internal/copying"
@@ -79,6 +80,8 @@ type Stats struct {
 	// Tasks lists the node's background tasks that keep failing. It is nil if none does, and for an earlier
 	// release.
 	Tasks *taskreport.Report `json:"tasks,omitempty"`
+	// DataFile is nil unless the node has a file of initial data that needs attention.
+	DataFile *datafile.Report `json:"data_file,omitempty"`
 	Work
 	Process
 }

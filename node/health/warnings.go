@@ -71,6 +71,7 @@ func (v *View) Warnings() []Problem {
 		v.futureTimestamps(nodes),
 		v.probations(nodes),
 		v.backupFailure(nodes),
+		v.dataFiles(nodes),
 		v.sharedRedisPorts(nodes),
 		v.sizeRefusals(nodes),
 		loads.Warnings(),

@@ -148,8 +148,9 @@ func TestInterruptedLoadNeverRestoresDeletedKeys(t *testing.T) {
 	t.Parallel()
 	for _, pressure := range []bool{false, true} {
 		scenario(t, smallStores(), func(t *testing.T, c *Cluster) {
-			load := func(interruption error) error {
-				_, err := c.Node("n1").LoadOnce(t.Context(), node.Seed{ID: "file", Read: func(add func(node.Record) error) error {
+			var result node.SeedResult
+			load := func(interruption error) (err error) {
+				result, err = c.Node("n1").LoadOnce(t.Context(), node.Seed{ID: "file", Read: func(add func(node.Record) error) error {
 					return errors.Join(add(node.Record{Key: []byte("k")}), interruption)
 				}})
 				return err
@@ -162,8 +163,8 @@ func TestInterruptedLoadNeverRestoresDeletedKeys(t *testing.T) {
 			if pressure {
 				must(t, writeSessions(c, 12_000))
 			}
-			if err := load(nil); (err != nil) != pressure {
-				t.Errorf("resuming, pressure %t: %v", pressure, err)
+			if err := load(nil); err != nil || (result.Failed > 0) != pressure {
+				t.Errorf("resuming, pressure %t: %+v, %v", pressure, result, err)
 			}
 			if _, err := c.Get("n1", "k", ""); !errors.Is(err, kv.ErrNotFound) {
 				t.Errorf("the deleted key, pressure %t: %v", pressure, err)

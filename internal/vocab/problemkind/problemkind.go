@@ -53,6 +53,7 @@ const (
 	BackupFailing      = "backup_failing"
 	CertificateExpiry  = "certificate_expiry"
 	ChangeSuperseded   = "change_superseded"
+	DataNotLoaded      = "data_not_loaded"
 	EvictionSuspended  = "eviction_suspended"
 	ExecutorSaturated  = "executor_saturated"
 	FutureTimestamps   = "future_timestamps"

@@ -40,6 +40,7 @@ const (
 	CorrectSeeds      Action = "correct seeds"
 	CorrectToken      Action = "correct token"
 	DeleteKeys        Action = "delete keys"
+	ImportFile        Action = "import file"
 	Investigate       Action = "investigate" // The cause is unknown, so the remedy only says where to look.
 	LowerMTU          Action = "lower MTU"
 	MergeClusters     Action = "merge clusters"

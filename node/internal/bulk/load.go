@@ -137,6 +137,10 @@ type Load struct {
 	pause  *pauseDetector
 	sizes  loadSizes
 
+	initial  bool         // The records are those of a seed; see seed_write.go.
+	unread   atomic.Bool  // No client's entry is older than they are.
+	doubtful atomic.Int64 // It counts the records that were refused because their keys may have been deleted.
+
 	announcement announcement
 	exhausted    atomic.Bool // A batch has used up its retries.
 	sampled      atomic.Bool // The nodes have been asked whether they have clients.
@@ -172,11 +176,8 @@ func (ld *Loader) Start(ctx context.Context, report func(Failure)) *Load {
 
 // Add copies a record, and waits if its owner is behind.
 func (l *Load) Add(record Record) error {
-	if err := l.interruption(); err != nil {
+	if err := l.check(); err != nil {
 		return err
-	}
-	if l.pause.seen.Load() { // write checks the clock
-		return peer.Late(l.loader.self.Name)
 	}
 	if record.Store != nil {
 		l.storeLarge(&record)
@@ -185,6 +186,22 @@ func (l *Load) Add(record Record) error {
 	if !record.Version.IsZero() && !l.mayBackdate(record.Version) {
 		record.Version = kv.Version{}
 	}
+	return l.enqueue(&record)
+}
+
+// check returns an error if the load takes no more records.
+func (l *Load) check() error {
+	if err := l.interruption(); err != nil {
+		return err
+	}
+	if l.pause.seen.Load() { // write checks the clock
+		return peer.Late(l.loader.self.Name)
+	}
+	return nil
+}
+
+// enqueue copies a record to its owner's window.
+func (l *Load) enqueue(record *Record) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r, err := l.loader.writer.Ring()
@@ -197,26 +214,31 @@ func (l *Load) Add(record Record) error {
 	p := r.Partition(record.Key)
 	q := l.queues[r.Replicas(p)[0]*l.streams+p%l.streams]
 	feedsIdleStream := l.streams > 1 && len(q.filling.data) >= batchBytes && len(q.free) > 0
-	if feedsIdleStream || !q.filling.fits(&record, l.most) {
+	if feedsIdleStream || !q.filling.fits(record, l.most) {
 		q.send()
 	}
-	size := sizeInWindow(&record)
+	size := sizeInWindow(record)
 	if size <= l.most {
-		q.filling.add(p, &record, l.most)
+		q.filling.add(p, record, l.most)
 		return nil
 	}
 	q.oversize.acquire(q.filling, size)
-	q.filling.add(p, &record, l.most)
+	q.filling.add(p, record, l.most)
 	q.sendIfIdle()
 	return nil
 }
 
-// storeLarge calls a record's Store after all earlier records are decided.
-func (l *Load) storeLarge(record *Record) {
+// drain waits until all records so far are decided.
+func (l *Load) drain() {
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.finish()
 	l.ring = nil // the next Add makes new queues
-	l.mu.Unlock()
+}
+
+// storeLarge calls a record's Store after all earlier records are decided.
+func (l *Load) storeLarge(record *Record) {
+	l.drain()
 	if l.wanted.Err() != nil {
 		return
 	}
@@ -282,7 +304,7 @@ func (l *Load) open(owner string, turns *turns, oversize *oversizeLimit) *ownerQ
 		var b batch
 		for w := range q.full {
 			w.sort()
-			for limits := l.nextBatch(owner); w.take(&b, limits); limits = l.nextBatch(owner) {
+			for limits := l.limitsFor(owner); w.take(&b, limits); limits = l.limitsFor(owner) {
 				turns.run(max(limits.bytes, b.bytes), func() { s.store(&b) })
 			}
 			oversize.release(w)
@@ -291,6 +313,13 @@ func (l *Load) open(owner string, turns *turns, oversize *oversizeLimit) *ownerQ
 		s.awaitAbandoned()
 	})
 	return q
+}
+
+// limitsFor returns the limits of an owner's next batch.
+func (l *Load) limitsFor(owner string) batchLimits {
+	limits := l.nextBatch(owner)
+	limits.unread = l.unread.Load()
+	return limits
 }
 
 // finish sends the partial windows, and closes the queues once they are stored. mu is held.

@@ -2,37 +2,38 @@ package bulk
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
-	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/replica"
 )
 
-// The code in seed*.go implements --data. A seed is a file that a cluster loads once, however many nodes
-// are started with it:
+// The code in seed*.go implements --data. A seed is a file of initial data:
 //
-//  1. One node loads at a time. A node marks itself as loading and then asks the others, so of
-//     two that start together at least one sees the other and backs off.
-//  2. The start time is recorded on a majority before the first write, and completion after the
-//     last. The records are node metadata, not keys: see seed_log.go.
-//  3. An interrupted load is finished without touching keys that were written or deleted since
-//     it started: see seed_resume.go.
-//  4. A file can have several IDs, because releases identify it differently. A record under one of
-//     them counts for all, and is copied to the others for the releases that know only those.
+//  1. A cluster loads files until it has finished one. From then on, only a node with a claim loads its file.
+//  2. A node claims its file if it finds that the cluster has finished none. The node that finishes the first file adds
+//     claims for all nodes that gossip knows, unless they answer that they have no file. That includes the nodes
+//     that have created the cluster together, however slow they are, because they met before it existed.
+//  3. A claim lasts until its file is loaded. So an interrupted load continues, also with an edited file.
+//  4. One node loads at a time. A node marks itself as loading and then asks the others, so of two that start
+//     together at least one sees the other and backs off.
+//  5. No load replaces or restores a key that a client has written or deleted: see seed_write.go.
+//
+// Claims and outcomes are marks (seed_marks.go). They are saved on a majority, as node metadata (seed_log.go).
 
 // SeedFile is converted from node.Seed, which documents the fields.
 type SeedFile struct {
-	IDs      []string // node.Seed.ID and its aliases
-	Modified time.Time
-	Read     func(add func(Record) error) error
-	Report   func(Failure)
+	ID     string
+	Read   func(add func(Record) error) error
+	Report func(Failure)
 }
 
 // SeedResult is converted to node.SeedResult.
@@ -41,25 +42,15 @@ type SeedResult struct {
 	Stored, Failed int64
 }
 
-// Keyspace is the node's request path.
-type Keyspace interface {
-	// DoAll runs operations as a client would.
-	DoAll(ctx context.Context, ops []kv.Op) []kv.Result
-	// DoStored is DoAll on entries as they are stored, including claims.
-	DoStored(ctx context.Context, ops []kv.Op) []kv.Result
-}
-
-// Seeder loads seeds and shares the records of them. It is safe for concurrent use.
+// Seeder loads seeds and shares the marks. It is safe for concurrent use.
 type Seeder struct {
-	Self      *member.Self
-	Log       *SeedLog
-	Keyspace  Keyspace
-	Loader    *Loader
-	Retention *retention.Policy
-	HLC       *kv.Clock
-	Now       func() time.Time
-	Stalled   func() error  // reports a store that does not respond
-	MaxGrace  time.Duration // the longest time that tombstones are kept
+	Self    *member.Self
+	Log     *SeedLog
+	File    *datafile.Tracker
+	Loader  *Loader
+	Replica *replica.Replica
+	Now     func() int64 // in Unix milliseconds
+	Stalled func() error // reports a store that does not respond
 }
 
 // seedRetry is the average pause between attempts to start a load.
@@ -67,83 +58,158 @@ const seedRetry = 400 * time.Millisecond
 
 // LoadOnce implements node.Node.LoadOnce.
 func (s *Seeder) LoadOnce(ctx context.Context, seed SeedFile) (SeedResult, error) {
-	unrecorded, err := s.claimSeeds(ctx)
-	if err != nil {
-		return SeedResult{}, err
+	s.File.Identify(seed.ID)
+	s.File.Set(datafile.Pending)
+	result, outcome, err := s.loadOrSkip(ctx, seed)
+	switch {
+	case err == nil && outcome == datafile.Failed:
+		s.File.Fail(fmt.Errorf("%d of its records could not be stored", result.Failed))
+	case err == nil:
+		s.File.Set(outcome)
+	case ctx.Err() == nil:
+		s.File.Fail(err)
 	}
-	defer s.Log.loading.Store(false)
-	mark, started := s.Log.snapshot().find(seed.IDs)
-	switch now := s.Now(); {
-	case mark.Done:
-		return SeedResult{Skipped: true}, s.completeRecords(ctx, seed.IDs, mark)
-	case started && now.Sub(time.UnixMilli(mark.Started)) > s.MaxGrace:
-		return SeedResult{}, fmt.Errorf("a load of this file was interrupted more than %v ago, and finishing it could restore deleted keys: "+
-			"run `thunderdb import` to load it anyway", s.MaxGrace)
-	case !started:
-		mark = seedMark{Started: now.UnixMilli(), Cutoff: max(kv.Reading(now.UnixMilli()), s.HLC.Last()+1)}
-		if unrecorded {
-			mark.Cutoff = min(mark.Cutoff, kv.Reading(max(0, seed.Modified.UnixMilli())))
-		}
-	}
-	if err := s.recordSeed(ctx, seed.IDs, mark); err != nil {
-		return SeedResult{}, err
-	}
-	var result SeedResult
-	if started || unrecorded {
-		result, err = s.resumeSeed(ctx, seed, mark)
-	} else {
-		load := s.Loader.Start(ctx, seed.Report)
-		err = errors.Join(seed.Read(load.Add), load.Close())
-		result = SeedResult{Stored: load.Stored.Load(), Failed: load.Failed.Load()}
-	}
-	if err != nil || result.Failed > 0 {
-		return result, err
-	}
-	mark.Done = true
-	return result, s.recordSeed(ctx, seed.IDs, mark)
+	return result, err
 }
 
-// claimSeeds waits until this node is the only one that is loading, and knows the others' records.
-// unrecorded says that the cluster may have loaded files without recording them.
-func (s *Seeder) claimSeeds(ctx context.Context) (unrecorded bool, err error) {
+func (s *Seeder) loadOrSkip(ctx context.Context, seed SeedFile) (SeedResult, datafile.Outcome, error) {
+	outcome, err := s.awaitTurn(ctx, seed.ID)
+	if err != nil {
+		return SeedResult{}, datafile.Failed, err
+	}
+	if outcome != datafile.Pending {
+		return SeedResult{Skipped: true}, outcome, s.record(ctx, s.conclusion(seed.ID, outcome))
+	}
+	defer s.Log.loading.Store(false)
+
+	start, err := s.begin(ctx, seed.ID)
+	if err != nil {
+		return SeedResult{}, datafile.Failed, err
+	}
+	result, outcome, err := s.Loader.writeSeed(ctx, seed, start, s.Now)
+	if outcome == datafile.Failed {
+		return result, outcome, err
+	}
+	return result, outcome, s.finish(ctx, seed.ID, outcome)
+}
+
+// awaitTurn waits until this node knows the outcome of a file, or is the only one that is loading. In that case it
+// returns datafile.Pending, and the caller must reset Log.loading.
+func (s *Seeder) awaitTurn(ctx context.Context, file string) (outcome datafile.Outcome, err error) {
 	err = retrySeed(ctx, func() (bool, error) {
 		if !s.Log.loading.CompareAndSwap(false, true) {
 			return false, nil
 		}
-		round, err := s.shareSeeds(ctx)
-		claimed := err == nil && round.complete && !round.busy
-		s.Log.loading.Store(claimed)
-		unrecorded = s.Log.Unrecorded || round.older
-		return claimed, err
+		hasTurn := false
+		defer func() { s.Log.loading.Store(hasTurn) }()
+		round, err := s.share(ctx)
+		if err != nil || !round.complete {
+			return false, err
+		}
+		outcome = s.Log.snapshot().decide(s.Self.Name, file)
+		if outcome != datafile.Pending {
+			return true, nil
+		}
+		if round.hasOlderNode() { // As a coordinator, it would keep the first of two records with the same key.
+			s.File.Set(datafile.Postponed)
+			return false, nil
+		}
+		s.File.Set(datafile.Pending)
+		hasTurn = !round.isBusy()
+		return hasTurn, nil
 	})
-	return unrecorded, err
+	return outcome, err
 }
 
-// completeRecords records a finished load under those IDs of its file that lack it.
-func (s *Seeder) completeRecords(ctx context.Context, ids []string, mark seedMark) error {
-	marks := s.Log.snapshot()
-	if !slices.ContainsFunc(ids, func(id string) bool { return !marks[id].Done }) {
+// begin records the start of a load, and finds out whether the cluster is empty.
+func (s *Seeder) begin(ctx context.Context, file string) (seedStart, error) {
+	start := seedStart{at: s.Now()}
+	begun := seedMark{Started: start.at}
+	claim := seedClaim{s.Self.Name, file}
+	if err := s.merge(ctx, seedMarks{file: begun, claim.key(): begun}); err != nil {
+		return start, err
+	}
+	before := s.Self.Keeper.State()
+	round, err := s.shareWithMajority(ctx)
+	after := s.Self.Keeper.State()
+	mayHaveEntries := func(name string) bool { return name != s.Self.Name && !round.answers[name].Unused }
+	hasMovedData := before.Oldest() != after.Oldest() // The answers could then have missed it.
+	start.empty = s.isUnused() && !hasMovedData && !slices.ContainsFunc(member.Names(after), mayHaveEntries)
+	return start, err
+}
+
+// isUnused reports whether this node's store is new, and has no entry and no trace of one.
+func (s *Seeder) isUnused() bool {
+	counter, counts := s.Loader.store.(kv.Counter)
+	if !counts || !s.Log.isNew || s.Stalled() != nil || counter.Stats(s.Now()).Entries > 0 {
+		return false
+	}
+	threshold, _ := s.Replica.Collected()
+	return threshold == 0 && s.Replica.FlushTimes() == replica.FlushTimes{}
+}
+
+// claimOwnFile applies rule 2 when the node starts. The claim makes the cluster keep its tombstones while the node is
+// still reading the file or waiting for its turn.
+func (s *Seeder) claimOwnFile(ctx context.Context) error {
+	if _, err := s.shareWithMajority(ctx); err != nil || s.Log.snapshot().hasFinishedFile() {
+		return err
+	}
+	claim := seedClaim{s.Self.Name, s.File.Offer().ID}
+	return s.record(ctx, seedMarks{claim.key(): {Started: s.Now()}})
+}
+
+// finish records the outcome of a load. The claims of rule 2 are in the same save, so no node sees it without them.
+func (s *Seeder) finish(ctx context.Context, file string, outcome datafile.Outcome) error {
+	if s.Log.snapshot().hasFinishedFile() {
+		return s.record(ctx, s.conclusion(file, outcome))
+	}
+	round, err := s.shareWithMajority(ctx)
+	if err != nil {
+		return err
+	}
+	marks := s.claimsOfOthers(round)
+	maps.Copy(marks, s.conclusion(file, outcome))
+	return s.record(ctx, marks)
+}
+
+func (s *Seeder) conclusion(file string, outcome datafile.Outcome) seedMarks {
+	return s.Log.snapshot().conclusion(s.Self.Name, file, outcome, s.Now())
+}
+
+// claimsOfOthers returns a claim for each other node that has a file, or may have one.
+func (s *Seeder) claimsOfOthers(round seedRound) seedMarks {
+	begun := seedMark{Started: s.Now()}
+	claimants := s.Log.snapshot().claimants()
+	claims := seedMarks{}
+	for _, seen := range s.Self.Pool.View().Nodes() {
+		switch answer, answered := round.answers[seen.Name]; {
+		case answer.Offer != nil:
+			claims[seedClaim{seen.Name, answer.Offer.ID}.key()] = begun
+		case !answered && !claimants[seen.Name]:
+			claims[seedClaim{node: seen.Name}.key()] = begun
+		}
+	}
+	return claims
+}
+
+// record saves marks on this node and on a majority of the members.
+func (s *Seeder) record(ctx context.Context, marks seedMarks) error {
+	if len(marks) == 0 {
 		return nil
 	}
-	if err := s.recordSeed(ctx, ids, mark); err != nil {
-		return fmt.Errorf("record that the file is already loaded: %w", err)
+	if err := s.merge(ctx, marks); err != nil {
+		return err
 	}
-	return nil
+	_, err := s.shareWithMajority(ctx)
+	return err
 }
 
-// recordSeed saves a mark under each ID, on this node and on a majority of the members.
-func (s *Seeder) recordSeed(ctx context.Context, ids []string, mark seedMark) error {
-	marks := seedMarks{}
-	for _, id := range ids {
-		marks[id] = mark
-	}
+// merge adds marks to the log, and resolves this node's claim for an unread file.
+func (s *Seeder) merge(ctx context.Context, marks seedMarks) error {
 	if err := s.Log.merge(ctx, marks); err != nil {
 		return err
 	}
-	return retrySeed(ctx, func() (bool, error) {
-		round, err := s.shareSeeds(ctx)
-		return round.complete, err
-	})
+	return s.Log.merge(ctx, s.Log.snapshot().resolution(s.Self.Name, s.File.Offer()))
 }
 
 func retrySeed(ctx context.Context, try func() (done bool, err error)) error {
@@ -157,28 +223,59 @@ func retrySeed(ctx context.Context, try func() (done bool, err error)) error {
 	}
 }
 
-// seedRound is the outcome of exchanging records with all nodes that are up.
+// seedRound is the outcome of exchanging marks with all nodes that are up.
 type seedRound struct {
-	complete bool // all of them answered, and they include a majority of the members
-	busy     bool // one of them is loading
-	older    bool // one of them keeps no records
+	answers  map[string]seedAnswer // by name
+	complete bool                  // all of them answered, and they include a majority of the members
 }
 
-func (s *Seeder) shareSeeds(ctx context.Context) (seedRound, error) {
-	answers, rejected, unreachable := member.AskAll[seedAnswer](ctx, s.Self, seedQuestion, s.Log.snapshot())
-	round := seedRound{older: len(rejected) > 0}
-	for _, answer := range answers {
-		round.busy = round.busy || answer.Loading
-		if err := s.Log.merge(ctx, answer.Marks); err != nil {
-			return round, err
+func (r seedRound) isBusy() bool {
+	return r.anyAnswer(func(a seedAnswer) bool { return a.Loading })
+}
+
+func (r seedRound) hasOlderNode() bool {
+	return r.anyAnswer(func(a seedAnswer) bool { return !a.KnowsClaims })
+}
+
+func (r seedRound) anyAnswer(holds func(seedAnswer) bool) bool {
+	for _, answer := range r.answers {
+		if holds(answer) {
+			return true
 		}
 	}
-	members, reached := member.Names(s.Self.Keeper.State()), 0
+	return false
+}
+
+// shareWithMajority repeats share until its round is complete.
+func (s *Seeder) shareWithMajority(ctx context.Context) (round seedRound, err error) {
+	err = retrySeed(ctx, func() (bool, error) {
+		round, err = s.share(ctx)
+		return round.complete, err
+	})
+	return round, err
+}
+
+func (s *Seeder) share(ctx context.Context) (seedRound, error) {
+	answers, rejected, unreachable := member.AskAll[seedAnswer](ctx, s.Self, seedQuestion, s.Log.snapshot())
+	allAnswered := unreachable == nil
+	for _, name := range rejected {
+		if seen, ok := s.Self.Pool.View().Find(name); ok && seen.Levels.Supported == 0 { // Release 0.2.0 keeps no marks.
+			answers[name] = seedAnswer{Marks: unrecordedMarks(), Saved: true}
+		} else {
+			allAnswered = false
+		}
+	}
+	for _, answer := range answers {
+		if err := s.merge(ctx, answer.Marks); err != nil {
+			return seedRound{}, err
+		}
+	}
+	members := member.Names(s.Self.Keeper.State())
+	reached := 0
 	for _, name := range members {
-		if answers[name].Saved || name == s.Self.Name || slices.Contains(rejected, name) {
+		if answers[name].Saved || name == s.Self.Name {
 			reached++
 		}
 	}
-	round.complete = unreachable == nil && reached >= quorum.Majority(len(members))
-	return round, nil
+	return seedRound{answers: answers, complete: allAnswered && reached >= quorum.Majority(len(members))}, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
+	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
@@ -27,36 +28,6 @@ const (
 	seedGossip = 30 * time.Second
 )
 
-// seedMark records one load of a seed.
-type seedMark struct {
-	Started int64  `json:"started"`       // Unix milliseconds
-	Cutoff  uint64 `json:"cutoff,string"` // as kv.Version.Time: the file replaces only older entries
-	Done    bool   `json:"done,omitempty"`
-}
-
-// join combines two records of the same file.
-func (m seedMark) join(other seedMark) seedMark {
-	return seedMark{min(m.Started, other.Started), min(m.Cutoff, other.Cutoff), m.Done || other.Done}
-}
-
-// seedMarks is keyed by the IDs of files.
-type seedMarks map[string]seedMark
-
-// find returns what is recorded under any of a file's IDs.
-func (m seedMarks) find(ids []string) (joined seedMark, found bool) {
-	for _, id := range ids {
-		mark, ok := m[id]
-		switch {
-		case ok && found:
-			joined = joined.join(mark)
-		case ok:
-			joined = mark
-			found = true
-		}
-	}
-	return joined, found
-}
-
 type savedSeeds struct {
 	Format int       `json:"format"`
 	Marks  seedMarks `json:"marks"`
@@ -70,56 +41,58 @@ type seedAnswer struct {
 	Marks   seedMarks `json:"marks"`
 	Saved   bool      `json:"saved"` // the marks in the question
 	Loading bool      `json:"loading,omitempty"`
+	// KnowsClaims is false for releases up to 0.13.0, which also make no Offer.
+	KnowsClaims bool `json:"knows_claims,omitempty"`
+	// Unused says that the store is new, and has no entry and no trace of one.
+	Unused bool `json:"unused,omitempty"`
+	// Offer is nil if the node has no file.
+	Offer *datafile.Offer `json:"offer,omitempty"`
 }
 
 // SeedLog is a node's copy of the cluster's records. Every node keeps one, so the records outlive
 // the nodes that loaded the files.
 type SeedLog struct {
-	meta       kv.Metadata // nil if the store has none
-	Unrecorded bool        // the store had been used, but had no log, when this node started
-	loading    atomic.Bool
+	meta    kv.Metadata // nil if the store has none
+	isNew   bool        // the store was not in use when this node started
+	loading atomic.Bool
 
 	saving sync.Mutex // held while marks is replaced
 	marks  atomic.Pointer[seedMarks]
 }
 
 // Open loads the log. A store that is not in use starts with an empty one, whatever it has saved
-// for an earlier cluster.
+// for an earlier cluster. One that is in use but has no log is from a release that loaded files without marks.
 func (l *SeedLog) Open(ctx context.Context, meta kv.Metadata, inUse bool) error {
 	l.meta = meta
+	l.isNew = !inUse
 	l.marks.Store(&seedMarks{})
 	if meta == nil {
 		return nil
 	}
-	if inUse {
-		var saved savedSeeds
-		if found, err := kv.LoadJSON(ctx, meta, seedsName, seedsWhat, &saved); found || err != nil {
-			l.marks.Store(&saved.Marks)
-			return cmp.Or(feature.CheckFormat(saved.Format, seedsFormat), err)
-		}
+	if !inUse {
+		return saveSeeds(ctx, meta, seedMarks{})
 	}
-	l.Unrecorded = inUse
-	if err := saveSeeds(ctx, meta, seedMarks{}); !inUse {
-		return err
+	var saved savedSeeds
+	if found, err := kv.LoadJSON(ctx, meta, seedsName, seedsWhat, &saved); found || err != nil {
+		l.marks.Store(&saved.Marks)
+		return cmp.Or(feature.CheckFormat(saved.Format, seedsFormat), err)
 	}
-	return nil // a node on a full disk must still start
+	l.marks.Store(new(unrecordedMarks()))
+	_ = saveSeeds(ctx, meta, l.snapshot()) // A node on a full disk must still start.
+	return nil
 }
 
 // snapshot returns the current marks, which must not be modified.
 func (l *SeedLog) snapshot() seedMarks { return *l.marks.Load() }
 
-// Unfinished returns when the latest load that is not complete started, or 0.
-func (l *SeedLog) Unfinished() (started int64) {
-	for _, mark := range l.snapshot() {
-		if !mark.Done {
-			started = max(started, mark.Started)
-		}
-	}
-	return started
-}
+// Unfinished returns when the latest load that may still continue started, or 0.
+func (l *SeedLog) Unfinished() (started int64) { return l.snapshot().unfinished() }
 
 // merge adds marks and saves the result. The order of merges does not matter.
 func (l *SeedLog) merge(ctx context.Context, in seedMarks) error {
+	if len(in) == 0 {
+		return nil
+	}
 	l.saving.Lock()
 	defer l.saving.Unlock()
 	next := seedMarks{}
@@ -155,15 +128,21 @@ func (s *Seeder) Register(server *peer.Server) {
 
 func (s *Seeder) answer(ctx context.Context, in seedMarks) (seedAnswer, error) {
 	loading := s.Log.loading.Load() // first, so that a load that has ended shows in the marks
-	saved := s.Stalled() == nil && s.Log.merge(ctx, in) == nil
-	return seedAnswer{Marks: s.Log.snapshot(), Saved: saved, Loading: loading}, nil
+	saved := s.Stalled() == nil && s.merge(ctx, in) == nil
+	return seedAnswer{
+		Marks: s.Log.snapshot(), Saved: saved, Loading: loading, KnowsClaims: true, Unused: s.isUnused(), Offer: s.File.Offer(),
+	}, nil
 }
 
 // Run fetches the cluster's records when this node starts, and then keeps them up to date
 // until ctx ends. A later exchange makes up for one that fails.
 func (s *Seeder) Run(ctx context.Context) error {
-	if _, err := s.Self.Keeper.Wait(ctx, func(state *topology.State) bool { return state.Confirmed }); err == nil {
-		_, _ = s.shareSeeds(ctx)
+	switch _, err := s.Self.Keeper.Wait(ctx, func(state *topology.State) bool { return state.Confirmed }); {
+	case err != nil:
+	case s.File.Offer() != nil:
+		_ = s.claimOwnFile(ctx)
+	default:
+		_, _ = s.share(ctx)
 	}
 	if !sleep.For(ctx, seedGossip) {
 		return nil
@@ -177,7 +156,7 @@ func (s *Seeder) Run(ctx context.Context) error {
 		if len(unsaved) == 0 {
 			return nil
 		}
-		if err := s.Log.merge(ctx, unsaved); err != nil {
+		if err := s.merge(ctx, unsaved); err != nil {
 			return err
 		}
 		unsaved = nil

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 )
 
@@ -16,7 +17,7 @@ func TestLogKeepsTheEarliestStartAndAnyCompletion(t *testing.T) {
 	var log, restarted, emptied SeedLog
 	if err := errors.Join(
 		log.Open(t.Context(), store, false),
-		log.merge(t.Context(), seedMarks{"a": {Started: 5, Cutoff: 50, Done: true}, "b": {Started: 2}}),
+		log.merge(t.Context(), seedMarks{"a": {Started: 5, Cutoff: 50, Done: true}, seedClaim{"n1", "b"}.key(): {Started: 2}}),
 		log.merge(t.Context(), seedMarks{"a": {Started: 3, Cutoff: 70}}),
 		restarted.Open(t.Context(), store, true),
 		log.Carry(t.Context(), store, true),
@@ -29,5 +30,22 @@ func TestLogKeepsTheEarliestStartAndAnyCompletion(t *testing.T) {
 	}
 	if got := emptied.snapshot(); len(got) > 0 {
 		t.Errorf("an empty store has the marks %+v", got)
+	}
+}
+
+func TestStoreOfAReleaseWithoutMarksCountsAsLoadedForGood(t *testing.T) {
+	t.Parallel()
+	store, err := memorykv.New(memorykv.Options{Partitions: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for start := range 2 {
+		var log SeedLog
+		if err := log.Open(t.Context(), store, true); err != nil {
+			t.Fatal(err)
+		}
+		if got := log.snapshot().decide("n1", "file"); got != datafile.Skipped {
+			t.Errorf("at start %d, the outcome is %q", start, got)
+		}
 	}
 }

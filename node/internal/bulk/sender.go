@@ -22,7 +22,11 @@ func (s *sender) store(b *batch) {
 		return
 	}
 	b.results = append(b.results[:0], make([]kv.Result, len(b.ops))...)
-	first := l.write(b.ops, b.results)
+	write := l.write
+	if l.initial {
+		write = l.writeInitial
+	}
+	first := write(b.ops, b.results)
 	r := newResend(l, b, first)
 	r.run()
 	for _, record := range r.all {
@@ -38,6 +42,7 @@ func (s *sender) store(b *batch) {
 			stored++
 		case errors.Is(result.Err, kv.ErrPrecondition):
 			existing++
+			l.noteRefusal(&result.Entry)
 		default:
 			l.fail(Failure{Line: b.lines[i], Err: result.Err, Answered: result.Receipt.Answered, Until: r.deadline})
 		}

@@ -38,7 +38,7 @@ func TestWindow(t *testing.T) {
 			want = append(want, r)
 		}
 		var b batch
-		for w.sort(); w.take(&b, batchLimits{atOnce, batchBytes}); {
+		for w.sort(); w.take(&b, batchLimits{records: atOnce, bytes: batchBytes}); {
 			if len(b.ops) > atOnce || len(b.ops) > 1 && bytesOf(b.ops) > batchBytes {
 				t.Errorf("a batch has %d records, of %d bytes", len(b.ops), bytesOf(b.ops))
 			}
@@ -62,7 +62,7 @@ func TestBatchesOfCreatesAreSmaller(t *testing.T) {
 		}
 		w.sort()
 		var b batch
-		w.take(&b, batchLimits{diskLoad.batch, batchBytes})
+		w.take(&b, batchLimits{records: diskLoad.batch, bytes: batchBytes})
 		if len(b.ops) != want {
 			t.Errorf("create is %t: the batch has %d records, want %d", create, len(b.ops), want)
 		}

@@ -1,0 +1,201 @@
+package bulk
+
+import (
+	"context"
+	"errors"
+	"hash/fnv"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/store/opkind"
+	"github.com/thunderdb/thunderdb/internal/store/skew"
+	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/replica"
+)
+
+// A seed's records are written by these rules, whether a load is the first or continues another:
+//
+//  1. A record is stored only if its key has never been written. A tombstone counts as a write, and so does a
+//     flush, purge or eviction that may have removed one (opkind.MakeInitial).
+//  2. Its version is older than that of any write in flight, which therefore wins. This needs no Paxos, whose
+//     interrupted rounds would leave tombstones.
+//  3. The versions of all seeds of a cluster have the same Node, and a record replaces an earlier one with that Node.
+//     So the last record of a key wins, and an edited file replaces what its interrupted predecessor has stored.
+//  4. A large collection is stored by a transaction, which chooses the version. Such records are left to a second pass,
+//     which stores only those that are the last of their key.
+//  5. Reading every key would double the cost. If the cluster was empty when the load began, every client's entry is
+//     newer than the records, so the replicas apply rule 1 by themselves. Only a record that they refuse is sent again with a read.
+
+// backdatePatience is how long a seed waits until it may use old versions. That takes skew.CommitLag after a replica has
+// restarted with a promise floor.
+const backdatePatience = time.Minute
+
+var errCannotBackdate = errors.New("the replicas accept no initial data; check that their stores have space and their clocks agree")
+
+// seedWriter stores one seed.
+type seedWriter struct {
+	load    *Load
+	now     func() int64
+	version kv.Version       // of the last record
+	large   map[string]int64 // the keys whose last record is a large collection, with its line
+}
+
+// seedStart describes the cluster at the start of a load.
+type seedStart struct {
+	at    int64 // in Unix milliseconds
+	empty bool  // At some point since then, all members were unused.
+}
+
+// writeSeed stores a seed, and returns datafile.Failed if another attempt may store more. The error is nil for any
+// other outcome.
+func (ld *Loader) writeSeed(ctx context.Context, seed SeedFile, start seedStart, now func() int64) (SeedResult, datafile.Outcome, error) {
+	load := ld.Start(ctx, seed.Report)
+	load.initial = true
+	load.unread.Store(start.empty)
+	cluster := fnv.New64()
+	_, _ = cluster.Write([]byte(ld.self.Cluster())) // It cannot fail.
+	w := seedWriter{load: load, now: now, version: kv.Version{Node: cluster.Sum64()}, large: map[string]int64{}}
+	w.version.Time = backdated(start.at)
+
+	err := seed.Read(w.addSmall)
+	hasInvalidLines := errors.Is(err, datafile.ErrInvalidLines)
+	if len(w.large) > 0 && (err == nil || hasInvalidLines) {
+		load.drain()
+		err = seed.Read(w.addLarge)
+	}
+	if errors.Is(err, datafile.ErrInvalidLines) {
+		err = nil
+	}
+	err = errors.Join(err, load.Close())
+
+	result := SeedResult{Stored: load.Stored.Load(), Failed: load.Failed.Load() + load.doubtful.Load()}
+	switch {
+	case err != nil || load.Failed.Load() > 0:
+		return result, datafile.Failed, err
+	case hasInvalidLines:
+		return result, datafile.Invalid, nil
+	case load.doubtful.Load() > 0:
+		return result, datafile.Doubtful, nil
+	}
+	return result, datafile.Loaded, nil
+}
+
+// backdated returns a Version.Time below that of every write which commits after a time.
+func backdated(at int64) uint64 { return kv.Reading(at - skew.CommitLag.Milliseconds()) }
+
+// addSmall queues a record, or notes that it is a large collection.
+func (w *seedWriter) addSmall(record Record) error {
+	if err := w.load.check(); err != nil {
+		return err
+	}
+	if record.Store != nil {
+		w.large[string(record.Key)] = record.Line
+		return nil
+	}
+	delete(w.large, string(record.Key))
+	if err := w.advance(); err != nil {
+		return err
+	}
+	record.Create = true
+	record.Version = w.version
+	return w.load.enqueue(&record)
+}
+
+// advance chooses the version of the next record.
+func (w *seedWriter) advance() error {
+	w.version.Time++
+	for waited := time.Duration(0); !w.load.mayBackdate(w.version); waited += seedRetry {
+		if waited > backdatePatience {
+			return errCannotBackdate
+		}
+		if !sleep.For(w.load.wanted, seedRetry) {
+			return w.load.interruption()
+		}
+		w.load.unread.Store(false)
+		w.version.Time = max(w.version.Time, backdated(w.now()))
+	}
+	return nil
+}
+
+// addLarge applies rule 4.
+func (w *seedWriter) addLarge(record Record) error {
+	if err := w.load.check(); err != nil {
+		return err
+	}
+	if line, ok := w.large[string(record.Key)]; !ok || line != record.Line {
+		return nil
+	}
+	last, err := w.lastWrite(record.Key)
+	switch {
+	case err != nil:
+	case replica.Missing(&last):
+		err = record.Store(w.load.ctx, opkind.NeverWritten())
+	case last.Version.Node == w.version.Node:
+		err = record.Store(w.load.ctx, &kv.Condition{Matches: true, Match: []kv.Version{last.Version}, Tombstones: true})
+	default:
+		return nil
+	}
+	if errors.Is(err, kv.ErrPrecondition) {
+		if last, err = w.lastWrite(record.Key); err == nil {
+			w.load.noteRefusal(&last)
+			return nil
+		}
+	}
+	if err != nil {
+		w.load.fail(Failure{Line: record.Line, Err: err})
+		return nil
+	}
+	w.load.Stored.Add(1)
+	return nil
+}
+
+// lastWrite returns a key's entry or tombstone, without its value.
+func (w *seedWriter) lastWrite(key []byte) (kv.Entry, error) {
+	ctx, cancel := context.WithTimeout(w.load.ctx, w.load.loader.self.Timeout)
+	defer cancel()
+	read := opkind.NewRead(key, false)
+	read.If = &kv.Condition{Tombstones: true}
+	found := w.load.loader.writer.DoAll(ctx, []kv.Op{read})[0]
+	if errors.Is(found.Err, kv.ErrNotFound) {
+		return found.Entry, nil
+	}
+	return found.Entry, found.Err
+}
+
+// writeInitial is write for a seed's records. It leaves the failed ones in the form that reads the key.
+func (l *Load) writeInitial(ops []kv.Op, results []kv.Result) attempt {
+	unread := l.unread.Load()
+	for i := range ops {
+		opkind.MakeInitial(&ops[i], unread)
+	}
+	sent := l.write(ops, results)
+	if !unread {
+		return sent
+	}
+	var indexes []int
+	var again []kv.Op
+	for i := range ops {
+		if results[i].Err != nil {
+			opkind.MakeInitial(&ops[i], false)
+			indexes = append(indexes, i)
+			again = append(again, ops[i])
+		}
+	}
+	for at := 0; at < len(again); at += batchRecords {
+		chunk := again[at:min(at+batchRecords, len(again))]
+		answers := make([]kv.Result, len(chunk))
+		sent = l.write(chunk, answers)
+		for i := range answers {
+			results[indexes[at+i]] = answers[i]
+		}
+	}
+	return sent
+}
+
+// noteRefusal counts a seed's record as doubtful if it was refused although its key shows no write.
+func (l *Load) noteRefusal(found *kv.Entry) {
+	if l.initial && replica.Missing(found) {
+		l.doubtful.Add(1)
+	}
+}

@@ -1,0 +1,60 @@
+package server
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/client"
+)
+
+func seedOf(format client.Format, content string) Seed {
+	return Seed{Open: func() (Records, error) {
+		return Records{ReadCloser: io.NopCloser(strings.NewReader(content)), Format: format}, nil
+	}}
+}
+
+func TestSeedKeepsItsID(t *testing.T) {
+	t.Parallel()
+	const want = "text/plain:f5294cc1197e49d4262b5ead010fd0186fb8c7b35ad154fb9785b27be17c1a5c"
+	seed := seedOf(client.Text, "k0 é\nb 2\n")
+	if got, err := seed.checksum(); got != want || err != nil {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+func TestNoSeedLoadsAfterAFlush(t *testing.T) {
+	t.Parallel()
+	s := run(t, Config{})
+	for i, content := range []string{"a 1\n", "a 1\n", "a 1\nb 2\n"} {
+		result, err := s.LoadOnce(t.Context(), seedOf(client.Text, content))
+		if isFirst := i == 0; err != nil || result.Skipped == isFirst || (mustCommand(t, s, "EXISTS", "a", "b") == "1") != isFirst {
+			t.Errorf("load %d: %+v, %v", i, result, err)
+		}
+		mustCommand(t, s, "FLUSHALL")
+	}
+}
+
+func TestSeedStoresTheLastRecordOfAKeyWithLargeCollections(t *testing.T) {
+	t.Parallel()
+	s := run(t, Config{})
+	large := func(key string, count int) string {
+		return partLine(key, jsonList("a", 5000), 1, true) + partLine(key, jsonList("b", count-5000), 2, false)
+	}
+	small := func(key string) string { return `{"key":"` + key + `","value":"small"}` + "\n" }
+	mustCommand(t, s, "SET", "changed", "client")
+	mustCommand(t, s, "SET", "deleted", "client")
+	mustCommand(t, s, "DEL", "deleted")
+	content := large("twice", 5001) + small("grown") + large("shrunk", 5001) + large("changed", 5001) + large("deleted", 5001) +
+		large("twice", 5002) + large("grown", 5003) + small("shrunk")
+	if result, err := s.LoadOnce(t.Context(), seedOf(client.NDJSON, content)); err != nil || result.Failed != 0 {
+		t.Errorf("got %+v, %v", result, err)
+	}
+	for _, want := range [][3]string{
+		{"LLEN", "twice", "5002"}, {"LLEN", "grown", "5003"}, {"STRLEN", "shrunk", "5"}, {"STRLEN", "changed", "6"}, {"EXISTS", "deleted", "0"},
+	} {
+		if got := mustCommand(t, s, want[0], want[1]); got != want[2] {
+			t.Errorf("%q: got %s", want, got)
+		}
+	}
+}
