@@ -10,6 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/assembly"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -180,7 +181,7 @@ func (i *instance) open(ctx context.Context) error {
 		return err
 	}
 	cfg := i.processConfig()
-	i.process, err = assembly.New(ctx, cfg, i.store, i.checkedPool())
+	i.process, err = assembly.New(datafile.WithTracker(ctx, &i.seeder.file), cfg, i.store, i.checkedPool())
 	if failed, ok := errors.AsType[*assembly.StoreError](err); ok {
 		return i.Store.fault(failed.Err, i.setting)
 	}
