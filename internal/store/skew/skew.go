@@ -30,8 +30,8 @@ const (
 	// cursor trails by that much, and tombstones are kept that long unless a store is nearly full.
 	CommitLag = Timeout + WriteLag + kv.MaxAhead
 	// TxnLag is how far the version of a transaction's write can trail the start of its batch: the age of the
-	// claim, plus the lag of the claim's own version, by the executor's clock. Watches, keyspace
-	// notifications and resumed loads allow for it.
+	// claim, plus the lag of the claim's own version, by the executor's clock. Watches and keyspace
+	// notifications allow for it.
 	TxnLag = ClaimAge + WriteLag + kv.MaxAhead
 	// AnnounceEvery is how often a load that keeps exported versions announces that to watches. The
 	// announcement must not be older than a backdated write, which CommitLag covers.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
@@ -20,8 +21,8 @@ import (
 //
 //  1. A cluster loads files until it has finished one. From then on, only a node with a claim loads its file.
 //  2. A node claims its file if it finds that the cluster has finished none. The node that finishes the first file adds
-//     claims for all nodes that gossip knows, unless they answer that they have no file. That includes the nodes
-//     that have created the cluster together, however slow they are, because they met before it existed.
+//     claims for all nodes that gossip knows, and for those with which it has waited for the cluster to be created,
+//     unless they answer that they have no file. So those nodes all load their files, however slow they are.
 //  3. A claim lasts until its file is loaded. So an interrupted load continues, also with an edited file.
 //  4. One node loads at a time. A node marks itself as loading and then asks the others, so of two that start
 //     together at least one sees the other and backs off.
@@ -51,6 +52,8 @@ type Seeder struct {
 	Replica *replica.Replica
 	Now     func() int64 // in Unix milliseconds
 	Stalled func() error // reports a store that does not respond
+
+	founders atomic.Pointer[[]string] // the nodes without a cluster that this one has met before it had one
 }
 
 // seedRetry is the average pause between attempts to start a load.
@@ -181,15 +184,43 @@ func (s *Seeder) claimsOfOthers(round seedRound) seedMarks {
 	begun := seedMark{Started: s.Now()}
 	claimants := s.Log.snapshot().claimants()
 	claims := seedMarks{}
+	var names []string
+	if founders := s.founders.Load(); founders != nil {
+		names = slices.Clone(*founders)
+	}
 	for _, seen := range s.Self.Pool.View().Nodes() {
-		switch answer, answered := round.answers[seen.Name]; {
+		names = append(names, seen.Name)
+	}
+	for _, name := range names {
+		switch answer, answered := round.answers[name]; {
 		case answer.Offer != nil:
-			claims[seedClaim{seen.Name, answer.Offer.ID}.key()] = begun
-		case !answered && !claimants[seen.Name]:
-			claims[seedClaim{node: seen.Name}.key()] = begun
+			claims[seedClaim{name, answer.Offer.ID}.key()] = begun
+		case !answered && !claimants[name]:
+			claims[seedClaim{node: name}.key()] = begun
 		}
 	}
 	return claims
+}
+
+// noteFounders fills founders, and returns once this node has a ring. Gossip forgets those nodes when the cluster is
+// created, and a small file is loaded before they have joined it.
+func (s *Seeder) noteFounders(ctx context.Context) {
+	changed, stop := s.Self.Pool.Watch()
+	defer stop()
+	met := map[string]bool{}
+	for s.Self.Keeper.State() == nil {
+		for _, seen := range s.Self.Pool.View().Nodes() {
+			if seen.Cluster == "" {
+				met[seen.Name] = true
+			}
+		}
+		s.founders.Store(new(slices.Collect(maps.Keys(met))))
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // record saves marks on this node and on a majority of the members.

@@ -137,6 +137,7 @@ func (s *Seeder) answer(ctx context.Context, in seedMarks) (seedAnswer, error) {
 // Run fetches the cluster's records when this node starts, and then keeps them up to date
 // until ctx ends. A later exchange makes up for one that fails.
 func (s *Seeder) Run(ctx context.Context) error {
+	s.noteFounders(ctx)
 	switch _, err := s.Self.Keeper.Wait(ctx, func(state *topology.State) bool { return state.Confirmed }); {
 	case err != nil:
 	case s.File.Offer() != nil:

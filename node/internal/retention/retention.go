@@ -51,7 +51,7 @@ type Config struct {
 	// Room and Counter describe the local store. Room is as in kv.Bounded; Counter may be nil.
 	Room    func() (free, total int64)
 	Counter kv.Counter
-	// Loading returns when the latest unfinished load of a seed file started, or 0.
+	// Loading returns when the latest load of initial data that may still continue started, or 0.
 	Loading func() int64
 }
 

@@ -1,0 +1,199 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func writeInitialData(t *testing.T, path, content string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// giveInitialData adds --data to a node's flags, and returns the path of its file, which does not exist yet.
+func (n *node) giveInitialData(t *testing.T) string {
+	path := filepath.Join(t.TempDir(), "data.txt")
+	n.args = append(n.args, "--data", path)
+	return path
+}
+
+// awaitPairs waits for key=value pairs, in which an empty value stands for a missing key.
+func awaitPairs(t *testing.T, n *node, pairs string) {
+	t.Helper()
+	await(t, 3*time.Minute, func() error {
+		for pair := range strings.FieldsSeq(pairs) {
+			key, want, _ := strings.Cut(pair, "=")
+			r := send(http.MethodGet, n.key(key), "")
+			matches := r.status == 200 && r.body == want || r.status == 404 && want == ""
+			if !matches {
+				return fmt.Errorf("%s: got %+v, want %q", key, r, want)
+			}
+		}
+		return nil
+	})
+}
+
+// awaitDataSkipped waits until the node's log has more lines about a skipped file than before.
+func (n *node) awaitDataSkipped(t *testing.T, before int) {
+	t.Helper()
+	await(t, 3*time.Minute, func() error {
+		if n.countDataSkips() <= before {
+			return fmt.Errorf("%s has not skipped its file", n.name)
+		}
+		return nil
+	})
+}
+
+func (n *node) countDataSkips() int { return strings.Count(n.logText(), "already loaded") }
+
+func TestNodesThatCreateAClusterLoadAllTheirFiles(t *testing.T) {
+	t.Parallel()
+	for _, store := range backings() {
+		t.Run(store.name, func(t *testing.T) {
+			t.Parallel()
+			nodes := newNodes(t, 4)
+			founders, late := nodes[:3], nodes[3]
+			var files []string
+			for _, n := range nodes {
+				n.args = append(n.args, "--bootstrap-expect=3", "--join", fmt.Sprintf("%s:7946,%s:7946,%s:7946", nodes[0].ip, nodes[1].ip, nodes[2].ip))
+				n.args = append(n.args, store.flags(t)...)
+				files = append(files, n.giveInitialData(t))
+			}
+			writeInitialData(t, files[0], "a 0\na 1\n")
+			writeInitialData(t, files[1], "b 2\ndeleted file\n")
+			writeInitialData(t, files[3], "d 4\n")
+			if err := syscall.Mkfifo(files[2], 0o600); err != nil {
+				t.Fatal(err)
+			}
+			for _, n := range founders {
+				n.start()
+			}
+			founders[0].awaitLogged("data: loaded")
+			founders[1].awaitLogged("data: loaded")
+			awaitMembers(t, founders, 3)
+			expect(t, 204, http.MethodDelete, founders[0].key("deleted"), "")
+			late.start()
+			late.awaitDataSkipped(t, 0)
+
+			writeInitialData(t, files[2], "deleted slow\nc 3\n")
+			founders[2].awaitLogged("data: loaded")
+			if store.lists { // The keys of other stores do not move to the nodes that join.
+				awaitPairs(t, founders[0], "a=1 b=2 c=3 d= deleted=")
+			}
+			awaitStatusText(t, founders[0], "thunderdb import "+files[3], true)
+		})
+	}
+}
+
+func TestInterruptedLoadOfInitialDataContinues(t *testing.T) {
+	t.Parallel()
+	const keys = 200_000
+	var content strings.Builder
+	for i := range keys {
+		fmt.Fprintf(&content, "key-%d file\n", i)
+	}
+	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
+		t.Run(signal.String(), func(t *testing.T) {
+			t.Parallel()
+			n := newNodes(t, 1)[0]
+			n.args = append(n.args, onDisk(t.TempDir())...)
+			writeInitialData(t, n.giveInitialData(t), content.String())
+			n.start()
+			awaitPairs(t, n, "key-0=file key-1=file")
+			expect(t, 204, http.MethodPut, n.key("key-0"), "client")
+			expect(t, 204, http.MethodDelete, n.key("key-1"), "")
+			n.signal(signal)
+			_ = n.ended(t) // SIGKILL is an error.
+
+			n.start()
+			await(t, 3*time.Minute, func() error {
+				state, err := n.status()
+				if err == nil && (len(state.Members) != 1 || state.Members[0].Keys != keys-1) {
+					err = fmt.Errorf("the members are %+v", state.Members)
+				}
+				return err
+			})
+			awaitPairs(t, n, "key-0=client key-1=")
+		})
+	}
+}
+
+// startWithInitialData starts a cluster of a program in which all nodes have the same file, and changes two of its keys.
+func startWithInitialData(t *testing.T, program string) (nodes []*node, file string) {
+	nodes = newNodes(t, 3)
+	file = filepath.Join(t.TempDir(), "data.txt")
+	writeInitialData(t, file, "changed file\ndeleted file\n")
+	for i, n := range nodes {
+		n.program = program
+		n.args = append(append(n.args, "--data", file), onDisk(t.TempDir())...)
+		if i > 0 {
+			n.args = append(n.args, "--join", nodes[0].ip+":7946")
+		}
+		n.start()
+	}
+	awaitMembers(t, nodes, 3)
+	for _, n := range nodes {
+		n.awaitLogged("thunderdb.data: ")
+	}
+	expect(t, 204, http.MethodPut, nodes[0].key("changed"), "client")
+	expect(t, 204, http.MethodDelete, nodes[0].key("deleted"), "")
+	return nodes, file
+}
+
+// rollWithoutLoading restarts each node as a program, and checks that it skips its file.
+func rollWithoutLoading(t *testing.T, nodes []*node, program string) {
+	t.Helper()
+	for _, n := range nodes {
+		before := n.countDataSkips()
+		n.restartAs(program)
+		n.awaitDataSkipped(t, before)
+		awaitMembers(t, nodes, 3)
+		awaitPairs(t, n, "changed=client deleted= added=")
+	}
+}
+
+func TestNoReleasesInitialDataIsLoadedAgain(t *testing.T) {
+	t.Parallel()
+	for _, r := range releasesSince(rollingRelease) {
+		t.Run(r.commit, func(t *testing.T) {
+			t.Parallel()
+			nodes, file := startWithInitialData(t, r.program(t))
+			writeInitialData(t, file, "changed edited\ndeleted edited\nadded edited\n")
+			rollWithoutLoading(t, nodes, binary)
+			awaitStatusText(t, nodes[0], "thunderdb import "+file, true)
+		})
+	}
+}
+
+func TestLastReleaseSkipsInitialDataAfterARollback(t *testing.T) {
+	t.Parallel()
+	last := releases[len(releases)-1].program(t)
+	nodes, _ := startWithInitialData(t, binary)
+	rollWithoutLoading(t, nodes, last)
+	rollWithoutLoading(t, nodes, binary)
+	awaitStatusText(t, nodes[0], "--data", false)
+}
+
+func TestInitialDataWaitsForTheUpgrade(t *testing.T) {
+	t.Parallel()
+	nodes := newNodes(t, 2)
+	old, upgraded := nodes[0], nodes[1]
+	old.program = releases[len(releases)-1].program(t)
+	upgraded.args = append(upgraded.args, "--join", old.ip+":7946")
+	writeInitialData(t, upgraded.giveInitialData(t), "twice 1\ntwice 2\n")
+	for _, n := range nodes {
+		n.args = append(n.args, onDisk(t.TempDir())...)
+		n.start()
+	}
+	awaitStatusText(t, upgraded, "Finish the upgrade", true)
+	old.restartAs(binary)
+	awaitPairs(t, upgraded, "twice=2")
+}
