@@ -126,6 +126,9 @@ func (s *Seeder) awaitTurn(ctx context.Context, file string) (outcome datafile.O
 
 // begin records the start of a load, and finds out whether the cluster is empty.
 func (s *Seeder) begin(ctx context.Context, file string) (seedStart, error) {
+	if !sleep.For(ctx, time.Millisecond) { // The load's versions must be above those of one that has just ended.
+		return seedStart{}, ctx.Err()
+	}
 	start := seedStart{at: s.Now()}
 	begun := seedMark{Started: start.at}
 	claim := seedClaim{s.Self.Name, file}
