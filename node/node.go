@@ -363,7 +363,9 @@ func (n *Node) assemble() {
 			stats.Rollback = n.witness.Report()
 			stats.Backfilling = n.recovery.Backfilling()
 			stats.Damage = n.healer.Report()
-			stats.DataFile = n.dataFile.Report()
+			if report := n.dataFile.Report(); report != nil {
+				stats.DataFile = &health.DataFile{Path: report.Path, Outcome: string(report.Outcome), Error: report.Error}
+			}
 			stats.Quarantine = n.recovery.State()
 			if cfg.Process != nil {
 				stats.Process = cfg.Process()

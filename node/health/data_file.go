@@ -10,10 +10,18 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/taskreport"
 )
 
+// DataFile describes a node's file of initial data that needs an operator's attention.
+type DataFile struct {
+	// Path is quoted for a shell. It is "" for a pipe, and for the data of an embedded node.
+	Path    string `json:"path,omitempty"`
+	Outcome string `json:"outcome"`         // such as "skipped" or "failed"
+	Error   string `json:"error,omitempty"` // the reason for "failed"
+}
+
 // dataFiles reports the files of initial data that were not fully loaded. Nodes with the same report share a warning.
 func (v *View) dataFiles(nodes []string) []Problem {
-	var reports []datafile.Report
-	affected := map[datafile.Report][]string{}
+	var reports []DataFile
+	affected := map[DataFile][]string{}
 	for _, name := range nodes {
 		report := v.Stats[name].DataFile
 		if report == nil {
@@ -31,7 +39,7 @@ func (v *View) dataFiles(nodes []string) []Problem {
 	return out
 }
 
-func dataFileWarning(report datafile.Report, nodes []string) Problem {
+func dataFileWarning(report DataFile, nodes []string) Problem {
 	file := fmt.Sprintf("the initial data of %s", list(nodes))
 	if report.Path != "" {
 		file = fmt.Sprintf("the --data file %s of %s", report.Path, list(nodes))
@@ -43,7 +51,7 @@ func dataFileWarning(report datafile.Report, nodes []string) Problem {
 
 	var what string
 	advice := remedy.Advise("To load it anyway, %v. To clear this warning, %v.", importFile, removeFlag)
-	switch report.Outcome {
+	switch datafile.Outcome(report.Outcome) {
 	case datafile.Skipped:
 		what = "was skipped, because the cluster already has its initial data; there is no record that this content was loaded"
 	case datafile.Doubtful:

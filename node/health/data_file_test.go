@@ -17,7 +17,7 @@ func TestNodesShareAWarningAboutTheSameDataFile(t *testing.T) {
 		datafile.Failed:    {`failed to load: put "..."`, command},
 		datafile.Postponed: {"earlier release", "Finish the upgrade"},
 	} {
-		report := datafile.Report{Path: "'/a b'", Outcome: outcome, Error: `put "secret"`}
+		report := DataFile{Path: "'/a b'", Outcome: string(outcome), Error: `put "secret"`}
 		v := View{Stats: map[string]Stats{"n1": {DataFile: new(report)}, "n2": {DataFile: new(report)}, "n3": {}}}
 		got := v.Warnings()
 		if len(got) != 1 {

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/progress"
-	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 	"github.com/thunderdb/thunderdb/node/internal/copying"
@@ -81,7 +80,7 @@ type Stats struct {
 	// release.
 	Tasks *taskreport.Report `json:"tasks,omitempty"`
 	// DataFile is nil unless the node has a file of initial data that needs attention.
-	DataFile *datafile.Report `json:"data_file,omitempty"`
+	DataFile *DataFile `json:"data_file,omitempty"`
 	Work
 	Process
 }

@@ -37,9 +37,9 @@ const (
 // Report describes a file that needs an operator's attention.
 type Report struct {
 	// Path is quoted for a shell. It is "" for a pipe, and for the data of an embedded node.
-	Path    string  `json:"path,omitempty"`
-	Outcome Outcome `json:"outcome"`
-	Error   string  `json:"error,omitempty"` // the reason for Failed
+	Path    string
+	Outcome Outcome
+	Error   string // the reason for Failed
 }
 
 // Offer is a node's announcement that it has a file.
