@@ -23,6 +23,7 @@ type start struct {
 	clients *httpapi.Clients // loaded from Config.Tokens
 	seeder  *seeder          // shared by all instances
 	shared  *sharedDir       // set with Store.Shared, in which case Store.URL names a subdirectory of it
+	claim   *storeClaim      // nil unless the node has claimed a store in shared
 	// join replaces the seeds and bootstrap settings of Config.Cluster, because a restart may change them.
 	join assembly.Join
 
@@ -175,7 +176,7 @@ func (i *instance) open(ctx context.Context) error {
 		return err
 	}
 	i.savePortSet()
-	i.claimSharedStore()
+	i.markSharedStore()
 	i.known.meta = i.store
 	if err := i.adoptStore(ctx); err != nil {
 		return err

@@ -58,7 +58,7 @@ func (e *listenError) Unwrap() error { return e.err }
 
 // firstInstance opens the node's listeners, with the given fields of Listen taken from a port set.
 func firstInstance(from start, fields []string) (*instance, error) {
-	var lastErr error
+	lastErr := errors.New("all sets of standard ports belong to other nodes")
 	for _, number := range from.portSetsToTry(fields) {
 		i, err := newInstance(from.withPortSet(number, fields))
 		failed, ok := errors.AsType[*listenError](err)
@@ -72,29 +72,29 @@ func firstInstance(from start, fields []string) (*instance, error) {
 
 // portSetsToTry returns the numbers of the port sets that the node may take, in order of preference.
 func (s *start) portSetsToTry(fields []string) []int {
-	portsSelectStore := s.shared != nil && s.defaultName && slices.Contains(fields, "Gossip")
-	var former savedPortSet
-	var used bool
-	if !portsSelectStore {
-		store := s.withPortSet(0, fields).Store
-		former, used = store.formerPortSet()
+	if s.choosesStore(fields) && s.claim == nil { // The ports select a new store.
+		return slices.DeleteFunc(s.unreservedPortSets(0, s.join.MayBootstrap(), fields), s.shared.hasMember)
 	}
+	store := s.withPortSet(0, fields).Store
+	former, used := store.formerPortSet()
 	isFirstNode := len(s.Cluster.Join) == 0 && !former.withoutSeeds
 	if len(fields) == 0 || isFirstNode {
 		return []int{0}
 	}
 	mayBeOwnSeed := s.join.MayBootstrap() || used && former.number == 0
+	return s.unreservedPortSets(former.number, mayBeOwnSeed, fields)
+}
+
+// unreservedPortSets returns the numbers of the port sets without a reserved address, starting at first.
+func (s *start) unreservedPortSets(first int, mayBeOwnSeed bool, fields []string) []int {
 	reserved := s.reservedAddrs(mayBeOwnSeed)
 	var numbers []int
 	for offset := range maxPortSets {
-		number := (former.number + offset) % maxPortSets
+		number := (first + offset) % maxPortSets
 		set := portSet(number)
 		if !slices.ContainsFunc(fields, func(field string) bool { return slices.Contains(reserved, set[field]) }) {
 			numbers = append(numbers, number)
 		}
-	}
-	if portsSelectStore {
-		s.shared.sortPortSets(numbers)
 	}
 	return numbers
 }

@@ -31,7 +31,7 @@ type predecessor struct {
 // returns nil and the node's error.
 func (i *instance) restart(ctx context.Context, cause error) (*start, error) {
 	if isOut := cause == nil && ctx.Err() == nil; isOut {
-		i.releaseSharedStore()
+		i.unmarkSharedStore()
 		if reason, idles := i.reasonToIdle(); idles {
 			return nil, i.stayIdle(ctx, reason)
 		}
@@ -65,7 +65,8 @@ func (i *instance) restart(ctx context.Context, cause error) (*start, error) {
 		return &next, nil
 	}
 	if decision.Store == assembly.UseMemory {
-		return &next, i.continueInMemory(&next)
+		err := errors.Join(i.deleteUnusedStore(), next.useMemory())
+		return &next, err
 	}
 	next.previous.handoff, err = i.process.PrepareRestart(ctx, decision, cause, next.Name)
 	if err != nil {

@@ -51,12 +51,13 @@ func New(cfg Config) (*Server, error) {
 	}
 	from := start{Config: cfg, memory: memory, secret: secret, clients: &clients.clients, join: cfg.Cluster.firstJoin(), defaultName: defaultName}
 	if cfg.Store.Shared {
-		if from.shared, err = newSharedDir(&cfg); err != nil {
+		if err := from.useSharedDir(standardFields); err != nil {
 			return nil, err
 		}
 	}
 	first, err := firstInstance(from, standardFields)
 	if err != nil {
+		from.claim.release()
 		return nil, err
 	}
 	s := &Server{first: first, clients: clients, ended: make(chan struct{})}
@@ -66,7 +67,10 @@ func New(cfg Config) (*Server, error) {
 
 // Close releases the listeners of a node that will not be run. To stop a running node, cancel
 // the context passed to [Server.Run].
-func (s *Server) Close() { s.first.close() }
+func (s *Server) Close() {
+	s.first.close()
+	s.first.claim.release()
+}
 
 // HTTPAddr returns the host:port of the HTTP API for clients on this machine. A wildcard listen
 // address is reported as 127.0.0.1.
@@ -151,6 +155,7 @@ func (s *Server) AwaitReady(ctx context.Context) error {
 // tries to rejoin as a new member. See docs/operate/recover.md.
 func (s *Server) Run(ctx context.Context) error {
 	defer close(s.ended)
+	defer s.first.claim.release()
 	ctx, _ = task.Collect(ctx) // The node also reports the tasks of the server and of the store.
 	i := s.first
 	i.memory.log(i.Logger)

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,9 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
 	"github.com/thunderdb/thunderdb/kv/pebblekv"
@@ -22,10 +19,10 @@ import (
 // This file implements Store.Shared. A node finds its store in the shared directory by these rules:
 //
 //  1. If it was given a name, that selects the subdirectory.
-//  2. Otherwise its gossip port does. Only one process can listen on a port, so two nodes do not choose the same store.
-//     The host name would not do, because it changes with a new container, or with a laptop's network.
-//  3. If it also chooses its ports, it prefers those of a store that was last used with the same settings, and then
-//     those of any other member's store. Nodes with equal settings are interchangeable.
+//  2. Otherwise its gossip port does. The host name would not do, because it changes with a new container, or with a
+//     laptop's network.
+//  3. If it also chooses its ports, it first tries to claim an existing store; see shared_claim.go. Only one process can
+//     listen on a port, so two nodes do not create the same store.
 
 // sharedDir is a directory with the stores of several nodes. It is immutable.
 type sharedDir struct {
@@ -39,6 +36,20 @@ const settingsFile = "SETTINGS"
 
 // ignoreFile keeps the stores out of Git, because the shared directory is often in a project's working tree.
 const ignoreFile = ".gitignore"
+
+// useSharedDir applies Store.Shared. fields are those of Listen that come from a port set.
+func (s *start) useSharedDir(fields []string) (err error) {
+	if s.hasTemporarySeed() {
+		return s.useMemory()
+	}
+	if s.shared, err = newSharedDir(&s.Config); err != nil {
+		return err
+	}
+	if s.choosesStore(fields) {
+		s.claim = s.shared.claimStore(s.unreservedPortSets(0, s.join.MayBootstrap(), fields))
+	}
+	return nil
+}
 
 // newSharedDir returns the directory that cfg selects. No port set must have been applied to cfg.
 func newSharedDir(cfg *Config) (*sharedDir, error) {
@@ -87,8 +98,11 @@ func (s *start) adviseIfUnwritable(err error) error {
 	return err
 }
 
-// ownStoreURL returns the URL of the node's store in the shared directory (rules 1 and 2).
+// ownStoreURL returns the URL of the node's store in the shared directory.
 func (s *start) ownStoreURL() string {
+	if s.claim != nil {
+		return storeDisk + s.claim.dir
+	}
 	if !s.defaultName {
 		return storeDisk + filepath.Join(s.shared.path, "name-"+url.QueryEscape(s.Name))
 	}
@@ -106,30 +120,8 @@ func (d *sharedDir) storeAt(gossip string) string {
 	return filepath.Join(d.path, port)
 }
 
-// sortPortSets puts the port sets that the node prefers first (rule 3).
-func (d *sharedDir) sortPortSets(numbers []int) {
-	const (
-		sameSettings = iota
-		otherSettings
-		noMember
-	)
-	rank := map[int]int{}
-	for _, number := range numbers {
-		saved, err := os.ReadFile(filepath.Join(d.storeAt(portSet(number)["Gossip"].String()), settingsFile))
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-			rank[number] = noMember
-		case string(saved) == d.settings:
-			rank[number] = sameSettings
-		default:
-			rank[number] = otherSettings
-		}
-	}
-	coldsort.Stable(numbers, func(a, b int) int { return cmp.Compare(rank[a], rank[b]) })
-}
-
-// claimSharedStore logs where the open store is, and records that this node uses it.
-func (i *instance) claimSharedStore() {
+// markSharedStore logs where the open store is, and records that this node uses it.
+func (i *instance) markSharedStore() {
 	if i.shared == nil || i.previous != nil {
 		return
 	}
@@ -145,27 +137,14 @@ func (i *instance) claimSharedStore() {
 	}
 }
 
-// releaseSharedStore records that the node has left its cluster, so that restarting members find their own stores first.
-func (i *instance) releaseSharedStore() {
+// unmarkSharedStore records that the node has left its cluster, so that restarting members find their own stores first.
+func (i *instance) unmarkSharedStore() {
 	if i.shared == nil {
 		return
 	}
 	if err := os.Remove(filepath.Join(i.Store.dir(), settingsFile)); err != nil {
 		i.Logger.Warn("cannot mark the store as unused; delete it", "error", err)
 	}
-}
-
-// remove deletes a closed store, and the shared directory too if no other store is in it.
-func (d *sharedDir) remove(store string) error {
-	if err := os.RemoveAll(store); err != nil {
-		return err
-	}
-	// A failure leaves only an empty directory behind.
-	if files, _ := os.ReadDir(d.path); len(files) == 1 && files[0].Name() == ignoreFile {
-		_ = os.Remove(filepath.Join(d.path, ignoreFile))
-		_ = syscall.Rmdir(d.path) // os.Remove would delete a symbolic link to a volume.
-	}
-	return nil
 }
 
 // writeIfChanged leaves a file alone if it has the text, so that a restart on a full disk does not empty it.

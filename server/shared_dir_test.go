@@ -3,7 +3,6 @@ package server
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -55,30 +54,64 @@ func TestUnnamedNodeKeepsItsStoreAtAnotherAddress(t *testing.T) {
 	}
 }
 
-func TestJoiningNodePrefersThePortsOfItsOwnStore(t *testing.T) {
+func TestJoiningNodesClaimTheStoresOfMembers(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	joining := func(seed string) start {
+	fields := []string{"Gossip"}
+	joining := func(seed string) *start {
 		cfg := Config{Store: Store{URL: storeDisk + dir, Shared: true}, Cluster: Cluster{Join: []string{seed}}}
 		shared, err := newSharedDir(&cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return start{Config: cfg, shared: shared, join: cfg.Cluster.firstJoin(), defaultName: true}
+		return &start{Config: cfg, shared: shared, join: cfg.Cluster.firstJoin(), defaultName: true}
 	}
-	own := joining("127.0.0.1:7946")
-	other := joining("127.0.0.1:9946")
-	for port, settings := range map[string]string{"7946": own.shared.settings, "7966": other.shared.settings, "7986": own.shared.settings} {
-		if err := os.Mkdir(filepath.Join(dir, port), 0o700); err != nil {
+	own := joining("127.0.0.1:7946").shared.settings
+	other := joining("127.0.0.1:9946").shared.settings
+	running, err := pebblekv.Open(filepath.Join(dir, "7956"), pebblekv.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer running.Close()
+	for port, settings := range map[string]string{"7946": own, "7956": own, "7966": other, "7986": own} {
+		if err := os.MkdirAll(filepath.Join(dir, port), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		if err := writeIfChanged(filepath.Join(dir, port, settingsFile), settings); err != nil {
 			t.Fatal(err)
 		}
 	}
-	// Set 0 has the seed's address.
-	if got, want := own.portSetsToTry([]string{"Gossip"})[:4], []int{4, 2, 1, 3}; !slices.Equal(got, want) {
-		t.Errorf("the node tries the port sets %v, want %v", got, want)
+
+	// 7946 is the seed's store. The last node creates one on the first ports that no member has.
+	for _, want := range []string{"7986", "7966", "7976"} {
+		s := joining("127.0.0.1:7946")
+		s.claim = s.shared.claimStore(s.unreservedPortSets(0, false, fields))
+		t.Cleanup(s.claim.release)
+		store := s.withPortSet(s.portSetsToTry(fields)[0], fields).Store
+		if got := filepath.Base(store.dir()); got != want {
+			t.Errorf("the node uses the store %s, want %s", got, want)
+		}
+	}
+}
+
+func TestNodeThatJoinsATemporaryClusterLeavesItsStoreAlone(t *testing.T) {
+	t.Parallel()
+	const token = "0123456789abcdef"
+	store := Store{URL: storeDisk + t.TempDir(), Shared: true}
+	lasting, err := New(Config{Name: "n2", Store: store})
+	if err != nil {
+		t.Fatal(err)
+	}
+	stop := runUntil(t, lasting)
+	if err := lasting.AwaitReady(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	stop()
+
+	demo := run(t, Config{Name: "n1", Token: token, Cluster: Cluster{Temporary: true}})
+	joined := run(t, Config{Name: "n2", Token: token, Store: store, Cluster: joining(demo)})
+	if kind := joined.current.Load().Store.kind(); kind != storeMemory || !pebblekv.Exists(filepath.Join(store.dir(), "name-n2")) {
+		t.Errorf("the node has the store %q, or its earlier one is gone", kind)
 	}
 }
 

@@ -3,14 +3,50 @@ package server
 import (
 	"context"
 	"errors"
+	"net/netip"
+	"os"
+	"slices"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/assembly"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
+	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// A node with Store.Shared that joins a temporary cluster continues in memory. Its store would otherwise outlive that
-// cluster, and keep the node out of the next one.
+// A node with Store.Shared uses memory if it joins a temporary cluster. Its store would otherwise outlive that cluster,
+// and keep the node out of the next one.
+//
+// The node asks its seeds before it touches the directory, which may hold the stores of a lasting cluster. If the seed
+// starts later, a node with a new store finds out before it is admitted, and restarts.
+
+// askSeedTimeout limits the wait for seeds that accept a connection but do not answer, as while they open their stores.
+const askSeedTimeout = time.Second
+
+// hasTemporarySeed reports whether a seed on loopback, where the demo runs, says that its cluster is temporary.
+func (s *start) hasTemporarySeed() bool {
+	n := thisNetwork()
+	n.resolveSeeds(s.Cluster.Join)
+	ctx, cancel := context.WithTimeout(context.Background(), timelimit.Of(askSeedTimeout))
+	defer cancel()
+	return slices.ContainsFunc(n.seeds, func(seed netip.AddrPort) bool {
+		if !seed.Addr().IsLoopback() {
+			return false
+		}
+		cluster, err := membership.ClusterAt(ctx, seed.String(), &s.secret.gossip) // The pool reports a seed's faults.
+		return err == nil && bootstrap.IsTemporary(cluster)
+	})
+}
+
+// useMemory replaces the shared directory with the memory store.
+func (s *start) useMemory() (err error) {
+	s.Logger.Info("the cluster is temporary, so this node keeps its data only in memory")
+	s.shared = nil
+	s.Store = Store{URL: storeMemory, Discard: s.Store.Discard}
+	s.memory, err = s.plan()
+	return err
+}
 
 // checkNotTemporary is the joinCheck of a node with Store.Shared.
 func (i *instance) checkNotTemporary(context.Context, []ring.Member) error {
@@ -20,15 +56,9 @@ func (i *instance) checkNotTemporary(context.Context, []ring.Member) error {
 	return nil
 }
 
-// continueInMemory closes and deletes the instance's unused disk store, and gives the next instance the memory store.
-func (i *instance) continueInMemory(next *start) (err error) {
-	i.Logger.Info("the cluster is temporary, so this node removes its unused store and keeps its data only in memory")
-	next.shared = nil
-	next.Store = Store{URL: storeMemory, Discard: i.Store.Discard}
-	if next.memory, err = next.plan(); err != nil {
-		return err
-	}
-	err = i.store.Close()
+// deleteUnusedStore closes and deletes the instance's disk store.
+func (i *instance) deleteUnusedStore() error {
+	err := i.store.Close()
 	i.store = nil
-	return errors.Join(err, i.shared.remove(i.Store.dir()))
+	return errors.Join(err, os.RemoveAll(i.Store.dir()))
 }

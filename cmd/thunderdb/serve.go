@@ -79,7 +79,7 @@ func (o *serveOptions) complete(f *pflag.FlagSet) error {
 		return err
 	}
 	o.cfg.Store.URL = store
-	if store == "" {
+	if store == "" && !f.Changed("store") { // checkServe refuses an empty one.
 		useDefaultStore(&o.cfg.Store)
 	}
 	o.cfg.Store.NoSync = !o.sync

@@ -23,6 +23,7 @@ import (
 
 // Run runs a cluster until ctx is done. Once the nodes are ready, it prints example commands to stdout.
 func Run(ctx context.Context, cfg server.Config, nodes int, stdout io.Writer) error {
+	cfg.Cluster.Temporary = true
 	servers, err := NewNodes(cfg, nodes)
 	if err != nil {
 		return err
@@ -69,7 +70,6 @@ func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error
 	cfg.Listen.Gossip = seedAddr(http)
 	logger := cfg.Logger
 	cfg.Store.Discard = true
-	cfg.Cluster.Temporary = true
 	cfg.Limits.Memory = min(server.HeapLimit(), debug.SetMemoryLimit(-1)) / int64(nodes)
 	for i := range nodes {
 		cfg.Name = fmt.Sprintf("n%d", i+1)

@@ -53,6 +53,21 @@ func Exists(dir string) bool {
 	return err == nil
 }
 
+// InUse reports whether the store in dir is open, in this process or another. It holds the store's lock for a moment.
+func InUse(dir string) bool {
+	real, err := filepath.EvalSymlinks(dir) // Within a process, the lock identifies a directory by its path.
+	if err != nil {
+		return false
+	}
+	lock, err := vfs.Default.Lock(filepath.Join(real, lockName))
+	if err == nil {
+		_ = lock.Close()
+		return false
+	}
+	_, cannotOpen := errors.AsType[*fs.PathError](err)
+	return !cannotOpen
+}
+
 // formatText is the content of FORMAT.
 func formatText(version, partitions int) string {
 	return fmt.Sprintf("%s\nformat %d\npartitions %d\n", formatTitle, version, partitions)

@@ -18,6 +18,7 @@ func TestDefaultStore(t *testing.T) {
 	for name, scenario := range map[string]func(*firstCluster){
 		"any order of starts":  (*firstCluster).restartInAnyOrder,
 		"quick start twice":    (*firstCluster).repeatQuickStart,
+		"before the demo":      (*firstCluster).startBeforeTheDemo,
 		"upgrade and rollback": (*firstCluster).upgradeFromMemory,
 		"read-only directory":  (*firstCluster).startInReadOnlyDirectory,
 	} {
@@ -60,6 +61,25 @@ func (c *firstCluster) restartInAnyOrder() {
 	}
 	c.awaitOneCluster()
 	c.readAll()
+
+	// If another program has its port, a node takes other ports, but still its own store.
+	c.nodes[1].kill()
+	c.node = c.run("serve --store memory --name other --http 127.0.0.1:8082 --gossip 127.0.0.1:0 --peer 127.0.0.1:0")
+	c.awaitLog("ready: ")
+	c.nodes[1].start()
+	c.ports[1] = 8084
+	c.awaitOneCluster()
+	c.readAll()
+}
+
+func (c *firstCluster) startBeforeTheDemo() {
+	c.add(9080, joinFirstNode+" --http 127.0.0.1:9080 --gossip 127.0.0.1:9946 --peer 127.0.0.1:9947")
+	c.run("demo --nodes 2")
+	c.ports = append(c.ports, 8080, 8081)
+	c.awaitOneCluster()
+	if out := c.sh("thunderdb status && ls thunderdb-data"); strings.Contains(out, "disk") || strings.Contains(out, "\n9946\n") {
+		c.t.Errorf("the node has kept its disk store:\n%s", out)
+	}
 }
 
 func (c *firstCluster) repeatQuickStart() {
