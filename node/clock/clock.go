@@ -86,6 +86,15 @@ func (c *Clock) next(ctx context.Context, n int) (uint64, error) {
 	return first, nil
 }
 
+// Bound returns the timestamps' saved upper bound, in the format of [kv.Version.Time], or 0 if the store has no
+// metadata. The timestamps of every later process on this store exceed it.
+func (c *Clock) Bound() uint64 {
+	if c.bound == nil {
+		return 0
+	}
+	return kv.Reading(c.bound.saved.Load())
+}
+
 // Full returns an error if the timestamps' upper bound could not be saved because the store is full. Once the
 // clock reaches the previous bound, the node issues no timestamps until a save succeeds.
 func (c *Clock) Full() error {

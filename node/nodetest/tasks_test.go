@@ -42,11 +42,6 @@ var taskFaults = []struct {
 		c.Kill("n2")
 		c.Start("n2")
 	}},
-	{task: "checking timestamps", cause: func(c *taskCluster) {
-		c.fail("scan", "n2")
-		c.Kill("n2")
-		c.Start("n2")
-	}},
 	{task: "tombstone collection", cause: func(c *taskCluster) {
 		c.fail("purge", three...)
 		for i := range taskKeys {

@@ -72,6 +72,7 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 	a.entries = slices.Grow(a.entries, len(ops))
 	promised := !r.Promises.empty() // The latch keeps these keys from getting a promise meanwhile.
 	admitter{r: r, purpose: purpose, promised: promised, late: late}.admit(ctx, ops, results, a)
+	r.coverAdmitted(ctx, a, ops, results)
 	if len(a.entries) == 0 {
 		return
 	}
@@ -84,10 +85,7 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 	for i, at := range a.at {
 		held := a.applied[i].Held
 		if held.IsZero() { // The store failed before it processed this entry.
-			results[at] = kv.Result{Err: err}
-			if opkind.IsRepair(&ops[at]) {
-				r.Lacks.Note(err)
-			}
+			r.failApply(&ops[at], &results[at], err)
 			continue
 		}
 		results[at] = kv.Result{Entry: kv.Entry{Key: a.entries[i].Key, Version: held}}
@@ -105,8 +103,16 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 	}
 }
 
+// failApply reports that an admitted entry was not stored.
+func (r *Replica) failApply(op *kv.Op, result *kv.Result, err error) {
+	*result = kv.Result{Err: err}
+	if opkind.IsRepair(op) {
+		r.Lacks.Note(err)
+	}
+}
+
 // change calls do, which writes entries to the store and fills in applied. It then updates the digests, the key
-// counts and the GC schedule, and notifies the observers.
+// counts and the GC schedule, and notifies the observers. The [futureBound] must already cover the entries.
 func (r *Replica) change(entries []kv.Entry, do func() error, applied []kv.Applied) error {
 	if r.Observer != nil {
 		defer r.Observer.Applied(entries, applied)

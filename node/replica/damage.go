@@ -104,12 +104,18 @@ func (r *Replica) SalvageSetAside(ctx context.Context, flushed FlushTimes) error
 	ctx = damage.Repairing(ctx)
 	return damage.LossOf(r.store).SalvageSetAside(ctx, func(entries []kv.Entry) error {
 		entries = slices.DeleteFunc(entries, func(e kv.Entry) bool { return flushed.Covers(e.Key, e.Version) })
-		for i := range entries {
-			r.flushes.pause.highest.raise(entries[i].Version.Time)
-		}
-		applied := make([]kv.Applied, len(entries))
-		return r.change(entries, func() error { return r.store.Apply(ctx, entries, applied) }, applied)
+		return r.storeSalvaged(ctx, entries)
 	})
+}
+
+// storeSalvaged stores entries without applying the admission rules.
+func (r *Replica) storeSalvaged(ctx context.Context, entries []kv.Entry) error {
+	r.flushes.pause.highest.raise(newestTime(entries))
+	if err := r.future.coverAll(ctx, entries); err != nil {
+		return err
+	}
+	applied := make([]kv.Applied, len(entries))
+	return r.change(entries, func() error { return r.store.Apply(ctx, entries, applied) }, applied)
 }
 
 // SavedFlushes returns the flush times in a store's metadata.

@@ -101,6 +101,9 @@ func (r *Replica) applyToStore(ctx context.Context, a *applying, fromClient bool
 func (r *Replica) Readmit(entries []kv.Entry) error {
 	defer r.latch.enter()() // The purge of a later flush waits for this write.
 	entries = slices.DeleteFunc(slices.Clone(entries), func(e kv.Entry) bool { return r.flushed(e.Key, e.Version) })
+	if err := r.future.coverAll(context.Background(), entries); err != nil {
+		return err
+	}
 	applied := make([]kv.Applied, len(entries))
 	return r.change(entries, func() error { return r.cache.Admit(context.Background(), entries, applied) }, applied)
 }

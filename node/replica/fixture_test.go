@@ -124,13 +124,19 @@ func (f *fixture) write(known uint64, verb kv.Verb, version kv.Version) kv.Resul
 // cachingStore is a memory store that offers cached reads, as the disk store does.
 type cachingStore struct {
 	*memorykv.Store
-	beforeApply func() // It may be nil.
+	beforeApply func()       // It may be nil.
+	beforeSave  func() error // It may be nil. Its error fails the save.
 	refusesMeta bool
 }
 
 func (s *cachingStore) SaveMeta(ctx context.Context, name string, data []byte) error {
 	if s.refusesMeta {
 		return kv.ErrUnavailable
+	}
+	if s.beforeSave != nil {
+		if err := s.beforeSave(); err != nil {
+			return err
+		}
 	}
 	return s.Store.SaveMeta(ctx, name, data)
 }

@@ -26,19 +26,15 @@ const (
 
 var servingRequests = activity.Threshold{Rate: 20, Hold: time.Second, Doubt: 200 * time.Millisecond}
 
-// PurgeFlushed frees the space of flushed entries and then recounts the store, until ctx ends. It also searches
-// the store for versions from the future once.
+// PurgeFlushed frees the space of flushed entries and then recounts the store, until ctx ends.
 func (r *Replica) PurgeFlushed(ctx context.Context, logger hclog.Logger) error {
 	if r.census == nil {
 		return nil
 	}
 	purge := task.New(ctx, logger, task.Spec{Name: "purging flushed keys", Warning: "cannot free the space of flushed keys; retrying"})
 	count := task.New(ctx, logger, task.Spec{Name: "counting keys", Warning: "cannot count the keys of the store; retrying"})
-	search := task.New(ctx, logger, task.Spec{Name: "checking timestamps", Warning: "cannot check the timestamps in the store; retrying"})
 	purge.Run(task.Schedule{Pause: recountPause, Wake: r.flushes.wake}, func(ctx context.Context) error {
 		err := r.completeFlush(ctx)
-		_, searchErr := r.searchFuture(ctx)
-		search.Report(searchErr)
 		count.Report(r.census.Refresh(ctx))
 		return err
 	})

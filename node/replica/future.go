@@ -3,72 +3,130 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
+	"sync/atomic"
+	"time"
 
-	"github.com/thunderdb/thunderdb/internal/store/derived"
-	"github.com/thunderdb/thunderdb/internal/store/namespace"
-	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/clock"
 )
 
 // A node whose clock was ahead writes versions from the future, which the other nodes' clocks do not follow. Flushes
 // and blind writes take their time from those clocks, so they must know about such versions. A replica sees the ones
-// that arrive while it runs, and searches its store once for those that an earlier process has stored.
+// that arrive while it runs. For the next process, it saves a bound above them before it stores them.
 
-// futureSearch is the state of that search.
-type futureSearch struct {
-	highest highestTime // of all entries found so far
+const (
+	// futureName is the bound's name in the store's metadata. Releases that do not know it never read it, and [Reset]
+	// keeps it, because the entries may remain.
+	futureName = "future"
+	futureWhat = "the bound on versions from the future"
+	// futureSlack is how far a new bound is above the version that needs it. It can be small, because the timestamps of
+	// a clock that was set back barely advance. It must be, because a flush may move all clocks to the bound.
+	futureSlack = 100 * time.Millisecond
+)
 
-	turn chan struct{} // held while searching; guards what follows
-	next int           // the first partition that has not been searched
-	// values has the highest time of each database's values. Tombstones need no flush.
-	values FlushTimes
+// futureBound persists an upper bound on the stored versions that the next process's clock might not exceed. It is safe
+// for concurrent use.
+type futureBound struct {
+	meta      kv.Metadata // nil if the store has none
+	hlc       *kv.Clock
+	clock     *clock.Clock
+	inherited uint64 // the bound that earlier processes saved, or 0
+
+	saving chan struct{} // held while saved is changed; see flushes.lock
+	saved  atomic.Uint64
 }
 
-// HoldsFutureVersions reports whether this replica knows of a version that a new timestamp would not exceed.
-func (r *Replica) HoldsFutureVersions() bool {
-	highest := max(r.flushes.pause.highest.Load(), r.future.highest.Load())
-	return highest > r.flushes.hlc.Last() && highest >= kv.Reading(r.flushes.hlc.Now())
-}
-
-// futureValues returns a time that covers the values which earlier processes have left in the databases of a flush,
-// except those that the HLC covers.
-func (r *Replica) futureValues(ctx context.Context, req *FlushRequest) (uint64, error) {
-	times, err := r.searchFuture(ctx)
-	if db := req.Database; db != nil && int(*db) < len(times) {
-		return times[*db], err
+func loadFutureBound(ctx context.Context, cfg *Config) (*futureBound, error) {
+	b := &futureBound{meta: cfg.Meta, hlc: cfg.HLC, clock: cfg.Clock, saving: make(chan struct{}, 1)}
+	if b.meta == nil {
+		return b, nil
 	}
-	return slices.Max(times[:]), err
+	if _, err := kv.LoadJSON(ctx, b.meta, futureName, futureWhat, &b.inherited); err != nil {
+		return nil, err
+	}
+	b.saved.Store(b.inherited)
+	return b, nil
 }
 
-// searchFuture completes the search, and returns its times of values. After an error, the next call continues it.
-func (r *Replica) searchFuture(ctx context.Context) (FlushTimes, error) {
-	s := r.future
+// covers reports whether a version with this time can be stored without a save.
+func (b *futureBound) covers(at uint64) bool {
+	if at < b.clock.Bound() || at <= b.saved.Load() {
+		return true
+	}
+	// Ordinary versions exceed the clock's bound while that cannot be saved. The wall clock passes them during a restart.
+	return b.meta == nil || at <= kv.Reading(b.hlc.Now()+kv.MaxAhead.Milliseconds())
+}
+
+// raise saves a bound that covers at, unless it is covered already.
+func (b *futureBound) raise(ctx context.Context, at uint64) error {
+	if b.covers(at) {
+		return nil
+	}
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case b.saving <- struct{}{}:
+		defer func() { <-b.saving }()
 	case <-ctx.Done():
-		return FlushTimes{}, fmt.Errorf("%s is still checking the timestamps in its store: %w", r.name, ctx.Err())
+		return ctx.Err()
 	}
-	scanner, ok := r.store.(kv.Scanner)
-	if !ok {
-		return FlushTimes{}, kv.ErrNoScan
+	if b.covers(at) {
+		return nil
 	}
-	recent := collector{index: derived.IndexOf(r.store), filter: derived.Filter{Since: r.flushes.hlc.Last() + 1}}
-	for ; s.next < r.partitions; s.next++ {
-		err := recent.scanByTime(ctx, scanner, s.next, nil, nil, s.note)
-		if err != nil && !errors.Is(err, damage.ErrPartition) { // Its repair stores the entries again.
-			return FlushTimes{}, fmt.Errorf("check the timestamps in the store of %s: %w", r.name, err)
-		}
+	bound := max(at, at+kv.Reading(futureSlack.Milliseconds())) // The sum can overflow.
+	if err := kv.SaveJSON(ctx, b.meta, futureName, futureWhat, bound); err != nil {
+		return err
 	}
-	return s.values, nil
+	b.saved.Store(bound)
+	return nil
 }
 
-func (s *futureSearch) note(e *kv.Entry) bool {
-	s.highest.raise(e.Version.Time)
-	if db := namespace.Of(e.Key); db != namespace.Internal && !e.Deleted {
-		s.values[db] = max(s.values[db], e.Version.Time)
+// permits reports whether a version may be stored although raise has failed with err. A full disk must accept deletes
+// with the timestamps that the clock follows, such as those of a restarted peer, which are a few seconds ahead.
+func (b *futureBound) permits(at uint64, err error) bool {
+	return b.covers(at) || errors.Is(err, kv.ErrFull) && at <= b.hlc.Last()
+}
+
+// coverAll raises the bound for entries. None may be stored if it fails.
+func (b *futureBound) coverAll(ctx context.Context, entries []kv.Entry) error {
+	newest := newestTime(entries)
+	if err := b.raise(ctx, newest); err != nil && !b.permits(newest, err) {
+		return err
 	}
-	return true
+	return nil
+}
+
+// coverAdmitted raises the bound for the admitted entries. If that fails, it removes those that needed it, and sets
+// their results.
+func (r *Replica) coverAdmitted(ctx context.Context, a *applying, ops []kv.Op, results []kv.Result) {
+	err := r.future.coverAll(ctx, a.entries)
+	if err == nil {
+		return
+	}
+	kept := 0
+	for i, at := range a.at {
+		if !r.future.permits(a.entries[i].Version.Time, err) {
+			r.failApply(&ops[at], &results[at], err)
+			continue
+		}
+		a.entries[kept] = a.entries[i]
+		a.at[kept] = at
+		kept++
+	}
+	clear(a.entries[kept:])
+	a.entries = a.entries[:kept]
+	a.at = a.at[:kept]
+}
+
+// newestTime returns the highest Version.Time of entries, or 0.
+func newestTime(entries []kv.Entry) uint64 {
+	var newest uint64
+	for i := range entries {
+		newest = max(newest, entries[i].Version.Time)
+	}
+	return newest
+}
+
+// HoldsFutureVersions reports whether this replica may hold a version that a new timestamp would not exceed.
+func (r *Replica) HoldsFutureVersions() bool {
+	highest := max(r.flushes.pause.highest.Load(), r.future.inherited)
+	return highest > r.flushes.hlc.Last() && highest >= kv.Reading(r.flushes.hlc.Now())
 }

@@ -68,7 +68,8 @@ type Replica struct {
 	fenced     atomic.Uint64 // the newest ring version that Fence was called for
 	Served     atomic.Int64  // number of calls handled by Serve and ServeCached
 	flushes    *flushes
-	future     *futureSearch
+	future     *futureBound
+	search     *futureSearch
 	purges     *purgeLog
 	recovery   *recovery
 	census     *census.Census // nil if the store cannot be scanned
@@ -122,7 +123,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 		Lacks: Lacks{meta: cfg.Meta}, Log: attempt.NewLog(cfg.HLC.Last()), Due: retention.NewDue(cfg.Partitions),
 		flushes: new(flushes), purges: new(purgeLog), recovery: new(recovery), levels: cfg.Levels, Disabled: gcrule.Disabled(ctx),
 	}
-	r.future = &futureSearch{turn: make(chan struct{}, 1)}
+	r.search = &futureSearch{turn: make(chan struct{}, 1)}
 	durable, _ := cfg.Store.(kv.Durable)
 	r.durable = durable != nil && durable.Durable()
 	r.cache = evict.CacheOf(cfg.Store)
@@ -160,6 +161,10 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 		return nil, err
 	}
 	r.refills, err = loadRefillFloor(ctx, cfg.Meta, cfg.Partitions)
+	if err != nil {
+		return nil, err
+	}
+	r.future, err = loadFutureBound(ctx, &cfg)
 	if err != nil {
 		return nil, err
 	}
