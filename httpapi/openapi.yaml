@@ -240,7 +240,7 @@ paths:
       summary: Delete the keys of a prefix or range
       description: >-
         Needs prefix, match, start or end, none of which may be empty, and the read and write permissions without no-flush.
-        `start=%00` selects all keys. Not atomic.
+        `start=%00` selects all keys. A request with a body gets 400. Not atomic.
       parameters:
         - $ref: "#/components/parameters/w"
         - $ref: "#/components/parameters/consistency"

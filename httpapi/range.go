@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -88,11 +89,31 @@ func checkSelectors(query url.Values) error {
 	return nil
 }
 
+// checkNoBody returns an error if a deletion has a body, because ignoring a dry_run or a bound there would delete more
+// than intended.
+func (s *Server) checkNoBody(r *http.Request) error {
+	size := r.ContentLength
+	if size < 0 { // Some clients and proxies send even an empty body in chunks.
+		var err error
+		size, err = io.Copy(io.Discard, io.LimitReader(r.Body, 1))
+		if err != nil {
+			return s.bodyError(err, int(size))
+		}
+	}
+	if size > 0 {
+		return invalid("DELETE /v1/keys takes no body; its parameters belong in the URL, where curl -G puts those of -d")
+	}
+	return nil
+}
+
 // deleteKeys serves DELETE /v1/keys. It works for a third of the request timeout, and then returns a
 // cursor for the rest.
 func (s *Server) deleteKeys(w http.ResponseWriter, r *http.Request) error {
 	req, dryRun, err := s.parseDeletion(r.URL, grantOf(w))
 	if err != nil {
+		return err
+	}
+	if err := s.checkNoBody(r); err != nil {
 		return err
 	}
 	needs, err := requestNeeds(r)

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -56,5 +57,28 @@ func TestRangeDeletionRefusesAnEmptySelector(t *testing.T) {
 	// The console sends an empty cursor.
 	if w := ask(s, "DELETE", "/v1/keys?start=%00&cursor=", ""); !strings.Contains(w.Body.String(), `"count":1`) {
 		t.Errorf("start=%%00: got %d %s, want the key deleted only now", w.Code, w.Body)
+	}
+}
+
+func TestRangeDeletionRefusesABody(t *testing.T) {
+	t.Parallel()
+	s := newFake(t).serve(t, Config{})
+	ask(s, "PUT", "/v1/kv/a", "v")
+	chunked := func(body string) *httptest.ResponseRecorder {
+		r := httptest.NewRequest("DELETE", "http://localhost/v1/keys?prefix=a", strings.NewReader(body))
+		r.ContentLength = -1
+		w := httptest.NewRecorder()
+		s.ServeHTTP(w, r)
+		return w
+	}
+	for _, body := range []string{"dry_run=true", `{"end":"a"}`} {
+		for _, w := range []*httptest.ResponseRecorder{ask(s, "DELETE", "/v1/keys?prefix=a", body), chunked(body)} {
+			if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "in the URL") {
+				t.Errorf("%s: got %d %s, want a 400 that says where parameters belong", body, w.Code, w.Body)
+			}
+		}
+	}
+	if w := chunked(""); !strings.Contains(w.Body.String(), `"count":1`) {
+		t.Errorf("an empty chunked body: got %d %s, want the key deleted only now", w.Code, w.Body)
 	}
 }

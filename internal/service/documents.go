@@ -40,6 +40,9 @@ func (s *Service) BatchOp(e *client.BatchOp) (op kv.Op, err error) {
 			return op, err
 		}
 	}
+	if op.Verb == kv.Delete && hasValue(e) { // It may be meant as a condition.
+		return op, validate.Invalid("value does not apply to delete; to delete a key only if it has that value, use a transaction")
+	}
 	if op.Key, err = either("key", e.Key, e.KeyB64); err != nil || op.Verb != kv.Put {
 		return op, err
 	}
@@ -48,6 +51,11 @@ func (s *Service) BatchOp(e *client.BatchOp) (op kv.Op, err error) {
 	}
 	op.ContentType = cmp.Or(e.ContentType, DefaultType(e.ValueB64))
 	return op, err
+}
+
+// hasValue reports whether an element of a batch has a value that is not empty.
+func hasValue(e *client.BatchOp) bool {
+	return e.Value != nil && *e.Value != "" || len(e.ValueB64) > 0
 }
 
 // CheckTakesTTL returns an error for the operations that cannot apply a TTL.

@@ -37,6 +37,8 @@ var intendedDifferences = []intendedDifference{
 	changedAfter013("CLI empty input", "exit 0\nSTRLEN: :0", "exit 2\nSTRLEN: :1", "an unset variable erased the value"),
 	changedAfter013("CLI repeated prefix", "exit 0", "exit 2", "the first prefix was ignored"),
 	changedAfter013("HTTP deletion with an empty selector", "http: 200", "http: 400", "an unset variable widened the deletion"),
+	changedAfter013("HTTP deletion with a body", "http: 200", "http: 400", "a dry_run or a bound in the body was ignored"),
+	changedAfter013("HTTP batch with a value on a delete", "http: 200", "http: 400", "the key was deleted whatever its value"),
 	changedAfter013("HTTP write with an empty db", "http: 200", "http: 400", "an unset variable selected database 0"),
 	changedAfter013("HTTP repeated prefix", "http: 200", "http: 400", "the second prefix was ignored"),
 	changedAfter013("HTTP read with a ttl", "http: 200", "http: 400", "the TTL was not renewed"),

@@ -163,6 +163,8 @@ func httpRows() []*compatRow {
 			`http GET /v1/export?prefix=$P&prefx=$P`+eitherStatus),
 		newRow("HTTP export through a gateway", smallRow|anyKeyRow|listingRow, `SET $a 1 ; http GET /v1/export?prefix=$P&_=17&rnd=1&key=k&version=3&match=`),
 		newRow("HTTP deletion with an empty selector", smallRow|anyKeyRow|listingRow, `http DELETE /v1/keys?prefix=$P&end=`+eitherStatus),
+		newRow("HTTP deletion with a body", smallRow|anyKeyRow|listingRow, `http DELETE /v1/keys?prefix=$P dry_run=true`+eitherStatus),
+		newRow("HTTP batch with a value on a delete", smallRow, `http POST /v1/batch [{"op":"delete","key":"$a","value":"1"}]`+eitherStatus),
 		newRow("HTTP deletion as the console sends it", smallRow|anyKeyRow|listingRow, `SET $a 1 ; http DELETE /v1/keys?prefix=$P&db=0&dry_run=false&cursor=`),
 		newRow("HTTP write with an empty db", smallRow, `http POST /v1/txn?db= {"then":[{"op":"delete","key":"$a"}]}`+eitherStatus),
 		newRow("HTTP repeated prefix", smallRow|anyKeyRow|listingRow, `http GET /v1/keys?prefix=$a&prefix=$b`+eitherStatus),
