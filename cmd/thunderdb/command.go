@@ -28,7 +28,7 @@ Flags must come before NAME: everything after it is passed to the command.`,
 			}
 			return withClient(cmd, client.Options{}, func(c *client.Client) error {
 				if fromStdin {
-					last, err := readStdinValue(cmd.InOrStdin(), `for an empty argument, pass "" without --stdin`)
+					last, err := readStreamValue(cmd.InOrStdin(), "standard input", `for an empty argument, pass "" without --stdin`)
 					if err != nil {
 						return err
 					}

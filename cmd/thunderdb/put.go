@@ -21,7 +21,8 @@ func newPutCommand() *cobra.Command {
 		Aliases: []string{"set"},
 		Short:   "Store a value under a key",
 		Long: `Put stores VALUE, or the contents of FILE, under KEY. With - or no value it reads
-standard input, which must not be empty. To store an empty value, pass "".
+standard input. That must not be empty, nor may a pipe that is given as FILE.
+To store an empty value, pass "".
 
 Put -- before a VALUE that starts with a dash and is not a number: put -- KEY -x.
 
@@ -60,27 +61,43 @@ as application/octet-stream.`,
 	return cmd
 }
 
+const adviceEmptyValue = `to store an empty value, pass "" as VALUE`
+
 // putValue returns the value to store: standard input if args is empty or "-", a file's content for "@FILE",
 // and otherwise the argument itself.
 func putValue(args []string, stdin io.Reader) ([]byte, error) {
 	if meansStdin(args) {
-		return readStdinValue(stdin, `to store an empty value, pass "" as VALUE`)
+		return readStreamValue(stdin, "standard input", adviceEmptyValue)
 	}
 	if arg := args[0]; len(arg) > 0 && arg[0] == '@' {
-		return os.ReadFile(arg[1:])
+		return readFileValue(arg[1:])
 	}
 	return []byte(args[0]), nil
 }
 
-// readStdinValue returns all of standard input. It refuses an empty one, which is what an unset shell variable or a failed
-// command in a pipeline leaves. advice says how to ask for an empty value.
-func readStdinValue(stdin io.Reader, advice string) ([]byte, error) {
-	value, err := io.ReadAll(stdin)
+// readFileValue returns the content of a file. Only a regular one may be empty.
+func readFileValue(name string) ([]byte, error) {
+	info, err := os.Stat(name)
+	if err != nil || info.Mode().IsRegular() || info.IsDir() {
+		return os.ReadFile(name) // It also reports why the file cannot be read.
+	}
+	stream, err := os.Open(name)
 	if err != nil {
-		return nil, fmt.Errorf("read standard input: %w", err)
+		return nil, err
+	}
+	defer stream.Close()
+	return readStreamValue(stream, name, adviceEmptyValue)
+}
+
+// readStreamValue returns all of a stream, such as standard input. It refuses an empty one, which is what an unset shell
+// variable or a failed command in a pipeline leaves. advice says how to ask for an empty value.
+func readStreamValue(stream io.Reader, name, advice string) ([]byte, error) {
+	value, err := io.ReadAll(stream)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
 	if len(value) == 0 {
-		return nil, usageError{fmt.Errorf("there is no value, because standard input is empty; %s", advice)}
+		return nil, usageError{fmt.Errorf("there is no value, because %s is empty; %s", name, advice)}
 	}
 	return value, nil
 }
