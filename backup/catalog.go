@@ -47,6 +47,9 @@ type Backup struct {
 	// Fault explains why the backup cannot be restored, or is "" if no problem is known. [List] checks only the
 	// manifest and that the files exist, while [Verify] also reads them.
 	Fault string `json:"fault,omitempty"`
+	// Damage says that an earlier check has recorded damage in this backup or one of its bases, or is "". Unlike Fault, it
+	// does not prevent a restore, because the files may have been repaired. [Verify] then clears it.
+	Damage string `json:"damage,omitempty"`
 	// Invalid is set by [Verify] to the number of its own records that a restore would report and skip.
 	Invalid int64 `json:"invalid,omitempty"`
 
@@ -56,6 +59,7 @@ type Backup struct {
 
 	irregular    atomic.Value // *irregular, once Check has succeeded
 	kept         atomic.Value // []record, the selected records of OnlyKeys if Check could keep them
+	unmatched    atomic.Value // []string, the result of UnmatchedPrefixes
 	target       Target
 	onlyDB       *int            // set by OnlyDatabase
 	onlyKeys     map[string]bool // set by OnlyKeys; nil selects all
@@ -186,6 +190,7 @@ func List(ctx context.Context, at Target) ([]*Backup, error) {
 		}
 		b.after = base
 	}
+	describeMarks(all)
 	return all, nil
 }
 

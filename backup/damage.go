@@ -2,9 +2,11 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/base/warning"
 )
 
@@ -14,6 +16,7 @@ import (
 //  2. No backup extends a chain with a mark, and retention removes nothing in favor of one.
 //  3. A mark does not keep a backup from being chosen or restored, because its files may have been repaired since.
 //  4. Only [Verify] removes a mark, after it has read the whole backup.
+//  5. A [Schedule] also remembers what its retention has found, because the target may have refused the mark.
 
 // damagedName is the mark. It holds the cause as text. The manifest of format 1 admits no new member.
 const damagedName = "DAMAGED"
@@ -47,6 +50,35 @@ func checkMarks(backups []*Backup) error {
 		return nil
 	}
 	return markError{backups[i].Name}
+}
+
+// describeMarks sets the Damage of each backup from the marks in its chain.
+func describeMarks(all []*Backup) {
+	for _, b := range all {
+		b.Damage = ""
+		if err := checkMarks(b.chain()); err != nil {
+			b.Damage = err.Error()
+		}
+	}
+}
+
+// provesDamage reports whether the error of a read shows that a file is damaged.
+func provesDamage(err error) bool {
+	return errors.Is(err, ErrDamaged) || oserr.UnreadableData(err)
+}
+
+// finding is damage that is remembered in memory. The zero value is none.
+type finding struct {
+	whole string // the name of the chain's full backup
+	cause error
+}
+
+// in returns the cause if the damage is in the chain of b, and otherwise nil.
+func (f finding) in(b *Backup) error {
+	if b.root().Name != f.whole {
+		return nil
+	}
+	return f.cause
 }
 
 // markError is the error for a backup with a mark. It matches ErrDamaged.

@@ -177,3 +177,38 @@ func TestUndecodableBackupIsNeitherExtendedNorKeptInsteadOfAGoodOne(t *testing.T
 		t.Errorf("the new full backup has not replaced the old one: %v", err)
 	}
 }
+
+func TestScheduleEndsAChainWhoseDamageItCannotRecord(t *testing.T) {
+	t.Parallel()
+	c := newFlaky(t)
+	backUp(t, c.db, c.at, true) // Retention verifies the next chain before it removes this one.
+	whole := backUp(t, c.db, c.at, true)
+	head := backUp(t, c.db, c.at, false)
+	rewrite(t, whole, fileName(1), flipBit)
+	c.at.beforePut = func(name string) error {
+		if strings.HasSuffix(name, damagedName) {
+			return fs.ErrPermission
+		}
+		return nil
+	}
+	s := &Schedule{
+		Target: c.at, Every: time.Hour, Keep: time.Nanosecond, Logger: hclog.NewNullLogger(),
+		Connect: func() (*client.Client, error) { return c.db, nil },
+	}
+	if err := s.prune(t.Context(), head); !errors.Is(err, ErrDamaged) {
+		t.Fatalf("retention has not found the damage: %v", err)
+	}
+	// With the file intact again, only the schedule's memory ends the chain, as if the rotation had skipped that file.
+	rewrite(t, whole, fileName(1), flipBit)
+	next, taken, err := s.saveIfDue(t.Context())
+	must(t, err)
+	if !taken || next.After != "" || !strings.Contains(next.Fallback, whole.Name) {
+		t.Fatalf("taken is %t, and the newest backup follows %q: %s", taken, next.After, next.Fallback)
+	}
+	s.Every = time.Nanosecond
+	last, _, err := s.saveIfDue(t.Context())
+	must(t, err)
+	if last.After != next.Name {
+		t.Errorf("the one after that follows %q, want %s", last.After, next.Name)
+	}
+}

@@ -62,6 +62,8 @@ type saver struct {
 
 	// smallChain is the size up to which a chain is read entirely.
 	smallChain int64
+	// found is damage that may have no mark.
+	found finding
 
 	// The rest differs only in tests.
 	fileSize int
@@ -109,9 +111,17 @@ func (s *saver) saveNext(ctx context.Context, known []*Backup) (*Backup, error) 
 
 var errChainDamaged = errors.New("the previous one failed verification")
 
+// checkKnownDamage returns an error if damage has been found in the chain of b.
+func (s *saver) checkKnownDamage(b *Backup) error {
+	if err := checkMarks(b.chain()); err != nil {
+		return err
+	}
+	return s.found.in(b)
+}
+
 // saveChanges takes an incremental backup on base, which is in the chain of the previous backup.
 func (s *saver) saveChanges(ctx context.Context, base, previous *Backup) (b *Backup, err error) {
-	if err := checkMarks(previous.chain()); err != nil {
+	if err := s.checkKnownDamage(previous); err != nil {
 		return nil, chainFailure(err)
 	}
 	scrubbed := base.scrubbed(s.smallChain)

@@ -44,6 +44,7 @@ type Schedule struct {
 	leaseErr error              // from the last attempt to read or renew the lease
 	step     progress.Step      // the lease holder's progress at the last renewal
 	cancel   context.CancelFunc // cancels the latest work; may be nil
+	found    finding            // the last damage that retention has found
 }
 
 const (
@@ -209,13 +210,16 @@ func (s *Schedule) saveIfDue(ctx context.Context) (b *Backup, taken bool, err er
 	if err != nil {
 		return nil, false, err
 	}
+	s.mu.Lock()
+	saving.found = s.found
+	s.mu.Unlock()
 	known, err := saving.list(ctx)
 	if err != nil {
 		return nil, false, err
 	}
 	if b = latest(known); b != nil {
 		s.set(func(state *State) { state.Last = b.Began })
-		damaged := checkMarks(b.chain()) != nil
+		damaged := saving.checkKnownDamage(b) != nil
 		urgent := damaged && b.After != "" // A target that damages every backup must not get a full one at each retry.
 		if time.Since(b.Began) < s.Every && !urgent {
 			return b, false, nil
@@ -254,6 +258,11 @@ func (s *Schedule) pruneBesideBackups(ctx context.Context, after *Backup) (newes
 
 func (s *Schedule) prune(ctx context.Context, after *Backup) error {
 	removed, err := after.Prune(ctx, s.Keep)
+	if provesDamage(err) {
+		s.mu.Lock()
+		s.found = finding{whole: after.root().Name, cause: err}
+		s.mu.Unlock()
+	}
 	if err != nil {
 		return fmt.Errorf("apply retention: %w", err)
 	}

@@ -48,6 +48,13 @@ func (b *Backup) OnlyPrefixes(prefixes ...string) *Backup {
 	return view
 }
 
+// UnmatchedPrefixes returns the prefixes of [Backup.OnlyPrefixes] under which the last successful Check of this view has
+// found no live key. They are sorted and distinct.
+func (b *Backup) UnmatchedPrefixes() []string {
+	unmatched, _ := b.unmatched.Load().([]string)
+	return slices.Clone(unmatched)
+}
+
 // selects reports whether the view includes a key.
 func (b *Backup) selects(db namespace.ID, key []byte) bool {
 	if b.onlyDB != nil && int(db) != *b.onlyDB {
@@ -68,7 +75,7 @@ func (b *Backup) selects(db namespace.ID, key []byte) bool {
 // view returns a copy of b without the results of Check.
 func (b *Backup) view() *Backup {
 	return &Backup{
-		Name: b.Name, Manifest: b.Manifest, Fault: b.Fault, Invalid: b.Invalid, Fallback: b.Fallback,
+		Name: b.Name, Manifest: b.Manifest, Fault: b.Fault, Damage: b.Damage, Invalid: b.Invalid, Fallback: b.Fallback,
 		target: b.target, onlyDB: b.onlyDB, onlyKeys: b.onlyKeys, onlyPrefixes: b.onlyPrefixes,
 		after: b.after, understood: b.understood, denied: b.denied, resumed: b.resumed, marked: b.marked,
 	}
@@ -86,7 +93,7 @@ func (b *Backup) CheckKeys(ctx context.Context, prefix string, limit int) (Conte
 	b.kept.Store([]record(nil))
 	known := b.surveyed()
 	for {
-		found := tally{limit: limit}
+		found := tally{limit: limit, unmatched: slices.Concat(b.onlyPrefixes...)}
 		if b.onlyKeys != nil && prefix == "" {
 			found.kept = []record{}
 		}
@@ -99,6 +106,8 @@ func (b *Backup) CheckKeys(ctx context.Context, prefix string, limit int) (Conte
 		b.irregular.Store(odd)
 		if known != nil || len(odd.keys) == 0 {
 			b.kept.Store(found.kept)
+			slices.Sort(found.unmatched)
+			b.unmatched.Store(slices.Compact(found.unmatched))
 			return found.Content, found.keys, nil
 		}
 		known = odd
@@ -112,6 +121,7 @@ type tally struct {
 	limit     int      // of keys
 	kept      []record // copies of all records; nil if they are not wanted, or exceed maxKept
 	keptBytes int
+	unmatched []string // the prefixes that no live key has had so far
 }
 
 func (t *tally) add(r *record, expired bool) error {
@@ -132,11 +142,21 @@ func (t *tally) add(r *record, expired bool) error {
 		t.Expired++
 	default:
 		t.Records++
+		t.match(r)
 		if len(t.keys) < t.limit {
 			t.keys = append(t.keys, r.name())
 		}
 	}
 	return nil
+}
+
+// match removes the prefixes of a record's key from the unmatched ones.
+func (t *tally) match(r *record) {
+	if len(t.unmatched) == 0 {
+		return
+	}
+	_, key := namespace.Split([]byte(r.key))
+	t.unmatched = slices.DeleteFunc(t.unmatched, func(prefix string) bool { return bytes.HasPrefix(key, []byte(prefix)) })
 }
 
 func (r *record) name() client.KeyName {

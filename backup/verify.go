@@ -39,6 +39,7 @@ func Verify(ctx context.Context, at Target) ([]*Backup, error) {
 			b.Fault = err.Error()
 		}
 	}
+	describeMarks(all)
 	return all, ctx.Err()
 }
 
@@ -79,7 +80,7 @@ func (b *Backup) readFile(ctx context.Context, f *File) ([]byte, error) {
 		return data, nil
 	}
 	err = fmt.Errorf("backup %s, file %s: %w", b.Name, f.Name, err)
-	if errors.Is(err, ErrDamaged) || oserr.UnreadableData(err) {
+	if provesDamage(err) {
 		b.markDamaged(ctx, err)
 	}
 	return nil, err

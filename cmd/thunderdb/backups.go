@@ -19,7 +19,8 @@ func newBackupsCommand() *cobra.Command {
 		Short:      "List or verify the backups in a directory or S3",
 		Long: `Backups lists the backups at TARGET, oldest first, from their manifests. With --verify
 it also reads every file and checks its checksum. It needs no running cluster.
-It records any damage at TARGET, so that the next backup is a full one.
+It records any damage at TARGET, so that the next backup is a full one. The list
+shows that record until --verify finds the backup repaired.
 
 ` + targetHelp,
 		Example: `  thunderdb backups /mnt/backups
@@ -64,6 +65,9 @@ func backupRows(all []*backup.Backup) [][]string {
 	rows := [][]string{{"NAME", "COMPLETED", "RECORDS", "BYTES", "CLUSTER", "TYPE"}}
 	for _, b := range all {
 		row := []string{b.Name, b.Ended.UTC().Format(time.RFC3339), humanize.Comma(b.Records()), bytesOf(b.Size()), b.ClusterID(), backupType(b)}
+		if b.Damage != "" {
+			row[len(row)-1] += "; " + b.Damage
+		}
 		if b.Fault != "" {
 			row = []string{b.Name, "-", "-", "-", dash(b.ClusterID()), b.Fault}
 		}

@@ -87,10 +87,10 @@ func (p *restorePlan) addContentRemarks() {
 	if len(p.missing) > 0 && !p.lacksAllKeys() {
 		p.remarks += "warning: " + p.missing.Error() + "\n"
 	}
+	for _, prefix := range p.chosen.UnmatchedPrefixes() {
+		p.remarks += p.unmatchedWarning(prefix)
+	}
 	if p.content.Records == 0 {
-		for _, prefix := range p.prefixes {
-			p.remarks += wildcardWarning(prefix)
-		}
 		p.remarks += emptyBackupWarning(p.listed, p.chosen)
 	}
 	count := func(other *backup.Backup) (backup.Content, error) {
@@ -103,6 +103,14 @@ func (p *restorePlan) addContentRemarks() {
 	case int64(len(p.missing)) > p.content.Expired: // No backup brings back an expired key.
 		p.remarks += earlierBackupAdvice(p.earlier, 0, count)
 	}
+}
+
+// unmatchedWarning returns a line of warning about a prefix that selects nothing, or "" if the description says as much.
+func (p *restorePlan) unmatchedWarning(prefix string) string {
+	if warning := wildcardWarning(prefix); warning != "" || p.content.Records == 0 {
+		return warning
+	}
+	return fmt.Sprintf("warning: the backup has nothing to restore for the prefix %q\n", prefix)
 }
 
 // describe returns the text of the confirmation prompt.
