@@ -46,6 +46,13 @@ func inAnyDatabase(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
+// writesToDatabase is inAnyDatabase for a command that can change keys, and so refuses an empty THUNDERDB_DB.
+func writesToDatabase(cmd *cobra.Command) *cobra.Command {
+	inAnyDatabase(cmd)
+	refuseEmpty(cmd, "use database 0", dbFlag)
+	return cmd
+}
+
 // inAllDatabases gives --db to a command that covers all databases by default.
 func inAllDatabases(cmd *cobra.Command, usage string) *cobra.Command {
 	cmd.Flags().Var(new(database), dbFlag, usage)

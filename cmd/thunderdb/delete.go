@@ -36,6 +36,8 @@ as in --start=-n.`,
 	cmd.Flags().Bool("yes", false, "no effect, because delete never asks for confirmation")
 	cmd.Flag("yes").Hidden = true
 	scopeEnv(cmd, "yes")
+	refuseEmpty(cmd, "set no such limit.\nTo delete all keys of a database, run thunderdb command FLUSHDB, with the same --addr and --db before FLUSHDB",
+		"prefix", "start", "end")
 	var many, dryRunGiven bool
 	// Args runs before the environment is read, so a variable alone never starts a mass deletion.
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -44,6 +46,7 @@ as in --start=-n.`,
 		if many {
 			return nil
 		}
+		ignoreEmpty(cmd, "prefix", "start", "end")
 		return cobra.ExactArgs(1)(cmd, args)
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -58,9 +61,6 @@ as in --start=-n.`,
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
 			if len(args) == 1 {
 				return deleteKey(cmd, c, args[0], consistency())
-			}
-			if err := checkBounds(cmd); err != nil {
-				return err
 			}
 			return deleteRange(cmd, c, *selected, *dryRun)
 		})

@@ -12,8 +12,8 @@ import (
 )
 
 // bindEnv sets the flags of cmd, including inherited ones, from their environment variables. It skips empty
-// variables, and flags that were given on the command line. The root's PersistentPreRunE calls it before every
-// command, so subcommands must not override that hook.
+// variables, which checkEmpty may then refuse, and flags that were given on the command line. The root's
+// PersistentPreRunE calls both before every command, so subcommands must not override that hook.
 func bindEnv(cmd *cobra.Command) error {
 	var errs []error
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
@@ -110,6 +110,6 @@ const envScope = "env-scope" // a flag annotation
 // is added to a released command needs this if its plain variable may be set for another command.
 func scopeEnv(cmd *cobra.Command, flags ...string) {
 	for _, name := range flags {
-		cmd.Flags().Lookup(name).Annotations = map[string][]string{envScope: {cmd.Name()}}
+		annotate(cmd.Flags().Lookup(name), envScope, cmd.Name())
 	}
 }

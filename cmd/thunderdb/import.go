@@ -72,6 +72,9 @@ The exit code is 1 if any was rejected.`,
 	cmd.Flags().BoolVar(&i.live.StartOver, "start-over", false, "with --follow, replace the keys of an earlier import, even if clients have changed them or the source has lost them")
 	finish := cmd.Flags().Bool("finish", false, "end an interrupted --follow without its source: restore the TTLs, and change no value")
 	scopeEnv(cmd, "dry-run", "follow", "verify", "skip-unsupported", "start-over", "finish", "key-template", "records", "literal-quotes", "short-rows")
+	inAllDatabases(cmd, "database for the records that name none, 0 to 15")
+	refuseEmpty(cmd, "use database 0 for the records that name none", dbFlag)
+	refuseEmpty(cmd, "take the keys and values from their default places", "key-column", "value-column", "key-template", "records")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if *finish {
 			return nil

@@ -85,14 +85,6 @@ func addLayoutFlags(f *pflag.FlagSet) func() (importLayout, error) {
 		if f.Changed("header-line") && layout.HeaderLine == 0 {
 			return layout, errors.New("--header-line counts from 1; use --header=false for a file without a header")
 		}
-		if f.Changed("records") && layout.records == "" {
-			return layout, errors.New("--records is empty; name the field that holds the list")
-		}
-		for _, name := range []string{"key-column", "value-column"} {
-			if f.Changed(name) && f.Lookup(name).Value.String() == "" {
-				return layout, fmt.Errorf("--%s is empty; name a column, or omit the flag for the default", name)
-			}
-		}
 		if f.Changed("key-template") {
 			if err := layout.setTemplate(*template); err != nil {
 				return layout, fmt.Errorf("--key-template %q: %w", *template, err)

@@ -41,7 +41,6 @@ It verifies the backup and asks for confirmation before it writes anything.
 		Example: `  thunderdb restore /mnt/backups
   thunderdb restore /mnt/backups --key user/1 --overwrite --dry-run
   thunderdb restore s3://backups/thunderdb --prefix session/ --at 2026-12-19T14:00:00Z`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeFiles,
 		RunE:              func(cmd *cobra.Command, args []string) error { return runRestore(cmd, args[0], &flags) },
 	}
@@ -56,6 +55,16 @@ It verifies the backup and asks for confirmation before it writes anything.
 	f.BoolVar(&flags.yes, "yes", false, "skip the confirmation prompt")
 	cmd.MarkFlagsMutuallyExclusive("overwrite", "keep-versions")
 	scopeEnv(cmd, "key")
+	inAllDatabases(cmd, "restore only this database, 0 to 15 (default: all)")
+	refuseEmpty(cmd, "restore all databases", dbFlag)
+	refuseEmpty(cmd, "restore all keys", "prefix", "key")
+	refuseEmpty(cmd, "restore this cluster's newest backup", "at", "cluster")
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if len(flags.keys) > 0 {
+			ignoreEmpty(cmd, "prefix")
+		}
+		return cobra.ExactArgs(1)(cmd, args)
+	}
 	return cmd
 }
 

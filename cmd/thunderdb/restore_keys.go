@@ -2,43 +2,18 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// checkSelection refuses flags that could select more keys, or another backup, than the user has meant.
+// checkSelection returns an error if keys are selected both by name and by prefix.
 func (f *restoreFlags) checkSelection(cmd *cobra.Command) error {
-	if empty := describeEmpty(cmd, "at", "cluster"); empty != "" {
-		return fmt.Errorf("%s, perhaps because a shell variable is unset; to restore this cluster's newest backup, give neither --at nor --cluster", empty)
-	}
-	key := cmd.Flag("key")
-	prefix := cmd.Flag("prefix")
-	if err := checkSelector(key, f.keys); err != nil {
-		return err
-	}
-	switch {
-	case len(f.keys) == 0:
-		return checkSelector(prefix, f.prefixes)
-	case len(f.prefixes) > 0:
-		return fmt.Errorf("%s cannot be combined with %s; run restore once for each", settingName(key), settingName(prefix))
-	}
-	return nil
-}
-
-// checkSelector returns an error if one of a flag's values is empty, or if it has none because its variable is.
-func checkSelector(flag *pflag.Flag, values []string) error {
-	variable := envName(flag)
-	if _, isSet := os.LookupEnv(variable); isSet && len(values) == 0 {
-		return fmt.Errorf("%s is empty; unset it to restore all keys", variable)
-	}
-	if slices.Contains(values, "") {
-		return fmt.Errorf("--%s is empty, perhaps because a shell variable is unset; to restore all keys, leave it out", flag.Name)
+	if len(f.keys) > 0 && len(f.prefixes) > 0 {
+		return fmt.Errorf("%s cannot be combined with %s; run restore once for each", settingName(cmd.Flag("key")), settingName(cmd.Flag("prefix")))
 	}
 	return nil
 }

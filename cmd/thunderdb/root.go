@@ -38,7 +38,10 @@ control characters are shown as escapes; output to a pipe or file is unchanged.
 			}
 			warnOfSeedVariable(cmd)
 			warnOfToken(cmd)
-			return bindEnv(cmd)
+			if err := bindEnv(cmd); err != nil {
+				return err
+			}
+			return checkEmpty(cmd)
 		},
 		Args: cobra.ArbitraryArgs, // noCommand rejects them.
 		RunE: noCommand,
@@ -48,15 +51,15 @@ control characters are shown as escapes; output to a pipe or file is unchanged.
 	root.PersistentFlags().String(tokenFlag, "", tokenUsage)
 	addTLSFlags(root.PersistentFlags())
 	addGroup(root, "Nodes:", runsNodes(newDemoCommand()), runsNodes(newServeCommand()), newHealthCommand(), newCertsCommand(), newTokenCommand())
-	addGroup(root, "Keys:", inAnyDatabase(newGetCommand()), inAnyDatabase(newPutCommand()), inAnyDatabase(newAddCommand()),
-		inAnyDatabase(newDeleteCommand()), inAnyDatabase(newKeysCommand()), inAnyDatabase(newWatchCommand()),
-		inAnyDatabase(newTxnCommand()), inAnyDatabase(newLockCommand()), inAnyDatabase(newDataCommand()), inAnyDatabase(newExplainCommand()),
-		inAllDatabases(newImportCommand(), "database for the records that name none, 0 to 15"),
+	addGroup(root, "Keys:", inAnyDatabase(newGetCommand()), writesToDatabase(newPutCommand()), writesToDatabase(newAddCommand()),
+		writesToDatabase(newDeleteCommand()), inAnyDatabase(newKeysCommand()), inAnyDatabase(newWatchCommand()),
+		writesToDatabase(newTxnCommand()), writesToDatabase(newLockCommand()), writesToDatabase(newDataCommand()), inAnyDatabase(newExplainCommand()),
+		newImportCommand(),
 		inAllDatabases(newExportCommand(), "export only this database, 0 to 15 (default: all)"))
 	addGroup(root, "Cluster:", newStatusCommand(), newTopCommand(), newLeaveCommand(), newForgetCommand(), newRecoverCommand(),
 		newReplicasCommand(), newLayoutCommand(), newPlanCommand(), newCancelCommand(), newBackupCommand(), newBackupsCommand(),
-		inAllDatabases(newRestoreCommand(), "restore only this database, 0 to 15 (default: all)"))
-	addGroup(root, "Tools:", inAnyDatabase(newBenchCommand()), newChaosCommand(), newVersionCommand(),
+		newRestoreCommand())
+	addGroup(root, "Tools:", writesToDatabase(newBenchCommand()), newChaosCommand(), newVersionCommand(),
 		runsNodes(newDemoNodeCommand()), runsNodes(newServeAddedCommand()), runsNodes(newResumeAddedCommand()))
 	root.SetCompletionCommandGroupID("Tools:")
 	addHelp(root)

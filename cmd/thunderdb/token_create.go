@@ -55,9 +55,6 @@ changes. To revoke a token, delete its line.`,
 			if err := scope.check(); err != nil {
 				return usageError{err}
 			}
-			if scope.prefix == "" && cmd.Flags().Changed("prefix") { // such as an unset shell variable
-				return usageError{errors.New("--prefix is empty: omit it to allow all keys")}
-			}
 			if file == "" {
 				return usageError{errors.New("--tokens is required: the file to add the token to")}
 			}
@@ -77,6 +74,7 @@ changes. To revoke a token, delete its line.`,
 	f.StringVar(&scope.prefix, "prefix", "", "limit read and write to keys and channels that start with `PREFIX`")
 	f.BoolVar(&scope.noFlush, "no-flush", false, "forbid FLUSHALL, FLUSHDB and range deletions, which read and write otherwise allow")
 	f.StringVar(&file, "tokens", "", "`FILE` of client tokens, created if missing (required)")
+	refuseEmpty(cmd, "allow all keys", "prefix")
 	// This fails only if the flag does not exist.
 	_ = cmd.RegisterFlagCompletionFunc("allow", cobra.FixedCompletions(permissions(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
