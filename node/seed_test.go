@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/memorykv"
 )
 
 // seedOf returns a seed of key=value pairs, which are also its ID. Its Read ends with err.
@@ -208,4 +210,139 @@ func TestSeedReportsKeysThatMayHaveBeenFlushed(t *testing.T) {
 		c.wantPairs("flushed=")
 		c.wantOutcome(n, datafile.Doubtful)
 	})
+}
+
+// withPrelude returns a seed that calls before once its load has begun.
+func withPrelude(seed Seed, before func()) Seed {
+	read := seed.Read
+	seed.Read = func(add func(Record) error) error {
+		before()
+		return read(add)
+	}
+	return seed
+}
+
+// A cache has space for a quarter of cacheRecords values of cacheValue bytes.
+const (
+	cacheRecords = 2000
+	cacheValue   = 4 << 10
+)
+
+// newCaches returns a cluster whose stores evict, with a replica of each key on every node.
+func newCaches(t *testing.T, size int, policy string) *cluster {
+	c := &cluster{t: t, replicas: size, spots: map[string]*spot{}, wake: map[chan struct{}]bool{}}
+	t.Cleanup(c.stopAll)
+	for i := range size {
+		store, err := memorykv.New(memorykv.Options{Partitions: testPartitions, MaxBytes: cacheRecords * cacheValue / 4, Eviction: policy})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.startOver(fmt.Sprintf("n%d", i+1), store)
+	}
+	c.awaitRing(size)
+	for _, n := range c.nodes() {
+		c.await(func() bool { return n.Ready() == nil && n.levels.Enabled(feature.Eviction) })
+		n.replica.AllowEviction(true)
+	}
+	return c
+}
+
+// withCaches is withOneAndThreeNodes for stores that evict.
+func withCaches(t *testing.T, policy string, test func(c *cluster, n *Node)) {
+	for _, size := range []int{1, 3} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			t.Parallel()
+			c := newCaches(t, size, policy)
+			test(c, c.node("n1"))
+		})
+	}
+}
+
+// oversizedSeed returns a seed that does not fit into a cache. Its values expire, except those of the keys in last.
+func (c *cluster) oversizedSeed(last ...string) Seed {
+	return Seed{ID: "oversized", Report: func(f Failure) { c.t.Error(f.Err) }, Read: func(add func(Record) error) error {
+		var err error
+		for i := range cacheRecords {
+			record := Record{Key: fmt.Append(nil, "file", i), Value: make([]byte, cacheValue), Expires: c.now().Add(time.Hour).UnixMilli()}
+			err = errors.Join(err, add(record))
+		}
+		for _, key := range last {
+			err = errors.Join(err, add(Record{Key: []byte(key), Value: []byte("file")}))
+		}
+		return err
+	}}
+}
+
+// overflowCache writes expiring values until the cache has evicted most of them.
+func (c *cluster) overflowCache(n *Node) {
+	for i := range cacheRecords {
+		e := kv.Entry{Key: fmt.Append(nil, "client", i), Value: make([]byte, cacheValue), Expires: c.now().Add(time.Hour).UnixMilli()}
+		c.mustDo(n, &kv.Op{Verb: kv.Put, Entry: e})
+	}
+}
+
+func TestSeedLargerThanACacheIsStored(t *testing.T) {
+	t.Parallel()
+	withCaches(t, "volatile-lru", func(c *cluster, n *Node) {
+		if result, err := n.LoadOnce(c.t.Context(), c.oversizedSeed("kept")); err != nil || result != (SeedResult{Stored: cacheRecords + 1}) {
+			c.t.Errorf("got %+v, %v", result, err)
+		}
+		c.wantPairs("kept=file")
+		c.wantOutcome(n, datafile.Loaded)
+	})
+}
+
+func TestSeedRestoresNoKeyWhoseTombstoneItEvicts(t *testing.T) {
+	t.Parallel()
+	withCaches(t, "allkeys-lru", func(c *cluster, n *Node) {
+		var deleted []string
+		for i := range 200 {
+			deleted = append(deleted, fmt.Sprint("deleted", i))
+		}
+		seed := withPrelude(c.oversizedSeed(deleted...), func() {
+			for _, key := range deleted {
+				c.deleteKey(key)
+			}
+		})
+		if result, err := n.LoadOnce(c.t.Context(), seed); err != nil || result.Failed != 0 {
+			c.t.Errorf("got %+v, %v", result, err)
+		}
+		c.wantPairs(strings.Join(deleted, "= ") + "=")
+		c.wantOutcome(n, datafile.Loaded)
+	})
+}
+
+func TestSeedOfAFullCacheReportsOnlyKeysThatCannotBeEvicted(t *testing.T) {
+	t.Parallel()
+	for policy, failed := range map[string]int64{"allkeys-lru": 0, "volatile-lru": 1} {
+		t.Run(policy, func(t *testing.T) {
+			t.Parallel()
+			withCaches(t, policy, func(c *cluster, n *Node) {
+				seed := withPrelude(c.oversizedSeed("permanent"), func() { c.overflowCache(n) })
+				if result, err := n.LoadOnce(c.t.Context(), seed); err != nil || result.Failed != failed {
+					c.t.Errorf("got %+v, %v", result, err)
+				}
+			})
+		})
+	}
+}
+
+func TestSeedLeavesOutARecordBelowTheEvictionFloorsOfOtherReplicas(t *testing.T) {
+	t.Parallel()
+	c := newCaches(t, 3, "allkeys-lru")
+	var pairs string
+	for i := range 30 {
+		pairs += fmt.Sprintf("k%d=file ", i)
+	}
+	seed := withPrelude(seedOf(t, pairs, nil), func() {
+		for i := range 30 {
+			key := fmt.Append(nil, "k", i)
+			for _, name := range []string{"n2", "n3"} {
+				c.node(name).eviction.Cache.RaiseFloor(key, kv.Reading(c.now().UnixMilli()))
+			}
+		}
+	})
+	if result, err := c.node("n1").LoadOnce(t.Context(), seed); err != nil || result != (SeedResult{}) {
+		t.Errorf("got %+v, %v", result, err)
+	}
 }

@@ -137,9 +137,8 @@ type Load struct {
 	pause  *pauseDetector
 	sizes  loadSizes
 
-	initial  bool         // The records are those of a seed; see seed_write.go.
-	unread   atomic.Bool  // No client's entry is older than they are.
-	doubtful atomic.Int64 // It counts the records that were refused because their keys may have been deleted.
+	seed   *seedTally  // It is nil unless the records are those of a seed; see seed_write.go.
+	unread atomic.Bool // No client's entry is older than they are.
 
 	announcement announcement
 	exhausted    atomic.Bool // A batch has used up its retries.

@@ -160,7 +160,7 @@ func (r *resend) update(record *failedRecord, result kv.Result, sent attempt) {
 		// It may have met its own earlier attempt on a minority of the replicas. The next read decides.
 	case !isTransient(err):
 		record.closed = true
-	case errors.Is(err, peer.ErrNotSent), r.load.initial:
+	case errors.Is(err, peer.ErrNotSent), r.load.seed != nil:
 	case r.opOf(record).Need != 0: // A read cannot tell how many replicas have stored it.
 		record.closed = true
 	default:

@@ -89,7 +89,7 @@ func (s *Seeder) loadOrSkip(ctx context.Context, seed SeedFile) (SeedResult, dat
 	if err != nil {
 		return SeedResult{}, datafile.Failed, err
 	}
-	result, outcome, err := s.Loader.writeSeed(ctx, seed, start, s.Now)
+	result, outcome, err := s.writeSeed(ctx, seed, start)
 	if outcome == datafile.Failed {
 		return result, outcome, err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
@@ -49,13 +50,14 @@ type seedStart struct {
 
 // writeSeed stores a seed, and returns datafile.Failed if another attempt may store more. The error is nil for any
 // other outcome.
-func (ld *Loader) writeSeed(ctx context.Context, seed SeedFile, start seedStart, now func() int64) (SeedResult, datafile.Outcome, error) {
-	load := ld.Start(ctx, seed.Report)
-	load.initial = true
+func (s *Seeder) writeSeed(ctx context.Context, seed SeedFile, start seedStart) (SeedResult, datafile.Outcome, error) {
+	tally := &seedTally{replica: s.Replica, cache: evict.CacheOf(s.Loader.store)}
+	load := s.Loader.Start(ctx, seed.Report)
+	load.seed = tally
 	load.unread.Store(start.empty)
 	cluster := fnv.New64()
-	_, _ = cluster.Write([]byte(ld.self.Cluster())) // It cannot fail.
-	w := seedWriter{load: load, now: now, version: kv.Version{Node: cluster.Sum64()}, large: map[string]int64{}}
+	_, _ = cluster.Write([]byte(s.Self.Cluster())) // It cannot fail.
+	w := seedWriter{load: load, now: s.Now, version: kv.Version{Node: cluster.Sum64()}, large: map[string]int64{}}
 	w.version.Time = backdated(start.at)
 
 	err := seed.Read(w.addSmall)
@@ -69,13 +71,13 @@ func (ld *Loader) writeSeed(ctx context.Context, seed SeedFile, start seedStart,
 	}
 	err = errors.Join(err, load.Close())
 
-	result := SeedResult{Stored: load.Stored.Load(), Failed: load.Failed.Load() + load.doubtful.Load()}
+	result := SeedResult{Stored: load.Stored.Load(), Failed: load.Failed.Load() + tally.doubtful.Load()}
 	switch {
 	case err != nil || load.Failed.Load() > 0:
 		return result, datafile.Failed, err
 	case hasInvalidLines:
 		return result, datafile.Invalid, nil
-	case load.doubtful.Load() > 0:
+	case tally.doubtful.Load() > 0:
 		return result, datafile.Doubtful, nil
 	}
 	return result, datafile.Loaded, nil
@@ -138,7 +140,7 @@ func (w *seedWriter) addLarge(record Record) error {
 	}
 	if errors.Is(err, kv.ErrPrecondition) {
 		if last, err = w.lastWrite(record.Key); err == nil {
-			w.load.noteRefusal(&last)
+			w.load.seed.noteRefusal(&kv.Entry{Key: record.Key, Expires: record.Expires}, &last)
 			return nil
 		}
 	}
@@ -191,11 +193,4 @@ func (l *Load) writeInitial(ops []kv.Op, results []kv.Result) attempt {
 		}
 	}
 	return sent
-}
-
-// noteRefusal counts a seed's record as doubtful if it was refused although its key shows no write.
-func (l *Load) noteRefusal(found *kv.Entry) {
-	if l.initial && replica.Missing(found) {
-		l.doubtful.Add(1)
-	}
 }

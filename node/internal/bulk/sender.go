@@ -23,7 +23,7 @@ func (s *sender) store(b *batch) {
 	}
 	b.results = append(b.results[:0], make([]kv.Result, len(b.ops))...)
 	write := l.write
-	if l.initial {
+	if l.seed != nil {
 		write = l.writeInitial
 	}
 	first := write(b.ops, b.results)
@@ -42,7 +42,9 @@ func (s *sender) store(b *batch) {
 			stored++
 		case errors.Is(result.Err, kv.ErrPrecondition):
 			existing++
-			l.noteRefusal(&result.Entry)
+			if l.seed != nil {
+				l.seed.noteRefusal(&b.ops[i].Entry, &result.Entry)
+			}
 		default:
 			l.fail(Failure{Line: b.lines[i], Err: result.Err, Answered: result.Receipt.Answered, Until: r.deadline})
 		}

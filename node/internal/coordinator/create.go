@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
@@ -51,11 +50,7 @@ func (c *Coordinator) createAll(ctx context.Context, a *admittedCall, ops []kv.O
 func (c *Coordinator) divideCreates(
 	ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result, plain *batchWrite,
 ) (conditional []int) {
-	reads := make([]kv.Op, len(ops))
-	for i := range ops {
-		reads[i] = opkind.NewRead(ops[i].Key, false)
-	}
-	found := c.readNewestOfAll(ctx, s, reads)
+	found := c.readNewestOfAll(ctx, s, ops)
 	now := c.Clock.Now()
 	reading := max(kv.Reading(now), c.HLC.Last())
 	for i := range ops {

@@ -195,6 +195,9 @@ func (ev *evaluator) checkGrowth(old, next *kv.Entry) error {
 // mayBePurged reports whether e is missing, and a write since op's kv.Condition.Since may have been
 // purged or evicted. Call it after reading e.
 func (ev *evaluator) mayBePurged(op *kv.Op, e *kv.Entry) bool {
+	if opkind.IsUnread(op) { // Whatever was removed below its version was initial data too.
+		return !e.Version.Written() && ev.purgedBelow(op.Key) > op.Version.Time
+	}
 	asksSince := opkind.SeesTombstones(op) && op.If.Since != 0
 	return asksSince && !e.Version.Written() && ev.purgedBelow(op.Key) > kv.Reading(op.If.Since)
 }

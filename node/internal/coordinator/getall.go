@@ -56,19 +56,33 @@ func (c *Coordinator) getAll(ctx context.Context, s *topology.State, ops []kv.Op
 }
 
 // readNewestOfAll returns each key's newest entry on a read quorum, without its value and without read
-// repair. It usually calls each replica once.
-func (c *Coordinator) readNewestOfAll(ctx context.Context, s *topology.State, reads []kv.Op) []kv.Result {
+// repair. It usually calls each replica once. creates are the writes for which the keys are read.
+func (c *Coordinator) readNewestOfAll(ctx context.Context, s *topology.State, creates []kv.Op) []kv.Result {
+	reads := make([]kv.Op, len(creates))
+	for i := range creates {
+		reads[i] = opkind.NewRead(creates[i].Key, false)
+	}
 	b := c.newBatchRead(s, reads)
 	b.askReplicas(ctx, 0)
 	results := make([]kv.Result, len(reads))
 	inParallel(len(reads), func(i int) func() {
 		if b.hasQuorum(i) {
-			results[i] = c.newestOf(b.answers[i])
+			results[i] = c.newestOf(withoutEvictedAttempt(&creates[i], b.answers[i]))
 			return nil
 		}
 		return func() { results[i], _ = c.readNewest(ctx, s, &reads[i]) }
 	})
 	return results
+}
+
+// withoutEvictedAttempt removes an earlier attempt at a write of initial data from the answers, if another replica's
+// eviction floor rejects it. That write cannot get a new version, so it must be refused instead of failing again.
+func withoutEvictedAttempt(op *kv.Op, answers []quorum.Answer) []quorum.Answer {
+	rejects := func(a quorum.Answer) bool { return space.IsEvictionFloor(a) && a.Entry.Version.Time >= op.Version.Time }
+	if !opkind.IsInitial(op) || !slices.ContainsFunc(answers, rejects) {
+		return answers
+	}
+	return slices.DeleteFunc(slices.Clone(answers), func(a quorum.Answer) bool { return a.Entry.Version == op.Version })
 }
 
 // batchRead is a read of many keys. Its slices and its map are indexed by operation.

@@ -55,7 +55,12 @@ func (w *batchWrite) evaluate(ctx context.Context, s *topology.State, ops []kv.O
 	highestHeld := c.Replica.Log.Highest()
 	w.bounds = slices.Grow(w.bounds, len(ops))[:len(ops)]
 	clear(w.bounds)
-	needsEntry := readsKey
+	dependsOnEntry := readsKey
+	if c.Eviction.Cache != nil && allAlone(s, ops) {
+		// An only replica ignores eviction floors, so it would not stop initial data whose key's tombstone it has just evicted.
+		dependsOnEntry = isNotBlind
+	}
+	needsEntry := dependsOnEntry
 	if c.Replica.HoldsFutureVersions() {
 		needsEntry = anyWrite
 	}
@@ -80,7 +85,7 @@ func (w *batchWrite) evaluate(ctx context.Context, s *topology.State, ops []kv.O
 			w.evaluateRepeated(links, i, old, reading, now, results)
 			continue
 		}
-		if !readsKey(&ops[i]) { // Only its version may depend on the entry.
+		if !dependsOnEntry(&ops[i]) { // Only its version may depend on the entry.
 			reading = c.evaluator.versionAbove(reading, old.Entry.Version).Time
 			old = &unread
 		}
@@ -96,7 +101,9 @@ func (w *batchWrite) evaluate(ctx context.Context, s *topology.State, ops []kv.O
 }
 
 // readsKey reports whether a write of a quorum run needs its key's current entry.
-func readsKey(op *kv.Op) bool { return opkind.Of(op) != opkind.Blind && !opkind.IsUnread(op) }
+func readsKey(op *kv.Op) bool { return isNotBlind(op) && !opkind.IsUnread(op) }
+
+func isNotBlind(op *kv.Op) bool { return opkind.Of(op) != opkind.Blind }
 
 func anyWrite(*kv.Op) bool { return true }
 
