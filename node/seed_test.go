@@ -222,6 +222,36 @@ func withPrelude(seed Seed, before func()) Seed {
 	return seed
 }
 
+func TestSeedReportsAFlushDuringItsLoad(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		db      int
+		result  SeedResult
+		pairs   string
+		outcome datafile.Outcome
+	}{
+		"its database":     {0, SeedResult{Failed: 2}, "a= b=", datafile.Doubtful},
+		"another database": {1, SeedResult{Stored: 2}, "a=1 b=2", datafile.Loaded},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withOneAndThreeNodes(t, func(c *cluster, n *Node) {
+				c.await(func() bool { return n.Ready() == nil })
+				seed := withPrelude(seedOf(c.t, "a=1 b=2", nil), func() {
+					if err := n.flusher.Flush(c.t.Context(), test.db); err != nil {
+						c.t.Error(err)
+					}
+				})
+				if result, err := n.LoadOnce(c.t.Context(), seed); err != nil || result != test.result {
+					c.t.Errorf("got %+v, %v", result, err)
+				}
+				c.wantPairs(test.pairs)
+				c.wantOutcome(n, test.outcome)
+			})
+		})
+	}
+}
+
 // A cache has space for a quarter of cacheRecords values of cacheValue bytes.
 const (
 	cacheRecords = 2000

@@ -16,6 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -47,6 +48,8 @@ type seedAnswer struct {
 	Unused bool `json:"unused,omitempty"`
 	// Offer is nil if the node has no file.
 	Offer *datafile.Offer `json:"offer,omitempty"`
+	// Flushes are those that the node knows of.
+	Flushes replica.FlushTimes `json:"flushes,omitzero"`
 }
 
 // SeedLog is a node's copy of the cluster's records. Every node keeps one, so the records outlive
@@ -131,6 +134,7 @@ func (s *Seeder) answer(ctx context.Context, in seedMarks) (seedAnswer, error) {
 	saved := s.Stalled() == nil && s.merge(ctx, in) == nil
 	return seedAnswer{
 		Marks: s.Log.snapshot(), Saved: saved, Loading: loading, KnowsClaims: true, Unused: s.isUnused(), Offer: s.File.Offer(),
+		Flushes: s.Replica.FlushTimes(),
 	}, nil
 }
 

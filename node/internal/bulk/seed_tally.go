@@ -1,9 +1,11 @@
 package bulk
 
 import (
+	"errors"
 	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/replica"
 )
@@ -15,6 +17,31 @@ type seedTally struct {
 	cache   evict.Cache // nil without an eviction policy
 
 	doubtful atomic.Int64 // the records that were refused because their keys may have been deleted
+	// stored counts the acknowledged records by database.
+	stored [namespace.Internal + 1]atomic.Int64
+}
+
+// note counts the result of writing a record.
+func (t *seedTally) note(record *kv.Entry, result *kv.Result) {
+	switch {
+	case result.Err == nil:
+		t.noteStored(record.Key)
+	case errors.Is(result.Err, kv.ErrPrecondition):
+		t.noteRefusal(record, &result.Entry)
+	}
+}
+
+func (t *seedTally) noteStored(key []byte) { t.stored[namespace.Of(key)].Add(1) }
+
+// flushed returns how many acknowledged records are in databases that were flushed after since, the Version.Time at
+// which the load began. Such a flush also hides the records that arrive later, because their versions are older.
+func (t *seedTally) flushed(times replica.FlushTimes, since uint64) (records int64) {
+	for db, at := range times {
+		if at > since {
+			records += t.stored[db].Load()
+		}
+	}
+	return records
 }
 
 // noteRefusal counts a refused record as doubtful if found, the entry of its key, shows no write.

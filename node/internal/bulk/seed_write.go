@@ -27,6 +27,7 @@ import (
 //     which stores only those that are the last of their key.
 //  5. Reading every key would double the cost. If the cluster was empty when the load began, every client's entry is
 //     newer than the records, so the replicas apply rule 1 by themselves. Only a record that they refuse is sent again with a read.
+//  6. Replicas may acknowledge a record that a flush hides. So the load ends by asking for flushes (seed_tally.go).
 
 // backdatePatience is how long a seed waits until it may use old versions. That takes skew.CommitLag after a replica has
 // restarted with a promise floor.
@@ -72,15 +73,33 @@ func (s *Seeder) writeSeed(ctx context.Context, seed SeedFile, start seedStart) 
 	err = errors.Join(err, load.Close())
 
 	result := SeedResult{Stored: load.Stored.Load(), Failed: load.Failed.Load() + tally.doubtful.Load()}
-	switch {
-	case err != nil || load.Failed.Load() > 0:
+	if err != nil || load.Failed.Load() > 0 {
 		return result, datafile.Failed, err
+	}
+	flushes, err := s.clusterFlushes(ctx)
+	if err != nil {
+		return result, datafile.Failed, err
+	}
+	flushed := tally.flushed(flushes, backdated(start.at))
+	result.Stored -= flushed
+	result.Failed += flushed
+	switch {
 	case hasInvalidLines:
 		return result, datafile.Invalid, nil
-	case tally.doubtful.Load() > 0:
+	case result.Failed > 0:
 		return result, datafile.Doubtful, nil
 	}
 	return result, datafile.Loaded, nil
+}
+
+// clusterFlushes returns the flushes that any node knows of. This node may have missed a recent one.
+func (s *Seeder) clusterFlushes(ctx context.Context) (replica.FlushTimes, error) {
+	round, err := s.shareWithMajority(ctx)
+	times := s.Replica.FlushTimes()
+	for _, answer := range round.answers {
+		times.Merge(answer.Flushes[:])
+	}
+	return times, err
 }
 
 // backdated returns a Version.Time below that of every write which commits after a time.
@@ -149,6 +168,7 @@ func (w *seedWriter) addLarge(record Record) error {
 		return nil
 	}
 	w.load.Stored.Add(1)
+	w.load.seed.noteStored(record.Key)
 	return nil
 }
 

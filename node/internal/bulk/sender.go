@@ -37,14 +37,14 @@ func (s *sender) store(b *batch) {
 
 	var stored, existing int64
 	for i := range b.results {
+		if l.seed != nil {
+			l.seed.note(&b.ops[i].Entry, &b.results[i])
+		}
 		switch result := &b.results[i]; {
 		case result.Err == nil:
 			stored++
 		case errors.Is(result.Err, kv.ErrPrecondition):
 			existing++
-			if l.seed != nil {
-				l.seed.noteRefusal(&b.ops[i].Entry, &result.Entry)
-			}
 		default:
 			l.fail(Failure{Line: b.lines[i], Err: result.Err, Answered: result.Receipt.Answered, Until: r.deadline})
 		}
