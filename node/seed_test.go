@@ -252,6 +252,24 @@ func TestSeedReportsAFlushDuringItsLoad(t *testing.T) {
 	}
 }
 
+func TestSeedWithoutRecordsFinishesNothing(t *testing.T) {
+	t.Parallel()
+	withOneAndThreeNodes(t, func(c *cluster, n *Node) {
+		const empty = " "
+		for range 2 {
+			c.loadSeed(n, empty)
+			c.wantOutcome(n, datafile.Loaded)
+		}
+		if started := n.seeds.Unfinished(); started != 0 {
+			c.t.Errorf("a load that started at %d still keeps tombstones", started)
+		}
+		c.loadSeed(n, "a=1")
+		c.wantPairs("a=1")
+		c.loadSeed(n, empty)
+		c.wantOutcome(n, datafile.Loaded)
+	})
+}
+
 // A cache has space for a quarter of cacheRecords values of cacheValue bytes.
 const (
 	cacheRecords = 2000

@@ -23,6 +23,8 @@ const (
 	Invalid Outcome = "invalid"
 	// Doubtful means that some keys were left out, because a client may have deleted them.
 	Doubtful Outcome = "doubtful"
+	// Empty means that the file has no records. It does not count as the cluster's initial data.
+	Empty Outcome = "empty"
 )
 
 // The other outcomes.
@@ -94,7 +96,7 @@ func (t *Tracker) Offer() *Offer {
 func (t *Tracker) Report() *Report {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.report.Outcome == Pending || t.report.Outcome == Loaded {
+	if outcome := t.report.Outcome; outcome == Pending || outcome == Loaded || outcome == Empty {
 		return nil
 	}
 	return new(t.report)

@@ -19,7 +19,8 @@ import (
 
 // The code in seed*.go implements --data. A seed is a file of initial data:
 //
-//  1. A cluster loads files until it has finished one. From then on, only a node with a claim loads its file.
+//  1. A cluster loads files until it has finished one. From then on, only a node with a claim loads its file. A file
+//     without records does not count.
 //  2. A node claims its file if it finds that the cluster has finished none. The node that finishes the first file adds
 //     claims for all nodes that gossip knows, and for those with which it has waited for the cluster to be created,
 //     unless they answer that they have no file. So those nodes all load their files, however slow they are.
@@ -81,7 +82,7 @@ func (s *Seeder) loadOrSkip(ctx context.Context, seed SeedFile) (SeedResult, dat
 		return SeedResult{}, datafile.Failed, err
 	}
 	if outcome != datafile.Pending {
-		return SeedResult{Skipped: true}, outcome, s.record(ctx, s.conclusion(seed.ID, outcome))
+		return SeedResult{Skipped: outcome != datafile.Empty}, outcome, s.record(ctx, s.conclusion(seed.ID, outcome))
 	}
 	defer s.Log.loading.Store(false)
 
@@ -166,7 +167,7 @@ func (s *Seeder) claimOwnFile(ctx context.Context) error {
 
 // finish records the outcome of a load. The claims of rule 2 are in the same save, so no node sees it without them.
 func (s *Seeder) finish(ctx context.Context, file string, outcome datafile.Outcome) error {
-	if s.Log.snapshot().hasFinishedFile() {
+	if outcome == datafile.Empty || s.Log.snapshot().hasFinishedFile() {
 		return s.record(ctx, s.conclusion(file, outcome))
 	}
 	round, err := s.shareWithMajority(ctx)

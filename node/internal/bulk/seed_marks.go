@@ -10,6 +10,7 @@ import (
 //
 //	ID               a file, by its checksum; done once no release may load it
 //	OUTCOME:ID       added to a done file if its outcome is not datafile.Loaded
+//	empty:ID         a file without records, which is never done
 //	claim:NODE\nID   a node that takes part in the first load; ID is "" until it has read its file
 //	unrecorded       the cluster has run a release that loaded files without marks
 //
@@ -54,6 +55,9 @@ func outcomeKey(outcome datafile.Outcome, file string) string { return string(ou
 
 // outcome returns a file's final outcome, or datafile.Pending.
 func (m seedMarks) outcome(file string) datafile.Outcome {
+	if m[outcomeKey(datafile.Empty, file)].Done {
+		return datafile.Empty
+	}
 	if !m[file].Done {
 		return datafile.Pending
 	}
@@ -68,7 +72,8 @@ func (m seedMarks) outcome(file string) datafile.Outcome {
 // hasFinishedFile reports whether any release has finished loading any file.
 func (m seedMarks) hasFinishedFile() bool {
 	for key, mark := range m {
-		if mark.Done && !strings.HasPrefix(key, claimPrefix) {
+		isEmptyFile := strings.HasPrefix(key, outcomeKey(datafile.Empty, ""))
+		if mark.Done && !isEmptyFile && !strings.HasPrefix(key, claimPrefix) {
 			return true
 		}
 	}
@@ -118,7 +123,9 @@ func (m seedMarks) conclusion(node, file string, outcome datafile.Outcome, now i
 	if m[file].Done || outcome == datafile.Skipped && m.awaitsUnreadFile() {
 		return added
 	}
-	added[file] = done
+	if outcome != datafile.Empty {
+		added[file] = done
+	}
 	if outcome != datafile.Loaded {
 		added[outcomeKey(outcome, file)] = done
 	}
@@ -164,8 +171,8 @@ func (m seedMarks) resolution(node string, offer *datafile.Offer) seedMarks {
 // unfinished returns when the latest load that may still continue started, or 0.
 func (m seedMarks) unfinished() (started int64) {
 	if !m.hasFinishedFile() {
-		for _, mark := range m {
-			if !mark.Done {
+		for key, mark := range m {
+			if !mark.Done && m.outcome(key) != datafile.Empty {
 				started = max(started, mark.Started)
 			}
 		}

@@ -41,6 +41,8 @@ type seedWriter struct {
 	now     func() int64
 	version kv.Version       // of the last record
 	large   map[string]int64 // the keys whose last record is a large collection, with its line
+
+	hasRecords bool
 }
 
 // seedStart describes the cluster at the start of a load.
@@ -88,6 +90,8 @@ func (s *Seeder) writeSeed(ctx context.Context, seed SeedFile, start seedStart) 
 		return result, datafile.Invalid, nil
 	case result.Failed > 0:
 		return result, datafile.Doubtful, nil
+	case !w.hasRecords:
+		return result, datafile.Empty, nil
 	}
 	return result, datafile.Loaded, nil
 }
@@ -110,6 +114,7 @@ func (w *seedWriter) addSmall(record Record) error {
 	if err := w.load.check(); err != nil {
 		return err
 	}
+	w.hasRecords = true
 	if record.Store != nil {
 		w.large[string(record.Key)] = record.Line
 		return nil
