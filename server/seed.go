@@ -152,8 +152,20 @@ func (i *instance) loadSeed(ctx context.Context, id string, seed *Seed) (SeedRes
 		return err
 	}
 	done, err := i.process.Node.LoadOnce(ctx, node.Seed{ID: id, Read: read, Report: report})
-	if report := i.seeder.file.Report(); err == nil && report != nil {
-		i.Logger.Named("data").Warn("the initial data is not fully loaded; thunderdb status says what to do", "outcome", report.Outcome)
+	if err == nil {
+		i.logSeedOutcome()
 	}
 	return SeedResult{Skipped: done.Skipped, Read: valid + invalid, Stored: done.Stored, Failed: done.Failed + invalid}, err
+}
+
+// logSeedOutcome warns of a file that needs attention.
+func (i *instance) logSeedOutcome() {
+	logger := i.Logger.Named("data")
+	switch report := i.seeder.file.Report(); {
+	case report == nil:
+	case report.Outcome == datafile.Skipped:
+		logger.Warn("the file was skipped, because the cluster already has its initial data; thunderdb status says what to do")
+	default:
+		logger.Warn("the initial data is not fully loaded; thunderdb status says what to do", "outcome", report.Outcome)
+	}
 }

@@ -3,7 +3,10 @@ package server
 import (
 	"io"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/client"
 )
@@ -56,5 +59,22 @@ func TestSeedStoresTheLastRecordOfAKeyWithLargeCollections(t *testing.T) {
 		if got := mustCommand(t, s, want[0], want[1]); got != want[2] {
 			t.Errorf("%q: got %s", want, got)
 		}
+	}
+}
+
+func TestLogDoesNotCallASkippedSeedIncomplete(t *testing.T) {
+	t.Parallel()
+	var mu sync.Mutex // guards log
+	var log strings.Builder
+	s := run(t, Config{Logger: hclog.New(&hclog.LoggerOptions{Output: &log, Mutex: &mu})})
+	for _, content := range []string{"a 1\n", "b 2\n"} {
+		if _, err := s.LoadOnce(t.Context(), seedOf(client.Text, content)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	if got := log.String(); strings.Contains(got, "not fully loaded") || !strings.Contains(got, "already has its initial data") {
+		t.Errorf("the log is:\n%s", got)
 	}
 }
