@@ -30,6 +30,7 @@ type diskNode struct {
 	t    *testing.T
 	dir  string
 	db   *client.Client
+	node *server.Server
 	stop func()
 }
 
@@ -46,6 +47,7 @@ func (n *diskNode) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- s.Run(ctx) }()
+	n.node = s
 	n.db, err = client.New(s.HTTPAddr())
 	must(n.t, err)
 	n.stop = sync.OnceFunc(func() {
@@ -99,6 +101,21 @@ func TestBackupAfterARollbackIsFull(t *testing.T) {
 	wantNextBackup(t, n.db, elsewhere, true) // That chain has seen nothing after the snapshot.
 	wantNextBackup(t, n.db, at, false)
 	wantNextBackup(t, n.db, at, true)
+}
+
+func TestFullBackupAfterInitialDataNamesTheCause(t *testing.T) {
+	t.Parallel()
+	n := startDiskNode(t)
+	at := dir(t.TempDir())
+	put(t, n.db, "account", "100")
+	backUp(t, n.db, at, false)
+	_, err := n.node.LoadOnce(t.Context(), server.Seed{Open: func() (server.Records, error) {
+		return server.Records{ReadCloser: io.NopCloser(strings.NewReader("a 1\n")), Format: client.Text}, nil
+	}})
+	must(t, err)
+	if b := backUp(t, n.db, at, false); b.After != "" || !strings.Contains(b.Fallback, "--data") {
+		t.Errorf("the backup follows %q: %s", b.After, b.Fallback)
+	}
 }
 
 func TestBackupIsNotResumedAfterARollback(t *testing.T) {
