@@ -360,6 +360,27 @@ func TestSeedRestoresNoKeyWhoseTombstoneItEvicts(t *testing.T) {
 	})
 }
 
+func TestOnlyReplicaRestoresNoKeyWhoseTombstoneItsBatchEvicts(t *testing.T) {
+	t.Parallel()
+	c := newCaches(t, 1, "allkeys-lru")
+	const count = cacheRecords / 3 // The load evicts, but would not evict a restored key again.
+	var pairs, missing strings.Builder
+	for i := range count {
+		fmt.Fprintf(&pairs, "file%d=%s deleted%d=file ", i, strings.Repeat("v", cacheValue), i)
+		fmt.Fprintf(&missing, "deleted%d= ", i)
+	}
+	seed := withPrelude(seedOf(t, pairs.String(), nil), func() {
+		for i := range count {
+			c.deleteKey(fmt.Sprint("deleted", i))
+		}
+	})
+	seed.ID = "file"
+	if _, err := c.node("n1").LoadOnce(t.Context(), seed); err != nil {
+		t.Fatal(err)
+	}
+	c.wantPairs(missing.String())
+}
+
 func TestSeedOfAFullCacheReportsOnlyKeysThatCannotBeEvicted(t *testing.T) {
 	t.Parallel()
 	for policy, failed := range map[string]int64{"allkeys-lru": 0, "volatile-lru": 1} {
