@@ -12,7 +12,7 @@ import (
 
 // A backup reads only some files of a large chain, so it must learn of the damage that others have found:
 //
-//  1. Whoever finds damage in a backup leaves a mark in its folder. A read that may succeed another time is no damage.
+//  1. A reader that finds damage in a backup leaves a mark in its folder. A read that may succeed another time is no damage.
 //  2. No backup extends a chain with a mark, and retention removes nothing in favor of one.
 //  3. A mark does not keep a backup from being chosen or restored, because its files may have been repaired since.
 //  4. Only [Verify] removes a mark, after it has read the whole backup.
