@@ -1,7 +1,7 @@
 # The Makefile includes this file. It has the lists of tests, the stages of make check, and the parts of make soak.
 
 .PHONY: test-sim test-units test-full sim-quick example deploycheck race-sim race-units race-build race-quick race-quick-build race-cpus cgo
-.PHONY: e2e-quick release-binaries heavy check-stages workflows vuln list-soak
+.PHONY: e2e-quick release-binaries samples heavy check-stages workflows vuln list-soak
 
 ## Required packages
 
@@ -101,8 +101,8 @@ race-quick-build:
 
 E2E = ./cmd/thunderdb/e2e
 # These take longest, so they start first.
-E2E_FIRST = TestCompose TestOpensTheStoresOfEachRelease TestPartition TestRealNetworks TestSameAsRelease
-E2E_FIRST += TestConsole TestMarksOfEachReleaseKeepKeysDeleted TestSentinelFailover TestClusterClientsSurviveARollingRestart
+E2E_FIRST = TestCompose TestOpensAMajorityOfTheStoresOfEachRelease TestPartition TestRealNetworks TestSameAsRelease
+E2E_FIRST += TestConsole TestSentinelFailover TestClusterClientsSurviveARollingRestart
 E2E_FIRST += TestFirstClusterSurvivesRestarts TestDefaultStore TestDrill
 E2E_RUN = $(GO) run ./internal/tool/e2erun -first '$(E2E_FIRST)' -times '$(CHECK_TIMES)'
 
@@ -114,22 +114,23 @@ E2E_EXTRA := $(E2E_EXTRA)|RollingUpgradeDeliversEachMessage.+|EraseNodeByNode
 # One test remains for each of the console, chaos, import --follow, nginx and job queues.
 E2E_EXTRA := $(E2E_EXTRA)|Console.+|DemoChaos.+|TheChaosPage|Follow.+|ASecondFollower.+|HeldTTLs.+|StoppingWithoutTheSource.+
 E2E_EXTRA := $(E2E_EXTRA)|Nginx(Console|Export.+|Import.+)|DjangoChannels.+|Dashboard.+
-# It builds only the oldest release that upgrades node by node, and the last two. The tests of others are skipped.
-e2e-quick: export E2E_RELEASES = $(shell .ci/releases 0.2.0; .ci/releases | tail -n 2)
-e2e-quick: tools release-binaries # the same without E2E_EXTRA, and with three releases
+# Of the samples of the releases, the stopped clusters, backups and exports remain.
+E2E_EXTRA := $(E2E_EXTRA)|(OpensAMajority|OpensThe(Killed|Grouped)|MarksOfEach|Resumes(The|ANew)Backup|ContinuesThe(Repairs|BackupChains)).+
+e2e-quick: tools release-binaries # the same without E2E_EXTRA
 	$(E2E_RUN) -skip '$(RUN_ALONE)|^Test($(E2E_EXTRA))$$' -long '^TestCompose$$'
 
-# A test would build them itself, but the compiler could then starve other tests.
-release-binaries: # builds E2E_RELEASES, by default all, unless they are cached or missing from a shallow clone
-	@for commit in $${E2E_RELEASES:-$$(.ci/releases)}; do \
-		! git cat-file -e $$commit 2>/dev/null || .ci/release-binary $$commit >/dev/null || exit; done
+# A test would build it itself, but the compiler could then starve other tests.
+release-binaries: # builds the last release, unless it is cached or missing from a shallow clone
+	@commit=$$(.ci/releases | tail -n 1); ! git cat-file -e $$commit 2>/dev/null || .ci/release-binary $$commit >/dev/null
+
+samples: tools # runs the binary of RELEASE, such as 0.13.0, to write the samples of its data that the end-to-end tests lack
+	@commit=$$(.ci/releases '$(or $(RELEASE),$(error set RELEASE))') && .ci/release-binary $$commit >/dev/null
+	E2E_WRITE_SAMPLES=$(RELEASE) $(GOTEST) -count 1 -run '^TestWriteSamples$$' -v $(E2E)
 
 # These accept no timeout of a client or a node. Beside other tests or a compiler, they would measure the machine.
 HEAVY = TestHeavyClientsHarmNobody
 RUN_ALONE = $(HEAVY)|TestCountsExactlyThroughFailures|TestFailoverRecipes|TestLocksSurviveTheFailureOfANode
-# This keeps two CPUs busy for minutes, and would starve the nodes of TestOpensTheStoresOfEachRelease.
-RUN_ALONE := $(RUN_ALONE)|TestRollingUpgradeFromOlderReleases
-heavy: tools release-binaries # heavy clients on small nodes, counters and clients through failures, and upgrades, one test at a time
+heavy: tools # heavy clients on small nodes, and counters and clients through failures, one test at a time
 	$(GOTEST) -count 1 -run '$(RUN_ALONE)' $(E2E)
 
 ## The stages of check and check-all
@@ -203,8 +204,8 @@ soak-damage: SOAK_TESTS = DamagedFilesAtLength
 soak-faults: SOAK_TESTS = Kill|Paused|Hang|RollingRestart|Partition|PacketsLost|CountsExactly
 soak-topology: SOAK_TESTS = JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|ThreeProcesses
 soak-upgrades: SOAK_TESTS = RollingUpgrade
-soak-rollbacks: SOAK_TESTS = ^TestHeld(New|Node|Upgrade)
-soak-releases: SOAK_TESTS = SameAsReleasesAtLength
+soak-rollbacks: SOAK_TESTS = ^TestHeld(New|Upgrade)
+soak-releases: SOAK_TESTS = SameAsReleaseAtLength
 soak-churn: SOAK_TESTS = ^TestChurn$$
 soak-outage: SOAK_TESTS = ChurnWhileAMemberIsDown
 soak-queues: SOAK_TESTS = JobQueuesAtLength

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strconv"
 	"testing"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -24,15 +22,7 @@ type compatBuild struct {
 	t       *testing.T
 	column  *compatColumn
 	program string
-	release *release // It is nil for this build.
 	cluster *compatCluster
-}
-
-func (b *compatBuild) level() feature.Level {
-	if b.release == nil {
-		return feature.Supported
-	}
-	return b.release.level
 }
 
 // run runs each row once, on new keys.
@@ -116,7 +106,7 @@ func startCompatCluster(b *compatBuild) *compatCluster {
 	t.Cleanup(c.stop)
 	awaitMembers(t, c.nodes, len(c.nodes))
 	for _, n := range c.nodes {
-		n.awaitLogged(fmt.Sprint("feature level enabled: level=", b.level()))
+		n.awaitLogged("feature level enabled")
 	}
 	await(t, compatPatience, func() (err error) {
 		c.ring, err = connect(t, c.nodes[0]).Ring(t.Context())

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // compatColumn is a condition under which rows run. Its zero value is three healthy memory nodes with three replicas.
@@ -23,8 +22,7 @@ type compatColumn struct {
 	store           func(testing.TB) []string
 	heap            string
 	victims         []int
-	distant         bool          // Such a column has only the rows with pipelineRow.
-	level           feature.Level // Releases below it lack the flags.
+	distant         bool // Such a column has only the rows with pipelineRow.
 
 	// The functions in prepare establish the condition and verify it. The events happen at each row's "then".
 	prepare, events compatActions
@@ -36,7 +34,7 @@ type compatColumn struct {
 	own          []*compatRow
 	inCI         rowTraits // TestSameAsRelease runs the rows with one of these traits.
 
-	baseline    bool // Every row must succeed in the releases.
+	baseline    bool // Every row must succeed in the release.
 	deletesKeys bool // Each row frees its space for the next one.
 	concurrency int  // This many rows run at once. It saves time if they wait for timeouts.
 }
@@ -142,11 +140,7 @@ func (c *compatColumn) timed() bool { return c.events == nil }
 func diskStore(t testing.TB) []string { return onDisk(t.TempDir()) }
 
 func hasStore(kind string) func(*compatCluster) {
-	return func(c *compatCluster) {
-		if c.build.release == nil { // The releases get the same flags, but do not report their store.
-			c.require(`http GET /v1/cluster => "store": ?"` + kind + `"`)
-		}
-	}
+	return func(c *compatCluster) { c.require(`http GET /v1/cluster => "store": ?"` + kind + `"`) }
 }
 
 // hasLittleMemory verifies that the node has lowered its limits.
@@ -243,7 +237,5 @@ func slowDownVictim(c *compatCluster) {
 		cancel()
 		throttling.Wait()
 	}
-	if c.build.level() >= 3 { // Earlier releases do not detect it.
-		c.require("http GET /v1/cluster => " + victim.name + " is slow")
-	}
+	c.require("http GET /v1/cluster => " + victim.name + " is slow")
 }

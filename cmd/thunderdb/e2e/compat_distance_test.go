@@ -11,9 +11,7 @@ import (
 
 const (
 	compatRoundTrip = 6 * time.Millisecond
-	// mixedPipeline has mixedPipelineLength commands. Only release 0.7.0 sends so few to an executor.
-	mixedPipeline       = `<4|INCR $n# | GET $s# | HSET $h# f # | SET $s# new | DEL $d#>`
-	mixedPipelineLength = 20
+	mixedPipeline   = `<4|INCR $n# | GET $s# | HSET $h# f # | SET $s# new | DEL $d#>`
 )
 
 func pipelineRows() []*compatRow {
@@ -44,7 +42,7 @@ func distantColumns(near []*compatColumn) []*compatColumn {
 	}
 	columns := []*compatColumn{
 		{name: "healthy", baseline: true, inCI: pipelineRow},
-		{name: "per key", flags: []string{"--redis-per-key"}, level: 3},
+		{name: "per key", flags: []string{"--redis-per-key"}},
 		{
 			name: "majority lost", victims: []int{0, 1}, events: compatActions{loseMajority}, only: minorityRow, inCI: minorityRow,
 			baseline: true, own: []*compatRow{newRow("mixed pipeline and one replica", minorityRow, mixedPipeline, `then`,

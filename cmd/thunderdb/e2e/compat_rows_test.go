@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // compatRow is a sequence of requests, in the notation of compat_script_test.go. It needs no expected result, because
@@ -14,7 +12,6 @@ type compatRow struct {
 	name   string
 	traits rowTraits
 	script string
-	level  feature.Level
 }
 
 // rowTraits decide in which columns a row runs.
@@ -40,13 +37,6 @@ func newRow(name string, traits rowTraits, steps ...string) *compatRow {
 	return &compatRow{name: name, traits: traits, script: strings.Join(steps, " ; ")}
 }
 
-// since limits the row to releases with a feature level.
-func (r *compatRow) since(level feature.Level) *compatRow {
-	r.level = level
-	return r
-}
-
-// is reports whether the row has any of the traits.
 func (r *compatRow) is(traits rowTraits) bool { return r.traits&traits != 0 }
 
 func compatRows() []*compatRow {
@@ -175,7 +165,7 @@ func httpRows() []*compatRow {
 		newRow("HTTP collection", smallRow, `http PUT /v1/kv/$a?type=hash {"f":"v"} ; http GET /v1/kv/$a ; HGETALL $a`),
 		newRow("HTTP consistency", smallRow|allNodesRow, `http PUT /v1/kv/$a ThunderDB-Consistency:all v ; http GET /v1/kv/$a?r=1`,
 			`http POST /v1/command ThunderDB-Consistency:all ["MSET","$a","1","$b","2"] ; http GET /v1/kv/$b?r=1`),
-		newRow("HTTP consistency parameter", smallRow, `http PUT /v1/kv/$a?consistency=strong v ; http GET /v1/kv/$a?consistency=quorum`).since(3),
+		newRow("HTTP consistency parameter", smallRow, `http PUT /v1/kv/$a?consistency=strong v ; http GET /v1/kv/$a?consistency=quorum`),
 		newRow("HTTP batch", smallRow, `http POST /v1/batch [{"op":"put","key":"$a","value":"1"},{"op":"get","key":"$a"},{"op":"delete","key":"$b"}]`),
 		newRow("HTTP transaction", smallRow, `http POST /v1/txn {"if":[{"key":"$a","exists":false}],"then":[<2,{"op":"add","key":"$k#","by":3}>]}`),
 		newRow("HTTP command", smallRow|coreRow, `http POST /v1/command ["MSET","$a","1","$b","2"] ; http POST /v1/command ["MGET","$a","$c"]`,
@@ -213,7 +203,7 @@ func commandLineRows() []*compatRow {
 			`cli restore $D --prefix $P --yes ~ ^exit 0 ; MGET $a $b`),
 		newRow("CLI RDB file", smallRow, `HSET $a f v ; cli export $P --file $D/x.rdb ; DEL $a ; cli import $D/x.rdb ~ ^exit 0 ; HGETALL $a`),
 		newRow("CLI status table", smallRow, `sorted cli status => ^exit [04] ~ (?m)^.*PARTITIONS.*$`),
-		newRow("CLI dry runs", smallRow, `cli replicas 2 --dry-run ~ ^exit 0 ; cli plan n4 ~ ^exit 0 ; cli layout ~ grouped`).since(3),
+		newRow("CLI dry runs", smallRow, `cli replicas 2 --dry-run ~ ^exit 0 ; cli plan n4 ~ ^exit 0 ; cli layout ~ grouped`),
 		newRow("CLI empty bound", smallRow, `SELECT 5 ; SET $a v ; cli delete --db 5 --start $P --end ''`+eitherExit, `EXISTS $a`),
 		newRow("CLI repeated prefix", smallRow, `cli keys --prefix $a --prefix $b`+eitherExit),
 		newRow("CLI redundant flags", smallRow, `SET $a v ; cli delete --prefix $a --prefix $a --yes`),

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The compat files check that what succeeds in an earlier release succeeds in this build, with the same result.
+// The compat files check that what succeeds in the last release succeeds in this build, with the same result.
 // Requests are the rows of a table (compat_rows_test.go), and conditions are its columns (compat_columns_test.go).
 //
 // A busy machine can fail any request. So a row that differs is repeated on both builds in turn, and is a regression
@@ -22,7 +22,7 @@ const (
 	slowdownFloor  = 50 * time.Millisecond
 )
 
-// TestSameAsRelease is a selection from TestSameAsReleasesAtLength.
+// TestSameAsRelease is a selection from TestSameAsReleaseAtLength.
 func TestSameAsRelease(t *testing.T) {
 	t.Parallel()
 	for _, column := range compatColumns() {
@@ -32,26 +32,19 @@ func TestSameAsRelease(t *testing.T) {
 		t.Run(column.name, func(t *testing.T) {
 			t.Parallel()
 			rows := slices.DeleteFunc(column.rows(), func(r *compatRow) bool { return !r.is(column.inCI) })
-			compareWithReleases(t, column, rows)
+			compareWithRelease(t, column, rows)
 		})
 	}
 }
 
-// compareWithReleases runs rows of a column on this build and on the last two releases.
-func compareWithReleases(t *testing.T, column *compatColumn, rows []*compatRow) {
-	current := &compatBuild{t: t, column: column, program: binary}
-	results := rowResults{}
-	compared := 0
-	for _, r := range releases[len(releases)-2:] {
-		if !r.has(column.level) {
-			continue
-		}
-		earlier := &compatBuild{t: t, column: column, program: r.program(t), release: r}
-		c := &releaseComparison{t: t, earlier: earlier, current: current, got: results}
-		compared += c.run(rows)
-		earlier.stop()
+// compareWithRelease runs rows of a column on this build and on the last release.
+func compareWithRelease(t *testing.T, column *compatColumn, rows []*compatRow) {
+	c := &releaseComparison{
+		t:       t,
+		earlier: &compatBuild{t: t, column: column, program: lastRelease(t).program(t)},
+		current: &compatBuild{t: t, column: column, program: binary},
 	}
-	if compared == 0 {
+	if compared := c.run(rows); compared == 0 {
 		t.Error("no row was compared")
 	}
 }
@@ -65,33 +58,31 @@ type rowResult struct {
 
 type rowResults map[*compatRow]rowResult
 
-// releaseComparison compares this build with one release in one column.
+// releaseComparison compares this build with the last release in one column.
 type releaseComparison struct {
 	t                *testing.T
 	earlier, current *compatBuild
-	// want has the release's results, and got those of this build, which are kept for the next release.
+	// want has the release's results, and got those of this build.
 	want, got rowResults
 }
 
 // run returns how many rows it has compared.
 func (c *releaseComparison) run(all []*compatRow) int {
-	rows := rowsWhere(all, func(r *compatRow) bool { return c.earlier.release.has(r.level) })
-	c.runRelease(rows)
-	rows = rowsWhere(rows, c.worked)
-	maps.Copy(c.got, c.current.run(rowsWhere(rows, func(r *compatRow) bool { return c.got[r] == rowResult{} })))
+	c.runRelease(all)
+	rows := rowsWhere(all, c.worked)
+	c.got = c.current.run(rows)
 	for range compatAttempts - 1 {
 		c.repeat(rowsWhere(rows, c.inDoubt))
 	}
 
 	rows = rowsWhere(rows, c.worked)
 	regressions := rowsWhere(rows, c.differs)
-	name := c.earlier.release.commit
 	for _, r := range regressions {
-		c.t.Errorf("REGRESSION since %s: %s: %v", name, r.name, c.difference(r))
+		c.t.Errorf("REGRESSION: %s: %v", r.name, c.difference(r))
 	}
 	c.reportSlowdowns(rows)
 	c.reportSkipped(all)
-	c.t.Logf("%s: %d rows compared, %d skipped, %d regressions", name, len(rows), len(all)-len(rows), len(regressions))
+	c.t.Logf("%d rows compared, %d skipped, %d regressions", len(rows), len(all)-len(rows), len(regressions))
 	return len(rows)
 }
 
@@ -106,7 +97,7 @@ func (c *releaseComparison) runRelease(rows []*compatRow) {
 		maps.Copy(c.want, c.earlier.run(rowsWhere(rows, failed)))
 	}
 	for _, r := range rowsWhere(rows, failed) {
-		c.t.Errorf("%s does not work in %s: %v", r.name, c.earlier.release.commit, c.want[r].err)
+		c.t.Errorf("%s does not work in the release: %v", r.name, c.want[r].err)
 	}
 }
 
@@ -139,13 +130,13 @@ func (c *releaseComparison) difference(r *compatRow) error {
 	if err := c.got[r].err; err != nil {
 		return err
 	}
-	return firstDifference(r.intendedResult(c.earlier.release, c.want[r].transcript), c.got[r].transcript)
+	return firstDifference(r.intendedResult(c.want[r].transcript), c.got[r].transcript)
 }
 
 func (c *releaseComparison) reportSkipped(rows []*compatRow) {
 	for _, r := range rows {
 		if !c.worked(r) {
-			c.t.Logf("skipped, because it fails in %s: %s: %.200v", c.earlier.release.commit, r.name, c.want[r].err)
+			c.t.Logf("skipped, because it fails in the release: %s: %.200v", r.name, c.want[r].err)
 		}
 	}
 }
@@ -160,8 +151,7 @@ func (c *releaseComparison) reportSlowdowns(rows []*compatRow) {
 	now := c.current.rerun(rows)
 	for _, r := range rows {
 		if muchSlower(before[r], now[r]) {
-			c.t.Logf("SLOWER than %s: %s: %d ms, was %d ms",
-				c.earlier.release.commit, r.name, now[r].took.Milliseconds(), before[r].took.Milliseconds())
+			c.t.Logf("SLOWER: %s: %d ms, was %d ms", r.name, now[r].took.Milliseconds(), before[r].took.Milliseconds())
 		}
 	}
 }

@@ -142,13 +142,7 @@ func TestOnlyCopyWithADamagedBlockRecoversTheRest(t *testing.T) {
 	o.awaitStatusSays("DOWN", ".sst", "thunderdb recover")
 	o.keys.checkUnlessUnavailable(o.node)
 
-	// A release without repair would serve the emptied partitions.
-	previous := lastWithoutRepair.program(t)
-	o.restartAs(previous)
-	o.ends(t, "FORMAT")
-
-	o.program = binary
-	o.start()
+	o.restartAs(binary)
 	o.awaitStatusSays("DOWN", ".sst", "thunderdb recover")
 	o.succeed("recover")
 	missing := o.missingKeys()
@@ -156,51 +150,10 @@ func TestOnlyCopyWithADamagedBlockRecoversTheRest(t *testing.T) {
 		t.Errorf("%d keys are missing, but one block holds between 1 and %d", missing, most)
 	}
 
-	// That release can open the store again, and so finds its feature level.
-	o.restartAs(previous)
-	o.ends(t, "the store is at feature level")
-
-	o.program = binary
-	o.start()
+	o.restartAs(binary)
 	awaitMembers(t, []*node{o.node}, 1)
 	if after := o.missingKeys(); after != missing {
-		t.Errorf("%d keys are missing after a refused rollback, and %d before it", after, missing)
-	}
-}
-
-// The second node keeps a release that ignores SYNCED, so the first can still be rolled back.
-func TestRollbackIsNotTakenForDamage(t *testing.T) {
-	t.Parallel()
-	previous := lastWithoutRepair.program(t)
-	nodes := newNodes(t, 2)
-	n := nodes[0]
-	nodes[1].args = append(nodes[1].args, "--join", n.ip+":7946")
-	for _, each := range nodes {
-		each.args = append(each.args, "--store", "disk:"+filepath.Join(t.TempDir(), "data"))
-		each.program = previous
-		each.start()
-	}
-	awaitMembers(t, nodes, 2)
-	keys := newAcknowledgedKeys(t, rand.New(rand.NewPCG(1, 62)), n)
-	n.restartAs(previous) // Opening writes the log into tables.
-	awaitMembers(t, nodes, 2)
-	if err := n.stop(); err != nil {
-		t.Fatal(err)
-	}
-	for step, program := range []string{binary, previous, binary, previous, binary} {
-		n.program = program
-		n.start()
-		awaitMembers(t, nodes, 2)
-		keys.check(n)
-		keys.changeFew(n)
-		if crash := step < 2; crash {
-			n.kill()
-		} else if err := n.stop(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if log := n.logText(); strings.Contains(log, "damaged") {
-		t.Errorf("the node reports damage:\n%s", log)
+		t.Errorf("%d keys are missing after a restart, and %d before it", after, missing)
 	}
 }
 

@@ -103,9 +103,9 @@ func (c *firstCluster) repeatQuickStart() {
 	}
 }
 
-// upgradeFromMemory starts with the last release whose default store was memory, and rolls back as the manual says.
+// upgradeFromMemory starts with the last release, whose default store is memory, and rolls back as the manual says.
 func (c *firstCluster) upgradeFromMemory() {
-	earlier := lastMemoryDefault.program(c.t)
+	earlier := lastRelease(c.t).program(c.t)
 	c.addProgram(earlier, 8080, "serve")
 	c.addProgram(earlier, 8081, joinFirstNode)
 	c.addProgram(earlier, 8082, joinFirstNode)

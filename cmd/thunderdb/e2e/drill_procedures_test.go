@@ -145,7 +145,7 @@ func (d *drill) moveToDisk() {
 
 func (d *drill) useLastRelease() {
 	for _, m := range d.members {
-		m.program = releases[len(releases)-1].program(d.t)
+		m.program = lastRelease(d.t).program(d.t)
 	}
 }
 

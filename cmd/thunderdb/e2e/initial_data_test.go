@@ -126,13 +126,12 @@ func TestInterruptedLoadOfInitialDataContinues(t *testing.T) {
 	}
 }
 
-// startWithInitialData starts a cluster of a program in which all nodes have the same file, and changes two of its keys.
-func startWithInitialData(t *testing.T, program string) (nodes []*node, file string) {
-	nodes = newNodes(t, 3)
-	file = filepath.Join(t.TempDir(), "data.txt")
+// startWithInitialData starts a cluster in which all nodes have the same file, and changes two of its keys.
+func startWithInitialData(t *testing.T) []*node {
+	nodes := newNodes(t, 3)
+	file := filepath.Join(t.TempDir(), "data.txt")
 	writeInitialData(t, file, "changed file\ndeleted file\n")
 	for i, n := range nodes {
-		n.program = program
 		n.args = append(append(n.args, "--data", file), onDisk(t.TempDir())...)
 		if i > 0 {
 			n.args = append(n.args, "--join", nodes[0].ip+":7946")
@@ -145,7 +144,7 @@ func startWithInitialData(t *testing.T, program string) (nodes []*node, file str
 	}
 	expect(t, 204, http.MethodPut, nodes[0].key("changed"), "client")
 	expect(t, 204, http.MethodDelete, nodes[0].key("deleted"), "")
-	return nodes, file
+	return nodes
 }
 
 // rollWithoutLoading restarts each node as a program, and checks that it skips its file.
@@ -160,23 +159,10 @@ func rollWithoutLoading(t *testing.T, nodes []*node, program string) {
 	}
 }
 
-func TestNoReleasesInitialDataIsLoadedAgain(t *testing.T) {
-	t.Parallel()
-	for _, r := range releasesSince(rollingRelease) {
-		t.Run(r.commit, func(t *testing.T) {
-			t.Parallel()
-			nodes, file := startWithInitialData(t, r.program(t))
-			writeInitialData(t, file, "changed edited\ndeleted edited\nadded edited\n")
-			rollWithoutLoading(t, nodes, binary)
-			awaitStatusText(t, nodes[0], "thunderdb import "+file, true)
-		})
-	}
-}
-
 func TestLastReleaseSkipsInitialDataAfterARollback(t *testing.T) {
 	t.Parallel()
-	last := releases[len(releases)-1].program(t)
-	nodes, _ := startWithInitialData(t, binary)
+	last := lastRelease(t).program(t)
+	nodes := startWithInitialData(t)
 	rollWithoutLoading(t, nodes, last)
 	rollWithoutLoading(t, nodes, binary)
 	awaitStatusText(t, nodes[0], "--data", false)
@@ -186,7 +172,7 @@ func TestInitialDataWaitsForTheUpgrade(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 2)
 	old, upgraded := nodes[0], nodes[1]
-	old.program = releases[len(releases)-1].program(t)
+	old.program = lastRelease(t).program(t)
 	upgraded.args = append(upgraded.args, "--join", old.ip+":7946")
 	writeInitialData(t, upgraded.giveInitialData(t), "twice 1\ntwice 2\n")
 	for _, n := range nodes {

@@ -5,40 +5,47 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
-// rollback takes a cluster to this build with its feature level held, back to its release, and forward again.
+// rollback takes a cluster to this build with its feature level held, back to the last release, and forward again.
 type rollback struct {
 	t     *testing.T
-	from  *release
 	nodes []*node
 	// crash kills all nodes at once at each change of version. Otherwise they restart one at a time.
 	crash bool
 
-	rounds int     // It counts the calls of write.
-	orders *orders // It is nil if the release has no transactions.
+	rounds int // It counts the calls of write.
+	orders *orders
 }
 
 func TestHeldUpgradeOfOneNodeRollsBackAfterACrash(t *testing.T) {
 	t.Parallel()
-	r := rollback{t: t, from: lastWithoutLayouts, nodes: lastWithoutLayouts.startAlone(t), crash: true}
+	r := rollback{t: t, nodes: startLastRelease(t, 1), crash: true}
 	r.run()
 }
 
-// startAlone starts a single disk node of the release.
-func (r *release) startAlone(t *testing.T) []*node {
-	t.Helper()
-	nodes := newNodes(t, 1)
-	n := nodes[0]
-	n.program = r.program(t)
-	n.args = append(n.args, "--store", "disk:"+t.TempDir(), "--redis", n.ip+":6379")
-	n.start()
-	t.Cleanup(n.kill) // This runs before the store is deleted.
-	awaitMembers(t, nodes, 1)
-	return nodes
+func TestLastReleaseOpensTheStoresOfThisBuild(t *testing.T) {
+	t.Parallel()
+	for _, store := range backings()[1:] {
+		t.Run(store.name, func(t *testing.T) {
+			t.Parallel()
+			last := lastRelease(t)
+			nodes := startClusterOf(t, last.program(t), 3, store)
+			for _, n := range nodes {
+				n.holdLevel(true)
+				n.restartAs(binary)
+				awaitMembers(t, nodes, 3)
+			}
+			reads := writeData(t, nodes[0], last)
+			stopAll(t, nodes...)
+			for _, n := range nodes {
+				n.program = last.program(t)
+				n.start()
+			}
+			awaitMembers(t, nodes, 3)
+			checkData(t, nodes[1], reads)
+		})
+	}
 }
 
 // holdLevel sets the variable for the node's later starts, whichever release it runs.
@@ -48,27 +55,24 @@ func (n *node) holdLevel(hold bool) {
 
 func (r *rollback) run() {
 	first := r.nodes[0]
-	if r.from.has(feature.Transactions) {
-		r.orders = startOrders(r.t, r.nodes)
-	}
-	r.awaitOrders()
+	earlier := first.program
+	r.orders = startOrders(r.t, r.nodes)
+	r.orders.more()
 	r.write()
 
 	r.switchTo(binary, true)
 	r.checkHeld()
-	checkSamples := writeSamples(r.t, first, r.from)
+	reads := writeData(r.t, first, lastRelease(r.t))
 
-	r.switchTo(r.from.program(r.t), true)
-	checkSamples(first)
+	r.switchTo(earlier, true)
+	checkData(r.t, first, reads)
 
 	r.switchTo(binary, true)
 	r.checkHeld()
 
 	r.switchTo(binary, false)
-	checkSamples(first)
-	if r.orders != nil {
-		r.orders.check(first)
-	}
+	checkData(r.t, first, reads)
+	r.orders.check(first)
 	if out, errs, code := first.try("status", "--wait", "--timeout", "3m"); code != 0 || strings.Contains(out, "is held") || strings.Contains(out, "damage") {
 		r.t.Errorf("after the hold, status exits with %d:\n%s%s", code, out, errs)
 	}
@@ -98,16 +102,9 @@ func (r *rollback) switchTo(program string, hold bool) {
 			n.awaitLevel()
 		}
 	}
-	r.awaitOrders()
+	r.orders.more() // This shows that the executors run.
 	checkMarked(r.t, r.nodes[0], markedKeys, fmt.Sprint(r.rounds, "-"))
 	r.write()
-}
-
-// awaitOrders waits until more transactions have committed, which shows that the executors run.
-func (r *rollback) awaitOrders() {
-	if r.orders != nil {
-		r.orders.more()
-	}
 }
 
 // write changes plain keys, a counter, and two keys at once.
@@ -125,21 +122,7 @@ func (r *rollback) write() {
 	doRedis(r.t, c, "MSET", "left", r.rounds, "right", r.rounds)
 }
 
-// checkHeld requires that what the release cannot read is refused, and that the operator learns why.
+// checkHeld requires that the operator learns of the hold, and how to end it.
 func (r *rollback) checkHeld() {
-	const remedy = "without THUNDERDB_HOLD_FEATURE_LEVEL"
-	n := r.nodes[0]
-	n.awaitStatusSays(fmt.Sprint("the feature level is held at ", r.from.level), remedy)
-	if !r.from.has(feature.Layouts) {
-		await(r.t, time.Minute, func() error {
-			_, errs, _ := n.try("layout", "grouped", "--yes")
-			return mentions(errs, remedy)
-		})
-	}
-	if !r.from.has(feature.Geo) {
-		err := redisOf(r.t, n, 0).Do(r.t.Context(), "GEOADD", "held", 1, 1, "place").Err()
-		if err := mentions(fmt.Sprint(err), remedy); err != nil {
-			r.t.Error(err)
-		}
-	}
+	r.nodes[0].awaitStatusSays("the feature level is held at ", "without THUNDERDB_HOLD_FEATURE_LEVEL")
 }

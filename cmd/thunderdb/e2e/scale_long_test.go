@@ -37,4 +37,4 @@ func soakTime(t *testing.T) time.Duration {
 const cutTime = 75 * time.Second
 
 // upgradeStores returns the stores on which a release is upgraded node by node: memory and disk.
-func upgradeStores(*release) []backing { return backings()[:2] }
+func upgradeStores() []backing { return backings()[:2] }

@@ -24,11 +24,5 @@ func soakTime(*testing.T) time.Duration { return 0 }
 // than a node doubts what it holds, and asks others before it writes.
 const cutTime = 6 * time.Second
 
-// upgradeStores returns the stores on which a release is upgraded node by node. Older releases use memory,
-// because each is refused in its own way when it rejoins empty. TestOpensTheStoresOfEachRelease covers their disks.
-func upgradeStores(r *release) []backing {
-	if r == releases[len(releases)-1] {
-		return backings()[1:2]
-	}
-	return backings()[:1]
-}
+// upgradeStores returns the stores on which a release is upgraded node by node: only disk.
+func upgradeStores() []backing { return backings()[1:2] }

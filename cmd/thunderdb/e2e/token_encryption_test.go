@@ -133,7 +133,7 @@ func (e *eavesdropper) expectReadable(nodes []*node, want ...string) {
 // Only the connections of a node that cannot encrypt are readable. No request fails, and no node warns.
 func TestTokenEncryptsThroughUpgradeRollbackAndRotation(t *testing.T) {
 	t.Parallel()
-	earlier := lastWithoutEncryption.program(t)
+	earlier := lastRelease(t).program(t)
 	nodes := durable(t, 3)
 	spy := eavesdrop(t, nodes)
 	var db shared

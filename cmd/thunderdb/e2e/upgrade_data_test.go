@@ -13,11 +13,9 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
-// The data and the workloads that releases have supported since 85f0f7e.
+// This file has the Redis workload of the upgrade tests and the samples.
 
 // redisOf returns a client that does not retry.
 func redisOf(t *testing.T, n *node, db int) *redis.Client {
@@ -47,94 +45,27 @@ func commandOf(line string) (args []any) {
 func largeCommand(head, element string) []any {
 	args := commandOf(head)
 	for i := range 300 {
-		args = append(args, commandOf(fmt.Sprintf(element, i, strings.Repeat("x", 4000)))...)
+		padding := 60
+		if i%100 == 99 { // These do not fit into a page of the collection's tree.
+			padding = 5000
+		}
+		args = append(args, commandOf(fmt.Sprintf(element, i, strings.Repeat("x", padding)))...)
 	}
 	return args
 }
 
-// samples are commands that store data, and commands that read all of it.
-type samples struct {
-	writes [][]any
-	reads  []string
-}
-
-func (s *samples) write(lines ...string) {
-	for _, line := range lines {
-		s.writes = append(s.writes, commandOf(line))
-	}
-}
-
-// collectionsOf returns samples of every type and format of a release, small and large.
-func collectionsOf(r *release) samples {
-	s := samples{
-		writes: [][]any{
-			largeCommand("RPUSH large-list", "%d%s"), largeCommand("ZADD large-zset", "%d %[1]d%s"), largeCommand("HSET large-hash", "%d %s"),
-		},
-		reads: []string{
-			"GET string", "HGETALL hash", "PEXPIRETIME hash", "LRANGE list 0 -1", "SORT set ALPHA", "ZRANGE zset 0 -1 WITHSCORES", "PFCOUNT hll",
-			"XRANGE stream - +", "XPENDING stream group", "LRANGE large-list 0 -1", "ZRANGE large-zset 0 -1 WITHSCORES", "HLEN large-hash", "HGET large-hash 299",
-		},
-	}
-	s.write("HSET hash f v", "EXPIRE hash 3600", "RPUSH list a b", "SADD set a b", "ZADD zset 1.5 a", "PFADD hll a b c",
-		"XADD stream 1-1 f v", "XADD stream 2-1 f w", "XGROUP CREATE stream group 0", "XREADGROUP GROUP group consumer COUNT 1 STREAMS stream >")
-	if r.has(feature.FieldExpiry) {
-		s.writes = append(s.writes, largeCommand("HSET {c}large-fields", "%d %s"))
-		s.write("HEXPIRE {c}large-fields 3600 FIELDS 2 0 299", "HSET fields f v g w", "HEXPIRE fields 3600 FIELDS 1 f")
-		s.reads = append(s.reads, "HPEXPIRETIME {c}large-fields FIELDS 3 0 1 299", "HMGET {c}large-fields 0 1 299", "HLEN {c}large-fields",
-			"HPEXPIRETIME fields FIELDS 2 f g", "HMGET fields f g")
-	}
-	if r.has(feature.Geo) {
-		s.write("GEOADD places 13.4 52.5 berlin")
-		s.reads = append(s.reads, "GEOPOS places berlin")
-	}
-	return s
-}
-
-// writeCollections stores a release's samples in two databases. It returns a check that a node
-// serves them unchanged.
-func writeCollections(t *testing.T, n *node, r *release) func(*node) {
-	t.Helper()
-	s := collectionsOf(r)
-	read := func(n *node) (all []string) {
-		for _, db := range []int{0, 3} {
-			c := redisOf(t, n, db)
-			for _, line := range s.reads {
-				all = append(all, fmt.Sprint(db, " ", line, ": ", doRedis(t, c, commandOf(line)...)))
-			}
-		}
-		return all
-	}
-	for _, db := range []int{0, 3} {
-		c := redisOf(t, n, db)
-		await(t, time.Minute, func() error { return c.HLen(t.Context(), "missing").Err() })
-		doRedis(t, c, "SET", "string", db)
-		for _, command := range s.writes {
-			doRedis(t, c, command...)
-		}
-	}
-	want := read(n)
-	return func(n *node) {
-		t.Helper()
-		for i, got := range read(n) {
-			if got != want[i] {
-				t.Errorf("got %.200q, want %.200q", got, want[i])
-			}
-		}
-	}
-}
-
-// shop is one group of keys: a hash tag, or the untagged keys of a database.
+// shop is one group of keys: a hash tag, or the untagged keys of a database. A sample saves its exported fields.
 type shop struct {
-	db  int
-	tag string
+	DB  int
+	Tag string
 
 	consumed [2]atomic.Int64 // from the queue and from the stream
 	mu       sync.Mutex      // guards what follows
-	acked    []string
-	received [2][]string
+	Acked    []string
+	Received [2][]string
 }
 
-func (s *shop) String() string { return fmt.Sprintf("shop %q in database %d", s.tag, s.db) }
+func (s *shop) String() string { return fmt.Sprintf("shop %q in database %d", s.Tag, s.DB) }
 
 // orders is a workload of transactions and blocked clients, through every node. Each transaction
 // adds one ID to a shop's large list, queue and stream, and counts it.
@@ -147,12 +78,12 @@ type orders struct {
 // startOrders starts as soon as the cluster accepts collections.
 func startOrders(t *testing.T, nodes []*node) *orders {
 	t.Helper()
-	shops := []*shop{{}, {db: 1}, {tag: "{a}"}, {tag: "{b}"}}
+	shops := []*shop{{}, {DB: 1}, {Tag: "{a}"}, {Tag: "{b}"}}
 	for _, s := range shops {
-		first := redisOf(t, nodes[0], s.db)
+		first := redisOf(t, nodes[0], s.DB)
 		await(t, time.Minute, func() error { return first.HLen(t.Context(), "missing").Err() })
-		doRedis(t, first, largeCommand("RPUSH "+s.tag+"ledger", "padding%d%s")...)
-		doRedis(t, first, "XGROUP", "CREATE", s.tag+"events", "workers", 0, "MKSTREAM")
+		doRedis(t, first, largeCommand("RPUSH "+s.Tag+"ledger", "padding%d%s")...)
+		doRedis(t, first, "XGROUP", "CREATE", s.Tag+"events", "workers", 0, "MKSTREAM")
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -175,17 +106,17 @@ func startOrders(t *testing.T, nodes []*node) *orders {
 	}
 	for _, n := range nodes {
 		for _, s := range shops {
-			c := redisOf(t, n, s.db)
+			c := redisOf(t, n, s.DB)
 			clients = append(clients, c)
 			// Consumers are faster than producers, so they block.
-			repeat(150*time.Millisecond, func() { s.place(ctx, c, fmt.Sprint(ids.Add(1))) })
+			repeat(150*time.Millisecond, func() { _ = s.place(ctx, c, fmt.Sprint(ids.Add(1))) })
 			repeat(50*time.Millisecond, func() {
-				if id, err := c.BLMove(ctx, s.tag+"queue", s.tag+"done", "LEFT", "RIGHT", 0).Result(); err == nil {
+				if id, err := c.BLMove(ctx, s.Tag+"queue", s.Tag+"done", "LEFT", "RIGHT", 0).Result(); err == nil {
 					s.receive(0, id)
 				}
 			})
 			repeat(50*time.Millisecond, func() {
-				for _, stream := range c.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "workers", Consumer: n.name, Streams: []string{s.tag + "events", ">"}}).Val() {
+				for _, stream := range c.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "workers", Consumer: n.name, Streams: []string{s.Tag + "events", ">"}}).Val() {
 					for _, e := range stream.Messages {
 						s.receive(1, fmt.Sprint(e.Values["id"]))
 					}
@@ -196,26 +127,27 @@ func startOrders(t *testing.T, nodes []*node) *orders {
 	return o
 }
 
-func (s *shop) place(ctx context.Context, c *redis.Client, id string) {
+func (s *shop) place(ctx context.Context, c *redis.Client, id string) error {
 	_, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
-		p.Incr(ctx, s.tag+"orders")
-		p.RPush(ctx, s.tag+"ledger", id)
-		p.RPush(ctx, s.tag+"queue", id)
-		p.XAdd(ctx, &redis.XAddArgs{Stream: s.tag + "events", Values: []string{"id", id}})
+		p.Incr(ctx, s.Tag+"orders")
+		p.RPush(ctx, s.Tag+"ledger", id)
+		p.RPush(ctx, s.Tag+"queue", id)
+		p.XAdd(ctx, &redis.XAddArgs{Stream: s.Tag + "events", Values: []string{"id", id}})
 		return nil
 	})
 	if err == nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.acked = append(s.acked, id)
+		s.Acked = append(s.Acked, id)
 	}
+	return err
 }
 
 func (s *shop) receive(kind int, id string) {
 	s.consumed[kind].Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.received[kind] = append(s.received[kind], id)
+	s.Received[kind] = append(s.Received[kind], id)
 }
 
 // more waits until both kinds of blocked clients have received further orders in every shop.
@@ -249,9 +181,11 @@ func (o *orders) check(n *node) {
 // check requires that every transaction is whole, each acknowledged one present once, and none delivered twice.
 func (s *shop) check(t *testing.T, n *node) {
 	t.Helper()
-	ctx, p := t.Context(), redisOf(t, n, s.db).TxPipeline()
-	count, ledger, events := p.Get(ctx, s.tag+"orders"), p.LRange(ctx, s.tag+"ledger", 300, -1), p.XRange(ctx, s.tag+"events", "-", "+")
-	done, queue := p.LRange(ctx, s.tag+"done", 0, -1), p.LRange(ctx, s.tag+"queue", 0, -1)
+	c := redisOf(t, n, s.DB)
+	await(t, time.Minute, func() error { return c.LLen(t.Context(), s.Tag+"ledger").Err() }) // An executor may have to replay its journal.
+	ctx, p := t.Context(), c.TxPipeline()
+	count, ledger, events := p.Get(ctx, s.Tag+"orders"), p.LRange(ctx, s.Tag+"ledger", 300, -1), p.XRange(ctx, s.Tag+"events", "-", "+")
+	done, queue := p.LRange(ctx, s.Tag+"done", 0, -1), p.LRange(ctx, s.Tag+"queue", 0, -1)
 	if _, err := p.Exec(ctx); err != nil {
 		t.Fatal(s, err)
 	}
@@ -267,12 +201,12 @@ func (s *shop) check(t *testing.T, n *node) {
 	for _, id := range ids {
 		times[id]++
 	}
-	for _, id := range s.acked {
+	for _, id := range s.Acked {
 		if times[id] != 1 {
 			t.Errorf("%v: acknowledged order %s was applied %d times", s, id, times[id])
 		}
 	}
-	for kind, received := range s.received {
+	for kind, received := range s.Received {
 		seen := map[string]bool{}
 		for _, id := range received {
 			if seen[id] || times[id] != 1 {

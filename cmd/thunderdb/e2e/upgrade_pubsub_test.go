@@ -11,10 +11,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// In release 0.9.0 the client's node publishes a transaction's messages. In this build the node that commits it does.
-func TestRollingUpgradeDeliversEachMessageOnceAndThenInCommitOrder(t *testing.T) {
+func TestRollingUpgradeDeliversEachMessageOnceAndInCommitOrder(t *testing.T) {
 	t.Parallel()
-	nodes := keyIndexRelease.start(t, backings()[1])
+	nodes := startLastRelease(t, 3)
 	for i, n := range nodes {
 		others := slices.Concat(nodes[:i], nodes[i+1:])
 		restart := newMessageRound(t, "during the upgrade of "+n.name, others)
@@ -28,9 +27,7 @@ func TestRollingUpgradeDeliversEachMessageOnceAndThenInCommitOrder(t *testing.T)
 		steady.run(func() {})
 		steady.checkDelivery()
 		steady.checkReplies()
-		if i == len(nodes)-1 {
-			steady.checkCommitOrder()
-		}
+		steady.checkCommitOrder()
 	}
 }
 
