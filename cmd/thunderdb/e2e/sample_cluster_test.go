@@ -51,7 +51,8 @@ func (s *sample) checkCluster() {
 	t := s.t
 	nodes := s.nodes(3, s.startServer())
 	_, err := os.Stat(s.path(initialDataFile))
-	hasInitialData := err == nil
+	// Release 0.2.0 records no load, and 0.13.0 has then saved that it knows of none.
+	hasInitialData := err == nil && s.kind != "held-0"
 	if hasInitialData {
 		writeInitialData(t, s.path("edited.txt"), "file-changed edited\nfile-deleted edited\nfile-added edited\n")
 		nodes[0].args = append(nodes[0].args, "--data", s.path("edited.txt"))
