@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -66,11 +65,6 @@ func (s *stream) diagnose(err error) {
 		return
 	}
 	if !dialed || s.t.ctx.Err() != nil {
-		return
-	}
-	timedOut := errors.Is(err, os.ErrDeadlineExceeded)
-	if !timedOut && s.t.isFirstRelease(s.addr) {
-		s.t.gate.incompatible(s.addr, dialed, firstReleaseGossip)
 		return
 	}
 	result := contact{outcome: netdiag.Silent}

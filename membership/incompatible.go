@@ -2,7 +2,6 @@ package membership
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -22,17 +21,10 @@ type Incompatible struct {
 	Dialed bool
 }
 
-// firstReleaseGossip is the gossip protocol of release 0.1.0.
-const firstReleaseGossip = 2
-
 // String names the node and its version.
 func (i Incompatible) String() string {
-	version := "another version of ThunderDB"
-	if i.Protocol == firstReleaseGossip {
-		version = "ThunderDB 0.1.0"
-	}
-	return fmt.Sprintf("%s runs %s (gossip protocol %d), which cannot share a cluster with this version (protocol %d)",
-		i.Addr, version, i.Protocol, stampVersion)
+	return fmt.Sprintf("%s runs another version of ThunderDB (gossip protocol %d), which cannot share a cluster with this version (protocol %d)",
+		i.Addr, i.Protocol, stampVersion)
 }
 
 // Advice returns the safe upgrade procedure, as sentences without the final period.
@@ -92,15 +84,4 @@ func (p *Pool) sight(addr string, dialed bool, protocol int) {
 	if p.met.Allow("incompatible " + node.Addr) {
 		p.log.Error("incompatible node", "reason", node.String(), "advice", node.Advice())
 	}
-}
-
-// isFirstRelease reports whether a node of release 0.1.0 listens at addr. That release silently
-// closes the connection when it receives the current gossip header, but answers a header in its own format with
-// an unknown key. The probe contains no secret, and is too short for later releases to mistake for a header.
-func (t *transport) isFirstRelease(addr string) bool {
-	var head [2]byte
-	t.probe(addr, append([]byte{stampMagic, firstReleaseGossip, 0}, "version?"...), func(answer io.Reader) {
-		_, _ = io.ReadFull(answer, head[:]) // a short answer does not match
-	})
-	return head == [2]byte{stampMagic, firstReleaseGossip}
 }

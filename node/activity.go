@@ -20,10 +20,8 @@ func (n *Node) clientRequests() int64 {
 // answerActivity answers [activity.Question].
 func (n *Node) answerActivity(ctx context.Context, raw json.RawMessage) (any, error) {
 	var query activity.Query
-	if len(raw) > 0 { // Release 0.9.0 and earlier send no query.
-		if err := json.Unmarshal(raw, &query); err != nil {
-			return nil, fmt.Errorf("decode %s: %w", activity.Question, err)
-		}
+	if err := json.Unmarshal(raw, &query); err != nil {
+		return nil, fmt.Errorf("decode %s: %w", activity.Question, err)
 	}
 	if query.ClientsOnly {
 		return n.clientRequests(), nil

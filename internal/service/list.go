@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/auth"
@@ -61,9 +60,6 @@ func (s *Session) ListInAnyOrder(req node.ListRequest) (node.Page, error) {
 func (s *Service) anyOrderPage(ctx context.Context, req node.ListRequest) (node.Page, error) {
 	if req.Order == node.ByKey {
 		return s.node.List(ctx, req)
-	}
-	if strings.HasPrefix(req.Cursor, namespace.SortedCursor) { // Release 0.10.0 begins unsorted listings in key order.
-		req.Order = node.ByKey
 	}
 	ctx = timelimit.WithSoftLimit(ctx, unsortedPatience)
 	for {

@@ -28,7 +28,6 @@ type link struct {
 	gap    bool          // hints may have been missed since the session began
 	down   bool          // the last call failed
 
-	takesEdits bool // see reply.Edits
 	// edits has the scopes to add (true) or remove (false) at the member. If it is nil, all scopes must be sent.
 	edits map[Scope]bool
 }
@@ -51,10 +50,7 @@ func (l *link) sendEdit(scope Scope, add bool) {
 
 // nextUpdate returns the request that brings the member's scopes up to date.
 func (l *link) nextUpdate(c *cover) (req request) {
-	switch {
-	case !l.takesEdits:
-		return request{Scopes: c.legacyWire()}
-	case l.edits == nil:
+	if l.edits == nil {
 		req.Scopes = c.wire()
 	}
 	for scope, add := range l.edits {
@@ -147,12 +143,10 @@ func (s *session) call(ctx context.Context, l *link, req request) (r reply, err 
 
 // openFeed opens a feed, which also shows in what form the member takes scopes, and then sends them all.
 func (s *session) openFeed(ctx context.Context, l *link, id uint64) error {
-	r, err := s.call(ctx, l, request{Feed: id, Open: true})
-	if err != nil {
+	if _, err := s.call(ctx, l, request{Feed: id, Open: true}); err != nil {
 		return err
 	}
 	s.hub.mu.Lock()
-	l.takesEdits = r.Edits
 	l.edits = nil
 	s.hub.mu.Unlock()
 	return s.subscribe(ctx, l, id)

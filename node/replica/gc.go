@@ -265,7 +265,6 @@ func (r *Replica) drop(ctx context.Context, ring uint64, ops []kv.Op, results []
 		kv.FailAll(results, r.discard(ctx, purger, refs))
 		return
 	}
-	r.purges.note(ring, r.partitions, refs)
 	count, err := r.purgeRefs(ctx, purger, refs)
 	r.thresholds.purged.Add(count)
 	kv.FailAll(results, err)

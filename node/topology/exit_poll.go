@@ -3,13 +3,11 @@ package topology
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/internal/forecast"
 	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -111,12 +109,11 @@ func (e *exitVoter) poll(ctx context.Context) exitTally {
 
 // askAll requests the exit votes of the given nodes in parallel. This node may be one of them.
 func (e *exitVoter) askAll(ctx context.Context, view *membership.View, nodes []ring.Member) []voter {
-	stores := sync.OnceValue(func() forecast.Stores { return e.keeper.measure(ctx) })
 	opts := ask.Options[ring.Member]{Timeout: askTimeout}
 	replies := ask.All(ctx, nodes, opts, func(ctx context.Context, m ring.Member) (voter, error) {
 		seen, _ := view.Find(m.Name)
 		v := voter{member: m, self: m.Storage == e.keeper.cfg.Storage, persistent: seen.Storage == m.Storage && seen.Lasts}
-		vote, err := e.askOne(ctx, m, stores)
+		vote, err := e.askOne(ctx, m)
 		switch {
 		case err != nil && e.isStopping(m.Storage) && !e.hasReturned(m.Storage, seen):
 			v.presence = ended
@@ -143,7 +140,7 @@ func (e *exitVoter) askAll(ctx context.Context, view *membership.View, nodes []r
 	return voters
 }
 
-func (e *exitVoter) askOne(ctx context.Context, m ring.Member, stores func() forecast.Stores) (exitVote, error) {
+func (e *exitVoter) askOne(ctx context.Context, m ring.Member) (exitVote, error) {
 	k := e.keeper
 	var in exitQuestion
 	self, _ := k.pool.View().Find(k.cfg.Name)
@@ -155,7 +152,7 @@ func (e *exitVoter) askOne(ctx context.Context, m ring.Member, stores func() for
 	}
 	var vote exitVote
 	if err := k.ask(ctx, m.Name, askExitVote, &in, &vote); err != nil {
-		return e.deriveVote(ctx, m.Name, stores)
+		return exitVote{}, err
 	}
 	return vote, nil
 }

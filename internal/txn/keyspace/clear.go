@@ -13,7 +13,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
-	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -64,10 +63,6 @@ func Clear(ctx context.Context, journals *Journals, db int, list func() node.Pag
 		return false, nil
 	}
 	answer, err := journals.Client.Do(deleting, origin.Request{Program: format.ClearDBProgram, Args: args, Keys: len(page.Entries)})
-	if errors.Is(err, kv.ErrRefused) {
-		// The executor is of an older release, where a write to any database prevents the deletion.
-		answer, err = journals.Client.Do(deleting, origin.Request{Program: format.ClearProgram, Args: args[1:], Keys: len(page.Entries)})
-	}
 	if errors.Is(err, peer.ErrUnavailable) && !errors.Is(err, peer.ErrNotSent) {
 		return false, err
 	}

@@ -122,7 +122,7 @@ func (o *Origin) detour(c *Call) (left bool) {
 
 // substitute applies rule 3, and returns nil if there is none. The caller holds the mutex.
 func (c *Client) substitute(view *storage.OutageView) *Origin {
-	if view.Mixed || !c.Homes.Several() {
+	if !c.Homes.Several() {
 		return nil
 	}
 	for _, j := range c.Homes.Placement().Homes {

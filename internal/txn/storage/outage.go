@@ -28,9 +28,6 @@ const (
 
 // OutageView says which members were up at one time. In the zero value, all keys are available.
 type OutageView struct {
-	// Mixed is set if a member that has answered a probe runs 0.6.0 or earlier.
-	Mixed bool
-
 	ring *ring.Ring
 	// down has the indexes of members in the ring.
 	down []int
@@ -185,26 +182,18 @@ func (d *OutageDetector) Probe(ctx context.Context) OutageView {
 func (d *OutageDetector) askMembers(ctx context.Context, r *ring.Ring) OutageView {
 	options := ask.Options[string]{Timeout: timelimit.Of(probeTimeout)}
 	var up []string
-	mixed := false
-	for _, reply := range ask.All(ctx, d.node.Members(), options, d.usesSubstitutes) {
+	for _, reply := range ask.All(ctx, d.node.Members(), options, d.probe) {
 		if reply.Err == nil {
 			up = append(up, reply.Member)
-			mixed = mixed || !reply.Answer
 		}
 	}
-	v := newOutageView(r, up)
-	v.Mixed = mixed
-	return v
+	return newOutageView(r, up)
 }
 
-// usesSubstitutes asks a member whether it sends requests to a substitute journal. All releases answer the message.
-func (d *OutageDetector) usesSubstitutes(ctx context.Context, member string) (bool, error) {
-	if member == d.node.Name() {
-		return true, nil
+// probe returns an error unless a member answers.
+func (d *OutageDetector) probe(ctx context.Context, member string) (_ struct{}, err error) {
+	if member != d.node.Name() {
+		_, err = d.node.Send(ctx, member, true, []byte{format.RoomMessage})
 	}
-	data, err := d.node.Send(ctx, member, true, []byte{format.RoomMessage})
-	answer := format.Decode(data)
-	answer.Int() // free bytes
-	answer.Int() // total bytes
-	return answer.More() && answer.Bool(), err
+	return struct{}{}, err
 }

@@ -30,24 +30,18 @@ func (a *Admin) Register(server *peer.Server) {
 	server.Answer(footprintQuestion, func(ctx context.Context, _ json.RawMessage) (any, error) { return a.gauge.own(ctx), nil })
 }
 
-// all returns the reports of the nodes that answer in time. Those of older releases are derived from their statistics.
+// all returns the reports of the nodes that answer in time.
 func (g gauge) all(ctx context.Context) forecast.Stores {
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(footprintTimeout))
 	defer cancel()
 	own := make(chan forecast.Store, 1) // The store may hang.
 	go func() { own <- g.own(ctx) }()
-	stores, older, _ := member.AskAll[forecast.Store](ctx, g.self, footprintQuestion, struct{}{}) // A silent node has no known size.
+	stores, _, _ := member.AskAll[forecast.Store](ctx, g.self, footprintQuestion, struct{}{}) // A silent node has no known size.
 	select {
 	case stores[g.self.Name] = <-own:
 	case <-ctx.Done():
 		if len(own) > 0 { // A silent peer has used up the time.
 			stores[g.self.Name] = <-own
-		}
-	}
-	for _, name := range older {
-		if stats, answered := g.stats.All(ctx)[name]; answered {
-			seen, _ := g.self.Pool.View().Find(name)
-			stores[name] = stats.Space(&seen)
 		}
 	}
 	return stores

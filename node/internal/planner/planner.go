@@ -7,7 +7,7 @@
 // The intents are:
 //
 //   - [Leave], [Forget], [Force], [SetReplicas], [SetLayout] and [Cancel], which an operator requests;
-//   - [Reconcile], [Supersede], [Exit] and [Renew], which the cluster starts itself;
+//   - [Reconcile], [Supersede] and [Exit], which the cluster starts itself;
 //   - [Preview], which forecasts another intent or the [Pending] changes.
 package planner
 

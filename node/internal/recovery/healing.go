@@ -51,8 +51,6 @@ type Healer struct {
 	// MissedWrites is called before partitions are reopened. The replica lacks the writes since their copy.
 	MissedWrites func()
 
-	closed closure // Only Run uses it.
-
 	mu         sync.Mutex // guards what follows
 	accepted   []int      // These partitions await a recovery, or are in one.
 	hindrance  error      // It is why the last attempt has left partitions closed.
@@ -108,7 +106,6 @@ func (h *Healer) step(ctx context.Context) error {
 	if err := h.reopenStrays(ctx, s, strays, epoch); err != nil || len(held) == 0 {
 		return err
 	}
-	h.noteClosure(epoch)
 	a := attempt{Healer: h, s: s, epoch: epoch}
 	err := a.run(ctx, held)
 	if len(h.Control.Gate().Closed()) == 0 {
@@ -147,15 +144,12 @@ func (a *attempt) run(ctx context.Context, partitions []int) error {
 	}
 	var repairs, recoveries []topology.Task
 	blocked := 0
-	needsNewRing := false
 	for _, p := range partitions {
 		plan := healplan.Of(a.s, a.Self.ID, p)
 		verdict, _ := plan.Judge(func(m *ring.Member) healplan.Condition { return a.conditionOf(m, p) })
 		switch {
 		case a.isAccepted(p): // A source that has just recovered looks intact, but may lack what is readable here.
 			recoveries = append(recoveries, a.task(p, plan.Others, len(plan.Others)))
-		case verdict == healplan.Ready && slices.ContainsFunc(plan.Others, a.awaitsNewRing):
-			needsNewRing = true
 		case verdict == healplan.Ready:
 			repairs = append(repairs, a.task(p, plan.Sources, plan.Need))
 		default:
@@ -167,13 +161,10 @@ func (a *attempt) run(ctx context.Context, partitions []int) error {
 		errs = append(errs, drainErr, fmt.Errorf("too few other replicas of %d partitions are available", blocked))
 	}
 	for batch := range slices.Chunk(repairs, batchPartitions) {
-		errs = append(errs, a.suggestUpgrade(a.refill(ctx, batch, maintenance.RefillComplete)))
+		errs = append(errs, a.refill(ctx, batch, maintenance.RefillComplete))
 	}
 	for batch := range slices.Chunk(recoveries, batchPartitions) {
-		errs = append(errs, a.suggestUpgrade(a.refill(ctx, batch, maintenance.RefillRemains)))
-	}
-	if needsNewRing {
-		errs = append(errs, a.renewRing(ctx))
+		errs = append(errs, a.refill(ctx, batch, maintenance.RefillRemains))
 	}
 	return errors.Join(errs...)
 }

@@ -29,8 +29,6 @@ const (
 type drainAnswer struct {
 	// Closed lists the node's own damaged partitions in ascending order.
 	Closed []int `json:"closed,omitempty"`
-
-	olderRelease bool // The member does not know the question; see healing_compat.go.
 }
 
 func (h *Healer) drainCall() member.Call[struct{}, drainAnswer] {
@@ -81,8 +79,6 @@ func (a *attempt) drain(ctx context.Context, partitions []int) error {
 		switch {
 		case r.Err == nil:
 			a.answers[r.Member.Storage] = r.Answer
-		case isRejection(r.Err):
-			a.answers[r.Member.Storage] = drainAnswer{olderRelease: true}
 		case a.s.Forgotten(r.Member.Storage):
 			removedErrs = append(removedErrs, r.Err)
 		default:
@@ -90,12 +86,6 @@ func (a *attempt) drain(ctx context.Context, partitions []int) error {
 		}
 	}
 	return errors.Join(slices.Concat(errs, removedErrs)...)
-}
-
-// isRejection reports whether a member was reached, but does not know the question.
-func isRejection(err error) bool {
-	unreached := []error{peer.ErrUnavailable, peer.ErrForeign, peer.ErrOverloaded, context.DeadlineExceeded, context.Canceled}
-	return !slices.ContainsFunc(unreached, func(cause error) bool { return errors.Is(err, cause) })
 }
 
 // announceRepair makes all nodes repeat the round of anti-entropy that the damage may have failed.

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -45,14 +44,14 @@ func (r *Manager) checkStart(ctx context.Context, saved *topology.State) error {
 func (r *Manager) callMembers(ctx context.Context, saved *topology.State) (incomplete bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
 	defer cancel()
-	answers, rejected, _ := member.AskAll[replica.Purges](ctx, r.Self, replica.PurgesQuestion, struct{}{})
+	answers, rejected, _ := member.AskAll[struct{}](ctx, r.Self, replica.PurgesQuestion, struct{}{})
 	for _, m := range member.Active(r.Self.Keeper.State()) {
 		_, answered := answers[m.Name]
 		if !answered && m.Name != r.Self.Name && !slices.Contains(rejected, m.Name) {
 			incomplete = true
 		}
 	}
-	return incomplete, cmp.Or(r.rolledBack(), r.checkPurges(saved, answers))
+	return incomplete, r.rolledBack()
 }
 
 // isColdStart reports whether the whole cluster may just have been restored, and no member serves yet.

@@ -19,7 +19,7 @@ func StoreOf(view *membership.View, name string) storekind.Kind {
 		return storekind.Unknown
 	case announced.String() != "":
 		return announced
-	case seen.Lasts: // Releases up to 0.6.0 announce only this.
+	case seen.Lasts: // a kind of a later release
 		return storekind.Persistent
 	}
 	return storekind.Memory

@@ -119,13 +119,6 @@ func (w *Witness) Receive(name string, from uint64, text string) error {
 	return w.Err()
 }
 
-// KnownTo reports whether a peer has quoted a position of this store, and the store has it.
-func (w *Witness) KnownTo(peer uint64) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.checked[peer] != position{}
-}
-
 // Vouched reports whether a peer has kept running since it saw an earlier process of this node, and has found no
 // rollback. The cluster was then not restored as a whole.
 func (w *Witness) Vouched() bool {
