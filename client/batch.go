@@ -10,8 +10,6 @@ import (
 	"slices"
 	"time"
 	"unicode/utf8"
-
-	"github.com/thunderdb/thunderdb/internal/base/timespan"
 )
 
 // GetOp returns the batch operation that reads key.
@@ -48,10 +46,7 @@ func encodable(op BatchOp, batchTTL *time.Duration) BatchOp {
 		op.Value, op.ValueB64 = encode(*op.Value)
 		op.ContentType = cmp.Or(op.ContentType, "text/plain; charset=utf-8")
 	}
-	switch {
-	case op.TTL != "":
-		op.TTL = timespan.Portable(op.TTL)
-	case batchTTL != nil:
+	if op.TTL == "" && batchTTL != nil {
 		op.TTL = batchTTL.String()
 	}
 	return op

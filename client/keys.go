@@ -69,21 +69,14 @@ func (c *Client) keyPage(ctx context.Context, q url.Values, limit int) (*KeyPage
 		q.Set("limit", strconv.Itoa(limit))
 	}
 	listfilter.Apply(ctx, q)
-	type listing struct {
-		KeyPage
-		Separators int `json:"separators"` // It is missing if the node used only one.
-	}
-	page, err := getJSON[listing](ctx, c, fmt.Sprintf("list keys %q", prefix), "/v1/keys", q.Encode())
+	page, err := getJSON[KeyPage](ctx, c, fmt.Sprintf("list keys %q", prefix), "/v1/keys", q.Encode())
 	if err != nil {
 		return nil, err
 	}
 	if err := page.checkProgress(prefix, cursor); err != nil {
 		return nil, err
 	}
-	if len(q["separator"]) > 1 && page.Separators == 0 {
-		return nil, tooOldError("listings with several separators")
-	}
-	return &page.KeyPage, nil
+	return page, nil
 }
 
 // checkProgress returns an error if the page that was requested with cursor would make its listing endless.

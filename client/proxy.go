@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -56,27 +55,10 @@ func (r *request) setKey(key string) {
 	}
 }
 
-// tryQueryKey makes one attempt with the key in the query. An older node ignores the parameter and rejects the
-// empty key without doing anything, so the request is then repeated with the key in the path.
+// tryQueryKey makes one attempt with the key in the query.
 func (c *Client) tryQueryKey(ctx context.Context, n *endpoint, r request, use func(*http.Response) error) *failure {
-	key, oldNode := r.queryKey, false
+	r.addQuery("key=" + r.queryKey)
 	r.queryKey = ""
-	byQuery := r
-	byQuery.addQuery("key=" + key)
-	byQuery.inspect = func(h http.Header) {
-		oldNode = h.Get("ThunderDB-Node") != "" && h.Get("ThunderDB-Query-Key") == ""
-		if r.inspect != nil {
-			r.inspect(h)
-		}
-	}
-	f := c.try(ctx, n, &byQuery, use)
-	if f == nil || !oldNode || !errors.Is(f.err, ErrBadRequest) && !errors.Is(f.err, ErrForbidden) {
-		return f
-	}
-	if n.base != "" {
-		return &failure{err: fmt.Errorf("%w: the proxy at %s could alter this key; upgrade the node or connect to it directly", ErrBadRequest, n)}
-	}
-	r.path += key
 	return c.try(ctx, n, &r, use)
 }
 

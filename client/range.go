@@ -29,7 +29,7 @@ func (r KeyRange) query(cursor string) url.Values {
 const maxPageKeys = 10_000
 
 // SortedKeys iterates in order over the first limit keys of a range, or over all if limit is 0.
-// It stops after the first error, which is [ErrUnsupported] if the node is too old.
+// It stops after the first error.
 func (c *Client) SortedKeys(ctx context.Context, r KeyRange, limit int) iter.Seq2[KeyInfo, error] {
 	return pages(limit, keysOf, func(cursor string, left int) (*KeyPage, error) {
 		return c.SortedKeyPage(ctx, r, cursor, min(left, maxPageKeys))
@@ -40,11 +40,7 @@ func (c *Client) SortedKeys(ctx context.Context, r KeyRange, limit int) iter.Seq
 func (c *Client) SortedKeyPage(ctx context.Context, r KeyRange, cursor string, limit int) (*KeyPage, error) {
 	q := r.query(cursor)
 	q.Set("sort", "true")
-	page, err := c.keyPage(ctx, q, limit)
-	if err == nil && !page.Sorted {
-		return nil, tooOldError("key ranges")
-	}
-	return page, err
+	return c.keyPage(ctx, q, limit)
 }
 
 // Deletion is the response to DELETE /v1/keys. Unless it is Complete, the request must be repeated
@@ -66,10 +62,7 @@ func (c *Client) DeleteRange(ctx context.Context, r KeyRange, dryRun bool) (coun
 		q.Set("dry_run", strconv.FormatBool(dryRun))
 		req := &request{method: http.MethodDelete, path: "/v1/keys", query: q.Encode(), write: !dryRun}
 		err := c.send(ctx, req, func(resp *http.Response) error { return json.NewDecoder(resp.Body).Decode(&step) })
-		switch {
-		case errors.Is(err, ErrMethod):
-			err = tooOldError("key ranges")
-		case err == nil && !step.Complete && (step.Cursor == "" || step.Cursor == q.Get("cursor")):
+		if err == nil && !step.Complete && (step.Cursor == "" || step.Cursor == q.Get("cursor")) {
 			err = errors.New("the node returned an incomplete result without a new cursor")
 		}
 		if err != nil {
@@ -78,9 +71,3 @@ func (c *Client) DeleteRange(ctx context.Context, r KeyRange, dryRun bool) (coun
 	}
 	return count, nil
 }
-
-// tooOldError names a feature that the node lacks. It is ErrUnsupported without its text, which would blame the store.
-type tooOldError string
-
-func (e tooOldError) Error() string { return "the node is too old for " + string(e) + "; upgrade it" }
-func (tooOldError) Unwrap() error   { return ErrUnsupported }

@@ -19,14 +19,13 @@ type recordPage struct {
 		Record
 		ETag string `json:"etag"`
 	} `json:"keys"`
-	Values bool `json:"values"`
 }
 
 // Records iterates over up to limit keys of a range with their values, or over all if limit is 0. They are sorted if
 // the range has a Start or an End. Like [Client.Keys], it reads no snapshot. Each record is as in an [Event]: its
 // Version is the ETag without the quotes, and a large collection has a Type but no Elements.
 //
-// Iteration stops after the first error, which is [ErrUnsupported] if the node is too old.
+// Iteration stops after the first error.
 func (c *Client) Records(ctx context.Context, r KeyRange, limit int) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		cursor := ""
@@ -60,9 +59,6 @@ func (c *Client) recordPage(ctx context.Context, r KeyRange, cursor string, limi
 	page, err := getJSON[recordPage](ctx, c, fmt.Sprintf("list keys %q", r.Prefix), "/v1/keys", q.Encode())
 	if err != nil {
 		return nil, err
-	}
-	if !page.Values {
-		return nil, tooOldError("values in a listing")
 	}
 	return page, page.checkProgress(r.Prefix, cursor)
 }

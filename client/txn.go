@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-
-	"github.com/thunderdb/thunderdb/internal/base/timespan"
 )
 
 // Txn is a transaction: if all conditions hold, the operations of Then run, and otherwise those of Else.
@@ -110,25 +108,12 @@ type TxnResult struct {
 // is changed. After an error that matches [ErrUnclear], the transaction was applied either entirely or
 // not at all, and it is never retried.
 func (c *Client) Txn(ctx context.Context, t Txn) (*TxnResult, error) {
-	t.Then = withPortableTTLs(t.Then)
-	t.Else = withPortableTTLs(t.Else)
 	doc, err := json.Marshal(t)
 	if err != nil {
 		return nil, fmt.Errorf("transaction: encode: %w", err)
 	}
 	writes := func(op TxnOp) bool { return op.Op != "get" }
 	return c.txn(ctx, doc, slices.ContainsFunc(t.Then, writes) || slices.ContainsFunc(t.Else, writes))
-}
-
-// withPortableTTLs returns a copy of ops whose TTLs older nodes understand too. Those have no unit for days.
-func withPortableTTLs(ops []TxnOp) []TxnOp {
-	ops = slices.Clone(ops)
-	for i := range ops {
-		if ops[i].TTL != "" {
-			ops[i].TTL = timespan.Portable(ops[i].TTL)
-		}
-	}
-	return ops
 }
 
 // TxnJSON runs a transaction that is already encoded as JSON, which the node validates. It is always treated as a

@@ -1,7 +1,7 @@
 // Reads the keys and folders that the filter selects.
 
 import { askJSON } from "./api.js";
-import { eachOf, foldersOf, keyAfter } from "./folder.js";
+import { eachOf } from "./folder.js";
 import { fromListed, toBytes } from "./key.js";
 import { place } from "./place.js";
 import { selectedPrefix, selection } from "./range.js";
@@ -27,15 +27,6 @@ export const missing = ({ rows, complete }, page) => (complete ? 0 : Math.max(0,
 /** @type {(entries: Record<string, any>[], isFolder: boolean) => Row[]} */
 const rowsOf = (entries, isFolder) => entries.map((entry) => ({ ...entry, key: fromListed(entry), isFolder }));
 
-/**
- * Replaces a row by the folder that holds it, if any. A node of release 0.10.0 lists such rows, because it uses only the first separator.
- * @type {(row: Row, listing: Listing) => Row}
- */
-function folded(row, { prefix, separator }) {
-  const [, name] = foldersOf(row.key.slice(prefix.length), separator);
-  return name ? { key: prefix + name, isFolder: true } : row;
-}
-
 /** @type {(rows: Row[]) => Row[]} in byte order and without duplicates, like the node's pages */
 function sorted(rows) {
   const byName = new Map(rows.map((row) => [byteString(toBytes(row.key)), row]));
@@ -47,13 +38,10 @@ export async function extend(listing, page) {
   const { query, separator, hasPattern } = listing;
   const wanted = Math.max(pageSize, missing(listing, page));
   const limit = hasPattern ? largestBatch : Math.min(largestBatch, wanted);
-  const last = listing.rows.at(-1);
-  const start = last?.isFolder ? `&start=${keyAfter(last.key)}` : ""; // The cursor of release 0.10.0 may be inside that folder.
   // A pattern may have to examine every key, which can be much faster unsorted.
-  const path = `v1/keys?${query}${start}&limit=${limit}&sort=${!hasPattern}&cursor=${encodeURIComponent(listing.cursor)}`;
+  const path = `v1/keys?${query}&limit=${limit}&sort=${!hasPattern}&cursor=${encodeURIComponent(listing.cursor)}`;
   const { keys, folders, cursor, complete } = await askJSON(path);
-  if (separator && !folders) throw new Error('The node that answered is too old to list folders. Upgrade it, or choose "No folders".');
-  const added = sorted([...rowsOf(keys, false), ...rowsOf(folders ?? [], true)].map((row) => folded(row, listing)));
+  const added = sorted([...rowsOf(keys, false), ...rowsOf(folders ?? [], true)]);
   const rows = [...listing.rows, ...added];
   return { ...listing, rows: rows.length <= pageSize ? sorted(rows) : rows, cursor, complete, requests: listing.requests + 1 };
 }

@@ -81,10 +81,6 @@ func openBackups(cmd *cobra.Command, target string) (backup.Target, *client.Clie
 		return nil, nil, usageError{err}
 	}
 	c, err := newClusterClient(cmd, client.Options{})
-	if err == nil && serverTooOld(cmd.Context(), c) { // it would ignore the options of a backup or restore
-		c.Close()
-		return nil, nil, errServerTooOld
-	}
 	return at, c, err
 }
 

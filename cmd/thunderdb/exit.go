@@ -80,7 +80,7 @@ func markFailures(cmd *cobra.Command) {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			unmarkNumbers(args)
 			if err := run(cmd, args); err != nil {
-				return failure{blameOldServer(cmd, err)}
+				return failure{err}
 			}
 			return nil
 		}

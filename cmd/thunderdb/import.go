@@ -220,9 +220,6 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 
 // report prints the import's totals. It returns err, or a new error if any record was rejected.
 func (i *importer) report(totals client.BulkLine, err error) error {
-	if i.dryRun && errors.Is(err, client.ErrNoRoute) {
-		return fmt.Errorf("the node is too old for --dry-run; upgrade it: %w", err)
-	}
 	if err != nil && totals.Read == 0 {
 		return err // Nothing was read, so there are no totals to print.
 	}

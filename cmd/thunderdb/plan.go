@@ -43,7 +43,7 @@ To preview leave, forget, replicas or layout, pass --dry-run to that command.`,
 			return usageError{errors.New("--replace needs the NAME of the new node")}
 		}
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
-			plan, err := fetchPlan(cmd.Context(), c, client.TopologyChange{Forget: replace, Nodes: nodes})
+			plan, err := c.Plan(cmd.Context(), client.TopologyChange{Forget: replace, Nodes: nodes})
 			if err != nil {
 				return err
 			}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -24,7 +23,7 @@ func (f *changeFlags) addTo(cmd *cobra.Command) {
 // run previews a change. Unless this is a dry run or the change does not fit, it then calls apply.
 func (f *changeFlags) run(cmd *cobra.Command, c *client.Client, change client.TopologyChange, apply func(context.Context) error) error {
 	ctx := cmd.Context()
-	plan, err := fetchPlan(ctx, c, change)
+	plan, err := c.Plan(ctx, change)
 	switch {
 	case err == nil:
 		err = f.review(cmd, plan, change)
@@ -59,13 +58,4 @@ func (f *changeFlags) review(cmd *cobra.Command, plan *client.Plan, change clien
 		return writeWarnings(cmd.ErrOrStderr(), doesNotFit+plan.Shortage)
 	}
 	return fmt.Errorf("%s%s\nNothing was changed. Add space or a node with the same kind of --store, or delete keys; to start anyway, pass --ignore-space", doesNotFit, plan.Shortage)
-}
-
-// fetchPlan is [client.Client.Plan] with an explanation for older servers.
-func fetchPlan(ctx context.Context, c *client.Client, change client.TopologyChange) (*client.Plan, error) {
-	plan, err := c.Plan(ctx, change)
-	if errors.Is(err, client.ErrNoRoute) {
-		return nil, fmt.Errorf("this node is too old to preview a change, so nothing was changed; upgrade it first: %w", err)
-	}
-	return plan, err
 }

@@ -115,9 +115,6 @@ func fetchStatus(ctx context.Context, c *client.Client) (*statusReport, error) {
 	if err := json.Unmarshal(doc, &seen.state); err != nil {
 		return nil, fmt.Errorf("decode /v1/cluster: %w", err)
 	}
-	if seen.state.State == "" {
-		return nil, errServerTooOld
-	}
 	return seen, nil
 }
 

@@ -119,9 +119,8 @@ func memberRows(members []client.Member, countsHidden bool) [][]string {
 		if countsHidden || !hasCounts(&m) {
 			keys, bytes = "-", "-"
 		}
-		held := cmp.Or(m.Held, m.Partitions) // Earlier releases report only the partitions that a member owns.
 		rows = append(rows, []string{
-			m.Name, m.Status, dash(m.HTTP), strconv.Itoa(held), keys, bytes,
+			m.Name, m.Status, dash(m.HTTP), strconv.Itoa(m.Held), keys, bytes,
 			strconv.Itoa(m.Weight), dash(m.Zone), dash(feature.ReleaseOfMember(m.Version)), cmp.Or(m.Store, "unknown"),
 		})
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -60,9 +59,6 @@ On a terminal it refreshes until you press q or Ctrl-C. Otherwise it prints one 
 			return usageError{fmt.Errorf("--interval must be at least %v", minTopInterval)}
 		}
 		err := withClient(cmd, client.Options{}, func(c *client.Client) error { return show(cmd, c) })
-		if errors.Is(err, client.ErrNoRoute) {
-			return fmt.Errorf("%w\nthe node runs a release without top: upgrade it, or pass an upgraded node in --addr", err)
-		}
 		return err
 	}
 	return cmd

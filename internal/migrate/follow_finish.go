@@ -13,8 +13,6 @@ import (
 const (
 	// recordedShards is the number of shards whose IDs are in the record of a finished import.
 	recordedShards = 6
-
-	warnNoRecords = "warning: this node is too old to record finished imports, so running the import again after the cut-over overwrites newer writes"
 )
 
 // FinishFollow ends the cluster's unfinished import without its source: it restores the held expiries and removes the
@@ -137,9 +135,7 @@ func (t *target) conclude(ctx context.Context, s state) error {
 		record.IDs = append(record.IDs, o.ID, o.RunID)
 	}
 	err := t.retry(ctx, 0, func(c *client.Client) error { return c.RecordImport(ctx, record) })
-	if errors.Is(err, client.ErrNoRoute) {
-		t.say(warnNoRecords)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	return t.removeState(ctx, s)

@@ -93,10 +93,6 @@ func (f *Follower) finishedImports(ctx context.Context, masters []Server) (recor
 		records, err = c.FinishedImports(ctx)
 		return err
 	})
-	if errors.Is(err, client.ErrNoRoute) {
-		f.say(warnNoRecords)
-		return nil, nil
-	}
 	var ids []string
 	for _, m := range masters {
 		ids = append(ids, m.RunID, m.Head.ID, m.Previous.ID)

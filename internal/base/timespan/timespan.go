@@ -33,17 +33,6 @@ func Parse(text string) (time.Duration, error) {
 	return 0, errSyntax
 }
 
-// Portable returns a duration in a form that nodes of all releases accept. It returns invalid text unchanged, so that
-// the node's error quotes what the user wrote.
-func Portable(text string) string {
-	d, err := Parse(text)
-	isValid := err == nil && d > 0
-	if !isValid || text == inGoUnits(text) {
-		return text
-	}
-	return d.String()
-}
-
 // inGoUnits adds the unit to a number of seconds, and replaces days with hours.
 func inGoUnits(text string) string {
 	if seconds, ok := parseNumber(text); ok {
