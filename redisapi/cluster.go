@@ -42,7 +42,7 @@ func clusterRows() []*row {
 }
 
 // inClusterMode reports whether the connection has the commands of Redis Cluster.
-func (c *conn) inClusterMode() bool { return c.port.isCluster() || c.s.cfg.Cluster }
+func (c *conn) inClusterMode() bool { return c.port.isCluster() }
 
 // serverMode returns the mode that HELLO and INFO report.
 func (c *conn) serverMode() string {
@@ -61,13 +61,7 @@ func infoCluster(c *conn) []string {
 
 // topology returns the current slot map, which may have no shards.
 func (c *conn) topology() topology {
-	if c.s.sharesPort() {
-		return sharedTopology(c.s.slots.Current(c.ctx))
-	}
 	m := c.s.shardMap.Await(c.ctx)
-	if !c.port.isCluster() { // The Redis port only tells its former cluster clients where to go.
-		return topology{myID: runID(m.Self + " standalone"), shards: m.Shards}
-	}
 	return topology{myID: serverID(m.Self, c.port.inShard()), shards: m.Shards}
 }
 
@@ -77,11 +71,7 @@ func withMap(write func(*conn, topology)) func(*conn, [][]byte) error {
 		if err := c.s.loading(); err != nil {
 			return err
 		}
-		fetch := c.topology
-		if c.s.sharesPort() {
-			fetch = c.app.register
-		}
-		t := fetch()
+		t := c.topology()
 		if len(t.shards) == 0 {
 			return errNoSlots
 		}

@@ -21,28 +21,19 @@ const (
 	// promptInterval, until one comes at least mapsAgreeAfter later than the loss.
 	promptInterval = 250 * time.Millisecond
 	mapsAgreeAfter = 2 * time.Second
-	// probation is how many commands must fit this node's slots after one that did not. A standalone client,
-	// which would report ASK as an error, rarely sends that many.
-	probation = 32
 )
 
 // reloadPrompt is a connection's state for those prompts.
 type reloadPrompt struct {
-	last      time.Time
-	asking    bool // the next command has been redirected already
-	probation int  // the commands that remain of it
+	last   time.Time
+	asking bool // the next command has been redirected already
 }
 
-// due takes a command, and reports whether a prompt should replace its reply. expected says whether a
-// cluster client would send its key here.
-func (p *reloadPrompt) due(expected bool, lostMaster time.Time) bool {
+// due takes a command, and reports whether a prompt should replace its reply.
+func (p *reloadPrompt) due(lostMaster time.Time) bool {
 	switch {
 	case p.asking:
 		p.asking = false
-	case !expected:
-		p.probation = probation
-	case p.probation > 0:
-		p.probation--
 	case !lostMaster.IsZero() && p.last.Sub(lostMaster) < mapsAgreeAfter:
 		return time.Since(lostMaster) < timelimit.Of(reloadWindow) && time.Since(p.last) >= promptInterval
 	}
@@ -61,19 +52,15 @@ func (sr *slotRouter) reloadRedirect(r *row, args [][]byte) error {
 	if !strings.HasPrefix(sr.c.about.lib, "go-redis") {
 		return nil
 	}
-	slot, hasKey := firstSlot(r, args)
-	switch {
-	case hasKey && sr.c.port.isCluster():
+	if slot, hasKey := firstSlot(r, args); hasKey && sr.c.port.isCluster() {
 		return sr.promptOnClusterPort(r, slot)
-	case hasKey && sr.c.s.sharesPort():
-		return sr.promptOnSharedPort(r, slot)
 	}
 	return nil
 }
 
 func (sr *slotRouter) promptOnClusterPort(r *row, slot int) error {
 	m := sr.c.s.shardMap.Current()
-	if !sr.reload.due(true, m.Changed) || len(m.Shards) == 0 {
+	if !sr.reload.due(m.Changed) || len(m.Shards) == 0 {
 		return nil
 	}
 	master := m.ShardOf(slot).Master
@@ -83,22 +70,6 @@ func (sr *slotRouter) promptOnClusterPort(r *row, slot int) error {
 	}
 	sr.reload.last = time.Now()
 	return resp.Error(fmt.Sprintf("ASK %d %s", slot, master.Addr))
-}
-
-func (sr *slotRouter) promptOnSharedPort(r *row, slot int) error {
-	t := sr.c.s.slots.Topology()
-	if !sr.reload.due(sr.c.s.slots.Expects(slot), t.LostMaster) {
-		return nil
-	}
-	own, isMaster := t.Own()
-	if !isMaster || !sr.mayRedirect(r) {
-		return nil
-	}
-	sr.reload.last = time.Now()
-	if !sr.c.s.slots.Knows(sr.c.app.id()) {
-		return nil
-	}
-	return resp.Error(fmt.Sprintf("ASK %d %s", slot, own.Addr))
 }
 
 func firstSlot(r *row, args [][]byte) (slot int, hasKey bool) {

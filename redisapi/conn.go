@@ -35,7 +35,6 @@ type conn struct {
 	// These serve Redis Cluster clients.
 	router slotRouter
 	shard  shardView
-	app    application
 
 	tx        transaction
 	subs      subscriptions
@@ -74,7 +73,6 @@ func (s *Server) detachedConn(ctx context.Context) *conn {
 	c.backlog.c = c
 	c.router.c = c
 	c.shard.c = c
-	c.app.c = c
 	c.tx.c = c
 	c.subs.c = c
 	c.tracking.c = c

@@ -24,10 +24,6 @@ func (c *conn) readKeys(s command.Selection) ([][]byte, keyscan.Cursor, error) {
 }
 
 func (c *conn) listKeys(s command.Selection) error {
-	if s.First.IsZero() && c.app.listedElsewhere(s.Pattern) { // Any node continues a scan.
-		c.out.Value(s.Reply(nil, keyscan.Cursor{}))
-		return nil
-	}
 	keys, next, err := c.readKeys(s)
 	if err == nil {
 		c.out.Value(s.Reply(keys, next))

@@ -92,9 +92,6 @@ type Config struct {
 	NotifyKeyspaceEvents string
 	// PublicSentinel lets clients without a token look up addresses with SENTINEL commands.
 	PublicSentinel bool
-	// Cluster enables the Redis Cluster commands on the Redis port, which still serves every key. If the node
-	// has cluster ports (see [Listeners]), the slot map directs clients to them.
-	Cluster bool
 }
 
 const (
@@ -122,8 +119,7 @@ type Server struct {
 	subscribers subscribers
 	notifier    notifier
 	tracker     *tracking.Tracker
-	slots       *discovery.SlotDirectory // nil unless sharesPort
-	shardMap    *discovery.ShardTracker  // nil without cluster ports
+	shardMap    *discovery.ShardTracker // nil without cluster ports
 	stats       stats
 
 	draining atomic.Bool // see drain.go
@@ -175,7 +171,6 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	s.service.Roster.Local = localClients{s: s}
 	s.tracker = s.newTracker()
 	s.shardMap = s.newShardMap()
-	s.slots = s.newSlots()
 	s.service.ReportHolders(s.holders())
 	s.service.Top.Clients = func() int { return len(s.clientsWhere()) }
 	return s
@@ -220,9 +215,6 @@ func (s *Server) ServeAll(ctx context.Context, l Listeners) error {
 	beside.Go(func() { s.expel(commands) })
 	beside.Go(func() { s.shedClients(commands) })
 	beside.Go(func() { s.sampleRate(commands) })
-	if s.sharesPort() {
-		beside.Go(func() { s.slots.Run(commands) })
-	}
 	if s.shardMap != nil {
 		beside.Go(func() { s.shardMap.Run(commands) })
 	}

@@ -45,10 +45,6 @@ type Config struct {
 	// RedisPerKey makes MGET, MSET, DEL, UNLINK, EXISTS, TOUCH and LCS atomic only per key, which is faster.
 	// It applies to this node's clients, over any protocol.
 	RedisPerKey bool
-	// RedisCluster accepts Redis Cluster clients at Listen.Redis, which can make key listings on that port
-	// incomplete. Prefer Listen.RedisCluster. If both are set, Listen.Redis directs cluster clients to
-	// Listen.RedisCluster.
-	RedisCluster bool
 	// NotifyKeyspaceEvents selects Redis keyspace notifications, such as "KEA", until CONFIG SET
 	// stores a value for the whole cluster.
 	NotifyKeyspaceEvents string
@@ -278,9 +274,6 @@ func (c *Config) check() error {
 	}
 	if c.Tokens != "" && c.Token == "" {
 		return fmt.Errorf("%s needs %s: without a cluster token, clients are not authenticated", c.setting("Tokens"), c.setting("Token"))
-	}
-	if c.RedisCluster && c.Listen.Redis == "" {
-		return fmt.Errorf("%s needs %s, the address for Redis clients", c.setting("RedisCluster"), c.setting("Listen.Redis"))
 	}
 	if err := health.Deployment(c.Deployment).Validate(); err != nil {
 		return fmt.Errorf("%s %q: %w", c.setting("Deployment"), c.Deployment, err)

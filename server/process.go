@@ -100,7 +100,6 @@ func (i *instance) redisAccess() redisapi.Config {
 		Accepts:        i.secret.check(),
 		Clients:        i.clients,
 		PublicSentinel: i.Sentinel.Public,
-		Cluster:        i.RedisCluster,
 		Connections:    i.memory.perProtocol(i.servesRedis()).Connections,
 	}
 }

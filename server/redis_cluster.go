@@ -90,16 +90,6 @@ func (i *instance) listenForRedisCluster() (err error) {
 // servesRedis reports whether the node has any port for Redis commands.
 func (i *instance) servesRedis() bool { return i.redis != nil || i.cluster != nil }
 
-// sharesRedisPort reports whether standalone and cluster clients use one port.
-func (c *Config) sharesRedisPort() bool { return c.RedisCluster && c.Listen.RedisCluster == "" }
-
-func (c *Config) warnOfSharedRedisPort() {
-	if c.sharesRedisPort() {
-		c.Logger.Warn(fmt.Sprintf("%s is deprecated, because clients can miss keys in listings and get events more than once; "+
-			"give cluster clients their own port with %s", c.setting("RedisCluster"), c.setting("Listen.RedisCluster")))
-	}
-}
-
 // RedisClusterAddr returns the host:port of the listener for Redis Cluster clients, or "" if it is disabled.
 func (s *Server) RedisClusterAddr() string {
 	if s.first.cluster == nil {

@@ -191,7 +191,6 @@ func (s *Server) runInstance(ctx context.Context, i *instance) (*start, error) {
 		return i.restart(ctx, err)
 	}
 	i.Logger.Info("serving", "name", i.Name, "http", i.http.Addr().String(), "peer", i.peer.Addr().String(), "version", Version())
-	i.warnOfSharedRedisPort()
 	meanwhile, stop := context.WithCancel(ctx)
 	var background sync.WaitGroup
 	background.Go(func() {

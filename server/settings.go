@@ -26,7 +26,6 @@ var flagOf = map[string]string{
 	"TLS.Optional":             "--tls-optional",
 	"TLS.MinVersion":           "--tls-min-version",
 	"Listen.HTTP":              "--http",
-	"RedisCluster":             "--redis-cluster",
 	"RedisStrictOrder":         "--redis-strict-order",
 	"RedisPerKey":              "--redis-per-key",
 	"NotifyKeyspaceEvents":     "--notify-keyspace-events",

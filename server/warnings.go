@@ -12,7 +12,6 @@ import (
 func (i *instance) processHealth() health.Process {
 	p := health.Process{Deployment: health.Deployment(i.Deployment)}
 	p.Console = i.consoleAddr()
-	p.SharedRedisPort = i.sharesRedisPort()
 	p.CertExpiry, p.CAExpiry = i.tls.Expiry()
 	if i.BackupErr != nil {
 		if err := i.BackupErr(); err != nil {

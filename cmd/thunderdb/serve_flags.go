@@ -62,7 +62,6 @@ func (o *serveOptions) redisClusterFlags(f *pflag.FlagSet) {
 	f.StringVar(&l.RedisStandby, "redis-standby-addr", "", "`HOST:PORT` for the cluster clients of a failed node (default: the port of --redis-cluster-addr plus 10000)")
 	f.StringVar(&l.RedisClusterAdvertise, "redis-cluster-advertise", "", "`[HOST]:PORT` at which clients reach --redis-cluster-addr (default: its port at --advertise)")
 	f.StringVar(&l.RedisStandbyAdvertise, "redis-standby-advertise", "", "`[HOST]:PORT` at which clients reach --redis-standby-addr (default: its port at the host of --redis-cluster-advertise)")
-	f.BoolVar(&o.cfg.RedisCluster, "redis-cluster", false, redisClusterUsage)
 }
 
 func (o *serveOptions) clusterFlags(f *pflag.FlagSet) {
@@ -130,7 +129,5 @@ func (o *serveOptions) loggingFlags(f *pflag.FlagSet) {
 
 // standardHTTP is the default of --http.
 const standardHTTP = "127.0.0.1:8080"
-
-const redisClusterUsage = "accept Redis Cluster clients at --redis; deprecated, use --redis-cluster-addr"
 
 const logLevelUsage = "log `LEVEL`: trace, debug, info, warn or error"

@@ -37,8 +37,6 @@ type Process struct {
 	Deployment Deployment `json:"deployment,omitempty"`
 	// Console is the node's --console-advertise as host:port or :port, or "".
 	Console string `json:"console,omitempty"`
-	// SharedRedisPort means that the node has --redis-cluster without --redis-cluster-addr.
-	SharedRedisPort bool `json:"shared_redis_port,omitempty"`
 }
 
 // The alerts in deploy/prometheus use the same thresholds.
@@ -72,7 +70,6 @@ func (v *View) Warnings() []Problem {
 		v.probations(nodes),
 		v.backupFailure(nodes),
 		v.dataFiles(nodes),
-		v.sharedRedisPorts(nodes),
 		v.sizeRefusals(nodes),
 		loads.Warnings(),
 	)

@@ -111,19 +111,3 @@ func awaitHealthyShards(t *testing.T, addrs []string) {
 		})
 	}
 }
-
-func TestSharedRedisPortWarnsUntilItHasAClusterPort(t *testing.T) {
-	t.Parallel()
-	n := newNodes(t, 1)[0]
-	n.args = append(n.args, "--redis", n.ip+":6379", "--redis-cluster")
-	n.start()
-	n.awaitLogged("--redis-cluster-addr")
-	n.awaitStatusSays("OK", "--redis-cluster-addr")
-
-	n.args = append(n.args, "--redis-cluster-addr", n.ip+":7000")
-	n.restartAs(n.program)
-	n.awaitStatusSays("OK")
-	if status := n.succeed("status"); strings.Contains(status, "--redis-cluster") {
-		t.Errorf("status still warns: %s", status)
-	}
-}

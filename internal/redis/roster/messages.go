@@ -12,17 +12,3 @@ type Redirection struct {
 	Grant *auth.Grant `json:",omitempty"`
 	tracking.Batch
 }
-
-// ClusterClient is an application that uses the nodes as a Redis Cluster; see internal/redis/discovery/slots.go.
-type ClusterClient struct {
-	ID     uint64
-	Lister string // the node that answers its listings
-	Epoch  uint64 // rises when the lister is replaced
-}
-
-// Announcement is the argument of the verb AnnounceClients.
-type Announcement struct {
-	Clients []ClusterClient
-	// Masters has the nodes of a map that a client is about to get, in the order of their slots.
-	Masters []string `json:",omitempty"`
-}

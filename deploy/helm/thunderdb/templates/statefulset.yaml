@@ -68,7 +68,7 @@ spec:
             - --redis-cluster-addr=0.0.0.0:7000
             {{- end }}
             {{- if .Values.redisCluster }}
-            - --redis-cluster
+            {{- fail "redisCluster was removed: use redisClusterPorts" }}
             {{- end }}
             {{- if .Values.tls.clientAuth }}
             {{- $_ := required "tls.clientAuth requires tls.secret" .Values.tls.secret }}
