@@ -3,14 +3,17 @@ package httpapi
 import (
 	"context"
 
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
 // Node is the cluster node that a Server exposes. Its methods must be safe for concurrent use, even before the
 // node is ready. The errors named below may be wrapped, so match them with errors.Is.
 type Node interface {
+	service.Node
 	// Do performs op. A Get returns its value either appended to dst[:0], or in other memory that is never
 	// modified. The caller reuses op, its byte slices and dst, so after Do returns, even with an error, only the
 	// reply may refer to them.
@@ -67,6 +70,12 @@ type Node interface {
 	// node.ErrBusy, node.ErrBlocked or node.ErrNotReady.
 	SetReplicas(ctx context.Context, replicas int) error
 	PlanReplicas(ctx context.Context, replicas int) (node.ReplicasPlan, error)
+	// The remaining methods are those of [node.Node].
+	CancelRebalance(ctx context.Context) (effects []string, err error)
+	PlanLayout(ctx context.Context, layout ring.Layout) (node.LayoutPlan, error)
+	SetLayout(ctx context.Context, layout ring.Layout) error
+	Preview(ctx context.Context, change topology.Intent) (node.Forecast, error)
+	Recover(ctx context.Context, force bool) error
 }
 
 // Load is a bulk load in progress. All methods except Close are safe for concurrent use.

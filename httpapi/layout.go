@@ -2,27 +2,20 @@ package httpapi
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
 // layoutRequest returns the layout that a request names, and the node that can change to it.
-func (s *Server) layoutRequest(r *http.Request) (ring.Layout, service.LayoutChanger, error) {
+func (s *Server) layoutRequest(r *http.Request) (ring.Layout, Node, error) {
 	layout, err := ring.ParseLayout(strings.TrimPrefix(r.URL.Path, "/v1/cluster/layout/"))
 	if err != nil {
 		return "", nil, invalid("%v", err)
 	}
-	changer, ok := s.node.(service.LayoutChanger)
-	if !ok {
-		return "", nil, fmt.Errorf("%w: this node cannot change the layout", feature.ErrDisabled)
-	}
-	return layout, changer, nil
+	return layout, s.node, nil
 }
 
 // planLayout serves GET /v1/cluster/layout/{name}.

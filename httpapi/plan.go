@@ -12,8 +12,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/strictjson"
-	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
@@ -59,13 +57,9 @@ func (s *Server) planChange(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	n, ok := s.node.(service.Previewer)
-	if !ok {
-		return fmt.Errorf("%w: this node cannot preview topology changes", feature.ErrDisabled)
-	}
 	ctx := s.deadline(r)
 	defer ctx.End()
-	f, err := n.Preview(ctx, intent)
+	f, err := s.node.Preview(ctx, intent)
 	if err != nil {
 		return err
 	}

@@ -2,9 +2,6 @@ package httpapi
 
 import (
 	"net/http"
-
-	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/node"
 )
 
 // recoverCluster serves POST /v1/cluster/recover.
@@ -13,13 +10,9 @@ func (s *Server) recoverCluster(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	n, ok := s.node.(service.Recoverer)
-	if !ok {
-		return node.ErrNotReady
-	}
 	ctx := s.deadline(r)
 	defer ctx.End()
-	if err := n.Recover(ctx, force); err != nil {
+	if err := s.node.Recover(ctx, force); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)

@@ -5,14 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/node/internal/activity"
 )
 
 // clientRequests returns the count for [activity.Query.ClientsOnly].
 func (n *Node) clientRequests() int64 {
-	if counter, ok := n.layer.(wiring.ClientCounter); ok {
-		return counter.ClientRequests()
+	if n.layer != nil {
+		return n.layer.ClientRequests()
 	}
 	return n.monitor.Requests.Load()
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -18,16 +17,7 @@ func (m maintenanceCalls) Settle(ctx context.Context, key []byte) error {
 }
 
 // Purge implements [maintenance.Coordinator].
-func (m maintenanceCalls) Purge(ctx context.Context, s *topology.State, refs []kv.Ref) int {
-	purged, _ := m.PurgeChecked(ctx, s, refs)
-	return purged
-}
-
-var _ retention.CheckedPurger = maintenanceCalls{}
-
-// PurgeChecked purges tombstones, and unlike Purge also returns the first error. Package maintenance prefers
-// it.
-func (m maintenanceCalls) PurgeChecked(ctx context.Context, s *topology.State, refs []kv.Ref) (int, error) {
+func (m maintenanceCalls) Purge(ctx context.Context, s *topology.State, refs []kv.Ref) (int, error) {
 	return m.n.coordinator.Purge(ctx, s, refs)
 }
 

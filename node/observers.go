@@ -1,7 +1,6 @@
 package node
 
 import (
-	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/replica"
 )
@@ -37,11 +36,9 @@ func (o *storeObserver) Evicted(key []byte) {
 	}
 }
 
-var _ wiring.RecoveryObserver = (*storeObserver)(nil)
-
 // Recovered tells the watch layer that keys may have vanished without a write.
 func (o *storeObserver) Recovered() {
-	if watches, ok := o.watches.(wiring.RecoveryObserver); ok {
-		watches.Recovered()
+	if o.watches != nil {
+		o.watches.Recovered()
 	}
 }

@@ -17,10 +17,10 @@ func newSlotCounter(n *Node) *slotCounter {
 	return &slotCounter{keyspace.SlotCounter{Self: &n.self, Claims: requests{n}, Call: call}}
 }
 
-// count returns the exact number of keys of database 0 in a range of hash slots. It is meant for small
+// CountSlots returns the exact number of keys of database 0 in a range of hash slots. It is meant for small
 // databases. It fails while replicas differ or too many run release 0.6.0 or earlier, in which case List still
 // works.
-func (c *slotCounter) count(ctx context.Context, slots keyhash.SlotRange) (KeyCount, error) {
-	size, err := c.cluster.Count(ctx, slots)
+func (n *Node) CountSlots(ctx context.Context, slots keyhash.SlotRange) (KeyCount, error) {
+	size, err := n.slots.cluster.Count(ctx, slots)
 	return KeyCount(size), err
 }

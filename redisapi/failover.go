@@ -46,9 +46,6 @@ func (o *outage) lasts(now time.Time, isolated, serving bool) bool {
 
 // shedClients closes connections during an outage and at its end, until ctx ends.
 func (s *Server) shedClients(ctx context.Context) {
-	if !s.service.DetectsIsolation() {
-		return
-	}
 	o := outage{graceUntil: s.started.Add(startPatience)}
 	tick := time.NewTimer(sleep.Aligned(outagePoll))
 	defer tick.Stop()

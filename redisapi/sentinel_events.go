@@ -14,8 +14,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
 	"github.com/thunderdb/thunderdb/internal/redis/discovery"
-
-	"github.com/thunderdb/thunderdb/node"
 )
 
 // demotionPatience is how long an isolated node waits for the replies to commands in flight.
@@ -58,22 +56,13 @@ func redirectsClients(k kind, channel []byte) bool {
 	return k == channels && (string(channel) == "+sentinel" || string(channel) == "+reboot")
 }
 
-// transferrer is a Node that tracks its transfers of large values.
-type transferrer interface {
-	LastTransfer(member string) time.Time
-}
-
-var _ transferrer = (*node.Node)(nil)
-
 // RunSentinel takes part in choosing the nodes that Sentinel clients are directed to, until ctx is done. It is
 // meant for package server, which calls it even on nodes that serve no Redis clients.
 func (s *Server) RunSentinel(ctx context.Context) error {
 	if s.sentinel == nil {
 		return nil
 	}
-	if n, ok := s.node.(transferrer); ok {
-		s.sentinel.WatchTransfers(n.LastTransfer)
-	}
+	s.sentinel.WatchTransfers(s.node.LastTransfer)
 	return s.sentinel.Run(ctx, sentinelEvents{s})
 }
 

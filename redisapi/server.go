@@ -48,9 +48,9 @@ import (
 // Node is the part of [node.Node] that a Server uses. [httpapi.Node] documents the guarantees of the methods
 // that the two interfaces share.
 type Node interface {
-	Do(ctx context.Context, op *kv.Op, dst []byte) node.Reply
-	DoAll(ctx context.Context, ops []kv.Op) []node.Reply
-	List(ctx context.Context, req node.ListRequest) (node.Page, error)
+	service.Node
+	LastTransfer(member string) time.Time
+	Expired() int64
 	Status(ctx context.Context) (node.Status, error)
 	Ring() *ring.Ring
 	Serves() error

@@ -184,16 +184,8 @@ func infoStats(c *conn) []string {
 	return lines
 }
 
-// expiryCounter is a Node that counts the expired entries that it removes.
-type expiryCounter interface{ Expired() int64 }
-
-var _ expiryCounter = (*node.Node)(nil)
-
 func (s *Server) expiredKeys() int64 {
-	if n, ok := s.node.(expiryCounter); ok {
-		return n.Expired()
-	}
-	return 0
+	return s.node.Expired()
 }
 
 func infoCommandStats(c *conn) (lines []string) {

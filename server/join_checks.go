@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/thunderdb/thunderdb/internal/assembly"
-	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -18,7 +18,7 @@ type checkedPool struct {
 	checks []joinCheck
 }
 
-var _ wiring.JoinChecker = (*checkedPool)(nil)
+var _ topology.JoinChecker = (*checkedPool)(nil)
 
 // checkedPool returns the pool with the checks that apply to the instance.
 func (i *instance) checkedPool() assembly.Pool {
@@ -33,7 +33,7 @@ func (i *instance) checkedPool() assembly.Pool {
 	return pool
 }
 
-// CheckJoin implements wiring.JoinChecker.
+// CheckJoin implements topology.JoinChecker.
 func (p *checkedPool) CheckJoin(ctx context.Context, members []ring.Member) error {
 	for _, check := range p.checks {
 		if err := check(ctx, members); err != nil {

@@ -2,9 +2,11 @@ package server
 
 import (
 	"context"
+	"time"
 
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
@@ -19,14 +21,16 @@ type unavailable struct {
 	err  error
 }
 
-var (
-	_ service.Assembled      = unavailable{}
-	_ service.FeatureChecker = unavailable{}
-	_ service.Publisher      = unavailable{}
-	_ service.Canceller      = unavailable{}
-	_ service.LayoutChanger  = unavailable{}
-	_ service.Previewer      = unavailable{}
-)
+func (u unavailable) Count(context.Context) ([]node.KeyCount, error) { return nil, nil }
+func (u unavailable) Flush(context.Context, int) error               { return u.err }
+func (u unavailable) Recover(context.Context, bool) error            { return node.ErrNotReady }
+func (u unavailable) PinTombstones() (int64, func())                 { return 0, func() {} }
+func (u unavailable) Isolated() bool                                 { return false }
+func (u unavailable) LastTransfer(string) time.Time                  { return time.Time{} }
+func (u unavailable) Expired() int64                                 { return 0 }
+func (u unavailable) CountSlots(context.Context, keyhash.SlotRange) (node.KeyCount, error) {
+	return node.KeyCount{}, u.err
+}
 
 func (u unavailable) Do(context.Context, *kv.Op, []byte) node.Reply {
 	return node.Reply{Result: kv.Result{Err: u.err}}

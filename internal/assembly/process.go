@@ -16,7 +16,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/redis/roster"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
-	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/internal/top"
@@ -33,8 +32,6 @@ type Process struct {
 	Node *node.Node
 	// Substrate is the transaction layer's view of the node.
 	Substrate node.Substrate
-	// CountSlots returns the exact number of keys of database 0 in a range of hash slots.
-	CountSlots func(context.Context, keyhash.SlotRange) (node.KeyCount, error)
 	// Service serves callers in the same program. It also gives access to the engines.
 	Service *service.Service
 	Redis   *redisapi.Server

@@ -74,9 +74,6 @@ func (s *Session) beginPublishing() context.Context {
 
 // broadcast sends messages to all nodes, and adds to their numbers of receivers.
 func (s *Session) broadcast(ctx context.Context, messages []kv.Op, receivers []int, waited time.Duration) {
-	if s.optional.publisher == nil {
-		return
-	}
 	for part := range slices.Chunk(messages, maxMessages) {
 		for i, count := range s.broadcastPart(ctx, part, waited) {
 			receivers[i] += count
@@ -93,5 +90,5 @@ func (s *Session) broadcastPart(ctx context.Context, messages []kv.Op, waited ti
 		ctx, cancel = context.WithTimeout(ctx, left+timelimit.ForTransfer(pubqueue.Size(messages)))
 		defer cancel()
 	}
-	return s.optional.publisher.Publish(ctx, messages)
+	return s.node.Publish(ctx, messages)
 }

@@ -5,10 +5,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
-	"github.com/thunderdb/thunderdb/internal/wiring"
 )
-
-var _ wiring.DistanceUser = (*Layer)(nil)
 
 // MeasureDistanceWith gives the layer the usual round trip to other nodes. node.Node.Attach calls it.
 func (l *Layer) MeasureDistanceWith(usual func() time.Duration) { l.node.distance = usual }

@@ -3,7 +3,6 @@ package txn
 import (
 	"github.com/thunderdb/thunderdb/internal/pubqueue"
 	"github.com/thunderdb/thunderdb/internal/txn/session"
-	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -46,8 +45,6 @@ func (b *batch) publish() {
 		b.l.cfg.Publications.Send(due...)
 	}
 }
-
-var _ wiring.Publisher = (*Layer)(nil)
 
 // Publications returns Config.Publications.
 func (l *Layer) Publications() *pubqueue.Queue { return l.cfg.Publications }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
-	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -119,8 +118,6 @@ func (h *Hub) Applied(entries []kv.Entry, applied []kv.Applied) {
 
 // Evicted implements node.WatchLayer.
 func (h *Hub) Evicted(key []byte) { h.source.send(hint{Key: key, Evicted: true}) }
-
-var _ wiring.RecoveryObserver = (*Hub)(nil)
 
 // Recovered reports that the local store continues without some of its writes. The subscribers catch up, which
 // resyncs their prefixes.

@@ -11,7 +11,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
 )
@@ -100,11 +99,7 @@ func (c *collection) purgeEverywhere(ctx context.Context, partitions []int) {
 func (c *collection) purgeOnAll(ctx context.Context, refs []kv.Ref) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	purger, ok := c.Coordinator.(retention.CheckedPurger)
-	if !ok {
-		return c.Coordinator.Purge(ctx, c.s, refs), nil
-	}
-	purged, err := purger.PurgeChecked(ctx, c.s, refs)
+	purged, err := c.Coordinator.Purge(ctx, c.s, refs)
 	if err != nil {
 		err = cmp.Or(ctx.Err(), err)
 	}

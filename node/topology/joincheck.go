@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/wiring"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -12,7 +11,7 @@ import (
 // does nothing once the node has been admitted. Members admit a node only after it has accepted their ring, so
 // the check also protects members of earlier releases.
 func (k *Keeper) checkJoin(ctx context.Context, in *Knowledge) error {
-	checker, checks := k.pool.(wiring.JoinChecker)
+	checker, checks := k.pool.(JoinChecker)
 	known := k.hardState()
 	if !checks || known.wasMember() {
 		return nil
@@ -36,4 +35,10 @@ func (k *Keeper) checkJoin(ctx context.Context, in *Knowledge) error {
 		}
 	}
 	return err
+}
+
+// JoinChecker is a Pool that can tell if this node is unfit for a cluster.
+type JoinChecker interface {
+	// CheckJoin returns why the node must not join these members, or the error of ctx. It is called concurrently.
+	CheckJoin(ctx context.Context, members []ring.Member) error
 }
