@@ -66,7 +66,7 @@ SIZE_LIMITS = TestLargeTransactionRunsOrNamesTheLimit|TestOneTransactionBuildsAL
 AT_SIZE = TestTransactionRepliesAreLimitedOnlyByMemory
 # The packages whose goroutines share state. The others compute on one goroutine, or wait for a disk or another server; soak-race has them.
 RACE_PACKAGES = ./client/... ./httpapi ./redisapi ./server ./internal/assembly ./membership ./kv/memorykv ./internal/service ./internal/budget
-RACE_PACKAGES += $(addprefix ./node/,. antientropy clock hints internal/... maintenance peer replica topology)
+RACE_PACKAGES += $(addprefix ./node/,. internal/... peer topology)
 RACE_PACKAGES += $(addprefix ./internal/,redis/discovery redis/fieldexpiry pubqueue redis/roster top txn/... watch watch/notify limits/...)
 RACE_PACKAGES += $(addprefix ./internal/,base/ask base/timelimit network/httpconn network/socket network/tlsconn testkit/simnet)
 RACE_PACKAGES += ./kv/internal/gate
@@ -90,7 +90,7 @@ race-cpus: servers # the quick tests of stores, nodes and transactions under the
 cgo: # the code that only a build with cgo has
 	CGO_ENABLED=1 $(GOTEST) ./internal/limits/cmemory
 
-QUICK_RACE_PACKAGES = ./node/peer ./node/internal/coordinator ./node/replica ./internal/service ./internal/txn/...
+QUICK_RACE_PACKAGES = ./node/peer ./node/internal/coordinator ./node/internal/replica ./internal/service ./internal/txn/...
 race-quick: # the quick tests of replication and transactions under the race detector
 	$(RACE) -short $(QUICK_RACE_PACKAGES)
 
@@ -224,7 +224,7 @@ thousand: # simulates the topology of 1,000 nodes, of which 1 % are always down:
 
 ringmodel: # the full model check of ring changes, promises and damaged replicas: about ten minutes
 	$(GOTEST) -count 1 -tags long -v ./internal/model/ringmodel
-	$(GOTEST) -count 1 -tags long -v -run LargeSearches ./node/replica
+	$(GOTEST) -count 1 -tags long -v -run LargeSearches ./node/internal/replica
 
 txnmodel: # the full model check of transactions, and more traces of real executors
 	NODETEST_ROUNDS=100 $(GOTEST) -count 1 -tags long -v ./internal/model/txnmodel/...

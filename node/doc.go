@@ -23,7 +23,7 @@
 //  3. If that replica is another node, package peer sends the write to its [Node.Serve] (serve.go).
 //  4. Package node/internal/coordinator gives the write a version, and sends it to all replicas. Its comment
 //     lists those steps.
-//  5. On each replica, package node/replica applies the entry to the [kv.Store]. The other nodes receive it
+//  5. On each replica, package node/internal/replica applies the entry to the [kv.Store]. The other nodes receive it
 //     through [Node.Serve] too.
 //  6. If the write has failed, dispatch.go retries it at another replica or under a newer ring. If its
 //     outcome is unknown, resolve.go first finds that out.

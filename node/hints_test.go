@@ -8,7 +8,7 @@ import (
 
 	"time"
 
-	"github.com/thunderdb/thunderdb/node/maintenance"
+	"github.com/thunderdb/thunderdb/node/internal/maintenance"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"

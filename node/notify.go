@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 )
 
 // NotificationLayer sends keyspace notifications. Package server provides it; other programs do not implement it.

@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 )
 
 // ObserveStore registers a function to call after each write to the local store, even a failed one. Observers

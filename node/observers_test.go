@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 )
 
 func TestStoreObserversRunInOrder(t *testing.T) {

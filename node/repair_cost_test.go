@@ -12,7 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/pebblekv"
-	"github.com/thunderdb/thunderdb/node/maintenance"
+	"github.com/thunderdb/thunderdb/node/internal/maintenance"
 )
 
 // crowdedKeys is the size of partition 0 in a crowdedCluster.

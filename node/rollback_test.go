@@ -9,7 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 )
 
 func (c *cluster) noError(err error) {

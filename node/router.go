@@ -6,14 +6,14 @@ import (
 	"fmt"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/clock"
+	"github.com/thunderdb/thunderdb/node/internal/clock"
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/ranking"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/internal/space"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
-	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )

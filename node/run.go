@@ -12,9 +12,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/clock"
+	"github.com/thunderdb/thunderdb/node/internal/clock"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
-	"github.com/thunderdb/thunderdb/node/maintenance"
+	"github.com/thunderdb/thunderdb/node/internal/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 

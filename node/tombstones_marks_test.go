@@ -8,7 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/maintenance"
+	"github.com/thunderdb/thunderdb/node/internal/maintenance"
 )
 
 // A mark declares that a key which its replica lacks has no older value. Here three of five replicas have a value that

@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
-	"github.com/thunderdb/thunderdb/node/maintenance"
+	"github.com/thunderdb/thunderdb/node/internal/maintenance"
 )
 
 // slowListings is a store whose listings take a while once slow is set.

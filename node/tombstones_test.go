@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
-	"github.com/thunderdb/thunderdb/node/maintenance"
+	"github.com/thunderdb/thunderdb/node/internal/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 

@@ -19,7 +19,7 @@ var folders = []string{
 	// commands and transactions
 	"internal/redis", "internal/errclass", "internal/watch", "internal/txn",
 	// replication and storage
-	"node", "internal/wiring", "internal/pubqueue", "membership", "ring",
+	"node", "internal/pubqueue", "membership", "ring",
 	"kv/kvtest", "kv/memcachekv", "kv/memorykv", "kv/pebblekv", "kv/rediskv",
 	// shared types and utilities
 	"client/lock", "internal/auth", "internal/evict", "internal/store", "internal/collection", "client", "internal/vocab", "kv",

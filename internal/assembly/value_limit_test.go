@@ -3,8 +3,8 @@ package assembly
 import (
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/ring/ringtest"
 )
 
 func TestClusterValueLimitIsTheSmallest(t *testing.T) {

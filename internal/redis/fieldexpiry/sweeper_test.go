@@ -13,10 +13,10 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/store/storescan"
+	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
-	"github.com/thunderdb/thunderdb/ring/ringtest"
 )
 
 // fakeNode is a node whose updates apply to its own store.

@@ -23,7 +23,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
-	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -119,7 +118,7 @@ func (r *Receipts) save(ctx context.Context, req backupproto.ReceiptRequest) err
 	}
 	numbers := cover(placement, req.ID)
 	value := saved.encode()
-	expires := now.Add(maintenance.DefaultGrace).UnixMilli() // The tombstones are kept no longer.
+	expires := now.Add(node.TombstoneGrace).UnixMilli() // The tombstones are kept no longer.
 	var puts []kv.Op
 	for _, n := range numbers {
 		puts = append(puts, kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: key(req.ID, n), Value: value, Expires: expires}})

@@ -15,7 +15,7 @@ import (
 )
 
 // coveredPackages are those whose unreached statements -cover reports.
-var coveredPackages = []string{"./internal/txn/...", "./node/internal/coordinator", "./node/replica", "./node/topology"}
+var coveredPackages = []string{"./internal/txn/...", "./node/internal/coordinator", "./node/internal/replica", "./node/topology"}
 
 const modulePrefix = "github.com/thunderdb/thunderdb/"
 

@@ -114,13 +114,13 @@ func fileNames(t *testing.T, dir string) []string {
 func TestUnreachedStatementsAreListedAndCounted(t *testing.T) {
 	t.Parallel()
 	blocks, summary := unreached([]*cover.Profile{{
-		FileName: modulePrefix + "node/replica/floor.go",
+		FileName: modulePrefix + "node/internal/replica/floor.go",
 		Blocks:   []cover.ProfileBlock{{StartLine: 1, EndLine: 4, NumStmt: 3, Count: 1}, {StartLine: 5, EndLine: 8, NumStmt: 2}},
 	}})
-	if want := "node/replica/floor.go:5: 2 unreached, up to line 8\n"; blocks != want {
+	if want := "node/internal/replica/floor.go:5: 2 unreached, up to line 8\n"; blocks != want {
 		t.Errorf("blocks = %q, want %q", blocks, want)
 	}
-	if want := "node/replica: 2 of 5 statements were never reached\n"; summary != want {
+	if want := "node/internal/replica: 2 of 5 statements were never reached\n"; summary != want {
 		t.Errorf("summary = %q, want %q", summary, want)
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
+	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/ring"
-	"github.com/thunderdb/thunderdb/ring/ringtest"
 )
 
 // partialOutage is a node of a ring in which only the members s1 to s3 are up.

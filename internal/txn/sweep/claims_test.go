@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
+	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
-	"github.com/thunderdb/thunderdb/ring/ringtest"
 )
 
 // indexedCluster has a store for each member, and a listing that never ends.

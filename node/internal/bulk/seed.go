@@ -13,8 +13,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/quorum"
-	"github.com/thunderdb/thunderdb/node/replica"
 )
 
 // The code in seed*.go implements --data. A seed is a file of initial data:

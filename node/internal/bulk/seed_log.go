@@ -15,8 +15,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/peer"
-	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 )
 
 // seedTally counts the records of a seed that are missing although no client is known to have written their keys. It is

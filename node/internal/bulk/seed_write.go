@@ -12,7 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 )
 
 // A seed's records are written by these rules, whether a load is the first or continues another:

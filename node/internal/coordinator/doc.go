@@ -30,7 +30,7 @@
 //   - A read (get.go) asks a quorum (quorum_read.go), checks that no cache has evicted the key (evict_read.go), and
 //     repairs the newest entry if too few replicas hold it (read_repair.go). getall.go reads many keys at once.
 //     direct.go does that for keys of which this node need not be a replica.
-//   - maintenance.go and spread.go serve package node/maintenance. They give a key a new version, purge
+//   - maintenance.go and spread.go serve package node/internal/maintenance. They give a key a new version, purge
 //     tombstones, and replicate an entry that a repair could not deliver. damaged.go adds damaged replicas to such a round.
 //
 // # The other files

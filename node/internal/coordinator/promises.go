@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
-	"github.com/thunderdb/thunderdb/node/replica"
 )
 
 // promises is a prepare round of Paxos that has been decided.

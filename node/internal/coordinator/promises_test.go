@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/clock"
+	"github.com/thunderdb/thunderdb/node/internal/clock"
 	"github.com/thunderdb/thunderdb/node/quorum"
 )
 

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/node/internal/ranking"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/peer"
-	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/ring"
 )
 

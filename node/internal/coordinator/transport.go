@@ -10,13 +10,13 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/internal/clock"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/ranking"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/peer"
-	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )

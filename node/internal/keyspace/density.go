@@ -8,8 +8,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/hashicorp/golang-lru/simplelru"
 
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/peer"
-	"github.com/thunderdb/thunderdb/node/replica"
 )
 
 // An unsorted page of a large store ends within a few partitions, so whatever the replicas of other partitions return

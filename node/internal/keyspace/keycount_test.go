@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/ring"
-	"github.com/thunderdb/thunderdb/ring/ringtest"
 )
 
 // answerOfRelease returns, in the form of 0.8.0, the same tallies of databases 0 and 15 for each partition.

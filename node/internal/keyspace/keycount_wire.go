@@ -6,7 +6,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/node/internal/census"
-	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 )
 
 // A replica's tallies are most of the cost of a count, so they travel in a compact form that has about a third of the

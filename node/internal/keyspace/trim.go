@@ -7,8 +7,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/peer"
-	"github.com/thunderdb/thunderdb/node/replica"
 )
 
 // countFitting returns how many of the first entries belong in a page of limit bytes, or of maxBytes if there is

@@ -13,9 +13,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
-	"github.com/thunderdb/thunderdb/node/replica"
 )
 
 // verifyListed marks evicted and purged keys as deleted in a listing's merged entries. An entry that

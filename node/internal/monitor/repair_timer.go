@@ -3,7 +3,7 @@ package monitor
 import (
 	"time"
 
-	"github.com/thunderdb/thunderdb/node/antientropy"
+	"github.com/thunderdb/thunderdb/node/internal/antientropy"
 )
 
 // repairPosition changes whenever repair advances, or something that it may wait for changes.

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/thunderdb/thunderdb/node/antientropy"
+	"github.com/thunderdb/thunderdb/node/internal/antientropy"
 )
 
 func TestRepairProgressesUntilARoundRepeatsItself(t *testing.T) {

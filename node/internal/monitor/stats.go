@@ -22,15 +22,15 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/internal/clock"
 	"github.com/thunderdb/thunderdb/node/internal/copying"
+	"github.com/thunderdb/thunderdb/node/internal/maintenance"
 	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/internal/space"
 	"github.com/thunderdb/thunderdb/node/internal/taskreport"
-	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
-	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 

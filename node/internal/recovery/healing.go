@@ -12,9 +12,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/healplan"
+	"github.com/thunderdb/thunderdb/node/internal/maintenance"
 	"github.com/thunderdb/thunderdb/node/internal/member"
-	"github.com/thunderdb/thunderdb/node/maintenance"
-	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -27,8 +27,8 @@ import (
 //  1. Drain. Every replica of the partition finishes the operations that it has begun to coordinate. Otherwise one
 //     could add this replica's lost vote to a vote that another replica gives after step 3 has read it.
 //  2. Reset. The replica drops its marks and its GC threshold, which describe the lost entries. It raises its promise
-//     floor, because a promise ends with the entry that has kept it (node/replica/damage.go).
-//  3. Copy. It pulls the partition from N-W+1 other replicas, as in a rebalance (node/maintenance/refill.go). Between
+//     floor, because a promise ends with the entry that has kept it (node/internal/replica/damage.go).
+//  3. Copy. It pulls the partition from N-W+1 other replicas, as in a rebalance (node/internal/maintenance/refill.go). Between
 //     them they have every write that was acknowledged. A key on which they cannot agree is rewritten
 //     (node/internal/coordinator/damaged.go).
 //

@@ -31,11 +31,11 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/bulk"
+	"github.com/thunderdb/thunderdb/node/internal/maintenance"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/monitor"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/internal/witness"
-	"github.com/thunderdb/thunderdb/node/maintenance"
-	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 )
 
 // replicaState holds the records that [replica.Reset] clears, by name: the marks, GC thresholds and promises.

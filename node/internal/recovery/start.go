@@ -8,7 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/member"
-	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
