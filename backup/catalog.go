@@ -15,8 +15,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 )
 
 // Manifest describes a backup and lists its files. It is written last, so a backup without one is incomplete.
@@ -173,7 +171,7 @@ func List(ctx context.Context, at Target) ([]*Backup, error) {
 	if err := reading.Wait(); err != nil {
 		return nil, err
 	}
-	coldsort.Sort(all, func(a, b *Backup) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b *Backup) int { return cmp.Compare(a.Name, b.Name) })
 	for _, b := range all { // A base sorts before the backups that depend on it.
 		if b.Fault != "" || b.After == "" {
 			continue

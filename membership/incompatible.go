@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
@@ -73,7 +72,7 @@ func (s *sightings) current(now time.Time, nodes []Node) []Incompatible {
 	maps.DeleteFunc(s.seen, func(old Incompatible, at time.Time) bool {
 		return now.Sub(at) > sightingAge || slices.ContainsFunc(nodes, func(n Node) bool { return n.Gossip == old.Addr && n.Status != Down })
 	})
-	return coldsort.Sorted(maps.Keys(s.seen), func(a, b Incompatible) int { return strings.Compare(a.String(), b.String()) })
+	return slices.SortedFunc(maps.Keys(s.seen), func(a, b Incompatible) int { return strings.Compare(a.String(), b.String()) })
 }
 
 // sight records and logs contact with an incompatible node.

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
@@ -28,7 +27,7 @@ func (p *Pool) observe(nodes []Node, cluster string) netdiag.Gossip {
 			out.Failed = append(out.Failed, netdiag.FailedDial{Node: n.Name, Outcome: outcome})
 		}
 	}
-	coldsort.Sort(out.Failed, func(a, b netdiag.FailedDial) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(out.Failed, func(a, b netdiag.FailedDial) int { return strings.Compare(a.Node, b.Node) })
 	for _, seed := range p.table.resolvedSeeds() {
 		relevant[seed.Addr] = true
 		switch {
@@ -66,7 +65,7 @@ func (p *Pool) mismatches(incompatible []Incompatible) []netdiag.Mismatch {
 			out = append(out, netdiag.Mismatch{Node: n.Name, Outcome: netdiag.OtherKey})
 		}
 	}
-	coldsort.Sort(out, func(a, b netdiag.Mismatch) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(out, func(a, b netdiag.Mismatch) int { return strings.Compare(a.Node, b.Node) })
 	return out
 }
 

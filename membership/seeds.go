@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
 )
 
@@ -116,7 +115,7 @@ func (p *Pool) counted(seeds [][]string) []Seed {
 			out[i].Boot = p.cfg.Facts.Boot
 		}
 	}
-	coldsort.Sort(out, func(a, b Seed) int { return strings.Compare(a.Addr, b.Addr) })
+	slices.SortFunc(out, func(a, b Seed) int { return strings.Compare(a.Addr, b.Addr) })
 	return slices.Compact(out)
 }
 

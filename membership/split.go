@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
@@ -78,7 +77,7 @@ func (s *splits) current(nodes []Node, since time.Time) []netdiag.Split {
 		rejoined := slices.ContainsFunc(nodes, func(n Node) bool { return n.Gossip == split.Addr && n.Status == Alive })
 		return rejoined || times.renewed.Before(since)
 	})
-	return coldsort.Sorted(maps.Keys(s.known), func(a, b netdiag.Split) int {
+	return slices.SortedFunc(maps.Keys(s.known), func(a, b netdiag.Split) int {
 		return strings.Compare(a.Addr+" "+a.Cluster, b.Addr+" "+b.Cluster)
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
@@ -250,7 +249,7 @@ func (t *table) known() []knownPeer {
 	for name, addr := range t.loaded {
 		out = append(out, knownPeer{Name: name, Gossip: addr})
 	}
-	coldsort.Sort(out, func(a, b knownPeer) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b knownPeer) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 

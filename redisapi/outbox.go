@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 )
@@ -152,7 +151,7 @@ func (s *Server) shedSubscribers() {
 			laggards = append(laggards, laggard{who, who.progress.Load()})
 		}
 	}
-	coldsort.Sort(laggards, func(a, b laggard) int { return cmp.Compare(a.since, b.since) })
+	slices.SortFunc(laggards, func(a, b laggard) int { return cmp.Compare(a.since, b.since) })
 	for _, l := range laggards {
 		if !memory.Full(clientmem.Messages) {
 			return

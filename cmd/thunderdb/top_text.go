@@ -13,7 +13,6 @@ import (
 	"github.com/fatih/color"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 )
 
 // topLines returns a sample as escaped lines that fit a window.
@@ -127,7 +126,7 @@ func phasesText(p client.Phases) string {
 		millis float64
 	}
 	phases := []phase{{"memory wait", p.Memory}, {"executor wait", p.Executor}, {"running", p.Running}, {"replica wait", p.Replicas}}
-	coldsort.Stable(phases, func(a, b phase) int { return cmp.Compare(b.millis, a.millis) })
+	slices.SortStableFunc(phases, func(a, b phase) int { return cmp.Compare(b.millis, a.millis) })
 	var parts []string
 	for _, one := range phases {
 		if share := one.millis / (p.Memory + p.Executor + p.Running + p.Replicas); share >= 0.05 {

@@ -3,9 +3,8 @@ package migrate
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"sync"
-
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 )
 
 // heldKeys remembers up to maxRemembered keys whose expiry is held, so that a release can start with the
@@ -38,7 +37,7 @@ func (h *heldKeys) releaseOps() (ops []op) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	byExpiry := func(a, b key) int { return cmp.Compare(h.expires[a], h.expires[b]) }
-	for _, k := range coldsort.Sorted(maps.Keys(h.expires), byExpiry) {
+	for _, k := range slices.SortedFunc(maps.Keys(h.expires), byExpiry) {
 		ops = append(ops, call(k.db, "release", k.name))
 	}
 	return ops

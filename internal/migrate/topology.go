@@ -10,8 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"time"
-
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 )
 
 const queryTimeout = 30 * time.Second
@@ -64,7 +62,7 @@ func topologyOf(slots map[slotRange]string) Topology {
 	var t Topology
 	var layout []byte
 	byFirstSlot := func(a, b slotRange) int { return cmp.Compare(a.first, b.first) }
-	for _, span := range coldsort.Sorted(maps.Keys(slots), byFirstSlot) {
+	for _, span := range slices.SortedFunc(maps.Keys(slots), byFirstSlot) {
 		if !slices.Contains(t.Masters, slots[span]) {
 			t.Masters = append(t.Masters, slots[span])
 		}

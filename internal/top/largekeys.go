@@ -9,7 +9,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
@@ -99,7 +98,7 @@ func (t *LargeKeys) Largest(ctx context.Context, prefix []byte, limit int) (keys
 // candidates returns each key that may be among a search's largest once, by descending size.
 func (t *LargeKeys) candidates(s *search) []candidate {
 	all := append(t.recent.within(s.prefix), s.ranking.all()...)
-	coldsort.Sort(all, compareCandidates)
+	slices.SortFunc(all, compareCandidates)
 	seen := map[string]bool{}
 	return slices.DeleteFunc(all, func(c candidate) bool {
 		duplicate := seen[c.key]

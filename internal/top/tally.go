@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 )
 
 // A tally is full at maxBytes, counting itemBytes for each item beside its key.
@@ -70,6 +68,6 @@ func weights[K comparable, V any](tallies ...tally[K, V]) map[K]int64 {
 
 // heaviest returns up to limit keys, the heaviest first.
 func heaviest[K comparable](sums map[K]int64, limit int) []K {
-	keys := coldsort.Sorted(maps.Keys(sums), func(a, b K) int { return cmp.Compare(sums[b], sums[a]) })
+	keys := slices.SortedFunc(maps.Keys(sums), func(a, b K) int { return cmp.Compare(sums[b], sums[a]) })
 	return keys[:min(limit, len(keys))]
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/kv"
@@ -249,7 +248,7 @@ func (e *engine) flushMemTables(ctx context.Context) error {
 // reclaimSteps divides the key space into ranges to compact one at a time. The tables that end in one range
 // total about limit bytes, and all belong to the same one of the reclaimParts key ranges.
 func (c *config) reclaimSteps(tables []pebble.SSTableInfo, limit uint64) (steps []pebble.KeyRange) {
-	coldsort.Sort(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
+	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
 	start := []byte{0}
 	size := uint64(0)
 	for i := range tables {

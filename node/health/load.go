@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/vocab/backlog"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
@@ -115,7 +114,7 @@ func leading(shares map[string]float64, intro string) string {
 		total += share
 	}
 	var parts []string
-	for _, command := range coldsort.Sorted(maps.Keys(shares), func(a, b string) int { return cmp.Or(cmp.Compare(shares[b], shares[a]), cmp.Compare(a, b)) }) {
+	for _, command := range slices.SortedFunc(maps.Keys(shares), func(a, b string) int { return cmp.Or(cmp.Compare(shares[b], shares[a]), cmp.Compare(a, b)) }) {
 		if len(parts) < named && shares[command] > negligible*total {
 			parts = append(parts, fmt.Sprintf("%s (%.0f%%)", command, 100*shares[command]/total))
 		}

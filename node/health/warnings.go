@@ -9,7 +9,6 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/store/unreadable"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
@@ -137,7 +136,7 @@ func (v *View) expiring(nodes []string, expiry func(Process) time.Time, subject,
 		}
 	}
 	var out []Problem
-	for _, at := range coldsort.Sorted(maps.Keys(affected), time.Time.Compare) {
+	for _, at := range slices.SortedFunc(maps.Keys(affected), time.Time.Compare) {
 		when := "expires in " + formatDuration(at.Sub(v.Now))
 		if at.Before(v.Now) {
 			when = "expired " + v.since(at) + " ago"

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/node/internal/planner"
@@ -54,7 +53,7 @@ func (h *hardState) vetoers(isUp func(ring.Member) bool) []ring.Member {
 	members := slices.DeleteFunc(slices.Clone(h.newest().Members), func(m ring.Member) bool {
 		return !isUp(m) || h.cancellableBy(m.Storage) == 0
 	})
-	coldsort.Stable(members, func(a, b ring.Member) int {
+	slices.SortStableFunc(members, func(a, b ring.Member) int {
 		return cmp.Compare(h.cancellableBy(a.Storage), h.cancellableBy(b.Storage))
 	})
 	return members

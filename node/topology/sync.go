@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
@@ -258,6 +257,6 @@ func group(self uint64, p int, from *ring.Ring, gone func(uint64) bool, up func(
 		}
 		return 0
 	}
-	coldsort.Stable(g.Members, func(a, b ring.Member) int { return cmp.Compare(rank(a), rank(b)) })
+	slices.SortStableFunc(g.Members, func(a, b ring.Member) int { return cmp.Compare(rank(a), rank(b)) })
 	return g
 }

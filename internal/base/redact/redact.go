@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 )
 
 const mask = "***"
@@ -44,7 +42,7 @@ func Message(text string, inputs []string) string {
 	for _, input := range inputs {
 		secrets = append(secrets, credentialsIn(input)...)
 	}
-	coldsort.Sort(secrets, func(a, b string) int { return cmp.Compare(len(b), len(a)) }) // One may end with another.
+	slices.SortFunc(secrets, func(a, b string) int { return cmp.Compare(len(b), len(a)) }) // One may end with another.
 	for _, secret := range secrets {
 		quoted := strconv.Quote(secret)
 		text = strings.ReplaceAll(text, quoted[1:len(quoted)-1]+"@", mask+"@")

@@ -27,8 +27,6 @@ func BeforeRetry(ctx context.Context, d time.Duration) bool {
 }
 
 // Ticks yields the time once in each interval until ctx is done. The ticks are [Aligned], so the first may come early.
-//
-//go:noinline // Each caller would get a copy of the iterator.
 func Ticks(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
 	return func(yield func(time.Time) bool) {
 		timer := time.NewTimer(Aligned(interval))

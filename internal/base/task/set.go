@@ -6,8 +6,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 )
 
 // Grace is how long a task must keep failing before that needs an operator's attention.
@@ -73,7 +71,7 @@ func (s *Set) TaskFailures() []Failure {
 			failures = append(failures, f.failure)
 		}
 	}
-	coldsort.Stable(failures, func(a, b Failure) int {
+	slices.SortStableFunc(failures, func(a, b Failure) int {
 		return cmp.Or(cmp.Compare(a.Task, b.Task), cmp.Compare(b.Last.Sub(b.Since), a.Last.Sub(a.Since)))
 	})
 	return slices.CompactFunc(failures, func(a, b Failure) bool { return a.Task == b.Task })

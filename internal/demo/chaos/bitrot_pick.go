@@ -8,10 +8,9 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
-
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 )
 
 // databaseName is the directory within a store that holds Pebble's files.
@@ -88,6 +87,6 @@ func newestFirst(dir string, t FileType) (names []string, err error) {
 			names = append(names, entry.Name())
 		}
 	}
-	coldsort.Sort(names, func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(b, a)) })
+	slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(b, a)) })
 	return names, nil
 }

@@ -44,7 +44,6 @@ type blockingPop struct {
 
 type blockingParser func(args [][]byte) (blockingPop, error)
 
-//go:noinline
 func blocking(name string, arity int, keys Keys, parse blockingParser, summary string) Command {
 	c := define(name, arity, keys, Modify, func(ks Keyspace, args [][]byte) resp.Value {
 		pop, err := parse(args)
@@ -134,8 +133,6 @@ func checkTimeout(millis, now int64) (time.Duration, error) {
 }
 
 // parseBlockingPop returns the parser of BLPOP, BRPOP, BZPOPMIN or BZPOPMAX: key... timeout.
-//
-//go:noinline
 func parseBlockingPop(t collection.Type, end side) blockingParser {
 	take := func(ks Keyspace, source *object) resp.Value {
 		popped := source.pop(end)[0]

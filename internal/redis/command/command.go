@@ -44,9 +44,6 @@ type Keyspace interface {
 // Handler runs a command. args starts with the command's name and matches its arity. A handler may
 // run several times for one request, so it must depend only on its parameters. If it returns an
 // error reply, it must not have written anything.
-//
-// Functions that return a large Handler for many commands are marked go:noinline. Inlining would put an identical
-// copy of the handler into the binary for each command.
 type Handler func(ks Keyspace, args [][]byte) resp.Value
 
 // Access says what a command does with its keys.

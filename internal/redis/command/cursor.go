@@ -47,8 +47,6 @@ func parseCursorOptions(t collection.Type, args [][]byte) (o cursorOptions, err 
 }
 
 // scanElements returns the handler of a scan that returns the given parts of each element.
-//
-//go:noinline
 func scanElements(t collection.Type, parts ...projection) Handler {
 	return func(ks Keyspace, args [][]byte) resp.Value {
 		cursor, err := strconv.ParseUint(string(args[2]), 10, 64)

@@ -73,8 +73,6 @@ func setExpiry(ks Keyspace, key []byte, e *kv.Entry, expires int64) {
 
 // expire returns the handler of a command in the EXPIRE family. unit is the equivalent option of SET: EX, PX,
 // EXAT or PXAT.
-//
-//go:noinline
 func expire(command, unit string) Handler {
 	return func(ks Keyspace, args [][]byte) resp.Value {
 		old := ks.Get(args[1])

@@ -43,7 +43,6 @@ func (o *object) push(end side, items ...[]byte) {
 	o.Splice(at, at, elements...)
 }
 
-//go:noinline
 func listPush(end side, create bool) Handler {
 	return func(ks Keyspace, args [][]byte) resp.Value {
 		list, err := open(ks, args[1], collection.List)

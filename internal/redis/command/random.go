@@ -71,8 +71,6 @@ func (o *object) drawReply(ks Keyspace, f replyForm, count int64) resp.Value {
 
 // randomElements returns the handler of HRANDFIELD, SRANDMEMBER or ZRANDMEMBER: key [count [option]].
 // The option, if the command has one, selects another form for the reply.
-//
-//go:noinline
 func randomElements(t collection.Type, option string, withOption replyForm) Handler {
 	return func(ks Keyspace, args [][]byte) resp.Value {
 		count, err := parseRandomCount(args[2:], option)

@@ -43,8 +43,6 @@ func streamCommands() []Command {
 }
 
 // failable returns a Handler that replies with the error of run, if there is one.
-//
-//go:noinline
 func failable(run func(Keyspace, [][]byte) (resp.Value, error)) Handler {
 	return func(ks Keyspace, args [][]byte) resp.Value {
 		reply, err := run(ks, args)

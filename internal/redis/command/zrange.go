@@ -102,7 +102,6 @@ func limitRange(offset, count int64, length int) (from, to int) {
 	return from, from + atMost(count, length-from)
 }
 
-//go:noinline
 func zRange(defaults rangeQuery) Handler {
 	return func(ks Keyspace, args [][]byte) resp.Value {
 		q := defaults

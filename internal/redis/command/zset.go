@@ -153,7 +153,6 @@ func zPop(end side) Handler {
 	}
 }
 
-//go:noinline
 func zRank(command string, from side) Handler {
 	return func(ks Keyspace, args [][]byte) resp.Value {
 		withScore := len(args) == 4

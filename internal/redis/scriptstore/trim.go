@@ -2,8 +2,8 @@ package scriptstore
 
 import (
 	"math"
+	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/redis/script"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
@@ -124,7 +124,7 @@ func (s *Store) trim(c Cluster, class Class, added *script.Program) error {
 			scripts[i].saved, excess = kv.Version{Time: math.MaxUint64}, excess-scriptTag(scripts[i].record[0]).size()
 		}
 	}
-	coldsort.Sort(scripts, func(a, b stored) int { return a.saved.Compare(b.saved) })
+	slices.SortFunc(scripts, func(a, b stored) int { return a.saved.Compare(b.saved) })
 	var oldest [][]byte
 	for ; excess > 0 && len(scripts) > 0; scripts = scripts[1:] {
 		oldest, excess = append(oldest, scripts[0].record), excess-scriptTag(scripts[0].record[0]).size()

@@ -9,7 +9,6 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
@@ -44,7 +43,7 @@ func Diagnose(faults []Fault) []Diagnosis {
 		left := slices.DeleteFunc(slices.Clone(faults), func(f Fault) bool {
 			return f.Kind != kind || unreachable[f.To] && kind != LargePackets
 		})
-		coldsort.Stable(left, func(a, b Fault) int { return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.From, b.From)) })
+		slices.SortStableFunc(left, func(a, b Fault) int { return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.From, b.From)) })
 		for len(left) > 0 {
 			end := busiestEnd(left)
 			group := slices.DeleteFunc(slices.Clone(left), func(f Fault) bool { return !end.has(f) })

@@ -48,8 +48,6 @@ func CallOf[In, Out any](question string, answer peer.AnswerFunc) Call[In, Out] 
 }
 
 // Register makes a server answer the call.
-//
-//go:noinline // Each caller would get a copy of the handler.
 func (c Call[In, Out]) Register(server *peer.Server) {
 	server.Answer(c.Question, func(ctx context.Context, raw json.RawMessage) (any, error) {
 		var in In

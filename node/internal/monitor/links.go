@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
@@ -185,7 +184,7 @@ func (c *LinkChecker) faults(view *membership.View, now time.Time) (faults []net
 	for _, l := range c.links {
 		faults = append(faults, l.faults(c.name, view.Network(), now)...)
 	}
-	coldsort.Sort(faults, func(a, b netdiag.Fault) int {
+	slices.SortFunc(faults, func(a, b netdiag.Fault) int {
 		return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.From, b.From), cmp.Compare(a.Kind, b.Kind))
 	})
 	return faults

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/node/internal/ringrules"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/ring"
@@ -126,5 +125,5 @@ func inAny(rings []*ring.Ring, storage uint64) bool {
 
 // SortMembers sorts members by name, which is the order in which they propose.
 func SortMembers(members []ring.Member) {
-	coldsort.Sort(members, func(a, b ring.Member) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(members, func(a, b ring.Member) int { return strings.Compare(a.Name, b.Name) })
 }

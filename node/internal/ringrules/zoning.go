@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -44,7 +43,7 @@ func count(members []ring.Member, replicas int) census {
 	}
 	// A member holds at most one replica of a key, whatever its weight. The others share the rest.
 	rest := int64(min(replicas, len(members)))
-	for _, m := range coldsort.Sorted(slices.Values(members), func(a, b ring.Member) int { return b.Weight - a.Weight }) {
+	for _, m := range slices.SortedFunc(slices.Values(members), func(a, b ring.Member) int { return b.Weight - a.Weight }) {
 		if int64(m.Weight)*rest > c.whole {
 			c.whole -= int64(m.Weight)
 			rest--
@@ -102,7 +101,7 @@ func overloads(before, after census, replicas int) bool {
 		return false
 	}
 	// The smaller zones share the replicas that the larger ones may no longer hold.
-	zones := coldsort.Sorted(maps.Values(after.zones), func(a, b group) int { return cmp.Or(cmp.Compare(a.share, b.share), a.members-b.members) })
+	zones := slices.SortedFunc(maps.Values(after.zones), func(a, b group) int { return cmp.Or(cmp.Compare(a.share, b.share), a.members-b.members) })
 	var smaller group
 	for i, zone := range zones {
 		smaller = smaller.plus(zone)

@@ -5,11 +5,10 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2/record"
 	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 )
 
 // Replay visits the batches that Pebble will replay when it opens the database in dir, oldest first. They are all
@@ -29,7 +28,7 @@ func Replay(fs vfs.FS, dir, manifestPath string, visit func(batch []byte) error)
 			logs = append(logs, name)
 		}
 	}
-	coldsort.Sort(logs, func(a, b FileName) int { return cmp.Compare(a.Number, b.Number) })
+	slices.SortFunc(logs, func(a, b FileName) int { return cmp.Compare(a.Number, b.Number) })
 	for i, log := range logs {
 		path := fs.PathJoin(dir, log.String())
 		err := replayLog(fs, path, log.Number, visit)

@@ -9,8 +9,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 )
 
 // The code in salvage*.go reads what is left in the tables and logs of a Pebble database, without its MANIFEST. It skips
@@ -115,7 +113,7 @@ func takeSmallest(cursors []cursor) (writes []write) {
 
 // liveValues returns the values that no later write has deleted, newest first.
 func liveValues(writes []write) (values [][]byte) {
-	coldsort.Sort(writes, func(a, b write) int { return cmp.Compare(b.seq, a.seq) })
+	slices.SortFunc(writes, func(a, b write) int { return cmp.Compare(b.seq, a.seq) })
 	for _, w := range writes {
 		switch w.kind {
 		case pebble.InternalKeyKindSet:

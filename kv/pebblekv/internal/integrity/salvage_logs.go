@@ -8,8 +8,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/batchrepr"
-
-	"github.com/thunderdb/thunderdb/internal/base/coldsort"
 )
 
 // logBlock is the unit in which a log is framed. Reading can resume at each multiple of it.
@@ -63,7 +61,7 @@ func (f SalvageFiles) readLogs(spans []pebble.KeyRange) (*logged, rangeDeletions
 			return nil, nil, err
 		}
 	}
-	coldsort.Sort(all, func(a, b write) int { return bytes.Compare(a.key, b.key) })
+	slices.SortFunc(all, func(a, b write) int { return bytes.Compare(a.key, b.key) })
 	return &all, deletions, nil
 }
 
