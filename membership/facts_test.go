@@ -31,30 +31,39 @@ func TestMetadataRoundTripsAndRejectsTruncation(t *testing.T) {
 		if err != nil || got != f {
 			t.Errorf("decodeFacts = %+v, %v; want %+v", got, err, f)
 		}
-		levels := len(buf) - 6 // three levels, the eviction policy, the value limit and the store
+		const tail = 8 + 3 + 3 + 3 // Storage, three zeros, three levels, the eviction policy, the value limit and the store
 		for n := range buf {
-			if n == levels-3-8 || n >= levels-3 && n <= levels || n >= len(buf)-2 { // where the encodings of older releases end
-				continue
-			}
-			if _, err := decodeFacts(buf[:n]); !errors.Is(err, errBadFacts) {
+			got, err := decodeFacts(buf[:n])
+			switch {
+			case n < len(buf)-tail && !errors.Is(err, errBadFacts):
 				t.Errorf("%+v cut to %d bytes: %v, want errBadFacts", f, n, err)
+			case n >= len(buf)-tail && !got.Obsolete:
+				t.Errorf("%+v cut to %d bytes: %+v, %v; want an obsolete node", f, n, got, err)
 			}
 		}
 	}
 }
 
-// The bytes are those that such a release sent. Do not change them.
-func TestMetadataIsCompatibleWithReleasesWithoutStorageIDs(t *testing.T) {
+// The bytes are those that 0.2.0 and 0.6.0 sent. Such a node must be named, so its metadata is read.
+func TestMetadataOfAnObsoleteReleaseIsRecognized(t *testing.T) {
 	t.Parallel()
-	older := []byte("\x01\x00\x00\x00\x00\x00\x00\x00\x03\x04\x02\x02\x01c\x03h:1\x03p:2\x01z\x02v1")
-	want := NodeMeta{Cluster: "c", HTTP: "h:1", Peer: "p:2", Zone: "z", Software: "v1", Weight: 1, Boot: 3, Ring: 4, Member: true}
-	if got, err := decodeFacts(older); err != nil || got != want {
-		t.Errorf("decodeFacts = %+v, %v; want %+v", got, err, want)
+	const common = "\x01\x00\x00\x00\x00\x00\x00\x00\x03\x04\x02\x02\x01c\x03h:1\x03p:2\x01z\x02v1" +
+		"\x00\x00\x00\x00\x00\x00\x00\x05\x00\x00\x00"
+	want := NodeMeta{
+		Cluster: "c", HTTP: "h:1", Peer: "p:2", Zone: "z", Software: "v1", Weight: 1, Boot: 3, Ring: 4, Member: true, Storage: 5, Obsolete: true,
 	}
-	want.Storage = 5
-	buf, err := want.encode()
-	if err != nil || !bytes.HasPrefix(buf, older) {
-		t.Errorf("encode = %x, %v; want the prefix %x, which older releases can read", buf, err, older)
+	if got, err := decodeFacts([]byte(common)); err != nil || got != want {
+		t.Errorf("0.2.0: decodeFacts = %+v, %v; want %+v", got, err, want)
+	}
+	const withLevels = common + "\x03\x03\x03\x00\x10"
+	want.Levels = Levels{Supported: 3, Required: 3, Enabled: 3}
+	want.ValueMiB = 16
+	if got, err := decodeFacts([]byte(withLevels)); err != nil || got != want {
+		t.Errorf("0.6.0: decodeFacts = %+v, %v; want %+v", got, err, want)
+	}
+	want.Store = 3
+	if buf, err := want.encode(); err != nil || string(buf) != withLevels+"\x03" {
+		t.Errorf("encode = %x, %v; want what 0.13.0 reads", buf, err)
 	}
 }
 
@@ -153,6 +162,7 @@ func FuzzDecodeFacts(f *testing.F) {
 		if errors.Is(err, ErrTooLong) {
 			return
 		}
+		facts.Obsolete = false // It is not encoded.
 		got, err := decodeFacts(again)
 		if err != nil || got != facts {
 			t.Errorf("a round trip of %+v = %+v, %v; want it unchanged", facts, got, err)
@@ -183,7 +193,7 @@ func FuzzStamp(f *testing.F) {
 	})
 }
 
-func TestEarlierReleasesSeeAHeldLevelAsTheSupportedOne(t *testing.T) {
+func TestMetadataOfAHeldNodeRoundTrips(t *testing.T) {
 	t.Parallel()
 	meta := NodeMeta{Levels: Levels{Supported: 3, Required: 2, Enabled: 2, Held: true}}
 	buf, err := meta.encode()
@@ -193,9 +203,7 @@ func TestEarlierReleasesSeeAHeldLevelAsTheSupportedOne(t *testing.T) {
 	if got, err := decodeFacts(buf); err != nil || got != meta {
 		t.Errorf("decodeFacts = %+v, %v; want %+v", got, err, meta)
 	}
-	const unread = 2 // Release 0.6.0 skips the kind of store and the supported level.
-	got, err := decodeFacts(buf[:len(buf)-unread])
-	if want := (Levels{Supported: 2, Required: 2, Enabled: 2}); err != nil || got.Levels != want {
-		t.Errorf("got %+v, %v, want %+v", got.Levels, err, want)
+	if _, err := decodeFacts(buf[:len(buf)-1]); !errors.Is(err, errBadFacts) {
+		t.Errorf("without the supported level: %v, want errBadFacts", err)
 	}
 }

@@ -30,10 +30,18 @@ func (v *View) versions() []Problem {
 		out = append(out, p)
 	}
 	self, _ := v.Pool.Find(v.Self)
-	var older []string
+	var older, unsupported []string
 	for _, node := range v.Pool.Nodes() {
 		switch {
-		case node.Status == membership.Down || node.Storage == 0: // it has not opened its store yet
+		case node.Status == membership.Down:
+		case node.Obsolete:
+			out = append(out, Problem{
+				Kind: problemkind.IncompatibleVersion, State: Degraded, Node: node.Name,
+				Advice: remedy.Manual(remedy.Upgrade, "Upgrade it; see docs/reference/older-releases.md.", node.Name),
+				What: fmt.Sprintf("%s is refused: its version (%s) is too old to share a cluster with this one",
+					node.Name, feature.ReleaseOfMember(node.Software)),
+			})
+		case node.Storage == 0: // it has not opened its store yet
 		case node.Levels.Supported < self.Levels.Required:
 			out = append(out, Problem{
 				Kind: problemkind.IncompatibleVersion, State: Degraded, Node: node.Name,
@@ -43,7 +51,16 @@ func (v *View) versions() []Problem {
 			})
 		case node.Levels.Supported < self.Levels.Supported:
 			older = append(older, node.Name)
+		case feature.ReleasesBehind(node.Software, self.Software) > 1:
+			unsupported = append(unsupported, node.Name)
 		}
+	}
+	if len(unsupported) > 0 {
+		out = append(out, Problem{
+			Kind: problemkind.UpgradeUnfinished, State: OK, Warning: "version",
+			Advice: remedy.Manual(remedy.Upgrade, fmt.Sprintf("Upgrade %s, one at a time.", list(unsupported)), unsupported...),
+			What:   "some members are more than one release older than this node, so some requests can fail",
+		})
 	}
 	if len(older) > 0 {
 		out = append(out, Problem{
@@ -62,7 +79,7 @@ func (v *View) heldLevel() []Problem {
 		return nil
 	}
 	self, _ := v.Pool.Find(v.Self)
-	effect := "this version has no higher level, so no feature is disabled, but SCAN on the disk store is slower"
+	effect := "this version has no higher level, so no feature is disabled"
 	if disabled := feature.Above(self.Levels.Required); len(disabled) > 0 {
 		effect = "that disables " + english.OxfordWordSeries(disabled, "and")
 	}

@@ -21,11 +21,14 @@ func levelOf(h http.Header) uint32 {
 }
 
 // acceptsLevel returns ErrForeign if level, the highest that the peer supports, is below the feature level that
-// this node requires.
+// this node requires, or if the peer's release is obsolete.
 func (id *Identity) acceptsLevel(peer string, level uint32) error {
 	if required := id.Levels().Required; level < required {
 		return fmt.Errorf("%w: the cluster requires feature level %d, and the version on %s supports %d: upgrade it",
 			ErrForeign, required, peer, level)
+	}
+	if id.Obsolete != nil && id.Obsolete(peer) {
+		return fmt.Errorf("%w: %s runs 0.6.0 or earlier: upgrade it", ErrForeign, peer)
 	}
 	return nil
 }

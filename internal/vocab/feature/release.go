@@ -2,7 +2,9 @@ package feature
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
+	"strings"
 )
 
 // This file turns what identifies a build, such as a commit, into a version number.
@@ -62,6 +64,23 @@ func ReleaseOfMember(reported string) string {
 		return commit + "+dirty"
 	}
 	return cmp.Or(numbers[commit], commit)
+}
+
+// ReleasesBehind returns how many releases older than this build the version that a node reports is. It returns 0 for
+// a later version, for one that has no number, and for own, which is the version that this build reports.
+func ReleasesBehind(reported, own string) int {
+	theirs, numbered := minorOf(ReleaseOfMember(reported))
+	if !numbered || reported == own {
+		return 0
+	}
+	ours, _ := minorOf(CurrentRelease)
+	return max(0, ours-theirs)
+}
+
+// minorOf returns N for a version 0.N.x.
+func minorOf(version string) (minor int, found bool) {
+	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "0.%d.", &minor)
+	return minor, err == nil
 }
 
 // commitOf returns "" unless id is that of an untagged build. dirty means that it has uncommitted changes.

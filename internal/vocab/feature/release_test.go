@@ -45,3 +45,24 @@ func TestEarlierReleasesAreShownByNumber(t *testing.T) {
 		}
 	}
 }
+
+func TestCountsTheReleasesThatAMemberIsBehind(t *testing.T) {
+	t.Parallel()
+	const own = "0.1.0" // a name that was chosen for the build
+	current, _ := minorOf(CurrentRelease)
+	for reported, want := range map[string]int{
+		"0.13.0-dev+03c381434645": current - 13,
+		"0.12.0-dev":              current - 12,
+		"v0.7.1":                  current - 7,
+		"5c5d0bd67750":            current - 2,
+		CurrentRelease:            0,
+		"0.999.0":                 0,
+		"v1.2.3":                  0,
+		"nightly":                 0,
+		own:                       0,
+	} {
+		if got := ReleasesBehind(reported, own); got != want {
+			t.Errorf("%q: got %d, want %d", reported, got, want)
+		}
+	}
+}

@@ -25,25 +25,23 @@ func TestHoldKeepsTheLevelOfAnExistingCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	state := func() *topology.State { return &topology.State{Confirmed: true, Live: []*ring.Ring{r}} }
-	empty := levels(3, 0, 0)
-	upgraded := levels(3, 2, 2)
+	empty := levels(4, 3, 0)
+	upgraded := levels(4, 3, 3)
 	for name, c := range map[string]struct {
 		hold             bool
 		own, other, want membership.Levels
 	}{
 		"this node holds":            {true, held(upgraded), upgraded, held(upgraded)},
 		"another node holds":         {false, upgraded, held(upgraded), upgraded},
-		"no node holds":              {false, upgraded, upgraded, levels(3, 3, 2)},
+		"no node holds":              {false, upgraded, upgraded, levels(4, 4, 3)},
 		"an empty store":             {true, empty, upgraded, held(upgraded)},
-		"a member at level 0":        {true, empty, levels(0, 0, 0), held(empty)},
-		"a member holds level 0":     {true, empty, held(empty), held(empty)},
-		"a new cluster":              {true, empty, empty, levels(3, 3, 0)},
-		"a new cluster of old nodes": {true, empty, levels(2, 0, 0), levels(3, 2, 0)},
-		"the hold comes too late":    {true, held(upgraded), levels(3, 3, 3), held(levels(3, 3, 3))},
+		"a new cluster":              {true, empty, empty, levels(4, 4, 3)},
+		"a new cluster of old nodes": {true, empty, levels(3, 3, 0), upgraded},
+		"the hold comes too late":    {true, held(upgraded), levels(4, 4, 4), held(levels(4, 4, 4))},
 	} {
 		n := &Negotiator{cfg: NegotiatorConfig{State: state, Hold: c.hold}}
 		view := membership.NewView([]membership.Node{node("a", membership.Alive, c.own), node("b", membership.Alive, c.other)})
-		if got := n.wanted(c.own, view); got != c.want {
+		if got := n.wanted(c.own, n.members(), view); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
 	}
@@ -51,11 +49,8 @@ func TestHoldKeepsTheLevelOfAnExistingCluster(t *testing.T) {
 
 func TestHeldFeatureSaysHowToEndTheHold(t *testing.T) {
 	t.Parallel()
-	n := negotiator(t, node("b", membership.Alive, held(levels(1, 0, 0))), node("c", membership.Alive, levels(1, 0, 0)))
-	if err := n.Check(1, "X"); !errors.Is(err, feature.ErrDisabled) || !strings.Contains(err.Error(), "restart b without THUNDERDB_HOLD_FEATURE_LEVEL") {
+	n := negotiator(t, node("b", membership.Alive, held(levels(4, 3, 3))), node("c", membership.Alive, levels(4, 3, 3)))
+	if err := n.Check(4, "X"); !errors.Is(err, feature.ErrDisabled) || !strings.Contains(err.Error(), "restart b without THUNDERDB_HOLD_FEATURE_LEVEL") {
 		t.Errorf("got %v", err)
-	}
-	if !n.Lacks(1) {
-		t.Error("data would not be written as the earlier release writes it")
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
-// Releases up to 0.5.0 send no calls (see call.go). But every Timing.Rejoin they start a push/pull with
-// their seeds and missing members, and its node list includes a failed node for Timing.Dead. A node without
-// seeds treats a push/pull that lists it as a call. If it receives any other gossip from a cluster, it waits
-// for such a push/pull.
+// A call (see call.go) can be lost. But every Timing.Rejoin, members also start a push/pull with their seeds
+// and missing members, and its node list includes a failed node for Timing.Dead. A node without seeds treats a
+// push/pull that lists it as a call. If it receives any other gossip from a cluster, it waits for a call or
+// such a push/pull.
 
 // overhear lets a node without seeds check ordinary gossip for signs that a cluster expects it to rejoin.
 func (p *Pool) overhear(theirs *stamp, body []byte) {

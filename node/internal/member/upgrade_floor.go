@@ -1,0 +1,129 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// Requests assume feature.Floor, so a node serves clients only once it has enabled that level. It gets there in one of three ways:
+//
+//   - A store without a ring has no data to migrate, and requires the floor from the start. The negotiation of upgrade.go
+//     then enables it, because all members of a new cluster require it.
+//   - A store that requires less was written by an older release. Its node gossips the saved levels, so that it does not
+//     disturb members that still run that release. Once a majority has confirmed the ring, it migrates the cluster's data
+//     and enables the floor. Neither a hold nor a member that is down delays that. After a crash, it starts over.
+//   - A node adopts the floor from any member that has enabled it.
+
+var (
+	errMigrating = errors.New("the data of an older release is being upgraded, which needs a majority of the members")
+	errNoLevel   = errors.New("this node is waiting for the other members' feature level")
+
+	// ErrOlderCluster is returned by [Negotiator.Run] if members run a release with which this node cannot share a cluster.
+	ErrOlderCluster = errors.New("this version cannot join the running cluster")
+)
+
+// StartAtFloor makes a node without a ring require feature.Floor. Call it before Run.
+func (n *Negotiator) StartAtFloor(ctx context.Context) error {
+	levels := n.Levels()
+	if levels.Required >= feature.Floor {
+		return nil
+	}
+	levels.Required = feature.Floor
+	return n.raise(ctx, levels)
+}
+
+// BelowFloor returns why this node has not enabled feature.Floor, or nil.
+func (n *Negotiator) BelowFloor() error {
+	switch levels := n.Levels(); {
+	case levels.Enabled >= feature.Floor:
+		return nil
+	case levels.Required < feature.Floor:
+		return errMigrating
+	}
+	return errNoLevel
+}
+
+// Migrating returns ErrNotReady while this node must not serve clients, because it has not enabled feature.Floor. A new
+// node is about to do so, and waits briefly.
+func (n *Negotiator) Migrating() error {
+	if n.Enabled(feature.Floor) {
+		return nil
+	}
+	if n.Levels().Required >= feature.Floor && n.cfg.State() != nil {
+		n.await(feature.Floor)
+	}
+	return NotReadyBecause(n.BelowFloor())
+}
+
+// migrate converts the cluster's data, and enables feature.Floor. enabled is the highest level that a member has enabled.
+func (n *Negotiator) migrate(ctx context.Context, own membership.Levels, enabled feature.Level) error {
+	// If this node requires a level, the others may have enabled it.
+	from := max(own.Required, enabled)
+	if err := n.cfg.Migrate(ctx, from); err != nil {
+		return fmt.Errorf("upgrade the data from feature level %d: %w", from, err)
+	}
+	own.Required = feature.Floor
+	own.Enabled = feature.Floor
+	return n.raise(ctx, own)
+}
+
+// refuseOlderCluster returns ErrOlderCluster if this node must leave the cluster to the members that run an older release.
+// software is its own version. members is its saved ring, and may be empty.
+func refuseOlderCluster(own membership.Levels, software string, members []ring.Member, view *membership.View) error {
+	running := runningMembers(members, view)
+	highest, _ := highestLevels(members, view)
+	unmigrated := own.Required < feature.Floor && highest.Enabled < feature.Floor
+
+	// Obsolete nodes are refused as peers. A minority of them must not stop the others, unless a migration would make it exit.
+	obsolete := describe(running, func(node membership.Node) bool { return node.Obsolete })
+	size := max(len(members), len(running))
+	if len(obsolete) > 0 && (unmigrated || 2*len(obsolete) >= size) {
+		return fmt.Errorf("%w: it has members that run 0.6.0 or earlier: %s; restart this node with its former binary and upgrade node by node to "+
+			"0.13.0 first, or, unless the data is in memory, stop all nodes and start them with this version; see docs/reference/older-releases.md",
+			ErrOlderCluster, strings.Join(obsolete, ", "))
+	}
+
+	// At level 0, an earlier release would keep using the keys that the migration moves.
+	atZero := describe(running, func(node membership.Node) bool {
+		return node.Levels.Required == 0 && feature.ReleasesBehind(node.Software, software) > 0
+	})
+	if len(atZero) > 0 && unmigrated && max(own.Required, highest.Enabled) == 0 {
+		return fmt.Errorf("%w: it has members at feature level 0: %s; restart this node with its former binary, end any hold, and wait until all "+
+			"members are up, or, unless the data is in memory, stop all nodes and start them with this version; see docs/reference/older-releases.md",
+			ErrOlderCluster, strings.Join(atZero, ", "))
+	}
+	return nil
+}
+
+// runningMembers returns the members that gossip shows as up. Without a ring, these are the nodes that call themselves members.
+func runningMembers(members []ring.Member, view *membership.View) []membership.Node {
+	var running []membership.Node
+	for _, node := range view.Nodes() {
+		isMember := node.Member
+		if len(members) > 0 {
+			isMember = slices.ContainsFunc(members, func(m ring.Member) bool { return m.Name == node.Name })
+		}
+		if isMember && node.Status != membership.Down {
+			running = append(running, node)
+		}
+	}
+	return running
+}
+
+// describe returns the names and versions of the nodes that match.
+func describe(nodes []membership.Node, matches func(membership.Node) bool) []string {
+	var names []string
+	for _, node := range nodes {
+		if matches(node) {
+			names = append(names, fmt.Sprintf("%s (%s)", node.Name, feature.ReleaseOfMember(node.Software)))
+		}
+	}
+	return names
+}
