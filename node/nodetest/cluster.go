@@ -98,6 +98,8 @@ type Options struct {
 	redisConnections int
 	// retain is txn.Config.Retain for each process that assemble creates.
 	retain time.Duration
+	// lossy makes the store of each process that assemble creates declare that it may evict any entry.
+	lossy bool
 }
 
 func (o Options) withDefaults() Options {

@@ -70,7 +70,7 @@ func TestRandomPopsSurviveTheCoordinator(t *testing.T) {
 	scenario(t, Options{Functions: rediscmd.Functions()}, func(t *testing.T, c *Cluster) {
 		c.Await("exactly-once forwarding", func() (err error) {
 			for _, name := range three {
-				err = cmp.Or(err, c.Node(name).CheckFeature(feature.ExactlyOnce, "SPOP"))
+				err = cmp.Or(err, c.Node(name).CheckFeature(feature.Supported, "SPOP"))
 			}
 			return err
 		})

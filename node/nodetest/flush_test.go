@@ -39,7 +39,7 @@ func upgradedWith(t *testing.T, opts Options) *Cluster {
 	t.Helper()
 	c := New(t, opts)
 	for _, name := range c.Live() {
-		c.Await("the feature level", func() error { return c.Node(name).CheckFeature(feature.Flush, "a flush") })
+		c.Await("the feature level", func() error { return c.Node(name).CheckFeature(feature.Supported, "a flush") })
 	}
 	return c
 }

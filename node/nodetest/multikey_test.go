@@ -155,8 +155,6 @@ func TestCommandsOnSeveralKeysThatNeedNoExecutor(t *testing.T) {
 		c.expect("[1 nil 2]", "n2", "MGET", "a", "missing", "b")
 		c.expect("3", "n2", "EXISTS", "a", "a", "b", "missing")
 		c.expect("OK", "n2", msetAll(slices.Repeat([]string{"many"}, 8193), "v")...)
-		c.atLevel1.Store(true)
-		c.expect("3", "n3", "DEL", "a", "b", "many")
 	})
 }
 

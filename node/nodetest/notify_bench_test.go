@@ -32,6 +32,14 @@ func (l idleBus) start() {
 
 func (idleBus) stop() {}
 
+// notifyingNode is a node whose only engine is a bus, which may be nil.
+type notifyingNode struct {
+	*node.Node
+	bus *notify.Bus
+}
+
+func (n notifyingNode) Engines() service.Engines { return service.Engines{Notifications: n.bus} }
+
 // sessionWith returns a session of a node in memory, which has a bus or none.
 func sessionWith(b *testing.B, bus *notify.Bus) *service.Session {
 	n := New(b, Options{Nodes: []string{"n1"}, Replicas: 1, extend: func(l *life, cfg *node.Config) layer {
@@ -42,8 +50,7 @@ func sessionWith(b *testing.B, bus *notify.Bus) *service.Session {
 	}}).Node("n1")
 	s := service.New(service.Config{
 		Limits: service.Limits{Key: 1024, Value: 1024}, Memory: clientmem.New(budget.New(1<<30), time.Minute), Timeout: time.Minute, Now: n.Now,
-	}, n)
-	s.Notifications = bus
+	}, notifyingNode{n, bus})
 	return s.Open(b.Context(), new(clientmem.Room), auth.Cluster)
 }
 

@@ -358,22 +358,6 @@ func TestEvictionsAreReportedOnce(t *testing.T) {
 	}
 }
 
-func TestEventsFollowStatesUntilAllMembersAreUpgraded(t *testing.T) {
-	t.Parallel()
-	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
-		c.atLevel1.Store(true)
-		f := c.subscribe("n1", "EA", allEvents)
-		c.accept("n2", "HSET", "h", "f", "1")
-		f.expect(time.Second, "change h")
-		c.accept("n3", "SET", "k", "v", "PX", "500")
-		f.expect(time.Second, "set k", "expire k", "expired k")
-		c.atLevel1.Store(false)
-		f.expect(2 * time.Second)
-		c.accept("n2", "HSET", "h", "f", "2")
-		f.expect(time.Second, "hset h")
-	})
-}
-
 func TestHashEndsWithItsLastField(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {

@@ -13,7 +13,7 @@ import (
 
 func awaitMarks(c *Cluster) {
 	for _, name := range c.Live() {
-		c.Await("the feature level", func() error { return c.Node(name).CheckFeature(feature.MajorityCollection, "marks") })
+		c.Await("the feature level", func() error { return c.Node(name).CheckFeature(feature.Supported, "marks") })
 	}
 }
 

@@ -13,7 +13,7 @@ func TestSlotCountFollowsEveryChange(t *testing.T) {
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
 		slots := keyhash.SlotRangeOf(keyhash.Slot("a"), 3) // It does not contain b.
 		expect := func(after string, keys, expiring int64) {
-			got, err := c.process("n1").CountSlots(t.Context(), slots)
+			got, err := c.Node("n1").CountSlots(t.Context(), slots)
 			if want := (node.KeyCount{Keys: keys, Expiring: expiring, Agreed: true}); err != nil || got != want {
 				t.Errorf("after %s: got %+v, %v; want %+v", after, got, err, want)
 			}

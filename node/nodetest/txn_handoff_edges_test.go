@@ -35,23 +35,6 @@ func TestTimeStandsStillWhileALongScriptWaitsForAHandoff(t *testing.T) {
 	})
 }
 
-// Nodes enable a feature level at different moments.
-func TestExecutorThatLagsInAnUpgradeKeepsWritesToAPulledTree(t *testing.T) {
-	t.Parallel()
-	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
-		list := c.tags(1)[0]
-		executor, others := c.someExecutor()
-		c.Pass(time.Second)
-		c.process(executor).atLevel1.Store(true)
-		c.expect("40", others[0], pushes(list, 0, 40)...)
-		conn := c.dial(others[0])
-		defer conn.close()
-		conn.multi([]string{"LSET", list, "0", pad("changed")}, []string{"INCR", "untagged"})
-		c.Stop(executor)
-		c.expect("changed", others[0], "LINDEX", list, "0")
-	})
-}
-
 // Journal 0 has committed a header that gives a tree away, and both executors crash before it is stored. Other
 // writes keep its successor from an early checkpoint.
 func TestInterruptedTreeHandoffCompletesOnDemand(t *testing.T) {

@@ -113,28 +113,6 @@ func TestDatabasesHaveDifferentExecutors(t *testing.T) {
 	})
 }
 
-func TestOnlyJournalZeroRunsUntilTheClusterIsUpgraded(t *testing.T) {
-	t.Parallel()
-	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
-		tag := c.tags(1)[0]
-		c.atLevel1.Store(true)
-		c.expect("20", "n1", pushes(tag+"list", 0, 20)...)
-		waiter := c.block("n2", "BLPOP", tag+"idle", "0")
-		c.expectHolder(tag+"idle", 0)
-		c.atLevel1.Store(false)
-		for i := range 8 { // its pages are only in journal 0
-			c.Pass(150 * time.Millisecond)
-			c.expect(strconv.Itoa(i), "n3", "LMOVE", tag+"list", tag+"taken", "LEFT", "RIGHT")
-		}
-		c.expectHolder(tag+"list", c.home(tag))
-		c.expect(numbers(8, 20), "n1", "LRANGE", tag+"list", "0", "-1")
-		c.expect("8", "n3", "LMOVE", tag+"list", tag+"idle", "LEFT", "RIGHT")
-		if got := waiter(); got != array(tag+"idle", "8") {
-			t.Errorf("the waiter got %s", got)
-		}
-	})
-}
-
 func TestKeysReturnHomeAfterTransactionsAcrossHomes(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {

@@ -10,7 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/txn"
 )
 
-// largeTransaction exceeds what release 85f0f7e allows, and fits a node with 512 MiB of work memory.
+// largeTransaction exceeds the base limits, and fits a node with 512 MiB of work memory.
 type largeTransaction struct {
 	run     func(*redisConn) string // sets the key "mark"
 	refusal string
@@ -73,10 +73,6 @@ func TestTransactionLimitsFollowMemory(t *testing.T) {
 			small.memory.Store(16 << 20)
 			c.expectRefusal(others[0], large, large.refusal+", the limit for the member with the least memory")
 			small.memory.Store(0)
-
-			c.atLevel1.Store(true)
-			c.expectRefusal(others[0], large, large.refusal+", the limit until all members are upgraded")
-			c.atLevel1.Store(false)
 
 			if got := c.runLarge(others[0], large); failed(got) {
 				t.Errorf("with enough memory: %.300q", got)

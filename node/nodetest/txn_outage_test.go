@@ -173,10 +173,12 @@ func TestSubstituteJournalRunsALongScriptOnItsKey(t *testing.T) {
 	})
 }
 
+// withoutSubstitute describes a cluster that has only journal 0, because its stores may evict the registry of journals.
+var withoutSubstitute = Options{Replicas: 1, lossy: true}
+
 func TestScriptWithoutASubstituteWaitsForItsJournal(t *testing.T) {
 	t.Parallel()
-	txnRounds(t, "", Options{Replicas: 1}, func(_ *testing.T, c *txnCluster) {
-		c.atLevel1.Store(true) // There is no substitute.
+	txnRounds(t, "", withoutSubstitute, func(_ *testing.T, c *txnCluster) {
 		victims := c.majorityOf(format.HeadKey(0))
 		through := namesExcept(three, victims)[0]
 		keys := c.survivingKeys("k", 2, victims)
@@ -284,8 +286,7 @@ func TestCommandsAvoidAJournalThatCannotBeReplayed(t *testing.T) {
 // After a conflict, nodes send a key's plain operations to the executor for a while, even once it is released.
 func TestDivertedOperationsReturnToTheirKeyWhileNoJournalRuns(t *testing.T) {
 	t.Parallel()
-	txnRounds(t, "", Options{Replicas: 1}, func(_ *testing.T, c *txnCluster) {
-		c.atLevel1.Store(true) // There is no substitute.
+	txnRounds(t, "", withoutSubstitute, func(_ *testing.T, c *txnCluster) {
 		victims := c.majorityOf(format.HeadKey(0))
 		through := namesExcept(three, victims)[0]
 		keys := c.survivingKeys("k", 2, victims)
