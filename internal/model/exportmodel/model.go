@@ -2,7 +2,7 @@
 //
 // Each transaction increments one of two keys, so a successful export must find both at 0. Deposed executors keep
 // running, and messages are late, lost or repeated. An executor that does not ask for the open snapshots stands for
-// an earlier release, or for a lost message. The model omits pages, plain writes and the other journals.
+// a lost message. The model omits pages, plain writes and the other journals.
 //
 // frozen.go has a second model, of an export while the stores reject writes.
 package exportmodel

@@ -12,9 +12,6 @@ package ringmodel
 //   - A node coordinates only if it is a replica in the ring that it reads, or in a newer one.
 //   - A node reports that it is done with older rings only after the requests that it coordinates
 //     as their replica have finished.
-//
-// Older releases neither drain nor follow these two rules. The replica then waits until the others have
-// acknowledged a ring that it did not know before the damage. The fence stops all remaining coordinators.
 
 // healing is a replica's progress from damage back to voting.
 type healing uint8
@@ -73,17 +70,11 @@ func (m *model) damageSteps(s *state, out *successors) {
 		if !m.union(s.nodes[n].live).Replicas.has(n) {
 			continue
 		}
-		if m.DrainByRing && s.nodes[n].live.newest == m.last() {
-			continue // The scenario has no ring left for the drain.
-		}
 		next := out.add(n, "finds damage and loses value #", uint8(s.nodes[n].value), 0)
 		next.damages++
 		next.nodes[n].value = 0
 		next.nodes[n].healing = draining
 		next.nodes[n].copied = 0
-		if m.DrainByRing {
-			next.nodes[n].damagedUnder = s.nodes[n].live.newest
-		}
 	}
 }
 
@@ -92,8 +83,6 @@ func (m *model) heal(s *state, n nodeID, out *successors) {
 	self := s.nodes[n]
 	switch {
 	case self.healing == voting:
-	case self.healing == draining && m.DrainByRing:
-		m.drainByRing(s, n, out)
 	case self.healing == draining:
 		m.drain(s, n, out)
 	case self.copied.size() >= m.copiesNeeded(self):
@@ -116,20 +105,6 @@ func (m *model) drain(s *state, n nodeID, out *successors) {
 	asked := m.drained(s.nodes[n])
 	if asked&(s.failed|s.countingVoteOf(n)) == 0 {
 		out.add(n, "has drained @", 0, asked).nodes[n].healing = copying
-	}
-}
-
-// drainByRing waits for the acknowledgements of a ring under which n has cast no vote.
-func (m *model) drainByRing(s *state, n nodeID, out *successors) {
-	self := s.nodes[n]
-	v := self.damagedUnder + 1
-	if m.weakened(DrainByKnownRing) {
-		v = self.damagedUnder
-	}
-	if asked := m.drained(self) | n.set(); s.reached(asked, acked, v) {
-		next := out.add(n, "sees that @ have acknowledged ring #", uint8(v), asked)
-		next.nodes[n].healing = copying
-		next.nodes[n].damagedUnder = 0
 	}
 }
 

@@ -53,20 +53,6 @@ func TestLargeCollectionSearchesWithDamage(t *testing.T) {
 	}
 }
 
-func TestLargeSearchesWithADrainByRing(t *testing.T) {
-	two := Ring{A | B | C, A | B, 0}
-	for name, scenario := range map[string]Scenario{
-		"a member reads":     {Rings: []Ring{four, four}, Reads: true},
-		"during a rebalance": {Rings: []Ring{three, two, two}, Overlap: true, StrictSync: true},
-	} {
-		scenario.DrainByRing = true
-		scenario.Weaken = olderRelease
-		scenario.Damages = 1
-		scenario.MayBeDamaged = A
-		t.Run(name, func(t *testing.T) { mustHold(t, scenario) })
-	}
-}
-
 func TestLargeRepairSearches(t *testing.T) {
 	repairsMustHold(t, everyRepair(3, 2)...)
 	repairsMustHold(t, everyRepair(4, 1)...)

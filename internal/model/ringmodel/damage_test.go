@@ -62,20 +62,6 @@ func TestEachWeaknessOfHealingHasACounterexample(t *testing.T) {
 	}
 }
 
-// olderRelease has the rules that came with the drain disabled.
-const olderRelease = AnyCoordinator | DoneEarly
-
-func TestANewRingDrainsOlderReleases(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it searches the states of the model")
-	}
-	t.Parallel()
-	scenario := Scenario{Rings: []Ring{three, three}, DrainByRing: true, Weaken: olderRelease, Damages: 1, MayBeDamaged: A}
-	mustHold(t, scenario)
-	scenario.Weaken |= DrainByKnownRing
-	mustMissAWrite(t, scenario)
-}
-
 // A write that a damaged replica stores is as durable as any other. The replica must refuse it only
 // because of the promises and the GC threshold that it has lost, which this model does not have.
 func TestPlainWritesToADamagedReplicaAreSafe(t *testing.T) {

@@ -27,9 +27,6 @@ func (m *model) responders(s *state, r read) Set {
 func (m *model) current(s *state, r read) (nodes Set) {
 	for n := range (m.ring(r.ring).Replicas &^ s.failed &^ r.replied).all() {
 		replica := s.nodes[n]
-		if m.DrainByRing && replica.live.newest < r.live.newest {
-			continue // A replica first learns the sender's ring. Nothing else depends on that.
-		}
 		if replica.fence <= r.live.newest && replica.live.oldest <= r.ring && replica.done <= r.ring {
 			nodes |= n.set()
 		}

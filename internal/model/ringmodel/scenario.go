@@ -33,8 +33,6 @@ type Scenario struct {
 	MayBeDamaged Set   // the replicas to which that can happen
 	// DrainMembers checks an alternative rule: a drain asks all members, not only the replicas.
 	DrainMembers bool
-	// DrainByRing checks the drain of older releases, which acknowledge a ring that is newer than the damage.
-	DrainByRing bool
 
 	// ByMajority checks a rule that node/topology does not have: a rebalance waits only for a
 	// majority of each ring's replicas, so that it can complete while a member is down.
@@ -71,7 +69,6 @@ const (
 	NoStartOver        // it keeps counting its sources after its rings change
 	AnyCoordinator     // a member that is no replica coordinates, and is not drained
 	DoneEarly          // a former replica reports done while it still coordinates a request
-	DrainByKnownRing   // a drain by ring accepts one that the replica knew before the damage
 
 	VetoAfterSync       // a member vetoes a ring that it has already synced
 	VetoByAnyNode       // a node vetoes a ring of which it is not a member

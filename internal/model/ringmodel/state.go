@@ -34,8 +34,7 @@ type node struct {
 	value           value
 	sources         Set // the nodes copied from in the current sync, including itself
 	healing         healing
-	copied          Set     // the nodes copied from since the drain
-	damagedUnder    version // its newest ring when it was damaged, until a drain by ring has ended
+	copied          Set // the nodes copied from since the drain
 }
 
 // step is a transition to the next state.

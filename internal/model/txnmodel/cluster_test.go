@@ -51,6 +51,12 @@ type process struct {
 	storage engine.Substrate
 }
 
+// nodeLayer completes a node.TransactionLayer for a node that runs no bulk loads and no scans.
+type nodeLayer struct{ *engine.Layer }
+
+func (nodeLayer) ClientRequests() int64               { return 0 }
+func (nodeLayer) FindSlowPeersWith(func(string) bool) {}
+
 // runCluster runs random clients while faults hit one after another, and returns the trace.
 func runCluster(t *testing.T, seed uint64, faults ...fault) (recorded trace) {
 	nodetest.Bubble(t, func(t *testing.T) {
@@ -102,7 +108,7 @@ func (c *cluster) extend(cfg *node.Config) func(context.Context, *node.Node) fun
 	})
 	cfg.Functions = layer.Functions()
 	return func(ctx context.Context, n *node.Node) func() {
-		p := &process{layer, n.Attach(layer)}
+		p := &process{layer, n.Attach(nodeLayer{layer})}
 		layer.Attach(&recordedNode{Substrate: p.storage, recorder: &c.recorder, killed: ctx.Err})
 		c.processes.Store(name, p)
 		var running sync.WaitGroup
