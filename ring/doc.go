@@ -1,7 +1,6 @@
 // Package ring maps a key to the cluster members that store it.
 //
-// Applications use the packages client, server, kv and backup instead. This package stays compatible, but gains no
-// exported names.
+// It is not public API. Applications use the packages client, server, kv and backup instead.
 //
 // Each key is hashed to a partition, and each partition is assigned to one or more members, called its
 // replicas. The first replica is the partition's owner. Describe the cluster in a [Record], and pass it to

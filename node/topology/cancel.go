@@ -21,8 +21,8 @@ var ErrNotCancellable = planner.ErrNotCancellable
 // Cancel undoes the rebalance in progress, and returns sentences that describe the effects to an operator. A
 // member that was leaving stays, and nodes that were joining exit. Forgotten members are not restored.
 //
-// The error is ErrNotCancellable, ErrNoRing, ErrTooFew, ErrBusy, feature.ErrDisabled or ctx.Err. After
-// ErrTooFew or a context error, the cancellation may still take effect later.
+// The error is ErrNotCancellable, ErrNoRing, ErrTooFew, ErrBusy or ctx.Err. After ErrTooFew or a context error,
+// the cancellation may still take effect later.
 func (k *Keeper) Cancel(ctx context.Context) (effects []string, err error) {
 	s := k.State()
 	if s == nil {

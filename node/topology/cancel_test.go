@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -99,10 +98,6 @@ func TestVetoSurvivesARestart(t *testing.T) {
 
 func TestCancelNamesWhyItIsRefused(t *testing.T) {
 	for want, prepare := range map[string]func(w *world){
-		"feature level 3": func(w *world) {
-			w.level = feature.Cancellation - 1
-			w.stallAtN2()
-		},
 		"only waiting for n2": func(w *world) {
 			w.stallAtN2()
 			w.kill("n2")

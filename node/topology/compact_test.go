@@ -2,6 +2,7 @@ package topology
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -9,7 +10,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -44,7 +44,7 @@ func TestDeltaReproducesTheRecord(t *testing.T) {
 func TestDeltaRejectsAnotherBase(t *testing.T) {
 	t.Parallel()
 	base, other, next := record(1, "c", "a", "b"), record(1, "c", "a", "d"), record(2, "c", "a", "b", "e")
-	in := Knowledge{Records: []ring.Record{base, next}, compact: true}.naming(1)
+	in := Knowledge{Records: []ring.Record{base, next}}.naming(1)
 	if err := knows(1, other).merge(&in); !errors.Is(err, errBadDelta) {
 		t.Errorf("merge of a delta with another base = %v, want errBadDelta", err)
 	}
@@ -54,7 +54,7 @@ func TestUnsortedRecordIsSentWhole(t *testing.T) {
 	t.Parallel()
 	base, next := record(1, "c", "a", "b"), record(2, "c", "a", "b", "d")
 	slices.Reverse(next.Members)
-	in := Knowledge{Records: []ring.Record{base, next}, compact: true}.naming(1)
+	in := Knowledge{Records: []ring.Record{base, next}}.naming(1)
 	if h := knows(1, base); h.merge(&in) != nil || len(in.Deltas) > 0 || !sameRecord(h.newest(), &next) {
 		t.Errorf("naming(1) = %+v, want no deltas and a whole record that merge adopts", in)
 	}
@@ -71,9 +71,7 @@ func TestRunsCarryTheSameProgress(t *testing.T) {
 				plain.Progress[storage+2] = Progress{Ack: 2, Sync: min(n, 2), Done: max(n, 2) - 1}
 			}
 		}
-		compact := plain
-		compact.compact = true
-		compact = compact.named()
+		compact := plain.named()
 		want, got := knows(1, records...), knows(1, records...)
 		if err := errors.Join(want.merge(&plain), got.merge(&compact)); err != nil || !maps.Equal(got.Progress, want.Progress) {
 			t.Fatalf("got %v, %v, want %v", got.Progress, err, want.Progress)
@@ -99,13 +97,25 @@ func TestBadRunsAreRejected(t *testing.T) {
 	}
 }
 
-// Nodes enable a level one by one, so both encodings meet.
-func TestJoinWhileTheLevelIsBeingEnabled(t *testing.T) {
+// Release 0.13.0 sends whole records and tables of progress until it has enabled feature level 3.
+func TestVoterTakesARequestWithoutCompactEncodings(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.prepare = func(p *place) { p.facts.Levels.Enabled = feature.CompactRing - uint32(p.storage%2) }
-		names := w.foundedOf(smallCluster + 2)
-		w.start("new", false)
-		w.await(len(names)+1, append(names, "new")...)
+		w.founded("n1", "n2", "n3")
+		proposed, _ := planner.Next(w.state("n1").Live, planner.Change{Replicas: 2})
+		question, err := json.Marshal(voteQuestion{
+			Knowledge: w.places["n1"].keeper.knowledge(),
+			Version:   proposed.Version,
+			Ballot:    Ballot{Round: 1},
+			Record:    &proposed,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		voter := w.places["n2"].keeper
+		_, err = voter.Answers()[askAccept](w.t.Context(), question)
+		if got := voter.hardState().Vote.Record; err != nil || got == nil || !sameRecord(got, &proposed) {
+			t.Errorf("the voter has accepted %+v, %v; want %+v", got, err, proposed)
+		}
 	})
 }
 

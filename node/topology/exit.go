@@ -36,8 +36,8 @@ import (
 //     that it has already answered may still admit it, so it also waits for members that have stopped
 //     responding. If it is admitted, it drains like any member.
 //
-// The vote is not a ring version, because a node that keeps its place must leave the ring settled, and older
-// releases take part too. A node that does not keep its place is then removed by an ordinary version.
+// The vote is not a ring version, because a node that keeps its place must leave the ring settled. A node that
+// does not keep its place is then removed by an ordinary version.
 
 const (
 	askExitVote = "ring-exit-vote" // It takes an exitQuestion, and returns an exitVote.

@@ -1,7 +1,6 @@
 package topology
 
 import (
-	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -9,7 +8,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/internal/forecast"
 )
 
 // withoutQuestion makes one kind of question fail, and delays the others so that votes overlap.
@@ -86,19 +84,12 @@ func TestExitCountsOnPersistentStoresUnlessDamaged(t *testing.T) {
 	})
 }
 
-func TestExitCountsOnOlderReleasesUnlessTheyAreStopping(t *testing.T) {
+func TestExitDoesNotCountOnMembersThatDoNotVote(t *testing.T) {
 	inWorld(t, func(w *world) {
-		var stopping atomic.Bool
-		w.prepare = func(p *place) {
-			p.keeper.MeasureWith(func(context.Context) forecast.Stores {
-				return forecast.Stores{"n1": {}, "n2": {Stopping: stopping.Load()}}
-			})
-		}
 		w.founded("n1", "n2", "n3")
 		w.withoutQuestion(askExitVote)
-		stopping.Store(true)
 		w.expectExit("n3", ErrTooFew)
-		stopping.Store(false)
+		w.breaks(nil)
 		w.expectExit("n3", nil)
 	})
 }

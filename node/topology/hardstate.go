@@ -26,7 +26,6 @@ type hardState struct {
 	// there during the next cleanup, and no partition in Clean is emptied before that.
 	Merge bool `json:"merge,omitempty"`
 	// Backfill says that the store was rolled back, and has yet to copy the newer entries of the other replicas.
-	// Earlier releases ignore it.
 	Backfill bool `json:"backfill,omitempty"`
 	// Veto is the cancellation that this node has proposed as the next version, or nil; see veto.go.
 	Veto *ring.Record `json:"veto,omitempty"`

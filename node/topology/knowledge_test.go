@@ -42,28 +42,24 @@ func TestOnlyWhatANodeLacksIsSent(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		accepted *ring.Record
-		older    bool
 		sent     int
 	}{
-		{"it has not voted", nil, false, 2},
-		{"it has accepted the next", &two, false, 1},
-		{"it has accepted a rival", &rival, false, 2},
-		{"it runs older software", nil, true, 3},
+		{"it has not voted", nil, 2},
+		{"it has accepted the next", &two, 1},
+		{"it has accepted a rival", &rival, 2},
 	} {
 		h := knows(1, one)
 		h.accept(2, Ballot{Round: 1}, tt.accepted)
 		said := Knowledge{Records: h.Records, Accepted: digest(tt.accepted)}.named()
-		if tt.older {
-			said.Named.Digest = ""
-		}
 		named := all.naming(2)
 		if _, err := h.recordsOf(&named); errors.Is(err, errLacks) == (tt.accepted == &two) {
 			t.Errorf("%s: recordsOf with ring 2 named = %v; want errLacks unless the node has accepted ring 2", tt.name, err)
 		}
 		in := all.beyond(&said)
-		if err := h.merge(&in); err != nil || len(in.Records) != tt.sent || len(h.Records) != 3 || !sameRecord(h.record(2), &two) {
+		sent := len(in.Records) + len(in.Deltas)
+		if err := h.merge(&in); err != nil || sent != tt.sent || len(h.Records) != 3 || !sameRecord(h.record(2), &two) {
 			t.Errorf("%s: %d records were sent, and merge left %+v, %v; want %d sent and all 3 records known",
-				tt.name, len(in.Records), h.Records, err, tt.sent)
+				tt.name, sent, h.Records, err, tt.sent)
 		}
 	}
 }

@@ -1,14 +1,11 @@
 package topology
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"slices"
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -25,10 +22,6 @@ func TestHeldNodeNeitherBootstrapsNorJoins(t *testing.T) {
 		w.pass(time.Minute)
 		if w.state("n1").Ring.Index("n0") >= 0 {
 			t.Fatal("it was admitted")
-		}
-		// Members at level 0 admit any node that answers.
-		if _, err := held.Answers()[askExchange](context.Background(), json.RawMessage(`{}`)); !errors.Is(err, planner.ErrQuarantined) {
-			t.Errorf("answer to an older member: %v, want planner.ErrQuarantined", err)
 		}
 		if s := held.State(); s == nil || !s.Confirmed {
 			t.Error("it has not learned the ring")

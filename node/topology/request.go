@@ -25,8 +25,7 @@ type changeQuestion struct {
 	Leave  uint64 `json:"leave,string"`     // storage ID of the member that wants to leave, or 0
 	Forget string `json:"forget,omitempty"` // name of the member to forget, or ""
 	Force  bool   `json:"force,omitempty"`
-	// CheckSpace asks the member to reject the change if there is not enough space. Older releases do not set
-	// it, because they have no way to override the check.
+	// CheckSpace asks the member to reject the change if there is not enough space.
 	CheckSpace bool `json:"checkSpace,omitempty"`
 	// Heir is the storage ID of the node that replaces the forgotten member, or 0 if there is none.
 	Heir uint64 `json:"heir,string,omitempty"`
@@ -183,7 +182,8 @@ func (k *Keeper) proposeUntil(ctx context.Context, build func(*State) (ring.Reco
 	}
 }
 
-// refusals maps the error codes used on the wire to their sentinel errors.
+// refusals maps the error codes used on the wire to their sentinel errors. A member of release 0.13.0 answers
+// "disabled" until it has enabled feature.Floor.
 var refusals = map[string]error{
 	"member-up": ErrMemberUp, "no-member": ErrNoMember, "too-few": ErrTooFew, "not-cancellable": ErrNotCancellable,
 	"last-member": ErrLastMember, "busy": ErrBusy, "no-ring": ErrNoRing,

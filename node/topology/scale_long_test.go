@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -15,7 +14,7 @@ func TestThousandNodesCompleteChangesDuringChurn(t *testing.T) {
 }
 
 func TestThousandNodesJoinTrafficIsLinear(t *testing.T) {
-	small, large := measureJoin(t, 100, feature.Supported), measureJoin(t, 1000, feature.Supported)
+	small, large := measureJoin(t, 100), measureJoin(t, 1000)
 	if large.bytes > 13*small.bytes {
 		t.Errorf("ten times the nodes cost %+v, up from %+v", large, small)
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 func TestChangesCompleteWhileMembersAreAlwaysDown(t *testing.T) {
@@ -98,11 +97,10 @@ type joinCost struct {
 	compared        int // partitions, summed over the nodes
 }
 
-func measureJoin(t *testing.T, size int, level feature.Level) (cost joinCost) {
+func measureJoin(t *testing.T, size int) (cost joinCost) {
 	simnet.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		defer w.stopAll()
-		w.level = level
 		f := newFleet(w, size, 512)
 		received := make(map[string]int)
 		w.mu.Lock()
@@ -126,21 +124,17 @@ func measureJoin(t *testing.T, size int, level feature.Level) (cost joinCost) {
 		slices.Sort(bytes)
 		cost.median = bytes[size/2]
 	})
-	t.Logf("%d nodes at level %d: %+v", size, level, cost)
+	t.Logf("%d nodes: %+v", size, cost)
 	return cost
 }
 
 func TestJoinTrafficIsLinear(t *testing.T) {
 	t.Parallel()
-	small, large := measureJoin(t, 30, feature.Supported), measureJoin(t, 120, feature.Supported)
+	small, large := measureJoin(t, 30), measureJoin(t, 120)
 	if large.bytes > 5*small.bytes || large.messages > 5*small.messages || 2*large.median > 3*small.median {
 		t.Errorf("four times the nodes cost %+v, up from %+v", large, small)
 	}
 	if large.gossiped > small.gossiped+1 || large.compared > small.compared {
 		t.Errorf("more nodes gossip or compare more: %+v, up from %+v", large, small)
-	}
-	// Older releases need whole records and tables of progress.
-	if old := measureJoin(t, 30, feature.CompactRing-1); old.median < 2*small.median {
-		t.Errorf("the compact encodings are used before their level is enabled: %+v", old)
 	}
 }

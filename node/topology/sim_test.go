@@ -217,7 +217,7 @@ func (n *simNode) checkRead() {
 func (s *sim) node(id uint64) *simNode { return s.nodes[id-1] }
 
 func (n *simNode) knowledge() Knowledge {
-	return Knowledge{Storage: n.id, Records: n.led.Records, Progress: n.led.Progress, compact: n.id%2 == 0}
+	return Knowledge{Storage: n.id, Records: n.led.Records, Progress: n.led.Progress}
 }
 
 func (n *simNode) learn(in Knowledge) {

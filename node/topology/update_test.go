@@ -14,6 +14,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -217,6 +218,62 @@ func TestRestartKeepsTheFenceAndProgressWithoutPeers(t *testing.T) {
 		w.restart("n3")
 		w.await(3, "n1", "n2", "n3")
 	})
+}
+
+// Releases up to 0.13.0 may have saved a version that changes nothing, which they used as a barrier for a repair.
+func TestRestartCompletesAVersionThatChangesNothing(t *testing.T) {
+	t.Parallel()
+	for name, begin := range map[string]func(w *world) (version uint64){
+		"accepted": func(w *world) uint64 {
+			w.founded(fourNames...)
+			same := w.unchangedRecord()
+			for _, name := range fourNames {
+				if err := w.places[name].keeper.update(w.t.Context(), func(h *hardState) error {
+					h.accept(same.Version, Ballot{Round: 1}, &same)
+					return nil
+				}); err != nil {
+					w.t.Fatal(err)
+				}
+			}
+			return same.Version
+		},
+		"decided during a rebalance": func(w *world) uint64 {
+			w.stallAtN2()
+			same := w.unchangedRecord()
+			if err := w.places["n1"].keeper.propose(w.t.Context(), w.state("n1"), same); err != nil || len(w.state("n1").Live) != 3 {
+				w.t.Fatalf("propose = %v, want nil and three live versions: %s", err, w.describe())
+			}
+			return same.Version
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				version := begin(w)
+				w.stopAll()
+				for _, name := range fourNames {
+					w.restart(name)
+				}
+				w.await(4, fourNames...)
+				if err := w.in(func(ctx context.Context) error { return w.places["n1"].keeper.SetReplicas(ctx, 2) }); err != nil {
+					t.Fatal(err)
+				}
+				w.await(4, fourNames...)
+				if r := w.state("n4").Ring; r.Version() != version+1 || r.Copies() != 2 {
+					t.Errorf("ring %d has %d replicas, want ring %d with 2", r.Version(), r.Copies(), version+1)
+				}
+			})
+		})
+	}
+}
+
+// unchangedRecord returns the next version of n1's ring, without any change.
+func (w *world) unchangedRecord() ring.Record {
+	w.t.Helper()
+	same, err := planner.Next(w.state("n1").Live, planner.Change{})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return same
 }
 
 // A member that was away while the ring changed learns of it before it serves.

@@ -49,7 +49,6 @@ type world struct {
 	transit   time.Duration                   // of a message that dice do not delay
 	tap       func(to string, message []byte) // sees each question and answer that arrives, under mu
 
-	level   feature.Level                 // that the nodes which start next have enabled
 	gossip  func(*place) *membership.View // replaces the instant view; called under mu
 	prepare func(*place)                  // adjusts a node before its keeper loads; may be nil
 }
@@ -86,7 +85,7 @@ func newWorld(t *testing.T) *world {
 	t.Cleanup(func() { trace.Report(t, simnet.NextSeed(t)) })
 	return &world{
 		t: t, trace: trace, places: map[string]*place{}, replicas: 3, decided: map[string]ring.Record{},
-		acked: make([]int, worldPartitions), level: feature.Supported,
+		acked: make([]int, worldPartitions),
 	}
 }
 
@@ -129,7 +128,7 @@ func (w *world) run(p *place, founder bool) *Keeper {
 	w.t.Helper()
 	p.w, p.up, p.clock, p.ended = w, true, kv.NewClock(nil), make(chan struct{})
 	p.facts = membership.NodeMeta{Peer: p.name, Founding: founder}
-	p.facts.Levels = membership.Levels{Supported: w.level, Required: w.level, Enabled: w.level}
+	p.facts.Levels = membership.Levels{Supported: feature.Supported, Required: feature.Supported, Enabled: feature.Supported}
 	p.data.at = p
 	cfg := Config{Name: p.name, Storage: p.storage, Founder: founder, Partitions: len(w.acked), Replicas: w.replicas}
 	if w.change != nil {

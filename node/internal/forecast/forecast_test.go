@@ -78,7 +78,7 @@ func TestVerdictsOfALeave(t *testing.T) {
 		"too little":              {percent: 95, want: Short},
 		"nothing for clients":     {percent: 104, want: Short},
 		"headroom is for joins":   {95, func(s *Store) { s.Headroom = allData }, Short},
-		"older release":           {95, func(s *Store) { s.Partitions = nil }, Short},
+		"no sizes of partitions":  {95, func(s *Store) { s.Partitions = nil }, Short},
 		"eviction":                {95, func(s *Store) { s.Evicts = true }, Evicts},
 		"unknown size":            {95, func(s *Store) { s.Total = 0 }, Unknown},
 		"another store answers":   {95, func(s *Store) { s.Storage = 99 }, Unknown},

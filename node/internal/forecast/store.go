@@ -30,7 +30,7 @@ type Store struct {
 	Evicts bool `json:"evicts,omitempty"`
 	// MissesWrites means that it is refusing writes for lack of space.
 	MissesWrites bool `json:"misses_writes,omitempty"`
-	// Stopping means that its node is shutting down.
+	// Stopping means that its node is shutting down. Only release 0.13.0 reads it.
 	Stopping bool `json:"stopping,omitempty"`
 	// IgnoreSpace means that its node is to join, or change its weight or zone, even if that does not fit.
 	IgnoreSpace bool `json:"ignore_space,omitempty"`
@@ -81,16 +81,6 @@ func (s Stores) Assume(m ring.Member, capacity int64, medium sizing.Medium) {
 		store.Total = capacity
 	}
 	s[m.Name] = store
-}
-
-// AllStopping reports whether all nodes that have answered are shutting down.
-func (s Stores) AllStopping() bool {
-	for _, store := range s {
-		if !store.Stopping {
-			return false
-		}
-	}
-	return len(s) > 0
 }
 
 // available returns how much a transfer may add to the store.

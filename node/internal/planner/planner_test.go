@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
 	"github.com/thunderdb/thunderdb/ring"
@@ -35,7 +34,7 @@ type scene struct {
 	down, waiting, silent, merging string
 	full, tight, ignoresSpace      string
 
-	synced, mayWithdraw, regrouping, oldLevel bool
+	synced, mayWithdraw, regrouping bool
 }
 
 func (s scene) members() string { return cmp.Or(s.ring, "abcde") }
@@ -70,9 +69,6 @@ func (s scene) nodes() Nodes {
 	var seen []membership.Node
 	for _, m := range s.running() {
 		meta := membership.NodeMeta{Storage: m.Storage, Cluster: "c"}
-		if !s.oldLevel {
-			meta.Levels.Enabled = feature.Supported
-		}
 		seen = append(seen, membership.Node{Name: m.Name, Status: membership.Alive, NodeMeta: meta})
 		reply := Reply{Storage: m.Storage, Merging: lists(s.merging, m)}
 		if lists(s.silent, m) {
@@ -221,7 +217,6 @@ func TestRefusals(t *testing.T) {
 		"member has a new store":     {scene{down: "e", waiting: "E"}, Leave{'a'}, ErrBusy},
 		"majority is down":           {scene{down: "cde"}, Leave{'a'}, ErrTooFew},
 		"last member":                {scene{ring: "a"}, Leave{'a'}, ErrLastMember},
-		"layout before its level":    {scene{oldLevel: true}, SetLayout{ring.Scattered}, feature.ErrDisabled},
 		"forget an unknown name":     {scene{}, Forget{Name: "x"}, ErrNoMember},
 		"forget a running member":    {scene{}, Forget{Name: "e", Force: true}, ErrMemberUp},
 		"forget while regrouping":    {scene{down: "e", regrouping: true}, Forget{Name: "e"}, ErrMemberUp},

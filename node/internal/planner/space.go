@@ -43,8 +43,7 @@ func (c *cluster) allOrNothing(change Change) (Proposal, error) {
 	}
 	short := p.Shortage()
 	joining := ringrules.NewStores(c.newest, &p.Record)
-	// Memory nodes of release 0.6.0 or earlier recognize the stop of the whole cluster only if all of them start to leave.
-	if short == nil || c.stores.AllStopping() || c.anyIgnoresSpace(joining) {
+	if short == nil || c.anyIgnoresSpace(joining) {
 		return p, nil
 	}
 	p.Refusal = short

@@ -19,7 +19,7 @@ func StoreOf(view *membership.View, name string) storekind.Kind {
 		return storekind.Unknown
 	case announced.String() != "":
 		return announced
-	case seen.Lasts: // a kind of a later release
+	case seen.Lasts: // This build does not know the kind.
 		return storekind.Persistent
 	}
 	return storekind.Memory
