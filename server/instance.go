@@ -182,7 +182,8 @@ func (i *instance) open(ctx context.Context) error {
 		return err
 	}
 	cfg := i.processConfig()
-	i.process, err = assembly.New(datafile.WithTracker(ctx, &i.seeder.file), cfg, i.store, i.checkedPool())
+	cfg.Node.Ring.CheckJoin = i.joinChecks()
+	i.process, err = assembly.New(datafile.WithTracker(ctx, &i.seeder.file), cfg, i.store, i.pool)
 	if failed, ok := errors.AsType[*assembly.StoreError](err); ok {
 		return i.Store.fault(failed.Err, i.setting)
 	}
