@@ -23,7 +23,6 @@ func TestFormerReplicaDoesNotRestoreAPurgedKey(t *testing.T) {
 				c.life(name).store.saveDelay.Store(int64(d))
 			}
 		}
-		awaitMarks(c)
 		c.Pass(5 * time.Second)
 		var keys [][]byte
 		for i := range 200 {

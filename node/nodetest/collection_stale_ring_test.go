@@ -19,7 +19,6 @@ func TestCollectionUnderAnOldRingKeepsKeysDeleted(t *testing.T) {
 	opts.Eviction = map[string]string{"": "volatile-lru"} // Such stores are collected without marks.
 	scenario(t, opts, func(t *testing.T, c *Cluster) {
 		const lagging, joining = "n3", "n4"
-		awaitMarks(c)
 		c.Pass(5 * time.Second)
 		old := c.Node(lagging).Ring()
 		key := []byte("key")

@@ -2,7 +2,6 @@ package nodetest
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	"testing"
 
 	rediscmd "github.com/thunderdb/thunderdb/internal/redis/command"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -68,12 +66,6 @@ func TestRandomPopsSurviveTheCoordinator(t *testing.T) {
 	t.Parallel()
 	const clients, each = 6, 20
 	scenario(t, Options{Functions: rediscmd.Functions()}, func(t *testing.T, c *Cluster) {
-		c.Await("exactly-once forwarding", func() (err error) {
-			for _, name := range three {
-				err = cmp.Or(err, c.Node(name).CheckFeature(feature.Supported, "SPOP"))
-			}
-			return err
-		})
 		for i := range clients * each {
 			if _, err := runRedis(t.Context(), c, "n1", fmt.Sprint("SADD s ", i)); err != nil {
 				t.Fatal(err)

@@ -119,7 +119,6 @@ func TestLoadStoresEveryRecordThroughFaults(t *testing.T) {
 
 // checkLoadsDuring runs one load after the other through n1, so that a fault meets records in flight.
 func checkLoadsDuring(t *testing.T, c *Cluster, newRecord func() node.Record, disturb func(*Cluster, *rand.Rand)) {
-	c.Pass(2 * time.Second) // The feature level rises.
 	c.Network().TransitAll(Transit{Delay: 5 * time.Millisecond, Jitter: 5 * time.Millisecond})
 	loaded := 0
 	loaders := c.newClients(nil, time.Millisecond)
@@ -146,7 +145,6 @@ func checkLoadsDuring(t *testing.T, c *Cluster, newRecord func() node.Record, di
 func TestCreatingLoadLeavesNoPromisesOnAFullReplica(t *testing.T) {
 	t.Parallel()
 	scenario(t, Options{}, func(t *testing.T, c *Cluster) {
-		c.Pass(2 * time.Second) // The feature level rises.
 		c.FailStore("n3", kv.ErrFull)
 		var keys []string
 		for _, owner := range three {

@@ -23,7 +23,6 @@ func partitionOfKey(key string) []int {
 // fillPartitions writes keys to all partitions and replicas, and returns them.
 func fillPartitions(t *testing.T, c *Cluster) map[string]string {
 	t.Helper()
-	c.Pass(2 * time.Second) // for the feature level
 	keys := map[string]string{}
 	for i := range 200 {
 		key := fmt.Sprint("k", i)

@@ -320,7 +320,6 @@ func TestFullReplicaGetsDeletionsBelowItsGCThreshold(t *testing.T) {
 	opts.Grace = 2 * time.Second
 	scenario(t, opts, func(t *testing.T, c *Cluster) {
 		value := strings.Repeat("v", cacheBytes/2)
-		awaitMarks(c)
 		must(t, c.Put("n1", "old", value, "all"))
 		must(t, c.Put("n1", "purged", "v", "all"))
 		must(t, c.Delete("n1", "purged", "all"))

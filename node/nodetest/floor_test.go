@@ -20,7 +20,6 @@ func setCeiling(t *testing.T, c *Cluster, name string) {
 // floored nodes have promised a higher ballot.
 func crashAllWith(t *testing.T, c *Cluster, holders, floored []string) (entries []kv.Entry) {
 	t.Helper()
-	c.Pass(2 * time.Second) // for the feature level
 	for i := range 20 {
 		version := kv.Version{Time: kv.Reading(time.Now().UnixMilli()), Node: 7}
 		entries = append(entries, kv.Entry{Key: fmt.Append(nil, "k", i), Value: []byte("v"), Version: version})

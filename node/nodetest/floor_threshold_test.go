@@ -35,7 +35,6 @@ func TestForcedRemovalKeepsLastCopiesBelowFloorAndThreshold(t *testing.T) {
 	t.Parallel()
 	Bubble(t, func(t *testing.T) {
 		c := New(t, Options{Nodes: []string{"n1", "n2", "n3", "n4"}, Replicas: 4, Partitions: 8})
-		c.Pass(2 * time.Second) // for the feature level
 		for _, name := range c.Live() {
 			c.Kill(name)
 		}

@@ -12,7 +12,6 @@ import (
 func TestWritesSeeNoErrorDuringFlushes(t *testing.T) {
 	t.Parallel()
 	scenario(t, Options{Functions: counting}, func(t *testing.T, c *Cluster) {
-		c.Pass(2 * time.Second) // for the feature level
 		all := c.newClients(nil, time.Millisecond)
 		defer all.stop()
 		for id := range 9 {
@@ -36,7 +35,6 @@ func TestWritesSeeNoErrorDuringFlushes(t *testing.T) {
 func TestSlowFlushCarriesNothingAcross(t *testing.T) {
 	t.Parallel()
 	scenario(t, Options{Functions: counting}, func(t *testing.T, c *Cluster) {
-		c.Pass(2 * time.Second) // for the feature level
 		key := ownedBy(c, "n2", 1)[0]
 		must(t, c.Put("n2", key, "100", "all"))
 		c.Network().TransitAll(Transit{Delay: 10 * time.Millisecond})
@@ -63,7 +61,7 @@ func TestVersionsDoNotRunAheadOfTheClock(t *testing.T) {
 	t.Parallel()
 	for _, keys := range [][]string{{"k"}, {"k", "batched"}} {
 		Bubble(t, func(t *testing.T) {
-			c := upgraded(t, 1)
+			c := New(t, Options{Nodes: []string{"n1"}})
 			ahead := kv.Version{Time: kv.Reading(time.Now().UnixMilli() + 100), Node: 1}
 			must(t, c.Store("n1").Apply(t.Context(), []kv.Entry{{Key: []byte("k"), Version: ahead}}, make([]kv.Applied, 1)))
 			for range 100 {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -29,21 +28,6 @@ func fill(t *testing.T, c *Cluster, db namespace.ID, prefix string, count int) {
 	}
 }
 
-// upgraded starts a cluster and waits until its features are enabled.
-func upgraded(t *testing.T, nodes int) *Cluster {
-	t.Helper()
-	return upgradedWith(t, Options{Nodes: five[:nodes:nodes]})
-}
-
-func upgradedWith(t *testing.T, opts Options) *Cluster {
-	t.Helper()
-	c := New(t, opts)
-	for _, name := range c.Live() {
-		c.Await("the feature level", func() error { return c.Node(name).CheckFeature(feature.Supported, "a flush") })
-	}
-	return c
-}
-
 // wantKeys checks the size of a database by counting and by listing, through every node.
 func wantKeys(t *testing.T, c *Cluster, db, want int) {
 	t.Helper()
@@ -59,7 +43,7 @@ func wantKeys(t *testing.T, c *Cluster, db, want int) {
 func TestFlushOutvotesAReplicaThatMissedIt(t *testing.T) {
 	t.Parallel()
 	Bubble(t, func(t *testing.T) {
-		c := upgraded(t, 3)
+		c := New(t, Options{Nodes: three})
 		fill(t, c, 0, "old", 50)
 		fill(t, c, 1, "kept", 7)
 		c.Converge()
@@ -89,7 +73,7 @@ func TestFlushOutvotesAReplicaThatMissedIt(t *testing.T) {
 func TestFlushSurvivesRestartsAndReplacements(t *testing.T) {
 	t.Parallel()
 	Bubble(t, func(t *testing.T) {
-		c := upgraded(t, 3)
+		c := New(t, Options{Nodes: three})
 		fill(t, c, 0, "old", 50)
 		fill(t, c, 9, "old", 50)
 		fill(t, c, namespace.Internal, "script", 1)
@@ -119,7 +103,7 @@ func TestFlushSurvivesRestartsAndReplacements(t *testing.T) {
 func TestFlushOrdersWritesDespiteClockSkew(t *testing.T) {
 	t.Parallel()
 	Bubble(t, func(t *testing.T) {
-		c := upgraded(t, 5)
+		c := New(t, Options{Nodes: five})
 		c.Clock("n2").Set(200 * time.Millisecond)
 		c.Clock("n3").Set(-200 * time.Millisecond)
 		for _, name := range c.Live() {
@@ -133,7 +117,7 @@ func TestFlushOrdersWritesDespiteClockSkew(t *testing.T) {
 func TestFlushWithoutQuorumDeletesNothing(t *testing.T) {
 	t.Parallel()
 	Bubble(t, func(t *testing.T) {
-		c := upgraded(t, 3)
+		c := New(t, Options{Nodes: three})
 		fill(t, c, 0, "k", 20)
 		c.Partition([]string{"n1"}, []string{"n2", "n3"})
 		if err := c.Node("n1").Flush(t.Context(), 0); !errors.Is(err, peer.ErrNotSent) {
@@ -151,7 +135,7 @@ func TestUpdatesCarryNothingAcrossAFlush(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		// The race needs real threads, and so the real clock.
-		c := upgradedWith(t, Options{Nodes: five[:nodes:nodes], Timeout: slowMachine})
+		c := New(t, Options{Nodes: five[:nodes:nodes], Timeout: slowMachine})
 		var writers sync.WaitGroup
 		var stop atomic.Bool
 		add := func(key, text string) error {

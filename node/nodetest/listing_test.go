@@ -38,7 +38,7 @@ func listAll(t *testing.T, c *Cluster, name string, req node.ListRequest) (keys 
 func TestListingsAndCountsMatchAModel(t *testing.T) {
 	t.Parallel()
 	Bubble(t, func(t *testing.T) {
-		c := upgraded(t, 5)
+		c := New(t, Options{Nodes: five})
 		dice := rand.New(rand.NewPCG(c.Seed(), 0))
 		parts := []string{"\x00", "a", "b", "c", "\xff", string(namespace.ID(1).Key(nil))}
 		random := func(length int) (key []byte) {

@@ -86,7 +86,6 @@ func TestWritesApplyExactlyOnceWithoutErrors(t *testing.T) {
 			t.Run(fmt.Sprint(name, round), func(t *testing.T) {
 				t.Parallel()
 				scenario(t, Options{Functions: counting}, func(t *testing.T, c *Cluster) {
-					c.Pass(2 * time.Second) // for the feature level
 					const clients = 6
 					s, all := &survivors{c: c, keys: ownedBy(c, "n2", 2+clients), counts: map[string]bool{}}, c.newClients(nil, 4*time.Millisecond)
 					for id := range clients {

@@ -99,7 +99,6 @@ func outageHistory(t *testing.T, o outage, disabled gcrule.Rule) (fates, order e
 		Grace: 100 * time.Millisecond, OutageGrace: 100 * time.Millisecond, disabled: disabled,
 	}
 	scenario(t, opts, func(t *testing.T, c *Cluster) {
-		awaitMarks(c)
 		names := slices.Clone(three)
 		rand.New(rand.NewPCG(c.Seed(), 7)).Shuffle(3, func(i, j int) { names[i], names[j] = names[j], names[i] })
 		load := c.Load(LoadOptions{Writers: 8, Deletes: 0.45, Every: 60 * time.Millisecond})

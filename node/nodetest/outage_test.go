@@ -7,15 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )
-
-func awaitMarks(c *Cluster) {
-	for _, name := range c.Live() {
-		c.Await("the feature level", func() error { return c.Node(name).CheckFeature(feature.Supported, "marks") })
-	}
-}
 
 // putKeys writes keys through n1, and notes them in the ledger.
 func putKeys(t *testing.T, c *Cluster, prefix, value, need string) {
@@ -59,7 +52,6 @@ func TestChurnWhileMembersAreDown(t *testing.T) {
 				opts := smallStores()
 				opts.Nodes, opts.Replicas = five[:shape.nodes], shape.replicas
 				c, down := New(t, opts), five[shape.nodes-shape.down:shape.nodes]
-				awaitMarks(c)
 				putKeys(t, c, "gone", "old", "all")
 				putKeys(t, c, "changed", "old", "all")
 				for _, name := range down {
@@ -95,7 +87,6 @@ func TestDeletesDoNotFillACacheWhileAMemberIsDown(t *testing.T) {
 	opts := smallStores()
 	opts.Eviction = map[string]string{"": "volatile-lru"}
 	scenario(t, opts, func(t *testing.T, c *Cluster) {
-		awaitMarks(c)
 		putKeys(t, c, "gone", "old", "all")
 		c.Kill("n3")
 		c.Pass(5 * time.Second)
@@ -115,7 +106,6 @@ func TestDeletesDoNotFillACacheWhileAMemberIsDown(t *testing.T) {
 func TestWriteToOneReplicaSurvivesAShortOutage(t *testing.T) {
 	t.Parallel()
 	scenario(t, Options{Partitions: 1}, func(t *testing.T, c *Cluster) {
-		awaitMarks(c)
 		c.Partition([]string{"n3"}, three[:2])
 		c.Pass(5 * time.Second)
 		must(t, c.Do(t.Context(), "n3", &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte("alone")}, Blind: true, Need: 1}).Err)
@@ -133,7 +123,6 @@ func TestWriteToOneReplicaSurvivesAShortOutage(t *testing.T) {
 func TestCollectionDuringAStalledRebalance(t *testing.T) {
 	t.Parallel()
 	scenario(t, smallStores(), func(t *testing.T, c *Cluster) {
-		awaitMarks(c)
 		putKeys(t, c, "gone", "old", "all")
 		c.Kill("n3")
 		c.Start("n4")
@@ -160,7 +149,6 @@ func TestFullStoresThatDifferAreCollected(t *testing.T) {
 			opts := smallStores()
 			opts.Partitions = 1
 			scenario(t, opts, func(t *testing.T, c *Cluster) {
-				awaitMarks(c)
 				c.Kill("n3")
 				c.Stop("n1")
 				c.Stop("n2")
@@ -191,7 +179,6 @@ func TestFullStoresThatDifferAreCollected(t *testing.T) {
 func TestMarksDoNotSpreadALoss(t *testing.T) {
 	t.Parallel()
 	scenario(t, Options{Partitions: 4, Grace: 300 * time.Millisecond, RepairEvery: 2 * time.Second}, func(t *testing.T, c *Cluster) {
-		awaitMarks(c)
 		putKeys(t, c, "kept", "v", "all")
 		load := c.Load(LoadOptions{Writers: 1, Deletes: 0.9})
 		c.Pass(2 * time.Second)
@@ -209,7 +196,6 @@ func TestMarksDoNotSpreadALoss(t *testing.T) {
 func TestStaleCoordinatorNoticesAPurge(t *testing.T) {
 	t.Parallel()
 	scenario(t, Options{Partitions: 1, Grace: time.Second, OutageGrace: time.Second}, func(t *testing.T, c *Cluster) {
-		awaitMarks(c)
 		r := c.Node("n1").Ring()
 		owner := r.Members()[r.Replicas(0)[0]].Name
 		other := r.Members()[r.Replicas(0)[1]].Name
@@ -258,7 +244,6 @@ func TestFullStoresSaySoWhileAMemberIsDown(t *testing.T) {
 func TestMarkOutranksAValueAboveAFlush(t *testing.T) {
 	t.Parallel()
 	scenario(t, Options{Grace: time.Second, OutageGrace: time.Second}, func(t *testing.T, c *Cluster) {
-		awaitMarks(c)
 		must(t, c.Node("n1").Flush(t.Context(), 0))
 		putKeys(t, c, "gone", "old", "all")
 		c.Kill("n3")
@@ -275,7 +260,6 @@ func TestMarkOutranksAValueAboveAFlush(t *testing.T) {
 func TestStaleReplicaIsOutrankedBeforeItsRepair(t *testing.T) {
 	t.Parallel()
 	scenario(t, Options{Grace: time.Second, OutageGrace: time.Second, RepairEvery: time.Hour}, func(t *testing.T, c *Cluster) {
-		awaitMarks(c)
 		putKeys(t, c, "gone", "old", "all")
 		stale := c.entries("n3")
 		c.Kill("n3")
@@ -299,7 +283,6 @@ func TestStaleReplicaIsOutrankedBeforeItsRepair(t *testing.T) {
 func TestValueShrinksWithOneFullStoreAndAMemberDown(t *testing.T) {
 	t.Parallel()
 	scenario(t, Options{}, func(t *testing.T, c *Cluster) {
-		awaitMarks(c)
 		must(t, c.Put("n1", "k", "two jobs", "all"))
 		c.Kill("n3")
 		c.Pass(5 * time.Second)

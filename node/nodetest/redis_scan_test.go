@@ -10,7 +10,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/testkit/fakes"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -59,9 +58,6 @@ func scanScenario(t *testing.T, keys int, run func(t *testing.T, c *txnCluster, 
 			c.Start(name)
 		}
 		c.AwaitSettled()
-		for _, name := range three {
-			c.Await("the feature level", func() error { return c.Node(name).CheckFeature(feature.Supported, "the test") })
-		}
 		fill(t, c.Cluster, 0, "k", keys)
 		run(t, c, read)
 	})

@@ -15,7 +15,6 @@ const rivalDelay = 10 * time.Millisecond
 // withTwoCoordinators cuts a key's owner, n2, off from the next replica, so that both coordinate the key. Each forms
 // its majority with the third replica.
 func withTwoCoordinators(c *Cluster) (key, substitute, third string) {
-	c.Pass(2 * time.Second) // The feature level rises.
 	key = ownedBy(c, "n2", 1)[0]
 	r := c.Node("n2").Ring()
 	replicas := r.Replicas(r.Partition([]byte(key)))

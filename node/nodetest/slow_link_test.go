@@ -26,12 +26,11 @@ var slowLinkFunctions = map[string]kv.Func{
 	},
 }
 
-// slowScenario runs a cluster with the product's timeout, once its nodes have agreed on the feature level.
+// slowScenario runs a cluster with the product's timeout.
 func slowScenario(t *testing.T, nodes []string, run func(t *testing.T, c *Cluster)) {
 	t.Helper()
 	Bubble(t, func(t *testing.T) {
 		c := New(t, Options{Nodes: nodes, Partitions: 16, Timeout: skew.Timeout, RepairEvery: time.Hour, Functions: slowLinkFunctions})
-		c.Pass(6 * time.Second)
 		run(t, c)
 	})
 }

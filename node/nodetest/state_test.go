@@ -58,7 +58,6 @@ func TestStateOfACluster(t *testing.T) {
 	})
 }
 
-// Below feature level 1, listings have no positions and writes are not forwarded exactly once.
 func TestNewNodeIsReadyOnlyWithItsFeatures(t *testing.T) {
 	t.Parallel()
 	for _, names := range [][]string{{"n1"}, three} {
