@@ -77,6 +77,14 @@ func newReplicated(t testing.TB, count, replicas int) *cluster {
 	return c
 }
 
+// newSimulated returns a cluster without nodes on a simulated network, for a synctest bubble.
+func newSimulated(t testing.TB, replicas int) *cluster {
+	t.Helper()
+	c := newReplicated(t, 0, replicas)
+	c.network = simnet.New(1)
+	return c
+}
+
 // start starts a node with an empty store, without waiting for anything.
 func (c *cluster) start(name string) *Node {
 	c.t.Helper()

@@ -4,18 +4,17 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
-
+	"testing/synctest"
 	"time"
-
-	"github.com/thunderdb/thunderdb/node/internal/maintenance"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
+	"github.com/thunderdb/thunderdb/node/internal/maintenance"
 )
 
-// Who is restarted with hints has to compare its partitions before all is well. Who had
-// none has not.
+// A restart loses a node's hints, so its partitions count as unchecked until they have been compared.
 func TestRestartWithHints(t *testing.T) {
 	t.Parallel()
 	c := newReplicated(t, 3, 3)
@@ -24,27 +23,23 @@ func TestRestartWithHints(t *testing.T) {
 		c.kill(name)
 		return c.startOver(name, store)
 	}
+	missed := c.node("n1")
+	key := c.keyOf("n2", "k", 0)
+	c.kill("n1")
+	c.put(c.node("n2"), key, "v") // n2 coordinates the write, and keeps the hint for n1.
+
 	if restart("n3").upkeep.Unchecked() {
-		t.Error("it had no hints, and has to compare its partitions")
+		t.Error("n3 had no hints, but its partitions are unchecked")
 	}
 	c.awaitRing(3)
-	missed := c.node("n1")
-	c.kill("n1")
-	c.put(c.node("n3"), "k", "v")
-	c.put(c.node("n2"), "k", "w") // one of them has coordinated it, and has a hint
-	for _, name := range []string{"n3", "n2"} {
-		c.await(func() bool { return c.node(name).Ready() == nil })
-		had := c.node(name).upkeep.Hints() > 0
-		if n := restart(name); n.upkeep.Unchecked() != had {
-			t.Errorf("%s had hints: %t; has to compare its partitions: %t", name, had, n.upkeep.Unchecked())
-		}
+	if !restart("n2").upkeep.Unchecked() {
+		t.Error("n2 has lost a hint, but its partitions count as checked")
 	}
+
 	c.startOver("n1", missed.store)
 	c.awaitRing(3)
-	for _, n := range c.nodes() {
-		c.await(func() bool { return !n.upkeep.Unchecked() })
-	}
-	if e, err := missed.store.Get(t.Context(), []byte("k"), nil); err != nil || string(e.Value) != "w" {
+	c.await(func() bool { return !c.node("n2").upkeep.Unchecked() })
+	if e, err := missed.store.Get(t.Context(), []byte(key), nil); err != nil || string(e.Value) != "v" {
 		t.Errorf("n1 holds %+v, %v", e, err)
 	}
 }
@@ -81,30 +76,51 @@ func TestHintsOfAnEarlierVersion(t *testing.T) {
 	}
 }
 
-// late is a store that applies nothing before it is told to.
+// late is a store that does not apply the value "late" until taken is closed.
 type late struct {
 	*memorykv.Store
 	taken chan struct{}
 }
 
 func (l *late) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
-	<-l.taken
+	if slices.ContainsFunc(entries, func(e kv.Entry) bool { return string(e.Value) == "late" }) {
+		<-l.taken
+	}
 	return l.Store.Apply(ctx, entries, done)
 }
 
-// Who ends lets the slower replicas take what is on its way to them, so that it leaves no
-// hint.
+// A node that shuts down waits for its writes to slower replicas, so that it leaves no hint.
 func TestEndLeavesNoHint(t *testing.T) {
 	t.Parallel()
-	c := newReplicated(t, 2, 3)
-	store := &late{newLasting(t).Store, make(chan struct{})}
-	c.startOver("n3", store)
-	c.awaitRing(3)
-	n := c.node("n1")
-	c.put(n, c.keyOf("n1", "k", 0), "v")
-	time.AfterFunc(50*time.Millisecond, func() { close(store.taken) })
-	c.kill("n1")
-	if hints := n.upkeep.Hints(); hints > 0 {
-		t.Errorf("%d hints", hints)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newSimulated(t, 3)
+		store := &late{newLasting(t).Store, make(chan struct{})}
+		c.start("n1")
+		c.start("n2")
+		c.startOver("n3", store)
+		c.awaitRing(3)
+		n := c.node("n1")
+		key := c.keyOf("n1", "k", 0)
+		c.put(n, key, "late")
+
+		stopped := make(chan struct{})
+		go func() {
+			defer close(stopped)
+			c.kill("n1")
+		}()
+		select {
+		case <-stopped:
+			t.Error("n1 has stopped before n3 has stored the write")
+		case <-time.After(100 * time.Millisecond): // The fake clock advances only while the shutdown is waiting.
+		}
+		close(store.taken)
+		<-stopped
+
+		if hints := n.upkeep.Hints(); hints > 0 {
+			t.Errorf("n1 has left %d hints", hints)
+		}
+		if _, err := store.Get(t.Context(), []byte(key), nil); err != nil {
+			t.Errorf("n3 lacks the write: %v", err)
+		}
+	})
 }
