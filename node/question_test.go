@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
@@ -26,8 +25,7 @@ var double = Question[int, int]{Name: "double", Serve: func(_ context.Context, i
 // newAskingCluster starts n1 and n2 in a synctest bubble, and calls prepare for each before it runs.
 func newAskingCluster(t *testing.T, prepare func(*Node)) *cluster {
 	t.Helper()
-	c := newCluster(t, 0)
-	c.network = simnet.New(1)
+	c := newSimulated(t, 1)
 	c.prepare = prepare
 	c.start("n1")
 	c.start("n2")
@@ -35,8 +33,8 @@ func newAskingCluster(t *testing.T, prepare func(*Node)) *cluster {
 	return c
 }
 
-// addSilent adds a node at feature level 0 that gossip reports as up, but that accepts no connection.
-func (c *cluster) addSilent(name string) {
+// addSilent adds a node that gossip reports as up, but that accepts no connection.
+func (c *cluster) addSilent(name string, supported feature.Level) {
 	l, _, err := c.listen(name)
 	if err != nil {
 		c.t.Fatal(err)
@@ -45,6 +43,7 @@ func (c *cluster) addSilent(name string) {
 	c.mu.Lock()
 	s.facts.Cluster = c.spots["n1"].facts.Cluster
 	s.facts.Peer = l.Addr().String()
+	s.facts.Levels.Supported = supported
 	c.spots[name] = s
 	c.mu.Unlock()
 	c.t.Cleanup(func() {
@@ -88,24 +87,23 @@ func TestQuestionCarriesAnswersAndErrors(t *testing.T) {
 	})
 }
 
-func TestAskerListsOtherNodesThatAreUpAndSupportTheLevel(t *testing.T) {
+func TestAskerListsOtherNodesThatAreUpAndNotRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		recent := Question[int, int]{Name: "recent", Serve: double.Serve, Level: feature.Supported}
-		askers := map[string][]Asker[int, int]{}
-		c := newAskingCluster(t, func(n *Node) { askers[n.Name()] = []Asker[int, int]{double.Register(n), recent.Register(n)} })
-		c.addSilent("silent")
-		check := func(a Asker[int, int], want ...string) {
+		askers := map[string]Asker[int, int]{}
+		c := newAskingCluster(t, func(n *Node) { askers[n.Name()] = double.Register(n) })
+		c.addSilent("silent", feature.Supported)
+		c.addSilent("too-old", feature.Floor-1)
+		check := func(want ...string) {
 			t.Helper()
-			if got := a.Members(); !slices.Equal(got, want) {
+			if got := askers["n1"].Members(); !slices.Equal(got, want) {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}
-		check(askers["n1"][0], "n2", "silent")
-		check(askers["n1"][1], "n2")
+		check("n2", "silent")
 		c.kill("n2")
 		synctest.Wait()
-		check(askers["n1"][0], "silent")
+		check("silent")
 	})
 }
 
@@ -117,7 +115,7 @@ func TestAskerGivesUpOnASilentNodeOnlyWithWhileResponsive(t *testing.T) {
 			q.WhileResponsive = whileResponsive
 			askers := map[string]Asker[int, int]{}
 			c := newAskingCluster(t, func(n *Node) { askers[n.Name()] = q.Register(n) })
-			c.addSilent("silent")
+			c.addSilent("silent", feature.Supported)
 			waited := waitsForSilent(t, func(ctx context.Context, member string) error {
 				_, err := askers["n1"].Ask(ctx, member, new(int))
 				return err

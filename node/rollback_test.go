@@ -51,17 +51,7 @@ func (c *cluster) awaitSupportedLevel() {
 	}
 }
 
-func TestRollbackPastPurgeIsDetected(t *testing.T) {
-	t.Parallel()
-	c := newReplicated(t, 3, 3)
-	c.forget("gone")
-	err := c.restart("n3", func(n *Node) { c.noError(replica.Reset(t.Context(), n.store.(kv.Metadata))) })
-	if !errors.Is(err, ErrSetBack) || c.node("n3").keeper.State().Confirmed {
-		t.Errorf("got %v, want ErrSetBack before the node serves", err)
-	}
-}
-
-func TestLowerThresholdAloneIsNoRollback(t *testing.T) {
+func TestMemberWithALowerThresholdRestartsAndResumes(t *testing.T) {
 	t.Parallel()
 	c := newReplicated(t, 3, 3)
 	gone, n := c.forget("gone"), c.node("n1")

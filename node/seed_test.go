@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 )
@@ -289,7 +288,7 @@ func newCaches(t *testing.T, size int, policy string) *cluster {
 	}
 	c.awaitRing(size)
 	for _, n := range c.nodes() {
-		c.await(func() bool { return n.Ready() == nil && n.levels.Enabled(feature.Eviction) })
+		c.await(func() bool { return n.Ready() == nil })
 		n.replica.AllowEviction(true)
 	}
 	return c

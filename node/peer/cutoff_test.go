@@ -8,13 +8,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/membership"
 )
 
 // slowPeer returns a client of a node that takes 2 s for the key "slow", on any lane.
-func slowPeer(t *testing.T, cfg ClientConfig, level uint32, cutOff *atomic.Bool) *Client {
+func slowPeer(t *testing.T, cfg ClientConfig, cutOff *atomic.Bool) *Client {
 	t.Helper()
 	p := newPipes()
 	t.Cleanup(serveOn(t, p, ServerConfig{CutOff: cutOff.Load}, &fakeNode{serve: func(_ context.Context, call *Call) {
@@ -23,22 +20,20 @@ func slowPeer(t *testing.T, cfg ClientConfig, level uint32, cutOff *atomic.Bool)
 		}
 	}}, nil))
 	cfg.Self, cfg.Dial = named("client"), p.dial
-	cfg.Self.Levels = func() membership.Levels { return membership.Levels{Supported: level} }
 	return dialled(t, cfg, "server:1")
 }
 
 func TestForwardedCallsToACutOffPeerAreAbandoned(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		lane                       Lane
-		old, callerCutOff, briefly bool
-		want                       error
+		lane                  Lane
+		callerCutOff, briefly bool
+		want                  error
 	}{
 		"a forwarded write is abandoned":    {lane: Writes, want: ErrUnavailable},
 		"a transaction is abandoned":        {lane: Transactions, want: ErrUnavailable},
 		"it still serves as a replica":      {lane: ReplicaWrites},
 		"it still takes messages":           {lane: Messages},
-		"an older caller is not told":       {lane: Writes, old: true},
 		"a caller that is cut off persists": {lane: Writes, callerCutOff: true},
 		"one report is not enough":          {lane: Writes, briefly: true},
 	} {
@@ -48,13 +43,9 @@ func TestForwardedCallsToACutOffPeerAreAbandoned(t *testing.T) {
 				var caller, server atomic.Bool
 				caller.Store(test.callerCutOff)
 				server.Store(true)
-				level := feature.CutOffReplies
-				if test.old {
-					level--
-				}
-				c := slowPeer(t, ClientConfig{cutOff: &caller}, level, &server)
-				if err := c.Do(t.Context(), callOf(Reads, get("k"))); err != nil || c.CutOff() == (test.old || test.callerCutOff) {
-					t.Errorf("the first Do = %v, and CutOff = %v; want nil, %v", err, c.CutOff(), !test.old && !test.callerCutOff)
+				c := slowPeer(t, ClientConfig{cutOff: &caller}, &server)
+				if err := c.Do(t.Context(), callOf(Reads, get("k"))); err != nil || c.CutOff() == test.callerCutOff {
+					t.Errorf("the first Do = %v, and CutOff = %v; want nil, %v", err, c.CutOff(), !test.callerCutOff)
 				}
 				server.Store(!test.briefly)
 				if err := c.DoWhileResponsive(t.Context(), callOf(test.lane, get("slow"))); !errors.Is(err, test.want) || errors.Is(err, ErrNotSent) {
@@ -82,7 +73,7 @@ func (r *reachability) cutOffWithin(d time.Duration, links map[string]*link) boo
 func TestPeerWithASlowStoreIsReachable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := slowPeer(t, ClientConfig{}, feature.Supported, new(atomic.Bool))
+		c := slowPeer(t, ClientConfig{}, new(atomic.Bool))
 		done := make(chan error)
 		go func() { done <- c.DoWhileResponsive(t.Context(), callOf(ReplicaReads, get("slow"))) }()
 		r := reachability{members: map[*Client]*observed{}}

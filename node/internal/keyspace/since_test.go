@@ -30,7 +30,7 @@ func TestFilterByTime(t *testing.T) {
 		"resumed watch":     {ListRequest{Since: 5, Expiring: true}, "", asked{0, hint(5), partitions}},
 		"new watch":         {ListRequest{Since: derived.OnlyVolatile, Expiring: true}, "", asked{0, hint(now), partitions}},
 	} {
-		l := listing{ListRequest: c.req, ranged: true, ranges: kv.Ranges{kv.PrefixRange([]byte("p"))}}
+		l := listing{ListRequest: c.req, ranges: kv.Ranges{kv.PrefixRange([]byte("p"))}}
 		ask := peer.ScanRequest{From: []byte(c.from), Until: partitions}
 		l.filterByTime(&ask, now)
 		if got := (asked{ask.Since, string(ask.Prefix), ask.Until}); got != c.want {

@@ -16,7 +16,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -47,15 +46,11 @@ const (
 	takesPart      = "takes part"
 )
 
-// setup describes a cluster. The zero value has a settled ring, and uses marks.
+// setup describes a cluster. The zero value has a settled ring.
 type setup struct {
 	growing bool  // a second ring is live, which makes the spare node a replica too
-	noMarks bool  // feature.MajorityCollection is not enabled
 	merging []int // the nodes that have recovered entries to merge
 }
-
-// Enabled reports whether the cluster has enabled a feature level.
-func (s setup) Enabled(level uint32) bool { return !s.noMarks || level < feature.MajorityCollection }
 
 // cluster has four nodes and one partition, on a fake clock and network. The first three nodes are the replicas, in
 // the ring's order. No background task runs, and the ring never advances.
@@ -170,7 +165,7 @@ func (n *testNode) start(ctx context.Context, s setup, host *simnet.Host, mergin
 	nodeClock, err := clock.New(ctx, name, hlc, nil)
 	must(t, err)
 	n.config = replica.Config{
-		Name: name, Store: n.disk, Meta: n.disk, Ring: keeper, HLC: hlc, Clock: nodeClock, Partitions: 1, Levels: s,
+		Name: name, Store: n.disk, Meta: n.disk, Ring: keeper, HLC: hlc, Clock: nodeClock, Partitions: 1,
 		Stall: replica.NewStallDetector(n.disk, func() {}, new(sync.WaitGroup)),
 	}
 	n.Maintenance, err = New(ctx, Config{Storage: storage, Partitions: 1}, Parts{
@@ -307,7 +302,7 @@ func (n *testNode) Settle(context.Context, []byte) error {
 	return peer.ErrUnavailable
 }
 
-func (n *testNode) Purge(ctx context.Context, _ *topology.State, refs []kv.Ref) (purged int) {
+func (n *testNode) Purge(ctx context.Context, _ *topology.State, refs []kv.Ref) (purged int, failure error) {
 	for _, ref := range refs {
 		var err error
 		for _, other := range n.cluster.nodes[:spare] {
@@ -316,8 +311,9 @@ func (n *testNode) Purge(ctx context.Context, _ *topology.State, refs []kv.Ref) 
 		if err == nil {
 			purged++
 		}
+		failure = errors.Join(failure, err)
 	}
-	return purged
+	return purged, failure
 }
 
 func (n *testNode) TakesPart() error { return n.disk.reach(takesPart) }

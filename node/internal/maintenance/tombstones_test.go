@@ -5,9 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -41,12 +39,11 @@ func TestCollectionPurgesAndMarksOnlyWhenItIsSafe(t *testing.T) {
 		holders, marked []int
 	}{
 		"with marks":                        {prepare: deleted, marked: all},
-		"without marks":                     {setup: setup{noMarks: true}, prepare: deleted},
 		"the leader is recovering":          {setup: setup{merging: []int{0}}, prepare: deleted},
 		"another member is recovering":      {plan: retention.Plan{Recovering: true}, prepare: deleted},
 		"a value expired at the cutoff":     {prepare: everywhere(expiring), holders: all},
 		"a failed save with marks":          {prepare: failedSave, holders: all},
-		"a failed save without marks":       {setup: setup{noMarks: true}, prepare: failedSave, holders: all},
+		"a failed save without marks":       {plan: retention.Plan{Recovering: true}, prepare: failedSave, holders: all},
 		"an outage that is too short":       {plan: retention.Plan{PartialCutoff: 5}, prepare: outage, holders: all},
 		"an outage that outlasts its grace": {plan: retention.Plan{PartialCutoff: 20}, prepare: outage, holders: []int{2}, marked: []int{0, 1}},
 		"the leader does not take part": {
@@ -97,11 +94,8 @@ func TestHoldThatBeginsDuringAPassStopsItsPurge(t *testing.T) {
 			n.put(tombstone(testKey, 10))
 		}
 		leader := c.nodes[0]
-		level := membership.Levels{Supported: feature.Supported, Required: feature.Supported, Enabled: feature.Supported}
-		levels, err := member.NewNegotiator(member.NegotiatorConfig{Pool: idle{}}, level)
-		must(t, err)
 		policy, err := retention.New(t.Context(), retention.Config{
-			Self:    &member.Self{ID: leader.member.Storage, Keeper: leader.Ring, Peers: leader.Peers, Levels: levels},
+			Self:    &member.Self{ID: leader.member.Storage, Keeper: leader.Ring, Peers: leader.Peers},
 			Replica: leader.Replica, MaxGrace: time.Hour, Now: leader.Clock.Now, Passed: leader.Clock.Now,
 			Loading: func() int64 { return 0 },
 		})

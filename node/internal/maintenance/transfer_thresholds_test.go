@@ -34,7 +34,7 @@ func TestTransferSavesTheHighestGCThresholdOfItsSources(t *testing.T) {
 		"after a full store":    {first: 30, second: 20, node: spare, step: storeApply, err: kv.ErrFull},
 		"after a failed source": {first: 20, second: 30, node: 1, step: answerDigests, err: peer.ErrUnavailable},
 	} {
-		runCluster(t, name, setup{growing: true, noMarks: true}, func(t *testing.T, c *cluster) {
+		runCluster(t, name, setup{growing: true}, func(t *testing.T, c *cluster) {
 			c.nodes[0].put(value(testKey, 10))
 			c.nodes[0].raiseThreshold(test.first)
 			c.nodes[1].raiseThreshold(test.second)

@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -92,8 +91,7 @@ func (f *fixture) restartUnconfirmed() {
 	must(f.t, err)
 	f.Replica, err = New(ctx, Config{
 		Name: "n1", Store: f.disk, Meta: f.disk, Ring: keeper, HLC: hlc, Clock: nodeClock, Partitions: 1,
-		Stall:  NewStallDetector(f.disk, func() {}, new(sync.WaitGroup)),
-		Levels: enabledLevel(feature.Supported),
+		Stall: NewStallDetector(f.disk, func() {}, new(sync.WaitGroup)),
 	})
 	must(f.t, err)
 }

@@ -17,7 +17,7 @@ func TestFloorKeepsAPromiseThatTheReplicaHasForgotten(t *testing.T) {
 			must(t, f.write(newRing, kv.Promise, at(20)).Err)
 			forget(f)
 			for _, verb := range []kv.Verb{kv.Promise, kv.Apply} {
-				if result := f.write(newRing, verb, at(10)); !(admission.Decode(kv.Version{}, &result) == admission.BelowFloor) {
+				if result := f.write(newRing, verb, at(10)); admission.Decode(kv.Version{}, &result) != admission.BelowFloor {
 					t.Errorf("%s of an older version after a %s: got %v, want a rejection by the floor", verb, event, result.Err)
 				}
 			}

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/member"
@@ -49,14 +48,13 @@ type testNode struct {
 }
 
 // newNode returns a node without peers.
-func newNode(t *testing.T, level feature.Level) *testNode {
+func newNode(t *testing.T) *testNode {
 	t.Helper()
 	n := &testNode{passed: now, meta: map[string][]byte{}}
-	levels, err := member.NewNegotiator(member.NegotiatorConfig{Pool: pool{}}, membership.Levels{Required: level, Enabled: level})
-	must(t, err)
 	keeper := topology.New(topology.Config{Storage: 1, Partitions: 1}, n, pool{}, nil, kv.NewClock(nil), hclog.NewNullLogger())
+	var err error
 	n.Policy, err = New(t.Context(), Config{
-		MaxGrace: maxGrace, OutageGrace: outageGrace, Self: &member.Self{Keeper: keeper, Levels: levels}, Replica: n, Meta: n,
+		MaxGrace: maxGrace, OutageGrace: outageGrace, Self: &member.Self{Keeper: keeper}, Replica: n, Meta: n,
 		Now: func() int64 { return now }, Passed: func() int64 { return n.passed }, Loading: func() int64 { return n.loading },
 	})
 	must(t, err)
@@ -73,7 +71,7 @@ func (n *testNode) restart(t *testing.T) {
 
 // runCluster runs a parallel subtest on a fake clock and network. The ring has three members, of which the test
 // gets those that are up.
-func runCluster(t *testing.T, name string, level feature.Level, up int, test func(t *testing.T, nodes []*testNode)) {
+func runCluster(t *testing.T, name string, up int, test func(t *testing.T, nodes []*testNode)) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
@@ -88,7 +86,7 @@ func runCluster(t *testing.T, name string, level feature.Level, up int, test fun
 			network := simnet.New(1)
 			var nodes []*testNode
 			for _, m := range record.Members[:up] {
-				n := newNode(t, level)
+				n := newNode(t)
 				nodes = append(nodes, n)
 				saved := map[string]any{"storage": "1", "records": []ring.Record{record}, "read": 1}
 				must(t, kv.SaveJSON(ctx, n, "ring", "the ring", saved))

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -38,7 +37,7 @@ func TestHeldFrom(t *testing.T) {
 			cluster: State{Extensions: []Extension{{From: ago(3 * time.Hour), Renewed: ago(maxGrace) - 1}}}, want: now,
 		},
 	} {
-		n := newNode(t, feature.Supported)
+		n := newNode(t)
 		n.loading = test.loading
 		n.holds.restore.Store(test.restore)
 		n.mergeExtensions(test.cluster.Extensions)
@@ -57,7 +56,7 @@ func TestHoldsOfExportsSurviveARestartAfterAFailedSave(t *testing.T) {
 		"an export":     {func(n *testNode) { n.HoldForExport(t.Context()) }, ago(maxGrace)},
 		"a long export": {func(n *testNode) { n.ExtendForExport(t.Context(), ago(3*time.Hour)) }, ago(3*time.Hour + maxGrace/16)},
 	} {
-		n := newNode(t, feature.Supported)
+		n := newNode(t)
 		test.hold(n)
 		n.saveErr = kv.ErrFull
 		if err := n.Save(t.Context()); !errors.Is(err, kv.ErrFull) {

@@ -3,14 +3,12 @@ package retention
 import (
 	"testing"
 	"time"
-
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 func TestExtendedCoversOnlyTheTimeSinceTheExportsStart(t *testing.T) {
 	t.Parallel()
 	start := ago(3 * time.Hour)
-	n := newNode(t, feature.Supported)
+	n := newNode(t)
 	n.ExtendForExport(t.Context(), start)
 	for since, want := range map[int64]bool{start - 1: false, start: true} {
 		if got := n.Extended(since); got != want {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/skew"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // nextPlan makes a pass due, and returns its plan.
@@ -23,13 +22,11 @@ func (n *testNode) nextPlan(t *testing.T) (plan Plan) {
 func TestPlanRespectsTheClocksAndHoldsOfAllMembers(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		oldLevel        bool
 		prepare         func(own, other *testNode)
 		cutoff, partial time.Duration // before now
 		recovering      bool
 	}{
-		"no hold":                 {cutoff: normalGrace, partial: outageGrace},
-		"before early collection": {oldLevel: true, cutoff: maxGrace, partial: outageGrace},
+		"no hold": {cutoff: normalGrace, partial: outageGrace},
 		"this clock is ahead of the majority": {
 			prepare: func(own, _ *testNode) { own.passed = ago(time.Minute) },
 			cutoff:  time.Minute + normalGrace, partial: time.Minute + outageGrace,
@@ -55,11 +52,7 @@ func TestPlanRespectsTheClocksAndHoldsOfAllMembers(t *testing.T) {
 			cutoff:  normalGrace, partial: outageGrace, recovering: true,
 		},
 	} {
-		level := feature.Supported
-		if test.oldLevel {
-			level = feature.EarlyCollection - 1
-		}
-		runCluster(t, name, level, 3, func(t *testing.T, nodes []*testNode) {
+		runCluster(t, name, 3, func(t *testing.T, nodes []*testNode) {
 			if test.prepare != nil {
 				test.prepare(nodes[0], nodes[1])
 			}
@@ -76,7 +69,7 @@ func TestPlanRespectsTheClocksAndHoldsOfAllMembers(t *testing.T) {
 
 func TestExportOnAnotherMemberRevokesAPlan(t *testing.T) {
 	t.Parallel()
-	runCluster(t, "all are up", feature.Supported, 3, func(t *testing.T, nodes []*testNode) {
+	runCluster(t, "all are up", 3, func(t *testing.T, nodes []*testNode) {
 		plan := nodes[0].nextPlan(t)
 		if plan.Revoked() {
 			t.Error("the plan is revoked before the export")

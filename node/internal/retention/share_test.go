@@ -4,7 +4,6 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -21,7 +20,7 @@ func TestClusterThresholdNeedsAReplicaOfEveryPass(t *testing.T) {
 		"a minority":               {thresholds: []int64{10}, err: peer.ErrUnavailable},
 		"a minority without marks": {thresholds: []int64{10}, noMarks: true, want: 10},
 	} {
-		runCluster(t, name, feature.Supported, len(test.thresholds), func(t *testing.T, nodes []*testNode) {
+		runCluster(t, name, len(test.thresholds), func(t *testing.T, nodes []*testNode) {
 			for i, n := range nodes {
 				n.threshold = test.thresholds[i]
 				n.noMarks = test.noMarks
