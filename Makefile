@@ -37,7 +37,7 @@ help:
 	@echo 'make check      runs what every change must pass'
 	@echo 'make check-all  runs what a release must pass'
 	@echo 'make docs       regenerates the references of flags, metrics and alerts, and the quoted figures'
-	@echo 'make api        regenerates the list of exported names'
+	@echo 'make api        regenerates the list of public Go names'
 	@echo 'make bench      runs the microbenchmarks, or with NAME=name one from docs/design/benchmarks.md'
 	@echo 'The Makefile and .ci/tests.mk describe the other targets.'
 
@@ -99,13 +99,15 @@ cross: # the product and its tests compile for macOS and Windows
 	GOOS=darwin $(GO) vet -tags long ./...
 	GOOS=windows $(GO) vet -tags long ./...
 
-apidiff: # fails on an incompatible change to the Go API since the last release, or on an unlisted name; needs the git history
-	.ci/apidiff
-	@$(GO) run ./internal/tool/apilist | diff -u .ci/api.txt - || \
-		{ echo 'exported names are permanent: move new ones under internal/, or run make api'; exit 1; }
+# The packages that programs may import.
+PUBLIC = ./backup ./client ./client/lock ./kv ./kv/kvtest ./server
+apidiff: # fails on an unlisted name or incompatible change in the public Go API since the last release; needs the git history
+	.ci/apidiff $(PUBLIC)
+	@$(GO) run ./internal/tool/apilist $(PUBLIC) | diff -u .ci/api.txt - || \
+		{ echo 'the public API has changed: move new names under internal/, or run make api'; exit 1; }
 
-api: # regenerates .ci/api.txt, the list of exported names
-	$(GO) run ./internal/tool/apilist >.ci/api.txt
+api: # regenerates .ci/api.txt, the list of public names
+	$(GO) run ./internal/tool/apilist $(PUBLIC) >.ci/api.txt
 
 docs: # regenerates configuration.md and metrics.md in docs/reference from the definitions, and the figures of the README and the sizing guide from the benchmarks' tables
 	$(GOTEST) ./cmd/thunderdb -run TestConfigurationReference -update-reference

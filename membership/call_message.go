@@ -7,7 +7,7 @@ import (
 )
 
 // callMessage is an invitation to rejoin a cluster, or the reply to one; see call.go. It is encoded as JSON
-// appended to an empty memberlist message, so that releases without support for calls ignore it.
+// appended to an empty memberlist message, which memberlist itself ignores.
 type callMessage struct {
 	From knownPeer `json:"from"`
 	To   knownPeer `json:"to"`

@@ -2,8 +2,7 @@
 // about each. The nodes that gossip with each other are called the pool. It includes nodes that are not members
 // of the ring, such as those waiting to join.
 //
-// Applications use the packages client, server, kv and backup instead. This package stays compatible, but gains no
-// exported names.
+// Applications use the packages client, server, kv and backup instead. This package can change in any release.
 //
 // Create a [Pool] with [New], and call [Pool.Run]. [Pool.View] returns a snapshot of all nodes, [Pool.Watch]
 // signals changes, and [Pool.Update] changes this node's [NodeMeta]. Views are eventually consistent, so nodes

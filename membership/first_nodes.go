@@ -19,7 +19,7 @@ type firstNodes struct {
 }
 
 // firstNode is either a node without seeds, or one of this node's seeds. Seeds are included because they may
-// run a release that does not announce NodeMeta.Seedless, or be restarted without seeds of their own.
+// be restarted without seeds of their own.
 type firstNode struct {
 	knownPeer
 	// DNSName is the seed that has last resolved to the node, as in --join. It is empty if no DNS name has.

@@ -27,14 +27,14 @@ type knownPeer struct {
 	Gossip string `json:"gossip"`
 }
 
-// savedPeer is an element of the JSON list in the PeerStore. The first element holds only the header. Releases
-// that predate the header skip that element, because it has no address.
+// savedPeer is an element of the JSON list in the PeerStore. The first element holds only the header, and no
+// address. A list that an early release has saved lacks it.
 type savedPeer struct {
 	knownPeer
 	savedHeader
 }
 
-// savedHeader is what a pool saves besides addresses. Earlier releases ignore the fields that they do not know.
+// savedHeader is what a pool saves besides addresses.
 type savedHeader struct {
 	Format int `json:"format,omitempty"`
 	// Seedless lists the nodes without seeds, including those that have left the ring; see call.go.

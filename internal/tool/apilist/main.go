@@ -1,4 +1,4 @@
-// Command apilist prints the exported names of the module in the current directory, one per line.
+// Command apilist prints the exported names of the packages that its arguments name, one per line.
 // The output is committed as .ci/api.txt, so that a new name shows in review. The command fails if a name exposes
 // a type of an internal package, unless that is listed in pinned.txt.
 package main
@@ -17,14 +17,14 @@ import (
 )
 
 func main() {
-	if err := run(context.Background(), ".", strings.Fields(pinnedTypes), os.Stdout); err != nil {
+	if err := run(context.Background(), ".", os.Args[1:], strings.Fields(pinnedTypes), os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, "apilist:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, dir string, pinned []string, out io.Writer) error {
-	libraries, err := compilePublic(ctx, dir)
+func run(ctx context.Context, dir string, packages, pinned []string, out io.Writer) error {
+	libraries, err := compile(ctx, dir, packages)
 	if err != nil {
 		return err
 	}
@@ -58,10 +58,10 @@ type library struct {
 	exportFile string
 }
 
-// compilePublic compiles the module in dir, and returns the packages that other modules can import.
-func compilePublic(ctx context.Context, dir string) ([]library, error) {
-	const format = `{{if and .GoFiles (ne .Name "main")}}{{.Module.Path}} {{.ImportPath}} {{.Export}}{{end}}`
-	list := exec.CommandContext(ctx, "go", "list", "-export", "-f", format, "./...")
+// compile compiles some packages of the module in dir.
+func compile(ctx context.Context, dir string, packages []string) ([]library, error) {
+	args := append([]string{"list", "-export", "-f", "{{.Module.Path}} {{.ImportPath}} {{.Export}}"}, packages...)
+	list := exec.CommandContext(ctx, "go", args...)
 	list.Dir = dir
 	list.Stderr = os.Stderr
 	out, err := list.Output()
@@ -72,9 +72,7 @@ func compilePublic(ctx context.Context, dir string) ([]library, error) {
 	for line := range strings.Lines(string(out)) {
 		module, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 		path, exportFile, _ := strings.Cut(rest, " ")
-		if !strings.Contains(path+"/", "/internal/") {
-			libraries = append(libraries, library{module: module, path: path, exportFile: exportFile})
-		}
+		libraries = append(libraries, library{module: module, path: path, exportFile: exportFile})
 	}
 	return libraries, nil
 }

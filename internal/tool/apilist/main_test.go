@@ -49,7 +49,7 @@ func moduleWith(t *testing.T, library string) string {
 		"go.mod":                    {Data: []byte("module example.test/m\n")},
 		"lib/lib.go":                {Data: []byte(library)},
 		"internal/hidden/hidden.go": {Data: []byte("package hidden\ntype Config struct{ Size int }\n")},
-		"cmd/main.go":               {Data: []byte("package main\nconst Name = 1\nfunc main() {}\n")},
+		"other/other.go":            {Data: []byte("package other\nconst Name = 1\n")},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -57,11 +57,11 @@ func moduleWith(t *testing.T, library string) string {
 	return dir
 }
 
-func TestListsOnlyNamesThatOtherModulesCanUse(t *testing.T) {
+func TestListsOnlyTheExportedNamesOfTheGivenPackages(t *testing.T) {
 	t.Parallel()
 	dir := moduleWith(t, librarySource)
 	var out strings.Builder
-	if err := run(t.Context(), dir, []string{"internal/hidden.Config"}, &out); err != nil {
+	if err := run(t.Context(), dir, []string{"./lib"}, []string{"internal/hidden.Config"}, &out); err != nil {
 		t.Fatal(err)
 	}
 	if out.String() != wantNames {
@@ -77,7 +77,7 @@ type Hook func() *hidden.Config
 type Options struct{ All []hidden.Config }
 type Opaque struct{ config hidden.Config }
 `)
-	err := run(t.Context(), dir, nil, io.Discard)
+	err := run(t.Context(), dir, []string{"./lib"}, nil, io.Discard)
 	if err == nil {
 		t.Fatal("no name was refused")
 	}
