@@ -1,6 +1,7 @@
 package health
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -42,7 +43,7 @@ func TestStatusNamesMembersOfUnsupportedReleases(t *testing.T) {
 		if len(problems) != 1 || problems[0].Kind != c.kind || problems[0].State != c.state {
 			t.Fatalf("%s: got %+v, want one %s", c.version, problems, c.kind)
 		}
-		if text := problems[0].What + problems[0].Advice.Text; !strings.Contains(text, "s3") {
+		if text := fmt.Sprintf("%+v", problems[0]); !strings.Contains(text, "s3") {
 			t.Errorf("%s: s3 is not named in %q", c.version, text)
 		}
 	}

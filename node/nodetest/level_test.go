@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// A new node learns the ring from a member that has restarted without a quorum, but not the feature level. It must
-// neither tell clients to upgrade the cluster, nor run their commands as an older release would.
+// A new node learns the ring from a member that has restarted without a quorum, but not the feature level. The data
+// may not be migrated yet, so it must refuse clients.
 func TestNodeThatDoesNotKnowTheFeatureLevelIsNotReady(t *testing.T) {
 	t.Parallel()
 	txnScenario(t, Options{}, func(t *testing.T, c *txnCluster) {
@@ -22,7 +22,7 @@ func TestNodeThatDoesNotKnowTheFeatureLevelIsNotReady(t *testing.T) {
 			}
 			return nil
 		})
-		for _, args := range [][]string{{"RPUSH", "list", "a"}, {"EVAL", "return 1", "0"}, {"RENAME", "from", "to"}} {
+		for _, args := range [][]string{{"RPUSH", "list", "a"}, {"EVAL", "return redis.call('incr', KEYS[1])", "1", "n"}, {"RENAME", "from", "to"}} {
 			if reply := c.do("n4", args...); !strings.HasPrefix(reply, "-LOADING") && !strings.HasPrefix(reply, "-TRYAGAIN") {
 				t.Errorf("%q: %s", args, reply)
 			}
@@ -31,7 +31,7 @@ func TestNodeThatDoesNotKnowTheFeatureLevelIsNotReady(t *testing.T) {
 		defer conn.close()
 		for _, args := range [][]string{{"FLUSHDB"}, {"KEYS", "*"}, {"SCAN", "0"}, {"RANDOMKEY"}, {"DBSIZE"}} {
 			if reply := conn.pipeline([]string{"SELECT", "1"}, args)[1]; !failed(reply) {
-				t.Errorf("%q in database 1, which an older release takes to be empty: %s", args, reply)
+				t.Errorf("%q in database 1: %s", args, reply)
 			}
 		}
 		c.Start("n1")
