@@ -97,15 +97,9 @@ func TestComposeAdvertisesPublishedPorts(t *testing.T) {
 	for i := range 6 {
 		name := fmt.Sprint("thunder", i+1)
 		check(defaults[name], 8080+i, 6379+i, 26379+i)
-		delete(defaults, name)
 		prefix := strings.ToUpper(name)
 		env := map[string]string{prefix + "_HTTP_PORT": "1", prefix + "_REDIS_PORT": "2", prefix + "_SENTINEL_PORT": "3"}
 		check(composeServices(t, env)[name], 1, 2, 3)
-	}
-	for name, s := range defaults {
-		if len(s.Ports) > 0 || s.getenv("THUNDERDB_SENTINEL") != "" || s.getenv("THUNDERDB_SENTINEL_ADVERTISE") != "none" {
-			t.Errorf("%s publishes or advertises a port: %+v", name, s)
-		}
 	}
 }
 

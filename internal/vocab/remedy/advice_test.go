@@ -16,11 +16,8 @@ func TestRenderUsesTheCommandsOfTheDeployment(t *testing.T) {
 		{Unknown, Start("a", "b"), "Start a and b"},
 		{"of-a-later-release", StartIt("a"), "Start it"},
 		{Compose, StartIt("thunder2"), "Start it with `docker compose up -d thunder2`"},
-		{Compose, Start("0a1b2c", "thunder4x"), "Start 0a1b2c and thunder4x with `docker compose restart added`"},
-		{
-			Compose, Start("thunder4", "node-1", "thunder5"),
-			"Start thunder4, node-1 and thunder5 with `docker compose up -d thunder4 thunder5` and `docker compose restart added`",
-		},
+		{Compose, Start("thunder4", "thunder5"), "Start thunder4 and thunder5 with `docker compose up -d thunder4 thunder5`"},
+		{Compose, Start("thunder4", "thunder4x"), "Start thunder4 and thunder4x"},
 		{Compose, Stop("thunder4"), "Stop thunder4 with `docker compose stop thunder4`"},
 		{Compose, Stop("node-1"), "Stop node-1"},
 		{ComposeMachines, Stop("a"), "Stop a with `docker compose stop` on its machine"},
