@@ -164,14 +164,7 @@ func parseAddrs(addrs []string, useTLS bool) (nodes []*endpoint, first error) {
 
 // parseAddr parses a host:port or a URL. If addr has no scheme, useTLS selects https instead of http.
 func parseAddr(addr string, useTLS bool) (*endpoint, error) {
-	switch {
-	case strings.Contains(addr, "://"):
-	case useTLS:
-		addr = "https://" + addr
-	default:
-		addr = "http://" + addr
-	}
-	u, err := url.Parse(addr)
+	u, err := url.Parse(nodehttp.WithScheme(addr, useTLS))
 	if err != nil {
 		return nil, errAddr // The parser's error would quote a URL that the user never typed.
 	}

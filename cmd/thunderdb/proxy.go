@@ -51,14 +51,7 @@ func (rule proxyRule) forMember(opts client.Options, chosen, member string) clie
 
 // applies reports whether there is a proxy for a node's URL or HOST:PORT.
 func (rule proxyRule) applies(addr string, hasTLS bool) bool {
-	switch {
-	case strings.Contains(addr, "://"):
-	case hasTLS:
-		addr = "https://" + addr
-	default:
-		addr = "http://" + addr
-	}
-	u, err := url.Parse(addr)
+	u, err := url.Parse(nodehttp.WithScheme(addr, hasTLS))
 	if err != nil {
 		return false // The client reports that.
 	}

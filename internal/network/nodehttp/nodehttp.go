@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
@@ -17,6 +18,17 @@ import (
 
 // ErrCredentials is the error for the address of a node that has a user or password.
 var ErrCredentials = errors.New("the address of a node takes no user or password")
+
+// WithScheme turns a node's HOST:PORT into a URL, and returns a URL unchanged.
+func WithScheme(addr string, useTLS bool) string {
+	switch {
+	case strings.Contains(addr, "://"):
+		return addr
+	case useTLS:
+		return "https://" + addr
+	}
+	return "http://" + addr
+}
 
 // Client returns a client that suits many small requests to few nodes. Either argument may be nil.
 func Client(config *tls.Config, proxy func(*http.Request) (*url.URL, error)) *http.Client {
