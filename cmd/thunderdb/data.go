@@ -75,11 +75,13 @@ type dataSource struct {
 	spooled string // the copy of a pipe, or ""
 }
 
-func (d *dataSource) open(ctx context.Context) (_ *input, err error) {
+func (d *dataSource) open(ctx context.Context) (*input, error) {
 	if d.spooled == "" && isPipe(d.path) {
-		if d.spooled, err = spool(ctx, d.path); err != nil {
+		spooled, err := spool(ctx, d.path)
+		if err != nil {
 			return nil, err
 		}
+		d.spooled = spooled
 	}
 	return openInput(cmp.Or(d.spooled, d.path), "", jsonSelection{}, nil)
 }
@@ -120,13 +122,14 @@ func spool(ctx context.Context, path string) (string, error) {
 // connectOwn returns a client of a node in this process.
 func connectOwn(s *server.Server, cfg *server.Config) (*client.Client, error) {
 	var opts client.Options
-	var err error
 	if cfg.Token != "" {
 		opts.Token = auth.ProcessToken()
 	}
-	if opts.TLS, err = clientTLS(tlsconn.CertFiles{CA: cfg.TLS.CA, Cert: cfg.TLS.Cert, Key: cfg.TLS.Key}); err != nil {
+	config, err := clientTLS(tlsconn.CertFiles{CA: cfg.TLS.CA, Cert: cfg.TLS.Cert, Key: cfg.TLS.Key})
+	if err != nil {
 		return nil, err
 	}
+	opts.TLS = config
 	if opts.TLS != nil {
 		opts.TLS.ServerName = tlsconn.NodeName // Every node certificate has this name, whatever the listen address.
 	}
