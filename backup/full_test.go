@@ -58,7 +58,7 @@ type flaky struct {
 	// breaks is how many more exports end halfway. afterBreak is called for each, after the node has sent all.
 	breaks     atomic.Int64
 	afterBreak func()
-	// old makes the node behave like a release that cannot resume.
+	// old makes the node behave like one of 0.13.0 below feature level 3, which cannot resume.
 	old atomic.Bool
 	// unwritable makes the node refuse to save receipts.
 	unwritable atomic.Bool
@@ -279,13 +279,13 @@ func TestBackupStartsAgainIfResumingIsUnsafe(t *testing.T) {
 	}
 }
 
-func TestResumeWithOlderNodes(t *testing.T) {
+func TestBackupOfNodeThatCannotResume(t *testing.T) {
 	t.Parallel()
 	f := newFlaky(t)
 	f.old.Store(true)
 	f.breaks.Store(1)
 	if _, err := f.save(t.Context()); err == nil {
-		t.Error("the export of an older node was resumed")
+		t.Error("the export was resumed")
 	}
 	f.wantFolders(0)
 	f.old.Store(false)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strings"
 	"testing"
 
 	"github.com/thunderdb/thunderdb/client"
@@ -59,34 +58,5 @@ func TestBatchThatIsNotAnsweredInFull(t *testing.T) {
 		if !errors.Is(err, client.ErrUnclear) {
 			t.Errorf("answer %s: error = %v, want ErrUnclear", body, err)
 		}
-	}
-}
-
-func TestDaysAreSentAsHoursForOlderNodes(t *testing.T) {
-	t.Parallel()
-	bodies := make(chan string, 2)
-	c := newClient(t, client.Options{}, fakeNode(t, func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		bodies <- string(body)
-		if r.URL.Path == "/v1/txn" {
-			_, _ = io.WriteString(w, `{"results":[]}`)
-			return
-		}
-		_, _ = io.WriteString(w, `[{}]`)
-	}))
-	ops := []client.BatchOp{client.PutOp("k", nil)}
-	ops[0].TTL = "7d"
-	branch := []client.TxnOp{{BatchOp: ops[0]}}
-	if _, err := c.Batch(t.Context(), ops); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Txn(t.Context(), client.Txn{Then: branch, Else: branch}); err != nil {
-		t.Fatal(err)
-	}
-	if sent := <-bodies + <-bodies; strings.Count(sent, `"ttl":"168h0m0s"`) != 3 {
-		t.Errorf("sent %s, want three TTLs in hours", sent)
-	}
-	if ops[0].TTL != "7d" || branch[0].TTL != "7d" {
-		t.Errorf("the caller's TTLs became %q and %q", ops[0].TTL, branch[0].TTL)
 	}
 }

@@ -16,7 +16,7 @@ type Cancellation struct {
 // leaving stays, and nodes that were joining exit.
 //
 // It returns [ErrNotCancellable] if there is no rebalance, if its data is already copied, or if it rebuilds
-// the replicas of a removed member. It returns [ErrUnsupported] until all members are upgraded.
+// the replicas of a removed member.
 func (c *Client) CancelRebalance(ctx context.Context) (*Cancellation, error) {
 	result := new(Cancellation)
 	r := &request{method: http.MethodPost, path: "/v1/cluster/cancel", write: true}

@@ -108,7 +108,7 @@ func (c *Client) PlanLayout(ctx context.Context, layout string) (*LayoutPlan, er
 }
 
 // SetLayout changes how replicas are placed, to "grouped" or "scattered". It returns once the
-// change is committed. It returns [ErrUnsupported] until all members are upgraded, and [ErrFull] if
+// change is committed. It returns [ErrFull] if
 // a member lacks the space for the rebalance. Its other errors are those of [Client.SetReplicas].
 func (c *Client) SetLayout(ctx context.Context, layout string) error {
 	return c.changeCluster(ctx, "layout", "layout/"+escapeKey(layout), false)

@@ -125,8 +125,7 @@ type Executor struct {
 	State   ExecutorState `json:"state"`
 }
 
-// ExecutorState is the state of a journal's executor. It is empty in
-// responses from earlier releases, and until all members support transactions.
+// ExecutorState is the state of a journal's executor.
 type ExecutorState string
 
 // The states of an executor.
@@ -157,12 +156,12 @@ type Member struct {
 	Weight     int    `json:"weight"`
 	Zone       string `json:"zone"`
 	Partitions int    `json:"partitions"`     // partitions owned
-	Held       int    `json:"held,omitempty"` // partitions that it is a replica of; 0 from earlier releases
+	Held       int    `json:"held,omitempty"` // partitions that it is a replica of
 	Keys       int64  `json:"keys"`           // live keys, counted at most 2 s ago
 	Bytes      int64  `json:"bytes"`
 	Version    string `json:"version"` // software version
-	// Store is memory, disk, redis, memcached or custom. It is persistent if a member of an earlier release says only that
-	// it is not memory. It is "" if unknown, as for a member that has been down since the asked node started.
+	// Store is memory, disk, redis, memcached or custom. It is persistent for a kind that the asked node does not
+	// know. It is "" if the member has been down since the asked node started.
 	Store string `json:"store,omitempty"`
 	// Console is where browsers reach the member, as host:port or :port. It is "" if the member has no
 	// --console-advertise, or is Silent.
@@ -210,17 +209,17 @@ const (
 // state.
 type Fault struct {
 	// Kind identifies the problem for programs, such as "member_down". docs/reference/errors.md lists the kinds,
-	// and later releases may add more. Releases up to 0.6.0 never set it.
+	// and later releases may add more.
 	Kind  string `json:"kind,omitempty"`
 	State string `json:"state"`          // the cluster state it causes
 	Node  string `json:"node,omitempty"` // the affected node; empty if several
 	What  string `json:"what"`           // description
 	Do    string `json:"do,omitempty"`   // suggested action, if any
-	// Transient means that the problem is known to end without any action. Earlier releases never set it.
+	// Transient means that the problem is known to end without any action.
 	Transient bool `json:"transient,omitempty"`
 	// Warning is the category of a problem that needs action although its State is ok, and "" otherwise. The categories are
-	// backup, certificate, clock, cluster, container, damage, deprecated, durability, executor, import, memory, network,
-	// size, slow, store, topology, version and zone.
+	// backup, certificate, clock, cluster, damage, durability, executor, import, memory, network,
+	// size, slow, store, task, topology, version and zone.
 	// Warnings come after all other problems.
 	Warning string `json:"warning,omitempty"`
 }
@@ -299,7 +298,7 @@ type Ring struct {
 	Replicas   int          `json:"replicas"`
 	Members    []RingMember `json:"members"`
 	Table      [][]int      `json:"table"`
-	// Layout is "grouped" or "scattered". Releases that leave it empty are scattered.
+	// Layout is "grouped" or "scattered".
 	Layout string `json:"layout,omitempty"`
 	// Ungrouped names the members of a grouped ring that are placed as if it were scattered.
 	Ungrouped []string `json:"ungrouped,omitempty"`

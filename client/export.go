@@ -81,7 +81,7 @@ func (c *Client) Changes(ctx context.Context, since time.Time, use func(began ti
 	return c.exportBy(ctx, query, func(header http.Header, records io.Reader) error {
 		began, err := time.Parse(time.RFC3339, header.Get("ThunderDB-Began"))
 		if err != nil {
-			return fmt.Errorf("the response has no valid ThunderDB-Began header; upgrade the node: %w", err)
+			return fmt.Errorf("the response has no valid ThunderDB-Began header: %w", err)
 		}
 		return use(began, records)
 	})
@@ -116,7 +116,7 @@ func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.H
 		exchange.Resumable = resp.Header.Get(backupproto.ResumeHeader) == "true"
 		exchange.Ticket = resp.Header.Get(backupproto.ReceiptHeader)
 		body := bufio.NewReaderSize(watchedReader{resp.Body, stall, stallTimeout}, 64<<10)
-		records = &exportReader{body: body, marked: resp.Header.Get(headerEndMarker) != ""}
+		records = &exportReader{body: body}
 		if err := use(resp.Header, records); err != nil || errors.Is(records.err, io.EOF) {
 			return err
 		}

@@ -11,8 +11,8 @@ import (
 )
 
 // A proxy may present a truncated export as a complete response. So the client sends
-// headerEndMarker, and a node that echoes it ends the export with the line endMarker.
-// That node also sends blank lines as heartbeats. With headerErrorMarker, it may end a failed export
+// headerEndMarker, and the node ends the export with the line endMarker.
+// It then also sends blank lines as heartbeats. With headerErrorMarker, it may end a failed export
 // with a line that starts with errorMarker and holds a Problem.
 const (
 	headerEndMarker   = "ThunderDB-End-Marker"
@@ -46,7 +46,6 @@ func (r watchedReader) Read(p []byte) (int, error) {
 // if the export is complete.
 type exportReader struct {
 	body    *bufio.Reader
-	marked  bool   // the node sends an end marker; older nodes do not
 	midLine bool   // the data so far does not end with a newline
 	pending []byte // read from body, not yet returned
 	err     error
@@ -94,7 +93,7 @@ func (r *exportReader) readLine() {
 	case err == nil, errors.Is(err, bufio.ErrBufferFull):
 		r.pending = line
 		r.midLine = err != nil
-	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF) && (r.marked || r.midLine || len(line) > 0):
+	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
 		r.err = errTruncated
 	default:
 		r.err = err

@@ -206,6 +206,7 @@ func TestBulkIsFlatInMemory(t *testing.T) {
 			}
 			sent += n
 		}
+		io.WriteString(w, exportEnd)
 	})
 	c := newClient(t, client.Options{}, addr)
 	for name, bulk := range map[string]func() error{

@@ -93,16 +93,16 @@ func quoteVersions(etags []string) []string {
 func KeepVersions() Option { return func(s *Settings) { s.KeepVersions = true } }
 
 // ImportDryRun makes Import store nothing. It reports the records that are malformed, above a limit or
-// not permitted, and counts the others as stored. Nodes that lack this check return [ErrNoRoute].
+// not permitted, and counts the others as stored.
 func ImportDryRun() Option { return func(s *Settings) { s.ImportDryRun = true } }
 
 // keyRequest builds a request for /v1/kv/{key}.
 func keyRequest(method, key string, opts []Option) *request {
 	r := &request{method: method, path: "/v1/kv/", key: key}
-	r.setKey(key)
 	if len(opts) > 0 {
 		r.applySettings(withKeyConditions(settingsOf(opts)))
 	}
+	r.setKey(key) // This comes last, because applySettings replaces the query.
 	return r
 }
 

@@ -68,7 +68,7 @@ type NodePlan struct {
 }
 
 // Plan previews a topology change, and never makes it. It returns the errors of the change itself, but reports a lack
-// of space in the plan. A server of an earlier release returns [ErrNoRoute].
+// of space in the plan.
 func (c *Client) Plan(ctx context.Context, change TopologyChange) (*Plan, error) {
 	query := url.Values{}
 	if change.Leave {

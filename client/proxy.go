@@ -51,15 +51,8 @@ func (r *request) setKey(key string) {
 	if survivesProxy(key) {
 		r.path = joinEscaped(r.path, key)
 	} else {
-		r.queryKey = escapeKey(key)
+		r.addQuery("key=" + escapeKey(key))
 	}
-}
-
-// tryQueryKey makes one attempt with the key in the query.
-func (c *Client) tryQueryKey(ctx context.Context, n *endpoint, r request, use func(*http.Response) error) *failure {
-	r.addQuery("key=" + r.queryKey)
-	r.queryKey = ""
-	return c.try(ctx, n, &r, use)
 }
 
 // addQuery appends an escaped name=value pair to the query.

@@ -13,29 +13,22 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 )
 
-func TestKeyFallsBackToThePathForOlderNodes(t *testing.T) {
+func TestKeyThatAProxyCouldAlterGoesInTheQuery(t *testing.T) {
 	t.Parallel()
-	addr := fakeNode(t, func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("ThunderDB-Node", "n1")
-		if _, key, _ := strings.Cut(r.URL.Path, "/v1/kv/"); key == "" {
-			refuse(w, "bad_request", "")
-		} else {
-			io.WriteString(w, key)
-		}
-	})
-	if item, err := newClient(t, client.Options{Tries: 1}, addr).Get(t.Context(), "a//b"); err != nil || string(item.Value) != "a//b" {
-		t.Errorf("directly: %+v, %v", item, err)
-	}
-	if _, err := newClient(t, client.Options{}, addr+"/db").Get(t.Context(), "a//b"); !errors.Is(err, client.ErrBadRequest) {
-		t.Errorf("under a sub-path, where the key would change: %v", err)
+	addr := fakeNode(t, func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.RequestURI) })
+	item, err := newClient(t, client.Options{}, addr+"/db").Get(t.Context(), "a//b", client.ReadReplicas(1))
+	if err != nil || string(item.Value) != "/db/v1/kv/?r=1&key=a%2F%2Fb" {
+		t.Errorf("got %+v, %v", item, err)
 	}
 }
 
-func TestExportOfOlderNodeEndingMidLineIsAnError(t *testing.T) {
+func TestExportWithoutItsEndMarkerIsAnError(t *testing.T) {
 	t.Parallel()
-	err := answering(t, 200, "application/x-ndjson", "{}\n{\"key\":").ExportTo(t.Context(), "", io.Discard)
-	if !errors.Is(err, io.ErrUnexpectedEOF) {
-		t.Errorf("error = %v", err)
+	for _, body := range []string{"", "{}\n", "{}\n{\"key\":"} {
+		err := answering(t, 200, "application/x-ndjson", body).ExportTo(t.Context(), "", io.Discard)
+		if !errors.Is(err, io.ErrUnexpectedEOF) {
+			t.Errorf("the export %q: error = %v", body, err)
+		}
 	}
 }
 

@@ -46,10 +46,9 @@ type request struct {
 	// failover applies to the current attempt.
 	failover failover
 
-	key      string            // the only key that the request is about, or ""
-	queryKey string            // escaped key to send in the query: see setKey
-	first    *endpoint         // where the first attempt goes; nil for the next in turn
-	inspect  func(http.Header) // if not nil, sees the response headers whatever the status
+	key     string            // the only key that the request is about, or ""
+	first   *endpoint         // where the first attempt goes; nil for the next in turn
+	inspect func(http.Header) // if not nil, sees the response headers whatever the status
 }
 
 // failure describes a failed attempt, and whether it can be retried.
@@ -119,9 +118,6 @@ func (c *Client) repeatable(r *request, f *failure) bool {
 
 // try makes one attempt to send r to n. It returns nil on success.
 func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*http.Response) error) *failure {
-	if r.queryKey != "" {
-		return c.tryQueryKey(ctx, n, *r, use)
-	}
 	if f := c.checkFirstContact(ctx, n, r); f != nil {
 		return f
 	}

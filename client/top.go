@@ -29,7 +29,7 @@ type Finding struct {
 // NodeLoad is the load on one node.
 type NodeLoad struct {
 	Name string `json:"name"`
-	// Missing means that the node did not answer or runs an earlier release. Only Name is set then.
+	// Missing means that the node did not answer. Only Name is set then.
 	Missing bool `json:"missing,omitempty"`
 
 	OpsPerSecond float64 `json:"ops_per_second"` // estimated keys read and written per second by its clients

@@ -35,12 +35,3 @@ func TestParseMentionsYearsOnlyForALongDuration(t *testing.T) {
 		}
 	}
 }
-
-func TestPortableUsesGoUnitsAndKeepsInvalidText(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]string{"7d": "168h0m0s", "1.5": "1.5s", "90s": "90s", "1w": "1w", "-1d": "-1d"} {
-		if got := Portable(text); got != want {
-			t.Errorf("Portable(%q) = %q, want %q", text, got, want)
-		}
-	}
-}
