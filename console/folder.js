@@ -1,6 +1,6 @@
 // The folders in the name of a key. Keys, folders and separators are percent-encoded, as in key.js.
 
-import { fromBytes, fromText, show, toBytes } from "./key.js";
+import { fromText, show } from "./key.js";
 
 export const slash = fromText("/");
 export const colon = fromText(":");
@@ -13,13 +13,6 @@ export const eachOf = (separators) => separators.match(/%../g) ?? [];
 export function foldersOf(key, separators) {
   const matches = separators ? [...key.matchAll(eachOf(separators).join("|"))] : [];
   return ["", ...matches.map((match) => key.slice(0, match.index + match[0].length))];
-}
-
-/** @type {(folder: string) => string} the first key after all keys of a folder */
-export function keyAfter(folder) {
-  const bytes = toBytes(folder);
-  bytes[bytes.length - 1]++;
-  return fromBytes(bytes);
 }
 
 /**

@@ -8,8 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
-// surroundings is what a process can see of its supervisor. The Helm chart and the systemd unit do not set
-// --deployment, because earlier releases reject their values, and an operator may roll back to one.
+// surroundings is what a process can see of its supervisor. The Helm chart and the systemd unit do not set --deployment.
 type surroundings struct {
 	pid, parent int
 	inPod       bool

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/network/listfilter"
 )
 
@@ -120,7 +119,7 @@ func (l *keyListing) print(cmd *cobra.Command, c *client.Client, out io.Writer, 
 	switch {
 	case l.limit > 0 || isRange:
 		keys = c.SortedKeys(ctx, r, limit)
-	case l.sorted: // faster than sorted pages if all keys are wanted, and works with older nodes
+	case l.sorted: // faster than sorted pages if all keys are wanted
 		keys = sortKeys(keys)
 	}
 	return printKeys(l, keys, keyPrinter(out, asJSON, terminal))
@@ -135,20 +134,11 @@ func addKeyRange(cmd *cobra.Command) *client.KeyRange {
 	return r
 }
 
-// listed is a pointer to an entry of a listing.
-type listed[T any] interface {
-	*T
-	RawKey() string
-}
-
-// printKeys prints the entries that match, up to the limit or the first error.
-func printKeys[T any, P listed[T]](l *keyListing, entries iter.Seq2[T, error], emit func(P) error) error {
+// printKeys prints entries up to the limit or the first error.
+func printKeys[T any](l *keyListing, entries iter.Seq2[T, error], emit func(*T) error) error {
 	for e, err := range entries {
 		if err != nil {
 			return err
-		}
-		if l.pattern != "" && !glob.Match([]byte(l.pattern), []byte(P(&e).RawKey())) {
-			continue
 		}
 		l.printed++
 		if err := emit(&e); err != nil || l.printed == l.limit {

@@ -7,14 +7,13 @@ import (
 	"testing"
 )
 
-// The node must get the pattern, or every value would be transferred. This one ignores it, like an old release.
-func TestKeysSendsThePatternAndAppliesItToo(t *testing.T) {
+func TestKeysSendsThePattern(t *testing.T) {
 	t.Parallel()
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/keys" && r.URL.Query().Get("match") != "*b" {
 			t.Errorf("the request %s lacks the pattern", r.URL)
 		}
-		w.Write([]byte(`{"keys":[{"key":"a","value":"1"},{"key":"b","value":"2"}],"complete":true,"sorted":true,"values":true}`))
+		w.Write([]byte(`{"keys":[{"key":"b","value":"2"}],"complete":true,"sorted":true,"values":true}`))
 	}))
 	defer node.Close()
 	for flag, want := range map[string]string{"--sort": "b\n", "--limit=1": "b\n", "--values": "b\t2\n"} {

@@ -53,9 +53,7 @@ func showLayout(cmd *cobra.Command, c *client.Client) error {
 		return err
 	}
 	newest := cmp.Or(current.Next, current)
-	// Releases that report no layout have only this one.
-	layout := cmp.Or(newest.Layout, ring.Scattered.String())
-	if _, err := fmt.Fprintln(cmd.OutOrStdout(), layout); err != nil {
+	if _, err := fmt.Fprintln(cmd.OutOrStdout(), newest.Layout); err != nil {
 		return err
 	}
 	if len(newest.Ungrouped) > 0 {

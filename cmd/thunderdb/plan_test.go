@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// runAgainstPlan runs a command against a server that has one plan, or none as in earlier releases. It returns the
+// runAgainstPlan runs a command against a server that has one plan, or fails to make one. It returns the
 // output with the error, and the target of the POST request, if there was one.
 func runAgainstPlan(t *testing.T, plan *client.Plan, args string) (output, posted string) {
 	t.Helper()
@@ -26,8 +26,8 @@ func runAgainstPlan(t *testing.T, plan *client.Plan, args string) (output, poste
 			_ = json.NewEncoder(w).Encode(plan)
 		default:
 			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(http.StatusNotFound)
-			_ = json.NewEncoder(w).Encode(client.Problem{Type: "x", Code: "no_route"})
+			w.WriteHeader(http.StatusBadRequest)
+			_ = json.NewEncoder(w).Encode(client.Problem{Type: "x", Code: "bad_request", Detail: "no plan"})
 		}
 	}))
 	var out bytes.Buffer
@@ -57,10 +57,10 @@ func TestChangeCommandsFollowThePlan(t *testing.T) {
 		{short, "forget n3 --ignore-space", "Warning: the change does not fit", "/v1/cluster/forget/n3?ignore_space=true"},
 		{short, "forget n3 --force --yes", "Warning: the change does not fit", "/v1/cluster/forget/n3?force=true"},
 		{nil, "forget n3", "", "/v1/cluster/forget/n3"},
-		{nil, "forget n3 --dry-run", "error: this node is too old", ""},
-		{nil, "leave --dry-run", "error: this node is too old", ""},
-		{nil, "replicas 2 --yes --dry-run", "error: this node is too old", ""},
-		{nil, "layout grouped --yes --dry-run", "error: this node is too old", ""},
+		{nil, "forget n3 --dry-run", "no plan", ""},
+		{nil, "leave --dry-run", "no plan", ""},
+		{nil, "replicas 2 --yes --dry-run", "no plan", ""},
+		{nil, "layout grouped --yes --dry-run", "no plan", ""},
 	} {
 		output, posted := runAgainstPlan(t, test.plan, test.args)
 		if !strings.Contains(output, test.output) || posted != test.posted {

@@ -75,7 +75,7 @@ func (o *serveOptions) clusterFlags(f *pflag.FlagSet) {
 	f.IntVar(&c.Weight, "weight", 1, "this node's share of the keys, relative to other nodes")
 	f.StringVar(&c.Zone, "zone", "", "failure `ZONE` of this node, such as a rack; replicas are spread across zones")
 	f.BoolVar(&c.IgnoreSpace, "ignore-space", false, "join, or apply a new --weight or --zone, even if a store lacks the space for the rebalance")
-	f.BoolVar(&c.HoldFeatureLevel, "hold-feature-level", false, "keep the cluster at its feature level, so that an upgrade can be rolled back; prefer the environment variable, which older releases ignore")
+	f.BoolVar(&c.HoldFeatureLevel, "hold-feature-level", false, "keep the cluster at its feature level, so that an upgrade can be rolled back")
 	f.Var((*byteSize)(&o.cfg.Limits.Transfer), "transfer-rate", "bytes per second that this node fetches for rebalancing and repair, such as 64MiB (default: no limit)")
 }
 

@@ -16,8 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
 
-// unanswered is the problem kind for a node that does not respond. It cannot be empty, because releases up to
-// 0.6.0 report all their problems with an empty kind.
+// unanswered is the problem kind for a node that does not respond.
 const unanswered = "unanswered"
 
 // errNoAnswer is returned if no node at --addr responds to a status request.
@@ -41,8 +40,8 @@ The exit code is 6 if no node answers. With -o json, status prints the response 
 /v1/cluster.
 
 Warnings need action, but do not change the state or the exit code. Their kinds are
-backup, certificate, clock, cluster, container, damage, deprecated, durability, executor,
-import, memory, network, size, slow, store, task, topology, version and zone.
+backup, certificate, clock, cluster, damage, durability, executor, import, memory,
+network, size, slow, store, task, topology, version and zone.
 
 With --wait, it returns once the state is OK and no rebalance or repair is pending. Run
 it before you restart, replace or remove the next node. It also waits for a new --weight
@@ -114,6 +113,9 @@ func fetchStatus(ctx context.Context, c *client.Client) (*statusReport, error) {
 	seen := &statusReport{doc: doc}
 	if err := json.Unmarshal(doc, &seen.state); err != nil {
 		return nil, fmt.Errorf("decode /v1/cluster: %w", err)
+	}
+	if seen.state.State == "" {
+		return nil, errors.New("the response to /v1/cluster has no state; is this a node's --http address?")
 	}
 	return seen, nil
 }

@@ -27,7 +27,7 @@ n1    alive   h:1   9           1,234  1.5 KiB  1       z     6088f8d1234a+dirty
 cluster c1, ring version 17, replicas last verified in sync 2 min ago
 `: {
 			State: "ok", Name: "c1", RingVersion: 17, Settled: true, LastRepair: &at,
-			Members: []client.Member{{Name: "n1", Status: "alive", HTTP: "h:1", Partitions: 9, Keys: 1234, Bytes: 1536, Weight: 1, Zone: "z", Store: "disk", Version: "v0.1.1-0.20261221040857-6088f8d1234a+dirty"}},
+			Members: []client.Member{{Name: "n1", Status: "alive", HTTP: "h:1", Partitions: 3, Held: 9, Keys: 1234, Bytes: 1536, Weight: 1, Zone: "z", Store: "disk", Version: "v0.1.1-0.20261221040857-6088f8d1234a+dirty"}},
 		},
 		`DEGRADED: n2 is down.
 Start it.
@@ -61,9 +61,6 @@ ignoring nodes of other clusters: c2
 		},
 		"DOWN: n1 has been waiting for a cluster for 3 seconds.\nNo action needed: this resolves automatically.\n\n": {
 			State: "down", Problems: []client.Fault{{State: "down", What: "n1 has been waiting for a cluster for 3 seconds", Transient: true}},
-		},
-		"DEGRADED: an earlier release is blocking the rebalance.\nIf this persists, check the logs of the nodes.\n\n": {
-			State: "degraded", Problems: []client.Fault{{State: "degraded", What: "an earlier release is blocking the rebalance"}},
 		},
 	} {
 		var out bytes.Buffer
@@ -168,5 +165,15 @@ func TestStatusShowsUnknownCountsAsDashes(t *testing.T) {
 		if got := row[4] + ", " + row[5]; got != c.want {
 			t.Errorf("%+v: got %q, want %q", c.member, got, c.want)
 		}
+	}
+}
+
+func TestStatusRefusesAResponseWithoutAState(t *testing.T) {
+	t.Parallel()
+	addr := topNode(t, "/v1/cluster", struct{}{})
+	var out, errs bytes.Buffer
+	code := run(t.Context(), []string{"status", "--addr", addr}, nil, &out, &errs)
+	if code != exitFailed || out.Len() > 0 || !strings.Contains(errs.String(), "has no state") {
+		t.Errorf("got %q, %q and exit code %d", &out, &errs, code)
 	}
 }

@@ -90,26 +90,14 @@ func headline(s *client.Cluster) string {
 	if len(s.Problems) > 0 && s.Problems[0].Warning == "" {
 		p = s.Problems[0]
 	}
-	if s.State != client.StateOK {
-		p.Do = adviceFor(p)
+	if s.State != client.StateOK && p.Transient {
+		p.Do = cmp.Or(p.Do, "No action needed: this resolves automatically.")
 	}
 	text := fmt.Sprintf("%s: %s.\n", strings.ToUpper(s.State), p.What)
 	if p.Do != "" {
 		text += p.Do + "\n"
 	}
 	return text
-}
-
-// adviceFor returns the advice for a problem that affects the state. Only a node of an earlier
-// release reports one that is neither transient nor has advice.
-func adviceFor(p client.Fault) string {
-	switch {
-	case p.Do != "":
-		return p.Do
-	case p.Transient:
-		return "No action needed: this resolves automatically."
-	}
-	return "If this persists, check the logs of the nodes."
 }
 
 func memberRows(members []client.Member, countsHidden bool) [][]string {

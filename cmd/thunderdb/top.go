@@ -58,8 +58,7 @@ On a terminal it refreshes until you press q or Ctrl-C. Otherwise it prints one 
 		case f.interval < minTopInterval:
 			return usageError{fmt.Errorf("--interval must be at least %v", minTopInterval)}
 		}
-		err := withClient(cmd, client.Options{}, func(c *client.Client) error { return show(cmd, c) })
-		return err
+		return withClient(cmd, client.Options{}, func(c *client.Client) error { return show(cmd, c) })
 	}
 	return cmd
 }
@@ -89,7 +88,7 @@ func (f *topFlags) showSlowLog(cmd *cobra.Command, c *client.Client) error {
 		return writeJSON(out, log)
 	}
 	if len(log.Missing) > 0 {
-		cmd.PrintErrf("thunderdb: the slow log lacks the entries of %s: no answer, or an earlier release\n", strings.Join(log.Missing, ", "))
+		cmd.PrintErrf("thunderdb: the slow log lacks the entries of %s: no answer\n", strings.Join(log.Missing, ", "))
 	}
 	return printLines(out, slowLogTable(log).lines(windowOf(out).columns))
 }

@@ -155,7 +155,7 @@ May 18 03:33:19  12 ms  -                   h:2 on n1  0   PUT /v1/kv/ k
 
 func TestTopExplainsErrors(t *testing.T) {
 	t.Parallel()
-	old := topNode(t, "", nil)
+	addr := topNode(t, "", nil)
 	for _, c := range []struct {
 		args, want string
 		code       int
@@ -165,10 +165,10 @@ func TestTopExplainsErrors(t *testing.T) {
 		{"-n 101", "--limit must be between 1 and 100\n", exitUsage},
 		{"--slowlog -n 1001", "--limit must be between 1 and 1000\n", exitUsage},
 		{"--interval 0", "--interval must be at least 100ms", exitUsage},
-		{"", "a release without top", exitFailed},
-		{"--slowlog", "a release without top", exitFailed},
+		{"", "no such route", exitFailed},
+		{"--slowlog", "no such route", exitFailed},
 	} {
-		if out, got := runTop(t, c.code, old, strings.Fields(c.args)...); out != "" || !strings.Contains(got, c.want) {
+		if out, got := runTop(t, c.code, addr, strings.Fields(c.args)...); out != "" || !strings.Contains(got, c.want) {
 			t.Errorf("top %s printed %q and %q, want %q", c.args, out, got, c.want)
 		}
 	}

@@ -39,7 +39,7 @@ func TestConsoleBrowsesFolders(t *testing.T) {
 	w, n := newWorkbench(t)
 	for _, part := range []func(workbench, *node){
 		keepFolderAndPageInURL, keepFocusOnNext, chooseSeparator, browseMixedKeys, browseUnusualNames,
-		continueEmptyPages, dropLateListing, reportOlderNode, foldPagesOfOneSeparator,
+		continueEmptyPages, dropLateListing, pageThroughLargeFolders,
 	} {
 		w.do(chromedp.Navigate("about:blank"))
 		w.redis("FLUSHALL")
@@ -204,17 +204,7 @@ func dropLateListing(w workbench, n *node) {
 	w.wantRows("2")
 }
 
-func reportOlderNode(w workbench, n *node) {
-	w.interceptListings(n, `async (_, ask) => ({ ...await ask(), folders: undefined })`)
-	w.press(rowOf("a/"))
-	w.see("#page", "too old to list folders")
-	w.wantRows()
-	w.do(chromedp.SendKeys(chromedp.CSS("#separator"), kb.End))
-	w.wantRows("a/1")
-}
-
-// Release 0.10.0 uses only the first separator. A load balancer may send it all requests, or every other one.
-func foldPagesOfOneSeparator(w workbench, n *node) {
+func pageThroughLargeFolders(w workbench, n *node) {
 	var names []string
 	w.redis("SELECT", 1)
 	for name := range strings.SplitSeq("0123456789abcdefghij", "") { // The key a/1 of interceptListings is among them.
@@ -225,18 +215,14 @@ func foldPagesOfOneSeparator(w workbench, n *node) {
 		}
 		w.redis(args...)
 	}
-	for _, isOld := range []string{"true", "requests % 2 === 0", "requests % 2 === 1"} {
-		w.do(chromedp.Navigate("about:blank"))
-		w.interceptListings(n, fmt.Sprintf(`(query, ask) => {
-			window.requests = (window.requests ?? 0) + 1;
-			if (%s) query.set("separator", query.get("separator"));
-			return ask();
-		}`, isOld))
-		w.press(rowOf("a/"))
-		w.wantRows(names[:30]...)
-		w.press("#more")
-		w.wantRows(names[30:]...)
-		w.see("#page", "Page 2 of 2")
-		w.wait(`requests <= 25`) // One request for each large folder, however many keys it has.
-	}
+	w.interceptListings(n, `(_, ask) => {
+		window.requests = (window.requests ?? 0) + 1;
+		return ask();
+	}`)
+	w.press(rowOf("a/"))
+	w.wantRows(names[:30]...)
+	w.press("#more")
+	w.wantRows(names[30:]...)
+	w.see("#page", "Page 2 of 2")
+	w.wait(`requests <= 25`) // At most one request for each large folder, however many keys it has.
 }

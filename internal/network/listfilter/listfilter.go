@@ -10,7 +10,6 @@ import (
 type patternKey struct{}
 
 // Match returns a context under which a listing asks the node for the keys that match a glob pattern.
-// Releases before 0.4.0 ignore the pattern, so the caller must apply it too.
 func Match(ctx context.Context, pattern string) context.Context {
 	return context.WithValue(ctx, patternKey{}, pattern)
 }
