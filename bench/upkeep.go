@@ -88,9 +88,6 @@ func (u *upkeep) run(ctx context.Context, dir, program string, rows []upkeepRow)
 		return err
 	}
 	return u.whileUp(ctx, program, func() error {
-		if _, err := u.sumOf(ctx, entryBytesMetric); err != nil { // Earlier releases would seem to read nothing.
-			return err
-		}
 		for _, row := range rows {
 			if err := u.awaitQuiet(ctx); err != nil {
 				return fmt.Errorf("%s, before %s: %w", name, row.name, err)

@@ -102,7 +102,7 @@ func (m *Measurements) saturated() bool {
 	waits := m.CPU.LateSeconds >= staysSlow.lateSeconds
 	busy := m.Usage.Used > busyShare*m.Usage.Limit
 	peerLimit := median(m.Peers, func(d Delays) float64 { return d.CPULimit })
-	mayBeUndersized := peerLimit == 0 || 2*m.Usage.Limit <= peerLimit // Earlier releases report no limit.
+	mayBeUndersized := 2*m.Usage.Limit <= peerLimit
 	return waits && busy && !mayBeUndersized
 }
 

@@ -70,15 +70,3 @@ func TestNetworkDelayCountsOnlyIfThePeersAreFaster(t *testing.T) {
 		}
 	}
 }
-
-func TestThrottledNodeIsSlowAmongOlderReleases(t *testing.T) {
-	t.Parallel()
-	m := Measurements{
-		CPU:   Summary{Mean: 100 * ms, LateSeconds: 8},
-		Usage: CPUUsage{Used: 0.05, Limit: 0.05},
-		Peers: []Delays{{CPU: ms}, {CPU: ms}},
-	}
-	if got, _ := m.evidence(becomesSlow); got.Cause != CPU {
-		t.Errorf("got %+v, want the cause %q", got, CPU)
-	}
-}

@@ -26,9 +26,9 @@ type Delays struct {
 	Store time.Duration `json:"store,omitempty"`
 	// Network is how much longer than usual a round trip takes on the node's best link.
 	Network time.Duration `json:"network,omitempty"`
-	// RoundTrip is how long a round trip takes on its fastest link. It is 0 for an earlier release.
+	// RoundTrip is how long a round trip takes on its fastest link, or 0 until it has measured one.
 	RoundTrip time.Duration `json:"round_trip,omitempty"`
-	// CPULimit is how many CPUs it may use. It is 0 for an earlier release.
+	// CPULimit is how many CPUs it may use.
 	CPULimit float64 `json:"cpu_limit,omitempty"`
 }
 
