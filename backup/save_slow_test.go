@@ -36,7 +36,6 @@ func (n oneKeyNode) export(w http.ResponseWriter, r *http.Request) {
 	case n.changed.After(since.Add(-overlap)):
 		fmt.Fprintln(w, `{"key":"k","value":"new"}`)
 	}
-	fmt.Fprintln(w, `{"done":true}`)
 }
 
 // delayedTarget takes some time to store each file.

@@ -116,7 +116,7 @@ func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.H
 		exchange.Resumable = resp.Header.Get(backupproto.ResumeHeader) == "true"
 		exchange.Ticket = resp.Header.Get(backupproto.ReceiptHeader)
 		body := bufio.NewReaderSize(watchedReader{resp.Body, stall, stallTimeout}, 64<<10)
-		records = &exportReader{body: body}
+		records = &exportReader{body: body, marked: resp.Header.Get(headerEndMarker) != ""}
 		if err := use(resp.Header, records); err != nil || errors.Is(records.err, io.EOF) {
 			return err
 		}

@@ -11,8 +11,8 @@ import (
 )
 
 // A proxy may present a truncated export as a complete response. So the client sends
-// headerEndMarker, and the node ends the export with the line endMarker.
-// It then also sends blank lines as heartbeats. With headerErrorMarker, it may end a failed export
+// headerEndMarker, and a node that echoes it ends the export with the line endMarker.
+// That node also sends blank lines as heartbeats. With headerErrorMarker, it may end a failed export
 // with a line that starts with errorMarker and holds a Problem.
 const (
 	headerEndMarker   = "ThunderDB-End-Marker"
@@ -46,6 +46,7 @@ func (r watchedReader) Read(p []byte) (int, error) {
 // if the export is complete.
 type exportReader struct {
 	body    *bufio.Reader
+	marked  bool   // the node sends an end marker; it does not if a proxy has removed the request's header
 	midLine bool   // the data so far does not end with a newline
 	pending []byte // read from body, not yet returned
 	err     error
@@ -93,7 +94,7 @@ func (r *exportReader) readLine() {
 	case err == nil, errors.Is(err, bufio.ErrBufferFull):
 		r.pending = line
 		r.midLine = err != nil
-	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
+	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF) && (r.marked || r.midLine || len(line) > 0):
 		r.err = errTruncated
 	default:
 		r.err = err

@@ -12,9 +12,6 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// exportEnd is the last line of a complete export.
-const exportEnd = `{"done":true}` + "\n"
-
 func TestExportGivesEachRecordAsItComes(t *testing.T) {
 	t.Parallel()
 	taken := make(chan struct{})
@@ -25,7 +22,7 @@ func TestExportGivesEachRecordAsItComes(t *testing.T) {
 		io.WriteString(w, `{"key":"a","value":"1","content_type":"text/plain","expires":"2026-03-03T11:00:00Z"}`+"\n")
 		http.NewResponseController(w).Flush()
 		<-taken // never, where the client waits for the whole
-		io.WriteString(w, `{"key_b64":"/w==","value_b64":"AP8="}`+"\n"+exportEnd)
+		io.WriteString(w, `{"key_b64":"/w==","value_b64":"AP8="}`+"\n")
 	})
 	var got []string
 	for rec, err := range newClient(t, client.Options{}, addr).Export(t.Context(), "p&\xff") {
@@ -91,7 +88,7 @@ func TestExportGoesToAnotherNodeBeforeItHasBegun(t *testing.T) {
 	t.Parallel()
 	const records = "{\"key\":\"a\",\"value\":\"\\u0031\"}\n{\"key\":\"b\",  \"value\":\"2\"}\n"
 	busy := fakeNode(t, func(w http.ResponseWriter, _ *http.Request) { refuse(w, "overloaded", "") })
-	good := fakeNode(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, records+exportEnd) })
+	good := fakeNode(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, records) })
 	var out bytes.Buffer
 	err := newClient(t, client.Options{}, deadAddr(t), busy, good).ExportTo(t.Context(), "", &out)
 	if err != nil || out.String() != records {

@@ -206,7 +206,6 @@ func TestBulkIsFlatInMemory(t *testing.T) {
 			}
 			sent += n
 		}
-		io.WriteString(w, exportEnd)
 	})
 	c := newClient(t, client.Options{}, addr)
 	for name, bulk := range map[string]func() error{

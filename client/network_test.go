@@ -89,8 +89,6 @@ func (n *network) serve(name string, w http.ResponseWriter, r *http.Request) {
 	case "/v1/bulk":
 		io.Copy(io.Discard, r.Body)
 		io.WriteString(w, `{"done":true}`)
-	case "/v1/export":
-		io.WriteString(w, exportEnd)
 	case "/v1/watch": // The cursor lists the nodes that have served the watch.
 		w.Header().Set("Content-Type", "text/event-stream")
 		for r.Context().Err() == nil {

@@ -112,7 +112,6 @@ func (n *toyNode) export(w http.ResponseWriter, r *http.Request) {
 			json.NewEncoder(w).Encode(client.Record{Key: &key, Value: &value, ContentType: v.contentType})
 		}
 	}
-	io.WriteString(w, exportEnd)
 }
 
 func (n *toyNode) bulk(w http.ResponseWriter, r *http.Request) {

@@ -22,13 +22,14 @@ func TestKeyThatAProxyCouldAlterGoesInTheQuery(t *testing.T) {
 	}
 }
 
-func TestExportWithoutItsEndMarkerIsAnError(t *testing.T) {
+func TestExportWorksThroughAProxyThatRemovesHeaders(t *testing.T) {
 	t.Parallel()
-	for _, body := range []string{"", "{}\n", "{}\n{\"key\":"} {
-		err := answering(t, 200, "application/x-ndjson", body).ExportTo(t.Context(), "", io.Discard)
-		if !errors.Is(err, io.ErrUnexpectedEOF) {
-			t.Errorf("the export %q: error = %v", body, err)
-		}
+	if err := answering(t, 200, "application/x-ndjson", "{}\n").ExportTo(t.Context(), "", io.Discard); err != nil {
+		t.Errorf("whole lines without an end marker: %v", err)
+	}
+	err := answering(t, 200, "application/x-ndjson", "{}\n{\"key\":").ExportTo(t.Context(), "", io.Discard)
+	if !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("a partial line: error = %v", err)
 	}
 }
 

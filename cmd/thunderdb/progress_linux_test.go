@@ -64,7 +64,7 @@ func bulkNode(t *testing.T) string {
 		"/v1/bulk": `{"read":3000,"stored":2900,"failed":100}
 {"line":7,"error":"no space"}
 {"read":4000,"stored":3900,"failed":100,"done":true}`,
-		"/v1/export":  strings.Repeat(`{"key":"a","value":"1"}`+"\n", 1500) + `{"done":true}` + "\n",
+		"/v1/export":  strings.Repeat(`{"key":"a","value":"1"}`+"\n", 1500),
 		"/v1/cluster": `{"members":[{"keys":2000},{"keys":2000}]}`,
 		"/v1/ring":    `{"replicas":2,"members":[{},{}]}`,
 	}
