@@ -9,10 +9,11 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
+var errUnfit = errors.New("this node is unfit for the cluster")
+
 func TestFailedJoinCheckStopsOnlyANodeThatIsNoMember(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2")
-		errUnfit := errors.New("unfit")
 		w.change = func(c *Config) {
 			c.CheckJoin = func(context.Context, []ring.Member) error { return errUnfit }
 		}

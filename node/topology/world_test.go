@@ -152,7 +152,8 @@ func (w *world) run(p *place, founder bool) *Keeper {
 	go func() {
 		defer close(p.ended)
 		p.err = p.keeper.Run(ctx)
-		if p.err != nil && !errors.Is(p.err, ErrRemoved) && !errors.Is(p.err, ErrSetBack) && !errors.Is(p.err, ErrForsaken) {
+		expected := []error{nil, ErrRemoved, ErrSetBack, ErrForsaken, errUnfit}
+		if !slices.ContainsFunc(expected, func(err error) bool { return errors.Is(p.err, err) }) {
 			w.t.Errorf("Run on %s returned an unexpected error: %v", p.name, p.err)
 		}
 	}()
