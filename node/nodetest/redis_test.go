@@ -18,6 +18,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -45,6 +46,10 @@ func (d *redisPort) DoAll(ctx context.Context, ops []kv.Op) []node.Reply {
 }
 
 func (d *redisPort) PinTombstones() (int64, func()) { return d.c.Node(d.name).PinTombstones() }
+
+func (*redisPort) Engines() service.Engines { return service.Engines{} }
+
+func (*redisPort) Isolated() bool { return false }
 
 // asHeard replaces the errors of a killed node by what they mean to a client.
 func asHeard(reply node.Reply) node.Reply {
