@@ -56,24 +56,28 @@ var (
 // ErrContinued is documented in package node.
 var ErrContinued = errors.New("the record continues in another load")
 
-// Record is converted from node.Record, which documents the fields.
+// Record is one record of a bulk load.
 type Record struct {
-	Line        int64
+	Line        int64 // its position in the input, for reports
 	Key, Value  []byte
 	ContentType string
-	Expires     int64
-	Need        int
-	Create      bool
-	Version     kv.Version
-	Store       func(ctx context.Context, cond *kv.Condition) error
+	Expires     int64 // the expiry time, as in kv.Entry
+	Need        int   // the consistency level, as in kv.Op
+	Create      bool  // skip the record if its key exists
+	// Version is the version that the record had when it was exported. With Create, the record keeps it if that
+	// is safe. If Version is zero, the record gets a new one.
+	Version kv.Version
+	// Store is set instead of Value for a large collection. It writes the record if cond is nil or is
+	// satisfied. It may be called only until the next record is read.
+	Store func(ctx context.Context, cond *kv.Condition) error
 }
 
-// Failure is converted to node.Failure.
+// Failure is a record that may not have been stored.
 type Failure struct {
-	Line     int64
+	Line     int64 // its position in the input
 	Err      error
-	Answered int
-	Until    time.Time
+	Answered int       // replicas that stored it anyway
+	Until    time.Time // the deadline until which it may still take effect, if it was sent
 }
 
 // Writer is the node's request path.
@@ -126,9 +130,10 @@ func (ld *Loader) reserveWindows() loadSizes {
 	return leastLoad
 }
 
-// Load implements node.Load, which documents the methods.
+// Load is a bulk load in progress. It stores the records of a key in order, with bounded memory.
+// Call Add and Close from one goroutine; the counters are safe for concurrent use.
 type Load struct {
-	Stored, Failed, Existing atomic.Int64 // records so far
+	stored, failed, existing atomic.Int64 // records so far
 
 	loader *Loader
 	ctx    context.Context
@@ -173,7 +178,9 @@ func (ld *Loader) Start(ctx context.Context, report func(Failure)) *Load {
 	return l
 }
 
-// Add copies a record, and waits if its owner is behind.
+// Add queues a copy of a record, and blocks if the node that owns its key cannot keep up. It fails with
+// member.ErrNotReady, ctx's error, or peer.ErrLate after a long pause of this process. Every accepted record is
+// eventually counted as stored, failed or existing, unless it ends with [ErrContinued].
 func (l *Load) Add(record Record) error {
 	if err := l.check(); err != nil {
 		return err
@@ -247,15 +254,24 @@ func (l *Load) storeLarge(record *Record) {
 	}
 	switch err := record.Store(l.ctx, cond); {
 	case err == nil:
-		l.Stored.Add(1)
+		l.stored.Add(1)
 	case errors.Is(err, kv.ErrPrecondition):
-		l.Existing.Add(1)
+		l.existing.Add(1)
 	case !errors.Is(err, ErrContinued):
 		l.fail(Failure{Line: record.Line, Err: err})
 	}
 }
 
-// Close waits for the outcome of every record.
+// Stored returns how many records have been acknowledged so far.
+func (l *Load) Stored() int64 { return l.stored.Load() }
+
+// Failed returns how many records have been reported as failed so far.
+func (l *Load) Failed() int64 { return l.failed.Load() }
+
+// Existing returns how many records with Create have been skipped so far.
+func (l *Load) Existing() int64 { return l.existing.Load() }
+
+// Close waits until every record has been processed. It fails only if the load's context is done.
 func (l *Load) Close() error {
 	l.mu.Lock()
 	l.finish()
@@ -370,7 +386,7 @@ func (l *Load) write(ops []kv.Op, results []kv.Result) attempt {
 }
 
 func (l *Load) fail(f Failure) {
-	l.Failed.Add(1)
+	l.failed.Add(1)
 	l.report(f)
 }
 

@@ -68,8 +68,8 @@ func TestRecordsOfAKeyStayInOrderAcrossRings(t *testing.T) {
 			}
 		}
 	}
-	if err := load.Close(); err != nil || load.Stored.Load() != 3*keys {
-		t.Fatalf("stored %d records: %v", load.Stored.Load(), err)
+	if err := load.Close(); err != nil || load.Stored() != 3*keys {
+		t.Fatalf("stored %d records: %v", load.Stored(), err)
 	}
 	for key, values := range w.values {
 		if values != "012" {
@@ -96,7 +96,7 @@ func TestLoadStopsAfterAPause(t *testing.T) {
 	if err := load.Close(); err != nil {
 		t.Fatal(err)
 	}
-	stored, failures := load.Stored.Load(), load.Failed.Load()
+	stored, failures := load.Stored(), load.Failed()
 	if stored+failures != 1 || failures == 1 && (failed.Line != 1 || !errors.Is(failed.Err, peer.ErrLate)) {
 		t.Errorf("%d were stored, %d failed: %+v", stored, failures, failed)
 	}
@@ -108,7 +108,7 @@ func TestHeartbeatsContinueUntilAllIsStored(t *testing.T) {
 	load, _ := start(t, func(f Failure) { t.Error(f.Err) })
 	stop, stored := load.stop, int64(0)
 	load.stop = func() {
-		stored = load.Stored.Load()
+		stored = load.Stored()
 		stop()
 	}
 	if err := errors.Join(load.Add(Record{Key: []byte("k")}), load.Close()); err != nil || stored != 1 {

@@ -78,8 +78,8 @@ func TestMoreCPUsHoldNoMoreLargeRecords(t *testing.T) {
 				}
 				close(w.open)
 				<-added
-				if err := load.Close(); err != nil || load.Stored.Load() != records {
-					t.Errorf("stored %d records, want %d: %v", load.Stored.Load(), records, err)
+				if err := load.Close(); err != nil || load.Stored() != records {
+					t.Errorf("stored %d records, want %d: %v", load.Stored(), records, err)
 				}
 			})
 		}

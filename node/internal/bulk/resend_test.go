@@ -110,10 +110,10 @@ func (w *faultyWriter) load(t *testing.T, records ...Record) (counts string, fai
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if stored := l.Stored.Load(); int64(w.events) != stored {
+	if stored := l.Stored(); int64(w.events) != stored {
 		t.Errorf("%d stored records have sent %d events", stored, w.events)
 	}
-	return fmt.Sprintf("%d stored, %d existing", l.Stored.Load(), l.Existing.Load()), failure
+	return fmt.Sprintf("%d stored, %d existing", l.Stored(), l.Existing()), failure
 }
 
 func TestWhichRecordsAreSentAgain(t *testing.T) {

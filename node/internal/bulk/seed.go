@@ -31,16 +31,19 @@ import (
 //
 // Claims and outcomes are marks (seed_marks.go). They are saved on a majority, as node metadata (seed_log.go).
 
-// SeedFile is converted from node.Seed, which documents the fields.
-type SeedFile struct {
-	ID     string
-	Read   func(add func(Record) error) error
+// Seed is a file of initial data for [Seeder.LoadOnce].
+type Seed struct {
+	// ID identifies the content, for example by its checksum.
+	ID string
+	// Read passes each record to add, and stops at its first error. It may be called twice.
+	Read func(add func(Record) error) error
+	// Report is called, from any goroutine, for each record that could not be stored.
 	Report func(Failure)
 }
 
-// SeedResult is converted to node.SeedResult.
+// SeedResult is the outcome of [Seeder.LoadOnce].
 type SeedResult struct {
-	Skipped        bool
+	Skipped        bool // the cluster has finished loading this file or another
 	Stored, Failed int64
 }
 
@@ -61,7 +64,7 @@ type Seeder struct {
 const seedRetry = 400 * time.Millisecond
 
 // LoadOnce implements node.Node.LoadOnce.
-func (s *Seeder) LoadOnce(ctx context.Context, seed SeedFile) (SeedResult, error) {
+func (s *Seeder) LoadOnce(ctx context.Context, seed Seed) (SeedResult, error) {
 	s.File.Identify(seed.ID)
 	s.File.Set(datafile.Pending)
 	result, outcome, err := s.loadOrSkip(ctx, seed)
@@ -76,7 +79,7 @@ func (s *Seeder) LoadOnce(ctx context.Context, seed SeedFile) (SeedResult, error
 	return result, err
 }
 
-func (s *Seeder) loadOrSkip(ctx context.Context, seed SeedFile) (SeedResult, datafile.Outcome, error) {
+func (s *Seeder) loadOrSkip(ctx context.Context, seed Seed) (SeedResult, datafile.Outcome, error) {
 	outcome, err := s.awaitTurn(ctx, seed.ID)
 	if err != nil {
 		return SeedResult{}, datafile.Failed, err

@@ -53,7 +53,7 @@ type seedStart struct {
 
 // writeSeed stores a seed, and returns datafile.Failed if another attempt may store more. The error is nil for any
 // other outcome.
-func (s *Seeder) writeSeed(ctx context.Context, seed SeedFile, start seedStart) (SeedResult, datafile.Outcome, error) {
+func (s *Seeder) writeSeed(ctx context.Context, seed Seed, start seedStart) (SeedResult, datafile.Outcome, error) {
 	tally := &seedTally{replica: s.Replica, cache: evict.CacheOf(s.Loader.store)}
 	load := s.Loader.Start(ctx, seed.Report)
 	load.seed = tally
@@ -74,8 +74,8 @@ func (s *Seeder) writeSeed(ctx context.Context, seed SeedFile, start seedStart) 
 	}
 	err = errors.Join(err, load.Close())
 
-	result := SeedResult{Stored: load.Stored.Load(), Failed: load.Failed.Load() + tally.doubtful.Load()}
-	if err != nil || load.Failed.Load() > 0 {
+	result := SeedResult{Stored: load.Stored(), Failed: load.Failed() + tally.doubtful.Load()}
+	if err != nil || load.Failed() > 0 {
 		return result, datafile.Failed, err
 	}
 	flushes, err := s.clusterFlushes(ctx)
@@ -172,7 +172,7 @@ func (w *seedWriter) addLarge(record Record) error {
 		w.load.fail(Failure{Line: record.Line, Err: err})
 		return nil
 	}
-	w.load.Stored.Add(1)
+	w.load.stored.Add(1)
 	w.load.seed.noteStored(record.Key)
 	return nil
 }

@@ -49,8 +49,8 @@ func (s *sender) store(b *batch) {
 			l.fail(Failure{Line: b.lines[i], Err: result.Err, Answered: result.Receipt.Answered, Until: r.deadline})
 		}
 	}
-	l.Stored.Add(stored)
-	l.Existing.Add(existing)
+	l.stored.Add(stored)
+	l.existing.Add(existing)
 }
 
 // awaitAbandoned waits until quietAt. A coordinator that was only paused could otherwise recreate a key that a client

@@ -32,7 +32,7 @@ func TestLoadThatWindsDownFinishesOnlyItsBatchInFlight(t *testing.T) {
 			t.Error("the load has accepted another record")
 		}
 		err := load.Close()
-		if stored := load.Stored.Load(); err == nil || stored != batchRecords || len(w.values) != batchRecords {
+		if stored := load.Stored(); err == nil || stored != batchRecords || len(w.values) != batchRecords {
 			t.Errorf("the load counts %d records and has written %d, with error %v; want one batch and an error", stored, len(w.values), err)
 		}
 	})

@@ -22,10 +22,10 @@ type sharedCounts struct {
 
 type numberedCount struct {
 	number uint64
-	sizes  []Size
+	sizes  []KeyCount
 }
 
-func (s *sharedCounts) get(ctx context.Context, count func(context.Context) ([]Size, error)) ([]Size, error) {
+func (s *sharedCounts) get(ctx context.Context, count func(context.Context) ([]KeyCount, error)) ([]KeyCount, error) {
 	arrival := s.started.Load()
 	release := sleep.ForSlot(ctx, s.turn, turnPatience)
 	defer release()

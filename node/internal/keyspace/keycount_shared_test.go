@@ -14,9 +14,9 @@ func TestCallersShareOnlyACountThatStartsAfterThem(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			shared := sharedCounts{turn: make(chan struct{}, 1)}
 			proceed := make(chan struct{})
-			go shared.get(t.Context(), func(context.Context) ([]Size, error) {
+			go shared.get(t.Context(), func(context.Context) ([]KeyCount, error) {
 				<-proceed
-				return []Size{{Keys: 1}}, nil
+				return []KeyCount{{Keys: 1}}, nil
 			})
 			synctest.Wait()
 
@@ -24,9 +24,9 @@ func TestCallersShareOnlyACountThatStartsAfterThem(t *testing.T) {
 			var callers sync.WaitGroup
 			for range 10 {
 				callers.Go(func() {
-					got, err := shared.get(t.Context(), func(context.Context) ([]Size, error) {
+					got, err := shared.get(t.Context(), func(context.Context) ([]KeyCount, error) {
 						counts.Add(1)
-						return []Size{{Keys: 2}}, nil
+						return []KeyCount{{Keys: 2}}, nil
 					})
 					if err != nil || got[0].Keys != 2 {
 						t.Errorf("got %v, %v, want the newer count", got, err)

@@ -36,10 +36,10 @@ type SlotCounter struct {
 }
 
 // Count returns what a listing of database 0 would find, or ErrCounting if the replicas of a partition differ.
-func (c *SlotCounter) Count(ctx context.Context, slots keyhash.SlotRange) (Size, error) {
+func (c *SlotCounter) Count(ctx context.Context, slots keyhash.SlotRange) (KeyCount, error) {
 	s, err := c.Self.State()
 	if err != nil {
-		return Size{}, err
+		return KeyCount{}, err
 	}
 	req := census.SlotRequest{Ring: s.Version(), Read: s.Read.Version(), Slots: slots}
 	enough := func(answers map[uint64]census.SlotCounts) bool { return member.EveryQuorum(s, answers, false) }
@@ -47,20 +47,20 @@ func (c *SlotCounter) Count(ctx context.Context, slots keyhash.SlotRange) (Size,
 	for range slotRounds {
 		answers, err := c.Broadcast(ctx, c.Self, s, req, enough)
 		if err != nil {
-			return Size{}, err
+			return KeyCount{}, err
 		}
 		sum.add(s.Read, answers)
 		if sum.size.Agreed {
 			return c.addClaimed(ctx, sum.size, sum.claimed)
 		}
 	}
-	return Size{}, ErrCounting
+	return KeyCount{}, ErrCounting
 }
 
 // slotSum adds up the partitions in which a majority of the replicas has counted the same keys.
 type slotSum struct {
 	settled []bool
-	size    Size
+	size    KeyCount
 	claimed [][]byte
 }
 
@@ -102,9 +102,9 @@ func (sum *slotSum) add(r *ring.Ring, answers map[uint64]census.SlotCounts) {
 }
 
 // addClaimed adds those of some claimed keys that exist. The keys may repeat.
-func (c *SlotCounter) addClaimed(ctx context.Context, size Size, keys [][]byte) (Size, error) {
+func (c *SlotCounter) addClaimed(ctx context.Context, size KeyCount, keys [][]byte) (KeyCount, error) {
 	if len(keys) > 0 && !c.Claims.HasExecutor() {
-		return Size{}, ErrCounting
+		return KeyCount{}, ErrCounting
 	}
 	slices.SortFunc(keys, bytes.Compare)
 	for part := range slices.Chunk(slices.CompactFunc(keys, bytes.Equal), claimsAtOnce) {
@@ -113,7 +113,7 @@ func (c *SlotCounter) addClaimed(ctx context.Context, size Size, keys [][]byte) 
 				continue
 			}
 			if found.Err != nil {
-				return Size{}, found.Err
+				return KeyCount{}, found.Err
 			}
 			size.Keys++
 			if found.Entry.Expires != 0 {

@@ -46,8 +46,8 @@ func TestCompactCountsAgreeWithThoseOfOlderNodes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			want := Size{Keys: 300 * partitions, Expiring: 200 * partitions, Agreed: agreed}
-			if got[0] != want || got[15] != (Size{Keys: partitions, Agreed: true}) {
+			want := KeyCount{Keys: 300 * partitions, Expiring: 200 * partitions, Agreed: agreed}
+			if got[0] != want || got[15] != (KeyCount{Keys: partitions, Agreed: true}) {
 				t.Errorf("databases 0 and 15 have %+v and %+v, want %+v and %d keys", got[0], got[15], want, partitions)
 			}
 		}
