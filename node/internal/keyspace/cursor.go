@@ -48,7 +48,7 @@ func (l *listing) start(partitions int) (place, error) {
 		return parseCursor(l.Cursor, partitions)
 	}
 	at := place{partition: min(max(l.From, int(l.Position%ring.MaxPartitions)), partitions)}
-	if l.order == peer.ByHash {
+	if l.Order == peer.ByHash {
 		at.key = binary.BigEndian.AppendUint32(nil, uint32(l.Position/ring.MaxPartitions))
 	}
 	return at, nil

@@ -133,7 +133,7 @@ func (h *scanAnswers) merge(l *listing) (scanned, error) {
 	out.entries = make([]peer.ScanEntry, 0, total)
 	for i, page := range h.pages {
 		for _, e := range page.Entries {
-			key := l.order.Key(e.Key)
+			key := l.Order.Key(e.Key)
 			current := slices.Contains(h.s.Read.Replicas(e.Partition), i) // not left over from a rebalance
 			if current && l.ranges.Contains(key) && kv.Before(key, out.bound) && !flushed.Covers(key, e.Version) {
 				out.entries = append(out.entries, e)

@@ -68,8 +68,8 @@ func newScanPlan(q *quorums, request scanRequest, ranking []int, self int) *scan
 	for rank, member := range ranking {
 		p.ranks[member] = rank
 	}
-	// Releases before feature.KeyRanges take the hint for a prefix, and a request has only one hint.
-	p.valuesOnce = request.Values && len(request.Ranges) > 0 && len(request.Prefix) == 0
+	// A request has only one hint, in Prefix.
+	p.valuesOnce = request.Values && len(request.Prefix) == 0
 	p.assignRoles(ranking, self)
 	p.divideBytes()
 	return p

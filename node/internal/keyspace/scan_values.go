@@ -62,7 +62,7 @@ func (ls *Lister) fetchValues(ctx context.Context, got *scanAnswers, l *listing,
 func (ls *Lister) fetchFrom(ctx context.Context, got *scanAnswers, holder int, l *listing, lacking []*peer.ScanEntry) error {
 	call := &peer.Call{Lane: peer.ReplicaReads, Ring: got.s.Version(), Read: got.s.Read.Version()}
 	for _, e := range lacking {
-		call.Ops = append(call.Ops, opkind.NewRead(l.order.Key(e.Key), true))
+		call.Ops = append(call.Ops, opkind.NewRead(l.Order.Key(e.Key), true))
 		call.Room += 2 * e.Size // The values may have grown.
 	}
 	call.Room = max(call.Room, scanLeast)

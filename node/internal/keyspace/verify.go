@@ -46,7 +46,7 @@ func (ls *Lister) verifyListed(ctx context.Context, got *scanAnswers, l *listing
 		e := &entries[i]
 		mayBeRemoved := e.Live(now) && e.Version.Time < doubtBelow
 		if (mayBeRemoved || l.onlyForExpiry(e)) && holders[string(e.Key)] < got.s.Read.Majority(e.Partition) {
-			doubted, reads = append(doubted, e), append(reads, opkind.NewRead(l.order.Key(e.Key), l.Values))
+			doubted, reads = append(doubted, e), append(reads, opkind.NewRead(l.Order.Key(e.Key), l.Values))
 		}
 	}
 	if len(reads) == 0 {

@@ -221,6 +221,7 @@ func (r *Manager) Register(server *peer.Server) {
 	member.Call[recoverOrder, recoverReport]{Question: recoverQuestion, Serve: serve}.Register(server)
 	r.acceptCall().Register(server)
 	r.skipCall().Register(server)
+	startCall().Register(server)
 }
 
 // obey carries out an order, and reports this node's state before it.

@@ -75,7 +75,7 @@ func replicated(s *topology.State) bool {
 func (r *Manager) DetectRollback(ctx context.Context) error {
 	saved := r.Self.Keeper.State()
 	if saved != nil && saved.Self >= 0 && saved.Ring.Copies() > 1 {
-		r.Self.Keeper.BeforeServing(func(ctx context.Context) error { return r.checkStart(ctx, saved) })
+		r.Self.Keeper.BeforeServing(r.checkStart)
 	}
 	if r.Witness == nil {
 		return nil

@@ -8,8 +8,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/member"
-	"github.com/thunderdb/thunderdb/node/internal/replica"
-	"github.com/thunderdb/thunderdb/node/topology"
 )
 
 // A restarted member calls the others before it serves. Any call exchanges the witnesses' notes, so an old copy on
@@ -18,6 +16,10 @@ import (
 // A majority of old copies of one age looks like a cluster that restarts with a member down, and that must serve. So the
 // waits for the remaining members are limited.
 
+// PurgesQuestion is that call. Its request and its answer are empty. Release 0.13.0 asks under this name, and takes the
+// empty answer to mean that the member has purged no tombstones.
+const PurgesQuestion = "purges"
+
 const (
 	// startCheckTimeout is how long a starting node waits for members that gossip takes to be up.
 	startCheckTimeout = time.Second
@@ -25,11 +27,17 @@ const (
 	coldStartWait = 5 * time.Second
 )
 
-// checkStart returns ErrSetBack if a member knows that the store is an old copy. saved is the ring state in that store.
-func (r *Manager) checkStart(ctx context.Context, saved *topology.State) error {
+// startCall answers a member that is starting. Package peer has exchanged the notes by then.
+func startCall() member.Call[struct{}, struct{}] {
+	serve := func(context.Context, struct{}) (struct{}, error) { return struct{}{}, nil }
+	return member.Call[struct{}, struct{}]{Question: PurgesQuestion, Serve: serve}
+}
+
+// checkStart returns ErrSetBack if a member knows that the store is an old copy.
+func (r *Manager) checkStart(ctx context.Context) error {
 	began := time.Now()
 	for {
-		incomplete, err := r.callMembers(ctx, saved)
+		incomplete, err := r.callMembers(ctx)
 		if err != nil {
 			return err
 		}
@@ -41,13 +49,13 @@ func (r *Manager) checkStart(ctx context.Context, saved *topology.State) error {
 }
 
 // callMembers reports whether some member has not answered.
-func (r *Manager) callMembers(ctx context.Context, saved *topology.State) (incomplete bool, err error) {
+func (r *Manager) callMembers(ctx context.Context) (incomplete bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
 	defer cancel()
-	answers, rejected, _ := member.AskAll[struct{}](ctx, r.Self, replica.PurgesQuestion, struct{}{})
+	answers, _, _ := member.AskAll[struct{}](ctx, r.Self, PurgesQuestion, struct{}{})
 	for _, m := range member.Active(r.Self.Keeper.State()) {
 		_, answered := answers[m.Name]
-		if !answered && m.Name != r.Self.Name && !slices.Contains(rejected, m.Name) {
+		if !answered && m.Name != r.Self.Name {
 			incomplete = true
 		}
 	}

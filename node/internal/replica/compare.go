@@ -249,7 +249,7 @@ type digestAnswer struct {
 // Answers returns the replica's handlers for control calls, by name; see [peer.Server.Answer].
 func (r *Replica) Answers() map[string]peer.AnswerFunc {
 	return map[string]peer.AnswerFunc{
-		floorsQuestion: r.answerFloors, markQuestion: r.answerMark, PurgesQuestion: answerPurges,
+		floorsQuestion: r.answerFloors, markQuestion: r.answerMark,
 		digestQuestion: r.answerDigests, thresholdQuestion: r.answerThreshold, attempt.Question: r.answerAttempts,
 		recentQuestion:      r.answerRecent,
 		census.SlotQuestion: r.answerSlotCount,

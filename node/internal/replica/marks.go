@@ -123,6 +123,10 @@ func (m *marks) reset(ctx context.Context, partitions []int) error {
 	return m.save(ctx, to)
 }
 
+// UsesMarks reports whether this replica takes part in tombstone collection that needs only a majority of the
+// replicas; see [Replica.Mark]. Every replica that has GC thresholds does.
+func (r *Replica) UsesMarks() bool { return r.thresholds != nil }
+
 // Mark returns the saved mark of a partition. A mark is an HLC timestamp below which the partition is complete:
 // the replica has every value that a majority has stored, and none that was deleted.
 func (r *Replica) Mark(partition int) uint64 { return r.marks.of[partition].saved.Load() }

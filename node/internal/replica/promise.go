@@ -29,7 +29,7 @@ type Promises struct {
 	saving sync.Mutex // held while the store saves; guards what follows
 	saved  uint64     // the value of number when the list was last saved
 	listed bool       // the saved list may hold promises
-	paged  bool       // the saved pages may hold promises; see compat.go
+	paged  bool       // the saved pages may hold promises; see promise_pages.go
 
 	saveTime time.Duration // how long the last ceiling took to save; also guarded by saving
 }

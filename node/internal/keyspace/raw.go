@@ -8,16 +8,6 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/replica"
 )
 
-// newListing translates a request into stored keys.
-func (ls *Lister) newListing(req ListRequest, internal bool) (l listing, err error) {
-	if err := ls.Self.Levels.Migrating(); err != nil {
-		return l, err
-	}
-	l = listing{ListRequest: req, order: req.Order}
-	l.ranges, err = storedRanges(&req, internal)
-	return l, err
-}
-
 // RawKeys returns the stored keys in ranges, including tombstones, for moving legacy keys.
 func (ls *Lister) RawKeys(ctx context.Context, ranges kv.Ranges) (keys []kv.Ref, err error) {
 	l := listing{ListRequest: ListRequest{Limit: replica.ScanMax, Bytes: maxBytes, Since: 1}, ranges: ranges, raw: true}

@@ -10,9 +10,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// promisePages lists the metadata keys under which release 0.3.0 saves promises. That release can also read the
-// list in promise_store.go. A page is a format byte followed by, for each promise, its version (16 bytes), the
-// key's length (uvarint) and the key.
+// promisePages lists the metadata keys under which release 0.3.0 saved promises. A page is a format byte
+// followed by, for each promise, its version (16 bytes), the key's length (uvarint) and the key.
 var promisePages = [...]string{"promisesA", "promisesB", "promisesC", "promisesD", "promisesE", "promisesF", "promisesG", "promisesH"}
 
 const pageFormat = 1
@@ -48,10 +47,4 @@ func clearPages(ctx context.Context, meta kv.Metadata) (err error) {
 		err = errors.Join(err, meta.SaveMeta(ctx, name, []byte{pageFormat}))
 	}
 	return err
-}
-
-// UsesMarks reports whether this replica takes part in tombstone collection that needs only a majority of the
-// replicas; see [Replica.Mark]. If so, it stores nothing below its GC thresholds.
-func (r *Replica) UsesMarks() bool {
-	return r.thresholds != nil
 }
