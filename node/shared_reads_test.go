@@ -115,7 +115,7 @@ func TestReadsThatCannotShareAResultRunInTurn(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
-			if got := waves([]kv.Op{test.first, test.second}, []int{0, 1}); !reflect.DeepEqual(got, test.want) {
+			if got := waves([]kv.Op{test.first, test.second}); !reflect.DeepEqual(got, test.want) {
 				t.Errorf("got the waves %v, want %v", got, test.want)
 			}
 		})

@@ -10,18 +10,11 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// storeOf returns a node's kind of store. If gossip does not give the exact kind, it tries to infer it from the
-// node's statistics or the ring.
+// storeOf returns a node's kind of store. For a member that gossip does not know, the ring may tell.
 func storeOf(v *health.View, name string) storekind.Kind {
 	kind := ringrules.StoreOf(v.Pool, name)
-	if kind != storekind.Persistent && kind != storekind.Unknown {
-		return kind
-	}
-	if v.Stats[name].Damage != nil { // Only the disk store reports on its files.
-		return storekind.Disk
-	}
 	isMember := v.State != nil && v.State.Ring.Index(name) >= 0
-	if isMember && v.State.Ring.Record().Cache { // Such a ring admits no other store.
+	if kind == storekind.Unknown && isMember && v.State.Ring.Record().Cache { // Such a ring admits no other store.
 		return storekind.Memcached
 	}
 	return kind

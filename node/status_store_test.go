@@ -14,18 +14,14 @@ import (
 func TestStatusNamesAStoreOnlyOnEvidence(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		meta   *membership.NodeMeta
-		damage *health.Damage
-		cache  bool
-		want   string
+		meta  *membership.NodeMeta
+		cache bool
+		want  string
 	}{
-		"announced":                 {meta: &membership.NodeMeta{Lasts: true, Store: uint8(storekind.Redis)}, want: "redis"},
-		"never met":                 {want: ""},
-		"earlier release in memory": {meta: &membership.NodeMeta{}, want: "memory"},
-		"earlier release":           {meta: &membership.NodeMeta{Lasts: true}, want: "persistent"},
-		"earlier release on disk":   {meta: &membership.NodeMeta{Lasts: true}, damage: &health.Damage{}, want: "disk"},
-		"earlier release as cache":  {meta: &membership.NodeMeta{Lasts: true}, cache: true, want: "memcached"},
-		"kind of a later release":   {meta: &membership.NodeMeta{Lasts: true, Store: 200}, want: "persistent"},
+		"announced":               {meta: &membership.NodeMeta{Lasts: true, Store: uint8(storekind.Redis)}, want: "redis"},
+		"never met":               {want: ""},
+		"never met in a cache":    {cache: true, want: "memcached"},
+		"kind of a later release": {meta: &membership.NodeMeta{Lasts: true, Store: 200}, want: "persistent"},
 	} {
 		record := ringtest.New(t, 3, 1).Record()
 		record.Cache = test.cache
@@ -37,7 +33,7 @@ func TestStatusNamesAStoreOnlyOnEvidence(t *testing.T) {
 		if test.meta != nil {
 			nodes = append(nodes, membership.Node{Name: "s1", NodeMeta: *test.meta})
 		}
-		v := health.View{State: &topology.State{Ring: r}, Pool: membership.NewView(nodes), Stats: map[string]health.Stats{"s1": {Damage: test.damage}}}
+		v := health.View{State: &topology.State{Ring: r}, Pool: membership.NewView(nodes)}
 		if got := storeOf(&v, "s1").String(); got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}

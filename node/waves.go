@@ -27,7 +27,11 @@ func waveClassOf(op *kv.Op) waveClass {
 // waves divides operations into groups that are dispatched one after another. Within a group, the operations on
 // one key are all reads that can share a result, all plain writes, or all writes that depend on the old value. They
 // therefore take the same path, so it is rare that one needs a retry after a later one has succeeded.
-func waves(ops []kv.Op, todo []int) [][]int {
+func waves(ops []kv.Op) [][]int {
+	todo := make([]int, len(ops))
+	for i := range todo {
+		todo[i] = i
+	}
 	class := func(i int) waveClass { return waveClassOf(&ops[i]) }
 	if !slices.ContainsFunc(todo, func(i int) bool { return class(i) != class(todo[0]) }) {
 		return [][]int{todo}

@@ -187,7 +187,7 @@ func (v *View) fullRepairers() (full []string) {
 	}
 	for _, m := range holders(v.State) {
 		holds := func(p int) bool { return v.State.Holds(m.Storage, p) }
-		if UpIn(v.Pool)(&m) && v.Stats[m.Name].full() && slices.ContainsFunc(closed, holds) {
+		if UpIn(v.Pool)(&m) && v.Stats[m.Name].Full && slices.ContainsFunc(closed, holds) {
 			full = append(full, m.Name)
 		}
 	}

@@ -23,8 +23,8 @@ func TestRepairWithAFullReplicaAsksForSpaceAtOnce(t *testing.T) {
 	} {
 		v := sightOf(t, 1, 2, 3)
 		c.damage.Partitions = []int{0}
-		v.Stats["s1"] = Stats{Full: new(c.full == "s1")}
-		v.Stats["s2"] = Stats{Full: new(c.full == "s2"), Damage: &c.damage}
+		v.Stats["s1"] = Stats{Full: c.full == "s1"}
+		v.Stats["s2"] = Stats{Full: c.full == "s2", Damage: &c.damage}
 		got := v.Problems()
 		if len(got) == 0 || got[0].Transient || !got[0].Advice.Has(remedy.AddSpace, c.full) {
 			t.Errorf("%s: got %+v, want advice to give %s more space", name, got, c.full)
@@ -40,10 +40,10 @@ func TestRepairIsTransientIfNoReplicaIsFull(t *testing.T) {
 	t.Parallel()
 	v := sightOf(t, 1, 2, 3, 4)
 	for _, m := range v.State.Ring.Members() {
-		v.Stats[m.Name] = Stats{Full: new(!v.State.Holds(m.Storage, 0))}
+		v.Stats[m.Name] = Stats{Full: !v.State.Holds(m.Storage, 0)}
 	}
 	damaged := "s1"
-	if v.Stats[damaged].full() {
+	if v.Stats[damaged].Full {
 		damaged = "s2"
 	}
 	v.Stats[damaged] = Stats{Damage: &Damage{Partitions: []int{0}, Hindrance: "context canceled"}}

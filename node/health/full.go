@@ -14,26 +14,18 @@ import (
 // Exhausted reports whether a store with the given free and total bytes counts as full.
 func Exhausted(free, total int64) bool { return free < min(total/100, 1<<20) }
 
-// full reports whether the node's store refuses new values.
-func (st Stats) full() bool {
-	if st.Full != nil {
-		return *st.Full
-	}
-	return st.Unwritable || Exhausted(st.StoreFree, st.StoreSize)
-}
-
 // fullStores finds keys that can be read but not written, because too few of their replicas have space.
 func (v *View) fullStores() []Problem {
 	var full []string
 	for _, m := range holders(v.State) {
-		if v.lapseOf(&m) == present && v.Stats[m.Name].full() {
+		if v.lapseOf(&m) == present && v.Stats[m.Name].Full {
 			full = append(full, m.Name)
 		}
 	}
 	if len(full) == 0 {
 		return nil
 	}
-	unwritable := Cover(v.State, func(m *ring.Member) bool { return v.lapseOf(m) == present && !v.Stats[m.Name].full() }).Unserved
+	unwritable := Cover(v.State, func(m *ring.Member) bool { return v.lapseOf(m) == present && !v.Stats[m.Name].Full }).Unserved
 	if unwritable == Cover(v.State, func(m *ring.Member) bool { return v.lapseOf(m) == present }).Unserved {
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 
 func TestFullStoresThatBlockWritesAreAnOutage(t *testing.T) {
 	t.Parallel()
-	full := Stats{Full: new(true)}
+	full := Stats{Full: true}
 	for name, c := range map[string]struct {
 		members int
 		see     func(*View)
@@ -18,9 +18,8 @@ func TestFullStoresThatBlockWritesAreAnOutage(t *testing.T) {
 		"two of three":       {3, func(v *View) { v.Stats["s2"], v.Stats["s3"] = full, full }, "^writes to all keys fail: the stores of s2 and s3 are full$"},
 		"two of five":        {5, func(v *View) { v.Stats["s2"], v.Stats["s3"] = full, full }, `^writes to \d+% of the keys fail`},
 		"one full, one down": {3, func(v *View) { v.Stats["s2"] = full; v.kill(0, 3) }, "the store of s2 is full, and s3 has been down"},
-		"an earlier release": {3, func(v *View) { v.Stats["s2"], v.Stats["s3"] = full, Stats{StoreSize: 1 << 30} }, "s2 and s3 are full"},
 		"compaction frees memory": {3, func(v *View) {
-			v.Stats["s2"], v.Stats["s3"] = full, Stats{StoreSize: 1 << 30, Full: new(false)}
+			v.Stats["s2"], v.Stats["s3"] = full, Stats{StoreSize: 1 << 30}
 		}, ""},
 	} {
 		v := sightOf(t, []uint64{1, 2, 3, 4, 5}[:c.members]...)
@@ -35,8 +34,8 @@ func TestFullStoresThatBlockWritesAreAnOutage(t *testing.T) {
 func TestNoAdviceToStopAMemberWhileWritesFail(t *testing.T) {
 	t.Parallel()
 	v := sightOf(t, 1, 2, 3)
-	v.Stats["s2"] = Stats{Full: new(true), Lacks: "store full"}
-	v.Stats["s3"] = Stats{Full: new(true)}
+	v.Stats["s2"] = Stats{Full: true, Lacks: "store full"}
+	v.Stats["s3"] = Stats{Full: true}
 	if got := v.Problems(); len(got) != 2 || strings.Contains(got[1].Do, "--replace") {
 		t.Errorf("problems = %+v", got)
 	}

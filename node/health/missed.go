@@ -61,7 +61,7 @@ func (v *View) fullTargetOf(s *Stalls) string {
 	}
 	target := v.Stats[s.HintTarget]
 	reported := target.Lacks != "" && v.State.Ring.Index(s.HintTarget) >= 0
-	if target.full() && !reported {
+	if target.Full && !reported {
 		return s.HintTarget
 	}
 	return ""

@@ -68,7 +68,7 @@ func TestHintsForAFullStoreAreNotTransient(t *testing.T) {
 	t.Parallel()
 	v := sightOf(t, 1, 2, 3)
 	v.Stats["s2"] = Stats{Hints: 2, Stalls: &Stalls{Hints: time.Second, HintTarget: "s3"}}
-	v.Stats["s3"] = Stats{Full: new(true)}
+	v.Stats["s3"] = Stats{Full: true}
 	problems := render(v.hints(), v.Stats)
 	if len(problems) != 1 || problems[0].Transient || !strings.Contains(problems[0].Do, "Give the store of s3 more space") {
 		t.Errorf("got %+v", problems)

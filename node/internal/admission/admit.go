@@ -51,9 +51,6 @@ type Bounds struct {
 	Threshold uint64
 	// Mark is the active mark of the key's partition.
 	Mark uint64
-	// UsesMarks says that nothing may change below the GC threshold. Without marks, an entry may still replace a
-	// value there, and a repair may store a tombstone.
-	UsesMarks bool
 }
 
 // Held is what a replica holds of a key. The zero value means that the store has not been read.
@@ -94,13 +91,12 @@ func Admit(e *kv.Entry, held Held, b *Bounds, p Purpose) Outcome {
 	if b.Flush != 0 && e.Version.Compare(kv.Version{Time: b.Flush}) <= 0 {
 		return Flushed
 	}
-	late := e.Version.Time < b.Threshold && !passesThreshold(e, b, p)
+	late := e.Version.Time < b.Threshold && !p.IgnoresThreshold()
 	floored := e.Version.Time < b.Floor && !p.hasAny(Chosen|Recovered)
 	if !late && !floored {
 		return Admitted
 	}
 	isMissing := held.State == Absent || held.State == Cleared
-	mayReplace := held.State == Live && !b.UsesMarks
 	switch {
 	case held.State == Unread:
 		return NeedsRead
@@ -110,17 +106,10 @@ func Admit(e *kv.Entry, held Held, b *Bounds, p Purpose) Outcome {
 		return Admitted
 	case late && isMissing && isDeadCopy(e, p, b.Mark):
 		return Collected
-	case late && !mayReplace:
+	case late:
 		return BelowThreshold
-	case floored:
-		return BelowFloor
 	}
-	return Admitted
-}
-
-// passesThreshold reports whether an entry is exempt from the GC threshold, whatever the replica holds.
-func passesThreshold(e *kv.Entry, b *Bounds, p Purpose) bool {
-	return p.IgnoresThreshold() || !b.UsesMarks && isDeadCopy(e, p, b.Threshold)
+	return BelowFloor
 }
 
 // isDeadCopy reports whether e is the copy of an entry that was deleted or had expired before a time.

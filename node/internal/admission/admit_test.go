@@ -29,8 +29,6 @@ func smallBounds() []Bounds {
 			for _, floor := range times[:3] {
 				for i, threshold := range times {
 					b := Bounds{Promise: promise, Flush: flush, Floor: floor, Threshold: threshold}
-					all = append(all, b)
-					b.UsesMarks = true
 					for _, b.Mark = range times[:i+1] {
 						all = append(all, b)
 					}
@@ -91,9 +89,6 @@ func byThreshold(in input) Outcome {
 	collectableAt := func(time uint64) bool {
 		expired := e.Expires != 0 && kv.Reading(e.Expires) <= time
 		return in.purpose&Write == 0 && e.Version.Time < time && (e.Deleted || expired)
-	}
-	if !in.bounds.UsesMarks && (collectableAt(in.bounds.Threshold) || in.held.State == Live) {
-		return Admitted
 	}
 	if collectableAt(in.bounds.Mark) && in.held.State != Live && in.held.State != Dead {
 		return unlessHarmless(in, Collected)

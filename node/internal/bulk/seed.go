@@ -295,14 +295,7 @@ func (s *Seeder) shareWithMajority(ctx context.Context) (round seedRound, err er
 
 func (s *Seeder) share(ctx context.Context) (seedRound, error) {
 	answers, rejected, unreachable := member.AskAll[seedAnswer](ctx, s.Self, seedQuestion, s.Log.snapshot())
-	allAnswered := unreachable == nil
-	for _, name := range rejected {
-		if seen, ok := s.Self.Pool.View().Find(name); ok && seen.Levels.Supported == 0 { // Release 0.2.0 keeps no marks.
-			answers[name] = seedAnswer{Marks: unrecordedMarks(), Saved: true}
-		} else {
-			allAnswered = false
-		}
-	}
+	allAnswered := unreachable == nil && len(rejected) == 0
 	for _, answer := range answers {
 		if err := s.merge(ctx, answer.Marks); err != nil {
 			return seedRound{}, err

@@ -8,13 +8,14 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// answerOfRelease returns, in the form of 0.8.0, the same tallies of databases 0 and 15 for each partition.
-func answerOfRelease(partitions int, hash uint32) (a countAnswer) {
+// answerOf returns the same tallies of databases 0 and 15 for each partition.
+func answerOf(partitions int, hash uint32) (a countAnswer) {
 	for p := range uint32(partitions) {
 		for _, field := range []uint32{p, 0, 300, 200, hash + p, p, 15, 1, 0, p} {
 			a.Encoded = binary.LittleEndian.AppendUint32(a.Encoded, field)
 		}
 	}
+	a.compact()
 	return a
 }
 
@@ -31,16 +32,14 @@ func ringAfterForcedRemoval(t *testing.T) *ring.Ring {
 	return ring.Left(before, []*ring.Ring{before, next, after}, func(storage uint64) bool { return storage < 3 })
 }
 
-func TestCompactCountsAgreeWithThoseOfOlderNodes(t *testing.T) {
+func TestCountsAgreeOnlyIfTheirHashesDo(t *testing.T) {
 	t.Parallel()
 	const partitions = ringtest.Partitions
 	for _, r := range []*ring.Ring{ringtest.New(t, 1, 3, 4), ringAfterForcedRemoval(t)} {
 		for hash, agreed := range map[uint32]bool{1 << 31: true, 7: false} {
-			answers := map[uint64]countAnswer{3: answerOfRelease(partitions, 1<<31)}
-			compact := answerOfRelease(partitions, hash)
-			compact.compact()
+			answers := map[uint64]countAnswer{3: answerOf(partitions, 1<<31)}
 			for _, storage := range []uint64{4, 5, 6} {
-				answers[storage] = compact
+				answers[storage] = answerOf(partitions, hash)
 			}
 			got, err := sumCounts(newQuorums(r), answers)
 			if err != nil {
@@ -56,8 +55,7 @@ func TestCompactCountsAgreeWithThoseOfOlderNodes(t *testing.T) {
 
 func TestTruncatedCountsAreAnError(t *testing.T) {
 	t.Parallel()
-	a := answerOfRelease(1, 0)
-	a.compact()
+	a := answerOf(1, 0)
 	for range 6 {
 		a.Compact = a.Compact[:len(a.Compact)-1]
 		if got, err := sumCounts(newQuorums(ringtest.New(t, 1, 1)), map[uint64]countAnswer{1: a}); err == nil {

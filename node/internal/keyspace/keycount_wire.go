@@ -10,7 +10,7 @@ import (
 )
 
 // A replica's tallies are most of the cost of a count, so they travel in a compact form that has about a third of the
-// size. Releases up to 0.8.0 ignore the request for it. For each tally, it has:
+// size. For each tally, it has:
 //
 //	uvarint    how much partition*namespace.Databases+database has grown since the last tally
 //	uvarint    Keys
@@ -19,10 +19,13 @@ import (
 
 type countRequest struct {
 	replica.CountRequest
+	// Compact and Partial are always true. Release 0.13.0 needs them to answer in the compact form, and to report
+	// damaged partitions instead of failing.
 	Compact bool `json:"compact,omitempty"`
+	Partial bool `json:"partial,omitempty"`
 }
 
-// countAnswer has its tallies either in Encoded or in Compact.
+// countAnswer has its tallies in Compact instead of Encoded.
 type countAnswer struct {
 	replica.CountAnswer
 	Compact []byte `json:"compact,omitempty"`
@@ -32,9 +35,7 @@ type countAnswer struct {
 func answerCount(ctx context.Context, r *replica.Replica, req countRequest) (countAnswer, error) {
 	counts, err := r.Count(ctx, req.CountRequest)
 	answer := countAnswer{CountAnswer: counts}
-	if req.Compact {
-		answer.compact()
-	}
+	answer.compact()
 	return answer, err
 }
 
@@ -54,10 +55,9 @@ func (a *countAnswer) compact() {
 	a.Encoded = nil
 }
 
-// eachTally visits the tallies in either form, and reports whether they are well-formed.
+// eachTally visits the tallies, and reports whether they are well-formed.
 func (a *countAnswer) eachTally(visit func(partition, db int, t census.Tally)) bool {
 	const hashBytes = 4
-	a.Each(visit)
 	var cell uint64
 	for rest := a.Compact; len(rest) > 0; rest = rest[hashBytes:] {
 		var fields [3]uint64

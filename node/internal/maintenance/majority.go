@@ -79,7 +79,7 @@ func (c *collection) purgeMarked(ctx context.Context, repaired replicaSets) erro
 func (c *collection) marks(p int) bool {
 	to := c.plans[p]
 	evicts := evict.CacheOf(c.Store) != nil || slices.ContainsFunc(to.Members, func(m *ring.Member) bool { return c.Peers.Evicts(m.Name) })
-	return c.Replica.UsesMarks() && len(to.Members) > 1 && !lostReplicas(c.s) && !c.plan.Recovering &&
+	return len(to.Members) > 1 && !lostReplicas(c.s) && !c.plan.Recovering &&
 		(!evicts || !c.all(p, c.up[p]))
 }
 

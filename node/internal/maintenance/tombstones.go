@@ -31,8 +31,8 @@ import (
 //  2. Repair entries older than the cutoff, which the GC threshold would block later. Newer ones
 //     may differ, so concurrent writes do not prevent collection.
 //  3. Mark the replicas and purge (majority.go).
-//  4. If that is not possible, as when too many stores are full or feature.MajorityCollection is not
-//     enabled, purge the tombstones that every replica holds (unanimous.go).
+//  4. If that is not possible, as when too many stores are full, purge the tombstones that every
+//     replica holds (unanimous.go).
 
 const (
 	// DefaultGrace is the default of Config.TombstoneGrace.
@@ -87,7 +87,7 @@ func (m *Maintenance) collect(ctx context.Context, plan retention.Plan) (retenti
 	}
 	c.index = c.tombstoneIndex(ctx)
 	var err error
-	partial := plan.PartialCutoff > 0 && m.Replica.UsesMarks()
+	partial := plan.PartialCutoff > 0
 	if c.s.Settled() && (!partial || plan.PartialCutoff < plan.Cutoff) {
 		err = c.pass(ctx)
 	}

@@ -35,7 +35,7 @@ type request struct {
 	From     string `json:"from"`
 	Boot     uint64 `json:"boot,string"`
 	Loopback bool   `json:"loopback,omitempty"` // the sender's peer listener is bound to loopback
-	Addr     string `json:"addr,omitempty"`     // the address that was dialed; earlier releases omit it
+	Addr     string `json:"addr,omitempty"`     // the address that was dialed
 	Padding  string `json:"padding,omitempty"`
 	Reply    int    `json:"reply,omitempty"` // asks for so many bytes of padding
 }
@@ -79,7 +79,7 @@ func (c *LinkChecker) answer(_ context.Context, raw json.RawMessage) (any, error
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	// After a restart, a check may arrive at an address that this node no longer announces.
-	if self, _ := view.Find(c.name); in.Addr == "" || in.Addr == self.Peer {
+	if self, _ := view.Find(c.name); in.Addr == self.Peer {
 		c.reached = true
 	}
 	sender, known := view.Find(in.From)
@@ -176,7 +176,7 @@ func (c *LinkChecker) explain(ctx context.Context, s *session, target *membershi
 	case errors.Is(err, context.DeadlineExceeded):
 		return netdiag.Silent
 	case !errors.Is(err, peer.ErrUnavailable) && !errors.Is(err, peer.ErrForeign):
-		return netdiag.Answered // by an earlier release, which does not know the question
+		return netdiag.Answered // with an error
 	}
 	ctx, cancel := context.WithTimeout(ctx, smallTimeout)
 	defer cancel()

@@ -168,7 +168,7 @@ func (m *Monitor) describeSpace(out *health.Stats) {
 	if m.Stall.Stalled() == nil {
 		full = m.Space.Full()
 	}
-	out.Full = new(full != nil)
+	out.Full = full != nil
 	out.OmittedKeyIndex = derived.OmittedKeyIndex(m.Store)
 	hindrance := m.Self.Keeper.Hindrance()
 	out.TransferFull = errors.Is(hindrance, sizing.ErrKeptForClients) || full != nil && errors.Is(hindrance, kv.ErrFull)

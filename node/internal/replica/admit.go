@@ -65,7 +65,6 @@ func (a admitter) decide(op *kv.Op, held admission.Held, b *admission.Bounds) ad
 		partition := kv.Partition(op.Key, r.partitions)
 		b.Threshold = r.thresholds.of(partition)
 		b.Mark = r.marks.of[partition].active.Load()
-		b.UsesMarks = r.UsesMarks()
 	}
 	return admission.Admit(&op.Entry, held, b, a.purpose|admission.PurposeOf(op))
 }

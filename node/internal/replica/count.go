@@ -21,8 +21,6 @@ const CountQuestion = "count"
 type CountRequest struct {
 	Ring uint64 `json:"ring"`
 	Read uint64 `json:"read"`
-	// Partial says that the sender understands CountAnswer.Damaged.
-	Partial bool `json:"partial,omitempty"`
 }
 
 // CountAnswer has a replica's key counts.
@@ -65,9 +63,6 @@ func (r *Replica) Count(ctx context.Context, req CountRequest) (CountAnswer, err
 	case errors.As(err, &unreadable):
 		out.Damaged = slices.Compact(slices.Sorted(slices.Values(append(out.Damaged, unreadable.Partitions...))))
 		err = nil
-	}
-	if len(out.Damaged) > 0 && !req.Partial {
-		return CountAnswer{}, damage.Errorf("%s cannot count %d damaged partitions", r.name, len(out.Damaged))
 	}
 	out.Encoded = make([]byte, 0, len(all)*binary.Size(countRecord{}))
 	for p, tallies := range all {
