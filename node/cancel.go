@@ -10,8 +10,8 @@ import (
 var ErrNotCancellable = topology.ErrNotCancellable
 
 // CancelRebalance undoes the rebalance in progress. Once the cluster has agreed, it returns sentences that
-// describe the effects to an operator. It fails until all members are upgraded. Its other errors are
-// ErrNotCancellable, ErrTooFew, ErrBusy, peer.ErrLate, ErrNotReady and ctx.Err.
+// describe the effects to an operator. Its errors are ErrNotCancellable, ErrTooFew, ErrBusy,
+// peer.ErrLate, ErrNotReady and ctx.Err.
 func (n *Node) CancelRebalance(ctx context.Context) (effects []string, err error) {
 	return n.admin.Cancel(ctx)
 }

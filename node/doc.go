@@ -1,8 +1,7 @@
 // Package node implements one node of a ThunderDB cluster. It routes each operation to a replica of its key,
 // which coordinates it, and retries the operation if that is safe.
 //
-// Applications use the packages client, server, kv and backup instead. This package stays compatible, but gains no
-// exported names.
+// Applications use the packages client, server, kv and backup instead. This package may change in any release.
 //
 // Create a [Node] with [New], start it with [Node.Run], and submit operations with [Node.Do] or [Node.DoAll].
 // To embed ThunderDB in a program, use package server, which also sets up the store, gossip and listeners.

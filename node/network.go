@@ -19,7 +19,7 @@ func StoredName(ctx context.Context, meta kv.Metadata) (string, error) {
 
 // Contact returns the results of this node's connectivity checks. reached is true if another node has confirmed
 // that it can connect to this node's peer address. answered is the start time of the latest check that any node
-// answered. Earlier releases answer checks, but never confirm.
+// answered.
 func (n *Node) Contact() (reached bool, answered time.Time) { return n.links.Contact() }
 
 // NetworkFaults returns the number of faulty links to other nodes, and the number of seeds that belong to

@@ -19,8 +19,7 @@ type Stats struct {
 	To     uint64 `json:"to,omitempty"`     // the ring version for which the node last copied data
 	Coming int64  `json:"coming,omitempty"` // partitions still to copy for version To
 	Moved  int64  `json:"moved,omitempty"`  // bytes copied so far
-	// Copying is the progress of copying the node's new or damaged partitions. It is zero for an earlier
-	// release.
+	// Copying is the progress of copying the node's new or damaged partitions.
 	Copying copying.Report `json:"copying,omitzero"`
 	// Hindrance is the error that blocks the node's part of a rebalance, or "".
 	Hindrance string `json:"hindrance,omitempty"`
@@ -44,7 +43,7 @@ type Stats struct {
 	// Former holds the storage IDs of members that recently left or were removed, as far as the node knows, or
 	// is nil. It is a pointer so that Stats stays comparable.
 	Former *[]uint64 `json:"former,omitempty"`
-	// Stalls is how long the node's background tasks have made no progress. It is nil for an earlier release.
+	// Stalls is how long the node's background tasks have made no progress. Every report has it.
 	Stalls *Stalls `json:"stalls,omitempty"`
 	// Clock is the node's clock offset, as measured by the node that collects the reports. It is nil if the
 	// measurement failed.
@@ -77,8 +76,7 @@ type Stats struct {
 	Network *netdiag.Report `json:"network,omitempty"`
 	// Slow explains why the node counts as much slower than its peers, or is nil.
 	Slow *slowness.Verdict `json:"slow,omitempty"`
-	// Tasks lists the node's background tasks that keep failing. It is nil if none does, and for an earlier
-	// release.
+	// Tasks lists the node's background tasks that keep failing. It is nil if none does.
 	Tasks *taskreport.Report `json:"tasks,omitempty"`
 	// DataFile is nil unless the node has a file of initial data that needs attention.
 	DataFile *DataFile `json:"data_file,omitempty"`

@@ -36,7 +36,7 @@ type Stalls struct {
 // task is the background work that normally ends a problem.
 type task struct {
 	node     string        // the node that runs the task, and whose log has details
-	reported bool          // false if the node runs a release that does not report progress
+	reported bool          // false if the node has sent no report
 	idle     time.Duration // time since the task last made progress
 	limit    time.Duration // the idle time after which the task counts as stalled
 }

@@ -15,16 +15,16 @@ func TestProblemIsTransientOnlyWhileItsTaskProgresses(t *testing.T) {
 		change *Change
 		advice string // "" if the problem is transient
 	}{
-		"hints are delivered":         {s2: Stats{Hints: 2, Stalls: &Stalls{Hints: time.Second}}},
-		"hints are not delivered":     {s2: Stats{Hints: 2, Stalls: &Stalls{Hints: long, HintTarget: "s3"}}, advice: "the store of s3, and that s2 can reach"},
-		"hints of an earlier release": {s2: Stats{Hints: 2}, advice: "If this persists, check the log of s2"},
-		"repair runs":                 {s2: Stats{Unchecked: true, Stalls: &Stalls{Repair: time.Minute}}},
-		"repair has stalled":          {s2: Stats{Unchecked: true, Stalls: &Stalls{Repair: long}}, advice: "no progress for 10 minutes. Check the log of s2"},
-		"a member starts":             {s2: Stats{Waits: "not confirmed", Stalls: &Stalls{Startup: time.Second}}},
-		"a member does not start":     {s2: Stats{Waits: "not confirmed", Stalls: &Stalls{Startup: long}}, advice: "Check the log of s2"},
-		"a member shuts down":         {s2: Stats{Waits: "shutting down", Stopping: true, Stalls: &Stalls{}}, advice: "Start s2 again"},
-		"a rebalance runs":            {s2: Stats{Stalls: &Stalls{Rebalance: time.Second}}, change: waitsForS2},
-		"a rebalance has stalled":     {s2: Stats{Stalls: &Stalls{Rebalance: long}}, change: waitsForS2, advice: "Check the log of s2"},
+		"hints are delivered":     {s2: Stats{Hints: 2, Stalls: &Stalls{Hints: time.Second}}},
+		"hints are not delivered": {s2: Stats{Hints: 2, Stalls: &Stalls{Hints: long, HintTarget: "s3"}}, advice: "the store of s3, and that s2 can reach"},
+		"hints without progress":  {s2: Stats{Hints: 2}, advice: "If this persists, check the log of s2"},
+		"repair runs":             {s2: Stats{Unchecked: true, Stalls: &Stalls{Repair: time.Minute}}},
+		"repair has stalled":      {s2: Stats{Unchecked: true, Stalls: &Stalls{Repair: long}}, advice: "no progress for 10 minutes. Check the log of s2"},
+		"a member starts":         {s2: Stats{Waits: "not confirmed", Stalls: &Stalls{Startup: time.Second}}},
+		"a member does not start": {s2: Stats{Waits: "not confirmed", Stalls: &Stalls{Startup: long}}, advice: "Check the log of s2"},
+		"a member shuts down":     {s2: Stats{Waits: "shutting down", Stopping: true, Stalls: &Stalls{}}, advice: "Start s2 again"},
+		"a rebalance runs":        {s2: Stats{Stalls: &Stalls{Rebalance: time.Second}}, change: waitsForS2},
+		"a rebalance has stalled": {s2: Stats{Stalls: &Stalls{Rebalance: long}}, change: waitsForS2, advice: "Check the log of s2"},
 		"a rebalance is hindered": {
 			s2: Stats{Stalls: &Stalls{}}, change: &Change{WaitingFor: []string{"s2"}, Reasons: map[string]string{"s2": "I/O error"}},
 			advice: "Check the log of s2",

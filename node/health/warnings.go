@@ -28,7 +28,7 @@ type Process struct {
 	LastSizeRefusal time.Time `json:"last_size_refusal,omitzero"`
 	// MaxValue is the value limit in effect, in bytes.
 	MaxValue int `json:"max_value,omitempty"`
-	// Load is nil for an earlier release.
+	// Load describes how busy the node is, or is nil.
 	Load *Load `json:"load,omitempty"`
 	// Unreadable lists the damaged keys that the node has met, or is nil.
 	Unreadable *unreadable.Report `json:"unreadable,omitempty"`
@@ -122,7 +122,7 @@ func (v *View) spaceAdvice(usual remedy.Advice, names ...string) remedy.Advice {
 	if st.Tombstones <= st.Keys || st.Bytes > st.StoreBytes/2 || st.StoreBytes < st.StoreSize/4 {
 		return usual
 	}
-	return remedy.Advise("It holds %v tombstones, which are purged within seconds if a majority of the replicas is up and no upgrade is in progress. "+
+	return remedy.Advise("It holds %v tombstones, which are purged within seconds if a majority of the replicas is up. "+
 		"If they stay, start the members that are down, or %v.",
 		humanize.Comma(st.Tombstones), remedy.Manual(remedy.AddSpace, "give the store more space", names...))
 }

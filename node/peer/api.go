@@ -48,9 +48,9 @@ const (
 	ReplicaReads Lane = 2
 	// ReplicaWrites carries a coordinator's writes to the peer's local store, such as kv.Apply and kv.Promise.
 	ReplicaWrites Lane = 3
-	// Messages carries Pub/Sub messages. Nodes that predate this lane reject it, and receive no messages.
+	// Messages carries Pub/Sub messages.
 	Messages Lane = 4
-	// Transactions carries requests to the node that executes transactions; see feature.Transactions.
+	// Transactions carries requests to the node that executes transactions.
 	Transactions Lane = 5
 )
 
@@ -112,7 +112,7 @@ type ScanRequest struct {
 	Compare uint64
 
 	// Ranges, if not empty, selects the keys in place of Prefix, which may then hold a hint that lets the node
-	// omit unchanged entries. Order and ScanPage.Flushed apply only to such scans. Release 0.2.0 rejects them.
+	// omit unchanged entries. Order and ScanPage.Flushed apply only to such scans.
 	Ranges kv.Ranges
 	Order  ScanOrder
 }

@@ -14,7 +14,7 @@ import (
 //
 //  1. A large call takes the bulk connection. Transactions do not, because their channels keep an order.
 //  2. The size of a read is unknown until it is served. On the other connection, the peer withholds large
-//     values, and the client repeats the whole call on the bulk connection. Older releases withhold nothing.
+//     values, and the client repeats the whole call on the bulk connection.
 
 // headerWithhold, in the handshake of a stream, asks the peer to withhold large values.
 const headerWithhold = "Thunderdb-Withhold"

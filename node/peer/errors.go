@@ -36,8 +36,8 @@ const (
 	codeRefused      code = 16
 	codeExpired      code = 17
 	codeContended    code = 18
-	codeReplaced     code = 19 // success, followed by kv.Result.Expired; see feature.Notifications
-	codeDamaged      code = 20 // Earlier releases treat it as codeOther.
+	codeReplaced     code = 19 // success, followed by kv.Result.Expired
+	codeDamaged      code = 20
 	codeOther        code = 255
 )
 

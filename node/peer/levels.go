@@ -8,7 +8,7 @@ import (
 
 // Every request and reply states the highest feature level that its sender supports. Each side
 // refuses a peer below the level that it requires, so the frames and control calls of an enabled
-// level never reach a build that would misread them. Release 0.2.0 sends no header: level 0.
+// level never reach a build that would misread them. A missing header means level 0.
 const headerLevel = "Thunderdb-Level"
 
 // levelOf returns the feature level that the sender of h supports.

@@ -20,8 +20,8 @@ import (
 const (
 	replyLast    byte = 1 // the last frame that answers a request
 	replyGoodbye byte = 2
-	replyCutOff  byte = 4 // see cutoff.go; only to a peer that supports feature.CutOffReplies
-	replySlow    byte = 8 // see slow.go; only to a peer that supports feature.SlowNodes
+	replyCutOff  byte = 4 // see cutoff.go
+	replySlow    byte = 8 // see slow.go
 )
 
 // replyHeader is the size in bytes of a reply's two clock readings and flags.

@@ -45,11 +45,11 @@ const (
 	ifMatches      byte = 1
 	ifMatchAny     byte = 2
 	ifNoneMatchAny byte = 4
-	ifTombstones   byte = 8  // see feature.TombstoneConditions
-	ifSince        byte = 16 // likewise
+	ifTombstones   byte = 8  // see kv.Condition.Tombstones
+	ifSince        byte = 16 // see kv.Condition.Since
 )
 
-// verbTagged is set in the verb of an operation that ends with a tag; see feature.ExactlyOnce.
+// verbTagged is set in the verb of an operation that ends with a tag; see package attempt.
 const verbTagged byte = 128
 
 // minOp is the size of the shortest operation: verb, flags, empty key.

@@ -15,7 +15,7 @@ import (
 //     idle. Extra ones open in the background, so no call depends on one that is refused or slow to open.
 //  2. Extra frames are paced. Otherwise a burst would occupy every connection with a single call.
 //  3. Each peer gets an equal share of distance.ExtraConns, which bounds a node's connections in both directions.
-//     Older releases have not allowed for them in their limit, and get none.
+//     A peer that has not allowed for them in its limit gets none.
 //  4. After any failure, the lane uses only its main connection for a while, whose circuit tracks the peer's health.
 //  5. On a machine with many CPUs, the lanes of small writes also send a full frame at once; see [distance.Parallelism].
 //     Bulk connections never overlap, because each would hold a large frame in memory.

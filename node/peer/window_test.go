@@ -32,7 +32,7 @@ type distantPeer struct {
 	conns []net.Conn
 }
 
-// withDistantPeer runs a test on the fake clock. If the server has no directory, it acts like an older release.
+// withDistantPeer runs a test on the fake clock.
 func withDistantPeer(t *testing.T, server *Directory, test func(*testing.T, *distantPeer)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -71,7 +71,7 @@ func withDistantPeer(t *testing.T, server *Directory, test func(*testing.T, *dis
 	})
 }
 
-func currentRelease() *Directory { return NewDirectory(ClientConfig{}, nil, nil) }
+func fullNode() *Directory { return NewDirectory(ClientConfig{}, nil, nil) }
 
 func (p *distantPeer) dialed() []net.Conn {
 	p.mu.Lock()
@@ -130,7 +130,7 @@ const (
 )
 
 func TestExtraConnectionsOpenUnderLoadAndCloseWhenIdle(t *testing.T) {
-	withDistantPeer(t, currentRelease(), func(t *testing.T, p *distantPeer) {
+	withDistantPeer(t, fullNode(), func(t *testing.T, p *distantPeer) {
 		p.expect(ReplicaWrites, overlapped, windowFrames-1)
 		time.Sleep(maxIdle + time.Second)
 		if open := p.extraConns.Load(); open != 0 {
@@ -141,24 +141,24 @@ func TestExtraConnectionsOpenUnderLoadAndCloseWhenIdle(t *testing.T) {
 }
 
 func TestOrderedLanesGetNoExtraConnections(t *testing.T) {
-	withDistantPeer(t, currentRelease(), func(_ *testing.T, p *distantPeer) {
+	withDistantPeer(t, fullNode(), func(_ *testing.T, p *distantPeer) {
 		p.expect(Messages, serial, 0)
 		p.expect(Transactions, serial, 0)
 	})
 }
 
-func TestOlderReleasesGetNoExtraConnections(t *testing.T) {
+func TestServerWithoutADirectoryGetsNoExtraConnections(t *testing.T) {
 	withDistantPeer(t, nil, func(_ *testing.T, p *distantPeer) { p.expect(Writes, serial, 0) })
 }
 
 func TestNodeWithFewFileDescriptorsGetsNoExtraConnections(t *testing.T) {
-	server := currentRelease()
+	server := fullNode()
 	server.cfg.distances = distance.NewTable(1024)
 	withDistantPeer(t, server, func(_ *testing.T, p *distantPeer) { p.expect(Writes, serial, 0) })
 }
 
 func TestBusyPeerKeepsOneFrameInFlight(t *testing.T) {
-	withDistantPeer(t, currentRelease(), func(_ *testing.T, p *distantPeer) {
+	withDistantPeer(t, fullNode(), func(_ *testing.T, p *distantPeer) {
 		p.setDistance(distance.Distant / 2)
 		p.expect(ReplicaWrites, serial, 0)
 		p.distance = distance.Link{}
@@ -168,7 +168,7 @@ func TestBusyPeerKeepsOneFrameInFlight(t *testing.T) {
 }
 
 func TestExtraConnectionsShrinkAsTheClusterGrows(t *testing.T) {
-	withDistantPeer(t, currentRelease(), func(t *testing.T, p *distantPeer) {
+	withDistantPeer(t, fullNode(), func(t *testing.T, p *distantPeer) {
 		p.expect(Writes, overlapped, windowFrames-1)
 		const peers = 99
 		p.setPeers(peers)
@@ -182,7 +182,7 @@ func TestExtraConnectionsShrinkAsTheClusterGrows(t *testing.T) {
 }
 
 func TestRefusedExtraConnectionFailsNoCall(t *testing.T) {
-	withDistantPeer(t, currentRelease(), func(t *testing.T, p *distantPeer) {
+	withDistantPeer(t, fullNode(), func(t *testing.T, p *distantPeer) {
 		var attempts atomic.Int32
 		p.beforeExtraDial = func(context.Context) error {
 			attempts.Add(1)
@@ -196,7 +196,7 @@ func TestRefusedExtraConnectionFailsNoCall(t *testing.T) {
 }
 
 func TestHangingExtraConnectionDelaysNoCall(t *testing.T) {
-	withDistantPeer(t, currentRelease(), func(_ *testing.T, p *distantPeer) {
+	withDistantPeer(t, fullNode(), func(_ *testing.T, p *distantPeer) {
 		p.beforeExtraDial = func(ctx context.Context) error {
 			<-ctx.Done()
 			return ctx.Err()
@@ -208,7 +208,7 @@ func TestHangingExtraConnectionDelaysNoCall(t *testing.T) {
 func TestBrokenConnectionSparesTheOtherFrames(t *testing.T) {
 	for name, at := range map[string]int{"main": 0, "extra": 1} {
 		t.Run(name, func(t *testing.T) {
-			withDistantPeer(t, currentRelease(), func(t *testing.T, p *distantPeer) {
+			withDistantPeer(t, fullNode(), func(t *testing.T, p *distantPeer) {
 				time.AfterFunc(windowTestTrip*31/3, func() { p.dialed()[at].Close() })
 				if _, failures := p.load(Writes); failures == 0 || failures > 8 {
 					t.Errorf("%d calls failed, want about those of one frame", failures)
@@ -226,7 +226,7 @@ func TestShutdownCompletesCallsOnAllConnections(t *testing.T) {
 		"server": func(p *distantPeer) { p.stopServer() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			withDistantPeer(t, currentRelease(), func(t *testing.T, p *distantPeer) {
+			withDistantPeer(t, fullNode(), func(t *testing.T, p *distantPeer) {
 				time.AfterFunc(10*windowTestTrip, func() { stop(p) })
 				if latency, _ := p.load(Writes); latency > overlapped || p.extraConns.Load() != 0 {
 					t.Errorf("calls took %.2f round trips, and %d connections remain", latency, p.extraConns.Load())
@@ -237,7 +237,7 @@ func TestShutdownCompletesCallsOnAllConnections(t *testing.T) {
 }
 
 func TestCallOfSeveralFramesStaysInOrder(t *testing.T) {
-	withDistantPeer(t, currentRelease(), func(t *testing.T, p *distantPeer) {
+	withDistantPeer(t, fullNode(), func(t *testing.T, p *distantPeer) {
 		var next atomic.Int32
 		p.onServe = func(call *Call) {
 			for _, op := range call.Ops {
@@ -261,7 +261,7 @@ func TestCallOfSeveralFramesStaysInOrder(t *testing.T) {
 }
 
 func TestExtraConnectionsDoNotHideASilentMainConnection(t *testing.T) {
-	withDistantPeer(t, currentRelease(), func(t *testing.T, p *distantPeer) {
+	withDistantPeer(t, fullNode(), func(t *testing.T, p *distantPeer) {
 		release := make(chan struct{})
 		p.onServe = func(call *Call) {
 			if string(call.Ops[0].Key) == "stuck" {
@@ -282,7 +282,7 @@ func TestExtraConnectionsDoNotHideASilentMainConnection(t *testing.T) {
 }
 
 func TestCallBehindACancelledOneUsesTheIdleMainConnection(t *testing.T) {
-	withDistantPeer(t, currentRelease(), func(t *testing.T, p *distantPeer) {
+	withDistantPeer(t, fullNode(), func(t *testing.T, p *distantPeer) {
 		const queueBytes = 4 << 10
 		p.cfg.QueueBytes = queueBytes
 		p.onServe = func(call *Call) {
@@ -324,7 +324,7 @@ func TestFullFramesOfWritesOverlapOnManyCPUs(t *testing.T) {
 		"an ordered lane": {Transactions, 2, fullOps, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withDistantPeer(t, currentRelease(), func(_ *testing.T, p *distantPeer) {
+			withDistantPeer(t, fullNode(), func(_ *testing.T, p *distantPeer) {
 				p.distance.Bound(time.Now(), time.Microsecond) // The peer is near, and its CPU takes the time.
 				p.cfg.distances.Parallelism = distance.Parallelism{Batches: test.batches, FullOps: test.fullOps}
 				if test.wantsExtra {

@@ -6,7 +6,7 @@ import (
 )
 
 // headerWitness carries the note with which [Identity.Witness] detects a rolled-back store, in requests and
-// responses. Releases up to 0.6.0 ignore it.
+// responses.
 const headerWitness = "Thunderdb-Witness"
 
 // addNote adds to h the witness note for the peer whose storage ID is to.

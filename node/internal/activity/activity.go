@@ -22,7 +22,6 @@ const (
 // Query selects what a node counts. By default, that includes its work as a replica.
 type Query struct {
 	// ClientsOnly counts only the requests for keys that the node's own clients have sent, without bulk loads.
-	// Release 0.9.0 and earlier ignore it, so they appear to have clients during any load.
 	ClientsOnly bool `json:"clients_only,omitempty"`
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 )
 
-// All releases express the outcome of a kv.Apply by the error and the version of its result:
+// Replicas express the outcome of a kv.Apply by the error and the version of its result:
 //
 //	outcome         error           Version.Time    Version.Node
 //	Stored          none            the entry's     the entry's

@@ -136,7 +136,7 @@ type Record struct {
 	Kind     Kind              `json:"kind"`
 	Base     kv.Version        `json:"base,omitzero"`
 	Outcomes map[uint64][]byte `json:"outcomes,omitempty"` // by Ticket.ID
-	// Ticketed says that the entry is from a write with a ticket, wanted or not. Releases up to 0.7.0 never set it.
+	// Ticketed says that the entry is from a write with a ticket, wanted or not.
 	Ticketed bool `json:"ticketed,omitempty"`
 }
 

@@ -53,12 +53,11 @@ const (
 	outcomePrecondition
 	outcomeRefused // the value is the refusal's text
 	outcomeOmitted // the result did not fit
-	outcomeExpired // see feature.Notifications
-	// outcomeReplaced comes with outcomeOmitted, so that a release which does not know it reports an unknown
-	// outcome instead of another write's version.
+	outcomeExpired // see kv.Result.Expired
+	// outcomeReplaced always comes with outcomeOmitted.
 	outcomeReplaced
 	// outcomeAboveMajority marks a plain write whose version is above all that a majority held of the key after
-	// the write began. A release that does not know it ignores it.
+	// the write began.
 	outcomeAboveMajority
 )
 

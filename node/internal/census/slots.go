@@ -15,7 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// SlotQuestion is the peer question of a SlotRequest. Releases up to 0.6.0 reject it.
+// SlotQuestion is the peer question of a SlotRequest.
 const SlotQuestion = "count-slots"
 
 // SlotRequest asks a replica for SlotCounts. Ring and Read are the ring versions of a peer.Call.

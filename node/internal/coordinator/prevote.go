@@ -46,7 +46,7 @@ func showsOutage(votes *tally) bool {
 	return votes.plan.Write.Lost(absent)
 }
 
-// newProbe returns the withdrawal of a ballot that nobody has used. It changes no replica of any release.
+// newProbe returns the withdrawal of a ballot that nobody has used. It changes no replica.
 func newProbe(key []byte) kv.Op {
 	return kv.Op{Verb: kv.Withdraw, Entry: kv.Entry{Key: key, Version: kv.Version{Time: 1, Node: 1}}}
 }

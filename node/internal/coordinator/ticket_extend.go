@@ -32,7 +32,7 @@ func (c *Coordinator) extendTickets(ctx context.Context, forwarded []forwardedOp
 	}
 }
 
-// extendTicketsOf asks one node. If it refuses, as older releases do, its writes fail with attempt.ErrExpired
+// extendTicketsOf asks one node. If it refuses, its writes fail with attempt.ErrExpired
 // and it sends them again.
 func (c *Coordinator) extendTicketsOf(ctx context.Context, from string, ops []kv.Op) {
 	if BytesOf(ops) < extendBytes {

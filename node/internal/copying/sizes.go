@@ -9,7 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// SizesQuestion asks a node for the [Sizes] of the partitions that it serves. Releases up to 0.6.0 reject it.
+// SizesQuestion asks a node for the [Sizes] of the partitions that it serves.
 const SizesQuestion = "partition-sizes"
 
 // Sizes has the [Size] of some partitions.

@@ -13,5 +13,5 @@
 // must be walked, and replicas take turns at that (turns.go).
 //
 // A walk is also needed if a difference is older than the change index, if the lists exceed 16,384 keys or 1 MiB, or if
-// a replica has no disk store or runs 0.6.0 or earlier.
+// a replica has no disk store.
 package recent

@@ -54,7 +54,7 @@ type quarantineRecord struct {
 	Storage uint64        `json:"storage,string"`    // the identity that the record applies to
 	Cluster string        `json:"cluster,omitempty"` // that the entries came from; "" if unknown
 	Former  *formerMember `json:"former,omitempty"`  // nil if the node's last ring state is unknown
-	// Holders names the members of the last ring that the node knew without being in it. Releases up to 0.8.0 ignore it.
+	// Holders names the members of the last ring that the node knew without being in it.
 	Holders []string `json:"holders,omitempty"`
 	// Flushes take effect again only in Cluster. In another cluster they would delete the wrong keys.
 	Flushes replica.FlushTimes `json:"flushes,omitzero"`

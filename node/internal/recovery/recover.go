@@ -207,8 +207,7 @@ func upStorages(view *membership.View) (storages []uint64) {
 	return storages
 }
 
-// orderAll sends an order to every node that is up, including this one. Nodes of a release that
-// has no quarantine are missing from the reports.
+// orderAll sends an order to every node that is up, including this one.
 func (r *Manager) orderAll(ctx context.Context, order recoverOrder) (map[string]recoverReport, error) {
 	reports, _, err := member.AskAll[recoverReport](ctx, r.Self, recoverQuestion, order)
 	reports[r.Self.Name] = r.obey(order)

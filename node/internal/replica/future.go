@@ -15,8 +15,7 @@ import (
 // that arrive while it runs. For the next process, it saves a bound above them before it stores them.
 
 const (
-	// futureName is the bound's name in the store's metadata. Releases that do not know it never read it, and [Reset]
-	// keeps it, because the entries may remain.
+	// futureName is the bound's name in the store's metadata. [Reset] keeps it, because the entries may remain.
 	futureName = "future"
 	futureWhat = "the bound on versions from the future"
 	// futureSlack is how far a new bound is above the version that needs it. It can be small, because the timestamps of

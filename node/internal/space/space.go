@@ -133,7 +133,7 @@ func (t *Tracker) IsCrowded(storage uint64) bool {
 }
 
 // NoteRefusal records that a store has refused a write for lack of space. That covers the time until
-// its next report, and the earlier releases, which send none.
+// its next report.
 func (t *Tracker) NoteRefusal(storage uint64) {
 	if !t.MayRefuse(storage, 0) {
 		t.record(report{Storage: storage, Low: true, Crowded: t.IsCrowded(storage)})

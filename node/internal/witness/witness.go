@@ -13,8 +13,6 @@
 // cluster, and would stop all members when it returns, although its own store is about to be emptied.
 //
 // Package recovery decides how a node continues after a rollback.
-//
-// Earlier releases ignore the positions, both on the wire and in the store, so no feature level is needed.
 package witness
 
 import (
@@ -95,7 +93,7 @@ func (w *Witness) Note(to uint64) string {
 	return n.String()
 }
 
-// Receive takes in the note of an authenticated peer, and returns Err. Earlier releases send no note.
+// Receive takes in the note of an authenticated peer, and returns Err. It ignores text that is no note.
 func (w *Witness) Receive(name string, from uint64, text string) error {
 	n, valid := parseNote(text)
 	if w == nil || !valid {
