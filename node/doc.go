@@ -35,7 +35,7 @@
 //     ring, and package maintenance how its replica is repaired.
 //   - transactions.go, watch.go, notify.go, observers.go, publish.go and question.go serve the packages that run on
 //     top of a node, such as internal/txn and internal/watch.
-//   - compat.go checks feature levels, and serves the migration of older stores.
+//   - level.go checks feature levels, and serves the migration of older stores.
 //
 // Other features are in packages under internal, such as keyspace (exported by keyspace.go), bulk (load.go),
 // admin and recovery (admin.go), and monitor (status.go).

@@ -38,6 +38,3 @@ var outcomeNames = [...]string{
 
 // String returns the name of the outcome.
 func (o Outcome) String() string { return outcomeNames[o] }
-
-// IsRefusal reports whether the replica has rejected an entry that may still be the newest of its key.
-func (o Outcome) IsRefusal() bool { return o == Promised || o == BelowThreshold || o == BelowFloor }

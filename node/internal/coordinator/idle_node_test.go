@@ -57,7 +57,7 @@ func newIdleNode(t *testing.T) *idleNode {
 		t.Fatal(err)
 	}
 	n.Coordinator = *field[*coordinator.Coordinator](n.Node, "coordinator")
-	n.substrate = n.Attach(nil)
+	*field[*node.Node](&n.substrate, "n") = n.Node
 	n.setRing(append(members, ring.Member{Name: "self", Storage: n.Self.ID, Weight: 1}))
 
 	var following sync.WaitGroup

@@ -6,6 +6,11 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/admission"
 )
 
+// isRefusal reports whether the replica has rejected an entry that may still be the newest of its key.
+func isRefusal(o admission.Outcome) bool {
+	return o == admission.Promised || o == admission.BelowThreshold || o == admission.BelowFloor
+}
+
 func TestActionsAreSafeForEveryPurposeAndOutcome(t *testing.T) {
 	t.Parallel()
 	for p := forRebalance; p <= forMerge; p <<= 1 {
@@ -15,12 +20,12 @@ func TestActionsAreSafeForEveryPurposeAndOutcome(t *testing.T) {
 				rewrites := a == rewrite || a == rewriteOrStore || a == rewriteOrSkip
 				needed := o == admission.Evicted && has&expendable == 0
 				isSource := p&(forVerification|forCollectionPush|forRepairPush) != 0
-				isStuck := o.IsRefusal() && has&old != 0 && a == retry
+				isStuck := isRefusal(o) && has&old != 0 && a == retry
 				for fault, found := range map[string]bool{
 					"miscounts an entry":                        (a == count) != (o == admission.Stored),
 					"ignores a failure":                         o == admission.Failed && a != retry,
-					"drops a refused entry":                     o.IsRefusal() && a != retry && !rewrites && p != forHandoff,
-					"gives up what may be the last copy":        o.IsRefusal() && p&(forRecovery|forMerge) != 0 && a != retry,
+					"drops a refused entry":                     isRefusal(o) && a != retry && !rewrites && p != forHandoff,
+					"gives up what may be the last copy":        isRefusal(o) && p&(forRecovery|forMerge) != 0 && a != retry,
 					"changes an ETag above the threshold":       rewrites && has&old == 0,
 					"evicts without cause":                      a == evictHere && (o != admission.Evicted || needed || !isSource),
 					"loses an entry that must not be evicted":   needed && p&(anySync|forRecovery) != 0 && a != keep,

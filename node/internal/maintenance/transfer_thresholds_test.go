@@ -36,6 +36,7 @@ func TestTransferSavesTheHighestGCThresholdOfItsSources(t *testing.T) {
 	} {
 		runCluster(t, name, setup{growing: true}, func(t *testing.T, c *cluster) {
 			c.nodes[0].put(value(testKey, 10))
+			c.nodes[1].put(value(testKey, 10))
 			c.nodes[0].raiseThreshold(test.first)
 			c.nodes[1].raiseThreshold(test.second)
 			if test.step != "" {
@@ -52,7 +53,7 @@ func TestTransferSavesTheHighestGCThresholdOfItsSources(t *testing.T) {
 			if threshold, _ := c.nodes[spare].saved(); threshold != 30 {
 				t.Errorf("the saved threshold is %d, want 30", threshold)
 			}
-			c.checkHolders(testKey, []int{0, spare})
+			c.checkHolders(testKey, []int{0, 1, spare})
 		})
 	}
 }
