@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/thunderdb/thunderdb/kv"
@@ -21,8 +22,11 @@ func (m maintenanceCalls) Purge(ctx context.Context, s *topology.State, refs []k
 	return m.n.coordinator.Purge(ctx, s, refs)
 }
 
-// TakesPart implements [maintenance.Coordinator].
-func (m maintenanceCalls) TakesPart() error { return m.n.monitor.TakesPart() }
+// TakesPart implements [maintenance.Coordinator]. Until the migration ends, an older release may open the store again. It
+// may know neither marks nor early collection, so all tombstones must stay.
+func (m maintenanceCalls) TakesPart() error {
+	return cmp.Or(m.n.levels.BelowFloor(), m.n.monitor.TakesPart())
+}
 
 // Spread implements [maintenance.Spreader].
 func (m maintenanceCalls) Spread(ctx context.Context, key []byte, urgent bool) (settle bool, err error) {

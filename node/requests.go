@@ -79,7 +79,7 @@ func (r requests) PromiseFloor(ctx context.Context) uint64 {
 
 // Ring implements [bulk.Writer].
 func (r requests) Ring() (*ring.Ring, error) {
-	s, err := r.n.self.State()
+	s, err := r.n.self.ClientState()
 	if err != nil {
 		return nil, err
 	}

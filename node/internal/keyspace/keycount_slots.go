@@ -37,7 +37,7 @@ type SlotCounter struct {
 
 // Count returns what a listing of database 0 would find, or ErrCounting if the replicas of a partition differ.
 func (c *SlotCounter) Count(ctx context.Context, slots keyhash.SlotRange) (KeyCount, error) {
-	s, err := c.Self.State()
+	s, err := c.Self.ClientState()
 	if err != nil {
 		return KeyCount{}, err
 	}

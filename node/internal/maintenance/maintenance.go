@@ -44,7 +44,7 @@ type Coordinator interface {
 	// Purge removes exactly the given versions from all replicas, without leaving tombstones. It returns the
 	// number of entries that were removed from every replica.
 	Purge(ctx context.Context, s *topology.State, refs []kv.Ref) (int, error)
-	// TakesPart returns nil if this node is serving, has received its partitions, and has a responsive store.
+	// TakesPart returns nil if this node is serving, has received its partitions, and has a responsive store that needs no migration.
 	TakesPart() error
 }
 
