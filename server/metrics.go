@@ -8,9 +8,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/thunderdb/thunderdb/internal/limits/work"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/internal/vocab/diskstats"
 	"github.com/thunderdb/thunderdb/internal/watch"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -34,11 +34,9 @@ func (i *instance) registerMetrics(registry *prometheus.Registry) {
 	if control := damage.Of(i.store); control != nil {
 		registry.MustRegister(newDamageMetrics(control, kv.DefaultPartitions))
 	}
-	if store, ok := damage.Of(i.store).(diskstats.ReadCounter); ok {
-		registry.MustRegister(readMetrics(store)...)
-	}
-	if store, ok := damage.Of(i.store).(diskstats.Reporter); ok {
-		registry.MustRegister(diskMetrics(store.DiskStats))
+	if stats := derived.AbilitiesOf(i.store).Stats; stats != nil {
+		registry.MustRegister(readMetrics(stats)...)
+		registry.MustRegister(diskMetrics(stats.DiskStats))
 	}
 	if i.servesRedis() {
 		registry.MustRegister(i.process.Redis)

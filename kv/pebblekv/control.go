@@ -16,7 +16,7 @@ var _ damage.ControlSource = (*Store)(nil)
 // DamageControl returns the interface through which a node repairs the store. Other programs do not need it.
 func (s *Store) DamageControl() damage.Control { return control{s} }
 
-// control adds the methods that only the store's node uses, and keeps them out of Store's public API.
+// control is the store's side of the repair of damage.
 type control struct{ *Store }
 
 var _ damage.LossControl = control{}

@@ -31,11 +31,12 @@ func (l *lookupCounts) countHit() {
 	l.hits.Add(1)
 }
 
-var _ diskstats.Reporter = control{}
+// statistics provides the figures for the node's metrics.
+type statistics struct{ *Store }
 
-// DiskStats returns figures for the node's metrics. It may block while the disk hangs.
-func (c control) DiskStats() (report diskstats.Report, err error) {
-	err = c.readOnce(context.Background(), func(e *engine) error {
+// DiskStats implements [diskstats.Source].
+func (s statistics) DiskStats() (report diskstats.Report, err error) {
+	err = s.readOnce(context.Background(), func(e *engine) error {
 		report = e.diskStats()
 		return nil
 	})

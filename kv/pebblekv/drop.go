@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/store/drop"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -32,11 +31,12 @@ const (
 	dropRecordBytes = 256
 )
 
-var _ drop.Dropper = control{}
+// dropper removes whole partitions of a store.
+type dropper struct{ *Store }
 
-// DropPartitions implements [drop.Dropper].
-func (c control) DropPartitions(ctx context.Context, partitions []int) error {
-	e, err := c.enter(ctx)
+// DropPartitions implements ability.Dropper.
+func (d dropper) DropPartitions(ctx context.Context, partitions []int) error {
+	e, err := d.enter(ctx)
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (c control) DropPartitions(ctx context.Context, partitions []int) error {
 	for batch := range slices.Chunk(large, dropBatch) {
 		for _, p := range batch {
 			_, expiring, _ := e.droppable(p)
-			if err := c.purgeExpiring(ctx, p, expiring); err != nil {
+			if err := d.purgeExpiring(ctx, p, expiring); err != nil {
 				return err
 			}
 		}

@@ -44,7 +44,7 @@ func entriesToDrop() []kv.Entry {
 
 func (s *idleStore) drop(partitions ...int) {
 	s.t.Helper()
-	must(s.t, control{s.Store}.DropPartitions(s.t.Context(), partitions))
+	must(s.t, dropper{s.Store}.DropPartitions(s.t.Context(), partitions))
 }
 
 func (s *idleStore) entriesIn(entries []kv.Entry, partitions ...int) []kv.Entry {

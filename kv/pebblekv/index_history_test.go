@@ -214,7 +214,7 @@ func (h *indexHistory) compare() {
 	buildIndex(h.t, h.s)
 	must(h.t, compareKeyIndex(h.t, h.s, kv.Range{}))
 	must(h.t, compareKeyIndex(h.t, h.s, kv.PrefixRange(h.key())))
-	oldest, _ := control{h.s}.CoveredSince()
+	oldest, _ := indexes{h.s}.CoveredSince()
 	must(h.t, h.compareChanges(h.partition(), oldest))
 	h.compareTombstones(h.partition(), h.clock-h.offset()+1)
 }

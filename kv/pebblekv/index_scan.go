@@ -15,7 +15,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-var _ derived.Index = control{}
+// indexes implements [derived.Index], [derived.KeyIndex] and [derived.Prefetcher] for a store.
+type indexes struct{ *Store }
 
 // If many entries have changed, reading all entries sequentially (a walk) is faster than looking up each
 // changed one. A scan therefore tries a walk at intervals, and continues it as long as the saved lookups
@@ -30,8 +31,8 @@ const (
 )
 
 // CoveredSince implements [derived.Index].
-func (c control) CoveredSince() (since uint64, ok bool) {
-	e := c.now.Load().engine
+func (x indexes) CoveredSince() (since uint64, ok bool) {
+	e := x.now.Load().engine
 	if e == nil {
 		return 0, false
 	}
@@ -40,13 +41,13 @@ func (c control) CoveredSince() (since uint64, ok bool) {
 }
 
 // ScanSince implements [derived.Index].
-func (c control) ScanSince(ctx context.Context, partition int, from, end []byte, since uint64, visit func(*kv.Entry) bool) error {
-	return c.scanChanges(ctx, partition, from, &changeScan{end: end, since: since, visit: visit})
+func (x indexes) ScanSince(ctx context.Context, partition int, from, end []byte, since uint64, visit func(*kv.Entry) bool) error {
+	return x.scanChanges(ctx, partition, from, &changeScan{end: end, since: since, visit: visit})
 }
 
 // ScanSinceOrVolatile implements [derived.Index].
-func (c control) ScanSinceOrVolatile(ctx context.Context, partition int, from, end []byte, since uint64, visit func(*kv.Entry) bool) error {
-	return c.scanChanges(ctx, partition, from, &changeScan{end: end, since: since, volatile: true, visit: visit})
+func (x indexes) ScanSinceOrVolatile(ctx context.Context, partition int, from, end []byte, since uint64, visit func(*kv.Entry) bool) error {
+	return x.scanChanges(ctx, partition, from, &changeScan{end: end, since: since, volatile: true, visit: visit})
 }
 
 func (s *Store) scanChanges(ctx context.Context, partition int, from []byte, scan *changeScan) error {

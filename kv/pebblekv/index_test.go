@@ -111,7 +111,7 @@ func fillPeriods(e *engine) {
 func buildIndex(t *testing.T, s *Store) {
 	t.Helper()
 	for p := range s.cfg.partitions {
-		must(t, control{s}.Summaries().Build(t.Context(), p))
+		must(t, summaries{s}.Build(t.Context(), p))
 	}
 }
 

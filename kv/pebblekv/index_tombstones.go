@@ -15,8 +15,8 @@ import (
 const tombstoneBatch = 32
 
 // ScanTombstones implements [derived.Index].
-func (c control) ScanTombstones(ctx context.Context, partition int, cursor []byte, before int64, visit func(*kv.Entry) bool) ([]byte, error) {
-	if err := c.cfg.checkPartition(partition); err != nil {
+func (x indexes) ScanTombstones(ctx context.Context, partition int, cursor []byte, before int64, visit func(*kv.Entry) bool) ([]byte, error) {
+	if err := x.cfg.checkPartition(partition); err != nil {
 		return nil, err
 	}
 	start := tombstoneList.appendStart(nil, partition)
@@ -24,7 +24,7 @@ func (c control) ScanTombstones(ctx context.Context, partition int, cursor []byt
 		scanCursor: scanCursor{partition: partition, next: slices.Concat(start, cursor), upper: appendTime(start, max(0, before))},
 		visit:      visit,
 	}
-	err := c.read(ctx, func(e *engine) error {
+	err := x.read(ctx, func(e *engine) error {
 		for scan.more() {
 			if err := scan.advance(ctx, e); err != nil {
 				return err

@@ -25,7 +25,7 @@ const (
 )
 
 // SetReach implements [derived.Index].
-func (c control) SetReach(reach time.Duration) { c.cfg.indexReach.Store(int64(reach)) }
+func (x indexes) SetReach(reach time.Duration) { x.cfg.indexReach.Store(int64(reach)) }
 
 // horizonAt returns the time before which changes need no records.
 func (e *engine) horizonAt(now time.Time) int64 {

@@ -32,7 +32,7 @@ const (
 )
 
 var (
-	_ derived.KeyIndex = control{}
+	_ derived.KeyIndex = indexes{}
 
 	keyIndexSpan = pebble.KeyRange{Start: []byte{prefixKeys}, End: []byte{prefixKeys + 1}}
 	internalKeys = internalRange()
@@ -99,11 +99,11 @@ func (w *work) stageKeyChanges() (err error) {
 }
 
 // ScanKeys implements [derived.KeyIndex].
-func (c control) ScanKeys(ctx context.Context, ranges kv.Ranges, visit func(key []byte) bool) error {
+func (x indexes) ScanKeys(ctx context.Context, ranges kv.Ranges, visit func(key []byte) bool) error {
 	if len(ranges.Intersect(internalKeys)) > 0 {
 		return derived.ErrNotCovered
 	}
-	return c.readOnce(ctx, func(e *engine) error {
+	return x.readOnce(ctx, func(e *engine) error {
 		it, err := e.viewKeyIndex()
 		if err != nil {
 			return err
@@ -151,16 +151,16 @@ func (e *engine) keyIndexIsUsable() bool {
 }
 
 // Usable implements [derived.KeyIndex].
-func (c control) Usable() bool {
-	e := c.now.Load().engine
+func (x indexes) Usable() bool {
+	e := x.now.Load().engine
 	return e != nil && e.keyIndexIsUsable()
 }
 
 // Lookup implements [derived.KeyIndex].
-func (c control) Lookup(ctx context.Context, key []byte, withValue bool, visit func(e *kv.Entry, size int)) error {
+func (x indexes) Lookup(ctx context.Context, key []byte, withValue bool, visit func(e *kv.Entry, size int)) error {
 	room := scratches.Get().(*scratch)
 	defer scratches.Put(room)
-	return c.read(ctx, func(e *engine) error {
+	return x.read(ctx, func(e *engine) error {
 		if cached, found := e.cachedHead(key, withValue, &room.row); found {
 			visit(&cached.Entry, cached.size)
 			return nil

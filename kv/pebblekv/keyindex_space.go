@@ -36,11 +36,11 @@ type rebuildSpace struct {
 
 func (e *engine) omitsKeyIndex() bool { return e.space.omitted.Load() > 0 }
 
-var _ derived.KeyIndexOmitter = control{}
+var _ derived.KeyIndexOmitter = indexes{}
 
 // OmittedKeyIndex provides derived.OmittedKeyIndex.
-func (c control) OmittedKeyIndex() int64 {
-	if e := c.now.Load().engine; e != nil {
+func (x indexes) OmittedKeyIndex() int64 {
+	if e := x.now.Load().engine; e != nil {
 		return e.space.omitted.Load()
 	}
 	return 0

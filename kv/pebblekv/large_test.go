@@ -56,7 +56,7 @@ func TestLargeValuesWaitForMemoryAndSmallOnesDoNot(t *testing.T) {
 		"write":     func(ctx context.Context) error { return put(ctx, "new", 1, 1<<20) },
 		"overwrite": func(ctx context.Context) error { return put(ctx, "large", 2, 1) },
 		"listing": func(ctx context.Context) error {
-			return control{s}.Lookup(ctx, []byte("large"), true, func(*kv.Entry, int) {})
+			return indexes{s}.Lookup(ctx, []byte("large"), true, func(*kv.Entry, int) {})
 		},
 	}
 	for name, do := range operations {

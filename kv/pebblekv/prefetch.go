@@ -36,12 +36,12 @@ const (
 	visitedBytes = 1 << 20
 )
 
-var _ derived.Prefetcher = control{}
+var _ derived.Prefetcher = indexes{}
 
 // Prefetch implements [derived.Prefetcher].
-func (c control) Prefetch(ctx context.Context, count, valueBytes int, key func(int) ([]byte, derived.Use)) (covered int) {
+func (x indexes) Prefetch(ctx context.Context, count, valueBytes int, key func(int) ([]byte, derived.Use)) (covered int) {
 	count = min(count, windowKeys)
-	e := c.now.Load().engine
+	e := x.now.Load().engine
 	if count < 2 || e == nil || !e.users.enter() {
 		return count
 	}

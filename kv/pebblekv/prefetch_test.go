@@ -33,7 +33,7 @@ func TestCallsOnUncachedKeysOverlapTheirReads(t *testing.T) {
 		call                 func(s *coldStore) error
 	}{
 		"values": {keys, foregroundReads, func(s *coldStore) error {
-			control{s.Store}.Prefetch(s.t.Context(), keys, math.MaxInt, keysFor(s.entries, derived.GetValue))
+			indexes{s.Store}.Prefetch(s.t.Context(), keys, math.MaxInt, keysFor(s.entries, derived.GetValue))
 			for _, e := range s.entries {
 				if got, err := s.Get(s.t.Context(), e.Key, nil); err != nil || !slices.Equal(got.Value, e.Value) {
 					return errors.Join(errors.New("wrong value"), err)
@@ -52,8 +52,8 @@ func TestCallsOnUncachedKeysOverlapTheirReads(t *testing.T) {
 			return err
 		}},
 		"changes": {1, lookupsPerWalk / 2, func(s *coldStore) error {
-			since, _ := control{s.Store}.CoveredSince()
-			return control{s.Store}.ScanSince(s.t.Context(), 0, nil, nil, since, visitAll)
+			since, _ := indexes{s.Store}.CoveredSince()
+			return indexes{s.Store}.ScanSince(s.t.Context(), 0, nil, nil, since, visitAll)
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -82,7 +82,7 @@ func TestScanOfTombstonesOverlapsItsReads(t *testing.T) {
 	s := openCold(t, 1, entries)
 	s.disk.holdUntil(backgroundReads)
 	visited := 0
-	_, err := control{s.Store}.ScanTombstones(t.Context(), 0, nil, coldExpiry+1, func(*kv.Entry) bool {
+	_, err := indexes{s.Store}.ScanTombstones(t.Context(), 0, nil, coldExpiry+1, func(*kv.Entry) bool {
 		visited++
 		return true
 	})
@@ -144,7 +144,7 @@ func TestHangingDiskHoldsALimitedNumberOfReads(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var calling sync.WaitGroup
 	for entries := range slices.Chunk(s.entries, keysEach) {
-		calling.Go(func() { control{s.Store}.Prefetch(ctx, keysEach, math.MaxInt, keysFor(entries, derived.GetValue)) })
+		calling.Go(func() { indexes{s.Store}.Prefetch(ctx, keysEach, math.MaxInt, keysFor(entries, derived.GetValue)) })
 	}
 	const want = prefetchHelpers + calls
 	awaitTrue(t, "all reads that may start", func() bool { return s.disk.mostInFlight() >= want })
@@ -180,7 +180,7 @@ func TestPrefetchSkipsKeysThatWouldWaitForLargeReads(t *testing.T) {
 	gate.Record(s.entries[0].Key, 1<<20)
 	must(t, gate.Enter(t.Context(), int(s.cfg.largeBytes())))
 	defer gate.Leave(int(s.cfg.largeBytes()))
-	control{s.Store}.Prefetch(t.Context(), len(s.entries), math.MaxInt, keysFor(s.entries, derived.GetValue))
+	indexes{s.Store}.Prefetch(t.Context(), len(s.entries), math.MaxInt, keysFor(s.entries, derived.GetValue))
 	if reads := s.disk.reads.Load(); reads != 1 {
 		t.Errorf("%d entries were read, want only the small one", reads)
 	}
@@ -190,7 +190,7 @@ func TestFailedPrefetchLeavesTheErrorToTheRead(t *testing.T) {
 	t.Parallel()
 	s := openCold(t, 100, coldEntries(20))
 	s.disk.failing.Store(true)
-	control{s.Store}.Prefetch(t.Context(), len(s.entries), math.MaxInt, keysFor(s.entries, derived.GetValue))
+	indexes{s.Store}.Prefetch(t.Context(), len(s.entries), math.MaxInt, keysFor(s.entries, derived.GetValue))
 	if _, err := s.Get(t.Context(), s.entries[0].Key, nil); !errors.Is(err, kv.ErrUnavailable) {
 		t.Errorf("Get from a failing disk = %v, want ErrUnavailable", err)
 	}
@@ -233,7 +233,7 @@ func TestFastLookupsStartNoGoroutines(t *testing.T) {
 	s := openCold(t, 100, coldEntries(probedWindow-1))
 	s.engine.waits.score.Store(0)
 	var asked atomic.Int64
-	control{s.Store}.Prefetch(t.Context(), len(s.entries), math.MaxInt, func(i int) ([]byte, derived.Use) {
+	indexes{s.Store}.Prefetch(t.Context(), len(s.entries), math.MaxInt, func(i int) ([]byte, derived.Use) {
 		asked.Add(1)
 		return s.entries[i].Key, derived.GetValue
 	})
@@ -265,7 +265,7 @@ func TestPrefetchStopsAtTheCallersBytes(t *testing.T) {
 				s.engine.largeReads.Record(e.Key, 0) // A restart forgets the sizes.
 			}
 			keys := keysFor(entries[test.firstKey:], derived.LookUpValue)
-			covered := control{s.Store}.Prefetch(t.Context(), large, pageBytes, keys)
+			covered := indexes{s.Store}.Prefetch(t.Context(), large, pageBytes, keys)
 			if covered != test.want {
 				t.Errorf("the prefetch covers %d keys, want %d", covered, test.want)
 			}

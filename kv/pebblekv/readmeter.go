@@ -4,8 +4,6 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
-
-	"github.com/thunderdb/thunderdb/internal/vocab/diskstats"
 )
 
 // readMeter counts the bytes that a store reads, apart from compactions.
@@ -27,9 +25,7 @@ func (c *byteCounter) finish(it *pebble.Iterator) {
 	_ = it.Close()
 }
 
-var _ diskstats.ReadCounter = control{}
-
 // BytesRead returns the counters of the store's readMeter, for the node's metrics.
-func (c control) BytesRead() (prompt, paced int64) {
-	return c.cfg.meter.prompt.Load(), c.cfg.meter.paced.Load()
+func (s statistics) BytesRead() (prompt, paced int64) {
+	return s.cfg.meter.prompt.Load(), s.cfg.meter.paced.Load()
 }

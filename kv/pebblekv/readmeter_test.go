@@ -25,20 +25,20 @@ func TestBytesReadCountsCachedScansAndTheScrub(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, cache := range []string{"cold", "warm"} {
-		before, _ := control{s}.BytesRead()
+		before, _ := statistics{s}.BytesRead()
 		if err := s.Scan(t.Context(), 0, nil, func(*kv.Entry) bool { return true }); err != nil {
 			t.Fatal(err)
 		}
-		after, _ := control{s}.BytesRead()
+		after, _ := statistics{s}.BytesRead()
 		if after-before < keys*size {
 			t.Errorf("a scan with a %s cache counts %d bytes, want at least %d", cache, after-before, keys*size)
 		}
 	}
-	_, before := control{s}.BytesRead()
+	_, before := statistics{s}.BytesRead()
 	if err := s.scrub(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	_, after := control{s}.BytesRead()
+	_, after := statistics{s}.BytesRead()
 	if after == before {
 		t.Error("the scrub counts no paced bytes")
 	}

@@ -9,11 +9,6 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-var _ derived.SummarySource = control{}
-
-// Summaries implements [derived.SummarySource].
-func (c control) Summaries() derived.Summaries { return summaries{c.Store} }
-
 // summaries implements [derived.Summaries] for a store.
 type summaries struct{ store *Store }
 

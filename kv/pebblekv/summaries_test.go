@@ -399,11 +399,11 @@ func TestPartialBuildOffersTheIndexAndKeepsTheCounts(t *testing.T) {
 	e := s.now.Load().engine
 	e.builder.turn <- struct{}{} // This blocks the background build.
 	must(t, e.resetDerived(e.deleteDerived))
-	if _, ok := (control{s}).CoveredSince(); ok {
+	if _, ok := (indexes{s}).CoveredSince(); ok {
 		t.Error("the index is offered before any partition is built")
 	}
 	must(t, derived.SummariesOf(s).Verify(t.Context(), 1))
-	if _, ok := (control{s}).CoveredSince(); !ok {
+	if _, ok := (indexes{s}).CoveredSince(); !ok {
 		t.Error("the index of a built partition is not offered")
 	}
 	if err := e.countFromSummaries(); !errors.Is(err, derived.ErrNotBuilt) {

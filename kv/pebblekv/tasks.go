@@ -16,14 +16,15 @@ import (
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/integrity"
 )
 
-var _ task.Source = control{}
+// storeTasks reports on a store's background tasks.
+type storeTasks struct{ *Store }
 
 // TaskFailures implements [task.Source]. While its files are missing, the store reports only that cause.
-func (c control) TaskFailures() []task.Failure {
-	if c.missingPath() != "" {
+func (s storeTasks) TaskFailures() []task.Failure {
+	if s.missingPath() != "" {
 		return nil
 	}
-	return c.cfg.tasks.TaskFailures()
+	return s.cfg.tasks.TaskFailures()
 }
 
 // withEngine calls do with the current engine on behalf of a background task. It returns nil while the store is

@@ -63,11 +63,11 @@ func awaitTrue(t *testing.T, what string, holds func() bool) {
 
 func awaitNoFailure(t *testing.T, s *Store) {
 	t.Helper()
-	awaitTrue(t, "the end of all failures", func() bool { return len(control{s}.TaskFailures()) == 0 })
+	awaitTrue(t, "the end of all failures", func() bool { return len(storeTasks{s}.TaskFailures()) == 0 })
 }
 
 func isFailing(s *Store, name string) bool {
-	return slices.ContainsFunc(control{s}.TaskFailures(), func(f task.Failure) bool {
+	return slices.ContainsFunc(storeTasks{s}.TaskFailures(), func(f task.Failure) bool {
 		return f.Task == name && strings.Contains(f.Err.Error(), errUnknown.Error())
 	})
 }

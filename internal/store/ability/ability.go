@@ -2,7 +2,11 @@
 // asserts its abilities at compile time, so that a renamed method cannot silently turn one off.
 package ability
 
-import "github.com/thunderdb/thunderdb/kv"
+import (
+	"context"
+
+	"github.com/thunderdb/thunderdb/kv"
+)
 
 // ValueLimiter is a store that cannot hold values of every size.
 type ValueLimiter interface {
@@ -22,4 +26,12 @@ type CachedGetter interface {
 	GetCached(key, dst []byte) (kv.Entry, bool)
 	// GetCachedVersion returns an entry without its value.
 	GetCachedVersion(key []byte) (kv.Entry, bool)
+}
+
+// Dropper removes the partitions of a store without reading them.
+type Dropper interface {
+	// DropPartitions removes the entries of those partitions for which it is cheaper than [kv.Purger], and leaves the
+	// others. It is as durable as a purge, and does not affect later writes, whatever their versions. A [kv.Observer]
+	// may only learn that a partition has changed. It is safe for concurrent use, and can be repeated after an error.
+	DropPartitions(ctx context.Context, partitions []int) error
 }

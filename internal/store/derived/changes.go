@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
-	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -48,15 +47,8 @@ type Index interface {
 // IndexSource is a store that offers its index directly.
 type IndexSource interface{ ChangeIndex() Index }
 
-// IndexOf returns the index of a store, or nil if it has none. The disk store offers it through its damage control, which
-// keeps it out of the public API.
-func IndexOf(store kv.Store) Index {
-	if s, ok := store.(IndexSource); ok {
-		return s.ChangeIndex()
-	}
-	index, _ := damage.Of(store).(Index)
-	return index
-}
+// IndexOf returns the index of a store, or nil if it has none.
+func IndexOf(store kv.Store) Index { return AbilitiesOf(store).Index }
 
 // DeadSince returns when a tombstone's key was deleted or expired, in Unix milliseconds.
 func DeadSince(tombstone *kv.Entry) int64 {

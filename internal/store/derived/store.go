@@ -1,13 +1,12 @@
 // Package derived is the contract for records that a store derives from its entries, so that a node does not have to
 // scan them. [Summaries] has the digest and the counts of each partition. An [Index] finds recent entries and
-// tombstones.
+// tombstones. [Abilities] is how a node reaches them, and the rest of what the disk store offers.
 package derived
 
 import (
 	"context"
 	"errors"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -17,7 +16,7 @@ var ErrNotBuilt = errors.New("the summary of the partition is not built")
 // Summaries is the summaries of a store. Its methods are safe for concurrent use.
 type Summaries interface {
 	// Summary does not wait for the disk. It includes every write that has returned or was reported to
-	// [kv.Observer.End], and none that still waits for its sync. It does not check the [damage.Gate].
+	// [kv.Observer.End], and none that still waits for its sync. It does not check the damage.Gate.
 	Summary(partition int) (s Summary, built bool)
 	// Build builds a partition's summary now, unless it is built. Writes do not disturb it, and it continues if ctx
 	// ends. It fails if the partition is damaged, or if the store cannot write.
@@ -32,16 +31,8 @@ type Summaries interface {
 	Expiring(ctx context.Context, until int64, visit func(key []byte, expires int64) bool) error
 }
 
-// SummarySource is implemented by a store that keeps summaries, or by its [damage.Control].
+// SummarySource is a store that offers its summaries directly.
 type SummarySource interface{ Summaries() Summaries }
 
 // SummariesOf returns the summaries of a store, or nil if it keeps none.
-func SummariesOf(store kv.Store) Summaries {
-	if source, ok := store.(SummarySource); ok {
-		return source.Summaries()
-	}
-	if source, ok := damage.Of(store).(SummarySource); ok {
-		return source.Summaries()
-	}
-	return nil
-}
+func SummariesOf(store kv.Store) Summaries { return AbilitiesOf(store).Summaries }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/task"
-	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/taskreport"
 	"github.com/thunderdb/thunderdb/ring"
@@ -26,7 +26,7 @@ func (m *Monitor) CollectTasks(ctx context.Context) context.Context {
 	m.tasks.mu.Lock()
 	defer m.tasks.mu.Unlock()
 	m.tasks.sources = []task.Source{set}
-	if store, ok := damage.Of(m.Store).(task.Source); ok {
+	if store := derived.AbilitiesOf(m.Store).Tasks; store != nil {
 		m.tasks.sources = append(m.tasks.sources, store)
 	}
 	return ctx
