@@ -7,7 +7,7 @@ import (
 )
 
 // readMetrics describes how much a disk store reads.
-func readMetrics(store diskstats.ReadCounter) []prometheus.Collector {
+func readMetrics(store diskstats.Source) []prometheus.Collector {
 	return []prometheus.Collector{
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "thunderdb_store_read_bytes_total",

@@ -3,11 +3,11 @@ package nodetest
 import (
 	"context"
 
-	"github.com/thunderdb/thunderdb/internal/store/drop"
+	"github.com/thunderdb/thunderdb/internal/store/ability"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-var _ drop.Dropper = (*store)(nil)
+var _ ability.Dropper = (*store)(nil)
 
 // Observe implements [kv.Observable].
 func (s *store) Observe(o kv.Observer) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/kv"
@@ -410,7 +411,11 @@ func (s faultyStore) SaveMeta(ctx context.Context, name string, data []byte) err
 
 func (s faultyStore) DamageControl() damage.Control { return faultyDisk{Control: s.disk, store: s} }
 
-// faultyDisk has the optional interfaces of the disk store's control. It never loses its files.
+func (s faultyStore) Abilities() derived.Abilities {
+	return derived.Abilities{Tasks: faultyDisk{store: s}}
+}
+
+// faultyDisk has the loss control and the tasks of the disk store. It never loses its files.
 type faultyDisk struct {
 	damage.Control
 	damage.LossControl

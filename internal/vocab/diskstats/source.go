@@ -1,12 +1,9 @@
 package diskstats
 
-// Reporter is the damage control of a disk store, which also describes the store's files.
-type Reporter interface {
+// Source provides the statistics of a disk store. It is safe for concurrent use.
+type Source interface {
+	// DiskStats may block while the disk hangs.
 	DiskStats() (Report, error)
-}
-
-// ReadCounter is the damage control of a disk store, which also counts the bytes that the store reads.
-type ReadCounter interface {
 	// BytesRead returns the bytes that were read at once, and those that were read at a limited rate.
 	BytesRead() (prompt, paced int64)
 }
