@@ -380,7 +380,7 @@ func (w *work) stage(partition int, old *head, now *kv.Entry) error {
 	if added != nil && (w.soonest == nil || bytes.Compare(added, w.soonest) < 0) {
 		w.soonest = added
 	}
-	w.garbage.replace(old, now)
+	w.reclaimer.garbage.replace(old, now)
 	if w.skipDerived {
 		return nil
 	}

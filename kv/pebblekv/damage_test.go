@@ -92,7 +92,7 @@ func settled(t *testing.T) (d *fixture, first, others []string) {
 	t.Helper()
 	d = newSparseFixture(t)
 	s := mustOpen(t, d.cfg)
-	must(t, s.now.Load().engine.compact(t.Context()))
+	must(t, s.now.Load().engine.reclaimer.compactAll(t.Context()))
 	first, others = liveTables(t, s)
 	must(t, s.Close())
 	return d, first, others
@@ -179,7 +179,7 @@ func TestDamagedTableIsIsolatedAndRefilled(t *testing.T) {
 			}
 			refill(t, s, d.checkIsolated(t, s))
 			d.model.check(t, s) // It also compares the counts.
-			must(t, s.now.Load().engine.compact(t.Context()))
+			must(t, s.now.Load().engine.reclaimer.compactAll(t.Context()))
 			awaitContained(t, s)
 			if report := s.DamageControl().Report(); report.Found != 1 || report.Incidents[0].Repaired.IsZero() {
 				t.Errorf("after the repair the store reports %+v", report)

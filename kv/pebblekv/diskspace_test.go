@@ -62,7 +62,7 @@ func TestDeletesContinueDuringACompaction(t *testing.T) {
 		}
 	}
 	compacting.Go(func() {
-		if err := e.compact(t.Context()); err != nil {
+		if err := e.reclaimer.compactAll(t.Context()); err != nil {
 			t.Error(err)
 		}
 	})

@@ -64,7 +64,7 @@ func (d dropper) DropPartitions(ctx context.Context, partitions []int) error {
 		if err := e.deleteRanges(batch); err != nil {
 			return err
 		}
-		if err := e.releaseDropped(ctx); err != nil {
+		if err := e.reclaimer.releaseDropped(ctx); err != nil {
 			return err
 		}
 	}
@@ -131,7 +131,7 @@ func (e *engine) deleteRanges(partitions []int) error {
 			return e.mapError("empty a summary", err)
 		}
 		w.delta = w.delta.minus(held)
-		e.garbage.bytes.Add(held.size())
+		e.reclaimer.garbage.bytes.Add(held.size())
 	}
 	return w.commit(!e.noSync)
 }

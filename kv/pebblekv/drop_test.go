@@ -115,7 +115,7 @@ func TestDroppedPartitionComesBackWithOlderVersions(t *testing.T) {
 			t.Errorf("there are %d entries, want %d", got, len(kept)+len(back))
 		}
 		s = s.reopen()
-		must(t, s.engine.compact(t.Context()))
+		must(t, s.engine.reclaimer.compactAll(t.Context()))
 	}
 }
 
@@ -231,10 +231,9 @@ func TestDropReadsNoEntriesAndFreesSpace(t *testing.T) {
 		if restart {
 			s = s.reopen()
 		}
-		reclaim := newDroppedReclaim(s.reclaim)
 		awaitTrue(t, "the compaction", func() bool {
-			reclaim.compactIfDue(t.Context())
-			return !s.engine.garbage.dropped.Load()
+			s.reclaim.checkDropped(t.Context())
+			return !s.reclaim.isPending(partitionsDropped)
 		})
 		s.wantTablesAtMost(full * 55 / 100)
 	}
@@ -252,7 +251,7 @@ func TestSalvageSkipsDroppedEntries(t *testing.T) {
 		back := s.entriesIn(entries, 2)[:5]
 		s.apply(back)
 		if flushed {
-			must(t, s.engine.trimLogs(t.Context()))
+			must(t, s.reclaim.trimLogs(t.Context()))
 			paths, err := s.tablePaths(t.Context())
 			must(t, err)
 			for _, path := range paths {
@@ -307,10 +306,10 @@ func (c *emptyingCost) measure(b *testing.B, keys, size int, empty func(context.
 		check(s.Apply(b.Context(), entriesOf(batch, func(i int) kv.Entry { return wideEntry(first+i, size) }), nil))
 	}
 	e := s.now.Load().engine
-	check(e.compact(b.Context()))
+	check(e.reclaimer.compactAll(b.Context()))
 	began := cpuTime()
 	check(empty(b.Context(), s, everyOther(partitions)))
 	c.call += cpuTime() - began
-	check(e.compact(b.Context()))
+	check(e.reclaimer.compactAll(b.Context()))
 	c.freed += cpuTime() - began
 }

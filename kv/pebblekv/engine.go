@@ -36,7 +36,7 @@ type engine struct {
 	readOnly  bool         // The disk was full when the engine was opened.
 	unflushed atomic.Int64 // the bytes that await a flush, as of the last change to the memtables
 	ledger    ledger
-	garbage   garbage
+	reclaimer *reclaimer
 	users     users
 
 	closing  sync.Once
@@ -92,6 +92,7 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 	}
 	e.stopping, e.stop = context.WithCancel(cfg.tasks.Context(context.Background()))
 	e.upkeep.task = task.New(e.stopping, e.log, task.Spec{Name: "flush and compaction"})
+	e.reclaimer = newReclaimer(e)
 	e.backoff.delays = e.pace.retries()
 	e.lineage = cmp.Or(known.lineage, newLineage())
 	e.undeleted = newPathSet()
@@ -111,7 +112,7 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 	if err = e.load(known.logged); err == nil {
 		room.ledger.Store(&e.ledger)
 		e.checkpoint()
-		e.guessGarbage()
+		e.reclaimer.guessGarbage()
 		err = e.openDerived()
 	}
 	if f := e.disk.fault(); f != nil {
@@ -132,8 +133,19 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 		e.background.Go(e.keepIndexTrimmed)
 		e.startSummaryTasks()
 	}
-	e.startReclaimer()
+	e.startCompactions()
 	return e, nil
+}
+
+// startCompactions starts the goroutines that free disk space and merge tables until close.
+func (e *engine) startCompactions() {
+	if e.readOnly {
+		return
+	}
+	e.background.Go(func() { e.keepMergingTables(e.pace.reclaimCheck) })
+	e.background.Go(e.keepPruningKeyIndex)
+	e.reclaimer.prepare()
+	e.background.Go(func() { e.reclaimer.run(e.stopping) })
 }
 
 // openDisk creates the file system through which Pebble works.
@@ -212,7 +224,7 @@ func (e *engine) openDB(known verified) (err error) {
 		}
 	}()
 	opts := e.pebble(e.disk, e.memory, e.room.total(), e.readOnly)
-	opts.FS = trimmingFS{FS: opts.FS, trimming: &e.garbage.trimming}
+	opts.FS = trimmingFS{FS: opts.FS, reclaimer: e.reclaimer}
 	opts.FS = deletingFS{FS: opts.FS, failed: e.undeleted}
 	opts.FS = checkedFS{FS: opts.FS, engine: e, damagedOptions: known.damagedOptions}
 	opts.CompactionConcurrencyRange = e.compactionRange
@@ -279,6 +291,27 @@ func (e *engine) loadFromTables() (err error) {
 		return hiding(kv.ErrUnavailable, err)
 	}
 	return lost(e.path(databaseName), err)
+}
+
+// tableBytes returns the size of the tables that are in use.
+func (e *engine) tableBytes() int64 { return int64(e.db.Metrics().Table.Local.LiveSize) }
+
+// flushMemTables writes the memtables into tables and starts a new log.
+func (e *engine) flushMemTables(ctx context.Context) error {
+	if err := e.placement.present(); err != nil {
+		return err
+	}
+	flushed, err := e.db.AsyncFlush()
+	if err != nil {
+		return err
+	}
+	select {
+	case <-flushed:
+	case <-e.disk.ended:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return e.trusted()
 }
 
 // close waits for all calls and background tasks to finish, and closes the database. It is idempotent.

@@ -134,7 +134,7 @@ func TestIndexReadsFollowTheNumberOfChanges(t *testing.T) {
 	s := openIndexed(t, cfg)
 	s.write(0, 0, 30_000, 200)
 	s.write(time.Second, 0, 10, 0)
-	must(t, s.e.compact(t.Context()))
+	must(t, s.e.reclaimer.compactAll(t.Context()))
 	walk := s.blocksUsed(s.walk)
 	if used := s.blocksUsed(func() { s.wantChanges(time.Second, 10) }); used > walk/10 {
 		t.Errorf("ten changes after a load take %d blocks, and a scan %d", used, walk)
@@ -271,7 +271,7 @@ func TestDamagedIndexCostsNoEntries(t *testing.T) {
 	s := openIndexed(t, d.cfg)
 	s.write(0, 0, 6000, 8)
 	s.write(time.Millisecond, 0, 10, 0)
-	must(t, s.e.compact(t.Context()))
+	must(t, s.e.reclaimer.compactAll(t.Context()))
 	tables, err := s.e.tables()
 	must(t, err)
 	table := &tables[slices.IndexFunc(tables, func(t pebble.SSTableInfo) bool { return t.Smallest.UserKey[0] == prefixChanges })]

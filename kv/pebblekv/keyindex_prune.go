@@ -83,8 +83,8 @@ func (w *work) pruneKey(places []place) error {
 		return err
 	}
 	w.noteKey(keyChange{key: key, removed: true})
-	w.garbage.bytes.Add(keyRecordBytes(key))
-	w.garbage.shrink(keyRecordBytes(key))
+	w.reclaimer.garbage.bytes.Add(keyRecordBytes(key))
+	w.reclaimer.garbage.shrink(keyRecordBytes(key))
 	return nil
 }
 

@@ -26,7 +26,7 @@ func (s *Store) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error {
 		w.entries[i] = kv.Entry{Key: refs[i].Key, Version: refs[i].Version}
 	}
 	return w.inPieces(ctx, backgroundReads, func(w *work, places []place) error {
-		w.awaitReclaim(ctx)
+		w.reclaimer.awaitSpace(ctx)
 		return w.commitPiece(places, (*work).purgeKey)
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 )
 
@@ -20,10 +19,11 @@ const (
 )
 
 // releaseDropped starts to free the space of partitions whose ranges were just deleted.
-func (e *engine) releaseDropped(ctx context.Context) error {
-	defer e.garbage.dropped.Store(true)
-	if e.room.admit(forValue, 0, time.Now()) != nil { // The disk is full, so request a full compaction.
-		sleep.Wake(e.garbage.urgent)
+func (r *reclaimer) releaseDropped(ctx context.Context) error {
+	e := r.engine
+	defer r.request(partitionsDropped)
+	if e.room.admit(forValue, 0, time.Now()) != nil {
+		r.request(diskFull)
 		if !e.room.spares(int(e.memTableBytes(e.room.total()))) {
 			return nil
 		}
@@ -34,50 +34,42 @@ func (e *engine) releaseDropped(ctx context.Context) error {
 	return nil
 }
 
-// droppedReclaim compacts the tables that dropped partitions share with others. It runs even under load,
-// because a node is often added to free space. It finds dropped partitions from the SSTables' metadata, so it
-// resumes after a restart. Only one goroutine may use it.
-type droppedReclaim struct {
-	*idleReclaim // provides the clock and the measurement of the write load
-
-	outcome *task.Task
-	nextTry time.Time
+// droppedState is what the reclaimer remembers between compactions of dropped partitions.
+type droppedState struct {
+	task    *task.Task
+	retryAt time.Time // the earliest time to retry after a failure
 }
 
-func newDroppedReclaim(idle *idleReclaim) *droppedReclaim {
-	e := idle.engine
-	e.garbage.dropped.Store(true)
-	return &droppedReclaim{idleReclaim: idle, outcome: task.New(e.stopping, e.log, reclaimTask)}
-}
-
-// compactIfDue compacts the ranges of dropped partitions, if any may have been dropped since it last succeeded.
-func (r *droppedReclaim) compactIfDue(ctx context.Context) {
+// checkDropped compacts the tables that dropped partitions share with others, if any may have been dropped since
+// it last succeeded. It runs even under load, because a node is often added to free space. It finds dropped
+// partitions from the SSTables' metadata, so it resumes after a restart.
+func (r *reclaimer) checkDropped(ctx context.Context) {
 	e := r.engine
-	due := e.garbage.dropped.Load() && !r.now().Before(r.nextTry) && e.placement.refusal() == nil
+	due := r.isPending(partitionsDropped) && !r.now().Before(r.dropped.retryAt) && e.placement.refusal() == nil
 	if !due || !e.db.Metrics().Table.InitialStatsCollectionComplete {
 		return
 	}
-	e.garbage.dropped.Store(false)
+	r.take(partitionsDropped)
 	err := r.compactDropped(ctx)
 	if err != nil {
-		e.garbage.dropped.Store(true)
+		r.request(partitionsDropped)
 	}
 	if ctx.Err() != nil || errors.Is(err, errInterrupted) {
 		return
 	}
-	r.outcome.Report(unexplained(err))
+	r.dropped.task.Report(unexplained(err))
 	if err != nil {
-		r.nextTry = r.now().Add(firstReclaimRetry)
+		r.dropped.retryAt = r.now().Add(firstReclaimRetry)
 	}
 }
 
 // compactDropped compacts the range of each dropped partition, with pauses in between. It returns
 // errInterrupted if it had to stop early, and otherwise the first error.
-func (r *droppedReclaim) compactDropped(ctx context.Context) error {
+func (r *reclaimer) compactDropped(ctx context.Context) error {
 	e := r.engine
-	partitions, failure := e.droppedPartitions()
+	partitions, failure := r.droppedPartitions()
 	for _, p := range partitions {
-		if !e.hasNoEntries(p) { // The partition has received new entries.
+		if !r.hasNoEntries(p) { // The partition has received new entries.
 			continue
 		}
 		span := partitionSpan(p)
@@ -85,11 +77,9 @@ func (r *droppedReclaim) compactDropped(ctx context.Context) error {
 			continue
 		}
 		began := r.now()
-		e.garbage.working.Store(true)
-		failure = cmp.Or(failure, e.db.Compact(ctx, span.Start, span.End, false))
-		e.garbage.working.Store(false)
+		failure = cmp.Or(failure, r.compactRange(ctx, span))
 		rest := r.now().Sub(began)
-		if !r.idle() {
+		if !r.isIdle() {
 			rest *= busyRest
 		}
 		if !r.pause(ctx, rest) {
@@ -100,7 +90,8 @@ func (r *droppedReclaim) compactDropped(ctx context.Context) error {
 }
 
 // droppedPartitions returns the empty partitions in the tables that may have range deletions.
-func (e *engine) droppedPartitions() (partitions []int, err error) {
+func (r *reclaimer) droppedPartitions() (partitions []int, err error) {
+	e := r.engine
 	tables, err := e.tables()
 	for i := range tables {
 		t := &tables[i]
@@ -111,10 +102,10 @@ func (e *engine) droppedPartitions() (partitions []int, err error) {
 		partitions = append(partitions, e.extentOf(t.Smallest.UserKey, t.Largest.UserKey).Closed...)
 	}
 	slices.Sort(partitions)
-	return slices.DeleteFunc(slices.Compact(partitions), func(p int) bool { return !e.hasNoEntries(p) }), err
+	return slices.DeleteFunc(slices.Compact(partitions), func(p int) bool { return !r.hasNoEntries(p) }), err
 }
 
-func (e *engine) hasNoEntries(partition int) bool {
-	held, _, known := e.droppable(partition)
+func (r *reclaimer) hasNoEntries(partition int) bool {
+	held, _, known := r.engine.droppable(partition)
 	return known && held.entries == 0
 }

@@ -54,44 +54,13 @@ type passProgress struct {
 	failure error  // the first error of any step
 }
 
-// idleReclaim frees the space of an idle engine. Only one goroutine may use it.
-type idleReclaim struct {
-	engine *engine
-	task   *task.Task
-	now    func() time.Time
-	// pause waits between two steps, and reports whether the pass may continue.
-	pause func(context.Context, time.Duration) bool
-
-	load     writeLoad
+// idleState is what the reclaimer remembers between idle passes.
+type idleState struct {
+	task     *task.Task
 	backlog  backlog
 	progress passProgress
 	failures int       // the number of consecutive failed passes
 	retryAt  time.Time // the earliest time to retry a failed pass
-}
-
-func newIdleReclaim(e *engine, now func() time.Time) *idleReclaim {
-	r := &idleReclaim{engine: e, task: task.New(e.stopping, e.log, reclaimTask), now: now, pause: e.garbage.pause}
-	r.load = writeLoad{since: now(), logged: e.db.Metrics().WAL.BytesIn}
-	if e.tableBytes() >= e.leastGarbage() {
-		r.backlog = sampleBacklog
-	}
-	return r
-}
-
-// leastGarbage returns the smallest amount of garbage that is worth a pass, which is about one table.
-func (e *engine) leastGarbage() int64 { return e.memTableBytes(e.room.total()) / 4 }
-
-// pause reports whether it waited for all of d. It returns early if the disk becomes nearly full.
-func (g *garbage) pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-g.urgent:
-		sleep.Wake(g.urgent) // The reclaimer's loop must receive it too.
-		return false
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // writeLoad is the latest measurement of how fast the log grows.
@@ -101,8 +70,8 @@ type writeLoad struct {
 	idle   bool
 }
 
-// idle reports whether the store wrote little during the latest measurement.
-func (r *idleReclaim) idle() bool {
+// isIdle reports whether the store wrote little during the latest measurement.
+func (r *reclaimer) isIdle() bool {
 	now := r.now()
 	elapsed := now.Sub(r.load.since)
 	if elapsed >= idleWindow {
@@ -113,41 +82,41 @@ func (r *idleReclaim) idle() bool {
 	return r.load.idle
 }
 
-// check runs a pass if one is due and the store is idle.
-func (r *idleReclaim) check(ctx context.Context) {
+// checkIdle runs a pass if one is due and the store is idle.
+func (r *reclaimer) checkIdle(ctx context.Context) {
 	e := r.engine
-	if e.garbage.unblocked.Swap(false) {
-		r.task.Report(nil)
-		r.retryAt = time.Time{}
+	if r.take(tablesReadable) {
+		r.idle.task.Report(nil)
+		r.idle.retryAt = time.Time{}
 	}
-	if !r.idle() || e.placement.refusal() != nil {
+	if !r.isIdle() || e.placement.refusal() != nil {
 		return
 	}
 	before := e.tableBytes()
-	if e.garbage.shrunk.Load() >= max(before/garbageShare, e.leastGarbage()) {
-		e.garbage.shrunk.Store(0)
-		r.backlog = passBacklog
-		r.progress = passProgress{}
-		r.retryAt = time.Time{}
-	} else if r.backlog == noBacklog || r.now().Before(r.retryAt) {
+	if r.garbage.shrunk.Load() >= max(before/garbageShare, e.leastGarbage()) {
+		r.garbage.shrunk.Store(0)
+		r.idle.backlog = passBacklog
+		r.idle.progress = passProgress{}
+		r.idle.retryAt = time.Time{}
+	} else if r.idle.backlog == noBacklog || r.now().Before(r.idle.retryAt) {
 		return
 	}
 	err := r.pass(ctx)
 	if ctx.Err() != nil || errors.Is(err, errInterrupted) {
 		return
 	}
-	r.progress = passProgress{}
-	r.task.Report(unexplained(err))
+	r.idle.progress = passProgress{}
+	r.idle.task.Report(unexplained(err))
 	if err != nil {
 		backoff := sleep.Backoff{First: firstReclaimRetry, Max: lastReclaimRetry}
-		delay := backoff.Delay(r.failures)
-		r.failures++
-		r.retryAt = r.now().Add(delay)
+		delay := backoff.Delay(r.idle.failures)
+		r.idle.failures++
+		r.idle.retryAt = r.now().Add(delay)
 		e.log.Warn("cannot reclaim disk space", "dir", e.dir, "retry_in", delay.Round(time.Second), "error", plain(err))
 		return
 	}
-	r.backlog = noBacklog
-	r.failures = 0
+	r.idle.backlog = noBacklog
+	r.idle.failures = 0
 	if freed := before - e.tableBytes(); freed >= e.leastGarbage() {
 		e.log.Info("reclaimed disk space", "dir", e.dir, "bytes", freed)
 	}
@@ -155,39 +124,39 @@ func (r *idleReclaim) check(ctx context.Context) {
 
 // pass compacts the ranges that have enough garbage, and then trims the logs. It returns errInterrupted if it
 // had to stop early, and otherwise the first error.
-func (r *idleReclaim) pass(ctx context.Context) error {
-	plan, err := r.engine.planReclaim(ctx)
+func (r *reclaimer) pass(ctx context.Context) error {
+	plan, err := r.plan(ctx)
 	if err != nil {
 		return err
 	}
-	large := len(plan.steps) > sampleSteps || r.engine.scanBytes() > maxUnsampled
-	if r.backlog == sampleBacklog && large {
+	large := len(plan.steps) > sampleSteps || r.scanBytes() > maxUnsampled
+	if r.idle.backlog == sampleBacklog && large {
 		found, err := r.sample(ctx, plan)
 		if err != nil || !found {
 			return err
 		}
 	}
-	r.backlog = passBacklog
+	r.idle.backlog = passBacklog
 	for _, step := range plan.steps {
-		done := bytes.Compare(step.End, r.progress.next) <= 0
+		done := bytes.Compare(step.End, r.idle.progress.next) <= 0
 		if done || !plan.mayHaveGarbage(step) {
 			continue
 		}
 		began := r.now()
-		err := r.engine.compactIfWasteful(ctx, step)
-		r.progress.failure = cmp.Or(r.progress.failure, err)
-		r.progress.next = step.End
+		err := r.compactIfWasteful(ctx, step)
+		r.idle.progress.failure = cmp.Or(r.idle.progress.failure, err)
+		r.idle.progress.next = step.End
 		if !r.rest(ctx, began) {
 			return errInterrupted
 		}
 	}
-	err = errors.Join(r.engine.reclaimJournal(ctx), r.engine.trimLogs(ctx))
-	return cmp.Or(r.progress.failure, err)
+	err = errors.Join(r.engine.reclaimJournal(ctx), r.trimLogs(ctx))
+	return cmp.Or(r.idle.progress.failure, err)
 }
 
 // rest pauses for as long as the work since began took, and reports whether the pass may continue.
-func (r *idleReclaim) rest(ctx context.Context, began time.Time) bool {
-	return r.pause(ctx, r.now().Sub(began)) && r.idle()
+func (r *reclaimer) rest(ctx context.Context, began time.Time) bool {
+	return r.pause(ctx, r.now().Sub(began)) && r.isIdle()
 }
 
 // mayHaveGarbage reports whether a table above the lowest level overlaps the range. The lowest level
@@ -198,26 +167,24 @@ func (p reclaimPlan) mayHaveGarbage(keys pebble.KeyRange) bool {
 	})
 }
 
-func (e *engine) compactIfWasteful(ctx context.Context, keys pebble.KeyRange) error {
-	wasteful, err := e.wasteful(ctx, keys)
+func (r *reclaimer) compactIfWasteful(ctx context.Context, keys pebble.KeyRange) error {
+	wasteful, err := r.wasteful(ctx, keys)
 	if err != nil || !wasteful {
 		return err
 	}
-	e.garbage.working.Store(true)
-	defer e.garbage.working.Store(false)
-	return e.db.Compact(ctx, keys.Start, keys.End, false)
+	return r.compactRange(ctx, keys)
 }
 
 // wasteful reports whether a range has enough garbage to be compacted. Its garbage is the records that an
 // iterator reads but does not return. They count with their size before compression, because their size on
 // disk is unknown and may be as large.
-func (e *engine) wasteful(ctx context.Context, keys pebble.KeyRange) (bool, error) {
-	size, err := e.db.EstimateDiskUsage(keys.Start, keys.End)
+func (r *reclaimer) wasteful(ctx context.Context, keys pebble.KeyRange) (bool, error) {
+	size, err := r.engine.db.EstimateDiskUsage(keys.Start, keys.End)
 	if err != nil {
 		return false, err
 	}
 	enough := max(1, int64(size)/rangeGarbageShare)
 	hasEnough := func(m measurement) bool { return m.garbage() >= enough }
-	found, err := e.measureGarbage(ctx, keys, scanCheck, hasEnough)
+	found, err := r.measureGarbage(ctx, keys, scanCheck, hasEnough)
 	return err == nil && hasEnough(found), err
 }

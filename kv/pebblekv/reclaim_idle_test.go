@@ -15,7 +15,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -24,7 +23,7 @@ type idleStore struct {
 	*Store
 	t       *testing.T
 	engine  *engine
-	reclaim *idleReclaim
+	reclaim *reclaimer
 	clock   time.Time
 	pauses  []time.Duration
 }
@@ -41,17 +40,20 @@ func idleConfig(fs vfs.FS) config {
 
 func openIdle(t *testing.T, cfg config) *idleStore {
 	t.Helper()
+	cfg.pace.reclaimCheck = time.Hour // The reclaimer must run no checks of its own.
 	s := &idleStore{Store: mustOpen(t, cfg), t: t, clock: time.Unix(0, 0)}
 	t.Cleanup(func() { s.Close() })
 	s.engine = s.now.Load().engine
-	s.reclaim = newIdleReclaim(s.engine, func() time.Time {
+	s.reclaim = s.engine.reclaimer
+	s.reclaim.now = func() time.Time {
 		s.clock = s.clock.Add(clockTick)
 		return s.clock
-	})
+	}
 	s.reclaim.pause = func(_ context.Context, d time.Duration) bool {
 		s.pauses = append(s.pauses, d)
 		return true
 	}
+	s.reclaim.prepare()
 	return s
 }
 
@@ -67,7 +69,7 @@ func (s *idleStore) reopen() *idleStore {
 func (s *idleStore) checkAfter(d time.Duration) int {
 	s.clock = s.clock.Add(d)
 	s.pauses = nil
-	s.reclaim.check(s.t.Context())
+	s.reclaim.checkIdle(s.t.Context())
 	return len(s.pauses)
 }
 
@@ -82,7 +84,7 @@ func (s *idleStore) apply(entries []kv.Entry) {
 func (s *idleStore) fill(entries []kv.Entry) int64 {
 	s.t.Helper()
 	s.apply(entries)
-	if err := s.engine.compact(s.t.Context()); err != nil {
+	if err := s.engine.reclaimer.compactAll(s.t.Context()); err != nil {
 		s.t.Fatal(err)
 	}
 	return s.engine.tableBytes()
@@ -200,7 +202,7 @@ func TestSampleFindsGarbageAfterRestart(t *testing.T) {
 	s.fill(entries)
 	s.apply(entriesOf(400, func(i int) kv.Entry { return wideEntry(10_000+i, 8) }))
 	s = s.reopen()
-	plan, err := s.engine.planReclaim(t.Context())
+	plan, err := s.reclaim.plan(t.Context())
 	if err != nil || len(plan.steps) <= sampleSteps {
 		t.Fatalf("the store has %d steps, which is too few for a sample: %v", len(plan.steps), err)
 	}
@@ -350,18 +352,18 @@ func TestFailedPassContinuesAndBacksOff(t *testing.T) {
 func TestPauseEndsOnCloseOrFullDisk(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := garbage{urgent: make(chan struct{}, 1)}
+		r := newReclaimer(&engine{config: new(config), stopping: t.Context()})
 		began := time.Now()
-		if !g.pause(t.Context(), time.Minute) || time.Since(began) != time.Minute {
+		if !r.pause(t.Context(), time.Minute) || time.Since(began) != time.Minute {
 			t.Errorf("a pause of a minute took %v", time.Since(began))
 		}
 		closed, cancel := context.WithCancel(t.Context())
 		cancel()
-		if g.pause(closed, time.Minute) {
+		if r.pause(closed, time.Minute) {
 			t.Error("the pause continued after Close")
 		}
-		sleep.Wake(g.urgent)
-		if g.pause(t.Context(), time.Minute) || len(g.urgent) == 0 {
+		r.request(diskFull)
+		if r.pause(t.Context(), time.Minute) || !r.isPending(diskFull) {
 			t.Error("the pause ignored or consumed the signal of a full disk")
 		}
 	})
@@ -371,7 +373,9 @@ func TestReclaimerFreesSpaceInTheBackground(t *testing.T) {
 	t.Parallel()
 	cfg := idleConfig(vfs.NewMem())
 	cfg.pace.reclaimCheck = time.Millisecond
-	s := openIdle(t, cfg)
+	s := &idleStore{Store: mustOpen(t, cfg), t: t} // Unlike openIdle, this leaves the checks to the reclaimer.
+	defer s.Close()
+	s.engine = s.now.Load().engine
 	entries := incompressibleEntries()
 	full := s.fill(entries)
 	s.delete(entries)

@@ -32,7 +32,7 @@ func TestReclaimsPartLargerThanReserve(t *testing.T) {
 		untilTaken(t, s, m, deletionOf(entry(i)))
 	}
 	e := s.now.Load().engine
-	if err := e.compact(t.Context()); err != nil {
+	if err := e.reclaimer.compactAll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := e.db.Metrics().Table.Local.LiveSize, uint64(keys*value*85/100); got > want {

@@ -2,7 +2,6 @@ package pebblekv
 
 import (
 	"context"
-	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -14,21 +13,21 @@ import (
 const maxLogs = 6
 
 // trimLogs rotates the logs until each has been replaced.
-func (e *engine) trimLogs(ctx context.Context) error {
-	e.garbage.trimming.Store(true)
-	defer e.garbage.trimming.Store(false)
+func (r *reclaimer) trimLogs(ctx context.Context) error {
+	r.setActivity(trimmingLogs)
+	defer r.setActivity(inactive)
 	for range maxLogs {
-		if err := e.flushMemTables(ctx); err != nil {
+		if err := r.engine.flushMemTables(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// trimmingFS is a file system that replaces logs instead of reusing them while trimming is set.
+// trimmingFS is a file system that replaces logs instead of reusing them while the reclaimer trims them.
 type trimmingFS struct {
 	vfs.FS
-	trimming *atomic.Bool
+	reclaimer *reclaimer
 }
 
 func (fs trimmingFS) Unwrap() vfs.FS { return fs.FS }
@@ -36,7 +35,7 @@ func (fs trimmingFS) Unwrap() vfs.FS { return fs.FS }
 // ReuseForWrite may remove the old log and create a new one, as [vfs.FS] allows. It reuses a log that
 // cannot be removed, because Pebble does not survive an error here.
 func (fs trimmingFS) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if !fs.trimming.Load() {
+	if !fs.reclaimer.is(trimmingLogs) {
 		return fs.FS.ReuseForWrite(from, to, category)
 	}
 	if err := fs.Remove(from); err != nil {

@@ -20,15 +20,14 @@ const (
 
 // sample measures the garbage at evenly spaced places, and reports whether a pass is needed. Keys are hashed to
 // partitions, so deletes are spread over the tables. Its only error is errInterrupted.
-func (r *idleReclaim) sample(ctx context.Context, plan reclaimPlan) (bool, error) {
-	e := r.engine
+func (r *reclaimer) sample(ctx context.Context, plan reclaimPlan) (bool, error) {
 	var shares float64
 	for _, keys := range plan.probes {
 		if !plan.mayHaveGarbage(keys) {
 			continue
 		}
 		began := r.now()
-		found, err := e.measureGarbage(ctx, keys, 1, func(m measurement) bool { return m.entries > 1 && m.read >= probeBytes })
+		found, err := r.measureGarbage(ctx, keys, 1, func(m measurement) bool { return m.entries > 1 && m.read >= probeBytes })
 		if !r.rest(ctx, began) {
 			return false, errInterrupted
 		}
@@ -38,12 +37,13 @@ func (r *idleReclaim) sample(ctx context.Context, plan reclaimPlan) (bool, error
 		shares += float64(found.garbage()) / float64(max(1, found.read))
 	}
 	// Scale by the compression ratio, because garbage may compress worse than the live entries.
-	compression := max(1, float64(e.scanBytes())/float64(max(1, e.tableBytes())))
+	compression := max(1, float64(r.scanBytes())/float64(max(1, r.engine.tableBytes())))
 	return shares/sampleSteps*compression >= 1.0/rangeGarbageShare, nil
 }
 
 // scanBytes returns about how much a pass over the whole store reads, before compression.
-func (e *engine) scanBytes() int64 {
+func (r *reclaimer) scanBytes() int64 {
+	e := r.engine
 	stored := e.ledger.load()
 	return max(e.tableBytes(), sizing.Uncompressed(stored.entries, stored.bytes))
 }
@@ -79,7 +79,8 @@ func (m measurement) garbage() int64 { return m.read - m.live }
 
 // measureGarbage scans a key range to measure its garbage. It calls enough at intervals of the given number of
 // entries, and stops early if that returns true.
-func (e *engine) measureGarbage(ctx context.Context, keys pebble.KeyRange, every int64, enough func(measurement) bool) (m measurement, _ error) {
+func (r *reclaimer) measureGarbage(ctx context.Context, keys pebble.KeyRange, every int64, enough func(measurement) bool) (m measurement, _ error) {
+	e := r.engine
 	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: keys.Start, UpperBound: keys.End})
 	if err != nil {
 		return m, err

@@ -52,8 +52,8 @@ func TestSampleReadsLittleOfCompressedStore(t *testing.T) {
 	s = s.reopen()
 	before := s.cfg.meter.prompt.Load()
 	s.checkAfter(time.Hour)
-	if read := s.cfg.meter.prompt.Load() - before; read == 0 || read > s.engine.scanBytes()/4 {
-		t.Errorf("%d of %d bytes were read", read, s.engine.scanBytes())
+	if read := s.cfg.meter.prompt.Load() - before; read == 0 || read > s.reclaim.scanBytes()/4 {
+		t.Errorf("%d of %d bytes were read", read, s.reclaim.scanBytes())
 	}
 }
 
@@ -68,7 +68,7 @@ func TestSampleIgnoresGarbageOfDerivedRecords(t *testing.T) {
 		must(t, s.engine.db.Flush())
 	}
 	s.clock = s.clock.Add(time.Hour) // The store is idle again.
-	plan, err := s.engine.planReclaim(t.Context())
+	plan, err := s.reclaim.plan(t.Context())
 	must(t, err)
 	if due, err := s.reclaim.sample(t.Context(), plan); due || err != nil {
 		t.Errorf("the sample returns %t, %v; want false, nil", due, err)

@@ -94,7 +94,7 @@ func (s *Store) watch(ctx context.Context) {
 			earlier := faults.note(unexplained(cause))
 			s.replaceEngine(ctx, c.engine, cause, earlier)
 		case <-s.room.wanted:
-			s.reclaim(c.engine)
+			c.engine.reclaimer.noteReserveReached()
 		case <-s.roomAgain(c.engine):
 			s.replaceEngine(ctx, c.engine, fmt.Errorf("%w: %s is being reopened for writing", kv.ErrFull, s.cfg.dir), 0)
 		}

@@ -87,7 +87,7 @@ func TestRetainedEntriesCanBeSalvagedAfterTheStoreIsEmptied(t *testing.T) {
 	for _, e := range d.model.sure {
 		must(t, s.Purge(t.Context(), []kv.Ref{{Key: e.Key, Version: e.Version}}, nil))
 	}
-	must(t, s.now.Load().engine.compact(t.Context()))
+	must(t, s.now.Load().engine.reclaimer.compactAll(t.Context()))
 	if report := c.Report(); !c.Rebuilding() || report.Found > 0 || len(report.Incidents) > 0 {
 		t.Errorf("the store is rebuilding: %t, and reports %+v", c.Rebuilding(), report)
 	}

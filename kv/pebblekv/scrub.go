@@ -89,7 +89,7 @@ func (s *Store) keepReverifying(ctx context.Context) {
 		err := s.reverify(ctx)
 		if e := s.now.Load().engine; e != nil && failing && err == nil { // Failed compactions may succeed now.
 			e.upkeep.clear()
-			e.garbage.unblocked.Store(true)
+			e.reclaimer.request(tablesReadable)
 		}
 		failing = err != nil
 		return err

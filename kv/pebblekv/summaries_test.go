@@ -314,7 +314,7 @@ func TestDamagedDerivedRecordsCostOnlyARebuild(t *testing.T) {
 				}
 				awaitSummaries(t, s)
 				d.model.check(t, s)
-				must(t, s.now.Load().engine.compact(t.Context()))
+				must(t, s.now.Load().engine.reclaimer.compactAll(t.Context()))
 			})
 		}
 	}

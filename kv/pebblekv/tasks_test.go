@@ -95,17 +95,17 @@ func TestEveryTaskReportsAnUnknownError(t *testing.T) {
 		"flush and compaction": func(t *testing.T, s *Store, disk *failingDisk) {
 			overlapTables(t, s)
 			disk.fail(errUnknown, ".sst", errorfs.OpFileReadAt)
-			_ = s.now.Load().engine.compact(t.Context())
+			_ = s.now.Load().engine.reclaimer.compactAll(t.Context())
 		},
 		"disk space reclamation": func(t *testing.T, s *Store, disk *failingDisk) {
 			overlapTables(t, s)
 			disk.fail(errUnknown, ".sst", errorfs.OpFileReadAt)
-			s.now.Load().engine.garbage.shrink(1 << 30)
+			s.now.Load().engine.reclaimer.garbage.shrink(1 << 30)
 		},
 		"deletion of obsolete files": func(t *testing.T, s *Store, disk *failingDisk) {
 			disk.fail(errUnknown, ".sst", errorfs.OpRemove)
 			overlapTables(t, s)
-			must(t, s.now.Load().engine.compact(t.Context()))
+			must(t, s.now.Load().engine.reclaimer.compactAll(t.Context()))
 		},
 		"sync of SYNCED": func(t *testing.T, s *Store, disk *failingDisk) {
 			disk.fail(errUnknown, syncedName, errorfs.OpFileWriteAt)
@@ -289,7 +289,7 @@ func TestTableThatIsOpenOnWindowsIsDeletedLater(t *testing.T) {
 	defer s.Close()
 	e := s.now.Load().engine
 	overlapTables(t, s)
-	must(t, e.compact(t.Context()))
+	must(t, e.reclaimer.compactAll(t.Context()))
 	awaitTrue(t, "the first attempt", func() bool { return slices.Contains(e.undeleted.list(), first[0]) })
 	must(t, reader.Close())
 	awaitTrue(t, "the deletion", func() bool { return !slices.Contains(d.files(t, ".sst"), first[0]) })
