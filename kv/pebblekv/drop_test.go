@@ -239,6 +239,44 @@ func TestDropReadsNoEntriesAndFreesSpace(t *testing.T) {
 	}
 }
 
+func TestRequestToCompactDroppedPartitionsIsNotLost(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		dropsMore, interrupts, wantPending bool
+	}{
+		"undisturbed":                {},
+		"drop during the compaction": {dropsMore: true, wantPending: true},
+		"interrupted compaction":     {interrupts: true, wantPending: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cfg := idleConfig(vfs.NewMem())
+			cfg.partitions = 2 * reclaimParts
+			cfg.memTable = 4 << 20 // Neighbors share a table.
+			cfg.manualCompactions = true
+			s := openIdle(t, cfg)
+			s.fill(entriesOf(3200, func(i int) kv.Entry { return wideEntry(i, 4000) }))
+			s.reclaim.take(partitionsDropped) // Opening has made this request.
+			s.drop(1)
+			paused := false
+			s.reclaim.pause = func(context.Context, time.Duration) bool {
+				paused = true
+				if c.dropsMore {
+					s.drop(3)
+				}
+				return !c.interrupts
+			}
+			awaitTrue(t, "the compaction", func() bool {
+				s.reclaim.checkDropped(t.Context())
+				return paused
+			})
+			if got := s.reclaim.isPending(partitionsDropped); got != c.wantPending {
+				t.Errorf("a request is pending: got %t, want %t", got, c.wantPending)
+			}
+		})
+	}
+}
+
 func TestSalvageSkipsDroppedEntries(t *testing.T) {
 	t.Parallel()
 	for _, flushed := range []bool{false, true} {
