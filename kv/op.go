@@ -115,7 +115,7 @@ type Result struct {
 	// Computed reports that a Get ran its Op.Change. Only Entry.Value is then set, and holds the function's answer.
 	Computed bool
 	// Expired is set if a write replaced an entry that had already expired, and holds that entry's expiry time.
-	// It is always 0 if the cluster's feature level is below 2, and is undefined after a Blind write.
+	// It is undefined after a Blind write.
 	Expired int64
 	// Receipt counts the replicas that took part. The coordinator fills it in.
 	Receipt Receipt

@@ -13,7 +13,7 @@ import (
 
 var _ damage.ControlSource = (*Store)(nil)
 
-// DamageControl returns the interface through which a node repairs the store. Other programs do not need it.
+// DamageControl implements [damage.ControlSource].
 func (s *Store) DamageControl() damage.Control { return control{s} }
 
 // control is the store's side of the repair of damage.

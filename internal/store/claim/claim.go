@@ -33,7 +33,7 @@ const (
 	flagMissing, flagContended = 1, 2
 )
 
-// Journal is the number of a journal, below Journals. Releases before feature.Journals have only journal 0.
+// Journal is the number of a journal, below Journals.
 type Journal uint8
 
 // Journals is the number of journals that a cluster can have.

@@ -7,8 +7,7 @@ import (
 )
 
 // A diversion makes a key's coordinator leave all writes of the key to the executor for a time, without storing
-// anything. It is a contended claim whose condition never holds, with the time in place of Seq. Releases up to 0.6.0
-// therefore follow it too, but always for MinDiversion.
+// anything. It is a contended claim whose condition never holds, with the time in place of Seq.
 
 // The limits on the duration of a diversion.
 const (

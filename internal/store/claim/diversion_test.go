@@ -26,7 +26,6 @@ func TestDiversionRefusesWritesForItsDuration(t *testing.T) {
 	}
 }
 
-// Releases up to 0.6.0 evaluate a diversion like any other conditional write.
 func TestConditionOfADiversionNeverHolds(t *testing.T) {
 	t.Parallel()
 	op := Diversions([]string{"k"}, MinDiversion)[0]

@@ -28,8 +28,7 @@ const (
 	hintBytes = len(hintTag) + 8
 )
 
-// VolatileHint encodes a Filter with OrVolatile as the Prefix of a peer.ScanRequest that has Ranges. Releases up to
-// 0.6.0 reject new flags, but ignore that field and return all entries, so the sender must filter them too.
+// VolatileHint encodes a Filter with OrVolatile as the Prefix of a peer.ScanRequest that has Ranges.
 func VolatileHint(since uint64) []byte { return binary.BigEndian.AppendUint64([]byte(hintTag), since) }
 
 // ParseVolatileHint is the inverse of [VolatileHint].

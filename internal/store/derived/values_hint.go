@@ -9,7 +9,7 @@ import (
 const valuesTag = "\xffvalues"
 
 // ValuesHint lets a replica list entries without the values that another replica sends. It travels as the Prefix of a
-// peer.ScanRequest that has Ranges. Releases up to 0.12.0 ignore it, and send all values.
+// peer.ScanRequest that has Ranges.
 type ValuesHint struct {
 	// ListedBytes limits a page as if it had all values, so that the replicas of a partition stop at about the same key.
 	ListedBytes int

@@ -7,7 +7,7 @@ import (
 )
 
 // Invite lets the replica with a storage ID answer a Promise or Withdraw although the key's partition is damaged there.
-// The IDs travel as the operation's value, which 0.6.0 and earlier releases decode and ignore.
+// The IDs travel as the operation's value.
 func Invite(op *kv.Op, storage uint64) { op.Value = binary.BigEndian.AppendUint64(op.Value, storage) }
 
 // Invited returns the storage IDs that were passed to [Invite].

@@ -17,7 +17,7 @@ func Unreported(e *kv.Entry, now int64) int64 {
 }
 
 // NewReap returns a Delete that only replaces an entry with an unreported expiry. Its tombstone still
-// counts as expired. It needs feature.Notifications.
+// counts as expired.
 func NewReap(key []byte) kv.Op {
 	return kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: key, Expires: Reaped}, If: &kv.Condition{}}
 }

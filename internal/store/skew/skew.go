@@ -13,7 +13,7 @@ const (
 	// Timeout is the default deadline of an operation. A write can commit that long after it got its version.
 	Timeout = 10 * time.Second
 	// Backdate is how far a coordinator may backdate a version. One-round updates reuse the time of their
-	// predecessor. Releases up to 0.8.0 also backdate the records of loads that skip existing keys.
+	// predecessor.
 	Backdate = time.Second
 	// ClaimAge is the oldest claim that a transaction writes under. Its versions stay below the claim's.
 	ClaimAge = time.Second

@@ -13,8 +13,7 @@ const (
 	Disk
 	Redis
 	Memcached
-	// Custom is a store that an embedding program supplies. Releases up to 0.7.0 take it for Persistent if it is
-	// durable, and otherwise for Memory.
+	// Custom is a store that an embedding program supplies.
 	Custom
 )
 
