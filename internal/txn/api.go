@@ -2,7 +2,6 @@ package txn
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
@@ -15,7 +14,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/txn/session"
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -123,8 +121,15 @@ func (l *Layer) CorrectCounts(ctx context.Context, count func() ([]node.KeyCount
 	return keyspace.CorrectCounts(ctx, l.store, l.client, count)
 }
 
-// Clear deletes in one transaction the keys that list returns for a database; see [keyspace.Clear].
+// Clear deletes in one transaction the keys that list returns for a database; see [keyspace.Clear]. A nil Layer
+// deletes none.
 func (l *Layer) Clear(ctx context.Context, db int, list func() node.Page) (ok bool, err error) {
+	if l == nil {
+		return false, nil
+	}
+	if err := l.Enabled(); err != nil {
+		return false, err
+	}
 	return keyspace.Clear(ctx, l.journals, db, list)
 }
 
@@ -151,8 +156,11 @@ func (l *Layer) Measure(ctx context.Context, entries []node.Listed) error {
 // Snapshot opens a snapshot for a listing of all databases with values, in the order of partitions.
 // The caller must close it, and must list nothing before. A nil Layer's snapshot corrects nothing.
 func (l *Layer) Snapshot(ctx context.Context, req *node.ListRequest, partitions int) (*Snapshot, error) {
-	if errors.Is(l.Enabled(), feature.ErrDisabled) {
-		return export.WithoutTransactions(l.running), nil
+	if l == nil {
+		return export.WithoutTransactions(), nil
+	}
+	if err := l.Enabled(); err != nil {
+		return nil, err
 	}
 	return l.inboxes.Open(ctx, l.journals, l.node.Now, req, partitions)
 }

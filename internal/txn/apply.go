@@ -45,10 +45,8 @@ func (b *batch) apply(ctx context.Context) {
 			continue
 		}
 		requests++
-		if r.Session.TakesTimes() {
-			o.result.Times = o.request.Times
-			o.result.Times.Replicas += atReplicas
-		}
+		o.result.Times = o.request.Times
+		o.result.Times.Replicas += atReplicas
 		if o.handoff != nil { // it comes last, because it also moves the waiters that this batch registers
 			handoffs = append(handoffs, o)
 		} else {

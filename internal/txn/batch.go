@@ -203,7 +203,7 @@ func (e *executor) gather() {
 	for {
 		select {
 		case x := <-e.frames:
-			e.accept(x)
+			e.sessions.Accept(x)
 			continue
 		default:
 		}
@@ -216,7 +216,7 @@ func (e *executor) gather() {
 		}
 		select {
 		case x := <-e.frames:
-			e.accept(x)
+			e.sessions.Accept(x)
 		case <-timeout:
 			return
 		}

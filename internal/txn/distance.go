@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/txn/origin"
-	"github.com/thunderdb/thunderdb/internal/txn/storage"
 )
 
 // MeasureDistanceWith gives the layer the usual round trip to other nodes. node.Node.Attach calls it.
@@ -12,8 +11,6 @@ func (l *Layer) MeasureDistanceWith(usual func() time.Duration) { l.node.distanc
 
 // Distant reports whether a round trip to other nodes costs more than the CPU time of a message. l may be nil.
 func (l *Layer) Distant() bool { return l != nil && l.node.Distance() > 0 }
-
-var _ storage.Placed = (*attachedNode)(nil)
 
 // Distance returns the usual round trip to other nodes without load, or 0 if they are near. It is cheap.
 func (n *attachedNode) Distance() time.Duration {

@@ -75,17 +75,8 @@ func (g *background) divert(ctx context.Context, names []string) {
 		renew()
 	}
 	g.e.helpers.Go(func() {
-		for ctx.Err() == nil && sleep.For(ctx, renewalPeriod(len(names), duration)-took) {
+		for ctx.Err() == nil && sleep.For(ctx, duration/diversionRenewals-took) {
 			renew()
 		}
 	})
-}
-
-// renewalPeriod returns how often a diversion is renewed. Coordinators of releases up to 0.6.0 ignore its duration,
-// so that counts only if the keys are too many to renew so often.
-func renewalPeriod(keys int, duration time.Duration) time.Duration {
-	if keys <= maxQueuedKeys {
-		duration = claim.MinDiversion
-	}
-	return duration / diversionRenewals
 }

@@ -29,7 +29,7 @@ const (
 )
 
 // MultiKeyRequest returns the request that performs Gets, Deletes, and Puts of plain strings without a TTL, in order
-// and atomically. It ignores their conditions, and needs feature.AtomicCommands.
+// and atomically. It ignores their conditions.
 func MultiKeyRequest(ops []kv.Op) Request {
 	var groups Groups
 	readOnly := true

@@ -43,8 +43,7 @@ func (l *Layer) JournalsShareAllReplicas() bool {
 	return l.running() && l.store.Outages.MinFailures() == 0
 }
 
-// Prioritize briefly delays the other writers of some stored keys. It returns nil if the executor refuses, as those
-// of releases up to 0.8.0 always do.
+// Prioritize briefly delays the other writers of some stored keys. It returns nil if the executor refuses.
 func (l *Layer) Prioritize(ctx context.Context, keys []string) *Priority {
 	if !l.running() || l.cfg.Lossy {
 		return nil

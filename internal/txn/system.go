@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 
@@ -23,7 +22,7 @@ func systemPrograms() map[string]Program {
 	programs := map[string]Program{}
 	for name, method := range map[string]func(system, [][]byte) ([]byte, error){
 		format.CountProgram:    system.countClaims,
-		format.ClearProgram:    system.clearKeys,
+		format.ClearProgram:    system.markLastWrite,
 		format.ClearDBProgram:  system.clearDatabases,
 		format.PauseProgram:    system.pauseJournal,
 		format.SettleProgram:   system.checkpoint,
@@ -102,20 +101,16 @@ func (s system) countClaims([][]byte) ([]byte, error) {
 	return claims.Encode(), nil
 }
 
-// clearKeys without arguments answers with a mark. Given that and keys, it deletes them unless a
-// transaction has written since the mark, and answers whether it has done so.
-func (s system) clearKeys(args [][]byte) ([]byte, error) {
+// markLastWrite answers with the mark for clearDatabases.
+func (s system) markLastWrite([][]byte) ([]byte, error) {
 	var mark Encoder
 	mark.Uint(s.e.journal.LastWrite)
-	if len(args) == 0 {
-		return mark, nil
-	}
-	batchWrote := slices.ContainsFunc(s.tx.batch().outcomes, func(o outcome) bool { return o.wrote })
-	return s.deleteIf(bytes.Equal(mark, args[0]) && !batchWrote, args[1:]), nil
+	return mark, nil
 }
 
-// clearDatabases is like clearKeys with a mark, but only writes to some databases prevent the deletion. Its first
-// argument has two bytes: the first of those databases, and the one after the last.
+// clearDatabases takes a range of databases, a mark and keys. It deletes the keys unless a transaction has written to
+// those databases since the mark, and answers whether it has done so. The range has two bytes: the first database, and
+// the one after the last.
 func (s system) clearDatabases(args [][]byte) ([]byte, error) {
 	if len(args) < 2 || len(args[0]) != 2 {
 		return nil, format.ErrMalformed
@@ -131,12 +126,9 @@ func (s system) clearDatabases(args [][]byte) ([]byte, error) {
 		db := namespace.Of(k.Entry.Key)
 		return k.Next != nil && first <= db && db < end
 	})
-	return s.deleteIf(!headLost && !committed && !pending, args[2:]), nil
-}
-
-// deleteIf deletes keys if quiet is set, and returns quiet as an answer.
-func (s system) deleteIf(quiet bool, names [][]byte) []byte {
+	quiet := !headLost && !committed && !pending
 	if quiet {
+		names := args[2:]
 		s.prefetch(names)
 		for _, name := range names {
 			s.tx.Delete(name)
@@ -144,7 +136,7 @@ func (s system) deleteIf(quiet bool, names [][]byte) []byte {
 	}
 	var answer Encoder
 	answer.Bool(quiet)
-	return answer
+	return answer, nil
 }
 
 // pauseJournal answers whether it has paused the executor and, with an argument, whether all is written back.

@@ -111,7 +111,7 @@ func (e *executor) collectWaiters(ctx context.Context, replaced string) {
 		select {
 		case <-ctx.Done():
 		case x := <-e.frames:
-			if !e.accept(x) {
+			if !e.sessions.Accept(x) {
 				continue
 			}
 			size := 0

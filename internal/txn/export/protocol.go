@@ -23,7 +23,7 @@ type requestKind int
 
 const (
 	// openRequest has the name of the reader's node. It is answered with the journal's last write and the executor's
-	// epoch. Releases up to 0.6.0 omit and ignore the name and the epoch, so nothing is forwarded from or to them.
+	// epoch.
 	openRequest requestKind = iota
 	// touchRequest only keeps the snapshot open.
 	touchRequest

@@ -27,8 +27,8 @@ var ErrSnapshotLost = errors.New("the export's snapshot was lost")
 // Snapshot corrects the pages of one listing. It is not safe for concurrent use.
 type Snapshot struct {
 	snapshotID
-	// enabled is set only for a snapshot of a cluster that ran no transactions. It reports whether it does so now.
-	enabled func() bool
+	// uncorrected is set only for a snapshot of a node without a transaction layer.
+	uncorrected bool
 	// frozen is set only for a snapshot of a cluster that accepts no writes.
 	frozen *frozen
 
@@ -48,8 +48,8 @@ type Snapshot struct {
 	stopRenewing func()
 }
 
-// WithoutTransactions returns a snapshot that corrects nothing. It is lost once enabled returns true.
-func WithoutTransactions(enabled func() bool) *Snapshot { return &Snapshot{enabled: enabled} }
+// WithoutTransactions returns a snapshot that corrects nothing. Its listing must have no large collections.
+func WithoutTransactions() *Snapshot { return &Snapshot{uncorrected: true} }
 
 // Open opens a snapshot for a listing of all databases with values, in the order of partitions. The caller must
 // close it, and must list nothing before. now returns the node's time in Unix milliseconds.
@@ -87,7 +87,7 @@ func (all *Inboxes) openAtExecutor(ctx context.Context, journals *keyspace.Journ
 		return nil, err
 	}
 	s.lastWrite = d.Uint()
-	epoch := d.Uint() // it is 0 from a release that does not forward
+	epoch := d.Uint()
 	s.inbox = all.add(s.snapshotID, epoch)
 	s.paused = paused
 
@@ -133,7 +133,7 @@ func lost(cause error) error {
 
 // Close releases the snapshot, even if ctx has ended.
 func (s *Snapshot) Close(ctx context.Context) {
-	if s.enabled != nil {
+	if s.uncorrected {
 		return
 	}
 	if s.frozen != nil {
@@ -191,8 +191,8 @@ func (s *Snapshot) send(ctx context.Context, kind requestKind, lastWrite uint64,
 // entry may be the stub of a large collection, which Parts can read until visit returns.
 func (s *Snapshot) Visit(ctx context.Context, page *node.Page, visit func(*node.Listed) error) error {
 	listed := page.Entries
-	if s.enabled != nil {
-		return s.visitUncorrected(listed, visit)
+	if s.uncorrected {
+		return visitUncorrected(listed, visit)
 	}
 	if s.frozen != nil {
 		return s.frozen.visit(ctx, page, visit)
@@ -236,10 +236,7 @@ func (s *Snapshot) check(ctx context.Context) error {
 	return err
 }
 
-func (s *Snapshot) visitUncorrected(listed []node.Listed, visit func(*node.Listed) error) error {
-	if s.enabled() {
-		return fmt.Errorf("%w: an upgrade has enabled transactions; start the export again", ErrSnapshotLost)
-	}
+func visitUncorrected(listed []node.Listed, visit func(*node.Listed) error) error {
 	for i := range listed {
 		if err := visit(&listed[i]); err != nil {
 			return err
@@ -324,9 +321,6 @@ func (s *Snapshot) visitBefore(listed []node.Listed, end position, visit func(*n
 // Parts calls visit for consecutive parts of the large collection whose stub Visit is visiting. Each
 // is an inline collection.
 func (s *Snapshot) Parts(ctx context.Context, stub *kv.Entry, visit func(part []byte, more bool) error) error {
-	if s.enabled != nil {
-		return fmt.Errorf("%w: an upgrade has enabled transactions; start the export again", ErrSnapshotLost)
-	}
 	t := collection.TypeOf(stub.ContentType)
 	count, _, err := collection.Stat(t, stub.Value)
 	if err != nil {

@@ -28,7 +28,7 @@ func (all *Saved) Serve(src Source, args [][]byte) ([]byte, error) {
 	kind := requestKind(d.Int())
 	id := decodeSnapshotID(d)
 	reader := ""
-	if kind == openRequest && d.More() {
+	if kind == openRequest {
 		reader = d.Text()
 	}
 	if d.Err() != nil || !id.valid() {

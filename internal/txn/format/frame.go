@@ -12,9 +12,6 @@ type Frame struct {
 	// Acks and Cancels are request IDs.
 	Acks, Cancels []uint64
 	Requests      []Request
-
-	// Release 85f0f7e neither sends nor reads the remaining fields, nor those of a request after Args.
-
 	// Capacity is the size of the largest answer that the origin has memory for.
 	Capacity int
 	Parts    []WantedPart
@@ -117,9 +114,6 @@ func DecodeFrame(body []byte) (*Frame, error) {
 			Program: d.Text(),
 			Args:    d.List(),
 		})
-	}
-	if !d.More() {
-		return f, d.Err()
 	}
 	f.Capacity = d.Int()
 	for i := range f.Requests {

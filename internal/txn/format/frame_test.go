@@ -31,21 +31,17 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// Release 85f0f7e ends a frame after its requests, and ignores what follows them.
-func TestFrameExtendsThatOfLevel1(t *testing.T) {
+func TestFrameIsDecodedAsItWasEncoded(t *testing.T) {
 	t.Parallel()
-	level1 := []byte{FrameMessage, 7, 2, 'n', '1', 3, 4, 1, 5, 0, 1, 6, 0, 100, 1, 'p', 1, 1, 'a'}
 	want := &Frame{
 		Session: 7, Member: "n1", Token: 3, Number: 4, Acks: []uint64{5}, Cancels: []uint64{},
-		Requests: []Request{{ID: 6, Left: 100 * time.Millisecond, Program: "p", Args: [][]byte{{'a'}}}},
+		Requests: []Request{{
+			ID: 6, Left: 100 * time.Millisecond, Program: "p", Args: [][]byte{{'a'}}, Brief: true, MaxReply: 9, Group: 1<<63 | 5,
+		}},
+		Capacity: 1 << 30, Parts: []WantedPart{{2, 1 << 20}},
 	}
-	if got, err := DecodeFrame(level1[1:]); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v", got, err)
-	}
-	want.Capacity, want.Parts, want.Requests[0].Brief, want.Requests[0].MaxReply = 1<<30, []WantedPart{{2, 1 << 20}}, true, 9
-	want.Requests[0].Group = 1<<63 | 5
 	encoded := want.Encode(nil)
-	if got, err := DecodeFrame(encoded[1:]); err != nil || !reflect.DeepEqual(got, want) || !bytes.HasPrefix(encoded, level1) {
+	if got, err := DecodeFrame(encoded[1:]); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v from %v", got, err, encoded)
 	}
 }

@@ -60,7 +60,7 @@ func ReplaceReceipt(answer []byte, r *kv.Receipt) []byte {
 	return slices.Replace(answer, 1, len(answer)-d.Len(), next...)
 }
 
-// Replaced appends a result's Existed and Expired. Below feature.Notifications, that is a flag.
+// Replaced appends a result's Existed and Expired.
 func (e *Encoder) Replaced(r *kv.Result) {
 	if r.Expired == 0 {
 		e.Bool(r.Existed)

@@ -18,30 +18,28 @@ const (
 	// with its session if it has blocked requests, and otherwise with 0.
 	WaitersMessage = 'w'
 	// JournalMessage precedes one of the four messages above with the number of a journal other than 0.
-	// It needs feature.Journals.
 	JournalMessage = 'j'
-	// RoomMessage asks for the free and the total bytes of a member's store. Releases after 0.6.0 add a flag,
-	// which says that they use substitute journals.
+	// RoomMessage asks for the free and the total bytes of a member's store. A true flag follows them, without
+	// which release 0.13.0 uses no substitute journals.
 	RoomMessage = 's'
 	// OrphansMessage brings trees and their keys to a replica, which answers with the trees that those do not refer to.
 	OrphansMessage = 'o'
 	// ClaimsMessage brings a ring version, a journal, an epoch and a partition to a member. It answers with the next
 	// partition to ask for, and the clients' keys before that one that have claims of earlier epochs. The answer is
-	// empty if it cannot tell without a scan. Releases up to 0.6.0 refuse it, which counts as an empty answer.
+	// empty if it cannot tell without a scan.
 	ClaimsMessage = 'l'
 	// ColdnessMessage brings trees and their keys to a replica, which answers with each one's rank for eviction.
 	ColdnessMessage = 'c'
 	// InterruptMessage asks a member to interrupt a long program. It answers whether it has done so.
 	InterruptMessage = 'i'
-	// CapacityMessage asks for a member's work memory for one request. It needs feature.LargeTransactions.
+	// CapacityMessage asks for a member's work memory for one request.
 	CapacityMessage = 'm'
 	// SavedMessage brings the saved keys of a snapshot to the exporting node, if that has asked for them. The answer
 	// says whether it has accepted them.
 	SavedMessage = 'x'
 	// SnapshotsMessage brings the epoch and the last write of journal 0 from a new executor. A member answers with its
-	// snapshots that can resume. Releases up to 0.6.0 refuse it, which counts as an empty answer.
+	// snapshots that can resume.
 	SnapshotsMessage = 'X'
-	// 'W' is reserved: release 0.7.0 sends it, and ignores the refusal.
 )
 
 // JournalPrefix returns what precedes a message about a journal.
@@ -70,10 +68,8 @@ const (
 	ImportProgram     = "import"
 	HandOffProgram    = "hand off"
 	PauseProgram      = "pause"
-	// PriorityProgram is optional. Releases up to 0.8.0 refuse it.
-	PriorityProgram = "priority"
-	// ClearDBProgram is optional. Releases up to 0.10.0 refuse it.
-	ClearDBProgram = "clear databases"
+	PriorityProgram   = "priority"
+	ClearDBProgram    = "clear databases"
 )
 
 // Nodes rely on each other to use these times and sizes.

@@ -29,7 +29,7 @@ type Result struct {
 	Tail [][]byte
 	// Lease covers the memory of a large answer. It stays on its node.
 	Lease *work.Lease
-	// Times is what the executor has spent on the request. It is not stored, and not sent to release 85f0f7e.
+	// Times is what the executor has spent on the request. It is not stored.
 	Times work.Times
 }
 

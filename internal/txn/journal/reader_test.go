@@ -10,6 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // segmentStore is a node with only blind writes and reads.
@@ -17,6 +18,8 @@ type segmentStore struct {
 	storage.Node
 	values map[string][]byte
 }
+
+func (segmentStore) Ring() *ring.Ring { return nil }
 
 func (s segmentStore) DoAll(_ context.Context, ops []kv.Op) []kv.Result {
 	results := make([]kv.Result, len(ops))

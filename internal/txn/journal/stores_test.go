@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // errInjected is not retried, so it causes no wait.
@@ -27,6 +28,8 @@ type fakeStores struct {
 	mu      sync.Mutex // serializes DoAll
 	entries map[string]kv.Entry
 }
+
+func (*fakeStores) Ring() *ring.Ring { return nil }
 
 func (s *fakeStores) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
 	s.mu.Lock()

@@ -17,11 +17,11 @@ func (e *testExecutor) block(key string) {
 	e.t.Helper()
 	frame := &format.Frame{Session: 1, Number: 1, Requests: []format.Request{{ID: 1}}}
 	first := session.NewExchange(e.t.Context(), frame, true)
-	e.Sessions.Accept(first, 1)
+	e.Sessions.Accept(first)
 	reply, err := first.Wait(e.t.Context())
 	must(e.t, err)
 	frame.Token = reply.Token
-	e.Sessions.Accept(session.NewExchange(e.t.Context(), frame, true), 1)
+	e.Sessions.Accept(session.NewExchange(e.t.Context(), frame, true))
 	e.Sessions.Block(e.Sessions.Queue()[0], &session.Block{Keys: [][]byte{[]byte(key)}, Classes: []string{""}}, nil, 1)
 	e.Sessions.Prune()
 }

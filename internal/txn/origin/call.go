@@ -241,7 +241,7 @@ func (o *Origin) finish(c *Call, r format.Result) {
 		return
 	}
 	r.Lease = r.Lease.TryShare()
-	if r.Lease == nil { // this node's executor has stopped, or an older one has sent the answer unasked
+	if r.Lease == nil { // this node's executor has stopped
 		r.Lease = o.client.Memory.Force(size)
 	}
 	o.frees = true

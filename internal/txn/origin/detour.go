@@ -16,8 +16,7 @@ import (
 //  1. The journal is down if its frames fail and a partial outage explains that. The origin keeps sending frames, and
 //     the first answer ends that state.
 //  2. A call takes a detour only if it cannot have committed. Package txnmodel/journals checks this rule.
-//  3. The substitute is the lowest home that is available, so that nodes agree on it. There is none while a member
-//     runs 0.6.0, which would look for the substitute's claims at the journal that is down.
+//  3. The substitute is the lowest home that is available, so that nodes agree on it.
 
 // stalledAfter is how long frames fail before a journal counts as down although its head is available. A takeover also
 // needs the journal's segments and the keys of its last commits, and the origin does not know those.
@@ -122,7 +121,7 @@ func (o *Origin) detour(c *Call) (left bool) {
 
 // substitute applies rule 3, and returns nil if there is none. The caller holds the mutex.
 func (c *Client) substitute(view *storage.OutageView) *Origin {
-	if !c.Homes.Several() {
+	if !c.Homes.Several {
 		return nil
 	}
 	for _, j := range c.Homes.Placement().Homes {

@@ -25,8 +25,7 @@ func (o *Origin) Deliver(session uint64, r *format.Reply) format.Presence {
 		o.signal() // Run may be idle, and has something to acknowledge
 	}
 	return format.Presence{
-		// Release 85f0f7e does not read Stopped, and may be about to serve an abandoned call.
-		Alive:   !o.closed && len(o.abandoned) == 0,
+		Alive:   !o.closed,
 		Stopped: append(slices.Collect(maps.Keys(o.stopped)), o.abandoned...),
 	}
 }

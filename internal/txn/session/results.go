@@ -39,7 +39,7 @@ func (t *Table) Finish(r *Request, result format.Result, seq uint64) format.Resu
 	}
 	s := r.Session
 	s.results[r.ID] = kept
-	return s.offer(&kept, s.Member == t.executor)
+	return kept.offer(s.Member == t.executor)
 }
 
 func (s *Session) dropResult(id uint64) {
@@ -56,9 +56,8 @@ func (s *Session) dropUncommittedResults() {
 }
 
 // offer returns what an origin is sent of a result without asking.
-func (s *Session) offer(k *keptResult, local bool) format.Result {
-	canDownload := !local && s.capacity != 0
-	if !canDownload || k.Status != format.StatusDone || k.Answer().Len() <= work.Free {
+func (k *keptResult) offer(local bool) format.Result {
+	if local || k.Status != format.StatusDone || k.Answer().Len() <= work.Free {
 		return k.Result
 	}
 	announcement := k.Part(k.committed(), 0, 0)
@@ -75,7 +74,7 @@ func (s *Session) reply(executor string, x *Exchange) *format.Reply {
 			r.More = true
 			break
 		}
-		offered := s.offer(&kept, x.local)
+		offered := kept.offer(x.local)
 		r.Results = append(r.Results, offered)
 		if !x.local {
 			size += offered.Answer().Len()

@@ -20,8 +20,6 @@ type Session struct {
 	// Unreachable suspends the session's waiters until its next frame.
 	Unreachable bool
 
-	// capacity is that of the last frame. It is 0 for release 85f0f7e.
-	capacity int
 	// lastFrame is the highest number of a frame.
 	lastFrame uint64
 	// silence counts periods of maintenance instead of time, because the executor may be the one that is paused.
@@ -38,9 +36,6 @@ type Session struct {
 
 // InExchange reports whether a frame waits for its reply. Otherwise the executor must push new results.
 func (s *Session) InExchange() bool { return s.exchange != nil }
-
-// TakesTimes reports whether the origin can read the times of a result.
-func (s *Session) TakesTimes() bool { return s.capacity != 0 }
 
 // Exchange is a frame that waits for its reply.
 type Exchange struct {
@@ -97,9 +92,8 @@ func (t *Table) session(id uint64) *Session {
 	return s
 }
 
-// Accept takes in a frame, unless that is delayed or from an origin that does not know its token yet. maxAnswer is
-// the size of the largest answer for its origin.
-func (t *Table) Accept(x *Exchange, maxAnswer int) (accepted bool) {
+// Accept takes in a frame, unless that is delayed or from an origin that does not know its token yet.
+func (t *Table) Accept(x *Exchange) (accepted bool) {
 	s := t.session(x.Session)
 	if x.Token != s.Token || x.Number <= s.lastFrame {
 		// The origin may have been to a successor, which would outdate the results that were not committed.
@@ -114,7 +108,6 @@ func (t *Table) Accept(x *Exchange, maxAnswer int) (accepted bool) {
 	s.exchange = x
 	s.Member = x.Member
 	s.lastFrame = x.Number
-	s.capacity = x.Capacity
 	s.silence = 0
 	if s.Unreachable {
 		s.Unreachable = false
@@ -141,7 +134,7 @@ func (t *Table) Accept(x *Exchange, maxAnswer int) (accepted bool) {
 			Session:   s,
 			Sent:      x.sent,
 			Deadline:  x.sent.Add(sent.Left),
-			MaxAnswer: min(maxAnswer, cmp.Or(sent.MaxReply, maxAnswer)),
+			MaxAnswer: min(x.Capacity, cmp.Or(sent.MaxReply, x.Capacity)),
 		})
 	}
 	for _, id := range x.Cancels {

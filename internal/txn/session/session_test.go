@@ -25,13 +25,13 @@ func TestExecutorDoesNotCountItsOwnPauseAsSilence(t *testing.T) {
 	})
 }
 
-func TestOriginOfLevel1GetsWholeResults(t *testing.T) {
+func TestOnlyALocalOriginGetsALargeResultWhole(t *testing.T) {
 	t.Parallel()
 	kept := keptResult{Result: format.Result{ID: 1, Data: make([]byte, 2*replyBytes)}}
-	for capacity, want := range map[int]format.Status{0: format.StatusDone, 1 << 30: format.StatusPart} {
-		s := &Session{capacity: capacity, results: map[uint64]keptResult{1: kept}}
-		if got := s.reply("n1", &Exchange{Frame: new(format.Frame)}).Results; len(got) != 1 || got[0].Status != want {
-			t.Errorf("an origin with the capacity %d got %d results, want one of status %d", capacity, len(got), want)
+	for local, want := range map[bool]format.Status{true: format.StatusDone, false: format.StatusPart} {
+		s := &Session{results: map[uint64]keptResult{1: kept}}
+		if got := s.reply("n1", &Exchange{Frame: new(format.Frame), local: local}).Results; len(got) != 1 || got[0].Status != want {
+			t.Errorf("local is %t: got %d results, want one of status %d", local, len(got), want)
 		}
 	}
 }
@@ -41,7 +41,7 @@ func arrive(t *testing.T, table *Table) (*Request, *Exchange) {
 	t.Helper()
 	frame := &format.Frame{Session: 1, Token: table.session(1).Token, Number: 1, Requests: []format.Request{{ID: 7}}}
 	x := NewExchange(t.Context(), frame, false)
-	if !table.Accept(x, 1<<20) {
+	if !table.Accept(x) {
 		t.Fatal("the frame was ignored")
 	}
 	return table.Queue()[0], x

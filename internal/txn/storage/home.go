@@ -35,8 +35,8 @@ type HomeNode interface {
 // Homes is a node's knowledge of where groups are. It is safe for concurrent use.
 type Homes struct {
 	Node HomeNode
-	// Several reports whether the cluster may use journals other than 0.
-	Several func() bool
+	// Several says that the cluster may use journals other than 0.
+	Several bool
 	// AwayFor is how long a group's requests skip its home after one was moved to journal 0.
 	AwayFor time.Duration
 
@@ -46,7 +46,7 @@ type Homes struct {
 
 // Of returns the journal that runs a group's requests, unless transactions on several groups are using its keys.
 func (h *Homes) Of(g format.Group) claim.Journal {
-	if g == 0 || !h.Several() {
+	if g == 0 || !h.Several {
 		return 0
 	}
 	return h.Placement().homeOf(g)

@@ -15,7 +15,7 @@ import (
 // Affected describes the transactions whose homes a partial outage has hit. It returns "" if there are none.
 func (h *Homes) Affected(view OutageView) string {
 	placement := singleJournal
-	if h.Several() {
+	if h.Several {
 		placement = h.Placement()
 	}
 	down := slices.DeleteFunc(slices.Clone(placement.Homes), view.CanStart)

@@ -15,7 +15,7 @@ import (
 const locateTimeout = 500 * time.Millisecond
 
 // LocateAll returns the executor of journal 0, and those of all journals that have one or could not be read, in
-// ascending order. It reads the heads from a quorum, so all nodes agree, whichever release an executor runs.
+// ascending order. It reads the heads from a quorum, so all nodes agree.
 // It neither starts an executor nor waits for a busy one.
 func (h *Homes) LocateAll(ctx context.Context, store *Store) (first client.Executor, all []client.Executor) {
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(locateTimeout))
@@ -34,7 +34,7 @@ func (h *Homes) Locate(ctx context.Context, g format.Group) client.Executor {
 
 // knownJournals returns journal 0 and those that have ever started, or the present homes if the registry is unavailable.
 func (h *Homes) knownJournals(ctx context.Context, store *Store) []claim.Journal {
-	if !h.Several() {
+	if !h.Several {
 		return []claim.Journal{0}
 	}
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(locateTimeout/2))

@@ -6,11 +6,10 @@ import "slices"
 // has them in the same blocks, and updates a partition's summary once per write batch. The first ChunkOps keys stay
 // in place, because callers put the most urgent ones there.
 func GroupByPartition[K any](s *Store, keys []K, name func(K) []byte) {
-	placed, ok := s.Node.(Placed)
-	if !ok || len(keys) <= 2*RoundTripOps {
+	if len(keys) <= 2*RoundTripOps {
 		return
 	}
-	r := placed.Ring()
+	r := s.Node.Ring()
 	if r == nil {
 		return
 	}

@@ -26,20 +26,18 @@ func (n fakeNode) Send(_ context.Context, name string, _ bool, _ []byte) ([]byte
 	return n.answers[name], nil
 }
 
-func TestProbeFindsPartialOutagesAndOlderReleases(t *testing.T) {
+func TestProbeFindsPartialOutages(t *testing.T) {
 	t.Parallel()
-	current := []byte{0, 0, 1}
-	older := []byte{0, 0}
+	room := []byte{0, 0, 1}
 	for name, test := range map[string]struct {
-		replicas       int
-		n2, n3         []byte
-		partial, mixed bool
+		replicas int
+		n2, n3   []byte
+		partial  bool
 	}{
-		"all answer":          {1, current, current, false, false},
-		"one is silent":       {1, current, nil, true, false},
-		"beside 0.6.0":        {1, older, nil, true, true},
-		"no key has a quorum": {2, nil, nil, false, false},
-		"all store every key": {3, nil, nil, false, false},
+		"all answer":          {1, room, room, false},
+		"one is silent":       {1, room, nil, true},
+		"no key has a quorum": {2, nil, nil, false},
+		"all store every key": {3, nil, nil, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			members := []ring.Member{{Name: "n1", Weight: 1}, {Name: "n2", Weight: 1}, {Name: "n3", Weight: 1}}
@@ -48,8 +46,8 @@ func TestProbeFindsPartialOutagesAndOlderReleases(t *testing.T) {
 				t.Fatal(err)
 			}
 			v := NewOutageDetector(fakeNode{r, map[string][]byte{"n2": test.n2, "n3": test.n3}}).Probe(t.Context())
-			if v.Partial() != test.partial || v.Mixed != test.mixed {
-				t.Errorf("%s: partial is %t, and mixed is %t", name, v.Partial(), v.Mixed)
+			if v.Partial() != test.partial {
+				t.Errorf("%s: partial is %t", name, v.Partial())
 			}
 		})
 	}

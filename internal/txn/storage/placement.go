@@ -8,7 +8,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/ring"
 )
 
 // This file saves the round trips that hops and shared locks would cost.
@@ -16,26 +15,13 @@ import (
 // smallConcurrency replaces concurrency for small operations.
 const smallConcurrency = 8
 
-// Placed is a Node that knows its place in the cluster.
-type Placed interface {
-	Name() string
-	// Ring may return nil.
-	Ring() *ring.Ring
-	// Replicas returns a key's replicas, starting with its coordinator.
-	Replicas(key []byte) []string
-}
-
 // HasAvoidableHop reports whether a key has another coordinator, although the keys that this node coordinates have
 // the same replicas.
 func (s *Store) HasAvoidableHop(key []byte) bool {
-	n, ok := s.Node.(Placed)
-	if !ok {
+	if r := s.Node.Ring(); r == nil || len(r.Members()) > r.Copies() {
 		return false
 	}
-	if r := n.Ring(); r == nil || len(r.Members()) > r.Copies() {
-		return false
-	}
-	return slices.Index(n.Replicas(key), n.Name()) > 0
+	return slices.Index(s.Node.Replicas(key), s.Node.Name()) > 0
 }
 
 // areSmall reports whether operations and their results need little memory.

@@ -23,6 +23,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 const (
@@ -43,6 +44,11 @@ const (
 type Node interface {
 	DoAll(ctx context.Context, ops []kv.Op) []kv.Result
 	List(ctx context.Context, req node.ListRequest) (node.Page, error)
+	Name() string
+	// Ring may return nil.
+	Ring() *ring.Ring
+	// Replicas returns a key's replicas, starting with its coordinator.
+	Replicas(key []byte) []string
 }
 
 // Store is the cluster's stores, as seen through one node. It is safe for concurrent use.

@@ -13,10 +13,10 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Release 85f0f7e refuses any other length, and a deposed executor's sweeper can reach it.
-func TestSweepOfJournalZeroHasTheArgumentOfLevel1(t *testing.T) {
+func TestSweepArgumentNamesOnlyJournalsOtherThanZero(t *testing.T) {
 	t.Parallel()
 	for j, size := range map[claim.Journal]int{0: 8, 5: 9} {
 		arg := treeArg(7, j)
@@ -32,7 +32,8 @@ type unlistable struct {
 	values map[string][]byte
 }
 
-func (unlistable) Name() string { return "n1" }
+func (unlistable) Name() string     { return "n1" }
+func (unlistable) Ring() *ring.Ring { return nil }
 
 func (n unlistable) DoAll(_ context.Context, ops []kv.Op) []kv.Result {
 	results := make([]kv.Result, len(ops))
