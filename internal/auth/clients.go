@@ -27,8 +27,7 @@ type grants map[[sha256.Size]byte]*Grant
 // MinToken is the minimum length of a client token: 128 bits in hexadecimal digits.
 const MinToken = 32
 
-// NoFlushField sets Grant.NoFlush in the token file. Releases that do not know it reject the file, so they
-// cannot take the token for an unrestricted one.
+// NoFlushField sets Grant.NoFlush in the token file.
 const NoFlushField = "no-flush"
 
 // find returns the grant for a token, or nil. Its timing can leak hashes, but not tokens.

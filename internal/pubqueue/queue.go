@@ -21,7 +21,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// These verbs are part of the peer protocol. Releases up to 0.9.0 refuse them.
+// These verbs are part of the peer protocol.
 const (
 	// QueuedPublish is a kv.Publish that comes from a queue.
 	QueuedPublish kv.Verb = 13

@@ -36,7 +36,7 @@ func findings(t *client.Top, reports []*report, holders []holder) []client.Findi
 	}
 	for _, n := range t.Nodes {
 		if n.Missing {
-			add("missing", "%s did not report: it is down, stalled or runs an earlier release", n.Name)
+			add("missing", "%s did not report: it is down or stalled", n.Name)
 		}
 		if n.StoreWriteMillis >= slowStoreMillis {
 			add("store", "the disk or store of %s is slow: a write takes %s", n.Name, rounded(n.StoreWriteMillis))

@@ -23,7 +23,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // cluster has monitors that ask each other in JSON. The member "down" fails, and "silent" never answers.
@@ -429,7 +428,7 @@ func BenchmarkObserve(b *testing.B) {
 
 func TestQuestionMatchesTheReleasedProtocol(t *testing.T) {
 	t.Parallel()
-	if q := New("a", hclog.NewNullLogger()).question(); q.Name != "top" || q.Level != feature.Roster || !q.WhileResponsive {
+	if q := New("a", hclog.NewNullLogger()).question(); q.Name != "top" || !q.WhileResponsive {
 		t.Errorf("got %+v", q)
 	}
 }

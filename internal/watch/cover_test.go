@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -20,14 +21,13 @@ import (
 type paired struct {
 	*single
 	other    *Hub
-	legacy   bool         // the member decodes and answers as release 1fd8338 does
 	sent     atomic.Int64 // scopes
 	listings atomic.Int64
 	endless  atomic.Bool // a listing of all keys never completes
 }
 
-func newPaired(t *testing.T, legacy bool) *paired {
-	n := &paired{single: newSingle(t), other: newSingle(t).hub, legacy: legacy}
+func newPaired(t *testing.T) *paired {
+	n := &paired{single: newSingle(t), other: newSingle(t).hub}
 	n.hub.Attach(n)
 	return n
 }
@@ -49,14 +49,6 @@ func (n *paired) Ask(ctx context.Context, _ string, in, out any) error {
 	if !req.isPoll() {
 		time.Sleep(time.Millisecond) // concurrent changes share the next call
 	}
-	if n.legacy {
-		req.Add, req.Remove = nil, nil
-		for _, s := range req.Scopes {
-			if s.DB >= namespace.Databases {
-				return fmt.Errorf("database %d", s.DB)
-			}
-		}
-	}
 	raw, _ := json.Marshal(req)
 	if len(raw) > 2*maxCoverBytes {
 		return fmt.Errorf("a request of %d bytes", len(raw))
@@ -66,7 +58,9 @@ func (n *paired) Ask(ctx context.Context, _ string, in, out any) error {
 		return err
 	}
 	r := answer.(reply)
-	r.Edits = r.Edits && !n.legacy
+	if req.Open && !r.Edits {
+		return errors.New("the reply lacks the flag that release 0.13.0 reads")
+	}
 	*out.(*reply) = r
 	return nil
 }
@@ -84,7 +78,7 @@ func (ignoring) Lost(bool)                              {}
 func TestOneMoreWatchSendsOneScope(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := newPaired(t, false)
+		n := newPaired(t)
 		for i := range 300 {
 			n.watch(t, Options{Scope: Scope{Key: fmt.Sprint(i)}})
 		}
@@ -101,44 +95,42 @@ func TestOneMoreWatchSendsOneScope(t *testing.T) {
 	})
 }
 
-func TestMembersOfAnyReleaseHintAllWatchedKeys(t *testing.T) {
+func TestMembersHintAllWatchedKeys(t *testing.T) {
 	t.Parallel()
-	for _, legacy := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			n := newPaired(t, legacy)
-			key := func(i int) string { return fmt.Sprint(i, strings.Repeat("k", 1000)) }
-			watchers := make([]*Watcher, 300) // too many for one call
-			var starting sync.WaitGroup
-			for i := range watchers {
-				starting.Go(func() { watchers[i] = n.watch(t, Options{Scope: Scope{DB: 3, Key: key(i)}}) })
+	synctest.Test(t, func(t *testing.T) {
+		n := newPaired(t)
+		key := func(i int) string { return fmt.Sprint(i, strings.Repeat("k", 1000)) }
+		watchers := make([]*Watcher, 300) // too many for one call
+		var starting sync.WaitGroup
+		for i := range watchers {
+			starting.Go(func() { watchers[i] = n.watch(t, Options{Scope: Scope{DB: 3, Key: key(i)}}) })
+		}
+		starting.Wait()
+		if err := n.hub.Follow(t.Context(), "p", ignoring{}); err != nil {
+			t.Fatal(err)
+		}
+		for i := range watchers {
+			if !n.hints(3, key(i)) || n.hints(0, key(i)) {
+				t.Fatalf("key %d is not covered in exactly its database", i)
 			}
-			starting.Wait()
-			if err := n.hub.Follow(t.Context(), "p", ignoring{}); err != nil {
-				t.Fatal(err)
-			}
-			for i := range watchers {
-				if !n.hints(3, key(i)) || n.hints(0, key(i)) {
-					t.Fatalf("legacy=%v: key %d is not covered in exactly its database", legacy, i)
-				}
-			}
-			if !n.hints(0, "p1") || !n.hints(15, "p1") || n.hints(namespace.Internal, "p1") || !n.hints(3, key(0)+"sibling") {
-				t.Errorf("legacy=%v: want the prefix in all databases of clients, and widened keys", legacy)
-			}
-			for _, w := range watchers[1:] {
-				w.Close()
-			}
-			time.Sleep(time.Second)
-			if !n.hints(3, key(0)) || n.hints(3, key(0)+"sibling") || n.hints(3, key(1)) {
-				t.Errorf("legacy=%v: the scopes were not narrowed again", legacy)
-			}
-		})
-	}
+		}
+		if !n.hints(0, "p1") || !n.hints(15, "p1") || n.hints(namespace.Internal, "p1") || !n.hints(3, key(0)+"sibling") {
+			t.Error("want the prefix in all databases of clients, and widened keys")
+		}
+		for _, w := range watchers[1:] {
+			w.Close()
+		}
+		time.Sleep(time.Second)
+		if !n.hints(3, key(0)) || n.hints(3, key(0)+"sibling") || n.hints(3, key(1)) {
+			t.Error("the scopes were not narrowed again")
+		}
+	})
 }
 
 func TestFollowersShareAListing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := newPaired(t, false)
+		n := newPaired(t)
 		for i := range 100 {
 			if err := n.hub.Follow(t.Context(), fmt.Sprint(i, ":"), ignoring{}); err != nil {
 				t.Fatal(err)
@@ -155,7 +147,7 @@ func TestFollowersShareAListing(t *testing.T) {
 func TestUnrelatedPrefixesDoNotListALargeDatabase(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := newPaired(t, false)
+		n := newPaired(t)
 		n.endless.Store(true)
 		for _, prefix := range []string{"a:", "b:"} {
 			if err := n.hub.Follow(t.Context(), prefix, ignoring{}); err != nil {
@@ -173,7 +165,7 @@ func TestUnrelatedPrefixesDoNotListALargeDatabase(t *testing.T) {
 func TestWatchersThatStartTogetherShareAListing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := newPaired(t, false)
+		n := newPaired(t)
 		n.commit(n.entry("before", nil))
 		initial := Options{Scope: Scope{Prefix: true}, Resume: true}
 		first := n.watch(t, initial)

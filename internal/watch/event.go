@@ -39,8 +39,7 @@ type Change struct {
 
 	stored   string
 	digest   uint64
-	ttlEvent string // Redis's name for the change of its TTL since the last known state, if any
-	omitted  bool   // it is for watchers that want no values
+	omitted  bool // it is for watchers that want no values
 	encoding encoding
 
 	// Hub.mu guards the rest.
@@ -73,7 +72,7 @@ func newChange(d *dirty, e kv.Entry, missing bool) *Change {
 // withoutValue returns the change for watchers that want no values, so that they do not keep one in memory.
 func (c *Change) withoutValue() *Change {
 	if c.bare == nil {
-		c.bare = &Change{Entry: c.Entry, Cause: c.Cause, stored: c.stored, ttlEvent: c.ttlEvent, omitted: true}
+		c.bare = &Change{Entry: c.Entry, Cause: c.Cause, stored: c.stored, omitted: true}
 		c.bare.Value = nil
 	}
 	return c.bare

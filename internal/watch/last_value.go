@@ -23,7 +23,7 @@ func newer(a, b kv.Version) kv.Version {
 // lastValue is zero if the hint stands only for tombstones.
 func (h *hint) lastValue() kv.Version {
 	switch {
-	case h.Deleted && h.Bounded:
+	case h.Deleted:
 		return h.LastValue
 	case h.Version.IsZero():
 		return anyValue

@@ -18,9 +18,8 @@ func TestMergedHintsKeepTheirLastValue(t *testing.T) {
 	if got := merged.lastValue(); got != versionAt(2) {
 		t.Errorf("got %v", got)
 	}
-	ofOlderRelease := hint{Version: versionAt(4), Deleted: true}
-	if got := ofOlderRelease.lastValue(); got != versionAt(4) {
-		t.Errorf("an older release's hint: got %v", got)
+	if !merged.Bounded {
+		t.Error("the hint lacks the flag that release 0.13.0 reads")
 	}
 }
 

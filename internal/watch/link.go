@@ -141,7 +141,7 @@ func (s *session) call(ctx context.Context, l *link, req request) (r reply, err 
 	return r, err
 }
 
-// openFeed opens a feed, which also shows in what form the member takes scopes, and then sends them all.
+// openFeed opens a feed, and then sends all scopes.
 func (s *session) openFeed(ctx context.Context, l *link, id uint64) error {
 	if _, err := s.call(ctx, l, request{Feed: id, Open: true}); err != nil {
 		return err

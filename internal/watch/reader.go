@@ -302,13 +302,6 @@ func (s *session) publish(c *Change, d *dirty) {
 	}
 	sameValue := c.digest != 0 && c.digest == last.digest
 	equal := known && last.deleted == c.Deleted && (c.Deleted || sameValue && c.Expires == last.expires)
-	switch {
-	case c.Expires == last.expires, c.holders > 0: // watchers may be reading a change that they hold
-	case c.Expires != 0:
-		c.ttlEvent = "expire"
-	case sameValue:
-		c.ttlEvent = "persist"
-	}
 	next := state{c.Version, c.Deleted, c.digest, c.Expires, s.joined, lastValue}
 	if repeated { // Only followers are told.
 		next.joined = last.joined

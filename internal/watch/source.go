@@ -38,10 +38,10 @@ type hint struct {
 	Unchanged bool `json:"unchanged,omitempty"`
 	// FieldExpired is set for a hash that has an expired field, which no write has removed.
 	FieldExpired bool `json:"field_expired,omitempty"`
-	// LastValue is that of the hints that this one has replaced; see last_value.go. Bounded says that the
-	// sender maintains it, which releases up to 0.6.0 do not.
+	// LastValue is that of the hints that this one has replaced; see last_value.go.
 	LastValue kv.Version `json:"last_value,omitzero"`
-	Bounded   bool       `json:"bounded,omitempty"`
+	// Bounded repeats Deleted. Without it, release 0.13.0 does not rely on LastValue.
+	Bounded bool `json:"bounded,omitempty"`
 }
 
 // request sets or edits the scopes of a feed if it has any, and otherwise polls the feed.
@@ -61,7 +61,7 @@ type reply struct {
 	Hints []hint `json:"hints,omitempty"`
 	More  bool   `json:"more,omitempty"`
 	Lost  bool   `json:"lost,omitempty"` // the feed overflowed, or the store has lost writes
-	// Edits answers Open. The member understands Add, Remove and anyDB, which releases up to 1fd8338 do not.
+	// Edits answers Open. Without it, release 0.13.0 sends no Add, Remove or anyDB.
 	Edits bool `json:"edits,omitempty"`
 }
 

@@ -98,16 +98,15 @@ func NewBus(logger hclog.Logger) *Bus {
 // Attach gives the bus its node.
 func (b *Bus) Attach(n Node) { b.node = n }
 
-// Wanted returns the classes that any member wants. They are none for a nil Bus, and below feature.Notifications.
+// Wanted returns the classes that any member wants. They are none for a nil Bus.
 func (b *Bus) Wanted() Flags {
 	if b == nil {
 		return 0
 	}
-	return b.presumedClasses() | Flags(b.wanted.Load())
+	return Flags(b.presumed.Load() | b.wanted.Load())
 }
 
-// Listen sets the classes that this node wants, and waits until the members that respond know them. Any
-// class needs feature.Notifications.
+// Listen sets the classes that this node wants, and waits until the members that respond know them.
 func (b *Bus) Listen(classes Flags, to Listener) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -118,7 +117,7 @@ func (b *Bus) Listen(classes Flags, to Listener) {
 	}
 }
 
-// Configure passes new flags to the listeners of all members that respond. It needs feature.Notifications.
+// Configure passes new flags to the listeners of all members that respond.
 func (b *Bus) Configure(flags Flags) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

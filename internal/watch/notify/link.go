@@ -60,7 +60,7 @@ func (b *Bus) send(messages []kv.Op, patience time.Duration) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	presumed := b.presumedClasses()
+	presumed := Flags(b.presumed.Load())
 	if presumed != 0 {
 		b.updateLinks()
 	}
