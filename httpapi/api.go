@@ -14,21 +14,11 @@ import (
 // node is ready. The errors named below may be wrapped, so match them with errors.Is.
 type Node interface {
 	service.Node
-	// Do performs op. A Get returns its value either appended to dst[:0], or in other memory that is never
-	// modified. The caller reuses op, its byte slices and dst, so after Do returns, even with an error, only the
-	// reply may refer to them.
-	Do(ctx context.Context, op *kv.Op, dst []byte) node.Reply
-	// DoAll performs ops and returns their replies in the same order. Operations on the same key take effect in
-	// order. The batch is not atomic, and operations on different keys may run in any order.
-	DoAll(ctx context.Context, ops []kv.Op) []node.Reply
+
 	// Load starts a bulk load, which is aborted if ctx is done. It calls report for every added record that could
 	// not be stored. report may block and may run on any goroutine, but is never called after the load's Close
 	// has returned.
 	Load(ctx context.Context, report func(node.Failure)) Load
-
-	// List returns one page of the cluster's keys. It fails with node.ErrBadCursor, kv.ErrNoScan,
-	// node.ErrNotReady, or the error from an unreachable peer.
-	List(ctx context.Context, req node.ListRequest) (node.Page, error)
 	// Snapshot calls visit once for each live entry on this node, until visit returns false. The entry is valid
 	// only during the call.
 	Snapshot(ctx context.Context, visit func(*kv.Entry) bool) error
@@ -70,7 +60,9 @@ type Node interface {
 	// node.ErrBusy, node.ErrBlocked or node.ErrNotReady.
 	SetReplicas(ctx context.Context, replicas int) error
 	PlanReplicas(ctx context.Context, replicas int) (node.ReplicasPlan, error)
-	// The remaining methods are those of [node.Node].
+
+	// [node.Node] documents the remaining methods.
+
 	CancelRebalance(ctx context.Context) (effects []string, err error)
 	PlanLayout(ctx context.Context, layout ring.Layout) (node.LayoutPlan, error)
 	SetLayout(ctx context.Context, layout ring.Layout) error

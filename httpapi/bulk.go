@@ -52,7 +52,7 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	db, err := s.parseDatabase(r.URL.Query())
+	db, err := parseDatabase(r.URL.Query())
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	var background sync.WaitGroup
 	defer background.Wait()
 	if answer.dry {
-		answer.load = &dryLoad{ctx: ctx, service: s.service, report: answer.report}
+		answer.load = &dryLoad{ctx: ctx, report: answer.report}
 	} else {
 		answer.load = s.node.Load(ctx, answer.report)
 	}
@@ -118,10 +118,10 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 // chooseDelivery returns the first state of a load's outbox. It reads a small half-duplex body ahead, so that all
 // its errors can be listed.
 func chooseDelivery(r *http.Request, in *timeoutReader, halfDuplex bool) delivery {
-	// The clients of releases up to 0.11.0 lack the header, and look like any other upload from Go.
-	isOlderClient := r.ContentLength < 0 && strings.HasPrefix(r.UserAgent(), "Go-http-client/")
+	// Go's HTTP client reads the response during a streamed upload, so such a request needs no header.
+	isGoStream := r.ContentLength < 0 && strings.HasPrefix(r.UserAgent(), "Go-http-client/")
 	switch {
-	case !halfDuplex && (r.Header.Get(requestFullDuplex) == "true" || isOlderClient):
+	case !halfDuplex && (r.Header.Get(requestFullDuplex) == "true" || isGoStream):
 		return deliveryCertain
 	case !halfDuplex:
 		return deliveryProbing

@@ -189,7 +189,7 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	db, err := s.parseDatabase(r.URL.Query())
+	db, err := parseDatabase(r.URL.Query())
 	if err != nil {
 		return err
 	}

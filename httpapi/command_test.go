@@ -43,10 +43,6 @@ func TestCommandRouteRunsValidCommandsAndExplainsRefusals(t *testing.T) {
 	wantResponse(t, ask(s, "POST", commandPath, del, "If-Match: *"), 400, "preconditions")
 	wantResponse(t, ask(s, "POST", commandPath+"?w=4", del), 400, "which is 3")
 	wantResponse(t, ask(s, "DELETE", "/delete/m?db=1", ""), 400, "db applies only")
-	s = serveNode(t, notUpgraded{s.node}, Config{})
-	wantResponse(t, ask(s, "POST", commandPath, `["SADD","s","a"]`), 501, "feature not enabled")
-	wantResponse(t, ask(s, "POST", commandPath+"?db=1", del), 501, "feature not enabled")
-	wantResponse(t, ask(s, "DELETE", "/v1/kv/m?db=1", ""), 501, "feature not enabled")
 	wantResponse(t, ask(s, "POST", commandPath, del), 200, `{"result":1}`)
 }
 

@@ -72,16 +72,14 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	session := s.openWith(r.Context(), w, r, new(room))
 	defer session.Close()
 	x := exporter{server: s, session: session, stream: s.newStream(w, valueNDJSON), versions: versions, heartbeat: func() error { return nil }}
-	// Resuming relies on partition numbers. Until transactions are enabled, an upgrade may still move keys to
-	// other partitions.
-	if req.Since == 0 && session.Transactions.Enabled() == nil {
+	if req.Since == 0 && session.Transactions != nil {
 		if err := s.applyResume(r, &req); err != nil {
 			return err
 		}
 		w.Header()[backupproto.ResumeHeader] = valueTrue
 	}
 	w.Header()[headerBegan] = []string{began.UTC().Format(expiresFormat)}
-	if done, err := s.serveReceipt(w, r, session); done || err != nil {
+	if done, err := s.serveReceipt(w, r); done || err != nil {
 		return err
 	}
 	marked := r.Header.Get(headerEnd) == "true"

@@ -6,15 +6,13 @@ import (
 	"net/http"
 
 	"github.com/thunderdb/thunderdb/internal/network/backupproto"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/service/lineage"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // serveReceipt handles an export's [backupproto.ReceiptHeader]. A backup uses receipts to prove that the cluster
 // has not been rolled back since the previous backup; see package lineage. done is true if the request only saves
 // a receipt, so that nothing is to be exported.
-func (s *Server) serveReceipt(w http.ResponseWriter, r *http.Request, session *service.Session) (done bool, err error) {
+func (s *Server) serveReceipt(w http.ResponseWriter, r *http.Request) (done bool, err error) {
 	text := r.Header.Get(backupproto.ReceiptHeader)
 	if text == "" {
 		return false, nil
@@ -24,12 +22,6 @@ func (s *Server) serveReceipt(w http.ResponseWriter, r *http.Request, session *s
 		return false, invalid("%v", err)
 	}
 	if err := grantOf(w).CheckListing(nil); err != nil { // Only backups need receipts, and they read all keys.
-		return false, err
-	}
-	switch err := session.Transactions.Enabled(); {
-	case session.Transactions == nil, errors.Is(err, feature.ErrDisabled):
-		return false, nil // Receipts are internal keys, which this feature level lacks.
-	case err != nil:
 		return false, err
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.timeouts.Request)

@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/testkit/fakenode"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -28,6 +28,8 @@ import (
 // fake is a node that stores its entries in a map. Its func fields, if set, run before the default behavior. A test
 // that serves it on a real connection must modify it through change.
 type fake struct {
+	fakenode.Base
+
 	mu      sync.Mutex // guards the fields below in tests that use change
 	entries map[string]kv.Entry
 	stamp   uint64
@@ -337,7 +339,7 @@ func (f *fake) serve(t testing.TB, cfg Config) *Server {
 	return serveNode(t, f, cfg)
 }
 
-func (*fake) CheckFeature(feature.Level, string) error { return nil }
+func (*fake) Engines() service.Engines { return service.Engines{} }
 
 func serveNode(t testing.TB, n Node, cfg Config) *Server {
 	t.Helper()

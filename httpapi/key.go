@@ -84,10 +84,12 @@ func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 	if query == nil && hasOnlyCommonHeaders(r.Header) {
 		return nil
 	}
-	if x.needs, err = parseNeeds(r.Header, query); err != nil {
+	x.needs, err = parseNeeds(r.Header, query)
+	if err != nil {
 		return err
 	}
-	if x.db, err = s.parseDatabase(query); err != nil {
+	x.db, err = parseDatabase(query)
+	if err != nil {
 		return err
 	}
 	restoreETags(r)
@@ -106,7 +108,8 @@ func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 		return err
 	}
 	if query.Has("type") && x.op.Verb == kv.Put {
-		if x.typ, err = service.ParseType(query.Get("type")); err != nil {
+		x.typ, err = service.ParseType(query.Get("type"))
+		if err != nil {
 			return err
 		}
 	}

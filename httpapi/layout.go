@@ -9,24 +9,24 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// layoutRequest returns the layout that a request names, and the node that can change to it.
-func (s *Server) layoutRequest(r *http.Request) (ring.Layout, Node, error) {
+// parseLayout returns the layout that a request names.
+func parseLayout(r *http.Request) (ring.Layout, error) {
 	layout, err := ring.ParseLayout(strings.TrimPrefix(r.URL.Path, "/v1/cluster/layout/"))
 	if err != nil {
-		return "", nil, invalid("%v", err)
+		return "", invalid("%v", err)
 	}
-	return layout, s.node, nil
+	return layout, nil
 }
 
 // planLayout serves GET /v1/cluster/layout/{name}.
 func (s *Server) planLayout(w http.ResponseWriter, r *http.Request) error {
-	layout, changer, err := s.layoutRequest(r)
+	layout, err := parseLayout(r)
 	if err != nil {
 		return err
 	}
 	ctx := s.deadline(r)
 	defer ctx.End()
-	p, err := changer.PlanLayout(ctx, layout)
+	p, err := s.node.PlanLayout(ctx, layout)
 	if err != nil {
 		return err
 	}
@@ -39,11 +39,11 @@ func (s *Server) planLayout(w http.ResponseWriter, r *http.Request) error {
 
 // setLayout serves POST /v1/cluster/layout/{name}.
 func (s *Server) setLayout(w http.ResponseWriter, r *http.Request) error {
-	layout, changer, err := s.layoutRequest(r)
+	layout, err := parseLayout(r)
 	if err != nil {
 		return err
 	}
-	if err := s.changeTopology(r, func(ctx context.Context) error { return changer.SetLayout(ctx, layout) }); err != nil {
+	if err := s.changeTopology(r, func(ctx context.Context) error { return s.node.SetLayout(ctx, layout) }); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)

@@ -961,14 +961,14 @@ components:
         cursor: {type: string, description: Cursor for the next page; valid on any node}
         complete: {type: boolean, description: This is the last page}
         sorted: {type: boolean, description: The listing is sorted by key}
-        folders: {type: array, description: "Present with separator, which releases up to 0.9.0 ignore", items: {$ref: "#/components/schemas/Folder"}}
+        folders: {type: array, description: "Present with separator", items: {$ref: "#/components/schemas/Folder"}}
       allOf:
         - description: Only with values=true
           properties:
-            values: {type: boolean, description: "Confirms the parameter, which releases up to 0.8.0 ignore"}
+            values: {type: boolean, description: "Confirms the parameter"}
         - description: Only with several separators
           properties:
-            separators: {type: integer, description: "Confirms their number; release 0.10.0 uses only the first, and omits this"}
+            separators: {type: integer, description: "Confirms their number, if it is above 1"}
     Folder:
       type: object
       properties:
@@ -1202,7 +1202,7 @@ components:
         keys: {type: integer, description: Live keys stored}
         bytes: {type: integer}
         version: {type: string, description: Software version}
-        store: {type: string, description: "memory, disk, redis, memcached or custom; persistent if an earlier release says only that it is not memory; absent if unknown"}
+        store: {type: string, description: "memory, disk, redis, memcached or custom; absent if unknown"}
         console: {type: string, description: "Its --console-advertise, as host:port or :port"}
         trouble: {type: string, description: Why it cannot use its store}
         lacks: {type: string, description: Why it is missing data}
@@ -1285,7 +1285,7 @@ components:
         cluster: {type: string}
         partitions: {type: integer}
         replicas: {type: integer}
-        layout: {type: string, description: "grouped or scattered; releases that omit it are scattered"}
+        layout: {type: string, description: "grouped or scattered"}
         ungrouped: {type: array, items: {type: string}, description: Members of a grouped ring that are placed as if it were scattered}
         members: {type: array, items: {$ref: "#/components/schemas/RingMember"}}
         table:
@@ -1325,7 +1325,7 @@ components:
             required: [name]
             properties:
               name: {type: string}
-              missing: {type: boolean, description: It did not answer or runs an earlier release}
+              missing: {type: boolean, description: It did not answer}
               ops_per_second: {type: number}
               cpu: {type: number, description: In cores}
               memory_bytes: {type: integer}

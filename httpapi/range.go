@@ -31,7 +31,7 @@ func (k *keyRange) filter(page *node.Page) {
 
 // parseRange reads a keyRange, and checks that the client may list it.
 func (s *Server) parseRange(query url.Values, by *auth.Grant) (keyRange, error) {
-	db, err := s.parseDatabase(query)
+	db, err := parseDatabase(query)
 	req := keyRange{pattern: []byte(query.Get("match")), ListRequest: node.ListRequest{
 		Prefix: []byte(query.Get("prefix")), Start: []byte(query.Get("start")), End: []byte(query.Get("end")),
 		Cursor: query.Get("cursor"), DB: int(db),

@@ -1,8 +1,6 @@
 package httpapi
 
-import (
-	"net/http"
-)
+import "net/http"
 
 // recoverCluster serves POST /v1/cluster/recover.
 func (s *Server) recoverCluster(w http.ResponseWriter, r *http.Request) error {

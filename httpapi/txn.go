@@ -13,7 +13,7 @@ func (s *Server) runTxn(w http.ResponseWriter, r *http.Request) error {
 	} else if need != (service.Needs{}) {
 		return invalid("transactions always use a quorum; remove r, w, consistency and ThunderDB-Consistency")
 	}
-	db, err := s.parseDatabase(r.URL.Query())
+	db, err := parseDatabase(r.URL.Query())
 	if err != nil {
 		return err
 	}

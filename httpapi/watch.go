@@ -66,7 +66,7 @@ func (s *Server) watchKeys(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	db, err := s.parseOptionalDatabase(query)
+	db, err := parseOptionalDatabase(query)
 	if err != nil {
 		return err
 	}

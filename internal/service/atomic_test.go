@@ -7,19 +7,13 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// upgraded is a node whose cluster has all features.
-type upgraded struct{ withExecutor }
-
-func (upgraded) CheckFeature(feature.Level, string) error { return nil }
-
 func TestRouteOfPlainCommandsOnSeveralKeys(t *testing.T) {
 	t.Parallel()
-	n := upgraded{withExecutor{newFakeNode(feature.Supported)}}
+	n := withExecutor{newFakeNode()}
 	usual := open(t, n)
 	cache := open(t, n)
 	cache.PerKeyCommands = true

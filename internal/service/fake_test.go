@@ -15,8 +15,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/internal/testkit/fakenode"
 	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -28,16 +28,16 @@ func TestMain(m *testing.M) {
 
 // fakeNode keeps entries in a map, and runs updates with the functions of package command.
 type fakeNode struct {
+	fakenode.Base
 	entries   map[string]kv.Entry
 	functions map[string]kv.Func
-	level     feature.Level
 	err       error    // of every operation
 	calls     []int    // the number of operations in each
 	verbs     []string // or the functions of updates
 }
 
-func newFakeNode(level feature.Level) *fakeNode {
-	return &fakeNode{entries: map[string]kv.Entry{}, functions: command.Functions(), level: level}
+func newFakeNode() *fakeNode {
+	return &fakeNode{entries: map[string]kv.Entry{}, functions: command.Functions()}
 }
 
 func (f *fakeNode) Do(ctx context.Context, op *kv.Op, _ []byte) node.Reply {
@@ -60,8 +60,6 @@ func (f *fakeNode) do(op *kv.Op) kv.Result {
 	switch {
 	case f.err != nil:
 		return kv.Result{Err: f.err}
-	case op.If != nil && op.If.Tombstones && f.level == 0:
-		return kv.Result{Err: feature.ErrDisabled}
 	case op.Verb == kv.Put:
 		f.entries[string(op.Key)] = kv.Entry{Value: slices.Clone(op.Value), Version: kv.Version{Time: 1}}
 		return kv.Result{Existed: found}
@@ -87,6 +85,8 @@ func (f *fakeNode) do(op *kv.Op) kv.Result {
 func (*fakeNode) List(context.Context, node.ListRequest) (node.Page, error) {
 	return node.Page{Complete: true}, nil
 }
+
+func (*fakeNode) Engines() Engines { return Engines{} }
 
 // withExecutor is a node whose cluster runs transactions. Its layer only says so.
 type withExecutor struct{ *fakeNode }

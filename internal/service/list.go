@@ -150,9 +150,6 @@ func (s *Session) readPage(source PageSource, req node.ListRequest, describe boo
 	ctx := s.begin(false)
 	defer s.end(ctx)
 	page, err := source(ctx, req)
-	if req.DB > 0 { // another implementation of Node may only know database 0
-		page.Entries = slices.DeleteFunc(page.Entries, func(e node.Listed) bool { return e.DB != req.DB })
-	}
 	if err == nil && describe {
 		err = s.Transactions.Measure(ctx, page.Entries)
 	}

@@ -47,7 +47,7 @@ func TestWriteIsRefusedIfItsMemoryComesTooLate(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				n := newFakeNode(1)
+				n := newFakeNode()
 				s := openAfterWait(t, n, test.wait)
 				err := s.Do(&kv.Op{Verb: test.verb, Entry: kv.Entry{Key: []byte("k")}}).Err
 				if !errors.Is(err, test.want) {
@@ -64,7 +64,7 @@ func TestWriteIsRefusedIfItsMemoryComesTooLate(t *testing.T) {
 func TestTransactionIsRefusedIfItsMemoryComesTooLate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := openAfterWait(t, newFakeNode(1), 600*time.Millisecond)
+		s := openAfterWait(t, newFakeNode(), 600*time.Millisecond)
 		rename := callOf("RENAME a b")
 		_, err := s.Run(Executor, &Job{Data: rename.Data, Args: rename.Args}, nil)
 		if err == nil || !strings.HasPrefix(err.Error(), "OOM ") || s.Unrepeatable {

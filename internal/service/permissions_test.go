@@ -9,7 +9,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/redis/scriptstore"
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -70,7 +69,7 @@ func TestRequestsWithoutNamedKeysCheckPermissions(t *testing.T) {
 		{"SCRIPT SHOW", "reader full", func(s *Session) error { return runScriptCommand(s, "show", emptyScriptSHA) }},
 	} {
 		for _, grant := range grants {
-			n := newFakeNode(feature.Scripts)
+			n := newFakeNode()
 			n.entries["app/k"] = kv.Entry{}
 			s := open(t, countedNode{n})
 			if err := runScriptCommand(s, "load", "return"); err != nil {
@@ -101,7 +100,7 @@ func TestScriptThatAReaderLoadsCountsAsEvaluated(t *testing.T) {
 		auth.Read:              scriptstore.Evaluated,
 		auth.Read | auth.Write: scriptstore.Loaded,
 	} {
-		n := newFakeNode(feature.Scripts)
+		n := newFakeNode()
 		s := open(t, n)
 		s.Grant = &auth.Grant{Permissions: permissions}
 		if err := runScriptCommand(s, "load", "return"); err != nil {
@@ -118,7 +117,7 @@ func TestScriptThatAReaderLoadsCountsAsEvaluated(t *testing.T) {
 func TestWatchAsksForPriorityOnlyWithTheWritePermission(t *testing.T) {
 	t.Parallel()
 	for permissions, want := range map[auth.Permission]bool{auth.Read: false, auth.Read | auth.Write: true} {
-		s := open(t, newFakeNode(1))
+		s := open(t, newFakeNode())
 		s.Grant = &auth.Grant{Permissions: permissions}
 		starved := watchRetries{keys: []string{"a", "b"}, attempts: priorityAttempts, journaled: true}
 		starved.begin(s, arguments("a", "b"))

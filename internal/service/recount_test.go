@@ -12,7 +12,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -26,7 +25,7 @@ type uncounted struct {
 }
 
 func newUncounted(pages int64) *uncounted {
-	n := &uncounted{fakeNode: newFakeNode(feature.KeyRanges), page: make([]node.Listed, PageKeys)}
+	n := &uncounted{fakeNode: newFakeNode(), page: make([]node.Listed, PageKeys)}
 	n.pages.Store(pages)
 	return n
 }
@@ -49,8 +48,6 @@ func (n *uncounted) Count(context.Context) ([]node.KeyCount, error) {
 	}
 	return []node.KeyCount{{Keys: n.pages.Load() * PageKeys}}, nil
 }
-
-func (*uncounted) Flush(context.Context, int) error { return nil }
 
 func TestClientsThatHaveHungUpShareListings(t *testing.T) {
 	t.Parallel()

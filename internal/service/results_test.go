@@ -8,7 +8,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -52,7 +51,7 @@ func TestLaterReadsOfAKeyAreRepeatedAfterAPostponedOne(t *testing.T) {
 		for _, key := range arguments("k", "other", "k", "other", "k") {
 			reads = append(reads, opkind.NewRead(key, true))
 		}
-		results := open(t, risingNode{newFakeNode(feature.Supported), test.failing, test.err}).Start(reads)
+		results := open(t, risingNode{newFakeNode(), test.failing, test.err}).Start(reads)
 		var got []string
 		for range reads {
 			_, replies := results.Next(1)

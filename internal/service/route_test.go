@@ -7,36 +7,35 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/redis/script"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 func TestRouteOfCommands(t *testing.T) {
 	t.Parallel()
-	current, old := open(t, withExecutor{newFakeNode(1)}), open(t, newFakeNode(0))
+	s := open(t, withExecutor{newFakeNode()})
 	for _, test := range []struct {
-		line         string
-		mayBlock     bool
-		current, old Route
+		line     string
+		mayBlock bool
+		want     Route
 	}{
-		{"GET a", true, PerKey, PerKey},
-		{"MSET a 1 b 2", true, PerKey, PerKey},
-		{"SET a 1 NX", true, PerKey, PerKey},
-		{"LMOVE a a LEFT RIGHT", true, PerKey, PerKey},
-		{"LMOVE a b LEFT RIGHT", true, Executor, Executor},
-		{"SORT a", true, PerKey, PerKey},
-		{"SORT a STORE b", true, Executor, Executor},
-		{"RENAME a b", true, Executor, Stepwise},
-		{"BLPOP a 0", true, Blocking, Blocking},
-		{"BLPOP a 0", false, PerKey, PerKey},
-		{"BLPOP a b 0", false, Executor, Executor},
-		{"BLPOP a never", true, PerKey, PerKey},
-		{"XREAD STREAMS a 0", true, PerKey, PerKey},
-		{"XREAD BLOCK 1 STREAMS a 0", true, Blocking, Blocking},
+		{"GET a", true, PerKey},
+		{"MSET a 1 b 2", true, AllKeys},
+		{"SET a 1 NX", true, PerKey},
+		{"LMOVE a a LEFT RIGHT", true, PerKey},
+		{"LMOVE a b LEFT RIGHT", true, Executor},
+		{"SORT a", true, PerKey},
+		{"SORT a STORE b", true, Executor},
+		{"RENAME a b", true, Executor},
+		{"BLPOP a 0", true, Blocking},
+		{"BLPOP a 0", false, PerKey},
+		{"BLPOP a b 0", false, Executor},
+		{"BLPOP a never", true, PerKey},
+		{"XREAD STREAMS a 0", true, PerKey},
+		{"XREAD BLOCK 1 STREAMS a 0", true, Blocking},
 	} {
 		call := callOf(test.line)
 		job := Job{Data: call.Data, Args: call.Args, MayBlock: test.mayBlock}
-		if got, gotOld := current.Route(&job), old.Route(&job); got != test.current || gotOld != test.old {
-			t.Errorf("%+v: got %v and %v", test, got, gotOld)
+		if got := s.Route(&job); got != test.want {
+			t.Errorf("%+v: got %v", test, got)
 		}
 	}
 }
@@ -46,28 +45,27 @@ func TestRouteOfMulti(t *testing.T) {
 	for _, test := range []struct {
 		name, watch, lines string
 		bytes              int
-		current, old       Route
+		want               Route
 	}{
-		{"one key", "", "INCR a;EXPIRE a 1", 0, OneKeyMulti, OneKeyMulti},
-		{"its watch", "a", "INCR a", 0, OneKeyMulti, OneKeyMulti},
-		{"another watch", "b", "INCR a", 0, Executor, Unbundled},
-		{"two keys", "", "INCR a;INCR b", 0, Executor, Unbundled},
-		{"a command of the connection", "", "INCR a;PING", 0, Executor, Unbundled},
-		{"a script", "", "EVAL x 1 a", 0, Executor, Unbundled},
-		{"many commands", "", strings.Repeat("INCR a;", maxUpdateCalls) + "INCR a", 0, Executor, OneKeyMulti},
-		{"many bytes", "", "INCR a", 17 << 20, Executor, Unbundled},
+		{"one key", "", "INCR a;EXPIRE a 1", 0, OneKeyMulti},
+		{"its watch", "a", "INCR a", 0, OneKeyMulti},
+		{"another watch", "b", "INCR a", 0, Executor},
+		{"two keys", "", "INCR a;INCR b", 0, Executor},
+		{"a command of the connection", "", "INCR a;PING", 0, Executor},
+		{"a script", "", "EVAL x 1 a", 0, Executor},
+		{"many commands", "", strings.Repeat("INCR a;", maxUpdateCalls) + "INCR a", 0, Executor},
+		{"many bytes", "", "INCR a", 17 << 20, Executor},
 	} {
 		job := Job{Bytes: test.bytes}
 		for line := range strings.SplitSeq(test.lines, ";") {
 			job.Multi = append(job.Multi, callOf(line))
 		}
-		for s, want := range map[*Session]Route{open(t, withExecutor{newFakeNode(1)}): test.current, open(t, newFakeNode(0)): test.old} {
-			if err := s.Watched.Add(arguments(strings.Fields(test.watch)...)); err != nil {
-				t.Fatal(err)
-			}
-			if got := s.Route(&job); got != want {
-				t.Errorf("%s: got %v, want %v", test.name, got, want)
-			}
+		s := open(t, withExecutor{newFakeNode()})
+		if err := s.Watched.Add(arguments(strings.Fields(test.watch)...)); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.Route(&job); got != test.want {
+			t.Errorf("%s: got %v, want %v", test.name, got, test.want)
 		}
 	}
 }
@@ -89,12 +87,8 @@ func routeScripts(t *testing.T) {
 		{"EVAL", "for i = 1, 6e4 do end return redis.call('incr', 'a')", "1 a", "redis script,get,get,redis script commit", "1"},
 		{"EVAL", "redis.call('incr', 'a') return redis.call('incr', 'b')", "1 a", "redis script", needsExecutor},
 	} {
-		n := newFakeNode(1)
+		n := newFakeNode()
 		s := open(t, n)
-		if err := s.CheckFeature(feature.Scripts, ""); err != nil {
-			t.Fatal(err)
-		}
-		n.verbs = nil
 		reply, _, err := s.Command(nil, arguments(append([]string{test.command, test.source}, strings.Fields(test.keys)...)...))
 		if err != nil {
 			reply = []byte(err.Error())
@@ -107,7 +101,7 @@ func routeScripts(t *testing.T) {
 
 func TestScriptThatDeclaresSeveralKeysGoesToTheExecutor(t *testing.T) {
 	t.Parallel()
-	s := open(t, withExecutor{newFakeNode(1)})
+	s := open(t, withExecutor{newFakeNode()})
 	for keys, want := range map[string]Route{"0": LocalScript, "1 a": QuickScript, "2 a a": QuickScript, "2 a b": Executor} {
 		step := command.Step{Kind: command.StepScript, Args: arguments(append([]string{"return 1"}, strings.Fields(keys)...)...)}
 		if got := s.Route(&Job{script: s.Scripting.newRun(step, new(script.Program))}); got != want {

@@ -64,7 +64,7 @@ type Client struct {
 	Arrival time.Time
 	// AfterCall, if set, gets the context of each call to the node that did not block.
 	AfterCall func(context.Context)
-	// Traced may be nil. It needs feature.Tracking.
+	// Traced may be nil.
 	Traced Tracer
 }
 

@@ -29,7 +29,7 @@ func reads(n *fakeNode, count, size int) (ops []kv.Op) {
 func TestDoAllReadsInPartsThatFitIntoMemory(t *testing.T) {
 	t.Parallel()
 	const memory, size = 8 << 20, 100 << 10
-	n, all, room := newFakeNode(1), budget.New(memory), new(clientmem.Room)
+	n, all, room := newFakeNode(), budget.New(memory), new(clientmem.Room)
 	s := newService(n, all).Open(t.Context(), room, auth.Cluster)
 	visited := 0
 	err := s.DoAll(reads(n, 200, size), func(op *kv.Op, r *node.Reply) {
@@ -49,7 +49,7 @@ func TestDoAllReadsInPartsThatFitIntoMemory(t *testing.T) {
 
 func TestDoAllChecksEverythingFirst(t *testing.T) {
 	t.Parallel()
-	n := newFakeNode(1)
+	n := newFakeNode()
 	s := open(t, n)
 	s.Grant = &auth.Grant{Permissions: auth.Write, Prefix: []byte("a")}
 	valid := kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte("a")}}
@@ -75,7 +75,7 @@ func TestDoAllChecksEverythingFirst(t *testing.T) {
 
 func TestReadsBesideAWriteFailAloneWithoutMemory(t *testing.T) {
 	t.Parallel()
-	n, all := newFakeNode(1), budget.New(1<<20)
+	n, all := newFakeNode(), budget.New(1<<20)
 	s := newService(n, all).Open(t.Context(), new(clientmem.Room), auth.Cluster)
 	defer s.Close()
 	all.TryAcquire(1 << 20)
@@ -92,7 +92,7 @@ func TestReadsBesideAWriteFailAloneWithoutMemory(t *testing.T) {
 func TestReadWaitsForMemoryWithoutItsValue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, all := newFakeNode(1), budget.New(1<<20)
+		n, all := newFakeNode(), budget.New(1<<20)
 		s := newService(n, all).Open(t.Context(), new(clientmem.Room), auth.Cluster)
 		defer s.Close()
 		all.TryAcquire(1 << 20)
@@ -114,7 +114,7 @@ func TestReadWaitsForMemoryWithoutItsValue(t *testing.T) {
 
 func TestReusedSessionKeepsNothingOfItsLastClient(t *testing.T) {
 	t.Parallel()
-	service := newService(newFakeNode(1), budget.New(1<<30))
+	service := newService(newFakeNode(), budget.New(1<<30))
 	for range 10 {
 		s := service.Open(t.Context(), new(clientmem.Room), auth.Anonymous)
 		if s.DB != 0 || s.Needs != (Needs{}) || s.Copies != 0 || s.Unrepeatable || s.Watched.Any() || !s.Deadline().IsZero() {

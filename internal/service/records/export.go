@@ -44,8 +44,7 @@ func AppendPart(line []byte, part int, more bool) []byte {
 	return append(line, "}\n"...)
 }
 
-// appendValue appends the members of a record that hold its value. A collection has none of a string's,
-// so releases without collections reject its record.
+// appendValue appends the members of a record that hold its value. A collection has none of a string's.
 func appendValue(dst []byte, e *kv.Entry) ([]byte, error) {
 	if t := collection.TypeOf(e.ContentType); t != collection.String {
 		return jsonvalue.AppendExport(append(dst, `"type":"`+t.String()+`","elements":`...), t, e.Value)

@@ -14,7 +14,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -89,7 +88,7 @@ func Read(s *service.Service, input io.Reader, opts Options, add func(node.Recor
 			err = add(rec)
 		case errors.Is(err, io.EOF):
 			return nil
-		case errors.Is(err, feature.ErrDisabled), errors.Is(err, node.ErrNotReady):
+		case errors.Is(err, node.ErrNotReady):
 			return err // the record is valid, so the input must not count as loaded
 		case ingest.IsBadLine(err):
 			reject(node.Failure{Line: rec.Line, Err: err})

@@ -26,20 +26,19 @@ import (
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// upgraded is a node of which parsers use only the feature level.
-type upgraded struct{ service.Node }
+// bareNode has no engines. Parsers use nothing else of a node.
+type bareNode struct{ service.Node }
 
-func (upgraded) CheckFeature(feature.Level, string) error { return nil }
+func (bareNode) Engines() service.Engines { return service.Engines{} }
 
 func newService(key, value int) *service.Service {
 	return service.New(service.Config{
 		Limits: service.Limits{Key: key, Value: value}, Memory: clientmem.New(budget.New(1<<30), time.Second),
 		Now: func() time.Time { return time.Unix(1_000_000, 0) },
-	}, upgraded{})
+	}, bareNode{})
 }
 
 // parseAll returns what a parser makes of an input, a line each: the number,
