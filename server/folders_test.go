@@ -254,11 +254,11 @@ func TestUnsortedFirstPagePassesManyTombstones(t *testing.T) {
 	}
 }
 
-func TestNamesOnDiskComeInKeyOrderOnlyIfTheirCursorSaysSo(t *testing.T) {
+func TestUnsortedNamesOnDiskComeInPartitionOrder(t *testing.T) {
 	t.Parallel()
 	db := startStores(t, "disk")[0]
 	mustBatch(t, db, numbered("k", 50), putEmpty)
-	for cursor, wantSorted := range map[string]bool{"": false, namespace.FormatCursor(0, nil): false, namespace.SortedCursor: true} {
+	for _, cursor := range []string{"", namespace.FormatCursor(0, nil)} {
 		var keys []string
 		for page := (&client.KeyPage{Cursor: cursor}); !page.Complete; {
 			var err error
@@ -269,8 +269,8 @@ func TestNamesOnDiskComeInKeyOrderOnlyIfTheirCursorSaysSo(t *testing.T) {
 				keys = append(keys, k.Key)
 			}
 		}
-		if len(keys) != 50 || slices.IsSorted(keys) != wantSorted {
-			t.Errorf("from the cursor %q: got %q, want 50 keys, sorted: %t", cursor, keys, wantSorted)
+		if len(keys) != 50 || slices.IsSorted(keys) {
+			t.Errorf("from the cursor %q: got %q, want 50 unsorted keys", cursor, keys)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package server
 
 import (
 	"bufio"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -11,10 +10,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/redis/go-redis/v9"
-
-	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
-	"github.com/thunderdb/thunderdb/node"
 )
 
 // A process whose store takes its time says from its first moment that it lives
@@ -47,8 +42,7 @@ func TestWhileOpening(t *testing.T) {
 			t.Errorf("the Sentinel port sent %q, %v, want the connection to be closed", got, err)
 		}
 		for path, want := range map[string]int{
-			"/livez": 200, "/readyz": 503, "/v1/kv/k": 503, "/v1/keys": 503, "/v1/cluster": 200, "/v1/ring": 503, "/startupz": 503,
-			"/v1/explain/k": 503, "/snapshot": 503, "/get/k": 503, "/ping": 200, "/metrics": 200, "/v1/watch": 503,
+			"/livez": 200, "/readyz": 503, "/v1/cluster": 200, "/v1/ring": 503, "/startupz": 503, "/ping": 200, "/metrics": 200,
 		} {
 			resp, err := http.Get(base + path)
 			if err != nil {
@@ -60,36 +54,24 @@ func TestWhileOpening(t *testing.T) {
 				t.Errorf("%s: %d %s", path, resp.StatusCode, body)
 			}
 		}
-		for path, body := range map[string]string{"/v1/txn": `{"then":[{"op":"delete","key":"k"}]}`, "/v1/command": `["LMOVE","a","b","LEFT","LEFT"]`} {
-			resp, err := http.Post(base+path, "application/json", strings.NewReader(body))
-			if err != nil {
-				return err
-			}
-			problem, _ := io.ReadAll(resp.Body)
-			_ = resp.Body.Close()
-			if resp.StatusCode != 503 || strings.Contains(string(problem), `"applied"`) {
-				t.Errorf("%s: %d %s", path, resp.StatusCode, problem)
-			}
-		}
-		theirs := testenv.NewRedisClient(&redis.Options{Addr: listeners[1].Addr().String()})
-		defer theirs.Close()
-		for _, args := range [][]any{
-			{"ping"}, {"get", "k"}, {"incr", "k"}, {"geoadd", "g", 1, 1, "a"}, {"hexpire", "h", 5, "fields", 1, "a"},
-			{"config", "set", "notify-keyspace-events", "KEA"},
-		} {
-			if got := theirs.Do(t.Context(), args...).Err(); got == nil || !strings.HasPrefix(got.Error(), "LOADING ") {
-				t.Errorf("%v is answered %v", args, got)
-			}
-		}
+		expectHTTPNotReady(t, i.http.Addr().String(), requestsForData())
+		expectHTTPNotReady(t, i.http.Addr().String(), []httpRequest{
+			{"GET /v1/explain/k", ""},
+			{"POST /v1/cluster/leave", ""},
+			{"POST /v1/cluster/forget/n2?force=true", ""},
+			{"POST /v1/cluster/recover", ""},
+			{"POST /v1/cluster/cancel", ""},
+			{"GET /v1/cluster/replicas/2", ""},
+			{"POST /v1/cluster/replicas/2", ""},
+			{"GET /v1/cluster/layout/grouped", ""},
+			{"POST /v1/cluster/layout/grouped", ""},
+			{"GET /v1/cluster/plan?replicas=2", ""},
+		})
+		expectRedisLoading(t, i.redis.Addr().String())
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
-	}
-	for _, err := range []error{newOpening("n1", "memory").Leave(t.Context()), newOpening("n1", "memory").Forget(t.Context(), "n2", true)} {
-		if !errors.Is(err, node.ErrNotReady) {
-			t.Errorf("who is a member cannot be changed yet, but: %v", err)
-		}
 	}
 	for _, l := range listeners {
 		answered := make(chan error, 1)

@@ -88,7 +88,7 @@ func expectSameKeys(t *testing.T, what string, got, want []string) {
 
 func TestClusterPortCoversOnlyItsSlots(t *testing.T) {
 	t.Parallel()
-	nodes := runShards(t, Config{RedisCluster: true})
+	nodes := runShards(t, Config{})
 	ctx := t.Context()
 	byShard := fillShards(t, nodes[0])
 	for i, want := range byShard {
@@ -106,8 +106,7 @@ func TestClusterPortCoversOnlyItsSlots(t *testing.T) {
 		}
 		expectPipeline(t, addr, `MULTI;DBSIZE;EVAL "return redis.call('dbsize')" 0;EXEC`, fmt.Sprintf("* :%d :%[1]d", len(want)))
 		expectPipeline(t, addr, "EXPIRE "+want[0]+" 9999;INFO keyspace", fmt.Sprintf("* db0:keys=%d,expires=1,*", len(want)))
-		// The Redis port sends cluster clients to the new ports, and still answers them in full.
-		expectPipeline(t, nodes[i].RedisAddr(), "CLUSTER NODES;DBSIZE", "*"+addr+"@0 master * :300")
+		expectPipeline(t, nodes[i].RedisAddr(), "DBSIZE", ":300") // The Redis port covers all slots.
 	}
 	expectPipeline(t, nodes[1].standbyAddr(), "FLUSHALL", "-READONLY *")
 	expectPipeline(t, nodes[0].RedisClusterAddr(), "FLUSHALL;DBSIZE;RANDOMKEY", "+OK :0 $-1")

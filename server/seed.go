@@ -7,26 +7,25 @@ import (
 	"fmt"
 	"io"
 	"sync"
-	"time"
 
-	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/service/records"
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/node"
 )
 
 // Records is a stream of records with its format.
-type Records = httpapi.RecordSource
+type Records struct {
+	io.ReadCloser
+	Format client.Format
+	Layout client.CSVLayout // applies to CSV only
+}
 
 // Seed is initial data for [Server.LoadOnce].
 type Seed struct {
 	// Open returns the records and their format. It is called several times, and must return the
 	// same content each time.
 	Open func() (Records, error)
-	// Modified is ignored.
-	//
-	// Deprecated: A cluster that may have loaded a seed without recording it loads none.
-	Modified time.Time
 	// Report, if not nil, is called from any goroutine for each record that is not stored.
 	Report func(line int64, err error)
 }
@@ -63,7 +62,7 @@ func (s *Server) LoadOnce(ctx context.Context, seed Seed) (SeedResult, error) {
 	}
 }
 
-// checksum returns the ID under which releases since 0.3.0 look for the seed's mark.
+// checksum returns the ID under which the cluster stores the seed's mark, so it must never change.
 func (s *Seed) checksum() (string, error) {
 	in, err := s.Open()
 	if err != nil {

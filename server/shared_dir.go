@@ -38,13 +38,15 @@ const settingsFile = "SETTINGS"
 const ignoreFile = ".gitignore"
 
 // useSharedDir applies Store.Shared. fields are those of Listen that come from a port set.
-func (s *start) useSharedDir(fields []string) (err error) {
+func (s *start) useSharedDir(fields []string) error {
 	if s.hasTemporarySeed() {
 		return s.useMemory()
 	}
-	if s.shared, err = newSharedDir(&s.Config); err != nil {
+	shared, err := newSharedDir(&s.Config)
+	if err != nil {
 		return err
 	}
+	s.shared = shared
 	if s.choosesStore(fields) {
 		s.claim = s.shared.claimStore(s.unreservedPortSets(0, s.join.MayBootstrap(), fields))
 	}

@@ -21,17 +21,6 @@ type unavailable struct {
 	err  error
 }
 
-func (u unavailable) Count(context.Context) ([]node.KeyCount, error) { return nil, nil }
-func (u unavailable) Flush(context.Context, int) error               { return u.err }
-func (u unavailable) Recover(context.Context, bool) error            { return node.ErrNotReady }
-func (u unavailable) PinTombstones() (int64, func())                 { return 0, func() {} }
-func (u unavailable) Isolated() bool                                 { return false }
-func (u unavailable) LastTransfer(string) time.Time                  { return time.Time{} }
-func (u unavailable) Expired() int64                                 { return 0 }
-func (u unavailable) CountSlots(context.Context, keyhash.SlotRange) (node.KeyCount, error) {
-	return node.KeyCount{}, u.err
-}
-
 func (u unavailable) Do(context.Context, *kv.Op, []byte) node.Reply {
 	return node.Reply{Result: kv.Result{Err: u.err}}
 }
@@ -51,11 +40,19 @@ func (u unavailable) Publish(_ context.Context, messages []kv.Op) []int {
 func (u unavailable) List(context.Context, node.ListRequest) (node.Page, error) {
 	return node.Page{}, u.err
 }
+
+func (u unavailable) Count(context.Context) ([]node.KeyCount, error) { return nil, u.err }
+
+func (u unavailable) CountSlots(context.Context, keyhash.SlotRange) (node.KeyCount, error) {
+	return node.KeyCount{}, u.err
+}
+func (u unavailable) Flush(context.Context, int) error                     { return u.err }
 func (u unavailable) Snapshot(context.Context, func(*kv.Entry) bool) error { return u.err }
 
 func (u unavailable) Explain(context.Context, []byte) (node.Explanation, error) {
 	return node.Explanation{}, u.err
 }
+func (u unavailable) Recover(context.Context, bool) error        { return u.err }
 func (u unavailable) Leave(context.Context) error                { return u.err }
 func (u unavailable) Forget(context.Context, string, bool) error { return u.err }
 func (u unavailable) SetReplicas(context.Context, int) error     { return u.err }
@@ -80,6 +77,11 @@ func (u unavailable) Reaches() error         { return u.err }
 func (u unavailable) Started() error         { return u.err }
 func (u unavailable) Name() string           { return u.name }
 func (u unavailable) HTTPAddr(string) string { return "" }
+
+func (unavailable) PinTombstones() (int64, func()) { return 0, func() {} }
+func (unavailable) Isolated() bool                 { return false }
+func (unavailable) LastTransfer(string) time.Time  { return time.Time{} }
+func (unavailable) Expired() int64                 { return 0 }
 
 func (u unavailable) Load(context.Context, func(node.Failure)) httpapi.Load { return noLoad{u.err} }
 

@@ -1,12 +1,8 @@
 package server
 
 import (
-	"encoding/base64"
 	"fmt"
-	"slices"
 	"testing"
-
-	"github.com/thunderdb/thunderdb/internal/store/namespace"
 )
 
 // eventKeys returns count keys that rise with their numbers.
@@ -35,27 +31,4 @@ func TestUnsortedListingEndsBesideAWriterOfRisingKeys(t *testing.T) {
 		mustBatch(t, db, eventKeys(stored+i*pageKeys, pageKeys), putEmpty)
 	}
 	t.Errorf("the listing has not ended after %d pages", maxPages)
-}
-
-// Release 0.10.0 issues such cursors.
-func TestUnsortedListingContinuesFromACursorInKeyOrder(t *testing.T) {
-	t.Parallel()
-	keys := eventKeys(0, 10)
-	db := startStores(t, "disk")[0]
-	mustBatch(t, db, keys, putEmpty)
-	cursor := namespace.SortedCursor + base64.RawURLEncoding.EncodeToString([]byte(keys[3]))
-	var got []string
-	for cursor != "" {
-		page, err := db.KeyPage(t.Context(), "event/", cursor, 2)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, k := range page.Keys {
-			got = append(got, k.Key)
-		}
-		cursor = page.Cursor
-	}
-	if !slices.Equal(got, keys[3:]) {
-		t.Errorf("the rest of the listing is %q, want %q", got, keys[3:])
-	}
 }

@@ -22,8 +22,8 @@
 //  5. Vote. A majority of the current members accepts that ring by Paxos (node/topology/propose.go). From then on,
 //     writes need a quorum in both rings.
 //  6. Copy. The node compares each of its partitions with the earlier replicas (node/topology/sync.go), and fetches
-//     the entries that it lacks (node/internal/maintenance/transfer.go, package node/internal/antientropy). They reach its store through
-//     node/internal/replica/compare.go.
+//     the entries that it lacks (node/internal/maintenance/transfer.go, package node/internal/antientropy). They reach
+//     its store through node/internal/replica/compare.go.
 //  7. Ready. When all members have copied their data, they switch reads to the new ring (node/topology/progress.go).
 //     The node reports that it is ready once it holds all its replicas (node/internal/monitor/ready.go).
 //

@@ -47,12 +47,3 @@ func (p *Process) memberNames() []string {
 	}
 	return names
 }
-
-// ClientRequests is called by the node, whose bulk loads yield to clients.
-func (l nodeLayer) ClientRequests() int64 { return l.process.requests.Load() }
-
-// nodeLayer is the node's transaction layer, with the parts of it that the process provides.
-type nodeLayer struct {
-	*txn.Layer
-	process *Process
-}

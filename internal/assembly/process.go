@@ -13,6 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/limits/overload"
 	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/redis/fieldexpiry"
+	"github.com/thunderdb/thunderdb/internal/redis/keyscan"
 	"github.com/thunderdb/thunderdb/internal/redis/roster"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
@@ -128,7 +129,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 	clients.Attach(n)
 	commands.Keys = n
 	commands.Roster = clients
-	commands.Bookmarks = p.newBookmarks()
+	commands.Bookmarks = keyscan.NewBookmarks(n, keyscan.Cluster{Slow: p.isSlowPeer})
 
 	partitions := cmp.Or(nodeCfg.Ring.Partitions, kv.DefaultPartitions)
 	p.largeKeys = top.NewLargeKeys(p.Substrate, p.store, partitions)
