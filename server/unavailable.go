@@ -102,7 +102,7 @@ type noSubstrate struct {
 	err error
 }
 
-func (s noSubstrate) Enabled(bool) error { return s.err }
+func (s noSubstrate) Enabled() error { return s.err }
 
 // noLoad is a bulk load that refuses every record.
 type noLoad struct{ err error }

@@ -93,7 +93,7 @@ type withExecutor struct{ *fakeNode }
 
 type enabled struct{ txn.NoNode }
 
-func (enabled) Enabled(bool) error { return nil }
+func (enabled) Enabled() error { return nil }
 
 func (withExecutor) Engines() Engines {
 	layer := txn.New(txn.Config{})

@@ -20,7 +20,7 @@ type Substrate interface {
 	PinTombstones() (since int64, release func())
 	Name() string
 	Room() (free, total int64)
-	Enabled(wait bool) error
+	Enabled() error
 	Members() []string
 	Replicas(key []byte) []string
 	Send(ctx context.Context, name string, urgent bool, message []byte) ([]byte, error)

@@ -98,9 +98,9 @@ type regenerated struct {
 	forced atomic.Bool
 }
 
-func (n *regenerated) History() (string, bool) {
+func (n *regenerated) History() string {
 	if n.forced.Load() {
-		return "next", true
+		return "next"
 	}
 	return n.single.History()
 }

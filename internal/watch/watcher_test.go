@@ -38,7 +38,7 @@ func newSingle(t testing.TB) *single {
 func (*single) PinTombstones() (int64, func())               { return 0, func() {} }
 func (*single) Members() ([]string, int)                     { return []string{"n"}, 0 }
 func (*single) Flushes() (f [namespace.Databases]uint64)     { return f }
-func (*single) History() (string, bool)                      { return "c", true }
+func (*single) History() string                              { return "c" }
 func (*single) LastBackdated(context.Context) (int64, error) { return 0, nil }
 func (*single) Evicts() bool                                 { return false }
 func (*single) Enabled() error                               { return nil }

@@ -56,8 +56,8 @@ type Waiter interface {
 // Node reaches the executors.
 type Node interface {
 	Name() string
-	// Enabled returns nil if the cluster runs transactions. With wait, it may take a moment to find out.
-	Enabled(wait bool) error
+	// Enabled returns nil if the node runs transactions.
+	Enabled() error
 	Replicas(key []byte) []string
 	SendOn(ctx context.Context, name string, channel uint8, message []byte) ([]byte, error)
 }
@@ -105,7 +105,7 @@ func (c *Client) Do(ctx context.Context, req Request) ([]byte, error) {
 
 // DoInParts is like Do, without the copy that joins the parts of a large answer.
 func (c *Client) DoInParts(ctx context.Context, req Request) (format.Answer, error) {
-	if err := c.Node.Enabled(true); err != nil {
+	if err := c.Node.Enabled(); err != nil {
 		return format.Answer{}, err
 	}
 	return c.For(req.Group).doInParts(ctx, req)

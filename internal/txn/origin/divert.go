@@ -31,8 +31,8 @@ var errOvertaken = format.NotApplied(errors.New("a transaction was using the key
 // DiverterNode is the node whose operations are diverted.
 type DiverterNode interface {
 	Now() int64
-	// Enabled returns nil if the cluster runs transactions. With wait, it may take a moment to find out.
-	Enabled(wait bool) error
+	// Enabled returns nil if the node runs transactions.
+	Enabled() error
 	// Evicting returns the store, or nil unless that may evict at the moment.
 	Evicting() evict.Cache
 	// Ring returns nil if the node has none.
@@ -65,7 +65,7 @@ func NewDiverter(cfg DiverterConfig) *Diverter {
 	return &Diverter{cfg: cfg, made: rate.NewLimiter(rate.Limit(2*burst), burst)}
 }
 
-func (d *Diverter) enabled() bool { return d.cfg.Node.Enabled(false) == nil }
+func (d *Diverter) enabled() bool { return d.cfg.Node.Enabled() == nil }
 
 // Expects reports whether an operation should go to the executor without trying its replicas first.
 func (d *Diverter) Expects(op *kv.Op) bool {
@@ -212,7 +212,7 @@ func isAnsweredRead(op *kv.Op, r *kv.Result) bool {
 
 // send starts all requests, and then collects their results.
 func (d *Diverter) send(ctx context.Context, ops []kv.Op, results []kv.Result, diverted []*keyOps) {
-	disabled := d.cfg.Node.Enabled(true)
+	disabled := d.cfg.Node.Enabled()
 	for _, k := range diverted {
 		k.err = disabled
 		if disabled == nil && len(k.indexes) > 0 {

@@ -29,7 +29,7 @@ type remote struct {
 }
 
 func (remote) Name() string             { return "origin" }
-func (remote) Enabled(bool) error       { return nil }
+func (remote) Enabled() error           { return nil }
 func (remote) Replicas([]byte) []string { return []string{"executor"} }
 
 func (r remote) SendOn(_ context.Context, _ string, channel uint8, message []byte) ([]byte, error) {
