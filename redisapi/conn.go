@@ -169,7 +169,7 @@ func (c *conn) parse(args [][]byte, err error) request {
 		req.err = c.router.route(req.row, args)
 	}
 	if req.err == nil && req.row.data != nil && !c.in.Unauthenticated {
-		req.err = c.s.service.Admit(req.row.data, args)
+		req.err = c.s.service.Admit(req.row.data)
 	}
 	return req
 }

@@ -83,7 +83,7 @@ func (s substrate) Peek(ctx context.Context, key []byte) (kv.Entry, error) {
 func (s substrate) Now() int64              { return s.now().UnixMilli() }
 func (substrate) Name() string              { return "n1" }
 func (substrate) Room() (free, total int64) { return 0, 0 }
-func (substrate) Enabled(bool) error        { return nil }
+func (substrate) Enabled() error            { return nil }
 func (substrate) Members() []string         { return []string{"n1"} }
 func (substrate) Replicas([]byte) []string  { return []string{"n1"} }
 

@@ -154,7 +154,7 @@ func (c *txnCluster) probeReadiness() *clients {
 	cs := c.newClients(nil, 4*time.Millisecond)
 	cs.repeat(0, func(_ *rand.Rand, name string) {
 		if p := c.process(name); p.Node.Ready() == nil {
-			if err := p.Substrate.Enabled(false); err != nil {
+			if err := p.Substrate.Enabled(); err != nil {
 				c.t.Errorf("%s is ready, but: %v", name, err)
 			}
 		}
