@@ -2,9 +2,12 @@ package httpapi
 
 import (
 	"fmt"
+	"math/rand"
 	"net/http"
+	"reflect"
 	"strings"
 	"testing"
+	"testing/quick"
 	"time"
 
 	"github.com/thunderdb/thunderdb/node"
@@ -131,4 +134,33 @@ func TestClusterReportsDamageOnlyForStoresThatScrub(t *testing.T) {
 			t.Errorf("%s\nlacks %s", body, want)
 		}
 	}
+}
+
+// MemberState.Software rules out a struct conversion, which the compiler would check.
+func TestMemberDocumentCopiesEveryField(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewSource(1))
+	for range 100 {
+		m := randomMemberState(random)
+		for field, value := range reflect.ValueOf(memberDocument(&m)).Fields() {
+			if !value.Equal(reflect.ValueOf(m).FieldByName(field.Name)) {
+				t.Fatalf("%s is not copied", field.Name)
+			}
+		}
+	}
+}
+
+// randomMemberState sets the fields one by one, because package quick cannot generate a time.
+func randomMemberState(random *rand.Rand) (m node.MemberState) {
+	for _, field := range reflect.VisibleFields(reflect.TypeOf(m)) {
+		if field.Anonymous {
+			continue
+		}
+		value := reflect.ValueOf(time.Unix(int64(random.Uint32()), 0).UTC())
+		if field.Type != value.Type() {
+			value, _ = quick.Value(field.Type, random)
+		}
+		reflect.ValueOf(&m).Elem().FieldByIndex(field.Index).Set(value)
+	}
+	return m
 }

@@ -21,8 +21,8 @@ func TestCommandRouteRunsValidCommandsAndExplainsRefusals(t *testing.T) {
 	}{
 		{`["MSET","n",9007199254740993,{"b64":"/w=="},{"b64":"/gA="}]`, 200, `{"result":"OK"}`},
 		{`["mget","n",{"b64":"/w=="},"none"]`, 200, `{"result":["9007199254740993",{"b64":"/gA="},null]}`},
-		{`["RENAME","n","m"]`, 200, `"OK"`},
-		{`["RENAME","n","m"]`, 409, `"detail":"ERR no such key"`},
+		{`["SET","m","v"]`, 200, `"OK"`},
+		{`["LSET","none",0,"v"]`, 409, `"detail":"ERR no such key"`},
 		{`["HGETALL","m"]`, 409, `"title":"the command failed","status":409,"detail":"WRONGTYPE `},
 		{`["GET"]`, 400, "wrong number of arguments"},
 		{`["GET",""]`, 400, "empty key"},

@@ -72,7 +72,7 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	session := s.openWith(r.Context(), w, r, new(room))
 	defer session.Close()
 	x := exporter{server: s, session: session, stream: s.newStream(w, valueNDJSON), versions: versions, heartbeat: func() error { return nil }}
-	if req.Since == 0 && session.Transactions != nil {
+	if req.Since == 0 {
 		if err := s.applyResume(r, &req); err != nil {
 			return err
 		}

@@ -24,6 +24,9 @@ func (s *Server) serveReceipt(w http.ResponseWriter, r *http.Request) (done bool
 	if err := grantOf(w).CheckListing(nil); err != nil { // Only backups need receipts, and they read all keys.
 		return false, err
 	}
+	if err := s.node.Serves(); err != nil {
+		return false, err
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.timeouts.Request)
 	defer cancel()
 	ticket, err := s.receipts.Serve(ctx, req)

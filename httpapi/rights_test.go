@@ -165,9 +165,12 @@ func TestNoRouteReachesKeysOutsideTheTokensPrefix(t *testing.T) {
 func TestBackupReceiptsNeedPermissionToReadAllKeys(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Accepts: only(clusterToken), Clients: clientsOf(t, "shop read write prefix=mine/", "reader read")})
-	for _, action := range []backupproto.Action{backupproto.Start, backupproto.Continue, backupproto.Save} {
+	// The reader is admitted, but has neither a receipt to continue from nor a ticket to save.
+	for action, admitted := range map[backupproto.Action]int{
+		backupproto.Start: http.StatusOK, backupproto.Continue: http.StatusGone, backupproto.Save: http.StatusBadRequest,
+	} {
 		header := backupproto.ReceiptHeader + ": " + backupproto.ReceiptRequest{Action: action, ID: 1}.String()
-		for name, want := range map[string]int{"shop": http.StatusForbidden, "reader": http.StatusOK} {
+		for name, want := range map[string]int{"shop": http.StatusForbidden, "reader": admitted} {
 			if w := ask(s, "GET", "/v1/export?prefix=mine/", "", as(name), header); w.Code != want {
 				t.Errorf("%s as %s: got %d %s, want %d", header, name, w.Code, w.Body, want)
 			}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
@@ -115,16 +117,17 @@ func expectRedisLoading(t *testing.T, addr string) {
 	}
 }
 
-// unlistableStore fails its scans while stuck is set, which keeps a migration from finishing. It counts the
-// entries that are written meanwhile.
+// unlistableStore fails the scans for legacy keys while stuck is set, which keeps a migration from finishing. It counts
+// the entries that are written meanwhile.
 type unlistableStore struct {
 	customStore
-	stuck   atomic.Bool
-	written atomic.Int64
+	stuck, scanFailed atomic.Bool
+	written           atomic.Int64
 }
 
 func (s *unlistableStore) Scan(ctx context.Context, partition int, from []byte, visit func(*kv.Entry) bool) error {
-	if s.stuck.Load() && len(from) > 0 {
+	if s.stuck.Load() && bytes.Equal(from, namespace.Unclaimed()[0].Start) {
+		s.scanFailed.Store(true)
 		return errors.New("the test delays the migration")
 	}
 	return s.customStore.Scan(ctx, partition, from, visit)
@@ -184,11 +187,9 @@ func TestNothingIsServedOrWrittenDuringAMigration(t *testing.T) {
 		}})
 		loaded <- err
 	}()
-	db := remoteOf(t, s)
-	defer db.Close()
 	eventually(t, func() error {
-		if _, err := db.Get(t.Context(), "k"); err == nil || !strings.Contains(err.Error(), "older release") {
-			return errors.Join(errors.New("the node is not migrating"), err)
+		if !store.scanFailed.Load() {
+			return errors.New("the migration has not begun")
 		}
 		return nil
 	})

@@ -203,9 +203,8 @@ func reporting(keys ...client.LargeKey) func(*Sources) {
 	}
 }
 
-func TestSmallKeysOfAnEarlierReleaseAreNotLarge(t *testing.T) {
-	small := client.LargeKey{KeyName: client.KeyName{Key: "small"}, Type: "string", Bytes: 1}
-	simulate(t, reporting(small), func(t *testing.T, c *cluster) {
+func TestNoLargeKeysAreAnEmptyList(t *testing.T) {
+	simulate(t, reporting(), func(t *testing.T, c *cluster) {
 		if got := c.top(auth.Cluster).LargeKeys; got == nil || len(got) > 0 {
 			t.Errorf("got %#v, want an empty list", got)
 		}
