@@ -149,7 +149,6 @@ replicaCount: 5
 tls: {secret: certs}
 redis: true
 sentinel: true
-redisCluster: true
 redisClusterPorts: true
 clients: true
 serviceMonitor: {enabled: true, labels: {release: prometheus}}
@@ -207,7 +206,7 @@ func TestOptions(t *testing.T) {
 	if !strings.Contains(o.monitor, "replacement: shop/db-thunderdb}") {
 		t.Errorf("the alerts do not know the cluster as a job of its own:\n%s", o.monitor)
 	}
-	for _, want := range []string{"--redis=0.0.0.0:6379", "--sentinel=0.0.0.0:26379", "--redis-cluster", "--redis-cluster-addr=0.0.0.0:7000", "--tokens=/etc/thunderdb/secret/clients", "--transfer-rate=64MiB"} {
+	for _, want := range []string{"--redis=0.0.0.0:6379", "--sentinel=0.0.0.0:26379", "--redis-cluster-addr=0.0.0.0:7000", "--tokens=/etc/thunderdb/secret/clients", "--transfer-rate=64MiB"} {
 		if !slices.Contains(node.Args, want) {
 			t.Errorf("no %s in %q", want, node.Args)
 		}

@@ -40,6 +40,20 @@ func TestNumericImageTag(t *testing.T) {
 	}
 }
 
+func TestRedisClusterValueNamesItsReplacement(t *testing.T) {
+	for _, values := range []string{
+		"redisCluster: true",
+		"{redisCluster: true, redis: true}",
+		"{redisCluster: true, redis: true, redisClusterPorts: true}",
+	} {
+		if _, err := render(t, values); err == nil || !strings.Contains(err.Error(), "redisClusterPorts=true") {
+			t.Errorf("%s: got %v, want an error that names redisClusterPorts", values, err)
+		}
+	}
+	// helm upgrade --reuse-values supplies this default of chart 0.4.
+	read(t, "redisCluster: false")
+}
+
 func TestBackupValues(t *testing.T) {
 	o := read(t, `
 backup: {target: "/b #1", keep: 0}

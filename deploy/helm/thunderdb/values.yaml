@@ -31,8 +31,6 @@ sentinel: false
 redisClusterPorts: false
 # The HOST of each pod for those clients. The default is the pod's name in the headless service.
 redisClusterAdvertise: ""
-# Deprecated: use redisClusterPorts. Accept cluster clients on port 6379. It requires redis.
-redisCluster: false
 # The HOST:PORT of each pod for Sentinel clients, such as "$(POD_NAME).db.example.org:6379" for clients
 # outside of Kubernetes. The default is the pod's name in the headless service.
 sentinelAdvertise: ""

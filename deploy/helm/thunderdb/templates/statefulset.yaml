@@ -1,3 +1,6 @@
+{{- if .Values.redisCluster }}
+{{- fail "redisCluster was removed: move the cluster clients to port 7000 with redisClusterPorts=true, as CHANGELOG.md describes, and then set redisCluster=false" }}
+{{- end }}
 {{- $name := include "thunderdb.name" . }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -58,17 +61,14 @@ spec:
             {{- end }}
             {{- if .Values.redis }}
             - --redis=0.0.0.0:6379
-            {{- else if or .Values.sentinel .Values.redisCluster }}
-            {{- fail "sentinel and redisCluster require redis=true" }}
+            {{- else if .Values.sentinel }}
+            {{- fail "sentinel requires redis=true" }}
             {{- end }}
             {{- if .Values.sentinel }}
             - --sentinel=0.0.0.0:26379
             {{- end }}
             {{- if .Values.redisClusterPorts }}
             - --redis-cluster-addr=0.0.0.0:7000
-            {{- end }}
-            {{- if .Values.redisCluster }}
-            {{- fail "redisCluster was removed: use redisClusterPorts" }}
             {{- end }}
             {{- if .Values.tls.clientAuth }}
             {{- $_ := required "tls.clientAuth requires tls.secret" .Values.tls.secret }}
