@@ -14,7 +14,7 @@
 // bytes. Sorted sets are ordered by score, then name; hashes and sets by insertion. An empty
 // collection is never stored.
 //
-// A hash in which a field has a TTL needs feature.FieldExpiry, and has this form:
+// A hash in which a field has a TTL has this form:
 //
 //	3 | number of elements (uvarint) | key expiry (8) | elements
 //

@@ -29,7 +29,7 @@ func TestDumpOfFieldTTLs(t *testing.T) {
 		1: seal([]byte("\x04\x01\x01a\x00"), 9),
 		4: seal([]byte("\x18"+millis(11)+"\x04"+"\x00\x01a\x00"+"\x0a\x01b\x00"+"\x00\x01c\x00"+"\x01\x01d\x00"), 12),
 	} {
-		if got, err := Dump(collection.Hash, slices.Values(fields[:n])); err != nil || !bytes.Equal(got, want) || HoldsFieldTTLs(got) != (n > 1) {
+		if got, err := Dump(collection.Hash, slices.Values(fields[:n])); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%d fields: got %q and %v, want %q", n, got, err, want)
 		}
 	}

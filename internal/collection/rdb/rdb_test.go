@@ -196,7 +196,7 @@ func TestPayloadOfANewerVersionWithAttributes(t *testing.T) {
 		got += fmt.Sprintf("%s=%s ", e.Name, e.Value)
 		return nil
 	})
-	if !ValidPayload(payload) || !HoldsCollection(payload) || err != nil || got != "f=x g=y " || reserved != 2*nameOverhead {
+	if !ValidPayload(payload) || err != nil || got != "f=x g=y " || reserved != 2*nameOverhead {
 		t.Errorf("got %q and %v, with %d bytes reserved", got, err, reserved)
 	}
 }

@@ -22,7 +22,7 @@ func newFakeWaiter() *fakeWaiter { return &fakeWaiter{entries: map[string]*kv.En
 
 func (w *fakeWaiter) Now() int64                 { return w.now }
 func (w *fakeWaiter) Random(int) int             { return 0 }
-func (w *fakeWaiter) Reserve(bytes int) error    { return new(legacyLimit).Use(work.Scratch, bytes) }
+func (w *fakeWaiter) Reserve(bytes int) error    { return new(defaultLimit).Use(work.Scratch, bytes) }
 func (w *fakeWaiter) Get(key []byte) *kv.Entry   { return w.entries[string(key)] }
 func (w *fakeWaiter) Set(key []byte, e kv.Entry) { w.entries[string(key)] = &e }
 func (w *fakeWaiter) Delete(key []byte)          { delete(w.entries, string(key)) }

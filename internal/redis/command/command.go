@@ -68,7 +68,8 @@ type Command struct {
 	Spec
 	Access Access
 	Run    Handler
-	// Level is the feature level that the client's node must check before it accepts the command.
+	// Level is the feature level that the client's node must check before it accepts the command, or 0.
+	// Nothing checks it for the calls of a script, so the first command that has one must add that check.
 	Level feature.Level
 	// Timeout is nil unless the command can block. It returns how long a call may wait, where 0 means
 	// forever. blocks is false if the arguments are invalid or do not ask to wait. now is in Unix

@@ -107,20 +107,6 @@ func transferKey(ks Keyspace, args [][]byte, parse destinationParser, deleteSour
 	return resp.Int(1)
 }
 
-// database is one database of a Keyspace of stored keys.
-type database struct {
-	Keyspace
-	id namespace.ID
-}
-
-var _ Databases = database{}
-
-func (d database) Get(key []byte) *kv.Entry    { return d.Keyspace.Get(d.id.Key(key)) }
-func (d database) Set(key []byte, e kv.Entry)  { d.Keyspace.Set(d.id.Key(key), e) }
-func (d database) Delete(key []byte)           { d.Keyspace.Delete(d.id.Key(key)) }
-func (d database) Selected() namespace.ID      { return d.id }
-func (d database) In(db namespace.ID) Keyspace { return database{d.Keyspace, db} }
-
 // storedKeys returns the stored keys that a call may use.
 func (c *Command) storedKeys(db namespace.ID, args [][]byte) (keys [][]byte) {
 	for key := range c.Keys.Of(args) {

@@ -29,16 +29,16 @@ func TestRestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := parseDump(&register{limit: legacyLimit}, b); err != nil || string(got.Value) != want {
+		if got, err := parseDump(&register{limit: defaultLimit}, b); err != nil || string(got.Value) != want {
 			t.Errorf("%s: %v, %v; want %q", dump, got, err, want)
 		}
 		for i := range b {
 			wrong := bytes.Clone(b)
 			wrong[i] ^= 0x10
-			if got, err := parseDump(&register{limit: legacyLimit}, wrong); err != errDumpSum { //nolint:errorlint // it is not wrapped
+			if got, err := parseDump(&register{limit: defaultLimit}, wrong); err != errDumpSum { //nolint:errorlint // it is not wrapped
 				t.Errorf("%x with byte %d changed: %v, %v", b, i, got, err)
 			}
-			if _, err := parseDump(&register{limit: legacyLimit}, b[:i]); err == nil {
+			if _, err := parseDump(&register{limit: defaultLimit}, b[:i]); err == nil {
 				t.Errorf("%d bytes of %x are taken", i, b)
 			}
 		}
@@ -100,15 +100,15 @@ func FuzzRestore(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, value string) {
 		defer collection.Recover(new(error)) // too large
-		e, err := parseDump(&register{limit: legacyLimit}, sealed(value))
+		e, err := parseDump(&register{limit: defaultLimit}, sealed(value))
 		if err != nil {
 			return
 		}
 		if typ := collection.TypeOf(e.ContentType); typ != collection.String && collection.Validate(typ, e.Value) != nil {
 			t.Errorf("stored the invalid %s %q", typ, e.Value)
 		}
-		first := dumped(&register{entry: e, limit: legacyLimit})
-		if e, err = parseDump(&register{limit: legacyLimit}, first); err != nil || !bytes.Equal(dumped(&register{entry: e, limit: legacyLimit}), first) {
+		first := dumped(&register{entry: e, limit: defaultLimit})
+		if e, err = parseDump(&register{limit: defaultLimit}, first); err != nil || !bytes.Equal(dumped(&register{entry: e, limit: defaultLimit}), first) {
 			t.Errorf("%q does not survive: %v", first, err)
 		}
 	})

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 
 func runOnEntry(old *kv.Entry, quick bool, kind StepKind, args ...[]byte) error {
 	job := Job{Key: []byte("k"), Grant: auth.Cluster, Steps: []Step{{Kind: kind, Args: args}}}
-	meter := &limit{bytes: 64 << 20, reply: legacyLimit.reply, err: errTooMany}
+	meter := &limit{bytes: 64 << 20, reply: defaultLimit.reply, err: errTooMany}
 	_, _, err := NewEngine().RunOnKey(&job, old, 1000, &script.Budget{Quick: quick, Deadline: time.Now().Add(time.Minute), Meter: meter})
 	return err
 }
@@ -67,6 +67,16 @@ func TestScriptIntermediateValueIsLimited(t *testing.T) {
 		err := runOnEntry(nil, false, StepScript, []byte(source), []byte("0"), []byte(name), make([]byte, 8<<20))
 		if !errors.Is(err, want) {
 			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+// A script could store what a member below that level cannot read.
+func TestScriptsCanCallNoCommandThatNeedsAFeatureLevel(t *testing.T) {
+	t.Parallel()
+	for _, cmd := range All() {
+		if cmd.Level != 0 {
+			t.Errorf("%s needs level %d: check that in host.runData, and replace this test", cmd.Name, cmd.Level)
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // addGrid adds 200 by 200 members to g, about a kilometer apart.
@@ -82,8 +81,8 @@ func TestGeoDestinationsNeedPermission(t *testing.T) {
 	} {
 		args := bytes.Fields([]byte(test.line))
 		cmd, _ := commands.Find(args)
-		if err := cmd.Authorize(test.grant, 0, args); (err == nil) != test.allowed || cmd.Transactional(args) != test.twoKeys || cmd.Level != feature.Geo {
-			t.Errorf("%s: got %v, transactional: %t, level %d", test.line, err, cmd.Transactional(args), cmd.Level)
+		if err := cmd.Authorize(test.grant, 0, args); (err == nil) != test.allowed || cmd.Transactional(args) != test.twoKeys {
+			t.Errorf("%s: got %v, transactional: %t", test.line, err, cmd.Transactional(args))
 		}
 	}
 }

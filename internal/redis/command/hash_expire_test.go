@@ -158,22 +158,3 @@ func TestBadPageOfAHashWithTTLsWritesNothing(t *testing.T) {
 		t.Errorf("only %d commands failed", failures)
 	}
 }
-
-func TestScriptsStoreNoFieldTTLsBeforeTheUpgrade(t *testing.T) {
-	t.Parallel()
-	source := newExpiringKeys(math.MaxInt, 0)
-	source.run(t, "HSETEX k EX 5 FIELDS 1 a 1")
-	for _, call := range []string{"'HSETEX', KEYS[1], 'EX', 5, 'FIELDS', 1, 'a', 1", "'RESTORE', KEYS[1], 0, ARGV[1]"} {
-		for _, upgraded := range []bool{false, true} {
-			engine := NewEngine()
-			engine.Upgraded = func() bool { return upgraded }
-			args := [][]byte{[]byte("return redis.call(" + call + ")"), []byte("1"), []byte("k"), dumped(source)}
-			job := Job{Key: []byte("k"), Grant: &auth.Grant{Permissions: auth.Read | auth.Write}, Steps: []Step{{Kind: StepScript, Args: args}}}
-			var meter work.Meter = new(legacyLimit)
-			next, answer, err := engine.RunOnKey(&job, nil, source.now, &script.Budget{Deadline: time.Now().Add(time.Hour), Meter: meter})
-			if err != nil || (next != nil) != upgraded || strings.Contains(string(answer), "needs feature level 2") == upgraded {
-				t.Errorf("%s, upgraded %t: got %v, %q and %v", call, upgraded, next, answer, err)
-			}
-		}
-	}
-}

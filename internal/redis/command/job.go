@@ -42,12 +42,12 @@ type Job struct {
 	Key     []byte
 	Quick   bool // the key's coordinator gives the script the quick budget
 	Waits   bool // its only step is a command that may block
-	Traced  bool // its outcome has Uses; this needs feature.Tracking
+	Traced  bool // its outcome has Uses
 	Grant   *auth.Grant
 	Seed    uint32
 	Watches []Watch
 	Steps   []Step
-	// Slots is zero unless the job is from a Redis Cluster client. It needs feature.SlotRanges.
+	// Slots is zero unless the job is from a Redis Cluster client.
 	Slots keyhash.SlotRange
 	// Ordered asks the node that commits the job to queue its messages, and after them those in Attached.
 	Ordered  bool
@@ -143,4 +143,12 @@ func SplitScriptArgs(args [][]byte) (keys, rest [][]byte, err error) {
 	default:
 		return args[1 : 1+n], args[1+n:], nil
 	}
+}
+
+// IfVersion returns the condition that a key has a live entry of version v, or none if v is zero.
+func IfVersion(v kv.Version) *kv.Condition {
+	if v.IsZero() {
+		return &kv.Condition{NoneMatchAny: true}
+	}
+	return &kv.Condition{Match: []kv.Version{v}, Matches: true}
 }

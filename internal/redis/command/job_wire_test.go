@@ -17,7 +17,7 @@ func FuzzScriptWire(f *testing.F) {
 	}}
 	f.Add(bytes.Join(job.encode(), []byte("|")))
 	f.Add(bytes.Join(encodeCommit(nil, &kv.Entry{Value: []byte("v")}), []byte("|")))
-	functions := scriptFunctions(nil, legacyLimit, nil)
+	functions := scriptFunctions(nil, defaultLimit)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		DecodeAnswer(data, 1)
 		for name, function := range functions {
@@ -42,6 +42,6 @@ func BenchmarkRateLimiterScript(b *testing.B) {
 	engine, args := NewEngine(), job.encode()
 	b.ReportAllocs()
 	for b.Loop() {
-		engine.apply(legacyLimit, nil, args, 1)
+		engine.apply(defaultLimit, nil, args, 1)
 	}
 }

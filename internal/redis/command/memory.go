@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/limits/work"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -31,6 +32,11 @@ type limit struct {
 
 // coordinatorLimit applies at a key's coordinator, beside what the key and the request have.
 var coordinatorLimit = limit{bytes: 256 << 10, reply: 256 << 10, err: txn.ErrOutgrown}
+
+const errTooMany = resp.Error("ERR the command needs more than 256 MiB of memory, or 48 MiB for its reply; ask for fewer elements")
+
+// defaultLimit applies to a handler that neither runs at a key's coordinator nor has the node's pool.
+var defaultLimit = limit{bytes: 256 << 20, reply: 48 << 20, err: errTooMany}
 
 // beside returns the limit for a function of an entry and arguments.
 func (l limit) beside(old *kv.Entry, args [][]byte) limit {

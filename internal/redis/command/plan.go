@@ -120,7 +120,7 @@ func (p *Planner) Fold(plan *Plan, cmd *Command, args [][]byte, previous *kv.Op)
 	if !cmd.folds || previous.Verb != kv.Put || previous.If != nil {
 		return false
 	}
-	ks := register{now: p.env.clock().UnixMilli(), limit: legacyLimit}
+	ks := register{now: p.env.clock().UnixMilli(), limit: defaultLimit}
 	ks.Set(previous.Key, previous.Entry)
 	reply := cmd.Run(&ks, args)
 	if ks.entry == nil {

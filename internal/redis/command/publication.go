@@ -9,8 +9,7 @@ import (
 )
 
 // A job or a Commit asks for its messages to be queued with one further argument, which lists the messages that the
-// client's node already has. The answer then has an ID; see package pubqueue. Releases up to 0.9.0 ignore that
-// argument of a job, and refuse such a Commit.
+// client's node already has. The answer then has an ID; see package pubqueue.
 
 func encodeMessages(messages []kv.Op) []byte {
 	if len(messages) == 0 {

@@ -60,7 +60,7 @@ func TestCollectionReplies(t *testing.T) {
 		{"SADD k a", "SRANDMEMBER k -9223372036854775807", "-" + string(errTooMany)},
 		{"HSET k f " + strings.Repeat("v", 1<<19), "HMGET k" + numbered("f", 1000), "-" + string(errTooMany)},
 	} {
-		ks := &register{limit: legacyLimit}
+		ks := &register{limit: defaultLimit}
 		runLine(t, ks, test.setup)
 		if got := strings.Join(runLine(t, ks, test.line), " "); !strings.HasPrefix(got, test.want) {
 			t.Errorf("%.40s after %.40s: got %.200q, want %q", test.line, test.setup, got, test.want)
@@ -76,7 +76,7 @@ func TestRandomCommandsAreUniformAndRepeatable(t *testing.T) {
 	for _, line := range []string{"SPOP k", "SPOP k 3", "SRANDMEMBER k 8", "SRANDMEMBER k -3"} {
 		counts := map[string]int{}
 		for now := range int64(runs) {
-			first, second := &register{entry: full.entry, now: now, limit: legacyLimit}, &register{entry: full.entry, now: now, limit: legacyLimit}
+			first, second := &register{entry: full.entry, now: now, limit: defaultLimit}, &register{entry: full.entry, now: now, limit: defaultLimit}
 			got, again := runLine(t, first, line), runLine(t, second, line)
 			if !slices.Equal(got, again) || !bytes.Equal(first.entry.Value, second.entry.Value) {
 				t.Fatalf("%s: got %q, then %q", line, got, again)
@@ -96,7 +96,7 @@ func TestRandomCommandsAreUniformAndRepeatable(t *testing.T) {
 func TestCursorReturnsEachElementOnceDespiteChanges(t *testing.T) {
 	t.Parallel()
 	const stable = 100
-	ks, seen := &register{limit: legacyLimit}, map[string]int{}
+	ks, seen := &register{limit: defaultLimit}, map[string]int{}
 	runLine(t, ks, "SADD k"+numbered("stable#", stable)+numbered("old#", 1000))
 	changes := []string{"SADD k" + numbered("new#", 2000), "SREM k" + numbered("old#", 1000), "SREM k" + numbered("new#", 2000)}
 	for cursor := "0"; ; changes = changes[1:] {
@@ -124,7 +124,7 @@ func BenchmarkCollections(b *testing.B) {
 		b.Run(cmd.Name+"/"+name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, _, err := onRegister(nil, legacyLimit, cmd.apply)(ks.entry, args[2:], 1); err != nil {
+				if _, _, err := onRegister(nil, defaultLimit, cmd.apply)(ks.entry, args[2:], 1); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -7,26 +7,6 @@ import (
 	"time"
 )
 
-func TestClusterPortsSurviveARelayByAnOlderRelease(t *testing.T) {
-	t.Parallel()
-	ports := clusterBeat{ClusterAddrs: ClusterAddrs{Main: "b:7000", Standby: "b:17000"}}
-	s := NewSentinel(SentinelConfig{Name: "a"})
-	for i, step := range []struct {
-		received beat
-		want     clusterBeat
-	}{
-		{beat{Boot: 1, Seq: 1}, clusterBeat{}},
-		{beat{Boot: 1, Seq: 1, Cluster: ports}, ports},
-		{beat{Boot: 1, Seq: 2}, ports},
-		{beat{Boot: 2, Seq: 1}, clusterBeat{}}, // The node has restarted without the ports.
-	} {
-		s.merge(&message{Beats: map[string]beat{"b": step.received}}, time.Unix(int64(i), 0))
-		if got := s.beats["b"].Cluster; got != step.want {
-			t.Errorf("step %d: got %+v, want %+v", i, got, step.want)
-		}
-	}
-}
-
 func TestFirstNodeKeepsServingWhenOthersJoin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

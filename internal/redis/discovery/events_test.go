@@ -80,7 +80,7 @@ func TestLookupHasAnAnswerThroughoutAFailover(t *testing.T) {
 	}
 }
 
-func TestSentinelAddrSurvivesRelayByAnOlderRelease(t *testing.T) {
+func TestOnlyANewerHeartbeatReplacesTheSentinelAddr(t *testing.T) {
 	t.Parallel()
 	s := NewSentinel(SentinelConfig{Name: "self"})
 	now := time.Now()
@@ -88,9 +88,7 @@ func TestSentinelAddrSurvivesRelayByAnOlderRelease(t *testing.T) {
 		beat beat
 		want string
 	}{
-		{beat{Boot: 1, Seq: 2}, ""},
 		{beat{Boot: 1, Seq: 2, SentinelAddr: "a:1"}, "a:1"},
-		{beat{Boot: 1, Seq: 3}, "a:1"},
 		{beat{Boot: 2, Seq: 1}, ""},
 		{beat{Boot: 1, Seq: 3, SentinelAddr: "a:1", Age: time.Minute}, ""},
 	} {

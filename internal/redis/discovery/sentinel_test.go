@@ -332,25 +332,24 @@ func TestShutdownAndFailoverMoveTheNameAtOnce(t *testing.T) {
 	})
 }
 
-func TestOlderAndHiddenNodesCountButAreNotNamed(t *testing.T) {
+func TestHiddenNodesCountButAreNotNamed(t *testing.T) {
 	t.Parallel()
 	simulate(t, 5, func(c *cluster) {
-		for i, node := range []string{"n0", "n1", "n2"} {
+		for _, node := range []string{"n0", "n1", "n2", "n3"} {
 			c.stops[node]()
-			c.set(func() { c.members[i].Legacy = true })
+			c.start(node, "")
 		}
-		c.stops["n3"]()
-		c.start("n3", "")
 		for i := range 20 {
 			if got := c.agreed(fmt.Sprint("app", i)); got != "n4" {
 				t.Errorf("got %s", got)
 			}
 		}
-		c.stops["n3"]()
+		c.stops["n0"]()
+		c.stops["n1"]()
 		time.Sleep(3 * time.Second)
 		c.agreed("app0")
-		c.set(func() { c.members[0].Up, c.members[1].Up = false, false })
-		time.Sleep(time.Second)
+		c.stops["n2"]()
+		time.Sleep(3 * time.Second)
 		if c.addr("n4", "app0") != "" {
 			t.Error("two of five members name a node")
 		}

@@ -54,7 +54,6 @@ func TestShardDoesNotReturnToAnUnhealthyNode(t *testing.T) {
 	c.expectAfter(t, minHold, home)
 }
 
-// A standby of 0.6.0 never returns a shard.
 func TestNodesFollowAStandbyThatKeepsTheShard(t *testing.T) {
 	t.Parallel()
 	c := newCluster(3)

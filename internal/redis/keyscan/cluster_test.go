@@ -41,7 +41,6 @@ type testCluster struct {
 	rows   map[node.Order][]row
 	dead   map[string]bool // These keys are tombstones.
 	nodes  [testNodes]*Bookmarks
-	mixed  bool   // There is a node of an earlier release.
 	slow   string // It names a slow node.
 	read   int    // It counts the entries that a store would read.
 	asked  [testNodes]atomic.Int64
@@ -76,8 +75,7 @@ func newTestCluster(t *testing.T, partitions int, keys []string) *testCluster {
 
 func (c *testCluster) restart(i int) {
 	c.nodes[i] = &Bookmarks{peers: testPeers{c, i}, cluster: Cluster{
-		Upgraded: func() bool { return !c.mixed },
-		Slow:     func(name string) bool { return name == c.slow },
+		Slow: func(name string) bool { return name == c.slow },
 	}}
 }
 
@@ -155,8 +153,8 @@ func (s *testScan) done() bool { return s.pages > 0 && s.cursor == 0 }
 // next reads a page through a node.
 func (s *testScan) next(through int) Page { return s.read(s.c.nodes[through], s.cursor) }
 
-// nextAtOldNode reads a page as the standalone port of release 0.6.0 does.
-func (s *testScan) nextAtOldNode() { s.read(nil, s.cursor%(1<<48)) }
+// nextByHash reads a page in hash order, as a node of 0.13.0 does while it holds its feature level.
+func (s *testScan) nextByHash() Page { return s.read(nil, s.cursor) }
 
 func (s *testScan) read(bookmarks *Bookmarks, n uint64) Page {
 	c := s.c

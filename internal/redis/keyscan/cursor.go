@@ -64,13 +64,12 @@ const (
 	hashBits = 32
 	// Fingerprints of the standalone port are larger than any hash.
 	firstFingerprint, endFingerprint = 1 << hashBits, 1 << 36
-	// shiftedBit says that the partition is stored as its predecessor. After a rollback, an earlier release takes the
-	// fingerprint for a hash in that partition, and so repeats keys instead of skipping them. Partition 0 has no
-	// predecessor, and lacks this protection.
+	// shiftedBit says that the partition is stored as its predecessor. Partition 0 has none, and lacks the bit. Cursors
+	// pass between nodes during an upgrade, so their format must not change.
 	shiftedBit = endFingerprint * ring.MaxPartitions
 )
 
-// keyedTag returns the ID of a shard in a cluster of a very different size. Earlier releases reject it.
+// keyedTag returns the ID of a shard in a cluster of a very different size. No other shard of this cluster has it.
 func (f Format) keyedTag() uint64 {
 	const smallIDs = 1 << 9 // These fit a float64.
 	if f.Shard < smallIDs {

@@ -34,7 +34,7 @@ func TestCursorsFitAFloat64AndOnlyTheirShard(t *testing.T) {
 	}
 }
 
-func TestHashCursorsAreThoseOfEarlierReleases(t *testing.T) {
+func TestHashCursorsMatchTheReleasedFormat(t *testing.T) {
 	t.Parallel()
 	for f, want := range map[Format]uint64{{}: 7<<16 | 3, shardFormat(0, 3): (4<<32|7)<<12 | 3} {
 		if got := f.Encode(Cursor{Partition: 3, Hash: 7}); got != want {

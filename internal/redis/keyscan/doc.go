@@ -4,8 +4,7 @@
 //
 //   - In key order, a page is a seek in the store. A key does not fit into a cursor, so the cursor has a fingerprint of
 //     the next key, and the node keeps that key as a bookmark.
-//   - In hash order, the cursor is the position itself, but every page reads the whole partition. Releases up to 0.6.0
-//     know only this order, so it is used while the cluster has such a node, or is prepared for a rollback.
+//   - In hash order, the cursor is the position itself, but every page reads the whole partition.
 //
 // The key of a fingerprint comes from the first of these that has it: the client's previous page, the bookmarks of
 // all nodes, and a listing of the partition. If there is no such key, or more than one, the partition starts again in

@@ -27,7 +27,7 @@ func runRandomScans(t *testing.T, random *rand.Rand) {
 	c := newTestCluster(t, 1<<random.IntN(6), keys)
 	c.format = Format{Shard: uint64(random.IntN(2) * 5), Partitions: uint64(c.ring.Partitions())}
 	oneIn := func(n int) bool { return random.IntN(n) == 0 }
-	writes, restarts, rollbacks := oneIn(2), oneIn(2), oneIn(4)
+	writes, restarts, bothOrders := oneIn(2), oneIn(2), oneIn(4)
 	scans := []*testScan{c.newScan(), c.newScan()}
 	for !scans[0].done() || !scans[1].done() {
 		if writes && oneIn(4) {
@@ -39,9 +39,6 @@ func runRandomScans(t *testing.T, random *rand.Rand) {
 		if restarts {
 			c.restart(random.IntN(testNodes))
 		}
-		if rollbacks && oneIn(5) {
-			c.mixed = !c.mixed
-		}
 		s := scans[random.IntN(len(scans))]
 		if s.done() {
 			continue
@@ -49,7 +46,12 @@ func runRandomScans(t *testing.T, random *rand.Rand) {
 		if oneIn(4) { // A reply is lost, so its cursor is used twice.
 			c.newScan().read(c.nodes[random.IntN(testNodes)], s.cursor)
 		}
-		page := s.next(random.IntN(testNodes))
+		var page Page
+		if bothOrders && oneIn(2) {
+			page = s.nextByHash()
+		} else {
+			page = s.next(random.IntN(testNodes))
+		}
 		c.expectWholeSpan(page)
 		if oneIn(2) {
 			s.previous = page.Next
@@ -60,7 +62,7 @@ func runRandomScans(t *testing.T, random *rand.Rand) {
 		return changed
 	})
 	most := 1
-	if writes && restarts || rollbacks {
+	if writes && restarts || bothOrders {
 		most = 2
 	}
 	for _, s := range scans {
@@ -130,29 +132,27 @@ func TestScanTerminatesIfEveryCursorIsLost(t *testing.T) {
 	s.expect(slices.DeleteFunc(keys, func(key string) bool { return c.dead[key] }), 2)
 }
 
-func TestCursorsPassBetweenReleases(t *testing.T) {
+func TestCursorsPassBetweenOrders(t *testing.T) {
 	t.Parallel()
 	keys := numberedKeys(1000)
 	c := newTestCluster(t, 4, keys)
 	alternate := func(s *testScan) {
-		c.mixed = true
 		for range 3 {
-			s.nextAtOldNode()
+			s.nextByHash()
 			s.next(0)
 		}
-		c.mixed = false
 		s.finish()
 	}
-	upgrade := c.newScan()
-	alternate(upgrade)
-	upgrade.expect(keys, 1)
+	fromHash := c.newScan()
+	alternate(fromHash)
+	fromHash.expect(keys, 1)
 
-	rollback := c.newScan()
+	fromKey := c.newScan()
 	for at := (Place{}); at.Partition == 0 || at.Fingerprint == 0; {
-		at = rollback.next(0).Next
+		at = fromKey.next(0).Next
 	}
-	alternate(rollback)
-	rollback.expect(keys, 2)
+	alternate(fromKey)
+	fromKey.expect(keys, 2)
 }
 
 // collidingKeys returns keys of which the second and the fourth page would start with the same fingerprint.

@@ -15,7 +15,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // member is one node of a test cluster, as its roster's Local and peers.
@@ -170,7 +169,7 @@ func TestLongListIsReservedAndSentInParts(t *testing.T) {
 
 func TestQuestionMatchesTheReleasedProtocol(t *testing.T) {
 	t.Parallel()
-	if q := New().question(); q.Name != "roster" || q.Level != feature.Roster || !q.WhileResponsive {
+	if q := New().question(); q.Name != "roster" || !q.WhileResponsive {
 		t.Errorf("got %+v", q)
 	}
 }

@@ -22,7 +22,7 @@ func (c Class) share() int64 {
 
 // scriptTag starts a record. It is the class of a script of up to smallScript bytes. For a larger one it
 // has sizedTag, loadedTag if that is its class, and in the other bits how many quarter doublings larger
-// it is at most. Earlier releases tag every script as small, and count any other tag as a class of its own.
+// it is at most. Records that earlier releases stored have the tag of a small script, whatever its size.
 type scriptTag byte
 
 const (
