@@ -6,7 +6,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
-	"github.com/thunderdb/thunderdb/kv"
 )
 
 // Handlers see clients' keys, and operations carry stored keys. Plan and the Keyspaces of
