@@ -32,7 +32,7 @@ func clusterRows() []*row {
 	for _, r := range rows {
 		run := r.run
 		r.run = func(c *conn, args [][]byte) error {
-			if !c.inClusterMode() {
+			if !c.port.isCluster() {
 				return errNoCluster
 			}
 			return run(c, args)
@@ -41,19 +41,16 @@ func clusterRows() []*row {
 	return rows
 }
 
-// inClusterMode reports whether the connection has the commands of Redis Cluster.
-func (c *conn) inClusterMode() bool { return c.port.isCluster() }
-
 // serverMode returns the mode that HELLO and INFO report.
 func (c *conn) serverMode() string {
-	if c.inClusterMode() {
+	if c.port.isCluster() {
 		return "cluster"
 	}
 	return "standalone"
 }
 
 func infoCluster(c *conn) []string {
-	if c.inClusterMode() {
+	if c.port.isCluster() {
 		return []string{"cluster_enabled:1"}
 	}
 	return []string{"cluster_enabled:0"}

@@ -37,7 +37,9 @@ func (s *Server) newShardMap() *discovery.ShardTracker {
 		return nil
 	}
 	view := func() discovery.ClusterView {
-		if s.loading() != nil { // Heartbeats must not start yet; see clusterView.
+		// A view starts the heartbeats, by which a node that still waits for its ring would count as isolated, and
+		// close its first connections.
+		if s.loading() != nil {
 			return discovery.ClusterView{}
 		}
 		return s.sentinel.ClusterView()

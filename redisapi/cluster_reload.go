@@ -46,19 +46,16 @@ func asking(c *conn, _ [][]byte) error {
 	return nil
 }
 
-// reloadRedirect returns the ASK that replaces a valid command, or nil. Earlier commands must have been
-// dispatched, so it is not for those that are read ahead.
+// reloadRedirect returns the ASK that replaces a valid command on a cluster port, or nil. Earlier commands must have
+// been dispatched, so it is not for those that are read ahead.
 func (sr *slotRouter) reloadRedirect(r *row, args [][]byte) error {
 	if !strings.HasPrefix(sr.c.about.lib, "go-redis") {
 		return nil
 	}
-	if slot, hasKey := firstSlot(r, args); hasKey && sr.c.port.isCluster() {
-		return sr.promptOnClusterPort(r, slot)
+	slot, hasKey := firstSlot(r, args)
+	if !hasKey {
+		return nil
 	}
-	return nil
-}
-
-func (sr *slotRouter) promptOnClusterPort(r *row, slot int) error {
 	m := sr.c.s.shardMap.Current()
 	if !sr.reload.due(m.Changed) || len(m.Shards) == 0 {
 		return nil

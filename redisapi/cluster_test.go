@@ -1,12 +1,14 @@
 package redisapi
 
 import (
-	"context"
+	"encoding/json"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/redis/discovery"
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/thunderdb/thunderdb/internal/redis/roster"
 )
 
@@ -21,19 +23,32 @@ func TestClusterCommandsNeedClusterMode(t *testing.T) {
 	}
 }
 
-// listingPeers are nodes that confirm that they answer the listings of any client.
-type listingPeers struct{ discovery.Peers }
-
-func (listingPeers) CountAt(context.Context, string, roster.Query) (int, bool) { return 1, true }
+// The queries are those of a member that runs 0.13.0 with --redis-cluster.
+func TestMemberWithASharedPortIsToldThatThisNodeListsAllKeys(t *testing.T) {
+	t.Parallel()
+	local := New(Config{}, newFake(t), hclog.NewNullLogger()).service.Roster.Local
+	for query, want := range map[string][]int{
+		`{"Verb":"lists-for","Client":7}`: {1},
+		`{"Verb":"announce-clients","Announcement":{"Clients":[{"ID":7,"Lister":"n1","Epoch":1}],"Masters":["n1"]}}`: nil,
+	} {
+		var q roster.Query
+		if err := json.Unmarshal([]byte(query), &q); err != nil {
+			t.Fatal(err)
+		}
+		if got := local.Count(&q); !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", query, got, want)
+		}
+	}
+}
 
 func TestReloadPromptsAreLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		// count sends a command every 50 ms for 10 s.
-		count := func(lost time.Time, expected func(i int) bool) (prompts int) {
+		count := func(lost time.Time) (prompts int) {
 			var p reloadPrompt
-			for i := range 200 {
-				if p.due(expected(i), lost) {
+			for range 200 {
+				if p.due(lost) {
 					p.last = time.Now()
 					prompts++
 				}
@@ -41,14 +56,10 @@ func TestReloadPromptsAreLimited(t *testing.T) {
 			}
 			return prompts
 		}
-		always := func(int) bool { return true }
 		for age, want := range map[time.Duration]int{0: 9, mapsAgreeAfter: 1, reloadWindow: 0} {
-			if got := count(time.Now().Add(-age), always); got != want {
+			if got := count(time.Now().Add(-age)); got != want {
 				t.Errorf("from %v after a loss: %d prompts, want %d", age, got, want)
 			}
-		}
-		if got := count(time.Now(), func(i int) bool { return i%10 != 0 }); got != 0 {
-			t.Errorf("a client that ignores slots got %d prompts", got)
 		}
 	})
 }

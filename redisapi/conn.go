@@ -175,7 +175,7 @@ func (c *conn) parse(args [][]byte, err error) request {
 }
 
 func (c *conn) receive(req request) {
-	if c.inClusterMode() && req.err == nil {
+	if c.port.isCluster() && req.err == nil {
 		req.err = c.router.reloadRedirect(req.row, req.args)
 	}
 	if c.backlog.overflowed {

@@ -4,12 +4,16 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
+	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
@@ -17,7 +21,8 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// fake is a node that stores its entries in a map.
+// fake is a node that stores its entries in a map. It has every method of Node, and all other test nodes embed it.
+// It has no executor: see transactional.
 type fake struct {
 	functions map[string]kv.Func
 	ring      *ring.Ring
@@ -46,10 +51,15 @@ func newFake(t testing.TB) *fake {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &fake{functions: Functions(), ring: r, now: time.Now, entries: map[string]kv.Entry{}, deleted: map[string]kv.Version{}}
+	return &fake{functions: command.Functions(), ring: r, now: time.Now, entries: map[string]kv.Entry{}, deleted: map[string]kv.Version{}}
 }
 
-func (*fake) CheckFeature(feature.Level, string) error { return nil }
+func (*fake) CheckFeature(level feature.Level, what string) error {
+	if level > feature.Supported {
+		return fmt.Errorf("%w: %s needs feature level %d", feature.ErrDisabled, what, level)
+	}
+	return nil
+}
 
 func (f *fake) Do(ctx context.Context, op *kv.Op, dst []byte) node.Reply {
 	f.mu.Lock()
@@ -183,6 +193,27 @@ func (f *fake) Publish(_ context.Context, messages []kv.Op) []int {
 	}
 	return receivers
 }
+
+// Count has no counts, so the service lists the keys.
+func (*fake) Count(context.Context) ([]node.KeyCount, error) { return nil, node.ErrCounting }
+
+func (*fake) CountSlots(context.Context, keyhash.SlotRange) (node.KeyCount, error) {
+	return node.KeyCount{}, node.ErrCounting
+}
+
+func (f *fake) Flush(ctx context.Context, db int) error {
+	page, err := f.List(ctx, node.ListRequest{DB: db, Limit: -1})
+	for _, e := range page.Entries {
+		err = cmp.Or(err, f.Do(ctx, &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: namespace.ID(e.DB).Key(e.Key)}}, nil).Err)
+	}
+	return err
+}
+
+func (*fake) Engines() service.Engines       { return service.Engines{} }
+func (*fake) PinTombstones() (int64, func()) { return 0, func() {} }
+func (*fake) Isolated() bool                 { return false }
+func (*fake) Expired() int64                 { return 0 }
+func (*fake) LastTransfer(string) time.Time  { return time.Time{} }
 
 func (f *fake) Ring() *ring.Ring { return f.ring }
 func (f *fake) Serves() error    { return f.serves }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -18,7 +19,7 @@ func FuzzCommands(f *testing.F) {
 	for range 200 {
 		f.Add("10", []byte(strings.Join(drawCommand(draw), " ")))
 	}
-	execute := Functions()["redis exec"]
+	execute := command.Functions()["redis exec"]
 	f.Fuzz(func(t *testing.T, value string, line []byte) {
 		words := bytes.Split(line, []byte(" "))
 		args := append([][]byte{[]byte(strconv.Itoa(len(words)))}, words...)
@@ -37,7 +38,7 @@ func FuzzCollectionCommands(f *testing.F) {
 	for range 200 {
 		f.Add(strings.Join(drawCollectionCommand(draw, true), " "))
 	}
-	execute := Functions()["redis exec"]
+	execute := command.Functions()["redis exec"]
 	run := func(old *kv.Entry, line string) *kv.Entry {
 		args := strconv.Itoa(strings.Count(line, " ")+1) + " " + line
 		next, _, _ := execute(old, bytes.Split([]byte(args), []byte(" ")), 1)

@@ -17,7 +17,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/txn"
-	keywatch "github.com/thunderdb/thunderdb/internal/watch"
 	"github.com/thunderdb/thunderdb/internal/watch/notify"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -59,7 +58,7 @@ func startNotifying(t *testing.T, inline int, flags string) (addr string) {
 }
 
 func (n *notifying) Engines() service.Engines {
-	return service.Engines{Transactions: n.layer, Watches: keywatch.New(), Notifications: n.bus}
+	return service.Engines{Transactions: n.layer, Notifications: n.bus}
 }
 
 func (n *notifying) PublishTo(_ context.Context, _ string, messages []kv.Op) error {
@@ -71,7 +70,6 @@ func (n *notifying) PublishTo(_ context.Context, _ string, messages []kv.Op) err
 
 func (*notifying) Peek(context.Context, []byte) (kv.Entry, error)             { return kv.Entry{}, kv.ErrNotFound }
 func (*notifying) ScanStore(context.Context, int, func(*kv.Entry) bool) error { return nil }
-func (*notifying) PinTombstones() (int64, func())                             { return 0, func() {} }
 func (*notifying) Members() ([]string, int)                                   { return []string{"n1"}, 0 }
 func (*notifying) Coordinates([]byte) bool                                    { return true }
 func (*notifying) Partitions() int                                            { return 1 }

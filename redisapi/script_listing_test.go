@@ -50,8 +50,6 @@ func (n *hookedListing) List(ctx context.Context, req node.ListRequest) (node.Pa
 	return page, err
 }
 
-func (*hookedListing) Count(context.Context) ([]node.KeyCount, error) { return nil, node.ErrCounting }
-
 // want runs a scripting command, and checks that its reply, with spaces for line breaks, contains want.
 func (n *hookedListing) want(t *testing.T, want, name string, args ...string) {
 	t.Helper()

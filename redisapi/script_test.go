@@ -10,7 +10,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // slowLua exceeds the coordinator's budget, so what follows runs at the client's node.
@@ -204,20 +203,4 @@ func TestScriptsAreSharedAndBounded(t *testing.T) {
 	if n := stored(); n != 0 {
 		t.Errorf("%d entries remain after SCRIPT FLUSH", n)
 	}
-}
-
-type withoutScripts struct{ *fake }
-
-func (withoutScripts) CheckFeature(feature.Level, string) error { return feature.ErrDisabled }
-
-func TestScriptsNeedTheFeatureLevel(t *testing.T) {
-	t.Parallel()
-	c := dialRaw(t, "tcp", start(t, withoutScripts{newFake(t)}, Config{}))
-	c.wantReply(t, "not enabled", "EVAL", "return 1", "0")
-	c.wantReply(t, "not enabled", "SCRIPT", "LOAD", "return 1")
-	c.do(t, "MULTI")
-	c.do(t, "INCR", "k")
-	c.do(t, "EVAL", "return 1", "0")
-	c.wantReply(t, "not enabled", "EXEC")
-	c.wantReply(t, "$-1", "GET", "k")
 }

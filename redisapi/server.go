@@ -40,7 +40,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/watch/notify"
 	"github.com/thunderdb/thunderdb/internal/watch/tracking"
-	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -49,15 +48,14 @@ import (
 // that the two interfaces share.
 type Node interface {
 	service.Node
-	LastTransfer(member string) time.Time
-	Expired() int64
 	Status(ctx context.Context) (node.Status, error)
 	Ring() *ring.Ring
 	Serves() error
 	Reaches() error
-	// Publish delivers Pub/Sub messages to the subscribers on all nodes, and returns the number of receivers of
-	// each message. See [node.Node.Publish].
-	Publish(ctx context.Context, messages []kv.Op) []int
+	// Expired returns the number of expired entries that the node has removed.
+	Expired() int64
+	// LastTransfer returns when a transfer of a large value to or from a member last made progress.
+	LastTransfer(member string) time.Time
 }
 
 // Config holds the settings of a Server. Its zero value is ready to use.
@@ -132,7 +130,7 @@ type Server struct {
 	memory *clientmem.Memory
 }
 
-// New returns a Server for n. It starts no goroutines; call [Server.Serve] to accept clients.
+// New returns a Server for n. It starts no goroutines; call [Server.ServeAll] to accept clients.
 func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	if cfg.Value == 0 {
 		cfg.Value = 1 << 20
@@ -165,7 +163,7 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	s.sentinelCommands = newSentinelCommands(s.commands.rows, cfg.PublicSentinel)
 	flags, _ := notify.ParseFlags(cfg.NotifyKeyspaceEvents)
 	s.notifier.s = s
-	s.notifier.hub = s.service.Watches
+	s.notifier.bus = s.service.Notifications
 	s.notifier.syncs = make(chan chan struct{})
 	s.notifier.flags.Store(&flags)
 	s.service.Roster.Local = localClients{s: s}
@@ -176,17 +174,9 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	return s
 }
 
-// Serve accepts and serves connections on l until ctx is done. It then closes l, gives commands in flight up to
-// Config.Drain to finish, and closes the connections. It returns once all of them are closed.
+// Serve is [Server.ServeAll] for a server that has only the Redis port.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
-	return s.ServeWithSentinel(ctx, l, nil)
-}
-
-// ServeWithSentinel serves Redis clients on l, and acts as a Redis Sentinel on sentinelOnly, which may be nil.
-// The listeners share tokens and limits. It shuts down as [Server.Serve] does, when ctx is done or either
-// listener fails.
-func (s *Server) ServeWithSentinel(ctx context.Context, l, sentinelOnly net.Listener) error {
-	return s.ServeAll(ctx, Listeners{Redis: l, Sentinel: sentinelOnly})
+	return s.ServeAll(ctx, Listeners{Redis: l})
 }
 
 // Listeners has a listener for each kind of client. Any may be nil.
@@ -198,8 +188,9 @@ type Listeners struct {
 	Cluster, Standby net.Listener
 }
 
-// ServeAll serves clients on several listeners, which share tokens and limits. It shuts down as [Server.Serve]
-// does, when ctx is done or any listener fails.
+// ServeAll serves clients on several listeners, which share tokens and limits, until ctx is done or any listener fails.
+// It then closes the listeners, gives commands in flight up to Config.Drain to finish, and closes the connections. It
+// returns once all of them are closed.
 func (s *Server) ServeAll(ctx context.Context, l Listeners) error {
 	if s.shardMap == nil && (l.Cluster != nil || l.Standby != nil) {
 		return errors.New("serve Redis Cluster clients: the node advertises no ports for them")

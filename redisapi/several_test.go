@@ -13,7 +13,7 @@ import (
 
 func TestRenameNeitherLosesNorDuplicatesConcurrentIncrements(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newFake(t), Config{})
+	addr := start(t, newTransactional(t, 0), Config{})
 	const clients, rounds = 3, 200
 	var adding, moving sync.WaitGroup
 	done := make(chan struct{})
@@ -70,7 +70,7 @@ func TestRenameNeitherLosesNorDuplicatesConcurrentIncrements(t *testing.T) {
 
 func TestBitOpInPlaceKeepsBitsThatAreSetConcurrently(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newFake(t), Config{})
+	addr := start(t, newTransactional(t, 0), Config{})
 	const bits = 400
 	c, other := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 	var setting sync.WaitGroup

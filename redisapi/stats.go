@@ -179,13 +179,9 @@ func infoStats(c *conn) []string {
 		fmt.Sprint("total_size_refusals:", tooLarge),
 	}
 	if _, evicted := c.s.eviction(); c.grant.CheckAllKeys() == nil {
-		lines = append(lines, fmt.Sprint("expired_keys:", c.s.expiredKeys()), fmt.Sprint("evicted_keys:", evicted))
+		lines = append(lines, fmt.Sprint("expired_keys:", c.s.node.Expired()), fmt.Sprint("evicted_keys:", evicted))
 	}
 	return lines
-}
-
-func (s *Server) expiredKeys() int64 {
-	return s.node.Expired()
 }
 
 func infoCommandStats(c *conn) (lines []string) {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/redis/roster"
-	"github.com/thunderdb/thunderdb/internal/store/namespace"
 )
 
 type kind = roster.Kind
@@ -17,9 +16,8 @@ const channels, patterns, shards, kinds = roster.Channels, roster.Patterns, rost
 type subscribers struct {
 	mu     sync.RWMutex // guards the fields below; read-locked while a message is delivered
 	byName [kinds]map[string]audience
-	// notified counts, for each database, the subscribed channels and patterns that can match its keyspace
-	// notifications.
-	notified [namespace.Databases]int
+	// notified counts the subscribed channels and patterns that can match keyspace notifications.
+	notified int
 }
 
 // audience is the set of subscribers to one channel or pattern. The common case of a single subscriber needs no
@@ -112,24 +110,16 @@ func (s *subscribers) remove(k kind, name string, who *subscriber) {
 }
 
 func (s *subscribers) countNotified(k kind, name string, delta int) {
-	databases := notifiedDatabases(k, []byte(name))
-	for db := range s.notified {
-		if databases&(1<<db) != 0 {
-			s.notified[db] += delta
-		}
+	if matchesNotifications(k, []byte(name)) {
+		s.notified += delta
 	}
 }
 
-// databases returns a bit mask of the databases whose keyspace notifications can match a subscription.
-func (s *subscribers) databases() (databases uint) {
+// anyNotified reports whether keyspace notifications can match a subscription.
+func (s *subscribers) anyNotified() bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for db, names := range s.notified {
-		if names > 0 {
-			databases |= 1 << db
-		}
-	}
-	return databases
+	return s.notified > 0
 }
 
 // deliverIf queues a message for the channel's subscribers that pass the filter permitted, and returns the

@@ -5,27 +5,29 @@ import (
 	"testing"
 )
 
-func TestNotifiedDatabasesFollowTheSubscriptions(t *testing.T) {
+func TestNotificationsAreWantedWhileASubscriptionCanMatch(t *testing.T) {
 	t.Parallel()
 	var all subscribers
 	first, second := new(subscriber), new(subscriber)
-	want := func(after string, databases uint) {
+	want := func(after string, notified bool) {
 		t.Helper()
-		if got := all.databases(); got != databases {
-			t.Errorf("after %s: got %b, want %b", after, got, databases)
+		if got := all.anyNotified(); got != notified {
+			t.Errorf("after %s: got %t, want %t", after, got, notified)
 		}
 	}
+	all.add(channels, "news", first)
+	all.add(channels, "__keyspace@16__:a", first)
+	want("other channels", false)
 	all.add(channels, "__keyspace@0__:a", first)
 	all.add(channels, "__keyspace@0__:a", second)
-	all.add(patterns, "__keyevent@2__:*", first)
-	all.add(channels, "news", first)
-	want("subscribing", 0b101)
+	want("subscribing", true)
 	all.remove(channels, "__keyspace@0__:a", first)
-	want("one of two has left", 0b101)
+	want("one of two has left", true)
+	all.add(patterns, "__keyevent@2__:*", first)
 	all.remove(channels, "__keyspace@0__:a", second)
-	want("both have left", 0b100)
+	want("only the pattern remains", true)
 	all.remove(patterns, "__keyevent@2__:*", first)
-	want("the pattern has ended", 0)
+	want("the pattern has ended", false)
 }
 
 // BenchmarkSubscribe should take the same time however many subscriptions exist.
@@ -39,8 +41,8 @@ func BenchmarkSubscribe(b *testing.B) {
 			}
 			for b.Loop() {
 				all.add(patterns, "__keyspace@1__:*", who)
-				if all.databases() != 0b11 {
-					b.Fatal("the new subscription is not counted")
+				if !all.anyNotified() {
+					b.Fatal("the subscriptions are not counted")
 				}
 				all.remove(patterns, "__keyspace@1__:*", who)
 			}

@@ -56,14 +56,14 @@ func (s *subscriptions) subscribe(k kind, verb []byte, names [][]byte) error {
 		c.lookUp() // This starts the heartbeats.
 	}
 	defer s.announce(k, names)
-	var watched uint
+	synced := false
 	for _, name := range names {
 		index, _ := s.indexFor(k, name) // checked above
 		if err := s.open().add(k, string(name), index); err != nil {
 			return err
 		}
-		if databases := notifiedDatabases(k, name); databases&^watched != 0 && index == &c.s.subscribers {
-			watched |= databases
+		if !synced && index == &c.s.subscribers && matchesNotifications(k, name) {
+			synced = true
 			c.s.notifier.sync(c.ctx)
 		}
 		s.confirm(k, verb, name)

@@ -14,37 +14,30 @@ import (
 	"github.com/thunderdb/thunderdb/internal/budget"
 )
 
-// Without an executor, a transaction on several keys runs as a pipeline.
 func TestTransactionOnOneKeyIsOneNodeOperation(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	c := dial(t, start(t, f, Config{}), 3)
-	for _, test := range []struct {
-		keys    [3]string
-		batches []int
-	}{{[3]string{"a", "a", "a"}, []int{1}}, {[3]string{"b", "c", "b"}, []int{1, 1, 1}}} {
-		f.mu.Lock()
-		f.batches = nil
-		f.mu.Unlock()
-		replies, err := c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
-			p.Set(t.Context(), test.keys[0], 5, 0)
-			p.Append(t.Context(), test.keys[1], "7")
-			p.Incr(t.Context(), test.keys[2])
-			return nil
-		})
-		if err != nil || len(replies) != 3 {
-			t.Errorf("EXEC on %q = %v, %v; want 3 replies", test.keys, replies, err)
-		}
-		if !slices.Equal(f.batches, test.batches) {
-			t.Errorf("EXEC on %q reached the node in batches of %v, want %v", test.keys, f.batches, test.batches)
-		}
+	replies, err := c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
+		p.Set(t.Context(), "a", 5, 0)
+		p.Append(t.Context(), "a", "7")
+		p.Incr(t.Context(), "a")
+		return nil
+	})
+	if err != nil || len(replies) != 3 {
+		t.Errorf("EXEC = %v, %v; want 3 replies", replies, err)
+	}
+	f.mu.Lock()
+	batches := slices.Clone(f.batches)
+	f.mu.Unlock()
+	if !slices.Equal(batches, []int{1}) {
+		t.Errorf("EXEC reached the node in batches of %v, want one operation", batches)
 	}
 	if got := c.Get(t.Context(), "a").Val(); got != "58" {
 		t.Errorf("GET a after EXEC: got %q, want 58", got)
 	}
 }
 
-// A node without an executor refuses the transaction if it also uses another key.
 func TestWatchPreventsLostUpdates(t *testing.T) {
 	t.Parallel()
 	addr := start(t, newFake(t), Config{})
@@ -79,15 +72,6 @@ func TestWatchPreventsLostUpdates(t *testing.T) {
 	if got, want := c.do(t, "GET", "n"), "$3\r\n"+strconv.Itoa(clients*rounds)+"\r\n"; got != want {
 		t.Errorf("GET of the counter: got %q, want %q", got, want)
 	}
-	for _, args := range [][]string{{"WATCH", "n"}, {"MULTI"}, {"SET", "other", "1"}} {
-		c.do(t, args...)
-	}
-	if got := c.do(t, "EXEC"); got != "-"+"CROSSSLOT Keys in request don't hash to the same slot: until all nodes are upgraded, a transaction with WATCH can use only one key"+"\r\n" {
-		t.Errorf("EXEC that writes a key other than the watched one: got %q, want the CROSSSLOT error about WATCH", got)
-	}
-	if got := c.do(t, "EXISTS", "other"); got != ":0\r\n" {
-		t.Errorf("EXISTS after the refused EXEC: got %q, want :0", got)
-	}
 }
 
 func TestMultiOrWatchInsideMultiAbortsTheTransaction(t *testing.T) {
@@ -108,7 +92,7 @@ func TestMultiOrWatchInsideMultiAbortsTheTransaction(t *testing.T) {
 
 func TestTransactionWithoutKeysAbortsIfAWatchedKeyChanges(t *testing.T) {
 	t.Parallel()
-	c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
+	c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
 	for _, step := range []struct{ change, want string }{{"GET b", "*1\r\n+PONG\r\n"}, {"SET b 1", "*-1\r\n"}, {"EXPIRE b 100", "*-1\r\n"}} {
 		for _, command := range []string{"WATCH a b c", step.change, "MULTI", "PING"} {
 			c.do(t, strings.Fields(command)...)

@@ -73,8 +73,6 @@ func (s substrate) DoAll(ctx context.Context, ops []kv.Op) (results []kv.Result)
 	return results
 }
 
-func (substrate) PinTombstones() (int64, func()) { return 0, func() {} }
-
 func (s substrate) Peek(ctx context.Context, key []byte) (kv.Entry, error) {
 	reply := s.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}, nil)
 	return reply.Entry, reply.Err
