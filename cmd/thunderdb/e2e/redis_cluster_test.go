@@ -23,7 +23,7 @@ func TestRedisClusterFailover(t *testing.T) {
 	nodes := newNodes(t, 4)
 	survivor := nodes[(victim+1)%3]
 	for _, n := range nodes {
-		n.args = append(n.args, "--redis", n.ip+":6379", "--redis-cluster")
+		n.args = append(n.args, "--redis-cluster-addr", n.ip+":7000")
 		if n != survivor {
 			n.args = append(n.args, "--join", survivor.ip+":7946")
 		}
@@ -39,7 +39,7 @@ func TestRedisClusterFailover(t *testing.T) {
 	defer stop()
 	var writing sync.WaitGroup
 	t.Cleanup(writing.Wait)
-	seeds := []string{nodes[victim].ip + ":6379", survivor.ip + ":6379"}
+	seeds := []string{nodes[victim].ip + ":7000", survivor.ip + ":7000"}
 	var loads []*clusterLoad
 	for _, connect := range []func(testing.TB, []string) clusterLibrary{goRedisCluster, rueidisCluster, redisPyCluster} {
 		load := &clusterLoad{clusterLibrary: connect(t, seeds)}
@@ -67,7 +67,7 @@ func TestRedisClusterFailover(t *testing.T) {
 
 func awaitClusterMasters(t testing.TB, asked *node, masters int) {
 	t.Helper()
-	c := redis.NewClient(&redis.Options{Addr: asked.ip + ":6379"})
+	c := redis.NewClient(&redis.Options{Addr: asked.ip + ":7000"})
 	defer c.Close()
 	await(t, clusterPatience, func() error {
 		info, err := c.ClusterInfo(t.Context()).Result()
