@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -203,18 +204,23 @@ func TestCollectionsMatchRedis(t *testing.T) {
 }
 
 // mapKeyspace is a command.Keyspace of any number of keys.
-type mapKeyspace map[string]*kv.Entry
+type mapKeyspace struct {
+	command.Plain
+	entries map[string]*kv.Entry
+}
+
+func newMapKeyspace() mapKeyspace { return mapKeyspace{entries: map[string]*kv.Entry{}} }
 
 func (mapKeyspace) Now() int64                   { return 1 }
 func (mapKeyspace) Random(n int) int             { return rand.IntN(n) }
 func (mapKeyspace) Reserve(int) error            { return nil }
-func (m mapKeyspace) Get(key []byte) *kv.Entry   { return m[string(key)] }
-func (m mapKeyspace) Set(key []byte, e kv.Entry) { m[string(key)] = &e }
-func (m mapKeyspace) Delete(key []byte)          { delete(m, string(key)) }
+func (m mapKeyspace) Get(key []byte) *kv.Entry   { return m.entries[string(key)] }
+func (m mapKeyspace) Set(key []byte, e kv.Entry) { m.entries[string(key)] = &e }
+func (m mapKeyspace) Delete(key []byte)          { delete(m.entries, string(key)) }
 
 func TestHandlersMatchRedisAcrossKeys(t *testing.T) {
 	t.Parallel()
-	ks, commands := mapKeyspace{}, newTable()
+	ks, commands := newMapKeyspace(), newTable()
 	compareCollections(t, 3, false, func(words []string) string {
 		args := bytes.Split([]byte(strings.Join(words, " ")), []byte(" "))
 		r, err := commands.Find(args)

@@ -169,7 +169,7 @@ func TestStreamsMatchRedis(t *testing.T) {
 		})
 		t.Run("pages,RESP"+protocol, func(t *testing.T) {
 			t.Parallel()
-			ks := streamPages{mapKeyspace{}, fakes.NewPages(collection.Limits{Soft: 100, Hard: 400}, 256)}
+			ks := streamPages{newMapKeyspace(), fakes.NewPages(collection.Limits{Soft: 100, Hard: 400}, 256)}
 			compareStreams(t, protocol, append(slices.Repeat([]string{"x", "y"}, 10), "text"), runHandlers(ks, protocol == "3"))
 		})
 	}
@@ -178,7 +178,7 @@ func TestStreamsMatchRedis(t *testing.T) {
 func TestBlockingPopsMatchRedisInMulti(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []string{"2", "3"} {
-		theirs, ours := dialRaw(t, "tcp", redisServer(t)), runHandlers(mapKeyspace{}, protocol == "3")
+		theirs, ours := dialRaw(t, "tcp", redisServer(t)), runHandlers(newMapKeyspace(), protocol == "3")
 		theirs.do(t, "HELLO", protocol)
 		draw := rand.New(rand.NewPCG(*drawSeed, 0))
 		for i := range draws(1_000) {

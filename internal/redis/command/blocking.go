@@ -77,21 +77,18 @@ func (p *blockingPop) run(ks Keyspace, args [][]byte) resp.Value {
 			return p.take(ks, &source)
 		}
 	}
-	if w, ok := ks.(Waiter); ok {
+	if w := ks.Waiter(); w != nil {
 		w.Block(p.keys, slices.Repeat([]string{p.typ.String()}, len(p.keys)), args)
 		return resp.NullArray()
 	}
 	return p.nothing
 }
 
-// quietKeys is a Keyspace that can write without waking blocked clients.
-type quietKeys interface{ Quietly(f func()) }
-
 // wakingNobody wraps the handler of a command whose writes never give a blocked client anything.
 func wakingNobody(run Handler) Handler {
 	return func(ks Keyspace, args [][]byte) (reply resp.Value) {
-		if q, ok := ks.(quietKeys); ok {
-			q.Quietly(func() { reply = run(ks, args) })
+		if v := ks.transaction(); v != nil {
+			v.tx.Quietly(func() { reply = run(ks, args) })
 			return reply
 		}
 		return run(ks, args)
@@ -102,8 +99,8 @@ func isWrongType(err error) bool { return errors.Is(err, errWrongType) }
 
 // woken reports whether a command runs again after it blocked.
 func woken(ks Keyspace) bool {
-	w, ok := ks.(Waiter)
-	return ok && w.Woken()
+	w := ks.Waiter()
+	return w != nil && w.Woken()
 }
 
 // parseSeconds parses a timeout in seconds, and rounds it up to milliseconds.

@@ -12,6 +12,7 @@ import (
 
 // fakeWaiter is a Waiter of any number of keys that records the last call of Block.
 type fakeWaiter struct {
+	Plain
 	entries map[string]*kv.Entry
 	now     int64
 	woken   bool
@@ -26,6 +27,7 @@ func (w *fakeWaiter) Reserve(bytes int) error    { return new(defaultLimit).Use(
 func (w *fakeWaiter) Get(key []byte) *kv.Entry   { return w.entries[string(key)] }
 func (w *fakeWaiter) Set(key []byte, e kv.Entry) { w.entries[string(key)] = &e }
 func (w *fakeWaiter) Delete(key []byte)          { delete(w.entries, string(key)) }
+func (w *fakeWaiter) Waiter() Waiter             { return w }
 func (w *fakeWaiter) Woken() bool                { return w.woken }
 
 func (w *fakeWaiter) Block(keys [][]byte, _ []string, args [][]byte) {

@@ -18,6 +18,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
@@ -39,6 +40,20 @@ type Keyspace interface {
 	Delete(key []byte)
 	// Reserve asks for temporary memory well beyond the size of the values read.
 	Reserve(bytes int) error
+
+	// The remaining methods say where the command runs. [Plain] has their defaults.
+
+	// Pages returns the pages of large collections. If it returns nil, the Keyspace never shows a handler such a
+	// collection, and keeps all that it is given inline.
+	Pages() collection.Pages
+	// Waiter returns nil unless the command may block. It may not in MULTI or in a script.
+	Waiter() Waiter
+	// transaction returns the view behind the Keyspace, or nil outside the executor.
+	transaction() *view
+	// events returns the log of keyspace events, or nil if none are recorded.
+	events() *eventLog
+	// inScript reports whether a script has called the command.
+	inScript() bool
 }
 
 // Handler runs a command. args starts with the command's name and matches its arity. A handler may

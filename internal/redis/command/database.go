@@ -23,14 +23,6 @@ func ParseDB(arg []byte) (namespace.ID, error) {
 	return namespace.ID(n), nil
 }
 
-// Databases is a Keyspace that can reach the other databases.
-type Databases interface {
-	// Selected returns the database of this Keyspace.
-	Selected() namespace.ID
-	// In returns the Keyspace of a database.
-	In(db namespace.ID) Keyspace
-}
-
 // destination is where COPY or MOVE writes.
 type destination struct {
 	db      namespace.ID
@@ -78,9 +70,9 @@ func moveKey(ks Keyspace, args [][]byte) resp.Value {
 
 func transferKey(ks Keyspace, args [][]byte, parse destinationParser, deleteSource bool) resp.Value {
 	selected, target := namespace.Internal, ks // a number that no client can give
-	all, several := ks.(Databases)
-	if several {
-		selected = all.Selected()
+	v := ks.transaction()
+	if v != nil {
+		selected = v.db
 	}
 	to, err := parse(selected, args)
 	switch {
@@ -88,8 +80,8 @@ func transferKey(ks Keyspace, args [][]byte, parse destinationParser, deleteSour
 		return resp.Fail(err)
 	case to.db == selected && bytes.Equal(args[1], to.key):
 		return resp.Fail(errSameObject)
-	case several:
-		target = all.In(to.db)
+	case v != nil:
+		target = v.in(to.db)
 	case to.db != selected:
 		return resp.Fail(resp.Error("ERR another database is not available here"))
 	}

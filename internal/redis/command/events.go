@@ -61,20 +61,9 @@ func (l *eventLog) answer(answer []byte) []byte {
 	return l.Answer(answer)
 }
 
-// loggingKeys is a Keyspace that may record keyspace events.
-type loggingKeys interface{ events() *eventLog }
-
-// logOf returns the log of a Keyspace, or nil.
-func logOf(ks Keyspace) *eventLog {
-	if logging, ok := ks.(loggingKeys); ok {
-		return logging.events()
-	}
-	return nil
-}
-
 // note adds an event that only the handler knows of. It follows the command's own, if that writes anything.
 func note(ks Keyspace, class notify.Flags, name string, key []byte) {
-	if l := logOf(ks); l != nil {
+	if l := ks.events(); l != nil {
 		l.notes = append(l.notes, notify.Event{Class: class, Name: name, Key: l.db.Key(key)})
 	}
 }
@@ -86,7 +75,7 @@ func (o *object) noteFieldExpiry(at int64) {
 
 // dropsExpiredFields adds the event of a write that removes them, ahead of the command's own.
 func (o *object) dropsExpiredFields() {
-	if l := logOf(o.ks); l != nil {
+	if l := o.ks.events(); l != nil {
 		l.add(notify.Hash, "hexpired", l.db.Key(o.key))
 	}
 }
@@ -103,7 +92,7 @@ func (l *eventLog) wrote(stored []byte, old, next *kv.Entry, now int64) {
 
 // call is Run, and records the command's events if the Keyspace has a log.
 func (c *Command) call(ks Keyspace, args [][]byte) resp.Value {
-	l := logOf(ks)
+	l := ks.events()
 	if l == nil {
 		return c.Run(ks, args)
 	}

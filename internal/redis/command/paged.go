@@ -10,14 +10,6 @@ import (
 
 // This file has what commands need for collections in pages.
 
-// pagesOf returns the pages of a Keyspace, or nil.
-func pagesOf(ks Keyspace) collection.Pages {
-	if p, ok := ks.(Paged); ok {
-		return p.Pages()
-	}
-	return nil
-}
-
 // recovering makes commands turn a collection.Abort into an error reply. Their handlers must write
 // only after their last read of a collection.
 func recovering(commands []Command) []Command {
@@ -52,7 +44,7 @@ func abortIf(err error) {
 // saveBoth saves two collections, or neither if one is damaged.
 func saveBoth(ks Keyspace, a, b *object) {
 	if b.Changed() {
-		abortIf(b.Prepare(pagesOf(ks)))
+		abortIf(b.Prepare(ks.Pages()))
 	}
 	a.save(ks)
 	b.save(ks)
@@ -66,8 +58,8 @@ func duplicate(ks, target Keyspace, key []byte, e kv.Entry) kv.Entry {
 	o, err := open(ks, key, collection.TypeOf(e.ContentType))
 	abortIf(err)
 	(&meter{ks: ks}).add(o.Len(), 2*o.Size())
-	clone := o.Clone(pagesOf(target))
-	e.Value, err = clone.Save(pagesOf(target))
+	clone := o.Clone(target.Pages())
+	e.Value, err = clone.Save(target.Pages())
 	abortIf(err)
 	collection.SetKeyExpiry(&e, o.expires)
 	return e

@@ -158,6 +158,7 @@ func (p *Planner) Finish(plan *Plan, args [][]byte, ops []kv.Op, replies []node.
 
 // environment provides time and memory to one run of a handler.
 type environment struct {
+	Plain
 	clock   func() time.Time
 	reserve func(bytes int) error
 	now     int64 // 0 until first used

@@ -28,8 +28,7 @@ func buildReply(m *meter, sizeHint int, write func(*resp.Builder)) (reply resp.V
 // reserveReply asks for the memory of a reply, beside what the meter has counted. At the executor the reply
 // becomes a part of the answer, unless a script converts and drops it.
 func (m *meter) reserveReply(bytes int) error {
-	_, inScript := m.ks.(scriptKeys)
-	if v := viewOf(m.ks); v != nil && !inScript {
+	if v := m.ks.transaction(); v != nil && !m.ks.inScript() {
 		return v.tx.Use(work.Reply, v.replied+bytes)
 	}
 	return m.ks.Reserve(int(m.used) + bytes)
@@ -37,7 +36,7 @@ func (m *meter) reserveReply(bytes int) error {
 
 // scan calls f, which reads collections in order and keeps no reference to their elements.
 func scan(ks Keyspace, f func()) {
-	if v := viewOf(ks); v != nil {
+	if v := ks.transaction(); v != nil {
 		v.tx.Scanning(f)
 	} else {
 		f()

@@ -83,15 +83,14 @@ func sortElements(mayStore bool) Handler {
 		if err != nil {
 			return resp.Fail(err)
 		}
-		if (options.patterns || options.store != nil) && pagesOf(ks) == nil {
+		if (options.patterns || options.store != nil) && ks.Pages() == nil {
 			return resp.Fail(errSortKeys)
 		}
 		o, err := open(ks, args[1], collection.List, collection.Set, collection.SortedSet)
 		if err != nil {
 			return resp.Fail(err)
 		}
-		_, inScript := ks.(scriptKeys)
-		if options.unsorted && o.Type() == collection.Set && (inScript || options.store != nil) {
+		if options.unsorted && o.Type() == collection.Set && (ks.inScript() || options.store != nil) {
 			options.unsorted, options.alpha, options.by = false, true, nil // as in Redis, these get a defined order
 		}
 		selected, err := options.selectFrom(ks, &o)

@@ -87,7 +87,7 @@ func (s streamKey) save(ks Keyspace) {
 func (s streamKey) prepare(ks Keyspace) {
 	s.Flush()
 	if s.object.Changed() {
-		abortIf(s.object.Prepare(pagesOf(ks)))
+		abortIf(s.object.Prepare(ks.Pages()))
 	}
 }
 

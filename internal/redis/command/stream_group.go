@@ -29,7 +29,7 @@ func openSubcommandGroup(ks Keyspace, args [][]byte, missingKey error) (streamKe
 
 // touch records a consumer's attempt to read or claim entries, which creates the consumer if necessary.
 func (s streamKey) touch(ks Keyspace, group, consumer []byte, succeeded bool) {
-	if logOf(ks) != nil {
+	if ks.events() != nil {
 		if _, exists := s.Consumer(group, consumer); !exists {
 			note(ks, notify.Stream, "xgroup-createconsumer", s.object.key)
 		}

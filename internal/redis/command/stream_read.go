@@ -169,7 +169,7 @@ func (c *readCall) run(ks Keyspace, args [][]byte) (resp.Value, error) {
 	if reply, found := read(ks, sources); found {
 		return reply, nil
 	}
-	if w, ok := ks.(Waiter); ok && c.blocks {
+	if w := ks.Waiter(); w != nil && c.blocks {
 		w.Block(c.keys, c.classes(sources), c.pinned(args, sources))
 	}
 	return resp.NullArray(), nil

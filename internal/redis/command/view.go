@@ -23,21 +23,6 @@ type view struct {
 	replied int
 }
 
-// viewKeys has the optional methods that handlers look for in a view. A wrapper of a view must keep them all.
-type viewKeys interface {
-	Databases
-	Paged
-	loggingKeys
-	quietKeys
-	transactionKeys
-}
-
-var (
-	_ viewKeys = (*view)(nil)
-	_ viewKeys = waitingView{}
-	_ viewKeys = scriptView{}
-)
-
 func (v *view) Get(key []byte) *kv.Entry {
 	if len(key) == 0 || len(key) > MaxKey {
 		return nil
@@ -70,10 +55,13 @@ func (v *view) Delete(key []byte) {
 	v.tx.Delete(stored)
 }
 
-func (v *view) events() *eventLog      { return v.log }
-func (v *view) Selected() namespace.ID { return v.db }
+func (v *view) events() *eventLog  { return v.log }
+func (v *view) transaction() *view { return v }
+func (*view) Waiter() Waiter       { return nil }
+func (*view) inScript() bool       { return false }
 
-func (v *view) In(db namespace.ID) Keyspace { return &view{v.tx, db, v.grant, v.log, v.replied} }
+// in returns the view of another database.
+func (v *view) in(db namespace.ID) *view { return &view{v.tx, db, v.grant, v.log, v.replied} }
 
 func (v *view) Now() int64              { return v.tx.Now() }
 func (v *view) Pages() collection.Pages { return v.tx.Pages() }
@@ -81,28 +69,13 @@ func (*view) Random(n int) int          { return rand.IntN(n) }
 
 func (v *view) Reserve(bytes int) error { return v.tx.Use(work.Scratch, bytes) }
 
-// transactionKeys is a view, or a Keyspace that wraps one.
-type transactionKeys interface{ transaction() *view }
-
-func (v *view) transaction() *view { return v }
-
-// viewOf returns the view behind a Keyspace, or nil outside the executor.
-func viewOf(ks Keyspace) *view {
-	if t, ok := ks.(transactionKeys); ok {
-		return t.transaction()
-	}
-	return nil
-}
-
-func (v *view) Quietly(f func()) { v.tx.Quietly(f) }
-
 // waitingView is the Keyspace of a job whose only command may block.
 type waitingView struct {
 	*view
 	job *Job
 }
 
-var _ Waiter = waitingView{}
+func (w waitingView) Waiter() Waiter { return w }
 
 func (w waitingView) Block(keys [][]byte, classes []string, args [][]byte) {
 	stored := make([][]byte, len(keys))
