@@ -11,13 +11,6 @@ const (
 	minPageSize     = 128
 )
 
-// PageSizer is implemented by Pages that want smaller leaves and branches than usual, which lets
-// tests reach deep trees with few elements. Readers need not know the size.
-type PageSizer interface {
-	// PageSize returns the size in bytes, or 0 for the default.
-	PageSize() int
-}
-
 // tree is the pages of a collection, and the changes to them that are not yet saved.
 type tree struct {
 	pages    Pages
@@ -46,8 +39,8 @@ type bufferedPage struct {
 
 func newTree(typ Type, pages Pages) *tree {
 	t := &tree{pages: pages, limits: pages.Limits(), pageSize: defaultPageSize}
-	if s, ok := pages.(PageSizer); ok && s.PageSize() > 0 {
-		t.pageSize = min(max(s.PageSize(), minPageSize), defaultPageSize)
+	if t.limits.Page > 0 {
+		t.pageSize = min(max(t.limits.Page, minPageSize), defaultPageSize)
 	}
 	t.main = btree{tree: t, layout: &layouts[typ]}
 	switch typ {

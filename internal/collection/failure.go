@@ -32,17 +32,12 @@ func Cause(recovered any) error {
 	return f.err
 }
 
-// DamageObserver is a [Pages] that learns of damaged trees.
-type DamageObserver interface{ NoteDamage(tree TreeID) }
-
 func (t *tree) damaged(id PageID, problem string) {
 	t.abortDamaged(invalid("page %d of tree %d is damaged: %s", id, t.id, problem))
 }
 
 func (t *tree) abortDamaged(err error) {
-	if observer, ok := t.pages.(DamageObserver); ok {
-		observer.NoteDamage(t.id)
-	}
+	t.pages.NoteDamage(t.id)
 	Abort(fmt.Errorf("%w; delete the key or restore it from a backup", err))
 }
 

@@ -33,6 +33,8 @@ type Pages interface {
 	SetPage(tree TreeID, id PageID, data []byte) error
 	// FreePage releases a page, which need not have been read.
 	FreePage(tree TreeID, id PageID) error
+	// NoteDamage reports that a tree was found damaged.
+	NoteDamage(tree TreeID)
 }
 
 // Limits are the sizes in bytes above which a collection does not stay inline.
@@ -44,6 +46,9 @@ type Limits struct {
 	// Rewrite, unless it is 0, applies to a collection that is changed in small steps or by a transaction.
 	// One that is only ever replaced whole stays inline, where any replica can serve it, up to eight times that size.
 	Rewrite int
+	// Page, unless it is 0, makes leaves and branches smaller than usual, which lets tests reach deep trees with few
+	// elements. Readers need not know it.
+	Page int
 }
 
 const (
