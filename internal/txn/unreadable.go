@@ -92,8 +92,6 @@ func (l *Layer) recheckUnreadable(ctx context.Context) {
 	}
 }
 
-var _ collection.DamageObserver = txPages{}
-
 // NoteDamage remembers the key of a damaged tree. It is reported only with the run's result, because a run that is
 // repeated may have combined an outdated stub with newer pages. Exports report their own findings.
 func (p txPages) NoteDamage(tree collection.TreeID) {

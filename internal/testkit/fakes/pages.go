@@ -21,7 +21,6 @@ type Pages struct {
 	Reads, Writes int
 
 	limits   collection.Limits
-	pageSize int
 	trees    map[collection.TreeID]map[collection.PageID][]byte
 	lastTree collection.TreeID
 	lastPage collection.PageID
@@ -29,16 +28,15 @@ type Pages struct {
 
 // NewPages returns empty Pages. A pageSize of 0 selects the default.
 func NewPages(limits collection.Limits, pageSize int) *Pages {
-	return &Pages{limits: limits, pageSize: pageSize, trees: map[collection.TreeID]map[collection.PageID][]byte{}}
+	limits.Page = pageSize
+	return &Pages{limits: limits, trees: map[collection.TreeID]map[collection.PageID][]byte{}}
 }
 
 // Limits implements collection.Pages.
 func (p *Pages) Limits() collection.Limits { return p.limits }
 
-var _ collection.PageSizer = (*Pages)(nil)
-
-// PageSize implements collection.PageSizer.
-func (p *Pages) PageSize() int { return p.pageSize }
+// NoteDamage implements collection.Pages.
+func (*Pages) NoteDamage(collection.TreeID) {}
 
 // NewTree implements collection.Pages.
 func (p *Pages) NewTree() collection.TreeID {

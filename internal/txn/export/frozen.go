@@ -239,6 +239,7 @@ func (p frozenPages) Page(tree collection.TreeID, id collection.PageID) ([]byte,
 
 func (frozenPages) Limits() collection.Limits                                  { return collection.Limits{} }
 func (frozenPages) Prefetch(collection.TreeID, ...collection.PageID)           {}
+func (frozenPages) NoteDamage(collection.TreeID)                               {}
 func (frozenPages) NewTree() collection.TreeID                                 { return 0 }
 func (frozenPages) NewPage(collection.TreeID) (collection.PageID, error)       { return 0, errReadOnly }
 func (frozenPages) SetPage(collection.TreeID, collection.PageID, []byte) error { return errReadOnly }
