@@ -48,7 +48,6 @@ func TestOnlyCommandsOfOneKindRunConcurrently(t *testing.T) {
 		{"SET a 1;STRLEN a;SET b 1", "[2 1]", "[2 1]"},
 		{"SET a 1;GET a;EXPIRE a 9;SET b 1", "[1 1]", "[1 1]"},
 		{"SET a 1;SET b 1;DEL a", "[2 1]", "[1 1 1]"},
-		{"MULTI;SET a 1;SET b 1;DEL lock;EXEC", "[2 1]", "[1 1 1]"},
 	} {
 		for strict, want := range map[bool]string{false: test.batches, true: test.strict} {
 			f := newFake(t)

@@ -49,16 +49,15 @@ func TestDefaultClientDoesNotRepeatPipelines(t *testing.T) {
 	t.Parallel()
 	ctx, c := t.Context(), dial(t, start(t, faulty(t), Config{}), 3)
 	for _, reads := range []int{0, 10_000} { // the write may arrive long after the error
-		for _, p := range []redis.Pipeliner{c.Pipeline(), c.TxPipeline()} {
-			p.Get(ctx, "down")
-			for range reads {
-				p.Get(ctx, "other")
-			}
-			p.Incr(ctx, "n")
-			_, err := p.Exec(ctx)
-			if n := c.GetDel(ctx, "n").Val(); n != "1" || !redis.HasErrorPrefix(err, "UNAVAILABLE") {
-				t.Errorf("pipeline with %d reads: got n = %s, %v; want 1 and UNAVAILABLE", reads, n, err)
-			}
+		p := c.Pipeline()
+		p.Get(ctx, "down")
+		for range reads {
+			p.Get(ctx, "other")
+		}
+		p.Incr(ctx, "n")
+		_, err := p.Exec(ctx)
+		if n := c.GetDel(ctx, "n").Val(); n != "1" || !redis.HasErrorPrefix(err, "UNAVAILABLE") {
+			t.Errorf("pipeline with %d reads: got n = %s, %v; want 1 and UNAVAILABLE", reads, n, err)
 		}
 	}
 }

@@ -9,11 +9,12 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
+	"github.com/thunderdb/thunderdb/node"
 )
 
 func TestScanReturnsEachMatchingKeyOnceForAnyPageSize(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
+	f := newTransactional(t, 0)
 	c := dial(t, start(t, f, Config{}), 3)
 	var all, some []string
 	for i := range 2000 {
@@ -61,8 +62,11 @@ func TestScanReturnsEachMatchingKeyOnceForAnyPageSize(t *testing.T) {
 	if keys, err := c.Keys(t.Context(), "k1*").Result(); len(keys) != len(some) {
 		t.Errorf("KEYS k1*: got %d keys, %v; want %d", len(keys), err, len(some))
 	}
-	if err := c.FlushDB(t.Context()).Err(); err != nil || len(f.entries) > 0 {
-		t.Errorf("FLUSHDB left %d keys and returned %v, want no keys and no error", len(f.entries), err)
+	if err := c.FlushDB(t.Context()).Err(); err != nil {
+		t.Errorf("FLUSHDB: %v", err)
+	}
+	if page, err := f.List(t.Context(), node.ListRequest{Limit: len(all)}); err != nil || len(page.Entries) > 0 {
+		t.Errorf("after FLUSHDB the node lists %d keys and %v, want none", len(page.Entries), err)
 	}
 	if key, err := c.RandomKey(t.Context()).Result(); err == nil {
 		t.Errorf("RANDOMKEY of an empty database = %q, want nil", key)

@@ -88,36 +88,31 @@ func TestBitOpInPlaceKeepsBitsThatAreSetConcurrently(t *testing.T) {
 	}
 }
 
-func TestInterruptedMultiKeyWriteKeepsTheValueAndReportsUncertain(t *testing.T) {
+func TestWriteOfSeveralKeysChangesNoneIfOneIsUnavailable(t *testing.T) {
 	t.Parallel()
-	f := newFake(t)
-	c := dialRaw(t, "tcp", start(t, f, Config{}))
-	for _, args := range [][]string{{"SET", "a", "1"}, {"SET", "z", "2"}} {
-		c.do(t, args...)
-	}
-	f.mu.Lock()
-	f.fail = func(op *kv.Op) error {
-		if op.Verb == kv.Delete || op.Verb == kv.Put && string(op.Key) == "down" {
+	n := newTransactional(t, 0)
+	c := dialRaw(t, "tcp", start(t, n, Config{}))
+	c.do(t, "SET", "a", "1")
+	n.mu.Lock()
+	n.fail = func(op *kv.Op) error {
+		if string(op.Key) == "down" {
 			return peer.NotSent(peer.ErrUnavailable)
 		}
 		return nil
 	}
-	f.mu.Unlock()
-	for _, step := range []struct{ command, want string }{
-		{"RENAME a b", "-UNCERTAIN"},
-		{"MGET a b", "*2\r\n$1\r\n1\r\n$1\r\n1\r\n"},
-		{"RENAME a down", "-CLUSTERDOWN"},
-		{"COPY a down", "-CLUSTERDOWN"},
-		{"BITOP NOT down a", "-CLUSTERDOWN"},
-		{"MSETNX down 1", "-CLUSTERDOWN"},
-		{"MSETNX c 1 down 1", "-UNCERTAIN"},
-		{"MSETNX d 1 z 1", ":0"},
-		{"EXISTS d", ":0"},
-		{"MSET e 1 down 1", "-UNCERTAIN"},
-		{"MSET down 1 e 1", "-UNCERTAIN"},
+	n.mu.Unlock()
+	for commands, want := range map[string]string{
+		"RENAME a down":              "-CLUSTERDOWN",
+		"COPY a down":                "-CLUSTERDOWN",
+		"BITOP NOT down a":           "-CLUSTERDOWN",
+		"MSETNX b 1 down 1":          "-CLUSTERDOWN",
+		"MULTI;INCR a;GET down;EXEC": "+OK +QUEUED +QUEUED -CLUSTERDOWN",
 	} {
-		if got := c.do(t, strings.Fields(step.command)...); !strings.HasPrefix(got, step.want) {
-			t.Errorf("%s: %q, want %q", step.command, got, step.want)
+		if got := c.pipeline(t, commands); got != want {
+			t.Errorf("%s: got %s, want %s", commands, got, want)
+		}
+		if got, want := c.do(t, "MGET", "a", "b"), "*2\r\n$1\r\n1\r\n$-1\r\n"; got != want {
+			t.Errorf("MGET after %s: got %q, want %q", commands, got, want)
 		}
 	}
 }
