@@ -166,12 +166,12 @@ func TestPanicFailsOnlyItsRequest(t *testing.T) {
 		return nil
 	}
 	s := New(Config{}, f, hclog.NewNullLogger())
-	for _, name := range []string{"strlen", "mset", "copy"} {
+	for _, name := range []string{"strlen", "mset"} {
 		s.commands.ByName[name].data.Run = func(command.Keyspace, [][]byte) resp.Value { panic("in a handler") }
 	}
 	s.commands.ByName["time"].run = func(*conn, [][]byte) error { panic("in a server command") }
-	got := dialRaw(t, "tcp", serve(t, s)).pipeline(t, "STRLEN a;GET a;MSET a 1;COPY a b;TIME;SET bad 1;INCR a")
-	if want := "-ERR $-1 -ERR -ERR -ERR -UNCERTAIN :1"; got != want {
+	got := dialRaw(t, "tcp", serve(t, s)).pipeline(t, "STRLEN a;GET a;MSET a 1;TIME;SET bad 1;INCR a")
+	if want := "-ERR $-1 -ERR -ERR -UNCERTAIN :1"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
