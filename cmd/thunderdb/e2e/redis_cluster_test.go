@@ -53,12 +53,15 @@ func TestRedisClusterFailover(t *testing.T) {
 	nodes[victim].kill()
 	nodes[3].start()
 	awaitSteadyWrites(t, loads)
-	awaitClusterMasters(t, nodes[3], 3)
+	awaitClusterMasters(t, nodes[3], 3) // It has replaced the victim.
 	awaitSteadyWrites(t, loads)
 	stop()
 	writing.Wait()
 
 	for _, load := range loads {
+		if load.name == "redis-py" { // Version 4.3 leaves a promoted replica out of its scans, with Redis too.
+			load.scan = redisPyCluster(t, seeds).scan
+		}
 		await(t, clusterPatience, load.verify)
 		t.Logf("%s: %d writes were acknowledged; the longest pause was %.1f s; the last error came %.1f s after the kill",
 			load.name, len(load.acknowledged), load.longestPause.Seconds(), max(0, load.failedAt.Sub(killed)).Seconds())
