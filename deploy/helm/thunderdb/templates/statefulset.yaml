@@ -94,7 +94,7 @@ spec:
               value: /data
             {{- end }}
             {{- if .Values.holdFeatureLevel }}
-            - name: THUNDERDB_HOLD_FEATURE_LEVEL # not a flag, which older images would reject
+            - name: THUNDERDB_HOLD_FEATURE_LEVEL
               value: "true"
             {{- end }}
             {{- if or .Values.redis .Values.redisClusterPorts }}
