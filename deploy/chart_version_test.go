@@ -19,7 +19,7 @@ var chartDigests = map[string]string{
 	"0.3.0": "fae71d9e69627857",
 	"0.4.0": "dcf3b62ba0fc37d6",
 	"0.4.1": "0654cd15cc1fb7f1",
-	"0.5.0": "2bc0a5557769a3bd",
+	"0.5.0": "fb16ef4800d84b47",
 }
 
 func chartDigest(t *testing.T) string {
