@@ -9,11 +9,52 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+func TestDocumentedSwapKeepsTheTTL(t *testing.T) {
+	t.Parallel()
+	steps := recipeSteps(t, recipeSection(t, "http.md", "Compare-and-swap"), 2)
+	create, swap := steps[0], steps[1]
+	n := startRecipeNode(t)
+	expiry := func() string {
+		return n.runRecipeCommand(t, "curl -fsS -o /dev/null -w '%header{ThunderDB-Expires}' localhost:8080/v1/kv/invite")
+	}
+
+	n.followRecipe(t, create)
+	before := expiry()
+	n.followRecipe(t, swap)
+	if after := expiry(); before == "" || after != before {
+		t.Errorf("the swap changed the expiry from %q to %q", before, after)
+	}
+	if out := n.runRecipeCommand(t, swap.command); out != `{"result":null}` {
+		t.Errorf("a swap of an outdated value returned %q", out)
+	}
+}
+
 func TestDocumentedTransfer(t *testing.T) {
 	t.Parallel()
-	_, section, _ := strings.Cut(read(t, "../../../docs/use/http.md"), "\n## Transactions\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	startRecipeNode(t).followRecipe(t, recipeSteps(t, section, 2)...)
+	startRecipeNode(t).followRecipe(t, recipeSteps(t, recipeSection(t, "http.md", "Transactions"), 2)...)
+}
+
+func TestDocumentedIdempotentWriteAppliesOnce(t *testing.T) {
+	t.Parallel()
+	steps := recipeSteps(t, recipeSection(t, "http.md", "An idempotent write with an index"), 2)
+	n := startRecipeNode(t)
+	n.followRecipe(t, steps...)
+	if out := n.runRecipeCommand(t, steps[0].command); !strings.Contains(out, `"succeeded":false`) {
+		t.Errorf("a retry returned %q", out)
+	}
+	if count := n.runRecipeCommand(t, "curl localhost:8080/v1/kv/order-count"); count != "1" {
+		t.Errorf("the count is %q after a retry, want 1", count)
+	}
+}
+
+func TestDocumentedServiceRegistration(t *testing.T) {
+	t.Parallel()
+	steps := recipeSteps(t, recipeSection(t, "watch.md", "Register services"), 3)
+	n := startRecipeNode(t)
+	n.followRecipe(t, steps...)
+	if out := n.runRecipeCommand(t, steps[1].command); !strings.Contains(out, `"keys":[]`) {
+		t.Errorf("after the instance has stopped, the listing is %q", out)
+	}
 }
 
 func TestDocumentedBatchAndListings(t *testing.T) {
@@ -82,6 +123,14 @@ func startRecipeNode(t *testing.T) *node {
 	n.start()
 	awaitMembers(t, []*node{n}, 1)
 	return n
+}
+
+// recipeSection returns the text below a heading of a guide for applications, up to the next heading.
+func recipeSection(t *testing.T, page, heading string) string {
+	t.Helper()
+	_, section, _ := strings.Cut(read(t, "../../../docs/use/"+page), "# "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n#")
+	return section
 }
 
 // recipeSteps returns the console examples of a text, which must have count commands.
