@@ -28,22 +28,33 @@ func declared(t *testing.T) []string {
 	return kinds
 }
 
-func TestReferenceListsEachKindOnce(t *testing.T) {
-	t.Parallel()
-	page, err := os.ReadFile("../../../docs/reference/errors.md")
+// listed returns the code spans in one column of the tables that follow a heading of a page, up to the next heading of its level.
+func listed(t *testing.T, page, heading string, column int) []string {
+	t.Helper()
+	text, err := os.ReadFile("../../../docs/" + page)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, tables, _ := strings.Cut(string(page), "## Problems of `status`")
-	var listed []string
-	for _, row := range regexp.MustCompile("(?m)^\\| `(\\w+)` \\|").FindAllStringSubmatch(tables, -1) {
-		if slices.Contains(listed, row[1]) {
-			t.Errorf("%s is listed twice", row[1])
+	_, section, _ := strings.Cut(string(text), "\n## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	var kinds []string
+	for _, row := range regexp.MustCompile(`(?m)^\|.*`).FindAllString(section, -1) {
+		cell := strings.Split(row, "|")[column]
+		for _, span := range regexp.MustCompile("`(\\w+)`").FindAllStringSubmatch(cell, -1) {
+			kinds = append(kinds, span[1])
 		}
-		listed = append(listed, row[1])
 	}
-	slices.Sort(listed)
-	if want := declared(t); len(want) == 0 || !slices.Equal(listed, want) {
-		t.Errorf("the reference lists\n%v, want\n%v", listed, want)
+	return kinds
+}
+
+func TestManualListsEachKindOnce(t *testing.T) {
+	t.Parallel()
+	got := slices.Concat(
+		listed(t, "reference/errors.md", "Problems of `status`", 1),
+		listed(t, "operate/troubleshoot.md", "Status is DEGRADED or DOWN", 2),
+	)
+	slices.Sort(got)
+	if want := declared(t); len(want) == 0 || !slices.Equal(got, want) {
+		t.Errorf("the manual lists\n%v, want\n%v", got, want)
 	}
 }
