@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 func TestMetadataRoundTripsAndRejectsTruncation(t *testing.T) {
@@ -64,6 +66,21 @@ func TestMetadataOfAnObsoleteReleaseIsRecognized(t *testing.T) {
 	want.Store = 3
 	if buf, err := want.encode(); err != nil || string(buf) != withLevels+"\x03" {
 		t.Errorf("encode = %x, %v; want what 0.13.0 reads", buf, err)
+	}
+}
+
+func TestOnlyTheLastReleaseIsNotObsolete(t *testing.T) {
+	t.Parallel()
+	for version, want := range map[string]bool{
+		"0.7.0-dev+0d888a38bef5": true, "0.12.0-dev": true, "0.13.0-dev+03c381434645": false, feature.CurrentRelease: false, "0.1.0": false,
+	} {
+		buf, err := (&NodeMeta{Software: version}).encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := decodeFacts(buf); err != nil || got.Obsolete != want {
+			t.Errorf("%s: decodeFacts = %+v, %v; want Obsolete: %t", version, got, err, want)
+		}
 	}
 }
 
@@ -162,8 +179,8 @@ func FuzzDecodeFacts(f *testing.F) {
 		if errors.Is(err, ErrTooLong) {
 			return
 		}
-		facts.Obsolete = false // It is not encoded.
 		got, err := decodeFacts(again)
+		got.Obsolete = facts.Obsolete // It is not encoded.
 		if err != nil || got != facts {
 			t.Errorf("a round trip of %+v = %+v, %v; want it unchanged", facts, got, err)
 		}

@@ -30,7 +30,7 @@ func (v *View) versions() []Problem {
 		out = append(out, p)
 	}
 	self, _ := v.Pool.Find(v.Self)
-	var older, unsupported []string
+	var older []string
 	for _, node := range v.Pool.Nodes() {
 		switch {
 		case node.Status == membership.Down:
@@ -38,7 +38,7 @@ func (v *View) versions() []Problem {
 			out = append(out, Problem{
 				Kind: problemkind.IncompatibleVersion, State: Degraded, Node: node.Name,
 				Advice: remedy.Manual(remedy.Upgrade, "Upgrade it; see docs/reference/older-releases.md.", node.Name),
-				What: fmt.Sprintf("%s is refused: its version (%s) is too old to share a cluster with this one",
+				What: fmt.Sprintf("%s is refused: its version (%s) is more than one release older",
 					node.Name, feature.ReleaseOfMember(node.Software)),
 			})
 		case node.Storage == 0: // it has not opened its store yet
@@ -51,16 +51,7 @@ func (v *View) versions() []Problem {
 			})
 		case node.Levels.Supported < self.Levels.Supported:
 			older = append(older, node.Name)
-		case feature.ReleasesBehind(node.Software, self.Software) > 1:
-			unsupported = append(unsupported, node.Name)
 		}
-	}
-	if len(unsupported) > 0 {
-		out = append(out, Problem{
-			Kind: problemkind.UpgradeUnfinished, State: OK, Warning: "version",
-			Advice: remedy.Manual(remedy.Upgrade, fmt.Sprintf("Upgrade %s, one at a time.", list(unsupported)), unsupported...),
-			What:   "some members are more than one release older than this node, so some requests can fail",
-		})
 	}
 	if len(older) > 0 {
 		out = append(out, Problem{

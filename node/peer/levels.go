@@ -28,7 +28,7 @@ func (id *Identity) acceptsLevel(peer string, level uint32) error {
 			ErrForeign, required, peer, level)
 	}
 	if id.Obsolete != nil && id.Obsolete(peer) {
-		return fmt.Errorf("%w: %s runs 0.6.0 or earlier: upgrade it", ErrForeign, peer)
+		return fmt.Errorf("%w: the version on %s is more than one release older: upgrade it", ErrForeign, peer)
 	}
 	return nil
 }

@@ -2,8 +2,8 @@ package feature
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 )
 
@@ -33,6 +33,8 @@ var numbers = map[string]string{
 var (
 	// untagged matches a Go pseudo-version, or the commit or digest that .ci/version prints.
 	untagged = regexp.MustCompile(`^(?:v.*[-.][0-9]{14}-)?((?:source-)?[0-9a-f]{12})(\+dirty)?$`)
+	// generated matches the versions that ReleaseOfBuild makes from CurrentRelease.
+	generated = regexp.MustCompile(`^0\.[0-9]+\.[0-9]+(-dev|\+)`)
 	// placeholder matches what Go reports without version control, and for a module that is replaced by a directory.
 	placeholder = regexp.MustCompile(`^(|\(devel\)|v0\.0\.0|v0\.0\.0-00010101000000-0{12})$`)
 )
@@ -66,21 +68,19 @@ func ReleaseOfMember(reported string) string {
 	return cmp.Or(numbers[commit], commit)
 }
 
-// ReleasesBehind returns how many releases older than this build the version that a node reports is. It returns 0 for
-// a later version, for one that has no number, and for own, which is the version that this build reports.
-func ReleasesBehind(reported, own string) int {
-	theirs, numbered := minorOf(ReleaseOfMember(reported))
-	if !numbered || reported == own {
+// ReleasesBehind returns how many releases the version that a node reports is older than this build. It returns 0 for a
+// later version, and for a name that was chosen for the build, which proves nothing.
+func ReleasesBehind(reported string) int {
+	if !generated.MatchString(reported) {
 		return 0
 	}
-	ours, _ := minorOf(CurrentRelease)
-	return max(0, ours-theirs)
+	return max(0, minorOf(CurrentRelease)-minorOf(reported))
 }
 
 // minorOf returns N for a version 0.N.x.
-func minorOf(version string) (minor int, found bool) {
-	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "0.%d.", &minor)
-	return minor, err == nil
+func minorOf(version string) int {
+	minor, _ := strconv.Atoi(strings.Split(version, ".")[1]) // The callers pass only such versions.
+	return minor
 }
 
 // commitOf returns "" unless id is that of an untagged build. dirty means that it has uncommitted changes.

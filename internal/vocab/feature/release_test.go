@@ -48,20 +48,18 @@ func TestEarlierReleasesAreShownByNumber(t *testing.T) {
 
 func TestCountsTheReleasesThatAMemberIsBehind(t *testing.T) {
 	t.Parallel()
-	const own = "0.1.0" // a name that was chosen for the build
-	current, _ := minorOf(CurrentRelease)
+	current := minorOf(CurrentRelease)
 	for reported, want := range map[string]int{
 		"0.13.0-dev+03c381434645": current - 13,
 		"0.12.0-dev":              current - 12,
-		"v0.7.1":                  current - 7,
-		"5c5d0bd67750":            current - 2,
+		"0.7.1+0123456789ab":      current - 7,
 		CurrentRelease:            0,
-		"0.999.0":                 0,
+		"0.999.0-dev":             0,
+		"0.1.0":                   0,
 		"v1.2.3":                  0,
 		"nightly":                 0,
-		own:                       0,
 	} {
-		if got := ReleasesBehind(reported, own); got != want {
+		if got := ReleasesBehind(reported); got != want {
 			t.Errorf("%q: got %d, want %d", reported, got, want)
 		}
 	}

@@ -75,8 +75,8 @@ func (n *Negotiator) migrate(ctx context.Context, own membership.Levels, enabled
 }
 
 // refuseOlderCluster returns ErrOlderCluster if this node must leave the cluster to the members that run an older release.
-// software is its own version. members is its saved ring, and may be empty.
-func refuseOlderCluster(own membership.Levels, software string, members []ring.Member, view *membership.View) error {
+// members is its saved ring, and may be empty.
+func refuseOlderCluster(own membership.Levels, members []ring.Member, view *membership.View) error {
 	running := runningMembers(members, view)
 	highest, _ := highestLevels(members, view)
 	unmigrated := own.Required < feature.Floor && highest.Enabled < feature.Floor
@@ -85,17 +85,17 @@ func refuseOlderCluster(own membership.Levels, software string, members []ring.M
 	obsolete := describe(running, func(node membership.Node) bool { return node.Obsolete })
 	size := max(len(members), len(running))
 	if len(obsolete) > 0 && (unmigrated || 2*len(obsolete) >= size) {
-		return fmt.Errorf("%w: it has members that run 0.6.0 or earlier: %s; restart this node with its former binary and upgrade node by node to "+
-			"0.13.0 first, or, unless the data is in memory, stop all nodes and start them with this version; see docs/reference/older-releases.md",
+		return fmt.Errorf("%w: these members are more than one release older: %s; restart this node with its former binary and upgrade node by "+
+			"node to 0.13.0 first, or, unless the data is in memory, stop all nodes and start them with this version; see docs/reference/older-releases.md",
 			ErrOlderCluster, strings.Join(obsolete, ", "))
 	}
 
 	// At level 0, an earlier release would keep using the keys that the migration moves.
 	atZero := describe(running, func(node membership.Node) bool {
-		return node.Levels.Required == 0 && feature.ReleasesBehind(node.Software, software) > 0
+		return node.Levels.Required == 0 && feature.ReleasesBehind(node.Software) > 0
 	})
 	if len(atZero) > 0 && unmigrated && max(own.Required, highest.Enabled) == 0 {
-		return fmt.Errorf("%w: it has members at feature level 0: %s; restart this node with its former binary, end any hold, and wait until all "+
+		return fmt.Errorf("%w: these members are at feature level 0: %s; restart this node with its former binary, end any hold, and wait until all "+
 			"members are up, or, unless the data is in memory, stop all nodes and start them with this version; see docs/reference/older-releases.md",
 			ErrOlderCluster, strings.Join(atZero, ", "))
 	}
