@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	rediscommand "github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
-	"github.com/thunderdb/thunderdb/redisapi"
 )
 
 // smallStores have room for about 4,000 keys of writeSessions. The store grows by a slab per partition
@@ -111,7 +111,7 @@ func TestWatchOfMissingKeyAcrossPurges(t *testing.T) {
 	t.Parallel()
 	for _, queued := range []string{"SET k mine", "ECHO x"} { // checked by a condition, and by a read
 		opts := smallStores()
-		opts.Functions = redisapi.Functions()
+		opts.Functions = rediscommand.Functions()
 		scenario(t, opts, func(t *testing.T, c *Cluster) {
 			ports, stop := serveRedis(c)
 			defer stop()

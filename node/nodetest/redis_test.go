@@ -18,6 +18,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/hashicorp/go-hclog"
 
+	rediscommand "github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -266,7 +267,7 @@ func TestRedisHistories(t *testing.T) {
 			t.Run(fmt.Sprint(name, round), func(t *testing.T) {
 				t.Parallel()
 				var recorders []*redisRecorder
-				scenario(t, Options{Timeout: 2 * time.Second, Functions: redisapi.Functions()}, func(t *testing.T, c *Cluster) {
+				scenario(t, Options{Timeout: 2 * time.Second, Functions: rediscommand.Functions()}, func(t *testing.T, c *Cluster) {
 					t.Logf("seed %d", c.Seed())
 					ports, stop := serveRedis(c)
 					defer stop()
