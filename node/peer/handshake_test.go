@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/thunderdb/thunderdb/membership"
 )
 
 // contacts are all the ways to reach a peer.
@@ -71,6 +73,32 @@ func TestRequestForAnotherNodeOrClusterIsRefused(t *testing.T) {
 					t.Errorf("served = %t, want %t", served, tc.want == nil)
 				}
 			})
+		}
+	}
+}
+
+func TestPeerOfAnOlderReleaseIsRefused(t *testing.T) {
+	t.Parallel()
+	for name, strict := range map[string]Identity{
+		"obsolete":        {Obsolete: func(string) bool { return true }},
+		"below the level": {Levels: func() membership.Levels { return membership.Levels{Supported: 3, Required: 3} }},
+	} {
+		for how, contact := range contacts {
+			node := &fakeNode{
+				serve: func(context.Context, *Call) {},
+				scan:  func(context.Context, ScanRequest) (ScanPage, error) { return ScanPage{}, nil },
+			}
+			answers := map[string]AnswerFunc{"question": jsonless(func(context.Context, []byte) (any, error) { return nil, nil })}
+			strict.Name = "server"
+			caller := dialled(t, ClientConfig{}, serve(t, ServerConfig{Self: strict}, node, answers))
+			if err := contact(within(t, testPatience), caller); !errors.Is(err, ErrForeign) {
+				t.Errorf("%s of a caller that is %s = %v, want ErrForeign", how, name, err)
+			}
+			strict.Name = "client"
+			caller = dialled(t, ClientConfig{Self: strict}, serve(t, ServerConfig{}, node, answers))
+			if err := contact(within(t, testPatience), caller); !errors.Is(err, ErrForeign) {
+				t.Errorf("%s at a server that is %s = %v, want ErrForeign", how, name, err)
+			}
 		}
 	}
 }
