@@ -50,7 +50,9 @@ func (d *redisPort) PinTombstones() (int64, func()) { return d.c.Node(d.name).Pi
 
 func (*redisPort) Engines() service.Engines { return service.Engines{} }
 
+// Isolated and Serves never make the server disconnect its clients.
 func (*redisPort) Isolated() bool { return false }
+func (*redisPort) Serves() error  { return nil }
 
 // asHeard replaces the errors of a killed node by what they mean to a client.
 func asHeard(reply node.Reply) node.Reply {
