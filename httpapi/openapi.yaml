@@ -1171,7 +1171,7 @@ components:
         kind: {type: string, description: "Identifies the problem for programs, such as member_down; docs/reference/errors.md lists the kinds, and later releases may add more"}
         state: {enum: [ok, degraded, down], description: The cluster state that this problem causes}
         node: {type: string}
-        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, damage, clock, network, cluster, container, backup, deprecated, durability, import, size, slow, task, topology, version, zone, executor or memory"}
+        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, damage, clock, network, cluster, backup, durability, import, size, slow, task, topology, version, zone, executor or memory"}
         what: {type: string, description: Description of the problem}
         do: {type: string, description: "Suggested action, with the remedies that lose no data first"}
         transient: {type: boolean, description: True if the problem is known to end without any action}

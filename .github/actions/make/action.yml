@@ -1,5 +1,5 @@
 name: make
-description: Runs make as root, and caches Go's modules, its build results and the binaries of earlier releases.
+description: Runs make as root, and caches Go's modules, its build results and the binary of the last release.
 inputs:
   targets:
     description: The targets, separated by spaces.
