@@ -14,11 +14,11 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/recovery"
 )
 
-// becomeLevel0 stops the nodes, and makes their stores those of a release without namespaces. It returns the keys that
-// it has added to them, each of which is its own value.
-func becomeLevel0(t *testing.T, c *Cluster) (keys [][]byte) {
+// becomeLevel0 stops the nodes, and makes their stores those of a release without namespaces. It returns the pairs of
+// legacy keys that it has added to them. Each key is its own value.
+func becomeLevel0(t *testing.T, c *Cluster, pairs int) (keys [][]byte) {
 	t.Helper()
-	for i := range 20 {
+	for i := range pairs {
 		likeDatabase1 := namespace.ID(1).Key(fmt.Appendf(nil, "k%d", i))
 		keys = append(keys, likeDatabase1, namespace.ID(0).Key(likeDatabase1))
 	}
@@ -65,7 +65,7 @@ func TestOlderStoresAreMigratedByAMajorityThroughCrashes(t *testing.T) {
 	t.Parallel()
 	slow := Transit{Delay: 2 * time.Millisecond, Jitter: 2 * time.Millisecond} // The move takes about a second.
 	scenario(t, Options{Transit: &slow}, func(t *testing.T, c *Cluster) {
-		keys := becomeLevel0(t, c)
+		keys := becomeLevel0(t, c, 20)
 		c.Start("n1")
 		c.Pass(10 * time.Second)
 		if err := c.Put("n1", "plain", "value", "one"); !errors.Is(err, node.ErrNotReady) {
@@ -104,10 +104,27 @@ func TestOlderStoresAreMigratedByAMajorityThroughCrashes(t *testing.T) {
 func TestOlderStoreOfAMinorityIsMigratedOnceTheOthersAreForgotten(t *testing.T) {
 	t.Parallel()
 	scenario(t, Options{}, func(t *testing.T, c *Cluster) {
-		keys := becomeLevel0(t, c)
+		keys := becomeLevel0(t, c, 20)
 		c.Start("n1")
 		c.Pass(10 * time.Second)
 		must(t, c.Forget(t.Context(), "n1", "n2", true)) // That removes all members that are down.
 		c.Await("the keys", func() error { return checkMigrated(t, c, "n1", keys) })
+	})
+}
+
+// Clients must get at the data, if only to delete some.
+func TestFullOlderStoresAreMigrated(t *testing.T) {
+	t.Parallel()
+	scenario(t, Options{}, func(t *testing.T, c *Cluster) {
+		must(t, c.Put("n1", "plain", "value", "all"))
+		becomeLevel0(t, c, 0)
+		for _, name := range three {
+			c.FailStore(name, errOnlyHeadroom)
+			c.Start(name)
+		}
+		c.Await("the key", func() error {
+			_, err := c.Get("n2", "plain", "quorum")
+			return err
+		})
 	})
 }

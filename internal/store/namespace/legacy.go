@@ -18,6 +18,9 @@ func Escaped(stored []byte) bool {
 	return len(stored) >= len(escape) && string(stored[:len(escape)]) == escape
 }
 
+// LegacyRecord returns the stored key under which members record their progress in moving legacy keys.
+func LegacyRecord() []byte { return Internal.Key([]byte("upgrade/legacy-keys")) }
+
 // Marked returns the range of the keys that start with the marker.
 func Marked() kv.Range { return kv.PrefixRange([]byte(marker)) }
 

@@ -51,7 +51,7 @@ func (c *legacyCluster) delete(key []byte) { c.do(kv.Op{Verb: kv.Delete, Entry: 
 func (c *legacyCluster) values() map[string]string {
 	values := map[string]string{}
 	for key, e := range c.entries {
-		if !e.Deleted && key != string(recordKey()) {
+		if !e.Deleted && key != string(namespace.LegacyRecord()) {
 			values[key] = string(e.Value)
 		}
 	}

@@ -51,11 +51,12 @@ func (r *Replica) applyRefused(
 // essential reports whether a write may use the reserved space of a full store. One of these must hold:
 //
 //   - It belongs to a transaction or to urgent tombstone collection.
+//   - It records the migration of an older store, before which no client can free space.
 //   - It rewrites an entry with a new timestamp, in a store that evicts. That completes a write which only a
 //     minority has stored. Once all replicas refuse a write, the transaction executor evicts large collections.
 //   - It is an update that shrinks its value. If only one store refused a pop, no other replica might make up for it.
 func (r *Replica) essential(ctx context.Context, op *kv.Op) bool {
-	if claim.Essential(&op.Entry) || string(op.Tag) == attempt.Headroom {
+	if claim.Essential(&op.Entry) || string(op.Tag) == attempt.Headroom || bytes.Equal(op.Key, namespace.LegacyRecord()) {
 		return true
 	}
 	if len(op.Tag) == 0 {
