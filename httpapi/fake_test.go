@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/testkit/fakenode"
 	"github.com/thunderdb/thunderdb/kv"
@@ -130,9 +131,17 @@ func (f *fake) update(op *kv.Op, old *kv.Entry, live bool, reply node.Reply) nod
 	if !live {
 		old = nil
 	}
-	next, answer, err := Functions()[op.Change.Func](old, op.Change.Args, 0)
+	apply := Functions()[op.Change.Func]
+	if apply == nil {
+		apply = command.Functions()[op.Change.Func]
+	}
+	next, answer, err := apply(old, op.Change.Args, 0)
 	if err != nil {
 		return node.Reply{Result: kv.Result{Err: err}}
+	}
+	if next == nil {
+		reply.Entry = kv.Entry{Value: answer}
+		return reply
 	}
 	f.stamp++
 	e := *next
