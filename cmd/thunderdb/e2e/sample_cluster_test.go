@@ -22,12 +22,18 @@ func TestOpensTheKilledAndServerStoresOfEachRelease(t *testing.T) {
 	forEachSample(t, (*sample).checkCluster, "killed", "redis", "memcached")
 }
 
-// The first member stays down until the others have served and changed the data.
+// The first member stays down until the others have converted, served and changed the data.
 func TestOpensAMajorityOfTheStoresOfEachRelease(t *testing.T) {
 	t.Parallel()
 	forEachSample(t, func(s *sample) {
 		nodes := s.nodes(3, s.startServer())
+		for _, n := range nodes {
+			n.holdLevel(strings.HasPrefix(s.kind, "held")) // A hold does not delay the conversion.
+		}
 		startMajority(s.t, nodes[1:])
+		if s.needsConversion() {
+			nodes[2].awaitLevel()
+		}
 		s.checkContents(nodes[2], "v")
 		s.change(nodes[1], "majority")
 		s.startAll(nodes)
