@@ -20,7 +20,7 @@ import (
 
 // hasRecentChanges reports whether the sample's store can still list its changes since the sample's backup. Later, the next
 // backup is a full one.
-func (s *sample) hasRecentChanges() bool { return time.Since(s.want.Written) < time.Hour }
+func (s *sample) hasRecentChanges() bool { return time.Since(s.want.Written) < 15*time.Minute }
 
 // startEmpty starts a new cluster of one node.
 func startEmpty(t *testing.T) *node {
