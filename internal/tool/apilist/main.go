@@ -1,6 +1,6 @@
 // Command apilist prints the exported names of the packages that its arguments name, one per line.
 // The output is committed as .ci/api.txt, so that a new name shows in review. The command fails if a name exposes
-// a type of an internal package, unless that is listed in pinned.txt.
+// a type of any other package of the module.
 package main
 
 import (
@@ -17,16 +17,20 @@ import (
 )
 
 func main() {
-	if err := run(context.Background(), ".", os.Args[1:], strings.Fields(pinnedTypes), os.Stdout); err != nil {
+	if err := run(context.Background(), ".", os.Args[1:], os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, "apilist:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, dir string, packages, pinned []string, out io.Writer) error {
+func run(ctx context.Context, dir string, packages []string, out io.Writer) error {
 	libraries, err := compile(ctx, dir, packages)
 	if err != nil {
 		return err
+	}
+	var public []string
+	for _, lib := range libraries {
+		public = append(public, lib.path)
 	}
 	var lines []string
 	var leaks []error
@@ -39,10 +43,8 @@ func run(ctx context.Context, dir string, packages, pinned []string, out io.Writ
 		for name, t := range exportedNames(pkg) {
 			line := strings.TrimPrefix(lib.path, lib.module+"/") + "." + name
 			lines = append(lines, line)
-			for _, exposed := range internalTypes(lib.module, t) {
-				if !slices.Contains(pinned, exposed) {
-					leaks = append(leaks, fmt.Errorf("%s exposes the internal type %s", line, exposed))
-				}
+			for _, exposed := range privateTypes(lib.module, public, t) {
+				leaks = append(leaks, fmt.Errorf("%s exposes the internal type %s", line, exposed))
 			}
 		}
 	}

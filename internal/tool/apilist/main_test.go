@@ -32,7 +32,9 @@ func (*inner) Close() {}
 func (*Outer) reset() {}
 `
 
-const wantNames = `lib.Alias
+const wantNames = `internal/hidden.Config
+internal/hidden.Config.Size
+lib.Alias
 lib.Alias.Size
 lib.Limit
 lib.Outer
@@ -61,7 +63,7 @@ func TestListsOnlyTheExportedNamesOfTheGivenPackages(t *testing.T) {
 	t.Parallel()
 	dir := moduleWith(t, librarySource)
 	var out strings.Builder
-	if err := run(t.Context(), dir, []string{"./lib"}, []string{"internal/hidden.Config"}, &out); err != nil {
+	if err := run(t.Context(), dir, []string{"./lib", "./internal/hidden"}, &out); err != nil {
 		t.Fatal(err)
 	}
 	if out.String() != wantNames {
@@ -77,7 +79,7 @@ type Hook func() *hidden.Config
 type Options struct{ All []hidden.Config }
 type Opaque struct{ config hidden.Config }
 `)
-	err := run(t.Context(), dir, []string{"./lib"}, nil, io.Discard)
+	err := run(t.Context(), dir, []string{"./lib"}, io.Discard)
 	if err == nil {
 		t.Fatal("no name was refused")
 	}
