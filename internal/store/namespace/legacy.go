@@ -40,8 +40,8 @@ func Malformed(stored []byte) bool {
 	return len(stored) <= Overhead || stored[len(marker)] == 0 || ID(stored[len(marker)]) > Internal
 }
 
-// internalPrefixes start all internal keys that are written below feature level 2.
-var internalPrefixes = []string{"config/", "script/", "scripts/", "txn/", "upgrade/"}
+// internalPrefixes start all internal keys that any release has written below feature level 2, also during a hold.
+var internalPrefixes = []string{"config/", "imports", "receipt/", "script/", "scripts/", "txn/", "upgrade/", "watch/"}
 
 // Unclaimed returns the ranges that can hold only legacy keys even after release 85f0f7e has used
 // the namespaces.

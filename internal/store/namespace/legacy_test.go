@@ -8,6 +8,7 @@ func TestUnclaimedRangesHoldNoKeyOfANamespace(t *testing.T) {
 		"": {true, true}, "\x00": {true, true}, "\x00k": {true, true}, "\x00\xff\xff": {true, true}, "\x01": {true, true},
 		"\x10": {true, true}, "\x11k": {true, true}, "\xff\xff": {true, true}, "\x10k": {true, false},
 		"\x00" + marker: {}, "\x01\x00": {}, "\x0f\xff": {}, "\x10txn/head": {}, "\x10script/a": {}, "\x10scripts/a": {}, "\x10config/a": {},
+		"\x10imports": {}, "\x10receipt/1/0": {}, "\x10watch/backdated": {},
 	} {
 		key := []byte(marker + suffix)
 		if Unclaimed().Contains(key) != want.unclaimed || Malformed(key) != want.malformed {

@@ -33,8 +33,7 @@ func (a place) seek(ranges kv.Ranges) place {
 	return place{partition: a.partition + 1}
 }
 
-// position returns a place as an integer, rounded down. The start of a partition is its number,
-// which is also how release 5c5d0bd reads a SCAN cursor.
+// position returns a place as an integer, rounded down. The start of a partition is its number.
 func (a place) position(order peer.ScanOrder) uint64 {
 	if order != peer.ByHash || len(a.key) < peer.ScanHashSize {
 		return uint64(a.partition)

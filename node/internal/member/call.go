@@ -164,7 +164,7 @@ func EveryQuorumOf(s *topology.State, write bool, covers func(storage uint64, pa
 }
 
 // AskAll asks all other nodes that are up in parallel. It returns their answers by name, the
-// nodes that rejected the question, as older releases do, and the error of an unreachable node.
+// nodes that rejected the question, and the error of an unreachable node.
 func AskAll[T any](ctx context.Context, me *Self, question string, in any) (answers map[string]T, rejected []string, err error) {
 	opts := ask.Options[membership.Node]{
 		Timeout: timelimit.Of(askTimeout),

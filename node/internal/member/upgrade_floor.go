@@ -14,8 +14,8 @@ import (
 
 // Requests assume feature.Floor, so a node serves clients only once it has enabled that level. It gets there in one of three ways:
 //
-//   - A store without a ring has no data to migrate, and requires the floor from the start. The negotiation of upgrade.go
-//     then enables it, because all members of a new cluster require it.
+//   - A store without a ring has no data to migrate, and requires the floor from the start. It enables it once a majority
+//     of the members is known to require it, and none is known not to.
 //   - A store that requires less was written by an older release. Its node gossips the saved levels, so that it does not
 //     disturb members that still run that release. Once a majority has confirmed the ring, it migrates the cluster's data
 //     and enables the floor. Neither a hold nor a member that is down delays that. After a crash, it starts over.
@@ -35,8 +35,34 @@ func (n *Negotiator) StartAtFloor(ctx context.Context) error {
 	if levels.Required >= feature.Floor {
 		return nil
 	}
+	n.beforeFloor = new(levels)
 	levels.Required = feature.Floor
 	return n.raise(ctx, levels)
+}
+
+// undoStartAtFloor lets an older release open the store again, if this node has never had a ring. The node must exit.
+func (n *Negotiator) undoStartAtFloor(ctx context.Context) error {
+	if n.beforeFloor == nil || n.cfg.State() != nil {
+		return nil
+	}
+	return n.cfg.Save(ctx, *n.beforeFloor)
+}
+
+// majorityRequiresFloor reports whether gossip knows a majority of the members, and all that it knows require feature.Floor.
+// One that requires less has yet to migrate the data, even if it is down.
+func majorityRequiresFloor(members []ring.Member, view *membership.View) bool {
+	known := 0
+	for _, m := range members {
+		node, found := view.Find(m.Name)
+		if !found || node.Storage != m.Storage {
+			continue
+		}
+		if node.Levels.Required < feature.Floor {
+			return false
+		}
+		known++
+	}
+	return 2*known > len(members)
 }
 
 // BelowFloor returns why this node has not enabled feature.Floor, or nil.
@@ -68,6 +94,10 @@ func (n *Negotiator) migrate(ctx context.Context, own membership.Levels, enabled
 	from := max(own.Required, enabled)
 	if err := n.cfg.Migrate(ctx, from); err != nil {
 		return fmt.Errorf("upgrade the data from feature level %d: %w", from, err)
+	}
+	// An older member may have started meanwhile.
+	if err := refuseOlderCluster(own, Active(n.cfg.State()), n.cfg.Pool.View()); err != nil {
+		return err
 	}
 	own.Required = feature.Floor
 	own.Enabled = feature.Floor

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -42,6 +43,9 @@ func TestReachesTheFloor(t *testing.T) {
 		"a new member proves no migration":   {own: levels(3, 0, 0), other: node("b", up, fresh), want: floor, from: []feature.Level{0}},
 		"a hold does not delay it":           {own: held(levels(3, 2, 2)), other: node("b", up, held(levels(3, 2, 2))), want: held(floor), from: []feature.Level{2}},
 		"another member has migrated":        {own: levels(3, 0, 0), other: node("b", down, floor), unconfirmed: true, want: floor, from: none},
+		"a new cluster has lost a member":    {own: fresh, other: node("b", up, fresh), want: floor, from: none},
+		"the negotiation was cut short":      {own: levels(3, 3, 2), other: node("b", up, levels(3, 3, 2)), want: floor, from: none},
+		"a new member knows no majority":     {own: fresh, other: node("d", up, fresh), want: fresh, from: none},
 		"a new member waits for a migration": {own: fresh, other: node("b", down, levels(3, 0, 0)), want: fresh, from: none},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -125,5 +129,53 @@ func TestRefusesAnOlderCluster(t *testing.T) {
 		case c.blames != "" && (!errors.Is(err, ErrOlderCluster) || !strings.Contains(err.Error(), ": "+c.blames+";")):
 			t.Errorf("%s: got %v, want an error that names %s", name, err, c.blames)
 		}
+	}
+}
+
+func TestMigrationYieldsToAMemberThatStartsAtLevel0(t *testing.T) {
+	t.Parallel()
+	own := levels(3, 0, 0)
+	r := ringtest.New(t, 3, 1, 2, 3)
+	pool := &fixedPool{}
+	n, err := NewNegotiator(NegotiatorConfig{
+		Pool: pool, Logger: hclog.NewNullLogger(),
+		State: func() *topology.State { return &topology.State{Confirmed: true, Live: []*ring.Ring{r}} },
+		Save:  func(context.Context, membership.Levels) error { return nil },
+		Migrate: func(context.Context, feature.Level) error {
+			late := node(r.Members()[2].Name, membership.Alive, own)
+			late.Software = "0.13.0-dev"
+			pool.nodes = []membership.Node{late}
+			return nil
+		},
+	}, own)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := n.migrate(t.Context(), own, 0); !errors.Is(err, ErrOlderCluster) || n.Levels() != own {
+		t.Errorf("got %v and %+v, want ErrOlderCluster and no change", err, n.Levels())
+	}
+}
+
+func TestRefusedNodeLeavesANewStoreToTheOlderRelease(t *testing.T) {
+	t.Parallel()
+	old := node("b", membership.Alive, levels(2, 2, 2))
+	old.Obsolete = true
+	var saved []membership.Levels
+	n, err := NewNegotiator(NegotiatorConfig{
+		Pool: fixedPool{nodes: []membership.Node{old}}, Logger: hclog.NewNullLogger(),
+		State: func() *topology.State { return nil },
+		Save: func(_ context.Context, l membership.Levels) error {
+			saved = append(saved, l)
+			return nil
+		},
+	}, levels(3, 0, 0))
+	if err == nil {
+		err = n.StartAtFloor(t.Context())
+	}
+	if err == nil {
+		err = n.Run(t.Context())
+	}
+	if want := []membership.Levels{levels(3, 3, 0), levels(3, 0, 0)}; !errors.Is(err, ErrOlderCluster) || !slices.Equal(saved, want) {
+		t.Errorf("got %v after saving %+v, want ErrOlderCluster after %+v", err, saved, want)
 	}
 }

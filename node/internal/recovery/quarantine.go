@@ -267,6 +267,9 @@ func (r *Manager) choosePolicy(ctx context.Context) topology.Leftovers {
 	return topology.HoldLeftovers
 }
 
+// MayResume reports whether this node is in quarantine, and knows a ring that it could return to. Call it before Run.
+func (r *Manager) MayResume() bool { return r.quarantine != nil && r.quarantine.Former != nil }
+
 // FormerMembers returns the members of the last ring that this node knew before its quarantine.
 func (r *Manager) FormerMembers() []string {
 	if r.quarantine == nil {
