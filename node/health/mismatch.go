@@ -36,11 +36,11 @@ func (v *View) mismatched(outcome netdiag.Outcome) []string {
 	return slices.Compact(names)
 }
 
-// isRefused reports whether a node is up in gossip, but too old for the cluster's feature level. versions reports that.
+// isRefused reports whether a node is up in gossip, but too old for the cluster. versions reports that.
 func (v *View) isRefused(name string) bool {
 	self, _ := v.Pool.Find(v.Self)
 	node, _ := v.Pool.Find(name)
-	return node.Levels.Supported < self.Levels.Required
+	return node.Obsolete || node.Levels.Supported < self.Levels.Required
 }
 
 // countsOn reports whether a node may hold replicas. Without a ring, any known node may.

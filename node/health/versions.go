@@ -63,6 +63,19 @@ func (v *View) versions() []Problem {
 	return out
 }
 
+// belowFloor reports that this node refuses clients until it has enabled feature.Floor.
+func (v *View) belowFloor() []Problem {
+	self, _ := v.Pool.Find(v.Self)
+	if self.Levels.Supported < feature.Floor || self.Levels.Enabled >= feature.Floor {
+		return nil
+	}
+	what := "the data of an older release is being upgraded, and clients are refused until that ends"
+	if self.Levels.Required >= feature.Floor {
+		what = fmt.Sprintf("%s refuses clients until the other members have feature level %d", v.Self, feature.Floor)
+	}
+	return []Problem{{Kind: problemkind.Migration, State: Down, Node: v.Self, What: what, Transient: true}}
+}
+
 // heldLevel warns that an operator holds the feature level.
 func (v *View) heldLevel() []Problem {
 	holders := ringrules.LevelHolders(v.State.Ring.Members(), v.Pool)

@@ -17,12 +17,32 @@ func TestStatusNamesAMemberOfAnObsoleteRelease(t *testing.T) {
 	nodes[2].Software = "0.12.0-dev+ea7a29c21741"
 	nodes[2].Obsolete = true
 	v.Pool = membership.NewView(nodes)
+	delete(v.Stats, "s3") // It cannot be asked.
 
-	problems := v.versions()
-	if len(problems) != 1 {
-		t.Fatalf("got %+v, want one problem", problems)
+	problems := v.Problems()
+	if len(problems) == 0 {
+		t.Fatal("there is no problem")
 	}
 	if p := problems[0]; p.Kind != problemkind.IncompatibleVersion || p.State != Degraded || !strings.Contains(p.What, "s3 is refused: its version (0.12.0)") {
 		t.Errorf("got %+v", p)
+	}
+}
+
+func TestStatusIsDownUntilTheMigrationEnds(t *testing.T) {
+	t.Parallel()
+	for levels, want := range map[membership.Levels]State{
+		{Supported: 3}:                          Down,
+		{Supported: 3, Required: 3}:             Down,
+		{Supported: 3, Required: 3, Enabled: 3}: OK,
+	} {
+		v := sightOf(t, 1, 2, 3)
+		nodes := slices.Clone(v.Pool.Nodes())
+		for i := range nodes {
+			nodes[i].Levels = levels
+		}
+		v.Pool = membership.NewView(nodes)
+		if problems := v.Problems(); Worst(problems) != want {
+			t.Errorf("at %+v: got %+v, want %v", levels, problems, want)
+		}
 	}
 }

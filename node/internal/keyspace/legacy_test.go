@@ -88,6 +88,7 @@ func escape(key []byte) []byte { return namespace.ID(0).Key(key) }
 
 var (
 	// These keys of an old release look like keys of database 1, an internal key, and the escaped form of one of them.
+	// Their lengths differ, so they move one at a time.
 	likeDatabase1 = namespace.ID(1).Key([]byte("a"))
 	likeDeleted   = namespace.ID(1).Key([]byte("deleted"))
 	likeInternal  = namespace.Internal.Key([]byte("other"))

@@ -22,7 +22,7 @@ import (
 //   - A node adopts the floor from any member that has enabled it.
 
 var (
-	errMigrating = errors.New("the data of an older release is being upgraded, which needs a majority of the members")
+	errMigrating = errors.New("the data of an older release is being upgraded; that ends by itself while a majority of the members runs")
 	errNoLevel   = errors.New("this node is waiting for the other members' feature level")
 
 	// ErrOlderCluster is returned by [Negotiator.Run] if members run a release with which this node cannot share a cluster.
@@ -115,7 +115,7 @@ func refuseOlderCluster(own membership.Levels, members []ring.Member, view *memb
 	obsolete := describe(running, func(node membership.Node) bool { return node.Obsolete })
 	size := max(len(members), len(running))
 	if len(obsolete) > 0 && (unmigrated || 2*len(obsolete) >= size) {
-		return fmt.Errorf("%w: these members are more than one release older: %s; restart this node with its former binary and upgrade node by "+
+		return fmt.Errorf("%w: these members are more than one release older: %s; run their release on this node too, and upgrade node by "+
 			"node to 0.13.0 first, or, unless the data is in memory, stop all nodes and start them with this version; see docs/reference/older-releases.md",
 			ErrOlderCluster, strings.Join(obsolete, ", "))
 	}
