@@ -28,7 +28,7 @@ type Child struct {
 // Children iterates in order over one level of a tree: the keys of a range that lack separator after r.Prefix, and once
 // each folder that holds the others. It returns the first limit of them, or all if limit is 0.
 //
-// It stops after the first error.
+// It stops after the first error, which is [ErrUnsupported] if the node has ignored a parameter.
 func (c *Client) Children(ctx context.Context, r KeyRange, separator string, limit int) iter.Seq2[Child, error] {
 	return pages(limit, childrenOf, func(cursor string, left int) (*KeyPage, error) {
 		return c.ChildPage(ctx, r, separator, cursor, min(left, maxPageKeys))
@@ -42,7 +42,11 @@ func (c *Client) ChildPage(ctx context.Context, r KeyRange, separator, cursor st
 	}
 	q := r.query(cursor)
 	q["separator"] = append([]string{separator}, listfilter.Separators(ctx)...)
-	return c.keyPage(ctx, q, limit)
+	page, err := c.keyPage(ctx, q, limit)
+	if err == nil && page.Folders == nil {
+		return nil, ignoredError("separator")
+	}
+	return page, err
 }
 
 func childrenOf(page *KeyPage) []Child {

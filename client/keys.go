@@ -69,15 +69,32 @@ func (c *Client) keyPage(ctx context.Context, q url.Values, limit int) (*KeyPage
 		q.Set("limit", strconv.Itoa(limit))
 	}
 	listfilter.Apply(ctx, q)
-	page, err := getJSON[KeyPage](ctx, c, fmt.Sprintf("list keys %q", prefix), "/v1/keys", q.Encode())
+	type listing struct {
+		KeyPage
+		Separators int `json:"separators"` // It is missing if the node used only one.
+	}
+	page, err := getJSON[listing](ctx, c, fmt.Sprintf("list keys %q", prefix), "/v1/keys", q.Encode())
 	if err != nil {
 		return nil, err
 	}
 	if err := page.checkProgress(prefix, cursor); err != nil {
 		return nil, err
 	}
-	return page, nil
+	if len(q["separator"]) > 1 && page.Separators == 0 {
+		return nil, ignoredError("separator")
+	}
+	return &page.KeyPage, nil
 }
+
+// ignoredError names a parameter that a page does not confirm, so that it is not the listing that was asked for. It is
+// ErrUnsupported without its text, which would blame the store.
+type ignoredError string
+
+func (e ignoredError) Error() string {
+	return fmt.Sprintf("the node has ignored the parameter %q: upgrade it, or check whether a proxy removes that", string(e))
+}
+
+func (ignoredError) Unwrap() error { return ErrUnsupported }
 
 // checkProgress returns an error if the page that was requested with cursor would make its listing endless.
 func (p *KeyPage) checkProgress(prefix, cursor string) error {

@@ -29,7 +29,7 @@ func (r KeyRange) query(cursor string) url.Values {
 const maxPageKeys = 10_000
 
 // SortedKeys iterates in order over the first limit keys of a range, or over all if limit is 0.
-// It stops after the first error.
+// It stops after the first error, which is [ErrUnsupported] if the node has ignored a parameter.
 func (c *Client) SortedKeys(ctx context.Context, r KeyRange, limit int) iter.Seq2[KeyInfo, error] {
 	return pages(limit, keysOf, func(cursor string, left int) (*KeyPage, error) {
 		return c.SortedKeyPage(ctx, r, cursor, min(left, maxPageKeys))
@@ -40,7 +40,11 @@ func (c *Client) SortedKeys(ctx context.Context, r KeyRange, limit int) iter.Seq
 func (c *Client) SortedKeyPage(ctx context.Context, r KeyRange, cursor string, limit int) (*KeyPage, error) {
 	q := r.query(cursor)
 	q.Set("sort", "true")
-	return c.keyPage(ctx, q, limit)
+	page, err := c.keyPage(ctx, q, limit)
+	if err == nil && !page.Sorted {
+		return nil, ignoredError("sort")
+	}
+	return page, err
 }
 
 // Deletion is the response to DELETE /v1/keys. Unless it is Complete, the request must be repeated

@@ -19,13 +19,14 @@ type recordPage struct {
 		Record
 		ETag string `json:"etag"`
 	} `json:"keys"`
+	Values bool `json:"values"`
 }
 
 // Records iterates over up to limit keys of a range with their values, or over all if limit is 0. They are sorted if
 // the range has a Start or an End. Like [Client.Keys], it reads no snapshot. Each record is as in an [Event]: its
 // Version is the ETag without the quotes, and a large collection has a Type but no Elements.
 //
-// Iteration stops after the first error.
+// Iteration stops after the first error, which is [ErrUnsupported] if the node has ignored a parameter.
 func (c *Client) Records(ctx context.Context, r KeyRange, limit int) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		cursor := ""
@@ -59,6 +60,9 @@ func (c *Client) recordPage(ctx context.Context, r KeyRange, cursor string, limi
 	page, err := getJSON[recordPage](ctx, c, fmt.Sprintf("list keys %q", r.Prefix), "/v1/keys", q.Encode())
 	if err != nil {
 		return nil, err
+	}
+	if !page.Values {
+		return nil, ignoredError("values")
 	}
 	return page, page.checkProgress(r.Prefix, cursor)
 }

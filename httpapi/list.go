@@ -145,7 +145,7 @@ func writePage(w http.ResponseWriter, req *listing, page *service.Level) error {
 	if req.Values {
 		body = append(body, `,"values":true`...)
 	}
-	if len(req.separators) > 1 { // The client of release 0.13.0 checks the field.
+	if len(req.separators) > 1 { // The client checks the field.
 		body = strconv.AppendInt(append(body, `,"separators":`...), int64(len(req.separators)), 10)
 	}
 	body = append(body, "}\n"...)
