@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
@@ -134,11 +133,15 @@ func refuseOlderCluster(own membership.Levels, members []ring.Member, view *memb
 
 // runningMembers returns the members that gossip shows as up. Without a ring, these are the nodes that call themselves members.
 func runningMembers(members []ring.Member, view *membership.View) []membership.Node {
+	inRing := map[string]bool{}
+	for _, m := range members {
+		inRing[m.Name] = true
+	}
 	var running []membership.Node
 	for _, node := range view.Nodes() {
 		isMember := node.Member
 		if len(members) > 0 {
-			isMember = slices.ContainsFunc(members, func(m ring.Member) bool { return m.Name == node.Name })
+			isMember = inRing[node.Name]
 		}
 		if isMember && node.Status != membership.Down {
 			running = append(running, node)
