@@ -1,17 +1,14 @@
 package nodetest
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
-	rediscommand "github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -109,30 +106,26 @@ func TestExportHoldsTombstonesWhileThereIsRoom(t *testing.T) {
 
 func TestWatchOfMissingKeyAcrossPurges(t *testing.T) {
 	t.Parallel()
-	for _, queued := range []string{"SET k mine", "ECHO x"} { // checked by a condition, and by a read
-		opts := smallStores()
-		opts.Functions = rediscommand.Functions()
-		scenario(t, opts, func(t *testing.T, c *Cluster) {
-			ports, stop := serveRedis(c)
-			defer stop()
+	for _, queued := range [][]string{{"SET", "k", "mine"}, {"ECHO", "x"}} { // checked by a condition, and by an executor
+		txnScenario(t, smallStores(), func(t *testing.T, cluster *txnCluster) {
+			c := cluster.Cluster
 			commits := func(meanwhile func()) bool {
-				here, there := net.Pipe()
-				defer here.Close()
-				ports["n3"].port.clients <- there
-				fmt.Fprint(here, "WATCH k\r\n")
-				_, err := bufio.NewReader(here).ReadString('\n')
-				must(t, err)
+				conn := cluster.dial("n3")
+				defer conn.close()
+				conn.pipeline([]string{"WATCH", "k"})
 				meanwhile()
 				wantStored(t, c, "k", false)
-				fmt.Fprintf(here, "MULTI\r\n%s\r\nEXEC\r\nQUIT\r\n", queued)
-				replies, err := io.ReadAll(here)
-				if err != nil || strings.Contains(string(replies), "\n-") {
-					t.Errorf("%q, %v", replies, err)
+				reply := conn.pipeline([]string{"MULTI"}, queued, []string{"EXEC"})[2]
+				if failed(reply) {
+					t.Errorf("%s: %s", queued, reply)
 				}
-				return !strings.Contains(string(replies), "*-1")
+				return strings.HasPrefix(reply, "[")
 			}
 			if commits(func() { setAndDelete(t, c, "k"); must(t, writeSessions(c, 12_000)) }) {
 				t.Errorf("%s: a purge hid a SET and a DEL", queued)
+			}
+			if queued[0] != "SET" {
+				return // An executor cannot tell a purge from a change, and aborts to be safe.
 			}
 			c.Pass(30 * time.Second)
 			setAndDelete(t, c, "k")

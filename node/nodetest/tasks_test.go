@@ -94,7 +94,7 @@ var taskFaults = []struct {
 
 	{task: "raising the feature level", cause: func(c *taskCluster) {
 		c.failIf(func(call storeCall) bool {
-			return call.what == "save identity" && bytes.Contains(call.data, []byte("required"))
+			return call.what == "save identity" && bytes.Contains(call.data, []byte("enabled"))
 		}, "n4")
 		c.Start("n4")
 	}},
