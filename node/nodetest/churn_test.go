@@ -125,7 +125,7 @@ func TestWatchOfMissingKeyAcrossPurges(t *testing.T) {
 				t.Errorf("%s: a purge hid a SET and a DEL", queued)
 			}
 			if queued[0] != "SET" {
-				return // An executor cannot tell a purge from a change, and aborts to be safe.
+				return // At an executor, a purge alone can abort the transaction, which is safe.
 			}
 			c.Pass(30 * time.Second)
 			setAndDelete(t, c, "k")
