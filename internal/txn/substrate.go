@@ -29,6 +29,7 @@ type Substrate interface {
 	// A layer may call the following methods although it does not run; see [NoNode].
 
 	Ring() *ring.Ring
+	MajorityUp(key []byte) bool
 	Slowness() *slowness.Verdict
 	Cache() evict.Cache
 	Evicted(key []byte)
@@ -43,6 +44,9 @@ type NoNode struct{ Substrate }
 
 // Ring returns nil.
 func (NoNode) Ring() *ring.Ring { return nil }
+
+// MajorityUp returns true.
+func (NoNode) MajorityUp([]byte) bool { return true }
 
 // Slowness returns nil.
 func (NoNode) Slowness() *slowness.Verdict { return nil }
