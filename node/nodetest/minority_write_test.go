@@ -1,12 +1,17 @@
 package nodetest
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
+	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -77,5 +82,107 @@ func TestWriteToOneReplicaSucceedsDuringAKnownOutage(t *testing.T) {
 			must(t, c.Do(t.Context(), "n1", &set).Err)
 		}
 		c.Heal()
+	})
+}
+
+const undeclared = "a script with undeclared keys"
+
+// transactionsOn returns the ways to send a Redis transaction on two keys, by name.
+func transactionsOn(a, b string) map[string]func(*redisConn) string {
+	writes := [][]string{{"SET", a, "new"}, {"SET", b, "new"}}
+	command := func(args ...string) func(*redisConn) string {
+		return func(conn *redisConn) string { return conn.pipeline(args)[0] }
+	}
+	return map[string]func(*redisConn) string{
+		"MULTI":    func(conn *redisConn) string { return conn.multi(writes...) },
+		"EVAL":     command("EVAL", "return redis.call('MSET', KEYS[1], 'new', KEYS[2], 'new')", "2", a, b),
+		undeclared: func(conn *redisConn) string { return conn.script(writes...) },
+		"MSET":     command("MSET", a, "new", b, "new"),
+		"MGET":     command("MGET", a, b),
+		"DEL":      command("DEL", a, b),
+		"RENAME":   command("RENAME", a, b),
+		"BLPOP":    command("BLPOP", a+"list", b+"list", "0"),
+	}
+}
+
+// expectPromptFailures checks that transactions on two keys fail at once, and say that they have changed nothing.
+func (c *txnCluster) expectPromptFailures(through, a, b string, except ...string) {
+	c.t.Helper()
+	const prompt = 100 * time.Millisecond
+	ways := transactionsOn(a, b)
+	for _, name := range namesExcept(slices.Sorted(maps.Keys(ways)), except) {
+		conn := c.dial(through)
+		began := time.Now()
+		reply := ways[name](conn)
+		conn.close()
+		if took := time.Since(began); !notExecuted(reply) || took > prompt {
+			c.t.Errorf("%s on %s returned %q after %v; want a definite failure at once", name, a, reply, took)
+		}
+	}
+	began := time.Now()
+	err := c.runCondTxn(through, fmt.Sprintf(`{"then":[{"op":"delete","key":%q},{"op":"delete","key":%q}]}`, a, b))
+	if took := time.Since(began); !errors.Is(err, peer.ErrNotSent) || took > prompt {
+		c.t.Errorf("a conditional transaction on %s returned %v after %v; want a definite failure at once", a, err, took)
+	}
+}
+
+func TestTransactionsDuringAKnownOutageFailAtOnce(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range [][]string{three, five} {
+		txnRounds(t, fmt.Sprint(len(nodes), " nodes "), Options{Nodes: nodes, Replicas: 3}, func(_ *testing.T, c *txnCluster) {
+			tags := append(c.tags(2), "")
+			for _, tag := range tags {
+				c.expect("OK", "n1", "MSET", tag+"a", "old", tag+"b", "old")
+			}
+			c.Partition(nodes[:1], nodes[1:])
+			c.Pass(15 * time.Second)
+			for _, tag := range tags {
+				c.expectPromptFailures("n1", tag+"a", tag+"b")
+			}
+			c.Heal()
+			c.Pass(10 * time.Second)
+			for _, tag := range tags {
+				c.expect("[old old]", "n1", "MGET", tag+"a", tag+"b")
+				c.expect("OK", "n1", "MSET", tag+"a", "after", tag+"b", "after")
+			}
+		})
+	}
+}
+
+func TestTransactionsFailAtOnceWhileOnlyTheirJournalIsKnownToBeDown(t *testing.T) {
+	t.Parallel()
+	opts := Options{Replicas: 3, Nodes: append(slices.Clone(five), "n6")}
+	txnRounds(t, "", opts, func(_ *testing.T, c *txnCluster) {
+		victims := c.majorityOf(format.HeadKey(0))
+		keys := c.survivingKeys("k", 2, victims)
+		for _, victim := range victims {
+			c.Kill(victim)
+		}
+		c.Pass(gossipNotices)
+		for _, through := range c.Live() {
+			c.expectPromptFailures(through, keys[0], keys[1], "MSET", "MGET", "DEL", undeclared) // These have detours.
+		}
+	})
+}
+
+func TestTransactionInProgressOutlastsAShortLossOfTheMajority(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		_, others := c.someExecutor()
+		through := others[0]
+		c.Partition([]string{through}, c.others(through))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var client sync.WaitGroup
+		client.Go(func() {
+			if err := c.runCondTxnIn(ctx, through, `{"then":[{"op":"delete","key":"first"},{"op":"delete","key":"second"}]}`); err != nil {
+				t.Error(err)
+			}
+		})
+		c.Pass(gossipNotices)
+		c.expectPromptFailures(through, "a", "b")
+		c.Heal()
+		client.Wait()
+		c.expect("0", through, "EXISTS", "first", "second")
 	})
 }

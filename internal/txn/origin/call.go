@@ -111,6 +111,9 @@ func (o *Origin) Start(ctx context.Context, req *Request) (*Call, error) {
 	if kv.Late(ctx) {
 		return nil, peer.Late(o.client.Node.Name())
 	}
+	if err := o.checkQuorum(ctx); err != nil {
+		return nil, err
+	}
 	o.client.mu.Lock()
 	defer o.client.mu.Unlock()
 	if o.closed {

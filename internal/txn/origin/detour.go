@@ -2,6 +2,7 @@ package origin
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -17,6 +18,10 @@ import (
 //     the first answer ends that state.
 //  2. A call takes a detour only if it cannot have committed. Package txnmodel/journals checks this rule.
 //  3. The substitute is the lowest home that is available, so that nodes agree on it.
+//  4. Once gossip confirms that the journal is down, a call without a detour fails, if rule 2 allows that.
+//
+// In a total outage no detour can help, and frames would be sent until their calls time out. A call that times out
+// during a frame has an unknown outcome. So new calls are refused before they are queued; see [Origin.checkQuorum].
 
 // stalledAfter is how long frames fail before a journal counts as down although its head is available. A takeover also
 // needs the journal's segments and the keys of its last commits, and the origin does not know those.
@@ -26,7 +31,8 @@ const stalledAfter = 2 * time.Second
 type Detour uint8
 
 const (
-	// Wait waits until the deadline. A request that can block has no other choice.
+	// Wait waits until the deadline, or fails like Fail by rule 4. A request that can block has no other choice.
+	// Once it has blocked, it keeps waiting.
 	Wait Detour = iota
 	// Fail returns format.ErrJournalDown.
 	Fail
@@ -35,6 +41,19 @@ const (
 	// SubstituteOrWait tries another journal once, and otherwise waits until the deadline.
 	SubstituteOrWait
 )
+
+// checkQuorum returns an error if a new call should be refused because of a total outage. As for a plain write,
+// gossip only decides whether to ask the replicas.
+func (o *Origin) checkQuorum(ctx context.Context) error {
+	outages := o.client.Outages
+	if !outages.KnownDown(o.journal) || outages.Known().Partial() {
+		return nil
+	}
+	if err := o.readStartKeys(ctx); err != nil {
+		return format.NotApplied(fmt.Errorf("%w: %w", format.ErrNoQuorum, err))
+	}
+	return nil
+}
 
 // Down reports whether the journal is down by rule 1.
 func (o *Origin) Down() bool { return o.down.Load() != nil }
@@ -55,7 +74,7 @@ func (o *Origin) findOutage(ctx context.Context) *storage.OutageView {
 		return nil
 	}
 	stalled := time.Since(o.route.failingSince) > timelimit.Of(stalledAfter)
-	if !stalled && o.canRead(ctx) { // Waiting for a probe would delay an ordinary takeover.
+	if !stalled && o.readStartKeys(ctx) == nil { // Waiting for a probe would delay an ordinary takeover.
 		return nil
 	}
 	view := outages.Probe(ctx)
@@ -65,8 +84,8 @@ func (o *Origin) findOutage(ctx context.Context) *storage.OutageView {
 	return nil
 }
 
-// canRead reports whether the keys that an executor needs to start can be read, through any of their replicas.
-func (o *Origin) canRead(ctx context.Context) bool {
+// readStartKeys returns an error unless the keys that an executor needs to start can be read, through any of their replicas.
+func (o *Origin) readStartKeys(ctx context.Context) error {
 	const timeout = 500 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(timeout))
 	defer cancel()
@@ -75,18 +94,18 @@ func (o *Origin) canRead(ctx context.Context) bool {
 		reads = append(reads, storage.GetOp(key))
 	}
 	for _, r := range o.client.Homes.Node.DoAll(ctx, reads) { // A Store would retry.
-		if storage.ReadError(&r) != nil {
-			return false
+		if err := storage.ReadError(&r); err != nil {
+			return err
 		}
 	}
-	return true
+	return nil
 }
 
 // detour moves a call to the substitute or fails it, if the journal is down and the call allows that. It reports
 // whether the call has left. The caller holds the mutex.
 func (o *Origin) detour(c *Call) (left bool) {
 	view := o.down.Load()
-	if view == nil || c.detour == Wait {
+	if view == nil || o.waitsForJournal(c) {
 		return false
 	}
 	mayHaveCommitted := c.sends > 0 && !c.readOnly
@@ -94,7 +113,7 @@ func (o *Origin) detour(c *Call) (left bool) {
 		return false
 	}
 	var next *Origin
-	if c.detour != Fail {
+	if c.detour == Substitute || c.detour == SubstituteOrWait {
 		next = o.client.substitute(view)
 	}
 	fallback := Fail
@@ -117,6 +136,11 @@ func (o *Origin) detour(c *Call) (left bool) {
 	c.detour = fallback
 	next.enqueue(c)
 	return true
+}
+
+// waitsForJournal reports whether a call has no detour, and rule 4 does not end it. The caller holds the mutex.
+func (o *Origin) waitsForJournal(c *Call) bool {
+	return c.detour == Wait && (c.blocked || !o.client.Outages.KnownDown(o.journal))
 }
 
 // substitute applies rule 3, and returns nil if there is none. The caller holds the mutex.

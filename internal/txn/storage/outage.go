@@ -93,11 +93,13 @@ type OutageNode interface {
 	Ring() *ring.Ring
 	// Members returns those that gossip considers up.
 	Members() []string
+	// MajorityUp reports whether gossip shows a majority of a key's replicas.
+	MajorityUp(key []byte) bool
 	Send(ctx context.Context, name string, urgent bool, message []byte) ([]byte, error)
 }
 
-// OutageDetector provides a node's views. It is safe for concurrent use. It reports no outage if it is nil, or if every
-// member stores every key.
+// OutageDetector provides a node's views. It is safe for concurrent use. It reports no outage if it is nil. Its views
+// show none if every member stores every key.
 type OutageDetector struct {
 	node OutageNode
 	// probing holds an element while a probe runs.
@@ -134,6 +136,11 @@ func (d *OutageDetector) MinFailures() int {
 		return (r.Copies() + 1) / 2
 	}
 	return 0
+}
+
+// KnownDown reports whether gossip shows that a journal's head has no quorum, in a partial or a total outage.
+func (d *OutageDetector) KnownDown(j claim.Journal) bool {
+	return d != nil && !d.node.MajorityUp(format.HeadKey(j))
 }
 
 // Known returns the view of gossip, which takes seconds to notice a failure.

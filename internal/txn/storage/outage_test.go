@@ -19,6 +19,8 @@ func (fakeNode) Name() string       { return "n1" }
 func (fakeNode) Members() []string  { return []string{"n1", "n2", "n3"} }
 func (n fakeNode) Ring() *ring.Ring { return n.ring }
 
+func (fakeNode) MajorityUp([]byte) bool { return true }
+
 func (n fakeNode) Send(_ context.Context, name string, _ bool, _ []byte) ([]byte, error) {
 	if n.answers[name] == nil {
 		return nil, peer.ErrUnavailable
