@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/shorten"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/service"
@@ -17,12 +18,8 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-const (
-	// progressInterval is the time between progress lines. Clients are guaranteed one per second.
-	progressInterval = 500 * time.Millisecond
-	// maxBulkError limits the bytes of an error message, which may quote a long record.
-	maxBulkError = 8 << 10
-)
+// progressInterval is the time between progress lines. Clients are guaranteed one per second.
+const progressInterval = 500 * time.Millisecond
 
 // bulkAnswer streams the response to a bulk load: one line for each record that was not stored, and periodic
 // lines with the counts so far.
@@ -56,7 +53,7 @@ func (a *bulkAnswer) report(f node.Failure) {
 		a.sizes.Note("import", f.Err)
 	}
 	text, until := failure{err: f.Err, write: true, acked: f.Answered > 0, until: latestTimestamp(f.Until)}.describe()
-	line := bulkError{Line: f.Line, Error: text[:min(len(text), maxBulkError)], Until: until, TooLarge: exceedsValueLimit(f.Err)}
+	line := bulkError{Line: f.Line, Error: text, Until: until, TooLarge: exceedsValueLimit(f.Err)}
 	a.out.addError(encodeLine(line))
 }
 
@@ -68,7 +65,7 @@ func exceedsValueLimit(err error) bool {
 
 // warn sends a warning about the input's layout. Its counts are 0.
 func (a *bulkAnswer) warn(message string) {
-	a.out.addWarning(encodeLine(client.BulkLine{Warning: message}))
+	a.out.addWarning(encodeLine(client.BulkLine{Warning: shorten.Text(message)}))
 }
 
 // reportProgress sends the counts every progressInterval until ctx is done.
@@ -101,7 +98,7 @@ func (a *bulkAnswer) progress() client.BulkLine {
 func (a *bulkAnswer) end(line int64, err error) error {
 	totals := a.progress()
 	if err != nil {
-		return a.out.end(encodeLine(bulkError{Line: line, Error: "import aborted: " + err.Error()}))
+		return a.out.end(encodeLine(bulkError{Line: line, Error: "import aborted: " + shorten.Error(err)}))
 	}
 	totals.Done = true
 	return a.out.end(encodeLine(totals))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/base/shorten"
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 	"github.com/thunderdb/thunderdb/internal/service"
@@ -97,7 +98,7 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	case err == nil && marked:
 		_, err = x.stream.out.WriteString(`{"done":true}` + "\n")
 	case errors.Is(err, txn.ErrSnapshotLost):
-		s.logger.Warn("export failed", "error", err)
+		s.logger.Warn("export failed", "error", shorten.Error(err))
 		err = validate.Errorf(client.ErrSnapshotLost, "%s", strings.TrimPrefix(err.Error(), txn.ErrSnapshotLost.Error()+": "))
 	}
 	isExplained := isDamaged || x.begun && (errors.Is(err, client.ErrSnapshotLost) || isRevocation(err))

@@ -250,14 +250,10 @@ type badPair struct {
 func (e *badPair) Error() string { return fmt.Sprintf("pair %d: %v", e.index, e.err) }
 func (e *badPair) Unwrap() error { return e.err }
 
-// maxProblemKey is the longest key, in bytes, that an error response includes. Clients may limit how much of an
-// error they read.
-const maxProblemKey = 4 << 10
-
 // refusedPairs wraps the error for a body that was rejected before anything was stored.
 func refusedPairs(err error) error {
 	f := failure{err: validate.BadRequest(fmt.Errorf("nothing was stored: %w", err))}
-	if pair := (*badPair)(nil); errors.As(err, &pair) && len(pair.key) <= maxProblemKey {
+	if pair := (*badPair)(nil); errors.As(err, &pair) {
 		f.key = pair.key
 	}
 	return f

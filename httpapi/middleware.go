@@ -11,6 +11,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/base/shorten"
 	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/network/forwarded"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
@@ -38,7 +39,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	to.abandoned = to.status == 0 && clientLeft(r, err)
 	switch {
 	case err != nil && to.status != 0:
-		s.logger.Debug("response aborted", "path", r.URL.Path, "error", err)
+		s.logger.Debug("response aborted", "path", s.quotedPath(r), "error", shorten.Text(err.Error()))
 		if !r.ProtoAtLeast(1, 1) {
 			conn.Reset() // HTTP/1.0 has no chunks, so a normal close would look like a complete body.
 		}
@@ -213,7 +214,7 @@ func (s *Server) handlePanic(w http.ResponseWriter, r *http.Request, begun bool,
 	if p == http.ErrAbortHandler { //nolint:errorlint // it is compared as net/http does
 		panic(p)
 	}
-	s.logger.Error("handler panicked", "method", r.Method, "path", r.URL.EscapedPath(),
+	s.logger.Error("handler panicked", "method", r.Method, "path", s.quotedPath(r),
 		"panic", p, "stack", string(debug.Stack()))
 	if begun {
 		panic(http.ErrAbortHandler)
@@ -224,7 +225,7 @@ func (s *Server) handlePanic(w http.ResponseWriter, r *http.Request, begun bool,
 // loggedURI returns the target of a request. That can be a whole URL, as sent to a proxy, whose credentials it omits.
 func loggedURI(r *http.Request) string {
 	if r.URL.User != nil {
-		return r.URL.RequestURI()
+		return shorten.Text(r.URL.RequestURI())
 	}
-	return r.RequestURI
+	return shorten.Text(r.RequestURI)
 }

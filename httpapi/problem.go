@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/profile"
+	"github.com/thunderdb/thunderdb/internal/base/shorten"
 	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
@@ -30,9 +31,9 @@ func (f failure) classify() (code client.Code, unknown bool) {
 // is unknown, it also returns the time until which the write may still start.
 func (f failure) describe() (text string, until time.Time) {
 	if _, unknown := f.classify(); unknown {
-		return f.Error() + "; it may or may not have been stored", f.until
+		return shorten.Error(f) + "; it may or may not have been stored", f.until
 	}
-	return f.Error(), time.Time{}
+	return shorten.Error(f), time.Time{}
 }
 
 // Meaning maps a node's error to the corresponding sentinel error of package client. unclear reports whether a
@@ -88,7 +89,7 @@ func (s *Server) problem(r *http.Request, f failure) client.Problem {
 	code, unknown := f.classify()
 	p := client.Problem{
 		Type: urnPrefix + code.Name, Title: code.Err.Error(), Status: code.Status,
-		Detail: f.err.Error(), Instance: r.URL.EscapedPath(),
+		Detail: shorten.Error(f.err), Instance: s.quotedPath(r),
 		Code: code.Name, Node: s.name, Retryable: code.Retryable,
 	}
 	for _, err := range ownTitle() {
@@ -103,15 +104,28 @@ func (s *Server) problem(r *http.Request, f failure) client.Problem {
 		}
 	}
 	p.Detail = withoutTitle(p.Detail, p.Title)
-	p.Key, p.KeyB64 = textOrBytes(f.key)
+	if len(f.key) <= s.maxRepeated() { // A shortened key would be another key.
+		p.Key, p.KeyB64 = textOrBytes(f.key)
+	}
 	if unknown {
 		p.Applied = "unknown"
 		p.Until = f.until
 	}
 	if code.Status == http.StatusInternalServerError {
-		s.logger.Error("request failed", "method", r.Method, "path", p.Instance, "error", f.err)
+		s.logger.Error("request failed", "method", r.Method, "path", p.Instance, "error", shorten.Text(f.Error()))
 	}
 	return p
+}
+
+// maxRepeated is the length in bytes up to which a problem repeats a key or path exactly. Valid ones are well below it.
+func (s *Server) maxRepeated() int { return 2 * s.limits.Key }
+
+// quotedPath returns a request's escaped path, which it shortens if necessary.
+func (s *Server) quotedPath(r *http.Request) string {
+	if len(r.URL.Path) > s.maxRepeated() {
+		return shorten.Text(r.URL.EscapedPath())
+	}
+	return r.URL.EscapedPath()
 }
 
 // withoutTitle removes title from the start or end of an error's text, so that a problem does not repeat it.

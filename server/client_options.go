@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/base/shorten"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
@@ -119,4 +120,5 @@ type fault struct {
 	means error
 }
 
+func (f fault) Error() string { return shorten.Error(f.error) }
 func (f fault) Unwrap() error { return f.means }

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/shorten"
 	"github.com/thunderdb/thunderdb/internal/service/records"
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/node"
@@ -130,7 +131,7 @@ func (i *instance) loadSeed(ctx context.Context, id string, seed *Seed) (SeedRes
 	}
 	warn := func(text string) {
 		if passes == 1 {
-			i.Logger.Named("data").Warn("check the layout of the file", "warning", text)
+			i.Logger.Named("data").Warn("check the layout of the file", "warning", shorten.Text(text))
 		}
 	}
 	read := func(add func(node.Record) error) error {

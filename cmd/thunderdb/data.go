@@ -13,6 +13,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/base/shorten"
 	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
@@ -28,7 +29,7 @@ func load(ctx context.Context, s *server.Server, cfg *server.Config, path string
 	case ctx.Err() != nil, errors.Is(err, server.ErrEnded):
 		return // the node is shutting down, and has logged why
 	case err != nil:
-		logger.Error("load failed", "file", path, "stored", totals.Stored, "error", err)
+		logger.Error("load failed", "file", path, "stored", totals.Stored, "error", shorten.Error(err))
 	case totals.Skipped:
 		logger.Info("skipping the file, because the cluster has already loaded its initial data", "file", path)
 	default:
@@ -42,7 +43,7 @@ func loadFile(ctx context.Context, s *server.Server, path string, logger hclog.L
 	if absolute, err := filepath.Abs(path); err == nil && !isPipe(path) {
 		ctx = datafile.WithPath(ctx, shellQuote(absolute))
 	}
-	report := func(line int64, err error) { logger.Warn("not stored", "line", line, "error", err) }
+	report := func(line int64, err error) { logger.Warn("not stored", "line", line, "error", shorten.Error(err)) }
 	var first *input // The checksum pass reads this input completely, so it has all warnings.
 	result, err := s.LoadOnce(ctx, server.Seed{Report: report, Open: func() (server.Records, error) {
 		in, err := source.open(ctx)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/shorten"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
@@ -36,7 +37,7 @@ func (z *Sizes) Note(source string, err error) {
 	}
 	z.last.Store(time.Now().UnixMilli())
 	if total := z.refused.Add(1); z.throttle.Allow(source) {
-		z.Logger.Warn("refused a request that exceeds a size limit", "source", source, "error", err, "total", total)
+		z.Logger.Warn("refused a request that exceeds a size limit", "source", source, "error", shorten.Text(err.Error()), "total", total)
 	}
 }
 

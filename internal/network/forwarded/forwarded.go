@@ -7,11 +7,13 @@ import (
 	"strings"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/thunderdb/thunderdb/internal/base/shorten"
 )
 
-// keptBytes is how much of each end of a long header is logged. The first address claims to be the client's, and
+// maxBytes keeps 100 bytes at each end of a long header. The first address claims to be the client's, and
 // the last ones are from the nearest proxies, which a client must not be able to hide with padding.
-const keptBytes = 100
+const maxBytes = 203
 
 // LogFields returns the key and value to log beside a client's address, or nil if h has no X-Forwarded-For.
 func LogFields(h http.Header) []any {
@@ -19,8 +21,5 @@ func LogFields(h http.Header) []any {
 	if text == "" {
 		return nil
 	}
-	if len(text) > 2*keptBytes {
-		text = text[:keptBytes] + "..." + text[len(text)-keptBytes:]
-	}
-	return []any{"forwarded_for", hclog.Quote(text)}
+	return []any{"forwarded_for", hclog.Quote(shorten.To(text, maxBytes))}
 }

@@ -8,6 +8,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/base/shorten"
 )
 
 // Error is an error reply. Clients match on its first word.
@@ -62,8 +64,8 @@ func OK() Value { return Value{kind: kindStatus, data: okText} }
 // Status returns a simple string, which must not contain a line break.
 func Status(text string) Value { return Value{kind: kindStatus, data: []byte(text)} }
 
-// Fail returns an error reply with the text of err.
-func Fail(err error) Value { return Value{kind: kindError, data: []byte(err.Error())} }
+// Fail returns an error reply with the text of err, which it shortens.
+func Fail(err error) Value { return Value{kind: kindError, data: []byte(shorten.Error(err))} }
 
 // Int returns an integer.
 func Int[T int | int64](n T) Value { return Value{kind: kindInt, n: int64(n)} }
@@ -115,10 +117,11 @@ func EncodedParts(head []byte, tail [][]byte) Value {
 	return v
 }
 
-// EncodedErr returns the Error of an encoded error reply, and nil for any other value.
+// EncodedErr returns the Error of an encoded error reply, and nil for any other value. It will not be shortened: either
+// Fail has done that, or it is a script's own error.
 func (v Value) EncodedErr() error {
 	if v.kind == kindEncoded && len(v.data) > 2 && v.data[0] == '-' {
-		return Error(v.data[1 : len(v.data)-2])
+		return shorten.Keep(Error(v.data[1 : len(v.data)-2]))
 	}
 	return nil
 }

@@ -3,6 +3,8 @@ package resp
 import (
 	"math"
 	"strconv"
+
+	"github.com/thunderdb/thunderdb/internal/base/shorten"
 )
 
 const (
@@ -57,7 +59,7 @@ func (w *Writer) Value(v Value) {
 	case kindStatus:
 		w.buf = append(append(append(w.buf, '+'), v.data...), '\r', '\n')
 	case kindError:
-		w.Fail(v.Err())
+		w.errorLine(string(v.data))
 	case kindBulk:
 		w.Bulk(v.data)
 	case kindArray:
@@ -157,9 +159,12 @@ func (w *Writer) Status(s string) { w.text("+" + s + "\r\n") }
 // Int writes an integer.
 func (w *Writer) Int(n int64) { w.header(':', n) }
 
-// Fail writes an error, with line breaks replaced by spaces.
-func (w *Writer) Fail(err error) {
-	line := []byte("-" + err.Error())
+// Fail writes an error, which it shortens.
+func (w *Writer) Fail(err error) { w.errorLine(shorten.Error(err)) }
+
+// errorLine writes an error, with line breaks replaced by spaces.
+func (w *Writer) errorLine(text string) {
+	line := []byte("-" + text)
 	for i, c := range line {
 		if c == '\r' || c == '\n' {
 			line[i] = ' '
