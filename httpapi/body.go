@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 
+	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
@@ -52,13 +53,22 @@ func (s *Server) release(b *body) {
 	}
 }
 
+// readValue is readBody for a limit that follows from the value limit.
+func (s *Server) readValue(r *http.Request, b *body, what string, limit int) error {
+	err := s.readBody(r, b, what, limit)
+	if errors.Is(err, client.ErrTooLarge) {
+		return validate.Errorf(validate.ErrLargeValue, "%v", err)
+	}
+	return err
+}
+
 // readBody reads a request's whole body into b, and verifies its digest. It reuses b's buffer if that is large enough.
 // A body of more than limit bytes is rejected with 413, without being read if Content-Length gives its size. The argument
 // what names the body in that error. Every error is suitable for the client. The caller must release b, even after an error.
 func (s *Server) readBody(r *http.Request, b *body, what string, limit int) error {
 	announced := r.ContentLength
 	if announced > int64(limit) {
-		return validate.TooLarge(what, announced, limit)
+		return validate.TooLarge(client.ErrTooLarge, what, announced, limit)
 	}
 	most := limit + 1 // The extra byte detects a body over the limit.
 	if announced >= 0 {
@@ -82,7 +92,7 @@ func (s *Server) readBody(r *http.Request, b *body, what string, limit int) erro
 		}
 	}
 	if len(b.bytes) > limit {
-		return validate.TooLarge(what, -1, limit)
+		return validate.TooLarge(client.ErrTooLarge, what, -1, limit)
 	}
 	if r.ContentLength != 0 { // serve has already counted a request without a body.
 		b.arrived = true

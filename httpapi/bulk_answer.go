@@ -11,9 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/shorten"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/service"
-	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -53,14 +51,8 @@ func (a *bulkAnswer) report(f node.Failure) {
 		a.sizes.Note("import", f.Err)
 	}
 	text, until := failure{err: f.Err, write: true, acked: f.Answered > 0, until: latestTimestamp(f.Until)}.describe()
-	line := bulkError{Line: f.Line, Error: text, Until: until, TooLarge: exceedsValueLimit(f.Err)}
+	line := bulkError{Line: f.Line, Error: text, Until: until, TooLarge: service.ExceedsValueLimit(f.Err)}
 	a.out.addError(encodeLine(line))
-}
-
-// exceedsValueLimit reports whether a record failed only because of a limit that --max-value raises.
-func exceedsValueLimit(err error) bool {
-	err = validate.Cause(err)
-	return errors.Is(err, client.ErrTooLarge) || errors.Is(err, kv.ErrTooLarge) || errors.Is(err, ingest.ErrLongLine)
 }
 
 // warn sends a warning about the input's layout. Its counts are 0.

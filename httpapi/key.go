@@ -138,13 +138,13 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 	x.op.ContentType = r.Header.Get("Content-Type")
 	var reply *node.Reply
 	if x.typ == collection.String {
-		if err := s.readBody(r, &x.body, "value", s.service.MaxValue()); err != nil {
+		if err := s.readValue(r, &x.body, "value", s.service.MaxValue()); err != nil {
 			return err
 		}
 		x.op.Value = x.body.bytes
 		reply = s.do(w, r, x)
 	} else {
-		if err := s.readBody(r, &x.body, "JSON", s.service.DocumentLimit(jsonvalue.Expansion*s.limits.Value)); err != nil {
+		if err := s.readValue(r, &x.body, "JSON", s.service.DocumentLimit(jsonvalue.Expansion*s.limits.Value)); err != nil {
 			return err
 		}
 		importing, cancel := loadContext(httpconn.Context(r), r)

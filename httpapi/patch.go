@@ -27,7 +27,7 @@ func Functions() map[string]kv.Func {
 
 // patchKey serves PATCH of a key. The body is a [client.Patch], whatever its media type says.
 func (s *Server) patchKey(w http.ResponseWriter, r *http.Request, x *exchange) error {
-	err := s.readBody(r, &x.body, "change", s.service.MaxValue())
+	err := s.readValue(r, &x.body, "change", s.service.MaxValue())
 	if err != nil {
 		return err
 	}

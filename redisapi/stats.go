@@ -159,7 +159,7 @@ func infoStats(c *conn) []string {
 		failed += n
 	}
 	tracked := c.s.tracker.Stats()
-	tooLarge, _ := c.s.service.Sizes.Refusals()
+	tooLarge := c.s.service.Sizes.Refusals()
 	lines := []string{
 		fmt.Sprint("total_connections_received:", c.s.lastID.Load()),
 		fmt.Sprint("total_commands_processed:", c.s.processed()),

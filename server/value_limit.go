@@ -32,7 +32,6 @@ func sizeMetrics(s *service.Service) *metrics {
 		gauge("thunderdb_max_value_bytes", "Value limit in effect on this node."),
 		counter("thunderdb_size_refusals_total", "Requests and imported records that this node has refused because they exceed a size limit."),
 	}, func() ([]float64, error) {
-		refused, _ := s.Sizes.Refusals()
-		return []float64{float64(s.MaxValue()), float64(refused)}, nil
+		return []float64{float64(s.MaxValue()), float64(s.Sizes.Refusals())}, nil
 	}}
 }

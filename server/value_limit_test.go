@@ -153,3 +153,81 @@ func TestRefusalsBySizeAreCountedLoggedAndShown(t *testing.T) {
 		t.Errorf("want a line for each of four sources in\n%s", &log)
 	}
 }
+
+func TestOnlyTheValueLimitIsReportedAsSuch(t *testing.T) {
+	t.Parallel()
+	s := run(t, Config{Limits: Limits{Value: 2000}, Listen: Listen{Redis: "127.0.0.1:0"}})
+	remote, err := client.New(s.HTTPAddr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer remote.Close()
+	ctx := t.Context()
+	r := redisOf(t, s)
+	longKey := strings.Repeat("k", 1025)
+	large := strings.Repeat("v", 2001)
+	r.Set(ctx, "full", large[1:], 0)
+	importText := func(text string) {
+		remote.Import(ctx, client.Text, strings.NewReader(text), func(client.BulkLine) {})
+	}
+	eval := func(source string) func() { return func() { r.Eval(ctx, source, []string{"a", "b"}) } }
+	for name, test := range map[string]struct {
+		send       func()
+		valueLimit bool
+	}{
+		"a long key":              {func() { remote.Put(ctx, longKey, nil) }, false},
+		"a long key, embedded":    {func() { s.Client().Put(ctx, longKey, nil) }, false},
+		"a long key in SET":       {func() { r.Set(ctx, longKey, "v", 0) }, false},
+		"a long key in a script":  {eval("redis.call('set', ('k'):rep(1025), 1)"), false},
+		"a long key in an import": {func() { importText(longKey + " v") }, false},
+		"a long channel":          {func() { r.Publish(ctx, longKey, "v") }, false},
+		"a long batch":            {func() { remote.Batch(ctx, slices.Repeat([]client.BatchOp{client.PutOp("k", nil)}, 10_001)) }, false},
+		"many keys":               {func() { remote.Command(ctx, 0, append([]string{"MGET"}, slices.Repeat([]string{"k"}, 10_001)...)) }, false},
+
+		"PUT":                    {func() { remote.Put(ctx, "k", []byte(large)) }, true},
+		"Put, embedded":          {func() { s.Client().Put(ctx, "k", []byte(large)) }, true},
+		"a batch":                {func() { remote.Batch(ctx, []client.BatchOp{client.PutOp("k", []byte(large))}) }, true},
+		"a command":              {func() { remote.Command(ctx, 0, []string{"SET", "k", large}) }, true},
+		"APPEND as a command":    {func() { remote.Command(ctx, 0, []string{"APPEND", "full", "v"}) }, true},
+		"SET":                    {func() { r.Set(ctx, "k", large, 0) }, true},
+		"APPEND":                 {func() { r.Append(ctx, "full", "v") }, true},
+		"SETRANGE":               {func() { r.SetRange(ctx, "k", 999_999_999, "v") }, true},
+		"a value in a script":    {eval("redis.call('set', KEYS[1], ('x'):rep(3000))"), true},
+		"an element in a script": {eval("redis.call('rpush', KEYS[2], ('x'):rep(3000))"), true},
+		"an import":              {func() { importText("k " + large) }, true},
+	} {
+		sizes := s.first.process.Service.Sizes
+		all := sizes.Refusals()
+		values, _ := sizes.ValueRefusals()
+		test.send()
+		valuesAfter, _ := sizes.ValueRefusals()
+		if counted := sizes.Refusals() - all; counted != 1 || (valuesAfter > values) != test.valueLimit {
+			t.Errorf("%s counts as %d refusals, %d of them by the value limit", name, counted, valuesAfter-values)
+		}
+	}
+}
+
+func TestLongKeyCausesNoWarning(t *testing.T) {
+	t.Parallel()
+	s := run(t, Config{Limits: Limits{Value: 2000}})
+	ctx := t.Context()
+	s.Client().Put(ctx, strings.Repeat("k", 1025), nil)
+	s.Client().Put(ctx, "k", make([]byte, 2001)) // Its warning shows that the status is up to date.
+	remote, err := client.New(s.HTTPAddr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer remote.Close()
+	for range sleep.Ticks(ctx, 20*time.Millisecond) {
+		status, err := remote.Cluster(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if i := slices.IndexFunc(status.Problems, func(p client.Fault) bool { return p.Warning == "size" }); i >= 0 {
+			if what := status.Problems[i].What; !strings.Contains(what, "refused 1 request ") {
+				t.Errorf("got %q, want only the value to count", what)
+			}
+			return
+		}
+	}
+}

@@ -264,7 +264,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} keeps refusing requests as too large."
-          description: Its log names the limit. Store smaller values, or raise --max-value.
+          description: Its log names the limit. If that is the value limit, store smaller values, or raise --max-value.
       - alert: ThunderDBConnectionLimit
         expr: rate(thunderdb_redis_dropped_connections_total[5m]) > 0
         for: 15m

@@ -12,7 +12,7 @@ func (p *Process) health() health.Process {
 	if fromCaller := p.cfg.Node.Process; fromCaller != nil {
 		state = fromCaller()
 	}
-	state.SizeRefusals, state.LastSizeRefusal = p.Service.Sizes.Refusals()
+	state.SizeRefusals, state.LastSizeRefusal = p.Service.Sizes.ValueRefusals()
 	state.MaxValue = p.Service.MaxValue()
 	state.Unreadable = p.Service.Transactions.Unreadable()
 	state.Load = p.Service.Top.Load()

@@ -25,9 +25,10 @@ type Sizes struct {
 	Automatic func() int
 	Logger    hclog.Logger
 
-	refused  atomic.Int64
-	last     atomic.Int64 // in Unix milliseconds
-	throttle logthrottle.Throttle
+	// refused counts the refusals by any limit, and values those by the value limit.
+	refused, values atomic.Int64
+	lastValue       atomic.Int64 // in Unix milliseconds
+	throttle        logthrottle.Throttle
 }
 
 // Note records an error that a client gets, if it is a refusal by size. source names the front end.
@@ -35,16 +36,22 @@ func (z *Sizes) Note(source string, err error) {
 	if err == nil || !refusesSize(validate.Cause(err)) {
 		return
 	}
-	z.last.Store(time.Now().UnixMilli())
+	if ExceedsValueLimit(err) {
+		z.lastValue.Store(time.Now().UnixMilli())
+		z.values.Add(1)
+	}
 	if total := z.refused.Add(1); z.throttle.Allow(source) {
 		z.Logger.Warn("refused a request that exceeds a size limit", "source", source, "error", shorten.Text(err.Error()), "total", total)
 	}
 }
 
-// Refusals returns how many requests were refused by size, and when the last was.
-func (z *Sizes) Refusals() (count int64, last time.Time) {
-	if count = z.refused.Load(); count > 0 {
-		last = time.UnixMilli(z.last.Load())
+// Refusals returns how many requests were refused by any size limit.
+func (z *Sizes) Refusals() int64 { return z.refused.Load() }
+
+// ValueRefusals returns how many requests were refused by the value limit, and when the last was.
+func (z *Sizes) ValueRefusals() (count int64, last time.Time) {
+	if count = z.values.Load(); count > 0 {
+		last = time.UnixMilli(z.lastValue.Load())
 	}
 	return count, last
 }
@@ -61,6 +68,20 @@ func refusesSize(err error) bool {
 	}
 	_, isReply := errors.AsType[resp.Error](err)
 	return (isReply || errors.Is(err, ErrFailed)) && sizeReply.MatchString(err.Error())
+}
+
+// valueText matches those errors about size that the value limit causes. From another node or through a script, an
+// error keeps only its text and a class that all limits share.
+var valueText = regexp.MustCompile(`the value (would have|of) \d+ bytes|above the value limit|an element of |an argument has \d+ bytes|` +
+	`would exceed --max-value|\(proto-max-bulk-len\)($| script:)`)
+
+// ExceedsValueLimit reports whether an error is a refusal by a limit that --max-value raises.
+func ExceedsValueLimit(err error) bool {
+	err = validate.Cause(err)
+	if errors.Is(err, validate.ErrLargeValue) || errors.Is(err, ingest.ErrLongLine) {
+		return true
+	}
+	return refusesSize(err) && valueText.MatchString(err.Error())
 }
 
 // MaxValue returns the value limit that is in effect. Limits.Value is its upper bound.

@@ -23,7 +23,7 @@ type Process struct {
 	CAExpiry   time.Time `json:"ca_expiry,omitzero"`
 	// BackupError describes a failing or overdue backup schedule.
 	BackupError string `json:"backup_error,omitempty"`
-	// SizeRefusals counts the requests that exceeded a size limit, the last of them at LastSizeRefusal.
+	// SizeRefusals counts the requests that exceeded the value limit, the last of them at LastSizeRefusal.
 	SizeRefusals    int64     `json:"size_refusals,omitempty"`
 	LastSizeRefusal time.Time `json:"last_size_refusal,omitzero"`
 	// MaxValue is the value limit in effect, in bytes.
@@ -168,7 +168,8 @@ func (v *View) backupFailure(nodes []string) []Problem {
 	return nil
 }
 
-// sizeRefusals reports the nodes that have recently refused a request by size.
+// sizeRefusals reports the nodes that have recently refused a request by the value limit. Other limits are fixed,
+// so only the client can act on them.
 func (v *View) sizeRefusals(nodes []string) (out []Problem) {
 	for _, name := range nodes {
 		if st := v.Stats[name]; st.SizeRefusals > 0 && v.Now.Sub(st.LastSizeRefusal) < refusalNotice {
@@ -177,7 +178,7 @@ func (v *View) sizeRefusals(nodes []string) (out []Problem) {
 				What: fmt.Sprintf("%s has refused %s as too large, the last %s ago; its value limit is %s", name,
 					english.Plural(int(st.SizeRefusals), "request", ""), v.since(st.LastSizeRefusal), humanize.IBytes(uint64(st.MaxValue))),
 				Advice: remedy.Manual(remedy.ChangeSettings,
-					"Clients may hide this error. That node's log names the limit; for values, raise --max-value on all nodes."),
+					"Clients may hide this error. Store smaller values, or raise --max-value on all nodes. That node's log has details."),
 			})
 		}
 	}

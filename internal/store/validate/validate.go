@@ -55,12 +55,16 @@ func Cause(err error) error {
 	return err
 }
 
-// TooLarge returns the error for something above a limit in bytes. size is negative if it is unknown.
-func TooLarge(what string, size int64, limit int) error {
+// ErrLargeValue is matched by the error for a request above the value limit, or above a limit that follows from it.
+var ErrLargeValue = fmt.Errorf("%w: the value limit is exceeded", client.ErrTooLarge)
+
+// TooLarge returns the error for something above a limit in bytes. class is ErrLargeValue or client.ErrTooLarge. size is
+// negative if it is unknown.
+func TooLarge(class error, what string, size int64, limit int) error {
 	if size < 0 {
-		return Errorf(client.ErrTooLarge, "the %s is above the limit of %d bytes", what, limit)
+		return Errorf(class, "the %s is above the limit of %d bytes", what, limit)
 	}
-	return Errorf(client.ErrTooLarge, "the %s of %d bytes is above the limit of %d bytes", what, size, limit)
+	return Errorf(class, "the %s of %d bytes is above the limit of %d bytes", what, size, limit)
 }
 
 // LongKeyAdvice ends the error for a key above the limit, in every protocol.
@@ -83,7 +87,7 @@ func Key(key []byte, limit int) error {
 // Value returns an error for a value that is longer than limit.
 func Value(value []byte, limit int) error {
 	if len(value) > limit {
-		return TooLarge("value", int64(len(value)), limit)
+		return TooLarge(ErrLargeValue, "value", int64(len(value)), limit)
 	}
 	return nil
 }
