@@ -204,7 +204,7 @@ func (s *Server) finish(w *response, r *http.Request, start time.Time) {
 	took := time.Since(start)
 	pick(w.route.endpoints, r.Method).observe(status, took)
 	if s.logger.IsDebug() {
-		fields := []any{"method", r.Method, "uri", loggedURI(r), "status", status, "took", took, "remote", r.RemoteAddr}
+		fields := []any{"method", shorten.Text(r.Method), "uri", loggedURI(r), "status", status, "took", took, "remote", r.RemoteAddr}
 		s.logger.Debug("request", append(fields, forwarded.LogFields(r.Header)...)...)
 	}
 }

@@ -50,6 +50,7 @@ func TestHTTPErrorsAndLogsShortenLongInput(t *testing.T) {
 		{"GET /v1/kv/a?db=LONG", "", "", "want a number"},
 		{"GET /v1/kv/a", "ThunderDB-Timeout", "", "bad_request"},
 		{"GET /LONG", "", "", "no_route"},
+		{"DIGITS /v1/kv/a", "", "", "method_not_allowed"},
 	} {
 		method, path, _ := strings.Cut(expand(test.request), " ")
 		path = strings.ReplaceAll(path, "é", "%C3%A9")
