@@ -77,6 +77,8 @@ type runState struct {
 	foundKeys int
 	// The program starts to guess once fetches, the number of its waits for keys, reaches guessAfter.
 	fetches, guessAfter int
+	// locksDatabases is set while the run has the executor's databaseLock.
+	locksDatabases bool
 }
 
 // attemptState is the part of runState that each attempt starts afresh.
@@ -116,7 +118,8 @@ type holdings struct {
 
 // backgrounds is the executor's state of all background runs.
 type backgrounds struct {
-	locks map[string]keyLock
+	locks     map[string]keyLock
+	databases databaseLock
 	// awaitingLocks has the runs that wait for many locks, oldest first.
 	awaitingLocks []*background
 	// lastInQueue has the last place in the queue for each key.
@@ -229,6 +232,7 @@ func (g *background) extensible() bool { return g.template.Extensible && !g.temp
 // attempts runs the request until it has a result, or needs more memory.
 func (g *background) attempts(task *work.Task) error {
 	g.task = task
+	defer g.releaseDatabases() // It may wait for memory next.
 	defer func() { g.attemptState = attemptState{} }()
 	for {
 		err := g.attempt()
@@ -496,6 +500,7 @@ func (g *background) Finish() {
 	g.finished = true
 	g.stop()
 	g.unlock()
+	g.unlockDatabases()
 	g.closeView()
 	g.unpin()
 	g.leaveQueue()

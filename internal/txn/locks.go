@@ -108,11 +108,14 @@ func (g *background) takeLocks(keys []string) bool {
 	return true
 }
 
-// mustAwaitLock reports whether another run has the lock on a key, or comes first for it.
+// mustAwaitLock reports whether another run has the lock on a key or its database, or comes first for it.
 func (g *background) mustAwaitLock(key string) bool {
 	all := &g.e.backgrounds
+	if all.databases.excludes([]byte(key), g) {
+		return true
+	}
 	for _, earlier := range all.awaitingLocks {
-		if earlier == g {
+		if earlier == g || all.databases.holder == g {
 			break
 		}
 		if _, wanted := earlier.wanted[key]; wanted {

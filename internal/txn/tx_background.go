@@ -132,6 +132,13 @@ func (tx *Tx) Wait(f func(context.Context) error) error {
 	return tx.err
 }
 
+// AllowReads must precede a listing, which would otherwise wait for the keys that the run itself has frozen.
+func (tx *Tx) AllowReads() {
+	if g := tx.background(); g != nil && g.frozenEarly {
+		tx.Abort(g.callIfActive(g.thaw))
+	}
+}
+
 // Kept returns a value that the background runs of a request share, as long as they keep their memory.
 // It starts as the zero value. An error aborts the run.
 func Kept[T any](tx *Tx) (*T, error) {
