@@ -308,7 +308,7 @@ func (b *batch) checkUse(tx *Tx, key []byte) error {
 }
 
 func (b *batch) checkWrite(tx *Tx, key []byte) error {
-	if b.e.backgrounds.excludes(lockWrites, key, tx.merges) {
+	if b.e.backgrounds.excludes(lockWrites, key, tx.merges) || b.e.backgrounds.databases.excludes(key, tx.merges) {
 		return errLocked
 	}
 	return b.e.priorities.checkWrite(tx, key)
