@@ -140,14 +140,22 @@ func (v *shardView) keyspace(ctx context.Context) []string {
 	return []string{keyspaceLine(0, count)}
 }
 
+// checkWritable returns an error reply if the connection's port is a replica that refuses writes.
+func (v *shardView) checkWritable() error {
+	if v.c.port.isCluster() && !v.c.s.shardMap.Current().AcceptsWrites(v.c.port.inShard()) {
+		return errReadOnly
+	}
+	return nil
+}
+
 // flush is FLUSHDB and FLUSHALL on a cluster port.
 func (v *shardView) flush() error {
 	slots, err := v.agreedSlots()
 	if err != nil {
 		return err
 	}
-	if !v.c.s.shardMap.Current().AcceptsWrites(v.c.port.inShard()) {
-		return errReadOnly
+	if err := v.checkWritable(); err != nil {
+		return err
 	}
 	if err := v.c.session.FlushSlots(slots); err != nil {
 		return err

@@ -20,8 +20,8 @@ func scriptRows() (rows []*row) {
 			if !cmd.ReadOnly {
 				r.flags = write
 			}
-		} else {
-			r.flags = wholeDatabase // a later EVALSHA depends on it
+		} else if cmd.Name != "script|kill" {
+			r.onScripts = cmd
 		}
 		rows = append(rows, r)
 	}

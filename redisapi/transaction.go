@@ -127,7 +127,7 @@ func (tx *transaction) add(r *row, args [][]byte, err error) {
 	tx.c.progress()
 	tx.received.Add(1)
 	if err == nil {
-		err = tx.c.checkQueuedFlush(r, int(tx.queue.db))
+		err = tx.c.checkQueuedFlush(r, tx.queue.db)
 	}
 	if err != nil {
 		tx.abort(errExecAbort)

@@ -34,8 +34,12 @@ func newTransactionalWith(t *testing.T, cfg txn.Config, cluster command.Cluster)
 	t.Helper()
 	f := newFake(t)
 	cfg.Programs, cfg.Changes, cfg.Shrinks, cfg.Functions = map[string]txn.Program{}, map[string]txn.Change{}, map[string]bool{}, f.functions
-	*command.AddNotifying(&cfg, nil) = cluster
+	commands := command.AddNotifying(&cfg, nil)
 	layer := txn.New(cfg)
+	if cluster.Keys == nil {
+		cluster.Keys = transactional{f, layer}
+	}
+	*commands = cluster
 	f.functions = layer.Functions()
 	layer.Attach(substrate{f})
 	ctx, stop := context.WithCancel(context.Background())

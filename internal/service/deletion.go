@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/network/forwarded"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -87,6 +88,15 @@ func (d *MassDeletion) End(err error, results ...any) {
 		return
 	}
 	d.log(hclog.Info, "finished", results...)
+}
+
+// endTransaction is End for a deletion that is part of a transaction, given the error of EXEC.
+func (d *MassDeletion) endTransaction(err error) {
+	if err == nil || resp.Error(err.Error()).Code() == "UNCERTAIN" {
+		d.End(err)
+		return
+	}
+	d.log(hclog.Info, "aborted, and has deleted nothing", "error", err)
 }
 
 func (d *MassDeletion) log(level hclog.Level, event string, more ...any) {

@@ -86,7 +86,7 @@ func (r *observedRequest) noteSteps(steps []command.Step) {
 			continue
 		}
 		keys := command.Keys{CountAt: 1} // of a script
-		if step.Kind == command.StepError {
+		if step.Kind == command.StepError || step.Kind == command.StepFlushDB || step.Kind == command.StepFlushAll {
 			continue
 		} else if step.Kind == command.StepCommand {
 			row, err := callable().Find(step.Args)

@@ -55,7 +55,7 @@ type Client struct {
 	Needs Needs
 	// Header is that of an HTTP request, and otherwise nil. Only the log uses it.
 	Header http.Header
-	// Slots limits the listings of scripts. It is zero except for a Redis Cluster client.
+	// Slots limits the listings and flushes of scripts and MULTIs. It is zero except for a Redis Cluster client.
 	Slots keyhash.SlotRange
 	// Copies is how often the front end holds a value while it encodes it as JSON, or 0 if it does not.
 	Copies int

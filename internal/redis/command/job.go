@@ -79,7 +79,19 @@ func (j *Job) DeclaredKeys() iter.Seq2[namespace.ID, []byte] {
 				if slices.ContainsFunc(keys, func(key []byte) bool { return !yield(s.DB, key) }) {
 					return
 				}
-			case StepError:
+			case StepError, StepFlushDB, StepFlushAll:
+			}
+		}
+	}
+}
+
+// declaredStoredKeys yields the valid ones of DeclaredKeys as stored keys.
+func (j *Job) declaredStoredKeys() iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for db, key := range j.DeclaredKeys() {
+			isValid := len(key) > 0 && len(key) <= MaxKey
+			if isValid && !yield(db.Key(key)) {
+				return
 			}
 		}
 	}
@@ -107,6 +119,8 @@ const (
 	StepReadOnlyScript StepKind = 'r' // the same
 	StepCommand        StepKind = 'c' // name and arguments
 	StepError          StepKind = 'e' // the error reply
+	StepFlushDB        StepKind = 'f' // name and arguments; the client's node has checked those, and the permissions
+	StepFlushAll       StepKind = 'F' // the same
 )
 
 // Outcome is the result of a job that ran to its end.

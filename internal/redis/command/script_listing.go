@@ -17,18 +17,20 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// A script that lists keys runs in the executor's background. It lists the cluster as a client would, once
+// A script or MULTI that lists keys runs in the executor's background. It lists the cluster as a client would, once
 // for all its runs, and corrects the result with the keys that it has used. If a key that it uses later
 // contradicts a listing, it runs again. The commit validates the keys used, but not the others.
 
-const listingPageBytes = 256 << 10
+const (
+	listingPageBytes  = 256 << 10
+	listingPageCopies = 3
+)
 
 // fetchedListings is what a request has read from the cluster.
 type fetchedListings struct {
 	bySelection map[Selection]*listing
-	scanned     keyscan.Place // It is the end of the last page of SCAN.
-	counts      []node.KeyCount
-	counted     bool
+	scanned     keyscan.Place   // It is the end of the last page of SCAN.
+	toFlush     *storedKeysByDB // It is nil until the databases that the job flushes are locked and listed.
 	bytes       int
 }
 
@@ -39,6 +41,11 @@ type listing struct {
 	span keyscan.Span
 }
 
+// emptyListing returns a selection as it is after a flush, up to the end of its database.
+func emptyListing(s Selection) *listing {
+	return &listing{Selection: s, span: keyscan.Span{First: keyscan.Place{Cursor: s.First}}}
+}
+
 // listings is the state of one run.
 type listings struct {
 	// shown has, for each listing that the script got, how many keys it had used by then.
@@ -47,10 +54,17 @@ type listings struct {
 	byPartition   map[int][]int
 	indexed       int
 	pages, random int // calls of SCAN and RANDOMKEY
+	flushed       txn.Databases
+	// counts is valid if counted is set. Each run counts again, because it corrects them with the keys as it has found them.
+	counts  []node.KeyCount
+	counted bool
 }
 
-// fetch returns a selection as the cluster had it at some time during the request.
+// fetch returns a selection as the cluster had it at some time during the request, or as the run's flush has left it.
 func (h *host) fetch(s Selection) (*listing, error) {
+	if h.hasFlushed(s.DB, s.Scope) {
+		return emptyListing(s), nil
+	}
 	tx, cluster := h.view.tx, h.engine.cluster.Keys
 	all, err := txn.Kept[fetchedListings](tx)
 	if err != nil {
@@ -59,11 +73,12 @@ func (h *host) fetch(s Selection) (*listing, error) {
 	if l := all.bySelection[s]; l != nil {
 		return l, nil
 	}
-	const listingBytes, pageCopies = 256, 3
+	const listingBytes = 256
 	l, size := &listing{Selection: s}, 0
-	if err := tx.Use(work.Scratch, pageCopies*listingPageBytes); err != nil {
+	if err := tx.Use(work.Scratch, listingPageCopies*listingPageBytes); err != nil {
 		return nil, err
 	}
+	tx.AllowReads()
 	if err := h.wait(func(ctx context.Context) (err error) {
 		list := func(req node.ListRequest) (node.Page, error) {
 			req.Bytes = listingPageBytes
@@ -128,11 +143,8 @@ func (h *host) read(s Selection) ([][]byte, keyscan.Cursor, error) {
 	if err != nil {
 		return nil, keyscan.Cursor{}, err
 	}
-	if h.listings.shown == nil {
-		h.listings.shown = map[*listing]int{}
-	}
-	if _, again := h.listings.shown[l]; !again {
-		h.listings.shown[l] = h.view.tx.UsedKeys()
+	if !h.hasFlushed(s.DB, s.Scope) { // Otherwise the flush has shown all of it.
+		h.show(l)
 	}
 	wrong := h.differences(l, 0, true)
 	keys := slices.DeleteFunc(slices.Clone(l.keys), func(key []byte) bool {
@@ -147,6 +159,16 @@ func (h *host) read(s Selection) ([][]byte, keyscan.Cursor, error) {
 	}
 	slices.SortFunc(keys[listed:], bytes.Compare)
 	return keys, l.span.Next.Cursor, nil
+}
+
+// show records that the run depends on a listing for the keys that it has not used yet.
+func (h *host) show(l *listing) {
+	if h.listings.shown == nil {
+		h.listings.shown = map[*listing]int{}
+	}
+	if _, again := h.listings.shown[l]; !again {
+		h.listings.shown[l] = h.view.tx.UsedKeys()
+	}
 }
 
 // contradicted reports whether the run has used a key that differs from what a listing had shown.
@@ -171,7 +193,11 @@ func (h *host) scan(args [][]byte) (resp.Value, error) {
 	if err != nil {
 		return resp.Fail(err), nil
 	}
-	if h.listings.pages++; h.listings.pages > 1 { // the script iterates, and each page costs a round trip
+	if h.kind == StepCommand {
+		return h.list(s)
+	}
+	h.listings.pages++
+	if h.listings.pages > 1 { // the script iterates, and each page costs a round trip
 		s.Count = maxScanKeys
 	}
 	return h.list(s)
@@ -199,32 +225,53 @@ func (h *host) dbSize([][]byte) (resp.Value, error) {
 		return resp.Fail(Rejection(err)), nil
 	}
 	tx := h.view.tx
-	all, err := txn.Kept[fetchedListings](tx)
-	if err == nil && !all.counted {
-		err = h.wait(func(ctx context.Context) (err error) {
-			all.counts, err = h.engine.cluster.Keys.Count(ctx)
-			if all.counted = err == nil || errors.Is(err, node.ErrCounting); all.counted {
-				return nil
-			}
-			return err
-		})
+	scope := h.scope()
+	if h.hasFlushed(h.db, scope) {
+		return h.countListed(scope)
 	}
+	counts, err := h.counts()
 	if err != nil {
 		return resp.Value{}, err
 	}
-	scope := h.scope()
-	exact := all.counts != nil && all.counts[h.db].Agreed && scope.slots.IsZero()
-	if all.counts == nil || !exact && all.counts[h.db].Keys <= MaxRecount {
-		keys, _, err := h.read(Selection{DB: h.db, Pattern: "*", Scope: scope})
-		return resp.Int(len(keys)), err
+	exact := counts != nil && counts[h.db].Agreed && scope.slots.IsZero()
+	if counts == nil || !exact && counts[h.db].Keys <= MaxRecount {
+		return h.countListed(scope)
 	}
-	size := scope.slots.Share(all.counts[h.db].Keys)
+	size := scope.slots.Share(counts[h.db].Keys)
 	for i := range tx.UsedKeys() {
 		if stored, found, current := tx.UsedKey(i); namespace.Of(stored) == h.db {
 			size += countOf(current) - countOf(found)
 		}
 	}
 	return resp.Int(max(size, 0)), nil
+}
+
+func (h *host) countListed(scope Scope) (resp.Value, error) {
+	keys, _, err := h.read(Selection{DB: h.db, Pattern: "*", Scope: scope})
+	return resp.Int(len(keys)), err
+}
+
+// counts returns the size of each database, or nil if the cluster has no counts. It reads the declared keys first, so
+// that the commit fails unless those were counted as the run has found them.
+func (h *host) counts() ([]node.KeyCount, error) {
+	x := &h.listings
+	if x.counted {
+		return x.counts, nil
+	}
+	if h.view.tx.InBackground() { // Otherwise the wait starts the run again.
+		for stored := range h.declared {
+			h.view.tx.Get(stored)
+		}
+	}
+	err := h.wait(func(ctx context.Context) (err error) {
+		x.counts, err = h.engine.cluster.Keys.Count(ctx)
+		if errors.Is(err, node.ErrCounting) {
+			return nil
+		}
+		return err
+	})
+	x.counted = err == nil
+	return x.counts, err
 }
 
 func countOf(e *kv.Entry) int64 {

@@ -63,12 +63,15 @@ func (s Scope) parseCursor(text []byte) (keyscan.Cursor, error) {
 	return cursor, nil
 }
 
-// scope returns what a script's listings cover. Declared keys decide, because during a failover a port
+// scope returns what the step's listings cover. For a script, declared keys decide, because during a failover a port
 // can run the job of another shard.
 func (h *host) scope() Scope {
 	slots := h.job.Slots
 	if slots.IsZero() {
 		return Scope{}
+	}
+	if h.kind == StepCommand {
+		return NewScope(slots, h.engine.cluster.Keys.Ring())
 	}
 	for _, step := range h.job.Steps {
 		if step.Kind != StepScript && step.Kind != StepReadOnlyScript {
