@@ -12,7 +12,7 @@ import (
 )
 
 // searchDatabases is how many databases the workloads use.
-const searchDatabases = 2
+const searchDatabases = 3
 
 // workload is a group of clients in a search. They expect errors, but no wrong answers.
 type workload struct {
@@ -38,6 +38,7 @@ var searchWorkloads = map[string]func(*search) workload{
 	"eviction":            (*search).startEviction,
 	"watch":               (*search).startWatch,
 	"flush":               (*search).startFlush,
+	"whole databases":     (*search).startWholeDatabases,
 	"export":              (*search).startExport,
 	"import":              (*search).startImport,
 	"cached lists":        (*search).startCachedLists,
