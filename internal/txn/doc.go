@@ -24,6 +24,7 @@
 //   - background.go runs a request that is too long for a batch, with background_read.go, background_commit.go,
 //     merge.go and locks.go. After a conflict, background_retry.go, background_queue.go, background_locked.go and
 //     diversion.go keep other writers from causing the next one.
+//   - database_lock.go lets a background run exclude the other writers of whole databases.
 //   - priority.go delays other writers for a client whose WATCH keeps failing.
 //   - foreign.go, pull.go and handoff.go move keys between journals.
 //   - writethrough.go stores keys before the reply if there are few replicas, and degraded.go handles a journal that is down.
