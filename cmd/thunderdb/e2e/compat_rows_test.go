@@ -89,6 +89,8 @@ func multiKeyRows() []*compatRow {
 		newRow("MSET and listings", smallRow|anyKeyRow|listingRow, `MSET <9 $k# v> ; DEL $k0 $k1 ; sorted other KEYS $P* ; sorted http GET /v1/export?prefix=$P`),
 		newRow("SCAN", smallRow|anyKeyRow|listingRow, `<100|SET $k# v> ; HSET $a f v ; DEL $k0 ; sorted scan MATCH $P* ; scan MATCH $P* TYPE hash`,
 			`MULTI | SCAN 0 MATCH $a | EXEC ~ QUEUED ; http POST /v1/command ["SCAN","0"] => ^400 ~ ^400`),
+		newRow("listings and SCRIPT in MULTI", smallRow|anyKeyRow|listingRow,
+			`MULTI | KEYS $a | SET $a 1 | KEYS $a | SCRIPT LOAD return | DEL $a | KEYS $a | EXEC`),
 		newRow("MSET and WATCH", smallRow, `WATCH $a ; other MSET $a 1 $b 2 ; MULTI | SET $a 3 | EXEC ; WATCH $a ; MGET $a $b ; MULTI | INCR $a | EXEC`),
 		newRow("databases", smallRow|anyKeyRow, `SELECT 3 ; MSET $a 1 $b 2 ; other MGET $a $b ; MOVE $a 0 ; other GET $a ; DEL $a $b`),
 		newRow("flush", smallRow|anyKeyRow|listingRow|flushRow, `SELECT 9 ; FLUSHDB ; MSET $a 1 $b 2 $c 3 ; DEL $b $c ; RANDOMKEY ; FLUSHDB ; MGET $a $b ; DBSIZE`),
