@@ -67,6 +67,11 @@ func present(source []byte) []byte {
 	return source
 }
 
+// withoutCode returns what a Store needs of a program. The compiled code takes many times the memory of the source.
+func withoutCode(program *script.Program) *script.Program {
+	return &script.Program{SHA: program.SHA, Source: program.Source}
+}
+
 // Offer is like [Store.Offer].
 func (p *Pending) Offer(c Cluster, program *script.Program) {
 	p.sources[program.SHA] = present(program.Source)
@@ -74,8 +79,9 @@ func (p *Pending) Offer(c Cluster, program *script.Program) {
 		return
 	}
 	p.offered[program.SHA] = true
+	kept := withoutCode(program)
 	p.changes = append(p.changes, func() error {
-		p.store.Offer(c, program)
+		p.store.Offer(c, kept)
 		return nil
 	})
 }
@@ -83,7 +89,8 @@ func (p *Pending) Offer(c Cluster, program *script.Program) {
 // Save is like [Store.Save].
 func (p *Pending) Save(c Cluster, program *script.Program, class Class) error {
 	p.sources[program.SHA] = present(program.Source)
-	p.changes = append(p.changes, func() error { return p.store.Save(c, program, class) })
+	kept := withoutCode(program)
+	p.changes = append(p.changes, func() error { return p.store.Save(c, kept, class) })
 	return nil
 }
 
