@@ -12,12 +12,11 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// Consecutive commands of a pipeline go to the node as one batch, in which operations on different
-// keys run concurrently. Each batch finishes before the next starts. A batch holds either:
+// Consecutive commands of a pipeline run as one batch. Each batch finishes before the next starts. A batch holds either:
 //
 //   - any commands on one key, which the node runs in order;
 //   - published messages, which are also delivered in order; or
-//   - unless Config.StrictOrder is set, commands of one class.
+//   - commands of one class, which the service runs in the session's Order.
 
 const (
 	// maxOps is the number of operations or commands at which a batch is full.
@@ -26,8 +25,8 @@ const (
 	maxSilence = 100 * time.Millisecond
 )
 
-// class identifies commands that may overtake each other: reads, plain writes, deletes, or calls of
-// one read-modify-write command. Different ones may not, because GETDEL, DELIFEQ or EXPIRE can
+// class identifies commands that share a batch: reads, plain writes, deletes, or calls of one read-modify-write
+// command. Different ones keep their order whatever the session's Order is, because GETDEL, DELIFEQ or EXPIRE can
 // release the lock that protects an INCR.
 type class struct {
 	access command.Access // 0 for messages
@@ -45,6 +44,9 @@ type call struct {
 	err   error
 }
 
+// runsPerKey reports whether the call has several operations that are not atomic.
+func (c *call) runsPerKey() bool { return c.route == service.PerKey && c.ops > 1 }
+
 func (c *call) class() class {
 	if c.plan.Access == command.Modify || c.row.data == nil {
 		return class{c.plan.Access, c.row, c.route}
@@ -58,10 +60,12 @@ type batch struct {
 	ops   []kv.Op // of all calls, in order
 	class class   // of all calls; zero if they differ
 	key   []byte  // of all calls; nil if they differ
+	// perKey is set if a call runs per key.
+	perKey bool
 }
 
 // admit reports whether a call, whose operations were just appended, may join the batch.
-func (b *batch) admit(next *call, strict bool) bool {
+func (b *batch) admit(next *call, order service.Order) bool {
 	its := next.class()
 	message := next.row.data == nil
 	var key []byte
@@ -71,14 +75,18 @@ func (b *batch) admit(next *call, strict bool) bool {
 	if next.ops == len(b.ops) {
 		b.class = its
 		b.key = key
+		b.perKey = next.runsPerKey()
 		return true
+	}
+	if order != service.WithinKey && (b.perKey || next.runsPerKey()) {
+		return false
 	}
 	sameKey := key != nil && bytes.Equal(key, b.key)
 	switch sameClass := its == b.class; {
 	case sameKey && sameClass:
 	case sameKey:
 		b.class = class{}
-	case sameClass && (!strict || message):
+	case sameClass:
 		b.key = nil
 	default:
 		return false
@@ -97,7 +105,7 @@ func (c *conn) enqueue(r *row, args [][]byte, route service.Route) {
 	next.route = route
 	next.err = c.session.Guard(func() error { return c.plan(next) })
 	next.ops = len(b.ops) - before
-	if next.err == nil && !b.admit(next, c.s.cfg.StrictOrder) {
+	if next.err == nil && !b.admit(next, c.session.Order) {
 		*next = call{}
 		b.calls = b.calls[:len(b.calls)-1]
 		b.ops = slices.Delete(b.ops, before, len(b.ops))
@@ -190,8 +198,11 @@ func (c *conn) performBatch() {
 	defer tracked.releaseInvalidations()
 	results := c.session.Start(c.batch.ops)
 	next := results.Next
-	if c.batch.class.route == service.AllKeys {
+	switch b := &c.batch; {
+	case b.class.route == service.AllKeys:
 		next = c.startAtomic()
+	case len(b.ops) > 1 && b.key == nil && !b.perKey && c.session.Order != service.WithinKey:
+		next = c.startOrdered()
 	}
 	var lastErr error // of the last call with operations
 	for i := range c.batch.calls {
@@ -224,6 +235,37 @@ func (c *conn) startAtomic() func(ops int) ([]kv.Op, []node.Reply) {
 		}
 		return results.Next()
 	}
+}
+
+// startOrdered is like startAtomic for commands on one key each. If they run in turn, it sends replies from time to time.
+func (c *conn) startOrdered() func(ops int) ([]kv.Op, []node.Reply) {
+	results := c.session.StartOrdered(c.batch.ops)
+	var flushed time.Time
+	return func(ops int) ([]kv.Op, []node.Reply) {
+		switch {
+		case ops == 0: // The call was rejected or folded.
+			return nil, nil
+		case flushed.IsZero():
+			flushed = time.Now()
+		case results.Exhausted() && c.progress().Sub(flushed) >= maxSilence:
+			c.out.Flush()
+			flushed = time.Now()
+		}
+		return results.Next()
+	}
+}
+
+// pipelineOrder returns the order that the commands on a port keep.
+func (s *Server) pipelineOrder(p port) service.Order {
+	switch {
+	case s.cfg.StrictOrder:
+		return service.AcrossKeys
+	case s.service.PerKeyCommands:
+		return service.WithinKey
+	case p.isCluster():
+		return service.WithinSlot
+	}
+	return service.AcrossKeys
 }
 
 func (c *conn) answer(call *call, ops []kv.Op, replies []node.Reply) {

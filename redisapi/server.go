@@ -78,8 +78,8 @@ type Config struct {
 	Now func() time.Time
 	// Drain is how long commands in flight may take at shutdown; 0 means 10 s.
 	Drain time.Duration
-	// StrictOrder makes each pipelined command take effect before the next, as in Redis. By
-	// default, consecutive commands of one kind on different keys run concurrently.
+	// StrictOrder keeps pipelined commands in order across keys even where that is not the default: on the ports
+	// for Redis Cluster clients, and if the service runs commands per key.
 	StrictOrder bool
 	// MemoryUsage returns used_memory and maxmemory for INFO, in bytes. If it is nil, INFO reports
 	// the Go heap and its limit.
@@ -267,6 +267,7 @@ func (s *Server) accept(ctx context.Context, l net.Listener, p port, connections
 		}
 		c := s.newConn(ctx, accepted.(*httpconn.Conn))
 		c.port = p
+		c.session.Order = s.pipelineOrder(p)
 		s.metrics.dropped.Add(float64(len(s.conns.Enter(c, s.cfg.Connections))))
 		connections.Go(func() {
 			defer s.conns.Leave(c)

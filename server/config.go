@@ -39,10 +39,11 @@ type Config struct {
 	Tokens string
 	// Insecure allows non-loopback listen addresses without a Token.
 	Insecure bool
-	// RedisStrictOrder makes each pipelined Redis command take effect before the next. By default,
-	// consecutive commands of one kind on different keys run concurrently, which is much faster.
+	// RedisStrictOrder keeps pipelined Redis commands in order across keys even with RedisPerKey, and on the ports
+	// for Redis Cluster clients. Elsewhere they always are.
 	RedisStrictOrder bool
-	// RedisPerKey makes MGET, MSET, DEL, UNLINK, EXISTS, TOUCH and LCS atomic only per key, which is faster.
+	// RedisPerKey makes MGET, MSET, DEL, UNLINK, EXISTS, TOUCH and LCS atomic only per key, and lets pipelined
+	// commands of one kind run concurrently on different keys. Both are faster.
 	// It applies to this node's clients, over any protocol.
 	RedisPerKey bool
 	// NotifyKeyspaceEvents selects Redis keyspace notifications, such as "KEA", until CONFIG SET

@@ -53,6 +53,7 @@ type Client struct {
 	Grant *auth.Grant
 	DB    namespace.ID // of Redis commands
 	Needs Needs
+	Order Order // of pipelined Redis commands
 	// Header is that of an HTTP request, and otherwise nil. Only the log uses it.
 	Header http.Header
 	// Slots limits the listings and flushes of scripts and MULTIs. It is zero except for a Redis Cluster client.

@@ -132,8 +132,8 @@ func (p *preparation) add(ops []kv.Op, results []kv.Result) error {
 // claim passes the keys through batches that need a claim, or that only a batch can read.
 func (p *preparation) claim() error {
 	g := p.g
-	if g.template.Program == format.MultiKeyProgram && p.replacedBytes > maxReplacedBytes {
-		return errReplacesTooMuch
+	if isDeletion(&g.template.Request) && p.replacedBytes > maxDeletedBytes {
+		return errDeletesTooMuch
 	}
 	if g.bypassed && p.foreign && g.w.journal != 0 { // Journal 0 takes even locked keys away.
 		return format.ErrSpans

@@ -56,7 +56,7 @@ func (l *Layer) FindObstacle(ctx context.Context, ops []kv.Op, err error) Obstac
 func (l *Layer) CountPerKey(condition string) {
 	l.stats.perKey.Add(1)
 	if l.logged.Allow(condition) {
-		l.cfg.Logger.Warn("commands on several keys are atomic only per key while " + condition)
+		l.cfg.Logger.Warn("some commands on several keys, such as DEL, are atomic only per key while " + condition)
 	}
 }
 
@@ -88,7 +88,7 @@ func (l *Layer) OutageWarnings() []client.Fault {
 		State:   client.StateOK,
 		Warning: "executor",
 		What:    what,
-		Do: "Start the members that are down. Meanwhile MSET, MGET and DEL work on available keys, " +
-			"but are atomic only per key if no other journal can run them.",
+		Do: "Start the members that are down. Meanwhile commands on one key work on available keys. " +
+			"MSET and MGET fail if no other journal can run them, and DEL is then atomic only per key.",
 	}}
 }

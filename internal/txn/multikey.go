@@ -7,29 +7,36 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/origin"
+	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// This file runs plain operations on several keys as one transaction, for commands such as MSET. Each operation is
-// three arguments of format.MultiKeyProgram: its kind, its key and its value. The answer has the results in order.
+// This file runs operations on several keys as one transaction, for commands such as MSET and for pipelines. Each
+// operation is three arguments of format.MultiKeyProgram: its kind, its key and its operand. The answer has the results
+// in order. An operation that fails, such as an INCR of a text, does not affect the others.
 
 // The kinds of operations. They are part of the peer protocol.
 const (
 	multiGet    = "g"
 	multiExists = "e"
-	multiSet    = "s"
+	multiSet    = "s" // Its operand is a string that does not expire.
 	multiDelete = "d"
+	multiOther  = "o" // Its operand is the encoded operation.
 )
+
+// GroupKeys is the number of operations up to which a request runs in a batch even if the executor is busy.
+const GroupKeys = 512
 
 const (
 	argsPerOperation = 3
-	// maxReplacedBytes limits the values that the writes replace or delete, because a claim rewrites its key's value.
-	maxReplacedBytes = 32 << 20
+	// maxDeletedBytes limits the values that a request deletes. A claim rewrites its key's value, so deleting
+	// them would first need that much more space.
+	maxDeletedBytes = 32 << 20
 )
 
-// MultiKeyRequest returns the request that performs Gets, Deletes, and Puts of plain strings without a TTL, in order
-// and atomically. It ignores their conditions.
+// MultiKeyRequest returns the request that performs the operations of Redis commands in order and atomically.
+// It ignores the conditions of Deletes.
 func MultiKeyRequest(ops []kv.Op) Request {
 	var groups Groups
 	readOnly := true
@@ -38,7 +45,14 @@ func MultiKeyRequest(ops []kv.Op) Request {
 		op := &ops[i]
 		readOnly = readOnly && !op.Verb.IsWrite()
 		groups.Add(format.GroupOfStored(op.Key))
-		args = append(args, []byte(multiKindOf(op)), op.Key, op.Value)
+		kind := multiKindOf(op)
+		operand := op.Value
+		if kind == multiOther {
+			var encoded Encoder
+			encoded.Op(op)
+			operand = encoded
+		}
+		args = append(args, []byte(kind), op.Key, operand)
 	}
 	return Request{
 		Program:  format.MultiKeyProgram,
@@ -52,15 +66,20 @@ func MultiKeyRequest(ops []kv.Op) Request {
 
 func multiKindOf(op *kv.Op) string {
 	switch {
-	case op.Verb == kv.Put:
-		return multiSet
 	case op.Verb == kv.Delete:
 		return multiDelete
+	case op.Change != nil, op.Expires != 0, op.ContentType != "":
+		return multiOther
+	case op.Verb == kv.Put:
+		return multiSet
 	case opkind.WantsValue(op):
 		return multiGet
 	}
 	return multiExists
 }
+
+// OperandBytes returns the size of an operation's value and arguments.
+func OperandBytes(op *kv.Op) int { return len(op.Value) + storage.ChangeBytes(op.Change) }
 
 // MultiKeyReplies decodes the answer to a MultiKeyRequest. The replies refer to the answer.
 func MultiKeyReplies(ops []kv.Op, answer Answer) []node.Reply {
@@ -75,10 +94,18 @@ func MultiKeyReplies(ops []kv.Op, answer Answer) []node.Reply {
 // Evicts reports whether this node's store evicts keys when it is full.
 func (l *Layer) Evicts() bool { return l.cfg.Lossy || l.node.Evicting() != nil }
 
+// Lossy reports whether the store can drop any entry unnoticed, as Memcached does.
+func (l *Layer) Lossy() bool { return l.cfg.Lossy }
+
 // CountRequests adds operations that have just run atomically to the node's statistics of client requests.
 func (l *Layer) CountRequests(ops int, began time.Time) { l.node.CountRequests(ops, began) }
 
-var errReplacesTooMuch = format.TooLarge("it replaces more than %d MiB", maxReplacedBytes>>20)
+var errDeletesTooMuch = format.TooLarge("it deletes more than %d MiB", maxDeletedBytes>>20)
+
+// isDeletion reports whether a request is a DEL or UNLINK. Their operations never share a request with others.
+func isDeletion(r *format.Request) bool {
+	return r.Program == format.MultiKeyProgram && len(r.Args) > 0 && string(r.Args[0]) == multiDelete
+}
 
 // runMultiKey is format.MultiKeyProgram.
 func runMultiKey(tx *Tx, args [][]byte) ([]byte, error) {
@@ -89,7 +116,7 @@ func runMultiKey(tx *Tx, args [][]byte) ([]byte, error) {
 		tx.Prefetch(args[i+1])
 	}
 	var results format.Rope
-	replaced := 0
+	deleted := 0
 	for ; len(args) > 0 && tx.err == nil; args = args[argsPerOperation:] {
 		key := args[1]
 		old := tx.Get(key)
@@ -100,17 +127,23 @@ func runMultiKey(tx *Tx, args [][]byte) ([]byte, error) {
 		case multiSet:
 			r = tx.Perform(&kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: key, Value: args[2]}})
 		case multiDelete:
+			if old != nil {
+				deleted += len(old.Value)
+			}
 			// An expired entry becomes a tombstone even if the key is missing. Like that of a plain delete, it
 			// outranks an earlier write that has failed and may still be on one replica.
 			r = tx.Perform(&kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: key, Expires: 1}})
+		case multiOther:
+			var err error
+			r, err = tx.performNext(key, Decode(args[2]), results.Len())
+			if err != nil {
+				return nil, err
+			}
 		default:
 			return nil, format.ErrMalformed
 		}
-		if r.Existed && old != nil {
-			replaced += len(old.Value)
-		}
-		if replaced > maxReplacedBytes {
-			return nil, errReplacesTooMuch
+		if deleted > maxDeletedBytes {
+			return nil, errDeletesTooMuch
 		}
 		if tx.Use(work.Reply, results.Len()+len(r.Entry.Value)) == nil {
 			results.OpResult(&r)

@@ -14,7 +14,7 @@ import (
 // keys before it replies. A large collection is left out, because its pages depend on the journal anyway.
 
 // maxWriteThroughKeys is the most keys that a transaction may write and still have them stored before its reply,
-// because other requests wait meanwhile. It covers every atomic MSET and DEL.
+// because other requests wait meanwhile.
 const maxWriteThroughKeys = 8192
 
 // noteWritten marks the keys of a run that has become part of the attempt.

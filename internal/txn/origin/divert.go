@@ -96,13 +96,18 @@ func (d *Diverter) outgrowsEntry(op *kv.Op) bool {
 func (d *Diverter) needsExecutor(op *kv.Op, r *kv.Result) bool {
 	switch {
 	case r.Err == nil && op.Verb == kv.Get:
-		return claim.Is(&r.Entry) || op.Change != nil && collection.TreeOf(&r.Entry) != 0
+		return ReadNeedsExecutor(op, &r.Entry)
 	case r.Err == nil:
 		return op.Verb == kv.Update && string(r.Entry.Value) == outgrown
 	case r.Err == kv.ErrNotFound: //nolint:errorlint // fast path
 		return false
 	}
 	return errors.Is(r.Err, claim.ErrClaimed) || d.mayShrink(op, r)
+}
+
+// ReadNeedsExecutor reports whether a Get has found a claim, or a large collection whose elements it wants.
+func ReadNeedsExecutor(op *kv.Op, found *kv.Entry) bool {
+	return claim.Is(found) || op.Change != nil && collection.TreeOf(found) != 0
 }
 
 // mayShrink reports whether a full store has refused a command that the executor may accept.

@@ -1,0 +1,148 @@
+package service
+
+import (
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/redis/command"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// This file keeps the Order of pipelined commands on the route PerKey, without a round trip for each.
+//
+//  1. Reads are sent together, and validated like those of an MGET. From the first key that has changed or that needs
+//     an executor, the others follow the rules for writes.
+//  2. Writes that would need many turns run as one transaction. Taking effect at once satisfies every order.
+//  3. Other writes run in turn. So do those whose transaction has failed without changing anything, whatever the cause.
+//     Each then has its own outcome, and depends only on its key.
+
+// minJointTurns is the number of turns from which one transaction is quicker.
+const minJointTurns = 4
+
+// OrderedResults performs the operations of pipelined commands in the session's Order, as its caller asks for them.
+type OrderedResults struct {
+	s *Session
+	// ops has the operations that Next has not returned yet.
+	ops []kv.Op
+	// The first of them either have their replies, or are the inTurn operations that are left of turn.
+	replies []node.Reply
+	turn    Results
+	inTurn  int
+	// validates is set while rule 1 applies, and transacts while rule 2 does.
+	validates, transacts bool
+}
+
+// StartOrdered returns the results of planned commands that have one operation each, and that either all read or all
+// write. It performs none yet.
+func (s *Session) StartOrdered(ops []kv.Op) *OrderedResults {
+	enabled := s.Transactions != nil && s.Transactions.Enabled() == nil
+	return &OrderedResults{s: s, ops: ops, validates: enabled && ops[0].Verb == kv.Get, transacts: enabled}
+}
+
+// Exhausted reports whether Next will have to start further operations.
+func (r *OrderedResults) Exhausted() bool { return len(r.replies) == 0 && r.inTurn == 0 }
+
+// Next returns the next operation with its reply. It may free those that it returned before.
+func (r *OrderedResults) Next() ([]kv.Op, []node.Reply) {
+	for r.Exhausted() {
+		r.replies = nil // The previous values must not stay in memory meanwhile.
+		r.turn = Results{}
+		r.s.Release()
+		r.advance()
+	}
+	op := r.ops[:1]
+	r.ops = r.ops[1:]
+	if r.inTurn > 0 {
+		r.inTurn--
+		return r.turn.Next(1)
+	}
+	reply := r.replies[:1]
+	r.replies = r.replies[1:]
+	return op, reply
+}
+
+// advance starts the first operations, or else rules out one way to do so.
+func (r *OrderedResults) advance() {
+	s := r.s
+	all := s.Order.schedule(r.ops)
+	switch {
+	case all.count == 1:
+		r.startTurn(len(r.ops))
+	case r.validates:
+		r.readValidated(all.leads)
+	case s.Order == WithinSlot && all.count < minJointTurns && !slices.ContainsFunc(r.ops, returnsData):
+		r.replies = s.performTurns(r.ops, all)
+	default:
+		size := r.jointSize()
+		if r.transacts && size > 0 && slices.Max(all.turns[:size])+1 >= minJointTurns {
+			r.transact(r.ops[:size])
+		} else {
+			r.startTurn(all.start())
+		}
+	}
+}
+
+func returnsData(op kv.Op) bool { return command.ReturnsData(&op) }
+
+// startTurn sends the first operations to their keys.
+func (r *OrderedResults) startTurn(n int) {
+	r.turn = r.s.Start(r.ops[:n])
+	r.inTurn = n
+}
+
+// readValidated applies rule 1.
+func (r *OrderedResults) readValidated(leads []bool) {
+	s := r.s
+	began := time.Now()
+	replies := s.readStored(r.ops, 1, func(read int) int { return read })
+	ctx := s.begin(false)
+	final := s.Transactions.ValidateOrder(ctx, r.ops[:len(replies)], replies, leads)
+	s.end(ctx)
+	r.validates = final == len(replies)
+	clear(replies[final:])
+	r.replies = replies[:final]
+	s.finishOperations(r.ops[:final], r.replies, began)
+}
+
+// jointSize returns how many of the first operations fit into a transaction.
+func (r *OrderedResults) jointSize() int {
+	if r.ops[0].Verb == kv.Get {
+		return countFitting(r.ops[:r.s.partSize(r.ops)])
+	}
+	return countFitting(r.ops)
+}
+
+// transact applies rule 2.
+func (r *OrderedResults) transact(ops []kv.Op) {
+	err := r.s.Guard(func() (err error) {
+		r.replies, err = r.s.transactOperations(ops)
+		return err
+	})
+	switch {
+	case err == nil:
+	case ops[0].Verb.IsWrite() && command.MayHaveCommitted(err):
+		r.replies = failed(ops, err)
+	default:
+		r.transacts = false
+	}
+}
+
+// performTurns performs all turns of operations whose replies are small. The turns of different slots share their rounds.
+func (s *Session) performTurns(ops []kv.Op, plan schedule) []node.Reply {
+	replies := make([]node.Reply, len(ops))
+	for turn := range plan.count {
+		var indexes []int
+		var together []kv.Op
+		for i := range ops {
+			if plan.turns[i] == turn {
+				indexes = append(indexes, i)
+				together = append(together, ops[i])
+			}
+		}
+		for n, reply := range s.performAll(together) {
+			replies[indexes[n]] = reply
+		}
+	}
+	return replies
+}
