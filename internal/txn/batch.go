@@ -244,7 +244,8 @@ func (b *batch) execute(ctx context.Context) {
 	b.serveWaiters(ctx, sessions.Ready())
 	var missed []turn
 	for i, r := range sessions.Queue() {
-		if i > 0 && (b.bytes > batchBytes || time.Since(b.started) > batchTime) {
+		full := b.bytes > batchBytes || b.missed.Len() > queueKeys // Further keys would be fetched in vain.
+		if i > 0 && (full || time.Since(b.started) > batchTime) {
 			break
 		}
 		missed = b.serve(ctx, turn{request: r}, true, missed)

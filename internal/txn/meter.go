@@ -164,11 +164,18 @@ func (b *batch) newAllowance() allowance {
 	}
 }
 
-// of returns the allowance of a request. Other journals may take many keys faster than a batch can pull them, whereas
-// a background run keeps those that it has got.
+// of returns the allowance of a request.
+//
+// Pipelines fill the queue with requests of many small operations, which would cost far more in the background. So those
+// get the most. Other journals may take many keys faster than a batch can pull them, whereas a background run keeps those
+// that it has got.
 func (a *allowance) of(r *session.Request) allowance {
 	const maxPullsInBatches = 2
 	own := *a
+	if r.Program == format.MultiKeyProgram && len(r.Args) <= GroupKeys*argsPerOperation {
+		own.time = maxTime
+		own.keys = maxKeys
+	}
 	if r.Pulls >= maxPullsInBatches && !r.Brief {
 		own.keys = minKeys
 	}

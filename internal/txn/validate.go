@@ -57,7 +57,7 @@ func (b *batch) claimOp(k *cache.Key) (op kv.Op, needed bool) {
 		id := claim.ID{Epoch: b.epoch, Number: b.journal.Mark(b.e.lastClaim)}
 		return k.ClaimOp(id, contended, b.now), true
 	case !k.BelowCeiling(), k.WantRenewal && k.Aging(b.began):
-		return k.WriteBackOp(), true
+		return k.RenewalOp(), true
 	}
 	return op, false
 }

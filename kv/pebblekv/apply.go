@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/sums"
@@ -364,7 +365,7 @@ func (w *work) stage(partition int, old *head, now *kv.Entry) error {
 	case now == nil:
 		w.cached.remove(old.Key)
 	case w.loading && old == nil: // The preload caches it later.
-	case w.bulk:
+	case w.bulk && !claim.Unique(now.ContentType): // A transaction has just read its keys, and reads its claims again.
 		w.ahead = true
 		w.cached.put(now, nil, &w.row)
 	default:

@@ -96,8 +96,15 @@ func (k *Key) HandOff(to claim.Journal) {
 // diverts blind writes for a while.
 func (k *Key) ClaimOp(id claim.ID, contended bool, now int64) kv.Op {
 	c := claim.Claim{ID: id, Contended: contended, Entry: k.Entry}
-	op := kv.Op{Verb: kv.Put, Entry: c.Stored(), If: k.unchanged(contended, now)}
-	op.Version.Time = k.Current().Version.Time + 1 // the coordinator must not reuse the time of an older ballot
+	return k.aboveCurrent(kv.Op{Verb: kv.Put, Entry: c.Stored(), If: k.unchanged(contended, now)})
+}
+
+// RenewalOp returns the write-back that raises the stored version of a claim.
+func (k *Key) RenewalOp() kv.Op { return k.aboveCurrent(k.WriteBackOp()) }
+
+// aboveCurrent keeps the coordinator from giving a write the time of an older ballot, if that is too low for the attempt.
+func (k *Key) aboveCurrent(op kv.Op) kv.Op {
+	op.Version.Time = k.Current().Version.Time + 1
 	return op
 }
 
