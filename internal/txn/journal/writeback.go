@@ -167,9 +167,9 @@ func (wb *WriteBack) run(ctx context.Context, store *storage.Store) {
 func (wb *WriteBack) writeUpTo(ctx context.Context, store *storage.Store, end int) error {
 	for len(wb.results) < end {
 		from := len(wb.results)
-		n := storage.RoundTripOps
-		if from >= len(wb.keys) {
-			n = pagesAtOnce
+		n := pagesAtOnce
+		if from < len(wb.keys) {
+			n = storage.RoundTripLen(wb.ops[from:len(wb.keys)])
 		}
 		wb.results = append(wb.results, store.DoAll(ctx, wb.ops[from:min(from+n, end)])...)
 		if err := wb.results[len(wb.results)-1].Err; storage.MayPass(err) { // the others would time out too

@@ -34,6 +34,14 @@ func areSmall(ops []kv.Op) bool {
 	return valueBytes(ops) <= ChunkBytes
 }
 
+// RoundTripLen returns how many of the first operations to give to DoAll at once.
+func RoundTripLen(ops []kv.Op) int {
+	if most := min(len(ops), smallConcurrency*ChunkOps); areSmall(ops[:most]) {
+		return most
+	}
+	return min(len(ops), RoundTripOps)
+}
+
 // doByStripe performs operations in the order of their keys' locks. Otherwise nearly all chunks would have a lock in
 // common, and would wait for each other's rounds.
 func (s *Store) doByStripe(ctx context.Context, ops []kv.Op) []kv.Result {
