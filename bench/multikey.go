@@ -16,10 +16,10 @@ import (
 // docs/design/requests.md states this, and has the result.
 const multikeyClients = 24
 
-// multikeyCommand compares atomic commands on random keys with --redis-per-key, each on three disk nodes.
+// multikeyCommand compares atomic commands and ordered pipelines on random keys with --redis-per-key, each on three disk nodes.
 func multikeyCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	program := programFlag(flags)
-	length := flags.Duration("time", 3*time.Second, "the length of one measurement")
+	length := flags.Duration("time", 5*time.Second, "the length of one measurement")
 	return func(ctx context.Context, r *report) error {
 		if *length <= 0 {
 			return errors.New("--time must be above 0")
@@ -29,23 +29,54 @@ func multikeyCommand(flags *pflag.FlagSet) func(context.Context, *report) error 
 	}
 }
 
+// multikeyLoad is a row of the table. Each call of next returns one pipeline.
+type multikeyLoad struct {
+	name string
+	next func() []args
+}
+
+func multikeyLoads() (loads []multikeyLoad) {
+	sizes := []int{16, 100}
+	pipelined := []struct {
+		name    string
+		command func(key int) args
+	}{
+		{"GET", func(key int) args { return args{"GET", key} }},
+		{"SET", func(key int) args { return args{"SET", key, randomDigits()} }},
+		{"SET EX", func(key int) args { return args{"SET", key, randomDigits(), "EX", 3600} }},
+		{"HSET", func(key int) args { return args{"HSET", keyCount + key, "field", randomDigits()} }},
+	}
+	for _, p := range pipelined {
+		for _, count := range sizes {
+			next := func() []args { return each(make([]args, count), func(args) args { return p.command(rand.IntN(keyCount)) }) }
+			loads = append(loads, multikeyLoad{fmt.Sprintf("a pipeline of %d `%s`", count, p.name), next})
+		}
+	}
+	for _, name := range []string{"MGET", "EXISTS", "MSET", "DEL"} {
+		for _, count := range sizes {
+			next := func() []args { return []args{onRandomKeys(name, count)} }
+			loads = append(loads, multikeyLoad{fmt.Sprintf("`%s` of %d keys", name, count), next})
+		}
+	}
+	return loads
+}
+
 func compareMultikey(ctx context.Context, r *report, both []*cluster, length time.Duration) error {
 	for _, c := range both {
 		if err := cmp.Or(c.withRESP(storeNumberedKeys), c.awaitIdle(ctx)); err != nil {
 			return err
 		}
 	}
-	r.table("", "", "keys", "atomic/s", "per key/s", "ratio")
-	for _, name := range []string{"MGET", "EXISTS", "MSET", "DEL"} {
-		for _, count := range []int{10, 100} {
-			rates, err := ratesInTurns(ctx, both, 1, func(c *cluster) (float64, error) {
-				return c.commandRate(ctx, length, func() args { return onRandomKeys(name, count) })
-			})
-			if err != nil {
-				return fmt.Errorf("%s: %w", name, err)
+	r.table("", "", "per second", "with `--redis-per-key`", "times the CPU")
+	for _, load := range multikeyLoads() {
+		var costs [2]pipelineCost
+		for i, c := range both {
+			var err error
+			if costs[i], err = c.measurePipelines(ctx, length, load.next); err != nil {
+				return fmt.Errorf("%s: %s: %w", c.name, load.name, err)
 			}
-			r.row(name, fmt.Sprintf("%d | %.0f | %.0f | %.2f", count, rates[0][0], rates[1][0], rates[0][0]/rates[1][0]))
 		}
+		r.row(load.name, fmt.Sprintf("%.0f | %.0f | %.1f", costs[0].rate, costs[1].rate, costs[0].cpu/costs[1].cpu))
 	}
 	return nil
 }
@@ -63,9 +94,11 @@ func storeNumberedKeys(conn *respClient) error {
 	return nil
 }
 
+func randomDigits() string { return fmt.Sprintf("%0100d", rand.Uint64()) }
+
 func onRandomKeys(name string, count int) args {
 	command := args{name}
-	value := fmt.Sprintf("%0100d", rand.Uint64())
+	value := randomDigits()
 	for range count {
 		command = append(command, rand.IntN(keyCount))
 		if name == "MSET" {
@@ -75,11 +108,19 @@ func onRandomKeys(name string, count int) args {
 	return command
 }
 
-// commandRate sends the commands that next returns through all nodes, and returns their number per second.
-func (c *cluster) commandRate(ctx context.Context, length time.Duration, next func() args) (rate float64, err error) {
+// pipelineCost has the pipelines per second, and the CPU seconds that all nodes use for one.
+type pipelineCost struct{ rate, cpu float64 }
+
+// measurePipelines sends the pipelines that next returns through all nodes. The CPU time includes the work that follows.
+func (c *cluster) measurePipelines(ctx context.Context, length time.Duration, next func() []args) (cost pipelineCost, err error) {
 	err = withConnections(c, multikeyClients, c.nodes, connectRESP, func(all []*respClient) error {
-		rate, _, err = repeat(ctx, multikeyClients, length, func(i int) error { return all[i].pipeline(next()) })
+		var sent float64
+		seconds, err := c.cpuDuring(func() (err error) {
+			cost.rate, sent, err = repeat(ctx, multikeyClients, length, func(i int) error { return all[i].pipeline(next()...) })
+			return cmp.Or(err, c.awaitIdle(ctx))
+		})
+		cost.cpu = seconds / sent
 		return err
 	})
-	return rate, err
+	return cost, err
 }
