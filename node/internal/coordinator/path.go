@@ -76,6 +76,8 @@ func choosePath(f pathFacts) path {
 		return pathCreate
 	case f.kind.Plain() && f.arrival == inRun: // Even a single replica then gets all entries in one call.
 		return pathQuorum
+	case f.kind == opkind.Blind && f.arrival == outsideRun: // Unlike pathAlone, it replaces a claim whose journal is down.
+		return pathQuorum
 	case f.isOnlyReplica && !f.needsSeveral:
 		return pathAlone
 	case f.kind.Plain():

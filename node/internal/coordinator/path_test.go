@@ -23,7 +23,7 @@ func TestChoosePath(t *testing.T) {
 		"write to one replica":      {opkind.Write, single, byArrival{pathAlone, pathAlone, pathQuorum}},
 		"write to too few":          {opkind.Write, tooFew, byArrival{pathQuorum, pathQuorum, pathQuorum}},
 		"blind write":               {opkind.Blind, replicated, byArrival{pathQuorum, pathQuorum, pathQuorum}},
-		"blind write to one":        {opkind.Blind, single, byArrival{pathAlone, pathAlone, pathQuorum}},
+		"blind write to one":        {opkind.Blind, single, byArrival{pathAlone, pathQuorum, pathQuorum}},
 		"create":                    {opkind.Create, replicated, byArrival{pathPaxos, pathCreate, pathCreate}},
 		"create on one replica":     {opkind.Create, single, byArrival{pathAlone, pathCreate, pathCreate}},
 		"update":                    {opkind.Dependent, replicated, byArrival{pathPaxos, pathPaxos, pathPaxos}},
