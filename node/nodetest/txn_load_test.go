@@ -228,7 +228,7 @@ func (s *txnSession) plain(commands ...[]string) []string {
 	ranPerKey := s.conn.p.layer.Stats().PerKey > perKeyBefore
 	for i, reply := range replies {
 		in := txnInput{commands: commands[i : i+1], bare: true, from: from, id: s.tick(), after: after}
-		if parts := splitByKey(commands[i]); ranPerKey && len(parts) > 1 {
+		if parts := splitDeletion(commands[i]); ranPerKey && len(parts) > 1 {
 			s.recordPerKey(in, call, parts, reply)
 			after = 0
 			continue
@@ -241,17 +241,15 @@ func (s *txnSession) plain(commands ...[]string) []string {
 	return replies
 }
 
-// recordPerKey records the parts of a command that its node may have run per key, because its journal was down or
+// recordPerKey records the parts of a deletion that its node may have run per key, because its journal was down or
 // the stores were full.
 func (s *txnSession) recordPerKey(in txnInput, call int64, parts [][]string, reply string) {
 	in.after = 0
-	for i, part := range parts {
+	for _, part := range parts {
 		in.commands = [][]string{part}
 		switch {
-		case failed(reply), reply == "OK", reply == "0":
+		case failed(reply), reply == "0":
 			s.record(in, call, reply)
-		case part[0] == "MGET":
-			s.record(in, call, array(elements(reply)[i]))
 		case reply == strconv.Itoa(len(parts)):
 			s.record(in, call, "1")
 		default:
@@ -260,16 +258,12 @@ func (s *txnSession) recordPerKey(in txnInput, call int64, parts [][]string, rep
 	}
 }
 
-// splitByKey returns one command for each key of a plain command on several keys, and nil for any other command.
-func splitByKey(command []string) (parts [][]string) {
-	switch name := command[0]; name {
-	case "DEL", "UNLINK", "MGET", "EXISTS", "TOUCH":
+// splitDeletion returns one command for each key of a DEL or UNLINK. It returns nil for any other command, because
+// those must be atomic.
+func splitDeletion(command []string) (parts [][]string) {
+	if name := command[0]; name == "DEL" || name == "UNLINK" {
 		for _, key := range command[1:] {
 			parts = append(parts, []string{name, key})
-		}
-	case "MSET":
-		for pair := range slices.Chunk(command[1:], 2) {
-			parts = append(parts, []string{name, pair[0], pair[1]})
 		}
 	}
 	return parts
