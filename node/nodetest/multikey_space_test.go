@@ -1,17 +1,16 @@
 package nodetest
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 )
 
-func TestMSETNeedsOnlyTheSpaceOfItsValues(t *testing.T) {
+// A transaction needs twice the space of its values.
+func TestMSETIsStoredWhollyOrRefusedAsTheStoresFill(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", fullStores, func(t *testing.T, c *txnCluster) {
 		const valueSize = 10_000
@@ -20,13 +19,15 @@ func TestMSETNeedsOnlyTheSpaceOfItsValues(t *testing.T) {
 		free, _ := c.Node("n1").Room()
 		capacity := int(free) / valueSize
 
-		tooMany := numberedKeys(capacity * 5 / 4)
-		if reply := c.do("n2", msetAll(tooMany, value)...); !hasCode(reply, "OOM") {
-			t.Errorf("MSET of more than the free space: %s", reply)
+		for _, count := range []int{capacity * 5 / 4, capacity * 3 / 4} {
+			tooMany := numberedKeys(count)
+			if reply := c.do("n2", msetAll(tooMany, value)...); !hasCode(reply, "OOM") {
+				t.Errorf("MSET of %d values with space for %d: %s", count, capacity, reply)
+			}
+			c.expect("0", "n3", onKeys("EXISTS", tooMany)...)
 		}
-		c.expect("0", "n3", onKeys("EXISTS", tooMany)...)
 
-		keys := numberedKeys(capacity * 3 / 4)
+		keys := numberedKeys(capacity / 3)
 		c.expect("OK", "n2", msetAll(keys, value)...)
 		c.expect(strconv.Itoa(len(keys)), "n3", onKeys("EXISTS", keys)...)
 	})
@@ -52,42 +53,17 @@ func (c *txnCluster) leaveFree(bytes int64) {
 	c.Pass(11 * time.Second)
 }
 
-// Readers can see half of such an MSET. Its node must count it, and each of its keys must stay linearizable.
-func TestMSETWithoutSpaceForATransactionIsCountedAndAtomicPerKey(t *testing.T) {
+// The values would fit as plain writes, but readers could then see half of them.
+func TestMSETWithoutSpaceForATransactionChangesNothing(t *testing.T) {
 	t.Parallel()
-	const (
-		commands  = 6
-		valueSize = 10_000
-	)
-	var load *txnLoad
-	txnScenario(t, Options{}, func(t *testing.T, c *txnCluster) {
-		load = c.newLoad(0, nil)
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		const valueSize = 10_000
 		c.expect("OK", "n1", "MSET", "a", "1", "b", "2")
-		c.net.Transit("n1", "n3", Transit{Delay: 20 * time.Millisecond}) // The keys that n3 owns are written later.
-		value := strings.Repeat("v", valueSize)
-		for i := range commands {
-			c.leaveFree(3 * valueSize)
-			group := fmt.Sprint("g", i)
-			var clients sync.WaitGroup
-			for client, name := range []string{"n1", "n2", "n3"} {
-				s := &txnSession{txnLoad: load, conn: c.dial(name), client: client, group: group}
-				clients.Go(func() {
-					defer s.conn.close()
-					if client == 0 {
-						s.plain([]string{"MSET", s.key("a"), value, s.key("b"), value})
-						return
-					}
-					for range 20 {
-						s.plain([]string{"MGET", s.key("a"), s.key("b")})
-					}
-				})
-			}
-			clients.Wait()
-			c.expect("2", "n2", "EXISTS", group+"a", group+"b")
+		c.leaveFree(3 * valueSize)
+		if reply := c.do("n1", msetAll([]string{"a", "new"}, strings.Repeat("v", valueSize))...); !hasCode(reply, "OOM") {
+			t.Errorf("MSET returns %s, want OOM", reply)
 		}
-		if got := c.ranPerKey(); got != commands {
-			t.Errorf("%d commands were counted as atomic only per key, want %d", got, commands)
-		}
+		c.expect("[1 2 nil]", "n2", "MGET", "a", "b", "new")
+		c.expect("2", "n3", "DEL", "a", "b", "new")
 	})
-	load.check(t)
 }

@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,15 +31,13 @@ func onKeys(name string, keys []string) []string { return append([]string{name},
 // setEach stores pairs of a key and a value by plain writes, which leave the keys unclaimed.
 func (c *txnCluster) setEach(through string, pairs ...string) {
 	c.t.Helper()
-	var commands [][]string
+	var ops []kv.Op
 	for pair := range slices.Chunk(pairs, 2) {
-		commands = append(commands, []string{"SET", pair[0], pair[1]})
+		ops = append(ops, kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte(pair[0]), Value: []byte(pair[1])}})
 	}
-	conn := c.dial(through)
-	defer conn.close()
-	for i, reply := range conn.pipeline(commands...) {
-		if reply != "OK" {
-			c.t.Fatalf("SET %s through %s: %s", commands[i][1], through, reply)
+	for i, reply := range c.DoAll(c.t.Context(), through, ops) {
+		if reply.Err != nil {
+			c.t.Fatalf("put %q through %s: %v", ops[i].Key, through, reply.Err)
 		}
 	}
 }
@@ -154,7 +153,7 @@ func TestCommandsOnSeveralKeysThatNeedNoExecutor(t *testing.T) {
 		c.command("n1", service.Needs{Write: kv.All}, "MSET", "a", "1", "b", "2")
 		c.expect("[1 nil 2]", "n2", "MGET", "a", "missing", "b")
 		c.expect("3", "n2", "EXISTS", "a", "a", "b", "missing")
-		c.expect("OK", "n2", msetAll(slices.Repeat([]string{"many"}, 8193), "v")...)
+		c.expect("8193", "n2", onKeys("EXISTS", slices.Repeat([]string{"a"}, 8193))...)
 	})
 }
 
@@ -176,14 +175,73 @@ func TestPipelineOfCommandsOnSeveralKeysKeepsItsOrder(t *testing.T) {
 	})
 }
 
-func TestCommandTooLargeForATransactionRunsPerKey(t *testing.T) {
+// manyKeysForOneCommand is more than a batch, a part of a read, or a command on a lossy store may have.
+const manyKeysForOneCommand = 8200
+
+func TestLargeMSETIsAtomic(t *testing.T) {
 	t.Parallel()
-	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		watched := c.farAndNear("watched", 2)
+		keys := slices.Concat(watched[:1], numberedKeys(manyKeysForOneCommand), watched[1:])
+		var writing sync.WaitGroup
+		defer writing.Wait()
+		writing.Go(func() { c.expect("OK", "n1", msetAll(keys, "v")...) })
+		began := time.Now()
+		reply := "[nil nil]"
+		for reply == "[nil nil]" && time.Since(began) < 2*c.opts.Timeout {
+			c.Pass(time.Millisecond)
+			reply = c.do("n2", onKeys("MGET", watched)...)
+		}
+		if reply != "[v v]" {
+			t.Errorf("the first and the last key are %s", reply)
+		}
+	})
+}
+
+func TestLargeMGETIsAtomic(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Replicas: 1}, func(t *testing.T, c *txnCluster) {
+		written := c.farAndNear(c.tagRunBy("n2"), 2)
+		keys := slices.Concat(written[:1], numberedKeys(manyKeysForOneCommand), written[1:])
+		writer := c.newClients(nil, farDelay/10)
+		defer writer.stop()
+		generation := 0
+		writer.repeat(0, func(*rand.Rand, string) {
+			generation++
+			c.accept("n2", msetAll(written, strconv.Itoa(generation))...)
+		})
+		c.Pass(farDelay)
+		reply := c.do("n1", onKeys("MGET", keys)...)
+		if values := elements(reply); len(values) != len(keys) || values[0] != values[len(keys)-1] {
+			t.Errorf("MGET returns %.100s ... %s", reply, values[len(values)-1])
+		}
+	})
+}
+
+func TestOnlyADeletionTooLargeForATransactionRunsPerKey(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		c.memory.Store(4 << 20)
+		keys := numberedKeys(50)
+		mset := msetAll(keys, strings.Repeat("v", 100_000))
+		if reply := c.do("n1", mset...); !hasCode(reply, "ERR") || !strings.Contains(reply, "memory") {
+			t.Errorf("MSET returns %s, want an error that names the memory", reply)
+		}
+		c.expect("0", "n3", onKeys("EXISTS", keys)...)
+
+		c.setEach("n1", mset[1:]...)
+		c.expect("50", "n2", onKeys("DEL", keys)...)
+		c.expect("0", "n3", onKeys("EXISTS", keys)...)
+	})
+}
+
+func TestMSETTooLargeForATransactionRunsPerKeyOnALossyStore(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{lossy: true}, func(_ *testing.T, c *txnCluster) {
 		c.memory.Store(4 << 20)
 		keys := numberedKeys(50)
 		c.expect("OK", "n1", msetAll(keys, strings.Repeat("v", 100_000))...)
-		c.expect("50", "n2", onKeys("DEL", keys)...)
-		c.expect("0", "n3", onKeys("EXISTS", keys)...)
+		c.expect("50", "n2", onKeys("EXISTS", keys)...)
 	})
 }
 

@@ -47,11 +47,25 @@ func (c *txnCluster) lostKey(victims []string) string {
 
 func (c *txnCluster) ranPerKey() int64 { return c.total(func(s txn.Stats) int64 { return s.PerKey }) }
 
-// expectPlainCommands checks that commands on two keys succeed within a time.
-func (c *txnCluster) expectPlainCommands(nodes, keys []string, limit time.Duration) {
+// expectNoJournal fails the test unless a command is refused because of its journal.
+func (c *txnCluster) expectNoJournal(through string, args ...string) {
+	c.t.Helper()
+	if reply := c.do(through, args...); !notExecuted(reply) || !strings.Contains(reply, "journal") {
+		c.t.Errorf("%s through %s returns %.200s, want a refusal that names the journal", args[0], through, reply)
+	}
+}
+
+// expectPlainCommands checks that commands on two keys succeed within a time. Without any journal, MSET must fail instead.
+func (c *txnCluster) expectPlainCommands(nodes, keys []string, hasJournal bool, limit time.Duration) {
 	c.t.Helper()
 	began := time.Now()
-	c.expect("OK", nodes[0], msetAll(keys, "v")...)
+	if hasJournal {
+		c.expect("OK", nodes[0], msetAll(keys, "v")...)
+	} else {
+		c.expectNoJournal(nodes[0], msetAll(keys, "v")...)
+		c.expect("0", nodes[1], onKeys("EXISTS", keys)...)
+		c.expectEach("OK", nodes[0], onEach(keys, "SET", "v"))
+	}
 	c.expect("v", nodes[1], "GET", keys[0])
 	c.expect("[v v]", nodes[1], onKeys("MGET", keys)...)
 	c.expect("2", nodes[1], onKeys("DEL", keys)...)
@@ -104,12 +118,13 @@ func TestCommandsOnAvailableKeysSucceedWhileAnyNodeIsDown(t *testing.T) {
 				pairs = append(pairs, c.survivingKeys(tag+"k", 2, victims))
 			}
 			pairs = append(pairs, []string{pairs[0][0], pairs[1][0]})
+			hasJournal := c.survives(string(format.HeadKey(0)), victims) || c.survives(string(format.RegistryKey), victims)
 			c.expect("OK", nodes[0], "MSET", "a", "1", "b", "2")
 			c.Kill(victim)
 			c.Pass(10 * time.Millisecond) // Its connections are reset.
 			for range 2 {
 				for _, keys := range pairs {
-					c.expectPlainCommands(nodes, keys, 2*time.Second)
+					c.expectPlainCommands(nodes, keys, hasJournal, 2*time.Second)
 				}
 				c.Pass(gossipNotices)
 			}
@@ -117,12 +132,16 @@ func TestCommandsOnAvailableKeysSucceedWhileAnyNodeIsDown(t *testing.T) {
 			lost := []string{"MSET", pairs[2][0], "torn", c.lostKey(victims), "torn"}
 			conn := c.dial(nodes[0])
 			defer conn.close()
-			got := conn.pipeline(msetAll(pairs[2], "v"), lost, onKeys("MGET", pairs[2]))
-			if got[0] != "OK" || !notExecuted(got[1]) || got[2] != "[v v]" {
+			writes := [][]string{msetAll(pairs[2], "v")}
+			if !hasJournal {
+				writes = onEach(pairs[2], "SET", "v")
+			}
+			got := conn.pipeline(append(slices.Clone(writes), lost, onKeys("MGET", pairs[2]))...)
+			if n := len(writes); slices.ContainsFunc(got[:n], failed) || !notExecuted(got[n]) || got[n+1] != "[v v]" {
 				t.Errorf("a pipeline with one unavailable key returns %q", got)
 			}
 			began := time.Now()
-			got = conn.pipeline(slices.Repeat([][]string{msetAll(pairs[2], "v"), onKeys("DEL", pairs[2])}, 8)...)
+			got = conn.pipeline(slices.Repeat(append(writes, onKeys("DEL", pairs[2])), 8)...)
 			if took := time.Since(began); slices.ContainsFunc(got, failed) || took > time.Second {
 				t.Errorf("a sequence returns %q after %v", got, took)
 			}
@@ -132,13 +151,33 @@ func TestCommandsOnAvailableKeysSucceedWhileAnyNodeIsDown(t *testing.T) {
 			c.Pass(time.Second)
 			before := c.ranPerKey()
 			for _, keys := range pairs {
-				c.expectPlainCommands(nodes, keys, 2*time.Second)
+				c.expectPlainCommands(nodes, keys, true, 2*time.Second)
 			}
 			if c.ranPerKey() != before {
 				t.Error("commands still run per key after the outage")
 			}
 		})
 	}
+}
+
+func TestWithoutAJournalMSETFailsAndDELRunsPerKey(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Replicas: 1, Nodes: five}, func(t *testing.T, c *txnCluster) {
+		victims := c.killAllJournals()
+		through := c.Live()[0]
+		keys := c.survivingKeys("k", 2, victims)
+		for range 2 {
+			c.expect("OK", through, "SET", keys[0], "old")
+			c.expectNoJournal(through, msetAll(keys, "new")...)
+			c.expect("[old nil]", through, onKeys("MGET", keys)...)
+			c.expect("1", through, onKeys("DEL", keys)...)
+			c.expect("0", through, onKeys("EXISTS", keys)...)
+			c.Pass(gossipNotices)
+		}
+		if got := c.ranPerKey(); got != 2 {
+			t.Errorf("%d commands were counted as atomic only per key, want the 2 deletions", got)
+		}
+	})
 }
 
 // killJournal kills a majority of the replicas of a journal that has a substitute. It returns the prefix of that
@@ -226,7 +265,7 @@ func TestSubstituteJournalKeepsCommandsAtomic(t *testing.T) {
 
 func TestJournalAvoidsSegmentsOnANodeThatIsDown(t *testing.T) {
 	t.Parallel()
-	txnRounds(t, "", Options{Replicas: 1}, func(t *testing.T, c *txnCluster) {
+	txnRounds(t, "", Options{Replicas: 1}, func(_ *testing.T, c *txnCluster) {
 		victims := namesExcept(three, c.majorityOf(format.HeadKey(0)))[:1]
 		keys := c.survivingKeys("k", 60, victims)
 		c.Kill(victims[0])
@@ -234,37 +273,43 @@ func TestJournalAvoidsSegmentsOnANodeThatIsDown(t *testing.T) {
 		for pair := range slices.Chunk(keys, 2) {
 			c.expect("OK", through, msetAll(pair, strings.Repeat("v", 5000))...)
 		}
-		if n := c.ranPerKey(); n > 0 {
-			t.Errorf("%d commands ran per key", n)
-		}
-		c.expect("OK", through, msetAll(keys, strings.Repeat("w", 80_000))...) // It has too many segments to avoid the node.
+		large := strings.Repeat("w", 80_000)
+		c.expectNoJournal(through, msetAll(keys, large)...) // It has too many segments to avoid the node.
+		c.expectEach("5000", through, onEach(keys, "STRLEN"))
+		c.expectEach("OK", through, onEach(keys, "SET", large))
 		c.expect("60", through, onKeys("DEL", keys)...)
 	})
 }
 
 func TestCommandThatMayHaveCommittedTakesNoDetour(t *testing.T) {
 	t.Parallel()
-	txnRounds(t, "", Options{Replicas: 1}, func(t *testing.T, c *txnCluster) {
-		victims := c.majorityOf(format.HeadKey(0))
-		nodes := namesExcept(three, victims)
-		keys := c.survivingKeys("k", 4, victims)
-		c.trap.arm(txn.StepReply, 0, c.Pause)
-		var client sync.WaitGroup
-		client.Go(func() {
-			if reply := c.do(nodes[0], msetAll(keys[:2], "first")...); !hasCode(reply, "UNCERTAIN") {
-				t.Errorf("MSET returns %s", reply)
-			}
-		})
-		c.awaitVictim()
-		c.Pass(time.Second)
-		c.expect("OK", nodes[0], msetAll(keys[2:], "v")...) // Gossip has not noticed the failure yet.
-		client.Wait()
+	for name, command := range map[string]func(keys []string) []string{
+		"MSET": func(keys []string) []string { return msetAll(keys, "first") },
+		"DEL":  func(keys []string) []string { return onKeys("DEL", keys) },
+	} {
+		txnRounds(t, name, Options{Replicas: 1}, func(t *testing.T, c *txnCluster) {
+			victims := c.majorityOf(format.HeadKey(0))
+			nodes := namesExcept(three, victims)
+			keys := c.survivingKeys("k", 4, victims)
+			c.setEach(nodes[0], msetAll(keys, "old")[1:]...)
+			c.trap.arm(txn.StepReply, 0, c.Pause)
+			var client sync.WaitGroup
+			client.Go(func() {
+				if reply := c.do(nodes[0], command(keys[:2])...); !hasCode(reply, "UNCERTAIN") {
+					t.Errorf("%s returns %s", name, reply)
+				}
+			})
+			c.awaitVictim()
+			c.Pass(time.Second)
+			c.expect("2", nodes[0], onKeys("DEL", keys[2:])...) // Gossip has not noticed the failure yet.
+			client.Wait()
 
-		c.expect("OK", nodes[1], msetAll(keys[:2], "second")...) // It replaces the claims, as SET does.
-		c.Resume(victims[0])
-		c.Pass(gossipNotices)
-		c.expect("[second second]", victims[0], "MGET", keys[0], keys[1])
-	})
+			c.expectEach("OK", nodes[1], onEach(keys[:2], "SET", "second")) // They replace the claims.
+			c.Resume(victims[0])
+			c.Pass(gossipNotices)
+			c.expect("[second second]", victims[0], "MGET", keys[0], keys[1])
+		})
+	}
 }
 
 // The head has a quorum, but no takeover can finish, because a key of the last commit has none.
@@ -279,7 +324,7 @@ func TestCommandsAvoidAJournalThatCannotBeReplayed(t *testing.T) {
 		c.Kill(victims[0])
 		c.Start(executor[0])
 		c.Pass(gossipNotices)
-		c.expectPlainCommands(c.Live(), keys[:2], 6*time.Second)
+		c.expectPlainCommands(c.Live(), keys[:2], true, 6*time.Second)
 	})
 }
 
@@ -306,7 +351,7 @@ func TestDivertedOperationsReturnToTheirKeyWhileNoJournalRuns(t *testing.T) {
 
 func TestSmallTransactionsSurviveABatchWhoseSegmentsAreDown(t *testing.T) {
 	t.Parallel()
-	txnRounds(t, "", Options{Replicas: 1}, func(t *testing.T, c *txnCluster) {
+	txnRounds(t, "", Options{Replicas: 1}, func(_ *testing.T, c *txnCluster) {
 		victims := namesExcept(three, c.majorityOf(format.HeadKey(0)))[:1]
 		keys := c.survivingKeys("k", 50, victims)
 		c.Kill(victims[0])
@@ -321,10 +366,7 @@ func TestSmallTransactionsSurviveABatchWhoseSegmentsAreDown(t *testing.T) {
 				}
 			})
 		}
-		c.expect("OK", through, msetAll(keys[4:], strings.Repeat("w", 80_000))...)
+		c.expectNoJournal(through, msetAll(keys[4:], strings.Repeat("w", 80_000))...) // Its batch finds no segments.
 		clients.Wait()
-		if c.ranPerKey() == 0 {
-			t.Error("the large command has found segments, so no batch has failed")
-		}
 	})
 }

@@ -154,18 +154,14 @@ func TestOnlyLongMixedPipelinesUseTheExecutor(t *testing.T) {
 	t.Parallel()
 	txnScenario(t, Options{}, func(t *testing.T, c *txnCluster) {
 		executor, others := c.someExecutor()
-		var sets [][]string
-		for _, key := range oneTo(300) {
-			sets = append(sets, []string{"SET", key, "v"})
-		}
 		short, _ := mixedCommands("short", 5)
 		long, want := mixedCommands("long", 100)
 		requests := func() int64 { return c.process(executor).layer.Stats().Requests }
 		c.Pass(5 * time.Second)
 		before := requests()
-		c.pipeline(others[0], slices.Concat(short, sets)...)
+		c.pipeline(others[0], short...)
 		if requests() != before {
-			t.Errorf("a short mixed pipeline and many SETs took %d transactions", requests()-before)
+			t.Errorf("a short mixed pipeline took %d transactions", requests()-before)
 		}
 		commits := c.commits(executor)
 		if got := c.pipeline(others[0], long...); !slices.Equal(got, want) || requests()-before < 290 || c.commits(executor)-commits > 5 {
