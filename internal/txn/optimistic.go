@@ -78,7 +78,9 @@ func (l *Layer) ValidateOrder(ctx context.Context, ops []kv.Op, replies []node.R
 // countUsable returns the number of replies before the first one that only an executor can give.
 func countUsable(ops []kv.Op, replies []node.Reply) int {
 	for i := range replies {
-		if origin.ReadNeedsExecutor(&ops[i], &replies[i].Entry) {
+		visible := replies[i].Entry
+		claim.Unwrap(&visible)
+		if origin.ReadNeedsExecutor(&ops[i], &visible) {
 			return i
 		}
 	}

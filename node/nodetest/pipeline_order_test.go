@@ -114,6 +114,21 @@ func TestPipelinedReadsSeeNoOlderStateAfterANewerOne(t *testing.T) {
 	}
 }
 
+func TestPipelinedReadsOfLargeCollections(t *testing.T) {
+	t.Parallel()
+	for _, length := range runLengths {
+		txnRounds(t, fmt.Sprint(length, " reads "), Options{retain: brief}, func(_ *testing.T, c *txnCluster) {
+			keys := numberedKeys(length)
+			for _, key := range keys {
+				c.expect("20", "n1", pushes(key, 0, 20)...)
+			}
+			c.expectEach("20", "n2", onEach(keys, "LLEN"))
+			c.awaitNoClaims()
+			c.expectEach("19", "n3", onEach(keys, "LINDEX", "-1"))
+		})
+	}
+}
+
 // tagRunBy returns a hash tag whose journal has its head on a node.
 func (c *txnCluster) tagRunBy(name string) string {
 	for i := range 1000 {
@@ -307,10 +322,10 @@ func TestUnavailableKeyDoesNotAffectItsNeighbors(t *testing.T) {
 func TestPipelinesKeepTheirOrderWithoutSpaceForATransaction(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
-		const length, valueSize = 16, 4000
+		const length, valueSize = 16, 200 // The node reads them all at once.
 		value := strings.Repeat("v", valueSize)
 		c.someExecutor()
-		c.leaveFree(length * valueSize * 3 / 2)
+		c.leaveFree(length * valueSize * 2)
 		keys := c.farAndNear("k", length)
 		if reply := c.do("n2", msetAll(keys, value)...); !hasCode(reply, "OOM") {
 			t.Fatalf("a transaction returns %s, want OOM", reply)
