@@ -32,9 +32,10 @@ func (r *raw) pipeline(t *testing.T, commands string) string {
 	return strings.Join(replies, " ")
 }
 
-func TestOnlyCommandsOfOneKindRunConcurrently(t *testing.T) {
+// The node has no executor, so commands that keep their order run in turn.
+func TestOnlyCommandsOfOneKindRunConcurrentlyAndOnlyPerKey(t *testing.T) {
 	t.Parallel()
-	for _, test := range []struct{ commands, batches, strict string }{
+	for _, test := range []struct{ commands, perKey, ordered string }{
 		{"GET a;TTL b;MGET c d", "[4]", "[1 1 2]"},
 		{"SET a 1;SETEX b 9 1;SET c 1 EX 9", "[3]", "[1 1 1]"},
 		{"DEL a;UNLINK b", "[2]", "[1 1]"},
@@ -49,12 +50,21 @@ func TestOnlyCommandsOfOneKindRunConcurrently(t *testing.T) {
 		{"SET a 1;GET a;EXPIRE a 9;SET b 1", "[1 1]", "[1 1]"},
 		{"SET a 1;SET b 1;DEL a", "[2 1]", "[1 1 1]"},
 	} {
-		for strict, want := range map[bool]string{false: test.batches, true: test.strict} {
+		for _, mode := range []struct {
+			perKey, strict bool
+			want           string
+		}{
+			{want: test.ordered},
+			{perKey: true, want: test.perKey},
+			{perKey: true, strict: true, want: test.ordered},
+		} {
 			f := newFake(t)
-			dialRaw(t, "tcp", start(t, f, Config{StrictOrder: strict})).pipeline(t, test.commands)
+			s := New(Config{StrictOrder: mode.strict}, f, hclog.NewNullLogger())
+			s.service.PerKeyCommands = mode.perKey
+			dialRaw(t, "tcp", serve(t, s)).pipeline(t, test.commands)
 			f.mu.Lock()
-			if got := fmt.Sprint(f.batches); got != want {
-				t.Errorf("%s, strict %v: batches %s, want %s", test.commands, strict, got, want)
+			if got := fmt.Sprint(f.batches); got != mode.want {
+				t.Errorf("%s, per key %t, strict %t: batches %s, want %s", test.commands, mode.perKey, mode.strict, got, mode.want)
 			}
 			f.mu.Unlock()
 		}

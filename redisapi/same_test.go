@@ -40,10 +40,18 @@ func dialRaw(t *testing.T, network, addr string) *raw {
 
 func (r *raw) send(t *testing.T, args ...string) {
 	t.Helper()
+	r.sendAll(t, [][]string{args})
+}
+
+// sendAll sends a pipeline in one write.
+func (r *raw) sendAll(t *testing.T, commands [][]string) {
+	t.Helper()
 	var b strings.Builder
-	fmt.Fprintf(&b, "*%d\r\n", len(args))
-	for _, arg := range args {
-		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(arg), arg)
+	for _, args := range commands {
+		fmt.Fprintf(&b, "*%d\r\n", len(args))
+		for _, arg := range args {
+			fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(arg), arg)
+		}
 	}
 	if _, err := io.WriteString(r, b.String()); err != nil {
 		t.Fatal(err)

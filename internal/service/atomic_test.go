@@ -17,10 +17,10 @@ func TestRouteOfPlainCommandsOnSeveralKeys(t *testing.T) {
 	usual := open(t, n)
 	cache := open(t, n)
 	cache.PerKeyCommands = true
-	atLimit := "DEL" + strings.Repeat(" k", maxAtomicKeys)
+	large := "MGET" + strings.Repeat(" k", maxLossyKeys+1)
 	for want, lines := range map[Route][]string{
-		AllKeys: {"MGET a b", "MSET a 1 b 2", "DEL a b", "UNLINK a b", "EXISTS a a", "TOUCH a b", "LCS a b LEN", atLimit},
-		PerKey:  {"MGET a", "MSET a 1", "DEL a", "SET a 1 EX 1", "LMOVE a a LEFT LEFT", "SUNION a a", atLimit + " k"},
+		AllKeys: {"MGET a b", "MSET a 1 b 2", "DEL a b", "UNLINK a b", "EXISTS a a", "TOUCH a b", "LCS a b LEN", large},
+		PerKey:  {"MGET a", "MSET a 1", "DEL a", "SET a 1 EX 1", "LMOVE a a LEFT LEFT", "SUNION a a"},
 	} {
 		for _, line := range lines {
 			call := callOf(line)
@@ -31,6 +31,19 @@ func TestRouteOfPlainCommandsOnSeveralKeys(t *testing.T) {
 			if got := cache.Route(&job); got != PerKey {
 				t.Errorf("%.20s with PerKeyCommands: got %v", line, got)
 			}
+		}
+	}
+}
+
+func TestOnlyLargeCommandsRunPerKeyOnALossyStore(t *testing.T) {
+	t.Parallel()
+	s := open(t, withExecutor{newFakeNode()})
+	s.Transactions = txn.New(txn.Config{Lossy: true})
+	s.Transactions.Attach(enabled{})
+	for keys, want := range map[int]Route{maxLossyKeys: AllKeys, maxLossyKeys + 1: PerKey} {
+		call := callOf("MGET" + strings.Repeat(" k", keys))
+		if got := s.Route(&Job{Data: call.Data, Args: call.Args}); got != want {
+			t.Errorf("%d keys: got %v, want %v", keys, got, want)
 		}
 	}
 }
