@@ -44,8 +44,11 @@ type state struct {
 	// logged marks the keys whose committed value is only in the journal.
 	logged [keys]bool
 	clock  uint8
-	// existed has a bit for each pair of values that the keys have had since the first read.
+	// existed has a bit for each pair of values that the keys have had since the first read. For ordered reads, the
+	// first key may have had its value earlier than the second.
 	existed uint64
+	// firstKeyHad has a bit for each value of the first key since then. Only ordered reads use it.
+	firstKeyHad uint8
 
 	first [keys]entry
 	reads [keys]uint8
@@ -69,12 +72,14 @@ func (s *state) store(key int, e entry) {
 }
 
 // Check explores all executions, and returns a counterexample if there is one.
-func Check(flaw Flaw) error {
+func Check(flaw Flaw) error { return explore(flaw, false) }
+
+func explore(flaw Flaw, ordered bool) error {
 	_, err := search.Space[state, state, string]{
 		Initial: []state{{}},
 		Key:     func(s *state) state { return *s },
 		Expand: func(s *state, emit func(*state, string)) error {
-			return expansion{from: s, flaw: flaw, emit: emit}.run()
+			return expansion{from: s, flaw: flaw, ordered: ordered, emit: emit}.run()
 		},
 	}.Check()
 	return err
@@ -82,9 +87,10 @@ func Check(flaw Flaw) error {
 
 // expansion emits the successors of one state.
 type expansion struct {
-	from *state
-	flaw Flaw
-	emit func(*state, string)
+	from    *state
+	flaw    Flaw
+	ordered bool
+	emit    func(*state, string)
 }
 
 func (x expansion) step(name string, change func(*state)) {
@@ -92,6 +98,9 @@ func (x expansion) step(name string, change func(*state)) {
 	change(&next)
 	if next.reads != [keys]uint8{} {
 		next.existed |= bitOf(next.visible(0), next.visible(1))
+		if x.ordered {
+			next.noteOrder()
+		}
 	}
 	if next.clock <= maxWrites {
 		x.emit(&next, name)
@@ -102,12 +111,16 @@ func (x expansion) run() error {
 	s := x.from
 	if s.reads == [keys]uint8{2, 2} {
 		if s.existed&bitOf(s.first[0].value, s.first[1].value) == 0 {
-			return fmt.Errorf("the values %d and %d have not existed together", s.first[0].value, s.first[1].value)
+			return fmt.Errorf("no correct reader could get the values %d and %d", s.first[0].value, s.first[1].value)
 		}
 		return nil
 	}
 	for key, name := range [keys]string{"a", "b"} {
-		x.read(key, name)
+		if x.ordered {
+			x.readInOrder(key, name)
+		} else {
+			x.read(key, name)
+		}
 		x.write(key, name)
 	}
 	if s.stored[0].claimed && s.stored[1].claimed {
@@ -127,18 +140,33 @@ func (x expansion) run() error {
 
 // read emits the reader's next step on a key. There is none if the reader would turn to the executor.
 func (x expansion) read(key int, name string) {
+	switch s := x.from; {
+	case !x.usable(s.stored[key]):
+	case s.reads[key] == 0:
+		x.readFirst(key, name)
+	case s.reads[key] == 1:
+		x.validate(key, name)
+	}
+}
+
+// usable reports whether the reader needs no executor for an entry.
+func (x expansion) usable(e entry) bool { return !e.claimed || x.flaw == IgnoreClaims }
+
+// readFirst emits a read of the first round.
+func (x expansion) readFirst(key int, name string) {
+	x.step("read "+name, func(s *state) {
+		s.first[key] = s.stored[key]
+		s.reads[key]++
+	})
+}
+
+// validate emits a read of the second round, if that may begin and finds the key unchanged.
+func (x expansion) validate(key int, name string) {
 	s := x.from
 	found := s.stored[key]
 	mayValidate := s.reads[1-key] > 0 || x.flaw == EarlyValidate
 	unchanged := found == s.first[key] || x.flaw == IgnoreExpiry && found.version == s.first[key].version
-	switch {
-	case found.claimed && x.flaw != IgnoreClaims:
-	case s.reads[key] == 0:
-		x.step("read "+name, func(s *state) {
-			s.first[key] = found
-			s.reads[key]++
-		})
-	case s.reads[key] == 1 && mayValidate && unchanged:
+	if mayValidate && unchanged {
 		x.step("validate "+name, func(s *state) { s.reads[key]++ })
 	}
 }
