@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -360,6 +361,12 @@ func TestBusyExecutorDoesNotMakeABulkLoadRunInTurn(t *testing.T) {
 			busy.repeat(id, func(*rand.Rand, string) {
 				c.accept(through, "MSET", fmt.Sprint("a", id), "1", fmt.Sprint("b", id), "1")
 			})
+		}
+		long, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		for id := range 16 { // These stay in progress, so the executor is never idle between two batches.
+			request := txn.Request{Program: "gated", Args: [][]byte{fmt.Append(nil, "long", id)}}
+			c.running.Go(func() { _, _ = c.process(through).layer.Do(long, request) })
 		}
 		c.Pass(50 * time.Millisecond)
 		if c.process(through).layer.Spare(t.Context(), 0) {
