@@ -202,7 +202,7 @@ func (c *conn) performBatch() {
 	case b.class.route == service.AllKeys:
 		next = c.startAtomic()
 	case len(b.ops) > 1 && b.key == nil && !b.perKey && c.session.Order != service.WithinKey:
-		next = c.startOrdered()
+		next = c.startOrdered().next
 	}
 	var lastErr error // of the last call with operations
 	for i := range c.batch.calls {
@@ -235,37 +235,6 @@ func (c *conn) startAtomic() func(ops int) ([]kv.Op, []node.Reply) {
 		}
 		return results.Next()
 	}
-}
-
-// startOrdered is like startAtomic for commands on one key each. If they run in turn, it sends replies from time to time.
-func (c *conn) startOrdered() func(ops int) ([]kv.Op, []node.Reply) {
-	results := c.session.StartOrdered(c.batch.ops)
-	var flushed time.Time
-	return func(ops int) ([]kv.Op, []node.Reply) {
-		switch {
-		case ops == 0: // The call was rejected or folded.
-			return nil, nil
-		case flushed.IsZero():
-			flushed = time.Now()
-		case results.Exhausted() && c.progress().Sub(flushed) >= maxSilence:
-			c.out.Flush()
-			flushed = time.Now()
-		}
-		return results.Next()
-	}
-}
-
-// pipelineOrder returns the order that the commands on a port keep.
-func (s *Server) pipelineOrder(p port) service.Order {
-	switch {
-	case s.cfg.StrictOrder:
-		return service.AcrossKeys
-	case s.service.PerKeyCommands:
-		return service.WithinKey
-	case p.isCluster():
-		return service.WithinSlot
-	}
-	return service.AcrossKeys
 }
 
 func (c *conn) answer(call *call, ops []kv.Op, replies []node.Reply) {

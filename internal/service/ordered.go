@@ -15,7 +15,7 @@ import (
 //     an executor, the others follow the rules for writes.
 //  2. Writes that would need many turns run as one transaction. Taking effect at once satisfies every order.
 //  3. Other writes run in turn. So do those whose transaction has failed without changing anything, whatever the cause.
-//     Each then has its own outcome, and depends only on its key.
+//     Each then has its own outcome, and depends only on its key; see outage.go.
 
 // minJointTurns is the number of turns from which one transaction is quicker.
 const minJointTurns = 4
@@ -31,6 +31,9 @@ type OrderedResults struct {
 	inTurn  int
 	// validates is set while rule 1 applies, and transacts while rule 2 does.
 	validates, transacts bool
+	// turnBegan is when the wait for the next reply of turn began.
+	turnBegan time.Time
+	outage    outage
 }
 
 // StartOrdered returns the results of planned commands that have one operation each, and that either all read or all
@@ -55,18 +58,26 @@ func (r *OrderedResults) Next() ([]kv.Op, []node.Reply) {
 	r.ops = r.ops[1:]
 	if r.inTurn > 0 {
 		r.inTurn--
-		return r.turn.Next(1)
+		_, reply := r.turn.Next(1)
+		r.outage.note(op[0].Key, reply[0].Err, time.Since(r.turnBegan))
+		r.turnBegan = time.Now()
+		return op, reply
 	}
 	reply := r.replies[:1]
 	r.replies = r.replies[1:]
 	return op, reply
 }
 
+// Abandon fails the remaining operations with an error reply. None of them may have started.
+func (r *OrderedResults) Abandon(err error) { r.replies = failed(r.ops, err) }
+
 // advance starts the first operations, or else rules out one way to do so.
 func (r *OrderedResults) advance() {
 	s := r.s
 	all := s.Order.schedule(r.ops)
 	switch {
+	case r.outage.began():
+		r.advanceInOutage()
 	case all.count == 1:
 		r.startTurn(len(r.ops))
 	case r.validates:
@@ -89,6 +100,16 @@ func returnsData(op kv.Op) bool { return command.ReturnsData(&op) }
 func (r *OrderedResults) startTurn(n int) {
 	r.turn = r.s.Start(r.ops[:n])
 	r.inTurn = n
+	r.turnBegan = time.Now()
+}
+
+// advanceInOutage starts the first operation, or fails it if its key is unavailable.
+func (r *OrderedResults) advanceInOutage() {
+	if err := r.outage.check(r.s, r.ops); err != nil {
+		r.replies = failed(r.ops[:1], err)
+	} else {
+		r.startTurn(1)
+	}
 }
 
 // readValidated applies rule 1.
@@ -119,12 +140,12 @@ func (r *OrderedResults) transact(ops []kv.Op) {
 		r.replies, err = r.s.transactOperations(ops)
 		return err
 	})
-	switch {
-	case err == nil:
-	case ops[0].Verb.IsWrite() && command.MayHaveCommitted(err):
+	if err == nil {
+		return
+	}
+	r.transacts = false
+	if ops[0].Verb.IsWrite() && command.MayHaveCommitted(err) {
 		r.replies = failed(ops, err)
-	default:
-		r.transacts = false
 	}
 }
 

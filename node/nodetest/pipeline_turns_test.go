@@ -1,0 +1,70 @@
+package nodetest
+
+import (
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/txn/format"
+)
+
+// These tests are about pipelined commands that run in turn, and so can start long after they have arrived.
+
+func TestPipelineDoesNotWaitForEachKeyOfAJournalThatIsDown(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ command, reply string }{{"INCR", "1"}, {"GET", "nil"}} {
+		txnRounds(t, test.command+" ", Options{Replicas: 1}, func(t *testing.T, c *txnCluster) {
+			victims := c.majorityOf(format.HeadKey(0))
+			through := namesExcept(three, victims)[0]
+			claimed := c.survivingKeys("claimed", 16, victims)
+			free := c.survivingKeys("free", 16, victims)
+			c.trap.arm(txn.StepCommit, 0, c.Kill)
+			c.do(through, msetAll(claimed, "5")...)
+			c.awaitVictim()
+			c.Pass(gossipNotices)
+
+			var keys []string
+			for i := range claimed {
+				keys = append(keys, claimed[i], free[i])
+			}
+			began := time.Now()
+			got := c.pipeline(through, onEach(keys, test.command)...)
+			if took := time.Since(began); took > 3*format.RequestTimeout {
+				t.Errorf("the pipeline took %v", took)
+			}
+			for pair := range slices.Chunk(got, 2) {
+				if !notExecuted(pair[0]) || pair[1] != test.reply {
+					t.Fatalf("a claimed key and a free one return %q", pair)
+				}
+			}
+		})
+	}
+}
+
+func TestTimeToLiveCountsFromTheTurnOfItsCommand(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Replicas: 1}, func(_ *testing.T, c *txnCluster) {
+		keys := c.farAndNear("k", 2)
+		c.expectEach("OK", "n1", [][]string{{"SET", keys[0], "1"}, {"SET", keys[1], "1", "PX", "40"}})
+		c.expect("1", "n2", "GET", keys[1])
+	})
+}
+
+func TestKilledConnectionStartsNoFurtherTurn(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Replicas: 1}, func(t *testing.T, c *txnCluster) {
+		keys := c.farAndNear("k", 2)
+		var got []string
+		var writing sync.WaitGroup
+		writing.Go(func() { got = c.pipeline("n1", onEach(keys, "SET", "1")...) })
+		c.Pass(farDelay / 5)
+		c.do("n1", "CLIENT", "KILL", "TYPE", "normal")
+		writing.Wait()
+		if got[0] != "OK" || !notExecuted(got[1]) {
+			t.Errorf("the pipeline returns %q", got)
+		}
+		c.expect("nil", "n2", "GET", keys[1])
+	})
+}
