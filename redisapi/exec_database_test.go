@@ -114,8 +114,15 @@ func TestListingsAndFlushesInATransactionNeedTheirPermissions(t *testing.T) {
 	for _, token := range []string{scoped, reader} {
 		c := dialRaw(t, "tcp", addr)
 		c.each(t, "AUTH "+token+";SET app/a 1")
-		const commands = "KEYS *;KEYS app/*;SCAN 0;SCAN 0 MATCH app/*;RANDOMKEY;DBSIZE;FLUSHDB;FLUSHALL;SCRIPT FLUSH;GET app/a"
-		c.wantEach(t, "MULTI;"+commands+";EXEC", "*10 "+c.each(t, commands))
+		const commands = "KEYS *;KEYS app/*;SCAN 0;SCAN 0 MATCH app/*;RANDOMKEY;DBSIZE;SCRIPT FLUSH;GET app/a"
+		c.wantEach(t, "MULTI;"+commands+";EXEC", "*8 "+c.each(t, commands))
+		for _, flush := range []string{"FLUSHDB", "FLUSHALL"} {
+			c.do(t, "MULTI")
+			c.wantReply(t, "-NOPERM", flush)
+			c.do(t, "SET", "app/a", "2")
+			c.wantReply(t, "-EXECABORT", "EXEC")
+			c.wantReply(t, "1", "GET", "app/a")
+		}
 	}
 }
 
