@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	api "github.com/thunderdb/thunderdb/client"
 )
@@ -81,6 +83,7 @@ func (s *search) startRepeatedKeys() workload {
 		readers[id] = &orderReader{load: l, highest: map[string]int{}}
 		l.clients.repeat(id, readers[id].step)
 	}
+	l.clients.repeat(len(readers), l.readWhileWrittenInTurn)
 	return workload{clients: l.clients, verifyRemains: func() {}, verify: func() {
 		for _, key := range l.keys {
 			reply := s.mustAnswer(key.reads[0]...)
@@ -113,6 +116,70 @@ func (l *orderLoad) raise(dice *rand.Rand, keys []risingKey) {
 			return
 		}
 	}
+}
+
+// readWhileWrittenInTurn writes rising numbers to a few new keys, round robin, while other clients pipeline reads of them.
+func (l *orderLoad) readWhileWrittenInTurn(dice *rand.Rand, through string) {
+	const readers, writes = 3, 12
+	keys := make([]string, 2+dice.IntN(2))
+	for i := range keys {
+		keys[i] = fmt.Sprint(l.companion, "/", dice.Uint64())
+	}
+	var written atomic.Bool
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	defer written.Store(true)
+	for range readers {
+		readersDice := rand.New(rand.NewPCG(dice.Uint64(), 0))
+		reading.Go(func() {
+			for range writes {
+				if written.Load() || !l.readInOrder(readersDice, keys) {
+					return
+				}
+			}
+		})
+	}
+	for number := range writes {
+		reply := l.do(through, "SET", keys[number%len(keys)], strconv.Itoa(number))
+		l.expectOutcome("SET", reply)
+		if failed(reply) {
+			return
+		}
+	}
+}
+
+// readInOrder sends one pipeline of GETs for readWhileWrittenInTurn. None may return a number that was overwritten before
+// an earlier reply's number was written. It reports whether all were served.
+func (l *orderLoad) readInOrder(dice *rand.Rand, keys []string) (served bool) {
+	through := l.clients.node(dice, "")
+	if through == "" {
+		return false
+	}
+	var indexes []int
+	var commands [][]string
+	for range drawLength(dice) {
+		index := dice.IntN(len(keys))
+		indexes = append(indexes, index)
+		commands = append(commands, []string{"GET", keys[index]})
+	}
+	replies := l.pipeline(through, commands...)
+	highest := -1
+	for i, reply := range replies {
+		l.expectOutcome("GET", reply)
+		if failed(reply) {
+			continue
+		}
+		number := indexes[i] - len(keys) // That precedes the key's first write.
+		if reply != "nil" {
+			number, _ = strconv.Atoi(reply)
+		}
+		if overwrittenBy := number + len(keys); overwrittenBy <= highest {
+			l.t.Errorf("pipelined GETs of the keys %v of %q return %q, an older state after a newer one", indexes, keys, replies)
+			return false
+		}
+		highest = max(highest, number)
+	}
+	return !slices.ContainsFunc(replies, failed)
 }
 
 // orderReader is one client of an orderLoad.
