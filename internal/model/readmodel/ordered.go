@@ -28,11 +28,11 @@ func (s *state) noteOrder() {
 func (x expansion) readInOrder(key int, name string) {
 	s := x.from
 	leads := key == 0
-	switch {
-	case s.reads[key] == 0:
+	switch s.reads[key] {
+	case 0:
 		x.readFirst(key, name)
 		return
-	case s.reads[key] == 2:
+	case 2:
 		return
 	}
 
