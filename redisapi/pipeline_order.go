@@ -35,13 +35,22 @@ type orderedBatch struct {
 	ops   []kv.Op
 	// wasClosing is set if the connection had already stopped taking commands when the batch started.
 	wasClosing bool
-	// flushed is when the batch started, or last sent replies.
-	flushed time.Time
+	// flushed is when the batch last sent replies, and planned when it last planned its commands. Both begin at its start.
+	flushed, planned time.Time
 }
 
 func (c *conn) startOrdered() *orderedBatch {
 	b := &c.batch
-	return &orderedBatch{c: c, results: c.session.StartOrdered(b.ops), calls: b.calls, ops: b.ops, wasClosing: c.quit.Load(), flushed: time.Now()}
+	now := time.Now()
+	return &orderedBatch{
+		c:          c,
+		results:    c.session.StartOrdered(b.ops),
+		calls:      b.calls,
+		ops:        b.ops,
+		wasClosing: c.quit.Load(),
+		flushed:    now,
+		planned:    now,
+	}
 }
 
 // next returns the results of the next call, which has one operation, or none if it was rejected.
@@ -65,11 +74,16 @@ func (b *orderedBatch) betweenTurns() {
 		b.results.Abandon(errClosing)
 		return
 	}
-	if c.progress().Sub(b.flushed) >= maxSilence {
+	now := c.progress()
+	if now.Sub(b.flushed) >= maxSilence {
 		c.out.Flush()
-		b.flushed = time.Now()
+		now = time.Now()
+		b.flushed = now
 	}
-	b.renewExpiries()
+	if now.Sub(b.planned) >= time.Millisecond { // That is the precision of an expiry.
+		b.renewExpiries()
+		b.planned = now
+	}
 }
 
 // renewExpiries plans the remaining plain writes again, because a time to live counts from now.

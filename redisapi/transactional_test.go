@@ -88,6 +88,7 @@ func (substrate) Room() (free, total int64) { return 0, 0 }
 func (substrate) Enabled() error            { return nil }
 func (substrate) Members() []string         { return []string{"n1"} }
 func (substrate) MajorityUp([]byte) bool    { return true }
+func (substrate) Immediate() bool           { return false }
 func (substrate) Replicas([]byte) []string  { return []string{"n1"} }
 
 func (substrate) Slowness() *slowness.Verdict  { return nil }

@@ -16,6 +16,7 @@ import (
 //  2. Writes that would need many turns run as one transaction. Taking effect at once satisfies every order.
 //  3. Other writes run in turn. So do those whose transaction has failed without changing anything, whatever the cause.
 //     Each then has its own outcome, and depends only on its key; see outage.go.
+//  4. On a single node in memory, a turn needs no round trip. So all commands run in turn there, until one needs an executor.
 
 // minJointTurns is the number of turns from which one transaction is quicker.
 const minJointTurns = 4
@@ -29,18 +30,23 @@ type OrderedResults struct {
 	replies []node.Reply
 	turn    Results
 	inTurn  int
-	// validates is set while rule 1 applies, and transacts while rule 2 does.
-	validates, transacts bool
-	// turnBegan is when the wait for the next reply of turn began.
-	turnBegan time.Time
-	outage    outage
+	// These are set while rules 1, 2 and 4 apply.
+	validates, transacts, immediate bool
+
+	outage outage
 }
 
 // StartOrdered returns the results of planned commands that have one operation each, and that either all read or all
 // write. It performs none yet.
 func (s *Session) StartOrdered(ops []kv.Op) *OrderedResults {
 	enabled := s.Transactions != nil && s.Transactions.Enabled() == nil
-	return &OrderedResults{s: s, ops: ops, validates: enabled && ops[0].Verb == kv.Get, transacts: enabled}
+	return &OrderedResults{
+		s:         s,
+		ops:       ops,
+		validates: enabled && ops[0].Verb == kv.Get,
+		transacts: enabled,
+		immediate: enabled && s.Transactions.Immediate(),
+	}
 }
 
 // Exhausted reports whether Next will have to start further operations.
@@ -57,14 +63,19 @@ func (r *OrderedResults) Next() ([]kv.Op, []node.Reply) {
 	op := r.ops[:1]
 	r.ops = r.ops[1:]
 	if r.inTurn > 0 {
-		r.inTurn--
-		_, reply := r.turn.Next(1)
-		r.outage.note(op[0].Key, reply[0].Err, time.Since(r.turnBegan))
-		r.turnBegan = time.Now()
-		return op, reply
+		return r.nextOfTurn()
 	}
 	reply := r.replies[:1]
 	r.replies = r.replies[1:]
+	return op, reply
+}
+
+func (r *OrderedResults) nextOfTurn() ([]kv.Op, []node.Reply) {
+	r.inTurn--
+	began := time.Now()
+	op, reply := r.turn.Next(1)
+	r.outage.note(op[0].Key, reply[0].Err, began)
+	r.immediate = r.immediate && !r.s.Transactions.Expects(&op[0])
 	return op, reply
 }
 
@@ -73,11 +84,20 @@ func (r *OrderedResults) Abandon(err error) { r.replies = failed(r.ops, err) }
 
 // advance starts the first operations, or else rules out one way to do so.
 func (r *OrderedResults) advance() {
-	s := r.s
-	all := s.Order.schedule(r.ops)
 	switch {
 	case r.outage.began():
 		r.advanceInOutage()
+	case r.immediate:
+		r.startTurn(1)
+	default:
+		r.advanceBy(r.s.Order.schedule(r.ops))
+	}
+}
+
+// advanceBy applies rules 1 to 3, given the schedule of the remaining operations.
+func (r *OrderedResults) advanceBy(all schedule) {
+	s := r.s
+	switch {
 	case all.count == 1:
 		r.startTurn(len(r.ops))
 	case r.validates:
@@ -100,7 +120,6 @@ func returnsData(op kv.Op) bool { return command.ReturnsData(&op) }
 func (r *OrderedResults) startTurn(n int) {
 	r.turn = r.s.Start(r.ops[:n])
 	r.inTurn = n
-	r.turnBegan = time.Now()
 }
 
 // advanceInOutage starts the first operation, or fails it if its key is unavailable.

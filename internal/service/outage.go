@@ -29,9 +29,9 @@ type outage struct {
 
 func (o *outage) began() bool { return o.last != nil }
 
-// note takes the result of an operation on a key.
-func (o *outage) note(key []byte, err error, took time.Duration) {
-	if err == nil {
+// note takes the result of an operation on a key, for which a command has waited since began.
+func (o *outage) note(key []byte, err error, began time.Time) {
+	if err == nil || errors.Is(err, kv.ErrNotFound) {
 		return
 	}
 	code, _ := errclass.Of(err, false)
@@ -43,7 +43,7 @@ func (o *outage) note(key []byte, err error, took time.Duration) {
 	}
 	o.last = command.Rejection(err)
 	o.refusals[string(key)] = o.last
-	o.lost += took
+	o.lost += time.Since(began)
 }
 
 // check returns an error reply if the first of the remaining operations should not be sent.
@@ -73,6 +73,6 @@ func (o *outage) probe(s *Session, ops []kv.Op) {
 		s.fetch.stored = false
 	}()
 	for i, reply := range s.performAll(reads) {
-		o.note(reads[i].Key, reply.Err, 0)
+		o.note(reads[i].Key, reply.Err, time.Now())
 	}
 }

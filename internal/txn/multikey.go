@@ -97,6 +97,9 @@ func (l *Layer) Evicts() bool { return l.cfg.Lossy || l.node.Evicting() != nil }
 // Lossy reports whether the store can drop any entry unnoticed, as Memcached does.
 func (l *Layer) Lossy() bool { return l.cfg.Lossy }
 
+// Immediate reports whether plain operations wait for no replica and no disk, and so are far quicker than transactions.
+func (l *Layer) Immediate() bool { return l.node.Immediate() }
+
 // CountRequests adds operations that have just run atomically to the node's statistics of client requests.
 func (l *Layer) CountRequests(ops int, began time.Time) { l.node.CountRequests(ops, began) }
 

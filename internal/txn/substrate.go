@@ -30,6 +30,7 @@ type Substrate interface {
 
 	Ring() *ring.Ring
 	MajorityUp(key []byte) bool
+	Immediate() bool
 	Slowness() *slowness.Verdict
 	Cache() evict.Cache
 	Evicted(key []byte)
@@ -47,6 +48,9 @@ func (NoNode) Ring() *ring.Ring { return nil }
 
 // MajorityUp returns true.
 func (NoNode) MajorityUp([]byte) bool { return true }
+
+// Immediate returns false.
+func (NoNode) Immediate() bool { return false }
 
 // Slowness returns nil.
 func (NoNode) Slowness() *slowness.Verdict { return nil }

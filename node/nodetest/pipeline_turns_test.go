@@ -68,3 +68,27 @@ func TestKilledConnectionStartsNoFurtherTurn(t *testing.T) {
 		c.expect("nil", "n2", "GET", keys[1])
 	})
 }
+
+func TestSingleNodeInMemoryNeedsNoTransactionForItsOrder(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Nodes: []string{"n1"}, Replicas: 1, nonBlocking: true}, func(t *testing.T, c *txnCluster) {
+		keys := numberedKeys(32)
+		c.expectEach("OK", "n1", onEach(keys, "SET", "1"))
+		c.expectEach("2", "n1", onEach(keys, "INCR"))
+		c.expectEach("2", "n1", onEach(keys, "GET"))
+		c.expectEach("1", "n1", onEach(keys, "DEL"))
+		if commits := c.commits("n1"); commits > 0 {
+			t.Errorf("commands on strings took %d commits", commits)
+		}
+
+		for _, key := range keys {
+			c.expect("20", "n1", pushes(key, 0, 20)...)
+		}
+		c.awaitNoClaims()
+		before := c.commits("n1")
+		c.expectEach("21", "n1", onEach(keys, "RPUSH", "x"))
+		if commits := c.commits("n1") - before; commits > 4 {
+			t.Errorf("commands on large collections took %d commits", commits)
+		}
+	})
+}
