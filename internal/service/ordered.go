@@ -14,8 +14,8 @@ import (
 //  1. Reads are sent together, and validated like those of an MGET. From the first key that has changed or that needs
 //     an executor, the others follow the rules for writes.
 //  2. Writes that would need many turns run as one transaction. Taking effect at once satisfies every order.
-//  3. Other writes run in turn. So do those whose transaction has failed without changing anything, whatever the cause.
-//     Each then has its own outcome, and depends only on its key; see outage.go.
+//  3. Other writes run in turn. So do those on a nearly full store, and those whose transaction has failed without
+//     changing anything, whatever the cause. Each then depends only on its key; see outage.go.
 //  4. On a single node in memory, a turn needs no round trip. So all commands run in turn there, until one needs an executor.
 
 // minJointTurns is the number of turns from which one transaction is quicker.
@@ -155,6 +155,11 @@ func (r *OrderedResults) jointSize() int {
 
 // transact applies rule 2.
 func (r *OrderedResults) transact(ops []kv.Op) {
+	writes := ops[0].Verb.IsWrite()
+	if writes && r.s.Transactions.NearlyFull() {
+		r.transacts = false
+		return
+	}
 	err := r.s.Guard(func() (err error) {
 		r.replies, err = r.s.transactOperations(ops)
 		return err
@@ -163,7 +168,7 @@ func (r *OrderedResults) transact(ops []kv.Op) {
 		return
 	}
 	r.transacts = false
-	if ops[0].Verb.IsWrite() && command.MayHaveCommitted(err) {
+	if writes && command.MayHaveCommitted(err) {
 		r.replies = failed(ops, err)
 	}
 }

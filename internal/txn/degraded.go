@@ -88,7 +88,7 @@ func (l *Layer) OutageWarnings() []client.Fault {
 		State:   client.StateOK,
 		Warning: "executor",
 		What:    what,
-		Do: "Start the members that are down. Meanwhile commands on one key work on available keys. " +
+		Do: "Start the members that are down. Meanwhile commands on one key work on available keys, unless such a journal was using them. " +
 			"MSET and MGET fail if no other journal can run them, and DEL is then atomic only per key.",
 	}}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
+	"github.com/thunderdb/thunderdb/internal/txn/journal"
 	"github.com/thunderdb/thunderdb/internal/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
@@ -93,6 +94,12 @@ func MultiKeyReplies(ops []kv.Op, answer Answer) []node.Reply {
 
 // Evicts reports whether this node's store evicts keys when it is full.
 func (l *Layer) Evicts() bool { return l.cfg.Lossy || l.node.Evicting() != nil }
+
+// NearlyFull reports whether transactions could take this node's store into its reserve, which plain writes leave alone.
+func (l *Layer) NearlyFull() bool {
+	free, total := l.node.Room()
+	return int(free) < journal.Margin(int(total)) && !l.Evicts()
+}
 
 // Lossy reports whether the store can drop any entry unnoticed, as Memcached does.
 func (l *Layer) Lossy() bool { return l.cfg.Lossy }

@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -89,6 +90,21 @@ func TestSingleNodeInMemoryNeedsNoTransactionForItsOrder(t *testing.T) {
 		c.expectEach("21", "n1", onEach(keys, "RPUSH", "x"))
 		if commits := c.commits("n1") - before; commits > 4 {
 			t.Errorf("commands on large collections took %d commits", commits)
+		}
+	})
+}
+
+func TestPipelinesLeaveTheReserveOfANearlyFullStoreAlone(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", fullStores, func(t *testing.T, c *txnCluster) {
+		executor, _ := c.someExecutor()
+		value := strings.Repeat("v", 4000)
+		keys := numberedKeys(2000)
+		c.untilFull(func(n int) []string { return []string{"SET", keys[n], value} })
+		before := c.commits(executor)
+		c.expectEach("OK", "n1", onEach(keys[:32], "SET", "short"))
+		if commits := c.commits(executor) - before; commits > 0 {
+			t.Errorf("the pipeline took %d commits", commits)
 		}
 	})
 }

@@ -155,6 +155,9 @@ func (e *SpaceEstimate) Scarce() bool {
 	return m != nil && m.free < min(m.total/4, maxMargin)
 }
 
+// Margin returns the free bytes below which a store of some size is too full for estimates.
+func Margin(total int) int { return min(total/8, maxMargin) }
+
 // Admit returns an error if a request may not grow the stores by some bytes. pending is the growth of its batch so
 // far, and shrinks says that the request also removes something.
 func (e *SpaceEstimate) Admit(growth, pending int, shrinks bool) error {
@@ -164,7 +167,7 @@ func (e *SpaceEstimate) Admit(growth, pending int, shrinks bool) error {
 	}
 	need := 2 * (growth + pending) // the journal holds a second copy until the write-back
 	free := m.free - max(0, e.Grown-m.settled)
-	margin := min(m.total/8, maxMargin)
+	margin := Margin(m.total)
 	evicts := e.cfg.Node.Evicting() != nil
 	if evicts {
 		// Plain writes may have taken space since the measurement. The members of a cache fill up alike.
