@@ -13,13 +13,16 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// docs/design/requests.md states this, and has the result.
-const multikeyClients = 24
+// docs/design/requests.md states these, and has the result.
+const (
+	multikeyClients = 24
+	multikeyRounds  = 3
+)
 
 // multikeyCommand compares atomic commands and ordered pipelines on random keys with --redis-per-key, each on three disk nodes.
 func multikeyCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	program := programFlag(flags)
-	length := flags.Duration("time", 5*time.Second, "the length of one measurement")
+	length := flags.Duration("time", 3*time.Second, "the length of one measurement")
 	return func(ctx context.Context, r *report) error {
 		if *length <= 0 {
 			return errors.New("--time must be above 0")
@@ -69,14 +72,15 @@ func compareMultikey(ctx context.Context, r *report, both []*cluster, length tim
 	}
 	r.table("", "", "per second", "with `--redis-per-key`", "times the CPU")
 	for _, load := range multikeyLoads() {
-		var costs [2]pipelineCost
-		for i, c := range both {
-			var err error
-			if costs[i], err = c.measurePipelines(ctx, length, load.next); err != nil {
-				return fmt.Errorf("%s: %s: %w", c.name, load.name, err)
+		var ordinary, perKey pipelineCost
+		for range multikeyRounds {
+			for i, cost := range []*pipelineCost{&ordinary, &perKey} {
+				if err := both[i].measurePipelines(ctx, length, load.next, cost); err != nil {
+					return fmt.Errorf("%s: %s: %w", both[i].name, load.name, err)
+				}
 			}
 		}
-		r.row(load.name, fmt.Sprintf("%.0f | %.0f | %.1f", costs[0].rate, costs[1].rate, costs[0].cpu/costs[1].cpu))
+		r.row(load.name, fmt.Sprintf("%.0f | %.0f | %.1f", ordinary.rate(), perKey.rate(), ordinary.cpuEach()/perKey.cpuEach()))
 	}
 	return nil
 }
@@ -108,19 +112,22 @@ func onRandomKeys(name string, count int) args {
 	return command
 }
 
-// pipelineCost has the pipelines per second, and the CPU seconds that all nodes use for one.
-type pipelineCost struct{ rate, cpu float64 }
+// pipelineCost has the totals of some measurements. cpu is the seconds of all nodes, including the work that follows.
+type pipelineCost struct{ pipelines, seconds, cpu float64 }
 
-// measurePipelines sends the pipelines that next returns through all nodes. The CPU time includes the work that follows.
-func (c *cluster) measurePipelines(ctx context.Context, length time.Duration, next func() []args) (cost pipelineCost, err error) {
-	err = withConnections(c, multikeyClients, c.nodes, connectRESP, func(all []*respClient) error {
-		var sent float64
-		seconds, err := c.cpuDuring(func() (err error) {
-			cost.rate, sent, err = repeat(ctx, multikeyClients, length, func(i int) error { return all[i].pipeline(next()...) })
+func (p *pipelineCost) rate() float64    { return p.pipelines / p.seconds }
+func (p *pipelineCost) cpuEach() float64 { return p.cpu / p.pipelines }
+
+// measurePipelines sends the pipelines that next returns through all nodes, and adds to cost.
+func (c *cluster) measurePipelines(ctx context.Context, length time.Duration, next func() []args, cost *pipelineCost) error {
+	return withConnections(c, multikeyClients, c.nodes, connectRESP, func(all []*respClient) error {
+		cpu, err := c.cpuDuring(func() error {
+			rate, sent, err := repeat(ctx, multikeyClients, length, func(i int) error { return all[i].pipeline(next()...) })
+			cost.pipelines += sent
+			cost.seconds += sent / rate
 			return cmp.Or(err, c.awaitIdle(ctx))
 		})
-		cost.cpu = seconds / sent
+		cost.cpu += cpu
 		return err
 	})
-	return cost, err
 }
