@@ -35,12 +35,6 @@ func (c *volumeCluster) mget(_ context.Context, to client) error {
 	})
 }
 
-func (c *volumeCluster) setPipeline(_ context.Context, to client) error {
-	return c.unused.single.use(batchSize, func(keys []string) error {
-		return to.(respDocuments).pipeline(each(keys, func(key string) args { return args{"SET", key, c.documents.body(key)} })...)
-	})
-}
-
 func (c *volumeCluster) mset(_ context.Context, to client) error {
 	return c.unused.single.use(batchSize, func(keys []string) error {
 		mset := args{"MSET"}

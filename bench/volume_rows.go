@@ -43,7 +43,6 @@ func volumeRows() []volumeRow {
 		{"a folder of ten with values, ms", oneClient(overHTTP, (*volumeCluster).listFolder), nil},
 		{"a sorted page of 1,000 names, ms", oneClient(overHTTP, (*volumeCluster).listPage), nil},
 		{"PUT, 50 clients, per second", manyClients((*volumeCluster).put), operationsPer("PUT")},
-		{"a pipeline of 100 `SET`, ms", oneClient(overRESP, (*volumeCluster).setPipeline), nil},
 		{"`MSET` of 100 keys, ms", oneClient(overRESP, (*volumeCluster).mset), nil},
 		{"an import that replaces 20,000 keys, seconds", (*volumeCluster).replaceKeys, []volumeFigure{{"KB read per imported key and node", kbRead}}},
 	}
