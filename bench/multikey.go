@@ -51,7 +51,9 @@ func multikeyLoads() (loads []multikeyLoad) {
 	}
 	for _, p := range pipelined {
 		for _, count := range sizes {
-			next := func() []args { return each(make([]args, count), func(args) args { return p.command(rand.IntN(keyCount)) }) }
+			next := func() []args {
+				return each(make([]args, count), func(args) args { return p.command(rand.IntN(keyCount)) })
+			}
 			loads = append(loads, multikeyLoad{fmt.Sprintf("a pipeline of %d `%s`", count, p.name), next})
 		}
 	}
