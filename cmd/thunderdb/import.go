@@ -12,6 +12,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/jsonfile"
 	"github.com/thunderdb/thunderdb/internal/migrate"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 )
@@ -148,7 +149,7 @@ func (i *importer) source(name, format string, tls tlsconn.CertFiles, stdin io.R
 		return func(ctx context.Context) error { return i.fromRedis(ctx, redis) }, err
 	case tls != (tlsconn.CertFiles{}):
 		return nil, errSourceTLS
-	case hasRecords && (formatOf(base, format) != client.NDJSON || format == string(ingest.Object)):
+	case hasRecords && (formatOf(base, format) != client.NDJSON || format == string(jsonfile.Object)):
 		return nil, usageError{fmt.Errorf("--records selects a list in JSON, and does not apply to --format %s", format)}
 	case !hasLayout:
 	case format == "text", namesContent(format), formatOf(base, format) == formatRDB:

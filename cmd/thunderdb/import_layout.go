@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/jsonfile"
 )
 
 // importLayout is what the flags say about the records of a file.
@@ -53,7 +54,7 @@ func (l importLayout) forJSON(explicit bool) jsonSelection {
 	if !onlyColumns || byNumber && !explicit {
 		return jsonSelection{}
 	}
-	fields := ingest.Fields{Key: l.template, Value: l.ValueColumn}
+	fields := jsonfile.Fields{Key: l.template, Value: l.ValueColumn}
 	if l.KeyColumn != "" {
 		fields.Key = ingest.Column(l.KeyColumn)
 	}

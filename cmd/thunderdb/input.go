@@ -18,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/charset"
 	"github.com/thunderdb/thunderdb/internal/collection/rdb"
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/jsonfile"
 )
 
 // input reads the decompressed content of a file, or of standard input, for import.
@@ -35,11 +36,11 @@ type input struct {
 	delimiter byte   // implied by the file name; 0 to detect it
 	unit      string // what positions in error reports count: "line" or "record"
 
-	converter *ingest.Converter // nil unless the file is JSON of another store
-	doubt     string            // a warning that the input may be in another format, or ""
+	converter *jsonfile.Converter // nil unless the file is JSON of another store
+	doubt     string              // a warning that the input may be in another format, or ""
 
 	selected  jsonSelection
-	shape     *ingest.Shape     // nil unless the input is JSON
+	shape     *jsonfile.Shape   // nil unless the input is JSON
 	selection *ingest.Selection // nil unless the flags select the key
 }
 
@@ -190,7 +191,7 @@ func formatOf(name, word string) client.Format {
 	switch word {
 	case "csv", "tsv":
 		return client.CSV
-	case "ndjson", "jsonl", "json", string(ingest.Object), string(ingest.Consul), string(ingest.Etcd):
+	case "ndjson", "jsonl", "json", string(jsonfile.Object), string(jsonfile.Consul), string(jsonfile.Etcd):
 		return client.NDJSON
 	case "rdb":
 		return formatRDB

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/jsonfile"
 )
 
 // importAdvice says how to import JSON that the flags do not fit.
@@ -44,9 +45,9 @@ func (in *input) adviceOnResult(stored, failed int64, err error) *importAdvice {
 	switch {
 	case in.shape == nil:
 		return nil
-	case errors.Is(err, ingest.ErrNoList) && len(in.shape.Sample) == 0:
+	case errors.Is(err, jsonfile.ErrNoList) && len(in.shape.Sample) == 0:
 		return cmp.Or(in.keyedAdvice(in.shape.KeyedAtRecords()), in.listAdvice())
-	case stored == 0 && in.converter == nil && (err == nil && failed > 0 || errors.Is(err, ingest.ErrLargeObject)):
+	case stored == 0 && in.converter == nil && (err == nil && failed > 0 || errors.Is(err, jsonfile.ErrLargeObject)):
 		return in.adviceOnRejection()
 	case err != nil:
 		return nil
@@ -56,7 +57,7 @@ func (in *input) adviceOnResult(stored, failed int64, err error) *importAdvice {
 			return a
 		}
 		return in.wholeListAdvice()
-	case in.shape.Content == ingest.Object:
+	case in.shape.Content == jsonfile.Object:
 		return in.wholeListAdvice()
 	}
 	return nil
@@ -81,17 +82,17 @@ func (in *input) adviceOnRejection() *importAdvice {
 	isSingle := len(shape.Sample) == 1 && !shape.Framing.IsList()
 	hasPages := len(shape.MainList()) > 1 && shape.Sample.LikelyKey() == nil
 	var lists *importAdvice
-	if shape.Framing != ingest.InWrapper && (isSingle || hasPages) {
+	if shape.Framing != jsonfile.InWrapper && (isSingle || hasPages) {
 		lists = in.listAdvice()
 	}
 	key := in.selected.Key
 	if key == nil {
-		if lists == nil && shape.Content == ingest.Rows {
+		if lists == nil && shape.Content == jsonfile.Rows {
 			return in.keyAdvice()
 		}
 		return lists
 	}
-	var keyed *ingest.Keyed
+	var keyed *jsonfile.Keyed
 	if isSingle {
 		keyed = shape.MainKeyed()
 	}
@@ -115,12 +116,12 @@ func (in *input) formatAdvice() *importAdvice {
 	a := &importAdvice{flags: keyFlags(nil)}
 	a.flags["value-column"] = ""
 	switch content := in.shape.Content; {
-	case content == ingest.Consul, content == ingest.ConsulEntries:
+	case content == jsonfile.Consul, content == jsonfile.ConsulEntries:
 		a.text = in.name + " looks like an export of Consul, whose values are base64; only --format consul decodes them"
-		return a.withFormat(string(ingest.Consul))
-	case content == ingest.Etcd, content == ingest.EtcdEntries:
+		return a.withFormat(string(jsonfile.Consul))
+	case content == jsonfile.Etcd, content == jsonfile.EtcdEntries:
 		a.text = in.name + " looks like an export of etcd, whose keys and values are base64; only --format etcd decodes them"
-		return a.withFormat(string(ingest.Etcd))
+		return a.withFormat(string(jsonfile.Etcd))
 	case in.selected.Key != nil && in.shape.Sample.IsExport():
 		a.text = in.name + " looks like an export of ThunderDB; it keeps its TTLs, databases and types only if no key is selected"
 		return a.withFormat("json")
@@ -159,9 +160,9 @@ func (in *input) listAdvice() *importAdvice {
 		a.text += ", and --format object as a single value"
 	}
 	key := in.selected.Key
-	at := slices.IndexFunc(lists, func(l ingest.List) bool { return key == nil || l.Sample.Fits(key) })
+	at := slices.IndexFunc(lists, func(l jsonfile.List) bool { return key == nil || l.Sample.Fits(key) })
 	if at < 0 {
-		at = slices.IndexFunc(lists, func(l ingest.List) bool { return in.nestedFlags(l.Sample) != nil })
+		at = slices.IndexFunc(lists, func(l jsonfile.List) bool { return in.nestedFlags(l.Sample) != nil })
 	}
 	mayMeanAnother := in.shape.IsPartial && in.selected.records != ""
 	if at < 0 || lists[at].Path == "" || mayMeanAnother {
@@ -172,10 +173,10 @@ func (in *input) listAdvice() *importAdvice {
 	case key != nil:
 		maps.Copy(a.flags, in.nestedFlags(sample))
 	case sample.StartsWithRecord():
-	case sample.Content() == ingest.ConsulEntries:
-		a.flags["format"] = string(ingest.Consul)
-	case sample.Content() == ingest.EtcdEntries:
-		a.flags["format"] = string(ingest.Etcd)
+	case sample.Content() == jsonfile.ConsulEntries:
+		a.flags["format"] = string(jsonfile.Consul)
+	case sample.Content() == jsonfile.EtcdEntries:
+		a.flags["format"] = string(jsonfile.Etcd)
 	default:
 		a.text += "; the largest has " + sample.Fields()
 		a.flags = likelyKeyFlags(sample)
@@ -186,7 +187,7 @@ func (in *input) listAdvice() *importAdvice {
 
 // nestedFlags returns the flags that reach the selected fields if some are one level down in the objects. Otherwise it
 // returns nil.
-func (in *input) nestedFlags(sample ingest.Sample) map[string]string {
+func (in *input) nestedFlags(sample jsonfile.Sample) map[string]string {
 	if in.selected.Key == nil {
 		return nil
 	}
@@ -200,7 +201,7 @@ func (in *input) nestedFlags(sample ingest.Sample) map[string]string {
 }
 
 // likelyKeyFlags selects the identifier of the objects, or leaves the choice to the user.
-func likelyKeyFlags(sample ingest.Sample) map[string]string {
+func likelyKeyFlags(sample jsonfile.Sample) map[string]string {
 	if key := sample.LikelyKey(); key != nil {
 		return keyFlags(key)
 	}

@@ -8,12 +8,12 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/rawjson"
-	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/jsonfile"
 )
 
 // keyedAdvice returns the pipeline that imports the members of an object as records. It returns nil if k is nil, or if
 // the selected fields do not fit them.
-func (in *input) keyedAdvice(k *ingest.Keyed) *importAdvice {
+func (in *input) keyedAdvice(k *jsonfile.Keyed) *importAdvice {
 	if k == nil {
 		return nil
 	}
@@ -29,7 +29,7 @@ func (in *input) keyedAdvice(k *ingest.Keyed) *importAdvice {
 	switch fields := in.selected.Fields; {
 	case fields.Key == nil:
 		a.text += "; to store each under its name, select that object with jq"
-		a.flags["format"] = string(ingest.Object)
+		a.flags["format"] = string(jsonfile.Object)
 	case k.HasFields(fields):
 		a.text += "; list them with jq"
 		filters = append(filters, ".[]")

@@ -6,35 +6,35 @@ import (
 	"math"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/jsonfile"
 )
 
 // jsonSelection is what the flags select if the input is JSON.
 type jsonSelection struct {
-	ingest.Fields        // If it has a Key, the input is a list of any objects.
-	records       string // the path of that list, or ""
+	jsonfile.Fields        // If it has a Key, the input is a list of any objects.
+	records         string // the path of that list, or ""
 }
 
 // readJSON makes in read its JSON as NDJSON records. format is the value of --format or the file's extension. It is ""
 // if only the content suggests JSON.
 func (in *input) readJSON(format string) error {
 	in.format = client.NDJSON
-	named := ingest.Content(format)
-	in.shape, in.Reader = ingest.DetectShape(in.Reader, ingest.ShapeOptions{
+	named := jsonfile.Content(format)
+	in.shape, in.Reader = jsonfile.DetectShape(in.Reader, jsonfile.ShapeOptions{
 		Records:    in.selected.records,
 		NDJSON:     format == "ndjson" || format == "jsonl",
 		AnyObjects: in.selected.Key != nil || namesContent(format),
-		Slow:       in.size < 0 && named != ingest.Object,
-		IsKnown:    named == ingest.Consul || named == ingest.Etcd,
+		Slow:       in.size < 0 && named != jsonfile.Object,
+		IsKnown:    named == jsonfile.Consul || named == jsonfile.Etcd,
 	})
-	if in.shape.Framing != ingest.InLines {
+	if in.shape.Framing != jsonfile.InLines {
 		in.unit = "record"
 	}
 	switch shape := in.shape; {
 	case in.selected.Key != nil:
-		in.selection = ingest.SelectObjects(in.Reader, shape, in.selected.Fields)
+		in.selection = jsonfile.Select(in.Reader, shape, in.selected.Fields)
 		in.Reader = in.selection
-	case named == ingest.Object:
+	case named == jsonfile.Object:
 		in.convert(named)
 		return in.checkMerge()
 	case namesContent(format):
@@ -58,15 +58,15 @@ func (in *input) readJSON(format string) error {
 
 // namesContent reports whether a value of --format is JSON that does not consist of records.
 func namesContent(format string) bool {
-	content := ingest.Content(format)
-	return content == ingest.Object || content == ingest.Consul || content == ingest.Etcd
+	content := jsonfile.Content(format)
+	return content == jsonfile.Object || content == jsonfile.Consul || content == jsonfile.Etcd
 }
 
-func (in *input) convert(content ingest.Content) {
-	if in.shape.Framing == ingest.InWrapper {
+func (in *input) convert(content jsonfile.Content) {
+	if in.shape.Framing == jsonfile.InWrapper {
 		in.Reader = in.shape.Lines(in.Reader, math.MaxInt64)
 	}
-	in.converter = ingest.Convert(in.Reader, content)
+	in.converter = jsonfile.Convert(in.Reader, content)
 	in.Reader = in.converter
 	in.unit = "record"
 }
@@ -74,7 +74,7 @@ func (in *input) convert(content ingest.Content) {
 // checkMerge returns an error if the input of --format object is a list of objects, which would be misread.
 func (in *input) checkMerge() error {
 	sample := in.shape.Sample
-	inArray := in.shape.Framing == ingest.InArray && len(sample) > 0
+	inArray := in.shape.Framing == jsonfile.InArray && len(sample) > 0
 	some, most := sample.Overwrites()
 	switch {
 	case (most || inArray) && sample.HasKey():

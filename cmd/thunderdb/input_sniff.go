@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/collection/rdb"
-	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/filekind"
 )
 
 const aofAdvice = "start redis-server with it and import the running server, or an RDB file from redis-cli --rdb"
@@ -31,7 +31,7 @@ func sniff(r *bufio.Reader, name string) (isRDB bool, err error) {
 	if aofStart.Match(head) {
 		return false, fmt.Errorf("%s is part of a Redis append-only file (AOF); %s", name, aofAdvice)
 	}
-	if what := ingest.Archive(head); what != "" {
+	if what := filekind.Archive(head); what != "" {
 		return false, fmt.Errorf("%s is not text or an RDB file, but %s; unpack it first", name, what)
 	}
 	return false, nil

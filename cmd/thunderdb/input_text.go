@@ -12,6 +12,8 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/charset"
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/filekind"
+	"github.com/thunderdb/thunderdb/internal/ingest/jsonfile"
 )
 
 // headSize is how much of a file is examined to find its format.
@@ -33,7 +35,7 @@ func (in *input) inspect(name, format string) error {
 	if strings.HasSuffix(base, ".tsv") && bytes.IndexByte(line, '\t') >= 0 {
 		in.delimiter = '\t'
 	}
-	in.looksLikeJSON = ingest.LooksLikeJSON(head)
+	in.looksLikeJSON = jsonfile.LooksLikeJSON(head)
 	assumed := format == "" && in.format == client.Text
 	if ingest.HasCRLineEnds(head) {
 		in.Reader = ingest.ConvertCR(bufio.NewReader(in.Reader))
@@ -45,11 +47,11 @@ func (in *input) inspect(name, format string) error {
 		return in.readJSON("")
 	case !assumed:
 		return nil
-	case ingest.IsTableHeader(string(line)):
+	case filekind.IsTableHeader(string(line)):
 		return looksLike(name, "CSV", "use --format csv")
 	}
 	var read bytes.Buffer
-	kind, certain := ingest.NewLines(io.TeeReader(in.Reader, &read), nil, headSize).DetectKind(base)
+	kind, certain := filekind.Detect(ingest.NewLines(io.TeeReader(in.Reader, &read), nil, headSize), base)
 	in.Reader = io.MultiReader(&read, in.Reader)
 	if certain {
 		return looksLike(name, kind.Name, kind.Advice)

@@ -36,7 +36,7 @@ func (p *Table) skipTo(line int64) error {
 
 // mayBeHeader reports whether a line has the names of the header.
 func (p *Table) mayBeHeader(text string) bool {
-	candidates := delimiters
+	candidates := Delimiters
 	if p.layout.Delimiter != 0 {
 		candidates = string(p.layout.Delimiter)
 	}

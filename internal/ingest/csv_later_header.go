@@ -102,7 +102,7 @@ func (p *Table) checkOtherDelimiters(line int64, piece []byte) {
 	if p.knownSeparator || line > headerSearchLines || len(piece) > maxSearchedHeader {
 		return
 	}
-	if _, isNamed := p.namedHeader(sampleText(piece), delimiters); isNamed {
+	if _, isNamed := p.namedHeader(sampleText(piece), Delimiters); isNamed {
 		p.warnOfLaterHeader(line)
 	}
 }

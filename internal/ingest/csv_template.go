@@ -127,27 +127,27 @@ func findPlaceholder(names []string, wanted string) (int, error) {
 }
 
 // nextRecord reads a row for a Selection.
-func (p *Table) nextRecord(r *record) error {
+func (p *Table) nextRecord(r *Record) error {
 	row, err := p.Next()
-	r.line = row.Line
+	r.Line = row.Line
 	if err != nil {
 		return err
 	}
 	switch {
 	case p.template == nil:
-		r.key = rawjson.AppendEscaped(r.key, row.Key)
+		r.Key = rawjson.AppendEscaped(r.Key, row.Key)
 	case p.placeholders == nil:
 		return fmt.Errorf("found no header above line %d; name its line with --header-line", row.Line)
 	default:
-		r.key, err = p.template.expand(r.key, func(key []byte, placeholder int) ([]byte, error) {
+		r.Key, err = p.template.Expand(r.Key, func(key []byte, placeholder int) ([]byte, error) {
 			return rawjson.AppendEscaped(key, p.field(p.placeholders[placeholder])), nil
 		})
 	}
 	if err == nil && p.valueAt == wholeRow {
-		r.isJSON = true
+		r.IsJSON = true
 		row.Value, err = p.rowObject()
 	}
-	r.value = rawjson.AppendEscaped(r.value, row.Value)
+	r.Value = rawjson.AppendEscaped(r.Value, row.Value)
 	return BadLine(err)
 }
 

@@ -36,7 +36,7 @@ func (p *Table) checkLiteralQuotes(field []byte) {
 	if p.knownSeparator {
 		return
 	}
-	for _, delimiter := range []byte(delimiters) {
+	for _, delimiter := range []byte(Delimiters) {
 		if bytes.Contains(field, []byte{delimiter, '"'}) {
 			p.warnOnce(quoteAfterDelimiter, "line %d has a quote after %q, but is split at commas; import with --delimiter to name the right one", p.line, string(delimiter))
 		}

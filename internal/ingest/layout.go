@@ -236,7 +236,7 @@ func (p *Table) nextFile(line int64, piece []byte) bool {
 		p.declared = line
 		return true
 	}
-	delimiter, ok := p.namedHeader(text, string(p.separator)+delimiters)
+	delimiter, ok := p.namedHeader(text, string(p.separator)+Delimiters)
 	if !ok {
 		return false
 	}

@@ -1,7 +1,7 @@
-// Package ingest splits import files into lines and table rows, in memory that does not grow
+// Package ingest reads the lines, text and tables of import files, in memory that does not grow
 // with the input. The server and the client share it, so both read a file the same way.
 //
-// It also detects a file's format, and converts tables and other JSON to records. A [KeyLog] remembers the keys of the latest lines.
+// A [Selection] converts what it reads to NDJSON records. A [KeyLog] remembers the keys of the latest lines.
 package ingest
 
 import (

@@ -19,5 +19,5 @@ const (
 	MemberMore        = 13
 )
 
-// deletedMember marks a deletion in an incremental export.
-const deletedMember = "deleted"
+// DeletedMember marks a deletion in an incremental export.
+const DeletedMember = "deleted"

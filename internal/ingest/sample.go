@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// sampleRows and sampleBytes limit how far a Table reads ahead to detect its layout.
-	sampleRows  = 20
-	sampleBytes = 64 << 10
+	// SampleRows and SampleBytes limit how far a Table reads ahead to detect its layout.
+	SampleRows  = 20
+	SampleBytes = 64 << 10
 
-	delimiters = ",\t;|" // in order of preference
+	Delimiters = ",\t;|" // in order of preference
 )
 
 // sampleRow is the first line of a non-empty row near the start of a table.
@@ -37,7 +37,7 @@ func (p *Table) sample(rule quoteRule) (rows []sampleRow, named bool) {
 	defer p.lines.rewind(p.lines.number)
 	quoted := false // the last line ended inside quotes
 	apart := false  // an empty row follows the last one
-	for len(rows) < sampleRows && p.lines.held < sampleBytes {
+	for len(rows) < SampleRows && p.lines.held < SampleBytes {
 		piece, ends, err := p.lines.piece()
 		nextFile := len(rows) > 0 && bytes.HasPrefix(piece, []byte(charset.Mark))
 		if err != nil || !ends || nextFile {
@@ -52,13 +52,13 @@ func (p *Table) sample(rule quoteRule) (rows []sampleRow, named bool) {
 			p.skip = p.lines.number
 			continue
 		}
-		if continued || strings.Trim(text, delimiters+"\" \x1a") == "" {
+		if continued || strings.Trim(text, Delimiters+"\" \x1a") == "" {
 			apart = !continued
 			continue
 		}
 		rows = append(rows, sampleRow{line: p.lines.number, text: text, apart: apart})
 		apart = false
-		candidates := delimiters
+		candidates := Delimiters
 		if p.knownSeparator {
 			candidates = string(p.separator)
 		}
@@ -91,20 +91,20 @@ func (p *Table) endsInQuotes(text string, quoted bool, rule quoteRule) bool {
 			quoted = !quoted
 			mayOpen = true
 		} else {
-			mayOpen = c == p.separator || strings.IndexByte(delimiters, c) >= 0
+			mayOpen = c == p.separator || strings.IndexByte(Delimiters, c) >= 0
 		}
 	}
 	return quoted
 }
 
 func sampleText(line []byte) string {
-	return string(bytes.TrimLeft(trimEnd(line[:min(len(line), sampleBytes)]), charset.Mark))
+	return string(bytes.TrimLeft(trimEnd(line[:min(len(line), SampleBytes)]), charset.Mark))
 }
 
 // declaredDelimiter parses a line such as sep=; which spreadsheets put above a table.
 func declaredDelimiter(text string) (byte, bool) {
 	rest, ok := strings.CutPrefix(strings.ToLower(strings.Trim(strings.ReplaceAll(text, " ", ""), `"`)), "sep=")
-	if !ok || len(rest) != 1 || !strings.Contains(delimiters, rest) {
+	if !ok || len(rest) != 1 || !strings.Contains(Delimiters, rest) {
 		return 0, false
 	}
 	return rest[0], true
@@ -130,7 +130,7 @@ func (d Dialect) split(text string, delimiter byte) (cells []string) {
 // against a tab that comes first. So "a;1,5" stays ambiguous, and is rejected later.
 func (d Dialect) guessDelimiter(rows []sampleRow) byte {
 	best, most := byte(','), 0
-	for _, delimiter := range []byte(delimiters) {
+	for _, delimiter := range []byte(Delimiters) {
 		splits, leads := 0, 0
 		for _, row := range rows {
 			if cells := d.split(row.text, delimiter); len(cells) > 1 {

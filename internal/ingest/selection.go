@@ -10,12 +10,6 @@ import (
 // MaxRecordBytes exceeds the largest key and value that a node can be configured to accept.
 const MaxRecordBytes = 65 << 20
 
-// Fields selects the key and the value of each record.
-type Fields struct {
-	Key   *Template
-	Value string // "" selects the whole record
-}
-
 // Selection reads the rows of a table, or arbitrary JSON objects, as NDJSON records. It holds one in memory at a time.
 // Blank lines keep each record on the line that has the number of its row or object.
 type Selection struct {
@@ -26,19 +20,24 @@ type Selection struct {
 
 	lines   *Lines
 	table   *Table              // nil for JSON
-	next    func(*record) error // returns errors like Table.Next
-	record  record
+	next    func(*Record) error // returns errors like Table.Next
+	record  Record
 	repeats *repeats // nil unless they are counted
 	out     bytes.Buffer
 	written int64 // the number of lines written
 	err     error
 }
 
-// record is what a Selection writes. The key and the value are the contents of JSON strings.
-type record struct {
-	line       int64
-	key, value []byte
-	isJSON     bool // the value is a JSON document
+// Record is what a Selection writes. The key and the value are the contents of JSON strings.
+type Record struct {
+	Line       int64
+	Key, Value []byte
+	IsJSON     bool // the value is a JSON document
+}
+
+// NewSelection returns a Selection of the records that next reads from lines. next returns errors like [Table.Next].
+func NewSelection(lines *Lines, next func(*Record) error) *Selection {
+	return &Selection{lines: lines, next: next}
 }
 
 // CountRepeats makes the Selection warn at the end if records replace each other. It must be called before the first Read.
@@ -68,35 +67,35 @@ func (s *Selection) warnOfRepeats() {
 
 func (s *Selection) convert() error {
 	r := &s.record
-	*r = record{key: Reuse(r.key), value: Reuse(r.value)}
+	*r = Record{Key: Reuse(r.Key), Value: Reuse(r.Value)}
 	err := s.next(r)
 	if err != nil && !IsBadLine(err) {
 		return err
 	}
-	for range r.line - s.written - 1 {
+	for range r.Line - s.written - 1 {
 		s.out.WriteByte('\n')
 	}
-	s.written = r.line
+	s.written = r.Line
 	if err != nil {
-		s.Reject(r.line, err)
+		s.Reject(r.Line, err)
 	} else {
 		s.write(r)
 	}
 	return s.out.WriteByte('\n')
 }
 
-func (s *Selection) write(r *record) {
+func (s *Selection) write(r *Record) {
 	s.out.WriteString(`{"key":`)
 	start := s.out.Len()
 	s.out.WriteByte('"')
-	s.out.Write(r.key)
+	s.out.Write(r.Key)
 	s.out.WriteByte('"')
-	if s.repeats != nil && len(r.key) > 0 { // The node rejects an empty key.
+	if s.repeats != nil && len(r.Key) > 0 { // The node rejects an empty key.
 		s.repeats.add(rawjson.Unquote(s.out.Bytes()[start:]))
 	}
 	s.out.WriteString(`,"value":"`)
-	s.out.Write(r.value)
-	if r.isJSON {
+	s.out.Write(r.Value)
+	if r.IsJSON {
 		s.out.WriteString(`","content_type":"application/json`)
 	}
 	s.out.WriteString(`"}`)
@@ -111,10 +110,4 @@ func SelectRows(input io.Reader, layout Layout, dialect Dialect, key *Template) 
 	s.table.template = key
 	s.next = s.table.nextRecord
 	return s
-}
-
-// SelectObjects returns a Selection of JSON that has a shape.
-func SelectObjects(input io.Reader, shape *Shape, fields Fields) *Selection {
-	objects := &objectLines{lines: NewLines(shape.Lines(input, MaxRecordBytes), nil, MaxRecordBytes), fields: fields}
-	return &Selection{lines: objects.lines, next: objects.next}
 }

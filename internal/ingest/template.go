@@ -3,7 +3,7 @@ package ingest
 import (
 	"errors"
 	"fmt"
-	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -67,8 +67,8 @@ func (t *Template) String() string { return t.text }
 // IsColumn reports whether the template is from Column.
 func (t *Template) IsColumn() bool { return t.isColumn }
 
-// expand appends a key as the content of a JSON string. appendField appends the field of a placeholder in the same way.
-func (t *Template) expand(key []byte, appendField func(key []byte, placeholder int) ([]byte, error)) (_ []byte, err error) {
+// Expand appends a key as the content of a JSON string. appendField appends the field of a placeholder in the same way.
+func (t *Template) Expand(key []byte, appendField func(key []byte, placeholder int) ([]byte, error)) (_ []byte, err error) {
 	filled := 0
 	for i := range t.names {
 		key = append(key, t.literals[i]...)
@@ -84,27 +84,18 @@ func (t *Template) expand(key []byte, appendField func(key []byte, placeholder i
 	return append(key, t.literals[len(t.names)]...), nil
 }
 
-// plainName matches names that need no escaping in a suggested template.
-var plainName = regexp.MustCompile(`^[\pL\d_$@.-]{1,80}$`)
+// Names returns the names of the placeholders, which the caller must not change.
+func (t *Template) Names() []string { return t.names }
 
-// appendKey appends the key of an object as the content of a JSON string. A number keeps its spelling. Strings stay
-// undecoded, so that the node sees any invalid escape.
-func (t *Template) appendKey(key []byte, o object) ([]byte, error) {
-	return t.expand(key, func(key []byte, placeholder int) ([]byte, error) {
-		name := t.names[placeholder]
-		value, err := o.get(name, !t.isColumn)
-		switch {
-		case err != nil:
-			return nil, err
-		case rawjson.IsString(value):
-			return append(key, value[1:len(value)-1]...), nil
-		case rawjson.IsNumber(value):
-			return append(key, value...), nil
+// Rename returns a template with other placeholders. It fails if a new name cannot be written in a template.
+func (t *Template) Rename(newName func(string) string) (*Template, error) {
+	escapeBraces := strings.NewReplacer("{", "{{", "}", "}}")
+	var text strings.Builder
+	for i, literal := range t.literals {
+		text.WriteString(escapeBraces.Replace(string(rawjson.Unquote(slices.Concat([]byte(`"`), literal, []byte(`"`))))))
+		if i < len(t.names) {
+			text.WriteString("{" + newName(t.names[i]) + "}")
 		}
-		err = fmt.Errorf("field %q is %.32s, but a key must be a string or a number", name, value)
-		if inner := parseObject(nil, value); len(inner) > 0 && plainName.MatchString(name+string(inner[0].name)) {
-			err = fmt.Errorf("%w; reach into it with --key-template '{%s.%s}'", err, name, inner[0].name)
-		}
-		return nil, err
-	})
+	}
+	return ParseTemplate(text.String())
 }

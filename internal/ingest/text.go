@@ -98,8 +98,8 @@ func findSeparator(line []byte) (found separator, space, tab int) {
 func (t *Text) choose() separator {
 	t.lines.hold()
 	defer t.lines.rewind(t.lines.number)
-	for rows := 0; !t.seen[spaceSeparator] && t.lines.held < sampleBytes; rows++ {
-		if rows >= sampleRows && t.seen[tabSeparator] {
+	for rows := 0; !t.seen[spaceSeparator] && t.lines.held < SampleBytes; rows++ {
+		if rows >= SampleRows && t.seen[tabSeparator] {
 			break
 		}
 		line, ends, err := t.lines.piece()

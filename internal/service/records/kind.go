@@ -4,6 +4,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/collection/rdb"
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/filekind"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -32,13 +33,13 @@ func (c *kindChecker) check() error {
 	if rdb.IsFile(head) || rdb.IsCompressed(head) {
 		return validate.Errorf(client.ErrMediaType, "the input is a Redis or Valkey snapshot; use thunderdb import")
 	}
-	if what := ingest.Archive(head); what != "" {
+	if what := filekind.Archive(head); what != "" {
 		return validate.Errorf(client.ErrMediaType, "the input is %s; unpack it first", what)
 	}
 	if !c.text {
 		return nil
 	}
-	kind, certain := c.lines.DetectKind("")
+	kind, certain := filekind.Detect(c.lines, "")
 	if certain {
 		return validate.Errorf(client.ErrMediaType,
 			"the input looks like %s; %s, or add ?verbatim=true to import the lines as they are", kind.Name, kind.Advice)

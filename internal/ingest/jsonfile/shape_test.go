@@ -1,4 +1,4 @@
-package ingest
+package jsonfile
 
 import (
 	"fmt"
@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 const (
@@ -16,7 +18,7 @@ const (
 
 func TestDetectShape(t *testing.T) {
 	t.Parallel()
-	long := `{"id":"` + strings.Repeat("x", 2*sampleBytes) + `"}`
+	long := `{"id":"` + strings.Repeat("x", 2*ingest.SampleBytes) + `"}`
 	for _, test := range []struct {
 		in      string
 		opts    ShapeOptions

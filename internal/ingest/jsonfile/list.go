@@ -1,20 +1,22 @@
-package ingest
+package jsonfile
 
 import (
 	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/internal/base/rawjson"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 var errNoObject = errors.New("expected a JSON object")
 
 // objectLines selects fields from one JSON object on each line.
 type objectLines struct {
-	lines  *Lines
+	lines  *ingest.Lines
 	fields Fields
 
 	// The current object. Its memory is reused.
@@ -22,20 +24,20 @@ type objectLines struct {
 	object  object
 }
 
-func (l *objectLines) next(r *record) error {
+func (l *objectLines) next(r *ingest.Record) error {
 	line, err := l.lines.Line()
-	for err == nil && Blank(line) {
+	for err == nil && ingest.Blank(line) {
 		line, err = l.lines.Line()
 	}
-	r.line = l.lines.Number()
+	r.Line = l.lines.Number()
 	if err != nil {
 		return err
 	}
-	return BadLine(l.convert(line, r))
+	return ingest.BadLine(l.convert(line, r))
 }
 
 // convert fills r from one object. It passes strings on undecoded, so that the node sees any invalid escape.
-func (l *objectLines) convert(line []byte, r *record) (err error) {
+func (l *objectLines) convert(line []byte, r *ingest.Record) (err error) {
 	if !utf8.Valid(line) {
 		return errors.New("the record is not UTF-8; save the file as UTF-8")
 	}
@@ -48,20 +50,32 @@ func (l *objectLines) convert(line []byte, r *record) (err error) {
 		return errNoObject
 	}
 	l.object = parseObject(l.object[:0], value)
-	r.key, err = l.fields.Key.appendKey(r.key, l.object)
+	r.Key, err = l.object.appendKey(r.Key, l.fields.Key)
 	if err != nil {
 		return err
 	}
 	if l.fields.Value != "" {
-		if value, err = l.object.get(l.fields.Value, !l.fields.Key.isColumn); err != nil {
+		if value, err = l.object.get(l.fields.Value, !l.fields.Key.IsColumn()); err != nil {
 			return err
 		}
 	}
 	if rawjson.IsString(value) {
-		r.value = append(r.value, value[1:len(value)-1]...)
+		r.Value = append(r.Value, value[1:len(value)-1]...)
 		return nil
 	}
-	r.value = rawjson.AppendEscaped(r.value, value)
-	r.isJSON = true
+	r.Value = rawjson.AppendEscaped(r.Value, value)
+	r.IsJSON = true
 	return nil
+}
+
+// Fields selects the key and the value of each record.
+type Fields struct {
+	Key   *ingest.Template
+	Value string // "" selects the whole record
+}
+
+// Select returns a Selection of JSON that has a shape.
+func Select(input io.Reader, shape *Shape, fields Fields) *ingest.Selection {
+	objects := &objectLines{lines: ingest.NewLines(shape.Lines(input, ingest.MaxRecordBytes), nil, ingest.MaxRecordBytes), fields: fields}
+	return ingest.NewSelection(objects.lines, objects.next)
 }

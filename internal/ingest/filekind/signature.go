@@ -1,4 +1,4 @@
-package ingest
+package filekind
 
 import "bytes"
 
@@ -26,13 +26,4 @@ func Archive(head []byte) string {
 		}
 	}
 	return ""
-}
-
-// PeekFirst returns a copy of the start of the next line, without consuming it. Read errors are left
-// for the next read to report.
-func (l *Lines) PeekFirst() []byte {
-	l.hold()
-	defer l.rewind(l.number)
-	piece, _, _ := l.piece()
-	return bytes.Clone(piece[:min(len(piece), sampleBytes)])
 }

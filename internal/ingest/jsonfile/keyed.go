@@ -1,4 +1,4 @@
-package ingest
+package jsonfile
 
 import (
 	"regexp"
@@ -100,7 +100,7 @@ func (k *Keyed) HasLongNumbers() bool {
 // NameField returns the placeholder that the names of the members could fill, because it is all that the records lack.
 // It returns "" if there is none.
 func (k *Keyed) NameField(fields Fields) string {
-	for _, name := range fields.Key.names {
+	for _, name := range fields.Key.Names() {
 		named := Keyed{}
 		for _, o := range k.Sample {
 			named.Sample = append(named.Sample, append(object{{[]byte(name), []byte(`"name"`)}}, o...))

@@ -1,4 +1,4 @@
-package ingest
+package jsonfile
 
 import (
 	"encoding/json"
@@ -10,11 +10,13 @@ import (
 	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/internal/base/rawjson"
+	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/ingesttest"
 )
 
-func selectObjects(in, records string, fields Fields) *Selection {
+func selectObjects(in, records string, fields Fields) *ingest.Selection {
 	shape, input := DetectShape(iotest.OneByteReader(strings.NewReader(in)), ShapeOptions{Records: records, AnyObjects: true})
-	return SelectObjects(input, shape, fields)
+	return Select(input, shape, fields)
 }
 
 var lists = []struct{ in, value, want, wantErr string }{
@@ -47,7 +49,7 @@ var lists = []struct{ in, value, want, wantErr string }{
 func TestListSelectsFieldsAndRejectsByPosition(t *testing.T) {
 	t.Parallel()
 	for _, test := range lists {
-		got, err := readSelection(selectObjects(test.in, "", Fields{Key: Column("id"), Value: test.value}))
+		got, err := ingesttest.Read(selectObjects(test.in, "", Fields{Key: ingest.Column("id"), Value: test.value}))
 		if got != test.want {
 			t.Errorf("%s: got\n%s\nwant\n%s", test.in, got, test.want)
 		}
@@ -74,7 +76,7 @@ func TestOnlyEachObjectOfAnArrayIsLimited(t *testing.T) {
 // Each element of a valid array is either converted or rejected, also inside a wrapper.
 func FuzzList(f *testing.F) {
 	for _, test := range lists {
-		if len(test.in) < sampleBytes { // Minimizing a large input takes minutes.
+		if len(test.in) < ingest.SampleBytes { // Minimizing a large input takes minutes.
 			f.Add(test.in, "{id}", test.value, "data")
 		}
 	}
@@ -85,9 +87,9 @@ func FuzzList(f *testing.F) {
 	f.Add(`{"a":{"x":[1e999],"b":[{"id":{"$oid":"1"}}]}}`, "{id.$oid}", "id", "a.b")
 	f.Fuzz(func(t *testing.T, in, template, value, path string) {
 		describeShape(in, path)
-		key, err := ParseTemplate(template)
+		key, err := ingest.ParseTemplate(template)
 		if err != nil {
-			key = Column(template)
+			key = ingest.Column(template)
 		}
 		var elements []json.RawMessage
 		isArray := json.Unmarshal([]byte(in), &elements) == nil && elements != nil
@@ -103,7 +105,7 @@ func FuzzList(f *testing.F) {
 			}
 		}
 		_, _ = countRecords(t, selectObjects(in, path, Fields{Key: key, Value: value}))
-		_, _ = countRecords(t, SelectRows(strings.NewReader(in), Layout{ValueColumn: value}, Dialect{}, key))
+		_, _ = countRecords(t, ingest.SelectRows(strings.NewReader(in), ingest.Layout{ValueColumn: value}, ingest.Dialect{}, key))
 	})
 }
 
@@ -111,7 +113,7 @@ func FuzzList(f *testing.F) {
 func describeShape(in, path string) {
 	shape, _ := DetectShape(strings.NewReader(in), ShapeOptions{Records: path})
 	shape.MainList()
-	fields := Fields{Key: Column(path)}
+	fields := Fields{Key: ingest.Column(path)}
 	for _, keyed := range []*Keyed{shape.MainKeyed(), shape.KeyedAtRecords()} {
 		if keyed != nil {
 			keyed.HasFields(fields)
@@ -127,7 +129,7 @@ func describeShape(in, path string) {
 }
 
 // countRecords returns the number of records and rejections, and checks that the records are JSON.
-func countRecords(t *testing.T, s *Selection) (count int, err error) {
+func countRecords(t *testing.T, s *ingest.Selection) (count int, err error) {
 	s.Reject = func(int64, error) { count++ }
 	s.Warn = func(string) {}
 	out, err := io.ReadAll(s)
@@ -141,4 +143,14 @@ func countRecords(t *testing.T, s *Selection) (count int, err error) {
 		}
 	}
 	return count, err
+}
+
+func BenchmarkSelect(b *testing.B) {
+	objects := strings.Repeat(`{"id":12345,"name":"Ada Lovelace","town":{"name":"London"},"born":1815}`+"\n", 10000)
+	fields := Fields{Key: ingesttest.Template(b, "users/{id}")}
+	for b.Loop() {
+		if _, err := io.Copy(io.Discard, Select(strings.NewReader(objects), &Shape{}, fields)); err != nil {
+			b.Fatal(err)
+		}
+	}
 }

@@ -1,4 +1,4 @@
-package ingest
+package jsonfile
 
 import (
 	"bufio"
@@ -9,6 +9,7 @@ import (
 	"io"
 
 	"github.com/thunderdb/thunderdb/internal/base/charset"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 // ErrLargeObject is the error for a JSON object that is too large to be a record.
@@ -18,7 +19,7 @@ var errAfterEnd = errors.New("data follows the end-of-file marker Ctrl-Z")
 
 // trimMarks skips the byte order marks at the start of the input, which JSON does not allow.
 func trimMarks(input io.Reader) io.Reader {
-	r := bufio.NewReaderSize(charset.Sticky(input), sampleBytes)
+	r := bufio.NewReaderSize(charset.Sticky(input), ingest.SampleBytes)
 	for {
 		head, _ := r.Peek(len(charset.Mark)) // the next Read repeats any error
 		if string(head) != charset.Mark {
@@ -132,9 +133,9 @@ func unexpectedEnd(err error) error {
 
 // readEnd consumes the rest of the input, and returns io.EOF if it is blank.
 func (f *flattener) readEnd() error {
-	_, err := io.CopyN(&f.end, &f.input, BufferSize)
+	_, err := io.CopyN(&f.end, &f.input, ingest.BufferSize)
 	rest, _ := io.ReadAll(f.unread()) // It is in memory.
-	if !Blank(rest) || len(rest) >= BufferSize {
+	if !ingest.Blank(rest) || len(rest) >= ingest.BufferSize {
 		return errAfterEnd
 	}
 	return err
@@ -149,7 +150,7 @@ func (f *flattener) unread() io.Reader {
 func (f *flattener) nextByte() byte {
 	buffered := f.decoder.Buffered()
 	for next := []byte{0}; ; {
-		if _, err := buffered.Read(next); err != nil || !Blank(next) || next[0] == ctrlZ[0] {
+		if _, err := buffered.Read(next); err != nil || !ingest.Blank(next) || next[0] == ctrlZ[0] {
 			return next[0]
 		}
 	}

@@ -1,4 +1,4 @@
-package ingest
+package jsonfile
 
 import (
 	"encoding/json"

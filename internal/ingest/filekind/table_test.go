@@ -1,9 +1,11 @@
-package ingest
+package filekind
 
 import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 func TestTableIsNotSilentlyReadAsText(t *testing.T) {
@@ -47,7 +49,7 @@ func TestTableIsNotSilentlyReadAsText(t *testing.T) {
 	} {
 		for _, input := range inputs {
 			got := "text"
-			switch kind, certain := NewLines(strings.NewReader(input), nil, 1<<20).DetectKind(""); {
+			switch kind, certain := Detect(ingest.NewLines(strings.NewReader(input), nil, 1<<20), ""); {
 			case certain && kind.Name == "CSV":
 				got = "refusal"
 			case kind != nil && strings.Contains(kind.Doubt(), "--format csv"):
@@ -66,7 +68,7 @@ func TestDetectionWaitsOnlyAfterADelimiterInAKey(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]bool{"sensor 1,2\n": false, "sensor 1,\"2\n": false, "1,Ada Lovelace\n": true} {
 		rest := strings.NewReader("2,Plato\n")
-		NewLines(io.MultiReader(strings.NewReader(line), rest), nil, 1<<20).DetectKind("")
+		Detect(ingest.NewLines(io.MultiReader(strings.NewReader(line), rest), nil, 1<<20), "")
 		if waited := rest.Len() == 0; waited != want {
 			t.Errorf("%q: waited for the next line: %t", line, waited)
 		}

@@ -1,12 +1,14 @@
-package ingest
+package jsonfile
 
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/rawjson"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 // object is the fields of a JSON object, in order and with any duplicates.
@@ -113,22 +115,30 @@ func (o object) describe() string {
 	if len(o) == 0 {
 		return "no fields"
 	}
-	return QuoteNames(len(o), func(i int) string { return string(o[i].name) })
+	return ingest.QuoteNames(len(o), func(i int) string { return string(o[i].name) })
 }
 
-// QuoteNames lists the first of count names, for a message.
-func QuoteNames(count int, name func(int) string) string {
-	const most = 30
-	var names []string
-	for i := range min(most, count) {
-		names = append(names, fmt.Sprintf("%.64q", name(i)))
-	}
-	if count > most {
-		names = append(names, "...")
-	}
-	return strings.Join(names, ", ")
-}
+// plainName matches names that need no escaping in a suggested template.
+var plainName = regexp.MustCompile(`^[\pL\d_$@.-]{1,80}$`)
 
-func quoteAll(names []string) string {
-	return QuoteNames(len(names), func(i int) string { return names[i] })
+// appendKey appends the object's key as the content of a JSON string. A number keeps its spelling. Strings stay
+// undecoded, so that the node sees any invalid escape.
+func (o object) appendKey(key []byte, t *ingest.Template) ([]byte, error) {
+	return t.Expand(key, func(key []byte, placeholder int) ([]byte, error) {
+		name := t.Names()[placeholder]
+		value, err := o.get(name, !t.IsColumn())
+		switch {
+		case err != nil:
+			return nil, err
+		case rawjson.IsString(value):
+			return append(key, value[1:len(value)-1]...), nil
+		case rawjson.IsNumber(value):
+			return append(key, value...), nil
+		}
+		err = fmt.Errorf("field %q is %.32s, but a key must be a string or a number", name, value)
+		if inner := parseObject(nil, value); len(inner) > 0 && plainName.MatchString(name+string(inner[0].name)) {
+			err = fmt.Errorf("%w; reach into it with --key-template '{%s.%s}'", err, name, inner[0].name)
+		}
+		return nil, err
+	})
 }

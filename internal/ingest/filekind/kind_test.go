@@ -1,10 +1,12 @@
-package ingest
+package filekind
 
 import (
 	"io"
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 func TestDetectKind(t *testing.T) {
@@ -75,8 +77,8 @@ func TestDetectKind(t *testing.T) {
 		{"", "fe80:: router\n", ""},
 		{"", "", ""},
 	} {
-		lines := NewLines(iotest.OneByteReader(strings.NewReader(test.in)), nil, 1<<20)
-		kind, certain := lines.DetectKind(test.name)
+		lines := ingest.NewLines(iotest.OneByteReader(strings.NewReader(test.in)), nil, 1<<20)
+		kind, certain := Detect(lines, test.name)
 		if certain != (test.want != "") || certain && !strings.Contains(kind.Name, test.want) {
 			t.Errorf("%s %q: got %+v, want %q", test.name, test.in, kind, test.want)
 		}
@@ -90,7 +92,7 @@ func TestDetectKindReadsOnlyOneLineOfText(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{"a 1\n", "nospace\n"} {
 		rest := strings.NewReader("b 2\n")
-		if kind, _ := NewLines(io.MultiReader(strings.NewReader(line), rest), nil, 1<<20).DetectKind(""); kind != nil || rest.Len() == 0 {
+		if kind, _ := Detect(ingest.NewLines(io.MultiReader(strings.NewReader(line), rest), nil, 1<<20), ""); kind != nil || rest.Len() == 0 {
 			t.Errorf("%q: got %+v with %d bytes left", line, kind, rest.Len())
 		}
 	}

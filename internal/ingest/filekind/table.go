@@ -1,9 +1,11 @@
-package ingest
+package filekind
 
 import (
 	"encoding/csv"
 	"regexp"
 	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 // A table is told from text by its first rows:
@@ -34,45 +36,44 @@ func IsTableHeader(line string) bool {
 }
 
 // detectTable returns how likely the input is a table. It consumes no line.
-func (l *Lines) detectTable() verdict {
-	rows := l.firstRows()
+func detectTable(l *ingest.Lines) verdict {
+	rows := firstRows(l)
 	best := unlikely
 	if len(rows) > 0 && IsTableHeader(rows[0]) {
 		best = possible
 	}
-	for _, delimiter := range delimiters {
+	for _, delimiter := range ingest.Delimiters {
 		best = max(best, tableVerdict(rows, delimiter))
 	}
 	return best
 }
 
 // firstRows returns a sample without blank lines and comments. The lines of a quoted field are joined.
-func (l *Lines) firstRows() (rows []string) {
-	l.hold()
-	defer l.rewind(l.number)
+func firstRows(l *ingest.Lines) (rows []string) {
 	var row strings.Builder
 	quoted := false
 	wait := true
-	for len(rows) < sampleRows && l.held < sampleBytes && (wait || l.Ready()) {
-		piece, ends, err := l.piece()
-		if err != nil || !ends {
+	for line, ends := range l.Ahead() {
+		if !ends {
 			break
 		}
-		line := sampleText(piece)
 		oddQuotes := strings.Count(line, `"`)%2 == 1
 		switch {
 		case quoted:
 			quoted = !oddQuotes
-		case Blank([]byte(line)), strings.HasPrefix(line, "# "):
+		case ingest.Blank([]byte(line)), strings.HasPrefix(line, "# "):
 			continue
 		default:
 			quoted = oddQuotes && openField.MatchString(line)
-			wait = strings.ContainsAny(textKey(line), delimiters)
+			wait = strings.ContainsAny(textKey(line), ingest.Delimiters)
 		}
 		row.WriteString(line)
 		if !quoted {
 			rows = append(rows, row.String())
 			row.Reset()
+		}
+		if len(rows) == ingest.SampleRows || !wait && !l.Ready() {
+			break
 		}
 	}
 	if quoted {

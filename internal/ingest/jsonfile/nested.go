@@ -1,13 +1,9 @@
-package ingest
+package jsonfile
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/dustin/go-humanize/english"
-
-	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 )
 
 // This file finds selected fields that are one level below where they were expected, to name them in advice.
@@ -55,7 +51,7 @@ func (s Sample) Locate(fields Fields) (_ Fields, ok bool) {
 	if s[0].gives(fields) {
 		return fields, true
 	}
-	key, err := fields.Key.rename(s[0].pathOf)
+	key, err := fields.Key.Rename(s[0].pathOf)
 	if err != nil {
 		return fields, false
 	}
@@ -68,22 +64,9 @@ func (s Sample) Locate(fields Fields) (_ Fields, ok bool) {
 
 // gives reports whether the object has a key and a value in the fields.
 func (o object) gives(fields Fields) bool {
-	_, err := fields.Key.appendKey(nil, o)
+	_, err := o.appendKey(nil, fields.Key)
 	if err == nil && fields.Value != "" {
-		_, err = o.get(fields.Value, !fields.Key.isColumn)
+		_, err = o.get(fields.Value, !fields.Key.IsColumn())
 	}
 	return err == nil
-}
-
-// rename returns a template with other placeholders. It fails if a new name cannot be written in a template.
-func (t *Template) rename(newName func(string) string) (*Template, error) {
-	escapeBraces := strings.NewReplacer("{", "{{", "}", "}}")
-	var text strings.Builder
-	for i, literal := range t.literals {
-		text.WriteString(escapeBraces.Replace(string(rawjson.Unquote(slices.Concat([]byte(`"`), literal, []byte(`"`))))))
-		if i < len(t.names) {
-			text.WriteString("{" + newName(t.names[i]) + "}")
-		}
-	}
-	return ParseTemplate(text.String())
 }

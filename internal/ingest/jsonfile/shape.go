@@ -1,4 +1,5 @@
-package ingest
+// Package jsonfile detects the shape of a JSON file, and converts the file to the NDJSON records that a node imports.
+package jsonfile
 
 import (
 	"bytes"
@@ -10,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/internal/base/charset"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 // Framing is the way in which JSON separates its objects.
@@ -133,7 +135,7 @@ type readAhead struct {
 func (a *readAhead) text() []byte { return bytes.TrimLeft(a.read.Bytes(), charset.Mark) }
 
 // head returns as much of text as is cheap to search.
-func (a *readAhead) head() []byte { return a.text()[:min(len(a.text()), sampleBytes)] }
+func (a *readAhead) head() []byte { return a.text()[:min(len(a.text()), ingest.SampleBytes)] }
 
 func (a *readAhead) startsWith(c byte) bool {
 	return bytes.HasPrefix(bytes.TrimLeft(a.text(), jsonSpace), []byte{c})

@@ -1,14 +1,16 @@
-package ingest
+package jsonfile
 
 import (
 	"io"
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 func flatten(in, path string) io.Reader {
-	return newFlattener(iotest.OneByteReader(strings.NewReader(in)), path, MaxRecordBytes)
+	return newFlattener(iotest.OneByteReader(strings.NewReader(in)), path, ingest.MaxRecordBytes)
 }
 
 func TestFlattenJSON(t *testing.T) {

@@ -1,10 +1,12 @@
-package ingest
+package jsonfile
 
 import (
 	"bytes"
 	"encoding/json"
 	"slices"
 	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 const (
@@ -20,7 +22,7 @@ var identifiers = []string{"id", "_id", "@id", "uuid", "guid", "key"}
 
 func (o object) isRecord() bool {
 	isUnknown := func(f field) bool {
-		return !slices.Contains(RecordMembers[:], string(f.name)) && string(f.name) != deletedMember
+		return !slices.Contains(ingest.RecordMembers[:], string(f.name)) && string(f.name) != ingest.DeletedMember
 	}
 	return !slices.ContainsFunc(o, isUnknown) && o.has("key", "key_b64")
 }
@@ -109,14 +111,14 @@ func (s Sample) MayBeEncoded() bool {
 }
 
 // Fits reports whether a template gives the first object a key.
-func (s Sample) Fits(t *Template) bool {
-	_, err := t.appendKey(nil, s[0])
+func (s Sample) Fits(t *ingest.Template) bool {
+	_, err := s[0].appendKey(nil, t)
 	return err == nil
 }
 
 // LikelyKey returns a field whose name says that it is an identifier, and which gives each object its own key. It
 // returns nil if there is none, or if the objects may have another store's encoded values.
-func (s Sample) LikelyKey() *Template {
+func (s Sample) LikelyKey() *ingest.Template {
 	if s.MayBeEncoded() {
 		return nil
 	}
@@ -134,22 +136,22 @@ func (s Sample) LikelyKey() *Template {
 
 // KeyIn returns the template that takes the key from a field. If that is an object with one field, such as MongoDB's
 // {"$oid":...}, the template reaches into it. A name that no field has may be a path.
-func (s Sample) KeyIn(name string) *Template {
+func (s Sample) KeyIn(name string) *ingest.Template {
 	value, _ := s[0].find(name, false) // a duplicate is no key either way
 	path := name
 	if inner := parseObject(nil, value); len(inner) == 1 {
 		path += "." + string(inner[0].name)
 	}
-	if t, err := ParseTemplate("{" + path + "}"); err == nil && (value == nil || path != name) {
+	if t, err := ingest.ParseTemplate("{" + path + "}"); err == nil && (value == nil || path != name) {
 		return t
 	}
-	return Column(name)
+	return ingest.Column(name)
 }
 
-func (s Sample) isUnique(t *Template) bool {
+func (s Sample) isUnique(t *ingest.Template) bool {
 	keys := map[string]bool{}
 	for _, o := range s {
-		if key, err := t.appendKey(nil, o); err == nil {
+		if key, err := o.appendKey(nil, t); err == nil {
 			keys[string(key)] = true
 		}
 	}

@@ -1,4 +1,5 @@
-package ingest
+// Package filekind recognizes files that must not be imported as text, such as archives, settings and tables.
+package filekind
 
 import (
 	"cmp"
@@ -6,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 // Almost any line with a space is a valid record of the text format, so other kinds of files would be
@@ -96,12 +99,12 @@ var kinds = []Kind{
 	},
 }
 
-// DetectKind returns the kind of the input, or nil if it is text. If certain is false, it could be either.
+// Detect returns the kind of the input, or nil if it is text. If certain is false, it could be either.
 // name is the file's, or "". It consumes no line, and leaves read errors for the next read to report.
-func (l *Lines) DetectKind(name string) (kind *Kind, certain bool) {
-	kind, best := l.detectByLines(name)
+func Detect(l *ingest.Lines, name string) (kind *Kind, certain bool) {
+	kind, best := detectByLines(l, name)
 	if best < likely {
-		if table := l.detectTable(); table > best {
+		if table := detectTable(l); table > best {
 			return &tableKind, table >= likely
 		}
 	}
@@ -109,25 +112,18 @@ func (l *Lines) DetectKind(name string) (kind *Kind, certain bool) {
 }
 
 // detectByLines returns the most likely of kinds, or nil.
-func (l *Lines) detectByLines(name string) (*Kind, verdict) {
-	l.hold()
-	defer l.rewind(l.number)
+func detectByLines(l *ingest.Lines, name string) (*Kind, verdict) {
 	candidates := make([]*evidence, len(kinds))
 	for i := range kinds {
 		candidates[i] = &evidence{kind: &kinds[i], named: kinds[i].suggestedBy(name)}
 	}
-	for l.held < sampleBytes && slices.ContainsFunc(candidates, (*evidence).undecided) {
-		piece, ends, err := l.piece()
-		if err != nil {
-			break
-		}
-		line := sampleText(piece)
+	for line := range l.Ahead() {
 		for _, e := range candidates {
-			if e.undecided() && !Blank([]byte(line)) {
+			if e.undecided() && !ingest.Blank([]byte(line)) {
 				e.add(line)
 			}
 		}
-		if !ends {
+		if !slices.ContainsFunc(candidates, (*evidence).undecided) {
 			break
 		}
 	}
@@ -180,7 +176,7 @@ func (e *evidence) settled() bool {
 
 // undecided reports whether further lines matter.
 func (e *evidence) undecided() bool {
-	if e.settled() || e.lines() >= sampleRows {
+	if e.settled() || e.lines() >= ingest.SampleRows {
 		return false
 	}
 	return e.against == 0 || e.named

@@ -1,4 +1,4 @@
-package ingest
+package jsonfile
 
 import (
 	"errors"
@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 func readLines(input io.Reader, opts ShapeOptions) (string, error) {
 	shape, rest := DetectShape(input, opts)
-	lines, err := io.ReadAll(shape.Lines(rest, MaxRecordBytes))
+	lines, err := io.ReadAll(shape.Lines(rest, ingest.MaxRecordBytes))
 	return string(lines), err
 }
 
