@@ -2,6 +2,7 @@ package client
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,8 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 // Format is the media type of the input to [Client.Import].
@@ -55,7 +58,8 @@ func (c *Client) Import(
 		format = NDJSON
 		input = newCSVConverter(input, settings.CSVLayout, progress)
 	}
-	up := newUpload(input)
+	undoubted := ingest.UntilDoubt(input)
+	up := newUpload(undoubted)
 	// The transport waits for a pending Read of the body even after ctx is done, and input may be a terminal that
 	// blocks forever.
 	stop := context.AfterFunc(ctx, up.abandon)
@@ -88,7 +92,7 @@ func (c *Client) Import(
 		err = ctx.Err()
 	}
 	totals := progress.finish()
-	if err != nil {
+	if err := cmp.Or(err, undoubted.Doubt()); err != nil {
 		return totals, fmt.Errorf("import: %w", err)
 	}
 	totals.Done = true

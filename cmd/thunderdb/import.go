@@ -71,8 +71,9 @@ The exit code is 1 if any was rejected.`,
 	cmd.Flags().BoolVar(&i.verify, "verify", false, "compare with a Redis source instead of importing; with --follow, compare at the end")
 	cmd.Flags().BoolVar(&i.live.SkipUnsupported, "skip-unsupported", false, "with --follow, leave out and list the keys and function libraries that cannot be stored")
 	cmd.Flags().BoolVar(&i.live.StartOver, "start-over", false, "with --follow, replace the keys of an earlier import, even if clients have changed them or the source has lost them")
+	cmd.Flags().BoolVar(&i.lastWins, "last-wins", false, "let a record replace an earlier one that got the same key, instead of failing")
 	finish := cmd.Flags().Bool("finish", false, "end an interrupted --follow without its source: restore the TTLs, and change no value")
-	scopeEnv(cmd, "dry-run", "follow", "verify", "skip-unsupported", "start-over", "finish", "key-template", "records", "literal-quotes", "short-rows")
+	scopeEnv(cmd, "dry-run", "follow", "verify", "skip-unsupported", "start-over", "finish", "key-template", "records", "literal-quotes", "short-rows", "last-wins")
 	inAllDatabases(cmd, "database for the records that name none, 0 to 15")
 	refuseEmpty(cmd, "use database 0 for the records that name none", dbFlag)
 	refuseEmpty(cmd, "take the keys and values from their default places", "key-column", "value-column", "key-template", "records")
@@ -124,6 +125,7 @@ type importer struct {
 	layout         importLayout
 	file           string // as the user has named it
 	dryRun         bool
+	lastWins       bool
 	follow, verify bool
 	live           migrate.FollowOptions
 	connect        migrate.Connect
@@ -205,6 +207,9 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 		in.selection.Reject = events.reject
 		in.selection.Warn = events.warn
 		in.selection.CountRepeats()
+	}
+	if err := in.checkStart(); err != nil {
+		return err
 	}
 	totals, err := c.Import(ctx, in.format, in, events.show, append(i.options(), client.WithCSVLayout(layout))...)
 	events.finish(&totals)

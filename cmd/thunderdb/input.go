@@ -106,6 +106,29 @@ func openInput(name, format string, selected jsonSelection, stdin io.Reader) (*i
 	return in, nil
 }
 
+// checkStart reads the first records ahead, and returns any doubt about them, so that nothing is stored. It does not wait
+// for more lines of a pipe, which may be a slow stream.
+func (in *input) checkStart() error {
+	least := 1
+	if in.size >= 0 || in.unit == "record" {
+		least = headSize
+	}
+	head := make([]byte, headSize)
+	rest := charset.Sticky(in.Reader)
+	n := 0
+	var err error
+	for n < least && err == nil {
+		var more int
+		more, err = rest.Read(head[n:])
+		n += more
+	}
+	if ingest.IsDoubt(err) {
+		return fmt.Errorf("nothing was stored: %w", err)
+	}
+	in.Reader = io.MultiReader(bytes.NewReader(head[:n]), rest)
+	return nil
+}
+
 // decompress sets in.Reader to the decompressed content of raw, and counts the raw bytes in in.read.
 // compression is ".gz", ".zst", or "" to detect it from the first bytes.
 func (in *input) decompress(raw io.Reader, compression string) error {
