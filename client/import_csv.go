@@ -9,7 +9,8 @@ import (
 
 // CSVLayout describes [CSV] input. With the zero value, the delimiter is detected from the
 // first 20 rows, a row with the names "key" and "value" is the header, and titles above it are
-// skipped. Without a header, each row must be a key and a value.
+// skipped. Without a header, each row must be a key and a value. If a table can be read in
+// two ways, or a column would be dropped, the import fails until a field of the layout settles it.
 type CSVLayout struct {
 	Header      bool   // the first row after any titles is a header, whatever its names
 	NoHeader    bool   // every row is data
@@ -26,6 +27,5 @@ func WithCSVLayout(layout CSVLayout) Option { return func(s *Settings) { s.CSVLa
 func newCSVConverter(input io.Reader, layout CSVLayout, progress *importProgress) io.Reader {
 	rows := ingest.SelectRows(charset.NewReader(input), ingest.Layout(layout), ingest.Dialect{}, nil)
 	rows.Reject = progress.reject
-	rows.Warn = func(message string) { progress.relay(BulkLine{Warning: message}) }
 	return rows
 }

@@ -104,10 +104,17 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	loaded()
 	background.Wait()
 	if err := cmp.Or(revocationOf(r), err); isRevocation(err) {
-		return answer.endRevoked(s.problem(r, asFailure(err)))
+		return answer.endRefused(s.problem(r, asFailure(err)))
 	}
 	if errors.Is(err, client.ErrMediaType) && !answer.out.started() {
 		return err
+	}
+	if ingest.IsDoubt(err) {
+		err = invalid("%v; those are flags of thunderdb import, and ?verbatim=true is its --format text", err)
+		if answer.read.Load() == 0 && !answer.out.started() {
+			return err
+		}
+		return answer.endRefused(s.problem(r, asFailure(err)))
 	}
 	if err == nil {
 		err = digest.check(r, answer.warn)

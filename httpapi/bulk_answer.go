@@ -55,7 +55,7 @@ func (a *bulkAnswer) report(f node.Failure) {
 	a.out.addError(encodeLine(line))
 }
 
-// warn sends a warning about the input's layout. Its counts are 0.
+// warn sends a warning. Its counts are 0.
 func (a *bulkAnswer) warn(message string) {
 	a.out.addWarning(encodeLine(client.BulkLine{Warning: shorten.Text(message)}))
 }
@@ -96,21 +96,21 @@ func (a *bulkAnswer) end(line int64, err error) error {
 	return a.out.end(encodeLine(totals))
 }
 
-// bulkRevoked is the last line of an import that its token no longer allows.
-type bulkRevoked struct {
+// bulkRefused is the last line of an import that its token no longer allows, or whose input is in doubt.
+type bulkRefused struct {
 	Error   string         `json:"error"`
 	Problem client.Problem `json:"problem"`
 }
 
-// endRevoked writes the final counts and then the reason, and returns any write error. They are separate lines, because
+// endRefused writes the final counts and then the reason, and returns any write error. They are separate lines, because
 // clients take no counts from a line with an error.
-func (a *bulkAnswer) endRevoked(p client.Problem) error {
+func (a *bulkAnswer) endRefused(p client.Problem) error {
 	counts := append(encodeLine(a.progress()), '\n')
-	reason := encodeLine(bulkRevoked{Error: "import aborted: " + p.Detail, Problem: p})
+	reason := encodeLine(bulkRefused{Error: "import aborted: " + p.Detail, Problem: p})
 	return a.out.end(append(counts, reason...))
 }
 
-func encodeLine[T bulkError | bulkRevoked | client.BulkLine](line T) []byte {
+func encodeLine[T bulkError | bulkRefused | client.BulkLine](line T) []byte {
 	text, _ := json.Marshal(line) // These types always encode.
 	return text
 }

@@ -44,6 +44,9 @@ Text must be UTF-8, or UTF-16 with a byte order mark. Any file may be compressed
 with gzip or zstd. Content that looks like YAML, .env, .properties or Redis
 commands is refused, unless you pass --format text.
 
+If a file can be read in two ways, or data would be dropped, import fails and
+names the flag that settles it.
+
 redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], or rediss:// for TLS, copies a
 running Redis server or Cluster. The password can also be in REDISCLI_AUTH.
 --follow also applies its later writes; Ctrl-C then catches up and finishes.
@@ -197,8 +200,7 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 	events := &importReport{in: in, bar: newProgress(i.stderr, in.size)}
 	layout := i.layout.CSVLayout
 	layout.Delimiter = cmp.Or(layout.Delimiter, in.delimiter)
-	selectsKey := layout.KeyColumn != "" || i.layout.template != nil
-	if in.format == client.CSV && (selectsKey || i.layout.dialectFlag() != "") {
+	if in.format == client.CSV && (layout != client.CSVLayout{} || i.layout.template != nil || i.layout.dialectFlag() != "") {
 		in.selection = ingest.SelectRows(in.Reader, ingest.Layout(layout), i.layout.dialect, i.layout.template)
 		in.Reader = in.selection
 		in.format = client.NDJSON
@@ -206,7 +208,12 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 	if in.selection != nil {
 		in.selection.Reject = events.reject
 		in.selection.Warn = events.warn
-		in.selection.CountRepeats()
+	}
+	if in.selection != nil && !i.lastWins {
+		in.selection.RefuseRepeats()
+	}
+	if err := in.checkText(); err != nil {
+		return err
 	}
 	if err := in.checkStart(); err != nil {
 		return err

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -23,7 +25,7 @@ type importLayout struct {
 // dialectFlag returns one of the flags that have set the dialect, or "".
 func (l importLayout) dialectFlag() string {
 	switch {
-	case l.dialect.LiteralQuotes:
+	case l.dialect.Quotes != ingest.QuotesUnknown:
 		return "--literal-quotes"
 	case l.dialect.ShortRows:
 		return "--short-rows"
@@ -64,24 +66,32 @@ func (l importLayout) forJSON(explicit bool) jsonSelection {
 // addLayoutFlags defines the flags that describe a table. The returned function reads them.
 func addLayoutFlags(f *pflag.FlagSet) func() (importLayout, error) {
 	var layout importLayout
-	f.BoolVar(&layout.Header, "header", false, "the CSV has a header row; --header=false imports every row (default: only a row that names key and value is a header)")
+	f.BoolVar(&layout.Header, "header", false, "the CSV has a header row; --header=false imports every row (default: a row that names key and value is a header, and any other likely one is an error)")
 	f.IntVar(&layout.HeaderLine, "header-line", 0, "the CSV header is on line `N`; earlier lines are skipped")
 	f.StringVar(&layout.KeyColumn, "key-column", "", "`COLUMN` of the keys: a CSV header name or number from 1, or a field of JSON objects")
 	template := f.String("key-template", "", "`TEMPLATE` of the keys, such as 'users/{id}', with CSV header names or JSON fields in braces")
 	f.StringVar(&layout.records, "records", "", "`PATH` of the list inside a JSON object, such as features or data.items")
 	f.StringVar(&layout.ValueColumn, "value-column", "", "`COLUMN` of the values, like --key-column (default for JSON and with --key-template: the whole record)")
-	f.BoolVar(&layout.dialect.LiteralQuotes, "literal-quotes", false, "quotes in the CSV or TSV are ordinary characters, so no field is quoted")
+	literalQuotes := f.Bool("literal-quotes", false, "quotes in the CSV or TSV are ordinary characters; --literal-quotes=false confirms that they enclose fields")
 	f.BoolVar(&layout.dialect.ShortRows, "short-rows", false, "accept CSV rows that omit their last fields, and read those as empty")
-	delimiter := f.String("delimiter", "", "`CHAR` between CSV columns, or \"tab\" (default: detected)")
+	delimiter := f.String("delimiter", "", "`CHAR` between CSV columns, or \"tab\"; with a space, as in ', ', spaces around fields are ignored (default: detected)")
 	return func() (importLayout, error) {
 		layout.NoHeader = f.Changed("header") && !layout.Header
-		switch d := *delimiter; {
+		switch {
+		case *literalQuotes:
+			layout.dialect.Quotes = ingest.QuotesLiteral
+		case f.Changed("literal-quotes"):
+			layout.dialect.Quotes = ingest.QuotesEnclose
+		}
+		d := cmp.Or(strings.Trim(*delimiter, " "), *delimiter)
+		layout.dialect.TrimSpaces = d != *delimiter
+		switch {
 		case d == "tab", d == `\t`:
 			layout.Delimiter = '\t'
 		case len(d) == 1:
 			layout.Delimiter = d[0]
 		case f.Changed("delimiter"):
-			return layout, fmt.Errorf(`--delimiter %q: expected one ASCII character or "tab"`, d)
+			return layout, fmt.Errorf(`--delimiter %q: expected one ASCII character or "tab"`, *delimiter)
 		}
 		if f.Changed("header-line") && layout.HeaderLine == 0 {
 			return layout, errors.New("--header-line counts from 1; use --header=false for a file without a header")

@@ -20,8 +20,7 @@ import (
 const headSize = 64 << 10
 
 // inspect examines the start of an input that is not a snapshot. format is the value of --format. It
-// rejects binary files and, if the format is only assumed to be text, other kinds of files. It converts
-// CR line endings, and JSON that is not NDJSON records.
+// rejects binary files. It converts CR line endings, and JSON that is not NDJSON records.
 func (in *input) inspect(name, format string) error {
 	head := in.peek()
 	line := head
@@ -37,28 +36,33 @@ func (in *input) inspect(name, format string) error {
 	}
 	in.looksLikeJSON = jsonfile.LooksLikeJSON(head)
 	assumed := format == "" && in.format == client.Text
-	if ingest.HasCRLineEnds(head) {
+	isJSON := in.format == client.NDJSON || (assumed || in.selected.Key != nil) && in.looksLikeJSON
+	if ingest.HasCRLineEnds(head) && (isJSON || in.format == client.Text) {
 		in.Reader = ingest.ConvertCR(bufio.NewReader(in.Reader))
 	}
 	switch {
 	case in.format == client.NDJSON:
 		return in.readJSON(cmp.Or(format, strings.TrimPrefix(filepath.Ext(base), ".")))
-	case (assumed || in.selected.Key != nil) && in.looksLikeJSON:
+	case isJSON:
 		return in.readJSON("")
-	case !assumed:
+	}
+	in.isAssumedText = assumed
+	return nil
+}
+
+// checkText refuses other kinds of files if the format is only assumed to be text, and makes in stop at a line that
+// may be misread.
+func (in *input) checkText() error {
+	if !in.isAssumedText {
 		return nil
-	case filekind.IsTableHeader(string(line)):
-		return looksLike(name, "CSV", "use --format csv")
 	}
+	base, _ := splitCompression(in.name)
 	var read bytes.Buffer
-	kind, certain := filekind.Detect(ingest.NewLines(io.TeeReader(in.Reader, &read), nil, headSize), base)
-	in.Reader = io.MultiReader(&read, in.Reader)
-	if certain {
-		return looksLike(name, kind.Name, kind.Advice)
-	}
+	kind := filekind.Detect(ingest.NewLines(io.TeeReader(in.Reader, &read), nil, headSize), base)
 	if kind != nil {
-		in.doubt = kind.Doubt()
+		return looksLike(in.name, kind.Name, kind.Advice)
 	}
+	in.Reader = ingest.CheckText(io.MultiReader(&read, in.Reader))
 	return nil
 }
 

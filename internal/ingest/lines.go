@@ -22,11 +22,11 @@ type Lines struct {
 	reserve func(bytes int) error // reserves memory beyond BufferSize; may be nil
 	most    int                   // the approximate maximum line length in bytes
 	number  int64                 // the number of the last line returned, counting from 1
+	endAtCR bool                  // whether a CR ends a line too
 
 	buf        []byte
 	begin, end int   // buf[begin:end] has been read but not yet returned
 	within     bool  // whether the last piece stopped in the middle of a line
-	marked     bool  // whether the last line began with a byte order mark, and so starts a file
 	holding    bool  // whether returned lines are kept for rewind
 	held       int   // the number of bytes kept before begin
 	err        error // the error that stopped reading, including io.EOF
@@ -42,7 +42,26 @@ func NewLines(from io.Reader, reserve func(bytes int) error, most int) *Lines {
 func (l *Lines) Number() int64 { return l.number }
 
 // Ready reports whether a complete line is buffered, so that reading it will not block.
-func (l *Lines) Ready() bool { return bytes.IndexByte(l.buf[l.begin:l.end], '\n') >= 0 }
+func (l *Lines) Ready() bool { return l.lineLength(0) > 0 }
+
+// lineLength returns the length of the next line with its ending, or 0 if it is incomplete. Its first scanned bytes are
+// known to have no ending.
+func (l *Lines) lineLength(scanned int) int {
+	text := l.buf[l.begin+scanned : l.end]
+	var end int
+	if l.endAtCR {
+		end = bytes.IndexAny(text, "\r\n")
+	} else {
+		end = bytes.IndexByte(text, '\n')
+	}
+	switch {
+	case end < 0, text[end] == '\r' && end+1 == len(text): // An LF may follow.
+		return 0
+	case text[end] == '\r' && text[end+1] == '\n':
+		end++
+	}
+	return scanned + end + 1
+}
 
 // failure returns the input's read error, or nil if it had none or only ended.
 func (l *Lines) failure() error {
@@ -79,15 +98,12 @@ func Reuse(space []byte) []byte {
 // piece returns the next line, including its line ending. A line over the limit is returned in several pieces,
 // and ends is true only for the last. A piece is valid until the next call. The error is io.EOF or a read error.
 //
-// Byte order marks are removed from the start of every line, because the input may be concatenated files. They
-// are kept during a hold, when the line is part of a quoted value.
+// Byte order marks are removed from the start of every line, because the input may be concatenated files.
 func (l *Lines) piece() (piece []byte, ends bool, err error) {
-	begins := !l.within && !l.holding
+	begins := !l.within
 	piece, ends, err = l.next()
 	if begins {
-		text := bytes.TrimLeft(piece, charset.Mark) // Some programs write more than one mark.
-		l.marked = len(text) < len(piece)
-		piece = text
+		piece = bytes.TrimLeft(piece, charset.Mark) // Some programs write more than one mark.
 	}
 	return piece, ends, err
 }
@@ -98,8 +114,8 @@ func (l *Lines) next() (piece []byte, ends bool, err error) {
 		l.number++
 	}
 	for scanned := 0; ; {
-		if i := bytes.IndexByte(l.buf[l.begin+scanned:l.end], '\n'); i >= 0 {
-			return l.cut(scanned + i + 1), true, nil
+		if n := l.lineLength(max(0, scanned-1)); n > 0 {
+			return l.cut(n), true, nil
 		}
 		scanned = l.end - l.begin
 		switch {
@@ -125,20 +141,6 @@ func (l *Lines) cut(n int) []byte {
 	}
 	l.within = false
 	return piece
-}
-
-// hold starts keeping the returned lines in the buffer, until rewind or release is called.
-func (l *Lines) hold() { l.holding, l.held = true, 0 }
-
-// release discards the lines kept since hold.
-func (l *Lines) release() { l.holding, l.held = false, 0 }
-
-// rewind returns to the position of the hold call, and stops holding. number is the last line read before it.
-func (l *Lines) rewind(number int64) {
-	l.begin -= l.held
-	l.number = number
-	l.within = false
-	l.release()
 }
 
 // fill reads more of the input.

@@ -3,6 +3,7 @@ package ingest
 import (
 	"bytes"
 	"io"
+	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 )
@@ -10,19 +11,19 @@ import (
 // MaxRecordBytes exceeds the largest key and value that a node can be configured to accept.
 const MaxRecordBytes = 65 << 20
 
-// Selection reads the rows of a table, or arbitrary JSON objects, as NDJSON records. It holds one in memory at a time.
+// Selection reads text, the rows of a table or arbitrary JSON objects as NDJSON records. It holds one in memory at a time.
 // Blank lines keep each record on the line that has the number of its row or object.
 type Selection struct {
-	// Reject is called by Read for each row or object that gives no record, and Warn for each doubt about the input.
-	// Both must be set before the first Read.
+	// Reject is called by Read for each row or object that gives no record, and Warn for each remark about a table that
+	// is read with a template. They must be set before the first Read.
 	Reject func(position int64, err error)
 	Warn   func(message string)
 
 	lines   *Lines
-	table   *Table              // nil for JSON
+	table   *Table              // nil for other input
 	next    func(*Record) error // returns errors like Table.Next
 	record  Record
-	repeats *repeats // nil unless they are counted
+	repeats *repeats // nil unless they are refused
 	out     bytes.Buffer
 	written int64 // the number of lines written
 	err     error
@@ -40,35 +41,44 @@ func NewSelection(lines *Lines, next func(*Record) error) *Selection {
 	return &Selection{lines: lines, next: next}
 }
 
-// CountRepeats makes the Selection warn at the end if records replace each other. It must be called before the first Read.
-func (s *Selection) CountRepeats() { s.repeats = newRepeats(repeatSlots) }
+// set makes a row of text or of a table the record, and returns err.
+func (r *Record) set(row Row, err error) error {
+	r.Line = row.Line
+	if err == nil {
+		r.Key = rawjson.AppendEscaped(r.Key, row.Key)
+		r.Value = rawjson.AppendEscaped(r.Value, row.Value)
+	}
+	return err
+}
+
+// RefuseRepeats makes it a doubt if a record would replace an earlier one, unless a table calls its column "key". It must be
+// called before the first Read.
+func (s *Selection) RefuseRepeats() { s.repeats = newRepeats(repeatSlots) }
 
 // Read implements io.Reader.
 func (s *Selection) Read(p []byte) (int, error) {
 	for s.err == nil && (s.out.Len() == 0 || s.out.Len() < len(p) && s.lines.Ready()) {
 		s.err = s.convert()
-		if s.err != nil && s.repeats != nil && s.repeats.count > 0 {
-			s.warnOfRepeats()
-		}
 	}
-	if s.out.Len() == 0 {
-		return 0, s.err
-	}
-	return s.out.Read(p)
+	return drain(&s.out, p, s.err)
 }
 
-func (s *Selection) warnOfRepeats() {
-	advice := "build a unique key with --key-template"
-	if s.table != nil && !s.table.hasHeader() {
-		advice = "select a column of unique keys with --key-column"
+// drain reads from out, and returns err together with the last bytes.
+func drain(out *bytes.Buffer, p []byte, err error) (int, error) {
+	n := copy(p, out.Next(len(p)))
+	if out.Len() > 0 {
+		return n, nil
 	}
-	s.Warn(s.repeats.warning() + "; to keep all, " + advice)
+	return n, err
 }
 
 func (s *Selection) convert() error {
 	r := &s.record
 	*r = Record{Key: Reuse(r.Key), Value: Reuse(r.Value)}
 	err := s.next(r)
+	if err == nil {
+		err = s.checkRepeat(r)
+	}
 	if err != nil && !IsBadLine(err) {
 		return err
 	}
@@ -84,16 +94,34 @@ func (s *Selection) convert() error {
 	return s.out.WriteByte('\n')
 }
 
-func (s *Selection) write(r *Record) {
-	s.out.WriteString(`{"key":`)
-	start := s.out.Len()
-	s.out.WriteByte('"')
-	s.out.Write(r.Key)
-	s.out.WriteByte('"')
-	if s.repeats != nil && len(r.Key) > 0 { // The node rejects an empty key.
-		s.repeats.add(rawjson.Unquote(s.out.Bytes()[start:]))
+// checkRepeat returns a doubt if a record has the key of an earlier one, and another value.
+func (s *Selection) checkRepeat(r *Record) error {
+	if s.repeats == nil || len(r.Key) == 0 || s.table != nil && s.table.hasOwnKeys() { // The node rejects an empty key.
+		return nil
 	}
-	s.out.WriteString(`,"value":"`)
+	key := r.Key
+	if bytes.IndexByte(key, '\\') >= 0 { // JSON can spell a key in several ways.
+		key = rawjson.Unquote(slices.Concat([]byte(`"`), key, []byte(`"`)))
+	}
+	if !s.repeats.replaces(key, r.Value) {
+		return nil
+	}
+	unit := "record"
+	advice := "build a unique key with --key-template"
+	if s.table != nil {
+		unit = "line"
+	}
+	if s.table != nil && s.table.header.line == 0 {
+		advice = "select a column of unique keys with --key-column"
+	}
+	return Doubtf("%s %d would replace an earlier record with the key %.100q; %s, or import with --last-wins to keep only "+
+		"the last of each key", unit, r.Line, key, advice)
+}
+
+func (s *Selection) write(r *Record) {
+	s.out.WriteString(`{"key":"`)
+	s.out.Write(r.Key)
+	s.out.WriteString(`","value":"`)
 	s.out.Write(r.Value)
 	if r.IsJSON {
 		s.out.WriteString(`","content_type":"application/json`)
@@ -105,9 +133,16 @@ func (s *Selection) write(r *Record) {
 // the whole row unless the layout has a value column.
 func SelectRows(input io.Reader, layout Layout, dialect Dialect, key *Template) *Selection {
 	s := &Selection{lines: NewLines(input, nil, 2*MaxRecordBytes)}
-	s.table = NewTable(s.lines, layout, func(message string) { s.Warn(message) })
+	s.table = NewTable(s.lines, layout)
+	s.table.warn = func(message string) { s.Warn(message) }
 	s.table.dialect = dialect
 	s.table.template = key
 	s.next = s.table.nextRecord
 	return s
+}
+
+// SelectText returns a Selection of text, which it reads verbatim.
+func SelectText(input io.Reader) *Selection {
+	text := NewText(NewLines(input, nil, MaxRecordBytes), true)
+	return NewSelection(text.lines, func(r *Record) error { return r.set(text.Next()) })
 }

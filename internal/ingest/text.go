@@ -3,8 +3,6 @@ package ingest
 import (
 	"bytes"
 	"errors"
-	"fmt"
-	"slices"
 )
 
 // In the text format, the first space or tab of a line ends the key. A line with a space before its first tab
@@ -12,7 +10,7 @@ import (
 //
 //   - The tab ends the key if it clearly does on another line, and no line is separated by a space alone.
 //     The earlier lines and a sample of the following ones count.
-//   - Otherwise the space ends the key, with a warning.
+//   - Otherwise the space ends the key. That is a doubt, unless many earlier lines had only a space.
 
 // separator is what may end the key of a line.
 type separator int
@@ -24,33 +22,56 @@ const (
 	eitherSeparator
 )
 
-const tableAdvice = "if the input is a tab-separated table, import it as one: name it .tsv, pass --format csv --delimiter tab, or send it as text/csv"
-
 var errNoSeparator = BadLine(errors.New("no space or tab between key and value"))
 
 // Text reads lines of a key and a value.
 type Text struct {
-	lines  *Lines
-	warn   func(string)
-	warned []string // Each doubt is reported once.
-	seen   [eitherSeparator + 1]bool
-	chosen separator // It applies to ambiguous lines, and is noSeparator before the first.
+	lines     *Lines
+	verbatim  bool
+	isChecked bool // the first lines were checked for doubts
+	seen      [eitherSeparator + 1]int
+	chosen    separator // It applies to ambiguous lines, and is noSeparator before the first.
 }
 
-// NewText returns a reader of the text format. It calls warn, unless that is nil, once for each way in
-// which it may have misread a line.
-func NewText(lines *Lines, warn func(string)) *Text { return &Text{lines: lines, warn: warn} }
+// NewText returns a reader of the text format. Unless verbatim is set, it stops with a doubt at a line that it may misread.
+func NewText(lines *Lines, verbatim bool) *Text { return &Text{lines: lines, verbatim: verbatim} }
 
-// Next returns the next record, whose bytes are valid until the next call. The error is a BadLine, io.EOF at
-// the end, or that of the input.
+// Next returns the next record, whose bytes are valid until the next call. The error is a BadLine, a doubt, io.EOF at
+// the end, or that of the input. A doubt about the lines that arrive first comes before the first record.
 func (t *Text) Next() (Row, error) {
-	line, err := t.lines.Line()
-	for err == nil && Blank(line) {
-		line, err = t.lines.Line()
+	if !t.verbatim && !t.isChecked {
+		t.isChecked = true
+		t.lines.PeekFirst() // waits for the first lines
+		probe := *t
+		var last Row
+		err := t.lines.firstDoubt(func() (err error) {
+			last, err = probe.readLine()
+			return err
+		})
+		if err != nil {
+			return Row{Line: last.Line}, err
+		}
 	}
-	row := Row{Line: t.lines.Number()}
+	for {
+		if row, err := t.readLine(); !errors.Is(err, errNoRecord) {
+			return row, err
+		}
+	}
+}
+
+func (t *Text) readLine() (Row, error) {
+	line, err := t.lines.Line()
 	if err != nil {
-		return row, err
+		return Row{Line: t.lines.Number()}, err
+	}
+	return t.split(line)
+}
+
+// split returns the record in the line that was read last.
+func (t *Text) split(line []byte) (Row, error) {
+	row := Row{Line: t.lines.Number()}
+	if Blank(line) {
+		return row, errNoRecord
 	}
 	if err := checkLine(line); err != nil {
 		return row, err
@@ -59,7 +80,7 @@ func (t *Text) Next() (Row, error) {
 	if found == noSeparator {
 		return row, errNoSeparator
 	}
-	t.seen[found] = true
+	t.seen[found]++
 	if found == eitherSeparator && t.chosen == noSeparator {
 		line = bytes.Clone(line) // Reading ahead moves the buffer.
 		t.chosen = t.choose()
@@ -70,9 +91,12 @@ func (t *Text) Next() (Row, error) {
 	}
 	row.Key = line[:end]
 	row.Value = line[end+1:]
-	if doubt := t.doubt(found, row); doubt != "" && t.warn != nil && !slices.Contains(t.warned, doubt) {
-		t.warn(fmt.Sprintf("the line %.60q %s, and is read with the key %.60q; %s", line, doubt, row.Key, tableAdvice))
-		t.warned = append(t.warned, doubt)
+	if t.verbatim {
+		return row, nil
+	}
+	if doubt := t.doubt(found, row); doubt != "" {
+		return row, Doubtf("line %d (%.60q) %s; import with --format csv --delimiter tab if the input is a table, or with "+
+			"--format text to read the line with the key %.60q", row.Line, line, doubt, row.Key)
 	}
 	return row, nil
 }
@@ -96,21 +120,21 @@ func findSeparator(line []byte) (found separator, space, tab int) {
 
 // choose returns the separator of ambiguous lines. It consumes no line, and leaves read errors for Next.
 func (t *Text) choose() separator {
-	t.lines.hold()
-	defer t.lines.rewind(t.lines.number)
-	for rows := 0; !t.seen[spaceSeparator] && t.lines.held < SampleBytes; rows++ {
-		if rows >= SampleRows && t.seen[tabSeparator] {
-			break
+	seen := t.seen
+	rows := 0
+	if seen[spaceSeparator] > 0 {
+		return spaceSeparator
+	}
+	for line, ends := range t.lines.Ahead() {
+		if found, _, _ := findSeparator([]byte(line)); ends && !Blank([]byte(line)) {
+			seen[found]++
 		}
-		line, ends, err := t.lines.piece()
-		if err != nil || !ends {
+		rows++
+		if seen[spaceSeparator] > 0 || rows >= SampleRows && seen[tabSeparator] > 0 {
 			break
-		}
-		if found, _, _ := findSeparator(line); !Blank(line) {
-			t.seen[found] = true
 		}
 	}
-	if t.seen[tabSeparator] && !t.seen[spaceSeparator] {
+	if seen[tabSeparator] > 0 && seen[spaceSeparator] == 0 {
 		return tabSeparator
 	}
 	return spaceSeparator
@@ -120,7 +144,10 @@ func (t *Text) choose() separator {
 func (t *Text) doubt(found separator, row Row) string {
 	key := row.Key
 	isQuoted := len(key) > 1 && key[0] == '"' && key[len(key)-1] == '"'
+	hasOnlySpaces := t.seen[tabSeparator] == 0 && t.seen[spaceSeparator] >= max(SampleRows, t.seen[eitherSeparator])
 	switch {
+	case found == eitherSeparator && t.chosen == spaceSeparator && hasOnlySpaces:
+		return ""
 	case found == eitherSeparator && t.chosen == spaceSeparator:
 		return "has a space before its first tab"
 	case found == spaceSeparator && t.chosen == tabSeparator && len(key) > 0:

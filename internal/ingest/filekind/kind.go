@@ -17,8 +17,7 @@ import (
 //   - Content decides. Lines of a key and a value are text under any file name.
 //   - A kind needs its syntax on the first few lines, apart from comments and continuations. The first
 //     other line ends the search, so ordinary text in a stream is not delayed.
-//   - Syntax that is also plausible as text, such as "a=1 b", needs more evidence: a comment, or an
-//     unmistakable line. Without that, it is read as text with a warning.
+//   - Syntax that is also plausible as text, such as "a=1 b", counts too. Only the user knows which it is.
 //   - If the file name suggests a kind, half of the first lines are enough. So is a section header on the first.
 //   - Syntax that is common in text, such as "Sign in: x" or "title:My Shop", counts only under such a file
 //     name, and needs more than half of the lines. A setting that repeats, as in "user:a" and "user:b", is a key prefix.
@@ -99,16 +98,14 @@ var kinds = []Kind{
 	},
 }
 
-// Detect returns the kind of the input, or nil if it is text. If certain is false, it could be either.
-// name is the file's, or "". It consumes no line, and leaves read errors for the next read to report.
-func Detect(l *ingest.Lines, name string) (kind *Kind, certain bool) {
+// Detect returns the kind that the input may be, or nil if it is text. name is the file's, or "". It consumes no line,
+// and leaves read errors for the next read to report.
+func Detect(l *ingest.Lines, name string) *Kind {
 	kind, best := detectByLines(l, name)
-	if best < likely {
-		if table := detectTable(l); table > best {
-			return &tableKind, table >= likely
-		}
+	if best < likely && mayBeTable(l) {
+		return &tableKind
 	}
-	return kind, best >= likely
+	return kind
 }
 
 // detectByLines returns the most likely of kinds, or nil.
@@ -132,12 +129,6 @@ func detectByLines(l *ingest.Lines, name string) (*Kind, verdict) {
 		return nil, unlikely
 	}
 	return best.kind, best.verdict()
-}
-
-// Doubt is the warning for input that is read as text although it could be of this kind.
-func (k *Kind) Doubt() string {
-	return "the input could be " + k.Name + ", but is read as text: the first space of each line ends the key; if that is wrong, " +
-		k.Advice + "; otherwise --format text or ?verbatim=true silences this warning"
 }
 
 // suggestedBy reports whether a file name has one of the kind's extensions, as in app.yaml or .env.local.

@@ -63,23 +63,23 @@ func TestDetectKind(t *testing.T) {
 		{"", "readonly mode=on\n", ""},
 		{"", "servers[0].name Main one\n", ""},
 		{"a.redis", "user:1 Ada\n", ""},
-		{"", "YWJj= one\nQQ== two\n", ""},
-		{"", "cn=ada,dc=org admin\nyear=2024/month=1 sum\n", ""},
-		{"", "CN=ada,DC=org admin\n", ""},
+		{"", "YWJj= one\nQQ== two\n", ".env"},
+		{"", "cn=ada,dc=org admin\nyear=2024/month=1 sum\n", ".env"},
+		{"", "CN=ada,DC=org admin\n", "CSV"},
 		{"", "[a] [b]\n", ""},
 		{"", "/p?id=1 page\n", ""},
 		{"", "note: first\nplain second\n", ""},
-		{"", "total =A1+B1\n", ""},
+		{"", "total =A1+B1\n", ".properties"},
 		{"", "#tag one\n#other two\n", ""},
 		{"", "{user}:1 Ada\n[a] b\n", ""},
 		{"", "ts.host db1\nts.port 1\n", ""},
-		{"", "set a group\n", ""},
-		{"", "fe80:: router\n", ""},
+		{"", "set a group\n", "Redis"},
+		{"", "fe80:: router\n", "YAML"},
 		{"", "", ""},
 	} {
 		lines := ingest.NewLines(iotest.OneByteReader(strings.NewReader(test.in)), nil, 1<<20)
-		kind, certain := Detect(lines, test.name)
-		if certain != (test.want != "") || certain && !strings.Contains(kind.Name, test.want) {
+		kind := Detect(lines, test.name)
+		if (kind != nil) != (test.want != "") || kind != nil && !strings.Contains(kind.Name, test.want) {
 			t.Errorf("%s %q: got %+v, want %q", test.name, test.in, kind, test.want)
 		}
 		if line, _ := lines.Line(); !strings.HasPrefix(strings.TrimPrefix(test.in, "\ufeff"), string(line)) || lines.Number() != 1 {
@@ -92,7 +92,7 @@ func TestDetectKindReadsOnlyOneLineOfText(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{"a 1\n", "nospace\n"} {
 		rest := strings.NewReader("b 2\n")
-		if kind, _ := Detect(ingest.NewLines(io.MultiReader(strings.NewReader(line), rest), nil, 1<<20), ""); kind != nil || rest.Len() == 0 {
+		if kind := Detect(ingest.NewLines(io.MultiReader(strings.NewReader(line), rest), nil, 1<<20), ""); kind != nil || rest.Len() == 0 {
 			t.Errorf("%q: got %+v with %d bytes left", line, kind, rest.Len())
 		}
 	}

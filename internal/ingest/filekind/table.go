@@ -10,9 +10,8 @@ import (
 
 // A table is told from text by its first rows:
 //
-//   - It is refused if all rows are delimited and one is not valid as text, or if most are not. Such a row has
-//     no space, or its key would contain the quote of a field.
-//   - Otherwise, delimited rows are read as text with a warning.
+//   - It may be one if most rows are delimited, and a key would contain a delimiter or a row is not valid as text. Such
+//     a row has no space, or its key would contain the quote of a field.
 //   - Delimiters are common in values. They count only if the rows have the same number of them and the first
 //     words are not all typical keys. They never make detection wait for more input.
 
@@ -25,8 +24,8 @@ var (
 	typicalText = regexp.MustCompile(`^\S*(\pL([\d:/_]|[.-]\d|\.\pL)| [\[{(])`)
 )
 
-// IsTableHeader reports whether a line names the columns key and value, or declares a delimiter.
-func IsTableHeader(line string) bool {
+// isTableHeader reports whether a line names the columns key and value, or declares a delimiter.
+func isTableHeader(line string) bool {
 	line = strings.Join(strings.Fields(strings.ReplaceAll(strings.ToLower(line), "\t", ";")), "")
 	switch strings.ReplaceAll(line, `"`, "") {
 	case "key,value", "key;value", "value,key", "value;key", "sep=,", "sep=;":
@@ -35,17 +34,13 @@ func IsTableHeader(line string) bool {
 	return false
 }
 
-// detectTable returns how likely the input is a table. It consumes no line.
-func detectTable(l *ingest.Lines) verdict {
+// mayBeTable reports whether the input could be a table. It consumes no line.
+func mayBeTable(l *ingest.Lines) bool {
 	rows := firstRows(l)
-	best := unlikely
-	if len(rows) > 0 && IsTableHeader(rows[0]) {
-		best = possible
+	if len(rows) > 0 && isTableHeader(rows[0]) {
+		return true
 	}
-	for _, delimiter := range ingest.Delimiters {
-		best = max(best, tableVerdict(rows, delimiter))
-	}
-	return best
+	return strings.ContainsFunc(ingest.Delimiters, func(delimiter rune) bool { return areDelimited(rows, delimiter) })
 }
 
 // firstRows returns a sample without blank lines and comments. The lines of a quoted field are joined.
@@ -90,8 +85,8 @@ func textKey(line string) string {
 	return line
 }
 
-// tableVerdict returns how likely the rows are a table with this delimiter.
-func tableVerdict(rows []string, delimiter rune) verdict {
+// areDelimited reports whether the rows could be a table with this delimiter.
+func areDelimited(rows []string, delimiter rune) bool {
 	var delimited, notText, width int
 	var inKey, inValue bool
 	for _, row := range rows {
@@ -101,7 +96,7 @@ func tableVerdict(rows []string, delimiter rune) verdict {
 		switch {
 		case columns > 1 && (key == row || keyIsQuoted):
 			notText++
-		case strings.Contains(row, "\t"): // Text has its own warnings about tabs.
+		case strings.Contains(row, "\t"): // Text has its own doubts about tabs.
 			continue
 		case strings.ContainsRune(key, delimiter):
 			inKey = true
@@ -114,13 +109,10 @@ func tableVerdict(rows []string, delimiter rune) verdict {
 		delimited++
 		width = columns
 	}
-	switch {
-	case notText > 0 && delimited == len(rows), 2*notText > len(rows):
-		return likely
-	case (notText > 0 || inKey) && 2*delimited > len(rows), inValue && 4*delimited >= 3*len(rows):
-		return possible
+	if notText > 0 || inKey {
+		return 2*delimited > len(rows)
 	}
-	return unlikely
+	return inValue && 4*delimited >= 3*len(rows)
 }
 
 // countColumns returns the number of fields in a row, or 0 if its quotes are not those of CSV.

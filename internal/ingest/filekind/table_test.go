@@ -11,7 +11,7 @@ import (
 func TestTableIsNotSilentlyReadAsText(t *testing.T) {
 	t.Parallel()
 	for want, inputs := range map[string][]string{
-		"refusal": {
+		"CSV": {
 			`"Ada Lovelace","1815"`,
 			"\ufeff\"Ada Lovelace\"; \"1815\"\r\n",
 			"\"Ada Lovelace\"\t\"1815\"\n",
@@ -22,8 +22,6 @@ func TestTableIsNotSilentlyReadAsText(t *testing.T) {
 			"Ada Lovelace,1815\nPlato,-428\n",
 			"1,\"one line\nand another\"\n2,b c\n",
 			"All people\n\"Ada Lovelace\",1815\n\"Alan Kay\",1940\n",
-		},
-		"warning": {
 			"user:1,Ada Lovelace\nuser:2,Alan Turing\n",
 			"user:1, Ada\n",
 			"u1,{\"name\":\"Ada L\"}\n",
@@ -49,12 +47,7 @@ func TestTableIsNotSilentlyReadAsText(t *testing.T) {
 	} {
 		for _, input := range inputs {
 			got := "text"
-			switch kind, certain := Detect(ingest.NewLines(strings.NewReader(input), nil, 1<<20), ""); {
-			case certain && kind.Name == "CSV":
-				got = "refusal"
-			case kind != nil && strings.Contains(kind.Doubt(), "--format csv"):
-				got = "warning"
-			case kind != nil:
+			if kind := Detect(ingest.NewLines(strings.NewReader(input), nil, 1<<20), ""); kind != nil {
 				got = kind.Name
 			}
 			if got != want {

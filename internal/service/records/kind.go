@@ -14,8 +14,7 @@ type kindChecker struct {
 	Parser
 	lines   *ingest.Lines // the input that Parser reads
 	text    bool          // the format is client.Text
-	warn    func(string)
-	checked bool // the check is done, or disabled
+	checked bool          // the check is done, or disabled
 }
 
 func (c *kindChecker) Next(rec *node.Record) error {
@@ -39,13 +38,9 @@ func (c *kindChecker) check() error {
 	if !c.text {
 		return nil
 	}
-	kind, certain := filekind.Detect(c.lines, "")
-	if certain {
+	if kind := filekind.Detect(c.lines, ""); kind != nil {
 		return validate.Errorf(client.ErrMediaType,
 			"the input looks like %s; %s, or add ?verbatim=true to import the lines as they are", kind.Name, kind.Advice)
-	}
-	if kind != nil {
-		c.warn(kind.Doubt())
 	}
 	return nil
 }

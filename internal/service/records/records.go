@@ -21,7 +21,7 @@ import (
 // Parser reads the records of an import, and checks them against a service's limits.
 type Parser interface {
 	// Next sets rec to the next record, whose bytes are valid until the next call. The error is an
-	// ingest.BadLine for an invalid record at rec.Line, io.EOF at the end, or that of the input.
+	// ingest.BadLine for an invalid record at rec.Line, a doubt, io.EOF at the end, or that of the input.
 	Next(rec *node.Record) error
 }
 
@@ -34,7 +34,7 @@ type Options struct {
 	DB namespace.ID
 	// Reserve takes memory for long lines, and releases it if called with a negative number. It may be nil.
 	Reserve func(bytes int) error
-	// Warn receives remarks about the kind of the input, and the layout of text or CSV.
+	// Warn receives remarks that do not affect what is stored.
 	Warn func(string)
 	// ID is set if the input is one of several requests of an import, and may start or end between the
 	// parts of a collection.
@@ -42,7 +42,7 @@ type Options struct {
 	// DryRun makes the Store of a large collection only check it.
 	DryRun bool
 	// CheckKind makes the first Next fail with client.ErrMediaType if text or CSV is really another kind of
-	// file, such as an archive or YAML.
+	// file, such as an archive or YAML. It also makes text that may be misread a doubt.
 	CheckKind bool
 }
 
@@ -61,12 +61,11 @@ func NewParser(s *service.Service, input io.Reader, opts Options) (Parser, error
 	switch longest := s.Key + s.Value; client.Format(format) {
 	case client.Text:
 		text := lines(longest + len(" \r\n"))
-		return &kindChecker{Parser: &rowParser{ingest.NewText(text, opts.Warn).Next, s, opts.DB}, lines: text, text: true, warn: opts.Warn, checked: !opts.CheckKind}, nil
+		return &kindChecker{Parser: &rowParser{ingest.NewText(text, !opts.CheckKind).Next, s, opts.DB}, lines: text, text: true, checked: !opts.CheckKind}, nil
 	case client.CSV:
 		// Every byte may be a quote, which is written twice.
 		rows := lines(2*longest + len("\"\",\"\"\r\n"))
-		table := ingest.NewTable(rows, ingest.Layout{}, opts.Warn)
-		table.SetLayout(ingest.Layout(opts.Layout))
+		table := ingest.NewTable(rows, ingest.Layout(opts.Layout))
 		return &kindChecker{Parser: &rowParser{table.Next, s, opts.DB}, lines: rows, checked: !opts.CheckKind}, nil
 	case client.NDJSON:
 		// Every byte may be an escape such as \u0000, and collections expand even more; 1,024 is for the rest.

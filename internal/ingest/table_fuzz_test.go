@@ -1,4 +1,4 @@
-package ingest
+package ingest_test
 
 import (
 	"encoding/csv"
@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/ingesttest"
 )
 
 // FuzzTable reads any input in every dialect. Where the rows are well defined, it compares them with encoding/csv, or
@@ -21,11 +24,14 @@ func FuzzTable(f *testing.F) {
 			f.Add(rows, isSet, true)
 		}
 	}
-	key := mustParse(f, "{id}")
+	key := ingesttest.Template(f, "{id}")
 	f.Fuzz(func(t *testing.T, rows string, literalQuotes, shortRows bool) {
-		dialect := Dialect{LiteralQuotes: literalQuotes, ShortRows: shortRows}
-		_, _ = countRecords(t, SelectRows(strings.NewReader(rows), Layout{}, dialect, nil))
-		_, _ = countRecords(t, SelectRows(strings.NewReader(rows), Layout{}, dialect, key))
+		dialect := ingest.Dialect{ShortRows: shortRows}
+		if literalQuotes {
+			dialect.Quotes = ingest.QuotesLiteral
+		}
+		_, _ = ingesttest.Read(ingest.SelectRows(strings.NewReader(rows), ingest.Layout{}, dialect, nil))
+		_, _ = ingesttest.Read(ingest.SelectRows(strings.NewReader(rows), ingest.Layout{}, dialect, key))
 
 		records, ok := referenceRows(rows, dialect)
 		if !ok {
@@ -41,19 +47,19 @@ func FuzzTable(f *testing.F) {
 				want = append(want, fmt.Sprintf("%q", padded[:3]))
 			}
 		}
-		if got := readRows(t, SelectRows(strings.NewReader("id,a,b\n"+rows), Layout{}, dialect, key)); !slices.Equal(got, want) {
+		if got := readRows(t, ingest.SelectRows(strings.NewReader("id,a,b\n"+rows), ingest.Layout{HeaderLine: 1}, dialect, key)); !slices.Equal(got, want) {
 			t.Errorf("%q %+v:\ngot  %s\nwant %s", rows, dialect, got, want)
 		}
 	})
 }
 
 // referenceRows splits rows without a Table. ok is false for input that a Table is meant to read in another way.
-func referenceRows(rows string, dialect Dialect) (records [][]string, ok bool) {
-	mayPadHeader := strings.Contains(rows, "id") && strings.Contains(rows, `"`)
-	if !utf8.ValidString(rows) || strings.ContainsAny(rows, "\r\t \x00\x1a\ufeff\u00a0") || mayPadHeader {
+func referenceRows(rows string, dialect ingest.Dialect) (records [][]string, ok bool) {
+	mayBeHeader := strings.Contains(strings.ToLower(strings.ReplaceAll(rows, "\nid,a,b\n", "")), "id")
+	if !utf8.ValidString(rows) || strings.ContainsAny(rows, "\r\t \x00\x1a\ufeff\u00a0") || mayBeHeader {
 		return nil, false
 	}
-	if dialect.LiteralQuotes || !hasFieldStartingWithQuote(rows) {
+	if dialect.Quotes == ingest.QuotesLiteral || !hasFieldStartingWithQuote(rows) {
 		for line := range strings.SplitSeq(rows, "\n") {
 			records = append(records, strings.Split(line, ","))
 		}
@@ -70,7 +76,7 @@ func hasFieldStartingWithQuote(rows string) bool {
 }
 
 // readRows returns the fields id, a and b of the records.
-func readRows(t *testing.T, s *Selection) (rows []string) {
+func readRows(t *testing.T, s *ingest.Selection) (rows []string) {
 	s.Reject = func(int64, error) {}
 	s.Warn = func(string) {}
 	for records := json.NewDecoder(s); ; {

@@ -1,0 +1,301 @@
+package ingest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// This file finds the header of a table, by these rules:
+//
+//   - The header is the row that has the selected names, by default key and value. With Layout.Header it is otherwise
+//     the first row that has a delimiter.
+//   - Rows above it are skipped only if they cannot be records of the table.
+//   - A later row that equals the header is skipped, as in joined files.
+//   - Any other row that looks like a header is a doubt. Layout.HeaderLine and Layout.NoHeader settle it.
+
+// headerSearchRows is how far a header with selected names is looked for.
+const headerSearchRows = 1000
+
+// header is the row that names the columns. Its zero value stands for a table without one.
+type header struct {
+	line      int64
+	names     []string // up to the last that is not empty
+	selected  []string // the names that make a later row look like a header, or nil
+	hasSpaced bool
+}
+
+// detect resolves the layout from the first rows, and consumes the header.
+func (t *Table) detect() error {
+	if err := t.layout.Check(); err != nil {
+		return err
+	}
+	t.literalQuotes = t.dialect.Quotes == QuotesLiteral
+	t.trimSpaces = t.dialect.TrimSpaces
+	t.detectLineEnds()
+	if t.readDeclaration() {
+		t.layout.Delimiter = t.delimiter
+	}
+	if t.layout.HeaderLine > 0 {
+		return t.useHeaderLine()
+	}
+	if t.layout.NoHeader {
+		return t.useNoHeader()
+	}
+	most := SampleRows
+	if len(t.wantedNames()) > 0 {
+		most = headerSearchRows
+	}
+	if named := t.findNames(t.candidates(), most); named.rows != nil {
+		t.delimiter = named.delimiter
+		return t.useNamedHeader(named.rows)
+	}
+	if t.layout.Header || len(t.wantedNames()) > 0 {
+		return t.useFirstRow()
+	}
+	return t.useNoHeader()
+}
+
+// wantedNames returns the names that the header must have.
+func (t *Table) wantedNames() []string {
+	if t.template != nil {
+		return slices.Concat(t.template.names, t.layout.names())
+	}
+	return t.layout.names()
+}
+
+// headerNames returns the names by which the header is found.
+func (t *Table) headerNames() []string {
+	if names := t.wantedNames(); len(names) > 0 {
+		return names
+	}
+	return []string{"key", "value"}
+}
+
+// findNames returns the sample up to the first row that has a delimiter and the headerNames. It has no rows if there is no
+// such row among the most. It waits for further input only if it must.
+func (t *Table) findNames(candidates []byte, most int) (best reading) {
+	names := t.headerNames()
+	isNamed := func(r *row) bool { return r.columns > 1 && r.hasNames(names) }
+	for _, mayWait := range []bool{false, true} {
+		for _, delimiter := range candidates {
+			rows := t.sample(delimiter, most, func(r *row) bool { return isNamed(r) || !mayWait && !t.lines.Ready() })
+			if len(rows) == 0 || !isNamed(&rows[len(rows)-1].row) {
+				continue
+			}
+			if best.rows == nil || rows[len(rows)-1].line < best.rows[len(best.rows)-1].line {
+				best = reading{delimiter, rows}
+			}
+		}
+		if best.rows != nil {
+			break
+		}
+	}
+	return best
+}
+
+// useHeaderLine reads the header where the layout has it.
+func (t *Table) useHeaderLine() error {
+	line := int64(t.layout.HeaderLine)
+	advice := ""
+	if len(t.wantedNames()) > 0 {
+		advice = t.headerAdvice(t.findNames(t.candidates(), headerSearchRows).rows, line)
+	}
+	t.skipThrough(line - 1)
+	found := t.findNames(t.candidates(), 1)
+	if found.rows == nil {
+		var err error
+		if found, err = t.chooseDelimiter(t.candidates()); err != nil {
+			return err
+		}
+	}
+	if len(found.rows) == 0 || found.rows[0].line != line {
+		return cmp.Or(t.lines.failure(), Doubtf("header line %d is empty or past the end of the input%s", line, advice))
+	}
+	t.delimiter = found.delimiter
+	return t.readHeader(&found.rows[0], advice)
+}
+
+// headerAdvice suggests the last of rows, which has the headerNames, instead of a header on another line.
+func (t *Table) headerAdvice(rows []sampleRow, instead int64) string {
+	isNumbered := !slices.ContainsFunc(t.headerNames(), isWord)
+	if len(rows) == 0 || rows[len(rows)-1].line == instead || countUncommented(rows) > SampleRows || isNumbered {
+		return ""
+	}
+	return fmt.Sprintf("; line %d has %s, so if it is the header, import with --header-line %[1]d", rows[len(rows)-1].line, quoteAll(t.headerNames()))
+}
+
+func countUncommented(rows []sampleRow) int {
+	return len(slices.DeleteFunc(slices.Clone(rows), func(r sampleRow) bool { return r.isComment }))
+}
+
+// useNamedHeader makes the last of rows the header, if its names prove that the others are titles.
+func (t *Table) useNamedHeader(rows []sampleRow) error {
+	named := &rows[len(rows)-1]
+	wanted := t.wantedNames()
+	record := slices.IndexFunc(rows[:len(rows)-1], func(r sampleRow) bool { return t.mayBeRecord(&r, named) })
+	if record < 0 && countUncommented(rows) > SampleRows {
+		record = 0
+	}
+	switch {
+	case record >= 0 && len(wanted) > 0:
+		return t.readHeader(&rows[record], t.headerAdvice(rows, 0)) // It fails, and says what that row lacks.
+	case record >= 0 && t.layout.Header:
+		return titleDoubt(&rows[record].row, &named.row)
+	case record >= 0:
+		return Doubtf("%v looks like a header, but %v may be data; import with --header-line %d to skip the lines above the "+
+			"header, or with --header=false if all are data", &named.row, &rows[record].row, named.line)
+	case len(wanted) > 0 && !t.layout.Header && !slices.ContainsFunc(wanted, isWord):
+		return Doubtf("%v may be data; import with --header if it is the header; %s", &named.row, numberAdvice)
+	}
+	return t.readHeader(named, "")
+}
+
+// mayBeRecord reports whether a row above a header with the headerNames could be part of the table.
+func (t *Table) mayBeRecord(r, header *sampleRow) bool {
+	hasWidth := r.columns == header.columns || r.filled == header.filled || t.dialect.ShortRows && r.columns < header.columns
+	isSentence := r.isSpaced() && !header.hasSpaced
+	if r.isComment || isSentence || !hasWidth || r.cells() < min(2, header.columns) {
+		return false
+	}
+	// An empty row ends the titles. A single name can also be a field of the data, and key and value were not asked for.
+	isEvident := header.isApart && (len(t.wantedNames()) > 1 || r.cells() < header.cells())
+	return !isEvident
+}
+
+// useFirstRow reads a header that has none of the headerNames, or only one column.
+func (t *Table) useFirstRow() error {
+	found, err := t.chooseDelimiter(t.candidates())
+	if err != nil {
+		return err
+	}
+	if len(found.rows) == 0 {
+		return t.checkEmpty()
+	}
+	t.delimiter = found.delimiter
+	rows := found.rows
+	if wanted := t.wantedNames(); len(wanted) > 0 {
+		if at := slices.IndexFunc(rows, func(r sampleRow) bool { return r.hasNames(wanted) }); at >= 0 {
+			return t.useNamedHeader(rows[:at+1])
+		}
+		return t.readHeader(&rows[firstOfTable(rows)], "") // It fails, and says what that row lacks.
+	}
+	at := max(0, slices.IndexFunc(rows, func(r sampleRow) bool { return r.columns > 1 || r.err != nil }))
+	first := &rows[at]
+	if at > 0 && slices.ContainsFunc(first.names(), isNumber) {
+		return Doubtf("%v has no delimiter, and %v may be data; import with --header-line %d if that is the header, "+
+			"or with --header=false if it is data", &rows[at-1].row, &first.row, first.line)
+	}
+	if other := laterHeader(rows[at:]); other != nil && first.err == nil {
+		return titleDoubt(&first.row, &other.row)
+	}
+	return t.readHeader(first, "")
+}
+
+// checkEmpty is for a table that needs a header, and has none in its sample. It returns io.EOF if there are no rows either.
+func (t *Table) checkEmpty() error {
+	t.delimiter = t.candidates()[0]
+	for {
+		err := t.scan()
+		if IsBadLine(err) || t.row.filled > 0 {
+			return Doubtf("found no header above line %d; name its line with --header-line", t.row.line)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func titleDoubt(first, second *row) error {
+	return Doubtf("%v may be a title above the header on %v; import with --header-line %d to skip it, or with --header-line %d "+
+		"if it is the header itself", first, second, second.line, first.line)
+}
+
+// useNoHeader reads a table of which every row is data.
+func (t *Table) useNoHeader() error {
+	found, err := t.chooseDelimiter(t.candidates())
+	if err != nil {
+		return err
+	}
+	t.delimiter = found.delimiter
+	t.isAssumed = t.layout.Delimiter == 0 && t.delimiter == ','
+	t.columns = columns{needed: 2, written: 2, key: 0, value: 1}
+	if !t.layout.NoHeader {
+		t.header.selected = t.headerNames()
+	}
+	rows := found.rows
+	if len(rows) == 0 {
+		return nil
+	}
+	if t.dialect.ShortRows && t.isAssumed && !slices.ContainsFunc(rows, func(r sampleRow) bool { return r.columns > 1 }) {
+		return Doubtf("found no delimiter in the first rows, so --short-rows would store each line as a key; name it with --delimiter")
+	}
+	if !t.layout.NoHeader {
+		if err := t.checkAllAreData(rows); err != nil {
+			return err
+		}
+	}
+	if t.layout.Delimiter == 0 && t.delimiter != '\t' && isSpaced(rows) {
+		return t.spacesDoubt(rows[firstOfTable(rows)].line)
+	}
+	return t.selectUnnamed(rows[firstOfTable(rows):])
+}
+
+// checkAllAreData returns a doubt if one of the first rows of a table without a known header looks like a header or title.
+func (t *Table) checkAllAreData(rows []sampleRow) error {
+	const isData = ", or with --header=false if all rows are data (or start the file with the header key,value)"
+	first := firstOfTable(rows)
+	for i := first; i < len(rows); i++ {
+		isBelowTitle := i == first+1 && !rows[first].hasDigits() && rows[i].hasKeyName() && standsOut(rows[i:], hasDigits)
+		mayStartTable := i == first || rows[i].isApart || isBelowTitle
+		if !mayStartTable || !looksLikeHeader(rows[i:]) {
+			continue
+		}
+		flags := "--header"
+		if i > 0 {
+			flags = fmt.Sprint("--header-line ", rows[i].line)
+		}
+		if rows[i].filled > 2 && t.layout.KeyColumn == "" {
+			flags += " --key-template " + templateFlag(rows[i].names())
+		}
+		return Doubtf("%v looks like a header; import with %s if it is%s", &rows[i].row, flags, isData)
+	}
+	// A title without a delimiter is rejected anyway.
+	if title := slices.IndexFunc(rows[:first], func(r sampleRow) bool { return r.columns > 1 && r.err == nil }); title >= 0 {
+		return Doubtf("%v may be a title or header; import with --header-line %d if it is the header%s", &rows[title].row, rows[title].line, isData)
+	}
+	return nil
+}
+
+// readHeader consumes the input through a header, and selects the columns. advice ends any error.
+func (t *Table) readHeader(r *sampleRow, advice string) error {
+	t.skipThrough(r.line - 1)
+	t.trimSpaces = t.dialect.TrimSpaces || r.isSpaced() && t.delimiter != '\t'
+	err := t.scan()
+	if err == nil {
+		err = t.selectNamed()
+	}
+	switch {
+	case err == nil:
+	case t.lines.failure() != nil:
+		return t.lines.failure()
+	default:
+		if errors.Is(err, errNoColumn) && advice == "" {
+			advice = t.columnAdvice()
+		}
+		// The cause is not wrapped, because no row can be read without the header.
+		return Doubtf("header on %v: %s%s", &t.row, err.Error(), advice)
+	}
+	names := t.row.names()
+	selected := t.wantedNames()
+	if len(selected) == 0 {
+		selected = []string{names[t.columns.key], names[t.columns.value]}
+	}
+	if !slices.ContainsFunc(selected, isWord) {
+		selected = nil
+	}
+	t.header = header{line: t.row.line, names: names[:t.row.filled], selected: selected, hasSpaced: t.row.hasSpaced}
+	t.isAssumed = false
+	return nil
+}

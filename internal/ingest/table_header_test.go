@@ -1,0 +1,171 @@
+package ingest_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/ingesttest"
+)
+
+func TestTitlesAreSkippedIfTheyCannotBeRecords(t *testing.T) {
+	t.Parallel()
+	remarks := strings.Repeat("# remark\n", 25)
+	checkTables(t, []tableCase{
+		{"Report,\nkey,value\na,1", "", "3: a=1"},
+		{"Sales, March\nkey,value\na,1", "", "3: a=1"},
+		{remarks + "key;value\na;1,5", "", "27: a=1,5"},
+		{remarks + "ID;a\n1;2", "--key-template '{id}'", `27: 1={"ID":"1","a":"2"}`},
+		{remarks + "id\n1", "--key-template '{id}'", `27: 1={"id":"1"}`},
+		{"Report,May,\n,,\nid,a,b\n1,2,3", "--key-template '{id}'", `4: 1={"id":"1","a":"2","b":"3"}`},
+		{"Prices,March\n\nsku,price\nP1,5", "--key-column 'sku' --value-column 'price'", "4: P1=5"},
+		{"x,y\nID,name,mail\n1,a,m", "--key-column 'mail' --value-column 'id'", "3: m=1"},
+		{"Price list\nsku,price\nP1,5", "--header", "3: P1=5"},
+		{"x,y\nid;name\n1;a", "--header-line 2", "3: 1=a"},
+		{"a,\"\nkey,value\nb\"", "", "1: a=\nkey,value\nb"},
+		{"key,value", "--header=false", "1: key=value"},
+	})
+}
+
+func TestFirstRecordIsNotTakenForTheHeader(t *testing.T) {
+	t.Parallel()
+	var cases []tableCase
+	for _, header := range []string{",price", "#sku,price", "sku,price\n", "sku,Gr\xf6\xdfe"} {
+		cases = append(cases, tableCase{header + "\nP1,5\nP2,7", "--header", "...: P1=5 / ...: P2=7"})
+	}
+	checkTables(t, cases)
+	checkDoubts(t, []doubtCase{
+		{"sku,\nP1,5\nP2,7", "--header", "may be a title", map[string]string{"--header-line 1": "2: P1=5 / 3: P2=7"}},
+		{"#fruit,color\napple,red", "--header", "may be a title", map[string]string{"--header-line 1": "2: apple=red"}},
+		{"price\nP1,5\nP2,7", "--header", `line 2 ("P1", "5") may be data`, nil},
+		{"a,1\nkey,value\nb,2", "", `line 1 ("a", "1") may be data`, map[string]string{
+			"--header-line 2": "3: b=2", "--header=false": "1: a=1 / 2: key=value / 3: b=2",
+		}},
+		{"id,type\nkey,value", "--header", "line 2", map[string]string{"--header-line 1": "2: key=value"}},
+		{"1,a\nid,name\nx,b", "--key-column 'id' --value-column 'name'", `no column "id"`, map[string]string{"--header-line 2": "3: x=b"}},
+		{"1,a\n2,1", "--key-template '{1}'", "select columns by number", map[string]string{"--header": `2: 2={"1":"2","a":"1"}`}},
+	})
+}
+
+func TestOneNamedColumnLeavesTheOtherRole(t *testing.T) {
+	t.Parallel()
+	checkTables(t, []tableCase{
+		{"key,price\na,1", "--header", "2: a=1"},
+		{"price,key\n1,a", "--header", "2: a=1"},
+		{"value,sku\n1,a", "--header", "2: a=1"},
+		{"key,price\n1,a", "--value-column 'key'", "2: a=1"},
+		{"key,value\n1,a", "--key-column 'value'", "2: a=1"},
+	})
+}
+
+func TestHeaderMaySpanLines(t *testing.T) {
+	t.Parallel()
+	checkTables(t, []tableCase{
+		{"\"item\nnumber\",price\nP1,5", "--header", "3: P1=5"},
+		{"sku,\"price\n(net, EUR)\"\nP1,5", "--header", "3: P1=5"},
+		{"sku,stock,\"price\n(net)\",shelf\nP1,5,1,a", "--key-column 'sku' --value-column 'shelf'", "3: P1=a"},
+		{"\"a\nb\";key;value\n;P1;5", "", "3: P1=5"},
+	})
+}
+
+func TestLikelyHeaderIsNotStored(t *testing.T) {
+	t.Parallel()
+	const table = "sku,price\nP1,5\nP2,7"
+	checkDoubts(t, []doubtCase{
+		{table, "", `line 1 ("sku", "price") looks like a header`, map[string]string{
+			"--header": "2: P1=5 / 3: P2=7", "--header=false": "1: sku=price / 2: P1=5 / 3: P2=7",
+		}},
+		{"Stadt,Zahl\na,1\nb,2", "", "line 1", map[string]string{"--header": "2: a=1 / 3: b=2"}},
+		{"sku,price 2027\nP1,5\nP2,7", "", "line 1", map[string]string{"--header": "2: P1=5 / 3: P2=7"}},
+		{"Prices\n" + table, "", "line 2", map[string]string{"--header-line 2": "3: P1=5 / 4: P2=7"}},
+		{",price\nP1,5", "", "line 1", map[string]string{"--header-line 1": "2: P1=5"}},
+		{"a,\nb,2", "", "line 1", map[string]string{"--header=false": "1: a= / 2: b=2"}},
+		{"n,id,a\nx,1,y", "", "line 1", map[string]string{"--header --key-template '{id}'": `2: 1={"n":"x","id":"1","a":"y"}`}},
+		{"id,n,a\n1,x,y", "--key-column 1 --value-column 3", "line 1", map[string]string{"--header": "2: 1=y"}},
+		{"Price list,March\n\n" + table, "--header", "line 3", map[string]string{"--header-line 3": "4: P1=5 / 5: P2=7"}},
+		{"Price list,March\n" + table, "--header", "line 2", map[string]string{"--header-line 2": "3: P1=5 / 4: P2=7"}},
+		{"Prices,\n,\n" + table, "--header", "line 3", map[string]string{"--header-line 3": "4: P1=5 / 5: P2=7"}},
+		{"Fruit,March\n\nfruit,color\napple,red", "--header", "line 3", map[string]string{"--header-line 3": "4: apple=red"}},
+	})
+}
+
+func TestRepeatedHeaderIsSkipped(t *testing.T) {
+	t.Parallel()
+	checkTables(t, []tableCase{
+		{"key,value\na,1\nkey,value\nb,2\n\"key\",\"value\",", "", "2: a=1 / 4: b=2"},
+		{"id,n\n1,a\nid,n\n2,b", "--header", "2: 1=a / 4: 2=b"},
+		{"id,n,\n1,a,\nid ,n\n2,n,", "--key-template '{id}'", `2: 1={"id":"1","n":"a"} / 4: 2={"id":"2","n":"n"}`},
+		{"id\n1\nid", "--key-template '{id}'", `2: 1={"id":"1"}`},
+		{"id,n\n1,a\n\ufeffn,id\nb,2\nn,id", "--key-template '{id}'", `2: 1={"id":"1","n":"a"} / 4: 2={"n":"b","id":"2"}`},
+		{"key,value\nkey,value", "--header=false", "1: key=value / 2: key=value"},
+	})
+}
+
+func TestLaterRowWithTheSelectedNamesIsADoubt(t *testing.T) {
+	t.Parallel()
+	checkDoubts(t, []doubtCase{
+		{"Date,May,\n,,\nDate,Sales,Staff\n1,2,3", "--key-template '{date}'", "line 3", map[string]string{
+			"--header-line 3": `4: 1={"Date":"1","Sales":"2","Staff":"3"}`,
+		}},
+		{"id,state\nID,Idaho", "--key-column 'id'", "line 2", map[string]string{"--header-line 1": "2: ID=Idaho"}},
+		{"0,1\n5,6\n0,1", "--header", "line 3", map[string]string{"--header-line 1": "2: 5=6 / 3: 0=1"}},
+		{"sku,price\nP1,5\n\ufeffcode,cost\nP2,7", "--header", "line 3", nil},
+		{"key,value\na,1\nValue,Key\n2,b", "", "split the file", nil},
+		{"key,value\na,1\nValue,Key\n2,b", "--header-line 1", "split the file", nil},
+	})
+}
+
+func TestLateDoubtStopsAfterTheEarlierRecords(t *testing.T) {
+	t.Parallel()
+	const rows = ingest.SampleBytes
+	got, err := ingesttest.Read(selectRows(t, strings.NewReader(strings.Repeat("a,1\n", rows)+"key,value\nb,2\n"), ""))
+	if strings.Count(got, "=") != rows || !ingest.IsDoubt(err) || strings.Contains(err.Error(), "--header-line") {
+		t.Errorf("got %d records and %v, want %d and a doubt whose advice does not drop them", strings.Count(got, "="), err, rows)
+	}
+}
+
+func TestColumnsOfOneNameAreNumbered(t *testing.T) {
+	t.Parallel()
+	const warning = ` / warning: several columns have the same name, so the later ones are read as `
+	checkTables(t, []tableCase{
+		{"id,a,a,a\n1,x,y,z", "--key-template '{id}'", `2: 1={"id":"1","a":"x","a_2":"y","a_3":"z"}` + warning + `"a_2", "a_3"`},
+		{"id,a,a,A_2,a_3,a_3\n1,2,3,4,5,6", "--key-template '{a_2}'",
+			`2: 4={"id":"1","a":"2","a_4":"3","A_2":"4","a_3":"5","a_3_2":"6"}` + warning + `"a_4", "a_3_2"`},
+		{"id,a,a,A,A\n1,2,3,4,5", "--key-template '{id}' --value-column 'a_2'", "2: 1=3" + warning + `"a_2", "A_3"`},
+		{"id,id\n1,2", "--key-template '{id}/{id_2}'", `2: 1/2={"id":"1","id_2":"2"}` + warning + `"id_2"`},
+		{"id,a,a\n1,x,y", "--key-template '{id}' --value-column 'a'", "2: 1=x" + warning + `"a_2"`},
+		{"id,a,a,b\n1,x,y,z", "--key-template '{id}' --value-column 'b'", "2: 1=z"},
+	})
+}
+
+func TestUnusableHeaderIsExplained(t *testing.T) {
+	t.Parallel()
+	const record = `...: 1={"id":"1","a":"2"}...`
+	checkDoubts(t, []doubtCase{
+		{"id;Gr\xf6\xdfe\r\n1;40\r\n", "--key-column 'id' --value-column 'Größe'", "save the file as UTF-8", nil},
+		{"Report\nid,a\n1,2\n3,4", "--key-template '{id}' --header-line 1", `no column "id"`, map[string]string{"--header-line 2": record + " / ..."}},
+		{"Report\n\nid,a\n1,2", "--key-template '{id}' --header-line 2", "is empty", map[string]string{"--header-line 3": record}},
+		{"a,1", "--header-line 5", "header line 5 is empty or past the end of the input", nil},
+		{"\"size\" (cm),n\n1,2", "--header", "after a closing quote", map[string]string{"--literal-quotes": "2: 1=2"}},
+		{"1,a", "--key-column 3", `no column "3" among the 2 columns`, nil},
+		{"a,a\n1,2", "--key-column 'a'", `several columns are named "a"; select one by number`, nil},
+		{"7,a\n8,b\n1,c", "--key-template '{1}'", "select columns by number", nil},
+	})
+	late := "code,name\n" + strings.Repeat("AL,Alabama\n", ingest.SampleRows) + "ID,Idaho\n"
+	checkTables(t, []tableCase{{late, "--key-template '{id}'", `error: header on line 1 ("code", "name"): no column "id"; use a name in the header...`}})
+}
+
+func TestTemplateIsAdvisedOnlyForATableWithAHeader(t *testing.T) {
+	t.Parallel()
+	const rows = "1,Kettle,19\n1,Rake,12\n"
+	for _, flags := range []string{"", "--key-column 1", "--key-column 1 --header=false", "--key-column 1 --value-column 2"} {
+		if got := describe(selectRows(t, strings.NewReader(rows), flags)); strings.Contains(got, "--key-template") {
+			t.Errorf("without a header, %s: %s", flags, got)
+		}
+	}
+	for _, flags := range []string{"", "--key-column 'id'", "--key-column 'id' --value-column 2"} {
+		if got := describe(selectRows(t, strings.NewReader("id,name,price\n"+rows), flags)); !strings.Contains(got, "--key-template") {
+			t.Errorf("with a header, %s: %s", flags, got)
+		}
+	}
+}

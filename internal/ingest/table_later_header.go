@@ -1,0 +1,58 @@
+package ingest
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// This file recognizes headers among the rows of data, as in joined files.
+
+// readJoinedHeader applies the delimiter and header of a joined file, which a byte order mark has revealed. It returns
+// errNoRecord if it has consumed either.
+func (t *Table) readJoinedHeader() error {
+	isDeclared := t.readDeclaration()
+	t.isAssumed = t.isAssumed && !isDeclared
+	var named reading
+	if !t.layout.NoHeader {
+		named = t.findNames(append([]byte{t.delimiter}, Delimiters...), 1)
+	}
+	if len(named.rows) == 1 {
+		t.delimiter = named.delimiter
+		return cmp.Or(t.readHeader(&named.rows[0], ""), errNoRecord)
+	}
+	if isDeclared {
+		return errNoRecord
+	}
+	return nil
+}
+
+// checkForHeader returns errNoRecord if the current row repeats the header, and a doubt if it may be another one.
+func (t *Table) checkForHeader(startsFile bool) error {
+	r := &t.row
+	h := &t.header
+	isRepeat := h.line > 0 && r.equals(h.names)
+	if isRepeat && slices.ContainsFunc(h.names, isWord) {
+		return errNoRecord
+	}
+	hasSelected := h.selected != nil && r.hasNames(h.selected)
+	mayBeHeader := isRepeat || hasSelected || startsFile && h.line > 0 && !r.hasDigits()
+	const split = "split the file there if it starts another table"
+	switch {
+	case !mayBeHeader:
+		return nil
+	case t.layout.HeaderLine > 0 && hasSelected && len(h.names) > 1 && r.hasNames(h.names):
+		return Doubtf("%v has all names of the header; %s", r, split)
+	case t.layout.HeaderLine > 0:
+		return nil
+	}
+	ifData := "--header=false"
+	if h.line > 0 {
+		ifData = fmt.Sprint("--header-line ", h.line)
+	}
+	ifHeader := ""
+	if t.records < SampleRows { // Otherwise that flag would drop too much.
+		ifHeader = fmt.Sprintf("import with --header-line %d if it is the header, ", r.line)
+	}
+	return Doubtf("%v looks like a header; %s%s, or import with %s if it is data", r, ifHeader, split, ifData)
+}

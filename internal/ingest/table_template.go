@@ -1,0 +1,144 @@
+package ingest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/base/rawjson"
+)
+
+// This file reads a table whose keys come from a Template. The header names the fields.
+
+// wholeRow is the value's column if the value is the whole row.
+const wholeRow = -1
+
+// unnamedMember is the member of a column whose header is empty.
+const unnamedMember = `"":`
+
+// selectPlaceholders finds the template's fields and the value in the current row, which is the header.
+func (t *Table) selectPlaceholders() (err error) {
+	header := make([]string, len(t.row.ends))
+	for i := range header {
+		header[i] = strings.Trim(string(t.row.field(i)), " \t\u00a0")
+	}
+	names, renamed := distinctNames(header)
+	placeholders := make([]int, len(t.template.names))
+	for i, name := range t.template.names {
+		if placeholders[i], err = findPlaceholder(names, name); err != nil {
+			return err
+		}
+	}
+	valueAt := wholeRow
+	if t.layout.ValueColumn != "" {
+		if valueAt, err = findColumn(names, t.layout.ValueColumn); err != nil {
+			return err
+		}
+	}
+	members := make([][]byte, len(names))
+	for i, name := range names {
+		members[i] = fmt.Appendf(nil, `"%s":`, rawjson.AppendEscaped(nil, []byte(name)))
+	}
+	readsDuplicate := func(column int) bool {
+		return column == wholeRow || names[column] != header[column] || slices.Contains(header[column+1:], header[column])
+	}
+	if len(renamed) > 0 && (readsDuplicate(valueAt) || slices.ContainsFunc(placeholders, readsDuplicate)) {
+		t.warn("several columns have the same name, so the later ones are read as " + quoteAll(renamed))
+	}
+	needed := max(t.row.filled, valueAt+1)
+	t.columns = columns{needed: needed, written: len(names), value: valueAt, placeholders: placeholders, members: members}
+	return nil
+}
+
+// distinctNames gives each repetition of a name in a header a suffix, as in note_2. No new name equals another
+// name in any letter case. Empty names stay empty.
+func distinctNames(header []string) (names, renamed []string) {
+	taken := map[string]bool{}
+	for _, name := range header {
+		taken[strings.ToLower(name)] = true
+	}
+	lastSuffix := map[string]int{}
+	for _, name := range header {
+		lastSuffix[name]++
+		if name == "" || lastSuffix[name] == 1 {
+			names = append(names, name)
+			continue
+		}
+		for taken[fmt.Sprintf("%s_%d", strings.ToLower(name), lastSuffix[name])] {
+			lastSuffix[name]++
+		}
+		distinct := fmt.Sprintf("%s_%d", name, lastSuffix[name])
+		taken[strings.ToLower(distinct)] = true
+		names = append(names, distinct)
+		renamed = append(renamed, distinct)
+	}
+	return names, renamed
+}
+
+// findPlaceholder returns the index of the column with a name. Letter case counts only if that name is in the header.
+func findPlaceholder(names []string, wanted string) (int, error) {
+	matches := func(name string) bool { return name == wanted }
+	if !slices.Contains(names, wanted) {
+		matches = func(name string) bool { return strings.EqualFold(name, wanted) }
+	}
+	at := slices.IndexFunc(names, matches)
+	switch {
+	case at < 0:
+		return 0, fmt.Errorf("%w %q", errNoColumn, wanted)
+	case slices.ContainsFunc(names[at+1:], matches):
+		return 0, fmt.Errorf("several columns are named %q in some letter case; spell it exactly as in the header", wanted)
+	}
+	return at, nil
+}
+
+// nextRecord reads a row for a Selection.
+func (t *Table) nextRecord(r *Record) error {
+	row, err := t.Next()
+	if err != nil || t.template == nil {
+		return r.set(row, err)
+	}
+	r.Line = row.Line
+	r.Key, err = t.template.Expand(r.Key, func(key []byte, placeholder int) ([]byte, error) {
+		return rawjson.AppendEscaped(key, t.row.field(t.columns.placeholders[placeholder])), nil
+	})
+	switch {
+	case err != nil:
+	case t.columns.value == wholeRow:
+		r.IsJSON = true
+		err = t.encodeRow()
+		r.Value = rawjson.AppendEscaped(r.Value, t.object)
+	default:
+		r.Value = rawjson.AppendEscaped(r.Value, t.row.field(t.columns.value))
+	}
+	return BadLine(err)
+}
+
+// encodeRow sets t.object to the current row as a JSON object of strings. It omits empty fields that have no name, which
+// spreadsheets add.
+func (t *Table) encodeRow() error {
+	object := append(Reuse(t.object), '{')
+	hasUnnamed := false
+	for column, member := range t.columns.members {
+		text := t.row.field(column)
+		if string(member) == unnamedMember {
+			if len(text) == 0 {
+				continue
+			}
+			if hasUnnamed {
+				return errors.New("several fields have no name in the header")
+			}
+			hasUnnamed = true
+		}
+		if len(object) > 1 {
+			object = append(object, ',')
+		}
+		object = append(object, member...)
+		object = append(object, '"')
+		object = rawjson.AppendEscaped(object, text)
+		object = append(object, '"')
+	}
+	object = append(object, '}')
+	t.object = object
+	return nil
+}

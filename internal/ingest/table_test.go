@@ -1,0 +1,233 @@
+package ingest_test
+
+import (
+	"io"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/ingesttest"
+)
+
+// tableCase is a table and what a Selection makes of it.
+type tableCase struct {
+	in    string
+	flags string // as for thunderdb import
+	want  string // the records, rejections, warnings and error, separated by " / "; ... matches any text
+}
+
+var flagPattern = regexp.MustCompile(`--([a-z-]+(?:=false)?)(?: '([^']*)'| (\d+))?`)
+
+// selectRows reads a table like thunderdb import with flags, whose values are numbers or in single quotes.
+func selectRows(t *testing.T, input io.Reader, flags string) *ingest.Selection {
+	t.Helper()
+	var layout ingest.Layout
+	var dialect ingest.Dialect
+	var key *ingest.Template
+	lastWins := false
+	for _, flag := range flagPattern.FindAllStringSubmatch(flags, -1) {
+		switch value := flag[2] + flag[3]; flag[1] {
+		case "header":
+			layout.Header = true
+		case "header=false":
+			layout.NoHeader = true
+		case "header-line":
+			layout.HeaderLine, _ = strconv.Atoi(value)
+		case "key-column":
+			layout.KeyColumn = value
+		case "value-column":
+			layout.ValueColumn = value
+		case "key-template":
+			key = ingesttest.Template(t, value)
+		case "delimiter":
+			layout.Delimiter = strings.Replace(value, "tab", "\t", 1)[0]
+			dialect.TrimSpaces = strings.HasSuffix(value, " ")
+		case "literal-quotes":
+			dialect.Quotes = ingest.QuotesLiteral
+		case "literal-quotes=false":
+			dialect.Quotes = ingest.QuotesEnclose
+		case "short-rows":
+			dialect.ShortRows = true
+		case "last-wins":
+			lastWins = true
+		default:
+			t.Fatalf("unknown flag %s", flag[0])
+		}
+	}
+	s := ingest.SelectRows(input, layout, dialect, key)
+	if !lastWins {
+		s.RefuseRepeats()
+	}
+	return s
+}
+
+// describe returns what a Selection gives, in the form of tableCase.want.
+func describe(s *ingest.Selection) string {
+	out, err := ingesttest.Read(s)
+	if err != nil {
+		out += "\nerror: " + err.Error()
+	}
+	out = strings.ReplaceAll(strings.TrimLeft(out, "\n"), " application/json", "")
+	return regexp.MustCompile(`\n(\d+[:!]|warning:|error:) `).ReplaceAllString(out, " / $1 ")
+}
+
+func matches(got, want string) bool {
+	pattern := strings.ReplaceAll(regexp.QuoteMeta(want), `\.\.\.`, `(?:[^/]|/[^ ])*`)
+	return regexp.MustCompile("^" + pattern + "$").MatchString(got)
+}
+
+// checkTables reads each table at once. It also reads it byte by byte, unless it stops with a doubt, which may then come later.
+func checkTables(t *testing.T, cases []tableCase) {
+	t.Helper()
+	for _, test := range cases {
+		inputs := []io.Reader{iotest.DataErrReader(strings.NewReader(test.in))}
+		if !strings.Contains(test.want, "error: ") {
+			inputs = append(inputs, iotest.OneByteReader(strings.NewReader(test.in)))
+		}
+		for _, input := range inputs {
+			if got := describe(selectRows(t, input, test.flags)); !matches(got, test.want) {
+				t.Errorf("%.200q %s:\ngot  %s\nwant %s", test.in, test.flags, got, test.want)
+				break
+			}
+		}
+	}
+}
+
+// doubtCase is a table that can be read in several ways.
+type doubtCase struct {
+	in      string
+	flags   string
+	cause   string            // a part of the error
+	options map[string]string // flags that the error must suggest, and what each gives, as in tableCase
+}
+
+// checkDoubts checks that each table gives no record, and that the suggested flags settle it.
+func checkDoubts(t *testing.T, cases []doubtCase) {
+	t.Helper()
+	for _, test := range cases {
+		got, err := ingesttest.Read(selectRows(t, iotest.DataErrReader(strings.NewReader(test.in)), test.flags))
+		if !ingest.IsDoubt(err) || got != "" || !strings.Contains(err.Error(), test.cause) {
+			t.Errorf("%.200q %s: got %q and %v, want only a doubt with %q", test.in, test.flags, got, err, test.cause)
+			continue
+		}
+		for flags, want := range test.options {
+			if !strings.Contains(err.Error(), flags) {
+				t.Errorf("%.200q %s: %q does not suggest %s", test.in, test.flags, err, flags)
+			}
+			checkTables(t, []tableCase{{test.in, test.flags + " " + flags, want}})
+		}
+	}
+}
+
+func TestQuoteInsideAnUnquotedFieldIsLiteral(t *testing.T) {
+	t.Parallel()
+	checkTables(t, []tableCase{
+		{"a1,3\" pipe\nb\"2,say \"\"hi\"\"\nc3,\"x,y\"", "", `1: a1=3" pipe / 2: b"2=say ""hi"" / 3: c3=x,y`},
+		{"id|size \"\n1|3\"", "--key-template '{id}'", `2: 1={"id":"1","size \"":"3\""}`},
+		{"a1\t \"x\" y", "", `1: a1= "x" y`},
+		{"a|3\" pipe, red\nb|x\nc|y", "", `1: a=3" pipe, red / 2: b=x / 3: c=y`},
+		{"Pipes 3\"\nid,a\n1,2", "--key-template '{id}'", `3: 1={"id":"1","a":"2"}`},
+		{"a\t1,5\nb\t2,5\"", "", `1: a=1,5 / 2: b=2,5"`},
+	})
+}
+
+func TestLiteralQuotes(t *testing.T) {
+	t.Parallel()
+	const advice = "; if quotes are ordinary characters in this file, import with --literal-quotes"
+	checkTables(t, []tableCase{
+		{"a1,\"x\ny\"", "", "1: a1=x\ny"},
+		{"a1\t\"x\ny\"\nb2\t2", "", "1: a1=x\ny / 3: b2=2"},
+		{"a0\t0\na1\t\"Blue\" again\nb2\t\"open", "", "1: a0=0 / 2! unexpected text after a closing quote" + advice + " / 3! missing closing quote" + advice},
+		{"a1,1\n\"b2,2\nc3,3\"", "", "1: a1=1 / 2! expected 2 columns, found 1; if the missing fields are empty, import with --short-rows" + advice},
+		{"\"a;1\n\"b;\"\"", "--delimiter ';' --literal-quotes", `1: "a=1 / 2: "b=""`},
+		{"\"a1\t1\n\"b2\t2", "--literal-quotes", `1: "a1=1 / 2: "b2=2`},
+		{"\"Title\n\"size\tid\n\"3\t1", "--key-template '{id}' --literal-quotes", `3: 1={"\"size":"\"3","id":"1"}`},
+	})
+}
+
+func TestQuoteInTSVDoesNotSwallowRows(t *testing.T) {
+	t.Parallel()
+	checkDoubts(t, []doubtCase{
+		{"z\t0\na\t\"Half open\nb\tPlain\nc\tMix 12\"\n", "", "a quote on line 2 joins the lines up to 4", map[string]string{
+			"--literal-quotes":       `1: z=0 / 2: a="Half open / 3: b=Plain / 4: c=Mix 12"`,
+			"--literal-quotes=false": "1: z=0 / 2: a=Half open\nb\tPlain\nc\tMix 12",
+		}},
+		{"a1\t\"open\nb\"\n", "--short-rows", "line 1", map[string]string{"--literal-quotes": `1: a1="open / 2: b"=`}},
+	})
+}
+
+func TestSpacesAfterDelimiters(t *testing.T) {
+	t.Parallel()
+	checkTables(t, []tableCase{
+		{"\"id\", \"town\"\n\"1\", \"Ashby, Kent\"", "--key-template '{id}'", `2: 1={"id":"1","town":"Ashby, Kent"}`},
+		{"key | value\na   | 1\nb   | \" 2\" ", "", "2: a=1 / 3: b= 2"},
+		{"key,value\na, 1", "", "2: a= 1"},
+		{"a1, 1\nb2,2", "", "1: a1= 1 / 2: b2=2"},
+	})
+	checkDoubts(t, []doubtCase{
+		{"a1, 1\nb2, 2", "", "line 1 has a space after a delimiter", map[string]string{
+			"--delimiter ', '": "1: a1=1 / 2: b2=2", "--delimiter ','": "1: a1= 1 / 2: b2= 2",
+		}},
+		{"key,value\na,1\nb, \"y\"", "", "line 3 has spaces around a quoted field", map[string]string{
+			"--delimiter ', '": "2: a=1 / 3: b=y", "--literal-quotes": `2: a=1 / 3: b= "y"`,
+		}},
+		{"id, a,b\n1, x,y", "--key-column 'id' --value-column 'a'", "line 2", map[string]string{
+			"--delimiter ', '": "2: 1=x", "--delimiter ','": "2: 1= x",
+		}},
+	})
+}
+
+func TestRaggedRows(t *testing.T) {
+	t.Parallel()
+	checkTables(t, []tableCase{
+		{"id,a\n1,x,\n2,,,\"\"\n3,x,,y\n4,x, ", "--key-template '{id}'",
+			`2: 1={"id":"1","a":"x"} / 3: 2={"id":"2","a":""} / 4! expected 2 columns, found 4 / 5! expected 2 columns, found 3`},
+		{"id,a,b\n1,x", "--key-template '{id}'", "2! expected 3 columns, found 2; if the missing fields are empty, import with --short-rows"},
+		{"a,id,b\nx,1\ny\n,\nx,2,y,z", "--key-template '{id}' --short-rows",
+			`2: 1={"a":"x","id":"1","b":""} / 3! field "id" is empty, but the key needs it / 5! expected 3 columns, found 4`},
+		{"key,value\na,1\nb\n\"c\"", "--short-rows", "2: a=1 / 3: b= / 4: c="},
+		{"a 1\nb 2", "--short-rows", "error: found no delimiter..."},
+		{"a1,1\nb2,2,x", "", "1: a1=1 / 2! expected 2 columns, found 3"},
+	})
+}
+
+func TestDelimiterAtTheEndOfEachLineIsNoColumn(t *testing.T) {
+	t.Parallel()
+	checkTables(t, []tableCase{
+		{"key,value\na,1,", "", "2: a=1"},
+		{"key,value,\na,1,\nb,2", "", "2: a=1 / 3: b=2"},
+		{"a1,1,\nb2,2,", "", "1: a1=1 / 2: b2=2"},
+		{"a1,1,\nb2,2,", "--key-column 2", "1: 1=a1 / 2: 2=b2"},
+		{"sku;price;\nP1;5;\nP2;;", "--header", "2: P1=5 / 3: P2="},
+		{"sku|price|\nP1|5|", "--key-column 'price'", "2: 5=P1"},
+	})
+}
+
+func TestNoColumnIsDroppedUnlessTheValueIsSelected(t *testing.T) {
+	t.Parallel()
+	checkTables(t, []tableCase{
+		{"key,value,note\na,1,", "", "2: a=1"},
+		{"1,a,m", "--key-column 2 --value-column 3", "1: a=m"},
+	})
+	checkDoubts(t, []doubtCase{
+		{"key,value,ttl\na,1,\nb,2,60", "", `line 3 has data in column "ttl"`, map[string]string{"--value-column 2": "2: a=1 / 3: b=2"}},
+		{",key,value\n0,a,1", "", "line 2 has data in column 1", map[string]string{"--value-column 3": "2: a=1"}},
+		{"id,value,unit\n1,5,kg", "--key-column 'id'", `"unit"`, map[string]string{"--value-column 2": "2: 1=5"}},
+		{"a1,1,\nb2,2,x", "", "found 3 columns; select two with --key-column and --value-column", nil},
+	})
+}
+
+func TestCRIsKeptInQuotesAndMayEndLines(t *testing.T) {
+	t.Parallel()
+	checkTables(t, []tableCase{
+		{"a1,\"x\ry\"\rb2,\"x\ny\r\nz\"\rc3,3\r", "", "1: a1=x\ry / 3: b2=x\ny\r\nz / 6: c3=3"},
+		{"key;\"va\nlue\"\ra;1\r", "--header", "3: a=1"},
+		{"a1;\"x\ry\"\nb2;2\n", "", "1: a1=x\ry / 2: b2=2"},
+		{"a1,\"x\ry\"", "", "1: a1=x\ry"},
+		{"a1,1\r\r\nb2,2\r\r\n", "", "1: a1=1 / 2: b2=2"},
+		{"a1,x\ry\nb2,2\n", "", "1! carriage return... / 2: b2=2"},
+	})
+}
