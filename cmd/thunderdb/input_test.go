@@ -32,7 +32,7 @@ func TestOpenInput(t *testing.T) {
 		{"x.JSONL", "", "{}\n", client.NDJSON, "{}\n"},
 		{"x.json", "", "{}\n", client.NDJSON, "{}\n"},
 		{"x.csv", "text", "a 1\n", client.Text, "a 1\n"},
-		{"mac.csv", "", "a,\"1\n2\"\rb,\"3\r\n4\"\r", client.CSV, "a,\"1\n2\"\nb,\"3\r\n4\"\n"},
+		{"mac.csv", "", "a,\"1\n2\"\rb,\"3\r\n4\"\r", client.CSV, "a,\"1\n2\"\rb,\"3\r\n4\"\r"},
 		{"quoted-cr.csv", "", "a,\"1\r2\"", client.CSV, "a,\"1\r2\""},
 		{"indented.json", "", "\ufeff{\r\n \"key\": \"a\"\r\n}", client.NDJSON, `{"key":"a"}` + "\n"},
 		{"empty", "", "", client.Text, ""},

@@ -184,6 +184,7 @@ func (s *scanner) quotedField(line []byte) (rest []byte, err error) {
 	case rest[0] == '\r':
 		return nil, ErrReturn
 	case rest[0] != s.delimiter:
+		s.row.hasForeignQuote = strings.IndexByte(Delimiters, rest[0]) >= 0
 		return nil, ErrAfterQuote
 	}
 	return rest, nil

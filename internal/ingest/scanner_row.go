@@ -24,7 +24,7 @@ type spelling struct {
 	endsInLF        bool
 	hasQuotes       bool // a field is quoted
 	hasSpacedQuote  bool // a quoted field has a space outside its quotes
-	hasForeignQuote bool // an unquoted field would start a quoted one with another of the Delimiters
+	hasForeignQuote bool // a quote would open or close a field with another of the Delimiters
 	hasSpaced       bool // a space follows a delimiter
 	hasUnspaced     bool // other text follows a delimiter
 }
@@ -79,10 +79,12 @@ func (r *row) hasNames(names []string) bool {
 	return true
 }
 
-// equals reports whether the row has exactly these names, apart from empty fields at its end.
+// equals reports whether the row has just these names, apart from empty fields at its end. Letter case counts only for a
+// single name, which is weak evidence.
 func (r *row) equals(names []string) bool {
 	for column, name := range names {
-		if string(r.name(column)) != name {
+		field := r.name(column)
+		if string(field) != name && (len(names) == 1 || !bytes.EqualFold(field, []byte(name))) {
 			return false
 		}
 	}

@@ -86,6 +86,8 @@ func (t *Table) readRow() error {
 	switch {
 	case errors.Is(err, ErrLongLine):
 		return t.lines.skip()
+	case errors.Is(err, ErrAfterQuote) && t.isAssumed && t.row.hasForeignQuote:
+		return ErrSeparator
 	case err != nil:
 		return err
 	case t.row.filled == 0:

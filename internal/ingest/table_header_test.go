@@ -92,7 +92,7 @@ func TestLikelyHeaderIsNotStored(t *testing.T) {
 func TestRepeatedHeaderIsSkipped(t *testing.T) {
 	t.Parallel()
 	checkTables(t, []tableCase{
-		{"key,value\na,1\nkey,value\nb,2\n\"key\",\"value\",", "", "2: a=1 / 4: b=2"},
+		{"key,value\na,1\nKey,Value\nb,2\n\"key\",\"value\",", "", "2: a=1 / 4: b=2"},
 		{"id,n\n1,a\nid,n\n2,b", "--header", "2: 1=a / 4: 2=b"},
 		{"id,n,\n1,a,\nid ,n\n2,n,", "--key-template '{id}'", `2: 1={"id":"1","n":"a"} / 4: 2={"id":"2","n":"n"}`},
 		{"id\n1\nid", "--key-template '{id}'", `2: 1={"id":"1"}`},

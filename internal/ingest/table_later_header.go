@@ -37,13 +37,12 @@ func (t *Table) checkForHeader(startsFile bool) error {
 	}
 	hasSelected := h.selected != nil && r.hasNames(h.selected)
 	mayBeHeader := isRepeat || hasSelected || startsFile && h.line > 0 && !r.hasDigits()
+	hasAllNames := hasSelected && len(h.names) > 1 && r.hasNames(h.names)
 	const split = "split the file there if it starts another table"
-	switch {
-	case !mayBeHeader:
-		return nil
-	case t.layout.HeaderLine > 0 && hasSelected && len(h.names) > 1 && r.hasNames(h.names):
-		return Doubtf("%v has all names of the header; %s", r, split)
-	case t.layout.HeaderLine > 0:
+	if hasAllNames {
+		return Doubtf("%v has all names of the header in another order; %s", r, split)
+	}
+	if !mayBeHeader || t.layout.HeaderLine > 0 {
 		return nil
 	}
 	ifData := "--header=false"

@@ -53,17 +53,18 @@ func firstRows(l *ingest.Lines) (rows []string) {
 			break
 		}
 		oddQuotes := strings.Count(line, `"`)%2 == 1
+		isSkipped := !quoted && (ingest.Blank([]byte(line)) || strings.HasPrefix(line, "# "))
 		switch {
 		case quoted:
 			quoted = !oddQuotes
-		case ingest.Blank([]byte(line)), strings.HasPrefix(line, "# "):
-			continue
-		default:
+		case !isSkipped:
 			quoted = oddQuotes && openField.MatchString(line)
 			wait = strings.ContainsAny(textKey(line), ingest.Delimiters)
 		}
-		row.WriteString(line)
-		if !quoted {
+		if !isSkipped {
+			row.WriteString(line)
+		}
+		if !isSkipped && !quoted {
 			rows = append(rows, row.String())
 			row.Reset()
 		}

@@ -41,6 +41,8 @@ func newService(key, value int) *service.Service {
 	}, bareNode{})
 }
 
+const doubtPrefix = "doubt: "
+
 // parseAll returns what a parser makes of an input, a line each: the number,
 // and the record or the error.
 func parseAll(t testing.TB, s *service.Service, format client.Format, in io.Reader) []string {
@@ -61,6 +63,8 @@ func parseAll(t testing.TB, s *service.Service, format client.Format, in io.Read
 			all = append(all, line)
 		case errors.Is(err, io.EOF):
 			return all
+		case ingest.IsDoubt(err):
+			return append(all, doubtPrefix+err.Error())
 		case ingest.IsBadLine(err):
 			all = append(all, fmt.Sprintf("%d: %v", rec.Line, err))
 		default:
@@ -101,11 +105,12 @@ func TestParsers(t *testing.T) {
 		"csv without a header": {client.CSV, "\nKeys,value\n,x\n",
 			[]string{`2: "Keys" = "value"` + text, "3: the key is empty"}},
 		"csv with a header": {client.CSV, mark + "\"Key\", \"VALUE\"\r\nkey,value\r\n\"" + mark + "a\",\"1\r\n" + mark + "2\"\r\n" + mark + "key,value\r\nb,3\r\n",
-			[]string{`2: "key" = "value"` + text, `3: "\ufeffa" = "1\r\n\ufeff2"` + text, `6: "b" = "3"` + text}},
+			[]string{`3: "\ufeffa" = "1\r\n\ufeff2"` + text, `6: "b" = "3"` + text}},
 		"csv with semicolons": {client.CSV, "key;value\na;1,5\n\"b\";\"2;3\"\n", []string{`2: "a" = "1,5"` + text, `3: "b" = "2;3"` + text}},
 		"csv with its columns swapped": {client.CSV, "Value;Key\n1,5;a\n;\n\"\";\"\"\n;b\n2;\n",
 			[]string{`2: "a" = "1,5"` + text, `5: "b" = ""` + text, "6: the key is empty"}},
-		"csv of an old Mac": {client.CSV, "a,1\rb,\"2\"\r\n\"a\",\"1\"\r\"b\",\"2\"\r",
+		"csv of an old Mac": {client.CSV, "a,1\rb,\"2\r3\"\r", []string{`1: "a" = "1"` + text, `2: "b" = "2\r3"` + text}},
+		"csv with mixed line endings": {client.CSV, "a,1\rb,\"2\"\r\n\"a\",\"1\"\r\"b\",\"2\"\r",
 			[]string{"1: " + ingest.ErrReturn.Error(), "2: " + ingest.ErrReturn.Error()}},
 		"csv that says its separator": {client.CSV, "sep=\t\nKey\tValue\na;b\t1,5\n", []string{`3: "a;b" = "1,5"` + text}},
 		"csv that does not say it": {client.CSV, "a;1,5\n\"a\";1\na\t1\n\"a;b\",1\nc,d;e\nb,2\rc,3\n\"d\",\"\xfc\"\n",
@@ -298,6 +303,9 @@ func FuzzCSV(f *testing.F) {
 	s := newService(1024, 1<<20)
 	f.Fuzz(func(t *testing.T, in []byte) {
 		got := parseAll(t, s, client.CSV, iotest.HalfReader(bytes.NewReader(in)))
+		if len(got) > 0 && strings.HasPrefix(got[len(got)-1], doubtPrefix) {
+			return // The import has failed, and says why.
+		}
 		last := 0
 		for _, result := range got {
 			number, _, _ := strings.Cut(result, ":")
