@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/thunderdb/thunderdb/client"
 )
 
 // sendAndHangUp sends a request, closes the sending half of the connection and returns the response. A server
@@ -63,6 +65,7 @@ func TestBulkRefusesOtherKindsOfFiles(t *testing.T) {
 	for _, test := range []struct{ contentType, body, kind string }{
 		{"text/plain", "host: db1\nport: 5432\n", "YAML"},
 		{"text/plain", "# settings\nMOTD=good morning\n", ".env"},
+		{"text/plain", "1,Ada Lovelace\n2,Alan Kay\n", "CSV"},
 		{"text/plain", `{"key": "a", "value": "1"}`, "JSON"},
 		{"text/plain", "\x1f\x8b\x08\x00\nstored block\n", "gzip"},
 		{"text/csv", "\x1f\x8b\x08\x00\nstored,block\n", "gzip"},
@@ -80,6 +83,43 @@ func TestBulkRefusesOtherKindsOfFiles(t *testing.T) {
 	ask(s, "POST", "/v1/bulk?verbatim=true", "host: db1\n", "Content-Type: text/plain")
 	if got := ask(s, "GET", "/v1/kv/host:", "").Body.String(); got != "db1" {
 		t.Errorf("GET after a verbatim import: got %q, want db1", got)
+	}
+}
+
+func TestBulkRefusesInputThatMayBeMisread(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ contentType, body, cause string }{
+		{"text/csv", "name,price\napple,3\n", "looks like a header"},
+		{"text/csv", "key,value,ttl\na,1,\nb,2,60\n", "neither the key nor the value"},
+		{"text/csv", "a|Leeds, UK\n", "several delimiters"},
+		{"text/plain", "a\t1\nb\t2\t3\n", "second tab"},
+	} {
+		f := newFake(t)
+		w := ask(f.serve(t, Config{}), "POST", "/v1/bulk", test.body, "Content-Type: "+test.contentType)
+		// A slow machine may have sent progress, and with it the status.
+		refused := w.Code == http.StatusBadRequest || strings.Contains(w.Body.String(), "import aborted")
+		if !refused || !strings.Contains(w.Body.String(), test.cause) || len(f.sorted()) > 0 {
+			t.Errorf("import of %q: got %d %s and %d keys, want a refusal with %q and no keys",
+				test.body, w.Code, w.Body, len(f.sorted()), test.cause)
+		}
+	}
+}
+
+func TestImportStoppedByALateDoubtHasExactTotals(t *testing.T) {
+	t.Parallel()
+	const rows = 2000
+	table := "key,value\n" + strings.Repeat("a,"+strings.Repeat("1", 100)+"\n", rows) + "value,key\n" + strings.Repeat("2,b\n", 100*rows)
+	for _, layout := range []client.CSVLayout{{}, {Delimiter: ','}} { // The node reads the first, and the client the second.
+		f := newFake(t)
+		c, err := client.New(start(t, f.serve(t, Config{})))
+		if err != nil {
+			t.Fatal(err)
+		}
+		totals, err := c.Import(t.Context(), client.CSV, strings.NewReader(table), nil, client.WithCSVLayout(layout))
+		c.Close()
+		if err == nil || !strings.Contains(err.Error(), "line 2002") || totals.Stored != rows || totals.Done || len(f.sorted()) != 1 {
+			t.Errorf("%+v: got %+v and %v, want %d stored records and the line of the second header", layout, totals, err, rows)
+		}
 	}
 }
 

@@ -313,7 +313,7 @@ paths:
           schema: {type: string}
         - name: verbatim
           in: query
-          description: Import text or CSV even if it looks like another kind of file, such as YAML, which otherwise gets 415
+          description: Import text or CSV even if it looks like another kind of file, such as YAML, which otherwise gets 415. Also accept text with ambiguous tabs, which otherwise gets 400
           schema: {type: boolean}
         - name: versions
           in: query
@@ -330,7 +330,7 @@ paths:
           description: |
             One object per line: progress, warnings, rejected records, and finally the totals with
             `done`. If that line is missing, the import is incomplete; run it again.
-            If the token stops allowing the import, it ends with the final counts and a line with `problem`.
+            If the token stops allowing the import, or a later line is ambiguous, it ends with the final counts and a line with `problem`.
           content:
             application/x-ndjson:
               schema:
@@ -1013,7 +1013,7 @@ components:
         error: {type: string}
         until: {type: string, format: date-time, description: "The write may still be applied until this time"}
         too_large: {const: true, description: The record exceeds the node's value limit}
-        warning: {type: string, description: "A CSV row or column was skipped, or the input may be misread"}
+        warning: {type: string, description: "A remark about the request"}
         done: {const: true, description: These are the totals}
     BatchOp:
       type: object

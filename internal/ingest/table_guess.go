@@ -16,6 +16,11 @@ var (
 
 func isNumber(field string) bool { return number.MatchString(field) }
 
+// countNumbers returns how many of the fields are numbers.
+func countNumbers(fields []string) int {
+	return len(slices.DeleteFunc(slices.Clone(fields), func(field string) bool { return !isNumber(field) }))
+}
+
 func hasDigits(field string) bool { return strings.ContainsAny(field, digits) }
 
 // mayBeTitle reports whether the row could be a title or comment.
@@ -63,9 +68,10 @@ func laterHeader(rows []sampleRow) *sampleRow {
 	first := &rows[0]
 	second := &rows[1]
 	// A spreadsheet pads a title with empty fields. In a header, only the first name is commonly missing.
-	isTitle := first.filled < 2 || first.isComment && first.isSpaced()
+	isPadded := first.cells() < 2 && (first.filled < 2 || second.filled > 2)
+	isRemark := first.isComment && first.isSpaced()
 	isSetOff := second.isApart && (len(rows) == 2 || !rows[2].isApart)
-	if isTitle || first.mayBeTitle() && !second.hasDigits() {
+	if isPadded || isRemark || first.mayBeTitle() && countNumbers(second.names()) == 0 {
 		return &rows[1+firstOfTable(rows[1:])]
 	}
 	if isSetOff && !second.hasDigits() {

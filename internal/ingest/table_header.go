@@ -1,10 +1,12 @@
 package ingest
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"slices"
+	"unicode"
 )
 
 // This file finds the header of a table, by these rules:
@@ -183,7 +185,7 @@ func (t *Table) useFirstRow() error {
 	}
 	at := max(0, slices.IndexFunc(rows, func(r sampleRow) bool { return r.columns > 1 || r.err != nil }))
 	first := &rows[at]
-	if at > 0 && slices.ContainsFunc(first.names(), isNumber) {
+	if at > 0 && countNumbers(first.names()) > 0 {
 		return Doubtf("%v has no delimiter, and %v may be data; import with --header-line %d if that is the header, "+
 			"or with --header=false if it is data", &rows[at-1].row, &first.row, first.line)
 	}
@@ -261,9 +263,11 @@ func (t *Table) checkAllAreData(rows []sampleRow) error {
 		}
 		return Doubtf("%v looks like a header; import with %s if it is%s", &rows[i].row, flags, isData)
 	}
-	// A title without a delimiter is rejected anyway.
-	if title := slices.IndexFunc(rows[:first], func(r sampleRow) bool { return r.columns > 1 && r.err == nil }); title >= 0 {
-		return Doubtf("%v may be a title or header; import with --header-line %d if it is the header%s", &rows[title].row, rows[title].line, isData)
+	for _, r := range rows[:first] {
+		isRejected := r.columns < 2 || r.err != nil
+		if !isRejected && bytes.ContainsFunc(r.text, unicode.IsLetter) {
+			return Doubtf("%v may be a title or header; import with --header-line %d to start below it%s", &r.row, r.line, isData)
+		}
 	}
 	return nil
 }

@@ -85,6 +85,7 @@ func TestLikelyHeaderIsNotStored(t *testing.T) {
 		{"Price list,March\n\n" + table, "--header", "line 3", map[string]string{"--header-line 3": "4: P1=5 / 5: P2=7"}},
 		{"Price list,March\n" + table, "--header", "line 2", map[string]string{"--header-line 2": "3: P1=5 / 4: P2=7"}},
 		{"Prices,\n,\n" + table, "--header", "line 3", map[string]string{"--header-line 3": "4: P1=5 / 5: P2=7"}},
+		{",Shares,\ntown,x,y 2016\na,1,2", "--header --key-column 1 --value-column 2", "line 2", map[string]string{"--header-line 2": "3: a=1"}},
 		{"Fruit,March\n\nfruit,color\napple,red", "--header", "line 3", map[string]string{"--header-line 3": "4: apple=red"}},
 	})
 }
@@ -112,6 +113,14 @@ func TestLaterRowWithTheSelectedNamesIsADoubt(t *testing.T) {
 		{"sku,price\nP1,5\n\ufeffcode,cost\nP2,7", "--header", "line 3", nil},
 		{"key,value\na,1\nValue,Key\n2,b", "", "split the file", nil},
 		{"key,value\na,1\nValue,Key\n2,b", "--header-line 1", "split the file", nil},
+	})
+}
+
+func TestRowsOfNumbersAreNoHeaders(t *testing.T) {
+	t.Parallel()
+	checkTables(t, []tableCase{
+		{"word,x,y\nword,1.5,-2", "--key-template '{word}' --value-column 2", "2: word=1.5"},
+		{"2026-01-01,\n2026-01-02,5", "", "1: 2026-01-01= / 2: 2026-01-02=5"},
 	})
 }
 

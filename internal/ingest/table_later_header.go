@@ -36,6 +36,9 @@ func (t *Table) checkForHeader(startsFile bool) error {
 		return errNoRecord
 	}
 	hasSelected := h.selected != nil && r.hasNames(h.selected)
+	if hasSelected && 2*countNumbers(r.names()) > r.columns && countNumbers(h.names) == 0 {
+		return nil // One of its fields merely equals a name.
+	}
 	mayBeHeader := isRepeat || hasSelected || startsFile && h.line > 0 && !r.hasDigits()
 	hasAllNames := hasSelected && len(h.names) > 1 && r.hasNames(h.names)
 	const split = "split the file there if it starts another table"
