@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/supervise"
 )
 
 // fencingTokenVariable passes the fencing token to the command of thunderdb lock.
@@ -27,9 +28,9 @@ func newLockCommand() *cobra.Command {
 		SuggestFor: []string{"flock", "mutex", "elect"},
 		Short:      "Run a command while holding a lock",
 		Long: `Lock waits for the lock NAME, runs COMMAND without a shell, and releases the lock when the
-command ends. The exit code is the command's, or 8 if someone else still has the lock after
---wait. The command gets the fencing token in THUNDERDB_FENCING_TOKEN. SIGINT, SIGTERM,
-SIGHUP and SIGQUIT are passed on to it.
+command and its descendants have ended, except for daemons. The exit code is the command's,
+or 8 if someone else still has the lock after --wait. The command gets the fencing token in
+THUNDERDB_FENCING_TOKEN. Signals such as SIGTERM and SIGUSR1 are passed on to it.
 
 If the lock cannot be renewed, the command and its descendants get SIGTERM, and then SIGKILL
 before anyone else can take the lock. The exit code is then 1. To survive the failure of a
@@ -43,6 +44,7 @@ node, give several nodes in --addr. See docs/use/locks.md.`,
 	cmd.Flags().Var((*duration)(&wait), "wait", "how long to wait for the lock; 0s tries once (default: no limit)")
 	scopeEnv(cmd, "ttl", "wait")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		supervise.RestoreIgnoredSignals()
 		if err := checkLockArgs(cmd, args); err != nil {
 			return usageError{err}
 		}

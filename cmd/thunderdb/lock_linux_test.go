@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"os/signal"
 	"regexp"
 	"strconv"
 	"strings"
@@ -43,6 +44,11 @@ func lockNode(t *testing.T) *servedNode {
 }
 
 func newLockProcess(t *testing.T, addr string, args []string) *lockProcess {
+	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
+		if signal.Ignored(sig) { // The process must not inherit that from tests that run in the background.
+			signal.Notify(make(chan os.Signal, 1), sig)
+		}
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
 	p := &lockProcess{t: t, cmd: exec.CommandContext(ctx, args[0], args[1:]...)}
@@ -68,7 +74,13 @@ func (p *lockProcess) start(output *os.File) {
 // startLock runs thunderdb lock with pipes.
 func startLock(t *testing.T, addr string, args ...string) *lockProcess {
 	t.Helper()
-	p := newLockProcess(t, addr, append([]string{"thunderdb", "lock"}, args...))
+	return startWithPipes(t, addr, append([]string{"thunderdb", "lock"}, args...)...)
+}
+
+// startWithPipes runs any program.
+func startWithPipes(t *testing.T, addr string, args ...string) *lockProcess {
+	t.Helper()
+	p := newLockProcess(t, addr, args)
 	output, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -148,9 +160,10 @@ func TestLockRunsACommandAndExcludesOthers(t *testing.T) {
 	}
 	second := startLock(t, n.addr, "job", "--", "sh", "-c", `thunderdb put token $THUNDERDB_FENCING_TOKEN --ttl 1h`)
 	first.send("42\n")
-	if said := first.expectExit(42) + second.expectExit(0); said != "" {
+	if said := first.expectExit(42); said != "" {
 		t.Errorf("unexpected output %q", said)
 	}
+	second.expectExit(0)
 	n.expectValue("token", "2")
 	n.expectLock("job", false)
 }
@@ -220,10 +233,10 @@ func TestLockIsKeptForTheDescendantsOfASignalledShell(t *testing.T) {
 	const worker = `trap 'echo cleaning; read line; exit' TERM; (echo ready; exec sleep 600) & wait`
 	for script, code := range map[string]int{
 		`sh -c "$0"; echo unreachable`:                         128 + int(syscall.SIGTERM),
-		`setsid sh -c "$0"; echo unreachable`:                  128 + int(syscall.SIGTERM),
+		`set -m; sh -c "$0" & wait; echo unreachable`:          128 + int(syscall.SIGTERM),
 		`trap "exit 3" TERM; exec 3<&0; sh -c "$0" <&3 & wait`: 3,
 	} {
-		p := startLock(t, n.addr, "job", "--", "sh", "-c", script, worker)
+		p := startLock(t, n.addr, "job", "--", "bash", "-c", script, worker)
 		p.await("ready")
 		p.cmd.Process.Signal(syscall.SIGTERM)
 		p.await("cleaning")
@@ -264,8 +277,19 @@ func TestLockEndsAllDescendantsIfItIsKilled(t *testing.T) {
 	n := lockNode(t)
 	killed := startLock(t, n.addr, "killed", "--", "sh", "-c", stubborn)
 	killed.await("ready")
+	killed.cmd.Process.Signal(syscall.SIGTERM)
+	killed.await("got TERM") // Its arrival shows that the start is complete.
 	syscall.Kill(-killed.cmd.Process.Pid, syscall.SIGKILL)
 	killed.expectExit(-1)
+}
+
+func TestLockEndsAChainOfShortLivedProcesses(t *testing.T) {
+	n := lockNode(t)
+	p := startLock(t, n.addr, "job", "--", "sh", "-c", `echo 'sh link &' >link; sh link; echo ready`)
+	p.await("ready")
+	startLock(t, n.addr, "--wait", "0s", "job", "--", "true").expectExit(8)
+	p.cmd.Process.Kill()
+	p.expectExit(-1)
 }
 
 func TestLockEndsAllDescendantsIfItIsStopped(t *testing.T) {
@@ -273,13 +297,20 @@ func TestLockEndsAllDescendantsIfItIsStopped(t *testing.T) {
 		t.Skip("it waits for a TTL")
 	}
 	n := lockNode(t)
-	stopped := startLock(t, n.addr, "--ttl", "10s", "stopped", "--", "sh", "-c", stubborn)
-	stopped.await("ready")
-	stopped.cmd.Process.Signal(syscall.SIGSTOP)
-	stopped.await("got TERM")
-	stopped.cmd.Process.Signal(syscall.SIGCONT)
-	stopped.await("stopped the command")
-	stopped.expectExit(1)
+	for name, sign := range map[string]int{"alone": 1, "with its group": -1} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			stopped := startLock(t, n.addr, "--ttl", "10s", name, "--", "sh", "-c", stubborn)
+			stopped.await("ready")
+			stopped.cmd.Process.Signal(syscall.SIGTERM)
+			stopped.await("got TERM") // Its arrival shows that the start is complete.
+			syscall.Kill(sign*stopped.cmd.Process.Pid, syscall.SIGSTOP)
+			stopped.await("got TERM")
+			syscall.Kill(sign*stopped.cmd.Process.Pid, syscall.SIGCONT)
+			stopped.await("stopped the command")
+			stopped.expectExit(1)
+		})
+	}
 }
 
 func TestLockEndsTheCommandIfItsSupervisorIsKilled(t *testing.T) {
@@ -294,6 +325,23 @@ func TestLockEndsTheCommandIfItsSupervisorIsKilled(t *testing.T) {
 	n.expectLock("job", false)
 }
 
+func TestLockRunsAScriptWithoutShebang(t *testing.T) {
+	n := lockNode(t)
+	const script = `printf 'echo "worked with $1."; exit 7' >job; chmod +x job; exec thunderdb lock job -- ./job "a b"`
+	p := startWithPipes(t, n.addr, "sh", "-c", script)
+	p.await(`worked with a b\.`)
+	p.expectExit(7)
+}
+
+func TestLockPassesOnOnlyTheInheritedDescriptors(t *testing.T) {
+	n := lockNode(t)
+	const script = `exec 3</dev/null 7</dev/null; sh -c "$0"; thunderdb lock job -- sh -c "$0"`
+	said := startWithPipes(t, n.addr, "sh", "-c", script, "ls -m /proc/self/fd").expectExit(0)
+	if without, with, _ := strings.Cut(said, "\n"); with != without+"\n" {
+		t.Errorf("the command has the descriptors %q, want %q", with, without)
+	}
+}
+
 func TestLockSharesTheTerminal(t *testing.T) {
 	n := lockNode(t)
 	const script = `
@@ -302,8 +350,8 @@ func TestLockSharesTheTerminal(t *testing.T) {
 		wait
 		until read line; do :; done
 		echo "read $line."`
-	for _, redirection := range []string{"", "| cat"} { // With a pipe, the command gets the terminal when it reads.
-		p := startOnTerminal(t, n.addr, "sh", "-c", `thunderdb lock job -- sh -c "read first; $0" `+redirection+`; read after; echo "then $after."`, script)
+	for _, redirection := range []string{"", `| (trap "" INT; cat)`} {
+		p := startOnTerminal(t, n.addr, "sh", "-c", `trap : INT; thunderdb lock job -- sh -c "read first; $0" `+redirection+`; read after; echo "then $after."`, script)
 		p.send("first\n")
 		p.await("ready")
 		p.send("\x03")

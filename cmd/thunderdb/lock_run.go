@@ -19,8 +19,6 @@ const (
 	killMargin = 100 * time.Millisecond
 	// maxGrace limits the time between SIGTERM and SIGKILL.
 	maxGrace = 10 * time.Second
-	// extendEvery is how soon a renewal reaches the command's supervisor.
-	extendEvery = 100 * time.Millisecond
 )
 
 // grace returns the time between SIGTERM and SIGKILL. The rest of the TTL is needed for a failover.
@@ -44,60 +42,25 @@ func (r *lockedRun) runAndRelease(held *lock.Lock, command []string) error {
 	if releaseErr != nil {
 		r.cmd.PrintErrf("thunderdb: warning: %v\n", releaseErr)
 	}
-	if outcome.Interrupted {
+	// A shell ends its script after Ctrl-C only if its child dies from SIGINT, which process 1 cannot do.
+	wasSignalled := r.cmd.Context().Err() != nil
+	if outcome.Interrupted && wasSignalled && os.Getpid() != 1 {
 		signal.Reset(os.Interrupt)
 		dieFrom(syscall.SIGINT)
 	}
 	return exitCode(outcome.Code)
 }
 
-// run runs a command until it ends, or is ended because of the lock.
+// run runs a command until it and its descendants end, or are ended because of the lock.
 func (r *lockedRun) run(held *lock.Lock, command []string) (supervise.Outcome, error) {
-	signals := make(chan os.Signal, 16)
-	supervise.Notify(signals)
 	outlastSignals(r.cmd)
-	if interrupted := r.cmd.Context().Err(); interrupted != nil {
-		return supervise.Outcome{}, interrupted
-	}
-	deadline := held.Deadline()
-	job, err := supervise.Start(supervise.Command{
+	return supervise.Run(r.cmd.Context(), supervise.Command{
 		Args:     command,
 		Env:      append(os.Environ(), fencingTokenVariable+"="+strconv.FormatInt(held.Token(), 10)),
-		Stdin:    r.cmd.InOrStdin(),
-		Stdout:   unescaped(r.cmd.OutOrStdout()),
-		Stderr:   unescaped(r.cmd.ErrOrStderr()),
-		Deadline: deadline.Add(-killMargin),
+		Deadline: func() time.Time { return held.Deadline().Add(-killMargin) },
 		Grace:    r.grace(),
+		Held:     held.Context(),
 	})
-	if err != nil {
-		return supervise.Outcome{}, err
-	}
-
-	var outcome supervise.Outcome
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		outcome, err = job.Wait()
-	}()
-	ticks := time.NewTicker(extendEvery)
-	defer ticks.Stop()
-	lost := held.Context().Done()
-	for {
-		select {
-		case <-ended:
-			return outcome, err
-		case s := <-signals:
-			job.Signal(s)
-		case <-lost:
-			lost = nil
-			job.Stop()
-		case <-ticks.C:
-			if renewed := held.Deadline(); renewed.After(deadline) {
-				deadline = renewed
-				job.Extend(deadline.Add(-killMargin))
-			}
-		}
-	}
 }
 
 // whyStopped explains why the command was ended. That begins before the lock's context ends.

@@ -11,7 +11,7 @@ import (
 )
 
 func main() {
-	supervise.RunIfSupervisor()
+	supervise.RunIfHelper()
 	extendProxyExceptions()
 	p := newInvocation(os.Stdin, os.Stdout, os.Stderr)
 	signalled, outlast := untilSignal(p.flush)

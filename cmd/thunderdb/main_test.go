@@ -10,11 +10,13 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.uber.org/goleak"
 
+	"github.com/thunderdb/thunderdb/cmd/thunderdb/internal/supervise"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // TestMain lets scripts run this test's own binary as thunderdb.
 func TestMain(m *testing.M) {
+	supervise.RunIfHelper()
 	timelimit.Relax()
 	testscript.Main(leakFree{m}, map[string]func(){"thunderdb": main})
 }

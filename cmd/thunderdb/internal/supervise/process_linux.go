@@ -1,77 +1,47 @@
 package supervise
 
 import (
-	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 )
 
 // executable returns the running program, even if an upgrade has replaced its file.
-func executable() (string, error) {
-	const self = "/proc/self/exe"
-	if _, err := os.Stat(self); err != nil {
-		return os.Executable()
-	}
-	return self, nil
-}
+func executable() (string, error) { return "/proc/self/exe", nil }
 
-// adoptOrphans makes this process the parent of its descendants' orphans.
-func adoptOrphans() {
-	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) // If a sandbox forbids this, orphans are found only by their group.
-}
+func becomeSubreaper() bool { return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == nil }
 
 // dieWithParent has a command killed when the thread that starts it ends.
-func dieWithParent(command *syscall.SysProcAttr) { command.Pdeathsig = syscall.SIGKILL }
+func dieWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
 
 // setProcessName replaces the name "exe", which top would show.
 func setProcessName(name string) {
 	_ = os.WriteFile("/proc/self/comm", []byte(name), 0) // The name only informs.
 }
 
-// descendantsOutside returns the descendants of this process that are not in a process group.
-func descendantsOutside(group int) (pids []int) {
+// listProcesses returns the parent of each descendant. Reading all of /proc would be too slow to catch a short-lived process
+// before it has started the next. Start times are not needed, because no other process is listed.
+func listProcesses() (map[process]int, error) {
 	self := os.Getpid()
-	if link, _ := os.Readlink("/proc/self"); link != strconv.Itoa(self) {
-		return nil // /proc is missing, or has the processes of another namespace.
+	if _, err := os.Stat(fmt.Sprintf("/proc/self/task/%d/children", self)); err != nil {
+		return nil, fmt.Errorf("%w; mount /proc for this PID namespace, on a kernel with CONFIG_PROC_CHILDREN", err)
 	}
-	children := map[int][]process{}
-	entries, _ := os.ReadDir("/proc") // After an error, it returns those that it could read.
-	for _, entry := range entries {
-		if p, ok := readProcess(entry.Name()); ok {
-			children[p.parent] = append(children[p.parent], p)
-		}
-	}
+	parents := map[process]int{}
 	for queue := []int{self}; len(queue) > 0; queue = queue[1:] {
-		for _, child := range children[queue[0]] {
-			queue = append(queue, child.pid)
-			if child.group != group {
-				pids = append(pids, child.pid)
+		lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", queue[0])) // The pattern is valid.
+		for _, list := range lists {
+			children, _ := os.ReadFile(list) // The thread may have exited meanwhile.
+			for child := range strings.FieldsSeq(string(children)) {
+				pid, _ := strconv.Atoi(child)
+				parents[process{pid: pid}] = queue[0]
+				queue = append(queue, pid)
 			}
 		}
-		delete(children, queue[0])
 	}
-	return pids
-}
-
-type process struct{ pid, parent, group int }
-
-// readProcess reads an entry of /proc. It returns false if that is no process, or no longer one.
-func readProcess(name string) (p process, ok bool) {
-	pid, err := strconv.Atoi(name)
-	if err != nil {
-		return p, false
-	}
-	stat, err := os.ReadFile("/proc/" + name + "/stat")
-	if err != nil {
-		return p, false
-	}
-	afterName := stat[bytes.LastIndexByte(stat, ')')+1:] // The program's name may have spaces and parentheses.
-	p.pid = pid
-	var state string
-	_, err = fmt.Sscan(string(afterName), &state, &p.parent, &p.group)
-	return p, err == nil
+	return parents, nil
 }

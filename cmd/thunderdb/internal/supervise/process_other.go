@@ -3,16 +3,31 @@
 package supervise
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
+	"strings"
 	"syscall"
 )
 
 func executable() (string, error) { return os.Executable() }
 
 // These do nothing outside Linux.
-func adoptOrphans()                      {}
-func dieWithParent(*syscall.SysProcAttr) {}
-func setProcessName(string)              {}
+func becomeSubreaper() bool               { return false }
+func dieWithParent() *syscall.SysProcAttr { return nil }
+func setProcessName(string)               {}
 
-// descendantsOutside finds none, so only the command's process group is signalled.
-func descendantsOutside(int) []int { return nil }
+// listProcesses returns the parent of each process.
+func listProcesses() (map[process]int, error) {
+	parents := map[process]int{}
+	ps := exec.Command("/bin/ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "lstart=")
+	table, err := ps.Output()
+	for line := range strings.Lines(string(table)) {
+		var pid, parent int
+		if _, err := fmt.Sscan(line, &pid, &parent); err == nil && pid != ps.Process.Pid {
+			started := strings.Join(strings.Fields(line)[2:], " ")
+			parents[process{pid, started}] = parent
+		}
+	}
+	return parents, err
+}

@@ -1,39 +1,38 @@
 // Package supervise runs a command that must have ended by a deadline, which its caller keeps extending.
 //
-// On Unix, a second process of this program, the supervisor, is the command's parent and enforces the deadline. So the
-// deadline also holds if the caller is killed or stopped. The caller, the supervisor and the command each have their
-// own process group, so a signal to the caller's group reaches the command exactly once, by [Job.Signal].
+// On Unix, the command stays in the caller's process group, so the kernel gives it the terminal and the group's signals.
+// Two more processes of this program help. The supervisor is the command's parent, and enforces the deadline from a session
+// of its own, so the deadline also holds if the caller or its group is killed or stopped. The witness stays in the group,
+// and reports which signals the group gets.
 package supervise
 
 import (
-	"io"
+	"context"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// checkEvery is how soon a supervisor notices what no event reports, such as a suspension of the machine.
+// checkEvery is how soon a process notices what no event reports, such as a new deadline or a suspension of the machine.
 const checkEvery = 50 * time.Millisecond
 
-// Command describes what to run.
+// Command describes what to run. It inherits the standard streams.
 type Command struct {
-	Args           []string // starting with the program, which is looked up in PATH
-	Env            []string
-	Stdin          io.Reader
-	Stdout, Stderr io.Writer
+	Args []string // starting with the program, which is looked up in PATH
+	Env  []string
 
-	// Deadline is when the command gets SIGKILL, and Grace how much earlier it gets SIGTERM.
-	Deadline time.Time
+	// Deadline returns when the command and its descendants get SIGKILL, and Grace is how much earlier they get SIGTERM.
+	// After SIGTERM, a later deadline has no effect.
+	Deadline func() time.Time
 	Grace    time.Duration
+	Held     context.Context // Its end begins the grace period at once.
 }
 
 // Outcome says how a command has ended.
 type Outcome struct {
-	Code    int  // its exit code, or 128 plus the number of the signal that killed it
-	Stopped bool // It was ended because of the deadline or of Job.Stop.
-	// Interrupted is set if SIGINT has killed it in the foreground of a terminal. The caller should then die from SIGINT
-	// too, because only that ends the script of a shell.
-	Interrupted bool
+	Code        int  // its exit code, or 128 plus the number of the signal that killed it
+	Stopped     bool // It or a descendant was ended because of the deadline or of Held.
+	Interrupted bool // SIGINT has killed it.
 }
 
 // phase is how far the end of a command has come. It never goes back.

@@ -5,71 +5,57 @@ package supervise
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
 	"runtime"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // abandonAfter is how long a supervisor waits for processes that survive SIGKILL, such as those of another user.
 const abandonAfter = 5 * time.Second
 
-// RunIfSupervisor does a supervisor's work and exits, if [Start] has started this process.
-func RunIfSupervisor() {
-	if len(os.Args) < 4 || os.Args[1] != marker {
-		return
-	}
-	if err := supervise(os.Args[2], os.Args[3:]); err != nil {
-		fmt.Fprintf(os.Stderr, "thunderdb %s: %v\n", marker, err)
-		os.Exit(1)
-	}
-	os.Exit(0)
-}
-
 // supervisor is the state of a supervisor process.
 type supervisor struct {
 	countdown countdown
-	terminal  *terminal
-	pid       int // of the command, and so the ID of its process group
+	relay     relay
+	family    family
+	session   int // the caller's
+	pid       int // the command's
 
-	status      *syscall.WaitStatus // nil while the command runs
-	hasChildren bool
-	passedOn    map[syscall.Signal]bool // the signals that the caller has sent to the group
-	enforced    phase                   // the phase whose signals were sent
-	killedAt    time.Time               // when the killing phase began
+	status   *syscall.WaitStatus // nil while the command runs
+	enforced phase               // the phase whose signals were sent
+	killedAt time.Time           // when the killing phase began
 }
 
-func supervise(descriptor string, args []string) error {
-	fd, err := strconv.Atoi(descriptor)
-	if err != nil {
+// supervise does a supervisor's work. Its arguments are the descriptors for its orders and its report, and the command.
+func supervise(args []string) error {
+	in, inErr := strconv.Atoi(args[0])
+	out, outErr := strconv.Atoi(args[1])
+	if err := errors.Join(inErr, outErr); err != nil {
 		return err
 	}
-	syscall.CloseOnExec(fd)
-	socket := os.NewFile(uintptr(fd), "caller")
-	in, out := json.NewDecoder(socket), json.NewEncoder(socket)
-	var given setup
-	if err := in.Decode(&given); err != nil {
-		return err
+	syscall.CloseOnExec(in)
+	syscall.CloseOnExec(out)
+	RestoreIgnoredSignals()
+	runtime.LockOSThread() // See dieWithParent.
+	var s supervisor
+	var result report
+	if err := s.run(args[2:], receive[order](os.NewFile(uintptr(in), "orders"))); err != nil {
+		result.Error = err.Error()
 	}
-
-	setProcessName(marker)
-	adoptOrphans()
-	runtime.LockOSThread()          // See dieWithParent.
-	Notify(make(chan os.Signal, 1)) // A signal to all processes of a service must not end the supervision.
-	childChanged := make(chan os.Signal, 1)
-	signal.Notify(childChanged, syscall.SIGCHLD)
-	s := &supervisor{countdown: countdown{deadline: byOwnClock(given.Deadline), grace: given.Grace}}
-	s.passedOn = map[syscall.Signal]bool{}
-	s.terminal = openTerminal(given.Group)
-	if err := s.start(args); err != nil {
-		return out.Encode(startReport{Error: err.Error()})
+	result.Outcome = s.outcome()
+	caller := os.NewFile(uintptr(out), "caller")
+	_ = json.NewEncoder(caller).Encode(result) // The next step notices if the caller is gone.
+	// SIGKILL to the whole group can look like the job's own end, and must not spare what runs in other sessions.
+	if _, err := caller.Read(make([]byte, 1)); err != nil {
+		s.family.kill()
 	}
-	_ = out.Encode(startReport{PID: s.pid}) // If the caller is gone, the end of its orders says so.
-	_ = out.Encode(s.run(readOrders(in), childChanged))
 	return nil
 }
 
@@ -79,165 +65,136 @@ func byOwnClock(deadline time.Time) time.Time {
 	return now.Add(deadline.Sub(now))
 }
 
-// readOrders returns a channel that is closed when the caller has exited.
-func readOrders(in *json.Decoder) <-chan order {
-	orders := make(chan order)
-	go func() {
-		defer close(orders)
-		for {
-			var o order
-			if in.Decode(&o) != nil {
-				return
-			}
-			orders <- o
-		}
-	}()
-	return orders
-}
+var (
+	errLate = errors.New("the command was not started, because too little of the lock's time was left")
+	// errNoOrders is seen only if the caller is alive, which leaves the witness as the cause.
+	errNoOrders = errors.New("killed the command, because " + witnessName + " has ended")
+)
 
-var errLate = errors.New("the command was not started, because too little of the lock's time was left")
-
+// start starts the command, and then leaves the caller's session. As a parent in another group of that session, it would
+// keep the kernel from noticing that no shell can continue the job after Ctrl-Z.
 func (s *supervisor) start(args []string) error {
 	if s.countdown.advance(time.Now()) != running {
 		return errLate
 	}
-	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Stdin = os.Stdin
-	cmd.Stdout = os.Stdout
-	cmd.Stderr = os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	dieWithParent(cmd.SysProcAttr)
-	s.terminal.prepare(cmd.SysProcAttr)
-	err := cmd.Start()
-	signal.Ignore(syscall.SIGTTOU) // The terminal is now changed from the background. The command must not inherit this.
+	path, err := exec.LookPath(args[0])
 	if err != nil {
-		s.terminal.undoPrepare()
 		return err
 	}
-	s.pid = cmd.Process.Pid
-	s.terminal.command = s.pid
+	attributes := &os.ProcAttr{Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}, Sys: dieWithParent()}
+	command, err := os.StartProcess(path, args, attributes)
+	if errors.Is(err, syscall.ENOEXEC) { // The shell runs a script without #!, and rejects a program for another machine.
+		command, err = os.StartProcess("/bin/sh", append([]string{"sh", "-c", `exec "$0" "$@"`, path}, args[1:]...), attributes)
+	}
+	if err != nil {
+		return err
+	}
+	s.pid = command.Pid
+	s.session, _ = unix.Getsid(0) // This cannot fail for the own process.
+	_, _ = syscall.Setsid()       // This fails only for the leader of a group.
 	return nil
 }
 
-// run supervises the command until it has ended.
-func (s *supervisor) run(orders <-chan order, childChanged <-chan os.Signal) Outcome {
-	ticks := time.NewTicker(checkEvery)
-	defer ticks.Stop()
-	for {
-		s.reap()
-		if s.isFinished() {
-			break
-		}
+// run starts the command at the first order, and supervises it until it is finished.
+func (s *supervisor) run(args []string, orders <-chan order) (err error) {
+	first, isOpen := <-orders
+	if !isOpen {
+		return errNoOrders
+	}
+	s.countdown = countdown{deadline: byOwnClock(first.Deadline), grace: first.Grace}
+	s.relay.witnessed = map[syscall.Signal]time.Time{}
+	searches := adoptOrphans()
+	signals := make(chan os.Signal, signalBuffer)
+	signal.Notify(signals, syscall.SIGCHLD)
+	if err := startCatching(signals, func() error { return s.start(args) }); err != nil {
+		return err
+	}
+	ticks := time.Tick(checkEvery)
+	for !s.isFinished() {
 		s.enforce()
-		s.terminal.serveRequest()
+		for _, sig := range s.relay.due(time.Now()) {
+			s.passOn(sig)
+		}
 		select {
 		case o, isOpen := <-orders:
 			if isOpen {
 				s.obey(o)
 			} else {
 				orders = nil
+				err = errNoOrders
 				s.countdown.phase = killing
 			}
-		case <-childChanged:
-		case <-ticks.C:
+		case sig := <-signals:
+			s.obey(order{Witnessed: sig.(syscall.Signal)})
+		case <-searches:
+			s.family.search()
+		case <-ticks:
 		}
+		s.reap()
 	}
+	return err
+}
+
+func (s *supervisor) outcome() Outcome {
 	outcome := Outcome{Stopped: s.enforced != running}
 	switch {
 	case s.status == nil:
 	case s.status.Signaled():
 		outcome.Code = 128 + int(s.status.Signal())
+		outcome.Interrupted = s.status.Signal() == syscall.SIGINT
 	default:
 		outcome.Code = s.status.ExitStatus()
 	}
-	if s.status != nil && s.status.Signal() == syscall.SIGINT {
-		outcome.Interrupted = s.terminal.reportInterrupt(s.passedOn[syscall.SIGINT])
-	}
-	s.terminal.finish(s.status == nil || s.status.Signaled())
 	return outcome
 }
 
 func (s *supervisor) obey(o order) {
+	now := time.Now()
 	switch {
 	case o.Stop:
-		s.countdown.stop(time.Now())
-	case o.Signal == syscall.SIGCONT:
-		s.enforce() // A command that was stopped past its deadline must not run again.
-		s.terminal.resume()
-		s.signalGroup(o.Signal)
-	case o.Signal == syscall.SIGTTIN, o.Signal == syscall.SIGTTOU:
-		s.terminal.callerRequested()
-	case o.Signal != 0 && s.status != nil: // Only descendants are left.
-		s.signalAll(o.Signal)
-	case o.Signal != 0:
-		s.passedOn[o.Signal] = true
-		s.signalGroup(o.Signal)
+		s.countdown.stop(now)
+	case o.Received != 0:
+		s.relay.held = append(s.relay.held, arrival{o.Received, now})
+	case o.Witnessed != 0:
+		s.relay.witnessed[o.Witnessed] = now
 	default:
 		s.countdown.extend(byOwnClock(o.Deadline))
 	}
 }
 
-// reap collects the changes of all children, which on Linux include the command's orphaned descendants.
+// reap collects the children that have exited, which on Linux include the command's orphaned descendants.
 func (s *supervisor) reap() {
 	for {
 		var status syscall.WaitStatus
-		pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG|syscall.WUNTRACED, nil)
+		pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG, nil)
 		switch {
 		case errors.Is(err, syscall.EINTR):
 		case pid <= 0:
-			s.hasChildren = err == nil
 			return
-		case pid != s.pid:
-		case status.Exited(), status.Signaled():
-			s.commandEnded(status)
-		default:
-			s.terminal.commandStopped(stopSignal(status))
+		case pid == s.pid && s.status == nil:
+			s.status = &status
 		}
 	}
 }
 
-// stopSignal returns the signal that has stopped a process. The method of WaitStatus omits SIGSTOP on BSD systems.
-func stopSignal(status syscall.WaitStatus) syscall.Signal {
-	if !status.Stopped() {
-		return syscall.SIGSTOP
-	}
-	return status.StopSignal()
-}
-
-// commandEnded records the command's end. If a signal has cut it short, its descendants are unfinished work, and each gets
-// one SIGTERM.
-func (s *supervisor) commandEnded(status syscall.WaitStatus) {
-	s.status = &status
-	if s.enforced != running || !s.wasCutShort() {
-		return
-	}
-	s.signalOutsiders(syscall.SIGTERM)
-	if !s.passedOn[syscall.SIGTERM] {
-		s.signalGroup(syscall.SIGTERM)
-	}
-	s.signalAll(syscall.SIGCONT)
-}
-
-// wasCutShort reports whether the command, which has ended, did not do so of its own accord.
-func (s *supervisor) wasCutShort() bool {
-	wasAskedToEnd := s.passedOn[syscall.SIGINT] || s.passedOn[syscall.SIGTERM] || s.passedOn[syscall.SIGHUP] || s.passedOn[syscall.SIGQUIT]
-	return s.status.Signaled() || wasAskedToEnd || s.enforced != running
-}
-
-// isFinished reports whether nothing is left to wait for. A command that exits by itself may leave daemons behind.
+// isFinished reports whether nothing is left to wait for.
 func (s *supervisor) isFinished() bool {
-	switch {
-	case s.enforced == killing && time.Since(s.killedAt) > abandonAfter:
+	if s.enforced == killing && time.Since(s.killedAt) > abandonAfter {
 		return true
-	case s.status == nil:
-		return false
-	case s.wasCutShort():
-		return !s.hasChildren && s.groupIsEmpty()
 	}
-	return true
+	if s.status == nil || slices.ContainsFunc(s.family.pids, s.isPartOfJob) {
+		return false
+	}
+	// A child that forks and exits during the search is still found, because it has not been reaped.
+	return !slices.ContainsFunc(s.family.search(), s.isPartOfJob)
 }
 
-func (s *supervisor) groupIsEmpty() bool { return errors.Is(syscall.Kill(-s.pid, 0), syscall.ESRCH) }
+// isPartOfJob reports whether a descendant exists, and is no daemon. Once the lock is being lost, daemons count too, because
+// programs such as su do their work in a new session.
+func (s *supervisor) isPartOfJob(pid int) bool {
+	session, err := unix.Getsid(pid)
+	return err == nil && (session == s.session || s.enforced != running)
+}
 
 // enforce sends the signals that are due. It repeats SIGKILL, because a process may have forked meanwhile.
 func (s *supervisor) enforce() {
@@ -247,28 +204,38 @@ func (s *supervisor) enforce() {
 	s.enforced = due
 	switch {
 	case due == terminating && isNew:
-		s.signalAll(syscall.SIGTERM)
-		s.signalAll(syscall.SIGCONT)
+		s.signalJob(syscall.SIGTERM)
+		s.signalJob(syscall.SIGCONT)
 	case due == killing:
-		s.signalAll(syscall.SIGKILL)
+		s.signalJob(syscall.SIGKILL)
 		if isNew {
 			s.killedAt = now
 		}
 	}
 }
 
-func (s *supervisor) signalGroup(sig syscall.Signal) {
-	_ = syscall.Kill(-s.pid, sig) // This fails if the group is empty, or belongs to another user.
-}
-
-// signalOutsiders signals each descendant that has left the command's process group.
-func (s *supervisor) signalOutsiders(sig syscall.Signal) {
-	for _, pid := range descendantsOutside(s.pid) {
-		_ = syscall.Kill(pid, sig) // It may have exited meanwhile.
+// passOn sends a signal that asks for the end to the whole job, because a shell would leave its children running.
+func (s *supervisor) passOn(sig syscall.Signal) {
+	if slices.Contains(endingSignals, os.Signal(sig)) {
+		s.signalJob(sig)
+	} else {
+		s.signalCommand(sig)
 	}
 }
 
-func (s *supervisor) signalAll(sig syscall.Signal) {
-	s.signalGroup(sig)
-	s.signalOutsiders(sig)
+func (s *supervisor) signalCommand(sig syscall.Signal) {
+	if s.status == nil {
+		_ = syscall.Kill(s.pid, sig) // This fails if it belongs to another user.
+	}
+}
+
+// signalJob signals the command and its descendants. It searches first, to omit what their signal handlers start.
+func (s *supervisor) signalJob(sig syscall.Signal) {
+	descendants := s.family.search()
+	s.signalCommand(sig)
+	for _, pid := range descendants {
+		if pid != s.pid && s.isPartOfJob(pid) {
+			_ = syscall.Kill(pid, sig) // It may have exited meanwhile.
+		}
+	}
 }
