@@ -342,6 +342,20 @@ func TestLockPassesOnOnlyTheInheritedDescriptors(t *testing.T) {
 	}
 }
 
+func TestLockNamesTheHolderAfterALongWait(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for some seconds")
+	}
+	n := lockNode(t)
+	holder := startLock(t, n.addr, "job", "--", "sh", "-c", "echo ready; read line")
+	holder.await("ready")
+	waiter := startLock(t, n.addr, "job", "--", "true")
+	waiter.await(fmt.Sprintf(`waiting for lock "job": held by another owner: "process %d on .*", with token 1\n`, holder.cmd.Process.Pid))
+	holder.send("\n")
+	holder.expectExit(0)
+	waiter.expectExit(0)
+}
+
 func TestLockSharesTheTerminal(t *testing.T) {
 	n := lockNode(t)
 	const script = `

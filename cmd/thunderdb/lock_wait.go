@@ -1,21 +1,28 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/client/lock"
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 )
 
-// minTry lets even --wait 0s outlast the failover of a frozen node.
-const minTry = 5 * time.Second
+const (
+	// minTry lets even --wait 0s outlast the failover of a frozen node.
+	minTry = 5 * time.Second
+	// quietWait is how long a wait goes unmentioned without a terminal, because cron mails all output.
+	quietWait = 5 * time.Second
+)
 
 // acquire takes the lock.
 func (r *lockedRun) acquire() (*lock.Lock, error) {
@@ -32,8 +39,11 @@ func (r *lockedRun) acquire() (*lock.Lock, error) {
 	if !isHeld && !isOutage || !hasTime || ctx.Err() != nil {
 		return nil, r.notAcquired(err)
 	}
-	if isOutage || isTerminal(r.cmd.ErrOrStderr()) { // Cron would mail every wait.
+	if isOutage || isTerminal(r.cmd.ErrOrStderr()) {
 		r.cmd.PrintErrf("thunderdb: waiting for %v\n", err)
+	} else {
+		stop := r.announceLongWait(ctx)
+		defer stop()
 	}
 	isBrief := false // A request may fail only for lack of time.
 	if !r.waitUntil.IsZero() {
@@ -50,6 +60,29 @@ func (r *lockedRun) acquire() (*lock.Lock, error) {
 		return nil, r.notAcquired(err)
 	}
 	return nil, r.notAcquired(waitErr)
+}
+
+// announceLongWait says who has the lock after quietWait, unless stop is called first.
+func (r *lockedRun) announceLongWait(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var announcing sync.WaitGroup
+	announcing.Go(func() {
+		for sleep.For(ctx, quietWait) {
+			holder, err := lock.Inspect(ctx, r.db.db, r.name) // The lock may have changed hands since the first try.
+			switch {
+			case ctx.Err() != nil, errors.Is(err, client.ErrNotFound):
+				continue
+			case err == nil:
+				err = fmt.Errorf("lock %q: %w: %.200q, with token %d", r.name, lock.ErrHeld, cmp.Or(holder.Text, holder.ID), holder.Token)
+			}
+			r.cmd.PrintErrf("thunderdb: waiting for %v\n", err)
+			return
+		}
+	})
+	return func() {
+		cancel()
+		announcing.Wait()
+	}
 }
 
 // isOutage reports whether the error of the first try is worth waiting out. A refused connection may mean a wrong
