@@ -36,6 +36,8 @@ func CheckToken(token string) error {
 		return nil
 	case strings.HasPrefix(token, charset.Mark), strings.HasPrefix(token, "\xff\xfe"), strings.HasPrefix(token, "\xfe\xff"):
 		return errors.New("the token starts with a byte order mark (BOM); remove it, or pass the token's file as @FILE")
+	case strings.Contains(token, "\x00"):
+		return charset.ErrNUL
 	case len(strings.TrimSpace(token)) < len(token):
 		return errors.New("the token has leading or trailing white space; remove it")
 	}

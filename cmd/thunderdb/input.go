@@ -91,6 +91,7 @@ func openInput(name, format string, selected jsonSelection, stdin io.Reader) (*i
 	head, _ := r.Peek(r.Buffered())
 	if bytes.HasPrefix(head, []byte("\xff\xfe")) || bytes.HasPrefix(head, []byte("\xfe\xff")) {
 		in.decoders = append(in.decoders, "iconv -f UTF-16 -t UTF-8")
+		in.Reader = charset.NewReader(r) // A UTF-8 file keeps its mark, which is part of the checksum of --data.
 	}
 	switch {
 	case err != nil && format != "text":

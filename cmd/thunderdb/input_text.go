@@ -66,9 +66,9 @@ func (in *input) checkText() error {
 	return nil
 }
 
-// peek makes in read UTF-8 without leading byte order marks, and returns a copy of its start.
+// peek returns a copy of the start of in, without leading byte order marks.
 func (in *input) peek() []byte {
-	r := bufio.NewReaderSize(charset.NewReader(in.Reader), headSize)
+	r := bufio.NewReaderSize(charset.Sticky(in.Reader), headSize)
 	in.Reader = r
 	enough := len(`{"key`) // a pipe may be slow to give more
 	if in.size >= 0 {

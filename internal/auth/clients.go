@@ -76,6 +76,9 @@ func (c *Clients) Set(text []byte) error {
 // parseClient parses one line: a name, the token's hash, permissions and optional restrictions.
 func parseClient(fields []string) (hash [sha256.Size]byte, g *Grant, err error) {
 	g = &Grant{Client: fields[0], Permissions: Metrics}
+	if strings.Contains(g.Client, "\x00") {
+		return hash, nil, charset.ErrNUL
+	}
 	if strings.ContainsFunc(g.Client, func(r rune) bool { return r == unicode.ReplacementChar || !unicode.IsPrint(r) }) {
 		return hash, nil, errors.New("the name contains non-printable characters")
 	}

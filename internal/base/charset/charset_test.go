@@ -18,7 +18,10 @@ func TestReader(t *testing.T) {
 		"\xff\xfea\x00\xfc\x00":             "aü",
 		"\xfe\xff\x00a\x00\xfc":             "aü",
 		"\xff\xfe\x3d\xd8\x00\xde\x0a\x00":  "😀\n",
-		Mark + "a":                          Mark + "a",
+		Mark + "a":                          "a",
+		"a\xfc\xff":                         "a\xfc\xff",
+		Mark + "a\xfc\xff":                  "a\xfc\xff",
+		Mark + "\xff\xfea\x00":              "\xff\xfea\x00",
 		"\x00a\x00b":                        "\x00a\x00b",
 		strings.Repeat("0123456789\n", 999): strings.Repeat("0123456789\n", 999),
 	} {
@@ -38,6 +41,17 @@ func TestReaderPassesOnErrors(t *testing.T) {
 		_, err := io.ReadAll(NewReader(io.MultiReader(strings.NewReader(in), iotest.ErrReader(broken))))
 		if !errors.Is(err, broken) {
 			t.Errorf("%q: %v", in, err)
+		}
+	}
+}
+
+func TestReaderReturnsALineWithoutWaitingForMore(t *testing.T) {
+	t.Parallel()
+	for _, in := range []string{"a 1\n", Mark + "a 1\n", "\xff\xfea\x00 \x001\x00\n\x00"} {
+		slow := iotest.TimeoutReader(strings.NewReader(in)) // Its second Read fails.
+		line := make([]byte, 100)
+		if n, err := NewReader(slow).Read(line); err != nil || string(line[:n]) != "a 1\n" {
+			t.Errorf("%q: %q, %v", in, line[:n], err)
 		}
 	}
 }

@@ -2,16 +2,20 @@ package charset
 
 import (
 	"bytes"
-
-	"golang.org/x/text/encoding/unicode"
+	"errors"
+	"io"
 )
 
+// ErrNUL is the error for a configuration file in which [Normalize] has left NUL bytes.
+var ErrNUL = errors.New("found NUL bytes, as in UTF-16 without a byte order mark; save the file as UTF-8")
+
 // Normalize returns a small configuration file, such as a token or PEM file, as UTF-8 with
-// LF line endings. It decodes UTF-16, converts CR and CRLF, and removes a final Ctrl-Z and
-// the white space around each line. It also removes every byte order mark, because
+// LF line endings. It decodes the file with [NewReader], converts CR and CRLF, and removes a final
+// Ctrl-Z and the white space around each line. It also removes every byte order mark, because
 // concatenated files have several. Line numbers are preserved.
 func Normalize(file []byte) []byte {
-	text := bytes.ReplaceAll(decodeUTF16(file), []byte(Mark), nil)
+	text, _ := io.ReadAll(NewReader(bytes.NewReader(file))) // Invalid UTF-16 becomes U+FFFD, not an error.
+	text = bytes.ReplaceAll(text, []byte(Mark), nil)
 	text = bytes.TrimSuffix(text, []byte("\x1a"))
 	out := make([]byte, 0, len(text)+1)
 	for chunk := range bytes.Lines(text) {
@@ -20,22 +24,4 @@ func Normalize(file []byte) []byte {
 		}
 	}
 	return out
-}
-
-// decodeUTF16 converts a file that starts with a UTF-16 byte order mark or with an ASCII
-// character in UTF-16. It returns any other file unchanged.
-func decodeUTF16(file []byte) []byte {
-	var order unicode.Endianness
-	switch {
-	case len(file) < 2:
-		return file
-	case string(file[:2]) == "\xff\xfe", file[1] == 0:
-		order = unicode.LittleEndian
-	case string(file[:2]) == "\xfe\xff", file[0] == 0:
-		order = unicode.BigEndian
-	default:
-		return file
-	}
-	text, _ := unicode.UTF16(order, unicode.UseBOM).NewDecoder().Bytes(file) // invalid input becomes U+FFFD
-	return text
 }

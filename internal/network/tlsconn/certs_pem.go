@@ -13,8 +13,8 @@ import (
 // asn1Sequence is the first byte of a DER or PKCS #12 file.
 const asn1Sequence = 0x30
 
-// readPEM returns a PEM file as encoding/pem expects it, whatever its text encoding and line
-// endings. It fails unless the file has a usable block of kind "certificate" or "private key".
+// readPEM returns a PEM file as encoding/pem expects it; see [charset.Normalize].
+// It fails unless the file has a usable block of kind "certificate" or "private key".
 func readPEM(name, kind string) ([]byte, error) {
 	file, err := os.ReadFile(name)
 	if err != nil {
@@ -35,6 +35,8 @@ func readPEM(name, kind string) ([]byte, error) {
 		return nil, fmt.Errorf("%s has a damaged PEM block; check that it is complete and that BEGIN and END are on lines of their own", name)
 	case len(file) > 0 && file[0] == asn1Sequence && bytes.IndexByte(file, 0) >= 0:
 		return nil, fmt.Errorf("%s is binary (DER or PKCS #12); convert it to PEM with openssl", name)
+	case bytes.IndexByte(text, 0) >= 0:
+		return nil, fmt.Errorf("%s is not plain text: %w", name, charset.ErrNUL)
 	}
 	return nil, fmt.Errorf("%s holds no %s in PEM format", name, kind)
 }

@@ -42,6 +42,7 @@ func TestUnusableKeyNamesTheCause(t *testing.T) {
 		"is protected by a passphrase": strings.NewReplacer("PRIVATE", "ENCRYPTED PRIVATE").Replace,
 		"has a damaged PEM block":      strings.NewReplacer("\n", " ").Replace,
 		"holds no private key":         strings.NewReplacer("PRIVATE", "PUBLIC").Replace,
+		"is not plain text":            func(s string) string { return strings.Join(strings.Split(s, ""), "\x00") + "\x00" },
 		"is binary": func(s string) string {
 			block, _ := pem.Decode([]byte(s))
 			return string(block.Bytes)
