@@ -49,7 +49,7 @@ func survivesProxy(key string) bool {
 // setKey appends key to the request's path, or sends it in the query if a proxy could alter it.
 func (r *request) setKey(key string) {
 	if survivesProxy(key) {
-		r.path = joinEscaped(r.path, key)
+		r.path += escapeKey(key)
 	} else {
 		r.addQuery("key=" + escapeKey(key))
 	}
