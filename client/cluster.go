@@ -182,7 +182,7 @@ func (c *Client) getBody(ctx context.Context, path, query string) ([]byte, error
 
 // checkWhole returns an error if a JSON response without a length is invalid. A proxy can hide that it broke off.
 func checkWhole(resp *http.Response, body []byte) error {
-	if resp.ContentLength < 0 && resp.Header.Get("Content-Type") == "application/json" && !json.Valid(body) {
+	if resp.ContentLength < 0 && mediaTypeOf(resp) == "application/json" && !json.Valid(body) {
 		return fmt.Errorf("the response was truncated: %w", io.ErrUnexpectedEOF)
 	}
 	return nil

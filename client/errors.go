@@ -38,7 +38,7 @@ const maxRetryAfter = time.Minute
 func readProblem(resp *http.Response) *Problem {
 	// If the body is truncated, the status code still identifies the error.
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxProblem))
-	mediaType, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
+	mediaType := mediaTypeOf(resp)
 	var p Problem
 	if mediaType == "application/problem+json" && json.Unmarshal(body, &p) == nil {
 		p.Status = resp.StatusCode
@@ -71,6 +71,12 @@ func readProblem(resp *http.Response) *Problem {
 		p.Detail = proxyAdvice(p.Status)
 	}
 	return &p
+}
+
+// mediaTypeOf returns a response's Content-Type in lower case and without parameters, which proxies may add.
+func mediaTypeOf(resp *http.Response) string {
+	mediaType, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")) // It is "" if the header is invalid.
+	return mediaType
 }
 
 // title formats a status code as text, such as "not found (404)".

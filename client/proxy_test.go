@@ -92,3 +92,17 @@ func TestProxiedImportKeepsOtherDatabasesOutOfDatabaseZero(t *testing.T) {
 		t.Errorf("totals %+v, %v", totals, err)
 	}
 }
+
+func TestProxyMayAddACharset(t *testing.T) {
+	t.Parallel()
+	for e, err := range answering(t, 200, "Text/Event-Stream; charset=utf-8", "event: synced\n\n").Watch(t.Context(), client.WatchOptions{}) {
+		if err != nil || e.Kind != client.EventSynced {
+			t.Errorf("the watch returned %+v, %v", e, err)
+		}
+		break
+	}
+	_, err := answering(t, 200, "application/json; charset=utf-8", `{"members":[`).Document(t.Context(), "/v1/cluster")
+	if !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("a truncated document: error = %v", err)
+	}
+}

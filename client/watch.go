@@ -136,7 +136,7 @@ func (c *Client) watchAt(ctx context.Context, n *endpoint, plan failover, opts *
 	r := &request{method: http.MethodGet, path: "/v1/watch", query: opts.query(), stream: true, failover: plan}
 	f := c.try(ctx, n, r, func(resp *http.Response) error {
 		connected = true
-		if resp.Header.Get("Content-Type") != "text/event-stream" {
+		if mediaTypeOf(resp) != "text/event-stream" {
 			return errBadEvent
 		}
 		return readEvents(bufio.NewReader(watchedReader{resp.Body, stall, watchSilence}), emit)
