@@ -75,6 +75,9 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkQuorum(options.need); err != nil && !answer.dry {
+		return err
+	}
 	memory := streamBytes
 	if options.halfDuplex {
 		memory += maxHeld

@@ -85,6 +85,9 @@ func (s *Server) watchKeys(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
+	if err := s.checkQuorum(0); err != nil {
+		return err
+	}
 	watcher, err := s.service.WatchChanges(ctx, grantOf(w), db, asked)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
