@@ -82,7 +82,7 @@ func (r *BatchResult) Err() error {
 // Batch runs up to 10,000 operations in one request and returns their results in the same
 // order. It is not atomic, but operations on the same key run in order. A nil error means that
 // the batch was accepted: check [BatchResult.Err] for each operation. Consistency options
-// apply to every operation.
+// apply to every operation. A batch is retried if all its operations were unavailable and changed nothing.
 func (c *Client) Batch(ctx context.Context, ops []BatchOp, opts ...Option) ([]BatchResult, error) {
 	settings := settingsOf(opts)
 	sent := make([]BatchOp, len(ops))
@@ -102,8 +102,9 @@ func (c *Client) Batch(ctx context.Context, ops []BatchOp, opts ...Option) ([]Ba
 	for i := range ops {
 		r.write = r.write || ops[i].Op != "get"
 	}
-	var results []BatchResult
+	var results, refused []BatchResult
 	err = c.send(ctx, r, func(resp *http.Response) error {
+		results = nil // Unmarshal would keep the fields of an earlier attempt.
 		answer, err := readBody(resp)
 		if err != nil {
 			return err
@@ -114,10 +115,30 @@ func (c *Client) Batch(ctx context.Context, ops []BatchOp, opts ...Option) ([]Ba
 		if len(results) != len(ops) {
 			return fmt.Errorf("%d results for %d operations", len(results), len(ops))
 		}
-		return nil
+		if !isRefused(results) {
+			return nil
+		}
+		refused = results
+		return refusal{&Problem{
+			Title: ErrUnavailable.Error(), Status: http.StatusServiceUnavailable, Code: "unavailable", Retryable: true,
+			Detail: results[0].Error, Node: resp.Header.Get("ThunderDB-Node"),
+		}}
 	})
+	if errors.As(err, new(refusal)) && !errors.Is(err, ErrUnclear) { // No other node has done better.
+		return refused, nil
+	}
 	if err != nil {
 		return nil, fmt.Errorf("batch: %w", err)
 	}
 	return results, nil
+}
+
+// isRefused reports whether all operations of a batch have found too few replicas, and certainly changed nothing.
+func isRefused(results []BatchResult) bool {
+	for i := range results {
+		if results[i].Status != http.StatusServiceUnavailable || !results[i].Until.IsZero() {
+			return false
+		}
+	}
+	return len(results) > 0
 }

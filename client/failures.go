@@ -33,6 +33,11 @@ func (f *failure) detail() detail {
 	return nodeResponse
 }
 
+// isUnavailable reports whether a node has said that it cannot serve the request. f may be nil.
+func (f *failure) isUnavailable() bool {
+	return f != nil && f.detail() == nodeResponse && errors.Is(f.err, ErrUnavailable)
+}
+
 func (s *failures) add(f *failure) {
 	s.last = f
 	s.unclear = s.unclear || f.unclear

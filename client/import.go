@@ -10,8 +10,6 @@ import (
 	"io"
 	"mime"
 	"net/http"
-	"sync"
-	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/internal/ingest"
 )
@@ -40,8 +38,9 @@ const maxBulkLine = 1 << 20
 // Options: [WithConsistency], [WriteReplicas], [WithCSVLayout], [KeepVersions], [ImportDryRun], and
 // IfNoneMatch("*") to skip keys that exist.
 //
-// Import first requests /livez to detect a reverse proxy. Behind one it sends a series of
-// small requests instead of one stream, because proxies buffer and limit request bodies.
+// Import first requests /v1/imports, to find a node that has a majority and to detect a reverse proxy.
+// It works even if that request is rejected. Behind a proxy it sends a series of small requests
+// instead of one stream, because proxies buffer and limit request bodies.
 //
 // On error, the totals are the last ones received, and later records may or may not have been
 // stored. Import does not wait for a pending Read of input; the bytes of that Read are lost.
@@ -51,7 +50,7 @@ const maxBulkLine = 1 << 20
 func (c *Client) Import(
 	ctx context.Context, format Format, input io.Reader, report func(BulkLine), opts ...Option,
 ) (BulkLine, error) {
-	node, proxied := c.detectProxy(ctx)
+	node, proxied, hasMajority := c.findImportNode(ctx)
 	progress := &importProgress{report: report}
 	settings := settingsOf(opts)
 	if format.is(CSV) && (proxied || settings.CSVLayout != CSVLayout{}) {
@@ -84,6 +83,9 @@ func (c *Client) Import(
 		err = parts.run(ctx, up)
 	} else {
 		r.upload = up
+		if !hasMajority { // Keep the input for another node until this one has accepted the request.
+			r.header.Set("Expect", "100-continue")
+		}
 		err = c.sendBulk(ctx, r, progress, 0)
 	}
 	if readErr := up.readError(); readErr != nil {
@@ -158,63 +160,4 @@ func readBulk(body io.Reader, totals *BulkLine, report func(BulkLine)) error {
 		return fmt.Errorf("read progress: %w", err)
 	}
 	return errNoTotals
-}
-
-// upload is the request body of a bulk load. It consumes no input until its first Read, so the request can be
-// retried on another node if connecting fails.
-type upload struct {
-	input io.Reader
-	pr    *io.PipeReader
-	pw    *io.PipeWriter
-
-	start   sync.Once
-	started atomic.Bool
-	failed  atomic.Pointer[error] // the error from reading input, if any
-}
-
-func newUpload(input io.Reader) *upload {
-	u := &upload{input: input}
-	u.pr, u.pw = io.Pipe()
-	return u
-}
-
-// Read implements io.Reader.
-func (u *upload) Read(p []byte) (int, error) {
-	u.start.Do(func() {
-		u.started.Store(true)
-		go u.copy() // Exits at the end of the input, or when the pipe is closed.
-	})
-	return u.pr.Read(p)
-}
-
-func (u *upload) copy() {
-	buf := make([]byte, 128<<10)
-	for {
-		n, err := u.input.Read(buf)
-		if _, werr := u.pw.Write(buf[:n]); werr != nil {
-			return // abandon has closed the pipe.
-		}
-		if err == nil {
-			continue
-		}
-		if err != io.EOF {
-			u.failed.Store(&err)
-		}
-		_ = u.pw.CloseWithError(err) // never fails
-		return
-	}
-}
-
-// abandon makes all pending and future Reads fail.
-func (u *upload) abandon() { _ = u.pr.Close() }
-
-// begun reports whether any input may have been consumed.
-func (u *upload) begun() bool { return u.started.Load() }
-
-// readError returns the error from reading the input, or nil.
-func (u *upload) readError() error {
-	if err := u.failed.Load(); err != nil {
-		return *err
-	}
-	return nil
 }

@@ -48,7 +48,7 @@ func (p *importParts) run(ctx context.Context, input *upload) error {
 	var readErr error // set before chunks is closed
 	go func() {
 		defer close(chunks)
-		readErr = p.readLines(input, chunks)
+		readErr = p.readLines(input.body(), chunks)
 	}()
 	defer func() {
 		input.abandon()

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 func fakeNode(t testing.TB, h http.HandlerFunc) string {
 	t.Helper()
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/livez" { // Import's probe for a proxy
+		if r.URL.Path != "/livez" && r.URL.Path != "/v1/imports" { // the client's probes
 			h(w, r)
 		}
 	}))

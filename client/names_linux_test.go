@@ -242,3 +242,19 @@ func TestHealthyAddressIsKeptAfterAWatchAndAGreeting(t *testing.T) {
 		t.Errorf("got %v, and %d of 2 writes at the first address", err, nodes[0].writes.Load())
 	}
 }
+
+func TestCallsLeaveTheAddressesOfAMinority(t *testing.T) {
+	t.Parallel()
+	for name, call := range lateFailingCalls {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			listeners, port := listenOnOnePort()
+			for i, node := range []http.HandlerFunc{minorityNode, minorityNode, majorityNode} {
+				server := &http.Server{Handler: node}
+				go server.Serve(listeners[i])
+				t.Cleanup(func() { server.Close() })
+			}
+			call(t, newClient(t, client.Options{}, "db.test:"+port))
+		})
+	}
+}

@@ -41,10 +41,15 @@ func (c *Client) checkFirstContact(ctx context.Context, n *endpoint, r *request)
 	case !r.write || n.hasAnswered() || !nodehttp.PingsFirst(ctx):
 	case len(r.failover.nodes) > 1:
 		return c.greet(ctx, n, r.failover)
-	case c.names != nil && c.names.HasSeveralNodes(ctx, n.url):
+	case c.hasSeveralNodes(ctx, n):
 		c.greetName(ctx, n)
 	}
 	return nil
+}
+
+// hasSeveralNodes reports whether n is a name, and requests can move between its addresses.
+func (c *Client) hasSeveralNodes(ctx context.Context, n *endpoint) bool {
+	return c.names != nil && c.names.HasSeveralNodes(ctx, n.url)
 }
 
 // greetName sends a cheap read, after which the dialer skips the name's first address if that is silent. Unlike a ping,

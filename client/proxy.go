@@ -1,36 +1,10 @@
 package client
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"strings"
-	"time"
-
-	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
-
-// detectProxy returns the next reachable endpoint, or nil if there is none, and reports whether
-// it is a proxy. Nodes send neither a Server nor a Via header.
-func (c *Client) detectProxy(ctx context.Context) (node *endpoint, proxied bool) {
-	start := int(c.next.Add(1)-1) % len(c.nodes)
-	for attempt := range c.nodes {
-		node, _ = c.pick(c.nodes, start, attempt, time.Now())
-		reached := false
-		r := &request{method: http.MethodGet, path: "/livez", inspect: func(h http.Header) {
-			reached = true
-			proxied = h["Server"] != nil || h["Via"] != nil || node.base != ""
-		}}
-		r.failover = failover{nodes: c.nodes, movable: attempt+1 < len(c.nodes)}
-		probing, cancel := context.WithTimeout(ctx, timelimit.Of(pingTimeout))
-		c.try(probing, node, r, func(*http.Response) error { return nil }) // any status will do
-		cancel()
-		if reached {
-			return node, proxied
-		}
-	}
-	return nil, false
-}
 
 // survivesProxy reports whether a key can go in a URL path. nginx decodes paths, merges
 // slashes, resolves dot segments and rejects NUL, so "a//b" would overwrite "a/b".

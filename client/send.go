@@ -30,7 +30,7 @@ type request struct {
 	query  string // escaped
 	header http.Header
 	body   []byte
-	// upload, if set, is streamed instead of body. It can be sent only once.
+	// upload, if set, is streamed instead of body. The request is not retried once that has been read.
 	upload *upload
 	// write is true if the request may modify data or the cluster.
 	write bool
@@ -108,7 +108,7 @@ func (c *Client) mayMove(attempt int) bool { return attempt+2 < c.tries }
 // repeatable reports whether it is safe to retry r after the failure f.
 func (c *Client) repeatable(r *request, f *failure) bool {
 	switch {
-	case r.upload != nil && r.upload.begun():
+	case r.upload != nil && !r.upload.withdraw():
 		return false
 	case !r.write || !f.unclear:
 		return true
@@ -117,7 +117,7 @@ func (c *Client) repeatable(r *request, f *failure) bool {
 }
 
 // try makes one attempt to send r to n. It returns nil on success.
-func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*http.Response) error) *failure {
+func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*http.Response) error) (failed *failure) {
 	if f := c.checkFirstContact(ctx, n, r); f != nil {
 		return f
 	}
@@ -129,6 +129,11 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 		ctx = dog.delivery.trace(ctx, c.customHTTP)
 	}
 	sender, ctx, address := c.senderFor(ctx, n, r)
+	defer func() {
+		if failed.isUnavailable() {
+			address.Avoid() // The name's other nodes may have a majority.
+		}
+	}()
 	// broken converts a dial or connection error to a failure.
 	broken := func(err error) *failure {
 		state := dog.stop()
@@ -185,14 +190,13 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	if resp.StatusCode >= 300 && resp.StatusCode != http.StatusNotModified {
 		f := responseFailure(resp)
 		f.again = f.again || !r.write && resp.StatusCode == http.StatusBadGateway // the node behind a proxy is down
-		if f.detail() == nodeResponse && errors.Is(f.err, ErrUnavailable) {
-			address.Avoid() // The name's other nodes may have a majority.
-		}
 		return f
 	}
 	switch err := use(resp); {
 	case isDenial(err): // The node has ended a stream, and has said why.
 		return &failure{err: err}
+	case errors.As(err, new(refusal)):
+		return &failure{err: err, again: true, rejected: true}
 	case err != nil:
 		f := broken(err)
 		f.again = !r.stream // A stream cannot be retried after part of it was consumed.
@@ -200,6 +204,13 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	}
 	return nil
 }
+
+// refusal is a failure that a node has reported in a response with status 200, and that has changed nothing.
+type refusal struct{ problem *Problem }
+
+func (r refusal) Error() string { return r.problem.Error() }
+
+func (r refusal) Unwrap() error { return r.problem }
 
 // senderFor returns the HTTP client and context for an attempt. The last result is nil unless it may move between the
 // addresses of a name.
@@ -230,8 +241,10 @@ func (r *request) build(ctx context.Context, n *endpoint) (*http.Request, error)
 	}
 	var body io.Reader
 	switch {
+	case r.upload != nil && r.header.Get("Expect") != "":
+		ctx, body = holdUntilContinue(ctx, r.upload.body())
 	case r.upload != nil:
-		body = r.upload
+		body = r.upload.body()
 	case r.body != nil:
 		body = bytes.NewReader(r.body)
 	}

@@ -152,8 +152,11 @@ func (c *Client) watchAt(ctx context.Context, n *endpoint, plan failover, opts *
 }
 
 // readEvents parses server-sent events. It returns nil only if emit returns false.
+//
+// A node sends EventResync before it has read anything, even if it has no majority. So that event is emitted only with
+// the next one: a failed attempt neither discards the caller's state nor counts as the start of the watch.
 func readEvents(r *bufio.Reader, emit func(Event) bool) error {
-	var e Event
+	var e, resync Event
 	for {
 		line, err := r.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
@@ -168,17 +171,33 @@ func readEvents(r *bufio.Reader, emit func(Event) bool) error {
 		case string(field) == "id":
 			e.Cursor = string(value)
 		case string(field) == "data" && e.Kind == "error":
-			return fmt.Errorf("the node ended the watch: %s", value) // reconnecting shows whether that is final
+			return endOfWatch(value)
 		case string(field) == "data":
 			if err := json.Unmarshal(value, &e); err != nil {
 				return fmt.Errorf("%w: %w", errBadEvent, err)
 			}
 			e.Elements = charset.FromASCII(e.Elements)
+		case len(line) == 0 && e.Kind == EventResync:
+			resync = e
+			e = Event{}
 		case len(line) == 0 && e.Kind != "":
+			if resync.Kind != "" && !emit(resync) {
+				return nil
+			}
 			if !emit(e) {
 				return nil
 			}
+			resync = Event{}
 			e = Event{}
 		}
 	}
+}
+
+// endOfWatch returns the error for the data of an error event. Reconnecting shows whether it is final.
+func endOfWatch(data []byte) error {
+	var p Problem
+	if err := json.Unmarshal(data, &p); err != nil {
+		return fmt.Errorf("the node ended the watch: %s", data)
+	}
+	return &p
 }

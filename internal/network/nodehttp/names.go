@@ -21,7 +21,7 @@ import (
 const (
 	// avoidSilent is how long a name's other addresses are preferred to one that has not answered.
 	avoidSilent = 10 * time.Minute
-	// closeIdleEvery limits how often timeouts empty the connection pool, because an overload causes many.
+	// closeIdleEvery limits how often avoided addresses empty the connection pool again, because an overload causes many timeouts.
 	closeIdleEvery = time.Second
 )
 
@@ -121,7 +121,11 @@ func (f *Failover) avoid(hostPort string, addr netip.Addr) bool {
 	if n == nil || !hasAlternative(n.addrs, addr) {
 		return false
 	}
-	n.silent = slices.DeleteFunc(n.silent, func(s silence) bool { return s.addr == addr })
+	isAddr := func(s silence) bool { return s.addr == addr }
+	if !slices.ContainsFunc(n.silent, isAddr) {
+		f.closedIdle = time.Time{} // The next attempt must not reuse a connection to it.
+	}
+	n.silent = slices.DeleteFunc(n.silent, isAddr)
 	n.silent = append(n.silent, silence{addr, time.Now()})
 	return true
 }
