@@ -33,7 +33,8 @@
 // backoff, on another node if possible, up to [Options.Tries] attempts. It honors Retry-After,
 // and fails immediately if the wait would pass the context's deadline. Reads are also retried
 // after a broken connection. Writes are retried only if they were certainly not applied, unless
-// [Options.RepeatWrites] is set. An import or export is not retried once it is streaming.
+// [Options.RepeatWrites] is set. An import or export is not retried once it is streaming. So every kind
+// of call leaves a node that has lost its majority, unless it may have changed something there.
 //
 // A client with several addresses avoids a node that stops answering, and requests /livez from it
 // in the background until it is back. If another node answers, reads and unsent writes move there
