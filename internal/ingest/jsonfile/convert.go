@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -18,12 +19,8 @@ import (
 // Converter reads an Object, or the JSON of Consul or etcd, as NDJSON records. It holds one entry in
 // memory at a time. Reading fails at the first error.
 type Converter struct {
+	*walker
 	content Content
-	decoder *json.Decoder
-	next    func() error // consumes the next piece of the input
-	out     bytes.Buffer
-	records int
-	err     error
 
 	dropped  map[string]int // keys by the message about what they lost
 	partial  bool           // etcd has said that there are more keys
@@ -32,8 +29,9 @@ type Converter struct {
 
 // Convert returns a Converter of the input.
 func Convert(input io.Reader, content Content) *Converter {
-	c := &Converter{content: content, decoder: json.NewDecoder(input), dropped: map[string]int{}}
-	c.next = c.begin
+	c := &Converter{content: content, dropped: map[string]int{}}
+	c.walker = newWalker(input, math.MaxInt64, level{next: c.document, end: c.finish})
+	c.format = " as format " + string(content)
 	return c
 }
 
@@ -46,89 +44,57 @@ func (c *Converter) Warnings() []string {
 	return nil
 }
 
-// Read implements io.Reader.
-func (c *Converter) Read(p []byte) (int, error) {
-	for c.err == nil && c.out.Len() < len(p) {
-		c.err = c.next()
-	}
-	switch {
-	case c.out.Len() > 0 || c.err == nil:
-		return c.out.Read(p)
-	case errors.Is(c.err, io.EOF):
-		return 0, io.EOF
-	}
-	return 0, fmt.Errorf("parse JSON record %d as format %s: %w", c.records+1, c.content, c.err)
-}
-
-// begin reads the start of a document, or the end of the input.
-func (c *Converter) begin() error {
+// document enters a value at the top of the input.
+func (c *Converter) document() error {
 	token, err := c.decoder.Token()
-	if errors.Is(err, io.EOF) {
-		c.finish()
-	}
 	switch {
 	case err != nil:
 		return err
 	case c.content != Object && token == json.Delim('['):
-		c.next = func() error { return c.element(c.begin) }
+		c.enter(level{next: c.element})
 	case token != json.Delim('{'):
 		return errors.New("expected an object")
 	case c.content == Object:
-		c.next = c.objectMember
+		c.enterObject(c.objectMember, nil)
 	default:
-		return c.entryOrResponse()
+		c.enterEntryOrResponse()
 	}
 	return nil
 }
 
+var errNameNotUTF8 = errors.New("a key is not UTF-8, or contains U+FFFD; save the file as UTF-8, or use records with key_b64")
+
 // etcdResponseFields are the members of a range response.
 var etcdResponseFields = []string{"header", "kvs", "count", "more"}
 
-// entryOrResponse reads an entry whose opening brace has been read, or else the first member of etcd's response.
-func (c *Converter) entryOrResponse() error {
+// enterEntryOrResponse reads an object as etcd's response if its first member is of one, and otherwise as an entry.
+func (c *Converter) enterEntryOrResponse() {
 	fields := members{}
-	for {
-		name, ok, err := c.memberName()
-		switch {
-		case !ok && (err != nil || c.content == Etcd && len(fields) == 0):
-			return err
-		case !ok:
-			return c.entry(fields)
-		case c.content == Etcd && len(fields) == 0 && slices.Contains(etcdResponseFields, name):
-			return c.etcdValue(name)
+	isResponse := false
+	mayBeResponse := func() bool { return c.content == Etcd && len(fields) == 0 }
+	c.enterObject(func(name string) (err error) {
+		isResponse = isResponse || mayBeResponse() && slices.Contains(etcdResponseFields, name)
+		if isResponse {
+			return c.responseMember(name)
 		}
-		var value json.RawMessage
-		if err := c.decoder.Decode(&value); err != nil {
-			return unexpectedEnd(err)
+		fields[name], err = c.value()
+		return err
+	}, func() error {
+		if mayBeResponse() {
+			return nil
 		}
-		fields[name] = value
-	}
-}
-
-var errNameNotUTF8 = errors.New("a key is not UTF-8, or contains U+FFFD; save the file as UTF-8, or use records with key_b64")
-
-// memberName reads the name of the next member. At the end of the document, ok is false.
-func (c *Converter) memberName() (name string, ok bool, err error) {
-	token, err := c.decoder.Token()
-	name, ok = token.(string)
-	if strings.Contains(name, "\ufffd") { // the decoder's replacement for invalid text
-		return "", false, errNameNotUTF8
-	}
-	if !ok {
-		c.next = c.begin
-	}
-	return name, ok, unexpectedEnd(err)
+		return c.entry(fields)
+	})
 }
 
 // objectMember converts one member of a plain object.
-func (c *Converter) objectMember() error {
-	name, ok, err := c.memberName()
-	if !ok {
-		return err
+func (c *Converter) objectMember(name string) error {
+	if strings.Contains(name, "\ufffd") { // the decoder's replacement for invalid text
+		return errNameNotUTF8
 	}
-	var value json.RawMessage
-	if err := c.decoder.Decode(&value); err != nil {
-		return unexpectedEnd(err)
+	value, err := c.value()
+	if err != nil {
+		return err
 	}
 	if value[0] == '"' {
 		return c.write(map[string]any{"key": name, "value": value}) // undecoded, so the node sees any invalid text
@@ -143,23 +109,14 @@ func (c *Converter) objectMember() error {
 	return c.write(map[string]any{"key": name, "value": compact.String(), "content_type": "application/json"})
 }
 
-// etcdMember reads one member of a range response.
-func (c *Converter) etcdMember() error {
-	name, ok, err := c.memberName()
-	if !ok {
-		return err
-	}
-	return c.etcdValue(name)
-}
-
-// etcdValue reads the value of a member of a range response.
-func (c *Converter) etcdValue(name string) error {
-	c.next = c.etcdMember
+// responseMember reads one member of a range response.
+func (c *Converter) responseMember(name string) error {
 	switch {
 	case name == "more":
-		return unexpectedEnd(c.decoder.Decode(&c.partial))
+		return c.decoder.Decode(&c.partial)
 	case name == "header", name == "count":
-		return unexpectedEnd(c.decoder.Decode(new(json.RawMessage)))
+		_, err := c.value()
+		return err
 	case name != "kvs":
 		return fmt.Errorf("unknown field %.64q", name)
 	}
@@ -167,8 +124,8 @@ func (c *Converter) etcdValue(name string) error {
 	if err == nil && token != json.Delim('[') {
 		return errors.New("kvs is not an array")
 	}
-	c.next = func() error { return c.element(c.etcdMember) }
-	return unexpectedEnd(err)
+	c.enter(level{next: c.element})
+	return err
 }
 
 // losses are the fields of Consul's and etcd's entries that cannot be imported, in lower case. Each has
@@ -184,16 +141,11 @@ var losses = map[string]string{
 	"create_revision": "", "version": "", "createindex": "", "lockindex": "", // covered by the two above
 }
 
-// element converts one element of an array of Consul or etcd. At the end of the array it continues with after.
-func (c *Converter) element(after func() error) error {
-	if !c.decoder.More() {
-		c.next = after
-		_, err := c.decoder.Token()
-		return unexpectedEnd(err)
-	}
+// element converts one element of an array of Consul or etcd.
+func (c *Converter) element() error {
 	var fields members
 	if err := c.decoder.Decode(&fields); err != nil {
-		return unexpectedEnd(err)
+		return err
 	}
 	return c.entry(fields)
 }
@@ -249,7 +201,7 @@ func (c *Converter) write(record map[string]any) error {
 }
 
 // finish publishes the warnings.
-func (c *Converter) finish() {
+func (c *Converter) finish() error {
 	var list []string
 	for _, format := range slices.Sorted(maps.Keys(c.dropped)) {
 		list = append(list, fmt.Sprintf(format, english.Plural(c.dropped[format], "key", "")))
@@ -258,4 +210,5 @@ func (c *Converter) finish() {
 		list = append(list, "the input is only a part of etcd's keys; export them without --limit")
 	}
 	c.warnings.Store(&list)
+	return nil
 }

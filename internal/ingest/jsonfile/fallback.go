@@ -25,7 +25,7 @@ func (l *lineFallback) Read(p []byte) (int, error) {
 		return n, err
 	}
 	unclosed := ""
-	if f.inArray {
+	if f.isNested() {
 		unclosed = "[\n" // Otherwise a missing bracket or comma might leave no line to reject.
 	}
 	l.rest = io.MultiReader(strings.NewReader(unclosed), f.unread(), f.input.R)

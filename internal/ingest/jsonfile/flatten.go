@@ -5,15 +5,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/thunderdb/thunderdb/internal/base/charset"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 )
-
-// ErrLargeObject is the error for a JSON object that is too large to be a record.
-var ErrLargeObject = errors.New("it exceeds")
 
 var errAfterEnd = errors.New("data follows the end-of-file marker Ctrl-Z")
 
@@ -29,106 +25,54 @@ func trimMarks(input io.Reader) io.Reader {
 	}
 }
 
-// newFlattener returns a flattener that fails at an object of more than about most bytes. If path is not "", the
-// input's objects are wrappers, and it reads the list at that path in each.
-func newFlattener(input io.Reader, path string, most int64) *flattener {
-	f := &flattener{input: io.LimitedReader{R: input}, path: path, most: most}
-	f.decoder = json.NewDecoder(&f.input)
-	f.decoder.UseNumber() // A skipped number need not fit a float.
-	return f
-}
-
 // ctrlZ is the DOS end-of-file marker.
 const ctrlZ = "\x1a"
 
 // flattener converts JSON objects, which may be indented and enclosed in arrays, to NDJSON.
 type flattener struct {
-	input   io.LimitedReader // limited to most bytes for each record
-	most    int64
-	path    string
-	decoder *json.Decoder
-	inArray bool
-	wrapper
-	records int
-	end     bytes.Buffer // what readEnd has read past the decoder's buffer
-	out     bytes.Buffer
-	err     error
+	*walker
+	emit  func(record json.RawMessage) error // writes a line, unless it is replaced
+	path  string
+	found bool         // the latest wrapper has the list
+	end   bytes.Buffer // what readEnd has read past the decoder's buffer
 }
 
-// Read implements io.Reader.
-func (f *flattener) Read(p []byte) (int, error) {
-	for f.err == nil && f.out.Len() < len(p) {
-		var record json.RawMessage
-		record, f.err = f.next()
-		if f.err == nil {
-			f.err = errors.Join(json.Compact(&f.out, record), f.out.WriteByte('\n'))
-		}
-	}
-	switch {
-	case f.out.Len() > 0 || f.err == nil:
-		return f.out.Read(p)
-	case f.input.N == 0:
-		return 0, fmt.Errorf("parse JSON record %d: %w %d MiB", f.records+1, ErrLargeObject, f.most>>20)
-	case errors.Is(f.err, io.EOF):
-		return 0, io.EOF
-	case errors.Is(f.err, io.ErrUnexpectedEOF):
-		return 0, fmt.Errorf("parse JSON record %d: %w: the input is truncated", f.records+1, f.err)
-	case errors.Is(f.err, ErrNoList) && f.records == 0:
-		return 0, f.err
-	}
-	return 0, fmt.Errorf("parse JSON record %d: %w", f.records+1, f.err)
+// newFlattener returns a flattener that fails at an object of more than about most bytes. If path is not "", the
+// input's objects are wrappers, and it reads the list at that path in each.
+func newFlattener(input io.Reader, path string, most int64) *flattener {
+	f := &flattener{path: path}
+	f.walker = newWalker(input, most, level{next: f.topValue, end: f.checkNotEmpty})
+	f.emit = f.write
+	return f
 }
 
-// next returns the next record.
-func (f *flattener) next() (record json.RawMessage, err error) {
-	for record == nil && err == nil {
-		record, err = f.advance()
+func (f *flattener) topValue() error {
+	item := f.record
+	if f.path != "" {
+		item = f.enterWrapper
 	}
-	if f.inArray || len(f.wanted) > 0 {
-		err = unexpectedEnd(err)
+	switch f.nextByte() {
+	case ctrlZ[0]:
+		return f.readEnd()
+	case '[':
+		_, err := f.decoder.Token()
+		f.enter(level{next: item})
+		return err
 	}
-	if errors.Is(err, io.EOF) && f.path != "" && !f.found {
-		err = fmt.Errorf("%w %q, because the input is empty", ErrNoList, f.path)
-	}
-	return record, err
+	return item()
 }
 
-// advance consumes one record, or else a piece of what encloses the records.
-func (f *flattener) advance() (record json.RawMessage, err error) {
-	f.input.N = f.most
-	more := f.decoder.More()
-	switch {
-	case f.inList && more: // a record follows
-	case f.inList:
-		f.inList = false
-		_, err = f.decoder.Token()
-		return nil, err
-	case len(f.wanted) > 0:
-		return nil, f.readMember()
-	case more && !f.inArray && f.nextByte() == ctrlZ[0]:
-		return nil, f.readEnd()
-	case !more, !f.inArray && f.nextByte() == '[':
-		bracket, err := f.decoder.Token()
-		if err == nil {
-			f.inArray = bracket == json.Delim('[')
-		}
-		return nil, err
-	case f.path != "":
-		return nil, f.openWrapper()
+func (f *flattener) record() error {
+	record, err := f.value()
+	if err != nil {
+		return err
 	}
-	if err := f.decoder.Decode(&record); err != nil {
-		return nil, err
-	}
+	return f.emit(record)
+}
+
+func (f *flattener) write(record json.RawMessage) error {
 	f.records++
-	return record, nil
-}
-
-// unexpectedEnd keeps the end of the input inside a value from being taken for a regular one.
-func unexpectedEnd(err error) error {
-	if errors.Is(err, io.EOF) {
-		return io.ErrUnexpectedEOF
-	}
-	return err
+	return errors.Join(json.Compact(&f.out, record), f.out.WriteByte('\n'))
 }
 
 // readEnd consumes the rest of the input, and returns io.EOF if it is blank.

@@ -167,22 +167,20 @@ func (a *readAhead) firstIsTooLarge() bool {
 
 func (a *readAhead) takeSample() {
 	f := newFlattener(trimMarks(&a.input), a.opts.Records, 2*aheadBytes)
-	for !a.hasEnough() {
-		value, err := f.next()
-		if err != nil {
-			a.err = err
-			return
-		}
+	f.emit = func(value json.RawMessage) error {
 		if value[0] != '{' {
-			a.err = errNoObject
-			return
+			return errNoObject
 		}
 		o := parseObject(nil, value)
 		a.hasRecord = a.hasRecord || o.has("key", "key_b64")
-		if len(a.sample) < sampleObjects {
+		if !a.sample.IsFull() {
 			a.sample = append(a.sample, o)
 			a.ends = append(a.ends, int(f.decoder.InputOffset()))
 		}
+		return nil
+	}
+	for a.err == nil && !a.hasEnough() {
+		a.err = f.step()
 	}
 }
 
@@ -295,7 +293,7 @@ func (s *Shape) Lines(input io.Reader, most int64) io.Reader {
 	if s.Framing == InLines {
 		return input
 	}
-	f := newFlattener(charset.Sticky(input), s.records, most)
+	f := newFlattener(input, s.records, most)
 	if s.mayBeLines {
 		return &lineFallback{flattener: f}
 	}

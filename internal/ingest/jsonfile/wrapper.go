@@ -80,41 +80,36 @@ func (o object) wrapsRecords() bool {
 	})
 }
 
-// wrapper is the position of a flattener in an object that holds the selected list.
-type wrapper struct {
-	wanted []string // the rest of the path, for each open object
-	found  bool     // the list has begun
-	inList bool
-}
-
-// openWrapper consumes the start of a wrapper.
-func (f *flattener) openWrapper() error {
+// enterWrapper consumes the start of an object that must hold the selected list.
+func (f *flattener) enterWrapper() error {
 	token, err := f.decoder.Token()
 	if err == nil && token != json.Delim('{') {
 		return fmt.Errorf("%w %q, because the input is not an object", ErrNoList, f.path)
 	}
-	f.wrapper = wrapper{wanted: []string{f.path}}
+	f.found = false
+	f.enterObject(func(name string) error { return f.member(name, f.path) }, f.checkFound)
 	return err
 }
 
-// readMember consumes the end of an object in a wrapper, or a member. If that is on the path, it consumes only its start.
-func (f *flattener) readMember() error {
-	last := len(f.wanted) - 1
-	token, err := f.decoder.Token()
-	if err != nil {
-		return err
+func (f *flattener) checkFound() error {
+	if !f.found {
+		return fmt.Errorf("%w %q", ErrNoList, f.path)
 	}
-	name, isMember := token.(string)
-	if !isMember {
-		f.wanted = f.wanted[:last]
-		if last == 0 && !f.found {
-			return fmt.Errorf("%w %q", ErrNoList, f.path)
-		}
-		return nil
+	return nil
+}
+
+func (f *flattener) checkNotEmpty() error {
+	if f.path != "" && !f.found {
+		return fmt.Errorf("%w %q, because the input is empty", ErrNoList, f.path)
 	}
+	return nil
+}
+
+// member enters a member that is on the rest of the path, and skips any other.
+func (f *flattener) member(name, path string) error {
 	start, err := f.decoder.Token()
-	rest, isOnPath := strings.CutPrefix(f.wanted[last], name+".")
-	isList := name == f.wanted[last] && start == json.Delim('[')
+	rest, isOnPath := strings.CutPrefix(path, name+".")
+	isList := name == path && start == json.Delim('[')
 	switch {
 	case err != nil:
 		return err
@@ -122,9 +117,9 @@ func (f *flattener) readMember() error {
 		return fmt.Errorf("the object has a second list %q", f.path)
 	case isList:
 		f.found = true
-		f.inList = true
+		f.enter(level{next: f.record})
 	case isOnPath && start == json.Delim('{'):
-		f.wanted = append(f.wanted, rest)
+		f.enterObject(func(name string) error { return f.member(name, rest) }, nil)
 	default:
 		return f.skipValue(start)
 	}
