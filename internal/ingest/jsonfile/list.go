@@ -74,7 +74,7 @@ type Fields struct {
 	Value string // "" selects the whole record
 }
 
-// Select returns a Selection of JSON that has a shape.
+// Select returns the records that the fields select from the objects of JSON that has a shape.
 func Select(input io.Reader, shape *Shape, fields Fields) *ingest.Selection {
 	objects := &objectLines{lines: ingest.NewLines(shape.Lines(input, ingest.MaxRecordBytes), nil, ingest.MaxRecordBytes), fields: fields}
 	return ingest.NewSelection(objects.lines, objects.next)

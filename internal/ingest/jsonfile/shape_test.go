@@ -16,7 +16,7 @@ const (
 	etcdEntry   = `{"key":"YQ==","mod_revision":2,"value":"ZGIx"}`
 )
 
-func TestDetectShape(t *testing.T) {
+func TestChooseShape(t *testing.T) {
 	t.Parallel()
 	long := `{"id":"` + strings.Repeat("x", 2*ingest.SampleBytes) + `"}`
 	for _, test := range []struct {
@@ -80,13 +80,14 @@ func TestDetectShape(t *testing.T) {
 	} {
 		// The shape must not depend on how the input arrives.
 		for _, input := range []io.Reader{strings.NewReader(test.in), iotest.OneByteReader(strings.NewReader(test.in))} {
-			shape, rest := DetectShape(input, test.opts)
+			opening := readOpening(input, test.opts)
+			shape := chooseShape(opening, test.opts)
 			got := fmt.Sprintln(shape.Framing, shape.Content, shape.Keyless, shape.Err != nil)
 			want := fmt.Sprintln(test.framing, test.content, test.keyless, test.err != "")
 			if got != want || !strings.Contains(fmt.Sprint(shape.Err), test.err) {
 				t.Errorf("%.80q: got %s and error %v, want %s", test.in, got, shape.Err, want)
 			}
-			if all, err := io.ReadAll(rest); string(all) != strings.TrimPrefix(test.in, "\ufeff") || err != nil {
+			if all, err := io.ReadAll(input); string(opening.text())+string(all) != strings.TrimPrefix(test.in, "\ufeff") || err != nil {
 				t.Errorf("%.80q was passed on as %.80q, %v", test.in, all, err)
 			}
 		}
