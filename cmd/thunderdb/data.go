@@ -44,29 +44,7 @@ func loadFile(ctx context.Context, s *server.Server, path string, logger hclog.L
 		ctx = datafile.WithPath(ctx, shellQuote(absolute))
 	}
 	report := func(line int64, err error) { logger.Warn("not stored", "line", line, "error", shorten.Error(err)) }
-	var first *input // The checksum pass reads this input completely, so it has all warnings.
-	result, err := s.LoadOnce(ctx, server.Seed{Report: report, Open: func() (server.Records, error) {
-		in, err := source.open(ctx)
-		if _, needsFlag := errors.AsType[usageError](err); needsFlag {
-			err = fmt.Errorf("%w (--format is a flag of thunderdb import)", err)
-		}
-		if err != nil {
-			return server.Records{}, err
-		}
-		if in.format == formatRDB {
-			return server.Records{}, errors.Join(errors.New("--data does not read RDB files; use thunderdb import"), in.Close())
-		}
-		if first == nil {
-			first = in
-		}
-		return server.Records{ReadCloser: in, Format: in.format, Layout: client.CSVLayout{Delimiter: in.delimiter}}, nil
-	}})
-	if err == nil && !result.Skipped {
-		for _, warning := range first.warnings() {
-			logger.Warn("check the imported data", "warning", warning)
-		}
-	}
-	return result, err
+	return s.LoadOnce(ctx, server.Seed{Report: report, Open: func() (server.Records, error) { return source.records(ctx) }})
 }
 
 // dataSource opens the --data file several times, even if it is a pipe. It reads a pipe only once it is opened, so that the
@@ -74,6 +52,33 @@ func loadFile(ctx context.Context, s *server.Server, path string, logger hclog.L
 type dataSource struct {
 	path    string
 	spooled string // the copy of a pipe, or ""
+	opened  bool
+}
+
+// records opens the file for a pass of the load. The first pass only computes the file's checksum, and refuses no doubt:
+// a cluster that has loaded the file with an earlier release must still recognize it.
+func (d *dataSource) records(ctx context.Context) (server.Records, error) {
+	in, err := d.open(ctx)
+	if _, needsFlag := errors.AsType[usageError](err); needsFlag {
+		err = fmt.Errorf("%w (--format is a flag of thunderdb import)", err)
+	}
+	if err != nil {
+		return server.Records{}, err
+	}
+	switch {
+	case in.format == formatRDB:
+		err = errors.New("--data does not read RDB files; use thunderdb import")
+	case d.opened:
+		err = in.refuseDoubts(consent{})
+	}
+	d.opened = true
+	if _, needsFlag := errors.AsType[*importAdvice](err); needsFlag {
+		err = fmt.Errorf("%w; for --data, convert the file to records of key and value", err)
+	}
+	if err != nil {
+		return server.Records{}, errors.Join(err, in.Close())
+	}
+	return server.Records{ReadCloser: in, Format: in.format, Layout: client.CSVLayout{Delimiter: in.delimiter}}, nil
 }
 
 func (d *dataSource) open(ctx context.Context) (*input, error) {

@@ -41,11 +41,11 @@ func TestDataFileHasAnIDThatTheLastReleaseLooksFor(t *testing.T) {
 
 func idOfDataFile(t *testing.T, path string) (string, error) {
 	source := dataSource{path: path}
-	in, err := source.open(t.Context())
+	in, err := source.records(t.Context())
 	if err != nil {
 		return "", err
 	}
 	sum := sha256.New()
 	_, err = io.Copy(sum, in)
-	return fmt.Sprintf("%s:%x", in.format, sum.Sum(nil)), errors.Join(err, in.Close())
+	return fmt.Sprintf("%s:%x", in.Format, sum.Sum(nil)), errors.Join(err, in.Close())
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
 
@@ -125,12 +127,32 @@ func TestMemoryClusterLoadsItsDataFileAtEachStart(t *testing.T) {
 func TestDataFileIsConvertedOrRefusedByItsKind(t *testing.T) {
 	t.Parallel()
 	for content, logged := range map[string]string{
-		`[{"key":"host","flags":1,"value":"ZGIx"}]`: `dropped the flags of 1 key`,
+		`[{"key":"host","flags":0,"value":"ZGIx"}]`: `loaded: .*stored=1`,
+		`[{"key":"host","flags":1,"value":"ZGIx"}]`: `load failed.*stored=0.*its flags 1 cannot be stored; remove that field`,
+		`{"a":1,"a":2}`: `load failed.*stored=0.*remove one of them`,
+		`{"data":[` + strings.Repeat(`{"id":1},`, 30) + `{}]}`: `load failed.*a whole list.*for --data, convert`,
 		"host: db1\n": `load failed.*looks like YAML`,
 	} {
 		path := writeDataFile(t, "seed", content)
 		// Not serveNode, which skips the log up to a line that may come later.
 		p := start(t, "serve", "--store", "memory", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--data", path)
 		p.await(p.stderr, logged)
+	}
+}
+
+// Earlier releases loaded such files, and their clusters must still find the checksum.
+func TestOnlyTheChecksumOfADataFileIgnoresDoubts(t *testing.T) {
+	t.Parallel()
+	source := dataSource{path: writeDataFile(t, "etcd.json", `{"header":{"revision":2},"kvs":[{"key":"YQ==","lease":7}],"more":true}`)}
+	first, err := source.records(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer first.Close()
+	if got, err := io.ReadAll(first); string(got) != `{"key_b64":"YQ==","value":""}`+"\n" || err != nil {
+		t.Errorf("the first pass: %q, %v", got, err)
+	}
+	if _, err := source.records(t.Context()); !ingest.IsDoubt(err) {
+		t.Errorf("the second pass: %v, want a doubt", err)
 	}
 }

@@ -72,11 +72,12 @@ The exit code is 1 if any was rejected.`,
 	cmd.Flags().BoolVar(&i.dryRun, "dry-run", false, "report what the cluster would reject, and store nothing")
 	cmd.Flags().BoolVar(&i.follow, "follow", false, "replicate a Redis source until interrupted")
 	cmd.Flags().BoolVar(&i.verify, "verify", false, "compare with a Redis source instead of importing; with --follow, compare at the end")
-	cmd.Flags().BoolVar(&i.live.SkipUnsupported, "skip-unsupported", false, "with --follow, leave out and list the keys and function libraries that cannot be stored")
+	cmd.Flags().BoolVar(&i.live.SkipUnsupported, "skip-unsupported", false, "leave out and list what ThunderDB lacks, such as Redis modules and etcd's leased keys; with --follow, any key that cannot be stored")
+	cmd.Flags().BoolVar(&i.allowIncomplete, "allow-incomplete", false, "accept a source that may lack keys, values or later writes, such as the base of an append-only file")
 	cmd.Flags().BoolVar(&i.live.StartOver, "start-over", false, "with --follow, replace the keys of an earlier import, even if clients have changed them or the source has lost them")
 	cmd.Flags().BoolVar(&i.lastWins, "last-wins", false, "let a record replace an earlier one that got the same key, instead of failing")
 	finish := cmd.Flags().Bool("finish", false, "end an interrupted --follow without its source: restore the TTLs, and change no value")
-	scopeEnv(cmd, "dry-run", "follow", "verify", "skip-unsupported", "start-over", "finish", "key-template", "records", "literal-quotes", "short-rows", "last-wins")
+	scopeEnv(cmd, "dry-run", "follow", "verify", "skip-unsupported", "allow-incomplete", "start-over", "finish", "key-template", "records", "literal-quotes", "short-rows", "last-wins")
 	inAllDatabases(cmd, "database for the records that name none, 0 to 15")
 	refuseEmpty(cmd, "use database 0 for the records that name none", dbFlag)
 	refuseEmpty(cmd, "take the keys and values from their default places", "key-column", "value-column", "key-template", "records")
@@ -116,6 +117,7 @@ The exit code is 1 if any was rejected.`,
 		i.stderr = cmd.ErrOrStderr()
 		i.began = time.Now()
 		i.file = args[0]
+		i.format = format.value
 		return withCommand(cmd, i.file, source(cmd.Context()))
 	}
 	return cmd
@@ -134,6 +136,9 @@ type importer struct {
 	connect        migrate.Connect
 	stdout, stderr io.Writer
 	began          time.Time
+
+	format          string // the value of --format
+	allowIncomplete bool
 }
 
 // source checks that the flags apply to a source, and returns the function that imports it.
@@ -184,6 +189,13 @@ func (i *importer) source(name, format string, tls tlsconn.CertFiles, stdin io.R
 	}, nil
 }
 
+// consent returns what the flags accept. skipped receives what is left out.
+func (i *importer) consent(skipped func(what string)) consent {
+	return consent{format: i.format, Consent: jsonfile.Consent{
+		SkipUnsupported: i.live.SkipUnsupported, AllowIncomplete: i.allowIncomplete, LastWins: i.lastWins, Skipped: skipped,
+	}}
+}
+
 func (i *importer) options() []client.Option {
 	if i.dryRun {
 		return []client.Option{client.ImportDryRun()}
@@ -215,17 +227,14 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 	if err := in.checkText(); err != nil {
 		return err
 	}
-	if err := in.checkStart(); err != nil {
+	if err := in.refuseDoubts(i.consent(events.skip)); err != nil {
 		return err
 	}
 	totals, err := c.Import(ctx, in.format, in, events.show, append(i.options(), client.WithCSVLayout(layout))...)
 	events.finish(&totals)
 	a := in.adviceOnResult(totals.Stored, totals.Failed, err)
-	if a != nil && totals.Stored > 0 {
-		i.cmd.PrintErrln("warning:", withCommand(i.cmd, i.file, a))
-	}
 	err = i.report(totals, err)
-	if a != nil && totals.Stored == 0 && err != nil {
+	if a != nil && err != nil {
 		return errors.Join(err, a)
 	}
 	return err

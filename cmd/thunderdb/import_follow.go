@@ -25,8 +25,8 @@ const lagLogInterval = 2 * time.Second
 // checkLiveFlags checks that --follow and --verify apply.
 func (i *importer) checkLiveFlags(source string) error {
 	switch {
-	case !i.follow && i.live != (migrate.FollowOptions{}):
-		return usageError{errors.New("--skip-unsupported and --start-over need --follow")}
+	case !i.follow && i.live.StartOver, !i.follow && i.verify && i.live.SkipUnsupported:
+		return usageError{errors.New("--start-over, and --skip-unsupported with --verify, need --follow")}
 	case !i.follow && !i.verify:
 		return nil
 	case !migrate.IsURL(source):

@@ -7,6 +7,9 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 )
 
+// notCopied starts a line about something that --skip-unsupported has left out.
+const notCopied = "not copied: "
+
 // importReport shows the progress of an import, and the records that the node or the input's reader rejects. It is
 // safe for concurrent use.
 type importReport struct {
@@ -42,23 +45,24 @@ func (r *importReport) reject(position int64, err error) {
 	}
 }
 
-func (r *importReport) warn(message string) {
+func (r *importReport) warn(message string) { r.say("warning: " + message) }
+
+func (r *importReport) skip(what string) { r.say(notCopied + what) }
+
+func (r *importReport) say(message string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.finished {
-		r.bar.message("warning: " + message)
+		r.bar.message(message)
 	}
 }
 
-// finish shows the input's warnings, and adds the records that its reader has rejected to the node's totals.
+// finish adds the records that the input's reader has rejected to the node's totals.
 func (r *importReport) finish(totals *client.BulkLine) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.finished = true
 	r.bar.finish()
-	for _, warning := range r.in.warnings() {
-		r.bar.message("warning: " + warning)
-	}
 	totals.Read += r.rejected
 	totals.Failed += r.rejected
 }

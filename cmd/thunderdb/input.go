@@ -37,24 +37,28 @@ type input struct {
 	delimiter byte   // implied by the file name; 0 to detect it
 	unit      string // what positions in error reports count: "line" or "record"
 
-	converter *jsonfile.Converter // nil unless the file is JSON of another store
-	doubt     string              // a warning that the input may be in another format, or ""
-
+	converter *jsonfile.Converter // nil unless the file is a plain object, or JSON of another store
 	selected  jsonSelection
 	shape     *jsonfile.Shape   // nil unless the input is JSON
 	selection *ingest.Selection // nil unless the flags select the key
 }
 
-// warnings describes what may have been misread or was dropped, once the input has been read.
-func (in *input) warnings() []string {
-	var list []string
-	if in.doubt != "" {
-		list = append(list, in.doubt)
+// consent is what the flags of import say about doubts. serve --data has the zero value.
+type consent struct {
+	jsonfile.Consent
+	format string // the value of --format
+}
+
+// refuseDoubts makes the input fail where it may be misread or lose data, unless the user has consented. It returns an
+// error if the start of the input already shows that. It must be called before the first Read.
+func (in *input) refuseDoubts(c consent) error {
+	if err := in.checkShape(c); err != nil {
+		return fmt.Errorf("nothing was stored: %w", err)
 	}
 	if in.converter != nil {
-		list = append(list, in.converter.Warnings()...)
+		in.converter.RefuseDoubts(c.Consent)
 	}
-	return list
+	return in.checkStart()
 }
 
 // openInput opens the named file, or stdin if name is "-". format is the value of --format. If it is empty, the

@@ -39,8 +39,7 @@ func withCommand(cmd *cobra.Command, file string, err error) error {
 	return fmt.Errorf("%w:%s", err, retype(cmd, file, a.flags))
 }
 
-// adviceOnResult returns the likely cause if an import of JSON has stored nothing, or else a warning that it may have
-// been misread. It returns nil if it has neither. err is the import's own error.
+// adviceOnResult returns the likely cause if an import of JSON has failed, or nil. err is the import's own error.
 func (in *input) adviceOnResult(stored, failed int64, err error) *importAdvice {
 	switch {
 	case in.shape == nil:
@@ -49,27 +48,51 @@ func (in *input) adviceOnResult(stored, failed int64, err error) *importAdvice {
 		return cmp.Or(in.keyedAdvice(in.shape.KeyedAtRecords()), in.listAdvice())
 	case stored == 0 && in.converter == nil && (err == nil && failed > 0 || errors.Is(err, jsonfile.ErrLargeObject)):
 		return in.adviceOnRejection()
-	case err != nil:
-		return nil
-	case in.selected.Key != nil:
-		isWholeInput := stored == 1 && failed == 0 && !in.shape.Framing.IsList() && in.selected.Value == ""
-		if a := in.formatAdvice(); a != nil || !isWholeInput {
-			return a
-		}
-		return in.wholeListAdvice()
-	case in.shape.Content == jsonfile.Object:
-		return in.wholeListAdvice()
 	}
 	return nil
 }
 
-// wholeListAdvice returns a warning if a long list is most of the input's first object, which was not read as a wrapper.
-func (in *input) wholeListAdvice() *importAdvice {
+// exportAdvice returns a refusal if a key is selected in an export, whose values or TTLs would then be misread. It returns
+// nil for other input, or with consent.
+func (in *input) exportAdvice(c consent) *importAdvice {
+	a := in.formatAdvice()
+	if a == nil {
+		return nil
+	}
+	isSettled := c.format == "json" || c.format == "ndjson"
+	override := "to select fields as they are, pass --format json"
+	if in.shape.Sample.IsExport() {
+		isSettled = c.SkipUnsupported
+		override = "to select fields without those, pass --skip-unsupported"
+	}
+	if isSettled {
+		return nil
+	}
+	a.text += " (" + override + ")"
+	return a
+}
+
+// wholeInputAdvice is wholeListAdvice if the input is one object, which would be stored whole under a selected key.
+func (in *input) wholeInputAdvice(c consent) *importAdvice {
+	shape := in.shape
+	isSingle := len(shape.Sample) == 1 && !shape.Framing.IsList()
+	if !isSingle || in.selected.Value != "" || c.format == "ndjson" {
+		return nil
+	}
+	if !shape.IsPartial && !shape.Sample.Fits(in.selected.Key) { // It will be rejected.
+		return nil
+	}
+	return in.wholeListAdvice(" (if that is intended, pass --format ndjson)")
+}
+
+// wholeListAdvice returns a refusal if a long list is most of the input's first object, which is not read as a wrapper.
+// Otherwise it returns nil. override follows the cause.
+func (in *input) wholeListAdvice(override string) *importAdvice {
 	if !in.shape.MainList().IsFull() { // A short list is common in settings and in records.
 		return nil
 	}
 	a := in.listAdvice()
-	a.text = "a whole list is in one value: " + a.text
+	a.text = "a whole list would be in one value" + override + ": " + a.text
 	return a
 }
 

@@ -94,7 +94,10 @@ func TestSuggestedImportsStoreTheRightRecords(t *testing.T) {
 				code = run(t.Context(), args, strings.NewReader(test.in), &bytes.Buffer{}, &out)
 				return code, out.String()
 			}
-			_, output := importAs(append([]string{"import", source, "--addr", node.addr}, strings.Fields(test.flags)...))
+			code, output := importAs(append([]string{"import", source, "--addr", node.addr}, strings.Fields(test.flags)...))
+			if stored := storedRecords(t, node.addr); code == 0 || len(stored) > 0 {
+				t.Errorf("%s exits with %d and stores %q", name, code, stored)
+			}
 			args := suggestedArgs(output)
 			if leftToUser := strings.Contains(output, "--key-column FIELD --"); args == nil || leftToUser != (test.want == nil) {
 				t.Errorf("%s: %s", name, output)
@@ -103,7 +106,7 @@ func TestSuggestedImportsStoreTheRightRecords(t *testing.T) {
 			if test.want == nil {
 				continue
 			}
-			code, output := importAs(args)
+			code, output = importAs(args)
 			if got := storedRecords(t, node.addr); code != 0 || suggestedArgs(output) != nil || !maps.Equal(got, test.want) {
 				t.Errorf("%s: %q exits with %d and stores %q, want %q\n%s", name, args, code, got, test.want, output)
 			}

@@ -34,9 +34,6 @@ func (in *input) readJSON(format string) error {
 	case in.selected.Key != nil:
 		in.selection = jsonfile.Select(in.Reader, shape, in.selected.Fields)
 		in.Reader = in.selection
-	case named == jsonfile.Object:
-		in.convert(named)
-		return in.checkMerge()
 	case namesContent(format):
 		in.convert(named)
 	case shape.Err != nil:
@@ -71,21 +68,37 @@ func (in *input) convert(content jsonfile.Content) {
 	in.unit = "record"
 }
 
+// checkShape returns an error if the shape of JSON suggests that the flags would misread it.
+func (in *input) checkShape(c consent) error {
+	var a *importAdvice
+	switch {
+	case in.shape == nil:
+	case c.format == string(jsonfile.Object):
+		return in.checkMerge(c.LastWins)
+	case in.selected.Key != nil:
+		a = cmp.Or(in.exportAdvice(c), in.wholeInputAdvice(c))
+	case in.shape.Content == jsonfile.Object:
+		a = in.wholeListAdvice("")
+	}
+	if a == nil {
+		return nil
+	}
+	return a
+}
+
 // checkMerge returns an error if the input of --format object is a list of objects, which would be misread.
-func (in *input) checkMerge() error {
+func (in *input) checkMerge(lastWins bool) error {
 	sample := in.shape.Sample
 	inArray := in.shape.Framing == jsonfile.InArray && len(sample) > 0
-	some, most := sample.Overwrites()
+	overwrites := sample.RepeatsFields() && !lastWins
 	switch {
-	case (most || inArray) && sample.HasKey():
+	case (overwrites || inArray) && sample.HasKey():
 		return fmt.Errorf("%s is a list of records with keys; use --format json instead of --format object", in.name)
 	case inArray:
 		return in.keyAdvice().withFormat("json")
-	case most:
-		return fmt.Errorf("with --format object, later objects would overwrite earlier ones; if that is intended, merge them with jq -s add\n%w",
+	case overwrites:
+		return fmt.Errorf("with --format object, later objects would overwrite earlier ones; if that is intended, pass --last-wins\n%w",
 			in.keyAdvice().withFormat("json"))
-	case some:
-		in.doubt = "later objects overwrote keys of earlier ones; to store each object under its own key, use --key-column FIELD"
 	}
 	return nil
 }

@@ -2,46 +2,32 @@ package jsonfile
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"unicode/utf8"
-
-	"github.com/dustin/go-humanize/english"
 )
 
-// Converter reads an Object, or the JSON of Consul or etcd, as NDJSON records. It holds one entry in
-// memory at a time. Reading fails at the first error.
+// Converter reads an Object, or the JSON of Consul or etcd, as NDJSON records. It holds one entry in memory at a time.
+// Reading fails at the first error. Without [Converter.RefuseDoubts], it drops whatever a record cannot hold. That output
+// must never change, because its checksum identifies a file of initial data.
 type Converter struct {
 	*walker
 	content Content
-
-	dropped  map[string]int // keys by the message about what they lost
-	partial  bool           // etcd has said that there are more keys
-	warnings atomic.Pointer[[]string]
+	doubts  *doubts // nil unless they are refused
 }
 
 // Convert returns a Converter of the input.
 func Convert(input io.Reader, content Content) *Converter {
-	c := &Converter{content: content, dropped: map[string]int{}}
+	c := &Converter{content: content}
 	c.walker = newWalker(input, math.MaxInt64, level{next: c.document, end: c.finish})
 	c.format = " as format " + string(content)
 	return c
-}
-
-// Warnings describes what the conversion has dropped. It is empty until the input has been read to
-// its end, and may be called while another goroutine reads.
-func (c *Converter) Warnings() []string {
-	if list := c.warnings.Load(); list != nil {
-		return *list
-	}
-	return nil
 }
 
 // document enters a value at the top of the input.
@@ -96,6 +82,11 @@ func (c *Converter) objectMember(name string) error {
 	if err != nil {
 		return err
 	}
+	if c.doubts != nil {
+		if err := c.doubts.checkRepeat(place{c.records + 1, name}, value); err != nil {
+			return err
+		}
+	}
 	if value[0] == '"' {
 		return c.write(map[string]any{"key": name, "value": value}) // undecoded, so the node sees any invalid text
 	}
@@ -113,7 +104,11 @@ func (c *Converter) objectMember(name string) error {
 func (c *Converter) responseMember(name string) error {
 	switch {
 	case name == "more":
-		return c.decoder.Decode(&c.partial)
+		var more bool
+		if err := c.decoder.Decode(&more); err != nil || c.doubts == nil {
+			return err
+		}
+		return c.doubts.checkMore(c.records, more)
 	case name == "header", name == "count":
 		_, err := c.value()
 		return err
@@ -126,19 +121,6 @@ func (c *Converter) responseMember(name string) error {
 	}
 	c.enter(level{next: c.element})
 	return err
-}
-
-// losses are the fields of Consul's and etcd's entries that cannot be imported, in lower case. Each has
-// the format of its warning, which takes the number of keys.
-var losses = map[string]string{
-	"flags":           "dropped the flags of %s",
-	"session":         "dropped the session locks of %s",
-	"namespace":       "dropped the namespaces of %s; equal keys of different namespaces overwrite each other",
-	"partition":       "dropped the partitions of %s; equal keys of different partitions overwrite each other",
-	"lease":           "dropped the leases of %s, which will not expire",
-	"mod_revision":    "dropped the revisions of %s",
-	"modifyindex":     "dropped the indexes of %s",
-	"create_revision": "", "version": "", "createindex": "", "lockindex": "", // covered by the two above
 }
 
 // element converts one element of an array of Consul or etcd.
@@ -156,19 +138,43 @@ type members map[string]json.RawMessage
 // entry converts one key of Consul or etcd.
 func (c *Converter) entry(fields members) error {
 	record := map[string]any{"value": ""} // both omit an empty value
+	lowerCase := members{}
 	for name, raw := range fields {
+		lowerCase[strings.ToLower(name)] = raw
 		if err := c.convertField(record, strings.ToLower(name), raw); err != nil {
 			return fmt.Errorf("field %.64q: %w", name, err)
 		}
 	}
-	if c.content == Etcd && fields["value"] == nil {
-		c.dropped["the input has no value for %s, as with --keys-only; an empty one is stored"]++
+	if c.doubts == nil {
+		return c.write(record)
 	}
-	return c.write(record)
+	at := place{c.records + 1, c.keyOf(lowerCase)}
+	keep, err := c.doubts.checkEntry(at, lowerCase)
+	if err == nil && c.content == Etcd {
+		err = c.doubts.noteEtcdValue(at, lowerCase)
+	}
+	switch {
+	case err != nil:
+		return err
+	case keep:
+		return c.write(record)
+	}
+	c.records++
+	return c.out.WriteByte('\n') // The later records keep their numbers.
+}
+
+// keyOf returns the decoded key of an entry, or "" if it has no valid one.
+func (c *Converter) keyOf(fields members) string {
+	var key string
+	_ = json.Unmarshal(fields["key"], &key) // The node rejects an invalid key.
+	if c.content == Consul {
+		return key
+	}
+	decoded, _ := base64.StdEncoding.DecodeString(key)
+	return string(decoded)
 }
 
 func (c *Converter) convertField(record map[string]any, name string, raw json.RawMessage) error {
-	loss, known := losses[name]
 	switch {
 	case name == "key" && c.content == Consul:
 		record["key"] = raw
@@ -185,10 +191,8 @@ func (c *Converter) convertField(record map[string]any, name string, raw json.Ra
 			record["value"] = nil
 			record["value_b64"] = value
 		}
-	case !known:
+	case !slices.Contains(counterFields, name) && !slices.Contains(expiringFields, name) && !slices.Contains(unsupportedFields, name):
 		return errors.New("unknown field")
-	case loss != "" && !slices.Contains([]string{`0`, `"0"`, `""`, `null`, `"default"`}, string(raw)):
-		c.dropped[loss]++
 	}
 	return nil
 }
@@ -200,15 +204,9 @@ func (c *Converter) write(record map[string]any) error {
 	return encoder.Encode(record)
 }
 
-// finish publishes the warnings.
 func (c *Converter) finish() error {
-	var list []string
-	for _, format := range slices.Sorted(maps.Keys(c.dropped)) {
-		list = append(list, fmt.Sprintf(format, english.Plural(c.dropped[format], "key", "")))
+	if c.doubts == nil {
+		return nil
 	}
-	if c.partial {
-		list = append(list, "the input is only a part of etcd's keys; export them without --limit")
-	}
-	c.warnings.Store(&list)
-	return nil
+	return c.doubts.checkHasValue(c.records)
 }

@@ -8,34 +8,32 @@ import (
 )
 
 var foreignJSON = []struct {
-	content            Content
-	in, want, warnings string
+	content  Content
+	in, want string
 }{
 	{Object, `{"a":"<1>", "b": {"c": 12345678901234567890}, "d":null}`,
 		`{"key":"a","value":"<1>"}
 {"content_type":"application/json","key":"b","value":"{\"c\":12345678901234567890}"}
 {"content_type":"application/json","key":"d","value":"null"}
-`, ""},
+`},
 	{Consul, `[{"key":"a","flags":7,"value":"ZGIx"},{"key":"dir/","flags":0,"value":""}]`,
-		`{"key":"a","value":"db1"}` + "\n" + `{"key":"dir/","value":""}` + "\n", "dropped the flags of 1 key"},
+		`{"key":"a","value":"db1"}` + "\n" + `{"key":"dir/","value":""}` + "\n"},
 	{Consul, `[{"LockIndex":0,"Key":"a","Flags":0,"Value":null,"CreateIndex":3,"ModifyIndex":3}]`,
-		`{"key":"a","value":""}` + "\n", "dropped the indexes of 1 key"},
+		`{"key":"a","value":""}` + "\n"},
 	{Etcd, `{"count":2,"header":{"revision":"2"},"kvs":[{"key":"/w==","value":"AP8=","lease":"9"}],"more":true}`,
-		`{"key_b64":"/w==","value":null,"value_b64":"AP8="}` + "\n",
-		"dropped the leases of 1 key, which will not expire|the input is only a part of etcd's keys; export them without --limit"},
-	{Etcd, `{"header":{"revision":1}}`, "", ""},
-	{Consul, `{"key":"a","flags":1,"value":"ZGIx"}`, `{"key":"a","value":"db1"}` + "\n", "dropped the flags of 1 key"},
-	{Etcd, `{"key":"YQ==","version":1,"value":"ZGIx"}`, `{"key_b64":"YQ==","value":"db1"}` + "\n", ""},
-	{Etcd, `[{"key":"YQ==","value":"ZGIx"}]`, `{"key_b64":"YQ==","value":"db1"}` + "\n", ""},
+		`{"key_b64":"/w==","value":null,"value_b64":"AP8="}` + "\n"},
+	{Etcd, `{"header":{"revision":1}}`, ""},
+	{Consul, `{"key":"a","flags":1,"value":"ZGIx"}`, `{"key":"a","value":"db1"}` + "\n"},
+	{Etcd, `{"key":"YQ==","version":1,"value":"ZGIx"}`, `{"key_b64":"YQ==","value":"db1"}` + "\n"},
+	{Etcd, `[{"key":"YQ==","value":"ZGIx"}]`, `{"key_b64":"YQ==","value":"db1"}` + "\n"},
 }
 
 func TestConvertsForeignJSON(t *testing.T) {
 	t.Parallel()
 	for _, test := range foreignJSON {
-		c := Convert(iotest.OneByteReader(strings.NewReader(test.in)), test.content)
-		got, err := io.ReadAll(c)
-		if string(got) != test.want || err != nil || strings.Join(c.Warnings(), "|") != test.warnings {
-			t.Errorf("%s: got %s, %v, warnings %q", test.in, got, err, c.Warnings())
+		got, err := io.ReadAll(Convert(iotest.OneByteReader(strings.NewReader(test.in)), test.content))
+		if string(got) != test.want || err != nil {
+			t.Errorf("%s: got %s, %v", test.in, got, err)
 		}
 		for end := 1; end < len(test.in); end++ {
 			if got, err := io.ReadAll(Convert(strings.NewReader(test.in[:end]), test.content)); err == nil {
@@ -52,8 +50,14 @@ func FuzzConvert(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in string) {
 		for _, content := range []Content{Object, Consul, Etcd} {
 			c := Convert(strings.NewReader(in), content)
-			if got, _ := io.ReadAll(c); strings.Count(string(got), "\n") != c.records {
+			got, err := io.ReadAll(c)
+			if strings.Count(string(got), "\n") != c.records {
 				t.Errorf("%q as %s: %d records in %q", in, content, c.records, got)
+			}
+			// A doubt only ends the records early.
+			checked, _, doubt := convertWith(in, content, Consent{})
+			if doubt == nil && (strings.Count(checked, "\n") != c.records || err != nil) {
+				t.Errorf("%q as %s: got %q, but %q and %v without checks", in, content, checked, got, err)
 			}
 		}
 	})

@@ -158,9 +158,8 @@ func (s Sample) isUnique(t *ingest.Template) bool {
 	return len(keys) == len(s)
 }
 
-// Overwrites reports whether later objects repeat any fields of earlier ones, and whether they repeat most of them,
-// as the rows of a table do.
-func (s Sample) Overwrites() (some, most bool) {
+// RepeatsFields reports whether later objects repeat most fields of earlier ones, as the rows of a table do.
+func (s Sample) RepeatsFields() bool {
 	later := map[string]bool{}
 	var earlier, repeated int
 	for i := len(s) - 1; i > 0; i-- {
@@ -174,5 +173,5 @@ func (s Sample) Overwrites() (some, most bool) {
 			}
 		}
 	}
-	return repeated > 0, 2*repeated > earlier
+	return 2*repeated > earlier
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 
 	"github.com/thunderdb/thunderdb/internal/base/charset"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 // ErrLargeObject is the error for a JSON object that is too large to be a record.
@@ -66,7 +67,7 @@ func (w *walker) Read(p []byte) (int, error) {
 		return w.out.Read(p)
 	case w.input.N == 0:
 		err = fmt.Errorf("%w %d MiB", ErrLargeObject, w.most>>20)
-	case errors.Is(err, io.EOF), errors.Is(err, ErrNoList) && w.records == 0:
+	case errors.Is(err, io.EOF), ingest.IsDoubt(err), errors.Is(err, ErrNoList) && w.records == 0:
 		return 0, err
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		err = fmt.Errorf("%w: the input is truncated", io.ErrUnexpectedEOF)

@@ -37,8 +37,10 @@ func (s *Shape) Lists() []List {
 }
 
 // MainList returns a sample of the list that is most of the input's first object, or nil if there is none.
-func (s *Shape) MainList() Sample {
-	if lists := s.outer.lists("", s.outer.size()/2, maxListDepth); len(lists) > 0 {
+func (s *Shape) MainList() Sample { return s.outer.mainList() }
+
+func (o object) mainList() Sample {
+	if lists := o.lists("", o.size()/2, maxListDepth); len(lists) > 0 {
 		return lists[0].Sample
 	}
 	return nil
