@@ -55,14 +55,14 @@ func parseRedisSource(url string, files tlsconn.CertFiles) (*migrate.Redis, erro
 	return source, nil
 }
 
-// keepDatabases refuses --db, and warns of THUNDERDB_DB, for a source in which every key has a database.
+// keepDatabases refuses --db, and says that THUNDERDB_DB does not apply, for a source in which every key has a database.
 func (i *importer) keepDatabases() error {
 	const reason = "the keys of a Redis server or snapshot keep their databases"
 	switch {
 	case originOf(i.cmd.Flag(dbFlag)) == fromCommandLine:
 		return usageError{errors.New(reason + "; remove --db")}
 	case databaseOf(i.cmd) != 0:
-		i.cmd.PrintErrln("warning: ignoring THUNDERDB_DB, because", reason)
+		i.cmd.PrintErrln("ignoring THUNDERDB_DB, because", reason)
 	}
 	return nil
 }
@@ -72,6 +72,7 @@ func (i *importer) fromRedis(ctx context.Context, source *migrate.Redis) error {
 	if err := i.keepDatabases(); err != nil {
 		return err
 	}
+	source.AllowIncomplete = i.allowIncomplete
 	if i.follow {
 		return i.followRedis(ctx, source)
 	}
@@ -94,16 +95,20 @@ func (i *importer) fromRDB(ctx context.Context, name string, in *input) error {
 	}
 	if in.size >= 0 && !i.dryRun {
 		if err := i.verifyRDB(ctx, name); err != nil {
-			return fmt.Errorf("read %s: %w; nothing was imported", name, err)
+			return fmt.Errorf("nothing was imported: read %s: %w", name, err)
 		}
 	}
-	source := func(ctx context.Context, visit func(*rdb.Item) error, warn func(string)) error {
-		if err := migrate.File(in)(ctx, visit, warn); err != nil {
+	source := func(ctx context.Context, visit func(*rdb.Item) error) error {
+		if err := i.snapshot(in)(ctx, visit); err != nil {
 			return fmt.Errorf("read %s: %w", name, err)
 		}
 		return nil
 	}
 	return i.migrate(ctx, source, in.size, func(migrate.Totals) int64 { return in.read.Load() })
+}
+
+func (i *importer) snapshot(in *input) migrate.Source {
+	return migrate.File(in, migrate.FileOptions{SkipUnsupported: i.live.SkipUnsupported, AllowIncomplete: i.allowIncomplete})
 }
 
 func (i *importer) verifyRDB(ctx context.Context, name string) error {
@@ -114,21 +119,25 @@ func (i *importer) verifyRDB(ctx context.Context, name string) error {
 	bar := newProgress(i.stderr, in.size)
 	defer bar.finish()
 	keys := int64(0)
-	err = migrate.File(in)(ctx, func(*rdb.Item) error {
+	err = i.snapshot(in)(ctx, func(*rdb.Item) error {
 		keys++
 		bar.update(in.read.Load(), keys, 0)
 		return nil
-	}, func(string) {})
+	})
 	return errors.Join(err, in.Close())
 }
 
 // migrate imports a source, and shows how much of size is done.
 func (i *importer) migrate(ctx context.Context, source migrate.Source, size int64, done func(migrate.Totals) int64) error {
 	bar := newProgress(i.stderr, size)
-	totals, err := migrate.Import(ctx, i.client, source, migrate.Observer{
+	observer := migrate.Observer{
 		Message:  bar.message,
 		Progress: func(t migrate.Totals) { bar.update(done(t), t.Stored, t.Failed) },
-	}, i.options()...)
+	}
+	if i.live.SkipUnsupported {
+		observer.Skipped = func(line string) { bar.message(notCopied + line) }
+	}
+	totals, err := migrate.Import(ctx, i.client, source, observer, i.options()...)
 	bar.finish()
 	if totals.Expired > 0 {
 		bar.message(fmt.Sprintf("%d skipped as expired or deleted", totals.Expired))

@@ -31,7 +31,7 @@ func FinishFollow(ctx context.Context, connect Connect, say func(format string, 
 		return true, err
 	}
 	if s[fieldComplete] == "" {
-		say("warning: the import had not caught up, so the cluster may lack keys or writes of the source")
+		say("ending the import before it has caught up; the cluster keeps what was copied")
 	}
 	if err := t.do(ctx, setState(fieldSafeUntil, "0", fieldInUse, "the import was ended with --finish")); err != nil {
 		return true, err

@@ -39,7 +39,7 @@ func (l *sourceLookup) keysOf(o op) (keys []key, err error) {
 	return keys, err
 }
 
-// scores returns the members and scores of a sorted set. After a failure it warns, and returns none for a
+// scores returns the members and scores of a sorted set. After a failure it says so, and returns none for a
 // minute, so that an unreachable source does not delay each command.
 func (l *sourceLookup) scores(k key) []string {
 	if time.Since(l.failed) < time.Minute {
@@ -48,7 +48,7 @@ func (l *sourceLookup) scores(k key) []string {
 	pairs, err := l.ask(func() ([]string, error) { return l.conn.Scores(l.ctx, k.db, k.name) })
 	if err != nil {
 		l.failed = time.Now()
-		l.shard.say("warning: stored distances may differ from the source's in their last digits: %v", err)
+		l.shard.say("keeping the distances that the cluster computes, without rounding them like the source: %v", err)
 	}
 	return pairs
 }

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,8 +18,11 @@ type key struct {
 }
 
 func (k key) String() string {
-	if k.db == libraries {
+	switch k.db {
+	case libraries:
 		return fmt.Sprintf("function library %.128q", k.name)
+	case moduleData:
+		return fmt.Sprintf("module data %q", k.name)
 	}
 	return ingest.LoggedKey{DB: k.db, Name: []byte(k.name)}.String()
 }
@@ -28,6 +32,8 @@ func (k key) check() error {
 	switch {
 	case k.db == libraries:
 		return errLibrary
+	case k.db == moduleData:
+		return errors.New("modules are not supported")
 	case k.db >= namespace.Databases:
 		return fmt.Errorf("ThunderDB has only the databases 0 to %d", namespace.Databases-1)
 	case k.name == "" || len(k.name) > validate.MaxKey:

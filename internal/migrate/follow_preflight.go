@@ -82,7 +82,7 @@ func (f *Follower) checkNewImport(ctx context.Context) error {
 					"add --start-over to overwrite them", record.Source, record.Finished.UTC().Format(time.RFC3339))
 			}
 		}
-		f.say("warning: db %d of the cluster is not empty; keys that the source lacks will stay, even those of an earlier import", db)
+		f.say("db %d of the cluster is not empty; keys that the source lacks will stay, even those of an earlier import", db)
 	}
 	return nil
 }

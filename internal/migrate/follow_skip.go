@@ -18,8 +18,11 @@ import (
 //   - A key is skipped when a write to it cannot be applied, or depends on a skipped key.
 //   - It stops being skipped when the source deletes or replaces it.
 
-// libraries is the database of a key that stands for a function library.
-const libraries = -2
+// The databases of the keys that stand for other items.
+const (
+	libraries  = -2
+	moduleData = -3
+)
 
 var errSkippedInput = errors.New("it depends on a skipped key")
 

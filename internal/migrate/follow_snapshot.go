@@ -53,8 +53,11 @@ func (s *shard) load(ctx context.Context, f *feed) error {
 }
 
 func keyOf(item *rdb.Item) key {
-	if item.Library {
+	switch item.Kind {
+	case rdb.FunctionLibrary:
 		return key{libraries, string(item.Key)}
+	case rdb.ModuleData:
+		return key{moduleData, string(item.Key)}
 	}
 	return key{item.DB, string(item.Key)}
 }
@@ -62,9 +65,9 @@ func keyOf(item *rdb.Item) key {
 // items returns the keys of a snapshot that the import covers, with their expiries held.
 func (s *shard) items(snapshot *tempFile) Source {
 	skipped := skipList{lines: maps.Clone(s.manifest.skipped.lines)} // The reader can outlive a failed request.
-	return func(ctx context.Context, visit func(*rdb.Item) error, warn func(string)) error {
-		return File(snapshot.reader())(ctx, func(item *rdb.Item) error {
-			covered := item.Library || s.source.Includes(item.DB)
+	return func(ctx context.Context, visit func(*rdb.Item) error) error {
+		return readFile(ctx, snapshot.reader(), func(item *rdb.Item) error {
+			covered := item.Kind != rdb.Key || s.source.Includes(item.DB)
 			if !covered || skipped.has(keyOf(item)) {
 				return nil
 			}
@@ -73,8 +76,17 @@ func (s *shard) items(snapshot *tempFile) Source {
 				item.Value.Map(holdField)
 			}
 			return visit(item)
-		}, warn)
+		}, checkSnapshot)
 	}
+}
+
+// checkSnapshot makes the import start over while a master receives slots, like any other move of slots. A snapshot may
+// lack later writes, because the stream has them.
+func checkSnapshot(incomplete error) error {
+	if errors.Is(incomplete, rdb.ErrImportingSlots) {
+		return errResharding
+	}
+	return nil
 }
 
 // record verifies a snapshot, and notes in the target what must be undone if loading it is interrupted.
@@ -102,7 +114,7 @@ func (s *shard) record(ctx context.Context, snapshot *tempFile) error {
 		full := keys
 		keys = nil
 		return s.manifest.add(ctx, full)
-	}, func(string) {})
+	})
 	if err == nil && heldFields {
 		err = s.target.do(ctx, noteHeldFields())
 	}

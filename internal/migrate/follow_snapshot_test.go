@@ -70,6 +70,45 @@ func TestASnapshotDeletesTheKeysOfTheOneBefore(t *testing.T) {
 	f.want("MGET deleted kept", `[null,"loaded"]`)
 }
 
+// rawFeed returns a feed whose snapshot has a header and opcodes, and then the key k.
+func (f *fixture) rawFeed(start string) *feed {
+	f.t.Helper()
+	snapshot, err := newTempFile()
+	f.must(err)
+	_, err = io.WriteString(snapshot, start+"\x00\x01k\x06loaded\xff\x00\x00\x00\x00\x00\x00\x00\x00")
+	f.must(err)
+	next := newFeed(f.t.Context(), checkpoint{Position: Position{ID: "id"}}, snapshot)
+	next.master.Addr = serveReplies(f.t, sourceLacksKey)
+	f.t.Cleanup(next.close)
+	return next
+}
+
+func TestModuleDataStopsAFollowerOnlyAfterItHasStoredTheKeys(t *testing.T) {
+	t.Parallel()
+	const start = "REDIS0010\xf7\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03\x02\x02\x02\x01\x00"
+	f := newFixture(t)
+	err := f.load(t.Context(), f.rawFeed(start))
+	if _, skippable := errors.AsType[unstorableError](err); !skippable {
+		t.Errorf("got %v, want a refusal", err)
+	}
+	f.want("GET k", `"loaded"`)
+
+	f.SkipUnsupported = true
+	f.must(f.load(t.Context(), f.rawFeed(start)))
+	f.want("GET k", `"loaded"`)
+	if !f.manifest.skipped.has(key{moduleData, "ReJSON-RL"}) {
+		t.Errorf("the list is %q", f.manifest.skipped.lines)
+	}
+}
+
+func TestASnapshotOfSlotsInTransitMakesAFollowerStartOver(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	if err := f.load(t.Context(), f.rawFeed("VALKEY080\xf3\x03job\x01\x00\x05")); !errors.Is(err, errResharding) {
+		t.Errorf("got %v, want %v", err, errResharding)
+	}
+}
+
 func TestASnapshotIsLoadedAgainIfKeysWereNotStored(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -61,13 +61,14 @@ type verifier struct {
 	client  *client.Client
 	report  func(line string)
 	live    bool // An import from this source is in progress.
+	stalled bool // That import makes no progress, so it explains no difference.
 	began   int64
 	seed    maphash.Seed
 	buckets []bucket
 }
 
 // Verify compares the keys, values and TTLs of a source with those of a cluster, and changes neither.
-// It calls report for each key that differs, and with warnings.
+// It calls report for each key that differs, and with remarks about a live import.
 func Verify(ctx context.Context, source *Redis, c *client.Client, report func(line string)) (Comparison, error) {
 	inventory, err := source.Inventory(ctx)
 	if err != nil {
@@ -79,7 +80,7 @@ func Verify(ctx context.Context, source *Redis, c *client.Client, report func(li
 	}
 	held := importstate.HoldsTTLs(s)
 	if held {
-		report("warning: a live import is holding TTLs; if it is no longer running, start it again, or run " + importstate.FinishCommand)
+		report("a live import is holding TTLs; if it is no longer running, start it again, or run " + importstate.FinishCommand)
 	}
 	v := verifier{
 		source: source, client: c, report: report, began: time.Now().UnixMilli(), seed: maphash.MakeSeed(),
@@ -146,7 +147,8 @@ func (v *verifier) awaitImport(ctx context.Context) error {
 			token = s[fieldToken]
 			active = time.Now()
 		case time.Since(active) > timelimit.Of(sourcePatience):
-			v.report("warning: the import with --follow has not caught up; check that it is running")
+			v.stalled = true
+			v.report("the import with --follow makes no progress; check that it is running")
 			return nil
 		default:
 			sleep.For(ctx, quietTime)
@@ -174,7 +176,7 @@ func comparableExpiry(at int64) int64 {
 func (v *verifier) readSource(ctx context.Context, inventory *Inventory, pass int) error {
 	return inventory.Each(ctx, func(item *rdb.Item) error {
 		d := digest{Type: item.Value.Type, Expires: comparableExpiry(item.Expires)}
-		if item.Library || d.Expires != 0 && d.Expires <= v.began {
+		if item.Kind != rdb.Key || d.Expires != 0 && d.Expires <= v.began {
 			return nil
 		}
 		err := item.Value.Read(func(e collection.Element) error {
@@ -189,7 +191,7 @@ func (v *verifier) readSource(ctx context.Context, inventory *Inventory, pass in
 			err = nil
 		}
 		return cmp.Or(v.observe(pass, key{item.DB, string(item.Key)}, d), err)
-	}, func(text string) { v.report("warning: " + text) })
+	})
 }
 
 func (v *verifier) targetExpiry(at int64) int64 {
@@ -255,7 +257,7 @@ func (v *verifier) compare(b bucket, now int64, totals *Comparison) error {
 			if seen[sourcePass].exists(now) {
 				totals.Equal++
 			}
-		case v.live && difference(seen[sourcePass], seen[secondSourcePass], now) != "":
+		case v.live && !v.stalled && difference(seen[sourcePass], seen[secondSourcePass], now) != "":
 			totals.Changing++
 		default:
 			totals.Different++

@@ -8,6 +8,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -17,23 +18,49 @@ import (
 	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
-// Source calls visit for each of its items, and stops at the first error. warn receives remarks about data
-// that belongs to no key.
-type Source func(ctx context.Context, visit func(*rdb.Item) error, warn func(string)) error
+// Source calls visit for each of its items, and stops at the first error.
+type Source func(ctx context.Context, visit func(*rdb.Item) error) error
 
-// File returns the Source that reads an RDB file.
-func File(in io.Reader) Source {
-	return func(ctx context.Context, visit func(*rdb.Item) error, warn func(string)) error {
-		return rdb.ReadFile(in, func(item *rdb.Item) error {
-			if err := ctx.Err(); err != nil {
-				return err
+// FileOptions are the losses that the user accepts in an RDB file. Its fields are named after the flags of import.
+type FileOptions struct {
+	SkipUnsupported bool
+	AllowIncomplete bool
+}
+
+// File returns the Source that reads an RDB file. It stops at a sign that the file is incomplete, and at the data of a
+// module, unless the options accept that.
+func File(in io.Reader, opts FileOptions) Source {
+	return func(ctx context.Context, visit func(*rdb.Item) error) error {
+		return readFile(ctx, in, func(item *rdb.Item) error {
+			if item.Kind == rdb.ModuleData && !opts.SkipUnsupported {
+				return unstorableError{fmt.Errorf("%v: %w", keyOf(item), item.Value.Read(nil))}
 			}
 			return visit(item)
-		}, warn)
+		}, opts.checkIncomplete)
 	}
 }
 
-// Totals counts the keys of an import. A function library counts as a key that failed.
+func (o FileOptions) checkIncomplete(reason error) error {
+	switch {
+	case o.AllowIncomplete:
+		return nil
+	case errors.Is(reason, rdb.ErrAOFBase):
+		return fmt.Errorf("%w; start redis-server with the AOF and import the running server, or add --allow-incomplete to import only the base", reason)
+	}
+	return fmt.Errorf("%w; take another once the slots have moved, or add --allow-incomplete and then import the snapshot of their owner", reason)
+}
+
+// readFile is rdb.ReadFile until ctx is done.
+func readFile(ctx context.Context, in io.Reader, visit func(*rdb.Item) error, incomplete func(error) error) error {
+	return rdb.ReadFile(in, func(item *rdb.Item) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		return visit(item)
+	}, incomplete)
+}
+
+// Totals counts the keys of an import. An item that is no key counts as one that failed.
 type Totals struct {
 	Read, Stored, Failed int64
 	Expired              int64 // or empty, or deleted during the import; not part of Read
@@ -45,6 +72,8 @@ type Observer struct {
 	Progress func(Totals)
 	// Rejected, if set, also receives the keys that the node has rejected. It may receive one several times.
 	Rejected func(key ingest.LoggedKey, reason string)
+	// Skipped, if set, receives the items of a type that ThunderDB lacks. They are then left out of the totals.
+	Skipped func(line string)
 }
 
 // Import stores the keys of a source, each entirely or not at all. A key that cannot be stored is reported
@@ -59,7 +88,7 @@ func Import(ctx context.Context, c *client.Client, source Source, observer Obser
 	sourceErr := make(chan error, 1)
 	go func() {
 		w := recordWriter{run: run, out: bufio.NewWriterSize(out, 64<<10)}
-		err := source(ctx, w.write, func(text string) { run.relay(client.BulkLine{Warning: text}) })
+		err := source(ctx, w.write)
 		sourceErr <- cmp.Or(err, w.out.Flush())
 		_ = out.Close() // even after an error, so that the node reports on all that it got
 	}()

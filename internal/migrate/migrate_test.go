@@ -86,6 +86,19 @@ func TestKeysThatChangeOrFailDoNotStopAScan(t *testing.T) {
 	}
 }
 
+func TestAKeyThatTheServerWithholdsIsNotSkipped(t *testing.T) {
+	t.Parallel()
+	var skipped []string
+	run := &importRun{observer: Observer{Message: func(string) {}, Skipped: func(line string) { skipped = append(skipped, line) }}}
+	w := recordWriter{run: run, out: bufio.NewWriter(io.Discard)}
+	page := ":-2\r\n*2\r\n" + bulk("0") + "*2\r\n" + bulk("moved") + bulk("unknown")
+	replies := "-MOVED 1 a:1\r\n-MOVED 1 a:1\r\n" + ":-1\r\n" + bulk("\x63 and more")
+	err := (&scanner{conn: replying(page + replies), visit: w.write}).run([]int{0})
+	if want := []string{`db 0, key "unknown": RDB type 99 is not supported`}; err != nil || !slices.Equal(skipped, want) || run.totals != (Totals{Read: 1, Failed: 1}) {
+		t.Errorf("got %v and %+v, and skipped %q", err, run.totals, skipped)
+	}
+}
+
 func TestARefusalOfAllKeysStopsAScan(t *testing.T) {
 	t.Parallel()
 	page := ":-2\r\n*2\r\n" + bulk("0") + "*1\r\n" + bulk("k") + ":-1\r\n"
@@ -122,7 +135,7 @@ func TestRefusedConnectionsNameTheCause(t *testing.T) {
 	}
 }
 
-func TestWarnsAboutAReplicaWithoutItsMaster(t *testing.T) {
+func TestRefusesAReplicaWithoutItsMaster(t *testing.T) {
 	t.Parallel()
 	role := "-NOPERM\r\n*5\r\n" + bulk("slave") + bulk("host") + ":1\r\n"
 	for replies, want := range map[string]bool{
@@ -132,9 +145,9 @@ func TestWarnsAboutAReplicaWithoutItsMaster(t *testing.T) {
 		role + bulk("connected") + ":5\r\n":               false,
 		"-NOPERM\r\n-NOPERM\r\n":                          false,
 	} {
-		warned := false
-		if err := warnIfStale(replying(replies), "a:1", func(string) { warned = true }); err != nil || warned != want {
-			t.Errorf("%q: warned %t, %v", replies, warned, err)
+		err := new(Redis).checkFresh(replying(replies))
+		if (err != nil) != want || want && !strings.Contains(err.Error(), "--allow-incomplete") {
+			t.Errorf("%q: got %v", replies, err)
 		}
 	}
 }

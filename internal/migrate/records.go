@@ -11,7 +11,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/collection/rdb"
-	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 )
 
@@ -55,9 +54,12 @@ func (w *recordWriter) write(item *rdb.Item) error {
 	case err == nil:
 		return w.send(false)
 	}
-	name := ingest.LoggedKey{DB: item.DB, Name: item.Key}.String()
-	if item.Library {
-		name = fmt.Sprintf("function library %.128q", item.Key)
+	name := keyOf(item).String()
+	_, rejected := errors.AsType[rdb.Rejection](err)
+	isUnsupported := rejected && item.Value.Type == collection.Unknown && !item.Withheld
+	if skipped := w.run.observer.Skipped; isUnsupported && skipped != nil {
+		w.run.locked(func() { skipped(name + ": " + err.Error()) })
+		return nil
 	}
 	w.run.locked(func() {
 		if w.parts == 0 {
@@ -65,7 +67,7 @@ func (w *recordWriter) write(item *rdb.Item) error {
 		}
 		w.run.fail(name, w.firstLine, err.Error()) // the node discards parts without a last one
 	})
-	if _, rejected := errors.AsType[rdb.Rejection](err); rejected {
+	if rejected {
 		return nil
 	}
 	return err

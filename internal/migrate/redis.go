@@ -29,6 +29,8 @@ const (
 type Redis struct {
 	Password string
 	TLS      *tls.Config // nil for a plaintext connection
+	// AllowIncomplete permits reading a replica that is not connected to its master, as it may be all that is left.
+	AllowIncomplete bool
 
 	host, port, user string
 	db               int
@@ -209,10 +211,10 @@ func (c *conn) selectDB(db int) (err error) {
 }
 
 // Each is the [Source] of the inventory's keys. It may visit a key twice.
-func (inv *Inventory) Each(ctx context.Context, visit func(*rdb.Item) error, warn func(string)) error {
+func (inv *Inventory) Each(ctx context.Context, visit func(*rdb.Item) error) error {
 	for i, s := range inv.servers {
 		err := inv.redis.on(ctx, s.addr, func(c *conn) error {
-			if err := warnIfStale(c, s.addr, warn); err != nil {
+			if err := inv.redis.checkFresh(c); err != nil {
 				return err
 			}
 			if i == 0 { // the masters of a cluster have the same
@@ -220,7 +222,10 @@ func (inv *Inventory) Each(ctx context.Context, visit func(*rdb.Item) error, war
 					return err
 				}
 			}
-			return (&scanner{conn: c, visit: visit}).run(s.databases)
+			if err := (&scanner{conn: c, visit: visit}).run(s.databases); err != nil {
+				return err
+			}
+			return inv.redis.checkFresh(c)
 		})
 		if err != nil {
 			return err
@@ -236,9 +241,11 @@ func (inv *Inventory) Each(ctx context.Context, visit func(*rdb.Item) error, war
 	return err
 }
 
-// warnIfStale warns about a replica that is not following its master. That is no error, because
-// the replica may be all that is left.
-func warnIfStale(c *conn, addr string, warn func(string)) error {
+// checkFresh returns an error for a replica that is not following its master.
+func (r *Redis) checkFresh(c *conn) error {
+	if r.AllowIncomplete {
+		return nil
+	}
 	info, err := c.do("INFO", "replication")
 	stale := strings.Contains(info.text, "master_link_status:down")
 	if _, refused := errors.AsType[replyError](err); refused {
@@ -247,7 +254,8 @@ func warnIfStale(c *conn, addr string, warn func(string)) error {
 		stale = role.at(0).text == "slave" && role.at(3).text != "connected"
 	}
 	if stale {
-		warn(addr + " is a replica that is not connected to its master, so its data may be stale or incomplete")
+		return errors.New("it is a replica that is not connected to its master, so its data may be stale or incomplete; " +
+			"name the master, or add --allow-incomplete")
 	}
 	if _, refused := errors.AsType[replyError](err); refused {
 		return nil

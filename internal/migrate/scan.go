@@ -120,6 +120,7 @@ func (s *scanner) receive(item *rdb.Item, base int64) (size int64, err error) {
 		return 0, refusal
 	case refused:
 		item.Value = rdb.Rejected(refusal.Error())
+		item.Withheld = true
 	case !present || ttl == ttlMissing:
 		item.Expires = 1
 	case ttl != ttlNone:

@@ -275,6 +275,26 @@ func TestImportOfADamagedSnapshotStoresNothing(t *testing.T) {
 	}
 }
 
+func TestImportRefusesAStaleSourceButNotAServerWithAnAOF(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	source := startRedis(t, dir, "--appendonly", "yes")
+	source.do("SET", "k", "new")
+	n := startCluster(t, 1)[0]
+	refuses := func(from, cause string) {
+		t.Helper()
+		if _, stderr, code := n.try("import", from); code != 1 || !strings.Contains(stderr, cause) || !strings.Contains(stderr, "--allow-incomplete") {
+			t.Errorf("%s: exit code %d, printed %q", from, code, stderr)
+		}
+		n.succeed("import", from, "--allow-incomplete")
+	}
+	refuses(filepath.Join(dir, "appendonlydir", "appendonly.aof.1.base.rdb"), "lacks the writes that followed it")
+	n.succeed("import", source.save())
+	n.succeed("import", "redis://"+source.addr)
+	source.do("REPLICAOF", "127.0.0.1", freePort(t))
+	refuses("redis://"+source.addr, "not connected to its master")
+}
+
 func TestImportFromARestrictedRedisOverTLS(t *testing.T) {
 	t.Parallel()
 	n, dir, port := startCluster(t, 1)[0], t.TempDir(), freePort(t)

@@ -42,7 +42,7 @@ func file(header, items string) []byte {
 	return binary.LittleEndian.AppendUint64(data, checksum(0, data))
 }
 
-// describe returns a line for each item and warning of a file.
+// describe returns a line for each item of a file, and for each reason why it may be incomplete.
 func describe(data []byte) (string, error) {
 	var lines []string
 	err := ReadFile(iotest.HalfReader(bytes.NewReader(data)), func(item *Item) error {
@@ -68,7 +68,10 @@ func describe(data []byte) (string, error) {
 		}
 		lines = append(lines, line)
 		return err
-	}, func(warning string) { lines = append(lines, warning) })
+	}, func(reason error) error {
+		lines = append(lines, reason.Error())
+		return nil
+	})
 	return strings.Join(lines, "\n"), err
 }
 
@@ -107,9 +110,10 @@ func samples() []sample {
 		{"Valkey's field TTLs", "VALKEY080", "\x16\x01a\x01\x01f\x01v" + millis(9) + "\x16\x01b\x01\x01f\x01v" + millis(-1),
 			"0 a 0 hash: f=v@9\n0 b 0 hash: f=v"},
 		{"modules", redis, "\xf7" + module + "\x07\x01a" + module + "\x00\x01b\x01x",
-			"skipped the global data of the module type ReJSON-RL\na rejected: the module type ReJSON-RL is n\n0 b 0 string: x"},
+			"ReJSON-RL rejected: the global data of modules, su\na rejected: the module type ReJSON-RL is n\n0 b 0 string: x"},
+		{"unused module", redis, "\xf7" + module[:9] + "\x02\x01\x00" + "\xf7" + module[:9] + "\x02\x02\x02\x00\x05\x00\x00", ""},
 		{"functions", redis, "\xf5" + str("#!lua name=lib\n--name=x"), "lib rejected: FUNCTION is not supported; use"},
-		{"AOF base", redis, "\xfa" + str("aof-base") + "\xc0\x01", "this snapshot is the base of an append-only file, and lacks the writes that followed it"},
+		{"AOF base", redis, "\xfa" + str("aof-base") + "\xc0\x01", ErrAOFBase.Error()},
 		{"stream 1", "REDIS0009", "\x0f\x01k" + node + "\x01\x06\x00" + "\x01\x01g\x06\x00" + pending + consumer + "\x01" + rawID(6),
 			entry + "{6-0 0-0 1} {[103] 6-0 1} {[103] [99] 8 8}" + delivered},
 		{"stream 3", redis, "\x15\x01k" + node + counters + group, newStream},
@@ -121,9 +125,9 @@ func samples() []sample {
 		{"future Redis", "REDIS0099", "\x00\x01k\x01v", "0 k 0 string: v"},
 		{"future Valkey", "VALKEY099", "\x00\x01k\x01v", "0 k 0 string: v"},
 		{"key attributes", redis, "\xfc" + millis(9) + "\xf1" + metadata + "\x00\x01a\x01x" + metadata + "\x00\x01b\x01y",
-			"skipped the module metadata or no-evict flags of some keys\n0 a 9 string: x\n0 b 0 string: y"},
+			"key attributes rejected: the module metadata and no-evi\n0 a 9 string: x\n0 b 0 string: y"},
 		{"slot import", "VALKEY080", "\xf3" + str("job") + "\x02\x00\x05\x07\x7f\xff" + "\x00\x01k\x01v",
-			"this server was receiving slots, whose keys may be incomplete or stale here; import the snapshot of their owner after this one\n0 k 0 string: v"},
+			ErrImportingSlots.Error() + "\n0 k 0 string: v"},
 		{"hash templates", "REDIS0015", "\xf2\x07\x02\x01f\x01g" + "\x1e\x01a" + listpack("7", "1", "2") + "\x20\x01b\x07\x01x\xc0\x05",
 			"0 a 0 hash: f=1 g=2\n0 b 0 hash: f=x g=5"},
 		{"hashes with their own templates", "REDIS0015", "\x1d\x01a\x00" + listpack("f", "g") + listpack("0", "1", "2") + "\x1f\x01b\x01\x01\x01f\x01x",
@@ -142,7 +146,7 @@ func TestReadsAllEncodings(t *testing.T) {
 			t.Errorf("%s: got %v\n%s\nwant\n%s", s.name, err, got, s.want)
 		}
 		// Values that are not read are skipped.
-		if err := ReadFile(bytes.NewReader(data), func(*Item) error { return nil }, func(string) {}); err != nil {
+		if err := ReadFile(bytes.NewReader(data), func(*Item) error { return nil }, func(error) error { return nil }); err != nil {
 			t.Errorf("%s: skipping: %v", s.name, err)
 		}
 	}

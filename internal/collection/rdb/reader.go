@@ -19,14 +19,31 @@ const (
 	SniffSize = headerSize + 1
 )
 
-// Item is a key of a file, or a function library.
+// Kind is what an Item holds.
+type Kind int
+
+// The kinds. Except for a Key, the item's Key is a name for messages, and its Value is rejected.
+const (
+	Key Kind = iota
+	FunctionLibrary
+	ModuleData // data of a module that is not the value of a key
+)
+
+// Item is a key of a file, or other data.
 type Item struct {
-	DB      int
-	Key     []byte
-	Expires int64 // in Unix milliseconds; 0 if the key has no TTL
-	Library bool  // Key names a function library, whose Value is rejected
-	Value   Value
+	Kind     Kind
+	DB       int
+	Key      []byte
+	Expires  int64 // in Unix milliseconds; 0 if the key has no TTL
+	Value    Value
+	Withheld bool // a server has refused to send the value, so it is rejected
 }
+
+// The reasons why a file may be incomplete or stale.
+var (
+	ErrAOFBase        = errors.New("this snapshot is the base of an append-only file (AOF), and lacks the writes that followed it")
+	ErrImportingSlots = errors.New("the server was receiving slots, whose keys may be incomplete or stale in this snapshot")
+)
 
 // parseHeader returns a file's version.
 func parseHeader(header []byte) (version int, valkey, ok bool) {
@@ -45,11 +62,11 @@ func IsFile(data []byte) bool {
 	return ok && data[headerSize] >= opFunction
 }
 
-// ReadFile calls visit for each item of a file, and stops at its first error. visit need not read the
-// value. warn receives remarks about data that belongs to no key. The checksum is verified last, so
-// a caller that must not act on a damaged file reads it twice.
-func ReadFile(in io.Reader, visit func(*Item) error, warn func(string)) error {
-	r := fileReader{decoder: decoder{in: in, buf: make([]byte, 0, bufferSize)}, visit: visit, warn: warn, warned: map[string]bool{}}
+// ReadFile calls visit for each item of a file, and stops at its first error. visit need not read the value. It calls
+// incomplete with [ErrAOFBase] or [ErrImportingSlots] if they apply, and stops unless that returns nil. The checksum is
+// verified last, so a caller that must not act on a damaged file reads it twice.
+func ReadFile(in io.Reader, visit func(*Item) error, incomplete func(reason error) error) error {
+	r := fileReader{decoder: decoder{in: in, buf: make([]byte, 0, bufferSize)}, visit: visit, incomplete: incomplete, modules: map[string]bool{}}
 	r.header()
 	for code := r.byte(); r.ok() && code != opEOF; code = r.byte() {
 		r.rejected = nil
@@ -61,11 +78,12 @@ func ReadFile(in io.Reader, visit func(*Item) error, warn func(string)) error {
 
 type fileReader struct {
 	decoder
-	visit   func(*Item) error
-	warn    func(string)
-	version int
-	warned  map[string]bool
-	next    Item // has the database and expiry of the next key
+	visit      func(*Item) error
+	incomplete func(reason error) error
+	version    int
+	isAOF      bool            // commands may follow the snapshot
+	modules    map[string]bool // the names of the ModuleData so far
+	next       Item            // has the database and expiry of the next key
 }
 
 func (r *fileReader) header() {
@@ -96,11 +114,12 @@ func (r *fileReader) read(code byte) {
 		r.skipLengths(3)
 	case opAux:
 		if name, value := string(r.string()), string(r.string()); (name == "aof-base" || name == "aof-preamble") && value == "1" {
-			r.warn("this snapshot is the base of an append-only file, and lacks the writes that followed it")
+			r.isAOF = true
+			r.doubt(ErrAOFBase)
 		}
 	case opModuleAux:
-		if name := r.module(); r.ok() {
-			r.warn("skipped the global data of the module type " + name)
+		if name, isEmpty := r.moduleAux(); !isEmpty {
+			r.deliverModuleData(name, "the global data of modules, such as search indexes, is not supported")
 		}
 	case opFunction:
 		r.deliver(Library(LibraryName(r.string())))
@@ -115,12 +134,12 @@ func (r *fileReader) readSpecific(code byte) {
 	case r.valkey && code == opSlotImport:
 		r.string() // the job
 		r.repeat(func() { r.skipLengths(2) })
-		r.warnOnce("this server was receiving slots, whose keys may be incomplete or stale here; import the snapshot of their owner after this one")
+		r.doubt(ErrImportingSlots)
 	case !r.valkey && code == opTemplate:
 		r.defineTemplate()
 	case !r.valkey && isAttribute(code):
 		r.skipAttribute(code)
-		r.warnOnce("skipped the module metadata or no-evict flags of some keys")
+		r.deliverModuleData("key attributes", "the module metadata and no-evict flags of keys are not supported")
 	case code >= opFlashLRU:
 		r.fail("opcode %d of RDB version %d is not supported; unless the file is damaged, import the running server instead", code, r.version)
 	default:
@@ -128,10 +147,17 @@ func (r *fileReader) readSpecific(code byte) {
 	}
 }
 
-func (r *fileReader) warnOnce(text string) {
-	if r.ok() && !r.warned[text] {
-		r.warned[text] = true
-		r.warn(text)
+func (r *fileReader) doubt(reason error) {
+	if r.ok() {
+		r.err = r.incomplete(reason)
+	}
+}
+
+// deliverModuleData delivers one item for each name.
+func (r *fileReader) deliverModuleData(name, reason string) {
+	if !r.modules[name] {
+		r.modules[name] = true
+		r.deliver(&Item{Kind: ModuleData, Key: []byte(name), Value: Rejected(reason)})
 	}
 }
 
@@ -163,7 +189,7 @@ func (r *fileReader) deliver(item *Item) {
 
 // Library returns the item for a function library.
 func Library(name []byte) *Item {
-	return &Item{Key: name, Library: true, Value: Rejected("FUNCTION is not supported; use EVAL")}
+	return &Item{Kind: FunctionLibrary, Key: name, Value: Rejected("FUNCTION is not supported; use EVAL")}
 }
 
 // LibraryName returns the name in a library's first line, such as "#!lua name=mylib".
@@ -195,9 +221,11 @@ func (r *fileReader) footer() {
 	for len(rest) <= markerSize && r.more() {
 		rest = append(rest, r.byte())
 	}
+	hasCommands := len(rest) > 0 && (rest[0] == '*' || rest[0] == '#')
 	switch _, err := hex.DecodeString(string(rest)); {
 	case !r.ok(), len(rest) == 0, len(rest) == markerSize && err == nil:
-	case rest[0] == '*' || rest[0] == '#':
+	case hasCommands && r.isAOF: // The caller has accepted ErrAOFBase.
+	case hasCommands:
 		r.err = &FormatError{end, "commands follow the snapshot: this is an append-only file (AOF); save an RDB file instead"}
 	default:
 		r.err = &FormatError{end, "unexpected data after the end of the snapshot"}

@@ -4,6 +4,19 @@ package rdb
 
 // module skips a module's data, and returns the name of its type.
 func (d *decoder) module() string {
+	name := d.moduleName()
+	d.skipModuleValues()
+	return name
+}
+
+// moduleAux skips the global data of a module. A module that is loaded but unused writes none, or only counts of zero.
+func (d *decoder) moduleAux() (name string, isEmpty bool) {
+	name = d.moduleName()
+	d.skipLengths(2) // an integer that says whether the data precedes the keys
+	return name, d.skipModuleValues()
+}
+
+func (d *decoder) moduleName() string {
 	const (
 		alphabet    = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 		versionBits = 10
@@ -12,26 +25,30 @@ func (d *decoder) module() string {
 	for i, id := len(name)-1, d.length()>>versionBits; i >= 0; i, id = i-1, id>>6 {
 		name[i] = alphabet[id&0x3f]
 	}
-	d.skipModuleValues()
 	return string(name[:])
 }
 
-func (d *decoder) skipModuleValues() {
+// skipModuleValues reports whether all values are the integer 0 or an empty string.
+func (d *decoder) skipModuleValues() (isEmpty bool) {
 	const end, signedInt, unsignedInt, float, double, text = 0, 1, 2, 3, 4, 5
+	isEmpty = true
 	for kind := d.length(); kind != end; kind = d.length() {
+		isZero := false
 		switch kind {
 		case signedInt, unsignedInt:
-			d.length()
+			isZero = d.length() == 0
 		case float:
 			d.skip(4)
 		case double:
 			d.skip(8)
 		case text:
-			d.string()
+			isZero = len(d.string()) == 0 && d.rejected == nil
 		default:
 			d.fail("invalid module data of kind %d", kind)
 		}
+		isEmpty = isEmpty && isZero
 	}
+	return isEmpty
 }
 
 // isAttribute reports whether an opcode of Redis starts an attribute of the next value.
