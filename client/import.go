@@ -42,8 +42,10 @@ const maxBulkLine = 1 << 20
 // It works even if that request is rejected. Behind a proxy it sends a series of small requests
 // instead of one stream, because proxies buffer and limit request bodies.
 //
-// On error, the totals are the last ones received, and later records may or may not have been
-// stored. Import does not wait for a pending Read of input; the bytes of that Read are lost.
+// If a table may be misread, Import stops there with an error and exact totals. [Text] is read as it is.
+//
+// On any other error, the totals are the last ones received, and later records may or may not
+// have been stored. Import does not wait for a pending Read of input; the bytes of that Read are lost.
 //
 // If the token is revoked or loses a permission during the import, the error matches [ErrUnauthorized]
 // or [ErrForbidden], and the totals are final.
@@ -53,9 +55,10 @@ func (c *Client) Import(
 	node, proxied, hasMajority := c.findImportNode(ctx)
 	progress := &importProgress{report: report}
 	settings := settingsOf(opts)
-	if format.is(CSV) && (proxied || settings.CSVLayout != CSVLayout{}) {
+	if rows := selectRecords(format, input, settings.CSVLayout, proxied); rows != nil {
+		rows.Reject = progress.reject
 		format = NDJSON
-		input = newCSVConverter(input, settings.CSVLayout, progress)
+		input = rows
 	}
 	undoubted := ingest.UntilDoubt(input)
 	up := newUpload(undoubted)
@@ -77,9 +80,9 @@ func (c *Client) Import(
 	}
 	var err error
 	if proxied {
-		parts := importParts{client: c, request: r, progress: progress, opts: opts, ndjson: format.is(NDJSON)}
+		parts := importParts{client: c, request: r, progress: progress, opts: opts}
 		plain := !settings.KeepVersions && !settings.ImportDryRun
-		parts.canPut = parts.ndjson && plain && c.db == 0
+		parts.canPut = format.is(NDJSON) && plain && c.db == 0
 		err = parts.run(ctx, up)
 	} else {
 		r.upload = up

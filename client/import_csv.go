@@ -23,9 +23,14 @@ type CSVLayout struct {
 // WithCSVLayout sets the header, columns and delimiter for an import of [CSV].
 func WithCSVLayout(layout CSVLayout) Option { return func(s *Settings) { s.CSVLayout = layout } }
 
-// newCSVConverter turns CSV into NDJSON, which needs no layout and can be split at any line.
-func newCSVConverter(input io.Reader, layout CSVLayout, progress *importProgress) io.Reader {
-	rows := ingest.SelectRows(charset.NewReader(input), ingest.Layout(layout), ingest.Dialect{}, nil)
-	rows.Reject = progress.reject
-	return rows
+// selectRecords returns a converter to NDJSON, which needs no layout and can be split at any line. It returns nil if a node
+// can read the input as it is. inParts says that the input will be divided between requests.
+func selectRecords(format Format, input io.Reader, layout CSVLayout, inParts bool) *ingest.Selection {
+	switch {
+	case format.is(CSV) && (inParts || layout != CSVLayout{}):
+		return ingest.SelectRows(charset.NewReader(input), ingest.Layout(layout), ingest.Dialect{}, nil)
+	case format.is(Text) && inParts: // Earlier lines decide whether a space or a tab ends a key.
+		return ingest.SelectText(charset.NewReader(input))
+	}
+	return nil
 }

@@ -25,14 +25,13 @@ const (
 	maxEscape = 6
 )
 
-// importParts imports text or NDJSON as a series of requests. It sends one at a time, so that
+// importParts imports NDJSON as a series of requests. It sends one at a time, so that
 // records for the same key stay in order.
 type importParts struct {
 	client     *Client
 	request    *request // without a body
 	progress   *importProgress
 	opts       []Option
-	ndjson     bool
 	canPut     bool   // a record may be stored by Put instead
 	limit      int    // bytes per request; lowered when the proxy rejects one
 	sent       int64  // the number of lines sent
@@ -167,9 +166,7 @@ func (p *importParts) send(ctx context.Context, lines []byte) error {
 		case err != nil:
 			return err
 		}
-		if p.ndjson {
-			p.followParts(part)
-		}
+		p.followParts(part)
 		p.sent += count
 		p.progress.relay(BulkLine{})
 		if lines = lines[len(part):]; len(lines) == 0 {

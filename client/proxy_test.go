@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -63,7 +64,7 @@ func TestProxiedImportSendsSlowInputAndDropsAPartialLine(t *testing.T) {
 	input, feed := io.Pipe()
 	addr := fakeNode(t, func(w http.ResponseWriter, r *http.Request) {
 		if body, _ := io.ReadAll(r.Body); len(body) > 0 {
-			if strings.TrimSpace(string(body)) != "a 1" {
+			if strings.TrimSpace(string(body)) != `{"key":"a","value":"1"}` {
 				t.Errorf("received %q", body)
 			}
 			feed.CloseWithError(broken)
@@ -74,6 +75,20 @@ func TestProxiedImportSendsSlowInputAndDropsAPartialLine(t *testing.T) {
 	totals, err := newClient(t, client.Options{}, addr+"/db").Import(t.Context(), client.Text, input, nil)
 	if !errors.Is(err, broken) || totals != (client.BulkLine{Read: 1, Stored: 1}) {
 		t.Errorf("totals %+v, %v", totals, err)
+	}
+}
+
+func TestProxiedImportSplitsAllLinesOfTextAlike(t *testing.T) {
+	t.Parallel()
+	var misread atomic.Int64
+	addr := fakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		misread.Add(int64(strings.Count(string(body), "New York") - strings.Count(string(body), `"key":"New York"`)))
+		io.WriteString(w, `{"done":true}`)
+	})
+	input := strings.NewReader("Paris\t1\n" + strings.Repeat("New York\t2\n", 100_000))
+	if _, err := newClient(t, client.Options{}, addr+"/db").Import(t.Context(), client.Text, input, nil); err != nil || misread.Load() > 0 {
+		t.Errorf("left it to the node to split %d lines: %v", misread.Load(), err)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/base/shorten"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
@@ -59,11 +60,8 @@ type dataSource struct {
 // a cluster that has loaded the file with an earlier release must still recognize it.
 func (d *dataSource) records(ctx context.Context) (server.Records, error) {
 	in, err := d.open(ctx)
-	if _, needsFlag := errors.AsType[usageError](err); needsFlag {
-		err = fmt.Errorf("%w (--format is a flag of thunderdb import)", err)
-	}
 	if err != nil {
-		return server.Records{}, err
+		return server.Records{}, withDataAdvice(err)
 	}
 	switch {
 	case in.format == formatRDB:
@@ -72,13 +70,20 @@ func (d *dataSource) records(ctx context.Context) (server.Records, error) {
 		err = in.refuseDoubts(consent{})
 	}
 	d.opened = true
-	if _, needsFlag := errors.AsType[*importAdvice](err); needsFlag {
-		err = fmt.Errorf("%w; for --data, convert the file to records of key and value", err)
-	}
 	if err != nil {
-		return server.Records{}, errors.Join(err, in.Close())
+		return server.Records{}, errors.Join(withDataAdvice(err), in.Close())
 	}
 	return server.Records{ReadCloser: in, Format: in.format, Layout: client.CSVLayout{Delimiter: in.delimiter}}, nil
+}
+
+// withDataAdvice adds to an error that names flags of import that --data lacks them.
+func withDataAdvice(err error) error {
+	_, isUsage := errors.AsType[usageError](err)
+	_, isAdvice := errors.AsType[*importAdvice](err)
+	if !isUsage && !isAdvice && !ingest.IsDoubt(err) {
+		return err
+	}
+	return fmt.Errorf("%w; those are flags of thunderdb import, so use that, or convert the file to NDJSON records", err)
 }
 
 func (d *dataSource) open(ctx context.Context) (*input, error) {

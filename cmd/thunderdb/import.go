@@ -210,10 +210,10 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 	}
 	// Progress is measured in bytes of the file, because the number of records is not known in advance.
 	events := &importReport{in: in, bar: newProgress(i.stderr, in.size)}
-	layout := i.layout.CSVLayout
-	layout.Delimiter = cmp.Or(layout.Delimiter, in.delimiter)
-	if in.format == client.CSV && (layout != client.CSVLayout{} || i.layout.template != nil || i.layout.dialectFlag() != "") {
-		in.selection = ingest.SelectRows(in.Reader, ingest.Layout(layout), i.layout.dialect, i.layout.template)
+	if in.format == client.CSV {
+		layout := ingest.Layout(i.layout.CSVLayout)
+		layout.Delimiter = cmp.Or(layout.Delimiter, in.delimiter)
+		in.selection = ingest.SelectRows(in.Reader, layout, i.layout.dialect, i.layout.template)
 		in.Reader = in.selection
 		in.format = client.NDJSON
 	}
@@ -224,13 +224,10 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 	if in.selection != nil && !i.lastWins {
 		in.selection.RefuseRepeats()
 	}
-	if err := in.checkText(); err != nil {
-		return err
-	}
 	if err := in.refuseDoubts(i.consent(events.skip)); err != nil {
 		return err
 	}
-	totals, err := c.Import(ctx, in.format, in, events.show, append(i.options(), client.WithCSVLayout(layout))...)
+	totals, err := c.Import(ctx, in.format, in, events.show, i.options()...)
 	events.finish(&totals)
 	a := in.adviceOnResult(totals.Stored, totals.Failed, err)
 	err = i.report(totals, err)

@@ -52,6 +52,9 @@ type consent struct {
 // refuseDoubts makes the input fail where it may be misread or lose data, unless the user has consented. It returns an
 // error if the start of the input already shows that. It must be called before the first Read.
 func (in *input) refuseDoubts(c consent) error {
+	if err := in.checkText(); err != nil {
+		return err
+	}
 	if err := in.checkShape(c); err != nil {
 		return fmt.Errorf("nothing was stored: %w", err)
 	}

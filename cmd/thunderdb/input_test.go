@@ -65,6 +65,9 @@ func TestOpenInput(t *testing.T) {
 			t.Fatal(err)
 		}
 		in, err := openInput(path, test.format, jsonSelection{}, nil)
+		if err == nil {
+			err = in.refuseDoubts(consent{format: test.format})
+		}
 		if test.want == "" {
 			if err == nil || !strings.Contains(err.Error(), test.text) {
 				t.Errorf("%s: %v, want %q", test.name, err, test.text)

@@ -2,41 +2,32 @@ package ingest
 
 import "hash/maphash"
 
-const (
-	// repeatSlots take 24 MiB, and hold about a million keys before the first is forgotten.
-	repeatSlots = 2 << 20
-	// repeatProbes is the number of neighbouring slots in which a key may be.
-	repeatProbes = 64
-)
+// rememberedKeys take about 35 MiB.
+const rememberedKeys = 1 << 20
 
-// repeats finds the records that replace an earlier one, in bounded memory. Once it is full, new keys displace
-// random older ones, so it still notices repeats that are close together.
-type repeats struct {
+// Repeats finds the records that replace an earlier one, in bounded memory. Once it is full it starts again, so it still
+// notices repeats that are close together.
+type Repeats struct {
 	seed   maphash.Seed
-	keys   []uint64 // hashes; 0 is a free slot
-	values []uint32 // the hash of each key's value
+	values map[uint64]uint64 // the hashes of values, by those of their keys
+	most   int
 }
 
-func newRepeats(slots int) *repeats {
-	return &repeats{seed: maphash.MakeSeed(), keys: make([]uint64, slots+repeatProbes), values: make([]uint32, slots+repeatProbes)}
+// NewRepeats returns a Repeats that has seen no record.
+func NewRepeats() *Repeats {
+	return &Repeats{seed: maphash.MakeSeed(), values: map[uint64]uint64{}, most: rememberedKeys}
 }
 
-// replaces adds a record, and reports whether its key had another value.
-func (r *repeats) replaces(key, value []byte) bool {
-	keyHash := max(1, maphash.Bytes(r.seed, key))
-	valueHash := uint32(maphash.Bytes(r.seed, value))
-	first := keyHash % uint64(len(r.keys)-repeatProbes)
-	slot := first + (keyHash>>32)%repeatProbes
-	for i := first; i < first+repeatProbes; i++ {
-		if r.keys[i] == keyHash {
-			return r.values[i] != valueHash
-		}
-		if r.keys[i] == 0 {
-			slot = i
-			break
-		}
+// Replaces adds a record, and reports whether its key had another value. An empty key replaces nothing, because a node rejects it.
+func (r *Repeats) Replaces(key, value []byte) bool {
+	keyHash := maphash.Bytes(r.seed, key)
+	valueHash := maphash.Bytes(r.seed, value)
+	if earlier, ok := r.values[keyHash]; ok {
+		return earlier != valueHash && len(key) > 0
 	}
-	r.keys[slot] = keyHash
-	r.values[slot] = valueHash
+	if len(r.values) == r.most {
+		clear(r.values)
+	}
+	r.values[keyHash] = valueHash
 	return false
 }

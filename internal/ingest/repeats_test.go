@@ -7,14 +7,18 @@ import (
 
 func TestRepeatsBeyondTheBoundAreFoundIfTheyAreClose(t *testing.T) {
 	t.Parallel()
-	const slots = 1024
-	r := newRepeats(slots)
-	for i := range 20 * slots {
-		if r.replaces(fmt.Append(nil, i), fmt.Append(nil, i)) {
+	const most = 1024
+	r := NewRepeats()
+	r.most = most
+	for i := range 20 * most {
+		if r.Replaces(fmt.Append(nil, i), fmt.Append(nil, i)) {
 			t.Fatalf("key %d is new, but replaces another", i)
 		}
 	}
-	if r.replaces([]byte("late"), []byte("1")) || !r.replaces([]byte("late"), []byte("2")) {
+	if len(r.values) > most {
+		t.Errorf("remembers %d keys", len(r.values))
+	}
+	if r.Replaces([]byte("late"), []byte("1")) || !r.Replaces([]byte("late"), []byte("2")) {
 		t.Error("missed a repeat after the bound")
 	}
 }

@@ -23,7 +23,7 @@ type Selection struct {
 	table   *Table              // nil for other input
 	next    func(*Record) error // returns errors like Table.Next
 	record  Record
-	repeats *repeats // nil unless they are refused
+	repeats *Repeats // nil unless they are refused
 	out     bytes.Buffer
 	written int64 // the number of lines written
 	err     error
@@ -53,7 +53,7 @@ func (r *Record) set(row Row, err error) error {
 
 // RefuseRepeats makes it a doubt if a record would replace an earlier one, unless a table calls its column "key". It must be
 // called before the first Read.
-func (s *Selection) RefuseRepeats() { s.repeats = newRepeats(repeatSlots) }
+func (s *Selection) RefuseRepeats() { s.repeats = NewRepeats() }
 
 // Read implements io.Reader.
 func (s *Selection) Read(p []byte) (int, error) {
@@ -96,14 +96,14 @@ func (s *Selection) convert() error {
 
 // checkRepeat returns a doubt if a record has the key of an earlier one, and another value.
 func (s *Selection) checkRepeat(r *Record) error {
-	if s.repeats == nil || len(r.Key) == 0 || s.table != nil && s.table.hasOwnKeys() { // The node rejects an empty key.
+	if s.repeats == nil || s.table != nil && s.table.hasOwnKeys() {
 		return nil
 	}
 	key := r.Key
 	if bytes.IndexByte(key, '\\') >= 0 { // JSON can spell a key in several ways.
 		key = rawjson.Unquote(slices.Concat([]byte(`"`), key, []byte(`"`)))
 	}
-	if !s.repeats.replaces(key, r.Value) {
+	if !s.repeats.Replaces(key, r.Value) {
 		return nil
 	}
 	unit := "record"

@@ -3,7 +3,6 @@ package jsonfile
 import (
 	"encoding/json"
 	"fmt"
-	"hash/maphash"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/ingest"
@@ -12,13 +11,9 @@ import (
 // This file stops a Converter where it would lose data. Each message names a change to the input and a flag, because
 // serve --data has no flags.
 
-const (
-	// rememberedKeys bounds the memory for finding repeated keys.
-	rememberedKeys = 1 << 20
-	// keysOnlyBytes is how many bytes of records may lack values before the first that has one. Import reads further
-	// ahead than that, so it has then stored nothing.
-	keysOnlyBytes = 32 << 10
-)
+// keysOnlyBytes is how many bytes of records may lack values before the first that has one. Import reads further
+// ahead than that, so it has then stored nothing.
+const keysOnlyBytes = 32 << 10
 
 // Consent lists the losses that the user accepts. Its fields are named after the flags of import.
 type Consent struct {
@@ -31,16 +26,15 @@ type Consent struct {
 
 // RefuseDoubts makes Read fail with [ingest.Doubtf] at a loss that lacks consent. It must be called before the first Read.
 func (c *Converter) RefuseDoubts(consent Consent) {
-	c.doubts = &doubts{Consent: consent, seed: maphash.MakeSeed(), values: map[uint64]uint64{}}
+	c.doubts = &doubts{Consent: consent, repeats: ingest.NewRepeats()}
 }
 
 // doubts is what a Converter remembers to find losses.
 type doubts struct {
 	Consent
-	seed       maphash.Seed
-	values     map[uint64]uint64 // the hashes of values, by those of their keys
-	hasValue   bool              // an entry of etcd had a value
-	emptyBytes int               // the size of the records before that one
+	repeats    *ingest.Repeats
+	hasValue   bool // an entry of etcd had a value
+	emptyBytes int  // the size of the records before that one
 }
 
 // place names a record in a message.
@@ -90,20 +84,11 @@ func (d *doubts) checkEntry(at place, fields members) (keep bool, err error) {
 
 // checkRepeat returns a doubt if a key had another value earlier.
 func (d *doubts) checkRepeat(at place, value json.RawMessage) error {
-	if d.LastWins || at.key == "" { // The node rejects an empty key.
+	if d.LastWins || !d.repeats.Replaces([]byte(at.key), value) {
 		return nil
 	}
-	key := maphash.String(d.seed, at.key)
-	hash := maphash.Bytes(d.seed, value)
-	if earlier, ok := d.values[key]; ok && earlier != hash {
-		return ingest.Doubtf("%v: it would replace an earlier value of that key; remove one of them from the input, "+
-			"or keep the later with import's --last-wins", at)
-	}
-	if len(d.values) == rememberedKeys {
-		clear(d.values)
-	}
-	d.values[key] = hash
-	return nil
+	return ingest.Doubtf("%v: it would replace an earlier value of that key; remove one of them from the input, "+
+		"or keep the later with import's --last-wins", at)
 }
 
 // noteEtcdValue looks for an export of only the keys. One entry does not show that, because etcd omits an empty value.
