@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -68,6 +69,8 @@ func (d *dataSource) records(ctx context.Context) (server.Records, error) {
 		err = errors.New("--data does not read RDB files; use thunderdb import")
 	case d.opened:
 		err = in.refuseDoubts(consent{})
+	case in.isTableWithCR: // The checksum is that of lines that end in LF.
+		in.Reader = ingest.ConvertCR(bufio.NewReader(in.Reader))
 	}
 	d.opened = true
 	if err != nil {

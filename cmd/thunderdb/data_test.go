@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -130,13 +131,23 @@ func TestDataFileIsConvertedOrRefusedByItsKind(t *testing.T) {
 		`[{"key":"host","flags":0,"value":"ZGIx"}]`: `loaded: .*stored=1`,
 		`[{"key":"host","flags":1,"value":"ZGIx"}]`: `load failed.*stored=0.*its flags 1 cannot be stored; remove that field`,
 		`{"a":1,"a":2}`: `load failed.*stored=0.*remove one of them`,
-		`{"data":[` + strings.Repeat(`{"id":1},`, 30) + `{}]}`: `load failed.*a whole list.*for --data, convert`,
-		"host: db1\n": `load failed.*looks like YAML`,
+		`{"data":[` + strings.Repeat(`{"id":1},`, 30) + `{}]}`: `load failed.*a whole list.*convert the file to NDJSON`,
+		"a\t1\nb\t2\t3\n": `load failed.*stored=0.*second tab.*convert the file to NDJSON`,
+		"host: db1\n":     `load failed.*looks like YAML`,
 	} {
 		path := writeDataFile(t, "seed", content)
 		// Not serveNode, which skips the log up to a line that may come later.
 		p := start(t, "serve", "--store", "memory", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--data", path)
 		p.await(p.stderr, logged)
+	}
+}
+
+func TestDataFileWithALikelyHeaderIsNotLoaded(t *testing.T) {
+	t.Parallel()
+	n := serveNode(t, "n1", "--store", "memory", "--data", writeDataFile(t, "seed.csv", "name,price\napple,3\n"))
+	n.awaitDataWarning("failed to load")
+	if _, err := n.db.Get(t.Context(), "apple"); !errors.Is(err, client.ErrNotFound) {
+		t.Errorf("get of a key from the file: %v, want not found", err)
 	}
 }
 

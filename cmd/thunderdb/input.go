@@ -33,6 +33,7 @@ type input struct {
 	decoders      []string // the programs that would turn the file into UTF-8 text, for advice
 	looksLikeJSON bool     // the content starts like JSON, whatever the format
 	isAssumedText bool     // neither a flag nor the file has named a format
+	isTableWithCR bool     // its CR line endings are not converted, because quoted fields keep theirs
 
 	delimiter byte   // implied by the file name; 0 to detect it
 	unit      string // what positions in error reports count: "line" or "record"

@@ -37,7 +37,9 @@ func (in *input) inspect(name, format string) error {
 	in.looksLikeJSON = jsonfile.LooksLikeJSON(head)
 	assumed := format == "" && in.format == client.Text
 	isJSON := in.format == client.NDJSON || (assumed || in.selected.Key != nil) && in.looksLikeJSON
-	if ingest.HasCRLineEnds(head) && (isJSON || in.format == client.Text) {
+	hasCR := ingest.HasCRLineEnds(head)
+	in.isTableWithCR = hasCR && in.format == client.CSV && !isJSON
+	if hasCR && !in.isTableWithCR {
 		in.Reader = ingest.ConvertCR(bufio.NewReader(in.Reader))
 	}
 	switch {

@@ -6,11 +6,22 @@ import (
 	"io"
 )
 
-// HasCRLineEnds reports whether text or JSON that starts with head ends its lines with a bare CR. A [Table] finds that
-// out itself, because its quoted fields may contain either ending.
+// HasCRLineEnds reports whether input that starts with head ends its lines with a bare CR, as
+// Excel's "CSV (Macintosh)" does. Line breaks inside quotes do not count. A [Table] finds its line endings itself.
+// The IDs under which clusters remember their initial data depend on this function, so it must not change.
 func HasCRLineEnds(head []byte) bool {
-	head = bytes.TrimRight(head, "\r") // an LF may follow a final CR
-	return bytes.Contains(head, []byte("\r")) && !bytes.Contains(head, []byte("\n"))
+	quoted, found := false, false
+	for _, c := range bytes.TrimRight(head, "\r") { // an LF may follow a final CR
+		switch {
+		case c == '"':
+			quoted = !quoted
+		case c == '\n' && !quoted:
+			return false
+		case c == '\r' && !quoted:
+			found = true
+		}
+	}
+	return found
 }
 
 // ConvertCR returns a reader that replaces each bare CR with LF.
