@@ -111,7 +111,7 @@ func TestFieldTTLsSurviveEveryCopy(t *testing.T) {
 			var out bytes.Buffer
 			_, err := migrate.Export(from.Export(t.Context(), ""), &out, func(migrate.Exported) {})
 			if err == nil {
-				_, err = migrate.Import(t.Context(), to, migrate.File(&out), migrate.Observer{Message: func(line string) { t.Error(line) }, Progress: func(migrate.Totals) {}})
+				_, err = migrate.Import(t.Context(), to, migrate.File(&out, migrate.FileOptions{}), migrate.Observer{Message: func(line string) { t.Error(line) }, Progress: func(migrate.Totals) {}})
 			}
 			return err
 		},
