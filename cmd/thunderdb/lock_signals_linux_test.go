@@ -80,6 +80,51 @@ func TestLockIsNotKeptForADaemon(t *testing.T) {
 	p.expectExit(0)
 }
 
+// The worker of su, for example, has its own session.
+func TestLockIsKeptForASessionWhoseParentASignalHasEnded(t *testing.T) {
+	n := lockNode(t)
+	const script = `setsid -w sh -c 'trap "echo got TERM." TERM; echo "child of $PPID."; until read line; do :; done'; :`
+	p := startLock(t, n.addr, "job", "--", "sh", "-c", script)
+	command := p.await(`child of (\d+)\.`)[0]
+	p.cmd.Process.Signal(syscall.SIGTERM)
+	p.await(`got TERM\.`)
+	p.awaitReaped(command)
+	p.await("still have the lock")
+	startLock(t, n.addr, "--wait", "300ms", "job", "--", "true").expectExit(8)
+	p.send("\n")
+	p.expectExit(128 + int(syscall.SIGTERM))
+}
+
+func TestLockSparesABackgroundDaemonAndItsZombie(t *testing.T) {
+	n := lockNode(t)
+	const script = `exec 3<&0; (true & exec setsid sh -c 'echo ready; exec head -n 1') <&3 & wait`
+	p := startWithPipes(t, n.addr, "sh", "-c", `trap : TERM; thunderdb lock job -- sh -c "$0"; echo "exit $?."`, script)
+	p.await("ready")
+	syscall.Kill(-p.cmd.Process.Pid, syscall.SIGTERM)
+	p.await(`exit 143\.`)
+	n.expectLock("job", false)
+	p.send("alive.\n")
+	p.await(`alive\.`)
+	p.expectExit(0)
+}
+
+func TestCtrlCReachesACommandThatHasItsOwnProcessGroup(t *testing.T) {
+	n := lockNode(t)
+	p := startOnTerminal(t, n.addr, "thunderdb", "lock", "job", "--", "timeout", "600", "sh", "-c", `trap "exit 3" INT; echo ready; while :; do sleep 1; done`)
+	p.await("ready")
+	p.send("\x03")
+	p.expectExit(3)
+}
+
+func TestLostLockEndsTheCommandThoughItsSupervisorIsStopped(t *testing.T) {
+	n := lockNode(t)
+	p := startLock(t, n.addr, "--ttl", "4s", "job", "--", "sh", "-c", `echo "child of $PPID."; read line`)
+	supervisor, _ := strconv.Atoi(p.await(`child of (\d+)\.`)[0])
+	syscall.Kill(supervisor, syscall.SIGSTOP)
+	n.expectSuccess("delete", "{job}:lock")
+	p.expectExit(1)
+}
+
 // reporter prints the signals that it gets until it reads a line.
 const reporter = `
 	for s in TERM HUP USR1 USR2; do trap "echo got $s." $s; done

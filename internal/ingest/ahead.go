@@ -11,8 +11,8 @@ import (
 
 // This file lets detection read lines ahead without consuming them.
 
+// SampleRows and SampleBytes limit how far detection reads ahead.
 const (
-	// SampleRows and SampleBytes limit how far detection reads ahead.
 	SampleRows  = 20
 	SampleBytes = 64 << 10
 )

@@ -12,12 +12,13 @@ import (
 // process identifies a process, also after its ID has been reused.
 type process struct {
 	pid     int
-	started string
+	started string //nolint:unused // Only systems other than Linux need it.
 }
 
 // family finds the descendants of this process. It remembers them, because not every system lets it adopt their orphans.
 type family struct {
-	pids     []int // from the last search
+	pids     []int       // from the last search
+	parents  map[int]int // of each of those
 	known    map[process]bool
 	excluded map[process]int // processes that are left out, with their descendants
 }
@@ -28,7 +29,7 @@ func adoptOrphans() <-chan time.Time {
 	if becomeSubreaper() {
 		return nil
 	}
-	return time.Tick(time.Second)
+	return time.Tick(searchEvery)
 }
 
 // search returns the IDs of the descendants.
@@ -48,10 +49,12 @@ func (f *family) search() []int {
 		}
 	}
 	f.pids = nil
+	f.parents = map[int]int{}
 	f.known = map[process]bool{}
 	for queue := children[self]; len(queue) > 0; queue = queue[1:] {
 		p := queue[0]
 		f.pids = append(f.pids, p.pid)
+		f.parents[p.pid] = parents[p]
 		f.known[p] = true
 		queue = append(queue, children[p.pid]...)
 	}

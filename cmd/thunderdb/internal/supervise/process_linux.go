@@ -7,17 +7,23 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
+
+// searchEvery is the time between searches for descendants.
+const searchEvery = 250 * time.Millisecond
 
 // executable returns the running program, even if an upgrade has replaced its file.
 func executable() (string, error) { return "/proc/self/exe", nil }
 
 func becomeSubreaper() bool { return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == nil }
 
-// dieWithParent has a command killed when the thread that starts it ends.
-func dieWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
+// onParentsDeath has a command get a signal when the thread that starts it ends.
+func onParentsDeath(sig syscall.Signal) *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Pdeathsig: sig}
+}
 
 // setProcessName replaces the name "exe", which top would show.
 func setProcessName(name string) {
@@ -44,4 +50,19 @@ func listProcesses() (map[process]int, error) {
 		}
 	}
 	return parents, nil
+}
+
+// statusOf returns the zero value if the process does not exist.
+func statusOf(pid int) status {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	fields := map[string]string{}
+	for line := range strings.Lines(string(text)) {
+		name, value, _ := strings.Cut(line, ":")
+		fields[name] = strings.TrimSpace(value)
+	}
+	ignored, _ := strconv.ParseUint(fields["SigIgn"], 16, 64)
+	return status{
+		isZombie:         strings.HasPrefix(fields["State"], "Z") && fields["Threads"] == "1",
+		ignoresInterrupt: ignored&(1<<(syscall.SIGINT-1)) != 0,
+	}
 }

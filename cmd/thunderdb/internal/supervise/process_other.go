@@ -8,14 +8,19 @@ import (
 	"os/exec"
 	"strings"
 	"syscall"
+	"time"
 )
+
+// searchEvery is the time between searches for descendants.
+const searchEvery = time.Second
 
 func executable() (string, error) { return os.Executable() }
 
 // These do nothing outside Linux.
-func becomeSubreaper() bool               { return false }
-func dieWithParent() *syscall.SysProcAttr { return nil }
-func setProcessName(string)               {}
+func becomeSubreaper() bool                              { return false }
+func statusOf(int) status                                { return status{} }
+func onParentsDeath(syscall.Signal) *syscall.SysProcAttr { return nil }
+func setProcessName(string)                              {}
 
 // listProcesses returns the parent of each process.
 func listProcesses() (map[process]int, error) {

@@ -17,8 +17,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// job is the caller's side of a running command.
-type job struct {
+// helpers is the caller's side of a running command.
+type helpers struct {
 	supervisor, witness *exec.Cmd
 	orders              io.WriteCloser
 	reports             *os.File
@@ -31,37 +31,40 @@ func Run(ctx context.Context, c Command) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, fmt.Errorf("list the processes: %w", err)
 	}
-	var j job
+	var h helpers
 	signals := make(chan os.Signal, signalBuffer)
-	if err := startCatching(signals, func() error { return j.startHelpers(c) }); err != nil {
+	if err := startCatching(signals, func() error { return h.start(c) }); err != nil {
 		return Outcome{}, fmt.Errorf("start the supervisor: %w", err)
 	}
 	if err := ctx.Err(); err != nil {
-		_ = j.close() // The helpers may have died from the same signal.
+		_ = h.close() // The helpers may have died from the same signal.
 		return Outcome{}, err
 	}
 	descendants := family{excluded: existing}
 	searches := adoptOrphans()
-	reports := receive[report](j.reports)
+	reports := receive[report](h.reports)
 	ticks := time.Tick(checkEvery)
 	lost := c.Held.Done()
 	var deadline time.Time
 	for {
 		if renewed := c.Deadline(); renewed.After(deadline) {
 			deadline = renewed
-			j.send(order{Deadline: byWallClock(deadline), Grace: c.Grace})
+			h.send(order{Deadline: byWallClock(deadline), Grace: c.Grace})
 		}
 		select {
 		case <-ticks:
+			if c.Held.Err() != nil || timelimit.Left(time.Now(), deadline) <= c.Grace {
+				_ = h.supervisor.Process.Signal(syscall.SIGCONT) // Someone may have stopped it.
+			}
 		case <-lost:
 			lost = nil
-			j.send(order{Stop: true})
+			h.send(order{Stop: true})
 		case <-searches:
 			descendants.search()
 		case sig := <-signals:
-			j.send(order{Received: sig.(syscall.Signal)})
+			h.send(order{Received: sig.(syscall.Signal)})
 		case r, isReported := <-reports:
-			err := j.close()
+			err := h.close()
 			switch {
 			case !isReported:
 				descendants.kill()
@@ -74,8 +77,8 @@ func Run(ctx context.Context, c Command) (Outcome, error) {
 	}
 }
 
-// startHelpers connects the caller to the witness, the witness to the supervisor, and the supervisor back to the caller.
-func (j *job) startHelpers(c Command) error {
+// start connects the caller to the witness, the witness to the supervisor, and the supervisor back to the caller.
+func (h *helpers) start(c Command) error {
 	// The supervisor inherits its ends under their numbers. ExtraFiles would replace descriptor 3, which may be the user's.
 	var in [2]int
 	out, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
@@ -86,23 +89,24 @@ func (j *job) startHelpers(c Command) error {
 	syscall.CloseOnExec(out[0])
 	toSupervisor := os.NewFile(uintptr(in[1]), "orders")
 	defer toSupervisor.Close()
-	j.reports = os.NewFile(uintptr(out[0]), "reports")
+	h.reports = os.NewFile(uintptr(out[0]), "reports")
 	// With the command among its arguments, the supervisor gets a signal from pkill -f whenever the command does.
-	j.supervisor = helper(supervisorName, append([]string{strconv.Itoa(in[0]), strconv.Itoa(out[1])}, c.Args...)...)
-	j.supervisor.Env = c.Env
-	j.supervisor.Stdin = os.Stdin
-	j.supervisor.Stdout = os.Stdout
-	j.supervisor.Stderr = os.Stderr
-	err = errors.Join(j.supervisor.Start(), syscall.Close(in[0]), syscall.Close(out[1]))
+	h.supervisor = helper(supervisorName, append([]string{strconv.Itoa(in[0]), strconv.Itoa(out[1])}, c.Args...)...)
+	h.supervisor.Env = c.Env
+	h.supervisor.SysProcAttr = onParentsDeath(syscall.SIGCONT)
+	h.supervisor.Stdin = os.Stdin
+	h.supervisor.Stdout = os.Stdout
+	h.supervisor.Stderr = os.Stderr
+	err = errors.Join(h.supervisor.Start(), syscall.Close(in[0]), syscall.Close(out[1]))
 	if err != nil {
 		return err
 	}
-	j.witness = helper(witnessName)
-	j.witness.Stdout = toSupervisor
-	if j.orders, err = j.witness.StdinPipe(); err != nil {
+	h.witness = helper(witnessName)
+	h.witness.Stdout = toSupervisor
+	if h.orders, err = h.witness.StdinPipe(); err != nil {
 		return err
 	}
-	return j.witness.Start()
+	return h.witness.Start()
 }
 
 // byWallClock returns a deadline for another process, which shares only the wall clock.
@@ -111,14 +115,14 @@ func byWallClock(deadline time.Time) time.Time {
 	return now.Add(timelimit.Left(now, deadline))
 }
 
-func (j *job) send(o order) {
-	_ = json.NewEncoder(j.orders).Encode(o) // If a helper has exited, the report or its absence says why.
+func (h *helpers) send(o order) {
+	_ = json.NewEncoder(h.orders).Encode(o) // If a helper has exited, the report or its absence says why.
 }
 
 // close ends the helpers, and returns the supervisor's failure.
-func (j *job) close() error {
-	_, _ = j.reports.WriteString("\n") // The supervisor waits for this sign of life, unless it has died.
-	_ = j.witness.Process.Kill() // It may be stopped.
-	_ = j.witness.Wait()
-	return errors.Join(j.supervisor.Wait(), j.reports.Close())
+func (h *helpers) close() error {
+	_, _ = h.reports.WriteString("\n") // The supervisor waits for this sign of life, unless it has died.
+	_ = h.witness.Process.Kill()       // It may be stopped.
+	_ = h.witness.Wait()
+	return errors.Join(h.supervisor.Wait(), h.reports.Close())
 }

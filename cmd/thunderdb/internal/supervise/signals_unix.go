@@ -44,10 +44,11 @@ func startCatching(signals chan<- os.Signal, start func() error) error {
 	return start()
 }
 
-// relay decides which signals were sent to the caller alone.
+// relay decides which of the caller's signals have missed the job, or a part of it.
 type relay struct {
-	held      []arrival // at the caller, oldest first
-	witnessed map[syscall.Signal]time.Time
+	held []arrival // at the caller, oldest first
+	// when each signal last arrived at the witness, and at the supervisor
+	witnessed, supervised map[syscall.Signal]time.Time
 }
 
 type arrival struct {
@@ -55,14 +56,25 @@ type arrival struct {
 	at     time.Time
 }
 
-// due removes the signals that have been held long enough, and returns those that no helper has got.
-func (r *relay) due(now time.Time) (alone []syscall.Signal) {
+// delivery is a signal to pass on.
+type delivery struct {
+	signal       syscall.Signal
+	reachedGroup bool // Only processes outside the caller's group have missed it.
+}
+
+func newRelay() relay {
+	return relay{witnessed: map[syscall.Signal]time.Time{}, supervised: map[syscall.Signal]time.Time{}}
+}
+
+// due removes the signals that have been held long enough, and returns those that were not sent to each process.
+func (r *relay) due(now time.Time) (missed []delivery) {
 	for len(r.held) > 0 && now.Sub(r.held[0].at) >= spread {
 		oldest := r.held[0]
 		r.held = r.held[1:]
-		if oldest.at.Sub(r.witnessed[oldest.signal]) > spread {
-			alone = append(alone, oldest.signal)
+		hasReached := func(helper map[syscall.Signal]time.Time) bool { return oldest.at.Sub(helper[oldest.signal]) <= spread }
+		if !hasReached(r.supervised) {
+			missed = append(missed, delivery{signal: oldest.signal, reachedGroup: hasReached(r.witnessed)})
 		}
 	}
-	return alone
+	return missed
 }

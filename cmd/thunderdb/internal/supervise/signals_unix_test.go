@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-func TestRelayPassesOnWhatNoHelperHasGot(t *testing.T) {
+func TestRelayPassesOnWhatTheSupervisorHasNotGot(t *testing.T) {
 	t.Parallel()
 	received := time.Now()
-	both := []syscall.Signal{syscall.SIGUSR1, syscall.SIGTERM}
+	both := []delivery{{signal: syscall.SIGUSR1}, {signal: syscall.SIGTERM}}
 	for name, c := range map[string]struct {
-		witnessed time.Time // SIGTERM
-		want      []syscall.Signal
+		supervised time.Time // SIGTERM
+		want       []delivery
 	}{
 		"never":        {time.Time{}, both},
 		"long before":  {received.Add(-2 * spread), both},
@@ -23,8 +23,9 @@ func TestRelayPassesOnWhatNoHelperHasGot(t *testing.T) {
 		"just after":   {received.Add(spread / 2), both[:1]},
 		"at the limit": {received.Add(spread), both[:1]},
 	} {
-		r := relay{held: []arrival{{syscall.SIGUSR1, received}, {syscall.SIGTERM, received}}}
-		r.witnessed = map[syscall.Signal]time.Time{syscall.SIGTERM: c.witnessed}
+		r := newRelay()
+		r.held = []arrival{{syscall.SIGUSR1, received}, {syscall.SIGTERM, received}}
+		r.supervised[syscall.SIGTERM] = c.supervised
 		if early := r.due(received.Add(spread / 2)); early != nil {
 			t.Errorf("%s: passed on %v too early", name, early)
 		}

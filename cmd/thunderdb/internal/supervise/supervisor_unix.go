@@ -5,6 +5,7 @@ package supervise
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -20,17 +21,22 @@ import (
 // abandonAfter is how long a supervisor waits for processes that survive SIGKILL, such as those of another user.
 const abandonAfter = 5 * time.Second
 
+// explainAfter is how long after a signal the job may take to end without a message.
+const explainAfter = 2 * time.Second
+
 // supervisor is the state of a supervisor process.
 type supervisor struct {
 	countdown countdown
 	relay     relay
-	family    family
-	session   int // the caller's
-	pid       int // the command's
+	job       job
+	ignored   []os.Signal // those of endingSignals that the caller has inherited as ignored
+	pid       int         // the command's
 
-	status   *syscall.WaitStatus // nil while the command runs
-	enforced phase               // the phase whose signals were sent
-	killedAt time.Time           // when the killing phase began
+	status       *syscall.WaitStatus // nil while the command runs
+	enforced     phase               // the phase whose signals were sent
+	killedAt     time.Time           // when the killing phase began
+	signalledAt  time.Time           // when an ending signal last arrived
+	hasExplained bool
 }
 
 // supervise does a supervisor's work. Its arguments are the descriptors for its orders and its report, and the command.
@@ -43,18 +49,23 @@ func supervise(args []string) error {
 	syscall.CloseOnExec(in)
 	syscall.CloseOnExec(out)
 	RestoreIgnoredSignals()
-	runtime.LockOSThread() // See dieWithParent.
-	var s supervisor
+	runtime.LockOSThread() // See onParentsDeath.
+	s := supervisor{ignored: slices.DeleteFunc(slices.Clone(endingSignals), func(sig os.Signal) bool { return !signal.Ignored(sig) })}
 	var result report
-	if err := s.run(args[2:], receive[order](os.NewFile(uintptr(in), "orders"))); err != nil {
+	orders := receive[order](os.NewFile(uintptr(in), "orders"))
+	if err := s.run(args[2:], orders); err != nil {
 		result.Error = err.Error()
 	}
+	go func() {
+		for range orders { // A caller that waits to send one could not read the report.
+		}
+	}()
 	result.Outcome = s.outcome()
 	caller := os.NewFile(uintptr(out), "caller")
 	_ = json.NewEncoder(caller).Encode(result) // The next step notices if the caller is gone.
 	// SIGKILL to the whole group can look like the job's own end, and must not spare what runs in other sessions.
 	if _, err := caller.Read(make([]byte, 1)); err != nil {
-		s.family.kill()
+		s.job.kill()
 	}
 	return nil
 }
@@ -81,7 +92,7 @@ func (s *supervisor) start(args []string) error {
 	if err != nil {
 		return err
 	}
-	attributes := &os.ProcAttr{Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}, Sys: dieWithParent()}
+	attributes := &os.ProcAttr{Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}, Sys: onParentsDeath(syscall.SIGKILL)}
 	command, err := os.StartProcess(path, args, attributes)
 	if errors.Is(err, syscall.ENOEXEC) { // The shell runs a script without #!, and rejects a program for another machine.
 		command, err = os.StartProcess("/bin/sh", append([]string{"sh", "-c", `exec "$0" "$@"`, path}, args[1:]...), attributes)
@@ -90,8 +101,8 @@ func (s *supervisor) start(args []string) error {
 		return err
 	}
 	s.pid = command.Pid
-	s.session, _ = unix.Getsid(0) // This cannot fail for the own process.
-	_, _ = syscall.Setsid()       // This fails only for the leader of a group.
+	s.job = callersJob(inheritsIgnoredInterrupt)
+	_, _ = syscall.Setsid() // This fails only for the leader of a group.
 	return nil
 }
 
@@ -102,18 +113,20 @@ func (s *supervisor) run(args []string, orders <-chan order) (err error) {
 		return errNoOrders
 	}
 	s.countdown = countdown{deadline: byOwnClock(first.Deadline), grace: first.Grace}
-	s.relay.witnessed = map[syscall.Signal]time.Time{}
-	searches := adoptOrphans()
+	s.relay = newRelay()
+	becomeSubreaper()
 	signals := make(chan os.Signal, signalBuffer)
 	signal.Notify(signals, syscall.SIGCHLD)
 	if err := startCatching(signals, func() error { return s.start(args) }); err != nil {
 		return err
 	}
+	signal.Ignore(syscall.SIGPIPE) // Standard error may be a closed pipe.
 	ticks := time.Tick(checkEvery)
+	searches := time.Tick(searchEvery)
 	for !s.isFinished() {
 		s.enforce()
-		for _, sig := range s.relay.due(time.Now()) {
-			s.passOn(sig)
+		for _, d := range s.relay.due(time.Now()) {
+			s.passOn(d)
 		}
 		select {
 		case o, isOpen := <-orders:
@@ -125,9 +138,11 @@ func (s *supervisor) run(args []string, orders <-chan order) (err error) {
 				s.countdown.phase = killing
 			}
 		case sig := <-signals:
-			s.obey(order{Witnessed: sig.(syscall.Signal)})
+			s.relay.supervised[sig.(syscall.Signal)] = time.Now()
+			s.noteSignal(sig)
 		case <-searches:
-			s.family.search()
+			s.job.update()
+			s.explainWait()
 		case <-ticks:
 		}
 		s.reap()
@@ -155,11 +170,35 @@ func (s *supervisor) obey(o order) {
 		s.countdown.stop(now)
 	case o.Received != 0:
 		s.relay.held = append(s.relay.held, arrival{o.Received, now})
+		s.noteSignal(o.Received)
 	case o.Witnessed != 0:
 		s.relay.witnessed[o.Witnessed] = now
 	default:
 		s.countdown.extend(byOwnClock(o.Deadline))
 	}
+}
+
+// isEnding reports whether a signal asks the job to end.
+func (s *supervisor) isEnding(sig os.Signal) bool {
+	return slices.Contains(endingSignals, sig) && !slices.Contains(s.ignored, sig)
+}
+
+func (s *supervisor) noteSignal(sig os.Signal) {
+	if s.isEnding(sig) && time.Since(s.signalledAt) > checkEvery { // A flood of signals must not delay the orders.
+		s.job.adoptAttached()
+		s.signalledAt = time.Now()
+	}
+}
+
+// explainWait names the processes that have outlived a signal and the command, because that wait looks like a hang.
+func (s *supervisor) explainWait() {
+	if s.hasExplained || s.status == nil || s.signalledAt.IsZero() || time.Since(s.signalledAt) < explainAfter {
+		return
+	}
+	s.hasExplained = true
+	remaining := slices.DeleteFunc(slices.Clone(s.job.pids), func(pid int) bool { return !s.job.has(pid) })
+	// A write can block, and must not delay the deadline.
+	go fmt.Fprintf(os.Stderr, "thunderdb: the command has exited, but its processes %v still have the lock\n", remaining)
 }
 
 // reap collects the children that have exited, which on Linux include the command's orphaned descendants.
@@ -182,18 +221,20 @@ func (s *supervisor) isFinished() bool {
 	if s.enforced == killing && time.Since(s.killedAt) > abandonAfter {
 		return true
 	}
-	if s.status == nil || slices.ContainsFunc(s.family.pids, s.isPartOfJob) {
+	if s.status == nil || slices.ContainsFunc(s.job.pids, s.isAwaited) {
 		return false
 	}
 	// A child that forks and exits during the search is still found, because it has not been reaped.
-	return !slices.ContainsFunc(s.family.search(), s.isPartOfJob)
+	return !slices.ContainsFunc(s.job.update(), s.isAwaited)
 }
 
-// isPartOfJob reports whether a descendant exists, and is no daemon. Once the lock is being lost, daemons count too, because
-// programs such as su do their work in a new session.
-func (s *supervisor) isPartOfJob(pid int) bool {
-	session, err := unix.Getsid(pid)
-	return err == nil && (session == s.session || s.enforced != running)
+// isAwaited reports whether a descendant exists and belongs to the job. Once the lock is being lost, daemons count too.
+func (s *supervisor) isAwaited(pid int) bool {
+	if s.enforced == running {
+		return s.job.has(pid)
+	}
+	_, err := unix.Getsid(pid)
+	return err == nil
 }
 
 // enforce sends the signals that are due. It repeats SIGKILL, because a process may have forked meanwhile.
@@ -215,11 +256,19 @@ func (s *supervisor) enforce() {
 }
 
 // passOn sends a signal that asks for the end to the whole job, because a shell would leave its children running.
-func (s *supervisor) passOn(sig syscall.Signal) {
-	if slices.Contains(endingSignals, os.Signal(sig)) {
-		s.signalJob(sig)
-	} else {
-		s.signalCommand(sig)
+func (s *supervisor) passOn(d delivery) {
+	switch {
+	case d.reachedGroup && s.isEnding(d.signal):
+		for _, pid := range s.job.pids {
+			if s.job.isInOtherGroup(pid) {
+				_ = syscall.Kill(pid, d.signal) // It may have exited meanwhile.
+			}
+		}
+	case d.reachedGroup:
+	case slices.Contains(endingSignals, os.Signal(d.signal)):
+		s.signalJob(d.signal)
+	default:
+		s.signalCommand(d.signal)
 	}
 }
 
@@ -231,10 +280,10 @@ func (s *supervisor) signalCommand(sig syscall.Signal) {
 
 // signalJob signals the command and its descendants. It searches first, to omit what their signal handlers start.
 func (s *supervisor) signalJob(sig syscall.Signal) {
-	descendants := s.family.search()
+	descendants := s.job.update()
 	s.signalCommand(sig)
 	for _, pid := range descendants {
-		if pid != s.pid && s.isPartOfJob(pid) {
+		if pid != s.pid && s.isAwaited(pid) {
 			_ = syscall.Kill(pid, sig) // It may have exited meanwhile.
 		}
 	}
