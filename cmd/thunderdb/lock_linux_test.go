@@ -383,10 +383,12 @@ func TestLockSharesTheTerminal(t *testing.T) {
 func TestLockIsAJobOfItsShell(t *testing.T) {
 	n := lockNode(t)
 	shell := startOnTerminal(t, n.addr, "bash", "--norc", "--noediting", "-i")
-	shell.send(`thunderdb lock job -- sh -c 'echo token $THUNDERDB_FENCING_TOKEN; read line; echo "read $line."'` + "\n")
-	shell.await("token 1")
+	shell.send(`thunderdb lock job -- sh -c 'echo "child of $$."; read line; echo "read $line."'` + "\n")
+	command := shell.await(`child of (\d+)\.`)[0]
 	shell.send("\x1a")
 	shell.await("Stopped")
+	// The shell waits only for its own child. Until the command has stopped too, its read can take what is typed.
+	startWithPipes(t, "", "sh", "-c", "until grep -q '^State:.T' /proc/$0/status; do sleep 0.02; done", command).expectExit(0)
 
 	shell.send("thunderdb lock job -- true\n")
 	shell.await("waiting for lock")
