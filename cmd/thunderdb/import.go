@@ -172,6 +172,7 @@ func (i *importer) source(name, format string, tls tlsconn.CertFiles, stdin io.R
 		selected = i.layout.forJSON(false)
 		format = "csv"
 	}
+	selected.consent = i.consent(nil).Consent
 	return func(ctx context.Context) error {
 		in, err := openInput(name, format, selected, stdin)
 		if err != nil {

@@ -116,14 +116,20 @@ func openInput(name, format string, selected jsonSelection, stdin io.Reader) (*i
 	return in, nil
 }
 
+// heldBytes is how much of a file's records is checked before any is stored. As NDJSON, a table grows several times.
+const heldBytes = 1 << 20
+
 // checkStart reads the first records ahead, and returns any doubt about them, so that nothing is stored. It does not wait
 // for more lines of a pipe, which may be a slow stream.
 func (in *input) checkStart() error {
 	least := 1
-	if in.size >= 0 || in.unit == "record" {
+	switch {
+	case in.size >= 0:
+		least = heldBytes
+	case in.unit == "record":
 		least = headSize
 	}
-	head := make([]byte, headSize)
+	head := make([]byte, max(least, headSize))
 	rest := charset.Sticky(in.Reader)
 	n := 0
 	var err error

@@ -13,6 +13,7 @@ import (
 type jsonSelection struct {
 	jsonfile.Fields        // If it has a Key, the input is a list of any objects.
 	records         string // the path of that list, or ""
+	consent         jsonfile.Consent
 }
 
 // readJSON makes in read its JSON as NDJSON records. format is the value of --format or the file's extension. It is ""
@@ -32,7 +33,7 @@ func (in *input) readJSON(format string) error {
 	}
 	switch shape := in.shape; {
 	case in.selected.Key != nil:
-		in.selection = jsonfile.Select(in.Reader, shape, in.selected.Fields)
+		in.selection = jsonfile.Select(in.Reader, shape, in.selected.Fields, in.selected.consent)
 		in.Reader = in.selection
 	case namesContent(format):
 		in.convert(named)

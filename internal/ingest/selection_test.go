@@ -28,7 +28,7 @@ func TestRecordsWithASelectedKeyMustNotReplaceEachOther(t *testing.T) {
 
 func TestKeysAreComparedWithoutTheirEscapes(t *testing.T) {
 	t.Parallel()
-	s := jsonfile.Select(strings.NewReader(`{"id":1}`+"\n"+`{"id":"\u0031"}`), &jsonfile.Shape{}, jsonfile.Fields{Key: ingest.Column("id")})
+	s := jsonfile.Select(strings.NewReader(`{"id":1}`+"\n"+`{"id":"\u0031"}`), &jsonfile.Shape{}, jsonfile.Fields{Key: ingest.Column("id")}, jsonfile.Consent{})
 	s.RefuseRepeats()
 	if got := describe(s); !matches(got, `1: 1={"id":1} / error: record 2 would replace an earlier record with the key "1"...`) {
 		t.Error(got)

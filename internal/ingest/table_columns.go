@@ -82,6 +82,8 @@ func (t *Table) selectPair(names []string, filled int) error {
 		value = 1
 	case valueErr != nil:
 		value = 1 - key
+	case keyErr != nil && value == 0 && t.layout.ValueColumn == "" && !keyName.MatchString(names[1]):
+		return errors.New("the first column is named value, but may have the keys; import with --key-column 1 or --key-column 2")
 	case keyErr != nil, needed == 2 && key == value && t.layout.KeyColumn == "":
 		key = 1 - value
 	case needed == 2 && key == value && t.layout.ValueColumn == "":

@@ -12,7 +12,12 @@ var (
 	// keyName matches common names of a key column.
 	keyName = regexp.MustCompile(`^(?i:(.*[\s#_-])?(id|key|name|code|sku|uuid|e-?mail|user(name|id)?))$|[a-z]I[dD]$`)
 	number  = regexp.MustCompile(`^[-+]?[\d.,]*\d$`)
+	// remark matches the start of a comment that cannot be a key such as #ff0000.
+	remark = regexp.MustCompile(`^#+(\s|$)`)
 )
+
+// manyRows of numbers make a word above them stand out without other evidence, and outweigh one gap such as NA.
+const manyRows = 9
 
 func isNumber(field string) bool { return number.MatchString(field) }
 
@@ -34,30 +39,51 @@ func firstOfTable(rows []sampleRow) int {
 }
 
 // looksLikeHeader reports whether the first row names the columns of the others. Without digits, it needs a common name
-// of keys or a column that has digits in all other rows. With digits, it needs such a name and a word above numbers.
+// of keys or values, or a column that has digits in the other rows. With digits, it needs a word above numbers.
 func looksLikeHeader(rows []sampleRow) bool {
 	first := &rows[0]
 	if first.filled < 2 {
 		return false
 	}
 	if first.hasDigits() {
-		return first.hasKeyName() && standsOut(rows, isNumber)
+		return (first.hasKeyName() || len(rows) > manyRows) && standsOut(rows, isNumber)
 	}
-	return first.hasKeyName() || standsOut(rows, hasDigits)
+	return first.hasKeyName() || first.hasNames([]string{"value"}) || standsOut(rows, hasDigits)
 }
 
-// standsOut reports whether, in some column, isData holds for two or more rows below the first but not for the first.
+// standsOut reports whether, in some column, isData holds for nearly all fields below the first but not for the first.
+// It needs two such fields, and ignores empty ones.
 func standsOut(rows []sampleRow, isData func(string) bool) bool {
-	if len(rows) <= 2 {
-		return false
-	}
 	for column, name := range rows[0].names() {
-		differs := func(r sampleRow) bool { return !isData(string(r.name(column))) }
-		if name != "" && !isData(name) && !slices.ContainsFunc(rows[1:], differs) {
+		data := 0
+		others := 0
+		for _, r := range rows[1:] {
+			switch field := string(r.name(column)); {
+			case isData(field):
+				data++
+			case field != "":
+				others++
+			}
+		}
+		if name != "" && !isData(name) && data >= max(2, manyRows*others) {
 			return true
 		}
 	}
 	return false
+}
+
+// tableAbove returns the first of several rows above a header that have its width with any delimiter, or nil.
+func (t *Table) tableAbove(header *sampleRow) *sampleRow {
+	isOther := func(r sampleRow) bool {
+		return r.line >= header.line || r.filled != header.filled || r.cells() < 2 || remark.Match(r.field(0))
+	}
+	for _, delimiter := range append([]byte{t.delimiter}, Delimiters...) {
+		rows := t.sample(delimiter, SampleRows, func(r *row) bool { return r.line >= header.line })
+		if rows = slices.DeleteFunc(rows, isOther); len(rows) > 1 {
+			return &rows[0]
+		}
+	}
+	return nil
 }
 
 // laterHeader returns a row that may be the header instead of the first, or nil.

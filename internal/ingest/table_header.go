@@ -138,7 +138,7 @@ func (t *Table) useNamedHeader(rows []sampleRow) error {
 	if record < 0 && countUncommented(rows) > SampleRows {
 		record = 0
 	}
-	switch {
+	switch above := t.tableAbove(named); {
 	case record >= 0 && len(wanted) > 0:
 		return t.readHeader(&rows[record], t.headerAdvice(rows, 0)) // It fails, and says what that row lacks.
 	case record >= 0 && t.layout.Header:
@@ -146,6 +146,9 @@ func (t *Table) useNamedHeader(rows []sampleRow) error {
 	case record >= 0:
 		return Doubtf("%v looks like a header, but %v may be data; import with --header-line %d to skip the lines above the "+
 			"header, or with --header=false if all are data", &named.row, &rows[record].row, named.line)
+	case above != nil:
+		return Doubtf("the rows from %v may be data above the header; import with --header-line %d to skip them, or split the file there",
+			&above.row, named.line)
 	case len(wanted) > 0 && !t.layout.Header && !slices.ContainsFunc(wanted, isWord):
 		return Doubtf("%v may be data; import with --header if it is the header; %s", &named.row, numberAdvice)
 	}
@@ -183,7 +186,8 @@ func (t *Table) useFirstRow() error {
 	}
 	at := max(0, slices.IndexFunc(rows, func(r sampleRow) bool { return r.columns > 1 || r.err != nil }))
 	first := &rows[at]
-	if at > 0 && countNumbers(first.names()) > 0 {
+	isEvident := first.isApart || looksLikeHeader(rows[at:])
+	if at > 0 && (countNumbers(first.names()) > 0 || !isEvident) {
 		return Doubtf("%v has no delimiter, and %v may be data; import with --header-line %d if that is the header, "+
 			"or with --header=false if it is data", &rows[at-1].row, &first.row, first.line)
 	}

@@ -27,6 +27,18 @@ func TestTitlesAreSkippedIfTheyCannotBeRecords(t *testing.T) {
 	})
 }
 
+func TestRowsThatFormATableAreNoTitles(t *testing.T) {
+	t.Parallel()
+	var cases []doubtCase
+	for _, above := range []string{"#000001,c1\n#000002,c2\n", "a, 1\nb, 2\n", "a;1\nb;2\n"} {
+		cases = append(cases, doubtCase{above + "key,value\nc,3", "", "line 1", map[string]string{"--header-line 3": "4: c=3"}})
+	}
+	cases = append(cases, doubtCase{"1,a\n2,b\n\nid,name\n3,c", "--key-column 'id' --value-column 'name'", "line 1",
+		map[string]string{"--header-line 4": "5: 3=c"}})
+	checkDoubts(t, cases)
+	checkTables(t, []tableCase{{"# Prices, in euros\n# Net, by item\nkey,value\nc,3", "", "4: c=3"}})
+}
+
 func TestFirstRecordIsNotTakenForTheHeader(t *testing.T) {
 	t.Parallel()
 	var cases []tableCase
@@ -38,6 +50,7 @@ func TestFirstRecordIsNotTakenForTheHeader(t *testing.T) {
 		{"sku,\nP1,5\nP2,7", "--header", "may be a title", map[string]string{"--header-line 1": "2: P1=5 / 3: P2=7"}},
 		{"#fruit,color\napple,red", "--header", "may be a title", map[string]string{"--header-line 1": "2: apple=red"}},
 		{"price\nP1,5\nP2,7", "--header", `line 2 ("P1", "5") may be data`, nil},
+		{"Fruit\napple,red\npear,green", "--header", `line 2 ("apple", "red") may be data`, map[string]string{"--header-line 2": "3: pear=green"}},
 		{"a,1\nkey,value\nb,2", "", `line 1 ("a", "1") may be data`, map[string]string{
 			"--header-line 2": "3: b=2", "--header=false": "1: a=1 / 2: key=value / 3: b=2",
 		}},
@@ -56,6 +69,9 @@ func TestOneNamedColumnLeavesTheOtherRole(t *testing.T) {
 		{"key,price\n1,a", "--value-column 'key'", "2: a=1"},
 		{"key,value\n1,a", "--key-column 'value'", "2: a=1"},
 	})
+	checkDoubts(t, []doubtCase{{"value,label\nde,German", "--header", "the first column is named value", map[string]string{
+		"--key-column 1": "2: de=German", "--key-column 2": "2: German=de",
+	}}})
 }
 
 func TestHeaderMaySpanLines(t *testing.T) {
@@ -77,6 +93,11 @@ func TestLikelyHeaderIsNotStored(t *testing.T) {
 		}},
 		{"Stadt,Zahl\na,1\nb,2", "", "line 1", map[string]string{"--header": "2: a=1 / 3: b=2"}},
 		{"sku,price 2027\nP1,5\nP2,7", "", "line 1", map[string]string{"--header": "2: P1=5 / 3: P2=7"}},
+		{"Stadt,Zahl\na,1\nb,\nc,3", "", "line 1", map[string]string{"--header": "2: a=1 / 3: b= / 4: c=3"}},
+		{"Stadt,Zahl\na,NA\n" + strings.Repeat("b,2\n", 9), "", "line 1", nil},
+		{"Column1,Column2\n" + strings.Repeat("b,2\n", 9), "", "line 1", nil},
+		{"setting,value\ntheme,dark", "", "line 1", map[string]string{"--header": "2: theme=dark"}},
+		{"Report,2024\nid,name\n1,a\n2,b", "", "line 2", map[string]string{"--header-line 2": "3: 1=a / 4: 2=b"}},
 		{"Prices\n" + table, "", "line 2", map[string]string{"--header-line 2": "3: P1=5 / 4: P2=7"}},
 		{",price\nP1,5", "", "line 1", map[string]string{"--header-line 1": "2: P1=5"}},
 		{"a,\nb,2", "", "line 1", map[string]string{"--header=false": "1: a= / 2: b=2"}},
@@ -116,9 +137,18 @@ func TestLaterRowWithTheSelectedNamesIsADoubt(t *testing.T) {
 	})
 }
 
-func TestRowsOfNumbersAreNoHeaders(t *testing.T) {
+func TestRuleUnderTheHeaderIsSkipped(t *testing.T) {
 	t.Parallel()
 	checkTables(t, []tableCase{
+		{"| id | town |\n|----|:--:|\n| 1 | Ashby |", "--key-column 'id' --value-column 'town'", "3: 1=Ashby"},
+		{"key,value\n---,-----\na,1\n--,--", "", "3: a=1 / 4: --=--"},
+	})
+}
+
+func TestRowsWithNumbersAreNoHeaders(t *testing.T) {
+	t.Parallel()
+	checkTables(t, []tableCase{
+		{"id,state,town\n2,ID,Boise", "--key-template '{id}' --value-column 3", "2: 2=Boise"},
 		{"word,x,y\nword,1.5,-2", "--key-template '{word}' --value-column 2", "2: word=1.5"},
 		{"2026-01-01,\n2026-01-02,5", "", "1: 2026-01-01= / 2: 2026-01-02=5"},
 	})

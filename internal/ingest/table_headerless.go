@@ -44,7 +44,7 @@ func (t *Table) checkAllAreData(rows []sampleRow) error {
 	const isData = ", or with --header=false if all rows are data (or start the file with the header key,value)"
 	first := firstOfTable(rows)
 	for i := first; i < len(rows); i++ {
-		isBelowTitle := i == first+1 && !rows[first].hasDigits() && rows[i].hasKeyName() && standsOut(rows[i:], hasDigits)
+		isBelowTitle := i == first+1 && !rows[i].hasDigits() && rows[i].hasKeyName() && standsOut(rows[i:], hasDigits)
 		mayStartTable := i == first || rows[i].isApart || isBelowTitle
 		if !mayStartTable || !looksLikeHeader(rows[i:]) {
 			continue

@@ -1,9 +1,11 @@
 package ingest
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // This file recognizes headers among the rows of data, as in joined files.
@@ -27,17 +29,18 @@ func (t *Table) readJoinedHeader() error {
 	return nil
 }
 
-// checkForHeader returns errNoRecord if the current row repeats the header, and a doubt if it may be another one.
+// checkForHeader returns errNoRecord if the current row repeats or underlines the header, and a doubt if it may be another one.
 func (t *Table) checkForHeader(startsFile bool) error {
 	r := &t.row
 	h := &t.header
 	isRepeat := h.line > 0 && r.equals(h.names)
-	if isRepeat && slices.ContainsFunc(h.names, isWord) {
+	isUnderline := h.line > 0 && r.line == h.line+1 && !bytes.ContainsFunc(r.text, isNotRule) && bytes.Contains(r.text, []byte("---"))
+	if isUnderline || isRepeat && slices.ContainsFunc(h.names, isWord) {
 		return errNoRecord
 	}
 	hasSelected := h.selected != nil && r.hasNames(h.selected)
-	if hasSelected && 2*countNumbers(r.names()) > r.columns && countNumbers(h.names) == 0 {
-		return nil // One of its fields merely equals a name.
+	if hasSelected && h.isCoincidence(r) {
+		return nil
 	}
 	mayBeHeader := isRepeat || hasSelected || startsFile && h.line > 0 && !r.hasDigits()
 	hasAllNames := hasSelected && len(h.names) > 1 && r.hasNames(h.names)
@@ -57,4 +60,17 @@ func (t *Table) checkForHeader(startsFile bool) error {
 		ifHeader = fmt.Sprintf("import with --header-line %d if it is the header, ", r.line)
 	}
 	return Doubtf("%v looks like a header; %s%s, or import with %s if it is data", r, ifHeader, split, ifData)
+}
+
+// isNotRule reports whether a character cannot be in the line below a header, as in Markdown.
+func isNotRule(c rune) bool { return !strings.ContainsRune("-: ", c) }
+
+// isCoincidence reports whether a row that has the selected names is data all the same, like 2,ID,Boise below id,state,town.
+func (h *header) isCoincidence(r *row) bool {
+	if 2*countNumbers(r.names()) > r.columns && countNumbers(h.names) == 0 {
+		return true
+	}
+	column := slices.IndexFunc(h.names, func(name string) bool { return strings.EqualFold(name, h.selected[0]) })
+	isElsewhere := column >= 0 && !strings.EqualFold(string(r.name(column)), h.selected[0])
+	return len(h.selected) == 1 && isElsewhere && r.hasDigits()
 }

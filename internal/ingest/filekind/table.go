@@ -22,10 +22,15 @@ var (
 	openField = regexp.MustCompile(`(^|[,;|])"([^"]|"")*$`)
 	// typicalText matches a line with a key such as user:1 or app.port, or with a value in brackets.
 	typicalText = regexp.MustCompile(`^\S*(\pL([\d:/_]|[.-]\d|\.\pL)| [\[{(])`)
+	// idHeader matches a header of TSV such as database clients print.
+	idHeader = regexp.MustCompile(`^(?i:(\w+_)?(id|uuid|sku))\t\D+$`)
 )
 
-// isTableHeader reports whether a line names the columns key and value, or declares a delimiter.
+// isTableHeader reports whether a line names the columns key and value or an ID, or declares a delimiter.
 func isTableHeader(line string) bool {
+	if idHeader.MatchString(line) {
+		return true
+	}
 	line = strings.Join(strings.Fields(strings.ReplaceAll(strings.ToLower(line), "\t", ";")), "")
 	switch strings.ReplaceAll(line, `"`, "") {
 	case "key,value", "key;value", "value,key", "value;key", "sep=,", "sep=;":

@@ -32,6 +32,7 @@ func TestTableIsNotSilentlyReadAsText(t *testing.T) {
 			"All people\nAda Lovelace,1815\nAlan Kay,1940\nAlan Turing,1912\n",
 			"52.5,13.4 Berlin\n48.9,2.4 Paris\n",
 			"Key\tValue\na\t1\n",
+			"user_id\tname\n1\tAda\n",
 		},
 		"text": {
 			"greeting hello, world\n",
@@ -41,6 +42,8 @@ func TestTableIsNotSilentlyReadAsText(t *testing.T) {
 			"a {\"x\":1,\"y\":2}\n",
 			"a \"x\",\"y\"\n",
 			"\"a\" 1\n",
+			"name\tAda\n",
+			"id\t7\n",
 			"Paris,France\t1\nRome,Italy\t2\n",
 			"a 1\nb,2\nc 3\n",
 		},

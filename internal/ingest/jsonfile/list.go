@@ -16,8 +16,9 @@ var errNoObject = errors.New("expected a JSON object")
 
 // objectLines selects fields from one JSON object on each line.
 type objectLines struct {
-	lines  *ingest.Lines
-	fields Fields
+	lines    *ingest.Lines
+	fields   Fields
+	isExport bool // the objects are records, whose metadata must not be lost
 
 	// The current object. Its memory is reused.
 	compact bytes.Buffer
@@ -33,7 +34,14 @@ func (l *objectLines) next(r *ingest.Record) error {
 	if err != nil {
 		return err
 	}
-	return ingest.BadLine(l.convert(line, r))
+	if err := l.convert(line, r); err != nil {
+		return ingest.BadLine(err)
+	}
+	if l.isExport && l.object.hasMetadata() && l.object.isRecord() {
+		return ingest.Doubtf("record %d keeps its TTL, database and type only if no key is selected; to select fields without those, "+
+			"pass --skip-unsupported", r.Line)
+	}
+	return nil
 }
 
 // convert fills r from one object. It passes strings on undecoded, so that the node sees any invalid escape.
@@ -75,7 +83,8 @@ type Fields struct {
 }
 
 // Select returns the records that the fields select from the objects of JSON that has a shape.
-func Select(input io.Reader, shape *Shape, fields Fields) *ingest.Selection {
+func Select(input io.Reader, shape *Shape, fields Fields, c Consent) *ingest.Selection {
 	objects := &objectLines{lines: ingest.NewLines(shape.Lines(input, ingest.MaxRecordBytes), nil, ingest.MaxRecordBytes), fields: fields}
+	objects.isExport = shape.Sample.StartsWithRecord() && !c.SkipUnsupported
 	return ingest.NewSelection(objects.lines, objects.next)
 }

@@ -16,7 +16,7 @@ import (
 
 func selectObjects(in, records string, fields Fields) *ingest.Selection {
 	shape, input := DetectShape(iotest.OneByteReader(strings.NewReader(in)), ShapeOptions{Records: records, AnyObjects: true})
-	return Select(input, shape, fields)
+	return Select(input, shape, fields, Consent{})
 }
 
 var lists = []struct{ in, value, want, wantErr string }{
@@ -149,7 +149,7 @@ func BenchmarkSelect(b *testing.B) {
 	objects := strings.Repeat(`{"id":12345,"name":"Ada Lovelace","town":{"name":"London"},"born":1815}`+"\n", 10000)
 	fields := Fields{Key: ingesttest.Template(b, "users/{id}")}
 	for b.Loop() {
-		if _, err := io.Copy(io.Discard, Select(strings.NewReader(objects), &Shape{}, fields)); err != nil {
+		if _, err := io.Copy(io.Discard, Select(strings.NewReader(objects), &Shape{}, fields, Consent{})); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -89,9 +89,12 @@ func (s Sample) StartsWithRecord() bool {
 
 // IsExport reports whether the objects are records that hold more than a plain key and value.
 func (s Sample) IsExport() bool {
-	return s.StartsWithRecord() && slices.ContainsFunc(s, func(o object) bool {
-		return o.has("key_b64", "value_b64", "content_type", "expires", "ttl", "db", "elements")
-	})
+	return s.StartsWithRecord() && slices.ContainsFunc(s, object.hasMetadata)
+}
+
+// hasMetadata reports whether the object, as a record, holds more than a plain key and value.
+func (o object) hasMetadata() bool {
+	return o.has("key_b64", "value_b64", "content_type", "expires", "ttl", "db", "elements")
 }
 
 // Fields lists the fields of the first object, which must exist.
