@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
@@ -145,6 +146,46 @@ func TestImportMovesOnIfItMayNotProbe(t *testing.T) {
 			importAll(t, newClient(t, client.Options{}, onlyBulk(rejectAndStayOpen), onlyBulk(majorityNode)))
 		})
 	}
+}
+
+func TestImportWaitsLittleForASilentNodeOnceAnotherHasAnswered(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes := transport(func(r *http.Request) (*http.Response, error) {
+			if r.URL.Hostname() == "silent.invalid" {
+				<-r.Context().Done()
+				return nil, r.Context().Err()
+			}
+			resp := answer(r, http.StatusOK)
+			resp.Body = io.NopCloser(strings.NewReader(`{"done":true}`))
+			if r.URL.Path == "/v1/imports" { // The probe's key has lost its replicas.
+				resp = answer(r, http.StatusServiceUnavailable, "Content-Type", "application/problem+json")
+				resp.Body = io.NopCloser(strings.NewReader(`{"status":503,"code":"unavailable"}`))
+			}
+			return resp, nil
+		})
+		c := newClient(t, client.Options{HTTP: &http.Client{Transport: nodes}}, "alive.invalid", "silent.invalid")
+		start := time.Now()
+		_, err := c.Import(t.Context(), client.Text, strings.NewReader("a 1\n"), nil)
+		if waited := time.Since(start); err != nil || waited > time.Second {
+			t.Errorf("got %v after %v, want success within a second", err, waited)
+		}
+	})
+}
+
+func TestImportSendsSmallRequestsIfAGatewayDropsTheProbe(t *testing.T) {
+	t.Parallel()
+	gateway := serveAt(t, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path != "/v1/bulk":
+			panic(http.ErrAbortHandler)
+		case r.ContentLength < 0:
+			w.WriteHeader(http.StatusLengthRequired)
+		default:
+			majorityNode(w, r)
+		}
+	})
+	importAll(t, newClient(t, client.Options{}, gateway))
 }
 
 func TestRejectedAttemptTakesNoInputFromTheNext(t *testing.T) {

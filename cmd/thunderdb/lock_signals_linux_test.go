@@ -83,7 +83,7 @@ func TestLockIsNotKeptForADaemon(t *testing.T) {
 // The worker of su, for example, has its own session.
 func TestLockIsKeptForASessionWhoseParentASignalHasEnded(t *testing.T) {
 	n := lockNode(t)
-	const script = `setsid -w sh -c 'trap "echo got TERM." TERM; echo "child of $PPID."; until read line; do :; done'; :`
+	const script = `setsid -w sh -c 'trap "echo got TERM." TERM; echo "child of $PPID."; read line || read line'; :`
 	p := startLock(t, n.addr, "job", "--", "sh", "-c", script)
 	command := p.await(`child of (\d+)\.`)[0]
 	p.cmd.Process.Signal(syscall.SIGTERM)
