@@ -121,7 +121,12 @@ func TestWatchDoesNotStartWithoutAMajority(t *testing.T) {
 }
 
 // rejectAndStayOpen answers 503 without asking to close the connection, as HAProxy does.
-func rejectAndStayOpen(w http.ResponseWriter, _ *http.Request) {
+func rejectAndStayOpen(w http.ResponseWriter, r *http.Request) {
+	if r.ContentLength >= 0 { // The client may send its next request on this connection, which then needs an answer too.
+		io.Copy(io.Discard, r.Body)
+		refuse(w, "unavailable", "")
+		return
+	}
 	conn, _, _ := http.NewResponseController(w).Hijack()
 	defer conn.Close()
 	io.WriteString(conn, "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/problem+json\r\nContent-Length: 2\r\n\r\n{}")
