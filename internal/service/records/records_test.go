@@ -323,7 +323,7 @@ func FuzzCSV(f *testing.F) {
 		r.FieldsPerRecord = -1
 		for i := 0; ; i++ {
 			record, err := r.Read()
-			emptyRow := len(record) > 1 && strings.Join(record, "") == ""
+			emptyRow := strings.Join(record, "") == ""
 			if err == nil && emptyRow {
 				i--
 				continue
