@@ -115,11 +115,8 @@ func laterHeader(rows []sampleRow) *sampleRow {
 // templateFlag returns a value of --key-template for a header, for a shell.
 func templateFlag(names []string) string {
 	name := names[max(0, slices.IndexFunc(names, keyName.MatchString))]
-	if !plainColumn.MatchString(name) {
+	if !IsPlainName(name) {
 		name = "COLUMN"
 	}
 	return "'{" + name + "}'"
 }
-
-// plainColumn matches names that need no escaping in a template or a shell's quotes.
-var plainColumn = regexp.MustCompile(`^[\pL\d_ .-]{1,80}$`)

@@ -3,7 +3,6 @@ package jsonfile
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -118,9 +117,6 @@ func (o object) describe() string {
 	return ingest.QuoteNames(len(o), func(i int) string { return string(o[i].name) })
 }
 
-// plainName matches names that need no escaping in a suggested template.
-var plainName = regexp.MustCompile(`^[\pL\d_$@.-]{1,80}$`)
-
 // appendKey appends the object's key as the content of a JSON string. A number keeps its spelling. Strings stay
 // undecoded, so that the node sees any invalid escape.
 func (o object) appendKey(key []byte, t *ingest.Template) ([]byte, error) {
@@ -136,7 +132,7 @@ func (o object) appendKey(key []byte, t *ingest.Template) ([]byte, error) {
 			return append(key, value...), nil
 		}
 		err = fmt.Errorf("field %q is %.32s, but a key must be a string or a number", name, value)
-		if inner := parseObject(nil, value); len(inner) > 0 && plainName.MatchString(name+string(inner[0].name)) {
+		if inner := parseObject(nil, value); len(inner) > 0 && ingest.IsPlainName(name+string(inner[0].name)) {
 			err = fmt.Errorf("%w; reach into it with --key-template '{%s.%s}'", err, name, inner[0].name)
 		}
 		return nil, err
