@@ -11,7 +11,7 @@ import (
 var (
 	// keyName matches common names of a key column.
 	keyName = regexp.MustCompile(`^(?i:(.*[\s#_-])?(id|key|name|code|sku|uuid|e-?mail|user(name|id)?))$|[a-z]I[dD]$`)
-	number  = regexp.MustCompile(`^[-+]?[\d.,]*\d$`)
+	number  = regexp.MustCompile(`^[-+]?[\d.,]*\d%?$`)
 	// remark matches the start of a comment that cannot be a key such as #ff0000.
 	remark = regexp.MustCompile(`^#+(\s|$)`)
 )

@@ -96,6 +96,7 @@ func TestLikelyHeaderIsNotStored(t *testing.T) {
 		{"Stadt,Zahl\na,1\nb,\nc,3", "", "line 1", map[string]string{"--header": "2: a=1 / 3: b= / 4: c=3"}},
 		{"Stadt,Zahl\na,NA\n" + strings.Repeat("b,2\n", 9), "", "line 1", nil},
 		{"Column1,Column2\n" + strings.Repeat("b,2\n", 9), "", "line 1", nil},
+		{"name,share 2027\na,1.5%\nb,2%", "", "line 1", nil},
 		{"setting,value\ntheme,dark", "", "line 1", map[string]string{"--header": "2: theme=dark"}},
 		{"Report,2024\nid,name\n1,a\n2,b", "", "line 2", map[string]string{"--header-line 2": "3: 1=a / 4: 2=b"}},
 		{"Prices\n" + table, "", "line 2", map[string]string{"--header-line 2": "3: P1=5 / 4: P2=7"}},
