@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 )
 
 // Table reads keys and values from CSV and TSV. It detects what its Layout leaves open from the first rows. If the
@@ -154,11 +155,21 @@ func (t *Table) checkColumns() error {
 		return nil
 	}
 	for column := range r.filled {
-		if column != c.key && column != c.value && len(r.field(column)) > 0 {
+		if column != c.key && column != c.value && len(r.field(column)) > 0 && !t.isRowNumber(column) {
 			return t.droppedDoubt(column)
 		}
 	}
 	return nil
+}
+
+// isRowNumber reports whether a field of the current row only counts the records from 0 or 1, in a first column without a
+// name. pandas and R write such a column.
+func (t *Table) isRowNumber(column int) bool {
+	if column > 0 || len(t.header.names) == 0 || t.header.names[0] != "" {
+		return false
+	}
+	n, err := strconv.ParseInt(string(t.row.field(0)), 10, 64)
+	return err == nil && (n == t.records || n == t.records+1)
 }
 
 // droppedDoubt describes a field of the current row that is neither the key nor the value.

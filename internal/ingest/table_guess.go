@@ -72,15 +72,19 @@ func standsOut(rows []sampleRow, isData func(string) bool) bool {
 	return false
 }
 
-// tableAbove returns the first of several rows above a header that have its width with any delimiter, or nil.
+// tableAbove returns the first row of a table above a header, with any delimiter, or nil. Two rows of the header's
+// width are a table, and so are three of another width.
 func (t *Table) tableAbove(header *sampleRow) *sampleRow {
-	isOther := func(r sampleRow) bool {
-		return r.line >= header.line || r.filled != header.filled || r.cells() < 2 || remark.Match(r.field(0))
-	}
 	for _, delimiter := range append([]byte{t.delimiter}, Delimiters...) {
-		rows := t.sample(delimiter, SampleRows, func(r *row) bool { return r.line >= header.line })
-		if rows = slices.DeleteFunc(rows, isOther); len(rows) > 1 {
-			return &rows[0]
+		byWidth := map[int][]sampleRow{}
+		for _, r := range t.sample(delimiter, SampleRows, func(r *row) bool { return r.line >= header.line }) {
+			if r.line >= header.line || r.cells() < 2 || remark.Match(r.field(0)) {
+				continue
+			}
+			byWidth[r.filled] = append(byWidth[r.filled], r)
+			if rows := byWidth[r.filled]; len(rows) == 3 || len(rows) == 2 && r.filled == header.filled {
+				return &rows[0]
+			}
 		}
 	}
 	return nil

@@ -35,8 +35,14 @@ func TestRowsThatFormATableAreNoTitles(t *testing.T) {
 	}
 	cases = append(cases, doubtCase{"1,a\n2,b\n\nid,name\n3,c", "--key-column 'id' --value-column 'name'", "line 1",
 		map[string]string{"--header-line 4": "5: 3=c"}})
+	cases = append(cases, doubtCase{"user,name,town\n1,a,x\n2,b,y\n\nid,name\n3,c", "--key-template '{id}' --value-column 2", "line 1",
+		map[string]string{"--header-line 5": "6: 3=c"}})
 	checkDoubts(t, cases)
-	checkTables(t, []tableCase{{"# Prices, in euros\n# Net, by item\nkey,value\nc,3", "", "4: c=3"}})
+	checkTables(t, []tableCase{
+		{"# Prices, in euros\n# Net, by item\nkey,value\nc,3", "", "4: c=3"},
+		{"Source,Census\nUpdated,2026\n\nid,a,b\n1,x,y", "--key-template '{id}' --value-column 2", "5: 1=x"},
+		{"#TYPE System.Object\r\nFruit,Color\r\napple,red", "--header", "3: apple=red"},
+	})
 }
 
 func TestFirstRecordIsNotTakenForTheHeader(t *testing.T) {
@@ -142,6 +148,7 @@ func TestRuleUnderTheHeaderIsSkipped(t *testing.T) {
 	t.Parallel()
 	checkTables(t, []tableCase{
 		{"| id | town |\n|----|:--:|\n| 1 | Ashby |", "--key-column 'id' --value-column 'town'", "3: 1=Ashby"},
+		{" key | value \n-----+-------\n a   | 1", "", "3: a=1"},
 		{"key,value\n---,-----\na,1\n--,--", "", "3: a=1 / 4: --=--"},
 	})
 }
@@ -149,6 +156,7 @@ func TestRuleUnderTheHeaderIsSkipped(t *testing.T) {
 func TestRowsWithNumbersAreNoHeaders(t *testing.T) {
 	t.Parallel()
 	checkTables(t, []tableCase{
+		{"id,name,people\nID,Idaho,2", "--key-template '{id}' --value-column 2", "2: ID=Idaho"},
 		{"id,state,town\n2,ID,Boise", "--key-template '{id}' --value-column 3", "2: 2=Boise"},
 		{"word,x,y\nword,1.5,-2", "--key-template '{word}' --value-column 2", "2: word=1.5"},
 		{"2026-01-01,\n2026-01-02,5", "", "1: 2026-01-01= / 2: 2026-01-02=5"},

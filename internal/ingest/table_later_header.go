@@ -46,7 +46,7 @@ func (t *Table) checkForHeader(startsFile bool) error {
 	hasAllNames := hasSelected && len(h.names) > 1 && r.hasNames(h.names)
 	const split = "split the file there if it starts another table"
 	if hasAllNames {
-		return Doubtf("%v has all names of the header in another order; %s", r, split)
+		return Doubtf("%v has all names of the header, but other columns; %s", r, split)
 	}
 	if !mayBeHeader || t.layout.HeaderLine > 0 {
 		return nil
@@ -63,7 +63,7 @@ func (t *Table) checkForHeader(startsFile bool) error {
 }
 
 // isNotRule reports whether a character cannot be in the line below a header, as in Markdown.
-func isNotRule(c rune) bool { return !strings.ContainsRune("-: ", c) }
+func isNotRule(c rune) bool { return !strings.ContainsRune("-+: ", c) }
 
 // isCoincidence reports whether a row that has the selected names is data all the same, like 2,ID,Boise below id,state,town.
 func (h *header) isCoincidence(r *row) bool {
@@ -71,6 +71,6 @@ func (h *header) isCoincidence(r *row) bool {
 		return true
 	}
 	column := slices.IndexFunc(h.names, func(name string) bool { return strings.EqualFold(name, h.selected[0]) })
-	isElsewhere := column >= 0 && !strings.EqualFold(string(r.name(column)), h.selected[0])
-	return len(h.selected) == 1 && isElsewhere && r.hasDigits()
+	differsInPlaceOrCase := column >= 0 && string(r.name(column)) != h.names[column]
+	return len(h.selected) == 1 && differsInPlaceOrCase && r.hasDigits()
 }

@@ -210,11 +210,13 @@ func TestNoColumnIsDroppedUnlessTheValueIsSelected(t *testing.T) {
 	t.Parallel()
 	checkTables(t, []tableCase{
 		{"key,value,note\na,1,", "", "2: a=1"},
+		{",key,value\n0,a,1\n1,b,2", "", "2: a=1 / 3: b=2"},
+		{"\"\",\"key\",\"value\"\n\"1\",\"a\",1\n\"2\",\"b\",2", "", "2: a=1 / 3: b=2"},
 		{"1,a,m", "--key-column 2 --value-column 3", "1: a=m"},
 	})
 	checkDoubts(t, []doubtCase{
 		{"key,value,ttl\na,1,\nb,2,60", "", `line 3 has data in column "ttl"`, map[string]string{"--value-column 2": "2: a=1 / 3: b=2"}},
-		{",key,value\n0,a,1", "", "line 2 has data in column 1", map[string]string{"--value-column 3": "2: a=1"}},
+		{",key,value\n7,a,1", "", "line 2 has data in column 1", map[string]string{"--value-column 3": "2: a=1"}},
 		{"id,value,unit\n1,5,kg", "--key-column 'id'", `"unit"`, map[string]string{"--value-column 2": "2: 1=5"}},
 		{"a1,1,\nb2,2,x", "", "found 3 columns; select two with --key-column and --value-column", nil},
 	})

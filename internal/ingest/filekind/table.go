@@ -22,15 +22,12 @@ var (
 	openField = regexp.MustCompile(`(^|[,;|])"([^"]|"")*$`)
 	// typicalText matches a line with a key such as user:1 or app.port, or with a value in brackets.
 	typicalText = regexp.MustCompile(`^\S*(\pL([\d:/_]|[.-]\d|\.\pL)| [\[{(])`)
-	// idHeader matches a header of TSV such as database clients print.
-	idHeader = regexp.MustCompile(`^(?i:(\w+_)?(id|uuid|sku))\t\D+$`)
+	// idTable matches the first two rows of TSV such as database clients print: a header, and a key with a digit.
+	idTable = regexp.MustCompile(`^((?i:(\w+_)?(id|uuid|sku))|\w+Id)\t[^\d\n]+\n[^\s\d]*\d\S*\t`)
 )
 
-// isTableHeader reports whether a line names the columns key and value or an ID, or declares a delimiter.
+// isTableHeader reports whether a line names the columns key and value, or declares a delimiter.
 func isTableHeader(line string) bool {
-	if idHeader.MatchString(line) {
-		return true
-	}
 	line = strings.Join(strings.Fields(strings.ReplaceAll(strings.ToLower(line), "\t", ";")), "")
 	switch strings.ReplaceAll(line, `"`, "") {
 	case "key,value", "key;value", "value,key", "value;key", "sep=,", "sep=;":
@@ -42,7 +39,7 @@ func isTableHeader(line string) bool {
 // mayBeTable reports whether the input could be a table. It consumes no line.
 func mayBeTable(l *ingest.Lines) bool {
 	rows := firstRows(l)
-	if len(rows) > 0 && isTableHeader(rows[0]) {
+	if len(rows) > 0 && isTableHeader(rows[0]) || len(rows) > 1 && idTable.MatchString(rows[0]+"\n"+rows[1]) {
 		return true
 	}
 	return strings.ContainsFunc(ingest.Delimiters, func(delimiter rune) bool { return areDelimited(rows, delimiter) })

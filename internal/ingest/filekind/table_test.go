@@ -44,6 +44,8 @@ func TestTableIsNotSilentlyReadAsText(t *testing.T) {
 			"\"a\" 1\n",
 			"name\tAda\n",
 			"id\t7\n",
+			"client_id\tmyapp\nclient_secret\ts3cret\n",
+			"id\tIndonesian\nit\tItalian\n",
 			"Paris,France\t1\nRome,Italy\t2\n",
 			"a 1\nb,2\nc 3\n",
 		},
