@@ -186,7 +186,7 @@ func (t *Table) useFirstRow() error {
 	}
 	at := max(0, slices.IndexFunc(rows, func(r sampleRow) bool { return r.columns > 1 || r.err != nil }))
 	first := &rows[at]
-	isEvident := first.isApart || rows[0].isComment || looksLikeHeader(rows[at:])
+	isEvident := first.isApart || at > 0 && rows[at-1].isComment || looksLikeHeader(rows[at:])
 	if at > 0 && (countNumbers(first.names()) > 0 || !isEvident) {
 		return Doubtf("%v has no delimiter, and %v may be data; import with --header-line %d if that is the header, "+
 			"or with --header=false if it is data", &rows[at-1].row, &first.row, first.line)

@@ -56,6 +56,7 @@ func TestFirstRecordIsNotTakenForTheHeader(t *testing.T) {
 		{"sku,\nP1,5\nP2,7", "--header", "may be a title", map[string]string{"--header-line 1": "2: P1=5 / 3: P2=7"}},
 		{"#fruit,color\napple,red", "--header", "may be a title", map[string]string{"--header-line 1": "2: apple=red"}},
 		{"price\nP1,5\nP2,7", "--header", `line 2 ("P1", "5") may be data`, nil},
+		{"# note\nFruit\napple,red\npear,green", "--header", `line 3 ("apple", "red") may be data`, nil},
 		{"Fruit\napple,red\npear,green", "--header", `line 2 ("apple", "red") may be data`, map[string]string{"--header-line 2": "3: pear=green"}},
 		{"a,1\nkey,value\nb,2", "", `line 1 ("a", "1") may be data`, map[string]string{
 			"--header-line 2": "3: b=2", "--header=false": "1: a=1 / 2: key=value / 3: b=2",
@@ -136,6 +137,7 @@ func TestLaterRowWithTheSelectedNamesIsADoubt(t *testing.T) {
 		{"Date,May,\n,,\nDate,Sales,Staff\n1,2,3", "--key-template '{date}'", "line 3", map[string]string{
 			"--header-line 3": `4: 1={"Date":"1","Sales":"2","Staff":"3"}`,
 		}},
+		{"id,name\n1,a\nID,name2\n2,b", "--key-template '{id}'", "line 3", nil},
 		{"id,state\nID,Idaho", "--key-column 'id'", "line 2", map[string]string{"--header-line 1": "2: ID=Idaho"}},
 		{"0,1\n5,6\n0,1", "--header", "line 3", map[string]string{"--header-line 1": "2: 5=6 / 3: 0=1"}},
 		{"sku,price\nP1,5\n\ufeffcode,cost\nP2,7", "--header", "line 3", nil},

@@ -46,7 +46,7 @@ func (t *Table) checkForHeader(startsFile bool) error {
 	hasAllNames := hasSelected && len(h.names) > 1 && r.hasNames(h.names)
 	const split = "split the file there if it starts another table"
 	if hasAllNames {
-		return Doubtf("%v has all names of the header, but other columns; %s", r, split)
+		return Doubtf("%v has all names of the header, in another order or among further ones; %s", r, split)
 	}
 	if !mayBeHeader || t.layout.HeaderLine > 0 {
 		return nil
@@ -71,6 +71,13 @@ func (h *header) isCoincidence(r *row) bool {
 		return true
 	}
 	column := slices.IndexFunc(h.names, func(name string) bool { return strings.EqualFold(name, h.selected[0]) })
-	differsInPlaceOrCase := column >= 0 && string(r.name(column)) != h.names[column]
-	return len(h.selected) == 1 && differsInPlaceOrCase && r.hasDigits()
+	if len(h.selected) > 1 || column < 0 {
+		return false
+	}
+	field := string(r.name(column))
+	if !strings.EqualFold(field, h.names[column]) {
+		return r.hasDigits()
+	}
+	// In its own column, the name needs another letter case and a number beside it, as in ID,Idaho,2.
+	return field != h.names[column] && countNumbers(r.names()) > 0
 }
