@@ -37,6 +37,6 @@
 //     top of a node, such as internal/txn and internal/watch.
 //   - level.go checks feature levels, and serves the migration of older stores.
 //
-// Other features are in packages under internal, such as keyspace (exported by keyspace.go), bulk (load.go),
+// Other features are in packages under internal, such as listing (exported by keyspace.go), bulk (load.go),
 // admin and recovery (admin.go), and monitor (status.go).
 package node

@@ -5,7 +5,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/keyspace"
+	"github.com/thunderdb/thunderdb/node/internal/keycount"
+	"github.com/thunderdb/thunderdb/node/internal/listing"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -16,13 +17,13 @@ const AllDatabases = namespace.All
 
 type (
 	// ListRequest asks for a page of the cluster's live keys.
-	ListRequest = keyspace.ListRequest
+	ListRequest = listing.ListRequest
 	// Page is a page of a listing.
-	Page = keyspace.Page
+	Page = listing.Page
 	// Listed is one key of a listing.
-	Listed = keyspace.Listed
+	Listed = listing.Listed
 	// KeyCount is the size of a database.
-	KeyCount = keyspace.KeyCount
+	KeyCount = keycount.KeyCount
 )
 
 // Order is the order of a listing.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/keyspace"
+	"github.com/thunderdb/thunderdb/node/internal/listing"
 	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -85,7 +85,7 @@ func TestListHasEachKeyOnce(t *testing.T) {
 func TestCursorsKeepToThePrefix(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	ops := make([]kv.Op, (keyspace.MaxListRounds+1)*replica.ScanMax)
+	ops := make([]kv.Op, (listing.MaxListRounds+1)*replica.ScanMax)
 	for i := range ops {
 		ops[i] = kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: fmt.Appendf(nil, "%c/%d", 'a'+i%2*2, i)}}
 	}

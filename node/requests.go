@@ -24,10 +24,10 @@ func (r requests) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
 	return results
 }
 
-// HasExecutor implements [keyspace.Reader].
+// HasExecutor implements [listing.Reader].
 func (r requests) HasExecutor() bool { return r.n.layer != nil }
 
-// ReadClaimed implements [keyspace.Reader].
+// ReadClaimed implements [listing.Reader].
 func (r requests) ReadClaimed(ctx context.Context, keys ...[]byte) []kv.Result {
 	ops := make([]kv.Op, len(keys))
 	results := make([]kv.Result, len(keys))

@@ -5,13 +5,13 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/node/internal/census"
-	"github.com/thunderdb/thunderdb/node/internal/keyspace"
+	"github.com/thunderdb/thunderdb/node/internal/keycount"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 )
 
-func newSlotCounter(n *Node) keyspace.SlotCounter {
+func newSlotCounter(n *Node) keycount.SlotCounter {
 	call := member.CallOf[census.SlotRequest, census.SlotCounts](census.SlotQuestion, n.replica.Answers()[census.SlotQuestion])
-	return keyspace.SlotCounter{Self: &n.self, Claims: requests{n}, Call: call}
+	return keycount.SlotCounter{Self: &n.self, Claims: requests{n}, Call: call}
 }
 
 // CountSlots returns the exact number of keys of database 0 in a range of hash slots. It is meant for small

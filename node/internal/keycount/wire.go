@@ -1,0 +1,77 @@
+package keycount
+
+import (
+	"context"
+	"encoding/binary"
+
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/node/internal/census"
+	"github.com/thunderdb/thunderdb/node/internal/replica"
+)
+
+// A replica's tallies are most of the cost of a count, so they travel in a compact form that has about a third of the
+// size. For each tally, it has:
+//
+//	uvarint    how much partition*namespace.Databases+database has grown since the last tally
+//	uvarint    Keys
+//	uvarint    Expiring
+//	4 bytes    Hash, little-endian
+
+type countRequest struct {
+	replica.CountRequest
+	// Compact and Partial are always true. Release 0.13.0 needs them to answer in the compact form, and to report
+	// damaged partitions instead of failing.
+	Compact bool `json:"compact,omitempty"`
+	Partial bool `json:"partial,omitempty"`
+}
+
+// countAnswer has its tallies in Compact instead of Encoded.
+type countAnswer struct {
+	replica.CountAnswer
+	Compact []byte `json:"compact,omitempty"`
+}
+
+// answerCount returns the counts of this node's replica.
+func answerCount(ctx context.Context, r *replica.Replica, req countRequest) (countAnswer, error) {
+	counts, err := r.Count(ctx, req.CountRequest)
+	answer := countAnswer{CountAnswer: counts}
+	answer.compact()
+	return answer, err
+}
+
+// compact moves the tallies from Encoded to Compact.
+func (a *countAnswer) compact() {
+	out := make([]byte, 0, len(a.Encoded)/2)
+	previous := 0
+	a.Each(func(partition, db int, t census.Tally) {
+		cell := partition*namespace.Databases + db
+		out = binary.AppendUvarint(out, uint64(cell-previous))
+		out = binary.AppendUvarint(out, uint64(t.Keys))
+		out = binary.AppendUvarint(out, uint64(t.Expiring))
+		out = binary.LittleEndian.AppendUint32(out, t.Hash)
+		previous = cell
+	})
+	a.Compact = out
+	a.Encoded = nil
+}
+
+// eachTally visits the tallies, and reports whether they are well-formed.
+func (a *countAnswer) eachTally(visit func(partition, db int, t census.Tally)) bool {
+	const hashBytes = 4
+	var cell uint64
+	for rest := a.Compact; len(rest) > 0; rest = rest[hashBytes:] {
+		var fields [3]uint64
+		for i := range fields {
+			field, size := binary.Uvarint(rest)
+			if size <= 0 || len(rest) < size+hashBytes {
+				return false
+			}
+			fields[i] = field
+			rest = rest[size:]
+		}
+		cell += fields[0]
+		t := census.Tally{Keys: int32(fields[1]), Expiring: int32(fields[2]), Hash: binary.LittleEndian.Uint32(rest)}
+		visit(int(cell/namespace.Databases), int(cell%namespace.Databases), t)
+	}
+	return true
+}

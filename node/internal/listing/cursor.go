@@ -1,0 +1,68 @@
+package listing
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// place is the position of a listing in the order of (partition, key). It includes its key.
+type place struct {
+	partition int
+	key       []byte
+}
+
+func placeOf(e *peer.ScanEntry) place { return place{e.Partition, e.Key} }
+
+func (a place) compare(b place) int {
+	return cmp.Or(cmp.Compare(a.partition, b.partition), bytes.Compare(a.key, b.key))
+}
+
+// seek returns the first place from a on that is in the ranges. A cursor is made of it, and so
+// reveals nothing about other keys.
+func (a place) seek(ranges kv.Ranges) place {
+	if key, ok := ranges.Seek(a.key); ok {
+		return place{a.partition, key}
+	}
+	return place{partition: a.partition + 1}
+}
+
+// position returns a place as an integer, rounded down. The start of a partition is its number.
+func (a place) position(order peer.ScanOrder) uint64 {
+	if order != peer.ByHash || len(a.key) < peer.ScanHashSize {
+		return uint64(a.partition)
+	}
+	return uint64(binary.BigEndian.Uint32(a.key))*ring.MaxPartitions + uint64(a.partition)
+}
+
+// start returns where an unsorted page starts.
+func (l *listing) start(partitions int) (place, error) {
+	if l.Cursor != "" {
+		return parseCursor(l.Cursor, partitions)
+	}
+	at := place{partition: min(max(l.From, int(l.Position%ring.MaxPartitions)), partitions)}
+	if l.Order == peer.ByHash {
+		at.key = binary.BigEndian.AppendUint32(nil, uint32(l.Position/ring.MaxPartitions))
+	}
+	return at, nil
+}
+
+// cursor encodes a place. Any node accepts the result.
+func (a place) cursor() string { return namespace.FormatCursor(a.partition, a.key) }
+
+func parseCursor(text string, partitions int) (place, error) {
+	if text == "" {
+		return place{}, nil
+	}
+	partition, key, ok := namespace.ParseCursor(text, partitions)
+	if !ok {
+		return place{}, fmt.Errorf("%q: %w", text, ErrBadCursor)
+	}
+	return place{partition, key}, nil
+}
