@@ -10,12 +10,14 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// A scan of several partitions first asks the store's key index, and then reads only the keys that it names:
+// A scan of several partitions first asks the store's key index, which describes most entries. It reads only the
+// others, and the values that it sends:
 //
 //   - A sorted page reads the first keys of its ranges until it is full. The key after those is its bound.
 //   - Any other page is ordered by partition, so it needs all keys of its ranges. If there are too many, it seeks
@@ -75,10 +77,10 @@ func (r *Replica) collectByIndex(ctx context.Context, c *collector, scanner kv.S
 // collectSorted looks up the keys of the index in their order, until the page is full. It takes a few from the index at a time,
 // so that the store can prefetch them.
 func (c *collector) collectSorted(ctx context.Context) error {
-	var keys [][]byte
+	keys := make([]indexedKey, 0, min(sortedBatch, max(0, c.req.Limit)+1))
 	var failed error
-	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, func(key []byte) bool {
-		keys = append(keys, bytes.Clone(key))
+	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, derived.Ascending, func(head *derived.KeyHead) bool {
+		keys = append(keys, keepHead(head, kv.Partition(head.Key, c.partitions)))
 		if len(keys) < sortedBatch && c.examined+len(keys) <= c.req.Limit {
 			return true
 		}
@@ -93,23 +95,53 @@ func (c *collector) collectSorted(ctx context.Context) error {
 }
 
 // lookUpSorted adds the entries of keys to a sorted page. If the page fills up, the next key becomes its bound.
-func (c *collector) lookUpSorted(ctx context.Context, keys [][]byte) error {
-	c.upcoming = lookupQueue{keys: keys}
-	for _, key := range keys {
+func (c *collector) lookUpSorted(ctx context.Context, keys []indexedKey) error {
+	c.upcoming = lookupQueue{}
+	c.queue(keys)
+	for i := range keys {
+		key := &keys[i]
 		exhausted := c.examined >= c.req.Limit || c.size.reaches(c.values.limit) || time.Since(c.began) > scanPatience
 		if exhausted && c.examined > 0 {
-			c.page.Bound = key
+			c.page.Bound = key.Key
 			return nil
 		}
-		c.prefetchNext(ctx)
-		c.examined++
-		if p := kv.Partition(key, c.partitions); c.isRequested(p, key) {
-			if err := cmp.Or(c.lookUp(ctx, p, key), ctx.Err()); err != nil {
+		if c.isRequested(key.partition, key.Key) {
+			if err := cmp.Or(c.addIndexed(ctx, key), ctx.Err()); err != nil {
 				return err
 			}
 		}
+		c.examined++
 	}
 	return nil
+}
+
+// indexedKey is a key that a page has taken from the index.
+type indexedKey struct {
+	derived.KeyHead
+	partition int
+}
+
+// keepHead copies a head, so that it stays valid after the index has moved on.
+func keepHead(head *derived.KeyHead, partition int) indexedKey {
+	kept := indexedKey{KeyHead: *head, partition: partition}
+	kept.Key = bytes.Clone(head.Key)
+	return kept
+}
+
+// needsLookup reports whether the page needs more of an entry than the index has described.
+func (c *collector) needsLookup(key *indexedKey) bool {
+	needsValue := key.Size > 0 && c.values.sends(key.partition)
+	return !key.Known || needsValue
+}
+
+// lookUp calls visit with a key's entry and the size of its value, unless it has no entry.
+func (c *collector) lookUp(ctx context.Context, key *indexedKey, visit func(e *kv.Entry, size int)) error {
+	if !c.needsLookup(key) {
+		visit(&key.Entry, key.Size)
+		return nil
+	}
+	c.prefetchNext(ctx)
+	return c.keyIndex.Lookup(ctx, key.Key, c.values.sends(key.partition), visit)
 }
 
 // isRequested reports whether a key is in the requested partitions, and not before the request's start.
@@ -120,14 +152,14 @@ func (c *collector) isRequested(p int, key []byte) bool {
 	return p > c.req.Partition && p < c.req.Until
 }
 
-// lookUp adds a key's entry to the page, unless it has none or was flushed.
-func (c *collector) lookUp(ctx context.Context, p int, key []byte) error {
-	return c.keyIndex.Lookup(ctx, key, c.values.sends(p), func(e *kv.Entry, size int) {
+// addIndexed adds a key's entry to the page, unless it has none or was flushed.
+func (c *collector) addIndexed(ctx context.Context, key *indexedKey) error {
+	return c.lookUp(ctx, key, func(e *kv.Entry, size int) {
 		if c.flushed.Covers(e.Key, e.Version) {
 			c.leftover = true
 			return
 		}
-		c.add(p, e.Key, e, size)
+		c.add(key.partition, e.Key, e, size)
 	})
 }
 
@@ -142,16 +174,16 @@ func (r *Replica) locate(ctx context.Context, c *collector) *locatedKeys {
 	if remembered.Load() == fingerprint {
 		return nil
 	}
-	found := &locatedKeys{byPartition: map[int][][]byte{}, until: c.req.Until}
-	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, func(key []byte) bool {
+	found := &locatedKeys{byPartition: map[int][]indexedKey{}, until: c.req.Until}
+	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, derived.Ascending, func(head *derived.KeyHead) bool {
 		if keysLeft == 0 || found.bytes >= max(minLocatedBytes, c.req.Bytes) {
 			remembered.Store(fingerprint)
 			found = nil
 			return false
 		}
 		keysLeft--
-		if p := kv.Partition(key, r.partitions); p < found.until && p >= c.req.Partition {
-			found.add(p, key)
+		if p := kv.Partition(head.Key, r.partitions); p < found.until && p >= c.req.Partition {
+			found.add(keepHead(head, p))
 			found.trim(&c.req)
 		}
 		return true
@@ -173,15 +205,15 @@ func (c *collector) listsNamesInFolder() bool {
 
 // locatedKeys has all requested keys of the partitions before until, sorted within each partition.
 type locatedKeys struct {
-	byPartition  map[int][][]byte
+	byPartition  map[int][]indexedKey
 	until        int
 	count, bytes int
 }
 
-func (l *locatedKeys) add(p int, key []byte) {
-	l.byPartition[p] = append(l.byPartition[p], bytes.Clone(key))
+func (l *locatedKeys) add(key indexedKey) {
+	l.byPartition[key.partition] = append(l.byPartition[key.partition], key)
 	l.count++
-	l.bytes += len(key) + EntryOverhead
+	l.bytes += len(key.Key) + EntryOverhead
 }
 
 // trim drops the last partitions for as long as the others fill the page. The first one does not count, because the
@@ -192,7 +224,7 @@ func (l *locatedKeys) trim(req *peer.ScanRequest) {
 		l.until--
 		for _, key := range l.byPartition[l.until] {
 			l.count--
-			l.bytes -= len(key) + EntryOverhead
+			l.bytes -= len(key.Key) + EntryOverhead
 		}
 		delete(l.byPartition, l.until)
 	}
@@ -201,12 +233,13 @@ func (l *locatedKeys) trim(req *peer.ScanRequest) {
 // lookUpRange looks up each located key of a partition that is in [from, end), and passes its entry to visit.
 func (c *collector) lookUpRange(ctx context.Context, p int, from, end []byte, visit visitor) error {
 	more := true
-	for _, key := range c.located.byPartition[p] {
-		if bytes.Compare(key, from) < 0 || !kv.Before(key, end) {
+	keys := c.located.byPartition[p]
+	for i := range keys {
+		key := &keys[i]
+		if bytes.Compare(key.Key, from) < 0 || !kv.Before(key.Key, end) {
 			continue
 		}
-		c.prefetchNext(ctx)
-		err := c.keyIndex.Lookup(ctx, key, c.values.sends(p), func(e *kv.Entry, size int) { more = visit(e, size) })
+		err := c.lookUp(ctx, key, func(e *kv.Entry, size int) { more = visit(e, size) })
 		if err != nil || !more {
 			return err
 		}
