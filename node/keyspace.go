@@ -34,6 +34,9 @@ const (
 	ByPartition = peer.ByPartition
 	// ByKey sorts the keys of a database bytewise. Except on the disk store, each page visits every partition.
 	ByKey = peer.ByKey
+	// ByKeyDescending is the reverse of ByKey. Except on the disk store, each page also reads all selected keys of a few
+	// partitions.
+	ByKeyDescending = peer.ByKeyDescending
 	// ByPosition gives every key a position below 2^48, from which any node can continue. Keys that
 	// share a position are adjacent. Each page costs a scan of the partitions that it touches.
 	ByPosition = peer.ByHash

@@ -3,12 +3,12 @@ package service
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -28,14 +28,15 @@ const (
 	levelCursorMark = "."
 )
 
-// Level is a page of the keys and folders directly below a prefix. Each list is sorted.
+// Level is a page of the keys and folders directly below a prefix. Each list is in the order of the listing.
 type Level struct {
 	node.Page
 	Folders [][]byte // Each ends with a separator.
 }
 
 // DescribeLevel is a sorted [Session.Describe] in which a folder replaces all keys that have a separator after
-// req.Prefix. Folders count toward req.Limit. No separator may be empty.
+// req.Prefix. Folders count toward req.Limit. No separator may be empty. Any req.Order but node.ByKeyDescending
+// means node.ByKey.
 func (s *Session) DescribeLevel(req node.ListRequest, separators [][]byte) (Level, error) {
 	lister := levelLister{source: s.node.List, prefix: req.Prefix, separators: separators, limit: req.Limit}
 	switch {
@@ -46,7 +47,9 @@ func (s *Session) DescribeLevel(req node.ListRequest, separators [][]byte) (Leve
 	default:
 		lister.minKeys = minIndexedKeys
 	}
-	req.Order = node.ByKey
+	if !req.Order.Sorted() {
+		req.Order = node.ByKey
+	}
 	req.Limit += lister.minKeys // This reserves memory for the keys that are listed and left out.
 	page, err := s.describe(lister.page, req)
 
@@ -88,6 +91,7 @@ func (l *levelLister) page(ctx context.Context, req node.ListRequest) (page node
 	if err := resumeLevel(&req); err != nil {
 		return node.Page{}, err
 	}
+	direction := req.Order.Direction()
 	size := 0
 	req.Limit = l.minKeys
 	ctx = timelimit.WithSoftLimit(ctx, levelPatience)
@@ -98,23 +102,25 @@ func (l *levelLister) page(ctx context.Context, req node.ListRequest) (page node
 		}
 		before := len(page.Entries)
 		for _, e := range listed.Entries {
-			if bytes.Compare(e.Key, req.Start) < 0 { // It is in the folder that was just added.
+			if !direction.IsAfter(e.Key, boundOf(&req)) { // It is in the folder that was just added.
 				continue
 			}
 			if len(page.Entries) == l.limit || size >= req.Bytes {
-				page.Cursor = levelCursor(e.Key, "")
+				page.Cursor = levelCursor(direction, direction.BoundBefore(e.Key), "")
 				return page, nil
 			}
-			folder := l.folderOf(e.Key)
-			if folder != nil {
+			isLastFolder := false
+			if folder := l.folderOf(e.Key); folder != nil {
 				e = node.Listed{Entry: kv.Entry{Key: folder}, DB: e.DB}
-				req.Start = kv.PrefixRange(folder).End
+				_, afterFolder := direction.Bounds(kv.PrefixRange(folder))
+				isLastFolder = len(afterFolder) == 0
+				skipTo(&req, afterFolder)
 			}
 			e.Key = bytes.Clone(e.Key) // Otherwise each entry could keep a replica's whole reply in memory.
 			e.Value = bytes.Clone(e.Value)
 			page.Entries = append(page.Entries, e)
 			size += len(e.Key) + len(e.Value) + listedBytes
-			if isLastFolder := folder != nil && len(req.Start) == 0; isLastFolder {
+			if isLastFolder {
 				page.Complete = true
 				return page, nil
 			}
@@ -125,7 +131,7 @@ func (l *levelLister) page(ctx context.Context, req node.ListRequest) (page node
 		}
 		req.Cursor = listed.Cursor
 		if timelimit.SoftLimitPassed(ctx) {
-			page.Cursor = levelCursor(req.Start, req.Cursor)
+			page.Cursor = levelCursor(direction, boundOf(&req), req.Cursor)
 			return page, nil
 		}
 		// Listings grow while they find mostly plain keys. One more entry than fits shows whether the page is the last.
@@ -134,25 +140,39 @@ func (l *levelLister) page(ctx context.Context, req node.ListRequest) (page node
 	}
 }
 
-// levelCursor encodes the key before which all is listed, and the cursor of the last sorted listing, which may be further.
-func levelCursor(start []byte, sortedCursor string) string {
-	return levelCursorMark + base64.RawURLEncoding.EncodeToString(start) + levelCursorMark + sortedCursor
+// boundOf returns the bound at which a request's range begins, in the request's direction.
+func boundOf(req *node.ListRequest) []byte {
+	bound, _ := req.Order.Direction().Bounds(kv.Range{Start: req.Start, End: req.End})
+	return bound
 }
 
-// resumeLevel turns a request with a level's cursor into that of the next sorted listing. It never widens the range.
+// skipTo removes the keys before a bound from a request's range. It never widens the range.
+func skipTo(req *node.ListRequest, bound []byte) {
+	rest := kv.Range{Start: req.Start, End: req.End}.Intersect(req.Order.Direction().From(bound))
+	req.Start = rest.Start
+	req.End = rest.End
+}
+
+// levelCursor encodes the bound before which all is listed, and the cursor of the last sorted listing, which may be further.
+func levelCursor(direction derived.Direction, bound []byte, sortedCursor string) string {
+	return levelCursorMark + direction.FormatBound(bound) + levelCursorMark + sortedCursor
+}
+
+// resumeLevel turns a request with a level's cursor into that of the next sorted listing.
 func resumeLevel(req *node.ListRequest) error {
 	if req.Cursor == "" {
 		return nil
 	}
 	text, isLevel := strings.CutPrefix(req.Cursor, levelCursorMark)
 	encoded, sortedCursor, hasBoth := strings.Cut(text, levelCursorMark)
-	start, err := base64.RawURLEncoding.DecodeString(encoded)
-	if !isLevel || !hasBoth || err != nil {
+	if !isLevel || !hasBoth {
 		return fmt.Errorf("%q is not from a listing with a separator: %w", req.Cursor, node.ErrBadCursor)
 	}
-	if bytes.Compare(start, req.Start) > 0 {
-		req.Start = start
+	bound, err := req.Order.Direction().ParseBound(encoded)
+	if err != nil {
+		return fmt.Errorf("%q: %w: %w", req.Cursor, node.ErrBadCursor, err)
 	}
+	skipTo(req, bound)
 	req.Cursor = sortedCursor
 	return nil
 }

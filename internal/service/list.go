@@ -58,7 +58,7 @@ func (s *Session) ListInAnyOrder(req node.ListRequest) (node.Page, error) {
 
 // anyOrderPage is the [PageSource] of ListInAnyOrder. It continues past deleted keys for unsortedPatience.
 func (s *Service) anyOrderPage(ctx context.Context, req node.ListRequest) (node.Page, error) {
-	if req.Order == node.ByKey {
+	if req.Order.Sorted() {
 		return s.node.List(ctx, req)
 	}
 	ctx = timelimit.WithSoftLimit(ctx, unsortedPatience)

@@ -2,8 +2,12 @@ package peer
 
 import (
 	"crypto/rand"
+	"errors"
+	"fmt"
 	"net/http"
 	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // Releases up to 0.13.0 cannot encrypt a connection without certificates, so connections with them stay in plaintext.
@@ -23,3 +27,23 @@ func newChallenge() string { return canEncrypt + rand.Text() }
 func needsPlaintext(h http.Header) bool {
 	return !strings.HasPrefix(h.Get(headerChallenge), canEncrypt)
 }
+
+// explainRefusedOrder replaces the error with which 0.13.0 answers a scan ByKeyDescending. That release calls the
+// request malformed, and has no error code for that. Any other error is returned as it is.
+func (c *Client) explainRefusedOrder(order ScanOrder, err error) error {
+	remote, isRemote := errors.AsType[*remoteError](err)
+	if order == ByKeyDescending && isRemote && remote.text == errMalformed.Error() {
+		return noReverseError{member: c.name}
+	}
+	return err
+}
+
+// noReverseError is the error for a member that cannot scan ByKeyDescending. It matches feature.ErrDisabled, because
+// retrying does not help before an upgrade.
+type noReverseError struct{ member string }
+
+func (e noReverseError) Error() string {
+	return fmt.Sprintf("%s: the member runs 0.13.0, which cannot list keys in reverse; upgrade it", e.member)
+}
+
+func (noReverseError) Unwrap() error { return feature.ErrDisabled }

@@ -72,7 +72,7 @@ func decodeScanRequest(body []byte) (ScanRequest, error) {
 		for range min(d.count(2), maxScanList) {
 			req.Ranges = append(req.Ranges, kv.Range{Start: d.bytes(), End: d.bytes()})
 		}
-		if req.Order > ByHash || len(req.Ranges) == 0 {
+		if req.Order > ByKeyDescending || len(req.Ranges) == 0 {
 			d.Fail()
 		}
 	}

@@ -1,6 +1,10 @@
 package peer
 
-import "github.com/cespare/xxhash/v2"
+import (
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/thunderdb/thunderdb/internal/store/derived"
+)
 
 // ScanOrder selects which entries a scan returns first. Its values are part of the protocol.
 type ScanOrder uint8
@@ -14,7 +18,20 @@ const (
 	// ByHash orders entries by partition and then by [ScanHash], so that a cursor fits in an integer. Every key in
 	// From, NextFrom and the entries is prefixed with its big-endian hash.
 	ByHash ScanOrder = 2
+	// ByKeyDescending is ByKey for the largest keys.
+	ByKeyDescending ScanOrder = 3
 )
+
+// Sorted reports whether the order is that of the keys, in either direction.
+func (o ScanOrder) Sorted() bool { return o == ByKey || o == ByKeyDescending }
+
+// Direction returns the direction in which the order sorts keys.
+func (o ScanOrder) Direction() derived.Direction {
+	if o == ByKeyDescending {
+		return derived.Descending
+	}
+	return derived.Ascending
+}
 
 // ScanHashSize is the length of an encoded ScanHash.
 const ScanHashSize = 4

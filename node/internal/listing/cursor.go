@@ -5,7 +5,9 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"strings"
 
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -60,9 +62,33 @@ func parseCursor(text string, partitions int) (place, error) {
 	if text == "" {
 		return place{}, nil
 	}
+	if strings.HasPrefix(text, namespace.SortedCursor) {
+		return place{}, fmt.Errorf("%q is from a sorted listing, and this one is unsorted: %w", text, ErrBadCursor)
+	}
 	partition, key, ok := namespace.ParseCursor(text, partitions)
 	if !ok {
 		return place{}, fmt.Errorf("%q: %w", text, ErrBadCursor)
 	}
 	return place{partition, key}, nil
+}
+
+// sortedCursor encodes the bound at which a sorted listing continues. Any node accepts the result.
+func sortedCursor(direction derived.Direction, bound []byte) string {
+	return namespace.SortedCursor + direction.FormatBound(bound)
+}
+
+// parseSortedCursor returns the bound of a cursor, which is empty for the first page.
+func parseSortedCursor(direction derived.Direction, cursor string) ([]byte, error) {
+	if cursor == "" {
+		return nil, nil
+	}
+	text, isSorted := strings.CutPrefix(cursor, namespace.SortedCursor)
+	if !isSorted {
+		return nil, fmt.Errorf("%q is not from a sorted listing: %w", cursor, ErrBadCursor)
+	}
+	bound, err := direction.ParseBound(text)
+	if err != nil {
+		return nil, fmt.Errorf("%q: %w: %w", cursor, ErrBadCursor, err)
+	}
+	return bound, nil
 }

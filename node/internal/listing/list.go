@@ -108,7 +108,7 @@ func (ls *Lister) page(ctx context.Context, req ListRequest, internal bool) (Pag
 		return Page{Complete: err == nil}, err
 	}
 	l := listing{ListRequest: req, ranges: ranges}
-	if req.Order == peer.ByKey {
+	if req.Order.Sorted() {
 		return ls.sortedPage(ctx, s, l)
 	}
 	return ls.unsortedPage(ctx, s, &l)

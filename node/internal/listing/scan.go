@@ -22,7 +22,7 @@ const (
 type scanned struct {
 	entries []peer.ScanEntry // the newest of each key before next and bound, by partition and key
 	next    place
-	bound   []byte // the lowest peer.ScanPage.Bound
+	bound   []byte // the earliest peer.ScanPage.Bound
 	release func() // returns the entries' memory to the budget
 }
 
@@ -55,13 +55,13 @@ func (ls *Lister) newScanRequest(s *topology.State, from place, l *listing, want
 func (ls *Lister) entriesToAsk(l *listing, want int, share float64) int {
 	entries := min(replica.ScanMax, 5*want/4)
 	switch {
-	case l.Order == peer.ByKey && derived.KeyIndexOf(ls.Store) != nil:
+	case l.Order.Sorted() && derived.KeyIndexOf(ls.Store) != nil:
 		// The other members probably have an index too, so another round is cheap.
 		if share == 1 {
 			return entries
 		}
 		return min(entries, heldAmong(want, share))
-	case l.Order == peer.ByKey:
+	case l.Order.Sorted():
 		return heldAmong(max(scanMin, entries), share)
 	case l.Order == peer.ByPartition && want >= scanMin/4:
 		return entries // Another round is only a seek, and asks for at least scanMin if this one finds nothing.

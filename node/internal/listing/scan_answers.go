@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -121,21 +120,21 @@ func (h *scanAnswers) awaitsValues() bool {
 // merge combines the members' pages.
 func (h *scanAnswers) merge(l *listing) (scanned, error) {
 	out := scanned{next: h.covered()}
+	direction := l.Order.Direction()
 	var flushed replica.FlushTimes
 	total := 0
 	for _, page := range h.pages {
 		total += len(page.Entries)
 		flushed.Merge(page.Flushed)
-		if len(page.Bound) > 0 && kv.Before(page.Bound, out.bound) {
-			out.bound = page.Bound
-		}
+		out.bound = direction.Earlier(out.bound, page.Bound)
 	}
 	out.entries = make([]peer.ScanEntry, 0, total)
 	for i, page := range h.pages {
 		for _, e := range page.Entries {
 			key := l.Order.Key(e.Key)
 			current := slices.Contains(h.s.Read.Replicas(e.Partition), i) // not left over from a rebalance
-			if current && l.ranges.Contains(key) && kv.Before(key, out.bound) && !flushed.Covers(key, e.Version) {
+			isInPage := l.ranges.Contains(key) && direction.IsBefore(key, out.bound)
+			if current && isInPage && !flushed.Covers(key, e.Version) {
 				out.entries = append(out.entries, e)
 			}
 		}

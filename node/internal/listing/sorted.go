@@ -1,49 +1,46 @@
 package listing
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"encoding/base64"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// Keys are sorted only within a partition. For a sorted page, each member returns its smallest keys
-// of all partitions, and a bound below which it has left none out. The page ends at the lowest bound.
-
-const sortedCursor = namespace.SortedCursor
+// Keys are sorted only within a partition. For a sorted page, each member returns its first keys of all partitions, in
+// the listing's direction, and a bound before which it has left none out. The page ends at the earliest bound.
 
 func (ls *Lister) sortedPage(ctx context.Context, s *topology.State, l listing) (Page, error) {
-	text, ok := strings.CutPrefix(cmp.Or(l.Cursor, sortedCursor), sortedCursor)
-	from, err := base64.RawURLEncoding.DecodeString(text)
-	if !ok || err != nil {
-		return Page{}, fmt.Errorf("%q is not from a sorted listing: %w", l.Cursor, ErrBadCursor)
+	direction := l.Order.Direction()
+	from, err := parseSortedCursor(direction, l.Cursor)
+	if err != nil {
+		return Page{}, err
 	}
 	var page Page
-	began, now, size := time.Now(), ls.Now(), 0
+	began := time.Now()
+	now := ls.Now()
+	size := 0
 	full := func() bool { return len(page.Entries) >= l.Limit || size >= l.Bytes }
 	isLate := false
 	for want := l.Limit + 1; ; {
-		if l.ranges = l.ranges.Intersect(kv.Range{Start: from}); len(l.ranges) == 0 {
+		l.ranges = l.ranges.Intersect(direction.From(from))
+		if len(l.ranges) == 0 {
 			page.Complete = true
 			return page, nil
 		}
 		if full() || isLate {
-			page.Cursor = sortedCursor + base64.RawURLEncoding.EncodeToString(l.ranges[0].Start)
+			next, _ := direction.Bounds(kv.Range{Start: l.ranges[0].Start, End: l.ranges[len(l.ranges)-1].End})
+			page.Cursor = sortedCursor(direction, next)
 			return page, nil
 		}
 		var found []peer.ScanEntry
-		if found, from, err = ls.smallest(ctx, s, l, want); err != nil {
+		found, from, err = ls.firstEntries(ctx, s, l, want)
+		if err != nil {
 			return Page{}, err
 		}
 		before := len(page.Entries)
@@ -52,7 +49,7 @@ func (ls *Lister) sortedPage(ctx context.Context, s *topology.State, l listing) 
 				continue
 			}
 			if full() {
-				from = e.Key
+				from = direction.BoundBefore(e.Key)
 				break
 			}
 			page.Entries = append(page.Entries, l.listed(&e))
@@ -70,26 +67,26 @@ func (ls *Lister) sortedPage(ctx context.Context, s *topology.State, l listing) 
 	}
 }
 
-// smallest returns the newest entries of about want keys, sorted, or fewer if they fill a page. They are all the keys
-// below bound, which is empty if there are no more.
-func (ls *Lister) smallest(ctx context.Context, s *topology.State, l listing, want int) (all []peer.ScanEntry, bound []byte, err error) {
+// firstEntries returns the newest entries of about want keys, in the listing's order, or fewer if they fill a page. They
+// are all the keys before bound, which is empty if there are no more.
+func (ls *Lister) firstEntries(ctx context.Context, s *topology.State, l listing, want int) (all []peer.ScanEntry, bound []byte, err error) {
+	direction := l.Order.Direction()
 	for at := (place{}); at.partition < s.Ring.Partitions() && len(l.ranges) > 0; {
 		got, err := ls.scanMembers(ctx, s, &l, ls.newScanRequest(s, at, &l, want, l.Bytes))
 		if err != nil {
 			return nil, nil, err
 		}
 		at = got.next
-		if len(got.bound) > 0 {
-			bound = got.bound
-		}
-		all = slices.DeleteFunc(append(all, got.entries...), func(e peer.ScanEntry) bool { return !kv.Before(e.Key, bound) })
-		slices.SortFunc(all, func(a, b peer.ScanEntry) int { return bytes.Compare(a.Key, b.Key) })
+		bound = direction.Earlier(bound, got.bound)
+		all = append(all, got.entries...)
+		all = slices.DeleteFunc(all, func(e peer.ScanEntry) bool { return !direction.IsBefore(e.Key, bound) })
+		slices.SortFunc(all, func(a, b peer.ScanEntry) int { return direction.Compare(a.Key, b.Key) })
 		fitting := countFitting(all, l.Bytes, func(e *peer.ScanEntry) *kv.Entry { return &e.Entry })
 		if keep := min(fitting, max(want, scanMin)); len(all) > keep {
-			bound = all[keep].Key
+			bound = direction.BoundBefore(all[keep].Key)
 			all = slices.Delete(all, keep, len(all))
 		}
-		l.ranges = l.ranges.Intersect(kv.Range{End: bound})
+		l.ranges = l.ranges.Intersect(direction.Until(bound))
 		got.release()
 	}
 	return all, bound, nil

@@ -2,13 +2,11 @@ package listing
 
 import (
 	"cmp"
-	"encoding/base64"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/replica"
-	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // countFitting returns how many of the first entries belong in a page of limit bytes, or of maxBytes if there is
@@ -25,7 +23,7 @@ func countFitting[E any](entries []E, limit int, entryOf func(*E) *kv.Entry) int
 	return count
 }
 
-// trim leaves the entries beyond req.Bytes and req.Limit to the next page. The order must be ByPartition or ByKey.
+// trim leaves the entries beyond req.Bytes and req.Limit to the next page. The order must not be ByHash.
 func (p *Page) trim(req *ListRequest) {
 	keep := countFitting(p.Entries, req.Bytes, func(e *Listed) *kv.Entry { return &e.Entry })
 	if req.Limit > 0 {
@@ -37,8 +35,9 @@ func (p *Page) trim(req *ListRequest) {
 	next := p.Entries[keep]
 	key := namespace.ID(next.DB).Key(next.Key)
 	*p = Page{Entries: slices.Delete(p.Entries, keep, len(p.Entries))}
-	if req.Order == peer.ByKey {
-		p.Cursor = sortedCursor + base64.RawURLEncoding.EncodeToString(key)
+	if req.Order.Sorted() {
+		direction := req.Order.Direction()
+		p.Cursor = sortedCursor(direction, direction.BoundBefore(key))
 		return
 	}
 	p.Position = next.Position

@@ -2,11 +2,11 @@ package listing
 
 import (
 	"context"
-	"encoding/base64"
 	"slices"
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
+	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -29,8 +29,9 @@ func TestValuesOfClaimedKeysShortenThePage(t *testing.T) {
 	t.Parallel()
 	next := namespace.ID(2).Key([]byte{3})
 	for order, cursor := range map[peer.ScanOrder]string{
-		peer.ByPartition: place{30, next}.cursor(),
-		peer.ByKey:       sortedCursor + base64.RawURLEncoding.EncodeToString(next),
+		peer.ByPartition:     place{30, next}.cursor(),
+		peer.ByKey:           sortedCursor(derived.Ascending, next),
+		peer.ByKeyDescending: sortedCursor(derived.Descending, slices.Concat(next, []byte{0})),
 	} {
 		page := Page{Complete: true}
 		for i := range 60 {

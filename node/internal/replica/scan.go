@@ -62,8 +62,8 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest, read *ring.Rin
 		c.page.NextPartition = req.Until
 		c.page.NextFrom = nil
 	}
-	if c.req.Order == peer.ByKey {
-		c.keepSmallest()
+	if c.req.Order.Sorted() {
+		c.keepFirst()
 		slices.SortFunc(c.page.Entries, func(a, b peer.ScanEntry) int {
 			if a.Partition != b.Partition {
 				return a.Partition - b.Partition
@@ -104,7 +104,7 @@ type collector struct {
 	flushed  *FlushTimes
 	leftover bool // The scan has skipped a flushed entry.
 	began    time.Time
-	// unsorted is the index of the first entry that keepSmallest may reorder or drop. sortKey is a scratch buffer
+	// unsorted is the index of the first entry that keepFirst may reorder or drop. sortKey is a scratch buffer
 	// for the hash-prefixed keys of peer.ByHash.
 	unsorted int
 	sortKey  []byte
@@ -187,9 +187,13 @@ func (c *collector) stop(partition int, key []byte) {
 // partition adds a partition's entries to the page.
 func (c *collector) partition(ctx context.Context, scanner kv.Scanner, p int, from []byte) error {
 	switch c.req.Order {
-	case peer.ByKey:
-		err := c.walk(ctx, scanner, p, from, func(e *kv.Entry, size int) bool { return c.offer(p, e.Key, e, size) })
-		c.req.Ranges = c.req.Ranges.Intersect(kv.Range{End: c.page.Bound})
+	case peer.ByKey, peer.ByKeyDescending:
+		direction := c.req.Order.Direction()
+		err := c.walk(ctx, scanner, p, from, func(e *kv.Entry, size int) bool {
+			isInPage := c.offer(p, e.Key, e, size)
+			return isInPage || direction == derived.Descending // A store scans upward, so the first keys are still to come.
+		})
+		c.req.Ranges = c.req.Ranges.Intersect(direction.Until(c.page.Bound))
 		return err
 	case peer.ByHash:
 		c.unsorted = len(c.page.Entries)
@@ -200,7 +204,7 @@ func (c *collector) partition(ctx context.Context, scanner kv.Scanner, p int, fr
 			}
 			return true
 		})
-		c.keepSmallest()
+		c.keepFirst()
 		if c.page.Bound != nil {
 			c.stop(p, c.page.Bound)
 			c.page.Bound = nil
@@ -249,27 +253,28 @@ func (c *collector) visit(partition int, e *kv.Entry, size int) bool {
 	return true
 }
 
-// offer adds an entry to a sorted page, from which smaller keys may later displace it. It returns false if key is
-// at or beyond the page's bound.
+// offer adds an entry to a sorted page, from which earlier keys may later displace it. It returns false if key is
+// beyond the page's bound.
 func (c *collector) offer(partition int, key []byte, e *kv.Entry, size int) bool {
-	if !kv.Before(key, c.page.Bound) {
+	if !c.req.Order.Direction().IsBefore(key, c.page.Bound) {
 		return false
 	}
 	c.add(partition, key, e, size)
 	if len(c.page.Entries) > 2*c.req.Limit || c.size.exceeds(c.values.limit.plus(c.values.limit)) {
-		c.keepSmallest()
+		c.keepFirst()
 	}
 	return true
 }
 
-// keepSmallest sorts the offered entries, and drops the largest keys until the page fits its limits. The last key
-// dropped becomes the page's bound.
-func (c *collector) keepSmallest() {
+// keepFirst sorts the offered entries, and drops the last keys until the page fits its limits. The page's bound
+// is before the keys that it has dropped.
+func (c *collector) keepFirst() {
+	direction := c.req.Order.Direction()
 	all := c.page.Entries
-	slices.SortFunc(all[c.unsorted:], func(a, b peer.ScanEntry) int { return bytes.Compare(a.Key, b.Key) })
+	slices.SortFunc(all[c.unsorted:], func(a, b peer.ScanEntry) int { return direction.Compare(a.Key, b.Key) })
 	for len(all) > max(1, c.unsorted) && (len(all) > c.req.Limit || c.size.exceeds(c.values.limit)) {
 		last := &all[len(all)-1]
-		c.page.Bound = last.Key
+		c.page.Bound = direction.BoundBefore(last.Key)
 		c.size = c.size.minus(c.values.sizeOf(last.Partition, last.Key, last.Size))
 		*last = peer.ScanEntry{} // The array must not keep the value in memory.
 		all = all[:len(all)-1]

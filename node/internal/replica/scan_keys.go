@@ -19,7 +19,7 @@ import (
 // A scan of several partitions first asks the store's key index, which describes most entries. It reads only the
 // others, and the values that it sends:
 //
-//   - A sorted page reads the first keys of its ranges until it is full. The key after those is its bound.
+//   - A sorted page reads the first keys of its ranges in its direction, until it is full. Its bound is before the next key.
 //   - Any other page is ordered by partition, so it needs all keys of its ranges. If there are too many, it seeks
 //     in each partition instead. Enough of those seeks then find a key.
 
@@ -57,9 +57,10 @@ func (w *wideRanges) slot(fingerprint uint64) *atomic.Uint64 { return &w[fingerp
 
 // collectByIndex fills the page, through the key index if that helps.
 func (r *Replica) collectByIndex(ctx context.Context, c *collector, scanner kv.Scanner) error {
+	isInStoredOrder := c.req.Until <= c.req.Partition+1 && c.req.Order.Direction() == derived.Ascending
 	switch {
-	case c.keyIndex == nil, c.req.Until <= c.req.Partition+1:
-	case c.req.Order == peer.ByKey && c.filter.Since == 0:
+	case c.keyIndex == nil, isInStoredOrder:
+	case c.req.Order.Sorted() && c.filter.Since == 0:
 		sorted := *c
 		err := sorted.collectSorted(ctx)
 		// The index lists flushed keys until they are purged, and a scan of the partitions skips those faster.
@@ -74,12 +75,12 @@ func (r *Replica) collectByIndex(ctx context.Context, c *collector, scanner kv.S
 	return c.collectAll(ctx, scanner)
 }
 
-// collectSorted looks up the keys of the index in their order, until the page is full. It takes a few from the index at a time,
+// collectSorted looks up the keys of the index in the page's order, until the page is full. It takes a few from the index at a time,
 // so that the store can prefetch them.
 func (c *collector) collectSorted(ctx context.Context) error {
 	keys := make([]indexedKey, 0, min(sortedBatch, max(0, c.req.Limit)+1))
 	var failed error
-	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, derived.Ascending, func(head *derived.KeyHead) bool {
+	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, c.req.Order.Direction(), func(head *derived.KeyHead) bool {
 		keys = append(keys, keepHead(head, kv.Partition(head.Key, c.partitions)))
 		if len(keys) < sortedBatch && c.examined+len(keys) <= c.req.Limit {
 			return true
@@ -94,7 +95,7 @@ func (c *collector) collectSorted(ctx context.Context) error {
 	return c.lookUpSorted(ctx, keys)
 }
 
-// lookUpSorted adds the entries of keys to a sorted page. If the page fills up, the next key becomes its bound.
+// lookUpSorted adds the entries of keys to a sorted page. If the page fills up, its bound is before the next key.
 func (c *collector) lookUpSorted(ctx context.Context, keys []indexedKey) error {
 	c.upcoming = lookupQueue{}
 	c.queue(keys)
@@ -102,7 +103,7 @@ func (c *collector) lookUpSorted(ctx context.Context, keys []indexedKey) error {
 		key := &keys[i]
 		exhausted := c.examined >= c.req.Limit || c.size.reaches(c.values.limit) || time.Since(c.began) > scanPatience
 		if exhausted && c.examined > 0 {
-			c.page.Bound = key.Key
+			c.page.Bound = c.req.Order.Direction().BoundBefore(key.Key)
 			return nil
 		}
 		if c.isRequested(key.partition, key.Key) {
