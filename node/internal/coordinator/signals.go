@@ -79,6 +79,9 @@ func (t *Transport) suspects(m *ring.Member) bool {
 	return err == nil && client.Suspect(time.Now())
 }
 
+// NoteOverdue records that a member's replica has kept a request waiting that others could serve; see overdue.go.
+func (t *Transport) NoteOverdue(m *ring.Member) { t.overdue.add(m.Storage, time.Now()) }
+
 // isOverdue reports whether a member's replica has recently kept a read waiting; see overdue.go.
 func (t *Transport) isOverdue(m *ring.Member) bool { return t.overdue.has(m.Storage, time.Now()) }
 

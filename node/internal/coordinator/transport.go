@@ -111,7 +111,7 @@ func (t *Transport) callWith(ctx context.Context, send sendFunc, m *ring.Member,
 		err = t.callPeer(ctx, send, m, call)
 	}
 	if errors.Is(err, timelimit.ErrOverdue) {
-		t.overdue.add(m.Storage, time.Now())
+		t.NoteOverdue(m)
 	}
 	return err
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/node/internal/quorums"
+	"github.com/thunderdb/thunderdb/node/internal/ranking"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -35,54 +36,65 @@ type scanPlan struct {
 
 // plan plans a round of this node.
 func (ls *Lister) plan(read *ring.Ring, request scanRequest) *scanPlan {
+	members := read.Members()
 	self := read.IndexOf(ls.Self.ID)
-	isImpaired := func(m *ring.Member) bool { return !ls.Self.Up(m) || ls.Self.Slow(m) }
-	prefers := func(a, b *ring.Member) bool { return ls.Self.Zone.Prefers(a, b, ls.Self.Distances.Nearer, false) }
-	return newScanPlan(ls.quorums.Of(read), request, rankMembers(read, self, isImpaired, prefers), self)
-}
-
-// rankMembers returns the members of a ring from the best to the worst: self, those that a read would prefer, and last
-// the impaired ones. Different nodes order equal members differently.
-func rankMembers(r *ring.Ring, self int, isImpaired func(*ring.Member) bool, prefers func(a, b *ring.Member) bool) []int {
-	members := r.Members()
-	var own, healthy, impaired []int
-	for i := len(members); i > 0; i-- {
-		switch at := (self + i) % len(members); {
-		case at == self:
-			own = append(own, at)
-		case isImpaired(&members[at]):
-			impaired = append(impaired, at)
-		default:
-			place := len(healthy)
-			for place > 0 && prefers(&members[at], &members[healthy[place-1]]) {
-				place--
-			}
-			healthy = slices.Insert(healthy, place, at)
+	ranks := make([]ranking.Rank, len(members))
+	for at := range members {
+		purpose := ranking.ForQuorum
+		if at == self {
+			purpose = ranking.ForOwnCopy
 		}
+		ranks[at] = ls.Self.Ranker.Rank(&members[at], purpose)
 	}
-	return slices.Concat(own, healthy, impaired)
+	prefers := func(a, b *ring.Member) bool { return ls.Self.Zone.Prefers(a, b, ls.Self.Distances.Nearer, false) }
+	order := orderMembers(members, self, ranks, prefers)
+	if self >= 0 && ranks[self] != ranking.Healthy {
+		self = -1 // Its store is spared like any other member's.
+	}
+	return newScanPlan(ls.quorums.Of(read), request, order, self)
 }
 
-// newScanPlan returns a plan that always asks self, which is -1 if this node is no member.
-func newScanPlan(q *quorums.Table, request scanRequest, ranking []int, self int) *scanPlan {
-	p := &scanPlan{quorums: q, request: request, ranks: make([]int, len(ranking))}
-	for rank, member := range ranking {
+// orderMembers returns the indexes of members from the best rank to the worst. self is the first of its rank, and the
+// others follow as a read would prefer them. Different nodes order equal members differently.
+func orderMembers(members []ring.Member, self int, ranks []ranking.Rank, prefers func(a, b *ring.Member) bool) []int {
+	precedes := func(a, b int) bool {
+		if ranks[a] != ranks[b] {
+			return ranks[a] < ranks[b]
+		}
+		return b != self && prefers(&members[a], &members[b])
+	}
+	order := make([]int, 0, len(members))
+	for i := len(members); i > 0; i-- {
+		at := (self + i) % len(members)
+		place := len(order)
+		for place > 0 && precedes(at, order[place-1]) {
+			place--
+		}
+		order = slices.Insert(order, place, at)
+	}
+	return order
+}
+
+// newScanPlan returns a plan that asks the first members of order, and always self, unless that is -1.
+func newScanPlan(q *quorums.Table, request scanRequest, order []int, self int) *scanPlan {
+	p := &scanPlan{quorums: q, request: request, ranks: make([]int, len(order))}
+	for rank, member := range order {
 		p.ranks[member] = rank
 	}
 	// A request has only one hint, in Prefix.
 	p.valuesOnce = request.Values && len(request.Prefix) == 0
-	p.assignRoles(ranking, self)
+	p.assignRoles(order, self)
 	p.divideBytes()
 	return p
 }
 
 // assignRoles spares as many members as the majorities allow, starting with the worst.
-func (p *scanPlan) assignRoles(ranking []int, self int) {
+func (p *scanPlan) assignRoles(order []int, self int) {
 	first := p.request.Partition
 	end := p.request.Until
 	absent := p.quorums.HoldingNone(first, end)
 	p.roles = make([]role, len(absent))
-	for _, member := range slices.Backward(ranking) {
+	for _, member := range slices.Backward(order) {
 		switch {
 		case member == self:
 			p.roles[member] = asked

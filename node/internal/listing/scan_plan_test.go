@@ -8,6 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/testkit/ringtest"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/quorums"
+	"github.com/thunderdb/thunderdb/node/internal/ranking"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/ring"
@@ -30,9 +31,12 @@ func valuesOf(r *ring.Ring, partitions int) scanRequest {
 
 // planAmongEquals plans a round in which only the member impaired, which may be -1, differs from the others.
 func planAmongEquals(r *ring.Ring, request scanRequest, self, impaired int) *scanPlan {
-	isImpaired := func(m *ring.Member) bool { return r.IndexOf(m.Storage) == impaired }
-	ranking := rankMembers(r, self, isImpaired, func(_, _ *ring.Member) bool { return false })
-	return newScanPlan(quorums.New(r), request, ranking, self)
+	ranks := make([]ranking.Rank, len(r.Members()))
+	if impaired >= 0 {
+		ranks[impaired] = ranking.Unfit
+	}
+	order := orderMembers(r.Members(), self, ranks, func(_, _ *ring.Member) bool { return false })
+	return newScanPlan(quorums.New(r), request, order, self)
 }
 
 func planOfAll(r *ring.Ring, self int) *scanPlan {

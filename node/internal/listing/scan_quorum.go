@@ -69,6 +69,7 @@ func (ls *Lister) scanQuorum(ctx context.Context, s *topology.State, plan *scanP
 	defer patience.Stop()
 
 	answers := newScanAnswers(s, plan)
+	hasWaitedLong := false
 	for scan.running > 0 {
 		var hasFailed, isLate bool
 		select {
@@ -81,6 +82,7 @@ func (ls *Lister) scanQuorum(ctx context.Context, s *topology.State, plan *scanP
 			hasFailed = answer.err != nil
 		case <-patience.C:
 			isLate = true
+			hasWaitedLong = state != awaitingValues
 		}
 
 		hasMajorities := answers.enough() == nil
@@ -90,6 +92,9 @@ func (ls *Lister) scanQuorum(ctx context.Context, s *topology.State, plan *scanP
 			state = awaitingValues
 			patience.Reset(valuesPatience)
 		case hasMajorities:
+			if hasWaitedLong {
+				scan.noteOverdue(answers)
+			}
 			return answers, nil
 		case state != awaitingReserve && (hasFailed || isLate):
 			state = awaitingReserve
@@ -97,6 +102,16 @@ func (ls *Lister) scanQuorum(ctx context.Context, s *topology.State, plan *scanP
 		}
 	}
 	return nil, answers.enough()
+}
+
+// noteOverdue marks the asked members that have not answered, although others have stood in for them. Later rounds and
+// reads then avoid them.
+func (q *quorumScan) noteOverdue(answers *scanAnswers) {
+	for at, role := range q.plan.roles {
+		if role == asked && !answers.hasEnded[at] {
+			q.ls.Self.Ranker.NoteOverdue(&q.members[at])
+		}
+	}
 }
 
 // start begins the scans of the members that have a role. This node's own store may hang too, so no scan runs on the caller's goroutine.

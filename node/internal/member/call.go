@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/ranking"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -20,6 +22,7 @@ import (
 
 const (
 	stragglerPatience = 100 * time.Millisecond // of Broadcast, once it has its quorums
+	overdueAfter      = time.Second            // how long after the quorums a straggler becomes overdue
 	askTimeout        = 2 * time.Second        // of AskAll
 )
 
@@ -72,37 +75,40 @@ func (c Call[In, Out]) Ask(ctx context.Context, me *Self, m *ring.Member, in In)
 	return out, err
 }
 
+// reply is a member's answer to a broadcast.
+type reply[Out any] struct {
+	from uint64 // the storage ID
+	out  Out
+	err  error
+}
+
 // Broadcast asks all members and returns their answers by storage ID. It fails unless enough accepts
 // the answers. Calls to slow members continue in the background until ctx's deadline.
 func (c Call[In, Out]) Broadcast(
 	ctx context.Context, me *Self, s *topology.State, in In, enough func(map[uint64]Out) bool,
 ) (map[uint64]Out, error) {
-	type reply struct {
-		from uint64
-		out  Out
-		err  error
-	}
 	members := Active(s)
-	replies := make(chan reply, len(members))
+	replies := make(chan reply[Out], len(members))
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(me.Timeout)
 	}
 	awaited := map[uint64]bool{} // These members are worth a moment even if there are enough answers.
 	for _, m := range members {
-		if !me.Slow(&m) {
+		if c.awaits(me, &m) {
 			awaited[m.Storage] = true
 		}
 		me.Background.Go(func() {
 			ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 			defer cancel()
 			out, err := c.Ask(ctx, me, &m, in)
-			replies <- reply{m.Storage, out, err}
+			replies <- reply[Out]{m.Storage, out, err}
 		})
 	}
 	answers := map[uint64]Out{}
 	var faults []string // as text, because one member's ErrNotSent says nothing about the others
 	var grace <-chan time.Time
+	unanswered := slices.Clone(members)
 	for range members {
 		select {
 		case r := <-replies:
@@ -118,16 +124,52 @@ func (c Call[In, Out]) Broadcast(
 				}
 			}
 			delete(awaited, r.from)
+			unanswered = withoutMember(unanswered, r.from)
 			if grace != nil && len(awaited) == 0 {
+				c.watchStragglers(me, unanswered, replies)
 				return answers, nil
 			}
 		case <-grace:
+			c.watchStragglers(me, unanswered, replies)
 			return answers, nil
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
 	return nil, fmt.Errorf("%w: some partitions have no quorum: %s", peer.ErrUnavailable, strings.Join(faults, "; "))
+}
+
+// awaits reports whether a member is worth a moment even if there are enough answers.
+func (c Call[In, Out]) awaits(me *Self, m *ring.Member) bool {
+	if c.NeedsStragglers {
+		return !me.Slow(m)
+	}
+	return me.Ranker.Rank(m, ranking.ForCount) == ranking.Healthy
+}
+
+// watchStragglers waits in the background for the remaining replies, and marks the members that stay silent as overdue.
+func (c Call[In, Out]) watchStragglers(me *Self, stragglers []ring.Member, replies <-chan reply[Out]) {
+	if c.NeedsStragglers || len(stragglers) == 0 {
+		return
+	}
+	me.Background.Go(func() {
+		overdue := time.After(timelimit.Of(overdueAfter))
+		for len(stragglers) > 0 {
+			select {
+			case r := <-replies:
+				stragglers = withoutMember(stragglers, r.from)
+			case <-overdue:
+				for i := range stragglers {
+					me.Ranker.NoteOverdue(&stragglers[i])
+				}
+				return
+			}
+		}
+	})
+}
+
+func withoutMember(members []ring.Member, storage uint64) []ring.Member {
+	return slices.DeleteFunc(members, func(m ring.Member) bool { return m.Storage == storage })
 }
 
 func (c Call[In, Out]) patience() time.Duration {

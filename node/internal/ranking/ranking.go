@@ -36,7 +36,8 @@ func (s Signals) HasAny(of Signals) bool { return s&of != 0 }
 type Purpose Signals
 
 const (
-	// ForQuorum orders the peers that a quorum read asks. A stalled peer only lags, and an unready one still has its replica.
+	// ForQuorum orders the peers that a quorum read or a listing asks. A stalled peer only lags, and an unready one still
+	// has its replica.
 	ForQuorum = Purpose(Lagging | Slow | Overdue | Suspect | Down)
 	// ForOwnCopy places this node in that order. Slow does not count, because a slow node would be as slow to ask a peer.
 	ForOwnCopy = Purpose(StoreLagging | Overdue)
@@ -46,6 +47,8 @@ const (
 	// ForHolders decides which replicas are asked for an entry's version only if the others show no write quorum.
 	// A suspect is not postponed but skipped, when its turn comes.
 	ForHolders = Purpose(Slow | Overdue)
+	// ForCount decides whether a count that has its majorities waits a moment for a member.
+	ForCount = Purpose(Slow | Overdue | Suspect)
 	// ForZone decides whether a healthy coordinator is preferred for its zone. That saves only money, so the brief
 	// signals that ForCoordinator ignores outweigh it.
 	ForZone = Purpose(ZonePaused | Lagging | Overdue)
