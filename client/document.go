@@ -23,7 +23,8 @@ type KeyPage struct {
 	Cursor   string    `json:"cursor"`
 	Complete bool      `json:"complete"`
 	Sorted   bool      `json:"sorted,omitempty"`
-	Folders  []Folder  `json:"folders,omitzero"` // set only by [Client.ChildPage]
+	Reverse  bool      `json:"reverse,omitempty"` // the order is descending
+	Folders  []Folder  `json:"folders,omitzero"`  // set only by [Client.ChildPage]
 }
 
 // Record is one line of an NDJSON export or import. Keys, values and content types that are not UTF-8

@@ -58,5 +58,8 @@ func childrenOf(page *KeyPage) []Child {
 		children = append(children, Child{KeyInfo: KeyInfo{Key: f.Key, KeyB64: f.KeyB64}, IsFolder: true})
 	}
 	slices.SortFunc(children, func(a, b Child) int { return cmp.Compare(a.RawKey(), b.RawKey()) })
+	if page.Reverse {
+		slices.Reverse(children)
+	}
 	return children
 }

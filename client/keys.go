@@ -64,7 +64,6 @@ func (c *Client) KeyPage(ctx context.Context, prefix, cursor string, limit int) 
 }
 
 func (c *Client) keyPage(ctx context.Context, q url.Values, limit int) (*KeyPage, error) {
-	prefix, cursor := q.Get("prefix"), q.Get("cursor")
 	if limit != 0 {
 		q.Set("limit", strconv.Itoa(limit))
 	}
@@ -73,11 +72,11 @@ func (c *Client) keyPage(ctx context.Context, q url.Values, limit int) (*KeyPage
 		KeyPage
 		Separators int `json:"separators"` // It is missing if the node used only one.
 	}
-	page, err := getJSON[listing](ctx, c, fmt.Sprintf("list keys %q", prefix), "/v1/keys", q.Encode())
+	page, err := getPage[listing](ctx, c, q)
 	if err != nil {
 		return nil, err
 	}
-	if err := page.checkProgress(prefix, cursor); err != nil {
+	if err := page.check(q); err != nil {
 		return nil, err
 	}
 	if len(q["separator"]) > 1 && page.Separators == 0 {
@@ -96,10 +95,23 @@ func (e ignoredError) Error() string {
 
 func (ignoredError) Unwrap() error { return ErrUnsupported }
 
-// checkProgress returns an error if the page that was requested with cursor would make its listing endless.
-func (p *KeyPage) checkProgress(prefix, cursor string) error {
-	if !p.Complete && (p.Cursor == "" || p.Cursor == cursor) {
-		return fmt.Errorf("list keys %q: the node returned an incomplete page without a new cursor", prefix)
+// getPage returns the page of a listing that q asks for.
+func getPage[T any](ctx context.Context, c *Client, q url.Values) (*T, error) {
+	what := fmt.Sprintf("list keys %q", q.Get("prefix"))
+	page, err := getJSON[T](ctx, c, what, "/v1/keys", q.Encode())
+	if refusal := refusedReverse(err); refusal != nil {
+		return nil, fmt.Errorf("%s: %w", what, refusal)
+	}
+	return page, err
+}
+
+// check returns an error if the page that was requested with q has the wrong direction, or would make its listing endless.
+func (p *KeyPage) check(q url.Values) error {
+	if q.Has("reverse") && !p.Reverse {
+		return ignoredError("reverse")
+	}
+	if !p.Complete && (p.Cursor == "" || p.Cursor == q.Get("cursor")) {
+		return fmt.Errorf("list keys %q: the node returned an incomplete page without a new cursor", q.Get("prefix"))
 	}
 	return nil
 }

@@ -13,7 +13,12 @@ import (
 
 // KeyRange selects the keys that start with Prefix and sort from Start up to, but not including,
 // End. Keys are compared bytewise, and an empty field sets no limit.
-type KeyRange struct{ Prefix, Start, End string }
+type KeyRange struct {
+	Prefix, Start, End string
+	// Reverse lists the same keys in descending order. While a member runs 0.13.0, such a listing may fail with
+	// [ErrUnsupported].
+	Reverse bool
+}
 
 func (r KeyRange) query(cursor string) url.Values {
 	q := url.Values{}
@@ -21,6 +26,9 @@ func (r KeyRange) query(cursor string) url.Values {
 		if value != "" {
 			q.Set(name, value)
 		}
+	}
+	if r.Reverse {
+		q.Set("reverse", "true")
 	}
 	return q
 }
@@ -59,8 +67,11 @@ type Deletion struct {
 // DeleteRange deletes the keys of a range, which must not be the zero KeyRange, and returns their
 // number. With dryRun it only counts them. It is not atomic: keys written meanwhile may remain.
 // An empty field sets no limit, so check bounds that come from input. To delete all keys, set Start to "\x00".
-// After an error or a retry, more keys than reported may be gone.
+// After an error or a retry, more keys than reported may be gone. A deletion has no order, so r.Reverse is [ErrBadRequest].
 func (c *Client) DeleteRange(ctx context.Context, r KeyRange, dryRun bool) (count int64, err error) {
+	if r.Reverse {
+		return 0, fmt.Errorf("delete keys: %w: Reverse applies only to listings", ErrBadRequest)
+	}
 	for step := (Deletion{}); !step.Complete; count += step.Count {
 		q := r.query(step.Cursor)
 		q.Set("dry_run", strconv.FormatBool(dryRun))

@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"iter"
 	"math"
 	"strconv"
@@ -23,8 +22,8 @@ type recordPage struct {
 }
 
 // Records iterates over up to limit keys of a range with their values, or over all if limit is 0. They are sorted if
-// the range has a Start or an End. Like [Client.Keys], it reads no snapshot. Each record is as in an [Event]: its
-// Version is the ETag without the quotes, and a large collection has a Type but no Elements.
+// the range has a Start, an End or Reverse. Like [Client.Keys], it reads no snapshot. Each record is as in an [Event]:
+// its Version is the ETag without the quotes, and a large collection has a Type but no Elements.
 //
 // Iteration stops after the first error, which is [ErrUnsupported] if the node has ignored a parameter.
 func (c *Client) Records(ctx context.Context, r KeyRange, limit int) iter.Seq2[Record, error] {
@@ -57,12 +56,12 @@ func (c *Client) recordPage(ctx context.Context, r KeyRange, cursor string, limi
 	q.Set("values", "true")
 	q.Set("limit", strconv.Itoa(limit))
 	listfilter.Apply(ctx, q)
-	page, err := getJSON[recordPage](ctx, c, fmt.Sprintf("list keys %q", r.Prefix), "/v1/keys", q.Encode())
+	page, err := getPage[recordPage](ctx, c, q)
 	if err != nil {
 		return nil, err
 	}
 	if !page.Values {
 		return nil, ignoredError("values")
 	}
-	return page, page.checkProgress(r.Prefix, cursor)
+	return page, page.check(q)
 }

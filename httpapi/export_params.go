@@ -2,8 +2,8 @@ package httpapi
 
 import "net/url"
 
-// An export follows the rule of list_params.go, but refuses only what was meant to select keys. That excludes typos of
-// versions, because version is a common cache buster.
+// An export follows the rule of list_params.go, but refuses only what was meant to select or reverse keys. That excludes
+// typos of versions, because version is a common cache buster.
 
 // exportSelectors are the query parameters that select the keys of GET /v1/export.
 var exportSelectors = []string{"prefix", "since"}
@@ -18,6 +18,7 @@ var foreignExportOptions = []foreignOption{
 	{names: "separator delimiter", advice: adviceExport, neutral: neutralEmpty},
 	{names: "cursor", advice: adviceExport, neutral: neutralZero},
 	{names: "limit", advice: adviceExport, neutral: []string{"", "0", "-1"}},
+	{names: "reverse", advice: "an export is unsorted; use GET /v1/keys with reverse=true and values=true", neutral: neutralFalse},
 	{names: "db database", advice: adviceDB, neutral: neutralZero},
 }
 

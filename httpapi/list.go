@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"net/http"
 	"net/url"
 	"slices"
@@ -62,10 +61,11 @@ func (s *Server) parseListing(u *url.URL, by *auth.Grant) (req listing, err erro
 	if err != nil {
 		return req, err
 	}
-	sorted, err := parseSwitch(query, "sort")
-	isRange := query.Has("start") || query.Has("end")
-	sorted = sorted || len(req.separators) > 0 || isRange && !query.Has("sort")
-	if err := cmp.Or(err, checkListParams(query, sorted)); err != nil {
+	order, err := parseOrder(query, len(req.separators) > 0)
+	if err != nil {
+		return req, err
+	}
+	if err := checkListParams(query, order); err != nil {
 		return req, err
 	}
 	if req.keyRange, err = s.parseRange(query, by); err != nil {
@@ -80,10 +80,31 @@ func (s *Server) parseListing(u *url.URL, by *auth.Grant) (req listing, err erro
 	if len(req.separators) > 0 && len(req.pattern) > 0 {
 		return req, invalid("match cannot be combined with separator, which skips the keys in folders; use prefix")
 	}
-	if sorted {
-		req.Order = node.ByKey
-	}
+	req.Order = order
 	return req, nil
+}
+
+// parseOrder returns the order that a listing's parameters ask for or imply.
+func parseOrder(query url.Values, hasSeparator bool) (node.Order, error) {
+	sorted, err := parseSwitch(query, "sort")
+	if err != nil {
+		return 0, err
+	}
+	reverse, err := parseSwitch(query, "reverse")
+	if err != nil {
+		return 0, err
+	}
+	unsorted := query.Has("sort") && !sorted
+	isRange := query.Has("start") || query.Has("end")
+	switch {
+	case reverse && unsorted:
+		return 0, invalid("reverse=true sorts the keys, so it cannot be combined with sort=false")
+	case reverse:
+		return node.ByKeyDescending, nil
+	case sorted, hasSeparator, isRange && !unsorted:
+		return node.ByKey, nil
+	}
+	return node.ByPartition, nil
 }
 
 // maxSeparators bounds the work of a listing, which searches each key for each separator.
@@ -139,8 +160,11 @@ func writePage(w http.ResponseWriter, req *listing, page *service.Level) error {
 	}
 	body = jsonvalue.AppendText(append(body, `],"cursor":`...), []byte(page.Cursor))
 	body = strconv.AppendBool(append(body, `,"complete":`...), page.Complete)
-	if req.Order == node.ByKey {
+	if req.Order.Sorted() {
 		body = append(body, `,"sorted":true`...)
+	}
+	if req.Order == node.ByKeyDescending {
+		body = append(body, `,"reverse":true`...)
 	}
 	if req.Values {
 		body = append(body, `,"values":true`...)

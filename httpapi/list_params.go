@@ -4,13 +4,18 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // A listing follows the rule of write_params.go. It refuses misspellings, and the options of Consul, etcd, S3 and Redis
 // that would select other keys or another order. It ignores the rest, such as recurse, keys or stale.
 
 // listParams are the query parameters of GET /v1/keys.
-var listParams = []string{"db", "prefix", "match", "start", "end", "cursor", "limit", "sort", "values", "separator"}
+var listParams = append(slices.Clone(spellCheckedListParams), "reverse")
+
+// spellCheckedListParams are refused in any other spelling. Variants of reverse are refused only if they are not false.
+var spellCheckedListParams = []string{"db", "prefix", "match", "start", "end", "cursor", "limit", "sort", "values", "separator"}
 
 // unrelatedWords are one edit from a parameter, but more likely to be a caller's own labels.
 var unrelatedWords = []string{"port", "batch", "patch", "watch"}
@@ -18,16 +23,22 @@ var unrelatedWords = []string{"port", "batch", "patch", "watch"}
 // listTyposFrom excludes db and end, which are one edit from too many words, such as rnd and env.
 const listTyposFrom = 4
 
-const adviceNewest = "keys sort only in ascending order; to list the newest first, see docs/use/http.md#the-newest-entries"
+const (
+	adviceReverse   = "list keys in descending order with reverse=true"
+	adviceDirection = "reverse=true alone selects descending order, and keys are always sorted by name"
+)
+
+// orderNames are the options with which other systems select an order.
+const orderNames = "order sortorder direction orderby sortby sorttarget"
 
 var (
-	neutralEmpty     = []string{""}
-	neutralAscending = []string{"", "asc", "ASC", "ascend", "ASCEND", "ascending", "none", "NONE", "key", "KEY"}
+	neutralEmpty      = []string{""}
+	neutralAscending  = []string{"", "asc", "ASC", "ascend", "ASCEND", "ascending", "none", "NONE", "key", "KEY"}
+	neutralDescending = []string{"", "desc", "DESC", "descend", "DESCEND", "descending", "key", "KEY"}
 )
 
 var foreignListOptions = []foreignOption{
-	{names: "reverse reversed desc descend descending", advice: adviceNewest, neutral: neutralFalse},
-	{names: "order sortorder direction orderby sortby sorttarget", advice: adviceNewest, neutral: neutralAscending},
+	{names: "reverse reversed desc descend descending", advice: adviceReverse, neutral: neutralFalse, typos: true},
 	{names: "offset skip marker continuationtoken pagetoken nexttoken", advice: "continue with the cursor of the previous page", neutral: neutralZero},
 	{names: "page", advice: "continue with the cursor of the previous page", neutral: []string{"", "0", "1"}},
 	{names: "startafter startkey endkey rangeend after before", advice: "select keys with prefix, start or end", neutral: neutralEmpty},
@@ -45,18 +56,26 @@ var foreignListOptions = []foreignOption{
 	{names: "ns namespace partition", advice: "separate keys with db or a key prefix", neutral: []string{"", "default"}},
 }
 
-// unsortedListOptions adds the options that ask for ascending order, which only a sorted listing has.
-var unsortedListOptions = append(slices.Clone(foreignListOptions), foreignOption{
-	names: "sorted order sortorder direction orderby sortby", advice: "sort keys with sort=true",
-	neutral: append([]string{"", "none", "NONE"}, neutralFalse...),
-})
+// listOptionsByOrder adds the options that ask for another order than a listing has.
+var listOptionsByOrder = map[node.Order][]foreignOption{
+	node.ByPartition: slices.Concat(foreignListOptions, []foreignOption{
+		{names: orderNames, advice: adviceReverse, neutral: neutralAscending},
+		{names: "sorted order sortorder direction orderby sortby", advice: "sort keys with sort=true",
+			neutral: append([]string{"", "none", "NONE"}, neutralFalse...)},
+	}),
+	node.ByKey: slices.Concat(foreignListOptions, []foreignOption{
+		{names: orderNames, advice: adviceReverse, neutral: neutralAscending},
+	}),
+	node.ByKeyDescending: slices.Concat(foreignListOptions, []foreignOption{
+		{names: orderNames, advice: adviceDirection, neutral: neutralDescending},
+	}),
+}
 
-func checkListParams(query url.Values, sorted bool) error {
-	rules := paramRules{accepted: listParams, foreign: unsortedListOptions, typosFrom: listTyposFrom}
-	if sorted {
-		rules.foreign = foreignListOptions
-	}
-	return rules.check(withoutUnrelatedWords(query))
+func checkListParams(query url.Values, order node.Order) error {
+	checked := withoutUnrelatedWords(query)
+	checked.Del("reverse")
+	rules := paramRules{accepted: spellCheckedListParams, foreign: listOptionsByOrder[order], typosFrom: listTyposFrom}
+	return rules.check(checked)
 }
 
 func withoutUnrelatedWords(query url.Values) url.Values {

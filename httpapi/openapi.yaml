@@ -218,6 +218,7 @@ paths:
         - {name: start, in: query, description: The first key of a range, schema: {type: string}}
         - {name: end, in: query, description: The first key after the range, schema: {type: string}}
         - {name: sort, in: query, description: Sort the keys bytewise; the default with start or end, schema: {type: boolean}}
+        - {name: reverse, in: query, description: List the same keys in descending order. Not with sort=false, schema: {type: boolean, default: false}}
         - {name: values, in: query, description: Include values and elements, schema: {type: boolean, default: false}}
         - name: separator
           in: query
@@ -961,6 +962,7 @@ components:
         cursor: {type: string, description: Cursor for the next page; valid on any node}
         complete: {type: boolean, description: This is the last page}
         sorted: {type: boolean, description: The listing is sorted by key}
+        reverse: {type: boolean, description: The order is descending}
         folders: {type: array, description: "Present with separator", items: {$ref: "#/components/schemas/Folder"}}
       allOf:
         - description: Only with values=true

@@ -55,7 +55,7 @@ func withListingAdvice(f failure, r *http.Request) error {
 	if !noSuchKey || !query.Has("recurse") && !query.Has("keys") {
 		return f.err
 	}
-	listing := url.Values{"prefix": {string(f.key)}, "db": query["db"], "separator": query["separator"]}
+	listing := url.Values{"prefix": {string(f.key)}, "db": query["db"], "separator": query["separator"], "reverse": query["reverse"]}
 	if !query.Has("keys") {
 		listing.Set("values", "true")
 	}

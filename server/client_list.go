@@ -22,7 +22,10 @@ func (c *Client) Keys(ctx context.Context, prefix string) iter.Seq2[client.KeyIn
 // Records lists up to limit keys of a range with their values. See [client.Client.Records].
 func (c *Client) Records(ctx context.Context, r client.KeyRange, limit int) iter.Seq2[client.Record, error] {
 	req := node.ListRequest{Prefix: []byte(r.Prefix), Start: []byte(r.Start), End: []byte(r.End), Limit: limit, Values: true}
-	if r.Start != "" || r.End != "" {
+	switch {
+	case r.Reverse:
+		req.Order = node.ByKeyDescending
+	case r.Start != "" || r.End != "":
 		req.Order = node.ByKey
 	}
 	return listAs(ctx, c, req, func(e *node.Listed) client.Record {

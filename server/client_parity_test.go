@@ -156,6 +156,7 @@ func parityCalls() map[string]parityCall {
 		"negative limit":     parityRecords(prefix, -1),
 		"huge limit":         parityRecords(prefix, 1<<30),
 		"reversed range":     parityRecords(func(key string) client.KeyRange { return client.KeyRange{Start: key + "z", End: key} }, 0),
+		"reverse":            parityRecords(func(key string) client.KeyRange { return client.KeyRange{Prefix: key, Reverse: true} }, 0),
 		"prefix and range":   parityRecords(func(key string) client.KeyRange { return client.KeyRange{Prefix: key, Start: key} }, 0),
 		"empty key": func(ctx context.Context, db anyClient, _ string) (string, error) {
 			return parityPut(two)(ctx, db, "")

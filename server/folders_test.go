@@ -143,6 +143,10 @@ func (m *treeModel) level(r client.KeyRange, separators []string) (keys, folders
 			keys = append(keys, key)
 		}
 	}
+	if r.Reverse {
+		slices.Reverse(keys)
+		slices.Reverse(folders)
+	}
 	return keys, slices.Compact(folders)
 }
 
@@ -153,6 +157,7 @@ func (m *treeModel) page(t *testing.T, r client.KeyRange, separators []string, c
 	}
 	query := url.Values{
 		"prefix": {r.Prefix}, "start": {r.Start}, "end": {r.End}, "separator": separators, "cursor": {cursor}, "limit": {fmt.Sprint(limit)},
+		"reverse": {fmt.Sprint(r.Reverse)},
 	}
 	addr := m.servers[m.IntN(len(m.servers))].HTTPAddr()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+"/v1/keys?"+query.Encode(), nil)
@@ -181,7 +186,7 @@ func (m *treeModel) list(t *testing.T, r client.KeyRange, separators []string, l
 			t.Fatal(err)
 		}
 		if size := len(page.Keys) + len(page.Folders); size > limit || size < limit && !page.Complete {
-			t.Errorf("%q by %q: a page has %d entries, want %d", r, separators, size, limit)
+			t.Errorf("%#v by %q: a page has %d entries, want %d", r, separators, size, limit)
 		}
 		for _, k := range page.Keys {
 			keys = append(keys, k.RawKey())
@@ -199,20 +204,21 @@ func TestFoldersMatchAModel(t *testing.T) {
 		t.Run(kinds, func(t *testing.T) {
 			t.Parallel()
 			m := newTreeModel(t, seed, strings.Fields(kinds)...)
-			for round := range 120 {
-				if round%30 == 0 {
+			for round := range 240 {
+				if round%60 == 0 {
 					m.mutate(t)
 				}
 				r := client.KeyRange{Prefix: m.text(2)}
 				if a, b := m.text(3), m.text(3); m.IntN(3) == 0 {
 					r = client.KeyRange{Prefix: m.text(1), Start: min(a, b), End: max(a, b)}
 				}
+				r.Reverse = round%2 == 1
 				separators := m.separators()
 				limit := []int{1, 7, 30, 1000}[m.IntN(4)]
 				wantKeys, wantFolders := m.level(r, separators)
 				keys, folders := m.list(t, r, separators, max(limit, len(wantKeys)/10))
 				if !slices.Equal(keys, wantKeys) || !slices.Equal(folders, wantFolders) {
-					t.Fatalf("%q by %q: got the keys %q and the folders %q, want %q and %q", r, separators, keys, folders, wantKeys, wantFolders)
+					t.Fatalf("%#v by %q: got the keys %q and the folders %q, want %q and %q", r, separators, keys, folders, wantKeys, wantFolders)
 				}
 			}
 		})

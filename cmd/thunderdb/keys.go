@@ -22,7 +22,7 @@ func newKeysCommand() *cobra.Command {
 		SuggestFor: []string{"list", "scan"},
 		Short:      "List keys, one per line",
 		Long: `Keys lists the keys that start with PREFIX, one per line and unsorted by default.
---start, --end, --limit and --separator imply --sort.
+--start, --end, --limit, --separator and --reverse imply --sort.
 Keys and values are written byte for byte; use -o json if they may contain line breaks.`,
 		Example: `  thunderdb keys
   thunderdb keys session/ --sort
@@ -30,18 +30,20 @@ Keys and values are written byte for byte; use -o json if they may contain line 
   thunderdb keys --match 'user/*/email'
   thunderdb keys user/ --separator /
   thunderdb keys --start log/2025 --end log/2026 --limit 100
+  thunderdb keys log/ --reverse --limit 20
   thunderdb keys images/ -o json | jq -s 'map(.size) | add'`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	asJSON := addOutput(cmd)
 	l := keyListing{selected: addKeyRange(cmd)}
 	cmd.Flags().BoolVar(&l.sorted, "sort", false, "sort the keys bytewise; in memory unless a range, a limit or --values is given")
+	cmd.Flags().BoolVar(&l.selected.Reverse, "reverse", false, "list the same keys in descending order")
 	cmd.Flags().IntVar(&l.limit, "limit", 0, "list at most `N` keys; 0 lists all")
 	cmd.Flags().StringArrayVar(&l.separators, "separator", nil, "list one level: keys with `TEXT` after the prefix appear as their folder; may be repeated")
 	cmd.Flags().StringVar(&l.selected.Prefix, "prefix", "", "list the keys that start with `PREFIX`, like the argument")
 	cmd.Flags().StringVar(&l.pattern, "match", "", "list only keys that match the whole glob `PATTERN`, with *, [a-z] and ? for one byte")
 	cmd.Flags().BoolVar(&l.values, "values", false, "print a tab and the value after each key; a collection is JSON")
-	scopeEnv(cmd, "separator", "prefix", "match", "values")
+	scopeEnv(cmd, "separator", "prefix", "match", "values", "reverse")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		l.separators = separatorsInEffect(l.separators)
 		switch {
@@ -51,6 +53,8 @@ Keys and values are written byte for byte; use -o json if they may contain line 
 			return usageError{errors.New("give the prefix as PREFIX or with --prefix, not both")}
 		case l.pattern != "" && len(l.separators) > 0:
 			return usageError{errors.New("--match cannot be combined with --separator, which skips the keys in folders; use a prefix")}
+		case l.selected.Reverse && !l.sorted && originOf(cmd.Flag("sort")) == fromCommandLine:
+			return usageError{errors.New("--reverse sorts the keys, so it cannot be combined with --sort=false")}
 		case len(args) > 0:
 			l.selected.Prefix = args[0]
 		}
@@ -108,16 +112,16 @@ func (l *keyListing) print(cmd *cobra.Command, c *client.Client, out io.Writer, 
 		}
 		return printKeys(l, c.Children(ctx, r, l.separators[0], limit), childPrinter(out, asJSON, terminal))
 	}
-	isRange := r.Start != "" || r.End != ""
+	impliesOrder := r.Start != "" || r.End != "" || r.Reverse
 	if l.values {
-		if !isRange && (l.sorted || l.limit > 0) {
+		if !impliesOrder && (l.sorted || l.limit > 0) {
 			r.Start = "\x00" // Only a range is sorted, and this one has every key.
 		}
 		return printKeys(l, valuesOf(ctx, c, r, limit), printValue)
 	}
 	keys := c.Keys(ctx, r.Prefix)
 	switch {
-	case l.limit > 0 || isRange:
+	case l.limit > 0 || impliesOrder:
 		keys = c.SortedKeys(ctx, r, limit)
 	case l.sorted: // faster than sorted pages if all keys are wanted
 		keys = sortKeys(keys)

@@ -39,13 +39,16 @@ func valuesOf(ctx context.Context, c *client.Client, r client.KeyRange, limit in
 // transfers no value from inside a folder.
 func levelWithValues(ctx context.Context, c *client.Client, r client.KeyRange, separator string, limit int) iter.Seq2[valueEntry, error] {
 	return func(yield func(valueEntry, error) bool) {
-		var first string // the first key since the last folder
-		var count int    // the number of keys since then
-		yieldKeys := func(end string) bool {
+		var first, latest string // the first and the latest key since the last folder
+		var count int            // the number of keys since then
+		yieldKeys := func() bool {
 			if count == 0 {
 				return true
 			}
-			for e, err := range valuesOf(ctx, c, client.KeyRange{Prefix: r.Prefix, Start: first, End: end}, count) {
+			span := r
+			span.Start = min(first, latest)
+			span.End = max(first, latest) + "\x00"
+			for e, err := range valuesOf(ctx, c, span, count) {
 				if !yield(e, err) || err != nil {
 					return false
 				}
@@ -58,18 +61,20 @@ func levelWithValues(ctx context.Context, c *client.Client, r client.KeyRange, s
 				yield(valueEntry{}, err)
 				return
 			case child.IsFolder:
-				if !yieldKeys(child.RawKey()) || !yield(folderEntry(&child), nil) {
+				if !yieldKeys() || !yield(folderEntry(&child), nil) {
 					return
 				}
 				count = 0
 			case count == 0:
 				first = child.RawKey()
+				latest = first
 				count = 1
 			default:
+				latest = child.RawKey()
 				count++
 			}
 		}
-		yieldKeys(r.End)
+		yieldKeys()
 	}
 }
 

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"io"
@@ -10,6 +11,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 // proveAsEarlierRelease runs the handshake of a client of release 0.13.0.
@@ -104,5 +108,18 @@ func TestRefusesAnEarlierReleaseWithAnotherSecret(t *testing.T) {
 	c := dialled(t, ClientConfig{Self: knowing("client", "s3cret")}, earlier.Listener.Addr().String())
 	if err := c.Ask(within(t, testPatience), "question", nil, nil); !errors.Is(err, ErrForeign) {
 		t.Errorf("Ask = %v, want ErrForeign", err)
+	}
+}
+
+func TestEarlierReleaseIsNamedWhenItRefusesADescendingScan(t *testing.T) {
+	t.Parallel()
+	refuses := &fakeNode{scan: func(context.Context, ScanRequest) (ScanPage, error) { return ScanPage{}, errMalformed }}
+	c := dialled(t, ClientConfig{}, serve(t, ServerConfig{}, refuses, nil))
+	for _, order := range []ScanOrder{ByKey, ByKeyDescending} {
+		_, err := c.Scan(within(t, testPatience), ScanRequest{Until: 1, Ranges: kv.Ranges{{}}, Order: order, Limit: 10_000, Bytes: MaxPage})
+		isExplained := errors.Is(err, feature.ErrDisabled) && strings.Contains(err.Error(), c.name+": the member runs 0.13.0")
+		if isExplained != (order == ByKeyDescending) {
+			t.Errorf("order %d: got %v", order, err)
+		}
 	}
 }
