@@ -19,7 +19,7 @@ import (
 )
 
 // Incoming peer connections are limited to connsOfNode per known node, but at least minConns, plus
-// distance.ExtraConns. A node opens six connections for operations, one each for probes and receipts, and more for control calls.
+// distance.ExtraConns. A node opens seven connections for operations, one each for probes and receipts, and more for control calls.
 const (
 	minConns    = 512
 	connsOfNode = 16

@@ -47,3 +47,19 @@ func (e noReverseError) Error() string {
 }
 
 func (noReverseError) Unwrap() error { return feature.ErrDisabled }
+
+// Release 0.13.0 lacks the lane Scans. Later releases announce it in their answers to scans over HTTP, and a client uses it
+// only after that. A peer that was rolled back refuses the lane once, and that scan is repeated over HTTP.
+const headerScanLane = "Thunderdb-Scans"
+
+func announceScanLane(h http.Header) { h.Set(headerScanLane, "1") }
+
+// learnScanLane notes whether the answer to a request for path announces the lane.
+func (c *Client) learnScanLane(path string, h http.Header) {
+	if path == pathScan {
+		c.hasScanLane.Store(h.Get(headerScanLane) != "")
+	}
+}
+
+// forgetScanLane is called when the lane has failed, because the peer may return with 0.13.0.
+func (c *Client) forgetScanLane() { c.hasScanLane.Store(false) }

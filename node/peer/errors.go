@@ -38,6 +38,7 @@ const (
 	codeContended    code = 18
 	codeReplaced     code = 19 // success, followed by kv.Result.Expired
 	codeDamaged      code = 20
+	codeNotBrief     code = 21
 	codeOther        code = 255
 )
 
@@ -95,6 +96,7 @@ var codes = [...]struct {
 	{codeFull, kv.ErrFull},
 	{codeTooLarge, kv.ErrTooLarge},
 	{codeNoScan, kv.ErrNoScan},
+	{codeNotBrief, ErrNotBrief},
 	{codeBadNeed, kv.ErrBadNeed},
 	{codeLater, ErrLater},
 	{codeConflict, kv.ErrConflict},

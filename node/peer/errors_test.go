@@ -18,7 +18,7 @@ func TestSentinelErrorsKeepTheirIdentityOnTheWire(t *testing.T) {
 	t.Parallel()
 	for _, err := range []error{
 		ErrUnavailable, errUnsent, ErrForeign, ErrOverloaded, ErrStale, ErrClock, context.DeadlineExceeded,
-		kv.ErrFull, kv.ErrTooLarge, kv.ErrNoScan, kv.ErrConflict, kv.ErrPrecondition, kv.ErrNotFound,
+		kv.ErrFull, kv.ErrTooLarge, kv.ErrNoScan, kv.ErrConflict, kv.ErrPrecondition, kv.ErrNotFound, ErrNotBrief,
 	} {
 		if got := travelled(err); got != err { //nolint:errorlint // the very same is expected
 			t.Errorf("%v arrives as %v, want the same sentinel", err, got)

@@ -65,7 +65,7 @@ type stressCaller struct {
 
 // call sends one call, and checks its outcome.
 func (s *stressCaller) call(ctx context.Context, t *testing.T, number int) {
-	call := &Call{Lane: Lane(s.rand.IntN(laneCount)), Ring: uint64(s.rand.IntN(2))}
+	call := &Call{Lane: Lane(s.rand.IntN(int(Scans))), Ring: uint64(s.rand.IntN(2))}
 	var keys []string
 	for i := range 1 + s.rand.IntN(40) {
 		key := fmt.Sprintf("%d-%d-%d-%c%c", s.id, number, i, 'a'+rune(s.rand.IntN(26)), 'a'+rune(s.rand.IntN(26)))

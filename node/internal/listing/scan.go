@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -47,7 +48,23 @@ func (ls *Lister) newScanRequest(s *topology.State, from place, l *listing, want
 	if l.Since > 0 {
 		ask.Limit = replica.ScanMax // most entries will not match
 	}
+	ask.Brief = ls.mayBeBrief(l, &ask)
 	return scanRequest{ScanRequest: ask}
+}
+
+// mayBeBrief reports whether the members can probably answer from a few records of their key indexes. An unsorted listing
+// shows its size only in its first round.
+func (ls *Lister) mayBeBrief(l *listing, ask *peer.ScanRequest) bool {
+	isFirstRound := ask.Partition == 0 && len(ask.From) == 0
+	switch {
+	case !isFirstRound, l.Since != 0, derived.KeyIndexOf(ls.Store) == nil:
+		return false
+	case l.DB == int(namespace.Internal): // Internal keys are not in the index.
+		return false
+	case l.Order.Sorted():
+		return ask.Limit <= peer.BriefEntries
+	}
+	return len(l.Prefix) > 0 || len(l.End) > 0
 }
 
 // entriesToAsk returns how many entries a member must examine so that about want of them are live. share is the part

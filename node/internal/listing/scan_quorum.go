@@ -134,6 +134,7 @@ func (ls *Lister) scanMember(ctx context.Context, m *ring.Member, req peer.ScanR
 	var page peer.ScanPage
 	var err error
 	if m.Storage == ls.Self.ID {
+		req.Brief = false // It delays no other scan.
 		page, err = ls.Replica.Scan(ctx, req)
 	} else {
 		var client *peer.Client

@@ -72,6 +72,9 @@ func (r *Replica) collectByIndex(ctx context.Context, c *collector, scanner kv.S
 	default:
 		c.located = r.locate(ctx, c)
 	}
+	if err := c.checkBriefSeeks(); err != nil {
+		return err
+	}
 	return c.collectAll(ctx, scanner)
 }
 
@@ -139,10 +142,11 @@ func (c *collector) needsLookup(key *indexedKey) bool {
 func (c *collector) lookUp(ctx context.Context, key *indexedKey, visit func(e *kv.Entry, size int)) error {
 	if !c.needsLookup(key) {
 		visit(&key.Entry, key.Size)
-		return nil
+		return c.checkBriefSize()
 	}
 	c.prefetchNext(ctx)
-	return c.keyIndex.Lookup(ctx, key.Key, c.values.sends(key.partition), visit)
+	err := c.keyIndex.Lookup(ctx, key.Key, c.values.sends(key.partition), visit)
+	return cmp.Or(err, c.checkBriefSize())
 }
 
 // isRequested reports whether a key is in the requested partitions, and not before the request's start.
@@ -169,6 +173,9 @@ func (r *Replica) locate(ctx context.Context, c *collector) *locatedKeys {
 	keysLeft := min(maxLocated, locatedPerEntry*max(1, c.req.Limit))
 	if c.listsNamesInFolder() {
 		keysLeft = maxLocatedNames
+	}
+	if c.req.Brief {
+		keysLeft = min(keysLeft, peer.BriefEntries)
 	}
 	fingerprint := fingerprintOf(c.req.Ranges, keysLeft)
 	remembered := r.wide.slot(fingerprint)
