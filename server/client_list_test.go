@@ -180,15 +180,15 @@ func TestListedVersionWorksInEveryCondition(t *testing.T) {
 func TestEmbeddedClientListsRecordsInReverse(t *testing.T) {
 	t.Parallel()
 	s := startStoreServers(t, "memory")[0]
-	mustBatch(t, remoteOf(t, s), []string{"a", "log/1", "log/2", "log/3", "z"}, putEmpty)
+	mustBatch(t, remoteOf(t, s), []string{"a", "log/1", "log/2", "log/3", "log/4", "log/5", "log/6", "z"}, putEmpty)
 	var keys []string
-	for r, err := range s.Client().Records(t.Context(), client.KeyRange{Prefix: "log/", Reverse: true}, 2) {
+	for r, err := range s.Client().Records(t.Context(), client.KeyRange{Prefix: "log/", Reverse: true}, 5) {
 		if err != nil {
 			t.Fatal(err)
 		}
 		keys = append(keys, r.RawKey())
 	}
-	if want := []string{"log/3", "log/2"}; !slices.Equal(keys, want) {
+	if want := []string{"log/6", "log/5", "log/4", "log/3", "log/2"}; !slices.Equal(keys, want) {
 		t.Errorf("got %q, want %q", keys, want)
 	}
 }
