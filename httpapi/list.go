@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/service/records"
 	"github.com/thunderdb/thunderdb/node"
@@ -46,7 +47,7 @@ func (s *Server) listKeys(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	req.filter(&page.Page)
-	if err := writePage(w, &req, &page); err != nil {
+	if err := writePage(w, httpconn.Of(r), &req, &page); err != nil {
 		s.logger.Debug("response not written", "error", err)
 	}
 	return nil
@@ -124,7 +125,7 @@ func parseSeparators(query url.Values) (separators [][]byte, err error) {
 }
 
 // writePage answers with a client.KeyPage. It sends a long one in pieces, because JSON can be much larger than the values.
-func writePage(w http.ResponseWriter, req *listing, page *service.Level) error {
+func writePage(w http.ResponseWriter, conn *httpconn.Conn, req *listing, page *service.Level) error {
 	buffer := pageBuffers.Get().(*pageBuffer)
 	defer pageBuffers.Put(buffer)
 	w.Header()["Content-Type"] = valueJSON
@@ -173,9 +174,12 @@ func writePage(w http.ResponseWriter, req *listing, page *service.Level) error {
 		body = strconv.AppendInt(append(body, `,"separators":`...), int64(len(req.separators)), 10)
 	}
 	body = append(body, "}\n"...)
-	if whole { // Chunked encoding would take another system call.
-		w.Header()["Content-Length"] = []string{strconv.Itoa(len(body))}
+	if !whole {
+		_, err := w.Write(body)
+		return err
 	}
-	_, err := w.Write(body)
-	return err
+	w.Header()["Content-Length"] = []string{strconv.Itoa(len(body))} // Chunked encoding would take another system call.
+	scratch := pageBuffers.Get().(*pageBuffer)
+	defer pageBuffers.Put(scratch)
+	return conn.WriteWhole(w, body, scratch[:])
 }

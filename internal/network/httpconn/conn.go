@@ -46,6 +46,8 @@ type Conn struct {
 	net.Conn
 	header []byte // extra header lines for the next response; used only by the serving goroutine
 	space  []byte // scratch buffer for inserting those lines
+	// gathered, unless it is nil, collects the writes of a response; see WriteWhole.
+	gathered []byte
 
 	// served is canceled when the connection closes or the server aborts its remaining requests. Each connection
 	// has its own, because every call waits on it.
@@ -320,6 +322,10 @@ func (c *Conn) receive(p []byte) (int, error) {
 
 // Write sends p. If p starts a response, it inserts the lines from AddHeader after the status line.
 func (c *Conn) Write(p []byte) (int, error) {
+	if c.gathered != nil {
+		c.gathered = append(c.gathered, p...)
+		return len(p), nil
+	}
 	if len(c.header) == 0 || !beginsResponse(p) {
 		return c.send(p)
 	}
