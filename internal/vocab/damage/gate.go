@@ -78,7 +78,13 @@ func (g *Gate) IsClosed(partition int) bool {
 }
 
 // Closed returns the closed partitions in ascending order.
-func (g *Gate) Closed() []int { return slices.Sorted(maps.Keys(g.load())) }
+func (g *Gate) Closed() []int {
+	closed := g.load()
+	if len(closed) == 0 { // Each listing asks, and the iterator would allocate.
+		return nil
+	}
+	return slices.Sorted(maps.Keys(closed))
+}
 
 // Emptied returns the partitions that are ready for their repair, in ascending order, and the epoch to pass to
 // [Control.Repaired] afterwards.

@@ -23,7 +23,10 @@ type place struct {
 func placeOf(e *peer.ScanEntry) place { return place{e.Partition, e.Key} }
 
 func (a place) compare(b place) int {
-	return cmp.Or(cmp.Compare(a.partition, b.partition), bytes.Compare(a.key, b.key))
+	if a.partition != b.partition {
+		return cmp.Compare(a.partition, b.partition)
+	}
+	return bytes.Compare(a.key, b.key)
 }
 
 // seek returns the first place from a on that is in the ranges. A cursor is made of it, and so

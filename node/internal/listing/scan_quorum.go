@@ -122,6 +122,7 @@ func (q *quorumScan) start(ctx context.Context, wanted role) {
 		}
 		q.running++
 		q.ls.Self.Background.Go(func() {
+			growStack(0)
 			release := sleep.ForSlot(ctx, q.slots, slotPatience)
 			defer release()
 			page, err := q.ls.scanMember(ctx, &q.members[at], q.plan.requestFor(at))

@@ -125,7 +125,8 @@ type visitor func(e *kv.Entry, size int) bool
 func (c *collector) collectAll(ctx context.Context, scanner kv.Scanner) error {
 	if c.located != nil {
 		c.page.Entries = slices.Grow(c.page.Entries, min(c.located.count, max(0, c.req.Limit)))
-		partitions := slices.Sorted(maps.Keys(c.located.byPartition))
+		partitions := slices.AppendSeq(make([]int, 0, len(c.located.byPartition)), maps.Keys(c.located.byPartition))
+		slices.Sort(partitions)
 		c.queueLocated(partitions)
 		err := c.collect(ctx, scanner, partitions)
 		if !c.full && c.located.until < c.req.Until {

@@ -182,7 +182,7 @@ func (r *Replica) locate(ctx context.Context, c *collector) *locatedKeys {
 	if remembered.Load() == fingerprint {
 		return nil
 	}
-	found := &locatedKeys{byPartition: map[int][]indexedKey{}, until: c.req.Until}
+	found := newLocatedKeys(c.req.Until)
 	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, derived.Ascending, func(head *derived.KeyHead) bool {
 		if keysLeft == 0 || found.bytes >= max(minLocatedBytes, c.req.Bytes) {
 			remembered.Store(fingerprint)
@@ -216,10 +216,22 @@ type locatedKeys struct {
 	byPartition  map[int][]indexedKey
 	until        int
 	count, bytes int
+	spare        []indexedKey // has the space for the first key of further partitions
+}
+
+// newLocatedKeys returns an empty set, which takes the keys of a small folder without growing.
+func newLocatedKeys(until int) *locatedKeys {
+	const usual = 12
+	return &locatedKeys{byPartition: make(map[int][]indexedKey, usual), until: until, spare: make([]indexedKey, usual)}
 }
 
 func (l *locatedKeys) add(key indexedKey) {
-	l.byPartition[key.partition] = append(l.byPartition[key.partition], key)
+	keys := l.byPartition[key.partition]
+	if keys == nil && len(l.spare) > 0 {
+		keys = l.spare[:0:1]
+		l.spare = l.spare[1:]
+	}
+	l.byPartition[key.partition] = append(keys, key)
 	l.count++
 	l.bytes += len(key.Key) + EntryOverhead
 }
