@@ -175,6 +175,8 @@ func (f *fake) DoAll(ctx context.Context, ops []kv.Op) []node.Reply {
 	return replies
 }
 
+func (f *fake) Atomic(build node.PageBuilder) node.PageSource { return build.From(f.List) }
+
 func (f *fake) List(ctx context.Context, req node.ListRequest) (node.Page, error) {
 	if list := field(f, &f.list); list != nil {
 		if err := cmp.Or(list(req), ctx.Err()); err != nil {

@@ -33,6 +33,8 @@ func (n *interruptedNode) interrupt() {
 	}
 }
 
+func (n *interruptedNode) Atomic(build node.PageBuilder) node.PageSource { return build.From(n.List) }
+
 func (n *interruptedNode) List(ctx context.Context, req node.ListRequest) (node.Page, error) {
 	defer n.interrupt()
 	return n.transactional.List(ctx, req)

@@ -146,6 +146,8 @@ func (f *fake) do(ctx context.Context, op *kv.Op, dst []byte) (reply node.Reply)
 
 // List gives the keys in the order of (partition, key), as a node does. Its cursor is the next
 // key.
+func (f *fake) Atomic(build node.PageBuilder) node.PageSource { return build.From(f.List) }
+
 func (f *fake) List(_ context.Context, req node.ListRequest) (node.Page, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

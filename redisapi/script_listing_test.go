@@ -41,6 +41,8 @@ func withHookedListing(t *testing.T, test func(*testing.T, *hookedListing)) {
 	})
 }
 
+func (n *hookedListing) Atomic(build node.PageBuilder) node.PageSource { return build.From(n.List) }
+
 func (n *hookedListing) List(ctx context.Context, req node.ListRequest) (node.Page, error) {
 	n.pages.Add(1)
 	page, err := n.transactional.List(ctx, req)

@@ -91,15 +91,18 @@ func (substrate) MajorityUp([]byte) bool    { return true }
 func (substrate) Immediate() bool           { return false }
 func (substrate) Replicas([]byte) []string  { return []string{"n1"} }
 
-func (substrate) Slowness() *slowness.Verdict  { return nil }
-func (substrate) Cache() evict.Cache           { return nil }
-func (substrate) Evicted([]byte)               {}
-func (substrate) WriteLatency() time.Duration  { return 0 }
-func (substrate) CountRequests(int, time.Time) {}
+func (substrate) AdvanceClock(to uint64) uint64 { return to }
+func (substrate) Slowness() *slowness.Verdict   { return nil }
+func (substrate) Cache() evict.Cache            { return nil }
+func (substrate) Evicted([]byte)                {}
+func (substrate) WriteLatency() time.Duration   { return 0 }
+func (substrate) CountRequests(int, time.Time)  {}
 
 func (substrate) Send(context.Context, string, bool, []byte) ([]byte, error) {
 	return nil, errors.New("there is no other node")
 }
+
+func (n transactional) Atomic(build node.PageBuilder) node.PageSource { return build.From(n.List) }
 
 // List replaces claims, as a node does.
 func (n transactional) List(ctx context.Context, req node.ListRequest) (node.Page, error) {

@@ -37,6 +37,8 @@ func (u unavailable) Publish(_ context.Context, messages []kv.Op) []int {
 	return make([]int, len(messages))
 }
 
+func (u unavailable) Atomic(build node.PageBuilder) node.PageSource { return build.From(u.List) }
+
 func (u unavailable) List(context.Context, node.ListRequest) (node.Page, error) {
 	return node.Page{}, u.err
 }

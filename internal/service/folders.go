@@ -38,7 +38,7 @@ type Level struct {
 // req.Prefix. Folders count toward req.Limit. No separator may be empty. Any req.Order but node.ByKeyDescending
 // means node.ByKey.
 func (s *Session) DescribeLevel(req node.ListRequest, separators [][]byte) (Level, error) {
-	lister := levelLister{source: s.node.List, prefix: req.Prefix, separators: separators, limit: req.Limit}
+	lister := levelLister{prefix: req.Prefix, separators: separators, limit: req.Limit}
 	switch {
 	case !s.HasKeyIndexes():
 		lister.minKeys = minScannedKeys
@@ -67,7 +67,6 @@ func (s *Session) DescribeLevel(req node.ListRequest, separators [][]byte) (Leve
 
 // levelLister makes pages in which a folder is an entry with nothing but a key.
 type levelLister struct {
-	source         PageSource
 	prefix         []byte
 	separators     [][]byte
 	limit, minKeys int
@@ -86,8 +85,8 @@ func (l *levelLister) folderOf(key []byte) (folder []byte) {
 	return folder
 }
 
-// page implements [PageSource].
-func (l *levelLister) page(ctx context.Context, req node.ListRequest) (page node.Page, err error) {
+// page implements [node.PageBuilder].
+func (l *levelLister) page(ctx context.Context, req node.ListRequest, list node.PageSource) (page node.Page, err error) {
 	if err := resumeLevel(&req); err != nil {
 		return node.Page{}, err
 	}
@@ -96,7 +95,7 @@ func (l *levelLister) page(ctx context.Context, req node.ListRequest) (page node
 	req.Limit = l.minKeys
 	ctx = timelimit.WithSoftLimit(ctx, levelPatience)
 	for {
-		listed, err := l.source(ctx, req)
+		listed, err := list(ctx, req)
 		if err != nil {
 			return node.Page{}, err
 		}
@@ -130,7 +129,7 @@ func (l *levelLister) page(ctx context.Context, req node.ListRequest) (page node
 			return page, nil
 		}
 		req.Cursor = listed.Cursor
-		if timelimit.SoftLimitPassed(ctx) {
+		if listed.Truncated || timelimit.SoftLimitPassed(ctx) {
 			page.Cursor = levelCursor(direction, boundOf(&req), req.Cursor)
 			return page, nil
 		}

@@ -53,43 +53,46 @@ func (s *Session) List(req node.ListRequest) (node.Page, error) { return s.ListF
 
 // ListInAnyOrder is List for a caller that only follows cursors, and does not rely on the order of partitions.
 func (s *Session) ListInAnyOrder(req node.ListRequest) (node.Page, error) {
-	return s.ListFrom(s.anyOrderPage, req)
+	return s.ListFrom(node.PageBuilder(anyOrderPage).From(s.node.List), req)
 }
 
-// anyOrderPage is the [PageSource] of ListInAnyOrder. It continues past deleted keys for unsortedPatience.
-func (s *Service) anyOrderPage(ctx context.Context, req node.ListRequest) (node.Page, error) {
+// ListAtomically is List for the page that build makes, which shows each transaction wholly or not at all.
+func (s *Session) ListAtomically(build node.PageBuilder, req node.ListRequest) (node.Page, error) {
+	return s.ListFrom(s.node.Atomic(build), req)
+}
+
+// anyOrderPage is a [node.PageBuilder] that continues past deleted keys for unsortedPatience.
+func anyOrderPage(ctx context.Context, req node.ListRequest, list node.PageSource) (node.Page, error) {
 	if req.Order.Sorted() {
-		return s.node.List(ctx, req)
+		return list(ctx, req)
 	}
 	ctx = timelimit.WithSoftLimit(ctx, unsortedPatience)
 	for {
-		page, err := s.node.List(ctx, req)
-		if err != nil || page.Complete || len(page.Entries) > 0 || timelimit.SoftLimitPassed(ctx) {
+		page, err := list(ctx, req)
+		if err != nil || page.Complete || page.Truncated || len(page.Entries) > 0 || timelimit.SoftLimitPassed(ctx) {
 			return page, err
 		}
 		req.Cursor = page.Cursor
 	}
 }
 
-// PageSource returns the pages of a listing.
-type PageSource func(context.Context, node.ListRequest) (node.Page, error)
-
 // ListFrom is List with another source than the node.
-func (s *Session) ListFrom(source PageSource, req node.ListRequest) (node.Page, error) {
+func (s *Session) ListFrom(source node.PageSource, req node.ListRequest) (node.Page, error) {
 	return s.list(source, req, false)
 }
 
-// Describe is ListInAnyOrder with the sizes of large collections, which take further reads. With values, it removes the expired
-// fields of hashes, and also holds the memory to encode one value at a time as JSON.
+// Describe is ListInAnyOrder for a page that shows each transaction wholly or not at all. It adds the sizes of large
+// collections, which take further reads. With values, it removes the expired fields of hashes, and also holds the memory
+// to encode one value at a time as JSON.
 func (s *Session) Describe(req node.ListRequest) (node.Page, error) {
-	return s.describe(s.anyOrderPage, req)
+	return s.describe(anyOrderPage, req)
 }
 
-func (s *Session) describe(source PageSource, req node.ListRequest) (node.Page, error) {
+func (s *Session) describe(build node.PageBuilder, req node.ListRequest) (node.Page, error) {
 	if err := CheckBounds(&req); err != nil {
 		return node.Page{}, err
 	}
-	page, err := s.list(source, req, true)
+	page, err := s.list(s.node.Atomic(build), req, true)
 	if err != nil || !req.Values {
 		return page, err
 	}
@@ -102,7 +105,7 @@ func (s *Session) describe(source PageSource, req node.ListRequest) (node.Page, 
 	return page, nil
 }
 
-func (s *Session) list(source PageSource, req node.ListRequest, describe bool) (node.Page, error) {
+func (s *Session) list(source node.PageSource, req node.ListRequest, describe bool) (node.Page, error) {
 	if err := CheckRange(s.Grant, &req); err != nil {
 		return node.Page{}, err
 	}
@@ -134,7 +137,7 @@ func (s *Session) list(source PageSource, req node.ListRequest, describe bool) (
 }
 
 // readPage limits how many pages are read at once, because their size is unknown until then.
-func (s *Session) readPage(source PageSource, req node.ListRequest, describe bool) (node.Page, error) {
+func (s *Session) readPage(source node.PageSource, req node.ListRequest, describe bool) (node.Page, error) {
 	most := req.Bytes
 	if !req.Values && req.Limit > 0 {
 		most = min(most, req.Limit*(s.Key+listedBytes))

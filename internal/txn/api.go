@@ -121,6 +121,11 @@ func (l *Layer) CorrectCounts(ctx context.Context, count func() ([]node.KeyCount
 	return keyspace.CorrectCounts(ctx, l.store, l.client, count)
 }
 
+// BuildPage implements [node.TransactionLayer].
+func (l *Layer) BuildPage(ctx context.Context, lister node.Lister, req node.ListRequest, build node.PageBuilder) (node.Page, error) {
+	return l.pages.Read(ctx, lister, req, build)
+}
+
 // Clear deletes in one transaction the keys that list returns for a database; see [keyspace.Clear]. A nil Layer
 // deletes none.
 func (l *Layer) Clear(ctx context.Context, db int, list func() node.Page) (ok bool, err error) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/limits/work"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/internal/txn/cache"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/session"
 )
@@ -72,6 +73,7 @@ func (b *batch) apply(ctx context.Context) {
 // applyWrites makes the attempt's writes the cache's committed state.
 func (b *batch) applyWrites() {
 	e := b.e
+	e.listings.Save(b.keys, b.stampOf)
 	for _, k := range b.keys {
 		k.WantClaim = false
 		k.WantRenewal = false
@@ -90,6 +92,14 @@ func (b *batch) applyWrites() {
 		e.sweeper.Trees.Committed(&p.Entry)
 	}
 	e.space.Grown += b.growth
+}
+
+// stampOf returns the stamp of the attempt's write of a key. A background run takes effect when it freezes its keys.
+func (b *batch) stampOf(k *cache.Key) uint64 {
+	if lock := b.e.backgrounds.locks[string(k.Entry.Key)]; lock.mode == lockFrozen {
+		return lock.holder.frozenStamp
+	}
+	return b.stamp
 }
 
 // applyOutcome finishes or blocks the request of the outcome with the given index.

@@ -104,6 +104,8 @@ type holdings struct {
 	locks []string
 	// frozenAt is the time at which the run has frozen its keys, or 0.
 	frozenAt int64
+	// frozenStamp is the stamp of that moment; see package rewind.
+	frozenStamp uint64
 	// place is nil unless the run is in the queue of runs on many keys.
 	place *queuePlace
 	// pins has the keys that stay cached and claimed.

@@ -326,6 +326,7 @@ func (p *preparation) freezeIfExpiring() {
 		}
 	}
 	g.frozenAt = g.w.now
+	g.frozenStamp = g.e.listings.Stamp()
 	g.frozenEarly = true
 }
 

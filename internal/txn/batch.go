@@ -56,6 +56,8 @@ type attempt struct {
 	deadline time.Time
 	// staged has the segments of a background run that the attempt merges. That is then its last request.
 	staged *format.Span
+	// stamp says when the attempt has taken effect; see package rewind.
+	stamp uint64
 	// committed is set once the attempt has replaced the journal's head.
 	committed bool
 
@@ -163,6 +165,7 @@ func (b *batch) try(ctx context.Context) (succeeded bool, err error) {
 
 	// 3. Validate that the claims are intact, and the other keys unchanged. The batch takes effect at the start
 	// of this step, so a blind write that replaces a claim later is ordered after it.
+	b.stamp = e.listings.Stamp()
 	backlog := e.writer.Backlog()
 	pending := b.prepareCommit()
 	valid, err := b.validate(ctx, pending)

@@ -39,5 +39,6 @@
 //     transactions are using their keys.
 //   - sweep frees space, and spill moves sorted tables from memory to temporary files.
 //   - export and keyspace work on all keys, for which keyspace can pause the other journals.
+//   - rewind makes a page of a listing show each transaction wholly or not at all.
 //   - condtxn is a user of this package. It implements the conditional transactions of the HTTP API.
 package txn

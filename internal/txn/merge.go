@@ -187,6 +187,7 @@ func (g *background) freeze(run *Tx, toFreeze []*cache.Key) error {
 		g.lock(private.Name(), lockFrozen)
 	}
 	g.frozenAt = now
+	g.frozenStamp = g.e.listings.Stamp()
 	return nil
 }
 

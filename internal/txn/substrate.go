@@ -29,6 +29,7 @@ type Substrate interface {
 	// A layer may call the following methods although it does not run; see [NoNode].
 
 	Ring() *ring.Ring
+	AdvanceClock(to uint64) uint64
 	MajorityUp(key []byte) bool
 	Immediate() bool
 	Slowness() *slowness.Verdict
@@ -45,6 +46,9 @@ type NoNode struct{ Substrate }
 
 // Ring returns nil.
 func (NoNode) Ring() *ring.Ring { return nil }
+
+// AdvanceClock returns its argument.
+func (NoNode) AdvanceClock(to uint64) uint64 { return to }
 
 // MajorityUp returns true.
 func (NoNode) MajorityUp([]byte) bool { return true }

@@ -48,6 +48,7 @@ func (e *executor) takeOver(ctx context.Context) error {
 	if err := e.writer.ReleaseKeys(ctx); err != nil {
 		return err
 	}
+	e.listings.Start(e.journal.Epoch)
 
 	var asking sync.WaitGroup
 	asking.Go(func() { e.space.Measure(ctx, 0) })

@@ -46,6 +46,7 @@ var searchWorkloads = map[string]func(*search) workload{
 	"pipelines":           (*search).startPipelines,
 	"repeated keys":       (*search).startRepeatedKeys,
 	walksWorkload:         (*search).startWalks,
+	"folder":              (*search).startFolder,
 	"counters":            (*search).startCounters,
 	"messages":            (*search).startMessages,
 }

@@ -25,8 +25,8 @@ func countWaits(c listedCluster, limit time.Duration, request func()) (waits int
 func TestListingsWaitOnceForAMemberThatDoesNotAnswer(t *testing.T) {
 	t.Parallel()
 	faults := map[string]func(c listedCluster, name string){
-		"silent":      func(c listedCluster, name string) { c.Network().Transit(name, "n1", Transit{Delay: time.Hour}) },
-		"hung": func(c listedCluster, name string) { c.Hang(name, true) },
+		"silent": func(c listedCluster, name string) { c.Network().Transit(name, "n1", Transit{Delay: time.Hour}) },
+		"hung":   func(c listedCluster, name string) { c.Hang(name, true) },
 	}
 	for _, test := range []struct{ fault, member string }{
 		{"silent", "n2"}, {"silent", "n3"}, {"hung", "n1"}, {"hung", "n2"}, {"hung", "n3"},

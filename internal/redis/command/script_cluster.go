@@ -16,6 +16,7 @@ import (
 type Cluster struct {
 	Keys interface {
 		List(ctx context.Context, req node.ListRequest) (node.Page, error)
+		Atomic(build node.PageBuilder) node.PageSource
 		Count(ctx context.Context) ([]node.KeyCount, error)
 		Ring() *ring.Ring
 	}

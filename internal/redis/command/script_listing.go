@@ -84,12 +84,16 @@ func (h *host) fetch(s Selection) (*listing, error) {
 			req.Bytes = listingPageBytes
 			return cluster.List(ctx, req)
 		}
+		listAtomically := func(build node.PageBuilder, req node.ListRequest) (node.Page, error) {
+			req.Bytes = listingPageBytes
+			return cluster.Atomic(build)(ctx, req)
+		}
 		reserve := func(bytes int) error {
 			size = listingBytes + len(s.Pattern) + bytes
 			return tx.Use(work.Listings, all.bytes+size)
 		}
 		pager := keyscan.Pager{List: list, Ring: cluster.Ring, Bookmarks: h.engine.cluster.Bookmarks}
-		lister := Lister{Pager: pager, Previous: &all.scanned, Reserve: reserve}
+		lister := Lister{Pager: pager, ListAtomically: listAtomically, Previous: &all.scanned, Reserve: reserve}
 		l.keys, l.span, err = lister.Read(ctx, s)
 		slices.SortFunc(l.keys, bytes.Compare)
 		return err

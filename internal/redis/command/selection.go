@@ -6,6 +6,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"strings"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/collection"
@@ -20,6 +21,9 @@ import (
 
 const (
 	minScanKeys, maxScanKeys = 32, keyscan.MaxCount // a page costs the same for fewer
+
+	// searchPatience is how long KEYS searches for the keys of its first page. It leaves time to repeat that.
+	searchPatience = 2 * time.Second
 
 	// MaxRecount is the size up to which DBSIZE lists a database whose replicas disagree.
 	MaxRecount = 10_000
@@ -78,6 +82,8 @@ func (s *Selection) matches(key []byte, contentType string) bool {
 // Lister reads selections.
 type Lister struct {
 	keyscan.Pager
+	// ListAtomically is List for the page that a builder makes; see [node.Node.Atomic].
+	ListAtomically func(node.PageBuilder, node.ListRequest) (node.Page, error)
 	// Previous holds the end of the client's last page of SCAN. Read updates it.
 	Previous *keyscan.Place
 	// Reserve is called after each page with the memory of the keys so far, and of their reply.
@@ -103,15 +109,41 @@ func (l Lister) Read(ctx context.Context, s Selection) ([][]byte, keyscan.Span, 
 	return found.keys, page.Span, l.Reserve(found.bytes)
 }
 
+// readAll makes only the first page atomic, because several pages are no snapshot anyway.
 func (l Lister) readAll(req node.ListRequest, found *selectedKeys) error {
-	for {
-		page, err := l.List(req)
-		if err != nil {
-			return err
-		}
+	page, err := l.ListAtomically(found.selection.buildPage, req)
+	for err == nil {
 		found.add(page.Entries)
 		if err := l.Reserve(found.bytes); err != nil || page.Complete {
 			return err
+		}
+		req.Cursor = page.Cursor
+		page, err = l.List(req)
+	}
+	return err
+}
+
+// buildPage is a [node.PageBuilder] that lists until the selected keys fill a page, for up to searchPatience.
+func (s *Selection) buildPage(ctx context.Context, req node.ListRequest, list node.PageSource) (node.Page, error) {
+	began := time.Now()
+	var selected []node.Listed
+	size := 0
+	for {
+		page, err := list(ctx, req)
+		if err != nil {
+			return node.Page{}, err
+		}
+		for _, e := range page.Entries {
+			if s.matches(e.Key, e.ContentType) {
+				e.Key = bytes.Clone(e.Key) // Otherwise it could keep a replica's whole reply in memory.
+				selected = append(selected, e)
+				size += len(e.Key)
+			}
+		}
+		isFull := len(selected) >= req.Limit || size >= req.Bytes
+		if page.Complete || page.Truncated || isFull || time.Since(began) > searchPatience {
+			page.Entries = selected
+			return page, nil
 		}
 		req.Cursor = page.Cursor
 	}

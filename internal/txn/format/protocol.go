@@ -17,7 +17,9 @@ const (
 	// WaitersMessage announces a new executor, and names the node that it replaces, if any. A member answers
 	// with its session if it has blocked requests, and otherwise with 0.
 	WaitersMessage = 'w'
-	// JournalMessage precedes one of the four messages above with the number of a journal other than 0.
+	// RewindMessage brings a listing's request to an executor; see package rewind.
+	RewindMessage = 'p'
+	// JournalMessage precedes one of the five messages above with the number of a journal other than 0.
 	JournalMessage = 'j'
 	// RoomMessage asks for the free and the total bytes of a member's store. A true flag follows them, without
 	// which release 0.13.0 uses no substitute journals.

@@ -74,7 +74,12 @@ func updateRegistry(old *kv.Entry, args [][]byte, now int64) (*kv.Entry, []byte,
 // ReadRegistry returns the registry.
 func (s *Store) ReadRegistry(ctx context.Context) (format.Registry, error) {
 	r := s.Do(ctx, GetOp(format.RegistryKey))
-	if err := ReadError(&r); err != nil {
+	return RegistryOf(&r)
+}
+
+// RegistryOf returns the registry that a read has found.
+func RegistryOf(r *kv.Result) (format.Registry, error) {
+	if err := ReadError(r); err != nil {
 		return format.Registry{}, err
 	}
 	return format.DecodeRegistry(r.Entry.Value)

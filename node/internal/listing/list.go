@@ -52,63 +52,71 @@ type Lister struct {
 func (ls *Lister) List(ctx context.Context, req ListRequest) (Page, error) {
 	ls.retain(ctx, &req)
 	began := time.Now()
-	page, hasGaps, err := ls.resolvedPage(ctx, req)
-	if req.Order == peer.ByHash { // Such a page cannot be trimmed, and SCAN allows short pages.
-		return page, err
-	}
-	for rest := req; err == nil && hasGaps && page.hasRoom(&req); {
+	activity := newActivity(ls.Now())
+	page, hasGaps, err := ls.resolvedPage(ctx, req, activity)
+	fillsGaps := req.Order != peer.ByHash // Such a page cannot be trimmed, and SCAN allows short pages.
+	for rest := req; err == nil && hasGaps && fillsGaps && page.hasRoom(&req); {
 		if time.Since(began) > timelimit.Of(listPatience) || timelimit.SoftLimitPassed(ctx) {
 			break
 		}
 		earlier := page.Entries
 		rest.Cursor = page.Cursor
 		rest.Limit = max(req.Limit-len(earlier), min(4*rest.Limit, scanMin)) // More deleted keys may follow.
-		page, hasGaps, err = ls.resolvedPage(ctx, rest)
+		page, hasGaps, err = ls.resolvedPage(ctx, rest, activity)
 		page.Entries = slices.Concat(earlier, page.Entries)
 		page.trim(&req)
 	}
+	page.Active = activity.isFound
 	return page, err
 }
 
-// resolvedPage lists once. hasGaps says that it has removed keys that a transaction has deleted.
-func (ls *Lister) resolvedPage(ctx context.Context, req ListRequest) (page Page, hasGaps bool, err error) {
-	page, err = ls.Stored(ctx, req, false)
+// resolvedPage lists once. hasGaps says that it has removed keys that a transaction has deleted, or has created too late.
+func (ls *Lister) resolvedPage(ctx context.Context, req ListRequest, activity *activity) (page Page, hasGaps bool, err error) {
+	page, err = ls.retriedPage(ctx, listing{ListRequest: req, activity: activity}, false)
 	if err == nil {
 		err = ls.checkDeletions(ctx, &req, &page)
 	}
 	if err == nil {
 		hasGaps, err = ls.resolveClaims(ctx, &req, &page)
 	}
-	return page, hasGaps, err
+	if err != nil || req.Rewind == nil {
+		return page, hasGaps, err
+	}
+	isShorter, err := ls.rewind(ctx, &req, &page)
+	return page, hasGaps || isShorter, err
 }
 
 // Stored is List that leaves claims in place. With internal it also lists internal keys, as database 16.
-func (ls *Lister) Stored(ctx context.Context, req ListRequest, internal bool) (page Page, err error) {
+func (ls *Lister) Stored(ctx context.Context, req ListRequest, internal bool) (Page, error) {
+	return ls.retriedPage(ctx, listing{ListRequest: req}, internal)
+}
+
+// retriedPage lists again if the ring changes. It sets l.ranges itself.
+func (ls *Lister) retriedPage(ctx context.Context, l listing, internal bool) (page Page, err error) {
 	err = ls.Self.Retry(ctx, nil, func() error {
-		page, err = ls.page(ctx, req, internal)
+		page, err = ls.page(ctx, l, internal)
 		return err
 	})
 	return page, err
 }
 
 // page lists under the current ring.
-func (ls *Lister) page(ctx context.Context, req ListRequest, internal bool) (Page, error) {
+func (ls *Lister) page(ctx context.Context, l listing, internal bool) (Page, error) {
 	s, err := ls.Self.ClientState()
 	if err != nil {
 		return Page{}, err
 	}
-	if err := ls.checkAge(&req); err != nil {
+	if err := ls.checkAge(&l.ListRequest); err != nil {
 		return Page{}, err
 	}
-	if req.Bytes <= 0 || req.Bytes > maxBytes {
-		req.Bytes = maxBytes
+	if l.Bytes <= 0 || l.Bytes > maxBytes {
+		l.Bytes = maxBytes
 	}
-	ranges, err := storedRanges(&req, internal)
-	if err != nil || len(ranges) == 0 {
+	l.ranges, err = storedRanges(&l.ListRequest, internal)
+	if err != nil || len(l.ranges) == 0 {
 		return Page{Complete: err == nil}, err
 	}
-	l := listing{ListRequest: req, ranges: ranges}
-	if req.Order.Sorted() {
+	if l.Order.Sorted() {
 		return ls.sortedPage(ctx, s, l)
 	}
 	return ls.unsortedPage(ctx, s, &l)

@@ -2,6 +2,7 @@ package listing
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"slices"
 
@@ -50,6 +51,9 @@ type ListRequest struct {
 	Order peer.ScanOrder
 	// Position is where a listing peer.ByHash starts if Cursor is empty.
 	Position uint64
+	// Rewind, unless it is nil, is called after each scan, with the span of that. The entries that it returns replace
+	// the scanned ones. The order must not be peer.ByHash.
+	Rewind func(context.Context, Span) Past
 }
 
 // Page is a page of a listing. An empty page need not be the last.
@@ -59,6 +63,10 @@ type Page struct {
 	Next     int    // the first partition of the next page
 	Complete bool   // whether this page is the last
 	Position uint64 // the position at which the next page starts; see peer.ByHash
+	// Active says that a transaction has claimed one of the scanned keys, or that one may have been written during the call.
+	Active bool
+	// Truncated says that ListRequest.Rewind knows nothing about the keys from Cursor on.
+	Truncated bool
 }
 
 // Listed is one key of a listing. Size is the length of its value, even if values were not requested.
@@ -72,8 +80,9 @@ type Listed struct {
 // listing is a ListRequest in the form that the members are asked for.
 type listing struct {
 	ListRequest
-	ranges kv.Ranges // of stored keys
-	raw    bool      // keys are listed as they are stored; see RawKeys
+	ranges   kv.Ranges // of stored keys
+	raw      bool      // keys are listed as they are stored; see RawKeys
+	activity *activity // may be nil
 }
 
 // shows reports whether an entry is listed. It turns one that is not live into a tombstone.

@@ -125,5 +125,6 @@ func (ls *Lister) scanByPlan(ctx context.Context, s *topology.State, l *listing,
 	if err == nil && plan.valuesOnce {
 		err = ls.fetchValues(ctx, got, l, out.entries)
 	}
+	l.activity.examine(out.entries)
 	return out, err
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/store/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/replica"
 )
@@ -33,7 +32,7 @@ func (p *Page) trim(req *ListRequest) {
 		return
 	}
 	next := p.Entries[keep]
-	key := namespace.ID(next.DB).Key(next.Key)
+	key := next.storedKey()
 	*p = Page{Entries: slices.Delete(p.Entries, keep, len(p.Entries))}
 	if req.Order.Sorted() {
 		direction := req.Order.Direction()
@@ -51,5 +50,6 @@ func (p *Page) hasRoom(req *ListRequest) bool {
 	for i := range p.Entries {
 		size += len(p.Entries[i].Key) + len(p.Entries[i].Value) + replica.EntryOverhead
 	}
-	return !p.Complete && len(p.Entries) < req.Limit && size < cmp.Or(req.Bytes, maxBytes)
+	hasEnded := p.Complete || p.Truncated
+	return !hasEnded && len(p.Entries) < req.Limit && size < cmp.Or(req.Bytes, maxBytes)
 }

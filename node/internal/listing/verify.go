@@ -52,6 +52,7 @@ func (ls *Lister) verifyListed(ctx context.Context, got *scanAnswers, l *listing
 	if len(reads) == 0 {
 		return nil
 	}
+	l.activity.assume()
 	for i, r := range ls.Reader.DoAll(ctx, reads) {
 		switch e := doubted[i]; {
 		case !failed(r.Err) && l.onlyForExpiry(e) && r.Entry.Version.Compare(e.Version) > 0 && l.omits(&r.Entry):
@@ -116,7 +117,7 @@ func (ls *Lister) resolveClaims(ctx context.Context, req *ListRequest, page *Pag
 		}
 		keys := make([][]byte, len(part))
 		for i, at := range part {
-			keys[i] = namespace.ID(page.Entries[at].DB).Key(page.Entries[at].Key)
+			keys[i] = page.Entries[at].storedKey()
 		}
 		for i, found := range ls.Reader.ReadClaimed(ctx, keys...) {
 			e := &page.Entries[part[i]]

@@ -1,0 +1,201 @@
+package nodetest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/thunderdb/thunderdb/node"
+)
+
+func TestPagesShowWholeTransactionsBesideSteadyWriters(t *testing.T) {
+	t.Parallel()
+	for _, replicas := range []int{1, 3} { // With one replica, keys are released before the reply.
+		opts := Options{Replicas: replicas, Transit: &Transit{Delay: time.Millisecond, Jitter: 4 * time.Millisecond}}
+		txnRounds(t, fmt.Sprint(replicas, " replicas "), opts, func(t *testing.T, c *txnCluster) {
+			load := newFolderLoad(c, c.tags(2), func(command, reply string) {
+				if failed(reply) {
+					t.Errorf("%s: %s", command, reply)
+				}
+			})
+			clients := load.start(time.Millisecond)
+			c.Pass(6 * time.Second)
+			clients.stop()
+			if load.failures.Load() > 0 || load.pages.Load() < 100 {
+				t.Errorf("%d listings have failed and %d were complete, want none and at least 100", load.failures.Load(), load.pages.Load())
+			}
+		})
+	}
+}
+
+// listAtomically returns one page, and how often it was built. between, which may be nil, is called before each build.
+func (c *txnCluster) listAtomically(through string, req node.ListRequest, between func(build int)) (page node.Page, builds int) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+	defer cancel()
+	page, err := c.Node(through).Atomic(func(ctx context.Context, req node.ListRequest, list node.PageSource) (node.Page, error) {
+		builds++
+		if between != nil {
+			between(builds)
+		}
+		return list(ctx, req)
+	})(ctx, req)
+	must(c.t, err)
+	return page, builds
+}
+
+func describePage(page *node.Page) string {
+	var entries []string
+	for _, e := range page.Entries {
+		entries = append(entries, fmt.Sprintf("%s=%.8s", e.Key, e.Value))
+	}
+	return strings.Join(entries, " ")
+}
+
+var folderRequest = node.ListRequest{Prefix: []byte("f/"), Order: node.ByKey, Limit: 100, Values: true}
+
+func TestQuietPageNeedsNoJournal(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		c.accept("n1", "MSET", "f/a", "1", "f/b", "1")
+		c.awaitNoClaims()
+		c.Pass(2 * time.Second)
+		c.accept("n1", "MSET", "g/a", "1", "g/b", "1")
+		for _, prefix := range []string{"f/", "g/"} {
+			page, err := c.Node("n2").List(t.Context(), node.ListRequest{Prefix: []byte(prefix), Limit: 10})
+			must(t, err)
+			if want := prefix == "g/"; page.Active != want {
+				t.Errorf("Active is %t for %s, want %t", page.Active, prefix, want)
+			}
+		}
+	})
+}
+
+func TestPageIsBuiltOnceBesideTransactionsOnOtherKeys(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		c.accept("n1", "MSET", "g/a", "0", "g/b", "0")
+		c.Pass(time.Second)
+		page, builds := c.listAtomically("n2", folderRequest, func(int) {
+			c.accept("n1", "SET", "f/a", "1")
+			c.accept("n1", incrAll("g/a", "g/b")...)
+		})
+		if got := describePage(&page); got != "f/a=1" || builds != 1 {
+			t.Errorf("the page is %q after %d builds, want f/a=1 after 1", got, builds)
+		}
+	})
+}
+
+func TestPageDoesNotWaitForAStalledJournalOfOtherKeys(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		tags := c.tags(2)
+		own := "f/" + tags[0]
+		c.accept("n1", incrAll(own+"a", own+"b")...)
+		c.accept("n1", incrAll(tags[1]+"a", tags[1]+"b")...)
+		c.stall.Store(int64(3 * time.Second))
+		stalled := c.start(func() string { return c.do("n1", incrAll(tags[1]+"a", tags[1]+"b")...) })
+		c.Pass(50 * time.Millisecond)
+
+		began := time.Now()
+		_, builds := c.listAtomically("n2", folderRequest, func(int) { c.accept("n1", incrAll(own+"a", own+"b")...) })
+		if took := time.Since(began); builds != 2 || took > time.Second {
+			t.Errorf("the page took %d builds and %v, want 2 and less than the other journal's stall", builds, took)
+		}
+		<-stalled
+	})
+}
+
+func TestPageIsBuiltAgainIfItsSnapshotMissesACommit(t *testing.T) {
+	t.Parallel()
+	faults := map[string]func(c *txnCluster, through string){
+		"a new journal ": func(c *txnCluster, through string) {
+			tag := c.tags(1)[0]
+			c.accept(through, incrAll("f/"+tag+"a", "f/"+tag+"b")...)
+		},
+		"a takeover ": func(c *txnCluster, through string) {
+			c.Kill(c.executor())
+			c.accept(through, incrAll("f/a", "f/{x}b")...)
+		},
+	}
+	for name, fault := range faults {
+		txnRounds(t, name, Options{}, func(t *testing.T, c *txnCluster) {
+			c.accept("n1", incrAll("f/a", "f/{x}b")...)
+			through := c.others(c.executor())[0]
+			_, builds := c.listAtomically(through, folderRequest, func(build int) {
+				switch build {
+				case 1:
+					c.accept(through, incrAll("f/a", "f/{x}b")...)
+				case 2:
+					fault(c, through)
+				}
+			})
+			if builds != 3 {
+				t.Errorf("the page was built %d times, want 3", builds)
+			}
+		})
+	}
+}
+
+// The executor cannot save all the values that change, so pages end early. Together they must have each key once.
+func TestPagesAdvanceBesideTransactionsOnMoreThanTheyHold(t *testing.T) {
+	t.Parallel()
+	const keys = 12
+	for _, order := range []node.Order{node.ByPartition, node.ByKey, node.ByKeyDescending} {
+		txnRounds(t, fmt.Sprint("order ", order, " "), Options{}, func(t *testing.T, c *txnCluster) {
+			var want []string
+			for i := range keys {
+				want = append(want, fmt.Sprintf("f/%02d", i))
+			}
+			generation := 0
+			rewrite := func(int) {
+				generation++
+				command := []string{"MSET"}
+				for _, key := range want {
+					command = append(command, key, fmt.Sprintf("%08d", generation)+strings.Repeat(".", 400<<10))
+				}
+				c.accept("n1", command...)
+			}
+			req := folderRequest
+			req.Order = order
+			var got []string
+			truncated := 0
+			for page := (node.Page{}); !page.Complete; req.Cursor = page.Cursor {
+				page, _ = c.listAtomically("n2", req, rewrite)
+				if len(page.Entries) == 0 {
+					t.Fatalf("a page is empty after %q", got)
+				}
+				for _, e := range page.Entries {
+					got = append(got, string(e.Key))
+					if wantValue := fmt.Sprintf("%08d", generation-1); !strings.HasPrefix(string(e.Value), wantValue) {
+						t.Errorf("the page is %s, want the values %s", describePage(&page), wantValue)
+					}
+				}
+				if page.Truncated {
+					truncated++
+				}
+			}
+			if slices.Sort(got); !slices.Equal(got, want) || truncated == 0 {
+				t.Errorf("the pages have %q and %d were truncated, want %q and at least 1", got, truncated, want)
+			}
+		})
+	}
+}
+
+func TestPageIsFullAlthoughLaterKeysAreUndone(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		req := folderRequest
+		req.Order = node.ByKeyDescending
+		req.Limit = 2
+		page, _ := c.listAtomically("n2", req, func(build int) {
+			c.accept("n1", "MSET", fmt.Sprint("f/", build, "a"), "1", fmt.Sprint("f/", build, "b"), "1", fmt.Sprint("f/", build, "c"), "1")
+		})
+		if got, want := describePage(&page), "f/1c=1 f/1b=1"; got != want || page.Complete {
+			t.Errorf("the page is %q, and Complete is %t, want %q and false", got, page.Complete, want)
+		}
+	})
+}
