@@ -92,7 +92,7 @@ func (l *walkLoad) walk(dice *rand.Rand, through string) error {
 		Limit:  oneOf(dice, 2, 5, 20, 100),
 		Bytes:  oneOf(dice, 0, 400, 2000),
 		Values: dice.IntN(4) > 0,
-		Order:  oneOf(dice, peer.ByPartition, peer.ByPartition, peer.ByKey, peer.ByHash),
+		Order:  oneOf(dice, peer.ByPartition, peer.ByPartition, peer.ByKey, peer.ByKeyDescending, peer.ByHash),
 	}
 	seen := map[string]bool{}
 	for failures := 0; ; {

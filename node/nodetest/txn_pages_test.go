@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 func TestPagesShowWholeTransactionsBesideSteadyWriters(t *testing.T) {
@@ -140,46 +141,37 @@ func TestPageIsBuiltAgainIfItsSnapshotMissesACommit(t *testing.T) {
 	}
 }
 
-// The executor cannot save all the values that change, so pages end early. Together they must have each key once.
+// Each value is large at the cut, and small when it is scanned. The executor can save only one, so each page ends after that.
 func TestPagesAdvanceBesideTransactionsOnMoreThanTheyHold(t *testing.T) {
 	t.Parallel()
-	const keys = 12
+	want := []string{"f/a", "f/b", "f/c", "f/d"}
+	large := strings.Repeat("L", peer.MaxPage)
 	for _, order := range []node.Order{node.ByPartition, node.ByKey, node.ByKeyDescending} {
 		txnRounds(t, fmt.Sprint("order ", order, " "), Options{}, func(t *testing.T, c *txnCluster) {
-			var want []string
-			for i := range keys {
-				want = append(want, fmt.Sprintf("f/%02d", i))
-			}
-			generation := 0
-			rewrite := func(int) {
-				generation++
+			rewrite := func(build int) {
+				value := large
+				if build > 1 {
+					value = "small"
+				}
 				command := []string{"MSET"}
 				for _, key := range want {
-					command = append(command, key, fmt.Sprintf("%08d", generation)+strings.Repeat(".", 400<<10))
+					command = append(command, key, value)
 				}
 				c.accept("n1", command...)
+				c.awaitNoClaims() // A claim keeps the old value.
 			}
 			req := folderRequest
 			req.Order = order
 			var got []string
-			truncated := 0
 			for page := (node.Page{}); !page.Complete; req.Cursor = page.Cursor {
 				page, _ = c.listAtomically("n2", req, rewrite)
-				if len(page.Entries) == 0 {
-					t.Fatalf("a page is empty after %q", got)
+				if len(page.Entries) != 1 || string(page.Entries[0].Value) != large || page.Truncated == page.Complete {
+					t.Fatalf("after %q, the page is %q, with Truncated %t and Complete %t", got, describePage(&page), page.Truncated, page.Complete)
 				}
-				for _, e := range page.Entries {
-					got = append(got, string(e.Key))
-					if wantValue := fmt.Sprintf("%08d", generation-1); !strings.HasPrefix(string(e.Value), wantValue) {
-						t.Errorf("the page is %s, want the values %s", describePage(&page), wantValue)
-					}
-				}
-				if page.Truncated {
-					truncated++
-				}
+				got = append(got, string(page.Entries[0].Key))
 			}
-			if slices.Sort(got); !slices.Equal(got, want) || truncated == 0 {
-				t.Errorf("the pages have %q and %d were truncated, want %q and at least 1", got, truncated, want)
+			if slices.Sort(got); !slices.Equal(got, want) {
+				t.Errorf("the pages have %q, want %q", got, want)
 			}
 		})
 	}
