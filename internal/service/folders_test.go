@@ -16,6 +16,7 @@ import (
 type treeSource struct {
 	keys            []string
 	delay           time.Duration
+	truncates       bool
 	calls, returned int
 }
 
@@ -37,6 +38,7 @@ func (s *treeSource) list(_ context.Context, req node.ListRequest) (page node.Pa
 	page.Complete = end == len(s.keys)
 	if !page.Complete {
 		page.Cursor = s.keys[end]
+		page.Truncated = s.truncates
 	}
 	s.calls++
 	s.returned += len(page.Entries)
@@ -46,11 +48,11 @@ func (s *treeSource) list(_ context.Context, req node.ListRequest) (page node.Pa
 // listLevel returns the number of folders in each page.
 func (s *treeSource) listLevel(t *testing.T, minKeys, bytes int) (pages []int) {
 	t.Helper()
-	lister := levelLister{source: s.list, separators: [][]byte{[]byte("/")}, limit: PageKeys, minKeys: minKeys}
+	lister := levelLister{separators: [][]byte{[]byte("/")}, limit: PageKeys, minKeys: minKeys}
 	synctest.Test(t, func(t *testing.T) {
 		for page := (node.Page{}); !page.Complete; {
 			var err error
-			if page, err = lister.page(t.Context(), node.ListRequest{Cursor: page.Cursor, Bytes: bytes}); err != nil {
+			if page, err = lister.page(t.Context(), node.ListRequest{Cursor: page.Cursor, Bytes: bytes}, s.list); err != nil {
 				t.Fatal(err)
 			}
 			pages = append(pages, len(page.Entries))
@@ -84,6 +86,15 @@ func TestSlowLevelEndsItsPagesEarly(t *testing.T) {
 	s.delay = levelPatience * 2 / 5
 	if pages := s.listLevel(t, minIndexedKeys, pageBytes); !slices.Equal(pages, []int{3, 2}) {
 		t.Errorf("the pages have %v folders, want 3 and 2", pages)
+	}
+}
+
+func TestLevelEndsWithATruncatedListing(t *testing.T) {
+	t.Parallel()
+	s := newTreeSource(2, 50)
+	s.truncates = true
+	if pages := s.listLevel(t, minIndexedKeys, pageBytes); !slices.Equal(pages, []int{1, 1, 0}) {
+		t.Errorf("the pages have %v folders, want 1, 1 and 0", pages)
 	}
 }
 
