@@ -212,6 +212,9 @@ func (c *collector) partition(ctx context.Context, scanner kv.Scanner, p int, fr
 		}
 		return err
 	default:
+		if c.located != nil && c.filter.Since == 0 {
+			return c.visitLocated(ctx, p, from)
+		}
 		return c.walk(ctx, scanner, p, from, func(e *kv.Entry, size int) bool { return c.visit(p, e, size) })
 	}
 }
@@ -227,17 +230,20 @@ func (c *collector) walk(ctx context.Context, scanner kv.Scanner, p int, from []
 				from, more = ranges.Seek(e.Key)
 				return false
 			}
-			if c.flushed.Covers(e.Key, e.Version) {
-				c.leftover = true
-				return true
-			}
-			return visit(e, size)
+			return c.skipsFlushed(e) || visit(e, size)
 		})
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// skipsFlushed reports whether an entry was flushed, and notes that it is left over.
+func (c *collector) skipsFlushed(e *kv.Entry) bool {
+	isFlushed := c.flushed.Covers(e.Key, e.Version)
+	c.leftover = c.leftover || isFlushed
+	return isFlushed
 }
 
 // visit adds an entry to the page. If a limit is reached, it instead ends the page before the entry and returns

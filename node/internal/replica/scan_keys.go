@@ -160,11 +160,9 @@ func (c *collector) isRequested(p int, key []byte) bool {
 // addIndexed adds a key's entry to the page, unless it has none or was flushed.
 func (c *collector) addIndexed(ctx context.Context, key *indexedKey) error {
 	return c.lookUp(ctx, key, func(e *kv.Entry, size int) {
-		if c.flushed.Covers(e.Key, e.Version) {
-			c.leftover = true
-			return
+		if !c.skipsFlushed(e) {
+			c.add(key.partition, e.Key, e, size)
 		}
-		c.add(key.partition, e.Key, e, size)
 	})
 }
 
@@ -248,6 +246,26 @@ func (l *locatedKeys) trim(req *peer.ScanRequest) {
 		}
 		delete(l.byPartition, l.until)
 	}
+}
+
+// visitLocated adds the located keys of a partition to an unsorted page, from a key on. They are all in the requested
+// ranges, so it needs none of the seeks and callbacks of walk.
+func (c *collector) visitLocated(ctx context.Context, p int, from []byte) error {
+	visit := func(e *kv.Entry, size int) {
+		if !c.skipsFlushed(e) {
+			c.visit(p, e, size)
+		}
+	}
+	keys := c.located.byPartition[p]
+	for i := 0; i < len(keys) && !c.full; i++ {
+		if bytes.Compare(keys[i].Key, from) < 0 {
+			continue
+		}
+		if err := c.lookUp(ctx, &keys[i], visit); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // lookUpRange looks up each located key of a partition that is in [from, end), and passes its entry to visit.
