@@ -60,6 +60,3 @@ func (c *Client) learnScanLane(path string, h http.Header) {
 		c.hasScanLane.Store(h.Get(headerScanLane) != "")
 	}
 }
-
-// forgetScanLane is called when the lane has failed, because the peer may return with 0.13.0.
-func (c *Client) forgetScanLane() { c.hasScanLane.Store(false) }

@@ -48,16 +48,16 @@ func (ls *Lister) newScanRequest(s *topology.State, from place, l *listing, want
 	if l.Since > 0 {
 		ask.Limit = replica.ScanMax // most entries will not match
 	}
-	ask.Brief = ls.mayBeBrief(l, &ask)
+	ask.Brief = mayBeBrief(l, &ask) && derived.KeyIndexOf(ls.Store) != nil // The other members probably have one too.
 	return scanRequest{ScanRequest: ask}
 }
 
 // mayBeBrief reports whether the members can probably answer from a few records of their key indexes. An unsorted listing
 // shows its size only in its first round.
-func (ls *Lister) mayBeBrief(l *listing, ask *peer.ScanRequest) bool {
+func mayBeBrief(l *listing, ask *peer.ScanRequest) bool {
 	isFirstRound := ask.Partition == 0 && len(ask.From) == 0
 	switch {
-	case !isFirstRound, l.Since != 0, derived.KeyIndexOf(ls.Store) == nil:
+	case !isFirstRound, l.Since != 0:
 		return false
 	case l.DB == int(namespace.Internal): // Internal keys are not in the index.
 		return false
