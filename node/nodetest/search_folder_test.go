@@ -90,7 +90,7 @@ func (l *folderLoad) eval(through, script string, keys ...string) string {
 func (l *folderLoad) write(dice *rand.Rand, through string) {
 	switch {
 	case !l.isCreated.Load():
-		if !failed(l.eval(through, createItems, "index is created", l.names[0][0], l.names[1][0], l.names[2][0])) {
+		if !failed(l.eval(through, createItems, "index-created", l.names[0][0], l.names[1][0], l.names[2][0])) {
 			l.isCreated.Store(true)
 		}
 	case dice.IntN(2) == 0:
