@@ -82,7 +82,7 @@ func (f *fakeNode) do(op *kv.Op) kv.Result {
 	return kv.Result{Entry: e}
 }
 
-func (n *fakeNode) Atomic(build node.PageBuilder) node.PageSource { return build.From(n.List) }
+func (f *fakeNode) Atomic(build node.PageBuilder) node.PageSource { return build.From(f.List) }
 
 func (*fakeNode) List(context.Context, node.ListRequest) (node.Page, error) {
 	return node.Page{Complete: true}, nil

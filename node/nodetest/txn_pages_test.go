@@ -141,6 +141,27 @@ func TestPageIsBuiltAgainIfItsSnapshotMissesACommit(t *testing.T) {
 	}
 }
 
+func TestPageIsBuiltAtMostThriceBesideJournalsThatWakeUpInTurn(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		tags := append(c.tags(2), "")
+		write := func(i int) { c.accept("n1", incrAll("f/a"+tags[i%len(tags)], "f/b"+tags[i%len(tags)])...) }
+		for i := range tags {
+			write(i)
+		}
+		c.Pass(5 * time.Second)
+		_, builds := c.listAtomically("n2", folderRequest, func(build int) {
+			if build > 1 {
+				c.Pass(5 * time.Second)
+			}
+			write(build)
+		})
+		if builds != 3 {
+			t.Errorf("the page was built %d times, want 3", builds)
+		}
+	})
+}
+
 // Each value is large at the cut, and small when it is scanned. The executor can save only one, so each page ends after that.
 func TestPagesAdvanceBesideTransactionsOnMoreThanTheyHold(t *testing.T) {
 	t.Parallel()

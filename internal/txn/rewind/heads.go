@@ -33,6 +33,13 @@ type head struct {
 // heads has the heads of all journals that have ever had an executor.
 type heads []head
 
+func (all heads) executors() (executors []executor) {
+	for _, h := range all {
+		executors = append(executors, h.executor)
+	}
+	return executors
+}
+
 // activeSince returns the executors whose journal may have been written since a time, in Unix milliseconds.
 func (all heads) activeSince(millis int64) (active []executor) {
 	since := kv.Reading(millis - skew.WriteLag.Milliseconds())

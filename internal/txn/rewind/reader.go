@@ -98,7 +98,6 @@ func (r *Reader) Read(ctx context.Context, lister node.Lister, req node.ListRequ
 func (r *Reader) readInSnapshot(ctx context.Context, s *snapshot, before heads, executors []executor, build func() (node.Page, error)) (node.Page, error) {
 	backoff := sleep.Backoff{First: time.Millisecond, Max: format.Period}
 	for try := 0; ; try++ {
-		opened := r.Node.Now()
 		s.open(ctx, executors)
 		page, err := build()
 
@@ -120,6 +119,6 @@ func (r *Reader) readInSnapshot(ctx context.Context, s *snapshot, before heads, 
 			return node.Page{}, errUnsettled
 		}
 		before = after
-		executors = after.activeSince(opened)
+		executors = after.executors() // Otherwise idle journals could wake up in turn, and spoil each try.
 	}
 }
