@@ -41,7 +41,7 @@ func (d dropper) DropPartitions(ctx context.Context, partitions []int) error {
 		return err
 	}
 	defer e.users.leave()
-	defer sleep.Wake(e.keyIndexWork)
+	defer sleep.Wake(e.emptied)
 	var large []int
 	for _, p := range slices.Compact(slices.Sorted(slices.Values(partitions))) {
 		if p < 0 || p >= e.partitions {

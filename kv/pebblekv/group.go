@@ -79,7 +79,6 @@ func (gs *groups) end(g *group) {
 // applyPiece commits the entries of places, through group commit if the piece is small.
 func (w *work) applyPiece(places []place) error {
 	w.detectLoad(len(places))
-	w.defersHeads = len(places) >= bulkKeys
 	bytes := int64(0)
 	for _, p := range places {
 		bytes += sizeOf(w.entry(p))

@@ -170,13 +170,11 @@ func TestKeyIndexEstimateIsNearItsSize(t *testing.T) {
 			t.Parallel()
 			random := rand.New(rand.NewPCG(1, 2))
 			s := openIdle(t, idleConfig(vfs.NewMem()))
-			s.apply(entriesOf(2*sampledKeys, func(i int) kv.Entry {
+			s.fill(entriesOf(2*sampledKeys, func(i int) kv.Entry {
 				entry := wideEntry(i, 100)
 				entry.Key = []byte(keyOf(i, random))
 				return entry
 			}))
-			s.verifyAll() // It adds the heads, which a rebuilt index has too.
-			s.fill(nil)
 			size := s.engine.keyIndexBytes()
 			if got := s.engine.estimateKeyIndex(); got < size || got > 4*size {
 				t.Errorf("estimated %d bytes, want one to four times %d", got, size)

@@ -66,7 +66,6 @@ func (w *work) workFor(places []place) *work {
 	s.purpose = w.purpose
 	s.caller = w.caller
 	s.loading = w.loading
-	s.defersHeads = w.defersHeads
 	s.dense = w.dense
 	s.places = append(s.places[:0], places...)
 	for i := range s.places {

@@ -89,7 +89,7 @@ func (w *work) stageSummary(partition int, old *head, now *kv.Entry) error {
 // keys for pruning from the key index. All keys must be locked.
 func (w *work) dropSummary(partition int) error {
 	w.summarized.Drop(partition)
-	if err := w.markStale(partition); err != nil {
+	if err := w.markEmptied(partition); err != nil {
 		return err
 	}
 	if err := w.dropIndexes(partition); err != nil {
@@ -103,7 +103,7 @@ func (w *work) dropSummary(partition int) error {
 
 // dropSummaries durably empties the summaries of partitions that were excised. All keys must be locked.
 func (e *engine) dropSummaries(partitions []int) error {
-	defer sleep.Wake(e.keyIndexWork)
+	defer sleep.Wake(e.emptied)
 	w := work{engine: e}
 	w.begin(0)
 	defer w.closeBatch()

@@ -269,7 +269,7 @@ func TestVerificationContinuesAfterARestart(t *testing.T) {
 	d.cfg.manualCompactions = true
 	var read, want int64
 	for _, e := range d.model.sure {
-		want += sizeOf(&e) + recordCheckBytes
+		want += sizeOf(&e)
 	}
 	for range d.cfg.partitions / stepPartitions {
 		s := mustOpen(t, d.cfg)

@@ -15,8 +15,8 @@ import (
 //
 //  1. The build scans the partitions that have no summary. It pauses after each step for as long as the step took.
 //  2. The verification rereads all partitions in turn, to find entries that changed other than through this
-//     store's writes, and wrong records in the key index. It is throttled like the scrub, and saves its position.
-//     Once it has reached the last partition, it spreads each further pass over scrubPeriod.
+//     store's writes. It is throttled like the scrub, and saves its position. Once it has reached the last
+//     partition, it spreads each further pass over scrubPeriod.
 //  3. The compaction keeps the journal of summary updates short; see package sums.
 
 // firstVerification is the delay between opening and the first verification, in multiples of pace.verifyRest.
@@ -185,7 +185,7 @@ func (e *engine) verifyStep(ctx context.Context, pause func(bytes int64)) error 
 	}
 	position := max(next, first+1) % e.partitions
 	if position == 0 { // The counts may have been wrong before the build, or a crash may have prevented their correction.
-		failed = cmp.Or(failed, e.verifyCounts(), e.verifyRecordCounts(ctx))
+		failed = cmp.Or(failed, e.verifyCounts())
 	}
 	var record sums.Record
 	record.SetPosition(position)

@@ -28,8 +28,6 @@ type verified struct {
 	damagedOptions string
 	// lineage is empty unless code that maintains the derived records was the last to open the database.
 	lineage lineage
-	// epoch is 0 unless code that maintains the heads in the key index was the last to open the database.
-	epoch epoch
 }
 
 // lost returns a *damage.LossError for a damaged or missing file that the database cannot do without.
@@ -84,7 +82,7 @@ func (c *config) verifyOnce() (verified, error) {
 	return known, err
 }
 
-// readOptions reads Pebble's OPTIONS file, and records in known either its IDs or that it is damaged. The
+// readOptions reads Pebble's OPTIONS file, and records in known either its lineage or that it is damaged. The
 // store can still open in that case, because Pebble writes a new file each time.
 func (c *config) readOptions(path string, known *verified) error {
 	text, err := readFile(c.fs, path)
@@ -96,7 +94,6 @@ func (c *config) readOptions(path string, known *verified) error {
 	switch {
 	case err == nil:
 		known.lineage = lineageIn(text)
-		known.epoch = epochIn(text)
 	case c.isFileDamage(err):
 		c.log.Warn("a file of the store was damaged, and is written again", "path", path, "error", plain(err))
 		known.damagedOptions = path

@@ -42,13 +42,6 @@ type lookupCountingIndex struct {
 	read *atomic.Int64
 }
 
-// ScanKeys describes no entry, so that each one that a page uses is counted by its lookup.
-func (x lookupCountingIndex) ScanKeys(ctx context.Context, ranges kv.Ranges, direction derived.Direction, visit func(*derived.KeyHead) bool) error {
-	return x.KeyIndex.ScanKeys(ctx, ranges, direction, func(head *derived.KeyHead) bool {
-		return visit(&derived.KeyHead{Entry: kv.Entry{Key: head.Key}})
-	})
-}
-
 func (x lookupCountingIndex) Lookup(ctx context.Context, key []byte, withValue bool, visit func(*kv.Entry, int)) error {
 	x.read.Add(1)
 	return x.KeyIndex.Lookup(ctx, key, withValue, visit)

@@ -28,9 +28,9 @@ func (r *Replica) newFlushSearch(ctx context.Context, store kv.Scanner, times *F
 	if s.index == nil {
 		return s
 	}
-	found := &locatedKeys{byPartition: map[int][]indexedKey{}}
-	err := s.index.ScanKeys(ctx, s.ranges, derived.Ascending, func(head *derived.KeyHead) bool {
-		found.add(keepHead(head, kv.Partition(head.Key, r.partitions)))
+	found := &locatedKeys{byPartition: map[int][][]byte{}}
+	err := s.index.ScanKeys(ctx, s.ranges, derived.Ascending, func(key []byte) bool {
+		found.add(kv.Partition(key, r.partitions), key)
 		return found.bytes <= maxSearchBytes
 	})
 	if err == nil && found.bytes <= maxSearchBytes { // If the store itself is failing, the scan of its partitions reports that.
@@ -62,7 +62,7 @@ func (s *flushSearch) partition(ctx context.Context, p int, visit func(*kv.Entry
 	}
 	for _, key := range s.located.byPartition[p] {
 		var found *kv.Entry
-		err := s.index.Lookup(ctx, key.Key, false, func(e *kv.Entry, _ int) { found = &kv.Entry{Key: key.Key, Version: e.Version} })
+		err := s.index.Lookup(ctx, key, false, func(e *kv.Entry, _ int) { found = &kv.Entry{Key: key, Version: e.Version} })
 		if err != nil || found != nil && !visit(found) {
 			return err
 		}

@@ -15,9 +15,9 @@ import (
 // uniformIndex has some keys whose values all have one size.
 type uniformIndex struct{ keys, size int }
 
-func (x uniformIndex) ScanKeys(_ context.Context, _ kv.Ranges, _ derived.Direction, visit func(*derived.KeyHead) bool) error {
+func (x uniformIndex) ScanKeys(_ context.Context, _ kv.Ranges, _ derived.Direction, visit func([]byte) bool) error {
 	for i := range x.keys {
-		if !visit(&derived.KeyHead{Entry: kv.Entry{Key: fmt.Appendf(nil, "k%04d", i)}}) {
+		if !visit(fmt.Appendf(nil, "k%04d", i)) {
 			break
 		}
 	}

@@ -16,8 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// A scan of several partitions first asks the store's key index, which describes most entries. It reads only the
-// others, and the values that it sends:
+// A scan of several partitions first asks the store's key index, and then reads only the keys that it names:
 //
 //   - A sorted page reads the first keys of its ranges in its direction, until it is full. Its bound is before the next key.
 //   - Any other page is ordered by partition, so it needs all keys of its ranges. If there are too many, it seeks
@@ -81,10 +80,10 @@ func (r *Replica) collectByIndex(ctx context.Context, c *collector, scanner kv.S
 // collectSorted looks up the keys of the index in the page's order, until the page is full. It takes a few from the index at a time,
 // so that the store can prefetch them.
 func (c *collector) collectSorted(ctx context.Context) error {
-	keys := make([]indexedKey, 0, min(sortedBatch, max(0, c.req.Limit)+1))
+	keys := make([][]byte, 0, min(sortedBatch, max(0, c.req.Limit)+1))
 	var failed error
-	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, c.req.Order.Direction(), func(head *derived.KeyHead) bool {
-		keys = append(keys, keepHead(head, kv.Partition(head.Key, c.partitions)))
+	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, c.req.Order.Direction(), func(key []byte) bool {
+		keys = append(keys, bytes.Clone(key))
 		if len(keys) < sortedBatch && c.examined+len(keys) <= c.req.Limit {
 			return true
 		}
@@ -99,18 +98,17 @@ func (c *collector) collectSorted(ctx context.Context) error {
 }
 
 // lookUpSorted adds the entries of keys to a sorted page. If the page fills up, its bound is before the next key.
-func (c *collector) lookUpSorted(ctx context.Context, keys []indexedKey) error {
-	c.upcoming = lookupQueue{}
-	c.queue(keys)
-	for i := range keys {
-		key := &keys[i]
+func (c *collector) lookUpSorted(ctx context.Context, keys [][]byte) error {
+	c.upcoming = lookupQueue{keys: keys}
+	for _, key := range keys {
 		exhausted := c.examined >= c.req.Limit || c.size.reaches(c.values.limit) || time.Since(c.began) > scanPatience
 		if exhausted && c.examined > 0 {
-			c.page.Bound = c.req.Order.Direction().BoundBefore(key.Key)
+			c.page.Bound = c.req.Order.Direction().BoundBefore(key)
 			return nil
 		}
-		if c.isRequested(key.partition, key.Key) {
-			if err := cmp.Or(c.addIndexed(ctx, key), ctx.Err()); err != nil {
+		c.prefetchNext(ctx)
+		if p := kv.Partition(key, c.partitions); c.isRequested(p, key) {
+			if err := cmp.Or(c.addIndexed(ctx, p, key), ctx.Err()); err != nil {
 				return err
 			}
 		}
@@ -119,33 +117,9 @@ func (c *collector) lookUpSorted(ctx context.Context, keys []indexedKey) error {
 	return nil
 }
 
-// indexedKey is a key that a page has taken from the index.
-type indexedKey struct {
-	derived.KeyHead
-	partition int
-}
-
-// keepHead copies a head, so that it stays valid after the index has moved on.
-func keepHead(head *derived.KeyHead, partition int) indexedKey {
-	kept := indexedKey{KeyHead: *head, partition: partition}
-	kept.Key = bytes.Clone(head.Key)
-	return kept
-}
-
-// needsLookup reports whether the page needs more of an entry than the index has described.
-func (c *collector) needsLookup(key *indexedKey) bool {
-	needsValue := key.Size > 0 && c.values.sends(key.partition)
-	return !key.Known || needsValue
-}
-
 // lookUp calls visit with a key's entry and the size of its value, unless it has no entry.
-func (c *collector) lookUp(ctx context.Context, key *indexedKey, visit func(e *kv.Entry, size int)) error {
-	if !c.needsLookup(key) {
-		visit(&key.Entry, key.Size)
-		return c.checkBriefSize()
-	}
-	c.prefetchNext(ctx)
-	err := c.keyIndex.Lookup(ctx, key.Key, c.values.sends(key.partition), visit)
+func (c *collector) lookUp(ctx context.Context, p int, key []byte, visit func(e *kv.Entry, size int)) error {
+	err := c.keyIndex.Lookup(ctx, key, c.values.sends(p), visit)
 	return cmp.Or(err, c.checkBriefSize())
 }
 
@@ -158,10 +132,10 @@ func (c *collector) isRequested(p int, key []byte) bool {
 }
 
 // addIndexed adds a key's entry to the page, unless it has none or was flushed.
-func (c *collector) addIndexed(ctx context.Context, key *indexedKey) error {
-	return c.lookUp(ctx, key, func(e *kv.Entry, size int) {
+func (c *collector) addIndexed(ctx context.Context, p int, key []byte) error {
+	return c.lookUp(ctx, p, key, func(e *kv.Entry, size int) {
 		if !c.skipsFlushed(e) {
-			c.add(key.partition, e.Key, e, size)
+			c.add(p, e.Key, e, size)
 		}
 	})
 }
@@ -181,15 +155,15 @@ func (r *Replica) locate(ctx context.Context, c *collector) *locatedKeys {
 		return nil
 	}
 	found := newLocatedKeys(c.req.Until)
-	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, derived.Ascending, func(head *derived.KeyHead) bool {
+	err := c.keyIndex.ScanKeys(ctx, c.req.Ranges, derived.Ascending, func(key []byte) bool {
 		if keysLeft == 0 || found.bytes >= max(minLocatedBytes, c.req.Bytes) {
 			remembered.Store(fingerprint)
 			found = nil
 			return false
 		}
 		keysLeft--
-		if p := kv.Partition(head.Key, r.partitions); p < found.until && p >= c.req.Partition {
-			found.add(keepHead(head, p))
+		if p := kv.Partition(key, r.partitions); p < found.until && p >= c.req.Partition {
+			found.add(p, key)
 			found.trim(&c.req)
 		}
 		return true
@@ -211,27 +185,27 @@ func (c *collector) listsNamesInFolder() bool {
 
 // locatedKeys has all requested keys of the partitions before until, sorted within each partition.
 type locatedKeys struct {
-	byPartition  map[int][]indexedKey
+	byPartition  map[int][][]byte
 	until        int
 	count, bytes int
-	spare        []indexedKey // has the space for the first key of further partitions
+	spare        [][]byte // has the space for the first key of further partitions
 }
 
 // newLocatedKeys returns an empty set, which takes the keys of a small folder without growing.
 func newLocatedKeys(until int) *locatedKeys {
 	const usual = 12
-	return &locatedKeys{byPartition: make(map[int][]indexedKey, usual), until: until, spare: make([]indexedKey, usual)}
+	return &locatedKeys{byPartition: make(map[int][][]byte, usual), until: until, spare: make([][]byte, usual)}
 }
 
-func (l *locatedKeys) add(key indexedKey) {
-	keys := l.byPartition[key.partition]
+func (l *locatedKeys) add(p int, key []byte) {
+	keys := l.byPartition[p]
 	if keys == nil && len(l.spare) > 0 {
 		keys = l.spare[:0:1]
 		l.spare = l.spare[1:]
 	}
-	l.byPartition[key.partition] = append(keys, key)
+	l.byPartition[p] = append(keys, bytes.Clone(key))
 	l.count++
-	l.bytes += len(key.Key) + EntryOverhead
+	l.bytes += len(key) + EntryOverhead
 }
 
 // trim drops the last partitions for as long as the others fill the page. The first one does not count, because the
@@ -242,7 +216,7 @@ func (l *locatedKeys) trim(req *peer.ScanRequest) {
 		l.until--
 		for _, key := range l.byPartition[l.until] {
 			l.count--
-			l.bytes -= len(key.Key) + EntryOverhead
+			l.bytes -= len(key) + EntryOverhead
 		}
 		delete(l.byPartition, l.until)
 	}
@@ -258,10 +232,11 @@ func (c *collector) visitLocated(ctx context.Context, p int, from []byte) error 
 	}
 	keys := c.located.byPartition[p]
 	for i := 0; i < len(keys) && !c.full; i++ {
-		if bytes.Compare(keys[i].Key, from) < 0 {
+		if bytes.Compare(keys[i], from) < 0 {
 			continue
 		}
-		if err := c.lookUp(ctx, &keys[i], visit); err != nil {
+		c.prefetchNext(ctx)
+		if err := c.lookUp(ctx, p, keys[i], visit); err != nil {
 			return err
 		}
 	}
@@ -271,13 +246,12 @@ func (c *collector) visitLocated(ctx context.Context, p int, from []byte) error 
 // lookUpRange looks up each located key of a partition that is in [from, end), and passes its entry to visit.
 func (c *collector) lookUpRange(ctx context.Context, p int, from, end []byte, visit visitor) error {
 	more := true
-	keys := c.located.byPartition[p]
-	for i := range keys {
-		key := &keys[i]
-		if bytes.Compare(key.Key, from) < 0 || !kv.Before(key.Key, end) {
+	for _, key := range c.located.byPartition[p] {
+		if bytes.Compare(key, from) < 0 || !kv.Before(key, end) {
 			continue
 		}
-		err := c.lookUp(ctx, key, func(e *kv.Entry, size int) { more = visit(e, size) })
+		c.prefetchNext(ctx)
+		err := c.lookUp(ctx, p, key, func(e *kv.Entry, size int) { more = visit(e, size) })
 		if err != nil || !more {
 			return err
 		}

@@ -11,8 +11,8 @@ import (
 
 type unreadableIndex struct{}
 
-func (unreadableIndex) ScanKeys(_ context.Context, _ kv.Ranges, _ derived.Direction, visit func(*derived.KeyHead) bool) error {
-	visit(&derived.KeyHead{Entry: kv.Entry{Key: []byte("k")}})
+func (unreadableIndex) ScanKeys(_ context.Context, _ kv.Ranges, _ derived.Direction, visit func([]byte) bool) error {
+	visit([]byte("k"))
 	return nil
 }
 
@@ -24,8 +24,7 @@ func (unreadableIndex) Lookup(context.Context, []byte, bool, func(*kv.Entry, int
 
 func TestListingFailsIfAnIndexedKeyIsUnreadable(t *testing.T) {
 	t.Parallel()
-	c := collector{partitions: 1, keyIndex: unreadableIndex{}, located: &locatedKeys{byPartition: map[int][]indexedKey{}}}
-	c.located.add(keepHead(&derived.KeyHead{Entry: kv.Entry{Key: []byte("k")}}, 0))
+	c := collector{partitions: 1, keyIndex: unreadableIndex{}, located: &locatedKeys{byPartition: map[int][][]byte{0: {[]byte("k")}}}}
 	if err := c.lookUpRange(t.Context(), 0, nil, nil, nil); !errors.Is(err, kv.ErrCorrupt) {
 		t.Errorf("lookUpRange = %v, want %v", err, kv.ErrCorrupt)
 	}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 
 	"github.com/thunderdb/thunderdb/internal/store/derived"
@@ -15,24 +16,19 @@ type lookupQueue struct {
 
 // queueLocated expects the lookups of the located keys in these partitions.
 func (c *collector) queueLocated(partitions []int) {
-	c.upcoming = lookupQueue{}
-	for _, p := range partitions {
-		c.queue(c.located.byPartition[p])
-	}
-}
-
-// queue expects the lookups that these keys need.
-func (c *collector) queue(keys []indexedKey) {
 	if c.prefetcher == nil {
 		return
 	}
-	for i := range keys {
-		key := &keys[i]
-		isAhead := c.req.Order == peer.ByHash || c.isRequested(key.partition, key.Key)
-		if isAhead && c.needsLookup(key) {
-			c.upcoming.keys = append(c.upcoming.keys, key.Key)
+	keys := make([][]byte, 0, c.located.count)
+	for _, p := range partitions {
+		for _, key := range c.located.byPartition[p] {
+			isListed := p == c.req.Partition && c.req.Order != peer.ByHash && bytes.Compare(key, c.req.From) < 0
+			if !isListed {
+				keys = append(keys, key)
+			}
 		}
 	}
+	c.upcoming = lookupQueue{keys: keys}
 }
 
 // prefetchNext must precede each lookup. It lets the store read that key together with the next ones that fit into the page.
