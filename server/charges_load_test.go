@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,7 +19,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/testkit/testenv"
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // largeRequest is a request whose arguments, effects or reply are large. Its fields are templates: either
@@ -49,7 +52,24 @@ func newLoad(t *testing.T, s *Server, size scale, r largeRequest) *load {
 	if r.setup != "" && !strings.Contains(r.setup, "$key") {
 		l.mustSend(r.setup, 0)
 	}
+	if r.setup == manyKeys { // Otherwise the heap of their write-back could count for the request.
+		eventually(t, l.checkWrittenBack)
+	}
 	return l
+}
+
+// checkWrittenBack returns an error while a transaction has claimed a key.
+func (l *load) checkWrittenBack() error {
+	for req := (node.ListRequest{Limit: l.size.elements}); ; {
+		page, err := l.server.first.process.Substrate.List(l.t.Context(), req)
+		if slices.ContainsFunc(page.Entries, func(e node.Listed) bool { return claim.Is(&e.Entry) }) {
+			return errors.New("a key is still claimed")
+		}
+		if err != nil || page.Complete {
+			return err
+		}
+		req.Cursor = page.Cursor
+	}
 }
 
 // prepare connects new clients, and returns the function that sends their requests at once. All but one
