@@ -2,12 +2,16 @@ package nodetest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/store/namespace"
+	"github.com/thunderdb/thunderdb/internal/txn/format"
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -158,6 +162,59 @@ func TestPageIsBuiltAtMostThriceBesideJournalsThatWakeUpInTurn(t *testing.T) {
 		})
 		if builds != 3 {
 			t.Errorf("the page was built %d times, want 3", builds)
+		}
+	})
+}
+
+func TestPageIsServedWhileJournalsOfOtherKeysHaveNoQuorum(t *testing.T) {
+	t.Parallel()
+	for name, lost := range map[string][]byte{"head ": format.HeadKey(0), "registry ": format.RegistryKey} {
+		txnRounds(t, name, Options{Nodes: five, Replicas: 1, Partitions: 64}, func(t *testing.T, c *txnCluster) {
+			c.accept("n1", incrAll("g/a", "g/{x}b")...)
+			victim := c.process("n1").Substrate.Replicas(lost)[0]
+			through := c.others(victim)[0]
+			var keys []string // They share a partition that the victim does not hold.
+			partition := -1
+			for i := 0; len(keys) < 200; i++ {
+				key := []byte(fmt.Sprint("f/", i))
+				if partition < 0 && c.process(through).Substrate.Replicas(key)[0] != victim {
+					partition = kv.Partition(key, 64)
+				}
+				if kv.Partition(key, 64) == partition {
+					keys = append(keys, string(key))
+					c.accept(through, "SET", string(key), "1")
+				}
+			}
+			c.Kill(victim)
+			c.Await("the outage to be known", func() error {
+				if c.process(through).Substrate.MajorityUp(lost) {
+					return errors.New("it is not")
+				}
+				return nil
+			})
+			req := node.ListRequest{Prefix: []byte("f/"), Limit: 10, Cursor: namespace.FormatCursor(partition, nil)}
+			page, _ := c.listAtomically(through, req, func(int) {
+				for _, key := range keys[:10] {
+					c.accept(through, "SET", key, "2")
+				}
+			})
+			if len(page.Entries) != req.Limit || !page.Active {
+				t.Errorf("the page has %d keys, and Active is %t, want %d and true", len(page.Entries), page.Active, req.Limit)
+			}
+		})
+	}
+}
+
+func TestPageIsBuiltOnceIfItMattersOnlyAsTheLast(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		for limit, want := range map[int]int{1: 1, 10: 2} {
+			req := folderRequest
+			req.Limit = limit
+			req.AtomicOnlyIfComplete = true
+			if _, builds := c.listAtomically("n2", req, func(int) { c.accept("n1", incrAll("f/a", "f/b")...) }); builds != want {
+				t.Errorf("a page of up to %d of 2 keys was built %d times, want %d", limit, builds, want)
+			}
 		}
 	})
 }

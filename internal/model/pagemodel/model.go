@@ -3,7 +3,8 @@
 //
 // Two transactions write two of three keys each, at the same journal or at different ones. Claims are released at any
 // time, and one executor may be replaced at any time. A listing reads the keys one after another. It may leave any
-// journal out of its snapshot, which stands for an executor that is idle or does not answer.
+// journal out of its snapshot, which stands for an executor that is idle or does not answer, or
+// a journal that is down throughout the second scan.
 //
 // The model omits replicas, plain writes, and the limit on an executor's saved keys. An entry or a head counts as recent
 // if it was written after the listing began. The product's clocks make that true of some older ones too.

@@ -109,8 +109,9 @@ func (l Lister) Read(ctx context.Context, s Selection) ([][]byte, keyscan.Span, 
 	return found.keys, page.Span, l.Reserve(found.bytes)
 }
 
-// readAll makes only the first page atomic, because several pages are no snapshot anyway.
+// readAll makes a result atomic only if it is one page, because several pages are no snapshot anyway.
 func (l Lister) readAll(req node.ListRequest, found *selectedKeys) error {
+	req.AtomicOnlyIfComplete = true
 	page, err := l.ListAtomically(found.selection.buildPage, req)
 	for err == nil {
 		found.add(page.Entries)

@@ -2,6 +2,7 @@ package rewind
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -11,10 +12,12 @@ import (
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // A journal's head tells whether it has committed, without the help of its executor. So a listing does not depend on
-// an executor that is idle or has failed.
+// an executor that is idle or has failed. A journal is down if its head cannot be read, and gossip confirms that it has
+// no majority. One that is down both before and after a scan has not committed meanwhile.
 
 // executor identifies the executor of a journal.
 type executor struct {
@@ -28,9 +31,11 @@ type head struct {
 	executor
 	lastWrite uint64
 	stored    kv.Version
+	// isDown says that only the journal's number is known.
+	isDown bool
 }
 
-// heads has the heads of all journals that have ever had an executor.
+// heads has the heads of all journals that have ever had an executor, or are down.
 type heads []head
 
 func (all heads) executors() (executors []executor) {
@@ -51,47 +56,70 @@ func (all heads) activeSince(millis int64) (active []executor) {
 	return active
 }
 
-// lastWriteOf returns 0 for a journal without a head.
-func (all heads) lastWriteOf(j claim.Journal) uint64 {
+func (all heads) anyDown() bool {
+	return slices.ContainsFunc(all, func(h head) bool { return h.isDown })
+}
+
+// of returns the zero value for a journal without a head.
+func (all heads) of(j claim.Journal) head {
 	for _, h := range all {
 		if h.journal == j {
-			return h.lastWrite
+			return h
 		}
 	}
-	return 0
+	return head{}
 }
+
+// mayHaveWritten reports whether a journal may have committed a key between an earlier head and this one.
+func (h *head) mayHaveWritten(earlier head) bool {
+	return h.isDown != earlier.isDown || h.lastWrite != earlier.lastWrite
+}
+
+const allJournals format.JournalSet = 1<<claim.Journals - 1
 
 // knownJournals is the format.JournalSet that the registry last had.
 type knownJournals struct{ atomic.Uint64 }
 
-// readHeads reads the registry together with the heads of the known journals. That is one round trip unless a journal is new.
+// readHeads reads the registry together with the heads of the known journals. That is one round trip unless a journal is
+// new. While the registry is down, any journal may have started.
 func (r *Reader) readHeads(ctx context.Context) (heads, error) {
-	for {
-		known := format.JournalSet(r.known.Load()).With(0)
-		journals := slices.Collect(known.All())
+	for wanted := format.JournalSet(r.known.Load()).With(0); ; {
+		journals := slices.Collect(wanted.All())
 		ops := []kv.Op{storage.GetOp(format.RegistryKey)}
 		for _, j := range journals {
 			ops = append(ops, storage.GetOp(format.HeadKey(j)))
 		}
 		results := r.Node.DoAll(ctx, ops)
 		registry, err := storage.RegistryOf(&results[0])
-		if err != nil {
+		switch {
+		case err == nil:
+			r.known.Or(uint64(registry.Started))
+		case r.isDown(format.RegistryKey, err):
+			registry.Started = allJournals
+		default:
 			return nil, fmt.Errorf("list keys: find the journals of transactions: %w", err)
 		}
-		if registry.Started&^known == 0 {
-			return decodeHeads(journals, results[1:])
+		if registry.Started&^wanted == 0 {
+			return r.decodeHeads(journals, results[1:])
 		}
-		r.known.Or(uint64(registry.Started))
+		wanted |= registry.Started
 	}
 }
 
-func decodeHeads(journals []claim.Journal, results []kv.Result) (all heads, err error) {
+// isDown reports whether gossip explains the error of a key's read.
+func (r *Reader) isDown(key []byte, err error) bool {
+	return errors.Is(err, peer.ErrUnavailable) && !r.Node.MajorityUp(key)
+}
+
+func (r *Reader) decodeHeads(journals []claim.Journal, results []kv.Result) (all heads, err error) {
 	for i, j := range journals {
 		found, err := storage.HeadOf(&results[i])
-		if err != nil {
+		switch {
+		case r.isDown(format.HeadKey(j), err):
+			all = append(all, head{executor: executor{journal: j}, isDown: true})
+		case err != nil:
 			return nil, fmt.Errorf("list keys: check transaction journal %d for commits: %w", j, err)
-		}
-		if found.Epoch != 0 {
+		case found.Epoch != 0:
 			all = append(all, head{
 				executor:  executor{journal: j, epoch: found.Epoch, member: found.Executor},
 				lastWrite: found.LastWrite,

@@ -30,6 +30,7 @@ type Node interface {
 	Name() string
 	Now() int64
 	AdvanceClock(to uint64) uint64
+	MajorityUp(key []byte) bool
 	DoAll(ctx context.Context, ops []kv.Op) []kv.Result
 	SendOn(ctx context.Context, name string, channel uint8, message []byte) ([]byte, error)
 }
@@ -69,7 +70,8 @@ func (r *Reader) Read(ctx context.Context, lister node.Lister, req node.ListRequ
 	pass := firstPass{lister: lister}
 	page, err := build(ctx, req, pass.list)
 	isQuiet := !pass.isActive && time.Since(began) < tombstonesStay
-	if err != nil || isQuiet {
+	isNeedless := req.AtomicOnlyIfComplete && !page.Complete
+	if err != nil || isQuiet || isNeedless {
 		return page, err
 	}
 
@@ -78,7 +80,7 @@ func (r *Reader) Read(ctx context.Context, lister node.Lister, req node.ListRequ
 		return node.Page{}, err
 	}
 	executors := heads.activeSince(beganMillis)
-	if len(executors) == 0 {
+	if len(executors) == 0 && !heads.anyDown() {
 		return page, nil
 	}
 	span, err := lister.Span(&pass.first)
@@ -87,7 +89,7 @@ func (r *Reader) Read(ctx context.Context, lister node.Lister, req node.ListRequ
 	}
 	s := &snapshot{reader: r, lister: lister, span: span, withValues: req.Values}
 	responsive, wereQuiet := s.probe(ctx, executors, began)
-	if wereQuiet {
+	if wereQuiet && !heads.anyDown() { // A journal may have failed during the first build, after a commit.
 		return page, nil
 	}
 	return r.readInSnapshot(ctx, s, heads, responsive, func() (node.Page, error) { return build(ctx, req, s.list) })

@@ -154,8 +154,8 @@ func (s *snapshot) rewind(ctx context.Context, scanned node.Span) node.Past {
 // covers reports whether each journal has either saved its keys under one executor, or has written none.
 func (s *snapshot) covers(before, after heads) bool {
 	for _, h := range after {
-		hasWritten := h.lastWrite != before.lastWriteOf(h.journal)
-		if hasWritten && !slices.Contains(s.saving, h.executor) && !slices.Contains(s.outdated, h.executor) {
+		isExempt := slices.Contains(s.saving, h.executor) || slices.Contains(s.outdated, h.executor)
+		if h.mayHaveWritten(before.of(h.journal)) && !isExempt {
 			return false
 		}
 	}

@@ -51,6 +51,8 @@ type ListRequest struct {
 	Order peer.ScanOrder
 	// Position is where a listing peer.ByHash starts if Cursor is empty.
 	Position uint64
+	// AtomicOnlyIfComplete lets node.Node.Atomic return a page as it is if another follows.
+	AtomicOnlyIfComplete bool
 	// Rewind, unless it is nil, is called after each scan, with the span of that. The entries that it returns replace
 	// the scanned ones. The order must not be peer.ByHash.
 	Rewind func(context.Context, Span) Past
