@@ -98,6 +98,40 @@ func TestContinuesTheBackupChainsOfEachRelease(t *testing.T) {
 	}, "receipt")
 }
 
+// writeDamagedBackup leaves a backup whose file was repaired after a check, so that only its mark tells of the damage.
+func writeDamagedBackup(s *sample) {
+	t := s.t
+	target := s.path("backups")
+	n := s.startRelease(s.nodes(1, ""))[0]
+	s.want.Reads = recordKeys(t, n, true, writePadded(t, n, "k", 3)...)
+	n.runOwn("backup", target)
+	stopAll(t, n)
+	s.must(os.RemoveAll(n.dir))
+
+	files, _ := filepath.Glob(s.path("backups/*/*.ndjson.zst")) // The pattern is valid.
+	intact := read(t, files[0])
+	s.must(os.WriteFile(files[0], []byte(strings.Repeat("x", len(intact))), 0o600))
+	out, _ := exec.Command(n.program, "backups", target, "--verify").CombinedOutput() // It exits with an error.
+	s.must(mentions(string(out), "failed verification"))
+	s.must(os.WriteFile(files[0], []byte(intact), 0o600))
+}
+
+func TestRemembersTheBackupDamageOfEachRelease(t *testing.T) {
+	t.Parallel()
+	forEachSample(t, func(s *sample) {
+		const damage = "an earlier check has found damage"
+		target := s.path("backups")
+		n := startEmpty(s.t)
+		s.must(mentions(n.succeed("backups", target), damage))
+		n.succeed("restore", "--yes", "--keep-versions", target)
+		checkReads(s.t, n, s.want.Reads)
+		n.succeed("backups", target, "--verify")
+		if list := n.succeed("backups", target); strings.Contains(list, damage) {
+			s.t.Errorf("the mark has outlasted a successful check:\n%s", list)
+		}
+	}, "damaged-backup")
+}
+
 func TestImportsTheExportsOfEachRelease(t *testing.T) {
 	t.Parallel()
 	forEachSample(t, func(s *sample) {

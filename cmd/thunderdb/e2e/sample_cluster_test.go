@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -14,7 +15,7 @@ import (
 
 func TestOpensTheStoppedClustersOfEachRelease(t *testing.T) {
 	t.Parallel()
-	forEachSample(t, (*sample).checkCluster, "stopped", "held-0", "held-1", "held-2")
+	forEachSample(t, (*sample).checkCluster, "stopped", "held-0", "held-1", "held-2", "migrated")
 }
 
 func TestOpensTheKilledAndServerStoresOfEachRelease(t *testing.T) {
@@ -60,7 +61,7 @@ func (s *sample) checkCluster() {
 	// Release 0.2.0 records no load, and 0.13.0 has then saved that it knows of none.
 	hasInitialData := err == nil && s.kind != "held-0"
 	if hasInitialData {
-		writeInitialData(t, s.path("edited.txt"), "file-changed edited\nfile-deleted edited\nfile-added edited\n")
+		writeInitialData(t, s.path("edited.txt"), editedInitialData)
 		nodes[0].args = append(nodes[0].args, "--data", s.path("edited.txt"))
 		nodes[1].args = append(nodes[1].args, "--data", s.path(initialDataFile))
 	}
@@ -73,7 +74,8 @@ func (s *sample) checkCluster() {
 	s.checkContents(nodes[2], "v")
 	s.change(nodes[0], "all")
 	s.checkContents(nodes[1], "all")
-	if s.release.atLeast("0.3.0") && s.kind != "held-0" && s.kind != "memcached" {
+	hasLargeList := s.release.atLeast("0.3.0") && !slices.Contains([]string{"held-0", "migrated", "memcached"}, s.kind)
+	if hasLargeList {
 		if length := doRedis(t, redisOf(t, nodes[0], 3), "RPUSH", "large-list", "new"); length != int64(301) {
 			t.Errorf("the large list has %v elements after a push, want 301", length)
 		}
@@ -146,6 +148,9 @@ func (s *sample) stopUnevenly(nodes []*node) {
 // initialDataFile is the file that a sample's nodes have loaded with --data.
 const initialDataFile = "data.txt"
 
+// editedInitialData is a later content of that file, which no node may load.
+const editedInitialData = "file-changed edited\nfile-deleted edited\nfile-added edited\n"
+
 func writeStoppedCluster(s *sample) {
 	t := s.t
 	nodes := s.nodes(3, "")
@@ -162,8 +167,24 @@ func writeStoppedCluster(s *sample) {
 	} else {
 		s.startRelease(nodes)
 	}
+	if s.release.atLeast("0.14.0") {
+		s.markEditedFileAsSkipped(nodes)
+	}
 	s.fillCluster(nodes[0])
 	s.stopUnevenly(nodes)
+}
+
+// markEditedFileAsSkipped restarts a node with editedInitialData, and then puts the loaded file back.
+func (s *sample) markEditedFileAsSkipped(nodes []*node) {
+	t := s.t
+	n := nodes[0]
+	loaded := read(t, s.path(initialDataFile))
+	writeInitialData(t, s.path(initialDataFile), editedInitialData)
+	skips := n.countDataSkips()
+	n.restartAs(n.program)
+	n.awaitDataSkipped(t, skips)
+	s.startRelease(nodes)
+	writeInitialData(t, s.path(initialDataFile), loaded)
 }
 
 // writeKilledCluster leaves claims, and journals to replay.
@@ -199,6 +220,48 @@ func writeHeldCluster(s *sample, earlier release, level int) {
 	writeMarked(s.t, nodes[0], markedKeys[:4], "v")
 	s.want.Reads = append(s.want.Reads, recordKeys(s.t, nodes[0], true, writePadded(s.t, nodes[0], "held", 3)...)...)
 	stopAll(s.t, nodes...)
+}
+
+// writeMigratedCluster leaves the stopped cluster of 0.2.0 after its migration.
+func writeMigratedCluster(s *sample) {
+	stopped := sample{t: s.t, release: "0.2.0", kind: "stopped", dir: s.dir}
+	stopped.unpack()
+	s.want = stopped.want
+	nodes := s.startRelease(s.nodes(3, ""))
+	s.checkContents(nodes[0], "v")
+	stopAll(s.t, nodes...)
+}
+
+// writeUnfinishedFirstLoad leaves a new cluster in which the first node has loaded its file, the second has an empty one,
+// and the third has yet to read its own. Clients have changed the loaded keys.
+func writeUnfinishedFirstLoad(s *sample) {
+	t := s.t
+	nodes := s.nodes(3, "")
+	writeInitialData(t, s.path(initialDataFile), "kept first\nchanged first\ndeleted first\n")
+	nodes[0].args = append(nodes[0].args, "--data", s.path(initialDataFile))
+	writeInitialData(t, nodes[1].giveInitialData(t), "")
+	s.must(syscall.Mkfifo(nodes[2].giveInitialData(t), 0o600))
+	s.startRelease(nodes)
+	nodes[0].awaitLogged("data: loaded")
+	nodes[1].awaitLogged("thunderdb.data: ")
+	expect(t, 204, http.MethodPut, nodes[0].key("changed"), "client")
+	expect(t, 204, http.MethodDelete, nodes[0].key("deleted"), "")
+	for _, n := range nodes {
+		n.kill()
+	}
+}
+
+// Only the claim that the release has saved lets the third node load its file.
+func TestFinishesTheFirstLoadOfEachRelease(t *testing.T) {
+	t.Parallel()
+	forEachSample(t, func(s *sample) {
+		nodes := s.nodes(3, "")
+		nodes[0].args = append(nodes[0].args, "--data", s.path(initialDataFile))
+		writeInitialData(s.t, nodes[2].giveInitialData(s.t), "changed third\ndeleted third\nadded third\n")
+		s.startAll(nodes)
+		nodes[2].awaitLogged("data: loaded")
+		awaitPairs(s.t, nodes[1], "kept=first changed=client deleted= added=third")
+	}, "loading")
 }
 
 // After a purge, only the marks that a release has saved show that a key in an old snapshot was deleted.

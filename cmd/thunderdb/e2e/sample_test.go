@@ -44,6 +44,10 @@ func sampleKinds() []sampleKind {
 		{name: "held-0", first: "0.13.0", last: "0.13.0", write: func(s *sample) { writeHeldCluster(s, "0.2.0", 0) }},
 		{name: "held-1", first: "0.13.0", last: "0.13.0", write: func(s *sample) { writeHeldCluster(s, "0.3.0", 1) }},
 		{name: "held-2", first: "0.13.0", last: "0.13.0", write: func(s *sample) { writeHeldCluster(s, "0.5.0", 2) }},
+		{name: "migrated", first: "0.14.0", write: writeMigratedCluster},
+		{name: "loading", first: "0.14.0", write: writeUnfinishedFirstLoad},
+		{name: "default-dir", first: "0.14.0", write: writeDefaultDirectory},
+		{name: "damaged-backup", first: "0.14.0", write: writeDamagedBackup},
 	}
 }
 

@@ -93,6 +93,17 @@ func TestFutureVersionIsKnownAtOnceAfterARestart(t *testing.T) {
 	}
 }
 
+// Release 0.14.0 saves its bound like this. No sample has one, because that needs a clock that is ahead.
+func TestFutureBoundOfEarlierReleaseIsLoaded(t *testing.T) {
+	t.Parallel()
+	meta := &flakyMeta{saved: map[string][]byte{"future": []byte("117856665600000000")}}
+	bound, err := loadFutureBound(t.Context(), &Config{Meta: meta})
+	must(t, err)
+	if bound.inherited != 117856665600000000 {
+		t.Errorf("the bound is %d", bound.inherited)
+	}
+}
+
 func TestFullDiskRefusesOnlyFutureVersions(t *testing.T) {
 	t.Parallel()
 	withReplica(t, func(t *testing.T, f *fixture) {
