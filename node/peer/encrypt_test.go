@@ -206,9 +206,9 @@ func (m *middle) terminateTLS() {
 // relayProof passes on the client's proof, and tells the client that it was accepted.
 func (m *middle) relayProof() { m.answer(m.ask(pathProof, m.receive())) }
 
-// disguised returns h as an earlier release would send it.
-func disguised(h http.Header) http.Header {
-	h.Set(headerChallenge, strings.TrimPrefix(h.Get(headerChallenge), canEncrypt))
+// withoutPrefix returns h with a challenge that release 0.14.0 takes for a request to stay in plaintext.
+func withoutPrefix(h http.Header) http.Header {
+	h.Set(headerChallenge, strings.TrimPrefix(h.Get(headerChallenge), challengePrefix))
 	return h
 }
 
@@ -246,27 +246,16 @@ var attacks = map[string]func(m *middle){
 		m.relayHello()
 		m.client.Close()
 	},
-	"disguises the client as an earlier release": func(m *middle) {
-		m.answer(m.ask(pathHello, disguised(m.receive())))
+	"removes the prefix of the client's challenge": func(m *middle) {
+		m.answer(m.ask(pathHello, withoutPrefix(m.receive())))
 		m.relayProof()
 	},
-	"disguises the server as an earlier release": func(m *middle) {
-		m.answer(disguised(m.ask(pathHello, m.receive())))
+	"removes the prefix of the server's challenge": func(m *middle) {
+		m.answer(withoutPrefix(m.ask(pathHello, m.receive())))
 		m.relayProof()
 	},
-	"disguises both": func(m *middle) {
-		m.answer(disguised(m.ask(pathHello, disguised(m.receive()))))
-		m.relayProof()
-	},
-	"replays an answer from before the server's upgrade": func(m *middle) {
-		m.receive()
-		answer, _ := answerAsEarlierRelease("server", "s3cret", http.Header{headerChallenge: {newChallenge()}})
-		m.answer(answer)
-		m.relayProof()
-	},
-	"lets another node of an earlier release answer": func(m *middle) {
-		answer, _ := answerAsEarlierRelease("other", "s3cret", m.receive())
-		m.answer(answer)
+	"removes both prefixes": func(m *middle) {
+		m.answer(withoutPrefix(m.ask(pathHello, withoutPrefix(m.receive()))))
 		m.relayProof()
 	},
 }
@@ -324,6 +313,41 @@ func TestManInTheMiddleGetsNoDataAndNoSession(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestRefusesAClientThatHasTheSecretButCannotEncrypt(t *testing.T) {
+	t.Parallel()
+	g := greet(t, servePrivately(t, "s3cret"), http.Header{headerChallenge: {rand.Text()}})
+	if g.send(g.proof()) == nil {
+		t.Error("the server accepts a proof in plaintext")
+	}
+	if openStream(t, g.conn) == nil {
+		t.Error("the server grants a stream")
+	}
+}
+
+func TestRefusesAServerThatHasTheSecretButCannotEncrypt(t *testing.T) {
+	t.Parallel()
+	dial, client := dialOnce(t)
+	server := &middle{t: t, client: client}
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	serving.Go(func() {
+		defer client.Close()
+		answer := http.Header{headerFrom: {"server"}, headerChallenge: {rand.Text()}}
+		answer.Set(headerProof, newTranscript([]byte("s3cret"), nil, server.receive(), answer).proof())
+		server.answer(answer)
+		const tlsHandshake = 22 // the type of the first TLS record
+		first := make([]byte, 1)
+		if _, err := io.ReadFull(client, first); err != nil || first[0] != tlsHandshake {
+			t.Errorf("the client continues with %q, %v; want TLS", first, err)
+		}
+		writeHead(client, http.StatusBadRequest, nil)
+	})
+	c := dialled(t, ClientConfig{Self: knowing("client", "s3cret"), Dial: dial}, "server")
+	if err := c.Ask(within(t, testPatience), "echo", private, nil); !errors.Is(err, ErrUnavailable) {
+		t.Errorf("Ask = %v, want ErrUnavailable", err)
 	}
 }
 

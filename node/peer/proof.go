@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"crypto/hmac"
+	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/hex"
@@ -19,7 +20,7 @@ import (
 //
 //	GET /v1/hello    the client's challenge
 //	204              the server's challenge, identity and proof
-//	TLS handshake    unless the connection already has TLS, or a node is too old; see compat.go
+//	TLS handshake    unless the connection already has TLS
 //	GET /v1/proof    the client's identity, the intended receiver, and the client's proof
 //	204              the server's second proof
 //
@@ -39,6 +40,12 @@ const (
 	headerChallenge = "Thunderdb-Challenge"
 	headerProof     = "Thunderdb-Proof"
 )
+
+// challengePrefix starts every challenge. Without it, release 0.14.0 would not start TLS.
+const challengePrefix = "tls-"
+
+// newChallenge returns a random challenge.
+func newChallenge() string { return challengePrefix + rand.Text() }
 
 // errSecret is the error when either side fails to authenticate.
 var errSecret = fmt.Errorf("%w: the two nodes have different cluster tokens", ErrForeign)
@@ -122,7 +129,7 @@ func (s *Server) hello(w http.ResponseWriter, r *http.Request) {
 	h.Set(headerChallenge, newChallenge())
 	auth := newTranscript(secrets[first], channel, r.Header, h)
 	h.Set(headerProof, auth.proof())
-	if channel == nil && !needsPlaintext(r.Header) {
+	if channel == nil {
 		s.encrypt(w, r, auth)
 		return
 	}
@@ -198,7 +205,7 @@ func (c *Client) prove(conn net.Conn, secrets [][]byte) (net.Conn, error) {
 	if err := c.checkSender(answer); err != nil { // Anyone could have added a witness note, which no proof covers.
 		return nil, err
 	}
-	if channel != nil || needsPlaintext(answer) {
+	if channel != nil {
 		_, err := c.sendProof(conn, auth)
 		return conn, err
 	}

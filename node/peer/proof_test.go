@@ -13,19 +13,64 @@ import (
 	"testing"
 )
 
-// overheard holds the headers of a handshake in plaintext.
+// greeting is a client's side of a handshake with the node called server, after the answer to its hello.
+type greeting struct {
+	t             *testing.T
+	conn          net.Conn
+	hello, answer http.Header
+	auth          *transcript
+}
+
+// greet sends a hello on a new connection, as a client that has the secret s3cret.
+func greet(t *testing.T, addr string, hello http.Header) *greeting {
+	t.Helper()
+	conn := connectTo(t, addr)
+	answer, err := dialled(t, ClientConfig{}, "server").get(conn, pathHello, hello, http.StatusNoContent)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &greeting{t: t, conn: conn, hello: hello, answer: answer, auth: newTranscript([]byte("s3cret"), nil, hello, answer)}
+}
+
+func (g *greeting) startTLS() {
+	g.t.Helper()
+	encrypted, err := encrypt(g.conn, g.auth)
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	g.conn = encrypted
+}
+
+// proof returns the client's identity with the right proof. It must be called only once.
+func (g *greeting) proof() http.Header {
+	h := http.Header{}
+	dialled(g.t, ClientConfig{}, "server").introduce(h)
+	g.auth.add(h)
+	h.Set(headerProof, g.auth.proof())
+	return h
+}
+
+// send returns nil if the server accepts a proof.
+func (g *greeting) send(proof http.Header) error {
+	_, err := dialled(g.t, ClientConfig{}, "server").get(g.conn, pathProof, proof, http.StatusNoContent)
+	return err
+}
+
+// overheard holds the headers of a handshake.
 type overheard struct {
 	hello, answer, proof http.Header
 }
 
-// overhear records a handshake between a client of an earlier release and the node called server.
+// overhear records a successful handshake with the node called server.
 func overhear(t *testing.T, addr string) overheard {
 	t.Helper()
-	o, err := proveAsEarlierRelease(t, connectTo(t, addr), "s3cret")
-	if err != nil {
+	g := greet(t, addr, http.Header{headerChallenge: {newChallenge()}})
+	g.startTLS()
+	proof := g.proof()
+	if err := g.send(proof); err != nil {
 		t.Fatal(err)
 	}
-	return o
+	return overheard{hello: g.hello, answer: g.answer, proof: proof}
 }
 
 // knowing is the identity of a node with a secret.
@@ -106,54 +151,49 @@ func TestServerRefusesReplayedLateAndMissingProofs(t *testing.T) {
 	t.Parallel()
 	addr := serve(t, ServerConfig{Self: knowing("server", "s3cret")}, &fakeNode{}, anything)
 	old := overhear(t, addr)
-	right := func(answer http.Header) string {
-		said := newTranscript([]byte("s3cret"), nil, old.hello, answer)
-		said.add(old.proof)
-		return said.proof()
+	withProof := func(proof string) http.Header {
+		h := old.proof.Clone()
+		h.Set(headerProof, proof)
+		return h
 	}
 	for name, tc := range map[string]struct {
-		proofs func(answer http.Header) []string // nil: without a hello
+		proofs func(g *greeting) []http.Header
 		served bool
 	}{
-		"a right one":                   {func(answer http.Header) []string { return []string{right(answer)} }, true},
-		"a right one, too late":         {func(answer http.Header) []string { return []string{"wrong", right(answer)} }, false},
-		"none":                          {func(http.Header) []string { return nil }, false},
-		"a proof of another connection": {func(http.Header) []string { return []string{old.proof.Get(headerProof)} }, false},
-		"the server's":                  {func(answer http.Header) []string { return []string{answer.Get(headerProof)} }, false},
-		"nothing, without a hello":      {nil, false},
+		"a right one":                   {func(g *greeting) []http.Header { return []http.Header{g.proof()} }, true},
+		"a right one, too late":         {func(g *greeting) []http.Header { return []http.Header{withProof("wrong"), g.proof()} }, false},
+		"none":                          {func(*greeting) []http.Header { return nil }, false},
+		"a proof of another connection": {func(*greeting) []http.Header { return []http.Header{old.proof.Clone()} }, false},
+		"the server's":                  {func(g *greeting) []http.Header { return []http.Header{withProof(g.answer.Get(headerProof))} }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			conn := &http.Transport{MaxConnsPerHost: 1}
-			defer conn.CloseIdleConnections()
-			ask := func(method, path string, h http.Header) *http.Response {
-				t.Helper()
-				req, _ := http.NewRequestWithContext(within(t, testPatience), method, "http://"+addr+path, nil)
-				req.Header = h
-				resp, err := conn.RoundTrip(req)
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer resp.Body.Close()
-				_, _ = io.Copy(io.Discard, resp.Body) // or the connection is not used again
-				return resp
+			g := greet(t, addr, old.hello.Clone())
+			g.startTLS()
+			var want error
+			if !tc.served {
+				want = ErrForeign
 			}
-			proofs := []string{""}
-			if tc.proofs != nil {
-				proofs = tc.proofs(ask(http.MethodGet, pathHello, old.hello.Clone()).Header)
-			}
-			for _, p := range proofs {
-				h := old.proof.Clone()
-				h.Set(headerProof, p)
-				if resp := ask(http.MethodGet, pathProof, h); (resp.StatusCode == http.StatusNoContent) != tc.served {
-					t.Errorf("the proof got status %s; want it accepted: %t", resp.Status, tc.served)
+			for _, proof := range tc.proofs(g) {
+				if err := g.send(proof); !errors.Is(err, want) {
+					t.Errorf("the proof got %v, want %v", err, want)
 				}
 			}
-			if resp := ask(http.MethodPost, pathAsk+"question", old.proof.Clone()); (resp.StatusCode == http.StatusOK) != tc.served {
-				t.Errorf("the question got status %s; want it served: %t", resp.Status, tc.served)
+			if err := openStream(t, g.conn); !errors.Is(err, want) {
+				t.Errorf("the stream got %v, want %v", err, want)
 			}
 		})
 	}
+	t.Run("nothing, without a hello", func(t *testing.T) {
+		t.Parallel()
+		g := &greeting{t: t, conn: connectTo(t, addr)}
+		if err := g.send(withProof("")); !errors.Is(err, ErrForeign) {
+			t.Errorf("the proof got %v, want ErrForeign", err)
+		}
+		if err := openStream(t, g.conn); !errors.Is(err, ErrForeign) {
+			t.Errorf("the stream got %v, want ErrForeign", err)
+		}
+	})
 }
 
 // This holds even if the client accepts any certificate.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -28,16 +29,15 @@ type scannedPeer struct {
 	onScan           func(ctx context.Context, req ScanRequest) error // may be nil
 }
 
-// withScannedPeer runs a test in a bubble, after the lane has been announced and has connected.
+// withScannedPeer runs a test in a bubble, after the lane has connected.
 func withScannedPeer(t *testing.T, test func(*testing.T, *scannedPeer)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := &scannedPeer{t: t, network: newPipes(), memory: budget.New(64 << 20)}
 		t.Cleanup(serveOn(t, p.network, ServerConfig{Memory: Memory{Replica: p.memory}}, &fakeNode{scan: p.serve}, nil))
 		p.Client = dialled(t, ClientConfig{Dial: p.network.dial}, "server:1")
-		p.mustScan("announce")
 		p.mustScan("connect")
-		p.expect(1, 1)
+		p.expect(1, 0)
 		test(t, p)
 	})
 }
@@ -206,32 +206,13 @@ func TestScansBeyondTheRoomOfAReplyAreDeferred(t *testing.T) {
 	})
 }
 
-func TestScansSurviveARollbackOfThePeer(t *testing.T) {
+// Release 0.14.0 uses the lane only after this announcement.
+func TestAnswerToAScanAnnouncesTheLane(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var refused atomic.Int32
-		older := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set(headerFrom, "server")
-			if r.URL.Path == pathStream {
-				refused.Add(1)
-				fail(w, http.StatusBadRequest, errors.New("no such lane"))
-				return
-			}
-			write(w, http.StatusOK, encodeScanPage(&ScanPage{}))
-		})}
-		network := newPipes()
-		var serving sync.WaitGroup
-		defer serving.Wait()
-		defer older.Close()
-		serving.Go(func() { _ = older.Serve(network) }) // It ends with an error when it is closed.
-		p := &scannedPeer{t: t, Client: dialled(t, ClientConfig{Dial: network.dial}, "server:1")}
-		p.hasScanLane.Store(true)
-		for range 5 {
-			p.mustScan("")
-			sleep.For(t.Context(), 10*scanLanePause)
-		}
-		if got := refused.Load(); got != 1 {
-			t.Errorf("the lane was refused %d times, want once", got)
-		}
-	})
+	s := NewServer(ServerConfig{}, &fakeNode{})
+	w := httptest.NewRecorder()
+	s.scan(w, httptest.NewRequest(http.MethodPost, pathScan, nil))
+	if w.Header().Get("Thunderdb-Scans") == "" {
+		t.Errorf("the answer has the headers %v", w.Header())
+	}
 }

@@ -101,7 +101,11 @@ func (e *eavesdropper) readable(nodes []*node) (pairs []string) {
 				e.t.Fatal(err)
 			}
 		}
-		if out, errs, _ := n.try("export", secret, "--token", opts.Token); strings.Count(out, secret) < 20 {
+		export := []string{"export", secret}
+		if opts.Token != "" {
+			export = append(export, "--token", opts.Token)
+		}
+		if out, errs, _ := n.try(export...); strings.Count(out, secret) < 20 {
 			e.t.Fatalf("export through %s: %s%s", n.name, out, errs)
 		}
 	}
@@ -130,7 +134,7 @@ func (e *eavesdropper) expectReadable(nodes []*node, want ...string) {
 	}
 }
 
-// Only the connections of a node that cannot encrypt are readable. No request fails, and no node warns.
+// No connection is readable at any step. No request fails, and no node warns.
 func TestTokenEncryptsThroughUpgradeRollbackAndRotation(t *testing.T) {
 	t.Parallel()
 	earlier := lastRelease(t).program(t)
@@ -173,17 +177,17 @@ func TestTokenEncryptsThroughUpgradeRollbackAndRotation(t *testing.T) {
 		load.more(50)
 		replaceTokens(t, nodes, token)
 	}
-	spy.expectReadable(nodes, "n1-n2", "n1-n3", "n2-n3")
+	spy.expectReadable(nodes)
 
 	roll(nodes[0], binary)
 	roll(nodes[1], binary)
 	rotate(nodes[1])
-	spy.expectReadable(nodes, "n1-n3", "n2-n3")
+	spy.expectReadable(nodes)
 	roll(nodes[2], binary)
 	spy.expectReadable(nodes)
 
 	roll(nodes[0], earlier)
-	spy.expectReadable(nodes, "n1-n2", "n1-n3")
+	spy.expectReadable(nodes)
 	roll(nodes[0], binary)
 	spy.expectReadable(nodes)
 

@@ -52,6 +52,7 @@ func TestOpenClusterGetsAToken(t *testing.T) {
 		n.start()
 	}
 	awaitMembers(t, nodes, 3)
+	spy.expectReadable(nodes, "n1-n2", "n1-n3", "n2-n3")
 	db.use(t, client.Options{Tries: 10, RepeatWrites: true})
 	l := startSteady(t, func(int) *client.Client { return db.Load() })
 	defer l.end()
