@@ -98,11 +98,7 @@ func (ignoredError) Unwrap() error { return ErrUnsupported }
 // getPage returns the page of a listing that q asks for.
 func getPage[T any](ctx context.Context, c *Client, q url.Values) (*T, error) {
 	what := fmt.Sprintf("list keys %q", q.Get("prefix"))
-	page, err := getJSON[T](ctx, c, what, "/v1/keys", q.Encode())
-	if refusal := refusedReverse(err); refusal != nil {
-		return nil, fmt.Errorf("%s: %w", what, refusal)
-	}
-	return page, err
+	return getJSON[T](ctx, c, what, "/v1/keys", q.Encode())
 }
 
 // check returns an error if the page that was requested with q has the wrong direction, or would make its listing endless.

@@ -15,8 +15,7 @@ import (
 // End. Keys are compared bytewise, and an empty field sets no limit.
 type KeyRange struct {
 	Prefix, Start, End string
-	// Reverse lists the same keys in descending order. While a member runs 0.13.0, such a listing may fail with
-	// [ErrUnsupported].
+	// Reverse lists the same keys in descending order.
 	Reverse bool
 }
 

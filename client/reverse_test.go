@@ -23,23 +23,16 @@ func TestReverseListingFailsAtANodeThatCannotReverse(t *testing.T) {
 	ignores := func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, `{"keys":[{"key":"a"},{"key":"b"}],"folders":[],"complete":true,"sorted":true,"values":true}`)
 	}
-	refuses := func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/problem+json")
-		w.WriteHeader(http.StatusBadRequest)
-		_, _ = io.WriteString(w, `{"status":400,"code":"bad_request","title":"bad request","node":"n2",`+
-			`"detail":"parameter \"reverse\" is not supported here: keys sort only in ascending order; to list the newest first, see docs"}`)
-	}
-	for want, handler := range map[string]http.HandlerFunc{`ignored the parameter "reverse"`: ignores, "n2 runs 0.13.0": refuses} {
-		c := newClient(t, client.Options{}, fakeNode(t, handler))
-		r := client.KeyRange{Reverse: true}
-		for method, err := range map[string]error{
-			"SortedKeys": firstError(c.SortedKeys(t.Context(), r, 0)),
-			"Children":   firstError(c.Children(t.Context(), r, "/", 0)),
-			"Records":    firstError(c.Records(t.Context(), r, 0)),
-		} {
-			if !errors.Is(err, client.ErrUnsupported) || !strings.Contains(err.Error(), want) {
-				t.Errorf("%s: got %v, want ErrUnsupported that says %q", method, err, want)
-			}
+	const want = `ignored the parameter "reverse"`
+	c := newClient(t, client.Options{}, fakeNode(t, ignores))
+	r := client.KeyRange{Reverse: true}
+	for method, err := range map[string]error{
+		"SortedKeys": firstError(c.SortedKeys(t.Context(), r, 0)),
+		"Children":   firstError(c.Children(t.Context(), r, "/", 0)),
+		"Records":    firstError(c.Records(t.Context(), r, 0)),
+	} {
+		if !errors.Is(err, client.ErrUnsupported) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want ErrUnsupported that says %q", method, err, want)
 		}
 	}
 }
