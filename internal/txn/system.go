@@ -102,10 +102,7 @@ func (s system) countClaims([][]byte) ([]byte, error) {
 }
 
 // markLastWrite answers with the mark for clearDatabases.
-func (s system) markLastWrite(args [][]byte) ([]byte, error) {
-	if len(args) > 0 { // Release 0.13.0 retries a refused deletion like this. It would read a mark as success.
-		return nil, nil
-	}
+func (s system) markLastWrite([][]byte) ([]byte, error) {
 	var mark Encoder
 	mark.Uint(s.e.journal.LastWrite)
 	return mark, nil

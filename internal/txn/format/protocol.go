@@ -21,8 +21,7 @@ const (
 	RewindMessage = 'p'
 	// JournalMessage precedes one of the five messages above with the number of a journal other than 0.
 	JournalMessage = 'j'
-	// RoomMessage asks for the free and the total bytes of a member's store. A true flag follows them, without
-	// which release 0.13.0 uses no substitute journals.
+	// RoomMessage asks for the free and the total bytes of a member's store.
 	RoomMessage = 's'
 	// OrphansMessage brings trees and their keys to a replica, which answers with the trees that those do not refer to.
 	OrphansMessage = 'o'

@@ -39,8 +39,6 @@ type snapshot struct {
 	id uint64
 	// asked has the executors that may have opened it, and saving those that have saved all keys so far.
 	asked, saving []executor
-	// outdated has the executors that cannot save keys; see compat.go.
-	outdated []executor
 }
 
 // send returns the executors that have answered a request, and their answers.
@@ -68,12 +66,9 @@ func (s *snapshot) send(ctx context.Context, to []executor, req request) (answer
 		return decodeAnswer(data)
 	})
 	for _, reply := range replies {
-		switch {
-		case reply.Err == nil:
+		if reply.Err == nil {
 			answered = append(answered, reply.Member)
 			answers = append(answers, reply.Answer)
-		case isFromOutdated(reply.Err):
-			s.outdated = append(s.outdated, reply.Member)
 		}
 	}
 	return answered, answers
@@ -84,7 +79,7 @@ func (s *snapshot) probe(ctx context.Context, executors []executor, since time.T
 	responsive, answers := s.send(ctx, executors, request{action: probe, span: s.span})
 	elapsed := time.Since(since)
 	hasWritten := func(a answer) bool { return a.quietFor <= elapsed }
-	allHaveAnswered := len(responsive)+len(s.outdated) == len(executors)
+	allHaveAnswered := len(responsive) == len(executors)
 	return responsive, allHaveAnswered && !slices.ContainsFunc(answers, hasWritten)
 }
 
@@ -154,8 +149,7 @@ func (s *snapshot) rewind(ctx context.Context, scanned node.Span) node.Past {
 // covers reports whether each journal has either saved its keys under one executor, or has written none.
 func (s *snapshot) covers(before, after heads) bool {
 	for _, h := range after {
-		isExempt := slices.Contains(s.saving, h.executor) || slices.Contains(s.outdated, h.executor)
-		if h.mayHaveWritten(before.of(h.journal)) && !isExempt {
+		if h.mayHaveWritten(before.of(h.journal)) && !slices.Contains(s.saving, h.executor) {
 			return false
 		}
 	}
