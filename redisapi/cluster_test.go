@@ -1,15 +1,9 @@
 package redisapi
 
 import (
-	"encoding/json"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
-
-	"github.com/thunderdb/thunderdb/internal/redis/roster"
 )
 
 func TestClusterCommandsNeedClusterMode(t *testing.T) {
@@ -19,24 +13,6 @@ func TestClusterCommandsNeedClusterMode(t *testing.T) {
 	for _, args := range [][]string{{"CLUSTER", "SLOTS"}, {"CLUSTER", "KEYSLOT", "k"}, {"READONLY"}, {"ASKING"}, {"INFO", "cluster"}} {
 		if want, got := theirs.do(t, args...), ours.do(t, args...); got != want {
 			t.Errorf("%s: got %q, want %q", args, got, want)
-		}
-	}
-}
-
-// The queries are those of a member that runs 0.13.0 with --redis-cluster.
-func TestMemberWithASharedPortIsToldThatThisNodeListsAllKeys(t *testing.T) {
-	t.Parallel()
-	local := New(Config{}, newFake(t), hclog.NewNullLogger()).service.Roster.Local
-	for query, want := range map[string][]int{
-		`{"Verb":"lists-for","Client":7}`: {1},
-		`{"Verb":"announce-clients","Announcement":{"Clients":[{"ID":7,"Lister":"n1","Epoch":1}],"Masters":["n1"]}}`: nil,
-	} {
-		var q roster.Query
-		if err := json.Unmarshal([]byte(query), &q); err != nil {
-			t.Fatal(err)
-		}
-		if got := local.Count(&q); !slices.Equal(got, want) {
-			t.Errorf("%s: got %v, want %v", query, got, want)
 		}
 	}
 }

@@ -23,8 +23,6 @@ func (l localClients) Count(q *roster.Query) (counts []int) {
 		return []int{l.s.unblock(q.Args)}
 	case roster.Redirect:
 		return []int{int(l.s.answerRedirect(q.Caller, q.Redirection))}
-	case roster.ListsFor:
-		return []int{1}
 	}
 	for _, channel := range q.Args {
 		counts = append(counts, l.s.subscribers.count(l.counts, q.Kind, channel, q.Verb == roster.Receivers && q.Kind == channels))

@@ -3,7 +3,6 @@ package watch
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -57,11 +56,7 @@ func (n *paired) Ask(ctx context.Context, _ string, in, out any) error {
 	if err != nil {
 		return err
 	}
-	r := answer.(reply)
-	if req.Open && !r.Edits {
-		return errors.New("the reply lacks the flag that release 0.13.0 reads")
-	}
-	*out.(*reply) = r
+	*out.(*reply) = answer.(reply)
 	return nil
 }
 

@@ -18,9 +18,6 @@ func TestMergedHintsKeepTheirLastValue(t *testing.T) {
 	if got := merged.lastValue(); got != versionAt(2) {
 		t.Errorf("got %v", got)
 	}
-	if !merged.Bounded {
-		t.Error("the hint lacks the flag that release 0.13.0 reads")
-	}
 }
 
 func TestLateHintOfAValueIsNews(t *testing.T) {

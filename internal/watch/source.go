@@ -40,8 +40,6 @@ type hint struct {
 	FieldExpired bool `json:"field_expired,omitempty"`
 	// LastValue is that of the hints that this one has replaced; see last_value.go.
 	LastValue kv.Version `json:"last_value,omitzero"`
-	// Bounded repeats Deleted. Without it, release 0.13.0 does not rely on LastValue.
-	Bounded bool `json:"bounded,omitempty"`
 }
 
 // request sets or edits the scopes of a feed if it has any, and otherwise polls the feed.
@@ -61,8 +59,6 @@ type reply struct {
 	Hints []hint `json:"hints,omitempty"`
 	More  bool   `json:"more,omitempty"`
 	Lost  bool   `json:"lost,omitempty"` // the feed overflowed, or the store has lost writes
-	// Edits answers Open. Without it, release 0.13.0 sends no Add, Remove or anyDB.
-	Edits bool `json:"edits,omitempty"`
 }
 
 // feed holds the hints for one subscribing node, one per key.
@@ -194,7 +190,6 @@ func (f *feed) add(h hint, backup bool) {
 	case len(f.queue) == 0:
 		f.delay.Reset(backupDelay)
 	}
-	h.Bounded = h.Deleted
 	switch old := f.hints[string(h.Key)]; {
 	case old != nil && h.FieldExpired:
 		old.FieldExpired = true
@@ -262,7 +257,7 @@ func (s *source) serve(ctx context.Context, req *request) (reply, error) {
 		f.delay = time.AfterFunc(backupDelay, f.flush)
 		f.expiry = time.AfterFunc(lease, func() { s.replace(func(old *feed) bool { return old == f }, nil) })
 		s.replace(func(old *feed) bool { return old.node == req.Node }, f)
-		return reply{Edits: true}, nil
+		return reply{}, nil
 	}
 	feeds := s.all()
 	at := slices.IndexFunc(feeds, func(f *feed) bool { return f.id == req.Feed && f.node == req.Node })

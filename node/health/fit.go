@@ -29,7 +29,6 @@ func (st Stats) Space(seen *membership.Node) forecast.Store {
 		Uncompressed: uncompressed,
 		Evicts:       seen.Eviction != 0,
 		MissesWrites: st.Lacks != "" && !st.CatchingUp,
-		Stopping:     st.Stopping,
 	}
 }
 

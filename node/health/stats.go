@@ -31,9 +31,8 @@ type Stats struct {
 	Lacks string `json:"lacks,omitempty"`
 	// CatchingUp is true if the cause of Lacks is resolved, so that repair will restore the missing data.
 	CatchingUp bool `json:"catching_up,omitempty"`
-	// Full reports whether the node's store rejects new values. It is sent even if false, because release 0.13.0
-	// would otherwise infer it from StoreFree.
-	Full bool `json:"full"`
+	// Full reports whether the node's store rejects new values.
+	Full bool `json:"full,omitempty"`
 	// Unwritable is true if the store has no space even for the node's own state.
 	Unwritable bool `json:"unwritable,omitempty"`
 	// Waits explains why the node is not serving requests, or is "" if it is serving.

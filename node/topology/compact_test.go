@@ -97,7 +97,7 @@ func TestBadRunsAreRejected(t *testing.T) {
 	}
 }
 
-// Release 0.13.0 sends whole records and tables of progress until it has enabled feature level 3.
+// A proposer sends a whole record if no delta can describe it.
 func TestVoterTakesARequestWithoutCompactEncodings(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")

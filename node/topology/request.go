@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
@@ -182,12 +181,11 @@ func (k *Keeper) proposeUntil(ctx context.Context, build func(*State) (ring.Reco
 	}
 }
 
-// refusals maps the error codes used on the wire to their sentinel errors. A member of release 0.13.0 answers
-// "disabled" until it has enabled feature.Floor.
+// refusals maps the error codes used on the wire to their sentinel errors.
 var refusals = map[string]error{
 	"member-up": ErrMemberUp, "no-member": ErrNoMember, "too-few": ErrTooFew, "not-cancellable": ErrNotCancellable,
 	"last-member": ErrLastMember, "busy": ErrBusy, "no-ring": ErrNoRing,
-	"blocked": ErrBlocked, "disabled": feature.ErrDisabled, "full": kv.ErrFull,
+	"blocked": ErrBlocked, "full": kv.ErrFull,
 }
 
 // refusal is the wire form of an error. The zero value means success.

@@ -30,8 +30,6 @@ type Store struct {
 	Evicts bool `json:"evicts,omitempty"`
 	// MissesWrites means that it is refusing writes for lack of space.
 	MissesWrites bool `json:"misses_writes,omitempty"`
-	// Stopping means that its node is shutting down. Only release 0.13.0 reads it.
-	Stopping bool `json:"stopping,omitempty"`
 	// IgnoreSpace means that its node is to join, or change its weight or zone, even if that does not fit.
 	IgnoreSpace bool `json:"ignore_space,omitempty"`
 }

@@ -30,7 +30,7 @@ type KeyCount struct {
 // Counter counts the cluster's keys. It is safe for concurrent use.
 type Counter struct {
 	Self *member.Self
-	member.Call[countRequest, countAnswer]
+	member.Call[replica.CountRequest, countAnswer]
 
 	quorums quorums.Cache
 	shared  sharedCounts
@@ -41,7 +41,9 @@ func NewCounter(self *member.Self, local *replica.Replica) *Counter {
 	c := &Counter{Self: self}
 	c.shared.turn = make(chan struct{}, 1)
 	c.Question = replica.CountQuestion
-	c.Serve = func(ctx context.Context, req countRequest) (countAnswer, error) { return answerCount(ctx, local, req) }
+	c.Serve = func(ctx context.Context, req replica.CountRequest) (countAnswer, error) {
+		return answerCount(ctx, local, req)
+	}
 	return c
 }
 
@@ -57,7 +59,7 @@ func (c *Counter) askReplicas(ctx context.Context) (counts []KeyCount, err error
 			return err
 		}
 		pending := false
-		req := countRequest{CountRequest: replica.CountRequest{Ring: s.Version(), Read: s.Read.Version()}, Compact: true, Partial: true}
+		req := replica.CountRequest{Ring: s.Version(), Read: s.Read.Version()}
 		answers, err := c.Broadcast(ctx, c.Self, s, req, func(answers map[uint64]countAnswer) bool {
 			for _, a := range answers {
 				pending = pending || a.Pending

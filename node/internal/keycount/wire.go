@@ -17,14 +17,6 @@ import (
 //	uvarint    Expiring
 //	4 bytes    Hash, little-endian
 
-type countRequest struct {
-	replica.CountRequest
-	// Compact and Partial are always true. Release 0.13.0 needs them to answer in the compact form, and to report
-	// damaged partitions instead of failing.
-	Compact bool `json:"compact,omitempty"`
-	Partial bool `json:"partial,omitempty"`
-}
-
 // countAnswer has its tallies in Compact instead of Encoded.
 type countAnswer struct {
 	replica.CountAnswer
@@ -32,8 +24,8 @@ type countAnswer struct {
 }
 
 // answerCount returns the counts of this node's replica.
-func answerCount(ctx context.Context, r *replica.Replica, req countRequest) (countAnswer, error) {
-	counts, err := r.Count(ctx, req.CountRequest)
+func answerCount(ctx context.Context, r *replica.Replica, req replica.CountRequest) (countAnswer, error) {
+	counts, err := r.Count(ctx, req)
 	answer := countAnswer{CountAnswer: counts}
 	answer.compact()
 	return answer, err
