@@ -58,8 +58,8 @@ type flaky struct {
 	// breaks is how many more exports end halfway. afterBreak is called for each, after the node has sent all.
 	breaks     atomic.Int64
 	afterBreak func()
-	// old makes the node behave like one of 0.13.0 below feature level 3, which cannot resume.
-	old atomic.Bool
+	// stripsHeaders makes the proxy remove the headers of receipts and of resuming.
+	stripsHeaders atomic.Bool
 	// unwritable makes the node refuse to save receipts.
 	unwritable atomic.Bool
 	// sent counts the lines of full exports that have passed.
@@ -80,7 +80,7 @@ func newFlaky(t *testing.T) *flaky {
 	must(t, err)
 	srv := httptest.NewServer(&httputil.ReverseProxy{ModifyResponse: f.modify, Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(&url.URL{Scheme: "http", Host: status.Members[0].HTTP})
-		if f.old.Load() {
+		if f.stripsHeaders.Load() {
 			r.Out.Header.Del(backupproto.ResumeHeader)
 			r.Out.Header.Del(backupproto.ReceiptHeader)
 		}
@@ -105,7 +105,7 @@ func (f *flaky) modify(resp *http.Response) error {
 	if resp.Request.URL.Path != "/v1/export" || resp.Request.URL.Query().Has("since") {
 		return nil
 	}
-	if f.old.Load() {
+	if f.stripsHeaders.Load() {
 		resp.Header.Del(backupproto.ResumeHeader)
 	}
 	defer resp.Body.Close()
@@ -279,18 +279,18 @@ func TestBackupStartsAgainIfResumingIsUnsafe(t *testing.T) {
 	}
 }
 
-func TestBackupOfNodeThatCannotResume(t *testing.T) {
+func TestBackupThroughAProxyThatRemovesHeaders(t *testing.T) {
 	t.Parallel()
 	f := newFlaky(t)
-	f.old.Store(true)
+	f.stripsHeaders.Store(true)
 	f.breaks.Store(1)
 	if _, err := f.save(t.Context()); err == nil {
 		t.Error("the export was resumed")
 	}
 	f.wantFolders(0)
-	f.old.Store(false)
+	f.stripsHeaders.Store(false)
 	f.interrupt(false)
-	f.old.Store(true)
+	f.stripsHeaders.Store(true)
 	f.change()
 	f.mustSave()
 	f.wantCurrent(true)

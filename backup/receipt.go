@@ -34,7 +34,7 @@ func continuing(base *Backup) *backupproto.Exchange {
 
 // saveReceipt saves the receipt for a backup's files, of which the last came from the export with the ticket.
 func (s *saver) saveReceipt(ctx context.Context, b *Backup, ticket string) error {
-	if ticket == "" { // A node of 0.13.0 issues none while its cluster is below feature level 3.
+	if ticket == "" { // A proxy has removed the header.
 		return nil
 	}
 	save := backupproto.ReceiptRequest{Action: backupproto.Save, ID: b.receiptID(), Ticket: ticket}

@@ -153,7 +153,7 @@ func (s *testScan) done() bool { return s.pages > 0 && s.cursor == 0 }
 // next reads a page through a node.
 func (s *testScan) next(through int) Page { return s.read(s.c.nodes[through], s.cursor) }
 
-// nextByHash reads a page in hash order, as a node of 0.13.0 does while it holds its feature level.
+// nextByHash reads a page in hash order, as a pager without bookmarks does.
 func (s *testScan) nextByHash() Page { return s.read(nil, s.cursor) }
 
 func (s *testScan) read(bookmarks *Bookmarks, n uint64) Page {

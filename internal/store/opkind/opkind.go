@@ -76,8 +76,6 @@ func NeverWritten() *kv.Condition {
 //
 // With unread, the sender guarantees that no other entry is older than the write, so the coordinator need not read the key.
 // A newer entry then makes the write fail, but not with kv.ErrPrecondition.
-//
-// To releases up to 0.13.0 both forms are ordinary conditional writes.
 func MakeInitial(op *kv.Op, unread bool) {
 	op.If = initial
 	if unread {

@@ -111,8 +111,7 @@ func (m *Mover) moveKeys(ctx context.Context, keys []kv.Ref, namespaces bool) er
 	return nil
 }
 
-// allMoved is the content type of the record once the move is over. The mark cannot be a key of its own, because a
-// member of release 0.13.0 would take that for a legacy key.
+// allMoved is the content type of the record once the move is over.
 const allMoved = "moved"
 
 // readRecord returns the record of the move, which is empty if there is none.

@@ -16,8 +16,7 @@ import (
 // A majority of old copies of one age looks like a cluster that restarts with a member down, and that must serve. So the
 // waits for the remaining members are limited.
 
-// PurgesQuestion is that call. Its request and its answer are empty. Release 0.13.0 asks under this name, and takes the
-// empty answer to mean that the member has purged no tombstones.
+// PurgesQuestion is that call. Its request and its answer are empty. Release 0.14.0 asks under this name.
 const PurgesQuestion = "purges"
 
 const (
