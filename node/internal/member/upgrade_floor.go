@@ -111,22 +111,13 @@ func refuseOlderCluster(own membership.Levels, members []ring.Member, view *memb
 	unmigrated := own.Required < feature.Floor && highest.Enabled < feature.Floor
 
 	// Obsolete nodes are refused as peers. A minority of them must not stop the others, unless a migration would make it exit.
-	obsolete := describe(running, func(node membership.Node) bool { return node.Obsolete })
+	obsolete := describeObsolete(running)
 	size := max(len(members), len(running))
 	if len(obsolete) > 0 && (unmigrated || 2*len(obsolete) >= size) {
 		return fmt.Errorf("%w: these members are more than one release older: %s; run their release on this node too, and upgrade node by "+
-			"node to 0.13.0 first, or, unless the data is in memory, stop all nodes and start them with this version; see docs/reference/older-releases.md",
+			"node through each release up to 0.14.0 first, or, unless the data is in memory, stop all nodes and start them with this version; "+
+			"see docs/reference/older-releases.md",
 			ErrOlderCluster, strings.Join(obsolete, ", "))
-	}
-
-	// At level 0, an earlier release would keep using the keys that the migration moves.
-	atZero := describe(running, func(node membership.Node) bool {
-		return node.Levels.Required == 0 && feature.ReleasesBehind(node.Software) > 0
-	})
-	if len(atZero) > 0 && unmigrated && max(own.Required, highest.Enabled) == 0 {
-		return fmt.Errorf("%w: these members are at feature level 0: %s; restart this node with its former binary, end any hold, and wait until all "+
-			"members are up, or, unless the data is in memory, stop all nodes and start them with this version; see docs/reference/older-releases.md",
-			ErrOlderCluster, strings.Join(atZero, ", "))
 	}
 	return nil
 }
@@ -150,11 +141,11 @@ func runningMembers(members []ring.Member, view *membership.View) []membership.N
 	return running
 }
 
-// describe returns the names and versions of the nodes that match.
-func describe(nodes []membership.Node, matches func(membership.Node) bool) []string {
+// describeObsolete returns the names and versions of the obsolete nodes.
+func describeObsolete(nodes []membership.Node) []string {
 	var names []string
 	for _, node := range nodes {
-		if matches(node) {
+		if node.Obsolete {
 			names = append(names, fmt.Sprintf("%s (%s)", node.Name, feature.ReleaseOfMember(node.Software)))
 		}
 	}

@@ -89,13 +89,13 @@ func TestRefusesAnOlderCluster(t *testing.T) {
 	running := func(version, name string, status membership.Status, l membership.Levels) membership.Node {
 		n := node(name, status, l)
 		n.Software = version
-		n.Obsolete = slices.Contains([]string{"0.2.0", "0.5.0", "0.12.0"}, version)
+		n.Obsolete = slices.Contains([]string{"0.2.0", "0.5.0", "0.13.0"}, version)
 		return n
 	}
 	current := func(name string, l membership.Levels) membership.Node {
 		return running(feature.CurrentRelease, name, up, l)
 	}
-	const last = "0.13.0-dev+03c381434645"
+	const last = "0.14.0-dev+b0438e3fa7de"
 	type nodes = []membership.Node
 	for name, c := range map[string]struct {
 		own     membership.Levels
@@ -109,13 +109,11 @@ func TestRefusesAnOlderCluster(t *testing.T) {
 		"an old node that is no member":    {levels(3, 2, 2), true, nodes{running("0.5.0", "d", up, levels(2, 2, 2))}, ""},
 		"an old member returns":            {floor, true, nodes{running("0.2.0", "c", up, levels(0, 0, 0))}, ""},
 		"a late node beside an old member": {levels(3, 0, 0), true, nodes{current("b", floor), running("0.2.0", "c", up, levels(0, 0, 0))}, ""},
-		"a majority runs 0.12.0":           {floor, true, nodes{running("0.12.0", "b", up, floor), running("0.12.0", "c", up, floor)}, "b (0.12.0), c (0.12.0)"},
-		"a minority runs 0.12.0":           {floor, true, nodes{running("0.12.0", "c", up, floor)}, ""},
-		"a new node joins an old cluster":  {fresh, false, nodes{running("0.12.0", "b", up, floor)}, "b (0.12.0)"},
+		"a majority runs 0.13.0":           {floor, true, nodes{running("0.13.0", "b", up, floor), running("0.13.0", "c", up, floor)}, "b (0.13.0), c (0.13.0)"},
+		"a minority runs 0.13.0":           {floor, true, nodes{running("0.13.0", "c", up, floor)}, ""},
+		"a new node joins an old cluster":  {fresh, false, nodes{running("0.13.0", "b", up, floor)}, "b (0.13.0)"},
 		"an old node joins a new one":      {fresh, false, nodes{running("0.5.0", "b", joining, levels(2, 0, 0))}, ""},
-		"0.13.0 is held at level 0":        {held(levels(3, 0, 0)), true, nodes{running(last, "b", up, held(levels(3, 0, 0)))}, "b (0.13.0)"},
-		"0.13.0 is held at level 1":        {held(levels(3, 1, 1)), true, nodes{running(last, "b", up, held(levels(3, 1, 1)))}, ""},
-		"0.13.0 starts with a new store":   {levels(3, 2, 2), true, nodes{running(last, "b", up, levels(3, 0, 0))}, ""},
+		"0.14.0 has yet to migrate too":    {levels(3, 0, 0), true, nodes{running(last, "b", up, levels(3, 0, 0))}, ""},
 	} {
 		var members []ring.Member
 		self := running(feature.CurrentRelease, "a", joining, c.own)
@@ -132,7 +130,7 @@ func TestRefusesAnOlderCluster(t *testing.T) {
 	}
 }
 
-func TestMigrationYieldsToAMemberThatStartsAtLevel0(t *testing.T) {
+func TestMigrationYieldsToAnObsoleteMemberThatStarts(t *testing.T) {
 	t.Parallel()
 	own := levels(3, 0, 0)
 	r := ringtest.New(t, 3, 1, 2, 3)
@@ -143,7 +141,7 @@ func TestMigrationYieldsToAMemberThatStartsAtLevel0(t *testing.T) {
 		Save:  func(context.Context, membership.Levels) error { return nil },
 		Migrate: func(context.Context, feature.Level) error {
 			late := node(r.Members()[2].Name, membership.Alive, own)
-			late.Software = "0.13.0-dev"
+			late.Obsolete = true
 			pool.nodes = []membership.Node{late}
 			return nil
 		},
