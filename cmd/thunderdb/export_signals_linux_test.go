@@ -162,10 +162,8 @@ func TestExportRemovesOnlyWhatKilledExportsHaveLeft(t *testing.T) {
 	}
 
 	const unrelated = ".unfinished-export-notes"
-	for _, name := range []string{unrelated, ".unfinished-export-123456"} { // The latter is from 0.13.0.
-		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
+	if err := os.WriteFile(filepath.Join(dir, unrelated), nil, 0o600); err != nil {
+		t.Fatal(err)
 	}
 	for _, name := range namesIn(t, dir) {
 		if err := os.Chtimes(filepath.Join(dir, name), time.Time{}, time.Now().Add(-48*time.Hour)); err != nil {

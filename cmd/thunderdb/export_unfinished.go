@@ -18,8 +18,8 @@ import (
 
 const abandonedAfter = time.Hour
 
-// unfinishedExport matches the names of these files. Releases up to 0.13.0 omit the destination's checksum.
-var unfinishedExport = regexp.MustCompile(`^\.unfinished-export-([0-9a-f]{8}-)?\d+$`)
+// unfinishedExport matches the names of these files.
+var unfinishedExport = regexp.MustCompile(`^\.unfinished-export-[0-9a-f]{8}-\d+$`)
 
 // unfinishedPrefix returns how the names of a destination's files begin. Its own name may be too long for that.
 func unfinishedPrefix(destination string) string {

@@ -153,9 +153,6 @@ func flagUsageError(cmd *cobra.Command, err error) error {
 	if args := cmd.Flags().Args(); !cmd.HasParent() && len(args) > 0 {
 		return noCommand(cmd, args) // The unknown command is the first mistake.
 	}
-	if unknown.GetSpecifiedName() == redisClusterFlag && servesRedisCluster(cmd) {
-		return redisClusterError("--" + redisClusterFlag)
-	}
 	if letters := unknown.GetSpecifiedShortnames(); letters != "" {
 		name, _, _ := strings.Cut(letters, "=")
 		return fmt.Errorf("%w%s%s", err, suggestFlag(cmd, name), dashAdvice(cmd))
