@@ -19,7 +19,7 @@ func TestDefaultStore(t *testing.T) {
 		"any order of starts":  (*firstCluster).restartInAnyOrder,
 		"quick start twice":    (*firstCluster).repeatQuickStart,
 		"before the demo":      (*firstCluster).startBeforeTheDemo,
-		"upgrade and rollback": (*firstCluster).upgradeFromMemory,
+		"upgrade and rollback": (*firstCluster).upgradeAndRollBack,
 		"read-only directory":  (*firstCluster).startInReadOnlyDirectory,
 	} {
 		running.Go(func() {
@@ -103,19 +103,19 @@ func (c *firstCluster) repeatQuickStart() {
 	}
 }
 
-// upgradeFromMemory starts with the last release, whose default store is memory, and rolls back as the manual says.
-func (c *firstCluster) upgradeFromMemory() {
+// upgradeAndRollBack keeps each node's command, so both releases must find the same stores.
+func (c *firstCluster) upgradeAndRollBack() {
 	earlier := lastRelease(c.t).program(c.t)
 	c.addProgram(earlier, 8080, "serve")
 	c.addProgram(earlier, 8081, joinFirstNode)
 	c.addProgram(earlier, 8082, joinFirstNode)
 	c.awaitOneCluster()
 	defer c.startWriting()()
-	replaceEach := func(change func(*node)) {
+	for _, program := range []string{binary, earlier} {
 		for _, n := range c.nodes {
 			c.awaitWrites()
 			c.terminate(n)
-			change(n)
+			n.program = program
 			n.start()
 			c.awaitOneCluster()
 		}
@@ -128,13 +128,6 @@ func (c *firstCluster) upgradeFromMemory() {
 		c.awaitOneCluster()
 		c.readAll()
 	}
-	replaceEach(func(n *node) { n.program = binary })
-	replaceEach(func(n *node) {
-		// The two nodes with the same command may have exchanged their stores when they started together.
-		dirs := c.find(n.logText(), `keeps its data on disk: dir=(\S+)`, 1)
-		n.program = earlier
-		n.args = append(n.args, "--data-dir", dirs[len(dirs)-1])
-	})
 }
 
 func (c *firstCluster) startInReadOnlyDirectory() {

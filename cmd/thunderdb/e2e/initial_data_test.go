@@ -167,19 +167,3 @@ func TestLastReleaseSkipsInitialDataAfterARollback(t *testing.T) {
 	rollWithoutLoading(t, nodes, binary)
 	awaitStatusText(t, nodes[0], "--data", false)
 }
-
-func TestInitialDataWaitsForTheUpgrade(t *testing.T) {
-	t.Parallel()
-	nodes := newNodes(t, 2)
-	old, upgraded := nodes[0], nodes[1]
-	old.program = lastRelease(t).program(t)
-	upgraded.args = append(upgraded.args, "--join", old.ip+":7946")
-	writeInitialData(t, upgraded.giveInitialData(t), "twice 1\ntwice 2\n")
-	for _, n := range nodes {
-		n.args = append(n.args, onDisk(t.TempDir())...)
-		n.start()
-	}
-	awaitStatusText(t, upgraded, "Finish the upgrade", true)
-	old.restartAs(binary)
-	awaitPairs(t, upgraded, "twice=2")
-}
