@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/thunderdb/thunderdb/internal/base/tempfile"
 	"github.com/thunderdb/thunderdb/internal/collection"
 )
 
@@ -26,7 +27,6 @@ type Writer struct {
 	db    int
 	value encoder
 	spill *os.File // has the start of the value's body; nil while that fits in memory
-	named bool     // spill could not be removed while open, as on Windows
 
 	file      rewritable // nil unless the output is one
 	start     int64      // the offset of the header in file
@@ -74,10 +74,9 @@ func (w *Writer) Add(e collection.Element) (err error) {
 		return err
 	}
 	if w.spill == nil {
-		if w.spill, err = os.CreateTemp("", "thunderdb-export-"); err != nil {
+		if w.spill, err = tempfile.Create(os.TempDir()); err != nil {
 			return fmt.Errorf("buffer a large collection: %w; set TMPDIR to a writable directory", err)
 		}
-		w.named = os.Remove(w.spill.Name()) != nil // so that a killed process leaves no data behind
 	}
 	_, err = w.spill.Write(w.value.body)
 	w.value.body = w.value.body[:0]
@@ -148,8 +147,5 @@ func (w *Writer) Close() error {
 	if spill == nil {
 		return nil
 	}
-	if err := spill.Close(); !w.named {
-		return err
-	}
-	return os.Remove(spill.Name())
+	return spill.Close()
 }

@@ -1,8 +1,11 @@
 package spill
 
 import (
+	"errors"
 	"io"
 	"sync/atomic"
+
+	"github.com/thunderdb/thunderdb/internal/base/tempfile"
 )
 
 // File is a temporary file. Closing it frees its space.
@@ -27,6 +30,13 @@ type Dir struct {
 // NewDir returns a directory of the operating system.
 func NewDir(path string, free func() int64) *Dir {
 	return &Dir{Name: path, Free: free, Create: func() (File, error) { return create(path) }}
+}
+
+func create(dir string) (File, error) {
+	if inMemory(dir) {
+		return nil, errors.New("its file system is in memory")
+	}
+	return tempfile.Create(dir)
 }
 
 // Used returns the space that the open files have reserved.

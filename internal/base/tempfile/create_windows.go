@@ -1,4 +1,4 @@
-package spill
+package tempfile
 
 import (
 	"crypto/rand"
@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// create returns a file that nobody else can open, and that is deleted with its handle.
-func create(dir string) (File, error) {
-	path := filepath.Join(dir, ".thunderdb-spill-"+rand.Text())
+// Create returns a new file in a directory. It is deleted with its handle.
+func Create(dir string) (*os.File, error) {
+	path := filepath.Join(dir, prefix+rand.Text())
 	name, err := windows.UTF16PtrFromString(path)
 	if err != nil {
 		return nil, err
