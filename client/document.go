@@ -256,6 +256,8 @@ type Cluster struct {
 	// Foreign lists other clusters whose nodes this node has met since it started.
 	Foreign []string `json:"foreign,omitempty"`
 	Members []Member `json:"members"`
+	// InitialData means that the cluster has stored a file of serve --data, or is about to.
+	InitialData bool `json:"initial_data,omitempty"`
 	// CountsHidden means that the token has a prefix, so counts and sizes of keys are reported as 0.
 	CountsHidden bool `json:"counts_hidden,omitempty"`
 	// Executor and ExecutorState describe journal 0, which runs the transactions on untagged keys of database 0 and

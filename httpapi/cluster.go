@@ -38,6 +38,7 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 		Name: status.Cluster, RingVersion: status.Ring, Settled: status.Settled, Hints: status.Hints,
 		UnderReplicated: status.UnderReplicated, Unserved: status.Unserved,
 		Pending: status.Pending, Foreign: status.Foreign, Members: make([]client.Member, len(status.Members)),
+		InitialData: status.InitialData,
 	}
 	first, executors := locate()
 	doc.Executor = first.Node

@@ -118,6 +118,10 @@ func (s *Server) serve(w *response, r *http.Request) error {
 	guardOf(w).watch(claim{w: w, r: r, authorization: authorization, needs: do.needs})
 	if !w.route.public && !w.route.urgent {
 		s.service.AwaitStartup(r.Context())
+		usesKeys := do.needs&(auth.Read|auth.Write) != 0
+		if err := s.service.AwaitedData(); err != nil && usesKeys {
+			return err
+		}
 	}
 	err = do.handle(w, r)
 	if writes && do.needs == auth.Admin {

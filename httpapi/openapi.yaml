@@ -1157,6 +1157,7 @@ components:
         pending: {type: array, items: {type: string}, description: Members whose new weight or zone is not in the ring yet}
         change: {oneOf: [{type: "null"}, {$ref: "#/components/schemas/Change"}]}
         hints: {type: integer, description: Writes awaiting hinted handoff}
+        initial_data: {type: boolean, description: "The cluster has stored a file of serve --data, or is about to"}
         counts_hidden: {type: boolean, description: "The token has a prefix, so counts and sizes of keys are reported as 0"}
         executor: {type: string, description: "The node that runs transaction journal 0, if executor_state is active or down"}
         executor_state: {$ref: "#/components/schemas/ExecutorState"}

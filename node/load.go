@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/thunderdb/thunderdb/node/internal/bulk"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // This file is the API for bulk loads and --data. Package bulk implements them.
@@ -34,8 +35,23 @@ func (n *Node) Load(ctx context.Context, report func(Failure)) *Load {
 // LoadOnce loads a file of initial data, unless the cluster has finished loading one. The nodes that have called it by
 // then still load their own. It never replaces a key that a client has written, or restores one that a client has deleted.
 //
-// It waits for a majority of the members, and for any other node that is loading. After an error or reported failures,
-// another call continues the load, also with other content.
+// It waits until the node is ready, for a majority of the members, and for any other node that is loading. It fails if the
+// seed's check does, if a record is not stored, or with datafile.ErrLate. Another call continues a load that has failed,
+// also with other content.
 func (n *Node) LoadOnce(ctx context.Context, file Seed) (SeedResult, error) {
 	return n.seeder.LoadOnce(ctx, file)
+}
+
+// AwaitedData returns ErrNotReady while the node must serve no clients, because it has announced a file of initial
+// data that is not loaded yet. Its methods keep working, since the load needs them. It is cheap enough for every request.
+func (n *Node) AwaitedData() error { return n.seeder.Awaited() }
+
+// checkJoin adds the check of the initial data to Config.Ring.CheckJoin.
+func (n *Node) checkJoin(ctx context.Context, members []ring.Member) error {
+	if check := n.cfg.Ring.CheckJoin; check != nil {
+		if err := check(ctx, members); err != nil {
+			return err
+		}
+	}
+	return n.seeder.CheckJoin(ctx, members)
 }

@@ -16,7 +16,7 @@ import (
 
 // seedOf returns a seed of key=value pairs, which are also its ID. Its Read ends with err.
 func seedOf(t testing.TB, pairs string, err error) Seed {
-	return Seed{ID: pairs, Report: func(f Failure) { t.Error(f.Err) }, Read: func(add func(Record) error) error {
+	return Seed{ID: pairs, Check: counted(len(strings.Fields(pairs))), Report: func(f Failure) { t.Error(f.Err) }, Read: func(add func(Record) error) error {
 		for pair := range strings.FieldsSeq(pairs) {
 			key, value, _ := strings.Cut(pair, "=")
 			if err := add(Record{Key: []byte(key), Value: []byte(value)}); err != nil {
@@ -25,6 +25,11 @@ func seedOf(t testing.TB, pairs string, err error) Seed {
 		}
 		return err
 	}}
+}
+
+// counted returns the Check of a seed with a number of valid records.
+func counted(records int) func() (int64, error) {
+	return func() (int64, error) { return int64(records), nil }
 }
 
 func TestConcurrentNodesLoadSeedOnce(t *testing.T) {
@@ -66,7 +71,6 @@ func (c *cluster) interruptSeed(n *Node, head, tail string) {
 	if _, err := n.LoadOnce(c.t.Context(), seed); !errors.Is(err, errInterrupted) {
 		c.t.Fatal(err)
 	}
-	c.wantOutcome(n, datafile.Failed)
 }
 
 func (c *cluster) wantOutcome(n *Node, want datafile.Outcome) {
@@ -203,11 +207,13 @@ func TestSeedReportsKeysThatMayHaveBeenFlushed(t *testing.T) {
 			c.t.Fatal(err)
 		}
 		c.advance(time.Minute)
-		if result := c.loadSeed(n, "flushed=file"); result.Failed != 1 {
-			c.t.Errorf("got %+v", result)
+		for range 2 {
+			result, err := n.LoadOnce(c.t.Context(), seedOf(c.t, "flushed=file", nil))
+			if result.Failed != 1 || !errors.Is(err, datafile.ErrIncomplete) {
+				c.t.Errorf("got %+v, %v", result, err)
+			}
 		}
 		c.wantPairs("flushed=")
-		c.wantOutcome(n, datafile.Doubtful)
 	})
 }
 
@@ -224,13 +230,13 @@ func withPrelude(seed Seed, before func()) Seed {
 func TestSeedReportsAFlushDuringItsLoad(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		db      int
-		result  SeedResult
-		pairs   string
-		outcome datafile.Outcome
+		db     int
+		result SeedResult
+		pairs  string
+		err    error
 	}{
-		"its database":     {0, SeedResult{Failed: 2}, "a= b=", datafile.Doubtful},
-		"another database": {1, SeedResult{Stored: 2}, "a=1 b=2", datafile.Loaded},
+		"its database":     {0, SeedResult{Failed: 2}, "a= b=", datafile.ErrIncomplete},
+		"another database": {1, SeedResult{Stored: 2}, "a=1 b=2", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -241,11 +247,10 @@ func TestSeedReportsAFlushDuringItsLoad(t *testing.T) {
 						c.t.Error(err)
 					}
 				})
-				if result, err := n.LoadOnce(c.t.Context(), seed); err != nil || result != test.result {
+				if result, err := n.LoadOnce(c.t.Context(), seed); !errors.Is(err, test.err) || result != test.result {
 					c.t.Errorf("got %+v, %v", result, err)
 				}
 				c.wantPairs(test.pairs)
-				c.wantOutcome(n, test.outcome)
 			})
 		})
 	}
@@ -307,7 +312,7 @@ func withCaches(t *testing.T, policy string, test func(c *cluster, n *Node)) {
 
 // oversizedSeed returns a seed that does not fit into a cache. Its values expire, except those of the keys in last.
 func (c *cluster) oversizedSeed(last ...string) Seed {
-	return Seed{ID: "oversized", Report: func(f Failure) { c.t.Error(f.Err) }, Read: func(add func(Record) error) error {
+	return Seed{ID: "oversized", Check: counted(cacheRecords + len(last)), Report: func(f Failure) { c.t.Error(f.Err) }, Read: func(add func(Record) error) error {
 		var err error
 		for i := range cacheRecords {
 			record := Record{Key: fmt.Append(nil, "file", i), Value: make([]byte, cacheValue), Expires: c.now().Add(time.Hour).UnixMilli()}
@@ -387,7 +392,7 @@ func TestSeedOfAFullCacheReportsOnlyKeysThatCannotBeEvicted(t *testing.T) {
 			t.Parallel()
 			withCaches(t, policy, func(c *cluster, n *Node) {
 				seed := withPrelude(c.oversizedSeed("permanent"), func() { c.overflowCache(n) })
-				if result, err := n.LoadOnce(c.t.Context(), seed); err != nil || result.Failed != failed {
+				if result, err := n.LoadOnce(c.t.Context(), seed); errors.Is(err, datafile.ErrIncomplete) != (failed > 0) || result.Failed != failed {
 					c.t.Errorf("got %+v, %v", result, err)
 				}
 			})

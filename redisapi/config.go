@@ -103,6 +103,9 @@ func configSet(c *conn, args [][]byte) error {
 		}
 		changes[target] = n
 	}
+	if events != nil && c.s.awaitsData() {
+		return command.ErrLoading
+	}
 	if events != nil {
 		err := c.s.notifier.set(c.ctx, *events)
 		if errors.Is(err, node.ErrNotReady) {

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/network/resp"
+	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/internal/redis/keyscan"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
@@ -227,6 +228,8 @@ func (c *conn) dispatch(r *row, args [][]byte) {
 		c.reject(errNoAuth)
 	case r.flags&whileSubscribed == 0 && c.subs.listens():
 		c.reject(errListens(r.Name))
+	case r.joinsJob() && c.s.awaitsData():
+		c.reject(command.ErrLoading)
 	case r.run == nil, route == service.PerKey, route == service.AllKeys:
 		c.enqueue(r, args, route)
 	default:

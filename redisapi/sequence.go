@@ -36,7 +36,7 @@ func (c *conn) mayStartSequence(req *request) bool {
 		return false
 	}
 	alone := r.script != nil || r.Name == "multi" || r.data != nil && (len(batch) > 0 || r.data.Transactional(req.args))
-	if !alone || c.in.Unauthenticated || c.subs.listens() {
+	if !alone || c.in.Unauthenticated || c.subs.listens() || c.s.awaitsData() {
 		return false
 	}
 	watches := c.session.Watched.Any() || c.exchange.watchFailed

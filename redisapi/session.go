@@ -20,6 +20,9 @@ func (s *Server) loading() error {
 	return nil
 }
 
+// awaitsData reports whether commands on keys must fail, because the node's initial data is not loaded yet.
+func (s *Server) awaitsData() bool { return s.service.AwaitedData() != nil }
+
 // ping handles PING. It fails unless keys can be read and written through this node, because load balancers and
 // connection pools use it as a health check.
 func ping(c *conn, args [][]byte) error {

@@ -93,7 +93,10 @@ func (tx *transaction) begin() {
 
 // watch makes the next EXEC conditional on the keys being unchanged.
 func (tx *transaction) watch(keys [][]byte) error {
-	err := tx.c.session.Watched.Add(keys)
+	var err error = command.ErrLoading
+	if !tx.c.s.awaitsData() {
+		err = tx.c.session.Watched.Add(keys)
+	}
 	if err != nil {
 		tx.c.exchange.watchFailed = true // An EXEC that was already sent must not run unguarded.
 	}

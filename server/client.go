@@ -12,6 +12,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/assembly"
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/limits/clientmem"
@@ -27,27 +28,25 @@ import (
 // but are never a [client.Problem]. It does not retry, and leaves receipts empty. Each call to the cluster
 // times out after 10 seconds, or a little more for a large transaction. It is safe for concurrent use.
 type Client struct {
-	mu      sync.RWMutex // held for reading by each call, so that the node's shutdown waits for it
-	node    *node.Node   // nil while the node is not running
-	service *service.Service
+	mu      sync.RWMutex      // held for reading by each call, so that the node's shutdown waits for it
+	process *assembly.Process // nil while the node is not running
 }
 
 // maxTimeout limits a call to the node, whatever its context allows.
 const maxTimeout = skew.Timeout
 
-// serve directs calls to n until ctx is done, and then waits for the calls in flight.
-func (c *Client) serve(ctx context.Context, n *node.Node, s *service.Service) error {
-	c.set(n, s)
+// serve directs calls to p until ctx is done, and then waits for the calls in flight.
+func (c *Client) serve(ctx context.Context, p *assembly.Process) error {
+	c.set(p)
 	<-ctx.Done()
-	c.set(nil, nil)
+	c.set(nil)
 	return nil
 }
 
-func (c *Client) set(n *node.Node, s *service.Service) {
+func (c *Client) set(p *assembly.Process) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.node = n
-	c.service = s
+	c.process = p
 }
 
 var errNotRunning = fmt.Errorf("%w: the node is not running", node.ErrNotReady)
@@ -56,29 +55,32 @@ var errNotRunning = fmt.Errorf("%w: the node is not running", node.ErrNotReady)
 func (c *Client) ready() error {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if c.node == nil {
+	if c.process == nil {
 		return errNotRunning
 	}
-	return c.node.Ready()
+	return c.process.Ready()
 }
 
 // with calls do with a session of the running node.
 func (c *Client) with(ctx context.Context, do func(*service.Session) error) error {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if c.service != nil {
-		c.service.AwaitStartup(ctx)
+	if c.process != nil {
+		c.process.Service.AwaitStartup(ctx)
 	}
 	if ctx.Err() != nil {
 		return peer.ErrLate
 	}
-	if c.node == nil {
+	if c.process == nil {
 		return errNotRunning
 	}
-	session := c.service.Open(ctx, new(clientmem.Room), auth.Cluster)
+	if err := c.process.Service.AwaitedData(); err != nil {
+		return err
+	}
+	session := c.process.Service.Open(ctx, new(clientmem.Room), auth.Cluster)
 	defer session.Close()
 	err := do(session)
-	c.service.Sizes.Note("embedded", err)
+	c.process.Service.Sizes.Note("embedded", err)
 	return err
 }
 

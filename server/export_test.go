@@ -48,10 +48,10 @@ type steppedExport struct {
 
 func openExport(t *testing.T, s *Server, since int64) *steppedExport {
 	t.Helper()
-	x := &steppedExport{node: s.client.node, found: map[string]string{}}
+	x := &steppedExport{node: s.client.process.Node, found: map[string]string{}}
 	x.req = node.ListRequest{DB: node.AllDatabases, Limit: 7, Values: true, Since: since}
 	var err error
-	if x.Snapshot, err = s.client.service.Transactions.Snapshot(t.Context(), &x.req, x.node.Ring().Partitions()); err != nil {
+	if x.Snapshot, err = s.client.process.Service.Transactions.Snapshot(t.Context(), &x.req, x.node.Ring().Partitions()); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { x.Close(t.Context()) })
@@ -199,7 +199,7 @@ func runWithExecutor(t *testing.T) (other *Server, stopExecutor func()) {
 		}
 	}
 	mustCommand(t, nodes[0], append([]string{"RPUSH", "list"}, numbered("item", 3000)...)...)
-	at := slices.IndexFunc(nodes, func(s *Server) bool { return s.client.service.Transactions.Stats().Executor })
+	at := slices.IndexFunc(nodes, func(s *Server) bool { return s.client.process.Service.Transactions.Stats().Executor })
 	return nodes[(at+1)%3], stops[at]
 }
 

@@ -212,7 +212,7 @@ func (i *instance) run(ctx context.Context, local *Client) error {
 		assembly.Part{Name: "address", Run: i.watchAddress},
 		assembly.Part{Name: "certificates", Run: i.tls.WatchFiles},
 		assembly.Part{Name: "seed", Run: func(ctx context.Context) error { return i.seeder.serve(ctx, i) }},
-		assembly.Part{Name: "client", Run: func(ctx context.Context) error { return local.serve(ctx, i.process.Node, i.process.Service) }},
+		assembly.Part{Name: "client", Run: func(ctx context.Context) error { return local.serve(ctx, i.process) }},
 	)
 }
 

@@ -181,18 +181,12 @@ func TestSeedWithLargeCollection(t *testing.T) {
 	t.Parallel()
 	s := run(t, Config{})
 	whole := partLine("k", jsonList("a", 5000), 1, true) + partLine("k", jsonList("b", 5000), 2, false)
-	seed := Seed{Open: func() (Records, error) {
-		return Records{ReadCloser: io.NopCloser(strings.NewReader(whole + partLine("cut", `["a"]`, 1, true))), Format: client.NDJSON}, nil
-	}}
-	// The failed record leaves the load unfinished, so the second one resumes it.
-	for _, want := range []struct {
-		stored int64
-		length string
-	}{{1, "10000"}, {0, "9999"}} {
-		result, err := s.LoadOnce(t.Context(), seed)
-		if got := mustCommand(t, s, "LLEN", "k"); err != nil || result.Stored != want.stored || result.Failed != 1 || got != want.length {
-			t.Errorf("got %+v, %v and %s items, want %+v", result, err, got, want)
-		}
-		mustCommand(t, s, "LPOP", "k")
+	result, err := s.LoadOnce(t.Context(), seedOf(client.NDJSON, whole+partLine("cut", `["a"]`, 1, true)))
+	if err == nil || !strings.Contains(err.Error(), "line 3: the list is truncated") || result != (SeedResult{Read: 2, Failed: 1}) {
+		t.Errorf("a truncated seed: %+v, %v", result, err)
+	}
+	result, err = s.LoadOnce(t.Context(), seedOf(client.NDJSON, whole))
+	if got := mustCommand(t, s, "LLEN", "k"); err != nil || result.Stored != 1 || got != "10000" {
+		t.Errorf("got %+v, %v and %s items", result, err, got)
 	}
 }

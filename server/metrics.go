@@ -137,8 +137,9 @@ func readiness(n *node.Node) *metrics {
 		if r := n.Ring(); r != nil {
 			version = r.Version()
 		}
+		isReady := n.Ready() == nil && n.AwaitedData() == nil && n.Reaches() == nil
 		return []float64{
-			float64(version), oneIf(n.Ready() == nil && n.Reaches() == nil), n.StoreHangs().Seconds(), n.ClockOffset().Seconds(),
+			float64(version), oneIf(isReady), n.StoreHangs().Seconds(), n.ClockOffset().Seconds(),
 			n.ClockSkew().Seconds(), oneIf(n.Slow()),
 		}, nil
 	}}

@@ -112,6 +112,14 @@ func expectRedisLoading(t *testing.T, addr string) {
 		_, err := multi.Exec(t.Context())
 		expect("MULTI on "+strings.Join(keys, " and "), err)
 	}
+	pipeline := c.Pipeline()
+	commands := []redis.Cmder{pipeline.Eval(t.Context(), "return 1", []string{"a"}), pipeline.Set(t.Context(), "b", 1, 0), pipeline.LPush(t.Context(), "c", 1)}
+	_, _ = pipeline.Exec(t.Context())
+	for _, command := range commands {
+		if command.Err() == nil { // The code depends on whether the client may repeat the pipeline.
+			t.Errorf("%s has succeeded in a pipeline", command.Name())
+		}
+	}
 	if err := c.Info(t.Context()).Err(); err != nil {
 		t.Errorf("INFO: %v", err)
 	}
@@ -180,13 +188,6 @@ func TestNothingIsServedOrWrittenDuringAMigration(t *testing.T) {
 		t.Fatal(err)
 	}
 	runUntil(t, s)
-	loaded := make(chan error, 1)
-	go func() {
-		_, err := s.LoadOnce(t.Context(), Seed{Open: func() (Records, error) {
-			return Records{ReadCloser: io.NopCloser(strings.NewReader(`{"key":"seed","value":"v"}`)), Format: client.NDJSON}, nil
-		}})
-		loaded <- err
-	}()
 	eventually(t, func() error {
 		if !store.scanFailed.Load() {
 			return errors.New("the migration has not begun")
@@ -196,6 +197,13 @@ func TestNothingIsServedOrWrittenDuringAMigration(t *testing.T) {
 
 	expectHTTPNotReady(t, s.HTTPAddr(), requestsForData())
 	expectRedisLoading(t, s.RedisAddr())
+
+	loaded := make(chan error, 1) // A seed comes last, because it keeps clients out by itself.
+	go func() {
+		_, err := s.LoadOnce(t.Context(), seedOf(client.NDJSON, `{"key":"seed","value":"v"}`))
+		loaded <- err
+	}()
+	expectHTTPNotReady(t, s.HTTPAddr(), requestsForData())
 	if written := store.written.Load(); written != 0 {
 		t.Errorf("%d entries were written during the migration", written)
 	}

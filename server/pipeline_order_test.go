@@ -26,7 +26,7 @@ func writesInTransaction(t *testing.T, nodes []*sentinelNode, addr string, keys 
 	t.Helper()
 	expectPipeline(t, addr, "SET "+strings.Join(keys, " v;SET ")+" v", strings.TrimSpace(strings.Repeat("+OK ", len(keys))))
 	for _, n := range nodes {
-		if n.client.service.Transactions.Stats().Commits > 0 {
+		if n.client.process.Service.Transactions.Stats().Commits > 0 {
 			return true
 		}
 	}

@@ -9,8 +9,6 @@ import (
 	"sync"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/shorten"
-	"github.com/thunderdb/thunderdb/internal/service/records"
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -27,7 +25,7 @@ type Seed struct {
 	// Open returns the records and their format. It is called several times, and must return the
 	// same content each time.
 	Open func() (Records, error)
-	// Report, if not nil, is called from any goroutine for each record that is not stored.
+	// Report, if not nil, is called from any goroutine for each record that is invalid or is not stored.
 	Report func(line int64, err error)
 }
 
@@ -37,27 +35,38 @@ type SeedResult struct {
 	Read, Stored, Failed int64
 }
 
-// LoadOnce waits until the node is ready and imports a seed, unless the cluster has finished loading
-// one. The nodes that have called it by then still load their own. So give each node at most one
-// seed, and call LoadOnce before or together with [Server.Run], from another goroutine.
+// LoadOnce imports a seed, unless the cluster has finished loading one. The nodes that have called it by then still
+// load their own. So give each node at most one seed, and call LoadOnce before or together with [Server.Run], from
+// another goroutine. From the call until the seed is loaded or skipped, the node is not ready and serves no keys.
 //
-// It never replaces a key that a client has written, or restores one that a client has deleted.
-// Failed records are counted and are not an error. After those, or after an interruption, a call with
-// a corrected seed continues the load. The cluster's status warns of content that was not loaded.
+// It never replaces a key that a client has written through another node, or restores one that a client has deleted.
+// A seed with an invalid record is refused before any of it is stored. So is that of a new node, if the cluster has
+// finished loading other content; the node then does not join. An older member skips it, and the status warns of that.
+//
+// LoadOnce also fails if a record cannot be stored. After an error, stop the node, or call LoadOnce again. That continues
+// the load, also with a corrected seed.
 func (s *Server) LoadOnce(ctx context.Context, seed Seed) (SeedResult, error) {
 	file := &s.first.seeder.file
 	file.Announce(datafile.PathFrom(ctx))
-	id, err := seed.checksum()
+	result, err := s.loadOnce(ctx, &seed)
 	if err != nil {
 		file.Fail(err)
-		return SeedResult{}, err
 	}
-	file.Identify(id)
+	return result, err
+}
+
+func (s *Server) loadOnce(ctx context.Context, seed *Seed) (SeedResult, error) {
+	id, err := seed.checksum()
+	if err != nil {
+		return SeedResult{}, datafile.Refusal{Reason: err}
+	}
+	seeder := s.first.seeder
+	seeder.file.Identify(id)
 	for {
-		if err := s.AwaitReady(ctx); err != nil {
+		if err := s.await(ctx, seeder.hasInstance); err != nil {
 			return SeedResult{}, err
 		}
-		if result, err := s.first.seeder.load(ctx, id, &seed); !errors.Is(err, errRestarted) {
+		if result, err := seeder.load(ctx, id, seed); !errors.Is(err, errRestarted) {
 			return result, err
 		}
 	}
@@ -99,6 +108,12 @@ func (s *seeder) serve(ctx context.Context, i *instance) error {
 	return nil
 }
 
+func (s *seeder) hasInstance() bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.instance != nil && s.running.Err() == nil
+}
+
 func (s *seeder) load(ctx context.Context, id string, seed *Seed) (SeedResult, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -116,56 +131,10 @@ func (s *seeder) load(ctx context.Context, id string, seed *Seed) (SeedResult, e
 }
 
 func (i *instance) loadSeed(ctx context.Context, id string, seed *Seed) (SeedResult, error) {
-	report := func(f node.Failure) {
-		i.process.Service.Sizes.Note("data", f.Err)
-		if seed.Report != nil && ctx.Err() == nil {
-			seed.Report(f.Line, f.Err)
-		}
+	r := &seedReader{ctx: ctx, seed: seed, service: i.process.Service, logger: i.Logger.Named("data")}
+	done, err := i.process.Node.LoadOnce(ctx, node.Seed{ID: id, Check: sync.OnceValues(r.check), Read: r.read, Report: r.report})
+	if err == nil && i.seeder.file.Report() != nil {
+		r.logger.Warn("the cluster may lack keys of the file, and does not load it now; thunderdb status says what to do")
 	}
-	var valid, invalid, passes int64
-	reject := func(f node.Failure) {
-		if passes == 1 {
-			invalid++
-			report(f)
-		}
-	}
-	warn := func(text string) {
-		if passes == 1 {
-			i.Logger.Named("data").Warn("check the layout of the file", "warning", shorten.Text(text))
-		}
-	}
-	read := func(add func(node.Record) error) error {
-		in, err := seed.Open()
-		if err != nil {
-			return err
-		}
-		valid = 0
-		passes++
-		err = records.Read(i.process.Service, in, records.Options{Format: in.Format, Layout: in.Layout, Warn: warn}, func(rec node.Record) error {
-			valid++
-			return add(rec)
-		}, reject)
-		err = errors.Join(err, in.Close())
-		if err == nil && invalid > 0 {
-			return datafile.ErrInvalidLines
-		}
-		return err
-	}
-	done, err := i.process.Node.LoadOnce(ctx, node.Seed{ID: id, Read: read, Report: report})
-	if err == nil {
-		i.logSeedOutcome()
-	}
-	return SeedResult{Skipped: done.Skipped, Read: valid + invalid, Stored: done.Stored, Failed: done.Failed + invalid}, err
-}
-
-// logSeedOutcome warns of a file that needs attention.
-func (i *instance) logSeedOutcome() {
-	logger := i.Logger.Named("data")
-	switch report := i.seeder.file.Report(); {
-	case report == nil:
-	case report.Outcome == datafile.Skipped:
-		logger.Warn("the file was skipped, because the cluster already has its initial data; thunderdb status says what to do")
-	default:
-		logger.Warn("the initial data is not fully loaded; thunderdb status says what to do", "outcome", report.Outcome)
-	}
+	return SeedResult{Skipped: done.Skipped, Read: r.records, Stored: done.Stored, Failed: done.Failed + r.invalid}, err
 }

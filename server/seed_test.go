@@ -62,7 +62,7 @@ func TestSeedStoresTheLastRecordOfAKeyWithLargeCollections(t *testing.T) {
 	}
 }
 
-func TestLogDoesNotCallASkippedSeedIncomplete(t *testing.T) {
+func TestLogWarnsOfASkippedSeed(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex // guards log
 	var log strings.Builder
@@ -74,7 +74,7 @@ func TestLogDoesNotCallASkippedSeedIncomplete(t *testing.T) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if got := log.String(); strings.Contains(got, "not fully loaded") || !strings.Contains(got, "already has its initial data") {
+	if got := log.String(); strings.Count(got, "may lack keys of the file") != 1 {
 		t.Errorf("the log is:\n%s", got)
 	}
 }

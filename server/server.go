@@ -120,17 +120,22 @@ func (s *Server) PeerAddr() string { return s.first.peer.Addr().String() }
 // the node is not running.
 func (s *Server) Client() *Client { return &s.client }
 
-// Ready returns nil if the node serves requests and holds all its replicas. Otherwise the error
-// says what the node is waiting for.
+// Ready returns nil if the node serves requests, holds all its replicas, and has loaded its [Seed]. Otherwise
+// the error says what the node is waiting for.
 func (s *Server) Ready() error { return s.client.ready() }
 
 // AwaitReady blocks until [Server.Ready] returns nil. It returns ctx.Err() if ctx is done first,
 // and [ErrEnded] if the node shuts down.
 func (s *Server) AwaitReady(ctx context.Context) error {
+	return s.await(ctx, func() bool { return s.Ready() == nil })
+}
+
+// await is AwaitReady for another condition.
+func (s *Server) await(ctx context.Context, holds func() bool) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		if s.Ready() == nil {
+		if holds() {
 			return nil
 		}
 		select {

@@ -2,19 +2,21 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/base/shorten"
+	"github.com/thunderdb/thunderdb/internal/base/tempfile"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 	"github.com/thunderdb/thunderdb/internal/network/tlsconn"
@@ -22,38 +24,66 @@ import (
 	"github.com/thunderdb/thunderdb/server"
 )
 
-// load imports the file of --data unless the cluster has its initial data. Errors are logged and shown by
-// status, and the node keeps serving.
-func load(ctx context.Context, s *server.Server, cfg *server.Config, path string) {
-	logger := cfg.Logger.Named("data")
-	totals, err := loadFile(ctx, s, path, logger)
-	switch {
-	case ctx.Err() != nil, errors.Is(err, server.ErrEnded):
-		return // the node is shutting down, and has logged why
-	case err != nil:
-		logger.Error("load failed", "file", path, "stored", totals.Stored, "error", shorten.Error(err))
-	case totals.Skipped:
-		logger.Info("skipping the file, because the cluster has already loaded its initial data", "file", path)
-	default:
-		logger.Info("loaded", "file", path, "read", totals.Read, "stored", totals.Stored, "failed", totals.Failed)
-	}
+// initialData holds the flags --data and --data-header.
+type initialData struct {
+	path   string
+	layout client.CSVLayout
 }
 
-func loadFile(ctx context.Context, s *server.Server, path string, logger hclog.Logger) (server.SeedResult, error) {
-	source := dataSource{path: path}
-	defer source.close()
-	if absolute, err := filepath.Abs(path); err == nil && !isPipe(path) {
+// startLoad returns once the node knows that it has a file, so that it cannot serve without it. The function that it
+// returns waits for the end of the load. If that fails, stop is called.
+func startLoad(ctx context.Context, s *server.Server, data initialData, logger hclog.Logger, stop func()) (wait func() error) {
+	source := dataSource{initialData: data}
+	announced := make(chan struct{})
+	announce := sync.OnceFunc(func() { close(announced) })
+	seed := server.Seed{
+		Open: func() (server.Records, error) {
+			announce()
+			return source.records(ctx)
+		},
+		Report: func(line int64, err error) { logger.Warn("not stored", "line", line, "error", shorten.Error(err)) },
+	}
+	if absolute, err := filepath.Abs(data.path); err == nil && !isPipe(data.path) {
 		ctx = datafile.WithPath(ctx, shellQuote(absolute))
 	}
-	report := func(line int64, err error) { logger.Warn("not stored", "line", line, "error", shorten.Error(err)) }
-	return s.LoadOnce(ctx, server.Seed{Report: report, Open: func() (server.Records, error) { return source.records(ctx) }})
+	ended := make(chan error, 1)
+	go func() {
+		defer close(ended)
+		defer source.close()
+		totals, err := s.LoadOnce(ctx, seed)
+		switch {
+		case ctx.Err() != nil, errors.Is(err, server.ErrEnded): // The node is shutting down, and has logged why.
+		case err != nil:
+			ended <- data.explain(err)
+			stop()
+		case totals.Skipped:
+			logger.Info("skipping the file, because the cluster has already loaded its initial data", "file", data.path)
+		default:
+			logger.Info("loaded", "file", data.path, "read", totals.Read, "stored", totals.Stored)
+		}
+	}()
+	<-announced
+	return func() error { return <-ended }
+}
+
+// explain adds the remedy to the error of a load. It is a usage error if a restart would not help.
+func (d initialData) explain(err error) error {
+	err = fmt.Errorf("--data %s: %w", d.path, err)
+	if errors.Is(err, datafile.ErrLate) || errors.Is(err, datafile.ErrIncomplete) {
+		return usageError{fmt.Errorf("%w; start this node without --data, and add the keys with `thunderdb import %s`, which replaces existing ones",
+			err, shellQuote(d.path))}
+	}
+	if _, isRefused := errors.AsType[datafile.Refusal](err); isRefused {
+		return usageError{withDataAdvice(err)}
+	}
+	return fmt.Errorf("%w; the load continues when the node starts again", err)
 }
 
 // dataSource opens the --data file several times, even if it is a pipe. It reads a pipe only once it is opened, so that the
 // node can announce its file first.
 type dataSource struct {
-	path    string
-	spooled string // the copy of a pipe, or ""
+	initialData
+	spooled *os.File // the copy of a pipe, or nil
 	opened  bool
 }
 
@@ -62,11 +92,13 @@ type dataSource struct {
 func (d *dataSource) records(ctx context.Context) (server.Records, error) {
 	in, err := d.open(ctx)
 	if err != nil {
-		return server.Records{}, withDataAdvice(err)
+		return server.Records{}, err
 	}
 	switch {
 	case in.format == formatRDB:
 		err = errors.New("--data does not read RDB files; use thunderdb import")
+	case in.format != client.CSV && d.layout != client.CSVLayout{}:
+		err = errors.New("--data-header applies only to a file whose name ends in .csv or .tsv")
 	case d.opened:
 		err = in.refuseDoubts(consent{})
 	case in.isTableWithCR: // The checksum is that of lines that end in LF.
@@ -74,9 +106,11 @@ func (d *dataSource) records(ctx context.Context) (server.Records, error) {
 	}
 	d.opened = true
 	if err != nil {
-		return server.Records{}, errors.Join(withDataAdvice(err), in.Close())
+		return server.Records{}, errors.Join(err, in.Close())
 	}
-	return server.Records{ReadCloser: in, Format: in.format, Layout: client.CSVLayout{Delimiter: in.delimiter}}, nil
+	layout := d.layout
+	layout.Delimiter = in.delimiter
+	return server.Records{ReadCloser: in, Format: in.format, Layout: layout}, nil
 }
 
 // withDataAdvice adds to an error that names flags of import that --data lacks them.
@@ -89,20 +123,22 @@ func withDataAdvice(err error) error {
 	return fmt.Errorf("%w; those are flags of thunderdb import, so use that, or convert the file to NDJSON records", err)
 }
 
-func (d *dataSource) open(ctx context.Context) (*input, error) {
-	if d.spooled == "" && isPipe(d.path) {
-		spooled, err := spool(ctx, d.path)
-		if err != nil {
+func (d *dataSource) open(ctx context.Context) (_ *input, err error) {
+	if d.spooled == nil && !isPipe(d.path) {
+		return openInput(d.path, "", jsonSelection{}, nil)
+	}
+	if d.spooled == nil {
+		if d.spooled, err = spool(ctx, d.path); err != nil {
 			return nil, err
 		}
-		d.spooled = spooled
 	}
-	return openInput(cmp.Or(d.spooled, d.path), "", jsonSelection{}, nil)
+	in := &input{size: -1, unit: "line"}
+	return in.open(d.path, "", io.NewSectionReader(d.spooled, 0, math.MaxInt64))
 }
 
 func (d *dataSource) close() {
-	if d.spooled != "" {
-		_ = os.Remove(d.spooled)
+	if d.spooled != nil {
+		_ = d.spooled.Close() // Nothing needs it any more.
 	}
 }
 
@@ -112,25 +148,30 @@ func isPipe(path string) bool {
 	return err == nil && !info.Mode().IsRegular()
 }
 
-// spool copies a pipe to a temporary file with the same extension, because the --data file is read more than
-// once.
-func spool(ctx context.Context, path string) (string, error) {
-	from, err := os.Open(path)
+// spool copies a pipe to a temporary file, because the --data file is read more than once.
+func spool(ctx context.Context, path string) (*os.File, error) {
+	to, err := tempfile.Create(os.TempDir())
 	if err != nil {
-		return "", err
+		return nil, fmt.Errorf("buffer the pipe: %w; set TMPDIR to a writable directory", err)
 	}
-	closePipe := func() { _ = from.Close() }
-	defer closePipe()
-	defer context.AfterFunc(ctx, closePipe)()
-	to, err := os.CreateTemp("", "thunderdb-*-"+filepath.Base(path))
+	copied := make(chan error, 1)
+	go func() { // It is abandoned at shutdown, because nothing interrupts the opening of a pipe without a writer.
+		from, err := os.Open(path)
+		if err == nil {
+			_, err = io.Copy(to, from)
+			err = errors.Join(err, from.Close())
+		}
+		copied <- err
+	}()
+	select {
+	case err = <-copied:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
 	if err != nil {
-		return "", fmt.Errorf("buffer the pipe: %w; set TMPDIR to a writable directory", err)
+		return nil, errors.Join(err, to.Close())
 	}
-	_, err = io.Copy(to, from)
-	if err = errors.Join(err, to.Close()); err != nil {
-		return "", errors.Join(err, os.Remove(to.Name()))
-	}
-	return to.Name(), nil
+	return to, nil
 }
 
 // connectOwn returns a client of a node in this process.

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// A file's ID is its format and the checksum of what import makes of it. Release 0.13.0 looks for all IDs in the table. If
-// a parser gave a file another one, status would call it skipped after an upgrade, and a rollback would load it again.
+// A file's ID is its format and the checksum of what import makes of it. Clusters have stored the IDs in the table. If a
+// parser gave a file another one, their members would call it skipped after an upgrade, and new nodes would refuse it.
 func TestDataFileHasAnIDThatTheLastReleaseLooksFor(t *testing.T) {
 	t.Parallel()
 	table, err := os.ReadFile("testdata/data_ids.txt")
@@ -40,7 +40,7 @@ func TestDataFileHasAnIDThatTheLastReleaseLooksFor(t *testing.T) {
 }
 
 func idOfDataFile(t *testing.T, path string) (string, error) {
-	source := dataSource{path: path}
+	source := dataSource{initialData: initialData{path: path}}
 	in, err := source.records(t.Context())
 	if err != nil {
 		return "", err

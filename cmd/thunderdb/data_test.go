@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -82,37 +81,68 @@ func TestNoDataFileLoadsAfterTheFirst(t *testing.T) {
 	}
 	<-n1.code
 	own := writeDataFile(t, "own.tsv", "added\tlate, again\n")
-	skips(serveNode(t, "n3", "--store", "disk:"+t.TempDir(), "--join", n2.gossip, "--data", own))
-	advice := n2.awaitDataWarning("of n3 was skipped").Do
+	store = "disk:" + t.TempDir()
+	var advice string
+	for range 2 {
+		advice = expectRefusal(t, "already has its initial data", "--name", "n3", "--store", store, "--join", n2.gossip, "--data", own)
+	}
+	n2.awaitCluster(func(c *client.Cluster) bool { return settledWith(1)(c) && c.UnderReplicated == 0 })
 	command := regexp.MustCompile("`thunderdb (import) ['\"]?(.*?)['\"]?`, which replaces").FindStringSubmatch(advice)
 	if command == nil {
 		t.Fatalf("no command in %q", advice)
 	}
 	n2.expectSuccess(command[1:]...)
 	n2.expectValue("added", "late, again")
+
+	n3 := serveNode(t, "n3", "--store", store, "--join", n2.gossip, "--data", writeDataFile(t, "same.txt", content))
+	n3.await(n3.stderr, `already loaded`)
+	n3.expectValue("changed", "new")
+	n3.expectNoDataWarning()
 }
 
-func TestCorrectedDataFileIsLoaded(t *testing.T) {
+// startWithFlags starts a node on free ports. Unlike serveNode, it skips no lines of the log.
+func startWithFlags(t *testing.T, flags ...string) *program {
+	return start(t, append([]string{"serve", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0"}, flags...)...)
+}
+
+// expectRefusal starts a node, and returns the error with which it must exit. That matches pattern.
+func expectRefusal(t *testing.T, pattern string, flags ...string) string {
+	t.Helper()
+	p := startWithFlags(t, flags...)
+	text := p.await(p.stderr, `(?s)^thunderdb: (--data .*`+pattern+`.*)`)[0]
+	if code := <-p.code; code != exitUsage {
+		t.Errorf("exit code %d after %s", code, text)
+	}
+	return text
+}
+
+func TestRefusedDataFileStoresNothingUntilItIsCorrected(t *testing.T) {
 	t.Parallel()
-	store := "disk:" + t.TempDir()
-	serveWith := func(name, content string) *servedNode {
-		return serveNode(t, "n1", "--store", store, "--data", writeDataFile(t, name, content))
-	}
-	n := serveWith("seed", "host: db1\n")
-	n.awaitDataWarning("failed to load")
-	n.stop()
-	for range 2 {
-		n = serveWith("seed.csv", "key,value\nchanged,old\nedited,old\nno second column\n")
-		n.awaitDataWarning("has invalid lines")
-		n.expectSuccess("put", "changed", "new")
-		n.stop()
-	}
-	n = serveWith("seed.csv", "key,value\nchanged,old\nedited,new\ncorrected,new\n")
-	n.await(n.stderr, `loaded: .*stored=2`)
-	for _, key := range []string{"changed", "edited", "corrected"} {
-		n.expectValue(key, "new")
-	}
+	flags := []string{"--name", "n1", "--store", "disk:" + t.TempDir(), "--data"}
+	expectRefusal(t, "looks like YAML", append(flags, writeDataFile(t, "seed", "host: db1\n"))...)
+	invalid := writeDataFile(t, "seed.csv", "key,value\nmisspelled,old\nno second column\n")
+	expectRefusal(t, "1 of 2 records are invalid; the first is in line 3", append(flags, invalid)...)
+
+	n := serveNode(t, "n1", append(flags, writeDataFile(t, "seed.csv", "key,value\ncorrected,new\n"))...)
+	n.expectSuccess("status", "--wait")
+	n.expectValue("corrected", "new")
+	n.expectValue("misspelled", "")
 	n.expectNoDataWarning()
+}
+
+// The first node would lose its majority if the second had joined.
+func TestNodeWithARefusedDataFileDoesNotJoin(t *testing.T) {
+	t.Parallel()
+	n1 := serveNode(t, "n1", "--store", "disk:"+t.TempDir())
+	flags := []string{"--store", "disk:" + t.TempDir(), "--join", n1.gossip, "--data"}
+	list := `{"key":"list","type":"list","elements":["a"],"part":1,"more":true}` + "\n"
+	expectRefusal(t, "part 2 is missing", append(flags, writeDataFile(t, "seed.ndjson", list), "--name", "n2")...)
+	n1.expectSuccess("put", "k", "v")
+
+	list += `{"key":"list","type":"list","elements":["b"],"part":2}` + "\n"
+	n2 := serveNode(t, "n2", append(flags, writeDataFile(t, "seed.ndjson", list))...)
+	n2.await(n2.stderr, `loaded: .*stored=1`)
+	n1.expectValue("list", `["a","b"]`)
 }
 
 func TestMemoryClusterLoadsItsDataFileAtEachStart(t *testing.T) {
@@ -127,34 +157,36 @@ func TestMemoryClusterLoadsItsDataFileAtEachStart(t *testing.T) {
 
 func TestDataFileIsConvertedOrRefusedByItsKind(t *testing.T) {
 	t.Parallel()
-	for content, logged := range map[string]string{
-		`[{"key":"host","flags":0,"value":"ZGIx"}]`: `loaded: .*stored=1`,
-		`[{"key":"host","flags":1,"value":"ZGIx"}]`: `load failed.*stored=0.*its flags 1 cannot be stored; remove that field`,
-		`{"a":1,"a":2}`: `load failed.*stored=0.*remove one of them`,
-		`{"data":[` + strings.Repeat(`{"id":1},`, 30) + `{}]}`: `load failed.*a whole list.*convert the file to NDJSON`,
-		"a\t1\nb\t2\t3\n": `load failed.*stored=0.*second tab.*convert the file to NDJSON`,
-		"host: db1\n":     `load failed.*looks like YAML`,
+	p := startWithFlags(t, "--store", "memory", "--data", writeDataFile(t, "seed", `[{"key":"host","flags":0,"value":"ZGIx"}]`))
+	p.await(p.stderr, `loaded: .*stored=1`)
+	for content, pattern := range map[string]string{
+		`[{"key":"host","flags":1,"value":"ZGIx"}]`: `its flags 1 cannot be stored; remove that field`,
+		`{"a":1,"a":2}`: `remove one of them`,
+		`{"data":[` + strings.Repeat(`{"id":1},`, 30) + `{}]}`: `a whole list.*convert the file to NDJSON`,
+		"a\t1\nb\t2\t3\n": `second tab.*convert the file to NDJSON`,
 	} {
-		path := writeDataFile(t, "seed", content)
-		// Not serveNode, which skips the log up to a line that may come later.
-		p := start(t, "serve", "--store", "memory", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--data", path)
-		p.await(p.stderr, logged)
+		expectRefusal(t, pattern, "--store", "memory", "--data", writeDataFile(t, "seed", content))
 	}
 }
 
-func TestDataFileWithALikelyHeaderIsNotLoaded(t *testing.T) {
+func TestDataHeaderSaysWhatTheFirstRowIs(t *testing.T) {
 	t.Parallel()
-	n := serveNode(t, "n1", "--store", "memory", "--data", writeDataFile(t, "seed.csv", "name,price\napple,3\n"))
-	n.awaitDataWarning("failed to load")
-	if _, err := n.db.Get(t.Context(), "apple"); !errors.Is(err, client.ErrNotFound) {
-		t.Errorf("get of a key from the file: %v, want not found", err)
+	table := writeDataFile(t, "seed.csv", "name,price\napple,3\n")
+	expectRefusal(t, "--data-header=false", "--store", "memory", "--data", table)
+	expectRefusal(t, "--data-header applies only", "--store", "memory", "--data", writeDataFile(t, "seed.txt", "a 1\n"), "--data-header")
+	for flag, name := range map[string]string{"--data-header": "", "--data-header=false": "price"} {
+		n := serveNode(t, "n1", "--data", table, flag)
+		n.expectSuccess("status", "--wait")
+		n.expectValue("apple", "3")
+		n.expectValue("name", name)
 	}
 }
 
 // Earlier releases loaded such files, and their clusters must still find the checksum.
 func TestOnlyTheChecksumOfADataFileIgnoresDoubts(t *testing.T) {
 	t.Parallel()
-	source := dataSource{path: writeDataFile(t, "etcd.json", `{"header":{"revision":2},"kvs":[{"key":"YQ==","lease":7}],"more":true}`)}
+	source := dataSource{}
+	source.path = writeDataFile(t, "etcd.json", `{"header":{"revision":2},"kvs":[{"key":"YQ==","lease":7}],"more":true}`)
 	first, err := source.records(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -84,6 +84,11 @@ func openInput(name, format string, selected jsonSelection, stdin io.Reader) (*i
 		}
 		raw = f
 	}
+	return in.open(name, format, raw)
+}
+
+// open is the rest of openInput, once raw reads the content of the named file.
+func (in *input) open(name, format string, raw io.Reader) (*input, error) {
 	base, compression := splitCompression(name)
 	in.format = formatOf(base, format)
 	if name == "-" {

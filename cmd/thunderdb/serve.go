@@ -93,6 +93,12 @@ func (o *serveOptions) complete(f *pflag.FlagSet) error {
 	if err := checkDataFile(f.Lookup("data")); err != nil {
 		return err
 	}
+	if f.Changed("data-header") {
+		if o.data.path == "" {
+			return errors.New("--data-header needs --data")
+		}
+		o.data.layout.NoHeader = !o.data.layout.Header
+	}
 	return o.cfg.Validate()
 }
 
@@ -145,9 +151,9 @@ func orNever(flag string, after *time.Duration) error {
 	return nil
 }
 
-// serve runs a node until ctx is done or the node has left the cluster. In the background, it imports the file
-// named by data and runs the backup schedule, if they are set.
-func serve(ctx context.Context, cfg server.Config, data string, schedule *backup.Schedule, stdout io.Writer) error {
+// serve runs a node until ctx is done or the node has left the cluster. In the background, it loads the initial
+// data and runs the backup schedule, if they are set. The node stops if the load fails.
+func serve(ctx context.Context, cfg server.Config, data initialData, schedule *backup.Schedule, stdout io.Writer) error {
 	if schedule != nil {
 		metrics := prometheus.NewRegistry()
 		metrics.MustRegister(schedule.Metrics())
@@ -174,16 +180,18 @@ func serve(ctx context.Context, cfg server.Config, data string, schedule *backup
 			cfg.Logger.Warn("cannot notify systemd of readiness", "error", err)
 		}
 	})
-	if data != "" {
-		beside.Go(func() { load(running, s, &cfg, data) })
+	var loadErr error
+	if data.path != "" {
+		wait := startLoad(running, s, data, cfg.Logger.Named("data"), stop)
+		beside.Go(func() { loadErr = wait() })
 	}
 	if schedule != nil {
 		beside.Go(func() { runSchedule(running, schedule, s, &cfg) })
 	}
-	err = s.Run(ctx)
+	err = s.Run(running)
 	stop()
 	beside.Wait()
-	return err
+	return errors.Join(loadErr, err)
 }
 
 // logOmittedFlags names the flags for two things that new users expect: durable data and a Redis port.

@@ -92,21 +92,17 @@ func connect(t *testing.T, addrs ...string) *client.Client {
 	return c
 }
 
-// A node founds a cluster, loads its file in the background and says what it
-// could not load; another joins it; both end with 0 when they are asked to.
+// A node creates a cluster and loads its file, and another joins it. Both exit with 0 when they are stopped.
 func TestServe(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "pairs.csv")
-	if err := os.WriteFile(file, []byte("key,value\na,1\nno second column\nb,2\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("key,value\na,1\nb,2\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	args := []string{"serve", "--store", "memory", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0"}
 	first := start(t, append(args, "--name", "first", "--data", file)...)
 	addr := first.await(first.stderr, `serving: .*http=(\S+)`)[0]
-	if line := first.await(first.stderr, `not stored: .*line=(\d+)`)[0]; line != "3" {
-		t.Errorf("line %s was not stored, want 3", line)
-	}
-	first.await(first.stderr, `loaded: .*read=3 stored=2 failed=1`)
+	first.await(first.stderr, `loaded: .*read=2 stored=2`)
 	db := connect(t, addr)
 	state, err := db.Cluster(t.Context())
 	if err != nil || len(state.Members) != 1 {

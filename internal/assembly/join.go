@@ -126,7 +126,7 @@ func (p *Process) holdRequests(ctx context.Context) error {
 	holding, cancel := context.WithTimeout(ctx, timelimit.Of(maxHold))
 	defer cancel()
 	for range sleep.Ticks(holding, holdPoll) {
-		if p.Node.Serves() == nil {
+		if p.Node.Serves() == nil && p.Node.AwaitedData() == nil {
 			break
 		}
 	}

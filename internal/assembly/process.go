@@ -158,6 +158,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 		Gate:          p.gate,
 		Requests:      &p.requests,
 		Startup:       p.startup,
+		AwaitedData:   n.AwaitedData,
 
 		PerKeyCommands: p.cfg.PerKeyCommands,
 	}, nil

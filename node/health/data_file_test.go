@@ -11,13 +11,11 @@ func TestNodesShareAWarningAboutTheSameDataFile(t *testing.T) {
 	t.Parallel()
 	const command = "`thunderdb import '/a b'`, which replaces existing keys"
 	for outcome, want := range map[datafile.Outcome]struct{ what, do string }{
-		datafile.Skipped:   {"was skipped", command},
-		datafile.Doubtful:  {"may have deleted", command},
-		datafile.Invalid:   {"has invalid lines", command},
-		datafile.Failed:    {`failed to load: put "..."`, command},
-		datafile.Postponed: {"earlier release", "Finish the upgrade"},
+		datafile.Skipped:  {"was skipped", command},
+		datafile.Doubtful: {"not fully loaded", command},
+		datafile.Invalid:  {"not fully loaded", command},
 	} {
-		report := DataFile{Path: "'/a b'", Outcome: string(outcome), Error: `put "secret"`}
+		report := DataFile{Path: "'/a b'", Outcome: string(outcome)}
 		v := View{Stats: map[string]Stats{"n1": {DataFile: new(report)}, "n2": {DataFile: new(report)}, "n3": {}}}
 		got := v.Warnings()
 		if len(got) != 1 {

@@ -79,6 +79,10 @@ type Stats struct {
 	Tasks *taskreport.Report `json:"tasks,omitempty"`
 	// DataFile is nil unless the node has a file of initial data that needs attention.
 	DataFile *DataFile `json:"data_file,omitempty"`
+	// DataLoad is nil unless the node serves no clients until its file of initial data is loaded.
+	DataLoad *DataLoad `json:"data_load,omitempty"`
+	// InitialData is true if the node knows that the cluster has stored initial data, or may be about to.
+	InitialData bool `json:"initial_data,omitempty"`
 	Work
 	Process
 }

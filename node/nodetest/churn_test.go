@@ -143,7 +143,7 @@ func TestInterruptedLoadNeverRestoresDeletedKeys(t *testing.T) {
 		scenario(t, smallStores(), func(t *testing.T, c *Cluster) {
 			var result node.SeedResult
 			load := func(interruption error) (err error) {
-				result, err = c.Node("n1").LoadOnce(t.Context(), node.Seed{ID: "file", Read: func(add func(node.Record) error) error {
+				result, err = c.Node("n1").LoadOnce(t.Context(), node.Seed{ID: "file", Check: counted(1), Read: func(add func(node.Record) error) error {
 					return errors.Join(add(node.Record{Key: []byte("k")}), interruption)
 				}})
 				return err
@@ -156,7 +156,7 @@ func TestInterruptedLoadNeverRestoresDeletedKeys(t *testing.T) {
 			if pressure {
 				must(t, writeSessions(c, 12_000))
 			}
-			if err := load(nil); err != nil || (result.Failed > 0) != pressure {
+			if err := load(nil); (err != nil) != pressure || (result.Failed > 0) != pressure {
 				t.Errorf("resuming, pressure %t: %+v, %v", pressure, result, err)
 			}
 			if _, err := c.Get("n1", "k", ""); !errors.Is(err, kv.ErrNotFound) {

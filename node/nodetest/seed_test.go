@@ -6,13 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
 
 // numberedSeed has the keys k0, k1 and so on, each twice. It calls before with each number.
 func numberedSeed(t *testing.T, keys int, before func(i int)) node.Seed {
-	return node.Seed{ID: "file", Report: func(f node.Failure) { t.Log(f.Err) }, Read: func(add func(node.Record) error) error {
+	return node.Seed{ID: "file", Check: counted(2 * keys), Report: func(f node.Failure) { t.Log(f.Err) }, Read: func(add func(node.Record) error) error {
 		for i := range keys {
 			before(i)
 			key := fmt.Appendf(nil, "k%d", i)
@@ -22,6 +23,11 @@ func numberedSeed(t *testing.T, keys int, before func(i int)) node.Seed {
 		}
 		return nil
 	}}
+}
+
+// counted returns the Check of a seed with a number of valid records.
+func counted(records int) func() (int64, error) {
+	return func() (int64, error) { return int64(records), nil }
 }
 
 func wantValue(t *testing.T, c *Cluster, key, want string) {
@@ -38,7 +44,7 @@ func TestFirstLoadRestoresNoKeyWhoseTombstoneWasPurged(t *testing.T) {
 		c.Pass(2 * time.Minute)
 		wantStored(t, c, "k0", false)
 		result, err := c.Node("n1").LoadOnce(t.Context(), numberedSeed(t, 100, func(int) {}))
-		if err != nil || result.Failed == 0 || result.Stored == 0 {
+		if !errors.Is(err, datafile.ErrIncomplete) || result.Failed == 0 || result.Stored == 0 {
 			t.Errorf("got %+v, %v", result, err)
 		}
 		wantValue(t, c, "k0", "")

@@ -78,17 +78,19 @@ func TestNodesThatCreateAClusterLoadAllTheirFiles(t *testing.T) {
 			}
 			founders[0].awaitLogged("data: loaded")
 			founders[1].awaitLogged("data: loaded")
-			awaitMembers(t, founders, 3)
 			expect(t, 204, http.MethodDelete, founders[0].key("deleted"), "")
+			expect(t, 503, http.MethodGet, founders[2].key("a"), "")
 			late.start()
-			late.awaitDataSkipped(t, 0)
+			if err := late.ended(t); err == nil || !strings.Contains(late.logText(), "thunderdb import "+files[3]) {
+				t.Errorf("the late node has exited with %v", err)
+			}
 
 			writeInitialData(t, files[2], "deleted slow\nc 3\n")
 			founders[2].awaitLogged("data: loaded")
 			if store.lists { // The keys of other stores do not move to the nodes that join.
 				awaitPairs(t, founders[0], "a=1 b=2 c=3 d= deleted=")
 			}
-			awaitStatusText(t, founders[0], "thunderdb import "+files[3], true)
+			awaitMembers(t, founders, 3)
 		})
 	}
 }
@@ -107,21 +109,21 @@ func TestInterruptedLoadOfInitialDataContinues(t *testing.T) {
 			n.args = append(n.args, onDisk(t.TempDir())...)
 			writeInitialData(t, n.giveInitialData(t), content.String())
 			n.start()
-			awaitPairs(t, n, "key-0=file key-1=file")
-			expect(t, 204, http.MethodPut, n.key("key-0"), "client")
-			expect(t, 204, http.MethodDelete, n.key("key-1"), "")
-			n.signal(signal)
-			_ = n.ended(t) // SIGKILL is an error.
-
-			n.start()
 			await(t, 3*time.Minute, func() error {
 				state, err := n.status()
-				if err == nil && (len(state.Members) != 1 || state.Members[0].Keys != keys-1) {
+				if err == nil && (len(state.Members) != 1 || state.Members[0].Keys == 0) {
 					err = fmt.Errorf("the members are %+v", state.Members)
 				}
 				return err
 			})
-			awaitPairs(t, n, "key-0=client key-1=")
+			n.signal(signal)
+			_ = n.ended(t) // SIGKILL is an error.
+
+			n.start()
+			n.succeed("status", "--wait")
+			if got := strings.Count(n.succeed("keys"), "\n"); got != keys {
+				t.Errorf("the node has %d of %d keys", got, keys)
+			}
 		})
 	}
 }
@@ -166,4 +168,23 @@ func TestLastReleaseSkipsInitialDataAfterARollback(t *testing.T) {
 	rollWithoutLoading(t, nodes, last)
 	rollWithoutLoading(t, nodes, binary)
 	awaitStatusText(t, nodes[0], "--data", false)
+}
+
+func TestInitialDataIsLoadedBesideTheLastRelease(t *testing.T) {
+	t.Parallel()
+	last := lastRelease(t).program(t)
+	for name, programs := range map[string][2]string{"by this version": {last, binary}, "by the last release": {binary, last}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			nodes := newNodes(t, 2)
+			nodes[1].args = append(nodes[1].args, "--join", nodes[0].ip+":7946")
+			writeInitialData(t, nodes[1].giveInitialData(t), "twice 1\ntwice 2\n")
+			for i, n := range nodes {
+				n.program = programs[i]
+				n.args = append(n.args, onDisk(t.TempDir())...)
+				n.start()
+			}
+			awaitPairs(t, nodes[0], "twice=2")
+		})
+	}
 }

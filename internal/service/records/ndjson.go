@@ -32,6 +32,7 @@ type jsonParser struct {
 	typ     string                            // the last content type, cached because it rarely changes
 	isJSON  bool                              // whether the "value" field is raw JSON rather than a string
 	piece   piece                             // set if the last record is part of a large collection
+	dry     bool                              // set if large collections are only checked
 }
 
 var (
@@ -194,6 +195,9 @@ func (p *jsonParser) collection(rec *node.Record, t collection.Type) (err error)
 		err = p.service.Transactions.Enabled()
 	} else {
 		rec.Value, large, err = p.service.ParseCollection(t, doc, p.reserve)
+	}
+	if p.dry && errors.Is(err, node.ErrNotReady) { // A check needs no transactions, so it also works before the node has joined.
+		err = nil
 	}
 	if e := (kv.Entry{Value: rec.Value, ContentType: rec.ContentType}); err == nil && collection.HasFieldTTLs(&e) &&
 		!collection.DropExpired(&e, p.service.Now().UnixMilli()) {

@@ -45,8 +45,6 @@ type partsParser struct {
 	*jsonParser
 	// id is set if the input is one of several requests of an import, and may start or end between parts.
 	id string
-	// dry is set if collections are only checked.
-	dry bool
 
 	key       []byte // of the collection in progress
 	last      piece  // its last line so far

@@ -70,8 +70,8 @@ func NewParser(s *service.Service, input io.Reader, opts Options) (Parser, error
 	case client.NDJSON:
 		// Every byte may be an escape such as \u0000, and collections expand even more; 1,024 is for the rest.
 		longest = s.DocumentLimit(jsonvalue.Expansion*(longest+validate.MaxContentType) + 1024)
-		objects := &jsonParser{lines: lines(longest), service: s, reserve: opts.Reserve, db: opts.DB, warn: opts.Warn}
-		return &partsParser{jsonParser: objects, id: opts.ID, dry: opts.DryRun}, nil
+		objects := &jsonParser{lines: lines(longest), service: s, reserve: opts.Reserve, db: opts.DB, warn: opts.Warn, dry: opts.DryRun}
+		return &partsParser{jsonParser: objects, id: opts.ID}, nil
 	}
 	return nil, validate.Errorf(client.ErrMediaType, "want the Content-Type text/plain, text/csv or application/x-ndjson; thunderdb import reads more formats")
 }

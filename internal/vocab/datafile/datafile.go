@@ -6,34 +6,41 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 )
 
-// ErrInvalidLines is returned by the Read of a node.Seed that has passed on all valid records, but has found others.
-var ErrInvalidLines = errors.New("the file has invalid lines")
+var (
+	// ErrLate is the error for a new node whose file the cluster will never load.
+	ErrLate = errors.New("the cluster already has its initial data, which came from another file")
+	// ErrIncomplete is the error for a load that has left out keys which a client may have deleted.
+	ErrIncomplete = errors.New("clients may have deleted them before a flush, purge or eviction")
+)
+
+// Refusal is an error that another attempt with the same file would repeat.
+type Refusal struct{ Reason error }
+
+func (r Refusal) Error() string { return r.Reason.Error() }
+func (r Refusal) Unwrap() error { return r.Reason }
 
 // Outcome is what became of a file. The values are stored, and sent between nodes.
 type Outcome string
 
-// The outcomes that are final for a file's content.
+// The outcomes. All but Pending are final for a file's content.
 const (
-	Loaded Outcome = "loaded"
+	Pending Outcome = ""
+	Loaded  Outcome = "loaded"
 	// Skipped means that the cluster had finished loading other content.
 	Skipped Outcome = "skipped"
-	// Invalid means that only the valid lines were loaded.
-	Invalid Outcome = "invalid"
-	// Doubtful means that some keys were left out, because a client may have deleted them.
-	Doubtful Outcome = "doubtful"
 	// Empty means that the file has no records. It does not count as the cluster's initial data.
 	Empty Outcome = "empty"
 )
 
-// The other outcomes.
+// These outcomes occur only in the data of releases that kept serving after a partial load.
 const (
-	Pending Outcome = ""
-	// Postponed means that the load waits for nodes of an earlier release to be upgraded.
-	Postponed Outcome = "postponed"
-	// Failed means that the load has stopped, and that another one can continue it.
-	Failed Outcome = "failed"
+	// Invalid means that only the valid lines were loaded.
+	Invalid Outcome = "invalid"
+	// Doubtful means that some keys were left out, because a client may have deleted them.
+	Doubtful Outcome = "doubtful"
 )
 
 // Report describes a file that needs an operator's attention.
@@ -41,7 +48,6 @@ type Report struct {
 	// Path is quoted for a shell. It is "" for a pipe, and for the data of an embedded node.
 	Path    string
 	Outcome Outcome
-	Error   string // the reason for Failed
 }
 
 // Offer is a node's announcement that it has a file.
@@ -52,9 +58,12 @@ type Offer struct {
 
 // Tracker holds the state of a node's file. The zero value has no file. It is safe for concurrent use.
 type Tracker struct {
-	mu     sync.Mutex // guards what follows
-	offer  *Offer
-	report Report
+	awaited atomic.Bool // Every request reads it.
+
+	mu      sync.Mutex // guards what follows
+	offer   *Offer
+	report  Report
+	failure error
 }
 
 // Announce records that the node has a file, which it has yet to read. path is as in [Report].
@@ -63,6 +72,8 @@ func (t *Tracker) Announce(path string) {
 	defer t.mu.Unlock()
 	t.offer = &Offer{}
 	t.report = Report{Path: path}
+	t.failure = nil
+	t.awaited.Store(true)
 }
 
 // Identify records the ID of the file's content.
@@ -72,17 +83,29 @@ func (t *Tracker) Identify(id string) {
 	t.offer = &Offer{ID: id}
 }
 
-// Set records an outcome other than Failed.
-func (t *Tracker) Set(outcome Outcome) { t.set(outcome, "") }
-
-// Fail records the outcome Failed.
-func (t *Tracker) Fail(err error) { t.set(Failed, err.Error()) }
-
-func (t *Tracker) set(outcome Outcome, reason string) {
+// Conclude records a final outcome.
+func (t *Tracker) Conclude(outcome Outcome) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.report.Outcome = outcome
-	t.report.Error = reason
+	t.awaited.Store(false)
+}
+
+// Fail records why the load has stopped. The file remains awaited.
+func (t *Tracker) Fail(err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.failure = err
+}
+
+// Awaited reports whether a file was announced, and has no final outcome yet.
+func (t *Tracker) Awaited() bool { return t.awaited.Load() }
+
+// Failure returns the error of [Tracker.Fail], or nil.
+func (t *Tracker) Failure() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.failure
 }
 
 // Offer returns nil if the node has no file. The result must not be modified.
@@ -92,7 +115,7 @@ func (t *Tracker) Offer() *Offer {
 	return t.offer
 }
 
-// Report returns nil unless the file needs attention.
+// Report returns nil unless the node serves without all of its file.
 func (t *Tracker) Report() *Report {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -2,7 +2,6 @@ package bulk
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/replica"
 	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // The code in seed*.go implements --data. A seed is a file of initial data:
@@ -27,7 +27,9 @@ import (
 //  3. A claim lasts until its file is loaded. So an interrupted load continues, also with an edited file.
 //  4. One node loads at a time. A node marks itself as loading and then asks the others, so of two that start
 //     together at least one sees the other and backs off.
-//  5. No load replaces or restores a key that a client has written or deleted: see seed_write.go.
+//  5. A node serves no clients until its file is loaded (seed_progress.go), but other nodes do. No load replaces or
+//     restores a key that a client has written or deleted (seed_write.go).
+//  6. A file is checked before any of it is stored, and before a new node joins (seed_join.go).
 //
 // Claims and outcomes are marks (seed_marks.go). They are saved on a majority, as node metadata (seed_log.go).
 
@@ -35,6 +37,8 @@ import (
 type Seed struct {
 	// ID identifies the content, for example by its checksum.
 	ID string
+	// Check returns the number of records, or why the file is refused. It may be called again, and should then be cheap.
+	Check func() (records int64, err error)
 	// Read passes each record to add, and stops at its first error. It may be called twice.
 	Read func(add func(Record) error) error
 	// Report is called, from any goroutine, for each record that could not be stored.
@@ -56,8 +60,12 @@ type Seeder struct {
 	Replica *replica.Replica
 	Now     func() int64 // in Unix milliseconds
 	Stalled func() error // reports a store that does not respond
+	Ready   func() error // reports why the node cannot load yet
 
-	founders atomic.Pointer[[]string] // the nodes without a cluster that this one has met before it had one
+	founders    atomic.Pointer[[]string]      // the nodes without a cluster that this one has met before it had one
+	joining     atomic.Pointer[[]ring.Member] // the members of the last ring that was offered to this node
+	joinsToLoad atomic.Bool                   // The node has checked its file, and the cluster that it joins needs it.
+	progress    atomic.Pointer[seedProgress]  // nil unless the node is storing its file
 }
 
 // seedRetry is the average pause between attempts to start a load.
@@ -66,38 +74,49 @@ const seedRetry = 400 * time.Millisecond
 // LoadOnce implements node.Node.LoadOnce.
 func (s *Seeder) LoadOnce(ctx context.Context, seed Seed) (SeedResult, error) {
 	s.File.Identify(seed.ID)
-	s.File.Set(datafile.Pending)
-	result, outcome, err := s.loadOrSkip(ctx, seed)
-	switch {
-	case err == nil && outcome == datafile.Failed:
-		s.File.Fail(fmt.Errorf("%d of its records could not be stored", result.Failed))
-	case err == nil:
-		s.File.Set(outcome)
-	case ctx.Err() == nil:
-		s.File.Fail(err)
+	if outcome := s.Log.snapshot().outcome(seed.ID); outcome != datafile.Pending {
+		s.File.Conclude(outcome) // Clients need not wait for the other members.
 	}
-	return result, err
-}
-
-func (s *Seeder) loadOrSkip(ctx context.Context, seed Seed) (SeedResult, datafile.Outcome, error) {
+	if err := s.prepareJoin(ctx, seed); err != nil {
+		return SeedResult{}, err
+	}
+	for s.Ready() != nil {
+		if !sleep.For(ctx, seedPoll) {
+			return SeedResult{}, ctx.Err()
+		}
+	}
 	outcome, err := s.awaitTurn(ctx, seed.ID)
 	if err != nil {
-		return SeedResult{}, datafile.Failed, err
+		return SeedResult{}, err
 	}
 	if outcome != datafile.Pending {
-		return SeedResult{Skipped: outcome != datafile.Empty}, outcome, s.record(ctx, s.conclusion(seed.ID, outcome))
+		s.File.Conclude(outcome)
+		return SeedResult{Skipped: outcome != datafile.Empty}, s.record(ctx, s.conclusion(seed.ID, outcome))
 	}
 	defer s.Log.loading.Store(false)
+	defer s.progress.Store(nil)
+	return s.load(ctx, seed)
+}
 
-	start, err := s.begin(ctx, seed.ID)
+// load stores a seed while this node has its turn.
+func (s *Seeder) load(ctx context.Context, seed Seed) (SeedResult, error) {
+	records, err := seed.Check()
 	if err != nil {
-		return SeedResult{}, datafile.Failed, err
+		return SeedResult{}, err
 	}
-	result, outcome, err := s.writeSeed(ctx, seed, start)
-	if outcome == datafile.Failed {
-		return result, outcome, err
+	var result SeedResult
+	outcome := datafile.Empty
+	if records > 0 {
+		outcome = datafile.Loaded
+		result, err = s.writeSeed(ctx, seed, records)
 	}
-	return result, outcome, s.finish(ctx, seed.ID, outcome)
+	if err == nil {
+		err = s.finish(ctx, seed.ID, outcome)
+	}
+	if err == nil {
+		s.File.Conclude(outcome)
+	}
+	return result, err
 }
 
 // awaitTurn waits until this node knows the outcome of a file, or is the only one that is loading. In that case it
@@ -110,18 +129,17 @@ func (s *Seeder) awaitTurn(ctx context.Context, file string) (outcome datafile.O
 		hasTurn := false
 		defer func() { s.Log.loading.Store(hasTurn) }()
 		round, err := s.share(ctx)
-		if err != nil || !round.complete {
+		if err != nil {
 			return false, err
 		}
-		outcome = s.Log.snapshot().decide(s.Self.Name, file)
+		marks := s.Log.snapshot()
+		outcome = marks.decide(s.Self.Name, file)
+		if !round.complete { // Only the file's own marks are certain then.
+			return marks.outcome(file) != datafile.Pending, nil
+		}
 		if outcome != datafile.Pending {
 			return true, nil
 		}
-		if round.hasOlderNode() { // As a coordinator, it would keep the first of two records with the same key.
-			s.File.Set(datafile.Postponed)
-			return false, nil
-		}
-		s.File.Set(datafile.Pending)
 		hasTurn = !round.isBusy()
 		return hasTurn, nil
 	})
@@ -268,16 +286,8 @@ type seedRound struct {
 }
 
 func (r seedRound) isBusy() bool {
-	return r.anyAnswer(func(a seedAnswer) bool { return a.Loading })
-}
-
-func (r seedRound) hasOlderNode() bool {
-	return r.anyAnswer(func(a seedAnswer) bool { return !a.KnowsClaims })
-}
-
-func (r seedRound) anyAnswer(holds func(seedAnswer) bool) bool {
 	for _, answer := range r.answers {
-		if holds(answer) {
+		if answer.Loading {
 			return true
 		}
 	}

@@ -42,7 +42,7 @@ type seedAnswer struct {
 	Marks   seedMarks `json:"marks"`
 	Saved   bool      `json:"saved"` // the marks in the question
 	Loading bool      `json:"loading,omitempty"`
-	// KnowsClaims is false for releases up to 0.13.0, which also make no Offer.
+	// KnowsClaims is always true. Without it, release 0.14.0 postpones its load.
 	KnowsClaims bool `json:"knows_claims,omitempty"`
 	// Unused says that the store is new, and has no entry and no trace of one.
 	Unused bool `json:"unused,omitempty"`
@@ -98,14 +98,7 @@ func (l *SeedLog) merge(ctx context.Context, in seedMarks) error {
 	}
 	l.saving.Lock()
 	defer l.saving.Unlock()
-	next := seedMarks{}
-	maps.Copy(next, l.snapshot())
-	for id, mark := range in {
-		if own, ok := next[id]; ok {
-			mark = own.join(mark)
-		}
-		next[id] = mark
-	}
+	next := l.snapshot().joined(in)
 	if l.meta != nil && !maps.Equal(next, l.snapshot()) {
 		if err := saveSeeds(ctx, l.meta, next); err != nil {
 			return err

@@ -17,15 +17,15 @@ func TestLogKeepsTheEarliestStartAndAnyCompletion(t *testing.T) {
 	var log, restarted, emptied SeedLog
 	if err := errors.Join(
 		log.Open(t.Context(), store, false),
-		log.merge(t.Context(), seedMarks{"a": {Started: 5, Cutoff: 50, Done: true}, seedClaim{"n1", "b"}.key(): {Started: 2}}),
-		log.merge(t.Context(), seedMarks{"a": {Started: 3, Cutoff: 70}}),
+		log.merge(t.Context(), seedMarks{"a": {Started: 5, Done: true}, seedClaim{"n1", "b"}.key(): {Started: 2}}),
+		log.merge(t.Context(), seedMarks{"a": {Started: 3}}),
 		restarted.Open(t.Context(), store, true),
 		log.Carry(t.Context(), store, true),
 		emptied.Open(t.Context(), store, true),
 	); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := restarted.snapshot()["a"], (seedMark{3, 50, true}); got != want || restarted.Unfinished() != 2 {
+	if got, want := restarted.snapshot()["a"], (seedMark{3, true}); got != want || restarted.Unfinished() != 2 {
 		t.Errorf("got %+v, want %+v; the unfinished load started at %d, want 2", got, want, restarted.Unfinished())
 	}
 	if got := emptied.snapshot(); len(got) > 0 {

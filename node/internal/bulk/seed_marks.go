@@ -1,6 +1,8 @@
 package bulk
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
@@ -8,13 +10,11 @@ import (
 
 // This file decides from a cluster's marks whether a node loads its file. The marks have these keys:
 //
-//	ID               a file, by its checksum; done once no release may load it
-//	OUTCOME:ID       added to a done file if its outcome is not datafile.Loaded
+//	ID               a file, by its checksum; done once it must not be loaded again
+//	OUTCOME:ID       added by earlier releases to a done file that they skipped, or loaded in part
 //	empty:ID         a file without records, which is never done
 //	claim:NODE\nID   a node that takes part in the first load; ID is "" until it has read its file
 //	unrecorded       the cluster has run a release that loaded files without marks
-//
-// Releases up to 0.13.0 look only for the first kind, but they store and share all of them.
 
 const (
 	claimPrefix   = "claim:"
@@ -24,21 +24,33 @@ const (
 // seedMark is one record. Marks only ever become done.
 type seedMark struct {
 	Started int64 `json:"started"` // Unix milliseconds
-	// Cutoff is the kv.Version.Time below which releases up to 0.13.0 replace entries when they continue a load. This
-	// release leaves it 0.
-	Cutoff uint64 `json:"cutoff,string"`
-	Done   bool   `json:"done,omitempty"`
+	Done    bool  `json:"done,omitempty"`
 }
 
 // join combines two marks with the same key.
 func (m seedMark) join(other seedMark) seedMark {
-	return seedMark{min(m.Started, other.Started), min(m.Cutoff, other.Cutoff), m.Done || other.Done}
+	return seedMark{min(m.Started, other.Started), m.Done || other.Done}
 }
 
 type seedMarks map[string]seedMark
 
+// joined returns new marks that combine both sets.
+func (m seedMarks) joined(other seedMarks) seedMarks {
+	all := seedMarks{}
+	maps.Copy(all, m)
+	for key, mark := range other {
+		if own, ok := all[key]; ok {
+			mark = own.join(mark)
+		}
+		all[key] = mark
+	}
+	return all
+}
+
 // unrecordedMarks returns the marks of a cluster that may have loaded any file.
 func unrecordedMarks() seedMarks { return seedMarks{unrecordedKey: {Done: true}} }
+
+func (m seedMarks) mayHaveLoadedAnyFile() bool { return m[unrecordedKey].Done }
 
 // seedClaim is a node's right to load a file although the cluster has finished another.
 type seedClaim struct{ node, file string }
@@ -52,6 +64,13 @@ func parseClaim(key string) (c seedClaim, ok bool) {
 }
 
 func outcomeKey(outcome datafile.Outcome, file string) string { return string(outcome) + ":" + file }
+
+// isFileKey reports whether a key is the ID of a file.
+func isFileKey(key string) bool {
+	kind, _, _ := strings.Cut(key, ":")
+	isOutcome := slices.Contains([]datafile.Outcome{datafile.Empty, datafile.Skipped, datafile.Invalid, datafile.Doubtful}, datafile.Outcome(kind))
+	return !isOutcome && !strings.HasPrefix(key, claimPrefix) && key != unrecordedKey
+}
 
 // outcome returns a file's final outcome, or datafile.Pending.
 func (m seedMarks) outcome(file string) datafile.Outcome {
@@ -78,6 +97,22 @@ func (m seedMarks) hasFinishedFile() bool {
 		}
 	}
 	return false
+}
+
+// hasData reports whether the cluster is known to have stored records of any file.
+func (m seedMarks) hasData() bool {
+	for key := range m {
+		if outcome := m.outcome(key); isFileKey(key) && outcome != datafile.Empty && outcome != datafile.Skipped {
+			return true
+		}
+	}
+	return false
+}
+
+// mayLoad reports whether decide returns datafile.Pending for a node with some file.
+func (m seedMarks) mayLoad(node string) bool {
+	mayBeOwn := func(c seedClaim) bool { return c.node == node || c.file != "" }
+	return !m.hasFinishedFile() || slices.ContainsFunc(m.openClaims(), mayBeOwn)
 }
 
 // openClaims returns the claims that still count. A file with invalid lines leaves its claims open for a corrected one.
@@ -119,27 +154,16 @@ func (m seedMarks) conclusion(node, file string, outcome datafile.Outcome, now i
 			added[key] = done
 		}
 	}
-	// A skipped file is marked too, or a node of an earlier release would load it.
-	if m[file].Done || outcome == datafile.Skipped && m.awaitsUnreadFile() {
+	if m.outcome(file) != datafile.Pending {
 		return added
 	}
-	if outcome != datafile.Empty {
+	if outcome == datafile.Loaded {
 		added[file] = done
 	}
-	if outcome != datafile.Loaded {
+	if outcome == datafile.Empty {
 		added[outcomeKey(outcome, file)] = done
 	}
 	return added
-}
-
-// awaitsUnreadFile reports whether a node may yet load a file whose content is unknown.
-func (m seedMarks) awaitsUnreadFile() bool {
-	for _, c := range m.openClaims() {
-		if c.file == "" {
-			return true
-		}
-	}
-	return false
 }
 
 // claimants returns the nodes that have a claim, open or not.

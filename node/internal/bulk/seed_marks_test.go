@@ -16,11 +16,11 @@ func TestDecideWhetherToLoad(t *testing.T) {
 		want  datafile.Outcome
 	}{
 		"a new cluster":                    {nil, datafile.Pending},
-		"an interrupted load of any file":  {seedMarks{"other": {Started: 1, Cutoff: 5}}, datafile.Pending},
+		"an interrupted load of any file":  {seedMarks{"other": begun}, datafile.Pending},
 		"only a closed claim":              {seedMarks{claim("n2", ""): done}, datafile.Pending},
 		"the same file":                    {seedMarks{"file": done}, datafile.Loaded},
 		"another file, or an older ID":     {seedMarks{"other": done}, datafile.Skipped},
-		"an older release's second file":   {seedMarks{"other": done, "file": {Started: 1, Cutoff: 5}}, datafile.Skipped},
+		"an older release's second file":   {seedMarks{"other": done, "file": begun}, datafile.Skipped},
 		"a claim for an unread file":       {seedMarks{"other": done, claim("n1", ""): begun}, datafile.Pending},
 		"a claim from before an edit":      {seedMarks{"other": done, claim("n1", "old"): begun}, datafile.Pending},
 		"a claim for a file that is done":  {seedMarks{"other": done, claim("n1", "other"): begun}, datafile.Skipped},
@@ -36,12 +36,28 @@ func TestDecideWhetherToLoad(t *testing.T) {
 	}
 }
 
-func TestSkippedFileIsDoneForOlderReleasesButNotLoaded(t *testing.T) {
+func TestWhatMarksSayWithoutAFile(t *testing.T) {
 	t.Parallel()
-	marks := seedMarks{"other": {Done: true}}
-	maps.Copy(marks, marks.conclusion("n1", "file", datafile.Skipped, 1))
-	if !marks["file"].Done || marks.outcome("file") != datafile.Skipped {
-		t.Errorf("got %+v", marks)
+	begun, done := seedMark{Started: 1}, seedMark{Started: 1, Done: true}
+	claim := func(node, file string) string { return seedClaim{node, file}.key() }
+	for name, test := range map[string]struct {
+		marks            seedMarks
+		hasData, mayLoad bool
+	}{
+		"a new cluster":                {nil, false, true},
+		"a refused file":               {seedMarks{claim("n1", "text:a"): begun}, false, true},
+		"an empty file":                {seedMarks{"text:a": begun, "empty:text:a": done}, false, true},
+		"an interrupted load":          {seedMarks{"text:a": begun}, true, true},
+		"a loaded file":                {seedMarks{"text:a": done, claim("n1", "text:a"): begun}, true, false},
+		"a file with invalid lines":    {seedMarks{"text:a": done, "invalid:text:a": done, claim("n1", "text:a"): begun}, true, true},
+		"a release without marks":      {seedMarks{unrecordedKey: done, "text:a": done, "skipped:text:a": done}, false, false},
+		"its own unread file":          {seedMarks{"text:a": done, claim("n1", ""): begun}, true, true},
+		"another node's unread file":   {seedMarks{"text:a": done, claim("n2", ""): begun}, true, false},
+		"a file that it may also have": {seedMarks{"text:a": done, claim("n2", "text:b"): begun}, true, true},
+	} {
+		if hasData, mayLoad := test.marks.hasData(), test.marks.mayLoad("n1"); hasData != test.hasData || mayLoad != test.mayLoad {
+			t.Errorf("%s: hasData is %t, and mayLoad is %t", name, hasData, mayLoad)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package bulk
 import (
 	"context"
 	"errors"
+	"fmt"
 	"hash/fnv"
 	"time"
 
@@ -41,8 +42,6 @@ type seedWriter struct {
 	now     func() int64
 	version kv.Version       // of the last record
 	large   map[string]int64 // the keys whose last record is a large collection, with its line
-
-	hasRecords bool
 }
 
 // seedStart describes the cluster at the start of a load.
@@ -51,49 +50,47 @@ type seedStart struct {
 	empty bool  // At some point since then, all members were unused.
 }
 
-// writeSeed stores a seed, and returns datafile.Failed if another attempt may store more. The error is nil for any
-// other outcome.
-func (s *Seeder) writeSeed(ctx context.Context, seed Seed, start seedStart) (SeedResult, datafile.Outcome, error) {
+// writeSeed stores a seed with a number of records. It fails if any of them may be missing.
+func (s *Seeder) writeSeed(ctx context.Context, seed Seed, records int64) (SeedResult, error) {
+	start, err := s.begin(ctx, seed.ID)
+	if err != nil {
+		return SeedResult{}, err
+	}
 	tally := &seedTally{replica: s.Replica, cache: evict.CacheOf(s.Loader.store)}
 	load := s.Loader.Start(ctx, seed.Report)
 	load.seed = tally
 	load.unread.Store(start.empty)
+	s.progress.Store(&seedProgress{load: load, records: records})
 	cluster := fnv.New64()
 	_, _ = cluster.Write([]byte(s.Self.Cluster())) // It cannot fail.
 	w := seedWriter{load: load, now: s.Now, version: kv.Version{Node: cluster.Sum64()}, large: map[string]int64{}}
 	w.version.Time = backdated(start.at)
 
-	err := seed.Read(w.addSmall)
-	hasInvalidLines := errors.Is(err, datafile.ErrInvalidLines)
-	if len(w.large) > 0 && (err == nil || hasInvalidLines) {
+	err = seed.Read(w.addSmall)
+	if len(w.large) > 0 && err == nil {
 		load.drain()
 		err = seed.Read(w.addLarge)
-	}
-	if errors.Is(err, datafile.ErrInvalidLines) {
-		err = nil
 	}
 	err = errors.Join(err, load.Close())
 
 	result := SeedResult{Stored: load.Stored(), Failed: load.Failed() + tally.doubtful.Load()}
-	if err != nil || load.Failed() > 0 {
-		return result, datafile.Failed, err
+	if err != nil {
+		return result, err
+	}
+	if load.Failed() > 0 {
+		return result, fmt.Errorf("%d of %d records could not be stored", result.Failed, records)
 	}
 	flushes, err := s.clusterFlushes(ctx)
 	if err != nil {
-		return result, datafile.Failed, err
+		return result, err
 	}
 	flushed := tally.flushed(flushes, backdated(start.at))
 	result.Stored -= flushed
 	result.Failed += flushed
-	switch {
-	case hasInvalidLines:
-		return result, datafile.Invalid, nil
-	case result.Failed > 0:
-		return result, datafile.Doubtful, nil
-	case !w.hasRecords:
-		return result, datafile.Empty, nil
+	if result.Failed > 0 {
+		return result, fmt.Errorf("%d of %d records were left out, because %w", result.Failed, records, datafile.ErrIncomplete)
 	}
-	return result, datafile.Loaded, nil
+	return result, nil
 }
 
 // clusterFlushes returns the flushes that any node knows of. This node may have missed a recent one.
@@ -114,7 +111,6 @@ func (w *seedWriter) addSmall(record Record) error {
 	if err := w.load.check(); err != nil {
 		return err
 	}
-	w.hasRecords = true
 	if record.Store != nil {
 		w.large[string(record.Key)] = record.Line
 		return nil
