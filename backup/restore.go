@@ -31,6 +31,8 @@ const (
 // Failed records are counted and passed to report as in [client.Client.Import], with the key at the start of the
 // error. The backup's invalid records are reported last, in the same way.
 //
+// The backup of another cluster is refused with [ErrInitialData] if it would be mixed with initial data.
+//
 // Restore calls Check unless that has succeeded before. After an error Restore may be called again.
 func (b *Backup) Restore(
 	ctx context.Context, db *client.Client, prefix string, mode Mode, report func(client.BulkLine),
@@ -42,7 +44,7 @@ func (b *Backup) Restore(
 	if mode == KeepVersions {
 		opts = append(opts, client.KeepVersions())
 	}
-	totals, invalid, err := b.send(ctx, db, prefix, report, opts...)
+	totals, invalid, err := b.send(ctx, db, prefix, mode, report, opts...)
 	for _, text := range invalid {
 		totals.Read++
 		totals.Failed++
@@ -59,7 +61,7 @@ func (b *Backup) Restore(
 // DryRun reports the records that the cluster would reject in a [Backup.Restore], such as values above
 // its limit, and stores nothing: see [client.ImportDryRun]. It skips the invalid records that Check counts.
 func (b *Backup) DryRun(ctx context.Context, db *client.Client, prefix string, report func(client.BulkLine)) (client.BulkLine, error) {
-	totals, _, err := b.send(ctx, db, prefix, report, client.ImportDryRun())
+	totals, _, err := b.send(ctx, db, prefix, Overwrite, report, client.ImportDryRun())
 	if err != nil {
 		return totals, fmt.Errorf("check backup %s against the cluster: %w", b.Name, err)
 	}
@@ -68,10 +70,13 @@ func (b *Backup) DryRun(ctx context.Context, db *client.Client, prefix string, r
 
 // send imports the valid records of the keys with a prefix, and returns the errors of the invalid ones.
 func (b *Backup) send(
-	ctx context.Context, db *client.Client, prefix string, report func(client.BulkLine), opts ...client.Option,
+	ctx context.Context, db *client.Client, prefix string, mode Mode, report func(client.BulkLine), opts ...client.Option,
 ) (totals client.BulkLine, invalid []string, err error) {
 	if db.DB() != 0 { // It would receive the keys of database 0.
 		return totals, nil, fmt.Errorf("%w: a restore needs a client without Options.DB; select a database with OnlyDatabase", client.ErrBadRequest)
+	}
+	if err := b.checkInitialData(ctx, db, prefix, mode); err != nil {
+		return totals, nil, err
 	}
 	if b.surveyed() == nil {
 		if _, err := b.Check(ctx, prefix); err != nil {
