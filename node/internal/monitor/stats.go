@@ -53,6 +53,8 @@ type Monitor struct {
 	Space   *space.Tracker
 	// Annotate adds what only other components know to this node's report.
 	Annotate func(*health.Stats)
+	// AwaitedData returns an error until the node's initial data is loaded.
+	AwaitedData func() error
 
 	Requests    atomic.Int64 // client operations, without bulk loads and listings
 	ReadRepairs atomic.Int64
@@ -244,7 +246,7 @@ func (m *Monitor) situation() situation {
 	var current situation
 	if s := m.Self.Keeper.State(); s != nil {
 		current.ring = s.Version()
-		current.serves = m.Self.Idle() == nil
+		current.serves = m.Self.Idle() == nil && m.AwaitedData() == nil
 	}
 	for _, n := range m.Self.Pool.View().Nodes() {
 		if n.Status != membership.Down {
