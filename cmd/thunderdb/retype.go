@@ -2,13 +2,13 @@ package main
 
 import (
 	"maps"
-	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/thunderdb/thunderdb/internal/base/shellword"
 )
 
 // suggestionStart begins a line with a command to copy, which fit does not wrap.
@@ -63,15 +63,5 @@ func flagText(name, value string) string {
 	return "--" + name + " " + shellQuote(value)
 }
 
-var plainWord = regexp.MustCompile(`^[\w@+:,./-]+$`)
-
 // shellQuote returns text as one argument for the system's shell.
-func shellQuote(text string) string {
-	switch {
-	case plainWord.MatchString(text):
-		return text
-	case runtime.GOOS == "windows":
-		return `"` + strings.ReplaceAll(text, `"`, `""`) + `"`
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
-}
+func shellQuote(text string) string { return shellword.Quote(text) }
