@@ -180,11 +180,12 @@ type Store struct {
 	// URL is memory, disk:DIR, redis://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...][/DB] or
 	// memcached://HOST:PORT[,HOST:PORT...]. It must be empty with Config.OpenStore.
 	//
-	// MaxMemory, an Eviction policy or Discard alone selects memory. Otherwise URL defaults to memory only for a node
+	// An Eviction policy or Discard alone selects memory. Otherwise URL defaults to memory only for a node
 	// without a name, a seed and a fixed port, as in a test. [New] fails for any other node.
 	URL string
 	// Shared says that the directory in a URL of the form disk:DIR is for several nodes. Each keeps its store in a
-	// subdirectory, which is named after Config.Name, or else after its gossip port.
+	// subdirectory, which is named after Config.Name, or else after its gossip port. Unless Cluster.New is set, a node
+	// stops instead of creating a cluster while the directory has a member's store that is not in use.
 	Shared bool
 	// NoSync makes the disk store acknowledge writes without fsync. A process or machine crash
 	// then loses the latest writes.
@@ -193,7 +194,7 @@ type Store struct {
 	// other node has a replica. See docs/operate/recover.md.
 	Salvage bool
 	// MaxMemory is the capacity of the memory store in bytes. When it is full, writes fail with
-	// client.ErrFull. The default is half of Limits.Memory.
+	// client.ErrFull. The default is half of Limits.Memory. It does not select that store; see URL.
 	MaxMemory int64
 	// DiskCache is the size of the disk store's read cache in bytes. The default is an eighth of
 	// Limits.Memory.

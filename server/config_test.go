@@ -36,7 +36,7 @@ func TestBadConfigs(t *testing.T) {
 		"Config.Store.URL tape:x: want memory":     {Store: Store{URL: "tape:x"}},
 		"Config.Store.NoSync is for":               {Store: Store{NoSync: true}},
 		"Config.Store.MaxMemory is for":            {Store: Store{URL: "disk:x", MaxMemory: 1 << 20}},
-		"Config.Store.MaxMemory 1.0 TiB: ":         {Store: Store{MaxMemory: 1 << 40}, Limits: Limits{Memory: 1 << 30}},
+		"Config.Store.MaxMemory 1.0 TiB: ":         {Store: Store{URL: storeMemory, MaxMemory: 1 << 40}, Limits: Limits{Memory: 1 << 30}},
 		"Config.Limits.Value 65 MiB: want at most": {Limits: Limits{Value: 65 << 20}},
 		"sizes must not be negative":               {Limits: Limits{Transfer: -1}},
 	} {

@@ -115,13 +115,16 @@ func checkDir(dir string) error {
 	return unexpanded.CheckDir(dir)
 }
 
-// checkStoreIsChosen returns an error if a node that is meant to last would get the memory store by default. c has no
-// defaults yet.
+// checkStoreIsChosen returns an error if a node that is meant to last, or that has only a capacity, would get the memory
+// store by default. c has no defaults yet.
 func (c *Config) checkStoreIsChosen() error {
 	policy, _ := evict.ParsePolicy(c.Store.Eviction) // checkEviction reports an invalid one.
-	impliesMemory := c.Store.MaxMemory != 0 || policy != evict.None || c.Store.Discard
+	impliesMemory := policy != evict.None || c.Store.Discard
 	if c.Store.URL != "" || c.OpenStore != nil || impliesMemory {
 		return nil
+	}
+	if c.Store.MaxMemory != 0 {
+		return memoryNotChosen(c.setting)
 	}
 	hasFixedPort := c.Listen.StandardPorts || slices.ContainsFunc(c.Listen.all(), func(a address) bool {
 		_, port, _ := socket.SplitAddr(a.addr) // Listen.check reports an invalid one.
@@ -132,6 +135,13 @@ func (c *Config) checkStoreIsChosen() error {
 	}
 	return fmt.Errorf(`a node with a name, a seed or a fixed port must choose its store: set %s to "disk:DIR" to keep its data, `+
 		`or to "memory" if the data may be lost when the nodes stop`, c.setting("Store.URL"))
+}
+
+// memoryNotChosen returns the error for a MaxMemory that may be meant as a limit for a node that keeps its data.
+func memoryNotChosen(setting settingNames) error {
+	return fmt.Errorf("%s is for the memory store, which loses its data when the nodes stop: "+
+		"to use that store, also set %s memory, or a policy in %s; to keep the data on disk, remove %[1]s",
+		setting("Store.MaxMemory"), setting("Store.URL"), setting("Store.Eviction"))
 }
 
 func (s *Store) checkEviction(setting settingNames) error {
@@ -149,6 +159,9 @@ func (s *Store) checkEviction(setting settingNames) error {
 func (s *Store) checkMaxMemory(setting settingNames) error {
 	if s.MaxMemory == 0 {
 		return nil
+	}
+	if s.Shared {
+		return memoryNotChosen(setting)
 	}
 	if s.kind() != storeMemory {
 		return fmt.Errorf("%s is for %s memory, not for %s", setting("Store.MaxMemory"), setting("Store.URL"), s.redacted())

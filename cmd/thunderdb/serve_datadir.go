@@ -42,10 +42,10 @@ func chooseStore(f *pflag.FlagSet) (string, error) {
 	return diskScheme + dir, nil
 }
 
-// useDefaultStore selects the store of a node that was given none. A setting that only the memory store has selects that.
+// useDefaultStore selects the store of a node that was given none. An eviction policy selects memory.
 func useDefaultStore(s *server.Store) {
 	policy, _ := evict.ParsePolicy(s.Eviction) // Config.Validate reports an invalid one.
-	if s.MaxMemory != 0 || policy != evict.None {
+	if policy != evict.None {
 		s.URL = "memory"
 		return
 	}

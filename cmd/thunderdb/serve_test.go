@@ -136,7 +136,7 @@ func TestServeFirstNamesTheFlagsForDiskAndRedis(t *testing.T) {
 	}{
 		"memory":        {[]string{"--store", "memory"}, []string{"--data-dir", "--redis"}},
 		"disk":          {[]string{"--data-dir", t.TempDir()}, []string{"--redis"}},
-		"Redis":         {[]string{"--max-memory", "64MiB", "--redis", "127.0.0.1:0"}, []string{"--data-dir"}},
+		"Redis":         {[]string{"--store", "memory", "--redis", "127.0.0.1:0"}, []string{"--data-dir"}},
 		"Redis Cluster": {[]string{"--eviction", "allkeys-lru", "--redis-cluster-addr", "127.0.0.1:0", "--redis-standby-addr", "127.0.0.1:0"}, []string{"--data-dir"}},
 		"both":          {[]string{"--store", "disk:" + t.TempDir(), "--redis", "127.0.0.1:0"}, nil},
 	} {
