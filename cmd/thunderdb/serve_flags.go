@@ -90,13 +90,13 @@ func (o *serveOptions) failureFlags(f *pflag.FlagSet) {
 }
 
 func (o *serveOptions) storageFlags(f *pflag.FlagSet) {
-	f.StringVar(&o.cfg.Store.URL, "store", "", "storage backend `URL`: memory, disk:DIR, redis://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...][/DB] or memcached://HOST:PORT[,HOST:PORT...] (default: on disk under ./thunderdb-data, or memory with --max-memory or --eviction)")
+	f.StringVar(&o.cfg.Store.URL, "store", "", "storage backend `URL`: memory, disk:DIR, redis://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...][/DB] or memcached://HOST:PORT[,HOST:PORT...] (default: on disk under ./thunderdb-data, or memory with --eviction)")
 	annotate(f.Lookup("store"), suggestFor, "--storage")
 	f.String("data-dir", "", "keep the data on disk in `DIR`, which is created if missing; short for --store disk:DIR")
 	annotate(f.Lookup("data-dir"), suggestFor, "--dir", "--datadir", "--dbpath", "--disk", "--path", "--persist")
 	f.BoolVar(&o.sync, "sync", true, "on the disk store, fsync before acknowledging a write; with --sync=false a process or machine crash loses the latest acknowledged writes")
 	f.BoolVar(&o.cfg.Store.Salvage, "salvage", false, "if the disk store is too damaged to open and has no other replica, set its files aside and wait for thunderdb recover instead of exiting")
-	f.Var((*byteSize)(&o.cfg.Store.MaxMemory), "max-memory", "capacity of the memory store; when it is full and --eviction frees nothing, writes get 507 while reads and deletes continue (default: half of the container's or machine's memory)")
+	f.Var((*byteSize)(&o.cfg.Store.MaxMemory), "max-memory", "capacity of the memory store, which --store memory or --eviction selects; when it is full and --eviction frees nothing, writes get 507 while reads and deletes continue (default: half of the container's or machine's memory)")
 	f.Var((*byteSize)(&o.cfg.Store.DiskCache), "disk-cache", "size of the disk store's read cache; a larger one leaves less memory for requests (default: an eighth of the container's or machine's memory)")
 	f.StringVar(&o.cfg.Store.Eviction, "eviction", "noeviction", "`POLICY` by which a full memory store evicts keys: noeviction, allkeys-lru, allkeys-lfu, volatile-lru or volatile-ttl; use the same on all members")
 	f.Var((*byteSize)(&o.cfg.Limits.Value), "max-value", "maximum size of a value, up to 64MiB (default: 16MiB, or down to 1MiB if a node of the cluster has little memory)")
