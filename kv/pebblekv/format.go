@@ -175,11 +175,10 @@ func (c *config) prepareUnformatted() (dirState, error) {
 	slices.Sort(names)
 	for _, name := range names {
 		switch {
-		case name == lockName, name == holderName, name == unfinished, name == "lost+found":
+		case name == lockName, name == holderName, name == unfinished, c.isBystander(name):
 		case began && (name == databaseName || name == syncedName):
 		default:
-			return c.restoreFormat(fmt.Errorf("%s contains %s, which is not part of a store: use a new or empty directory",
-				c.dir, name))
+			return c.restoreFormat(c.notAStore(name, names))
 		}
 	}
 	// A partly initialized store has never acknowledged a write, so its database can be deleted.
@@ -260,7 +259,7 @@ func (c *config) advise(err error) error {
 	case oserr.ReadOnlyDisk(err):
 		return fmt.Errorf("%w: mount it read-write; check the system log (dmesg on Linux), because the kernel remounts a failing disk read-only", err)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%w: %s", err, oserr.WriteAccessAdvice(runtime.GOOS, os.Getuid(), c.dir))
+		return fmt.Errorf("%w: %s", err, c.accessAdvice())
 	case isDiskFull(err):
 		return fmt.Errorf("%w: free some disk space: a new store needs a few MiB", err)
 	}
