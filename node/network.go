@@ -7,6 +7,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/recovery"
+	"github.com/thunderdb/thunderdb/node/topology"
 )
 
 // This file is what package server needs to choose the name and the address that a node announces, and
@@ -15,6 +16,11 @@ import (
 // StoredName returns the name of the node that has used a store, or "" for a new store.
 func StoredName(ctx context.Context, meta kv.Metadata) (string, error) {
 	return recovery.SavedName(ctx, meta)
+}
+
+// StoredCluster returns the ID of the cluster whose ring a store has, or "" if it has none.
+func StoredCluster(ctx context.Context, meta kv.Metadata) string {
+	return topology.SavedCluster(ctx, meta)
 }
 
 // Contact returns the results of this node's connectivity checks. reached is true if another node has confirmed

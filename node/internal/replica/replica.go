@@ -264,10 +264,13 @@ func (r *Replica) await(ctx context.Context, ring, read uint64, as role) error {
 	defer cancel()
 	r.keeper.Behind()
 	_, err := r.keeper.Wait(ctx, func(s *topology.State) bool { return knows(s, ring, read) })
-	if err != nil {
-		return fmt.Errorf("%s does not know ring %d yet: %w", r.name, max(ring, read), peer.ErrUnavailable)
+	if err == nil {
+		return nil
 	}
-	return nil
+	if s = r.keeper.State(); s != nil && !s.Confirmed {
+		return fmt.Errorf("%s cannot serve, because %w: %w", r.name, r.keeper.Unconfirmed(s), peer.ErrUnavailable)
+	}
+	return fmt.Errorf("%s does not know ring %d yet: %w", r.name, max(ring, read), peer.ErrUnavailable)
 }
 
 func knows(s *topology.State, ring, read uint64) bool {
