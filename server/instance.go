@@ -30,6 +30,7 @@ type start struct {
 	defaultName bool // Config.Name was not given, so the store's name takes precedence
 	nameChosen  bool // Config.Name comes from distinctName
 	portSet     int  // see ports.go
+	createsDir  bool // the store's directory in shared did not exist when the node started
 
 	// previous is nil for the first instance.
 	previous *predecessor
@@ -176,13 +177,14 @@ func (i *instance) open(ctx context.Context) error {
 		return err
 	}
 	i.savePortSet()
-	i.markSharedStore()
+	i.announceSharedStore(ctx)
 	i.known.meta = i.store
 	if err := i.adoptStore(ctx); err != nil {
 		return err
 	}
 	cfg := i.processConfig()
 	cfg.Node.Ring.CheckJoin = i.joinChecks()
+	cfg.Node.Ring.CheckCreate = i.checkCreate
 	i.process, err = assembly.New(datafile.WithTracker(ctx, &i.seeder.file), cfg, i.store, i.pool)
 	if failed, ok := errors.AsType[*assembly.StoreError](err); ok {
 		return i.Store.fault(failed.Err, i.setting)

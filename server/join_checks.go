@@ -9,7 +9,8 @@ import (
 // joinCheck returns why the instance must not join the given members, or the error of ctx.
 type joinCheck func(ctx context.Context, members []ring.Member) error
 
-// joinChecks returns one check that runs all those that apply to the instance. The store must be open.
+// joinChecks returns one check that runs all those that apply to the instance, and marks the store of a node that
+// passes. The store must be open.
 func (i *instance) joinChecks() joinCheck {
 	var checks []joinCheck
 	if fault, remedy := i.loopbackFault(i.bound, i.announced, thisNetwork()); fault != "" {
@@ -25,6 +26,7 @@ func (i *instance) joinChecks() joinCheck {
 				return err
 			}
 		}
+		i.markSharedStore()
 		return nil
 	}
 }

@@ -108,6 +108,7 @@ func (s *start) withPortSet(number int, fields []string) start {
 	}
 	if next.shared != nil {
 		next.Store.URL = next.ownStoreURL()
+		next.createsDir = isMissing(next.Store.dir())
 	}
 	_, gossipPort, _ := socket.SplitAddr(next.Listen.Gossip) // Listen.check has passed.
 	if number > 0 && gossipPort != 0 && next.mayChooseName() {

@@ -36,6 +36,9 @@ func (i *instance) restart(ctx context.Context, cause error) (*start, error) {
 			return nil, i.stayIdle(ctx, reason)
 		}
 	}
+	if errors.Is(cause, errIdleStore) && i.createsDir {
+		return nil, errors.Join(cause, i.deleteUnusedStore())
+	}
 	decision, err := i.decide(ctx, cause)
 	if decision == nil {
 		return nil, err

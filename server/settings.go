@@ -1,5 +1,11 @@
 package server
 
+import (
+	"fmt"
+
+	"github.com/thunderdb/thunderdb/internal/base/shellword"
+)
+
 // settingNames returns the name that errors and log messages use for a Config field, given
 // its path, such as "Listen.HTTP".
 type settingNames func(field string) string
@@ -10,6 +16,14 @@ func (c *Config) setting(field string) string {
 		return flag
 	}
 	return "Config." + field
+}
+
+// dirSetting returns the setting that selects the disk store in a directory, as it is typed.
+func (c *Config) dirSetting(dir string) string {
+	if c.FlagNames {
+		return "--data-dir " + shellword.Quote(dir)
+	}
+	return fmt.Sprintf("Config.Store = Store{URL: %q}", storeDisk+dir)
 }
 
 // flagOf maps Config fields to the flags of thunderdb serve that set them.

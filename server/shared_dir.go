@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/network/socket"
 	"github.com/thunderdb/thunderdb/kv/pebblekv"
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // This file implements Store.Shared. A node finds its store in the shared directory by these rules:
@@ -30,12 +32,15 @@ type sharedDir struct {
 	settings string // what this node writes to settingsFile
 }
 
-// settingsFile, in a store's directory, has the settings that tell the store's node from others. It is removed when
-// the node leaves its cluster.
+// settingsFile, in a store's directory, has the settings that tell the store's node from others. It marks the store
+// of a member: the node writes it before it joins or creates a cluster, and removes it when it has left.
 const settingsFile = "SETTINGS"
 
 // ignoreFile keeps the stores out of Git, because the shared directory is often in a project's working tree.
 const ignoreFile = ".gitignore"
+
+// namedPrefix begins the subdirectory of a node that was given a name.
+const namedPrefix = "name-"
 
 // useSharedDir applies Store.Shared. fields are those of Listen that come from a port set.
 func (s *start) useSharedDir(fields []string) error {
@@ -60,7 +65,7 @@ func newSharedDir(cfg *Config) (*sharedDir, error) {
 		return nil, cfg.adviseAnotherStore(fmt.Errorf("find the directory %s: %w", cfg.Store.dir(), err))
 	}
 	if pebblekv.Exists(path) {
-		return nil, fmt.Errorf("%s is itself a node's store, so it cannot hold others: to use it, set %s disk:%[1]s", path, cfg.setting("Store.URL"))
+		return nil, fmt.Errorf("%s is itself a node's store, so it cannot hold others: to use it, set %s", path, cfg.dirSetting(path))
 	}
 	var settings strings.Builder
 	fmt.Fprintf(&settings, "Join %q\nZone %q\nWeight %d\n", cfg.Cluster.Join, cfg.Cluster.Zone, cfg.Cluster.Weight)
@@ -106,7 +111,7 @@ func (s *start) ownStoreURL() string {
 		return storeDisk + s.claim.dir
 	}
 	if !s.defaultName {
-		return storeDisk + filepath.Join(s.shared.path, "name-"+url.QueryEscape(s.Name))
+		return storeDisk + filepath.Join(s.shared.path, namedPrefix+url.QueryEscape(s.Name))
 	}
 	return storeDisk + s.shared.storeAt(s.Listen.Gossip)
 }
@@ -122,8 +127,8 @@ func (d *sharedDir) storeAt(gossip string) string {
 	return filepath.Join(d.path, port)
 }
 
-// markSharedStore logs where the open store is, and records that this node uses it.
-func (i *instance) markSharedStore() {
+// announceSharedStore logs where the open store is, hides it from Git, and updates the mark of a member.
+func (i *instance) announceSharedStore(ctx context.Context) {
 	if i.shared == nil || i.previous != nil {
 		return
 	}
@@ -132,21 +137,41 @@ func (i *instance) markSharedStore() {
 		dir = i.Store.dir()
 	}
 	i.Logger.Info("this node keeps its data on disk", "dir", dir)
-	ignoreErr := writeIfChanged(filepath.Join(i.shared.path, ignoreFile), "*\n")
-	settingsErr := writeIfChanged(filepath.Join(dir, settingsFile), i.shared.settings)
-	if err := errors.Join(ignoreErr, settingsErr); err != nil {
+	if path := filepath.Join(i.shared.path, ignoreFile); isMissing(path) {
+		if err := writeIfChanged(path, "*\n"); err != nil {
+			i.Logger.Warn("cannot hide the store from Git", "error", err)
+		}
+	}
+	if node.StoredCluster(ctx, i.store) != "" {
+		i.markSharedStore()
+	}
+}
+
+// markSharedStore records that the store is a member's. It is safe for concurrent use.
+func (i *instance) markSharedStore() {
+	if i.shared == nil {
+		return
+	}
+	if err := writeIfChanged(filepath.Join(i.Store.dir(), settingsFile), i.shared.settings); err != nil {
 		i.Logger.Warn("cannot mark the store as this node's", "error", err)
 	}
 }
 
 // unmarkSharedStore records that the node has left its cluster, so that restarting members find their own stores first.
+// A node that was given the store's own directory does so too.
 func (i *instance) unmarkSharedStore() {
-	if i.shared == nil {
+	path := filepath.Join(i.Store.dir(), settingsFile)
+	if i.Store.kind() != storeDisk || isMissing(path) {
 		return
 	}
-	if err := os.Remove(filepath.Join(i.Store.dir(), settingsFile)); err != nil {
+	if err := os.Remove(path); err != nil {
 		i.Logger.Warn("cannot mark the store as unused; delete it", "error", err)
 	}
+}
+
+func isMissing(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // writeIfChanged leaves a file alone if it has the text, so that a restart on a full disk does not empty it.

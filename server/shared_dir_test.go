@@ -24,11 +24,15 @@ func TestNamedNodesFindTheirStoresInASharedDirectory(t *testing.T) {
 		return s.Client(), stop
 	}
 	names := []string{"a", ".."}
+	var stops []func()
 	for _, name := range names {
 		db, stop := start(name)
 		if _, err := db.Put(t.Context(), "owner", []byte(name)); err != nil {
 			t.Fatal(err)
 		}
+		stops = append(stops, stop)
+	}
+	for _, stop := range stops {
 		stop()
 	}
 	for _, name := range names {

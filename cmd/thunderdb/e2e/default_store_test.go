@@ -17,6 +17,7 @@ func TestDefaultStore(t *testing.T) {
 	var running sync.WaitGroup
 	for name, scenario := range map[string]func(*firstCluster){
 		"any order of starts":  (*firstCluster).restartInAnyOrder,
+		"another name or port": (*firstCluster).restartWithOtherFlags,
 		"quick start twice":    (*firstCluster).repeatQuickStart,
 		"before the demo":      (*firstCluster).startBeforeTheDemo,
 		"upgrade and rollback": (*firstCluster).upgradeAndRollBack,
@@ -70,6 +71,19 @@ func (c *firstCluster) restartInAnyOrder() {
 	c.ports[1] = 8084
 	c.awaitOneCluster()
 	c.readAll()
+}
+
+func (c *firstCluster) restartWithOtherFlags() {
+	first := c.add(8080, "serve")
+	c.sh("thunderdb status --wait --timeout 1m && thunderdb put key survivor")
+	c.terminate(first)
+	advice := "--data-dir " + filepath.Join(c.dir, "thunderdb-data", "7946")
+	for _, flags := range []string{"--name n1", "--gossip 127.0.0.1:9946", "--name n1 --bootstrap --join 127.0.0.1:7946"} {
+		c.node = c.run("serve " + flags)
+		c.awaitFailure("empty cluster", advice)
+	}
+	c.add(8080, "serve "+advice)
+	c.awaitText("thunderdb get key", "survivor")
 }
 
 func (c *firstCluster) startBeforeTheDemo() {
