@@ -18,7 +18,7 @@ var (
 	// ErrUnknownHost means that the node does not allow the name in the request's Host header.
 	ErrUnknownHost = errors.New("unknown host name")
 	ErrNotFound    = errors.New("key not found")
-	// ErrNotText means that a legacy route cannot return a key or value because it is not UTF-8.
+	// ErrNotText means that a legacy route cannot return a key or value because it is not UTF-8 text.
 	ErrNotText = errors.New("value is not text")
 	// ErrConflict means that a conditional write lost a race for its key, and may succeed if retried.
 	ErrConflict = errors.New("conflicting write")

@@ -21,7 +21,6 @@ const (
 	headerDeleted  = "ThunderDB-Deleted"
 	headerType     = "ThunderDB-Type"
 	headerBegan    = "ThunderDB-Began"
-	headerSkipped  = "ThunderDB-Skipped"
 	headerQueryKey = "ThunderDB-Query-Key"
 	headerEnd      = "ThunderDB-End-Marker"
 

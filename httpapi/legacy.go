@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,7 +26,7 @@ import (
 //   - A JSON string is stored unquoted, as service.TextType. Any other JSON value is stored verbatim, as
 //     application/json.
 //   - Valid JSON stored as application/json is returned verbatim. Any other value is returned as a JSON string.
-//   - A key that is not UTF-8 cannot be returned. Only /snapshot returns such a value, as {"b64":"..."}.
+//   - A key or value that is not UTF-8 cannot be returned.
 
 // legacyGet serves GET /get/{key}.
 func (s *Server) legacyGet(w http.ResponseWriter, r *http.Request) error {
@@ -71,16 +70,11 @@ func doLegacy(w http.ResponseWriter, r *http.Request, session *service.Session, 
 // errNotText is the error for a key or value that JSON cannot represent.
 var errNotText = validate.Errorf(client.ErrNotText, "the key or its value is not UTF-8; use GET /v1/kv/ for binary data")
 
-// appendPair appends a key, which must be UTF-8, and its value as a member of a JSON object.
+// appendPair appends a key and its value, which must be UTF-8, as a member of a JSON object.
 func appendPair(dst, key []byte, e *kv.Entry) []byte {
 	dst = jsonvalue.AppendText(dst, key)
 	dst = append(dst, ':', ' ')
-	switch {
-	case !utf8.Valid(e.Value):
-		dst = append(dst, `{"b64":"`...)
-		dst = base64.StdEncoding.AppendEncode(dst, e.Value)
-		return append(dst, `"}`...)
-	case isJSON(e.ContentType) && json.Valid(e.Value) && nesting(e.Value) <= maxNesting:
+	if isJSON(e.ContentType) && json.Valid(e.Value) && nesting(e.Value) <= maxNesting {
 		return append(dst, e.Value...)
 	}
 	return jsonvalue.AppendText(dst, e.Value)

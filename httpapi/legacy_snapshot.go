@@ -10,21 +10,17 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/collection/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// The errors for the pairs that a snapshot cannot contain.
-var (
-	errSnapshotKey  = validate.Errorf(client.ErrNotText, "the snapshot cannot contain this key, which is not UTF-8; use GET /v1/export")
-	errSnapshotSize = validate.Errorf(client.ErrTooLarge, "the snapshot cannot contain this collection, which is too large to read at once; use GET /v1/export")
-)
+// errSnapshotNotText is the error for a pair that would come back as something else if the snapshot were imported.
+var errSnapshotNotText = validate.Errorf(client.ErrNotText, "a snapshot holds only text, but this key is binary, or has a binary value or a collection; use GET /v1/export")
 
 // legacySnapshot serves GET /snapshot. It returns this node's pairs as one JSON object, or the whole cluster's
-// with ?scope=cluster. It fails on a pair that it cannot send, so the trailer ThunderDB-Skipped is always 0.
+// with ?scope=cluster. It fails on a pair that is not text.
 func (s *Server) legacySnapshot(w http.ResponseWriter, r *http.Request) error {
 	query, err := parseQuery(r.URL)
 	scope := query.Get("scope")
@@ -37,7 +33,6 @@ func (s *Server) legacySnapshot(w http.ResponseWriter, r *http.Request) error {
 	session := s.openWith(r.Context(), w, r, new(room))
 	defer session.Close()
 	shot := &snapshot{now: s.now, separator: "{", stream: s.newStream(w, valueJSON)}
-	w.Header()["Trailer"] = []string{headerSkipped}
 	if scope == "cluster" {
 		err = session.EachPage(node.ListRequest{Limit: exportPage, Values: true}, func(page *node.Page) (err error) {
 			for i := 0; i < len(page.Entries) && err == nil; i++ {
@@ -48,22 +43,14 @@ func (s *Server) legacySnapshot(w http.ResponseWriter, r *http.Request) error {
 	} else {
 		err = s.snapshotOfNode(r, session, shot)
 	}
-	if err == nil {
-		err = shot.addLarge(session)
-	}
 	err = cmp.Or(revocationOf(r), err)
 	if err == nil {
 		err = shot.finish()
 	}
-	isUnsendable := errors.Is(err, errSnapshotKey) || errors.Is(err, errSnapshotSize)
-	if isUnsendable && hasBegun(w) {
+	if errors.Is(err, errSnapshotNotText) && hasBegun(w) {
 		return errors.Join(err, shot.explain(w, s.problem(r, asFailure(err))))
 	}
-	if err != nil {
-		return err
-	}
-	w.Header()[http.TrailerPrefix+headerSkipped] = []string{"0"}
-	return nil
+	return err
 }
 
 // snapshotOfNode adds this node's entries to shot. It first reserves memory for the largest possible entry,
@@ -83,50 +70,23 @@ func (s *Server) snapshotOfNode(r *http.Request, session *service.Session, shot 
 type snapshot struct {
 	stream    *stream
 	now       func() time.Time
-	separator string   // the text to write before the next pair
-	large     [][]byte // the keys of large collections, which are added last
-	err       error    // the error from the last call of add
+	separator string // the text to write before the next pair
+	err       error  // the error from the last call of add
 }
 
 func (shot *snapshot) add(stored *kv.Entry) error {
 	e := *stored
-	if collection.TreeOf(&e) != 0 {
-		shot.large = append(shot.large, bytes.Clone(e.Key))
+	isLarge := collection.TreeOf(&e) != 0
+	if !isLarge && collection.HasFieldTTLs(&e) && !collection.DropExpired(&e, shot.now().UnixMilli()) {
 		return nil
 	}
-	if collection.HasFieldTTLs(&e) && !collection.DropExpired(&e, shot.now().UnixMilli()) {
-		return nil
-	}
-	if _, err := jsonvalue.Render(&e); err != nil {
-		return err
-	}
-	if !utf8.Valid(e.Key) {
-		return failure{err: errSnapshotKey, key: bytes.Clone(e.Key)}
+	isString := !isLarge && collection.TypeOf(e.ContentType) == collection.String
+	if !isString || !utf8.Valid(e.Key) || !utf8.Valid(e.Value) {
+		return failure{err: errSnapshotNotText, key: bytes.Clone(e.Key)}
 	}
 	line := appendPair(append(shot.stream.line, shot.separator...), e.Key, &e)
 	shot.separator = ",\n"
 	return shot.stream.writeLine(line)
-}
-
-// addLarge reads and adds the large collections.
-func (shot *snapshot) addLarge(session *service.Session) error {
-	session.Copies = replyCopies
-	for _, key := range shot.large {
-		reply := session.Do(&kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}})
-		reply.Entry.Key = key
-		switch {
-		case errors.Is(reply.Err, kv.ErrNotFound):
-		case errors.Is(reply.Err, kv.ErrTooLarge):
-			return failure{err: errSnapshotSize, key: key}
-		case reply.Err != nil:
-			return reply.Err
-		default:
-			if err := shot.add(&reply.Entry); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // explain sends the cause of a failure as the last line of a response that is about to be aborted. The object stays open,

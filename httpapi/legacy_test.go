@@ -118,42 +118,52 @@ func TestSnapshotReturnsAllLiveKeys(t *testing.T) {
 	s := f.serve(t, Config{})
 	c := dial(t, start(t, s))
 	in := bufio.NewReader(c)
-	get := func(query string) (string, string) {
+	get := func(query string) string {
 		resp, body := exchangeRaw(t, c, in, "GET /snapshot"+query+" HTTP/1.1\r\nHost: n\r\n\r\n")
 		if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Type") != "application/json" {
 			t.Errorf("GET /snapshot%s: got %d %v, want 200 as application/json", query, resp.StatusCode, resp.Header)
 		}
-		return body, resp.Trailer.Get("ThunderDB-Skipped")
+		return body
 	}
-	if body, skipped := get(""); body != "{}\n" || skipped != "0" {
-		t.Errorf("GET /snapshot of an empty store: got %s with %q skipped, want {} with 0", body, skipped)
+	if body := get(""); body != "{}\n" {
+		t.Errorf("GET /snapshot of an empty store: got %s, want {}", body)
 	}
 	ask(s, "POST", "/batch", `{"a":"1","b":{"x":[null]},"c":0}`)
-	ask(s, "PUT", "/v1/kv/bytes", "\x00\xff")
-	ask(s, "PUT", "/v1/kv/d", "\"\xff\"", "Content-Type: application/json")
-	ask(s, "PUT", "/v1/kv/gone", "1")
+	ask(s, "PUT", "/v1/kv/gone", "\xff")
 	ask(s, "DELETE", "/v1/kv/gone", "")
 	for _, query := range []string{"", "?scope=node", "?scope=cluster"} {
-		body, skipped := get(query)
+		body := get(query)
 		const want = `{"a": "1",
 "b": {"x":[null]},
-"bytes": {"b64":"AP8="},
-"c": 0,
-"d": {"b64":"Iv8i"}}
+"c": 0}
 `
-		if body != want || skipped != "0" {
-			t.Errorf("GET /snapshot%s: got %s with %q skipped, want %s with 0", query, body, skipped, want)
+		if body != want {
+			t.Errorf("GET /snapshot%s: got %s, want %s", query, body, want)
 		}
 	}
 }
 
-func TestSnapshotFailsOnAKeyThatIsNotUTF8(t *testing.T) {
+func TestSnapshotFailsOnAnythingButText(t *testing.T) {
 	t.Parallel()
+	for _, c := range []struct{ path, value, named string }{
+		{"%FF", "1", `"key_b64":"/w=="`},
+		{"icon", "\x00\xff", `"key":"icon"`},
+		{"user?type=hash", `[["name","ada"]]`, `"key":"user"`},
+		{"jobs?type=list", `["a"]`, `"key":"jobs"`},
+	} {
+		t.Run(c.path, func(t *testing.T) {
+			t.Parallel()
+			wantSnapshotToFail(t, c.path, c.value, c.named)
+		})
+	}
+}
+
+func wantSnapshotToFail(t *testing.T, path, value, named string) {
 	s := newFake(t).serve(t, Config{})
 	addr := start(t, s)
-	ask(s, "PUT", "/v1/kv/%FF", "1")
+	ask(s, "PUT", "/v1/kv/"+path, value)
 	namesCause := func(text string) bool {
-		return strings.Contains(text, `"key_b64":"/w=="`) && strings.Contains(text, "/v1/export")
+		return strings.Contains(text, named) && strings.Contains(text, "/v1/export")
 	}
 	targets := []string{"/snapshot", "/snapshot?scope=cluster"}
 	for _, target := range targets {

@@ -64,7 +64,7 @@ func TestHTTPHidesExpiredFieldsAndTTLs(t *testing.T) {
 		for _, path := range []string{"/v1/kv/" + key, "/get/" + key} {
 			wantHTTP(t, s, "GET", path, "", 200, `{"a":"1"}`)
 		}
-		wantHTTP(t, s, "GET", "/snapshot", "", 200, `"`+key+`": {"a":"1"}`)
+		wantHTTP(t, s, "GET", "/snapshot", "", 406, `"key":"`+key+`"`)
 		wantHTTP(t, s, "POST", "/v1/txn", `{"then":[{"op":"get","key":"`+key+`"}]}`, 200, `{\"a\":\"1\"}`)
 		if ttl, _ := strconv.Atoi(commandLineOn(t, s, "TTL "+key)); ttl < 1 || ttl > 3600 {
 			t.Errorf("%s has a TTL of %d", key, ttl)
@@ -150,7 +150,7 @@ func TestImportSkipsAHashWhoseFieldsHaveExpired(t *testing.T) {
 
 func TestFullStoreFreesExpiredFields(t *testing.T) {
 	t.Parallel()
-	s := run(t, Config{Store: Store{MaxMemory: 8 << 20}})
+	s := run(t, Config{Store: Store{URL: storeMemory, MaxMemory: 8 << 20}})
 	value, hashes := strings.Repeat("v", 4000), 0
 	for ; ; hashes++ {
 		_, err := s.Client().Command(t.Context(), 0, []string{"HSETEX", fmt.Sprint(hashes), "EX", "9999", "FIELDS", "2", "kept", "1", "large", value})

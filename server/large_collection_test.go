@@ -43,12 +43,12 @@ func jsonList(prefix string, n int) string {
 	return string(doc)
 }
 
-func TestSnapshotFailsOnACollectionThatIsTooLargeToRead(t *testing.T) {
+func TestSnapshotFailsOnALargeCollection(t *testing.T) {
 	t.Parallel()
 	s := run(t, Config{Limits: Limits{Value: 128 << 10}})
 	wantHTTP(t, s, "PUT", "/v1/kv/huge?type=set", jsonList("item", 20_000), 201, "")
-	wantHTTP(t, s, "GET", "/snapshot", "", 413, `"key":"huge"`)
-	wantHTTP(t, s, "GET", "/snapshot?scope=cluster", "", 413, "/v1/export")
+	wantHTTP(t, s, "GET", "/snapshot", "", 406, `"key":"huge"`)
+	wantHTTP(t, s, "GET", "/snapshot?scope=cluster", "", 406, "/v1/export")
 }
 
 func TestLargeCollectionsOverHTTP(t *testing.T) {
@@ -56,7 +56,7 @@ func TestLargeCollectionsOverHTTP(t *testing.T) {
 	s := run(t, Config{Limits: Limits{Value: 128 << 10}})
 	medium, huge := jsonList("item", 5000), jsonList("item", 20_000)
 	wantHTTP(t, s, "PUT", "/v1/kv/medium?type=list&ttl=1h", medium, 201, "")
-	for _, path := range []string{"/v1/kv/medium", "/get/medium", "/snapshot", "/snapshot?scope=cluster"} {
+	for _, path := range []string{"/v1/kv/medium", "/get/medium"} {
 		wantHTTP(t, s, "GET", path, "", 200, medium)
 	}
 	wantHTTP(t, s, "PUT", "/v1/kv/huge?type=set", huge, 201, "")
