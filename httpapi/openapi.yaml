@@ -804,7 +804,7 @@ paths:
       tags: [original]
       summary: Get all keys and values that this node holds
       description: >-
-        A value that is not UTF-8 is sent as `{"b64":"..."}`. A key that is not UTF-8 gets 406, and an oversized collection 413.
+        A collection, or a key or value that is not UTF-8, gets 406; use `/v1/export` for those.
         If the response has begun, the error is its last line, and the connection is aborted.
       parameters:
         - {name: scope, in: query, description: Use cluster to include the keys of all nodes, schema: {enum: [node, cluster], default: node}}
