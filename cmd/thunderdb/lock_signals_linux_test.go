@@ -80,6 +80,17 @@ func TestLockIsNotKeptForADaemon(t *testing.T) {
 	p.expectExit(0)
 }
 
+func TestLockNamesTheBackgroundProcessThatItWaitsFor(t *testing.T) {
+	n := lockNode(t)
+	const script = `exec 3<&0; (printf 'a\033[2Jb' >/proc/self/comm; read line) <&3 & echo "started $!."`
+	p := startLock(t, n.addr, "job", "--", "sh", "-c", script)
+	child := p.await(`started (\d+)\.`)[0]
+	p.await(`waiting for ` + child + ` "a\\x1b\[2Jb"`)
+	n.expectLock("job", true)
+	p.send("\n")
+	p.expectExit(0)
+}
+
 // The worker of su, for example, has its own session.
 func TestLockIsKeptForASessionWhoseParentASignalHasEnded(t *testing.T) {
 	n := lockNode(t)

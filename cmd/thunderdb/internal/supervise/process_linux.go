@@ -52,6 +52,12 @@ func listProcesses() (map[process]int, error) {
 	return parents, nil
 }
 
+// nameOf returns the name of a process's program, or "" if it has exited.
+func nameOf(pid int) string {
+	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+	return strings.TrimSuffix(string(name), "\n")
+}
+
 // statusOf returns the zero value if the process does not exist.
 func statusOf(pid int) status {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))

@@ -22,6 +22,12 @@ func statusOf(int) status                                { return status{} }
 func onParentsDeath(syscall.Signal) *syscall.SysProcAttr { return nil }
 func setProcessName(string)                              {}
 
+// nameOf returns the name of a process's program, or "" if it has exited.
+func nameOf(pid int) string {
+	name, _ := exec.Command("/bin/ps", "-o", "comm=", "-p", fmt.Sprint(pid)).Output()
+	return strings.TrimSpace(string(name))
+}
+
 // listProcesses returns the parent of each process.
 func listProcesses() (map[process]int, error) {
 	parents := map[process]int{}

@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -21,7 +22,7 @@ import (
 // abandonAfter is how long a supervisor waits for processes that survive SIGKILL, such as those of another user.
 const abandonAfter = 5 * time.Second
 
-// explainAfter is how long after a signal the job may take to end without a message.
+// explainAfter is how long the job may outlive its command without a message.
 const explainAfter = 2 * time.Second
 
 // supervisor is the state of a supervisor process.
@@ -33,6 +34,7 @@ type supervisor struct {
 	pid       int         // the command's
 
 	status       *syscall.WaitStatus // nil while the command runs
+	exitedAt     time.Time           // when the command was reaped
 	enforced     phase               // the phase whose signals were sent
 	killedAt     time.Time           // when the killing phase began
 	signalledAt  time.Time           // when an ending signal last arrived
@@ -190,15 +192,24 @@ func (s *supervisor) noteSignal(sig os.Signal) {
 	}
 }
 
-// explainWait names the processes that have outlived a signal and the command, because that wait looks like a hang.
+// explainWait names the processes that have outlived the command, because that wait looks like a hang.
 func (s *supervisor) explainWait() {
-	if s.hasExplained || s.status == nil || s.signalledAt.IsZero() || time.Since(s.signalledAt) < explainAfter {
+	isWaiting := s.status != nil && s.enforced == running
+	if s.hasExplained || !isWaiting || time.Since(s.exitedAt) < explainAfter {
+		return
+	}
+	var remaining []string
+	for _, pid := range s.job.pids {
+		if s.job.has(pid) {
+			remaining = append(remaining, fmt.Sprintf("%d %q", pid, nameOf(pid)))
+		}
+	}
+	if len(remaining) == 0 {
 		return
 	}
 	s.hasExplained = true
-	remaining := slices.DeleteFunc(slices.Clone(s.job.pids), func(pid int) bool { return !s.job.has(pid) })
 	// A write can block, and must not delay the deadline.
-	go fmt.Fprintf(os.Stderr, "thunderdb: the command has exited, but its processes %v still have the lock\n", remaining)
+	go fmt.Fprintf(os.Stderr, "thunderdb: the command has exited, but its processes still have the lock; waiting for %s\n", strings.Join(remaining, ", "))
 }
 
 // reap collects the children that have exited, which on Linux include the command's orphaned descendants.
@@ -212,6 +223,7 @@ func (s *supervisor) reap() {
 			return
 		case pid == s.pid && s.status == nil:
 			s.status = &status
+			s.exitedAt = time.Now()
 		}
 	}
 }
