@@ -59,23 +59,16 @@ as in --start=-n.`,
 			return usageError{errors.New("ranges are always deleted at quorum; remove the consistency flags")}
 		}
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
-			if len(args) == 1 {
-				return deleteKey(cmd, c, args[0], consistency())
+			if many {
+				return deleteRange(cmd, c, *selected, *dryRun)
 			}
-			return deleteRange(cmd, c, *selected, *dryRun)
+			if err := checkKeyToDelete(cmd.Context(), c, args[0], consistency()); err != nil {
+				return err
+			}
+			return c.Delete(cmd.Context(), args[0], consistency()...)
 		})
 	}
 	return cmd
-}
-
-func deleteKey(cmd *cobra.Command, c *client.Client, key string, opts []client.Option) error {
-	asPrefix := func(prefix string) string { return flagText("prefix", prefix) + ", and try that with --dry-run first" }
-	warning := keyWildcardWarning(cmd.Context(), c, key, asPrefix, opts...)
-	if err := c.Delete(cmd.Context(), key, opts...); err != nil {
-		return err
-	}
-	cmd.PrintErr(warning)
-	return nil
 }
 
 func deleteRange(cmd *cobra.Command, c *client.Client, r client.KeyRange, dryRun bool) error {
@@ -84,7 +77,7 @@ func deleteRange(cmd *cobra.Command, c *client.Client, r client.KeyRange, dryRun
 		return err
 	}
 	if count == 0 && r.Start == "" && r.End == "" {
-		cmd.PrintErr(wildcardWarning(r.Prefix))
+		err = checkUnmatchedPrefix(r.Prefix, listerOf(cmd.Context(), c))
 	}
 	outcome := "deleted"
 	if dryRun {

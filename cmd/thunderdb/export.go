@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -30,11 +31,11 @@ interrupted, the exit code is 1 and the output is incomplete. The records go to
 standard output, unless --file names a file.
 
 The rdb format is a snapshot that Redis 7.0 and later and Valkey load. It has all
-databases, types and expiry times, but no content types. If a hash has field
-TTLs, only Redis 7.4 and later load it, and export warns.`,
+databases, types and expiry times. It drops content types, so keys that have one
+need --format rdb. If a hash has field TTLs, only Redis 7.4 and later load it.`,
 		Example: `  thunderdb export > backup.ndjson
   thunderdb export session/ | zstd > sessions.ndjson.zst
-  thunderdb export --file dump.rdb`,
+  thunderdb export --format rdb --file dump.rdb`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			base, compression := splitCompression(file)
@@ -52,7 +53,7 @@ TTLs, only Redis 7.4 and later load it, and export warns.`,
 				return err
 			}
 			defer c.Close()
-			from := exportSource{client: c, prefix: prefixOf(args), hasFile: file != ""}
+			from := exportSource{client: c, prefix: prefixOf(args), hasFile: file != "", hasFormat: format.value != ""}
 			from.db, from.oneDB = selectedDatabase(cmd)
 			if from.oneDB {
 				cmd.PrintErrf("exporting only database %d, as %s says\n", from.db, databaseSetting(cmd))
@@ -70,7 +71,7 @@ TTLs, only Redis 7.4 and later load it, and export warns.`,
 	return cmd
 }
 
-// exportRDB writes the records to out as a Redis RDB file. Progress and compatibility warnings go to stderr.
+// exportRDB writes the records to out as a Redis RDB file. Progress and a note on compatibility go to stderr.
 func exportRDB(ctx context.Context, from exportSource, out, stderr io.Writer) error {
 	size := int64(-1)
 	if isTerminal(stderr) {
@@ -79,18 +80,19 @@ func exportRDB(ctx context.Context, from exportSource, out, stderr io.Writer) er
 	bar := newProgress(stderr, size)
 	defer bar.finish()
 	totals, err := migrate.Export(from.records(ctx), out, func(t migrate.Exported) { bar.update(t.Keys, t.Keys, 0) })
-	if err == nil && totals.Keys == 0 {
-		_, _ = io.WriteString(stderr, from.emptyWarning()) // The export has succeeded anyway.
-	}
-	if err == nil && totals.Typed > 0 {
-		bar.message(fmt.Sprintf("warning: RDB has no content types; dropped those of %d of %d keys", totals.Typed, totals.Keys))
-	}
-	if err == nil && totals.FieldTTLs > 0 {
-		bar.message(fmt.Sprintf("warning: only Redis 7.4 and later load this file, because it has field TTLs in %s (first: %s); "+
+	switch {
+	case err != nil:
+		return err
+	case totals.Keys == 0:
+		return from.checkEmpty(ctx)
+	case totals.Typed > 0 && !from.hasFormat:
+		return fmt.Errorf("an RDB file would lose the content types of %d of %d keys; to accept that, add --format rdb", totals.Typed, totals.Keys)
+	case totals.FieldTTLs > 0:
+		bar.message(fmt.Sprintf("only Redis 7.4 and later load this file, because it has field TTLs in %s (first: %s); "+
 			"for older versions or Valkey, remove them with HPERSIST and export again",
 			english.Plural(int(totals.FieldTTLs), "hash", "hashes"), totals.FirstFieldTTL))
 	}
-	return err
+	return nil
 }
 
 // export writes the records to out as NDJSON. It shows a progress bar if stderr is a terminal, unless the
@@ -103,7 +105,7 @@ func export(ctx context.Context, from exportSource, out, stderr io.Writer) error
 	}
 	err := from.writeTo(ctx, counter)
 	if err == nil && counter.lines == 0 {
-		_, _ = io.WriteString(stderr, from.emptyWarning()) // The export has succeeded anyway.
+		return from.checkEmpty(ctx)
 	}
 	return err
 }
@@ -118,12 +120,18 @@ func looksLikeFile(name string) bool {
 	return fileLike.MatchString(name) || len(dir) > 1 && file != "" && err == nil
 }
 
-// emptyWarning returns a line of warning for an export that has selected nothing, or "" if its prefix looks intended.
-func (s exportSource) emptyWarning() string {
-	if warning := wildcardWarning(s.prefix); warning != "" || s.hasFile || !looksLikeFile(s.prefix) {
-		return warning
+// checkEmpty returns an error if an export has selected nothing because its prefix was meant as a file or a pattern.
+func (s exportSource) checkEmpty(ctx context.Context) error {
+	if !s.hasFile && looksLikeFile(s.prefix) {
+		return usageError{fmt.Errorf("nothing was exported, because %q is taken as a key prefix; to write a file, use %s; if it is a prefix, add --file -",
+			s.prefix, flagText("file", s.prefix))}
 	}
-	return fmt.Sprintf("warning: %q is taken as a key prefix, and selects nothing; to write a file, use --file\n", s.prefix)
+	return checkUnmatchedPrefix(s.prefix, func(prefix string) iter.Seq2[client.KeyInfo, error] {
+		return func(yield func(client.KeyInfo, error) bool) {
+			s.prefix = prefix
+			s.records(ctx)(func(r client.Record, err error) bool { return yield(client.KeyInfo{Key: r.RawKey()}, err) })
+		}
+	})
 }
 
 // expected estimates the number of records in an export. It returns -1 if there is no estimate.

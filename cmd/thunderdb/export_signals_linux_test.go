@@ -137,10 +137,16 @@ func TestExportToAFileOutlivesNohupAndItsStandardError(t *testing.T) {
 	for err == nil { // This fails once no forked child of a parallel test holds the other end.
 		_, err = w.WriteString("x")
 	}
-	warning := h.start(w, "thunderdb", "export", "none*", "--file", filepath.Join(dir, "piped"))
+	// A field TTL makes an RDB export write a note.
+	for _, args := range [][]string{{"HSET", "hash", "f", "v"}, {"HEXPIRE", "hash", "3600", "FIELDS", "1", "f"}} {
+		if _, err := connect(t, h.direct).Command(t.Context(), 0, args); err != nil {
+			t.Fatal(err)
+		}
+	}
+	piped := h.start(w, "thunderdb", "export", "--format", "rdb", "--file", filepath.Join(dir, "piped"))
 
 	h.release()
-	if err := errors.Join(ignoring.Wait(), warning.Wait()); err != nil {
+	if err := errors.Join(ignoring.Wait(), piped.Wait()); err != nil {
 		t.Error(err)
 	}
 	wantNames(t, dir, "nohup", "piped")

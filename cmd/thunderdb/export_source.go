@@ -13,11 +13,12 @@ import (
 
 // exportSource is the keys of an export. A node sends all databases, so one is selected here.
 type exportSource struct {
-	client  *client.Client
-	prefix  string
-	db      int
-	oneDB   bool // only the keys of db are wanted
-	hasFile bool // --file is set
+	client    *client.Client
+	prefix    string
+	db        int
+	oneDB     bool // only the keys of db are wanted
+	hasFile   bool // --file is set
+	hasFormat bool // --format is set
 }
 
 // records iterates over the records, and stops after an error.

@@ -61,10 +61,10 @@ Keys and values are written byte for byte; use -o json if they may contain line 
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
 			// A listing can have many short lines, so buffer the output.
 			out := bufio.NewWriter(cmd.OutOrStdout())
-			err := errors.Join(l.print(cmd, c, out, asJSON()), out.Flush())
+			err := errors.Join(l.print(cmd, c, out, asJSON()), out.Flush(), l.omitted)
 			onlyPrefix := l.pattern == "" && l.selected.Start == "" && l.selected.End == ""
 			if err == nil && l.printed == 0 && onlyPrefix {
-				cmd.PrintErr(wildcardWarning(l.selected.Prefix))
+				return checkUnmatchedPrefix(l.selected.Prefix, listerOf(cmd.Context(), c))
 			}
 			return err
 		})
@@ -91,14 +91,15 @@ type keyListing struct {
 	limit          int
 	sorted, values bool
 
-	printed int // It counts the entries that were printed.
+	printed int   // It counts the entries that were printed.
+	omitted error // It names a key whose value was not printed.
 }
 
 // print writes the listing to out.
 func (l *keyListing) print(cmd *cobra.Command, c *client.Client, out io.Writer, asJSON bool) error {
 	ctx := cmd.Context()
 	terminal := isTerminal(cmd.OutOrStdout())
-	printValue := valuePrinter(out, cmd.ErrOrStderr(), asJSON, terminal)
+	printValue := l.valuePrinter(out, asJSON, terminal)
 	r := *l.selected
 	limit := l.limit
 	if l.pattern != "" {

@@ -88,7 +88,7 @@ func folderEntry(folder *client.Child) valueEntry {
 }
 
 // valuePrinter prints a key, a tab and the value. A folder and a large collection have only their names.
-func valuePrinter(w, stderr io.Writer, asJSON, terminal bool) func(*valueEntry) error {
+func (l *keyListing) valuePrinter(w io.Writer, asJSON, terminal bool) func(*valueEntry) error {
 	encoder := json.NewEncoder(w)
 	return func(e *valueEntry) error {
 		line := e.RawKey()
@@ -101,7 +101,7 @@ func valuePrinter(w, stderr io.Writer, asJSON, terminal bool) func(*valueEntry) 
 		case e.Elements != nil:
 			line += "\t" + string(e.Elements)
 		default:
-			_, _ = fmt.Fprintf(stderr, "warning: the %s %q is too large for a listing; read it with thunderdb get or export\n", e.Type, line)
+			l.omitted = fmt.Errorf("the listing lacks the values of large collections, such as the %s %q; read them with thunderdb get or export, or accept that with -o json", e.Type, line)
 		}
 		return printLine(w, line, terminal)
 	}

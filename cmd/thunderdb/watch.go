@@ -1,13 +1,11 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
-	"sync"
 	"unicode/utf16"
 
 	"github.com/spf13/cobra"
@@ -51,14 +49,9 @@ may be merged. Keys and values are quoted; -o json adds versions, cursors and he
 
 // printEvents prints the events of a watch, and stops after limit changes unless that is 0.
 func printEvents(cmd *cobra.Command, c *client.Client, opts client.WatchOptions, limit int, asJSON bool) error {
-	// The lookup for the warning runs beside the watch, so that it delays no event.
-	var lookup sync.WaitGroup
-	defer lookup.Wait()
-	lookupCtx, cancelLookup := context.WithCancel(cmd.Context())
-	defer cancelLookup()
-	startLookup := sync.OnceFunc(func() {
-		lookup.Go(func() { cmd.PrintErr(watchWildcardWarning(lookupCtx, c, opts)) })
-	})
+	if err := checkWatch(cmd.Context(), c, opts); err != nil {
+		return err
+	}
 	for e, err := range c.Watch(cmd.Context(), opts) {
 		if err != nil && cmd.Context().Err() != nil && limit <= 0 {
 			return nil // an interrupt is the normal end
@@ -70,10 +63,8 @@ func printEvents(cmd *cobra.Command, c *client.Client, opts client.WatchOptions,
 			return err
 		}
 		if e.Kind != client.EventPut && e.Kind != client.EventDelete {
-			startLookup()
 			continue
 		}
-		cancelLookup() // The watch selects something.
 		limit--
 		if limit == 0 {
 			break

@@ -4,70 +4,77 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"regexp"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/base/glob"
 )
 
-// A prefix or key may contain any character. So one that looks like a pattern gets a warning only if it selects
-// nothing, and the exit code stays the same.
+// A prefix or key may contain any character. So one with a wildcard is a mistake only if it selects nothing, but would
+// select a key as a pattern. Otherwise the empty result is right in both readings, as when a deletion is repeated.
 
 const wildcards = "*?["
 
 // likeAPattern matches the keys that may be meant as patterns. Many others have a ? or a [, as URLs do.
 var likeAPattern = regexp.MustCompile(`\*|\?$|\[\w-\w\]`)
 
-// wildcardWarning returns a line of warning about a prefix that has selected nothing, or "" if it has no wildcard.
-func wildcardWarning(prefix string) string {
-	if !strings.ContainsAny(prefix, wildcards) {
-		return ""
-	}
-	advice := "to list keys by pattern, use thunderdb keys " + flagText("match", prefix)
-	if literal := strings.TrimRight(prefix, "*"); !strings.ContainsAny(literal, wildcards) {
-		advice = "leave out the *, or, " + advice
-	}
-	return fmt.Sprintf("warning: the prefix %q selects nothing, because a prefix has no wildcards; %s\n", prefix, advice)
+// keyLister iterates over the keys with a prefix.
+type keyLister func(prefix string) iter.Seq2[client.KeyInfo, error]
+
+func listerOf(ctx context.Context, c *client.Client) keyLister {
+	return func(prefix string) iter.Seq2[client.KeyInfo, error] { return c.Keys(ctx, prefix) }
 }
 
-// keyWildcardWarning returns a line of warning if key resembles a pattern and does not exist, and otherwise "". It also
-// returns "" if the lookup fails. asPrefix says how to give the command a prefix.
-func keyWildcardWarning(ctx context.Context, c *client.Client, key string, asPrefix func(string) string, opts ...client.Option) string {
+// mayMatch reports whether a key matches a pattern, or the listing fails.
+func (list keyLister) mayMatch(pattern string) bool {
+	for k, err := range list(string(glob.Prefix([]byte(pattern)))) {
+		if err != nil || glob.Match([]byte(pattern), []byte(k.RawKey())) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkUnmatchedPrefix returns an error if a prefix that has selected nothing was meant as a pattern.
+func checkUnmatchedPrefix(prefix string, list keyLister) error {
+	if strings.ContainsAny(prefix, wildcards) && list.mayMatch(prefix+"*") {
+		return wildcardError("prefix", prefix, "leave out the *")
+	}
+	return nil
+}
+
+// checkKeyToDelete returns an error if a key does not exist, and was meant as a pattern.
+func checkKeyToDelete(ctx context.Context, c *client.Client, key string, opts []client.Option) error {
 	if !likeAPattern.MatchString(key) {
-		return ""
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(lookupTimeout))
-	defer cancel()
-	if _, err := c.Head(ctx, key, opts...); !errors.Is(err, client.ErrNotFound) {
-		return ""
+	// A token may be allowed to delete but not to read, so other errors do not count.
+	if _, err := c.Head(ctx, key, opts...); !errors.Is(err, client.ErrNotFound) || !listerOf(ctx, c).mayMatch(key) {
+		return nil
 	}
-	advice := "to list keys by pattern, use thunderdb keys " + flagText("match", key)
-	if literal := strings.TrimRight(key, "*"); literal != "" && !strings.ContainsAny(literal, wildcards) {
-		advice = "for all keys with a prefix, replace it with " + asPrefix(literal)
-	}
-	return fmt.Sprintf("warning: the key %q does not exist, and a key has no wildcards; %s\n", key, advice)
+	return wildcardError("key", key, "replace it with "+flagText("prefix", strings.TrimRight(key, "*"))+", and try that with --dry-run first")
 }
 
-// watchWildcardWarning returns a line of warning if a watch has a wildcard and selects no key now, and otherwise "".
-// It also returns "" if the lookup fails.
-func watchWildcardWarning(ctx context.Context, c *client.Client, opts client.WatchOptions) string {
-	if !strings.ContainsAny(opts.Prefix, wildcards) {
-		return keyWildcardWarning(ctx, c, opts.Key, asArgument)
+// checkWatch returns an error if a new watch resembles a pattern, and no key begins with that text. It is about keys that
+// may not exist yet, so it needs no match.
+func checkWatch(ctx context.Context, c *client.Client, opts client.WatchOptions) error {
+	text := opts.Prefix + opts.Key
+	if opts.Cursor != "" || !likeAPattern.MatchString(text) {
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(lookupTimeout))
-	defer cancel()
-	page, err := c.SortedKeyPage(ctx, client.KeyRange{Prefix: opts.Prefix}, "", 1)
-	if err != nil || len(page.Keys) > 0 || !page.Complete {
-		return ""
+	for range c.Keys(ctx, text) {
+		return nil // The watch reports its own errors.
 	}
-	return wildcardWarning(opts.Prefix)
+	return usageError{fmt.Errorf("%q selects nothing, because watch has no wildcards; pass the text before the wildcard as PREFIX", text)}
 }
 
-// asArgument says how to pass text as an argument.
-func asArgument(text string) string {
-	if strings.HasPrefix(text, "-") {
-		return "the arguments -- " + shellQuote(text)
+// wildcardError explains that a key or prefix is no pattern. asPrefix is the advice for a pattern that a prefix can replace.
+func wildcardError(kind, text, asPrefix string) error {
+	advice := "to list keys by pattern, use thunderdb keys " + flagText("match", text)
+	if literal := strings.TrimRight(text, "*"); literal != "" && !strings.ContainsAny(literal, wildcards) {
+		advice = asPrefix + "; " + advice
 	}
-	return "the argument " + shellQuote(text)
+	return usageError{fmt.Errorf("the %s %q selects nothing, because a %[1]s has no wildcards; %[3]s", kind, text, advice)}
 }
