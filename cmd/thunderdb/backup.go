@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/backup"
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/warning"
 )
 
 // targetHelp explains the TARGET argument in the help of the backup commands.
@@ -51,16 +53,20 @@ before it started, in all databases. See also thunderdb backups and thunderdb re
 				return err
 			}
 			if b.Fallback != "" {
-				cmd.PrintErrln("warning: took a full backup because", b.Fallback)
+				cmd.PrintErrln("took a full backup because", b.Fallback)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: %s, %s in %s, %.2f s\n",
 				b.Name, backupType(b), recordsOf(b.Records()), bytesOf(b.Size()), time.Since(began).Seconds())
 			if err != nil || keep == 0 {
 				return err
 			}
-			removed, err := withProgress(cmd, func(ctx context.Context) ([]string, error) { return b.Prune(ctx, keep) })
+			var kept warning.List // why old backups remain
+			removed, err := withProgress(cmd, func(ctx context.Context) ([]string, error) { return b.Prune(kept.Attach(ctx), keep) })
 			if len(removed) > 0 {
 				cmd.PrintErrln("removed", strings.Join(removed, ", "))
+			}
+			for _, reason := range kept.All() {
+				err = errors.Join(err, errors.New(reason))
 			}
 			return err
 		},

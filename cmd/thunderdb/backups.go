@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -42,7 +43,7 @@ shows that record until --verify finds the backup repaired.
 		all, err := withProgress(cmd, func(ctx context.Context) ([]*backup.Backup, error) { return list(ctx, at) })
 		if len(all) == 0 {
 			if folder, ok := findBackupFolder(cmd.Context(), args[0], err); ok {
-				cmd.PrintErrln("warning:", folder.advice(cmd, args[0], nil))
+				return errors.New(folder.advice(cmd, args[0], nil))
 			}
 		}
 		if err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -32,8 +33,8 @@ It writes only missing keys, so it can undo deletions or fill an empty cluster. 
 --overwrite it also replaces existing values. It never deletes keys.
 
 It covers all keys, unless you select some with --prefix or --key. Either can be
-repeated. If the backup lacks a --key, restore names it, restores the others, and
-exits with 3. If it has that key in several databases, --overwrite needs --db.
+repeated. If one selects nothing, restore names it, restores the others, and exits
+with 3. If the backup has a --key in several databases, --overwrite needs --db.
 
 It verifies the backup and asks for confirmation before it writes anything.
 
@@ -97,8 +98,8 @@ func runRestore(cmd *cobra.Command, target string, flags *restoreFlags) error {
 	if err := plan.verify(); err != nil {
 		return err
 	}
-	plan.addContentRemarks()
-	if err := confirmRestore(cmd, plan.describe(), flags.dryRun, flags.yes || plan.lacksAllKeys()); err != nil {
+	plan.suggestEarlier()
+	if err := confirmRestore(cmd, plan.describe(), flags.dryRun, flags.yes || plan.findsNothing()); err != nil {
 		return err
 	}
 	return plan.execute()
@@ -165,21 +166,20 @@ func describeRestore(b *backup.Backup, has backup.Content, which string, mode ba
 		b.Name, b.Cluster, b.Ended.UTC().Format(time.RFC3339), recordsOf(has.Records), which, expired, others)
 }
 
-// leftOut explains why backups newer than the chosen one are skipped. It omits those that the user has excluded
-// with --at.
-func leftOut(all []*backup.Backup, chosen *backup.Backup, at time.Time) (text string) {
+// leftOut names the incomplete backups that are newer than the chosen one, and fails on a complete one, which the user
+// expects instead. It omits those that the user has excluded with --at.
+func leftOut(all []*backup.Backup, chosen *backup.Backup, at time.Time) (text string, err error) {
 	for _, b := range all[slices.Index(all, chosen)+1:] {
 		switch {
-		case !at.IsZero() && b.Began.After(at):
-		case b.Fault != "":
-			text += fmt.Sprintf("Skipping newer backup %s: %s\n", b.Name, b.Fault)
-		case b.Resumed() && at.IsZero():
-			text += fmt.Sprintf("Skipping newer backup %s: %s\n", b.Name, resumedCaveat)
-		case at.IsZero():
-			text += fmt.Sprintf("Skipping newer backup %s: it is ahead of this machine's clock; select it with --at\n", b.Name)
+		case !at.IsZero() && (b.Began.After(at) || b.Ended.After(at)):
+		case b.Unfinished(), b.Resumed():
+			text += fmt.Sprintf("Skipping newer backup %s: %s\n", b.Name, cmp.Or(b.Fault, resumedCaveat))
+		default:
+			fault := cmp.Or(b.Fault, "it is ahead of this machine's clock, so only its name selects it")
+			return "", fmt.Errorf("the newer backup %s cannot be chosen: %s\nNothing was restored. For an older backup, pass --at %s", b.Name, fault, chosen.Name)
 		}
 	}
-	return text
+	return text, nil
 }
 
 // confirmRestore prints the plan, and asks for confirmation unless --dry-run or --yes was given.

@@ -44,7 +44,7 @@ func earlierBackupAdvice(earlier []*backup.Backup, records int64, count func(*ba
 		}
 		// Damage to an earlier backup must not keep the chosen one from being restored.
 		if has, err := count(b); err == nil && has.Records >= enough {
-			return fmt.Sprintf("warning: the earlier backup of %s has %s to restore; to undo a flush or deletion since then, pass --at %s\n",
+			return fmt.Sprintf("The earlier backup of %s has %s to restore; to undo a flush or deletion since then, pass --at %s\n",
 				b.Ended.UTC().Format(time.RFC3339), recordsOf(has.Records), b.Name)
 		}
 	}

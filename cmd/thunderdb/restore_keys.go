@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
@@ -33,10 +34,7 @@ func checkOneDatabaseEach(keys []string, found []client.KeyName) error {
 	return nil
 }
 
-// missingKeys is the error for the keys of --key that a backup lacks. It matches client.ErrNotFound.
-type missingKeys []string
-
-func missingOf(keys []string, found []client.KeyName) missingKeys {
+func missingOf(keys []string, found []client.KeyName) []string {
 	present := map[string]bool{}
 	for _, k := range found {
 		present[k.RawKey()] = true
@@ -45,9 +43,22 @@ func missingOf(keys []string, found []client.KeyName) missingKeys {
 	return slices.DeleteFunc(distinct, func(key string) bool { return present[key] })
 }
 
-func (m missingKeys) Error() string {
-	return fmt.Sprintf("the backup has nothing to restore for the %s %s", english.PluralWord(len(m), "key", ""), english.WordSeries(quoteEach(m), "and"))
+// notInBackup is the error for keys or prefixes that select nothing. It matches client.ErrNotFound.
+type notInBackup struct {
+	kind  string
+	names []string
 }
+
+func (e notInBackup) Error() string {
+	names := english.WordSeries(quoteEach(e.names), "and")
+	text := fmt.Sprintf("the backup has nothing to restore for the %s %s", english.PluralWord(len(e.names), e.kind, ""), names)
+	if strings.ContainsAny(names, wildcards) {
+		text += "; a " + e.kind + " has no wildcards"
+	}
+	return text
+}
+
+func (notInBackup) Unwrap() error { return client.ErrNotFound }
 
 func quoteEach(texts []string) (quoted []string) {
 	for _, text := range texts {
@@ -55,8 +66,6 @@ func quoteEach(texts []string) (quoted []string) {
 	}
 	return quoted
 }
-
-func (missingKeys) Unwrap() error { return client.ErrNotFound }
 
 // describeSelection returns the words that follow the number of records in the plan of a restore.
 func describeSelection(prefixes, keys []string, found []client.KeyName) string {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,8 @@ type restorePlan struct {
 	// verify sets these.
 	content backup.Content
 	found   []client.KeyName // the first keys to restore
-	missing missingKeys
+	missing []string         // the keys of --key that the backup lacks
+	lack    error            // what the user has asked for in vain, or nil
 }
 
 // choose selects the backup. moment is the time of --at, or zero.
@@ -38,7 +40,9 @@ func (p *restorePlan) choose(moment time.Time) error {
 	if err != nil {
 		return err
 	}
-	p.remarks += leftOut(candidates, chosen, moment)
+	if p.remarks, err = leftOut(candidates, chosen, moment); err != nil {
+		return err
+	}
 	if p.cluster == "" {
 		p.remarks += originWarning(p.cmd.Context(), p.client, chosen)
 	}
@@ -74,25 +78,34 @@ func (p *restorePlan) verify() (err error) {
 		return usageError{err}
 	}
 	p.missing = missingOf(p.keys, p.found)
+	p.lack = p.checkContent()
 	return nil
 }
 
-// lacksAllKeys reports whether --key was given, and the backup has none of those keys.
-func (p *restorePlan) lacksAllKeys() bool {
-	return len(p.keys) > 0 && p.content.Records+p.content.Invalid == 0
+// checkContent returns an error if the backup lacks a key or prefix that the user has selected, or if it is empty
+// although the user has not chosen it from the others.
+func (p *restorePlan) checkContent() error {
+	isEmpty := p.content.Records+p.content.Invalid+p.content.Expired == 0
+	switch unmatched := p.chosen.UnmatchedPrefixes(); {
+	case len(p.missing) > 0:
+		return notInBackup{"key", p.missing}
+	case len(unmatched) > 0:
+		return notInBackup{"prefix", unmatched}
+	case !isEmpty || p.at != "":
+		return nil
+	case p.cluster != "":
+		return checkNoOtherHasRecords(p.earlier, p.chosen)
+	}
+	return checkNoOtherHasRecords(p.listed, p.chosen)
 }
 
-// addContentRemarks warns of what the backup lacks. It may read earlier backups to suggest one.
-func (p *restorePlan) addContentRemarks() {
-	if len(p.missing) > 0 && !p.lacksAllKeys() {
-		p.remarks += "warning: " + p.missing.Error() + "\n"
-	}
-	for _, prefix := range p.chosen.UnmatchedPrefixes() {
-		p.remarks += p.unmatchedWarning(prefix)
-	}
-	if p.content.Records == 0 {
-		p.remarks += emptyBackupWarning(p.listed, p.chosen)
-	}
+// findsNothing reports whether the restore fails without having anything to write.
+func (p *restorePlan) findsNothing() bool {
+	return p.lack != nil && p.content.Records+p.content.Invalid == 0
+}
+
+// suggestEarlier may read earlier backups to suggest one.
+func (p *restorePlan) suggestEarlier() {
 	count := func(other *backup.Backup) (backup.Content, error) {
 		return narrow(p.cmd, other, p.missing, p.prefixes).Check(p.cmd.Context(), "")
 	}
@@ -105,32 +118,25 @@ func (p *restorePlan) addContentRemarks() {
 	}
 }
 
-// unmatchedWarning returns a line of warning about a prefix that selects nothing, or "" if the description says as much.
-func (p *restorePlan) unmatchedWarning(prefix string) string {
-	if warning := wildcardWarning(prefix); warning != "" || p.content.Records == 0 {
-		return warning
-	}
-	return fmt.Sprintf("warning: the backup has nothing to restore for the prefix %q\n", prefix)
-}
-
 // describe returns the text of the confirmation prompt.
 func (p *restorePlan) describe() string {
 	selection := describeSelection(p.prefixes, p.keys, p.found)
-	return describeRestore(p.chosen, p.content, selection, p.mode()) + p.remarks
+	text := describeRestore(p.chosen, p.content, selection, p.mode()) + p.remarks
+	if p.lack != nil && !p.findsNothing() {
+		text += "warning: " + p.lack.Error() + "\n"
+	}
+	return text
 }
 
-// execute performs the restore or its dry run. If that succeeds, the error names the missing keys, if any.
+// execute performs the restore or its dry run. If that succeeds, the error says what the backup lacks, if anything.
 func (p *restorePlan) execute() (err error) {
 	switch {
-	case p.lacksAllKeys():
+	case p.findsNothing():
 	case p.dryRun:
-		previewRestore(p.cmd, p.client, p.found, p.content.Records, p.mode())
-		err = dryRestore(p.cmd, p.client, p.chosen, p.content)
+		previewErr := previewRestore(p.cmd, p.client, p.found, p.content.Records, p.mode())
+		err = cmp.Or(dryRestore(p.cmd, p.client, p.chosen, p.content), previewErr)
 	default:
 		err = restore(p.cmd, p.client, p.chosen, p.content, p.mode())
 	}
-	if err == nil && len(p.missing) > 0 {
-		return p.missing
-	}
-	return err
+	return cmp.Or(err, p.lack)
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sort"
 	"strconv"
@@ -25,7 +26,7 @@ const (
 
 // previewRestore lists the first of a backup's keys, with what a restore would do to each. It searches for those that
 // the user is after: the replaced keys with --overwrite, and otherwise the missing ones.
-func previewRestore(cmd *cobra.Command, c *client.Client, keys []client.KeyName, total int64, mode backup.Mode) {
+func previewRestore(cmd *cobra.Command, c *client.Client, keys []client.KeyName, total int64, mode backup.Mode) error {
 	slices.SortFunc(keys, func(a, b client.KeyName) int {
 		return cmp.Or(cmp.Compare(a.DB, b.DB), cmp.Compare(a.RawKey(), b.RawKey()))
 	})
@@ -37,7 +38,7 @@ func previewRestore(cmd *cobra.Command, c *client.Client, keys []client.KeyName,
 		outcomes[true] = "would replace"
 	}
 	if err != nil {
-		cmd.PrintErrln("warning: could not check which keys exist:", err)
+		err = fmt.Errorf("check which keys exist: %w", err)
 		search.exists = make([]bool, len(keys))
 		outcomes[false] = "in the backup:"
 	}
@@ -52,6 +53,7 @@ func previewRestore(cmd *cobra.Command, c *client.Client, keys []client.KeyName,
 	if total > 0 {
 		cmd.PrintErrln("  and", humanize.Comma(total), "more")
 	}
+	return err
 }
 
 // keySearch finds out which keys exist, until it has enough of one kind. It counts many keys with one request, and

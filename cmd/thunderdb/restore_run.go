@@ -73,24 +73,16 @@ func restore(cmd *cobra.Command, c *client.Client, b *backup.Backup, has backup.
 	return errors.Join(err, printErr)
 }
 
-// dryRestore lists the records that the cluster would reject. A dry run also serves to inspect a backup
-// without a cluster, so it is only a warning if no node can check them.
+// dryRestore lists the records that the cluster would reject.
 func dryRestore(cmd *cobra.Command, c *client.Client, b *backup.Backup, has backup.Content) error {
 	report := restoreReport{bar: newProgress(cmd.ErrOrStderr(), max(1, has.Records))}
 	totals, err := b.DryRun(cmd.Context(), c, "", report.show)
 	report.finish()
-	rejected := report.tooLarge + report.others
 	switch {
-	case cmd.Context().Err() != nil:
-		return cmd.Context().Err()
-	case err != nil && rejected == 0:
-		report.bar.message("warning: the cluster's limits were not checked: " + err.Error())
-		return nil
-	case err == nil && totals.Failed > 0:
-		err = fmt.Errorf("%d of %d records cannot be restored", totals.Failed, totals.Read)
-	}
-	if err != nil {
-		return report.advise(err)
+	case err != nil:
+		return report.advise(fmt.Errorf("check the cluster's limits: %w", err))
+	case totals.Failed > 0:
+		return report.advise(fmt.Errorf("%d of %d records cannot be restored", totals.Failed, totals.Read))
 	}
 	return nil
 }

@@ -78,17 +78,20 @@ func originWarning(ctx context.Context, c *client.Client, b *backup.Backup) stri
 	return ""
 }
 
-// emptyBackupWarning points to the target's other backups, for a chosen one that has nothing to restore.
-func emptyBackupWarning(all []*backup.Backup, chosen *backup.Backup) string {
-	isOther := func(b *backup.Backup) bool { return b.Name != chosen.Name && !b.Unfinished() }
-	if !slices.ContainsFunc(all, isOther) {
-		return ""
+// checkNoOtherHasRecords returns an error for an empty backup if the user may expect another of the target's.
+func checkNoOtherHasRecords(all []*backup.Backup, empty *backup.Backup) error {
+	mayHaveRecords := func(b *backup.Backup) bool {
+		return b.Name != empty.Name && !b.Unfinished() && (b.Records() > 0 || b.Fault != "")
 	}
-	text := "warning: this backup has nothing to restore, but the target has others; `thunderdb backups` lists them"
+	if !slices.ContainsFunc(all, mayHaveRecords) {
+		return nil
+	}
+	choices := ""
 	if len(backup.Clusters(all)) > 1 {
-		text += "\nSelect another cluster's with --cluster:" + clusterChoices(all)
+		choices = "\nSelect another cluster's with --cluster:" + clusterChoices(all)
 	}
-	return text + unreadableNote(all) + "\n"
+	return fmt.Errorf("the newest backup has nothing to restore, but the target has others; `thunderdb backups` lists them. "+
+		"If the empty one is right, pass --at %s%s%s", empty.Name, choices, unreadableNote(all))
 }
 
 // unreadableNote returns a further line about the newest backup whose cluster is unknown, or "".

@@ -55,7 +55,7 @@ func TestRestoreSaysWhenTheBackupIsOfAnotherCluster(t *testing.T) {
 	}
 }
 
-func TestRestoreOfAnEmptyBackupMentionsTheOthers(t *testing.T) {
+func TestRestoreOfAnEmptyBackupFailsIfOthersHaveRecords(t *testing.T) {
 	t.Parallel()
 	lost := serveNode(t, "lost")
 	empty := serveNode(t, "empty")
@@ -71,8 +71,9 @@ func TestRestoreOfAnEmptyBackupMentionsTheOthers(t *testing.T) {
 	}
 	target := t.TempDir()
 	thunderdb(empty.addr, exitDone, "backup", target)
+	own, _, _ := strings.Cut(thunderdb(empty.addr, exitDone, "backup", target, "--whole"), ":")
 	if out := thunderdb(empty.addr, exitDone, "restore", target, "--yes"); strings.Contains(out, "warning") {
-		t.Errorf("without other backups: %s", out)
+		t.Errorf("with only empty backups: %s", out)
 	}
 
 	thunderdb(lost.addr, exitDone, "put", "account", "100")
@@ -81,7 +82,8 @@ func TestRestoreOfAnEmptyBackupMentionsTheOthers(t *testing.T) {
 	if err := os.CopyFS(target, fstest.MapFS{unreadable + "/manifest.json": {}}); err != nil {
 		t.Fatal(err)
 	}
-	out := thunderdb(empty.addr, exitDone, "restore", target, "--yes")
+	thunderdb(empty.addr, exitDone, "restore", target, "--yes", "--at", own)
+	out := thunderdb(empty.addr, exitFailed, "restore", target, "--yes")
 	for _, want := range []string{"nothing to restore", "--cluster", other, unreadable} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the output lacks %q: %s", want, out)

@@ -91,5 +91,5 @@ func TestRestoreNamesKeysAboveTheValueLimit(t *testing.T) {
 
 	noNode := httptest.NewServer(http.NotFoundHandler())
 	defer noNode.Close()
-	restore("--dry-run", noNode.URL, exitDone, "warning: the cluster's limits were not checked")
+	restore("--dry-run", noNode.URL, exitFailed, "check the cluster's limits")
 }
