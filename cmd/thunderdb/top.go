@@ -85,12 +85,14 @@ func (f *topFlags) showSlowLog(cmd *cobra.Command, c *client.Client) error {
 	}
 	out := cmd.OutOrStdout()
 	if f.asJSON() {
-		return writeJSON(out, log)
+		err = writeJSON(out, log)
+	} else {
+		err = printLines(out, slowLogTable(log).lines(windowOf(out).columns))
 	}
-	if len(log.Missing) > 0 {
-		cmd.PrintErrf("thunderdb: the slow log lacks the entries of %s: no answer\n", strings.Join(log.Missing, ", "))
+	if err == nil && len(log.Missing) > 0 {
+		return fmt.Errorf("the slow log lacks the entries of %s: no answer", strings.Join(log.Missing, ", "))
 	}
-	return printLines(out, slowLogTable(log).lines(windowOf(out).columns))
+	return err
 }
 
 // printLines prints lines that are already escaped.

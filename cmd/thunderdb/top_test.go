@@ -140,7 +140,7 @@ func TestTopPrintsTheSlowLog(t *testing.T) {
 		},
 		{Time: time.Date(2033, 5, 18, 3, 33, 19, 0, time.Local), Args: []string{"PUT /v1/kv/", "k"}, Caller: client.Caller{Node: "n1", Client: "h:2"}, Millis: 12},
 	}})
-	got, warning := runTop(t, exitDone, addr, "--slowlog", "--limit", "1000")
+	got, warning := runTop(t, exitFailed, addr, "--slowlog", "--limit", "1000")
 	want := `TIME             TOOK   TIME SPENT          CLIENT     DB  COMMAND
 May 18 03:33:20  2.8 s  100% executor wait  h:1 on n2  2   LPUSH jobs "a \"b\"" "" \u001b\n\xff
 May 18 03:33:19  12 ms  -                   h:2 on n1  0   PUT /v1/kv/ k
@@ -148,7 +148,7 @@ May 18 03:33:19  12 ms  -                   h:2 on n1  0   PUT /v1/kv/ k
 	if got != want || !strings.Contains(warning, "lacks the entries of n3") {
 		t.Errorf("got\n%s%swant\n%s", got, warning, want)
 	}
-	if got, _ := runTop(t, exitDone, addr, "--slowlog", "-n", "1000", "-o", "json"); !strings.Contains(got, `"executor_ms": 2790`) {
+	if got, _ := runTop(t, exitFailed, addr, "--slowlog", "-n", "1000", "-o", "json"); !strings.Contains(got, `"executor_ms": 2790`) {
 		t.Errorf("as JSON: %s", got)
 	}
 }
