@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -13,8 +14,10 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/spelling"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/network/nodehttp"
 	rediscommand "github.com/thunderdb/thunderdb/internal/redis/command"
@@ -93,11 +96,24 @@ func misplacedFlagAdvice(cmd *cobra.Command, name string) string {
 	return "did you mean " + english.WordSeries(uses, "or") + "?"
 }
 
-// warnOfSeedVariable reports a THUNDERDB_SEED that holds an address. strayEnv accepts the name, because chaos has --seed.
-func warnOfSeedVariable(cmd *cobra.Command) {
+// checkMisspelledEnv refuses a variable that is probably meant for a flag of cmd, and names other unknown ones.
+func checkMisspelledEnv(cmd *cobra.Command) (err error) {
+	// strayEnv accepts this name, because chaos has --seed, which is a number.
 	if cmd.Flag("join") != nil && strings.Trim(os.Getenv(envPrefix+"SEED"), "-0123456789") != "" {
-		cmd.PrintErrln("thunderdb: ignoring THUNDERDB_SEED; did you mean THUNDERDB_JOIN?")
+		return errors.New("THUNDERDB_SEED is not for this command; did you mean THUNDERDB_JOIN?")
 	}
+	for _, name := range strayEnv(cmd.Root(), os.Environ()) {
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			if spelling.IsTypo(strings.TrimPrefix(name, envPrefix), strings.TrimPrefix(envName(f), envPrefix)) {
+				err = fmt.Errorf("unknown environment variable %s; did you mean %s?", name, envName(f))
+			}
+		})
+		if err != nil {
+			return err
+		}
+		cmd.PrintErrf("thunderdb: ignoring unknown environment variable %s; check its spelling\n", name)
+	}
+	return nil
 }
 
 // checkSeedsAreNotURLs rejects a URL in --join. It asks the node at the URL for the right address, without

@@ -62,9 +62,6 @@ and prints its URL. To create a cluster on several machines, give all nodes the 
 			process.LimitHeap(server.HeapLimit())
 			keepPrivate()
 			setLogging(cmd, cfg, o.log)
-			if originOf(cmd.Flag("addr")) == fromCommandLine {
-				cfg.Logger.Warn("serve ignores --addr; use --http for this node's address, or --join for that of a cluster")
-			}
 			return serve(cmd.Context(), *cfg, o.data, schedule, cmd.OutOrStdout())
 		},
 	}
@@ -123,6 +120,8 @@ func checkServe(f *pflag.FlagSet, c *server.Cluster) error {
 		}
 	}
 	switch {
+	case originOf(f.Lookup("addr")) == fromCommandLine:
+		return errors.New("serve takes no --addr; use --http for this node's address, or --join for that of a cluster")
 	case f.Changed("join") && len(c.Join) == 0:
 		return errors.New("--join is empty: list seed nodes, or omit it to bootstrap a new cluster")
 	case f.Changed("allow-origin") && f.Lookup("allow-origin").Value.String() == "[]":
