@@ -104,7 +104,8 @@ func checkMisspelledEnv(cmd *cobra.Command) (err error) {
 	}
 	for _, name := range strayEnv(cmd.Root(), os.Environ()) {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
-			if spelling.IsTypo(strings.TrimPrefix(name, envPrefix), strings.TrimPrefix(envName(f), envPrefix)) {
+			isSet := f.Changed || os.Getenv(envName(f)) != "" // A script may have its own variables, such as THUNDERDB_ADDR2.
+			if !isSet && spelling.IsTypo(strings.TrimPrefix(name, envPrefix), strings.TrimPrefix(envName(f), envPrefix)) {
 				err = fmt.Errorf("unknown environment variable %s; did you mean %s?", name, envName(f))
 			}
 		})
