@@ -46,12 +46,11 @@ func (n *Node) LoadOnce(ctx context.Context, file Seed) (SeedResult, error) {
 // data that is not loaded yet. Its methods keep working, since the load needs them. It is cheap enough for every request.
 func (n *Node) AwaitedData() error { return n.seeder.Awaited() }
 
-// checkJoin adds the check of the initial data to Config.Ring.CheckJoin.
+// checkJoin runs the check of the initial data, and then Config.Ring.CheckJoin, which may assume that the node joins if it passes.
 func (n *Node) checkJoin(ctx context.Context, members []ring.Member) error {
-	if check := n.cfg.Ring.CheckJoin; check != nil {
-		if err := check(ctx, members); err != nil {
-			return err
-		}
+	err := n.seeder.CheckJoin(ctx, members)
+	if check := n.cfg.Ring.CheckJoin; err == nil && check != nil {
+		return check(ctx, members)
 	}
-	return n.seeder.CheckJoin(ctx, members)
+	return err
 }
