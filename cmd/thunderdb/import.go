@@ -116,9 +116,8 @@ The exit code is 1 if any was rejected.`,
 		i.stdout = cmd.OutOrStdout()
 		i.stderr = cmd.ErrOrStderr()
 		i.began = time.Now()
-		i.file = args[0]
 		i.format = format.value
-		return withCommand(cmd, i.file, source(cmd.Context()))
+		return source(cmd.Context())
 	}
 	return cmd
 }
@@ -128,7 +127,6 @@ type importer struct {
 	cmd            *cobra.Command
 	client         *client.Client // ignores --db
 	layout         importLayout
-	file           string // as the user has named it
 	dryRun         bool
 	lastWins       bool
 	follow, verify bool

@@ -30,10 +30,9 @@ type input struct {
 	read   atomic.Int64 // the bytes read so far, before decompression
 	file   io.Closer    // nil for standard input
 
-	decoders      []string // the programs that would turn the file into UTF-8 text, for advice
-	looksLikeJSON bool     // the content starts like JSON, whatever the format
-	isAssumedText bool     // neither a flag nor the file has named a format
-	isTableWithCR bool     // its CR line endings are not converted, because quoted fields keep theirs
+	looksLikeJSON bool // the content starts like JSON, whatever the format
+	isAssumedText bool // neither a flag nor the file has named a format
+	isTableWithCR bool // its CR line endings are not converted, because quoted fields keep theirs
 
 	delimiter byte   // implied by the file name; 0 to detect it
 	unit      string // what positions in error reports count: "line" or "record"
@@ -103,7 +102,6 @@ func (in *input) open(name, format string, raw io.Reader) (*input, error) {
 	isRDB, err := sniff(r, name)
 	head, _ := r.Peek(r.Buffered())
 	if bytes.HasPrefix(head, []byte("\xff\xfe")) || bytes.HasPrefix(head, []byte("\xfe\xff")) {
-		in.decoders = append(in.decoders, "iconv -f UTF-16 -t UTF-8")
 		in.Reader = charset.NewReader(r) // A UTF-8 file keeps its mark, which is part of the checksum of --data.
 	}
 	switch {
@@ -164,7 +162,6 @@ func (in *input) decompress(raw io.Reader, compression string) error {
 			return err
 		}
 		in.Reader = z
-		in.decoders = append(in.decoders, "gzip -dc")
 	case ".zst":
 		if _, err := counted.Peek(1); errors.Is(err, io.EOF) {
 			return io.ErrUnexpectedEOF // the decoder would take it for an empty stream
@@ -175,7 +172,6 @@ func (in *input) decompress(raw io.Reader, compression string) error {
 			return err
 		}
 		in.Reader = z
-		in.decoders = append(in.decoders, "zstd -dc")
 	default:
 		in.Reader = counted
 	}

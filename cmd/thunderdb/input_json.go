@@ -71,20 +71,17 @@ func (in *input) convert(content jsonfile.Content) {
 
 // checkShape returns an error if the shape of JSON suggests that the flags would misread it.
 func (in *input) checkShape(c consent) error {
-	var a *importAdvice
 	switch {
 	case in.shape == nil:
+		return nil
 	case c.format == string(jsonfile.Object):
 		return in.checkMerge(c.LastWins)
 	case in.selected.Key != nil:
-		a = cmp.Or(in.exportAdvice(c), in.wholeInputAdvice(c))
+		return cmp.Or(in.exportAdvice(c), in.wholeInputAdvice(c))
 	case in.shape.Content == jsonfile.Object:
-		a = in.wholeListAdvice("")
+		return in.wholeListAdvice(string(jsonfile.Object))
 	}
-	if a == nil {
-		return nil
-	}
-	return a
+	return nil
 }
 
 // checkMerge returns an error if the input of --format object is a list of objects, which would be misread.
@@ -96,10 +93,10 @@ func (in *input) checkMerge(lastWins bool) error {
 	case (overwrites || inArray) && sample.HasKey():
 		return fmt.Errorf("%s is a list of records with keys; use --format json instead of --format object", in.name)
 	case inArray:
-		return in.keyAdvice().withFormat("json")
+		return fmt.Errorf("%s is a list; use --format json instead of --format object\n%w", in.name, in.keyAdvice())
 	case overwrites:
-		return fmt.Errorf("with --format object, later objects would overwrite earlier ones; if that is intended, pass --last-wins\n%w",
-			in.keyAdvice().withFormat("json"))
+		return fmt.Errorf("with --format object, later objects would overwrite earlier ones; if that is intended, pass --last-wins, "+
+			"and otherwise --format json\n%w", in.keyAdvice())
 	}
 	return nil
 }

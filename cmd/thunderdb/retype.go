@@ -14,9 +14,6 @@ import (
 // suggestionStart begins a line with a command to copy, which fit does not wrap.
 const suggestionStart = "  thunderdb "
 
-// pipedSuggestion replaces suggestionStart if the command is the end of a pipeline.
-const pipedSuggestion = " | thunderdb "
-
 // retype returns further lines for a message: the user's command with another argument, and with some flags added or
 // replaced. An empty value removes its flag. It never repeats a token.
 func retype(cmd *cobra.Command, arg string, replaced map[string]string) string {

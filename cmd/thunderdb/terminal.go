@@ -39,8 +39,7 @@ func fit(w io.Writer, text string) string {
 	}
 	lines := strings.Split(escapeControls(text), "\n")
 	for i, line := range lines {
-		isSuggestion := strings.HasPrefix(line, suggestionStart) || strings.HasPrefix(line, "  ") && strings.Contains(line, pipedSuggestion)
-		if !isSuggestion {
+		if !strings.HasPrefix(line, suggestionStart) {
 			lines[i] = wrap(line, columns)
 		}
 	}

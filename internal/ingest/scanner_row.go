@@ -108,7 +108,7 @@ func (r *row) String() string {
 	const shown = 6
 	names := r.names()
 	if len(names) > shown {
-		return fmt.Sprintf("line %d (%s, ...)", r.line, quoteAll(names[:shown]))
+		return fmt.Sprintf("line %d (%s, ...)", r.line, QuoteNames(names[:shown]))
 	}
-	return fmt.Sprintf("line %d (%s)", r.line, quoteAll(names))
+	return fmt.Sprintf("line %d (%s)", r.line, QuoteNames(names))
 }

@@ -115,12 +115,3 @@ func laterHeader(rows []sampleRow) *sampleRow {
 	}
 	return nil
 }
-
-// templateFlag returns a value of --key-template for a header, for a shell.
-func templateFlag(names []string) string {
-	name := names[max(0, slices.IndexFunc(names, keyName.MatchString))]
-	if !IsPlainName(name) {
-		name = "COLUMN"
-	}
-	return "'{" + name + "}'"
-}

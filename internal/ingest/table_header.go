@@ -123,7 +123,7 @@ func (t *Table) headerAdvice(rows []sampleRow, instead int64) string {
 	if len(rows) == 0 || rows[len(rows)-1].line == instead || countUncommented(rows) > SampleRows || isNumbered {
 		return ""
 	}
-	return fmt.Sprintf("; line %d has %s, so if it is the header, import with --header-line %[1]d", rows[len(rows)-1].line, quoteAll(t.headerNames()))
+	return fmt.Sprintf("; line %d has %s, so if it is the header, import with --header-line %[1]d", rows[len(rows)-1].line, QuoteNames(t.headerNames()))
 }
 
 func countUncommented(rows []sampleRow) int {

@@ -109,7 +109,7 @@ func TestLikelyHeaderIsNotStored(t *testing.T) {
 		{"Prices\n" + table, "", "line 2", map[string]string{"--header-line 2": "3: P1=5 / 4: P2=7"}},
 		{",price\nP1,5", "", "line 1", map[string]string{"--header-line 1": "2: P1=5"}},
 		{"a,\nb,2", "", "line 1", map[string]string{"--header=false": "1: a= / 2: b=2"}},
-		{"n,id,a\nx,1,y", "", "line 1", map[string]string{"--header --key-template '{id}'": `2: 1={"n":"x","id":"1","a":"y"}`}},
+		{"n,id,a\nx,1,y", "", "line 1", nil},
 		{"id,n,a\n1,x,y", "--key-column 1 --value-column 3", "line 1", map[string]string{"--header": "2: 1=y"}},
 		{"Price list,March\n\n" + table, "--header", "line 3", map[string]string{"--header-line 3": "4: P1=5 / 5: P2=7"}},
 		{"Price list,March\n" + table, "--header", "line 2", map[string]string{"--header-line 2": "3: P1=5 / 4: P2=7"}},

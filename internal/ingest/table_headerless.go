@@ -54,7 +54,7 @@ func (t *Table) checkAllAreData(rows []sampleRow) error {
 			flags = fmt.Sprint("--header-line ", rows[i].line)
 		}
 		if rows[i].filled > 2 && t.layout.KeyColumn == "" {
-			flags += " --key-template " + templateFlag(rows[i].names())
+			flags += " --key-template"
 		}
 		return Doubtf("%v looks like a header; import with %s if it is%s", &rows[i].row, flags, isData)
 	}

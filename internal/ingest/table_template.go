@@ -44,7 +44,7 @@ func (t *Table) selectPlaceholders() (err error) {
 		return column == wholeRow || names[column] != header[column] || slices.Contains(header[column+1:], header[column])
 	}
 	if len(renamed) > 0 && (readsDuplicate(valueAt) || slices.ContainsFunc(placeholders, readsDuplicate)) {
-		t.warn("several columns have the same name, so the later ones are read as " + quoteAll(renamed))
+		t.warn("several columns have the same name, so the later ones are read as " + QuoteNames(renamed))
 	}
 	needed := max(t.row.filled, valueAt+1)
 	t.columns = columns{needed: needed, written: len(names), value: valueAt, placeholders: placeholders, members: members}

@@ -3,7 +3,6 @@ package ingest
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -12,7 +11,6 @@ import (
 
 // Template builds the key of a record from its fields.
 type Template struct {
-	text     string
 	names    []string // of the placeholders
 	literals [][]byte // the text before each placeholder and after the last, escaped for JSON
 	isColumn bool     // it is the exact name of one field
@@ -20,7 +18,7 @@ type Template struct {
 
 // Column returns the template whose key is the field with exactly this name.
 func Column(name string) *Template {
-	return &Template{text: name, names: []string{name}, literals: make([][]byte, 2), isColumn: true}
+	return &Template{names: []string{name}, literals: make([][]byte, 2), isColumn: true}
 }
 
 // ParseTemplate parses text such as users/{id}, in which {{ and }} are literal braces.
@@ -28,7 +26,7 @@ func ParseTemplate(text string) (*Template, error) {
 	if !utf8.ValidString(text) {
 		return nil, errors.New("it is not UTF-8")
 	}
-	t := &Template{text: text}
+	t := &Template{}
 	var literal []byte
 	for rest := text; rest != ""; {
 		switch {
@@ -61,9 +59,6 @@ func ParseTemplate(text string) (*Template, error) {
 	return t, nil
 }
 
-// String returns the text of the template, or the name of its column.
-func (t *Template) String() string { return t.text }
-
 // IsColumn reports whether the template is from Column.
 func (t *Template) IsColumn() bool { return t.isColumn }
 
@@ -86,16 +81,3 @@ func (t *Template) Expand(key []byte, appendField func(key []byte, placeholder i
 
 // Names returns the names of the placeholders, which the caller must not change.
 func (t *Template) Names() []string { return t.names }
-
-// Rename returns a template with other placeholders. It fails if a new name cannot be written in a template.
-func (t *Template) Rename(newName func(string) string) (*Template, error) {
-	escapeBraces := strings.NewReplacer("{", "{{", "}", "}}")
-	var text strings.Builder
-	for i, literal := range t.literals {
-		text.WriteString(escapeBraces.Replace(string(rawjson.Unquote(slices.Concat([]byte(`"`), literal, []byte(`"`))))))
-		if i < len(t.names) {
-			text.WriteString("{" + newName(t.names[i]) + "}")
-		}
-	}
-	return ParseTemplate(text.String())
-}

@@ -26,7 +26,7 @@ var lists = []struct{ in, value, want, wantErr string }{
 		want: "1: a=x\n3: -1e999=[1,2] application/json\n4: c=null application/json"},
 	{in: "{\"id\":1,\"v\":[\n{\"id\":2}\n]}\n{\n\"id\":3,\"v\":\"\"}\n\x1a", value: "v", want: "1: 1=[{\"id\":2}] application/json\n2: 3="},
 	{in: `[{"ID":1,"x":{"id":2}}, 5, {"id":null}, {"id":1,"id":2}, {"id":3}, {"id":4,"v":"ok"}]`, value: "v",
-		want: `1! no field "id"; the record has "ID", "x"; did you mean "x.id"? Only --key-template reads nested fields
+		want: `1! no field "id"; the record has "ID", "x"
 2! expected a JSON object
 3! field "id" is null, but a key must be a string or a number
 4! duplicate field "id"
@@ -113,18 +113,9 @@ func FuzzList(f *testing.F) {
 func describeShape(in, path string) {
 	shape, _ := DetectShape(strings.NewReader(in), ShapeOptions{Records: path})
 	shape.MainList()
-	fields := Fields{Key: ingest.Column(path)}
-	for _, keyed := range []*Keyed{shape.MainKeyed(), shape.KeyedAtRecords()} {
-		if keyed != nil {
-			keyed.HasFields(fields)
-			keyed.NameField(fields)
-		}
-	}
-	for _, list := range append(shape.Lists(), List{Sample: shape.Sample}) {
-		if len(list.Sample) > 0 {
-			list.Sample.LikelyKey()
-			list.Sample.Fields()
-		}
+	shape.Lists()
+	if len(shape.Sample) > 0 {
+		shape.Sample.Fields()
 	}
 }
 

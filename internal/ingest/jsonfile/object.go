@@ -54,7 +54,7 @@ func (o object) find(name string, nested bool) (value json.RawMessage, err error
 func (o object) get(name string, nested bool) (json.RawMessage, error) {
 	value, err := o.find(name, nested)
 	if value == nil && err == nil {
-		return nil, fmt.Errorf("no field %q; the record has %s%s", name, o.describe(), o.nestedAdvice(name, nested))
+		return nil, fmt.Errorf("no field %q; the record has %s", name, o.describe())
 	}
 	return value, err
 }
@@ -114,7 +114,11 @@ func (o object) describe() string {
 	if len(o) == 0 {
 		return "no fields"
 	}
-	return ingest.QuoteNames(len(o), func(i int) string { return string(o[i].name) })
+	var names []string
+	for _, f := range o {
+		names = append(names, string(f.name))
+	}
+	return ingest.QuoteNames(names)
 }
 
 // appendKey appends the object's key as the content of a JSON string. A number keeps its spelling. Strings stay
@@ -131,10 +135,6 @@ func (o object) appendKey(key []byte, t *ingest.Template) ([]byte, error) {
 		case rawjson.IsNumber(value):
 			return append(key, value...), nil
 		}
-		err = fmt.Errorf("field %q is %.32s, but a key must be a string or a number", name, value)
-		if inner := parseObject(nil, value); len(inner) > 0 && ingest.IsPlainName(name+string(inner[0].name)) {
-			err = fmt.Errorf("%w; reach into it with --key-template '{%s.%s}'", err, name, inner[0].name)
-		}
-		return nil, err
+		return nil, fmt.Errorf("field %q is %.32s, but a key must be a string or a number", name, value)
 	})
 }

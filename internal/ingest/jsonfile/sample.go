@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
-	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/ingest"
 )
@@ -15,10 +14,6 @@ const (
 	// maxRecordMembers is the most members that an object can have and still be taken for a faulty record.
 	maxRecordMembers = 10
 )
-
-// identifiers are the names that say that a field identifies its object, in order of preference. A name such as user_id
-// may refer to another table, and repeat.
-var identifiers = []string{"id", "_id", "@id", "uuid", "guid", "key"}
 
 func (o object) isRecord() bool {
 	isUnknown := func(f field) bool {
@@ -117,48 +112,6 @@ func (s Sample) MayBeEncoded() bool {
 func (s Sample) Fits(t *ingest.Template) bool {
 	_, err := s[0].appendKey(nil, t)
 	return err == nil
-}
-
-// LikelyKey returns a field whose name says that it is an identifier, and which gives each object its own key. It
-// returns nil if there is none, or if the objects may have another store's encoded values.
-func (s Sample) LikelyKey() *ingest.Template {
-	if s.MayBeEncoded() {
-		return nil
-	}
-	for _, name := range identifiers {
-		at := slices.IndexFunc(s[0], func(f field) bool { return strings.EqualFold(string(f.name), name) })
-		if at < 0 {
-			continue
-		}
-		if t := s.KeyIn(string(s[0][at].name)); s.isUnique(t) {
-			return t
-		}
-	}
-	return nil
-}
-
-// KeyIn returns the template that takes the key from a field. If that is an object with one field, such as MongoDB's
-// {"$oid":...}, the template reaches into it. A name that no field has may be a path.
-func (s Sample) KeyIn(name string) *ingest.Template {
-	value, _ := s[0].find(name, false) // a duplicate is no key either way
-	path := name
-	if inner := parseObject(nil, value); len(inner) == 1 {
-		path += "." + string(inner[0].name)
-	}
-	if t, err := ingest.ParseTemplate("{" + path + "}"); err == nil && (value == nil || path != name) {
-		return t
-	}
-	return ingest.Column(name)
-}
-
-func (s Sample) isUnique(t *ingest.Template) bool {
-	keys := map[string]bool{}
-	for _, o := range s {
-		if key, err := o.appendKey(nil, t); err == nil {
-			keys[string(key)] = true
-		}
-	}
-	return len(keys) == len(s)
 }
 
 // RepeatsFields reports whether later objects repeat most fields of earlier ones, as the rows of a table do.

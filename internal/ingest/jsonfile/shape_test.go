@@ -129,23 +129,3 @@ func TestDetectShapeDoesNotWaitForASlowPipe(t *testing.T) {
 		DetectShape(io.MultiReader(strings.NewReader(in), stalledPipe{t, in}), opts)
 	}
 }
-
-func TestOnlyAnIdentifierIsALikelyKey(t *testing.T) {
-	t.Parallel()
-	for in, want := range map[string]string{
-		`[{"aisle":1,"user_id":1},{"aisle":2,"user_id":2}]`: "",
-		`[{"name":"a","ID":1},{"name":"b","ID":2}]`:         "ID",
-		`[{"id":1,"uuid":"a"},{"id":1,"uuid":"b"}]`:         "uuid",
-		`[{"id":1},{"name":"b"}]`:                           "",
-		`[{"_id":{"$oid":"a"}},{"_id":{"$oid":"b"}}]`:       "{_id.$oid}",
-		`[{"Key":"a","Value":"ZGIx"}]`:                      "",
-	} {
-		got := ""
-		if key := sampleArray([]byte(in)).LikelyKey(); key != nil {
-			got = key.String()
-		}
-		if got != want {
-			t.Errorf("%s: got %q, want %q", in, got, want)
-		}
-	}
-}

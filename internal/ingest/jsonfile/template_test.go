@@ -17,11 +17,11 @@ var objectTemplates = []struct{ template, in, want string }{
 	{"{a}/{b}", `{"a":"","b":"x","v":""}`, "1: /x="},
 	{"users/{a}", `{"a":"","v":""}`, `1! field "a" is empty, but the key needs it`},
 	{"{a}/{b}", `{"a":1,"v":""}`, `1! no field "b"; the record has "a", "v"`},
-	{"{n}", `{"a":{"n":1},"b":{"n":2},"v":""}`, `1! no field "n"; the record has "a", "b", "v"; did you mean "a.n" or "b.n"?`},
+	{"{n}", `{"a":{"n":1},"b":{"n":2},"v":""}`, `1! no field "n"; the record has "a", "b", "v"`},
 	{"{a.b}", `{"a":[{"b":1}],"v":""}`, `1! no field "a.b"; the record has "a", "v"`},
 	{"{a.b}", `{"a":{"b":1,"b":2},"v":""}`, `1! duplicate field "b"`},
 	{"u/{a}", `{"a":true,"v":""}`, `1! field "a" is true, but a key must be a string or a number`},
-	{"u/{a}", `{"a":{"$n":1},"v":""}`, `1! field "a" is {"$n":1}, but a key must be a string or a number; reach into it with --key-template '{a.$n}'`},
+	{"u/{a}", `{"a":{"$n":1},"v":""}`, `1! field "a" is {"$n":1}, but a key must be a string or a number`},
 }
 
 func TestTemplateBuildsKeysOfObjects(t *testing.T) {

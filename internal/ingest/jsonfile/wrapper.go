@@ -22,18 +22,18 @@ const (
 // ErrNoList is the error for a wrapper that lacks the selected list.
 var ErrNoList = errors.New("found no list")
 
-// List is an array of objects inside another object.
-type List struct {
-	Path   string
-	Sample Sample
-	bytes  int
+// list is an array of objects inside another object.
+type list struct {
+	path   string
+	sample Sample
 }
 
-// Lists returns the lists that were seen in the input's first object, the largest first.
-func (s *Shape) Lists() []List {
-	lists := s.outer.lists("", 0, maxListDepth)
-	slices.SortStableFunc(lists, func(a, b List) int { return b.bytes - a.bytes })
-	return lists
+// Lists returns the paths of the lists that were seen in the input's first object.
+func (s *Shape) Lists() (paths []string) {
+	for _, l := range s.outer.lists("", 0, maxListDepth) {
+		paths = append(paths, l.path)
+	}
+	return paths
 }
 
 // MainList returns a sample of the list that is most of the input's first object, or nil if there is none.
@@ -41,20 +41,20 @@ func (s *Shape) MainList() Sample { return s.outer.mainList() }
 
 func (o object) mainList() Sample {
 	if lists := o.lists("", o.size()/2, maxListDepth); len(lists) > 0 {
-		return lists[0].Sample
+		return lists[0].sample
 	}
 	return nil
 }
 
 // lists returns the lists of more than minBytes, up to depth objects deep. Their paths start with prefix.
-func (o object) lists(prefix string, minBytes, depth int) (found []List) {
+func (o object) lists(prefix string, minBytes, depth int) (found []list) {
 	for _, f := range o {
 		if len(f.value) <= minBytes {
 			continue
 		}
 		path := prefix + string(f.name)
 		if sample := sampleArray(f.value); len(sample) > 0 {
-			found = append(found, List{path, sample, len(f.value)})
+			found = append(found, list{path, sample})
 		} else if depth > 1 {
 			found = append(found, parseObject(nil, f.value).lists(path+".", minBytes, depth-1)...)
 		}

@@ -53,11 +53,8 @@ func TestOnlyEachObjectInAWrapperIsLimited(t *testing.T) {
 func TestShapeNamesListsEvenIfTheInputIsCutOff(t *testing.T) {
 	t.Parallel()
 	shape, _ := DetectShape(strings.NewReader(`{"tags":["a"],"links":[{"a":"]"}],"hits":{"hits":[{"_id":1},{"_id":2},{"_id":3},{"_id":4},{"_id`), ShapeOptions{})
-	var paths []string
-	for _, list := range shape.Lists() {
-		paths = append(paths, list.Path)
-	}
-	if !slices.Equal(paths, []string{"hits.hits", "links"}) || shape.MainList() == nil {
+	paths := shape.Lists()
+	if !slices.Equal(paths, []string{"links", "hits.hits"}) || shape.MainList() == nil {
 		t.Errorf("lists %q, mostly a list: %t", paths, shape.MainList() != nil)
 	}
 }
