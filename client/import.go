@@ -55,6 +55,7 @@ func (c *Client) Import(
 	node, proxied, hasMajority := c.findImportNode(ctx)
 	progress := &importProgress{report: report}
 	settings := settingsOf(opts)
+	isTable := format.is(CSV)
 	if rows := selectRecords(format, input, settings.CSVLayout, proxied); rows != nil {
 		rows.Reject = progress.reject
 		format = NDJSON
@@ -97,7 +98,11 @@ func (c *Client) Import(
 		err = ctx.Err()
 	}
 	totals := progress.finish()
-	if err := cmp.Or(err, undoubted.Doubt()); err != nil {
+	doubt := undoubted.Doubt()
+	if isTable { // Other input may be a reader of the command, which has its own terms.
+		doubt = cmp.Or(ingest.Reword(doubt, layoutField), doubt)
+	}
+	if err := cmp.Or(err, doubt); err != nil {
 		return totals, fmt.Errorf("import: %w", err)
 	}
 	totals.Done = true

@@ -1,16 +1,21 @@
 package client
 
 import (
+	"fmt"
 	"io"
 
 	"github.com/thunderdb/thunderdb/internal/base/charset"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
-// CSVLayout describes [CSV] input. With the zero value, the delimiter is detected from the
-// first 20 rows, a row with the names "key" and "value" is the header, and titles above it are
-// skipped. Without a header, each row must be a key and a value. If a table can be read in
-// two ways, or a column would be dropped, the import fails until a field of the layout settles it.
+// CSVLayout describes [CSV] input. With the zero value, the delimiter is detected from the first 20 rows.
+//
+// The first row is a header if it names the selected columns, by default "key" and "value", and titles above it are
+// skipped. It is data if its key is a number or a UUID, or has a prefix up to ":" or "/" that the next key shares.
+// Otherwise set Header or NoHeader.
+//
+// If a table can be read in two ways, or a column or a row would be lost, the import fails until a field of the layout
+// settles it.
 type CSVLayout struct {
 	Header      bool   // the first row after any titles is a header, whatever its names
 	NoHeader    bool   // every row is data
@@ -18,19 +23,41 @@ type CSVLayout struct {
 	KeyColumn   string // a case-insensitive name, which implies Header, or a number from 1
 	ValueColumn string // like KeyColumn
 	Delimiter   byte   // an ASCII character, such as ';' or '\t'
+	TrimSpaces  bool   // spaces around a field are not part of it
+	KeepSpaces  bool   // spaces after a delimiter are data, unless the header has them too
+	LastWins    bool   // a row may replace an earlier one that has the same key
 }
 
-// WithCSVLayout sets the header, columns and delimiter for an import of [CSV].
+// WithCSVLayout describes the input of an import of [CSV].
 func WithCSVLayout(layout CSVLayout) Option { return func(s *Settings) { s.CSVLayout = layout } }
 
 // selectRecords returns a converter to NDJSON, which needs no layout and can be split at any line. It returns nil if a node
 // can read the input as it is. inParts says that the input will be divided between requests.
 func selectRecords(format Format, input io.Reader, layout CSVLayout, inParts bool) *ingest.Selection {
 	switch {
-	case format.is(CSV) && (inParts || layout != CSVLayout{}):
+	case format.is(CSV):
 		return ingest.SelectRows(charset.NewReader(input), ingest.Layout(layout), ingest.Dialect{}, nil)
 	case format.is(Text) && inParts: // Earlier lines decide whether a space or a tab ends a key.
 		return ingest.SelectText(charset.NewReader(input))
 	}
 	return nil
+}
+
+// layoutField returns the field of a CSVLayout that makes a choice about a table.
+func layoutField(choice ingest.Layout) string {
+	switch {
+	case choice.Header:
+		return "CSVLayout{Header: true}"
+	case choice.NoHeader:
+		return "CSVLayout{NoHeader: true}"
+	case choice.HeaderLine > 0:
+		return fmt.Sprintf("CSVLayout{HeaderLine: %d}", choice.HeaderLine)
+	case choice.LastWins:
+		return "CSVLayout{LastWins: true}"
+	case choice.TrimSpaces:
+		return fmt.Sprintf("CSVLayout{Delimiter: %q, TrimSpaces: true}", choice.Delimiter)
+	case choice.KeepSpaces:
+		return "CSVLayout{KeepSpaces: true}"
+	}
+	return fmt.Sprintf("CSVLayout{Delimiter: %q}", choice.Delimiter)
 }

@@ -79,8 +79,8 @@ func TestImportSendsTheWholeInputToTheNodeThatAnswers(t *testing.T) {
 		got = r.Header.Get("Content-Type") + ": " + string(body)
 		io.WriteString(w, `{"read":1,"stored":1,"done":true}`)
 	})
-	_, err := newClient(t, client.Options{}, deadAddr(t), addr).Import(t.Context(), client.CSV, strings.NewReader("a,1\n"), nil)
-	if err != nil || got != "text/csv: a,1\n" {
+	_, err := newClient(t, client.Options{}, deadAddr(t), addr).Import(t.Context(), client.Text, strings.NewReader("a 1\n"), nil)
+	if err != nil || got != "text/plain: a 1\n" {
 		t.Errorf("the node read %q, %v", got, err)
 	}
 }

@@ -25,7 +25,7 @@ import (
 )
 
 // bulkParams are the query parameters of an import.
-var bulkParams = []string{"db", "r", "w", "consistency", "versions", "half_duplex", "import", "verbatim"}
+var bulkParams = []string{"db", "r", "w", "consistency", "versions", "half_duplex", "import", "verbatim", "header", "trim_spaces", "last_wins"}
 
 // bulk serves POST /v1/bulk and bulkCheckPath. It passes records to the node as it reads them, while it streams
 // the response. Only records in flight are buffered, so a slow node slows the upload. So does a client that reads
@@ -56,10 +56,14 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	layout, err := parseTableLayout(r)
+	if err != nil {
+		return err
+	}
 	id := r.URL.Query().Get("import")
 	parser, err := records.NewParser(s.service, in, records.Options{
 		Format: client.Format(r.Header.Get("Content-Type")), Reserve: s.reserver(r, &kept), Warn: answer.warn,
-		DB: db, ID: id, DryRun: answer.dry,
+		Layout: layout, DB: db, ID: id, DryRun: answer.dry,
 		CheckKind: !verbatim && id == "", // a request with an ID may start in the middle of a file
 	})
 	if err != nil {
@@ -113,7 +117,7 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if ingest.IsDoubt(err) {
-		err = invalid("%v; those are flags of thunderdb import, and ?verbatim=true is its --format text", err)
+		err = doubtProblem(err)
 		if answer.read.Load() == 0 && !answer.out.started() {
 			return err
 		}

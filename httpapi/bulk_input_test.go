@@ -35,7 +35,7 @@ func TestBulkCutAtAnyByteIsNotDone(t *testing.T) {
 	f := newFake(t)
 	addr := start(t, f.serve(t, Config{}))
 	for contentType, body := range map[string]string{
-		"text/plain": "k 12\n", "text/csv": "k,12\n", "application/x-ndjson": `{"key":"k","value":"12"}` + "\n",
+		"text/plain": "k 12\n", "text/csv": "7,12\n", "application/x-ndjson": `{"key":"k","value":"12"}` + "\n",
 	} {
 		for framing, sent := range map[string]string{
 			fmt.Sprint("Content-Length: ", len(body)): body,
@@ -89,7 +89,7 @@ func TestBulkRefusesOtherKindsOfFiles(t *testing.T) {
 func TestBulkRefusesInputThatMayBeMisread(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ contentType, body, cause string }{
-		{"text/csv", "name,price\napple,3\n", "looks like a header"},
+		{"text/csv", "name,price\napple,3\n", "may be a header"},
 		{"text/csv", "key,value,ttl\na,1,\nb,2,60\n", "neither the key nor the value"},
 		{"text/csv", "a|Leeds, UK\n", "several delimiters"},
 		{"text/plain", "a\t1\nb\t2\t3\n", "second tab"},
@@ -109,18 +109,27 @@ func TestImportStoppedByALateDoubtHasExactTotals(t *testing.T) {
 	t.Parallel()
 	const rows = 2000
 	table := "key,value\n" + strings.Repeat("a,"+strings.Repeat("1", 100)+"\n", rows) + "value,key\n" + strings.Repeat("2,b\n", 100*rows)
-	for _, layout := range []client.CSVLayout{{}, {Delimiter: ','}} { // The node reads the first, and the client the second.
-		f := newFake(t)
-		c, err := client.New(start(t, f.serve(t, Config{})))
-		if err != nil {
-			t.Fatal(err)
-		}
-		totals, err := c.Import(t.Context(), client.CSV, strings.NewReader(table), nil, client.WithCSVLayout(layout))
-		c.Close()
-		if err == nil || !strings.Contains(err.Error(), "line 2002") || totals.Stored != rows || totals.Done || len(f.sorted()) != 1 {
-			t.Errorf("%+v: got %+v and %v, want %d stored records and the line of the second header", layout, totals, err, rows)
-		}
+	f := newFake(t)
+	totals, err := importInto(t, f, client.Options{}, client.CSV, table)
+	if err == nil || !strings.Contains(err.Error(), "line 2002") || totals.Stored != rows || totals.Done || len(f.sorted()) != 1 {
+		t.Errorf("got %+v and %v, want %d stored records and the line of the second header", totals, err, rows)
 	}
+	f = newFake(t)
+	reply := ask(f.serve(t, Config{}), "POST", "/v1/bulk", table, "Content-Type: text/csv").Body.String()
+	if !strings.Contains(reply, "line 2002") || !strings.Contains(reply, `"stored":2000`) || strings.Contains(reply, `"done"`) || len(f.sorted()) != 1 {
+		t.Errorf("/v1/bulk: got %s, want %d stored records and the line of the second header", reply, rows)
+	}
+}
+
+// importInto sends input to a fake node with the Go client.
+func importInto(t *testing.T, f *fake, options client.Options, format client.Format, input string, opts ...client.Option) (client.BulkLine, error) {
+	t.Helper()
+	c, err := options.New(start(t, f.serve(t, Config{})))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	return c.Import(t.Context(), format, strings.NewReader(input), nil, opts...)
 }
 
 func TestBulkStoresOtherValuesAsJSON(t *testing.T) {

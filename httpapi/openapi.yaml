@@ -308,6 +308,18 @@ paths:
           in: query
           description: Respond only after the whole body has arrived. On by default if the request appears to come from a proxy
           schema: {type: boolean}
+        - name: header
+          in: query
+          description: Whether the first row of CSV is a header. Required unless that row names the columns key and value, or its key is a number, a UUID, or has a prefix up to a colon or slash that the next key shares
+          schema: {type: boolean}
+        - name: trim_spaces
+          in: query
+          description: Whether to ignore spaces around the fields of CSV. Required if a space follows a delimiter, unless the header has one after each
+          schema: {type: boolean}
+        - name: last_wins
+          in: query
+          description: Let a row of CSV replace an earlier one that has the same key, instead of failing
+          schema: {type: boolean}
         - name: import
           in: query
           description: A random ID. The parts of a large collection may span consecutive requests that have the same one
@@ -351,6 +363,9 @@ paths:
         - $ref: "#/components/parameters/db"
         - {name: ThunderDB-Full-Duplex, in: header, description: As for /v1/bulk, schema: {const: "true"}}
         - {name: half_duplex, in: query, description: As for /v1/bulk, schema: {type: boolean}}
+        - {name: header, in: query, description: As for /v1/bulk, schema: {type: boolean}}
+        - {name: trim_spaces, in: query, description: As for /v1/bulk, schema: {type: boolean}}
+        - {name: last_wins, in: query, description: As for /v1/bulk, schema: {type: boolean}}
         - {name: import, in: query, description: As for /v1/bulk, schema: {type: string}}
         - {name: verbatim, in: query, description: As for /v1/bulk, schema: {type: boolean}}
       requestBody:

@@ -37,6 +37,11 @@ comes from --format or from the file extension:
   anything else          text: a key, a space or tab, and a value on each line;
                          keys may contain spaces if all lines have a tab
 
+The first row is a header if it names the selected columns, and data if its key
+cannot be a column's name. Otherwise say which, with --header or --header=false.
+By default the columns are named key and value. A key cannot be a name if it is
+a number or a UUID, or has a prefix up to : or / that the next key shares.
+
 --key-template builds each key from CSV columns or JSON fields, and stores the
 whole record as JSON. A dot reaches a nested field, and {{ and }} are braces.
 
@@ -54,6 +59,7 @@ running Redis server or Cluster. The password can also be in REDISCLI_AUTH.
 Rejected lines and keys are listed on standard error and the import continues.
 The exit code is 1 if any was rejected.`,
 		Example: `  thunderdb import pairs.txt
+  thunderdb import prices.csv --header
   thunderdb import users.csv.zst --key-column id --value-column email
   thunderdb import users.csv --key-template 'users/{id}'
   thunderdb import towns.json --key-column code
@@ -212,6 +218,7 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 	if in.format == client.CSV {
 		layout := ingest.Layout(i.layout.CSVLayout)
 		layout.Delimiter = cmp.Or(layout.Delimiter, in.delimiter)
+		layout.LastWins = i.lastWins
 		in.selection = ingest.SelectRows(in.Reader, layout, i.layout.dialect, i.layout.template)
 		in.Reader = in.selection
 		in.format = client.NDJSON
@@ -219,9 +226,6 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 	if in.selection != nil {
 		in.selection.Reject = events.reject
 		in.selection.Warn = events.warn
-	}
-	if in.selection != nil && !i.lastWins {
-		in.selection.RefuseRepeats()
 	}
 	if err := in.refuseDoubts(i.consent(events.skip)); err != nil {
 		return err

@@ -66,7 +66,7 @@ func (l importLayout) forJSON(explicit bool) jsonSelection {
 // addLayoutFlags defines the flags that describe a table. The returned function reads them.
 func addLayoutFlags(f *pflag.FlagSet) func() (importLayout, error) {
 	var layout importLayout
-	f.BoolVar(&layout.Header, "header", false, "the CSV has a header row; --header=false imports every row (default: a row that names key and value is a header, and any other likely one is an error)")
+	f.BoolVar(&layout.Header, "header", false, "the CSV has a header row; --header=false imports every row (default: only if the first row names the selected columns; import asks if that row may be either)")
 	f.IntVar(&layout.HeaderLine, "header-line", 0, "the CSV header is on line `N`; earlier lines are skipped")
 	f.StringVar(&layout.KeyColumn, "key-column", "", "`COLUMN` of the keys: a CSV header name or number from 1, or a field of JSON objects")
 	template := f.String("key-template", "", "`TEMPLATE` of the keys, such as 'users/{id}', with CSV header names or JSON fields in braces")
@@ -74,7 +74,7 @@ func addLayoutFlags(f *pflag.FlagSet) func() (importLayout, error) {
 	f.StringVar(&layout.ValueColumn, "value-column", "", "`COLUMN` of the values, like --key-column (default for JSON and with --key-template: the whole record)")
 	literalQuotes := f.Bool("literal-quotes", false, "quotes in the CSV or TSV are ordinary characters; --literal-quotes=false confirms that they enclose fields")
 	f.BoolVar(&layout.dialect.ShortRows, "short-rows", false, "accept CSV rows that omit their last fields, and read those as empty")
-	delimiter := f.String("delimiter", "", "`CHAR` between CSV columns, or \"tab\"; with a space, as in ', ', spaces around fields are ignored (default: detected)")
+	delimiter := f.String("delimiter", "", "`CHAR` between CSV columns, or \"tab\"; with a space, as in ', ', spaces around fields are ignored, and otherwise they are data (default: detected)")
 	return func() (importLayout, error) {
 		layout.NoHeader = f.Changed("header") && !layout.Header
 		switch {
@@ -84,7 +84,8 @@ func addLayoutFlags(f *pflag.FlagSet) func() (importLayout, error) {
 			layout.dialect.Quotes = ingest.QuotesEnclose
 		}
 		d := cmp.Or(strings.Trim(*delimiter, " "), *delimiter)
-		layout.dialect.TrimSpaces = d != *delimiter
+		layout.TrimSpaces = d != *delimiter
+		layout.KeepSpaces = d != "" && !layout.TrimSpaces
 		switch {
 		case d == "tab", d == `\t`:
 			layout.Delimiter = '\t'

@@ -4,16 +4,43 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync/atomic"
 )
 
-type doubt struct{ error }
+type doubt struct {
+	error
+	format string
+	args   []any
+}
 
 func (d doubt) Unwrap() error { return d.error }
 
 // Doubtf returns an error that stops an import, because the input may be misread or lose data from there on. Its text
 // should name the line, the cause and the flag that settles it. A reader that returns it has returned only whole lines.
-func Doubtf(format string, args ...any) error { return doubt{fmt.Errorf(format, args...)} }
+//
+// An argument of type [Layout] is a choice that settles the doubt. It appears as a flag of import, unless [Reword] is called.
+func Doubtf(format string, args ...any) error {
+	return doubt{fmt.Errorf(format, args...), format, args}
+}
+
+// Reword returns the doubt in err with its choices in the terms of another interface than the command. spell gets a Layout
+// with one setting; a choice about spaces also has the delimiter. Reword returns nil if err offers no choice.
+func Reword(err error, spell func(choice Layout) string) error {
+	d, _ := errors.AsType[doubt](err)
+	args := slices.Clone(d.args)
+	hasChoices := false
+	for i, arg := range args {
+		if choice, ok := arg.(Layout); ok {
+			args[i] = spell(choice)
+			hasChoices = true
+		}
+	}
+	if !hasChoices {
+		return nil
+	}
+	return Doubtf(d.format, args...)
+}
 
 // IsDoubt reports whether err is from Doubtf.
 func IsDoubt(err error) bool {

@@ -16,13 +16,15 @@ type Layout struct {
 	KeyColumn   string // a name in the header, or a number from 1
 	ValueColumn string // like KeyColumn
 	Delimiter   byte
+	TrimSpaces  bool // spaces around a field are not part of it
+	KeepSpaces  bool // spaces after a delimiter are data, unless the header has them too
+	LastWins    bool // a row may replace an earlier one that has the same key
 }
 
 // Dialect describes a table that departs from RFC 4180.
 type Dialect struct {
-	Quotes     Quotes
-	ShortRows  bool // a row may omit its last fields, which are then empty
-	TrimSpaces bool // spaces around a field are not part of it
+	Quotes    Quotes
+	ShortRows bool // a row may omit its last fields, which are then empty
 }
 
 // Quotes says what a quote at the start of a field means.
@@ -47,11 +49,38 @@ func (l Layout) Check() error {
 		return fmt.Errorf("header line %d: lines are numbered from 1", l.HeaderLine)
 	case l.NoHeader && l.declaresHeader():
 		return errors.New("a file without a header has no header line or column names; select columns by number")
+	case l.TrimSpaces && l.KeepSpaces:
+		return errors.New("spaces cannot be both trimmed and kept")
 	case l.Delimiter > '~' || strings.IndexByte("\"\r\n", l.Delimiter) >= 0:
 		return fmt.Errorf("%q cannot be a delimiter", l.Delimiter)
 	}
 	return nil
 }
+
+// String returns the flag of import for a choice that a doubt offers, as it is typed in a shell.
+func (l Layout) String() string {
+	switch {
+	case l.Header:
+		return "--header"
+	case l.NoHeader:
+		return "--header=false"
+	case l.HeaderLine > 0:
+		return fmt.Sprint("--header-line ", l.HeaderLine)
+	case l.LastWins:
+		return "--last-wins"
+	}
+	delimiter := strings.Replace(string(l.Delimiter), "\t", "tab", 1)
+	if l.TrimSpaces {
+		delimiter += " "
+	}
+	return "--delimiter '" + delimiter + "'"
+}
+
+// headerAt is the choice of a header on a line.
+func headerAt(line int64) Layout { return Layout{HeaderLine: int(line)} }
+
+// selectsPair reports whether both columns are selected.
+func (l Layout) selectsPair() bool { return l.KeyColumn != "" && l.ValueColumn != "" }
 
 // names returns the columns that are selected by name.
 func (l Layout) names() []string {

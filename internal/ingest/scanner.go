@@ -114,7 +114,8 @@ func (s *scanner) feed(line []byte) error {
 func (s *scanner) startField(line []byte) []byte {
 	text := s.skipSpaces(line)
 	isSpaced := len(text) < len(line)
-	if s.row.columns > 0 && len(line) > 0 && line[0] != s.delimiter && line[0] != '\r' && line[0] != '\n' {
+	isBlank := len(text) == 0 || text[0] == s.delimiter || text[0] == '\r' || text[0] == '\n'
+	if s.row.columns > 0 && !isBlank {
 		s.row.hasSpaced = s.row.hasSpaced || isSpaced
 		s.row.hasUnspaced = s.row.hasUnspaced || !isSpaced
 	}

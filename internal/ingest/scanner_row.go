@@ -3,6 +3,7 @@ package ingest
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -25,7 +26,7 @@ type spelling struct {
 	hasQuotes       bool // a field is quoted
 	hasSpacedQuote  bool // a quoted field has a space outside its quotes
 	hasForeignQuote bool // a quote would open or close a field with another of the Delimiters
-	hasSpaced       bool // a space follows a delimiter
+	hasSpaced       bool // a space and other text follow a delimiter
 	hasUnspaced     bool // other text follows a delimiter
 }
 
@@ -99,6 +100,13 @@ func (r *row) cells() int {
 const digits = "0123456789"
 
 func (r *row) hasDigits() bool { return bytes.ContainsAny(r.text, digits) }
+
+var number = regexp.MustCompile(`^[-+]?[\d.,]*\d$`)
+
+// countNumbers returns how many of the fields are numbers.
+func countNumbers(fields []string) int {
+	return len(slices.DeleteFunc(slices.Clone(fields), func(field string) bool { return !number.MatchString(field) }))
+}
 
 // isWord reports whether a name is evidence of a header. Empty fields and integers are common in data.
 func isWord(name string) bool { return strings.Trim(name, digits) != "" }

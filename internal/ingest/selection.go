@@ -3,7 +3,6 @@ package ingest
 import (
 	"bytes"
 	"io"
-	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 )
@@ -20,10 +19,8 @@ type Selection struct {
 	Warn   func(message string)
 
 	lines   *Lines
-	table   *Table              // nil for other input
 	next    func(*Record) error // returns errors like Table.Next
 	record  Record
-	repeats *Repeats // nil unless they are refused
 	out     bytes.Buffer
 	written int64 // the number of lines written
 	err     error
@@ -51,10 +48,6 @@ func (r *Record) set(row Row, err error) error {
 	return err
 }
 
-// RefuseRepeats makes it a doubt if a record would replace an earlier one, unless a table calls its column "key". It must be
-// called before the first Read.
-func (s *Selection) RefuseRepeats() { s.repeats = NewRepeats() }
-
 // Read implements io.Reader.
 func (s *Selection) Read(p []byte) (int, error) {
 	for s.err == nil && (s.out.Len() == 0 || s.out.Len() < len(p) && s.lines.Ready()) {
@@ -76,9 +69,6 @@ func (s *Selection) convert() error {
 	r := &s.record
 	*r = Record{Key: Reuse(r.Key), Value: Reuse(r.Value)}
 	err := s.next(r)
-	if err == nil {
-		err = s.checkRepeat(r)
-	}
 	if err != nil && !IsBadLine(err) {
 		return err
 	}
@@ -92,30 +82,6 @@ func (s *Selection) convert() error {
 		s.write(r)
 	}
 	return s.out.WriteByte('\n')
-}
-
-// checkRepeat returns a doubt if a record has the key of an earlier one, and another value.
-func (s *Selection) checkRepeat(r *Record) error {
-	if s.repeats == nil || s.table != nil && s.table.hasOwnKeys() {
-		return nil
-	}
-	key := r.Key
-	if bytes.IndexByte(key, '\\') >= 0 { // JSON can spell a key in several ways.
-		key = rawjson.Unquote(slices.Concat([]byte(`"`), key, []byte(`"`)))
-	}
-	if !s.repeats.Replaces(key, r.Value) {
-		return nil
-	}
-	unit := "record"
-	advice := "build a unique key with --key-template"
-	if s.table != nil {
-		unit = "line"
-	}
-	if s.table != nil && s.table.header.line == 0 {
-		advice = "select a column of unique keys with --key-column"
-	}
-	return Doubtf("%s %d would replace an earlier record with the key %.100q; %s, or import with --last-wins to keep only "+
-		"the last of each key", unit, r.Line, key, advice)
 }
 
 func (s *Selection) write(r *Record) {
@@ -132,12 +98,15 @@ func (s *Selection) write(r *Record) {
 // SelectRows returns a Selection of a table. If key is not nil, it replaces the layout's key column, and the value is
 // the whole row unless the layout has a value column.
 func SelectRows(input io.Reader, layout Layout, dialect Dialect, key *Template) *Selection {
-	s := &Selection{lines: NewLines(input, nil, 2*MaxRecordBytes)}
-	s.table = NewTable(s.lines, layout)
-	s.table.warn = func(message string) { s.Warn(message) }
-	s.table.dialect = dialect
-	s.table.template = key
-	s.next = s.table.nextRecord
+	table := NewTable(NewLines(input, nil, 2*MaxRecordBytes), layout, RepeatBytes)
+	table.dialect = dialect
+	table.template = key
+	s := NewSelection(table.lines, func(r *Record) error {
+		err := r.set(table.Next())
+		r.IsJSON = table.columns.value == wholeRow
+		return err
+	})
+	table.warn = func(message string) { s.Warn(message) }
 	return s
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // Table reads keys and values from CSV and TSV. It detects what its Layout leaves open from the first rows. If the
-// input can be read in two ways, or a field would be dropped, it stops with a doubt.
+// input can be read in two ways, or a field or a row would be lost, it stops with a doubt.
 type Table struct {
 	scanner
 	layout   Layout
@@ -22,13 +22,17 @@ type Table struct {
 	isAssumed  bool // the delimiter is a comma, and neither the user nor a header has said so
 	header     header
 	columns    columns
-	records    int64  // the number of records that were read
+	records    int64 // the number of records that were read
+	repeats    *Repeats
+	record     Row    // that of the current row
+	key        []byte // the current row's key, if a template builds it
 	object     []byte // the current row as JSON, if that is the value
 }
 
-// NewTable returns a Table that reads lines.
-func NewTable(lines *Lines, layout Layout) *Table {
-	return &Table{scanner: scanner{lines: lines, kept: math.MaxInt}, layout: layout}
+// NewTable returns a Table that reads lines. To find repeated keys it takes at most repeatBytes, which it reserves like the
+// memory of the lines.
+func NewTable(lines *Lines, layout Layout, repeatBytes int) *Table {
+	return &Table{scanner: scanner{lines: lines, kept: math.MaxInt}, layout: layout, repeats: newRepeats(repeatBytes, lines.reserve)}
 }
 
 // ErrSeparator rejects a row of a Table that seems to have another delimiter than the rows around it.
@@ -61,10 +65,10 @@ func (t *Table) Next() (Row, error) {
 	for errors.Is(err, errNoRecord) {
 		err = t.readRow()
 	}
-	if err != nil || t.template != nil {
+	if err != nil {
 		return Row{Line: t.row.line}, err
 	}
-	return Row{t.row.line, t.row.field(t.columns.key), t.row.field(t.columns.value)}, nil
+	return t.record, nil
 }
 
 // checkAhead returns the first doubt about the rows that have already arrived.
@@ -103,11 +107,48 @@ func (t *Table) readRow() error {
 	if err := t.checkColumns(); err != nil {
 		return err
 	}
+	if err := t.checkSpaces(); err != nil {
+		return err
+	}
 	t.records++
-	return checkText(t.row.text)
+	if err := checkText(t.row.text); err != nil {
+		return err
+	}
+	if err := t.selectRecord(); err != nil {
+		return BadLine(err)
+	}
+	return t.checkRepeat()
 }
 
-// checkSpelling returns an error if the current row suggests another delimiter or other rules for quotes and spaces.
+// selectRecord sets t.record from the current row.
+func (t *Table) selectRecord() error {
+	if t.template != nil {
+		return t.expandRecord()
+	}
+	t.record = Row{t.row.line, t.row.field(t.columns.key), t.row.field(t.columns.value)}
+	return nil
+}
+
+// checkRepeat returns a doubt if the current record has the key of an earlier one, and another value.
+func (t *Table) checkRepeat() error {
+	if t.layout.LastWins {
+		return nil
+	}
+	if err := t.repeats.makeRoom(); err != nil {
+		return err
+	}
+	if !t.repeats.Replaces(t.record.Key, t.record.Value) {
+		return nil
+	}
+	advice := "build a unique key with import's --key-template"
+	if t.header.line == 0 {
+		advice = "select a column of unique keys with import's --key-column"
+	}
+	return Doubtf("line %d would replace an earlier record with the key %.100q; import with %v to keep only the last of each key, or %s",
+		t.row.line, t.record.Key, Layout{LastWins: true}, advice)
+}
+
+// checkSpelling returns an error if the current row suggests another delimiter or other rules for quotes.
 func (t *Table) checkSpelling() error {
 	r := &t.row
 	// Most programs write TSV without quoting, so an opening quote may be data.
@@ -118,33 +159,40 @@ func (t *Table) checkSpelling() error {
 			"if they are, or with --literal-quotes=false if the field is quoted", r.line, t.lines.number)
 	case t.isAssumed && (r.hasForeignQuote || !r.hasQuotes && bytes.ContainsAny(r.field(0), ";\t")):
 		return ErrSeparator
-	case t.trimSpaces:
-		return nil
-	case r.hasSpacedQuote:
-		return Doubtf("line %d has spaces around a quoted field; import with --delimiter %s to ignore them, or with "+
-			"--literal-quotes if the quotes are data", r.line, delimiterFlag(t.delimiter, true))
-	case r.hasSpaced && t.header.hasSpaced && t.layout.Delimiter == 0:
-		return t.spacesDoubt(r.line)
+	case r.hasSpacedQuote && !t.trimSpaces:
+		return Doubtf("line %d has spaces around a quoted field; import with %v to ignore them, or with import's %s "+
+			"--literal-quotes if they and the quotes are data", r.line, Layout{Delimiter: t.delimiter, TrimSpaces: true},
+			Layout{Delimiter: t.delimiter}.String())
 	}
 	return nil
 }
 
-func (t *Table) spacesDoubt(line int64) error {
-	return Doubtf("line %d has a space after a delimiter; import with --delimiter %s to ignore such spaces, or with "+
-		"--delimiter %s if they are data", line, delimiterFlag(t.delimiter, true), delimiterFlag(t.delimiter, false))
+// checkSpaces returns a doubt if a field of the current row starts with a space that may be padding or data.
+func (t *Table) checkSpaces() error {
+	if !t.row.hasSpaced || t.trimSpaces || t.layout.KeepSpaces {
+		return nil
+	}
+	return Doubtf("line %d has a space after a delimiter; import with %v to ignore such spaces, or with %v if they are data",
+		t.row.line, Layout{Delimiter: t.delimiter, TrimSpaces: true}, Layout{Delimiter: t.delimiter, KeepSpaces: true})
 }
 
 // checkColumns rejects a row of the wrong width, and returns a doubt if a field would be dropped. Empty fields at the
-// end of a row are no columns.
+// end of a row are no columns, and further fields do not matter if the key and the value are selected.
 func (t *Table) checkColumns() error {
 	r := &t.row
 	c := &t.columns
 	isShort := r.columns < c.needed && !t.dialect.ShortRows
-	isWide := r.filled > c.needed && r.columns != c.written
+	isSelected := t.layout.selectsPair() || (t.template != nil && t.layout.ValueColumn != "")
+	isWide := r.filled > c.needed && r.columns != c.written && !isSelected
 	if isShort || isWide {
-		advice := ""
-		if isShort {
+		var advice string
+		switch {
+		case isShort:
 			advice = "; if the missing fields are empty, import with --short-rows"
+		case t.template != nil:
+			advice = "; to store one field and drop the others, import with --value-column"
+		default:
+			advice = fmt.Sprintf("; to drop the further fields, import with --key-column %d --value-column %d", c.key+1, c.value+1)
 		}
 		if r.isMultiline || r.hasQuotes && t.delimiter == '\t' {
 			advice += literalQuotesAdvice

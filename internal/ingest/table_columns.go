@@ -11,7 +11,10 @@ import (
 
 // This file selects the columns of the key and the value.
 
-const numberAdvice = "a placeholder is a name in the header, so for a table without one, select columns by number with --key-column and --value-column"
+const (
+	numberAdvice    = "a placeholder is a name in the header, so for a table without one, select columns by number with --key-column and --value-column"
+	wholeRowsAdvice = ", or import whole rows with --key-template"
+)
 
 // errNoColumn is the error for a selected column that the table lacks.
 var errNoColumn = errors.New("no column")
@@ -47,18 +50,20 @@ func (t *Table) selectNamed() error {
 // selectUnnamed finds the columns in the first rows of a table without a header.
 func (t *Table) selectUnnamed(rows []sampleRow) error {
 	filled := 0
+	widest := 0
 	hasPair := false
 	for _, r := range rows {
 		filled = max(filled, r.filled)
+		widest = max(widest, len(r.ends))
 		hasPair = hasPair || r.columns <= 2
 	}
-	if hasPair && t.layout.KeyColumn+t.layout.ValueColumn == "" {
-		return nil // Any wider row is rejected.
+	switch {
+	case t.layout.selectsPair(): // A row needs no further fields.
+		return t.selectPair(make([]string, widest), 0)
+	case hasPair && t.layout.KeyColumn+t.layout.ValueColumn == "": // Any wider row is rejected.
+		return nil
 	}
-	if err := t.selectPair(make([]string, len(rows[0].ends)), filled); err != nil {
-		return Doubtf("%v: %w", &rows[0].row, err)
-	}
-	return nil
+	return t.selectPair(make([]string, len(rows[0].ends)), filled)
 }
 
 // selectPair finds the key and the value among names. Those after the first filled are columns only if they are selected.
@@ -74,7 +79,7 @@ func (t *Table) selectPair(names []string, filled int) error {
 	case needed != 2 && (keyErr != nil || valueErr != nil):
 		wholeRows := ""
 		if slices.ContainsFunc(names, isWord) {
-			wholeRows = ", or import whole rows with --key-template"
+			wholeRows = wholeRowsAdvice
 		}
 		return fmt.Errorf("found %d columns; select two with --key-column and --value-column%s", needed, wholeRows)
 	case keyErr != nil && valueErr != nil:
@@ -82,7 +87,7 @@ func (t *Table) selectPair(names []string, filled int) error {
 		value = 1
 	case valueErr != nil:
 		value = 1 - key
-	case keyErr != nil && value == 0 && t.layout.ValueColumn == "" && !keyName.MatchString(names[1]):
+	case keyErr != nil && value == 0 && t.layout.ValueColumn == "":
 		return errors.New("the first column is named value, but may have the keys; import with --key-column 1 or --key-column 2")
 	case keyErr != nil, needed == 2 && key == value && t.layout.KeyColumn == "":
 		key = 1 - value
@@ -91,17 +96,6 @@ func (t *Table) selectPair(names []string, filled int) error {
 	}
 	t.columns = columns{needed: needed, written: len(names), key: key, value: value}
 	return nil
-}
-
-// hasOwnKeys reports whether the file says which column has the keys, so that a repeated key is meant as an update.
-func (t *Table) hasOwnKeys() bool {
-	switch {
-	case t.template != nil:
-		return false
-	case t.columns.key < len(t.header.names):
-		return strings.EqualFold(t.header.names[t.columns.key], "key")
-	}
-	return t.header.line == 0 && t.layout.KeyColumn+t.layout.ValueColumn == ""
 }
 
 // columnAdvice ends the error about a column that the header lacks.

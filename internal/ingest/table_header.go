@@ -13,17 +13,16 @@ import (
 //     the first row that has a delimiter.
 //   - Rows above it are skipped only if they cannot be records of the table.
 //   - A later row that equals the header is skipped, as in joined files.
-//   - Any other row that looks like a header is a doubt. Layout.HeaderLine and Layout.NoHeader settle it.
+//   - If no row has those names, table_headerless.go decides whether the first is data.
 
 // headerSearchRows is how far a header with selected names is looked for.
 const headerSearchRows = 1000
 
 // header is the row that names the columns. Its zero value stands for a table without one.
 type header struct {
-	line      int64
-	names     []string // up to the last that is not empty
-	selected  []string // the names that make a later row look like a header, or nil
-	hasSpaced bool
+	line     int64
+	names    []string // up to the last that is not empty
+	selected []string // the names that make a later row look like a header, or nil
 }
 
 // detect resolves the layout from the first rows, and consumes the header.
@@ -32,7 +31,7 @@ func (t *Table) detect() error {
 		return err
 	}
 	t.literalQuotes = t.dialect.Quotes == QuotesLiteral
-	t.trimSpaces = t.dialect.TrimSpaces
+	t.trimSpaces = t.layout.TrimSpaces
 	t.detectLineEnds()
 	if t.readDeclaration() {
 		t.layout.Delimiter = t.delimiter
@@ -144,11 +143,11 @@ func (t *Table) useNamedHeader(rows []sampleRow) error {
 	case record >= 0 && t.layout.Header:
 		return titleDoubt(&rows[record].row, &named.row)
 	case record >= 0:
-		return Doubtf("%v looks like a header, but %v may be data; import with --header-line %d to skip the lines above the "+
-			"header, or with --header=false if all are data", &named.row, &rows[record].row, named.line)
+		return Doubtf("%v looks like a header, but %v may be data; import with %v to skip the lines above the header, "+
+			"or with %v if all are data", &named.row, &rows[record].row, headerAt(named.line), Layout{NoHeader: true})
 	case above != nil:
-		return Doubtf("the rows from %v may be data above the header; import with --header-line %d to skip them, or split the file there",
-			&above.row, named.line)
+		return Doubtf("the rows from %v may be data above the header; import with %v to skip them, or split the file there",
+			&above.row, headerAt(named.line))
 	case len(wanted) > 0 && !t.layout.Header && !slices.ContainsFunc(wanted, isWord):
 		return Doubtf("%v may be data; import with --header if it is the header; %s", &named.row, numberAdvice)
 	}
@@ -186,10 +185,10 @@ func (t *Table) useFirstRow() error {
 	}
 	at := max(0, slices.IndexFunc(rows, func(r sampleRow) bool { return r.columns > 1 || r.err != nil }))
 	first := &rows[at]
-	isEvident := first.isApart || at > 0 && rows[at-1].isComment || looksLikeHeader(rows[at:])
+	isEvident := first.isApart || at > 0 && rows[at-1].isComment || isAboveDigits(rows[at:])
 	if at > 0 && (countNumbers(first.names()) > 0 || !isEvident) {
-		return Doubtf("%v has no delimiter, and %v may be data; import with --header-line %d if that is the header, "+
-			"or with --header=false if it is data", &rows[at-1].row, &first.row, first.line)
+		return Doubtf("%v has no delimiter, and %v may be data; import with %v if that is the header, "+
+			"or with %v if it is data", &rows[at-1].row, &first.row, headerAt(first.line), Layout{NoHeader: true})
 	}
 	if other := laterHeader(rows[at:]); other != nil && first.err == nil {
 		return titleDoubt(&first.row, &other.row)
@@ -212,14 +211,14 @@ func (t *Table) checkEmpty() error {
 }
 
 func titleDoubt(first, second *row) error {
-	return Doubtf("%v may be a title above the header on %v; import with --header-line %d to skip it, or with --header-line %d "+
-		"if it is the header itself", first, second, second.line, first.line)
+	return Doubtf("%v may be a title above the header on %v; import with %v to skip it, or with %v if it is the header itself",
+		first, second, headerAt(second.line), headerAt(first.line))
 }
 
 // readHeader consumes the input through a header, and selects the columns. advice ends any error.
 func (t *Table) readHeader(r *sampleRow, advice string) error {
 	t.skipThrough(r.line - 1)
-	t.trimSpaces = t.dialect.TrimSpaces || r.isSpaced() && t.delimiter != '\t'
+	t.trimSpaces = t.layout.TrimSpaces || (r.isSpaced() && t.delimiter != '\t')
 	err := t.scan()
 	if err == nil {
 		err = t.selectNamed()
@@ -243,7 +242,7 @@ func (t *Table) readHeader(r *sampleRow, advice string) error {
 	if !slices.ContainsFunc(selected, isWord) {
 		selected = nil
 	}
-	t.header = header{line: t.row.line, names: names[:t.row.filled], selected: selected, hasSpaced: t.row.hasSpaced}
+	t.header = header{line: t.row.line, names: names[:t.row.filled], selected: selected}
 	t.isAssumed = false
 	return nil
 }

@@ -1,6 +1,7 @@
 package ingest_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -20,9 +21,9 @@ func TestTitlesAreSkippedIfTheyCannotBeRecords(t *testing.T) {
 		{"Report,May,\n,,\nid,a,b\n1,2,3", "--key-template '{id}'", `4: 1={"id":"1","a":"2","b":"3"}`},
 		{"Prices,March\n\nsku,price\nP1,5", "--key-column 'sku' --value-column 'price'", "4: P1=5"},
 		{"x,y\nID,name,mail\n1,a,m", "--key-column 'mail' --value-column 'id'", "3: m=1"},
-		{"Price list\nsku,price\nP1,5", "--header", "3: P1=5"},
+		{"Price list\nsku,price\nP1,5\nP2,7", "--header", "3: P1=5 / 4: P2=7"},
 		{"x,y\nid;name\n1;a", "--header-line 2", "3: 1=a"},
-		{"a,\"\nkey,value\nb\"", "", "1: a=\nkey,value\nb"},
+		{"7,\"\nkey,value\nb\"", "", "1: 7=\nkey,value\nb"},
 		{"key,value", "--header=false", "1: key=value"},
 	})
 }
@@ -72,7 +73,6 @@ func TestOneNamedColumnLeavesTheOtherRole(t *testing.T) {
 	checkTables(t, []tableCase{
 		{"key,price\na,1", "--header", "2: a=1"},
 		{"price,key\n1,a", "--header", "2: a=1"},
-		{"value,sku\n1,a", "--header", "2: a=1"},
 		{"key,price\n1,a", "--value-column 'key'", "2: a=1"},
 		{"key,value\n1,a", "--key-column 'value'", "2: a=1"},
 	})
@@ -91,26 +91,43 @@ func TestHeaderMaySpanLines(t *testing.T) {
 	})
 }
 
-func TestLikelyHeaderIsNotStored(t *testing.T) {
+func TestFirstRowIsDataIfItsKeyCannotBeAName(t *testing.T) {
+	t.Parallel()
+	const id = "6ba7b810-9dad-11d1-80b4-00c04fd430C8"
+	checkTables(t, []tableCase{
+		{"7,name\nx,b", "", "1: 7=name / 2: x=b"},
+		{"-1.5,a", "", "1: -1.5=a"},
+		{"7,\n8,b", "", "1: 7= / 2: 8=b"},
+		{id + ",name", "", "1: " + id + "=name"},
+		{"user:ada,a\nuser:bob:x,b", "", "1: user:ada=a / 2: user:bob:x=b"},
+		{"/old/a,x\n\n/b,y", "", "1: /old/a=x / 3: /b=y"},
+		{"Ada,7\nBob,8", "--key-column 2", "1: 7=Ada / 2: 8=Bob"},
+	})
+}
+
+func TestAnyOtherFirstRowIsADoubt(t *testing.T) {
+	t.Parallel()
+	for _, first := range []string{"Welsh", "Canada", "key", "P1", "2026-01-01", "NaN", "km/h", "user:ada", "old"} {
+		checkDoubts(t, []doubtCase{{first + ",x\nold/a,y", "", fmt.Sprintf(`line 1 (%q, "x") may be a header or data`, first), map[string]string{
+			"--header": "2: old/a=y", "--header=false": "1: " + first + "=x / 2: old/a=y",
+		}}})
+	}
+	checkDoubts(t, []doubtCase{
+		{"user:ada,a", "", "line 1", nil},
+		{",price\nP1,5", "", "line 1", map[string]string{"--header": "2: P1=5"}},
+		{"7,Ada\n8,Bob", "--key-column 2", "line 1", nil},
+		{"2026,\nsku,price\nP1,5", "", `line 2 ("sku", "price")`, nil},
+		{"Prices,\nsku,price\nP1,5", "", "--header-line", nil},
+		{"Prices\nsku,price\nP1,5\nP2,7", "", "line 2", map[string]string{"--header": "3: P1=5 / 4: P2=7"}},
+		{"n,id,a\nx,1,y", "", "select two with --key-column and --value-column, or import whole rows with --key-template", nil},
+		{"id,n,a\n1,x,y", "--key-column 1 --value-column 3", "line 1", map[string]string{"--header": "2: 1=y"}},
+	})
+}
+
+func TestTitleIsNotTakenForTheHeader(t *testing.T) {
 	t.Parallel()
 	const table = "sku,price\nP1,5\nP2,7"
 	checkDoubts(t, []doubtCase{
-		{table, "", `line 1 ("sku", "price") looks like a header`, map[string]string{
-			"--header": "2: P1=5 / 3: P2=7", "--header=false": "1: sku=price / 2: P1=5 / 3: P2=7",
-		}},
-		{"Stadt,Zahl\na,1\nb,2", "", "line 1", map[string]string{"--header": "2: a=1 / 3: b=2"}},
-		{"sku,price 2027\nP1,5\nP2,7", "", "line 1", map[string]string{"--header": "2: P1=5 / 3: P2=7"}},
-		{"Stadt,Zahl\na,1\nb,\nc,3", "", "line 1", map[string]string{"--header": "2: a=1 / 3: b= / 4: c=3"}},
-		{"Stadt,Zahl\na,NA\n" + strings.Repeat("b,2\n", 9), "", "line 1", nil},
-		{"Column1,Column2\n" + strings.Repeat("b,2\n", 9), "", "line 1", nil},
-		{"name,share 2027\na,1.5%\nb,2%", "", "line 1", nil},
-		{"setting,value\ntheme,dark", "", "line 1", map[string]string{"--header": "2: theme=dark"}},
-		{"Report,2024\nid,name\n1,a\n2,b", "", "line 2", map[string]string{"--header-line 2": "3: 1=a / 4: 2=b"}},
-		{"Prices\n" + table, "", "line 2", map[string]string{"--header-line 2": "3: P1=5 / 4: P2=7"}},
-		{",price\nP1,5", "", "line 1", map[string]string{"--header-line 1": "2: P1=5"}},
-		{"a,\nb,2", "", "line 1", map[string]string{"--header=false": "1: a= / 2: b=2"}},
-		{"n,id,a\nx,1,y", "", "line 1", nil},
-		{"id,n,a\n1,x,y", "--key-column 1 --value-column 3", "line 1", map[string]string{"--header": "2: 1=y"}},
 		{"Price list,March\n\n" + table, "--header", "line 3", map[string]string{"--header-line 3": "4: P1=5 / 5: P2=7"}},
 		{"Price list,March\n" + table, "--header", "line 2", map[string]string{"--header-line 2": "3: P1=5 / 4: P2=7"}},
 		{"Prices,\n,\n" + table, "--header", "line 3", map[string]string{"--header-line 3": "4: P1=5 / 5: P2=7"}},
@@ -161,14 +178,13 @@ func TestRowsWithNumbersAreNoHeaders(t *testing.T) {
 		{"id,name,people\nID,Idaho,2", "--key-template '{id}' --value-column 2", "2: ID=Idaho"},
 		{"id,state,town\n2,ID,Boise", "--key-template '{id}' --value-column 3", "2: 2=Boise"},
 		{"word,x,y\nword,1.5,-2", "--key-template '{word}' --value-column 2", "2: word=1.5"},
-		{"2026-01-01,\n2026-01-02,5", "", "1: 2026-01-01= / 2: 2026-01-02=5"},
 	})
 }
 
 func TestLateDoubtStopsAfterTheEarlierRecords(t *testing.T) {
 	t.Parallel()
 	const rows = ingest.SampleBytes
-	got, err := ingesttest.Read(selectRows(t, strings.NewReader(strings.Repeat("a,1\n", rows)+"key,value\nb,2\n"), ""))
+	got, err := ingesttest.Read(selectRows(t, strings.NewReader(strings.Repeat("7,1\n", rows)+"key,value\nb,2\n"), ""))
 	if strings.Count(got, "=") != rows || !ingest.IsDoubt(err) || strings.Contains(err.Error(), "--header-line") {
 		t.Errorf("got %d records and %v, want %d and a doubt whose advice does not drop them", strings.Count(got, "="), err, rows)
 	}

@@ -2,12 +2,15 @@ package ingest
 
 import (
 	"bytes"
-	"fmt"
+	"errors"
+	"regexp"
 	"slices"
-	"unicode"
 )
 
-// This file starts a table that has no known header.
+// This file starts a table whose first row does not name the selected columns. That row is data if its key cannot be a
+// column's name. Otherwise the user must say what it is.
+
+var uuid = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 
 // useNoHeader reads a table of which every row is data.
 func (t *Table) useNoHeader() error {
@@ -28,41 +31,54 @@ func (t *Table) useNoHeader() error {
 	if t.dialect.ShortRows && t.isAssumed && !slices.ContainsFunc(rows, func(r sampleRow) bool { return r.columns > 1 }) {
 		return Doubtf("found no delimiter in the first rows, so --short-rows would store each line as a key; name it with --delimiter")
 	}
-	if !t.layout.NoHeader {
-		if err := t.checkAllAreData(rows); err != nil {
-			return err
-		}
+	table := rows[firstOfTable(rows):]
+	err = t.selectUnnamed(table)
+	if unsure := t.possibleHeader(rows); unsure != nil && !errors.Is(err, errNoColumn) {
+		return headerDoubt(unsure, err)
 	}
-	if t.layout.Delimiter == 0 && t.delimiter != '\t' && isSpaced(rows) {
-		return t.spacesDoubt(rows[firstOfTable(rows)].line)
-	}
-	return t.selectUnnamed(rows[firstOfTable(rows):])
-}
-
-// checkAllAreData returns a doubt if one of the first rows of a table without a known header looks like a header or title.
-func (t *Table) checkAllAreData(rows []sampleRow) error {
-	const isData = ", or with --header=false if all rows are data (or start the file with the header key,value)"
-	first := firstOfTable(rows)
-	for i := first; i < len(rows); i++ {
-		isBelowTitle := i == first+1 && !rows[i].hasDigits() && rows[i].hasKeyName() && standsOut(rows[i:], hasDigits)
-		mayStartTable := i == first || rows[i].isApart || isBelowTitle
-		if !mayStartTable || !looksLikeHeader(rows[i:]) {
-			continue
-		}
-		flags := "--header"
-		if i > 0 {
-			flags = fmt.Sprint("--header-line ", rows[i].line)
-		}
-		if rows[i].filled > 2 && t.layout.KeyColumn == "" {
-			flags += " --key-template"
-		}
-		return Doubtf("%v looks like a header; import with %s if it is%s", &rows[i].row, flags, isData)
-	}
-	for _, r := range rows[:first] {
-		isRejected := r.columns < 2 || r.err != nil
-		if !isRejected && bytes.ContainsFunc(r.text, unicode.IsLetter) {
-			return Doubtf("%v may be a title or header; import with --header-line %d to start below it%s", &r.row, r.line, isData)
-		}
+	if err != nil {
+		return Doubtf("%v: %w", &table[0].row, err)
 	}
 	return nil
+}
+
+// possibleHeader returns the first row that would be stored, if its key could be a column's name. Otherwise it returns nil.
+// A number alone may be a title such as a year, so then the next row is tested too.
+func (t *Table) possibleHeader(rows []sampleRow) *row {
+	if t.layout.NoHeader {
+		return nil
+	}
+	rows = slices.DeleteFunc(slices.Clone(rows), func(r sampleRow) bool { return r.err != nil || (r.columns < 2 && !t.dialect.ShortRows) })
+	for i, r := range rows {
+		key := r.name(t.columns.key)
+		switch {
+		case number.Match(key) && r.mayBeTitle():
+			continue
+		case number.Match(key), uuid.Match(key):
+			return nil
+		case i+1 < len(rows) && !r.isComment && sharesPrefix(key, rows[i+1].name(t.columns.key)):
+			return nil
+		}
+		return &r.row
+	}
+	return nil
+}
+
+// sharesPrefix reports whether two keys are equal up to and including the first colon or slash.
+func sharesPrefix(key, next []byte) bool {
+	end := bytes.IndexAny(key, ":/")
+	return end >= 0 && bytes.HasPrefix(next, key[:end+1])
+}
+
+// headerDoubt asks whether a row is the header. columnsErr is set if the columns must be selected in either case.
+func headerDoubt(r *row, columnsErr error) error {
+	more := ""
+	switch {
+	case columnsErr != nil:
+		more = "; also " + columnsErr.Error() + wholeRowsAdvice
+	case r.mayBeTitle():
+		more = "; if it is a title, name the header's line with import's --header-line"
+	}
+	return Doubtf("%v may be a header or data; import with %v if it is the header, or with %v if it is data%s",
+		r, Layout{Header: true}, Layout{NoHeader: true}, more)
 }

@@ -3,7 +3,6 @@ package ingest
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -51,15 +50,14 @@ func (t *Table) checkForHeader(startsFile bool) error {
 	if !mayBeHeader || t.layout.HeaderLine > 0 {
 		return nil
 	}
-	ifData := "--header=false"
+	ifData := Layout{NoHeader: true}
 	if h.line > 0 {
-		ifData = fmt.Sprint("--header-line ", h.line)
+		ifData = headerAt(h.line)
 	}
-	ifHeader := ""
-	if t.records < SampleRows { // Otherwise that flag would drop too much.
-		ifHeader = fmt.Sprintf("import with --header-line %d if it is the header, ", r.line)
+	if t.records >= SampleRows { // Starting at this row would drop too much.
+		return Doubtf("%v looks like a header; %s, or import with %v if it is data", r, split, ifData)
 	}
-	return Doubtf("%v looks like a header; %s%s, or import with %s if it is data", r, ifHeader, split, ifData)
+	return Doubtf("%v looks like a header; import with %v if it is the header, %s, or import with %v if it is data", r, headerAt(r.line), split, ifData)
 }
 
 // isNotRule reports whether a character cannot be in the line below a header, as in Markdown.

@@ -145,11 +145,11 @@ func (t *Table) chooseDelimiter(candidates []byte) (reading, error) {
 	if len(best) == 1 {
 		return best[0], nil
 	}
-	var options []string
+	args := []any{best[0].rows[0].line}
 	for _, r := range best {
-		options = append(options, "--delimiter "+delimiterFlag(r.delimiter, isSpaced(r.rows)))
+		args = append(args, Layout{Delimiter: r.delimiter, TrimSpaces: isSpaced(r.rows)})
 	}
-	return reading{}, Doubtf("the rows from line %d fit several delimiters; import with %s", best[0].rows[0].line, strings.Join(options, " or "))
+	return reading{}, Doubtf("the rows from line %d fit several delimiters; import with %v"+strings.Repeat(" or %v", len(best)-1), args...)
 }
 
 // score is the number of rows that the delimiter splits, or math.MaxInt if they form a table. Titles may precede it unless
@@ -195,16 +195,4 @@ func (r reading) isLedByTabs() bool {
 func isSpaced(rows []sampleRow) bool {
 	return slices.ContainsFunc(rows, func(r sampleRow) bool { return r.hasSpaced }) &&
 		!slices.ContainsFunc(rows, func(r sampleRow) bool { return r.hasUnspaced })
-}
-
-// delimiterFlag returns the value of --delimiter for a shell. A space after the delimiter makes spaces around fields padding.
-func delimiterFlag(delimiter byte, isSpaced bool) string {
-	text := string(delimiter)
-	if delimiter == '\t' {
-		text = "tab"
-	}
-	if isSpaced {
-		text += " "
-	}
-	return "'" + text + "'"
 }

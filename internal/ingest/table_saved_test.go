@@ -50,6 +50,9 @@ func (s *savedTable) draw() (flags string, want []string) {
 		s.writeRow(strings.Split(header, ",")...)
 		flags = s.pick("", "--header", "--key-column 1", "--value-column 'price'")
 	}
+	if header == "" {
+		flags = "--header=false"
+	}
 	if flags == "--key-column 1" {
 		flags += " --header"
 	}

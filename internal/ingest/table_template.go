@@ -92,26 +92,22 @@ func findPlaceholder(names []string, wanted string) (int, error) {
 	return at, nil
 }
 
-// nextRecord reads a row for a Selection.
-func (t *Table) nextRecord(r *Record) error {
-	row, err := t.Next()
-	if err != nil || t.template == nil {
-		return r.set(row, err)
-	}
-	r.Line = row.Line
-	r.Key, err = t.template.Expand(r.Key, func(key []byte, placeholder int) ([]byte, error) {
-		return rawjson.AppendEscaped(key, t.row.field(t.columns.placeholders[placeholder])), nil
+// expandRecord sets t.record from the current row and the template.
+func (t *Table) expandRecord() (err error) {
+	appendText := func(key, text []byte) []byte { return append(key, text...) }
+	t.key, err = t.template.Expand(Reuse(t.key), appendText, func(key []byte, placeholder int) ([]byte, error) {
+		return append(key, t.row.field(t.columns.placeholders[placeholder])...), nil
 	})
-	switch {
-	case err != nil:
-	case t.columns.value == wholeRow:
-		r.IsJSON = true
-		err = t.encodeRow()
-		r.Value = rawjson.AppendEscaped(r.Value, t.object)
-	default:
-		r.Value = rawjson.AppendEscaped(r.Value, t.row.field(t.columns.value))
+	if err != nil {
+		return err
 	}
-	return BadLine(err)
+	if t.columns.value != wholeRow {
+		t.record = Row{t.row.line, t.key, t.row.field(t.columns.value)}
+		return nil
+	}
+	err = t.encodeRow()
+	t.record = Row{t.row.line, t.key, t.object}
+	return err
 }
 
 // encodeRow sets t.object to the current row as a JSON object of strings. It omits empty fields that have no name, which

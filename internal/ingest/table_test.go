@@ -27,7 +27,6 @@ func selectRows(t *testing.T, input io.Reader, flags string) *ingest.Selection {
 	var layout ingest.Layout
 	var dialect ingest.Dialect
 	var key *ingest.Template
-	lastWins := false
 	for _, flag := range flagPattern.FindAllStringSubmatch(flags, -1) {
 		switch value := flag[2] + flag[3]; flag[1] {
 		case "header":
@@ -44,7 +43,8 @@ func selectRows(t *testing.T, input io.Reader, flags string) *ingest.Selection {
 			key = ingesttest.Template(t, value)
 		case "delimiter":
 			layout.Delimiter = strings.Replace(value, "tab", "\t", 1)[0]
-			dialect.TrimSpaces = strings.HasSuffix(value, " ")
+			layout.TrimSpaces = strings.HasSuffix(value, " ")
+			layout.KeepSpaces = !layout.TrimSpaces
 		case "literal-quotes":
 			dialect.Quotes = ingest.QuotesLiteral
 		case "literal-quotes=false":
@@ -52,16 +52,12 @@ func selectRows(t *testing.T, input io.Reader, flags string) *ingest.Selection {
 		case "short-rows":
 			dialect.ShortRows = true
 		case "last-wins":
-			lastWins = true
+			layout.LastWins = true
 		default:
 			t.Fatalf("unknown flag %s", flag[0])
 		}
 	}
-	s := ingest.SelectRows(input, layout, dialect, key)
-	if !lastWins {
-		s.RefuseRepeats()
-	}
-	return s
+	return ingest.SelectRows(input, layout, dialect, key)
 }
 
 // describe returns what a Selection gives, in the form of tableCase.want.
@@ -125,12 +121,12 @@ func checkDoubts(t *testing.T, cases []doubtCase) {
 func TestQuoteInsideAnUnquotedFieldIsLiteral(t *testing.T) {
 	t.Parallel()
 	checkTables(t, []tableCase{
-		{"a1,3\" pipe\nb\"2,say \"\"hi\"\"\nc3,\"x,y\"", "", `1: a1=3" pipe / 2: b"2=say ""hi"" / 3: c3=x,y`},
+		{"a1,3\" pipe\nb\"2,say \"\"hi\"\"\nc3,\"x,y\"", "--header=false", `1: a1=3" pipe / 2: b"2=say ""hi"" / 3: c3=x,y`},
 		{"id|size \"\n1|3\"", "--key-template '{id}'", `2: 1={"id":"1","size \"":"3\""}`},
-		{"a1\t \"x\" y", "", `1: a1= "x" y`},
-		{"a|3\" pipe, red\nb|x\nc|y", "", `1: a=3" pipe, red / 2: b=x / 3: c=y`},
+		{"a1\t \"x\" y", "--header=false --delimiter 'tab'", `1: a1= "x" y`},
+		{"a|3\" pipe, red\nb|x\nc|y", "--header=false", `1: a=3" pipe, red / 2: b=x / 3: c=y`},
 		{"Pipes 3\"\nid,a\n1,2", "--key-template '{id}'", `3: 1={"id":"1","a":"2"}`},
-		{"a\t1,5\nb\t2,5\"", "", `1: a=1,5 / 2: b=2,5"`},
+		{"a\t1,5\nb\t2,5\"", "--header=false", `1: a=1,5 / 2: b=2,5"`},
 	})
 }
 
@@ -138,12 +134,12 @@ func TestLiteralQuotes(t *testing.T) {
 	t.Parallel()
 	const advice = "; if quotes are ordinary characters in this file, import with --literal-quotes"
 	checkTables(t, []tableCase{
-		{"a1,\"x\ny\"", "", "1: a1=x\ny"},
-		{"a1\t\"x\ny\"\nb2\t2", "", "1: a1=x\ny / 3: b2=2"},
-		{"a0\t0\na1\t\"Blue\" again\nb2\t\"open", "", "1: a0=0 / 2! unexpected text after a closing quote" + advice + " / 3! missing closing quote" + advice},
-		{"a1,1\n\"b2,2\nc3,3\"", "", "1: a1=1 / 2! expected 2 columns, found 1; if the missing fields are empty, import with --short-rows" + advice},
-		{"\"a;1\n\"b;\"\"", "--delimiter ';' --literal-quotes", `1: "a=1 / 2: "b=""`},
-		{"\"a1\t1\n\"b2\t2", "--literal-quotes", `1: "a1=1 / 2: "b2=2`},
+		{"a1,\"x\ny\"", "--header=false", "1: a1=x\ny"},
+		{"a1\t\"x\ny\"\nb2\t2", "--header=false", "1: a1=x\ny / 3: b2=2"},
+		{"a0\t0\na1\t\"Blue\" again\nb2\t\"open", "--header=false", "1: a0=0 / 2! unexpected text after a closing quote" + advice + " / 3! missing closing quote" + advice},
+		{"a1,1\n\"b2,2\nc3,3\"", "--header=false", "1: a1=1 / 2! expected 2 columns, found 1; if the missing fields are empty, import with --short-rows" + advice},
+		{"\"a;1\n\"b;\"\"", "--header=false --delimiter ';' --literal-quotes", `1: "a=1 / 2: "b=""`},
+		{"\"a1\t1\n\"b2\t2", "--header=false --literal-quotes", `1: "a1=1 / 2: "b2=2`},
 		{"\"Title\n\"size\tid\n\"3\t1", "--key-template '{id}' --literal-quotes", `3: 1={"\"size":"\"3","id":"1"}`},
 	})
 }
@@ -151,11 +147,11 @@ func TestLiteralQuotes(t *testing.T) {
 func TestQuoteInTSVDoesNotSwallowRows(t *testing.T) {
 	t.Parallel()
 	checkDoubts(t, []doubtCase{
-		{"z\t0\na\t\"Half open\nb\tPlain\nc\tMix 12\"\n", "", "a quote on line 2 joins the lines up to 4", map[string]string{
+		{"z\t0\na\t\"Half open\nb\tPlain\nc\tMix 12\"\n", "--header=false", "a quote on line 2 joins the lines up to 4", map[string]string{
 			"--literal-quotes":       `1: z=0 / 2: a="Half open / 3: b=Plain / 4: c=Mix 12"`,
 			"--literal-quotes=false": "1: z=0 / 2: a=Half open\nb\tPlain\nc\tMix 12",
 		}},
-		{"a1\t\"open\nb\"\n", "--short-rows", "line 1", map[string]string{"--literal-quotes": `1: a1="open / 2: b"=`}},
+		{"a1\t\"open\nb\"\n", "--header=false --short-rows", "line 1", map[string]string{"--literal-quotes": `1: a1="open / 2: b"=`}},
 	})
 }
 
@@ -164,15 +160,14 @@ func TestSpacesAfterDelimiters(t *testing.T) {
 	checkTables(t, []tableCase{
 		{"\"id\", \"town\"\n\"1\", \"Ashby, Kent\"", "--key-template '{id}'", `2: 1={"id":"1","town":"Ashby, Kent"}`},
 		{"key | value\na   | 1\nb   | \" 2\" ", "", "2: a=1 / 3: b= 2"},
-		{"key,value\na, 1", "", "2: a= 1"},
-		{"a1, 1\nb2,2", "", "1: a1= 1 / 2: b2=2"},
+		{"key,value\na, \nb,x y", "", "2: a= / 3: b=x y"},
 	})
 	checkDoubts(t, []doubtCase{
-		{"a1, 1\nb2, 2", "", "line 1 has a space after a delimiter", map[string]string{
+		{"a1, 1\nb2, 2", "--header=false", "line 1 has a space after a delimiter", map[string]string{
 			"--delimiter ', '": "1: a1=1 / 2: b2=2", "--delimiter ','": "1: a1= 1 / 2: b2= 2",
 		}},
 		{"key,value\na,1\nb, \"y\"", "", "line 3 has spaces around a quoted field", map[string]string{
-			"--delimiter ', '": "2: a=1 / 3: b=y", "--literal-quotes": `2: a=1 / 3: b= "y"`,
+			"--delimiter ', '": "2: a=1 / 3: b=y", "--delimiter ',' --literal-quotes": `2: a=1 / 3: b= "y"`,
 		}},
 		{"id, a,b\n1, x,y", "--key-column 'id' --value-column 'a'", "line 2", map[string]string{
 			"--delimiter ', '": "2: 1=x", "--delimiter ','": "2: 1= x",
@@ -180,17 +175,61 @@ func TestSpacesAfterDelimiters(t *testing.T) {
 	})
 }
 
+// everyLayout reads rows of a number and a word, with each kind of header and flags.
+var everyLayout = []struct{ header, flags string }{
+	{"", ""},
+	{"", "--header=false"},
+	{"", "--key-column 1 --value-column 2"},
+	{"key,value\n", ""},
+	{"key,value\n", "--header"},
+	{"sep=,\nkey,value\n", ""},
+	{"n,word\n", "--header"},
+	{"n,word\n", "--header-line 1"},
+	{"n,word\n", "--key-column 'n' --value-column 'word'"},
+	{"n,word\n", "--key-template '{n}' --value-column 'word'"},
+}
+
+func TestSpacesAndRepeatsAreDoubtsInEveryLayout(t *testing.T) {
+	t.Parallel()
+	for _, layout := range everyLayout {
+		checkDoubts(t, []doubtCase{
+			{layout.header + "1,a\n2, b", layout.flags, "has a space after a delimiter", map[string]string{
+				"--delimiter ', '": "...: 1=a / ...: 2=b", "--delimiter ','": "...: 1=a / ...: 2= b",
+			}},
+			{layout.header + "1,a\n1,b", layout.flags, `would replace an earlier record with the key "1"`, map[string]string{
+				"--last-wins": "...: 1=a / ...: 1=b",
+			}},
+		})
+	}
+	checkDoubts(t, []doubtCase{
+		{"n,word\n1, a", "--key-template '{n}'", "line 2 has a space", map[string]string{"--delimiter ', '": `2: 1={"n":"1","word":"a"}`}},
+		{"n,a,b\n1,x,y\n1,x,z", "--key-template '{n}'", "line 3 would replace", nil},
+		{"key\tvalue\n1\t a", "", "line 2 has a space", map[string]string{"--delimiter 'tab '": "2: 1=a"}},
+	})
+}
+
+func TestFurtherFieldsDoNotMatterIfTheColumnsAreSelected(t *testing.T) {
+	t.Parallel()
+	const numbers = "--header=false --key-column 1 --value-column 2"
+	checkTables(t, []tableCase{
+		{"ci,dog\nbuwch,cow,f\nceffyl,horse", numbers, "1: ci=dog / 2: buwch=cow / 3: ceffyl=horse"},
+		{"buwch,cow,f\nci,dog\ncath", numbers, "1: buwch=cow / 2: ci=dog / 3! expected 2 columns, found 1..."},
+		{"cy,en\nci,dog\nbuwch,cow,f", "--key-column 'en' --value-column 'cy'", "2: dog=ci / 3: cow=buwch"},
+		{"cy,en\nbuwch,cow,f", "--key-template 'cy/{cy}' --value-column 'en'", "2: cy/buwch=cow"},
+	})
+}
+
 func TestRaggedRows(t *testing.T) {
 	t.Parallel()
 	checkTables(t, []tableCase{
 		{"id,a\n1,x,\n2,,,\"\"\n3,x,,y\n4,x, ", "--key-template '{id}'",
-			`2: 1={"id":"1","a":"x"} / 3: 2={"id":"2","a":""} / 4! expected 2 columns, found 4 / 5! expected 2 columns, found 3`},
+			`2: 1={"id":"1","a":"x"} / 3: 2={"id":"2","a":""} / 4! expected 2 columns, found 4; ...--value-column / 5! expected 2 columns, found 3; ...`},
 		{"id,a,b\n1,x", "--key-template '{id}'", "2! expected 3 columns, found 2; if the missing fields are empty, import with --short-rows"},
 		{"a,id,b\nx,1\ny\n,\nx,2,y,z", "--key-template '{id}' --short-rows",
-			`2: 1={"a":"x","id":"1","b":""} / 3! field "id" is empty, but the key needs it / 5! expected 3 columns, found 4`},
+			`2: 1={"a":"x","id":"1","b":""} / 3! field "id" is empty, but the key needs it / 5! expected 3 columns, found 4; ...`},
 		{"key,value\na,1\nb\n\"c\"", "--short-rows", "2: a=1 / 3: b= / 4: c="},
-		{"a 1\nb 2", "--short-rows", "error: found no delimiter..."},
-		{"a1,1\nb2,2,x", "", "1: a1=1 / 2! expected 2 columns, found 3"},
+		{"a 1\nb 2", "--header=false --short-rows", "error: found no delimiter..."},
+		{"a1,1\nb2,2,x", "--header=false", "1: a1=1 / 2! expected 2 columns, found 3; to drop the further fields, import with --key-column 1 --value-column 2"},
 	})
 }
 
@@ -199,8 +238,8 @@ func TestDelimiterAtTheEndOfEachLineIsNoColumn(t *testing.T) {
 	checkTables(t, []tableCase{
 		{"key,value\na,1,", "", "2: a=1"},
 		{"key,value,\na,1,\nb,2", "", "2: a=1 / 3: b=2"},
-		{"a1,1,\nb2,2,", "", "1: a1=1 / 2: b2=2"},
-		{"a1,1,\nb2,2,", "--key-column 2", "1: 1=a1 / 2: 2=b2"},
+		{"a1,1,\nb2,2,", "--header=false", "1: a1=1 / 2: b2=2"},
+		{"a1,1,\nb2,2,", "--header=false --key-column 2", "1: 1=a1 / 2: 2=b2"},
 		{"sku;price;\nP1;5;\nP2;;", "--header", "2: P1=5 / 3: P2="},
 		{"sku|price|\nP1|5|", "--key-column 'price'", "2: 5=P1"},
 	})
@@ -212,24 +251,24 @@ func TestNoColumnIsDroppedUnlessTheValueIsSelected(t *testing.T) {
 		{"key,value,note\na,1,", "", "2: a=1"},
 		{",key,value\n0,a,1\n1,b,2", "", "2: a=1 / 3: b=2"},
 		{"\"\",\"key\",\"value\"\n\"1\",\"a\",1\n\"2\",\"b\",2", "", "2: a=1 / 3: b=2"},
-		{"1,a,m", "--key-column 2 --value-column 3", "1: a=m"},
+		{"1,a,m", "--header=false --key-column 2 --value-column 3", "1: a=m"},
 	})
 	checkDoubts(t, []doubtCase{
 		{"key,value,ttl\na,1,\nb,2,60", "", `line 3 has data in column "ttl"`, map[string]string{"--value-column 2": "2: a=1 / 3: b=2"}},
 		{",key,value\n7,a,1", "", "line 2 has data in column 1", map[string]string{"--value-column 3": "2: a=1"}},
 		{"id,value,unit\n1,5,kg", "--key-column 'id'", `"unit"`, map[string]string{"--value-column 2": "2: 1=5"}},
-		{"a1,1,\nb2,2,x", "", "found 3 columns; select two with --key-column and --value-column", nil},
+		{"a1,1,\nb2,2,x", "--header=false", "found 3 columns; select two with --key-column and --value-column", nil},
 	})
 }
 
 func TestCRIsKeptInQuotesAndMayEndLines(t *testing.T) {
 	t.Parallel()
 	checkTables(t, []tableCase{
-		{"a1,\"x\ry\"\rb2,\"x\ny\r\nz\"\rc3,3\r", "", "1: a1=x\ry / 3: b2=x\ny\r\nz / 6: c3=3"},
+		{"a1,\"x\ry\"\rb2,\"x\ny\r\nz\"\rc3,3\r", "--header=false", "1: a1=x\ry / 3: b2=x\ny\r\nz / 6: c3=3"},
 		{"key;\"va\nlue\"\ra;1\r", "--header", "3: a=1"},
-		{"a1;\"x\ry\"\nb2;2\n", "", "1: a1=x\ry / 2: b2=2"},
-		{"a1,\"x\ry\"", "", "1: a1=x\ry"},
-		{"a1,1\r\r\nb2,2\r\r\n", "", "1: a1=1 / 2: b2=2"},
-		{"a1,x\ry\nb2,2\n", "", "1! carriage return... / 2: b2=2"},
+		{"a1;\"x\ry\"\nb2;2\n", "--header=false", "1: a1=x\ry / 2: b2=2"},
+		{"a1,\"x\ry\"", "--header=false", "1: a1=x\ry"},
+		{"a1,1\r\r\nb2,2\r\r\n", "--header=false", "1: a1=1 / 2: b2=2"},
+		{"a1,x\ry\nb2,2\n", "--header=false", "1! carriage return... / 2: b2=2"},
 	})
 }

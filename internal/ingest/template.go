@@ -5,14 +5,12 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/thunderdb/thunderdb/internal/base/rawjson"
 )
 
 // Template builds the key of a record from its fields.
 type Template struct {
 	names    []string // of the placeholders
-	literals [][]byte // the text before each placeholder and after the last, escaped for JSON
+	literals [][]byte // the text before each placeholder and after the last
 	isColumn bool     // it is the exact name of one field
 }
 
@@ -44,7 +42,7 @@ func ParseTemplate(text string) (*Template, error) {
 				return nil, errors.New("a placeholder is empty; name a field, as in {id}")
 			}
 			t.names = append(t.names, name)
-			t.literals = append(t.literals, rawjson.AppendEscaped(nil, literal))
+			t.literals = append(t.literals, literal)
 			literal = nil
 			rest = after
 		default:
@@ -55,18 +53,20 @@ func ParseTemplate(text string) (*Template, error) {
 	if len(t.names) == 0 {
 		return nil, errors.New("it has no placeholder such as {id}, so all records would get the same key")
 	}
-	t.literals = append(t.literals, rawjson.AppendEscaped(nil, literal))
+	t.literals = append(t.literals, literal)
 	return t, nil
 }
 
 // IsColumn reports whether the template is from Column.
 func (t *Template) IsColumn() bool { return t.isColumn }
 
-// Expand appends a key as the content of a JSON string. appendField appends the field of a placeholder in the same way.
-func (t *Template) Expand(key []byte, appendField func(key []byte, placeholder int) ([]byte, error)) (_ []byte, err error) {
+// Expand appends a key. appendText appends the text around the placeholders, and appendField the field of a placeholder.
+func (t *Template) Expand(
+	key []byte, appendText func(key, text []byte) []byte, appendField func(key []byte, placeholder int) ([]byte, error),
+) (_ []byte, err error) {
 	filled := 0
 	for i := range t.names {
-		key = append(key, t.literals[i]...)
+		key = appendText(key, t.literals[i])
 		before := len(key)
 		if key, err = appendField(key, i); err != nil {
 			return nil, err
@@ -76,7 +76,7 @@ func (t *Template) Expand(key []byte, appendField func(key []byte, placeholder i
 	if filled == 0 {
 		return nil, fmt.Errorf("field %q is empty, but the key needs it", t.names[0])
 	}
-	return append(key, t.literals[len(t.names)]...), nil
+	return appendText(key, t.literals[len(t.names)]), nil
 }
 
 // Names returns the names of the placeholders, which the caller must not change.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/internal/base/rawjson"
@@ -18,7 +19,8 @@ var errNoObject = errors.New("expected a JSON object")
 type objectLines struct {
 	lines    *ingest.Lines
 	fields   Fields
-	isExport bool // the objects are records, whose metadata must not be lost
+	isExport bool            // the objects are records, whose metadata must not be lost
+	repeats  *ingest.Repeats // nil if a record may replace an earlier one
 
 	// The current object. Its memory is reused.
 	compact bytes.Buffer
@@ -41,7 +43,23 @@ func (l *objectLines) next(r *ingest.Record) error {
 		return ingest.Doubtf("record %d keeps its TTL, database and type only if no key is selected; to select fields without those, "+
 			"pass --skip-unsupported", r.Line)
 	}
-	return nil
+	return l.checkRepeat(r)
+}
+
+// checkRepeat returns a doubt if a record has the key of an earlier one, and another value.
+func (l *objectLines) checkRepeat(r *ingest.Record) error {
+	if l.repeats == nil {
+		return nil
+	}
+	key := r.Key
+	if bytes.IndexByte(key, '\\') >= 0 { // JSON can spell a key in several ways.
+		key = rawjson.Unquote(slices.Concat([]byte(`"`), key, []byte(`"`)))
+	}
+	if !l.repeats.Replaces(key, r.Value) {
+		return nil
+	}
+	return ingest.Doubtf("record %d would replace an earlier record with the key %.100q; import with --last-wins to keep only "+
+		"the last of each key, or build a unique key with --key-template", r.Line, key)
 }
 
 // convert fills r from one object. It passes strings on undecoded, so that the node sees any invalid escape.
@@ -86,5 +104,8 @@ type Fields struct {
 func Select(input io.Reader, shape *Shape, fields Fields, c Consent) *ingest.Selection {
 	objects := &objectLines{lines: ingest.NewLines(shape.Lines(input, ingest.MaxRecordBytes), nil, ingest.MaxRecordBytes), fields: fields}
 	objects.isExport = shape.Sample.StartsWithRecord() && !c.SkipUnsupported
+	if !c.LastWins {
+		objects.repeats = ingest.NewRepeats()
+	}
 	return ingest.NewSelection(objects.lines, objects.next)
 }

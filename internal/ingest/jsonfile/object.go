@@ -124,7 +124,7 @@ func (o object) describe() string {
 // appendKey appends the object's key as the content of a JSON string. A number keeps its spelling. Strings stay
 // undecoded, so that the node sees any invalid escape.
 func (o object) appendKey(key []byte, t *ingest.Template) ([]byte, error) {
-	return t.Expand(key, func(key []byte, placeholder int) ([]byte, error) {
+	return t.Expand(key, rawjson.AppendEscaped, func(key []byte, placeholder int) ([]byte, error) {
 		name := t.Names()[placeholder]
 		value, err := o.get(name, !t.IsColumn())
 		switch {

@@ -47,7 +47,12 @@ const doubtPrefix = "doubt: "
 // and the record or the error.
 func parseAll(t testing.TB, s *service.Service, format client.Format, in io.Reader) []string {
 	t.Helper()
-	p, err := NewParser(s, in, Options{Format: format, Warn: func(string) {}})
+	return parseWith(t, s, Options{Format: format}, in)
+}
+
+func parseWith(t testing.TB, s *service.Service, opts Options, in io.Reader) []string {
+	t.Helper()
+	p, err := NewParser(s, in, opts)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,6 +83,7 @@ func TestParsers(t *testing.T) {
 	const text, binary, mark = " text/plain; charset=utf-8", " application/octet-stream", charset.Mark
 	const outside = "want a time after 1970-01-01T00:00:00Z and before the year 10000 in UTC"
 	const short = "expected 2 columns, found 1; if the missing fields are empty, import with --short-rows"
+	const wide = "expected 2 columns, found 3; to drop the further fields, import with --key-column 1 --value-column 2"
 	long := strings.Repeat("v", 300<<10)
 	for name, test := range map[string]struct {
 		format client.Format
@@ -120,8 +126,7 @@ func TestParsers(t *testing.T) {
 		"ndjson from Windows": {client.NDJSON, mark + `{"key":"a","value":"1"}` + "\r\n" + mark + `{"key":"` + mark + `b","value":"2"}` + "\r\n\x1a",
 			[]string{`1: "a" = "1"` + text, `2: "\ufeffb" = "2"` + text}},
 		"csv errors": {client.CSV, "a\na,b,c\n\"a\",\"b\",\"c\"\na\"b,c\n\"a\"b,c\n\"a\"\nok,1\n\"a\nb",
-			[]string{"1: " + short, "2: expected 2 columns, found 3",
-				"3: expected 2 columns, found 3", `4: "a\"b" = "c"` + text, "5: " + ingest.ErrAfterQuote.Error(),
+			[]string{"1: " + short, "2: " + wide, "3: " + wide, `4: "a\"b" = "c"` + text, "5: " + ingest.ErrAfterQuote.Error(),
 				"6: " + short, `7: "ok" = "1"` + text, "8: " + ingest.ErrOpenQuote.Error(), "9: " + short}},
 		"csv too long": {client.CSV, "a," + long + "\nb,2\n\"c\",\"x\n" + strings.Repeat(long+"\"\"\n", 3) + "\"\nd,4\n",
 			[]string{"1: " + ingest.ErrLongLine.Error(), `2: "b" = "2"` + text, "3: " + ingest.ErrOpenQuote.Error(), "4: " + ingest.ErrLongLine.Error(),
@@ -183,7 +188,7 @@ func TestParsers(t *testing.T) {
 				if how == "bytes" && len(test.in) > 10_000 {
 					continue
 				}
-				got := parseAll(t, s, test.format, in)
+				got := parseWith(t, s, Options{Format: test.format, Layout: layoutOf(test.in)}, in)
 				for i := range max(len(got), len(test.want)) {
 					g, w := "nothing", "nothing"
 					if i < len(got) {
@@ -199,6 +204,12 @@ func TestParsers(t *testing.T) {
 			}
 		})
 	}
+}
+
+// layoutOf says that a table has no header, unless it names the column of the values. Keys may repeat.
+func layoutOf(table string) client.CSVLayout {
+	text := strings.ToLower(strings.ReplaceAll(table, "\x00", ""))
+	return client.CSVLayout{NoHeader: !regexp.MustCompile(`\bvalue\b`).MatchString(text), LastWins: true}
 }
 
 // utf16le returns text as Windows saves it as Unicode.
@@ -227,9 +238,29 @@ func TestParserReadError(t *testing.T) {
 	for format, in := range map[client.Format]string{
 		client.Text: "a 1\nb 2", client.CSV: "a,1\nb,2", client.NDJSON: `{"key":"a","value":"1"}` + "\n" + `{"key":"b","value":"2"}`,
 	} {
-		got := parseAll(t, s, format, io.MultiReader(strings.NewReader(in), iotest.ErrReader(io.ErrUnexpectedEOF)))
+		got := parseWith(t, s, Options{Format: format, Layout: layoutOf(in)}, io.MultiReader(strings.NewReader(in), iotest.ErrReader(io.ErrUnexpectedEOF)))
 		if len(got) != 2 || !strings.HasPrefix(got[0], `1: "a"`) || got[1] != "unexpected EOF" {
 			t.Errorf("%s: %q", format, got)
+		}
+	}
+}
+
+func TestKeysOfATableTakeReservedMemory(t *testing.T) {
+	t.Parallel()
+	const rows = 20_000
+	var table strings.Builder
+	for i := range rows {
+		fmt.Fprintf(&table, "%d,a\n", i)
+	}
+	for lastWins, isReserved := range map[bool]bool{false: true, true: false} {
+		reserved := 0
+		opts := Options{Format: client.CSV, Layout: client.CSVLayout{LastWins: lastWins}, Reserve: func(n int) error {
+			reserved += n
+			return nil
+		}}
+		got := parseWith(t, newService(20, 50), opts, strings.NewReader(table.String()))
+		if len(got) != rows || (reserved >= 16*rows) != isReserved {
+			t.Errorf("LastWins %t: got %d records and %d reserved bytes", lastWins, len(got), reserved)
 		}
 	}
 }
@@ -302,7 +333,7 @@ func FuzzCSV(f *testing.F) {
 	f.Add([]byte("\"a,1\nb,\"2\"x\n,\n\"\",\"\n\""))
 	s := newService(1024, 1<<20)
 	f.Fuzz(func(t *testing.T, in []byte) {
-		got := parseAll(t, s, client.CSV, iotest.HalfReader(bytes.NewReader(in)))
+		got := parseWith(t, s, Options{Format: client.CSV, Layout: layoutOf(string(in))}, iotest.HalfReader(bytes.NewReader(in)))
 		if len(got) > 0 && strings.HasPrefix(got[len(got)-1], doubtPrefix) {
 			return // The import has failed, and says why.
 		}
@@ -434,7 +465,7 @@ func BenchmarkParse(b *testing.B) {
 		b.Run(bench.name, func(b *testing.B) {
 			b.ReportAllocs()
 			b.SetBytes(int64(len(bench.line)))
-			p, err := NewParser(s, repeat(strings.Repeat(bench.line, 20)), Options{Format: bench.format, Warn: func(string) {}})
+			p, err := NewParser(s, repeat(strings.Repeat(bench.line, 20)), Options{Format: bench.format})
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -1,0 +1,63 @@
+package httpapi
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/client"
+)
+
+func TestDoubtAboutATableNamesItsChoiceInTheTermsOfTheCaller(t *testing.T) {
+	t.Parallel()
+	const words, spaced, repeated = "Welsh,English\nci,dog\n", "key,value\nci, dog\n", "key,value\nci,hound\nci,dog\n"
+	for _, test := range []struct {
+		table, cause string
+		param, field string
+		layout       client.CSVLayout
+		want         string
+	}{
+		{words, "Welsh", "?header=true", "Header: true", client.CSVLayout{Header: true}, "ci=dog;"},
+		{words, "Welsh", "?header=false", "NoHeader: true", client.CSVLayout{NoHeader: true}, "Welsh=English;ci=dog;"},
+		{spaced, "line 2", "?trim_spaces=true", "TrimSpaces: true", client.CSVLayout{TrimSpaces: true}, "ci=dog;"},
+		{spaced, "line 2", "?trim_spaces=false", "KeepSpaces: true", client.CSVLayout{KeepSpaces: true}, "ci= dog;"},
+		{repeated, "line 3", "?last_wins=true", "LastWins: true", client.CSVLayout{LastWins: true}, "ci=dog;"},
+	} {
+		f := newFake(t)
+		s := f.serve(t, Config{})
+		reply := ask(s, "POST", "/v1/bulk", test.table, "Content-Type: text/csv").Body.String()
+		if !strings.Contains(reply, test.cause) || !strings.Contains(reply, test.param) || storedPairs(f) != "" {
+			t.Errorf("%q: got %s and the keys %q, want a refusal that names %s", test.table, reply, storedPairs(f), test.param)
+		}
+		ask(s, "POST", "/v1/bulk"+test.param, test.table, "Content-Type: text/csv")
+		if got := storedPairs(f); got != test.want {
+			t.Errorf("%q with %s: got %q, want %q", test.table, test.param, got, test.want)
+		}
+
+		f = newFake(t)
+		_, err := importInto(t, f, client.Options{}, client.CSV, test.table)
+		if err == nil || !strings.Contains(err.Error(), test.cause) || !strings.Contains(err.Error(), test.field) || storedPairs(f) != "" {
+			t.Errorf("%q: got %v and the keys %q, want a refusal that names %s", test.table, err, storedPairs(f), test.field)
+		}
+		_, err = importInto(t, f, client.Options{}, client.CSV, test.table, client.WithCSVLayout(test.layout))
+		if got := storedPairs(f); err != nil || got != test.want {
+			t.Errorf("%q with %s: got %q and %v, want %q", test.table, test.field, got, err, test.want)
+		}
+	}
+}
+
+func TestBulkRefusesAHeaderInText(t *testing.T) {
+	t.Parallel()
+	f := newFake(t)
+	w := ask(f.serve(t, Config{}), "POST", "/v1/bulk?header=true", "Welsh English\n", "Content-Type: text/plain")
+	if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "text/csv") || storedPairs(f) != "" {
+		t.Errorf("got %d %s and the keys %q", w.Code, w.Body, storedPairs(f))
+	}
+}
+
+func storedPairs(f *fake) (pairs string) {
+	for _, e := range f.sorted() {
+		pairs += string(e.Key) + "=" + string(e.Value) + ";"
+	}
+	return pairs
+}
