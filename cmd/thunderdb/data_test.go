@@ -80,7 +80,7 @@ func TestNoDataFileLoadsAfterTheFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-n1.code
-	own := writeDataFile(t, "own.tsv", "added\tlate, again\n")
+	own := writeDataFile(t, "own.tsv", "key\tvalue\nadded\tlate, again\n")
 	store = "disk:" + t.TempDir()
 	var advice string
 	for range 2 {

@@ -189,7 +189,7 @@ func cliRows() []*compatRow {
 		newRow("CLI key", smallRow, `cli put $a - --ttl 1h stdin 5 ; cli add $a 2 ; cli get $a ; cli delete $a ; cli get $a => ^exit 3`),
 		newRow("CLI command", smallRow, `cli command MSET $a 1 $b 2 ; cli command DEL $a $b`),
 		newRow("CLI txn", smallRow, `cli txn stdin {"if":[{"key":"$a","exists":true}],"else":[{"op":"put","key":"$b","value":"v"}]} => ^exit 8`),
-		newRow("CLI import", smallRow, `cli import - --format csv stdin '<5/$k#,v#>' ~ ^exit 0 ; MGET <5 $k#>`),
+		newRow("CLI import", smallRow, `cli import - --format csv --header=false stdin '<5/$k#,v#>' ~ ^exit 0 ; MGET <5 $k#>`),
 		newRow("CLI listing", smallRow|anyKeyRow|listingRow, `MSET $a 1 $b 2 ; RPUSH $c x ; cli keys $P --sort ; sorted cli export $P ; cli delete --prefix $P`),
 		newRow("CLI watch", smallRow|anyKeyRow|listingRow, `MSET $a 1 $b 2 ; sorted cli watch $P --initial --limit 2 ~ $P\w+`),
 		newRow("CLI health", smallRow, `cli health ; cli explain $a ~ ^exit 0`),

@@ -110,7 +110,7 @@ func TestNginxImportBackupAndRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, path := range []string{"", "/small"} {
-		out, errs, code := source.try("import", file, "--addr", from+path)
+		out, errs, code := source.try("import", file, "--last-wins", "--addr", from+path)
 		if code != 1 || !strings.HasPrefix(out, "20003 read, 20001 stored, 2 failed") || send("GET", source.key("k0"), "").body != "last" ||
 			!strings.Contains(errs, "line 40002: ") || !strings.Contains(errs, "line 40003: ") {
 			t.Fatalf("import at %q: exit code %d\n%s%s", path, code, out, errs)
