@@ -65,6 +65,7 @@ func TestBulkRefusesOtherKindsOfFiles(t *testing.T) {
 	for _, test := range []struct{ contentType, body, kind string }{
 		{"text/plain", "host: db1\nport: 5432\n", "YAML"},
 		{"text/plain", "# settings\nMOTD=good morning\n", ".env"},
+		{"text/plain", "*2\r\n$3\r\nDEL\r\n$1\r\na\r\n", "redis-cli --pipe"},
 		{"text/plain", "1,Ada Lovelace\n2,Alan Kay\n", "CSV"},
 		{"text/plain", `{"key": "a", "value": "1"}`, "JSON"},
 		{"text/plain", "\x1f\x8b\x08\x00\nstored block\n", "gzip"},

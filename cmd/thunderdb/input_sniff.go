@@ -14,8 +14,12 @@ import (
 
 const aofAdvice = "start redis-server with it and import the running server, or an RDB file from redis-cli --rdb"
 
-// aofStart matches a command, a timestamp, or a line of a manifest.
-var aofStart = regexp.MustCompile(`^((\*|#TS:)\d+\r|file .+ seq \d+ type [bhi]\b)`)
+var (
+	// commandStart matches a command in Redis's protocol.
+	commandStart = regexp.MustCompile(`^\*\d+\r`)
+	// aofStart matches a timestamp, or a line of a manifest.
+	aofStart = regexp.MustCompile(`^(#TS:\d+\r|file .+ seq \d+ type [bhi]\b)`)
+)
 
 // sniff reports whether the input is an RDB file. It returns an error for archives and Redis's other files.
 // It waits only for the first line, because a pipe may be slow.
@@ -27,6 +31,10 @@ func sniff(r *bufio.Reader, name string) (isRDB bool, err error) {
 	}
 	if rdb.IsFile(head) {
 		return true, nil
+	}
+	if commandStart.Match(head) {
+		return false, fmt.Errorf("%s has Redis commands; send them to a node's Redis port with redis-cli --pipe; "+
+			"if it is part of an append-only file (AOF), %s", name, aofAdvice)
 	}
 	if aofStart.Match(head) {
 		return false, fmt.Errorf("%s is part of a Redis append-only file (AOF); %s", name, aofAdvice)

@@ -73,8 +73,8 @@ var kinds = []Kind{
 		loose: regexp.MustCompile(`^<.*>\s*$`),
 	},
 	{
-		Name: "Redis commands", Advice: "pipe it to redis-cli", enough: 2, repeats: true, extensions: []string{".redis"},
-		sure:      regexp.MustCompile(`^(` + redisCommand + ` \S+ |(MULTI|FLUSHALL|FLUSHDB)$)`),
+		Name: "Redis commands", Advice: "send it to a node's Redis port with redis-cli --pipe", enough: 2, repeats: true, extensions: []string{".redis"},
+		sure:      regexp.MustCompile(`^(` + redisCommand + ` \S+ |(MULTI|FLUSHALL|FLUSHDB|[*$]\d+)$)`),
 		plausible: regexp.MustCompile(`^((?i)` + redisCommand + `|APPEND|RENAME|RESTORE|AUTH) .`),
 	},
 	{
