@@ -18,21 +18,25 @@ const wholeRow = -1
 const unnamedMember = `"":`
 
 // selectPlaceholders finds the template's fields and the value in the current row, which is the header.
-func (t *Table) selectPlaceholders() (err error) {
+func (t *Table) selectPlaceholders() error {
 	header := make([]string, len(t.row.ends))
 	for i := range header {
 		header[i] = strings.Trim(string(t.row.field(i)), " \t\u00a0")
 	}
 	names, renamed := distinctNames(header)
+	selectable, err := numberFirsts(header, names, t.wantedNames())
+	if err != nil {
+		return err
+	}
 	placeholders := make([]int, len(t.template.names))
 	for i, name := range t.template.names {
-		if placeholders[i], err = findPlaceholder(names, name); err != nil {
+		if placeholders[i], err = findPlaceholder(selectable, name); err != nil {
 			return err
 		}
 	}
 	valueAt := wholeRow
 	if t.layout.ValueColumn != "" {
-		if valueAt, err = findColumn(names, t.layout.ValueColumn); err != nil {
+		if valueAt, err = findColumn(selectable, t.layout.ValueColumn); err != nil {
 			return err
 		}
 	}
@@ -40,10 +44,7 @@ func (t *Table) selectPlaceholders() (err error) {
 	for i, name := range names {
 		members[i] = fmt.Appendf(nil, `"%s":`, rawjson.AppendEscaped(nil, []byte(name)))
 	}
-	readsDuplicate := func(column int) bool {
-		return column == wholeRow || names[column] != header[column] || slices.Contains(header[column+1:], header[column])
-	}
-	if len(renamed) > 0 && (readsDuplicate(valueAt) || slices.ContainsFunc(placeholders, readsDuplicate)) {
+	if len(renamed) > 0 && valueAt == wholeRow {
 		t.warn("several columns have the same name, so the later ones are read as " + QuoteNames(renamed))
 	}
 	needed := max(t.row.filled, valueAt+1)
@@ -74,6 +75,27 @@ func distinctNames(header []string) (names, renamed []string) {
 		renamed = append(renamed, distinct)
 	}
 	return names, renamed
+}
+
+// numberFirsts returns the distinct names of a header as they are selected. There the first of several equal names has a
+// suffix too, as in note_1, so that no wanted name can mean either.
+func numberFirsts(header, distinct, wanted []string) ([]string, error) {
+	counts := map[string]int{}
+	for _, name := range header {
+		counts[name]++
+	}
+	selectable := slices.Clone(distinct)
+	for i, name := range distinct {
+		if name == "" || counts[name] < 2 {
+			continue
+		}
+		meansIt := func(w string) bool { return w == name || (counts[w] == 0 && strings.EqualFold(w, name)) }
+		if slices.ContainsFunc(wanted, meansIt) {
+			return nil, fmt.Errorf("several columns are named %q; select one as %q or %q", name, name+"_1", name+"_2")
+		}
+		selectable[i] = name + "_1"
+	}
+	return selectable, nil
 }
 
 // findPlaceholder returns the index of the column with a name. Letter case counts only if that name is in the header.
