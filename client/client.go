@@ -45,7 +45,8 @@ type Options struct {
 	// if the owner fails or cannot be reached at its advertised address.
 	RouteToOwner bool
 	// DB selects a database, 0 to 15, for the methods on single keys, listings, DeleteRange, Txn and Watch,
-	// and for imported records that name none. Unless it is 0, Batch and the exports fail with [ErrBadRequest].
+	// and for imported records that name none. Unless it is 0, Batch and the exports fail with [ErrBadRequest],
+	// and so does Import at a record that names another database.
 	DB int
 }
 

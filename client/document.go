@@ -61,7 +61,7 @@ type BulkLine struct {
 	Line     int64     `json:"line,omitempty"` // counts from 1
 	Error    string    `json:"error,omitempty"`
 	Until    time.Time `json:"until,omitzero"`    // set if the write's outcome is unknown; see [Problem.Until]
-	Warning  string    `json:"warning,omitempty"` // a remark about the request
+	Warning  string    `json:"warning,omitempty"` // a remark from a node of 0.14.0; later ones fail instead
 	Done     bool      `json:"done,omitempty"`
 	// TooLarge is set if the record was rejected for exceeding the node's value limit.
 	TooLarge bool `json:"too_large,omitempty"`

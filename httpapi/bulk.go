@@ -62,8 +62,8 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	}
 	id := r.URL.Query().Get("import")
 	parser, err := records.NewParser(s.service, in, records.Options{
-		Format: client.Format(r.Header.Get("Content-Type")), Reserve: s.reserver(r, &kept), Warn: answer.warn,
-		Layout: layout, DB: db, ID: id, DryRun: answer.dry,
+		Format: client.Format(r.Header.Get("Content-Type")), Reserve: s.reserver(r, &kept),
+		Layout: layout, DB: db, OnlyDB: r.URL.Query().Has("db"), ID: id, DryRun: answer.dry,
 		CheckKind: !verbatim && id == "", // a request with an ID may start in the middle of a file
 	})
 	if err != nil {
@@ -124,7 +124,7 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 		return answer.endRefused(s.problem(r, asFailure(err)))
 	}
 	if err == nil {
-		err = digest.check(r, answer.warn)
+		err = digest.check(r)
 	}
 	return answer.end(line, err)
 }

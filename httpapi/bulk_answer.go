@@ -55,11 +55,6 @@ func (a *bulkAnswer) report(f node.Failure) {
 	a.out.addError(encodeLine(line))
 }
 
-// warn sends a warning. Its counts are 0.
-func (a *bulkAnswer) warn(message string) {
-	a.out.addWarning(encodeLine(client.BulkLine{Warning: shorten.Text(message)}))
-}
-
 // reportProgress sends the counts every progressInterval until ctx is done.
 func (a *bulkAnswer) reportProgress(ctx context.Context) {
 	for range sleep.Ticks(ctx, progressInterval) {

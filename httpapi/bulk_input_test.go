@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -131,6 +132,25 @@ func importInto(t *testing.T, f *fake, options client.Options, format client.For
 	}
 	defer c.Close()
 	return c.Import(t.Context(), format, strings.NewReader(input), nil, opts...)
+}
+
+func TestImportStopsAtARecordOfAnotherDatabase(t *testing.T) {
+	t.Parallel()
+	const plain, other = `{"key":"a","value":"1"}` + "\n", `{"key":"b","db":3,"value":"2"}` + "\n"
+	for input, keys := range map[string]int{plain + other: 0, strings.Repeat(plain, 10_000) + other: 1} {
+		for _, query := range []string{"?db=0", "?db=5"} {
+			f := newFake(t)
+			reply := ask(f.serve(t, Config{}), "POST", "/v1/bulk"+query, input, "Content-Type: application/x-ndjson").Body.String()
+			if !strings.Contains(reply, "belongs to database 3") || strings.Contains(reply, `"done"`) || len(f.sorted()) != keys {
+				t.Errorf("%s: got %s and the keys %q, want a refusal and %d keys", query, reply, storedPairs(f), keys)
+			}
+		}
+		f := newFake(t)
+		_, err := importInto(t, f, client.Options{DB: 5}, client.NDJSON, input)
+		if !errors.Is(err, client.ErrBadRequest) || len(f.sorted()) != keys {
+			t.Errorf("client: got %v and the keys %q, want a refusal and %d keys", err, storedPairs(f), keys)
+		}
+	}
 }
 
 func TestBulkStoresOtherValuesAsJSON(t *testing.T) {

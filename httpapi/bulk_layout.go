@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"mime"
 	"net/http"
 
@@ -29,6 +30,9 @@ func parseTableLayout(r *http.Request) (layout client.CSVLayout, err error) {
 
 // doubtProblem returns the error for input that may be misread, in the terms of this API.
 func doubtProblem(doubt error) error {
+	if _, ok := errors.AsType[*ingest.DatabaseError](doubt); ok {
+		return invalid("%v", doubt)
+	}
 	if reworded := ingest.Reword(doubt, layoutParam); reworded != nil {
 		return invalid("%v", reworded)
 	}

@@ -72,13 +72,6 @@ func (o *outbox) addError(line []byte) {
 	}
 }
 
-// addWarning queues a line without waiting. An import has only a few warnings.
-func (o *outbox) addWarning(line []byte) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.push(line)
-}
-
 // addProgress queues a line without waiting, unless it would be stale by the time it is sent.
 func (o *outbox) addProgress(line []byte) {
 	o.mu.Lock()

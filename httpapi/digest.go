@@ -48,13 +48,13 @@ func (d *streamDigest) wrap(r *http.Request) io.Reader {
 	return io.TeeReader(r.Body, d.sum)
 }
 
-func (d *streamDigest) check(r *http.Request, warn func(string)) error {
+func (d *streamDigest) check(r *http.Request) error {
 	digests := r.Trailer[requestMD5]
 	if d.sum != nil {
 		return matchDigests(digests, d.sum.Sum(nil), "any records that were stored may be damaged, so import them again")
 	}
 	if len(digests) > 0 {
-		warn("the trailer Content-MD5 was not verified; declare it in the header Trailer")
+		return invalid("the trailer Content-MD5 was not verified, although the records were stored; declare it in the header Trailer")
 	}
 	return nil
 }

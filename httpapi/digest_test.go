@@ -117,7 +117,7 @@ func TestBulkLoadReportsItsTrailerDigest(t *testing.T) {
 	}{
 		{md5Of(body), true, true, ""},
 		{md5Of("other"), true, false, "does not match the body"},
-		{md5Of("other"), false, true, "was not verified"},
+		{md5Of("other"), false, false, "was not verified"},
 	} {
 		_, reply, _ := sendWithTrailer(t, "POST /v1/bulk", body, c.trailer, c.declared)
 		if strings.Contains(reply, `"done":true`) != c.done || !strings.Contains(reply, c.want) || c.want == "" && strings.Contains(reply, "MD5") {

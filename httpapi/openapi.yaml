@@ -290,7 +290,7 @@ paths:
       operationId: loadRecords
       tags: [many keys]
       summary: Import a stream of records
-      description: db applies to the records that name no database.
+      description: db applies to the records that name no database. With it, the import stops at a record that names another.
       parameters:
         - $ref: "#/components/parameters/db"
         - $ref: "#/components/parameters/w"
@@ -341,7 +341,7 @@ paths:
       responses:
         "200":
           description: |
-            One object per line: progress, warnings, rejected records, and finally the totals with
+            One object per line: progress, rejected records, and finally the totals with
             `done`. If that line is missing, the import is incomplete; run it again.
             If the token stops allowing the import, or a later line is ambiguous, it ends with the final counts and a line with `problem`.
           content:
@@ -1030,7 +1030,7 @@ components:
         error: {type: string}
         until: {type: string, format: date-time, description: "The write may still be applied until this time"}
         too_large: {const: true, description: The record exceeds the node's value limit}
-        warning: {type: string, description: "A remark about the request"}
+        warning: {type: string, description: "A remark from a node of 0.14.0; later ones fail instead"}
         done: {const: true, description: These are the totals}
     BatchOp:
       type: object

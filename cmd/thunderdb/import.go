@@ -84,7 +84,7 @@ The exit code is 1 if any was rejected.`,
 	cmd.Flags().BoolVar(&i.lastWins, "last-wins", false, "let a record replace an earlier one that got the same key, instead of failing")
 	finish := cmd.Flags().Bool("finish", false, "end an interrupted --follow without its source: restore the TTLs, and change no value")
 	scopeEnv(cmd, "dry-run", "follow", "verify", "skip-unsupported", "allow-incomplete", "start-over", "finish", "key-template", "records", "literal-quotes", "short-rows", "last-wins")
-	inAllDatabases(cmd, "database for the records that name none, 0 to 15")
+	inAllDatabases(cmd, "database to import into, 0 to 15; a record that names another is an error")
 	refuseEmpty(cmd, "use database 0 for the records that name none", dbFlag)
 	refuseEmpty(cmd, "take the keys and values from their default places", "key-column", "value-column", "key-template", "records")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -178,11 +178,15 @@ func (i *importer) source(name, format string, tls tlsconn.CertFiles, stdin io.R
 	}
 	selected.consent = i.consent(nil).Consent
 	return func(ctx context.Context) error {
-		in, err := openInput(name, format, selected, stdin)
+		open := func() (*input, error) { return openInput(name, format, selected, stdin) }
+		in, err := open()
 		if err != nil {
 			return err
 		}
 		if err := i.layout.checkDialect(in, namedFormat); err != nil {
+			return errors.Join(err, in.Close())
+		}
+		if err := i.keepToDatabase(ctx, in, open); err != nil {
 			return errors.Join(err, in.Close())
 		}
 		if in.format == formatRDB {

@@ -55,14 +55,10 @@ func parseRedisSource(url string, files tlsconn.CertFiles) (*migrate.Redis, erro
 	return source, nil
 }
 
-// keepDatabases refuses --db, and says that THUNDERDB_DB does not apply, for a source in which every key has a database.
+// keepDatabases refuses --db and THUNDERDB_DB for a source in which every key has a database.
 func (i *importer) keepDatabases() error {
-	const reason = "the keys of a Redis server or snapshot keep their databases"
-	switch {
-	case originOf(i.cmd.Flag(dbFlag)) == fromCommandLine:
-		return usageError{errors.New(reason + "; remove --db")}
-	case databaseOf(i.cmd) != 0:
-		i.cmd.PrintErrln("ignoring THUNDERDB_DB, because", reason)
+	if _, isSelected := selectedDatabase(i.cmd); isSelected {
+		return usageError{fmt.Errorf("the keys of a Redis server or snapshot keep their databases; remove %s", databaseSetting(i.cmd))}
 	}
 	return nil
 }

@@ -27,8 +27,6 @@ func (r *importReport) show(l client.BulkLine) {
 	switch {
 	case l.Line > 0:
 		r.bar.message(fmt.Sprintf("%s %d: %s", r.in.unit, l.Line, l.Error))
-	case l.Warning != "":
-		r.bar.message("warning: " + l.Warning)
 	case l.Error != "":
 		r.bar.message(l.Error)
 	default:

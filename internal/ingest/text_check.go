@@ -9,28 +9,39 @@ import (
 
 // CheckText returns a reader that passes text on unchanged, and stops with a doubt before a line that [Text] may misread.
 func CheckText(input io.Reader) io.Reader {
-	return &textCheck{text: NewText(NewLines(input, nil, MaxRecordBytes), false)}
+	text := NewText(NewLines(input, nil, MaxRecordBytes), false)
+	return CheckLines(text.lines, func(line []byte) error {
+		if _, err := text.split(line); IsDoubt(err) {
+			return err
+		}
+		return nil
+	})
 }
 
-type textCheck struct {
-	text *Text
-	out  bytes.Buffer
-	err  error
+// CheckLines returns a reader that passes lines on unchanged, and stops before the first for which check fails.
+func CheckLines(lines *Lines, check func(line []byte) error) io.Reader {
+	return &lineCheck{lines: lines, check: check}
+}
+
+type lineCheck struct {
+	lines *Lines
+	check func(line []byte) error
+	out   bytes.Buffer
+	err   error
 }
 
 // Read implements io.Reader.
-func (c *textCheck) Read(p []byte) (int, error) {
-	for c.err == nil && (c.out.Len() == 0 || c.out.Len() < len(p) && c.text.lines.Ready()) {
+func (c *lineCheck) Read(p []byte) (int, error) {
+	for c.err == nil && (c.out.Len() == 0 || c.out.Len() < len(p) && c.lines.Ready()) {
 		c.err = c.pass()
 	}
 	return drain(&c.out, p, c.err)
 }
 
 // pass copies a line, or a piece of a long one.
-func (c *textCheck) pass() error {
-	lines := c.text.lines
-	begins := !lines.within
-	piece, ends, err := lines.next()
+func (c *lineCheck) pass() error {
+	begins := !c.lines.within
+	piece, ends, err := c.lines.next()
 	if err != nil {
 		return err
 	}
@@ -39,7 +50,7 @@ func (c *textCheck) pass() error {
 	if !begins || !ends {
 		return nil
 	}
-	if _, err := c.text.split(trimEnd(bytes.TrimLeft(piece, charset.Mark))); IsDoubt(err) {
+	if err := c.check(trimEnd(bytes.TrimLeft(piece, charset.Mark))); err != nil {
 		c.out.Truncate(before)
 		return err
 	}

@@ -68,7 +68,7 @@ type Totals struct {
 
 // Observer receives the events of an import, one at a time and never after it has returned.
 type Observer struct {
-	Message  func(line string) // a key that was not stored, or a warning
+	Message  func(line string) // a key that was not stored
 	Progress func(Totals)
 	// Rejected, if set, also receives the keys that the node has rejected. It may receive one several times.
 	Rejected func(key ingest.LoggedKey, reason string)
@@ -147,8 +147,6 @@ func (r *importRun) relay(event client.BulkLine) {
 			r.fail(key.String(), 0, event.Error)
 		case event.Line > 0:
 			r.fail(fmt.Sprintf("record %d", event.Line), 0, event.Error)
-		case event.Warning != "":
-			r.observer.Message("warning: " + event.Warning)
 		case event.Error != "":
 			r.observer.Message(event.Error)
 		default:

@@ -26,7 +26,8 @@ type jsonParser struct {
 	service *service.Service
 	reserve func(bytes int) error
 	db      namespace.ID                      // the default database
-	warn    func(string)                      // nil after the first warning
+	onlyDB  bool                              // a record must not name another
+	started bool                              // the first lines were checked for that
 	members [len(ingest.RecordMembers)][]byte // field values in the order of ingest.RecordMembers; nil if absent
 	space   []byte                            // scratch buffer for unescaped and base64-decoded strings
 	typ     string                            // the last content type, cached because it rarely changes
@@ -43,6 +44,12 @@ var (
 )
 
 func (p *jsonParser) Next(rec *node.Record) error {
+	if p.onlyDB && !p.started {
+		p.started = true
+		if err := ingest.CheckFirstDatabases(p.lines, int(p.db)); err != nil {
+			return err
+		}
+	}
 	p.space = ingest.Reuse(p.space)
 	for {
 		line, err := p.lines.Line()
@@ -65,6 +72,9 @@ func (p *jsonParser) Next(rec *node.Record) error {
 		if err != nil {
 			return ingest.BadLine(err)
 		}
+		if p.onlyDB && db != p.db {
+			return ingest.Doubtf("%w", &ingest.DatabaseError{Named: int(db), Selected: int(p.db)})
+		}
 		return accept(rec, p.service, db)
 	}
 }
@@ -75,15 +85,7 @@ func (p *jsonParser) database() (namespace.ID, error) {
 	if text == nil {
 		return p.db, nil
 	}
-	db, err := validate.Database(string(text))
-	if err != nil {
-		return 0, err
-	}
-	if p.db != 0 && db != p.db && p.warn != nil {
-		p.warn(fmt.Sprintf("a record names database %d; such records go to their own database instead of %d", db, p.db))
-		p.warn = nil
-	}
-	return db, nil
+	return validate.Database(string(text))
 }
 
 // onlyContentTypeIsBinary reports whether all other members are UTF-8. Releases up to 85f0f7e exported a content

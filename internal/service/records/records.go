@@ -29,13 +29,12 @@ type Parser interface {
 type Options struct {
 	Format client.Format
 	Layout client.CSVLayout
-	// DB is the database for records that do not name one. If it is not 0, the first record that names another
-	// database causes a warning.
+	// DB is the database for records that do not name one.
 	DB namespace.ID
+	// OnlyDB makes a record that names another database a doubt.
+	OnlyDB bool
 	// Reserve takes memory for long lines and the keys of a table, and releases it if called with a negative number. It may be nil.
 	Reserve func(bytes int) error
-	// Warn receives remarks that do not affect what is stored.
-	Warn func(string)
 	// ID is set if the input is one of several requests of an import, and may start or end between the
 	// parts of a collection.
 	ID string
@@ -70,7 +69,7 @@ func NewParser(s *service.Service, input io.Reader, opts Options) (Parser, error
 	case client.NDJSON:
 		// Every byte may be an escape such as \u0000, and collections expand even more; 1,024 is for the rest.
 		longest = s.DocumentLimit(jsonvalue.Expansion*(longest+validate.MaxContentType) + 1024)
-		objects := &jsonParser{lines: lines(longest), service: s, reserve: opts.Reserve, db: opts.DB, warn: opts.Warn, dry: opts.DryRun}
+		objects := &jsonParser{lines: lines(longest), service: s, reserve: opts.Reserve, db: opts.DB, onlyDB: opts.OnlyDB, dry: opts.DryRun}
 		return &partsParser{jsonParser: objects, id: opts.ID}, nil
 	}
 	return nil, validate.Errorf(client.ErrMediaType, "want the Content-Type text/plain, text/csv or application/x-ndjson; thunderdb import reads more formats")
