@@ -24,7 +24,7 @@ type CSVLayout struct {
 	ValueColumn string // like KeyColumn
 	Delimiter   byte   // an ASCII character, such as ';' or '\t'
 	TrimSpaces  bool   // spaces around a field are not part of it
-	KeepSpaces  bool   // spaces after a delimiter are data, unless the header has them too
+	KeepSpaces  bool   // spaces before a field are data, unless the header has one after each delimiter
 	LastWins    bool   // a row may replace an earlier one that has the same key
 }
 

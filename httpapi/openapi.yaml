@@ -314,7 +314,7 @@ paths:
           schema: {type: boolean}
         - name: trim_spaces
           in: query
-          description: Whether to ignore spaces around the fields of CSV. Required if a space follows a delimiter, unless the header has one after each
+          description: Whether to ignore spaces around the fields of CSV. Required if a field starts with a space, unless the header has one after each delimiter
           schema: {type: boolean}
         - name: last_wins
           in: query

@@ -17,7 +17,7 @@ type Layout struct {
 	ValueColumn string // like KeyColumn
 	Delimiter   byte
 	TrimSpaces  bool // spaces around a field are not part of it
-	KeepSpaces  bool // spaces after a delimiter are data, unless the header has them too
+	KeepSpaces  bool // spaces before a field are data, unless the header has one after each delimiter
 	LastWins    bool // a row may replace an earlier one that has the same key
 }
 

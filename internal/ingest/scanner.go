@@ -115,7 +115,9 @@ func (s *scanner) startField(line []byte) []byte {
 	text := s.skipSpaces(line)
 	isSpaced := len(text) < len(line)
 	isBlank := len(text) == 0 || text[0] == s.delimiter || text[0] == '\r' || text[0] == '\n'
-	if s.row.columns > 0 && !isBlank {
+	if s.row.columns == 0 {
+		s.row.isIndented = isSpaced && !isBlank
+	} else if !isBlank {
 		s.row.hasSpaced = s.row.hasSpaced || isSpaced
 		s.row.hasUnspaced = s.row.hasUnspaced || !isSpaced
 	}

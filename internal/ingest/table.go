@@ -169,10 +169,11 @@ func (t *Table) checkSpelling() error {
 
 // checkSpaces returns a doubt if a field of the current row starts with a space that may be padding or data.
 func (t *Table) checkSpaces() error {
-	if !t.row.hasSpaced || t.trimSpaces || t.layout.KeepSpaces {
+	hasSpace := t.row.hasSpaced || t.row.isIndented
+	if !hasSpace || t.trimSpaces || t.layout.KeepSpaces {
 		return nil
 	}
-	return Doubtf("line %d has a space after a delimiter; import with %v to ignore such spaces, or with %v if they are data",
+	return Doubtf("line %d has a space before a field; import with %v to ignore such spaces, or with %v if they are data",
 		t.row.line, Layout{Delimiter: t.delimiter, TrimSpaces: true}, Layout{Delimiter: t.delimiter, KeepSpaces: true})
 }
 

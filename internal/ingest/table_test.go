@@ -163,7 +163,7 @@ func TestSpacesAfterDelimiters(t *testing.T) {
 		{"key,value\na, \nb,x y", "", "2: a= / 3: b=x y"},
 	})
 	checkDoubts(t, []doubtCase{
-		{"a1, 1\nb2, 2", "--header=false", "line 1 has a space after a delimiter", map[string]string{
+		{"a1, 1\nb2, 2", "--header=false", "line 1 has a space before a field", map[string]string{
 			"--delimiter ', '": "1: a1=1 / 2: b2=2", "--delimiter ','": "1: a1= 1 / 2: b2= 2",
 		}},
 		{"key,value\na,1\nb, \"y\"", "", "line 3 has spaces around a quoted field", map[string]string{
@@ -193,7 +193,7 @@ func TestSpacesAndRepeatsAreDoubtsInEveryLayout(t *testing.T) {
 	t.Parallel()
 	for _, layout := range everyLayout {
 		checkDoubts(t, []doubtCase{
-			{layout.header + "1,a\n2, b", layout.flags, "has a space after a delimiter", map[string]string{
+			{layout.header + "1,a\n2, b", layout.flags, "has a space before a field", map[string]string{
 				"--delimiter ', '": "...: 1=a / ...: 2=b", "--delimiter ','": "...: 1=a / ...: 2= b",
 			}},
 			{layout.header + "1,a\n1,b", layout.flags, `would replace an earlier record with the key "1"`, map[string]string{
@@ -204,6 +204,7 @@ func TestSpacesAndRepeatsAreDoubtsInEveryLayout(t *testing.T) {
 	checkDoubts(t, []doubtCase{
 		{"n,word\n1, a", "--key-template '{n}'", "line 2 has a space", map[string]string{"--delimiter ', '": `2: 1={"n":"1","word":"a"}`}},
 		{"n,a,b\n1,x,y\n1,x,z", "--key-template '{n}'", "line 3 would replace", nil},
+		{"key,value\n ci ,dog", "", "line 2 has a space", map[string]string{"--delimiter ', '": "2: ci=dog"}},
 		{"key\tvalue\n1\t a", "", "line 2 has a space", map[string]string{"--delimiter 'tab '": "2: 1=a"}},
 	})
 }
