@@ -229,7 +229,6 @@ func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) er
 	}
 	if in.selection != nil {
 		in.selection.Reject = events.reject
-		in.selection.Warn = events.warn
 	}
 	if err := in.refuseDoubts(i.consent(events.skip)); err != nil {
 		return err

@@ -43,15 +43,11 @@ func (r *importReport) reject(position int64, err error) {
 	}
 }
 
-func (r *importReport) warn(message string) { r.say("warning: " + message) }
-
-func (r *importReport) skip(what string) { r.say(notCopied + what) }
-
-func (r *importReport) say(message string) {
+func (r *importReport) skip(what string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.finished {
-		r.bar.message(message)
+		r.bar.message(notCopied + what)
 	}
 }
 

@@ -13,10 +13,8 @@ const MaxRecordBytes = 65 << 20
 // Selection reads text, the rows of a table or arbitrary JSON objects as NDJSON records. It holds one in memory at a time.
 // Blank lines keep each record on the line that has the number of its row or object.
 type Selection struct {
-	// Reject is called by Read for each row or object that gives no record, and Warn for each remark about a table that
-	// is read with a template. They must be set before the first Read.
+	// Reject is called by Read for each row or object that gives no record. It must be set before the first Read.
 	Reject func(position int64, err error)
-	Warn   func(message string)
 
 	lines   *Lines
 	next    func(*Record) error // returns errors like Table.Next
@@ -101,13 +99,11 @@ func SelectRows(input io.Reader, layout Layout, dialect Dialect, key *Template) 
 	table := NewTable(NewLines(input, nil, 2*MaxRecordBytes), layout, RepeatBytes)
 	table.dialect = dialect
 	table.template = key
-	s := NewSelection(table.lines, func(r *Record) error {
+	return NewSelection(table.lines, func(r *Record) error {
 		err := r.set(table.Next())
 		r.IsJSON = table.columns.value == wholeRow
 		return err
 	})
-	table.warn = func(message string) { s.Warn(message) }
-	return s
 }
 
 // SelectText returns a Selection of text, which it reads verbatim.

@@ -15,8 +15,7 @@ type Table struct {
 	scanner
 	layout   Layout
 	dialect  Dialect
-	template *Template    // nil if a column has the keys
-	warn     func(string) // is needed only with a template
+	template *Template // nil if a column has the keys
 
 	isDetected bool
 	isAssumed  bool // the delimiter is a comma, and neither the user nor a header has said so
@@ -74,7 +73,6 @@ func (t *Table) Next() (Row, error) {
 // checkAhead returns the first doubt about the rows that have already arrived.
 func (t *Table) checkAhead() (line int64, err error) {
 	probe := *t
-	probe.warn = func(string) {}
 	err = t.lines.firstDoubt(probe.readRow)
 	return probe.row.line, err
 }

@@ -78,7 +78,6 @@ func hasFieldStartingWithQuote(rows string) bool {
 // readRows returns the fields id, a and b of the records.
 func readRows(t *testing.T, s *ingest.Selection) (rows []string) {
 	s.Reject = func(int64, error) {}
-	s.Warn = func(string) {}
 	for records := json.NewDecoder(s); ; {
 		var record struct{ Value string }
 		err := records.Decode(&record)

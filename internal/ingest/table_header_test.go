@@ -192,13 +192,12 @@ func TestLateDoubtStopsAfterTheEarlierRecords(t *testing.T) {
 
 func TestColumnsOfOneNameAreNumbered(t *testing.T) {
 	t.Parallel()
-	const warning = ` / warning: several columns have the same name, so the later ones are read as `
 	checkTables(t, []tableCase{
-		{"id,a,a,a\n1,x,y,z", "--key-template '{id}'", `2: 1={"id":"1","a":"x","a_2":"y","a_3":"z"}` + warning + `"a_2", "a_3"`},
+		{"id,a,a,a\n1,x,y,z", "--key-template '{id}'", `2: 1={"id":"1","a":"x","a_2":"y","a_3":"z"}`},
 		{"id,a,a,A_2,a_3,a_3\n1,2,3,4,5,6", "--key-template '{a_2}'",
-			`2: 4={"id":"1","a":"2","a_4":"3","A_2":"4","a_3":"5","a_3_2":"6"}` + warning + `"a_4", "a_3_2"`},
+			`2: 4={"id":"1","a":"2","a_4":"3","A_2":"4","a_3":"5","a_3_2":"6"}`},
 		{"id,a,a,A,A\n1,2,3,4,5", "--key-template '{id}' --value-column 'a_2'", "2: 1=3"},
-		{"id,id\n1,2", "--key-template '{id_1}/{id_2}'", `2: 1/2={"id":"1","id_2":"2"}` + warning + `"id_2"`},
+		{"id,id\n1,2", "--key-template '{id_1}/{id_2}'", `2: 1/2={"id":"1","id_2":"2"}`},
 		{"id,a,a\n1,x,y", "--key-template '{id}' --value-column 'a_1'", "2: 1=x"},
 		{"id,a,a\n1,x,y", "--key-template '{id}' --value-column 'a'", `error: ...several columns are named "a"; select one as "a_1" or "a_2"`},
 		{"id,id\n1,2", "--key-template '{ID}'", `error: ...several columns are named "id"...`},

@@ -23,7 +23,7 @@ func (t *Table) selectPlaceholders() error {
 	for i := range header {
 		header[i] = strings.Trim(string(t.row.field(i)), " \t\u00a0")
 	}
-	names, renamed := distinctNames(header)
+	names := distinctNames(header)
 	selectable, err := numberFirsts(header, names, t.wantedNames())
 	if err != nil {
 		return err
@@ -44,9 +44,6 @@ func (t *Table) selectPlaceholders() error {
 	for i, name := range names {
 		members[i] = fmt.Appendf(nil, `"%s":`, rawjson.AppendEscaped(nil, []byte(name)))
 	}
-	if len(renamed) > 0 && valueAt == wholeRow {
-		t.warn("several columns have the same name, so the later ones are read as " + QuoteNames(renamed))
-	}
 	needed := max(t.row.filled, valueAt+1)
 	t.columns = columns{needed: needed, written: len(names), value: valueAt, placeholders: placeholders, members: members}
 	return nil
@@ -54,7 +51,7 @@ func (t *Table) selectPlaceholders() error {
 
 // distinctNames gives each repetition of a name in a header a suffix, as in note_2. No new name equals another
 // name in any letter case. Empty names stay empty.
-func distinctNames(header []string) (names, renamed []string) {
+func distinctNames(header []string) (names []string) {
 	taken := map[string]bool{}
 	for _, name := range header {
 		taken[strings.ToLower(name)] = true
@@ -72,9 +69,8 @@ func distinctNames(header []string) (names, renamed []string) {
 		distinct := fmt.Sprintf("%s_%d", name, lastSuffix[name])
 		taken[strings.ToLower(distinct)] = true
 		names = append(names, distinct)
-		renamed = append(renamed, distinct)
 	}
-	return names, renamed
+	return names
 }
 
 // numberFirsts returns the distinct names of a header as they are selected. There the first of several equal names has a

@@ -16,7 +16,7 @@ import (
 type tableCase struct {
 	in    string
 	flags string // as for thunderdb import
-	want  string // the records, rejections, warnings and error, separated by " / "; ... matches any text
+	want  string // the records, rejections and error, separated by " / "; ... matches any text
 }
 
 var flagPattern = regexp.MustCompile(`--([a-z-]+(?:=false)?)(?: '([^']*)'| (\d+))?`)
@@ -67,7 +67,7 @@ func describe(s *ingest.Selection) string {
 		out += "\nerror: " + err.Error()
 	}
 	out = strings.ReplaceAll(strings.TrimLeft(out, "\n"), " application/json", "")
-	return regexp.MustCompile(`\n(\d+[:!]|warning:|error:) `).ReplaceAllString(out, " / $1 ")
+	return regexp.MustCompile(`\n(\d+[:!]|error:) `).ReplaceAllString(out, " / $1 ")
 }
 
 func matches(got, want string) bool {

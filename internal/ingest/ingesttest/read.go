@@ -11,12 +11,11 @@ import (
 	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
-// Read returns a line for each record and rejection, in the order of their positions, and then the warnings.
+// Read returns a line for each record and rejection, in the order of their positions.
 func Read(s *ingest.Selection) (string, error) {
 	rejected := map[int]error{}
-	var got, warnings []string
+	var got []string
 	s.Reject = func(position int64, err error) { rejected[int(position)] = err }
-	s.Warn = func(message string) { warnings = append(warnings, "warning: "+message) }
 	out, err := io.ReadAll(s)
 	for i, line := range strings.Split(string(out), "\n") {
 		var record struct {
@@ -33,7 +32,7 @@ func Read(s *ingest.Selection) (string, error) {
 			got = append(got, strings.TrimSpace(fmt.Sprintf("%d: %s=%s %s", i+1, record.Key, record.Value, record.ContentType)))
 		}
 	}
-	return strings.Join(append(got, warnings...), "\n"), err
+	return strings.Join(got, "\n"), err
 }
 
 // Template parses a template that must be valid.

@@ -122,7 +122,6 @@ func describeShape(in, path string) {
 // countRecords returns the number of records and rejections, and checks that the records are JSON.
 func countRecords(t *testing.T, s *ingest.Selection) (count int, err error) {
 	s.Reject = func(int64, error) { count++ }
-	s.Warn = func(string) {}
 	out, err := io.ReadAll(s)
 	for line := range strings.Lines(string(out)) {
 		if line == "\n" {
