@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/tempfile"
 )
 
 const (
@@ -25,18 +26,17 @@ func (e diskError) Error() string {
 	return fmt.Sprintf("use a temporary file: %v; set TMPDIR to a directory with enough space", e.error)
 }
 
-// tempFile is a file that is deleted when it is closed or, except on Windows, when the process exits.
+// tempFile is a file that is deleted when it is closed, or when the process exits.
 type tempFile struct {
 	file *os.File
 	size int64
 }
 
 func newTempFile() (*tempFile, error) {
-	file, err := os.CreateTemp("", "thunderdb-import-")
+	file, err := tempfile.Create(os.TempDir())
 	if err != nil {
 		return nil, diskError{err}
 	}
-	_ = os.Remove(file.Name()) // On Windows, close removes it.
 	return &tempFile{file: file}, nil
 }
 
@@ -52,10 +52,7 @@ func (f *tempFile) Write(p []byte) (int, error) {
 
 func (f *tempFile) reader() io.Reader { return io.NewSectionReader(f.file, 0, f.size) }
 
-func (f *tempFile) close() {
-	_ = f.file.Close()
-	_ = os.Remove(f.file.Name())
-}
+func (f *tempFile) close() { _ = f.file.Close() }
 
 // spool is a queue of frames in temporary files, for one writer and one reader. It takes the replication
 // stream as fast as the source sends it, so that the source's output buffer stays small.
