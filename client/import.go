@@ -32,7 +32,7 @@ const maxBulkLine = 1 << 20
 // parts of a large collection count as one record, which is stored entirely or not at all.
 //
 // A rejected record does not stop the import and is not an error: check Failed in the totals.
-// If report is not nil, Import calls it with progress, warnings and each rejected record, one
+// If report is not nil, Import calls it with progress and each rejected record, one
 // call at a time and never after returning.
 //
 // Options: [WithConsistency], [WriteReplicas], [WithCSVLayout], [KeepVersions], [ImportDryRun], and
@@ -42,7 +42,7 @@ const maxBulkLine = 1 << 20
 // It works even if that request is rejected. Behind a proxy it sends a series of small requests
 // instead of one stream, because proxies buffer and limit request bodies.
 //
-// If a table may be misread, Import stops there with an error and exact totals. [Text] is read as it is.
+// If a table may be misread, Import stops there with [ErrBadRequest] and exact totals. [Text] is read as it is.
 //
 // On any other error, the totals are the last ones received, and later records may or may not
 // have been stored. Import does not wait for a pending Read of input; the bytes of that Read are lost.
@@ -99,8 +99,8 @@ func (c *Client) Import(
 	}
 	totals := progress.finish()
 	doubt := undoubted.Doubt()
-	if isTable { // Other input may be a reader of the command, which has its own terms.
-		doubt = cmp.Or(ingest.Reword(doubt, layoutField), doubt)
+	if isTable && doubt != nil { // Other input may be a reader of the command, which has its own terms.
+		doubt = fmt.Errorf("%w: %w", ErrBadRequest, cmp.Or(ingest.Reword(doubt, layoutField), doubt))
 	}
 	if err := cmp.Or(err, doubt); err != nil {
 		return totals, fmt.Errorf("import: %w", err)

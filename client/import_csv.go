@@ -6,6 +6,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/charset"
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/ingest/filekind"
 )
 
 // CSVLayout describes [CSV] input. With the zero value, the delimiter is detected from the first 20 rows.
@@ -36,11 +37,29 @@ func WithCSVLayout(layout CSVLayout) Option { return func(s *Settings) { s.CSVLa
 func selectRecords(format Format, input io.Reader, layout CSVLayout, inParts bool) *ingest.Selection {
 	switch {
 	case format.is(CSV):
-		return ingest.SelectRows(charset.NewReader(input), ingest.Layout(layout), ingest.Dialect{}, nil)
+		return ingest.SelectRows(charset.NewReader(&unpackedReader{input: input}), ingest.Layout(layout), ingest.Dialect{}, nil)
 	case format.is(Text) && inParts: // Earlier lines decide whether a space or a tab ends a key.
 		return ingest.SelectText(charset.NewReader(input))
 	}
 	return nil
+}
+
+// unpackedReader fails if its input starts like an archive.
+type unpackedReader struct {
+	input   io.Reader
+	started bool
+}
+
+func (r *unpackedReader) Read(p []byte) (int, error) {
+	n, err := r.input.Read(p)
+	if r.started {
+		return n, err
+	}
+	r.started = n > 0
+	if what := filekind.Archive(p[:n]); what != "" {
+		return 0, fmt.Errorf("%w: the input is %s; unpack it first", ErrMediaType, what)
+	}
+	return n, err
 }
 
 // layoutField returns the field of a CSVLayout that makes a choice about a table.

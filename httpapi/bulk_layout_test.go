@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 	"testing"
@@ -36,13 +37,22 @@ func TestDoubtAboutATableNamesItsChoiceInTheTermsOfTheCaller(t *testing.T) {
 
 		f = newFake(t)
 		_, err := importInto(t, f, client.Options{}, client.CSV, test.table)
-		if err == nil || !strings.Contains(err.Error(), test.cause) || !strings.Contains(err.Error(), test.field) || storedPairs(f) != "" {
+		if !errors.Is(err, client.ErrBadRequest) || !strings.Contains(err.Error(), test.cause) || !strings.Contains(err.Error(), test.field) || storedPairs(f) != "" {
 			t.Errorf("%q: got %v and the keys %q, want a refusal that names %s", test.table, err, storedPairs(f), test.field)
 		}
 		_, err = importInto(t, f, client.Options{}, client.CSV, test.table, client.WithCSVLayout(test.layout))
 		if got := storedPairs(f); err != nil || got != test.want {
 			t.Errorf("%q with %s: got %q and %v, want %q", test.table, test.field, got, err, test.want)
 		}
+	}
+}
+
+func TestClientRefusesAnArchiveAsATable(t *testing.T) {
+	t.Parallel()
+	f := newFake(t)
+	_, err := importInto(t, f, client.Options{}, client.CSV, "PK\x03\x04\x14\x00,a\n")
+	if !errors.Is(err, client.ErrMediaType) || storedPairs(f) != "" {
+		t.Errorf("got %v and the keys %q", err, storedPairs(f))
 	}
 }
 
