@@ -131,10 +131,10 @@ func (s *seeder) load(ctx context.Context, id string, seed *Seed) (SeedResult, e
 }
 
 func (i *instance) loadSeed(ctx context.Context, id string, seed *Seed) (SeedResult, error) {
-	r := &seedReader{ctx: ctx, seed: seed, service: i.process.Service, logger: i.Logger.Named("data")}
+	r := &seedReader{ctx: ctx, seed: seed, service: i.process.Service}
 	done, err := i.process.Node.LoadOnce(ctx, node.Seed{ID: id, Check: sync.OnceValues(r.check), Read: r.read, Report: r.report})
 	if err == nil && i.seeder.file.Report() != nil {
-		r.logger.Warn("the cluster may lack keys of the file, and does not load it now; thunderdb status says what to do")
+		i.Logger.Named("data").Warn("the cluster may lack keys of the file, and does not load it now; thunderdb status says what to do")
 	}
 	return SeedResult{Skipped: done.Skipped, Read: r.records, Stored: done.Stored, Failed: done.Failed + r.invalid}, err
 }

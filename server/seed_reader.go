@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hashicorp/go-hclog"
-
-	"github.com/thunderdb/thunderdb/internal/base/shorten"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/service/records"
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
@@ -19,7 +16,6 @@ type seedReader struct {
 	ctx     context.Context
 	seed    *Seed
 	service *service.Service
-	logger  hclog.Logger
 
 	records, invalid int64 // check counts all records, and the invalid ones among them.
 }
@@ -45,8 +41,7 @@ func (r *seedReader) check() (int64, error) {
 		r.records++
 		return r.ctx.Err()
 	}
-	warn := func(text string) { r.logger.Warn("check the layout of the file", "warning", shorten.Text(text)) }
-	err := r.parse(records.Options{DryRun: true, Warn: warn}, count, reject)
+	err := r.parse(true, count, reject)
 	if err == nil && r.invalid > 0 {
 		err = fmt.Errorf("%d of %d records are invalid; the first is in line %d: %w", r.invalid, r.records, first.Line, first.Err)
 	}
@@ -60,17 +55,19 @@ func (r *seedReader) check() (int64, error) {
 func (r *seedReader) read(add func(node.Record) error) error {
 	var rejected error
 	reject := func(f node.Failure) { rejected = fmt.Errorf("line %d: %w", f.Line, f.Err) }
-	err := r.parse(records.Options{Warn: func(string) {}}, add, reject)
+	err := r.parse(false, add, reject)
 	return errors.Join(err, rejected)
 }
 
-func (r *seedReader) parse(opts records.Options, add func(node.Record) error, reject func(node.Failure)) error {
+func (r *seedReader) parse(onlyChecks bool, add func(node.Record) error, reject func(node.Failure)) error {
 	in, err := r.seed.Open()
 	if err != nil {
 		return err
 	}
-	opts.Format = in.Format
-	opts.Layout = in.Layout
+	opts := records.Options{Format: in.Format, Layout: in.Layout, DryRun: onlyChecks}
+	if !onlyChecks { // The check has already looked for repeated keys.
+		opts.Layout.LastWins = true
+	}
 	err = records.Read(r.service, in, opts, add, reject)
 	return errors.Join(err, in.Close())
 }

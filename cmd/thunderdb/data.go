@@ -15,6 +15,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/base/shellword"
 	"github.com/thunderdb/thunderdb/internal/base/shorten"
 	"github.com/thunderdb/thunderdb/internal/base/tempfile"
 	"github.com/thunderdb/thunderdb/internal/ingest"
@@ -44,7 +45,7 @@ func startLoad(ctx context.Context, s *server.Server, data initialData, logger h
 		Report: func(line int64, err error) { logger.Warn("not stored", "line", line, "error", shorten.Error(err)) },
 	}
 	if absolute, err := filepath.Abs(data.path); err == nil && !isPipe(data.path) {
-		ctx = datafile.WithPath(ctx, shellQuote(absolute))
+		ctx = datafile.WithPath(ctx, shellword.Quote(absolute))
 	}
 	ended := make(chan error, 1)
 	go func() {
@@ -68,15 +69,15 @@ func startLoad(ctx context.Context, s *server.Server, data initialData, logger h
 
 // explain adds the remedy to the error of a load. It is a usage error if a restart would not help.
 func (d initialData) explain(err error) error {
-	err = fmt.Errorf("--data %s: %w", d.path, err)
-	if errors.Is(err, datafile.ErrLate) || errors.Is(err, datafile.ErrIncomplete) {
-		return usageError{fmt.Errorf("%w; start this node without --data, and add the keys with `thunderdb import %s`, which replaces existing ones",
-			err, shellQuote(d.path))}
+	_, isRefused := errors.AsType[datafile.Refusal](err)
+	switch {
+	case isRefused:
+		return usageError{fmt.Errorf("--data %s: %w", d.path, withDataAdvice(err))}
+	case errors.Is(err, datafile.ErrLate), errors.Is(err, datafile.ErrIncomplete):
+		return usageError{fmt.Errorf("--data %s: %w; start this node without --data, and add the keys with `thunderdb import %s`, which replaces existing ones",
+			d.path, err, shellword.Quote(d.path))}
 	}
-	if _, isRefused := errors.AsType[datafile.Refusal](err); isRefused {
-		return usageError{withDataAdvice(err)}
-	}
-	return fmt.Errorf("%w; the load continues when the node starts again", err)
+	return fmt.Errorf("--data %s: %w; the load continues when the node starts again", d.path, err)
 }
 
 // dataSource opens the --data file several times, even if it is a pipe. It reads a pipe only once it is opened, so that the
@@ -113,8 +114,22 @@ func (d *dataSource) records(ctx context.Context) (server.Records, error) {
 	return server.Records{ReadCloser: in, Format: in.format, Layout: layout}, nil
 }
 
-// withDataAdvice adds to an error that names flags of import that --data lacks them.
+// dataFlag returns the flag that makes a choice about a table, or the command if --data has none.
+func dataFlag(choice ingest.Layout) string {
+	switch {
+	case choice.Header:
+		return "--data-header"
+	case choice.NoHeader:
+		return "--data-header=false"
+	}
+	return "thunderdb import " + choice.String()
+}
+
+// withDataAdvice corrects an error that names flags of import, which --data lacks.
 func withDataAdvice(err error) error {
+	if reworded := ingest.Reword(err, dataFlag); reworded != nil {
+		return reworded
+	}
 	_, isUsage := errors.AsType[usageError](err)
 	_, isAdvice := errors.AsType[*importAdvice](err)
 	if !isUsage && !isAdvice && !ingest.IsDoubt(err) {

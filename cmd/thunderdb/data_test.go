@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/shellword"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
@@ -65,7 +66,7 @@ func TestNoDataFileLoadsAfterTheFirst(t *testing.T) {
 	for range 2 {
 		n1 = serveNode(t, "n1", "--store", store, "--data", edited)
 		skips(n1)
-		n1.awaitDataWarning(shellQuote(edited) + " of n1 was skipped")
+		n1.awaitDataWarning(shellword.Quote(edited) + " of n1 was skipped")
 		n1.expectSuccess("status", "--wait")
 		n1.stop()
 	}
@@ -173,6 +174,7 @@ func TestDataHeaderSaysWhatTheFirstRowIs(t *testing.T) {
 	t.Parallel()
 	table := writeDataFile(t, "seed.csv", "name,price\napple,3\n")
 	expectRefusal(t, "--data-header=false", "--store", "memory", "--data", table)
+	expectRefusal(t, "thunderdb import --last-wins", "--store", "memory", "--data", writeDataFile(t, "seed.csv", "key,value\na,1\na,2\n"))
 	expectRefusal(t, "--data-header applies only", "--store", "memory", "--data", writeDataFile(t, "seed.txt", "a 1\n"), "--data-header")
 	for flag, name := range map[string]string{"--data-header": "", "--data-header=false": "price"} {
 		n := serveNode(t, "n1", "--data", table, flag)

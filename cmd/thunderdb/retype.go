@@ -20,7 +20,7 @@ func retype(cmd *cobra.Command, arg string, replaced map[string]string) string {
 	if arg != "-" && strings.HasPrefix(arg, "-") {
 		arg = "./" + arg
 	}
-	words := []string{cmd.Name(), shellQuote(arg)}
+	words := []string{cmd.Name(), shellword.Quote(arg)}
 	for _, name := range slices.Sorted(maps.Keys(replaced)) {
 		if replaced[name] != "" {
 			words = append(words, flagText(name, replaced[name]))
@@ -55,10 +55,7 @@ func retype(cmd *cobra.Command, arg string, replaced map[string]string) string {
 // flagText returns a flag and its value as they are typed.
 func flagText(name, value string) string {
 	if strings.HasPrefix(value, "-") { // see missing_value.go
-		return "--" + name + "=" + shellQuote(value)
+		return "--" + name + "=" + shellword.Quote(value)
 	}
-	return "--" + name + " " + shellQuote(value)
+	return "--" + name + " " + shellword.Quote(value)
 }
-
-// shellQuote returns text as one argument for the system's shell.
-func shellQuote(text string) string { return shellword.Quote(text) }
