@@ -10,7 +10,9 @@ type intendedDifference struct {
 	reason   string
 }
 
-var intendedDifferences = []intendedDifference{}
+var intendedDifferences = []intendedDifference{
+	{"HTTP snapshot of a binary value", `http: 200 {"b64":"gA=="}`, "http: 406", "an import of the snapshot would store the value as JSON text"},
+}
 
 // intendedResult returns the transcript that this build must have, given that of the release.
 func (r *compatRow) intendedResult(transcript string) string {
