@@ -111,7 +111,9 @@ func TestOnlyTheStoresOfMembersPreventANewCluster(t *testing.T) {
 		})
 		<-s.ended
 	}
-	if err := serveOnce(t, Config{Store: Store{URL: storeDisk + filepath.Join(shared.dir(), "name-joined")}}, leave); err != nil {
+	// It needs its seed, because it has stopped too soon to save any addresses.
+	again := Config{Store: Store{URL: storeDisk + filepath.Join(shared.dir(), "name-joined")}, Cluster: joining(seed)}
+	if err := serveOnce(t, again, leave); err != nil {
 		t.Fatal(err)
 	}
 	if err := create(); err != nil {
