@@ -39,7 +39,7 @@ func doubtProblem(doubt error) error {
 	return invalid("%v; those are flags of thunderdb import, and ?verbatim=true is its --format text", doubt)
 }
 
-// layoutParam returns the query parameter that makes a choice about a table, or the command if there is none.
+// layoutParam returns the query parameter that makes a choice about a table, or the command's flag if there is none.
 func layoutParam(choice ingest.Layout) string {
 	switch {
 	case choice.Header:
@@ -53,5 +53,5 @@ func layoutParam(choice ingest.Layout) string {
 	case choice.KeepSpaces:
 		return "?trim_spaces=false"
 	}
-	return "thunderdb import " + choice.String()
+	return choice.String() + " (a flag of thunderdb import)"
 }

@@ -2,11 +2,13 @@ package httpapi
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/budget"
 )
 
 func TestDoubtAboutATableNamesItsChoiceInTheTermsOfTheCaller(t *testing.T) {
@@ -70,4 +72,24 @@ func storedPairs(f *fake) (pairs string) {
 		pairs += string(e.Key) + "=" + string(e.Value) + ";"
 	}
 	return pairs
+}
+
+func TestTableIsImportedWithoutSpareMemory(t *testing.T) {
+	t.Parallel()
+	var table strings.Builder
+	const rows = 10_000
+	for i := range rows {
+		fmt.Fprintf(&table, "%d,v\n", i)
+	}
+	f := newFake(t)
+	s := f.serve(t, Config{Memory: budget.New(4 * streamBytes)})
+	var others room
+	defer s.memory.Free(&others)
+	if !s.memory.TryTake(&others, 3*streamBytes) {
+		t.Fatal("the memory is in use")
+	}
+	reply := ask(s, "POST", "/v1/bulk", table.String(), "Content-Type: text/csv").Body.String()
+	if len(f.sorted()) != rows || s.spareUsed.Load() != 0 {
+		t.Errorf("got %s, and %d spare bytes remain in use", reply, s.spareUsed.Load())
+	}
 }

@@ -48,6 +48,31 @@ func (s *Server) reserver(r *http.Request, kept *room) func(n int) error {
 	}
 }
 
+// spareShare is the part of the memory for requests that all of them together may take for what they can do without.
+const spareShare = 8
+
+// spareMemory is what one request has taken of that. It never waits, so requests cannot block each other for it.
+type spareMemory struct {
+	server *Server
+	kept   *room
+	bytes  int64
+}
+
+func (m *spareMemory) take(n int) bool {
+	s := m.server
+	all := s.memory.Size()
+	used := s.spareUsed.Add(int64(n))
+	if (all > 0 && used > all/spareShare) || !s.memory.TryTake(m.kept, n) {
+		s.spareUsed.Add(-int64(n))
+		return false
+	}
+	m.bytes += int64(n)
+	return true
+}
+
+// release ends the count. The memory itself is freed with the room.
+func (m *spareMemory) release() { m.server.spareUsed.Add(-m.bytes) }
+
 // admitHeader reserves the memory to parse long request headers. done releases it.
 func (s *Server) admitHeader(ctx context.Context, c *httpconn.Conn) (done func(), ok bool) {
 	kept := &room{Conn: c}

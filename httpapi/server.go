@@ -62,6 +62,7 @@ type Server struct {
 	watches      atomic.Int64 // open watches, not counted in inFlight
 	conns        socket.ConnLimit
 	memory       *clientmem.Memory
+	spareUsed    atomic.Int64 // bytes; see spareMemory
 
 	stopping   context.Context // canceled when shutdown starts
 	beginDrain context.CancelFunc

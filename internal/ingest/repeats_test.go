@@ -10,6 +10,7 @@ func TestRepeatsBeyondTheBoundAreFoundIfTheyAreClose(t *testing.T) {
 	const most = 1024
 	r := NewRepeats()
 	r.most = most
+	r.mayGrow = func(int) bool { return false }
 	for i := range 20 * most {
 		if r.Replaces(fmt.Append(nil, i), fmt.Append(nil, i)) {
 			t.Fatalf("key %d is new, but replaces another", i)

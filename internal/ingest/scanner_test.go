@@ -35,7 +35,7 @@ func TestMemoryDoesNotGrowWithInput(t *testing.T) {
 	if _, err := lines.Line(); !IsBadLine(err) || len(lines.buf) > 2*BufferSize {
 		t.Errorf("a long line: %v, with a buffer of %d bytes", err, len(lines.buf))
 	}
-	table := NewTable(NewLines(strings.NewReader(`a,"`+strings.Repeat("xy\n", 1<<20)), nil, 2100), Layout{}, RepeatBytes)
+	table := NewTable(NewLines(strings.NewReader(`a,"`+strings.Repeat("xy\n", 1<<20)), nil, 2100), Layout{}, nil)
 	for line := range int64(2) {
 		if row, err := table.Next(); !IsBadLine(err) || row.Line != line+1 {
 			t.Errorf("line %d: %v", row.Line, err)
@@ -44,7 +44,7 @@ func TestMemoryDoesNotGrowWithInput(t *testing.T) {
 	if n := cap(table.row.text) + len(table.lines.buf); n > 2*BufferSize {
 		t.Errorf("an unclosed quote took %d bytes", n)
 	}
-	table = NewTable(NewLines(strings.NewReader("key,value\na,1"+strings.Repeat(",", 1<<20)), nil, 2<<20), Layout{}, RepeatBytes)
+	table = NewTable(NewLines(strings.NewReader("key,value\na,1"+strings.Repeat(",", 1<<20)), nil, 2<<20), Layout{}, nil)
 	if row, err := table.Next(); err != nil || string(row.Value) != "1" || len(table.row.ends) > maxColumns {
 		t.Errorf("a line of delimiters: %v, with %d fields", err, len(table.row.ends))
 	}
@@ -53,7 +53,7 @@ func TestMemoryDoesNotGrowWithInput(t *testing.T) {
 func TestTableWithAHeaderDoesNotWaitForMoreRows(t *testing.T) {
 	t.Parallel()
 	rest := strings.NewReader("b;2\n")
-	table := NewTable(NewLines(io.MultiReader(strings.NewReader("key;value\na;1\n"), rest), nil, 1000), Layout{}, RepeatBytes)
+	table := NewTable(NewLines(io.MultiReader(strings.NewReader("key;value\na;1\n"), rest), nil, 1000), Layout{}, nil)
 	if row, err := table.Next(); err != nil || string(row.Key) != "a" || rest.Len() == 0 {
 		t.Errorf("got %q and %v, with %d bytes unread", row.Key, err, rest.Len())
 	}

@@ -96,7 +96,7 @@ func (s *Selection) write(r *Record) {
 // SelectRows returns a Selection of a table. If key is not nil, it replaces the layout's key column, and the value is
 // the whole row unless the layout has a value column.
 func SelectRows(input io.Reader, layout Layout, dialect Dialect, key *Template) *Selection {
-	table := NewTable(NewLines(input, nil, 2*MaxRecordBytes), layout, RepeatBytes)
+	table := NewTable(NewLines(input, nil, 2*MaxRecordBytes), layout, nil)
 	table.dialect = dialect
 	table.template = key
 	return NewSelection(table.lines, func(r *Record) error {

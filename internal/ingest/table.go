@@ -28,10 +28,12 @@ type Table struct {
 	object     []byte // the current row as JSON, if that is the value
 }
 
-// NewTable returns a Table that reads lines. To find repeated keys it takes at most repeatBytes, which it reserves like the
-// memory of the lines.
-func NewTable(lines *Lines, layout Layout, repeatBytes int) *Table {
-	return &Table{scanner: scanner{lines: lines, kept: math.MaxInt}, layout: layout, repeats: newRepeats(repeatBytes, lines.reserve)}
+// NewTable returns a Table that reads lines. It asks mayGrow, unless that is nil, before it takes more memory to find
+// repeated keys.
+func NewTable(lines *Lines, layout Layout, mayGrow func(bytes int) bool) *Table {
+	repeats := NewRepeats()
+	repeats.mayGrow = mayGrow
+	return &Table{scanner: scanner{lines: lines, kept: math.MaxInt}, layout: layout, repeats: repeats}
 }
 
 // ErrSeparator rejects a row of a Table that seems to have another delimiter than the rows around it.
@@ -129,13 +131,7 @@ func (t *Table) selectRecord() error {
 
 // checkRepeat returns a doubt if the current record has the key of an earlier one, and another value.
 func (t *Table) checkRepeat() error {
-	if t.layout.LastWins {
-		return nil
-	}
-	if err := t.repeats.makeRoom(); err != nil {
-		return err
-	}
-	if !t.repeats.Replaces(t.record.Key, t.record.Value) {
+	if t.layout.LastWins || !t.repeats.Replaces(t.record.Key, t.record.Value) {
 		return nil
 	}
 	advice := "build a unique key with import's --key-template"
@@ -171,8 +167,20 @@ func (t *Table) checkSpaces() error {
 	if !hasSpace || t.trimSpaces || t.layout.KeepSpaces {
 		return nil
 	}
+	startsWithSpace := func(column int) bool { return bytes.HasPrefix(t.row.field(column), []byte(" ")) }
+	if t.layout.ValueColumn != "" && !slices.ContainsFunc(t.selectedColumns(), startsWithSpace) {
+		return nil
+	}
 	return Doubtf("line %d has a space before a field; import with %v to ignore such spaces, or with %v if they are data",
 		t.row.line, Layout{Delimiter: t.delimiter, TrimSpaces: true}, Layout{Delimiter: t.delimiter, KeepSpaces: true})
+}
+
+// selectedColumns returns the columns of the key and the value, which must not be the whole row.
+func (t *Table) selectedColumns() []int {
+	if t.template != nil {
+		return append([]int{t.columns.value}, t.columns.placeholders...)
+	}
+	return []int{t.columns.value, t.columns.key}
 }
 
 // checkColumns rejects a row of the wrong width, and returns a doubt if a field would be dropped. Empty fields at the

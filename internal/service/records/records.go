@@ -33,8 +33,10 @@ type Options struct {
 	DB namespace.ID
 	// OnlyDB makes a record that names another database a doubt.
 	OnlyDB bool
-	// Reserve takes memory for long lines and the keys of a table, and releases it if called with a negative number. It may be nil.
+	// Reserve takes memory for long lines, and releases it if called with a negative number. It may be nil.
 	Reserve func(bytes int) error
+	// TryReserve takes memory to find the repeated keys of a table, unless that is short. It may be nil.
+	TryReserve func(bytes int) bool
 	// ID is set if the input is one of several requests of an import, and may start or end between the
 	// parts of a collection.
 	ID string
@@ -64,7 +66,7 @@ func NewParser(s *service.Service, input io.Reader, opts Options) (Parser, error
 	case client.CSV:
 		// Every byte may be a quote, which is written twice.
 		rows := lines(2*longest + len("\"\",\"\"\r\n"))
-		table := ingest.NewTable(rows, ingest.Layout(opts.Layout), repeatBytes(s))
+		table := ingest.NewTable(rows, ingest.Layout(opts.Layout), opts.TryReserve)
 		return &kindChecker{Parser: &rowParser{table.Next, s, opts.DB}, lines: rows, checked: !opts.CheckKind}, nil
 	case client.NDJSON:
 		// Every byte may be an escape such as \u0000, and collections expand even more; 1,024 is for the rest.
@@ -73,14 +75,6 @@ func NewParser(s *service.Service, input io.Reader, opts Options) (Parser, error
 		return &partsParser{jsonParser: objects, id: opts.ID}, nil
 	}
 	return nil, validate.Errorf(client.ErrMediaType, "want the Content-Type text/plain, text/csv or application/x-ndjson; thunderdb import reads more formats")
-}
-
-// repeatBytes limits the memory for finding the repeated keys of a table to a quarter of that for all requests.
-func repeatBytes(s *service.Service) int {
-	if all := s.Memory.Size(); all > 0 {
-		return int(min(ingest.RepeatBytes, all/4))
-	}
-	return ingest.RepeatBytes
 }
 
 // Read parses trusted input. It calls add for each valid record, whose bytes are valid only during the call,
