@@ -25,8 +25,8 @@ func (i *importer) keepToDatabase(ctx context.Context, in *input, reopen func() 
 		return ingest.CheckLines(ingest.NewLines(records, nil, longestLine), func(line []byte) error {
 			err := ingest.CheckDatabase(line, db)
 			if other, ok := errors.AsType[*ingest.DatabaseError](err); ok {
-				return fmt.Errorf("%s contradicts %s: %w, as in\n%sexport --db %d | jq -c 'del(.db)' | thunderdb import - --db %d",
-					databaseSetting(i.cmd), in.name, err, suggestionStart, other.Named, db)
+				return fmt.Errorf("%s contradicts %s: %w: pipe the records through `jq -c 'select(.db == %d) | del(.db)'` into `thunderdb import - --db %d`",
+					databaseSetting(i.cmd), in.name, err, other.Named, db)
 			}
 			return ctx.Err()
 		})

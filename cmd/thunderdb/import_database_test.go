@@ -2,7 +2,9 @@ package main
 
 import (
 	"bytes"
+	"io"
 	"maps"
+	"os"
 	"strings"
 	"testing"
 )
@@ -13,15 +15,22 @@ func TestLateRecordOfAnotherDatabaseIsNeverStored(t *testing.T) {
 	records := strings.Repeat(early, 2*heldBytes/len(early)) + `{"key":"late","db":3,"value":"old"}` + "\n"
 	node := serveNode(t, "a")
 	node.awaitCluster(settledWith(1))
+	redirected, err := os.Open(writeDataFile(t, "b.ndjson", records))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer redirected.Close()
 	for _, test := range []struct {
 		source string
+		stdin  io.Reader
 		want   map[string]string
 	}{
-		{writeDataFile(t, "a.ndjson", records), nil},
-		{"-", map[string]string{"5 early": strings.Repeat("v", 1000)}},
+		{writeDataFile(t, "a.ndjson", records), nil, nil},
+		{"-", redirected, nil},
+		{"-", strings.NewReader(records), map[string]string{"5 early": strings.Repeat("v", 1000)}},
 	} {
 		var stderr bytes.Buffer
-		code := run(t.Context(), []string{"import", test.source, "--db", "5", "--addr", node.addr}, strings.NewReader(records), &bytes.Buffer{}, &stderr)
+		code := run(t.Context(), []string{"import", test.source, "--db", "5", "--addr", node.addr}, test.stdin, &bytes.Buffer{}, &stderr)
 		if got := storedRecords(t, node.addr); code != exitFailed || !strings.Contains(stderr.String(), "del(.db)") || !maps.Equal(got, test.want) {
 			t.Errorf("import %s: got exit code %d, %q and the keys %.20q", test.source, code, &stderr, got)
 		}

@@ -74,7 +74,7 @@ func addLayoutFlags(f *pflag.FlagSet) func() (importLayout, error) {
 	f.StringVar(&layout.ValueColumn, "value-column", "", "`COLUMN` of the values, like --key-column (default for JSON and with --key-template: the whole record)")
 	literalQuotes := f.Bool("literal-quotes", false, "quotes in the CSV or TSV are ordinary characters; --literal-quotes=false confirms that they enclose fields")
 	f.BoolVar(&layout.dialect.ShortRows, "short-rows", false, "accept CSV rows that omit their last fields, and read those as empty")
-	delimiter := f.String("delimiter", "", "`CHAR` between CSV columns, or \"tab\"; with a space, as in ', ', spaces around fields are ignored, and otherwise they are data (default: detected)")
+	delimiter := f.String("delimiter", "", "`CHAR` between CSV columns, or \"tab\"; with a space, as in ', ', spaces around fields are ignored, and otherwise they are data, unless the header has one after each delimiter (default: detected)")
 	return func() (importLayout, error) {
 		layout.NoHeader = f.Changed("header") && !layout.Header
 		switch {

@@ -69,6 +69,10 @@ func (in *input) refuseDoubts(c consent) error {
 func openInput(name, format string, selected jsonSelection, stdin io.Reader) (*input, error) {
 	in := &input{size: -1, unit: "line", selected: selected}
 	raw := stdin
+	if rest, isFile := restOfFile(stdin); isFile && name == "-" {
+		raw = rest
+		in.size = rest.Size()
+	}
 	if name != "-" {
 		f, err := os.Open(name)
 		if err != nil {
@@ -84,6 +88,20 @@ func openInput(name, format string, selected jsonSelection, stdin io.Reader) (*i
 		raw = f
 	}
 	return in.open(name, format, raw)
+}
+
+// restOfFile returns what is left of standard input if that is a regular file, in a form that can be read repeatedly.
+func restOfFile(stdin io.Reader) (rest *io.SectionReader, isFile bool) {
+	f, ok := stdin.(*os.File)
+	if !ok {
+		return nil, false
+	}
+	info, statErr := f.Stat()
+	offset, seekErr := f.Seek(0, io.SeekCurrent)
+	if statErr != nil || seekErr != nil || !info.Mode().IsRegular() || info.Size() <= offset {
+		return nil, false
+	}
+	return io.NewSectionReader(f, offset, info.Size()-offset), true
 }
 
 // open is the rest of openInput, once raw reads the content of the named file.
