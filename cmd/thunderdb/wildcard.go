@@ -27,6 +27,15 @@ func listerOf(ctx context.Context, c *client.Client) keyLister {
 	return func(prefix string) iter.Seq2[client.KeyInfo, error] { return c.Keys(ctx, prefix) }
 }
 
+// hasAny reports whether a key has a prefix, or the listing fails.
+func (list keyLister) hasAny(prefix string) (found bool) {
+	list(prefix)(func(client.KeyInfo, error) bool {
+		found = true
+		return false
+	})
+	return found
+}
+
 // mayMatch reports whether a key matches a pattern, or the listing fails.
 func (list keyLister) mayMatch(pattern string) bool {
 	for k, err := range list(string(glob.Prefix([]byte(pattern)))) {
@@ -57,15 +66,18 @@ func checkKeyToDelete(ctx context.Context, c *client.Client, key string, opts []
 	return wildcardError("key", key, "replace it with "+flagText("prefix", strings.TrimRight(key, "*"))+", and try that with --dry-run first")
 }
 
-// checkWatch returns an error if a new watch resembles a pattern, and no key begins with that text. It is about keys that
-// may not exist yet, so it needs no match.
+// checkWatch returns an error if a new watch was meant as a pattern, and no key begins with its text. It is about keys that
+// may not exist yet, so a final * needs no match.
 func checkWatch(ctx context.Context, c *client.Client, opts client.WatchOptions) error {
 	text := opts.Prefix + opts.Key
 	if opts.Cursor != "" || !likeAPattern.MatchString(text) {
 		return nil
 	}
-	for range c.Keys(ctx, text) {
-		return nil // The watch reports its own errors.
+	if !strings.HasSuffix(text, "*") && !listerOf(ctx, c).mayMatch(text) {
+		return nil
+	}
+	if listerOf(ctx, c).hasAny(text) { // After a failure, the watch reports its own error.
+		return nil
 	}
 	return usageError{fmt.Errorf("%q selects nothing, because watch has no wildcards; pass the text before the wildcard as PREFIX", text)}
 }
