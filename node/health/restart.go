@@ -45,6 +45,15 @@ func (v *View) connecting() Problem {
 		Kind: problemkind.MemberStarting, State: Down, Node: v.Self,
 		What: fmt.Sprintf("%s is starting, and serves no keys until it has contacted the other members", v.Self),
 	}
+	var others []string
+	for _, m := range v.State.Ring.Members() {
+		if m.Name != v.Self {
+			others = append(others, m.Name)
+		}
+	}
+	if len(others) > 0 {
+		p.What += ": " + list(others)
+	}
 	return p.endedBy(v.startup(v.Self))
 }
 
