@@ -51,4 +51,5 @@ func TestBackupOfAnotherClusterIsNotMixedWithInitialData(t *testing.T) {
 	_, err := db.DeleteRange(t.Context(), client.KeyRange{Start: "\x00"}, false)
 	must(t, err)
 	expect("an emptied cluster", db, b, Missing, nil, 2)
+	expect("the same again", db, b, Overwrite, nil, 2)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 	"github.com/thunderdb/thunderdb/internal/store/namespace"
 )
 
@@ -75,7 +76,8 @@ func (b *Backup) send(
 	if db.DB() != 0 { // It would receive the keys of database 0.
 		return totals, nil, fmt.Errorf("%w: a restore needs a client without Options.DB; select a database with OnlyDatabase", client.ErrBadRequest)
 	}
-	if err := b.checkInitialData(ctx, db, prefix, mode); err != nil {
+	kind, err := b.checkInitialData(ctx, db, prefix, mode)
+	if err != nil {
 		return totals, nil, err
 	}
 	if b.surveyed() == nil {
@@ -102,7 +104,8 @@ func (b *Backup) send(
 	reading.Go(func() {
 		_ = in.CloseWithError(writeImport(ctx, in, produce)) // never fails
 	})
-	totals, err = db.Import(ctx, client.NDJSON, out, func(event client.BulkLine) {
+	restoring := backupproto.With(ctx, &backupproto.Exchange{Restore: kind})
+	totals, err = db.Import(restoring, client.NDJSON, out, func(event client.BulkLine) {
 		if report != nil {
 			report(sent.name(event))
 		}

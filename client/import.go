@@ -12,6 +12,7 @@ import (
 	"net/http"
 
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 )
 
 // Format is the media type of the input to [Client.Import].
@@ -76,6 +77,9 @@ func (c *Client) Import(
 	}
 	r.applyOptions(append(opts[:len(opts):len(opts)], ContentType(string(format))))
 	r.header.Set("ThunderDB-Full-Duplex", "true") // The node then omits no error, however long report takes.
+	if restore := backupproto.Of(ctx).Restore; restore != "" {
+		r.header.Set(backupproto.RestoreHeader, string(restore))
+	}
 	if format.is(Text) {
 		r.addQuery("verbatim=true") // the caller has chosen the format
 	}

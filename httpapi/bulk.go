@@ -16,6 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/winddown"
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/network/backupproto"
 	"github.com/thunderdb/thunderdb/internal/network/httpconn"
 	"github.com/thunderdb/thunderdb/internal/service/records"
 	"github.com/thunderdb/thunderdb/internal/store/validate"
@@ -60,9 +61,11 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	spare := spareMemory{server: s, kept: &kept}
+	defer spare.release()
 	id := r.URL.Query().Get("import")
 	parser, err := records.NewParser(s.service, in, records.Options{
-		Format: client.Format(r.Header.Get("Content-Type")), Reserve: s.reserver(r, &kept),
+		Format: client.Format(r.Header.Get("Content-Type")), Reserve: s.reserver(r, &kept), TryReserve: spare.take,
 		Layout: layout, DB: db, OnlyDB: r.URL.Query().Has("db"), ID: id, DryRun: answer.dry,
 		CheckKind: !verbatim && id == "", // a request with an ID may start in the middle of a file
 	})
@@ -81,6 +84,11 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	}
 	if err := s.checkQuorum(options.need); err != nil && !answer.dry {
 		return err
+	}
+	if restore := backupproto.Restore(r.Header.Get(backupproto.RestoreHeader)); restore != "" && !answer.dry {
+		if err := s.service.NoteRestore(ctx, restore == backupproto.RestoreInstead); err != nil {
+			return err
+		}
 	}
 	memory := streamBytes
 	if options.halfDuplex {

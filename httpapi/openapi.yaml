@@ -308,6 +308,12 @@ paths:
           in: query
           description: Respond only after the whole body has arrived. On by default if the request appears to come from a proxy
           schema: {type: boolean}
+        - name: ThunderDB-Restore
+          in: header
+          description: >-
+            Used by restores. The cluster then loads no initial data any more. `instead` also says that it had no keys left,
+            and ends `initial_data` in its status
+          schema: {enum: [beside, instead]}
         - name: header
           in: query
           description: Whether the first row of CSV is a header. Required unless that row names the columns key and value, or its key is a number, a UUID, or has a prefix up to a colon or slash that the next key shares

@@ -46,11 +46,27 @@ func (n *Node) LoadOnce(ctx context.Context, file Seed) (SeedResult, error) {
 // data that is not loaded yet. Its methods keep working, since the load needs them. It is cheap enough for every request.
 func (n *Node) AwaitedData() error { return n.seeder.Awaited() }
 
+// NoteRestore records that the cluster's keys come from a backup. It then loads no file of initial data, which would
+// restore the keys that had been deleted before that backup. replacesAll says that the cluster had no keys left, so
+// that its status no longer reports initial data.
+func (n *Node) NoteRestore(ctx context.Context, replacesAll bool) error {
+	return n.seeder.NoteRestore(ctx, replacesAll)
+}
+
 // checkJoin runs the check of the initial data, and then Config.Ring.CheckJoin, which may assume that the node joins if it passes.
 func (n *Node) checkJoin(ctx context.Context, members []ring.Member) error {
 	err := n.seeder.CheckJoin(ctx, members)
 	if check := n.cfg.Ring.CheckJoin; err == nil && check != nil {
 		return check(ctx, members)
+	}
+	return err
+}
+
+// checkCreate is checkJoin for Config.Ring.CheckCreate.
+func (n *Node) checkCreate() error {
+	err := n.seeder.CheckCreate()
+	if check := n.cfg.Ring.CheckCreate; err == nil && check != nil {
+		return check()
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -10,8 +11,10 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
+	"github.com/thunderdb/thunderdb/node/health"
 )
 
 // seedOf returns a seed of key=value pairs, which are also its ID. Its Read ends with err.
@@ -156,6 +159,19 @@ func TestInterruptedSeedContinuesOnAnyNode(t *testing.T) {
 	if result := c.loadSeed(c.node("n1"), "edited=file"); !result.Skipped {
 		t.Errorf("an edited file was loaded after another node had finished: %+v", result)
 	}
+}
+
+func TestStatusWarnsOfAnInterruptedSeedUntilItIsFinished(t *testing.T) {
+	t.Parallel()
+	c := newReplicated(t, 3, 3)
+	warns := func() bool {
+		status, _ := c.node("n2").Status(t.Context())
+		return slices.ContainsFunc(status.Problems, func(p health.Problem) bool { return p.Kind == problemkind.DataNotLoaded })
+	}
+	c.interruptSeed(c.node("n1"), "a=1 ", "b=2")
+	c.await(warns)
+	c.loadSeed(c.node("n3"), "a=1 b=3")
+	c.await(func() bool { return !warns() })
 }
 
 func TestInterruptedSeedContinuesWithAnEditedFile(t *testing.T) {

@@ -6,9 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/shorten"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/vocab/datafile"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -43,8 +48,8 @@ type SeedResult struct {
 // A seed with an invalid record is refused before any of it is stored. So is that of a new node, if the cluster has
 // finished loading other content; the node then does not join. An older member skips it, and the status warns of that.
 //
-// LoadOnce also fails if a record cannot be stored. After an error, stop the node, or call LoadOnce again. That continues
-// the load, also with a corrected seed.
+// LoadOnce waits out an outage, but fails if a record cannot be stored for another reason. After an error, stop the node,
+// or call LoadOnce again. That continues the load, also with a corrected seed.
 func (s *Server) LoadOnce(ctx context.Context, seed Seed) (SeedResult, error) {
 	file := &s.first.seeder.file
 	file.Announce(datafile.PathFrom(ctx))
@@ -66,10 +71,22 @@ func (s *Server) loadOnce(ctx context.Context, seed *Seed) (SeedResult, error) {
 		if err := s.await(ctx, seeder.hasInstance); err != nil {
 			return SeedResult{}, err
 		}
-		if result, err := seeder.load(ctx, id, seed); !errors.Is(err, errRestarted) {
+		result, err := seeder.load(ctx, id, seed)
+		if errors.Is(err, errRestarted) {
+			continue
+		}
+		if !isOutage(err) || !sleep.For(ctx, time.Second) {
 			return result, err
 		}
+		s.first.Logger.Named("data").Warn("an outage has interrupted the load, which continues afterward", "error", shorten.Error(err))
 	}
+}
+
+// isOutage reports whether a load has failed because nodes did not answer. Stopping this one too would not help.
+func isOutage(err error) bool {
+	_, isRefused := errors.AsType[datafile.Refusal](err)
+	code, _ := errclass.Of(err, false)
+	return !isRefused && slices.Contains([]error{client.ErrUnavailable, client.ErrTimeout, client.ErrOverloaded}, code.Err)
 }
 
 // checksum returns the ID under which the cluster stores the seed's mark, so it must never change.

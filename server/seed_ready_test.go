@@ -9,9 +9,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/iotest"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // pausedReader blocks until it is resumed, and then has no data.
@@ -158,5 +160,26 @@ func TestClusterThatHasItsInitialDataDoesNotWaitForAFile(t *testing.T) {
 	}
 	if err := errors.Join(finish(), joiner.AwaitReady(t.Context())); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestSeedIsLoadedAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	s := run(t, Config{})
+	const text = "a 1\nb 2\n"
+	pass := 0
+	seed := Seed{Open: func() (Records, error) {
+		var content io.Reader = strings.NewReader(text)
+		pass++
+		if pass == 3 {
+			content = io.MultiReader(strings.NewReader("a 1\n"), iotest.ErrReader(peer.ErrUnavailable))
+		}
+		return Records{ReadCloser: io.NopCloser(content), Format: client.Text}, nil
+	}}
+	if _, err := s.LoadOnce(t.Context(), seed); err != nil || pass <= 3 {
+		t.Fatalf("got %v after %d passes", err, pass)
+	}
+	if got := mustCommand(t, s, "EXISTS", "a", "b"); got != "2" {
+		t.Errorf("%s keys exist", got)
 	}
 }

@@ -74,10 +74,21 @@ func (d initialData) explain(err error) error {
 	case isRefused:
 		return usageError{fmt.Errorf("--data %s: %w", d.path, withDataAdvice(err))}
 	case errors.Is(err, datafile.ErrLate), errors.Is(err, datafile.ErrIncomplete):
-		return usageError{fmt.Errorf("--data %s: %w; start this node without --data, and add the keys with `thunderdb import %s`, which replaces existing ones",
-			d.path, err, shellword.Quote(d.path))}
+		return usageError{fmt.Errorf("--data %s: %w; start this node without --data, and add the keys with `%s`, which replaces existing ones",
+			d.path, err, d.importCommand())}
 	}
-	return fmt.Errorf("--data %s: %w; the load continues when the node starts again", d.path, err)
+	return fmt.Errorf("--data %s: %w; fix the cause, and start the node again to continue the load", d.path, err)
+}
+
+func (d initialData) importCommand() string {
+	command := "thunderdb import " + shellword.Quote(d.path)
+	if isPipe(d.path) {
+		command = "thunderdb import -"
+	}
+	if d.layout != (client.CSVLayout{}) {
+		command += " " + ingest.Layout(d.layout).String()
+	}
+	return command
 }
 
 // dataSource opens the --data file several times, even if it is a pipe. It reads a pipe only once it is opened, so that the
@@ -114,7 +125,7 @@ func (d *dataSource) records(ctx context.Context) (server.Records, error) {
 	return server.Records{ReadCloser: in, Format: in.format, Layout: layout}, nil
 }
 
-// dataFlag returns the flag that makes a choice about a table, or the command if --data has none.
+// dataFlag returns the flag that makes a choice about a table, which is that of import if --data has none.
 func dataFlag(choice ingest.Layout) string {
 	switch {
 	case choice.Header:
@@ -122,13 +133,13 @@ func dataFlag(choice ingest.Layout) string {
 	case choice.NoHeader:
 		return "--data-header=false"
 	}
-	return "thunderdb import " + choice.String()
+	return choice.String() + " (a flag of thunderdb import)"
 }
 
 // withDataAdvice corrects an error that names flags of import, which --data lacks.
 func withDataAdvice(err error) error {
 	if reworded := ingest.Reword(err, dataFlag); reworded != nil {
-		return reworded
+		return fmt.Errorf("%w; or correct the file", reworded)
 	}
 	_, isUsage := errors.AsType[usageError](err)
 	_, isAdvice := errors.AsType[*importAdvice](err)

@@ -138,12 +138,46 @@ func TestNodeWithARefusedDataFileDoesNotJoin(t *testing.T) {
 	flags := []string{"--store", "disk:" + t.TempDir(), "--join", n1.gossip, "--data"}
 	list := `{"key":"list","type":"list","elements":["a"],"part":1,"more":true}` + "\n"
 	expectRefusal(t, "part 2 is missing", append(flags, writeDataFile(t, "seed.ndjson", list), "--name", "n2")...)
-	n1.expectSuccess("put", "k", "v")
+	n1.expectValue("k", "")
 
 	list += `{"key":"list","type":"list","elements":["b"],"part":2}` + "\n"
 	n2 := serveNode(t, "n2", append(flags, writeDataFile(t, "seed.ndjson", list))...)
 	n2.await(n2.stderr, `loaded: .*stored=1`)
 	n1.expectValue("list", `["a","b"]`)
+}
+
+func TestNewNodeBringsNoDataFileToAClusterInUse(t *testing.T) {
+	t.Parallel()
+	n1 := serveNode(t, "n1", "--store", "disk:"+t.TempDir())
+	n1.expectSuccess("put", "balance", "5")
+	table := writeDataFile(t, "seed.csv", "name,value\nbalance,100\n")
+	expectRefusal(t, "seed.csv.? --header`", "--name", "n2", "--store", "disk:"+t.TempDir(), "--join", n1.gossip, "--data", table, "--data-header")
+	n1.expectValue("balance", "5")
+}
+
+func TestNodesWithARefusedDataFileCreateNoCluster(t *testing.T) {
+	t.Parallel()
+	flags := []string{"--store", "memory", "--data", writeDataFile(t, "seed.csv", "Welsh,English\nci,dog\n")}
+	n1 := serveNode(t, "n1", "--bootstrap-expect", "3")
+	expectRefusal(t, "may be a header", append(flags, "--name", "n2", "--bootstrap-expect", "3", "--join", n1.gossip)...)
+}
+
+func TestRestoredClusterLoadsNoDataFile(t *testing.T) {
+	t.Parallel()
+	file := writeDataFile(t, "seed.txt", "balance 100\nguest allowed\n")
+	backups := t.TempDir()
+	lost := serveNode(t, "n1", "--data", file)
+	lost.expectSuccess("status", "--wait")
+	lost.expectSuccess("delete", "guest")
+	lost.expectSuccess("backup", backups)
+
+	store := "disk:" + t.TempDir()
+	n := serveNode(t, "n1", "--store", store)
+	n.expectSuccess("restore", backups, "--yes")
+	n.stop()
+	n = serveNode(t, "n1", "--store", store, "--data", file)
+	n.awaitDataWarning("was skipped")
+	n.expectValue("guest", "")
 }
 
 func TestMemoryClusterLoadsItsDataFileAtEachStart(t *testing.T) {
@@ -174,7 +208,7 @@ func TestDataHeaderSaysWhatTheFirstRowIs(t *testing.T) {
 	t.Parallel()
 	table := writeDataFile(t, "seed.csv", "name,price\napple,3\n")
 	expectRefusal(t, "--data-header=false", "--store", "memory", "--data", table)
-	expectRefusal(t, "thunderdb import --last-wins", "--store", "memory", "--data", writeDataFile(t, "seed.csv", "key,value\na,1\na,2\n"))
+	expectRefusal(t, "--last-wins .a flag of thunderdb import", "--store", "memory", "--data", writeDataFile(t, "seed.csv", "key,value\na,1\na,2\n"))
 	expectRefusal(t, "--data-header applies only", "--store", "memory", "--data", writeDataFile(t, "seed.txt", "a 1\n"), "--data-header")
 	for flag, name := range map[string]string{"--data-header": "", "--data-header=false": "price"} {
 		n := serveNode(t, "n1", "--data", table, flag)

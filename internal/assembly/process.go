@@ -159,6 +159,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 		Requests:      &p.requests,
 		Startup:       p.startup,
 		AwaitedData:   n.AwaitedData,
+		NoteRestore:   n.NoteRestore,
 
 		PerKeyCommands: p.cfg.PerKeyCommands,
 	}, nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/dustin/go-humanize/english"
 
@@ -13,6 +14,8 @@ import (
 
 // DataLoad describes a node that serves no clients until its file of initial data is loaded.
 type DataLoad struct {
+	// Undecided is true until a new node knows that its cluster needs the file.
+	Undecided bool `json:"undecided,omitempty"`
 	// Running is true while the node stores its file. Before that it reads the file, or waits for its turn.
 	Running bool `json:"running,omitempty"`
 	Percent int  `json:"percent,omitempty"` // of the file's records
@@ -27,7 +30,8 @@ func (v *View) dataLoads() []Problem {
 	var progress string
 	for _, name := range slices.Sorted(maps.Keys(v.Stats)) {
 		load := v.Stats[name].DataLoad
-		if load == nil {
+		// Most nodes that join a cluster with keys have the file that it loaded long ago.
+		if load == nil || (load.Undecided && load.Error == "" && v.hasKeys()) {
 			continue
 		}
 		if load.Error != "" {
@@ -56,6 +60,38 @@ func (v *View) dataLoads() []Problem {
 		p.Node = waiting[0]
 	}
 	return append(out, p)
+}
+
+func (v *View) hasKeys() bool {
+	for _, stats := range v.Stats {
+		if stats.Keys > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// partialDataPeriod ends the warning of partialData, because the cluster cannot tell whether the file was imported instead.
+const partialDataPeriod = 24 * time.Hour
+
+// partialData warns of an interrupted load that no node is going to continue.
+func (v *View) partialData() []Problem {
+	isPartial := false
+	for _, stats := range v.Stats {
+		if stats.DataLoad != nil {
+			return nil
+		}
+		isPartial = isPartial || (!stats.PartialData.IsZero() && v.Now.Sub(stats.PartialData) < partialDataPeriod)
+	}
+	if !isPartial {
+		return nil
+	}
+	return []Problem{{
+		Kind: problemkind.DataNotLoaded, State: OK, Warning: "import",
+		What: "a load of initial data has not finished, so keys of its file may be missing",
+		Advice: remedy.Advise("To continue it, %v. If you have imported the file instead, ignore this warning, which ends a day after the load began.",
+			remedy.Manual(remedy.ChangeSettings, "start a node with that --data")),
+	}}
 }
 
 // HasInitialData reports whether any node knows that the cluster has stored initial data, or may be about to.

@@ -10,3 +10,13 @@ func TestNodesThatWaitForInitialDataShareAProblem(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestUndecidedNodeCountsOnlyInAClusterWithoutKeys(t *testing.T) {
+	t.Parallel()
+	for keys, want := range map[int64]int{0: 1, 7: 0} {
+		v := View{Stats: map[string]Stats{"n1": {Keys: keys}, "n2": {DataLoad: &DataLoad{Undecided: true}}}}
+		if got := v.dataLoads(); len(got) != want {
+			t.Errorf("with %d keys: got %+v", keys, got)
+		}
+	}
+}

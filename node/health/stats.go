@@ -83,6 +83,8 @@ type Stats struct {
 	DataLoad *DataLoad `json:"data_load,omitempty"`
 	// InitialData is true if the node knows that the cluster has stored initial data, or may be about to.
 	InitialData bool `json:"initial_data,omitempty"`
+	// PartialData is when a load of initial data began that has not finished, or zero.
+	PartialData time.Time `json:"partial_data,omitzero"`
 	Work
 	Process
 }

@@ -69,6 +69,7 @@ func (v *View) Warnings() []Problem {
 		v.probations(nodes),
 		v.backupFailure(nodes),
 		v.dataFiles(nodes),
+		v.partialData(),
 		v.sizeRefusals(nodes),
 		loads.Warnings(),
 	)

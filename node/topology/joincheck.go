@@ -8,8 +8,8 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// ErrJoinPostponed is returned by Config.CheckJoin if it cannot tell yet. The node then refuses the ring for now.
-var ErrJoinPostponed = errors.New("the join is postponed")
+// ErrPostponed is returned by Config.CheckJoin or Config.CheckCreate to refuse for now. It does not stop the keeper.
+var ErrPostponed = errors.New("the join is postponed")
 
 // checkJoin makes Run fail if Config.CheckJoin finds that this node must not join the ring in a received message. It
 // does nothing once the node has been admitted. Members admit a node only after it has accepted their ring.
@@ -30,7 +30,7 @@ func (k *Keeper) checkJoin(ctx context.Context, in *Knowledge) error {
 		return nil
 	}
 	err := k.cfg.CheckJoin(ctx, members)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrJoinPostponed) {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrPostponed) {
 		select {
 		case k.fatal <- err:
 		default:

@@ -1,9 +1,9 @@
-// Package backupproto defines the headers of GET /v1/export that only backups use.
+// Package backupproto defines the headers of exports and imports that only backups use.
 //
 // A receipt is the protocol by which a backup proves that the cluster still has the history that an earlier one
 // has read. Package lineage is the node's side.
 //
-// A [ResumePoint] continues a full export that was interrupted. An [Exchange] passes both headers through the client.
+// A [ResumePoint] continues a full export that was interrupted. An [Exchange] passes the headers through the client.
 package backupproto
 
 import (

@@ -11,7 +11,7 @@ import (
 
 var (
 	// ErrLate is the error for a new node whose file the cluster will never load.
-	ErrLate = errors.New("the cluster already has its initial data, which came from another file")
+	ErrLate = errors.New("the cluster already has its initial data, and has never loaded this file")
 	// ErrIncomplete is the error for a load that has left out keys which a client may have deleted.
 	ErrIncomplete = errors.New("clients may have deleted them before a flush, purge or eviction")
 )

@@ -62,10 +62,14 @@ type Seeder struct {
 	Stalled func() error // reports a store that does not respond
 	Ready   func() error // reports why the node cannot load yet
 
-	founders    atomic.Pointer[[]string]      // the nodes without a cluster that this one has met before it had one
-	joining     atomic.Pointer[[]ring.Member] // the members of the last ring that was offered to this node
-	joinsToLoad atomic.Bool                   // The node has checked its file, and the cluster that it joins needs it.
-	progress    atomic.Pointer[seedProgress]  // nil unless the node is storing its file
+	founders atomic.Pointer[[]string]     // the nodes without a cluster that this one has met before it had one
+	progress atomic.Pointer[seedProgress] // nil unless the node is storing its file
+
+	// These are for seed_join.go.
+	joining      atomic.Pointer[[]ring.Member] // the members of the last ring that was offered to this node
+	joinsToLoad  atomic.Bool                   // The node has checked its file, and the cluster that it joins needs it.
+	wouldCreate  atomic.Bool                   // The node has been about to create a cluster.
+	isUnloadable atomic.Bool                   // The check of its file has failed.
 }
 
 // seedRetry is the average pause between attempts to start a load.
@@ -117,6 +121,19 @@ func (s *Seeder) load(ctx context.Context, seed Seed) (SeedResult, error) {
 		s.File.Conclude(outcome)
 	}
 	return result, err
+}
+
+// NoteRestore implements node.Node.NoteRestore. Members that miss the mark get it from a later exchange.
+func (s *Seeder) NoteRestore(ctx context.Context, replacesAll bool) error {
+	added := s.Log.snapshot().restoration(replacesAll)
+	if len(added) == 0 {
+		return nil
+	}
+	if err := s.merge(ctx, added); err != nil {
+		return err
+	}
+	_, err := s.share(ctx)
+	return err
 }
 
 // awaitTurn waits until this node knows the outcome of a file, or is the only one that is loading. In that case it

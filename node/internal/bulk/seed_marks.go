@@ -14,11 +14,13 @@ import (
 //	OUTCOME:ID       added by earlier releases to a done file that they skipped, or loaded in part
 //	empty:ID         a file without records, which is never done
 //	claim:NODE\nID   a node that takes part in the first load; ID is "" until it has read its file
-//	unrecorded       the cluster has run a release that loaded files without marks
+//	unrecorded       the cluster has run a release that loaded files without marks, or has restored a backup
+//	replaced         a restore has found none of the files' keys left
 
 const (
 	claimPrefix   = "claim:"
 	unrecordedKey = "unrecorded"
+	replacedKey   = "replaced"
 )
 
 // seedMark is one record. Marks only ever become done.
@@ -69,7 +71,7 @@ func outcomeKey(outcome datafile.Outcome, file string) string { return string(ou
 func isFileKey(key string) bool {
 	kind, _, _ := strings.Cut(key, ":")
 	isOutcome := slices.Contains([]datafile.Outcome{datafile.Empty, datafile.Skipped, datafile.Invalid, datafile.Doubtful}, datafile.Outcome(kind))
-	return !isOutcome && !strings.HasPrefix(key, claimPrefix) && key != unrecordedKey
+	return !isOutcome && !strings.HasPrefix(key, claimPrefix) && key != unrecordedKey && key != replacedKey
 }
 
 // outcome returns a file's final outcome, or datafile.Pending.
@@ -99,14 +101,41 @@ func (m seedMarks) hasFinishedFile() bool {
 	return false
 }
 
-// hasData reports whether the cluster is known to have stored records of any file.
+// hasData reports whether the cluster is known to have stored records of any file, and may still have them.
 func (m seedMarks) hasData() bool {
+	if m[replacedKey].Done {
+		return false
+	}
 	for key := range m {
 		if outcome := m.outcome(key); isFileKey(key) && outcome != datafile.Empty && outcome != datafile.Skipped {
 			return true
 		}
 	}
 	return false
+}
+
+// restoration returns the marks to add when a backup is restored.
+func (m seedMarks) restoration(replacesAll bool) seedMarks {
+	added := seedMarks{}
+	if !m.hasFinishedFile() {
+		added = unrecordedMarks()
+	}
+	if replacesAll && m.hasData() {
+		added[replacedKey] = seedMark{Done: true}
+	}
+	return added
+}
+
+// partialSince returns when the latest load began that has stored only a part of its file, or 0.
+func (m seedMarks) partialSince() (started int64) {
+	for key, mark := range m {
+		isClaimed := func(c seedClaim) bool { return c.file == key }
+		isBegun := isFileKey(key) && m.outcome(key) == datafile.Pending
+		if isBegun && (!m.hasFinishedFile() || slices.ContainsFunc(m.openClaims(), isClaimed)) {
+			started = max(started, mark.Started)
+		}
+	}
+	return started
 }
 
 // mayLoad reports whether decide returns datafile.Pending for a node with some file.

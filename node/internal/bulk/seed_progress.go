@@ -3,6 +3,7 @@ package bulk
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/member"
@@ -39,18 +40,25 @@ func (s *Seeder) Awaited() error {
 	return member.NotReadyBecause(reason)
 }
 
+// HasData reports whether the node knows that the cluster has initial data, or may be about to.
+func (s *Seeder) HasData() bool { return s.isAwaited() || s.Log.snapshot().hasData() }
+
 // Annotate adds the state of the initial data to the node's report.
 func (s *Seeder) Annotate(stats *health.Stats) {
-	stats.InitialData = s.isAwaited() || s.Log.snapshot().hasData()
+	stats.InitialData = s.HasData()
 	if report := s.File.Report(); report != nil {
 		stats.DataFile = &health.DataFile{Path: report.Path, Outcome: string(report.Outcome)}
 	}
-	// Most nodes that join have the file that the cluster loaded long ago, so one that has yet to ask reports nothing.
-	isUndecided := s.Self.Keeper.State() == nil && !s.joinsToLoad.Load()
-	if !s.isAwaited() || isUndecided {
+	if started := s.Log.snapshot().partialSince(); started != 0 {
+		stats.PartialData = time.UnixMilli(started)
+	}
+	if !s.isAwaited() {
 		return
 	}
-	stats.DataLoad = &health.DataLoad{}
+	stats.DataLoad = &health.DataLoad{Undecided: s.Self.Keeper.State() == nil && !s.joinsToLoad.Load()}
+	if stats.DataLoad.Undecided && s.joining.Load() != nil {
+		stats.Waits = "it is checking its initial data"
+	}
 	if progress := s.progress.Load(); progress != nil {
 		stats.DataLoad.Running = true
 		stats.DataLoad.Percent = progress.percent()

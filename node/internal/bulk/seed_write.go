@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
@@ -57,7 +58,11 @@ func (s *Seeder) writeSeed(ctx context.Context, seed Seed, records int64) (SeedR
 		return SeedResult{}, err
 	}
 	tally := &seedTally{replica: s.Replica, cache: evict.CacheOf(s.Loader.store)}
-	load := s.Loader.Start(ctx, seed.Report)
+	var firstFailure atomic.Pointer[Failure]
+	load := s.Loader.Start(ctx, func(f Failure) {
+		firstFailure.CompareAndSwap(nil, &f)
+		seed.Report(f)
+	})
 	load.seed = tally
 	load.unread.Store(start.empty)
 	s.progress.Store(&seedProgress{load: load, records: records})
@@ -77,8 +82,8 @@ func (s *Seeder) writeSeed(ctx context.Context, seed Seed, records int64) (SeedR
 	if err != nil {
 		return result, err
 	}
-	if load.Failed() > 0 {
-		return result, fmt.Errorf("%d of %d records could not be stored", result.Failed, records)
+	if f := firstFailure.Load(); f != nil {
+		return result, fmt.Errorf("%d of %d records could not be stored, such as that in line %d: %w", result.Failed, records, f.Line, f.Err)
 	}
 	flushes, err := s.clusterFlushes(ctx)
 	if err != nil {

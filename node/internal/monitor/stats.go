@@ -55,6 +55,8 @@ type Monitor struct {
 	Annotate func(*health.Stats)
 	// AwaitedData returns an error until the node's initial data is loaded.
 	AwaitedData func() error
+	// HasInitialData returns health.Stats.InitialData.
+	HasInitialData func() bool
 
 	Requests    atomic.Int64 // client operations, without bulk loads and listings
 	ReadRepairs atomic.Int64
@@ -236,14 +238,15 @@ type situation struct {
 	running []uint64 // It holds the boots of the nodes that are not down.
 	ring    uint64
 	serves  bool
+	hasData bool // The cluster has initial data.
 }
 
 func (s situation) equal(o situation) bool {
-	return slices.Equal(s.running, o.running) && s.ring == o.ring && s.serves == o.serves
+	return slices.Equal(s.running, o.running) && s.ring == o.ring && s.serves == o.serves && s.hasData == o.hasData
 }
 
 func (m *Monitor) situation() situation {
-	var current situation
+	current := situation{hasData: m.HasInitialData()}
 	if s := m.Self.Keeper.State(); s != nil {
 		current.ring = s.Version()
 		current.serves = m.Self.Idle() == nil && m.AwaitedData() == nil
