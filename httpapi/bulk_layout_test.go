@@ -83,10 +83,14 @@ func TestTableIsImportedWithoutSpareMemory(t *testing.T) {
 	}
 	f := newFake(t)
 	s := f.serve(t, Config{Memory: budget.New(4 * streamBytes)})
-	var others room
-	defer s.memory.Free(&others)
-	if !s.memory.TryTake(&others, 3*streamBytes) {
-		t.Fatal("the memory is in use")
+	const piece = 32 << 10
+	var others []*room
+	for other := new(room); s.memory.TryTake(other, piece); other = new(room) {
+		defer s.memory.Free(other)
+		others = append(others, other)
+	}
+	for _, other := range others[:streamBytes/piece+4] { // This leaves enough for the upload, but not for more keys.
+		s.memory.Free(other)
 	}
 	reply := ask(s, "POST", "/v1/bulk", table.String(), "Content-Type: text/csv").Body.String()
 	if len(f.sorted()) != rows || s.spareUsed.Load() != 0 {

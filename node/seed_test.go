@@ -170,7 +170,7 @@ func TestStatusWarnsOfAnInterruptedSeedUntilItIsFinished(t *testing.T) {
 	}
 	c.interruptSeed(c.node("n1"), "a=1 ", "b=2")
 	c.await(warns)
-	c.loadSeed(c.node("n3"), "a=1 b=3")
+	c.loadSeed(c.node("n3"), "a=1 b=2")
 	c.await(func() bool { return !warns() })
 }
 

@@ -204,7 +204,7 @@ func TestSpacesAndRepeatsAreDoubtsInEveryLayout(t *testing.T) {
 	checkDoubts(t, []doubtCase{
 		{"n,word\n1, a", "--key-template '{n}'", "line 2 has a space", map[string]string{"--delimiter ', '": `2: 1={"n":"1","word":"a"}`}},
 		{"n,a,b\n1,x,y\n1,x,z", "--key-template '{n}'", "line 3 would replace", nil},
-		{"id,n,note\n1,a, x\n2, b,y", "--key-column id --value-column n", "line 3 has a space", map[string]string{"--delimiter ', '": "2: 1=a / 3: 2=b"}},
+		{"id,n,note\n1,a, x\n2, b,y", "--key-column 'id' --value-column 'n'", "line 3 has a space", map[string]string{"--delimiter ', '": "2: 1=a / 3: 2=b"}},
 		{"key,value\n ci ,dog", "", "line 2 has a space", map[string]string{"--delimiter ', '": "2: ci=dog"}},
 		{"key\tvalue\n1\t a", "", "line 2 has a space", map[string]string{"--delimiter 'tab '": "2: 1=a"}},
 	})

@@ -254,9 +254,9 @@ func TestKeysOfATableTakeReservedMemory(t *testing.T) {
 	}
 	for lastWins, isReserved := range map[bool]bool{false: true, true: false} {
 		reserved := 0
-		opts := Options{Format: client.CSV, Layout: client.CSVLayout{LastWins: lastWins}, Reserve: func(n int) error {
+		opts := Options{Format: client.CSV, Layout: client.CSVLayout{LastWins: lastWins}, TryReserve: func(n int) bool {
 			reserved += n
-			return nil
+			return true
 		}}
 		got := parseWith(t, newService(20, 50), opts, strings.NewReader(table.String()))
 		if len(got) != rows || (reserved >= 16*rows) != isReserved {
