@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -31,18 +32,26 @@ type initialData struct {
 	layout client.CSVLayout
 }
 
+// maxLoggedRecords keeps an outage or a full store from logging every record of a file.
+const maxLoggedRecords = 100
+
 // startLoad returns once the node knows that it has a file, so that it cannot serve without it. The function that it
 // returns waits for the end of the load. If that fails, stop is called.
 func startLoad(ctx context.Context, s *server.Server, data initialData, logger hclog.Logger, stop func()) (wait func() error) {
 	source := dataSource{initialData: data}
 	announced := make(chan struct{})
 	announce := sync.OnceFunc(func() { close(announced) })
+	var failures atomic.Int64
 	seed := server.Seed{
 		Open: func() (server.Records, error) {
 			announce()
 			return source.records(ctx)
 		},
-		Report: func(line int64, err error) { logger.Warn("not stored", "line", line, "error", shorten.Error(err)) },
+		Report: func(line int64, err error) {
+			if failures.Add(1) <= maxLoggedRecords {
+				logger.Warn("not stored", "line", line, "error", shorten.Error(err))
+			}
+		},
 	}
 	if absolute, err := filepath.Abs(data.path); err == nil && !isPipe(data.path) {
 		ctx = datafile.WithPath(ctx, shellword.Quote(absolute))
