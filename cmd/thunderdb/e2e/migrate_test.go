@@ -257,7 +257,7 @@ func TestImportOfADamagedSnapshotStoresNothing(t *testing.T) {
 		"wrong checksum":                      bytes.Replace(good, []byte("value"), []byte("VALUE"), 1),
 		`key "k" has type 99`:                 append([]byte("REDIS0099\xfe\x00\x63\x01k"), good[9:]...),
 		"this is an append-only file":         append(bytes.Clone(good), "*1\r\n$5\r\nMULTI\r\n"...),
-		"part of a Redis append-only file":    []byte("*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n"),
+		"part of an append-only file":         []byte("*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n"),
 	} {
 		if err := os.WriteFile(file, data, 0o600); err != nil {
 			t.Fatal(err)
