@@ -46,6 +46,7 @@ type modelRules struct {
 	unheeded        bool // replicas accept the change of 5 whatever they have promised
 
 	damage damageRules // see promise_damage_model_test.go
+	offers offerRules  // see promise_offer_model_test.go
 }
 
 const modelCeiling = 10 // above ballot 9
@@ -54,6 +55,7 @@ type modelReplica struct {
 	held, ceiling, floor uint8
 	promised, listed     bool  // ballot 9: in memory, and saved singly
 	answered             uint8 // what it reported to the conditional writer; 0 for nothing yet
+	beforeUnsynced       uint8 // what it holds after a restart, or 0 if its entry is synced
 	healing              modelHealing
 }
 
@@ -67,6 +69,11 @@ type model struct {
 	proposed  bool // the conditional writer sends 9
 	returned7 bool
 	damages   uint8
+
+	// offered is the base from which 9 was computed, once it is sent as an offer.
+	offered uint8
+	// missedAcknowledged says that this base is older than 5.
+	missedAcknowledged bool
 }
 
 type modelStep struct {
@@ -82,6 +89,7 @@ func (r *modelReplica) accepts(v uint8) bool { return v > r.held && (v == 9 || !
 func (m model) store(i int, v uint8) *model {
 	r := &m.replicas[i]
 	r.held = v
+	r.beforeUnsynced = 0
 	if v >= 9 { // The promise ends.
 		r.promised = false
 		r.listed = false
@@ -95,6 +103,7 @@ func (rules modelRules) expand(m *model, emit func(*model, modelStep)) error {
 		step := func(what string, next *model) { emit(next, modelStep{what, i}) }
 		rules.write(*m, i, step)
 		rules.promise(*m, i, step)
+		rules.deliverOffer(*m, i, step)
 		if rules.repair && m.replicas[i].votes() {
 			rules.offer(*m, i, step)
 		}
@@ -126,7 +135,7 @@ func (rules modelRules) promise(m model, i int, step func(string, *model)) {
 		do(&next.replicas[i])
 		step(what, &next)
 	}
-	if r := m.replicas[i]; r.answered == 0 && r.floor <= 9 && rules.damage.prepares(r) {
+	if r := m.replicas[i]; r.answered == 0 && r.floor <= 9 && rules.damage.prepares(r) && rules.offers.prepares(i) {
 		change("promises", func(r *modelReplica) {
 			r.promised, r.answered, r.listed = true, r.held, (rules.far || rules.incoming) && !rules.unlisted
 			rules.damage.notePromise(r)
@@ -140,6 +149,7 @@ func (rules modelRules) promise(m model, i int, step func(string, *model)) {
 	}
 	change("saves a ceiling for another key", func(r *modelReplica) { r.ceiling = max(r.ceiling, 8) })
 	change("restarts", func(r *modelReplica) {
+		r.loseUnsynced()
 		r.promised = r.listed
 		r.floor = 0
 		if !rules.noFloor && !rules.incoming {
@@ -176,7 +186,8 @@ func (rules modelRules) read(m model, emit func(*model, modelStep)) error {
 			default:
 				continue
 			}
-			if newest > 7 && m.returned7 || newest == 9 && majority(m.stored[rules.follow]) {
+			missesWrite := m.missedAcknowledged || majority(m.stored[rules.follow])
+			if (newest > 7 && m.returned7) || (newest == 9 && missesWrite) {
 				return errStaleCondition
 			}
 			next.returned7 = m.returned7 || newest == 7
