@@ -83,7 +83,7 @@ func (w *work) applyPiece(places []place) error {
 	for _, p := range places {
 		bytes += sizeOf(w.entry(p))
 	}
-	if w.noSync || len(places) > smallKeys || bytes > smallBytes {
+	if !w.syncs() || len(places) > smallKeys || bytes > smallBytes {
 		return w.commitShared(places)
 	}
 	g, leads := w.groups.join(places, bytes)

@@ -124,7 +124,7 @@ func (w *work) syncShares(shares []share) error {
 	for _, s := range shares {
 		anySent = anySent || s.err == nil && s.sent
 	}
-	if w.noSync || !anySent {
+	if !w.syncs() || !anySent {
 		return nil
 	}
 	w.begin(0)

@@ -49,6 +49,7 @@ var searchWorkloads = map[string]func(*search) workload{
 	"folder":              (*search).startFolder,
 	"counters":            (*search).startCounters,
 	"messages":            (*search).startMessages,
+	"races":               (*search).startRaces,
 }
 
 // repeat starts a client that calls step with a random running node, again and again.

@@ -172,6 +172,9 @@ func (s *store) unlessDead(reads bool, do func() error) error {
 	return do()
 }
 
+// SkipsSyncs implements ability.SyncSkipper. A crash loses no such write here.
+func (s *store) SkipsSyncs() {}
+
 // Durable implements kv.Durable.
 func (s *store) Durable() bool { return s.lasts }
 
@@ -222,8 +225,10 @@ func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 // applyBatch stores entries as a whole.
 func (s *store) applyBatch(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
 	time.Sleep(time.Duration(s.applyTime.Load()))
-	s.awaitSync()
-	defer s.awaitSync()
+	if !ability.IsWithoutSync(ctx) {
+		s.awaitSync()
+		defer s.awaitSync()
+	}
 	return s.unlessDead(false, func() error {
 		err := s.fail()
 		exempt := errors.Is(err, errNoMarks) || errors.Is(err, errOnlyHeadroom) && sizing.HeadroomAllowed(ctx)

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/store/ability"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -18,7 +19,9 @@ type syncedStore struct {
 }
 
 func (s *syncedStore) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
-	time.Sleep(s.untilSynced())
+	if !ability.IsWithoutSync(ctx) {
+		time.Sleep(s.untilSynced())
+	}
 	return s.store.Apply(ctx, entries, done)
 }
 

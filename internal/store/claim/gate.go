@@ -15,6 +15,9 @@ const ErrClaimed = kv.Refusal("TRYAGAIN the key is in use by a transaction")
 // FunctionPrefix starts the names of the executor's own functions, which see entries as they are stored.
 const FunctionPrefix = "txn "
 
+// KeyFunction is the name of the function that rewrites or releases a claim. It ignores the value that it replaces.
+const KeyFunction = FunctionPrefix + "key"
+
 // How long a Gate diverts a key's writes, in milliseconds.
 const (
 	afterRefusal    = 250  // keeps the rest of a pipeline behind a refused write, even if the claim ends

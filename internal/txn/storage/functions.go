@@ -19,7 +19,7 @@ const (
 	// keyFunction takes a claim's content type and value, and a third argument to release it. That is empty, or
 	// the journal to hand the key to. It rewrites even an unchanged claim, and answers with claimLost if the key
 	// no longer has the claim.
-	keyFunction = claim.FunctionPrefix + "key"
+	keyFunction = claim.KeyFunction
 	// pageFunction takes a seq, and the page unless that is deleted.
 	pageFunction = claim.FunctionPrefix + "page"
 	// registryFunction takes a RegistryAction and its operand, and answers with the new registry.

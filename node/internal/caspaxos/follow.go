@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
@@ -48,7 +49,8 @@ func (w *recentWrites) follow(r *register, under Replicas, now int64) bool {
 	case time.UnixMilli(now).Sub(next.Wall()) > skew.Backdate:
 	case r.base.Deleted && r.base.Expires != 0: // it has expired by one clock only
 	case slices.ContainsFunc(r.requests, func(q request) bool { return !attempt.Allows(q.Op, next) }):
-	case slices.ContainsFunc(r.requests, func(q request) bool { return q.Version.Time > next.Time }): // a claim needs a later time
+	case slices.ContainsFunc(r.requests, func(q request) bool { return q.Version.Time > next.Time }): // a renewal needs a later time
+	case slices.ContainsFunc(r.requests, func(q request) bool { return claim.Is(&q.Entry) }): // the key's owner may have to check it
 	default:
 		r.ballot, r.follows = next, last.follows+1
 		*last = recentWrite{}

@@ -7,8 +7,9 @@
 //  3. Accept: a majority stores the final entry under the promised version.
 //
 // All keys of a batch share each round, and so its fsync. A key skips step 1 if this proposer has
-// just written it (follow.go). If the local copy suggests that a key will not change, a quorum
-// read replaces both rounds. All I/O is behind [Replicas].
+// just written it (follow.go). Among up to three replicas, an offer merges steps 1 and 3 (offer.go).
+// If the local copy suggests that a key will not change, a quorum read replaces both rounds. All I/O
+// is behind [Replicas].
 package caspaxos
 
 import (
@@ -25,6 +26,7 @@ import (
 // Replicas is the acceptors of all keys under one ring state. Results are in the order of ops,
 // which the implementation may keep. Equal values must stand for the same ring state.
 type Replicas interface {
+	Offerer
 	// Read performs linearizable reads.
 	Read(ctx context.Context, ops []kv.Op) []kv.Result
 	// PreVote returns an error for each kv.Promise operation that cannot get a quorum, and so would only
@@ -113,14 +115,21 @@ type Batch struct {
 // Begin is [Proposer.Run] up to its first accept round, for a caller that adds other writes to that round.
 // The caller sends [Batch.Proposals] as [Replicas.Accept] would, and passes the results to [Batch.Finish].
 func (p *Proposer) Begin(ctx context.Context, replicas Replicas, ops []kv.Op, results []kv.Result, local func(key []byte) kv.Entry) *Batch {
+	b := p.newBatch(replicas, ops, results, local)
+	b.read(ctx)
+	b.began = time.Now()
+	b.offer(ctx)
+	b.prepare(ctx)
+	return b
+}
+
+// newBatch returns a batch whose registers have their first steps.
+func (p *Proposer) newBatch(replicas Replicas, ops []kv.Op, results []kv.Result, local func(key []byte) kv.Entry) *Batch {
 	b := &Batch{Proposer: p, replicas: replicas, need: ops[0].Need, registers: registersOf(ops, results)}
 	for _, r := range b.registers {
 		r.setBase(local(r.key))
 		b.plan(r)
 	}
-	b.read(ctx)
-	b.began = time.Now()
-	b.prepare(ctx)
 	return b
 }
 
@@ -196,12 +205,10 @@ func (b *Batch) prepare(ctx context.Context) {
 	var registers []*register
 	var ops []kv.Op
 	for _, r := range b.at(toPrepare) {
-		var err error
-		if r.ballot, err = b.cfg.Stamp(ctx, r.lowestBallot()); err != nil {
+		if err := b.newBallot(ctx, r); err != nil {
 			r.fail(kv.Result{Err: err})
 			continue
 		}
-		b.recent.forget(r) // this ballot's promises would block the successor
 		registers = append(registers, r)
 		ops = append(ops, r.promise())
 	}
@@ -241,6 +248,18 @@ func (b *Batch) prepare(ctx context.Context) {
 	if len(unused) > 0 {
 		promises.Withdraw(ctx, unused)
 	}
+}
+
+// newBallot begins another attempt of a register.
+func (b *Batch) newBallot(ctx context.Context, r *register) error {
+	ballot, err := b.cfg.Stamp(ctx, r.lowestBallot())
+	if err != nil {
+		return err
+	}
+	r.ballot = ballot
+	r.isOffer = false
+	b.recent.forget(r) // This ballot's promises would block the successor.
+	return nil
 }
 
 // preVote fails the registers whose promises cannot get a quorum, and returns the others with their operations.

@@ -28,6 +28,9 @@ type acceptor struct {
 	unstable bool      // only a minority has the entries in held
 	readErr  error
 	need     int // of the entry accepted last
+
+	mayOffer bool
+	offers   []opkind.Offer // accepted or refused so far
 }
 
 func (a *acceptor) Read(_ context.Context, ops []kv.Op) (results []kv.Result) {
@@ -49,6 +52,9 @@ func (a *acceptor) Accept(_ context.Context, ops []kv.Op) []kv.Result {
 	a.rounds = append(a.rounds, "accept")
 	results := make([]kv.Result, len(ops))
 	for i, op := range ops {
+		if opkind.IsOffer(&op) {
+			a.offers = append(a.offers, opkind.OfferOf(&op))
+		}
 		results[i].Err = a.refuse
 		if a.refuse == nil {
 			a.held[string(op.Key)], a.trace = op.Entry, op.Tag

@@ -35,6 +35,9 @@ type register struct {
 	large   kv.Entry // a copy whose value the replicas need not send again, or zero
 	next    kv.Entry // what it is to hold
 	changed bool     // next is more than base restamped
+
+	isOffer     bool   // only the proposer's own replica has promised the ballot
+	purgedBelow uint64 // see opkind.Offer
 }
 
 // request is an operation and the place for its result.
@@ -183,6 +186,9 @@ func (r *register) proposal(need int) kv.Op {
 	if !r.changed {
 		op.Tag = attempt.NewTrace(attempt.Restamp, base)
 		return op
+	}
+	if r.isOffer {
+		opkind.MakeOffer(&op, opkind.Offer{Base: r.base.Version, BaseIsDead: r.base.Deleted, PurgedBelow: r.purgedBelow})
 	}
 	op.Need, op.Tag = need, attempt.NewTrace(attempt.Derived, base)
 	for _, q := range r.requests {

@@ -173,6 +173,7 @@ type admittedCall struct {
 	s             *topology.State
 	maxValueBytes int            // It is the call's Room, which limits the values in its results. 0 means no limit.
 	forwarded     []forwardedOps // These are the operations whose tickets other nodes may extend.
+	isDirect      bool           // See direct_claims.go.
 }
 
 // admit waits until this node knows the sender's ring versions, and returns an admittedCall that the caller

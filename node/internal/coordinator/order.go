@@ -28,6 +28,10 @@ const (
 	// the others have failed. Until then, reads agree on the old entry and do not send the value again as
 	// a repair; see large_value.go.
 	ownReplicaLast
+
+	// offersFirst is for a round with offers. This node stores an offer only after another replica has, which completes its
+	// prepare round; see offer_round.go.
+	offersFirst
 )
 
 // novelty says whether replicas may already hold the entries of a round.
@@ -40,15 +44,21 @@ const (
 	newWrites
 )
 
-// ownDelay is the state of a round in the order ownReplicaLast.
+// ownDelay is the state of a round in the order ownReplicaLast or offersFirst.
 type ownDelay struct {
-	op    int    // It is the index of the large entry.
+	op    int    // It is the index of the large entry, if there is one.
 	over  bool   // This node's own call has run.
 	hints []hint // These wait for that call, because hinted handoff sends what this node's store holds.
 }
 
 // chooseOrder sets the round's order, and prepares what that needs. No call has been sent yet.
 func (r *round) chooseOrder(novelty novelty) {
+	if r.withholdOffers() {
+		r.order = offersFirst
+		r.progress = make(chan struct{}, 1)
+		r.delay = new(ownDelay)
+		return
+	}
 	if novelty == newWrites && r.c.Space.AnyLow() && r.withhold() {
 		r.order = fullStoresFirst
 		r.progress = make(chan struct{}, 1)
@@ -67,7 +77,7 @@ func (r *round) chooseOrder(novelty novelty) {
 // nextStageMayBeDue reports whether the sender must look at the answers so far. The caller holds mu.
 func (r *round) nextStageMayBeDue() bool {
 	switch r.order {
-	case fullStoresFirst:
+	case fullStoresFirst, offersFirst:
 		return true
 	case ownReplicaLast:
 		return endsOwnDelay(&r.tallies[r.delay.op])
@@ -163,7 +173,11 @@ func (r *round) sendOwnReplicaLast(ctx context.Context, deadline time.Time) {
 		deadline = time.Now().Add(r.c.Self.Timeout)
 	}
 	r.runOwn(ctx, own, deadline)
+	r.endOwnDelay()
+}
 
+// endOwnDelay stores the hints that have waited for this node's own call.
+func (r *round) endOwnDelay() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.delay.over = true

@@ -27,6 +27,8 @@ type batchWrite struct {
 	replaced []replacedWrite
 	// sent says that ops have their own bytes, which calls that outlive the write may still be reading.
 	sent bool
+	// readStripes has the locks of the keys that were added to the replica's Readers.
+	readStripes []uint16
 }
 
 // replacedWrite is a write that a later one of its key has replaced within a run. Both fields are indexes of
@@ -47,15 +49,25 @@ func (c *Coordinator) newBatchWrite(entries int) *batchWrite {
 	return w
 }
 
-// free returns w to the pool, without the memory that replicas may still use.
+// free returns w to the pool, without the memory that replicas may still use. Its keys must still be locked.
 func (w *batchWrite) free() {
+	for _, stripe := range w.readStripes {
+		w.c.Replica.Readers.Remove(stripe)
+	}
 	if w.sent {
 		w.ops = nil
 		w.applied = nil
 	}
 	clear(w.ops)
 	clear(w.applied)
-	*w = batchWrite{ops: w.ops[:0], indexes: w.indexes[:0], applied: w.applied[:0], bounds: w.bounds[:0], replaced: w.replaced[:0]}
+	*w = batchWrite{
+		ops:         w.ops[:0],
+		indexes:     w.indexes[:0],
+		applied:     w.applied[:0],
+		bounds:      w.bounds[:0],
+		replaced:    w.replaced[:0],
+		readStripes: w.readStripes[:0],
+	}
 	batchWrites.Put(w)
 }
 
@@ -264,7 +276,9 @@ func (w *batchWrite) record(ctx context.Context, r *round, first int, novelty no
 		if novelty == notNew && replica.Refuses(err) { // A replica may have stored it under the older ring.
 			result.Err = member.Unclear(err)
 		}
-		if votes := r.snapshot(first + i); votes.lostToContention() {
+		votes := r.snapshot(first + i)
+		w.c.noteFailedWrite(&votes)
+		if votes.lostToContention() {
 			result.Err = contended(err)
 		}
 	}

@@ -38,6 +38,10 @@ type round struct {
 	ops   []kv.Op                // Nobody may change their bytes.
 	plans []topology.ReplicaPlan // There is one for each operation.
 	order sendOrder
+	// isImpatient abandons every operation that needs a silent replica, and not only the contested ones.
+	isImpatient bool
+	// abandoning ticks once the round may have to abandon operations. Only the sender's goroutine uses it.
+	abandoning *time.Ticker
 
 	running   atomic.Int32  // It counts the calls in flight, plus one until all have been started.
 	decided   chan struct{} // It is closed when all operations are decided.
@@ -49,7 +53,7 @@ type round struct {
 	tallies []tally    // There is one for each operation.
 	open    int        // It counts the undecided operations.
 	staleAt string     // It names a node that knows a newer ring than s, or is "".
-	delay   *ownDelay  // It is nil unless the order is ownReplicaLast.
+	delay   *ownDelay  // It is nil unless the order delays this node's own call.
 }
 
 // newRound prepares a round. holders is the replicas that already hold the entry, and is only for a
@@ -87,6 +91,9 @@ func (r *round) run(ctx context.Context, novelty novelty) {
 	r.chooseOrder(novelty)
 	r.c.Self.Background.Add(1) // The calls may outlive the caller.
 	r.running.Store(1)
+	if r.isImpatient {
+		sleep.Wake(r.contested)
+	}
 	switch r.order {
 	case allAtOnce:
 		r.send(ctx, r.firstCalls(), deadline)
@@ -94,13 +101,15 @@ func (r *round) run(ctx context.Context, novelty novelty) {
 		r.sendFullStoresFirst(ctx, deadline)
 	case ownReplicaLast:
 		r.sendOwnReplicaLast(ctx, deadline)
+	case offersFirst:
+		r.sendOffersFirst(ctx, deadline)
 	}
 	r.endCall()
-	select {
-	case <-r.decided:
-	case <-r.contested:
-		r.awaitContested(ctx)
-	case <-ctx.Done():
+	for isOpen := true; isOpen; {
+		isOpen = r.awaitProgress(ctx, nil)
+	}
+	if r.abandoning != nil {
+		r.abandoning.Stop()
 	}
 }
 
@@ -281,27 +290,38 @@ type hint struct {
 
 // hint stores a hint, or keeps it until this node's own call has run. The caller holds mu.
 func (r *round) hint(h hint) {
-	if r.order == ownReplicaLast && !r.delay.over {
+	if r.delay != nil && !r.delay.over {
 		r.delay.hints = append(r.delay.hints, h)
 		return
 	}
 	r.c.Upkeep.Hint(h.member, r.s.Ring.Partition(h.entry.Key), h.entry)
 }
 
-// awaitContested waits until the round is decided. Meanwhile it abandons the contested operations that
-// would need a silent or slow replica.
-func (r *round) awaitContested(ctx context.Context) {
-	tick := time.NewTicker(contestedPatience / 20)
-	defer tick.Stop()
-	for {
-		select {
-		case <-r.decided:
-			return
-		case <-ctx.Done():
-			return
-		case now := <-tick.C:
-			r.abandonContested(now)
+// awaitProgress waits until an operation may have advanced. It returns false instead if the round is decided, or if ctx or
+// timeout, which may be nil, ends the wait. Meanwhile it abandons the contested operations that would need a silent or slow
+// replica.
+func (r *round) awaitProgress(ctx context.Context, timeout <-chan time.Time) bool {
+	var tick <-chan time.Time
+	if r.abandoning != nil {
+		tick = r.abandoning.C
+	}
+	select {
+	case <-r.progress:
+		return true
+	case <-r.contested:
+		if r.abandoning == nil {
+			r.abandoning = time.NewTicker(contestedPatience / 20)
 		}
+		return true
+	case now := <-tick:
+		r.abandonContested(now)
+		return true
+	case <-r.decided:
+		return false
+	case <-timeout:
+		return false
+	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -310,7 +330,8 @@ func (r *round) abandonContested(now time.Time) {
 	defer r.mu.Unlock()
 	for i := range r.tallies {
 		t := &r.tallies[i]
-		if t.decided || !t.contested() {
+		mayAbandon := r.isImpatient || t.contested()
+		if t.decided || !mayAbandon {
 			continue
 		}
 		t.abandon(r.silent(i, now) | r.c.slowReplicas(t.plan))
@@ -323,12 +344,17 @@ func (r *round) abandonContested(now time.Time) {
 // silent returns the replicas of an operation that have not responded for contestedPatience.
 func (r *round) silent(op int, now time.Time) (silent quorum.Mask) {
 	for at, m := range r.plans[op].Members {
-		client, err := r.c.Self.Peers.To(m)
-		if err == nil && client.Silent(now) > contestedPatience {
+		if r.c.isSilent(m, now) {
 			silent = silent.With(at)
 		}
 	}
 	return silent
+}
+
+// isSilent reports whether a peer has not responded for contestedPatience.
+func (c *Coordinator) isSilent(m *ring.Member, now time.Time) bool {
+	client, err := c.Self.Peers.To(m)
+	return err == nil && client.Silent(now) > contestedPatience
 }
 
 // awaitStragglers waits a moment for the replicas that have not answered, unless one of them is silent.

@@ -33,7 +33,7 @@ type replicaState uint8
 const (
 	// pending means that the replica's answer is awaited.
 	pending replicaState = iota
-	// withheld means that the replica gets the entry only after others have answered; see fullStoresFirst.
+	// withheld means that the replica gets the entry only after others have answered; see sendOrder.
 	withheld
 	// stored means that the replica holds the entry, or has performed an operation other than an Apply.
 	stored
@@ -218,6 +218,10 @@ func (t *tally) hintsAfter(at int, err error) (hints quorum.Mask) {
 	switch t.states[at] {
 	case full, tooLarge:
 		t.rejected = t.rejected.With(at)
+	case promised:
+		if !isOwn && opkind.IsOffer(t.op) { // It may only hold an entry that the offer has overtaken.
+			t.rejected = t.rejected.With(at)
+		}
 	case belowFloor:
 		if !isOwn && !opkind.IsRepair(t.op) {
 			t.rejected = t.rejected.With(at)
@@ -268,12 +272,22 @@ func (t *tally) verdict() verdict {
 		return undecided
 	case t.plan.Write.Reached(t.in(stored)):
 		return succeeded
-	case t.allIn(1 << tooLarge):
+	case t.isTooLargeForAll():
 		return failedTooLarge
 	case t.allIn(anyFailure) && t.lacksSpace():
 		return failedFull
 	}
 	return noQuorum
+}
+
+// isTooLargeForAll reports whether every replica has rejected the entry because of its size. The coordinator's own does
+// not get an offer that the others have rejected.
+func (t *tally) isTooLargeForAll() bool {
+	rejected := t.in(tooLarge)
+	if opkind.IsOffer(t.op) && t.states[t.plan.Self] == unsent {
+		rejected = rejected.With(t.plan.Self)
+	}
+	return rejected.Count() == len(t.plan.Members)
 }
 
 // release ends the first stage of fullStoresFirst if its answers allow that. It returns the withheld

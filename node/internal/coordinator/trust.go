@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -24,6 +25,7 @@ const distrustPeriod = 5 * time.Second
 type OwnCopy struct {
 	until atomic.Pointer[time.Time] // It is the end of the distrust, or nil.
 	peers map[string]*peer.Client   // It has the clients by name, as NotePeers last saw them.
+	lost  claim.Recent              // It has the keys whose writes have lost to another proposer.
 }
 
 // Distrust starts a period in which writes read a quorum. It is safe for concurrent use.
@@ -48,6 +50,40 @@ func (o *OwnCopy) trusted(s *topology.State, self uint64, partition int, verb kv
 	until := o.until.Load()
 	isDistrusted := until != nil && time.Now().Before(*until)
 	return !isDistrusted || alone(s, partition)
+}
+
+// doubt is a reason not to trust the local copy of one key.
+type doubt uint8
+
+const (
+	noDoubt doubt = iota
+	// mayLackWrite is for a key with an open promise. The other replicas may have stored its offer.
+	mayLackWrite
+	// mayHoldLostWrite is for a key whose last write may be only here, and may never take effect.
+	mayHoldLostWrite
+)
+
+// doubtsAbout returns the doubt about the key of each read. It must be called before the copies are read.
+func (c *Coordinator) doubtsAbout(reads []kv.Op) []doubt {
+	doubts := make([]doubt, len(reads))
+	anyLost := !c.OwnCopy.lost.Empty(c.Clock.Now)
+	for i := range reads {
+		key := reads[i].Key
+		switch {
+		case anyLost && c.OwnCopy.lost.Has(key, c.Clock.Now()):
+			doubts[i] = mayHoldLostWrite
+		case c.Replica.Promises.IsOpen(key):
+			doubts[i] = mayLackWrite
+		}
+	}
+	return doubts
+}
+
+// noteFailedWrite doubts the local copy of a key if another proposer has got in the way of its write.
+func (c *Coordinator) noteFailedWrite(votes *tally) {
+	if votes.contested() {
+		c.OwnCopy.lost.Add(votes.op.Key, c.Clock.Now(), distrustPeriod.Milliseconds())
+	}
 }
 
 // NotePeers starts a period of distrust if a member has come or gone since the last call, and reports

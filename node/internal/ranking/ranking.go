@@ -55,6 +55,8 @@ const (
 	// ForCoordinator orders the coordinators of a key. Brief signals would move a key's writes back and forth, and a
 	// coordinator whose replica is overdue reads from the others.
 	ForCoordinator = Purpose(Slow | Stalled | Unready | Suspect | Down)
+	// ForOffer decides whether this node makes offers, which wait for its own store before and after the other replicas.
+	ForOffer = ForCoordinator | ForOwnCopy
 )
 
 // Counts reports whether one of some signals counts for p.

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
+	"github.com/thunderdb/thunderdb/internal/store/ability"
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
@@ -43,18 +44,49 @@ func (a *applying) free() {
 // knows. All operations fail if that version is fenced off (peer.ErrStale), or if the deadline has passed
 // (peer.ErrLate).
 func (r *Replica) Apply(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result) {
-	held := r.latch.shared(ops)
-	defer r.latch.release(held)
-	if s := r.keeper.State(); s.RefusesWrite(ring) || writesMovedPartition(s, ops) {
-		kv.FailAll(results, Stale(r.name, s))
+	if anyOffer(ops) {
+		r.applyWithOffers(ctx, ring, ops, results)
 		return
 	}
-	if kv.Late(ctx) { // The coordinator has stopped waiting.
-		kv.FailAll(results, peer.Late(r.name))
+	held := r.latch.shared(ops)
+	defer r.latch.release(held)
+	if err := r.checkWriter(ctx, ring, ops); err != nil {
+		kv.FailAll(results, err)
 		return
 	}
 	r.applyLatched(ctx, ops, results, 0)
 	r.applyEssential(ctx, ops, results)
+}
+
+// checkWriter returns the error with which all operations of an Apply fail, or nil. The caller holds latch.
+func (r *Replica) checkWriter(ctx context.Context, ring uint64, ops []kv.Op) error {
+	if s := r.keeper.State(); s.RefusesWrite(ring) || writesMovedPartition(s, ops) {
+		return Stale(r.name, s)
+	}
+	if kv.Late(ctx) { // The coordinator has stopped waiting.
+		return peer.Late(r.name)
+	}
+	return nil
+}
+
+// applySome calls apply with the operations at some indexes, which ascend, and copies their results back.
+func applySome(ops []kv.Op, results []kv.Result, indexes []int, apply func([]kv.Op, []kv.Result)) {
+	if len(indexes) == 0 {
+		return
+	}
+	if len(indexes) == len(ops) {
+		apply(ops, results)
+		return
+	}
+	some := make([]kv.Op, len(indexes))
+	for i, at := range indexes {
+		some[i] = ops[at]
+	}
+	applied := make([]kv.Result, len(indexes))
+	apply(some, applied)
+	for i, at := range indexes {
+		results[at] = applied[i]
+	}
 }
 
 // applyLatched stores the entries that pass the admission rules. purpose is combined with each operation's own
@@ -82,6 +114,7 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 	if invariant.Enabled {
 		r.checkApplied(a.entries, a.applied)
 	}
+	skippedSync := r.skipsSyncs && ability.IsWithoutSync(ctx)
 	for i, at := range a.at {
 		held := a.applied[i].Held
 		if held.IsZero() { // The store failed before it processed this entry.
@@ -91,7 +124,7 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 		results[at] = kv.Result{Entry: kv.Entry{Key: a.entries[i].Key, Version: held}}
 		// A store that retries may have written the entry on its first attempt, and then found a newer one.
 		results[at].Existed = held != a.entries[i].Version && !r.retries
-		if r.durable {
+		if r.durable && !skippedSync {
 			results[at].Receipt.Durable = 1
 		}
 	}

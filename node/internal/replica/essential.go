@@ -31,21 +31,13 @@ func isJournalHead(op *kv.Op) bool {
 func (r *Replica) applyRefused(
 	ctx context.Context, mark func(context.Context) context.Context, selected func(*kv.Op) bool, ops []kv.Op, results []kv.Result,
 ) {
-	var again []kv.Op
-	var at []int
+	var refused []int
 	for i := range results {
 		if results[i].Err != nil && errors.Is(results[i].Err, kv.ErrFull) && selected(&ops[i]) {
-			again, at = append(again, ops[i]), append(at, i)
+			refused = append(refused, i)
 		}
 	}
-	if len(again) == 0 {
-		return
-	}
-	applied := make([]kv.Result, len(again))
-	r.applyLatched(mark(ctx), again, applied, 0)
-	for i, result := range applied {
-		results[at[i]] = result
-	}
+	applySome(ops, results, refused, func(ops []kv.Op, results []kv.Result) { r.applyLatched(mark(ctx), ops, results, 0) })
 }
 
 // essential reports whether a write may use the reserved space of a full store. One of these must hold:

@@ -11,7 +11,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/admission"
-	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -59,6 +58,9 @@ func (p *Promises) empty() bool {
 	return len(p.byKey) == 0
 }
 
+// IsOpen reports whether a key has a promise.
+func (p *Promises) IsOpen(key []byte) bool { return !p.of(key).IsZero() }
+
 // of returns the version promised for key, or the zero Version if there is no promise.
 func (p *Promises) of(key []byte) kv.Version {
 	p.mu.RLock()
@@ -89,9 +91,9 @@ func (p *Promises) give(key []byte, v kv.Version, t terms) {
 	p.number++
 }
 
-// withdraw cancels the promise of exactly version v. The proposer must not have written with that ballot, and
+// Withdraw cancels the promise of exactly version v. The proposer must not have written with that ballot, and
 // must never do so. Any promise that it replaced applies again, and can no longer be withdrawn.
-func (p *Promises) withdraw(key []byte, v kv.Version) {
+func (p *Promises) Withdraw(key []byte, v kv.Version) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch made, ok := p.byKey[string(key)]; {
@@ -189,7 +191,7 @@ func (p *Promises) MarkOverdue(key []byte) {
 func (r *Replica) withdraw(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result) {
 	s := r.keeper.State()
 	for i := range ops {
-		r.Promises.withdraw(ops[i].Key, ops[i].Version)
+		r.Promises.Withdraw(ops[i].Key, ops[i].Version)
 		switch {
 		case s.RefusesWrite(ring):
 			results[i] = kv.Result{Err: Stale(r.name, s)}
@@ -205,12 +207,9 @@ func (r *Replica) withdraw(ctx context.Context, ring uint64, ops []kv.Op, result
 // returns the stored entry. An operation fails if a higher version was promised, or if the stored version is at
 // least as high. Its result then has the conflicting version. room limits the values; see peer.Call.Room.
 func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result, room int) {
-	hashes, gets := make([]uint64, len(ops)), make([]kv.Op, 0, len(ops))
-	for i := range ops {
-		hashes[i] = attempt.KeyHash(ops[i].Key)
-	}
+	gets := make([]kv.Op, 0, len(ops))
 	covered, single := uint64(0), false // see Promises.save
-	r.latch.exclusive(hashes, func() {
+	r.latch.exclusive(keyHashes(ops), func() {
 		s := r.keeper.State()
 		for i := range ops {
 			op := &ops[i]

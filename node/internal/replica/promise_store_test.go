@@ -61,7 +61,7 @@ func TestEverySavedPromiseSurvivesARestart(t *testing.T) {
 			p.dropIfFulfilled(another, ended)
 			delete(answered, string(another))
 		} else {
-			p.withdraw(another, ended)
+			p.Withdraw(another, ended)
 			if answered[string(another)] == ended {
 				delete(answered, string(another))
 			}

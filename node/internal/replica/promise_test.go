@@ -51,21 +51,21 @@ func TestWithdrawnPromiseUncoversTheOneBelow(t *testing.T) {
 	p.give(key, at(5), terms{single: true})
 	p.give(key, at(9), terms{single: true})
 	p.give(key, at(9), terms{single: true}) // again, for its answer was left for later
-	p.withdraw(key, at(5))                  // not the last
+	p.Withdraw(key, at(5))                  // not the last
 	if !p.refuse(key, at(8)) {
 		t.Error("the last promise went with another's")
 	}
-	p.withdraw(key, at(9))
+	p.Withdraw(key, at(9))
 	if p.refuse(key, at(5)) || !p.refuse(key, at(4)) {
 		t.Errorf("%v is promised, want what was before", p.of(key))
 	}
-	p.withdraw(key, at(5))
+	p.Withdraw(key, at(5))
 	if !p.refuse(key, at(4)) {
 		t.Error("it cannot be told any more whose this was, and it is gone")
 	}
 	alone := []byte("alone")
 	p.give(alone, at(3), terms{single: true})
-	p.withdraw(alone, at(3))
+	p.Withdraw(alone, at(3))
 	if p.refuse(alone, at(1)) {
 		t.Error("a promise that was taken back refuses")
 	}

@@ -49,6 +49,7 @@ type Replica struct {
 	store      kv.Store
 	stall      *StallDetector
 	durable    bool                 // whether the store is durable; see kv.Durable
+	skipsSyncs bool                 // whether the store is an ability.SyncSkipper
 	batches    kv.BatchGetter       // the store, or nil if it lacks this interface
 	prefetcher derived.Prefetcher   // nil if the store cannot prefetch
 	cached     ability.CachedGetter // the store, or nil if it lacks this interface
@@ -75,6 +76,7 @@ type Replica struct {
 	Observer   Observer       // may be nil; set before the first operation
 	Notifier   Notifier       // may be nil; set before the first operation
 	Lacks      Lacks
+	Readers    Readers
 	Promises   *Promises
 	floor      *promiseFloor
 	refills    *refillFloor
@@ -124,6 +126,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	r.search = &futureSearch{turn: make(chan struct{}, 1)}
 	durable, _ := cfg.Store.(kv.Durable)
 	r.durable = durable != nil && durable.Durable()
+	_, r.skipsSyncs = cfg.Store.(ability.SyncSkipper)
 	r.cache = evict.CacheOf(cfg.Store)
 	r.damage = damage.Of(cfg.Store)
 	if r.damage != nil {
@@ -236,6 +239,12 @@ func (r *Replica) Serve(ctx context.Context, call *peer.Call) {
 		}
 		i = end
 	}
+}
+
+// ServeBriefly is [Replica.Serve] for this node's coordinator, if that can use other replicas instead. It fails if the
+// store takes longer than [Patience]. The call may then still be in use.
+func (r *Replica) ServeBriefly(ctx context.Context, call *peer.Call) error {
+	return r.stall.Await(ctx, closed, func() { r.Serve(ctx, call) })
 }
 
 // Stale returns the peer.ErrStale with which the named node rejects a request that uses an outdated ring.
