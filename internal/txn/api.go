@@ -39,6 +39,12 @@ type (
 	Groups = format.Groups
 	// NeedsTimeError asks for a request to be sent again with this as its Keys.
 	NeedsTimeError = format.NeedsTimeError
+	// CopyLimit makes a request fail with a LargeValuesError instead of copying large values.
+	CopyLimit = format.CopyLimit
+	// LimitedKey is a key of a CopyLimit.
+	LimitedKey = format.LimitedKey
+	// LargeValuesError has the indexes of the keys that exceed a CopyLimit.
+	LargeValuesError = format.LargeValuesError
 	// Snapshot corrects the pages of one listing, so that it has each transaction entirely or not at all.
 	Snapshot = export.Snapshot
 	// Import replaces a key atomically with a collection of any size.

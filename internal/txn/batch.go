@@ -37,6 +37,8 @@ type batch struct {
 	// readBytes is the size of the values that it has fetched, and absent has the pages that it has found missing.
 	readBytes int
 	absent    []*cache.Page
+	// cutReads is set once a fetch has stopped at large values.
+	cutReads bool
 }
 
 // attempt is one execution of a batch.
@@ -86,6 +88,8 @@ type outcome struct {
 	// writtenBytes is the size of the keys and pages that it wrote.
 	writtenBytes int
 	damaged      *kv.Entry // See Tx.
+	// attached is set for a sequence that has messages from its origin.
+	attached bool
 }
 
 // runBatch runs the requests that have arrived, and answers their frames. After an error the executor must stop.
@@ -255,7 +259,7 @@ func (b *batch) execute(ctx context.Context) {
 	}
 	// The time limit does not apply to those that have missed, so that later ones cannot keep pushing them out.
 	for round := 1; len(missed) > 0 && b.bytes <= batchBytes; round++ {
-		b.fetchMissed(ctx, "", false)
+		b.fetchShared(ctx, missed)
 		b.claimPredicted()
 		again := missed
 		missed = nil
@@ -279,6 +283,10 @@ func (b *batch) serve(ctx context.Context, t turn, mayMiss bool, missed []turn) 
 		if b.continueSequence(ctx, t.sequence, mayMiss) {
 			return append(missed, t)
 		}
+		return missed
+	}
+	if err := b.checkCopyLimit(r, mayMiss); err != nil {
+		b.addOutcome(failure(r, err))
 		return missed
 	}
 	tx := b.run(ctx, r, mayMiss)

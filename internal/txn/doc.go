@@ -20,6 +20,7 @@
 //
 //   - tx.go, pages.go, perform.go and tx_background.go are what a [Program] sees, and meter.go limits it.
 //   - fetch.go reads what programs have missed, peek.go does so without a round trip, and guess.go finds their computed keys early.
+//   - copy_limit.go refuses a pipeline whose claims would copy large values.
 //   - wake.go runs blocked requests again, and sequence.go runs the transactions of a pipeline together.
 //   - background.go runs a request that is too long for a batch, with background_read.go, background_commit.go,
 //     merge.go and locks.go. After a conflict, background_retry.go, background_queue.go, background_locked.go and

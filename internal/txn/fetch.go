@@ -2,16 +2,29 @@ package txn
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/txn/cache"
 	"github.com/thunderdb/thunderdb/internal/txn/format"
 	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // batchReadBytes bounds what a batch fetches for clients.
 const batchReadBytes = 32 << 20
+
+// fetchExtent says when a fetch stops.
+type fetchExtent uint8
+
+const (
+	untilDone fetchExtent = iota
+	untilExhausted
+	// untilLarge also stops at large values; see copy_limit.go.
+	untilLarge
+)
 
 // exhausted reports whether the batch has fetched all that it may for clients.
 func (b *batch) exhausted() bool { return b.readBytes > b.readLimit() }
@@ -33,25 +46,53 @@ func (b *batch) fetch(tx *Tx, needed string) error {
 	if err != nil {
 		return err
 	}
-	b.fetchMissed(tx.ctx, needed, exhausted)
+	extent := untilExhausted
+	if exhausted {
+		extent = untilDone
+	}
+	b.fetchMissed(tx.ctx, needed, extent)
 	return nil
 }
 
-// fetchMissed reads the keys and pages that programs have missed, starting with first unless that is "". Unless
-// all are required, it stops once the batch is exhausted.
-func (b *batch) fetchMissed(ctx context.Context, first string, all bool) {
+// fetchShared fetches what the runs of some turns have missed.
+func (b *batch) fetchShared(ctx context.Context, missed []turn) {
+	extent := untilExhausted
+	if slices.ContainsFunc(missed, b.needsSizes) {
+		extent = untilLarge
+	}
+	b.fetchMissed(ctx, "", extent)
+}
+
+// fetchMissed reads the keys and pages that programs have missed, starting with first unless that is "".
+func (b *batch) fetchMissed(ctx context.Context, first string, extent fetchExtent) {
 	b.finishReleases(ctx, b.missed.All())
 	b.cache.Trim(b.e.cacheLimit())
 	defer b.missed.Truncate(0)
-	if b.peekMissed(ctx) {
+	if b.peekMissed(ctx, extent) {
 		return
 	}
-	b.l.store.ReadInSteps(ctx, &b.missed, first, b.failed, func(ops []kv.Op, results []kv.Result) bool {
-		for i := range results {
-			b.fetched(ops[i].Key, &results[i])
-		}
-		return all || !b.exhausted()
+	b.readMissed(ctx, *b.l.store, first, extent, func(name []byte, r *kv.Result) bool {
+		b.fetched(name, r)
+		return extent == untilDone || !b.exhausted()
 	})
+}
+
+// readMissed passes the result for each missed key and page to visit. The last call of each round trip says whether to go on.
+func (b *batch) readMissed(ctx context.Context, store storage.Store, first string, extent fetchExtent, visit func([]byte, *kv.Result) bool) {
+	limited := &limitedReads{Node: store.Node}
+	if extent == untilLarge {
+		store.Node = limited
+	}
+	store.ReadInSteps(ctx, &b.missed, first, b.failed, func(ops []kv.Op, results []kv.Result) bool {
+		more := true
+		for i := range results {
+			if !errors.Is(results[i].Err, peer.ErrLater) {
+				more = visit(ops[i].Key, &results[i])
+			}
+		}
+		return more && !limited.cut.Load()
+	})
+	b.cutReads = b.cutReads || limited.cut.Load()
 }
 
 // fetched adds what a read has found to the cache.

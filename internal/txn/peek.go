@@ -52,22 +52,20 @@ func (b *batch) isInternal(r *session.Request) bool {
 	return r.Step != nil || b.l.systemPrograms[r.Program] != nil
 }
 
-// peekMissed caches all missed keys, and reports whether it has. If any needs a quorum read, it caches none, because
+// peekMissed caches the missed keys, and reports whether it has. If any needs a quorum read, it caches none, because
 // the others can share that round trip.
-func (b *batch) peekMissed(ctx context.Context) bool {
+func (b *batch) peekMissed(ctx context.Context, extent fetchExtent) bool {
 	if !b.mayPeek() {
 		return false
 	}
 	var found []*cache.Key
 	readBytes := b.readBytes
 	usable := true
-	b.l.store.OneReplica().ReadInSteps(ctx, &b.missed, "", b.failed, func(ops []kv.Op, results []kv.Result) bool {
-		for i := range results {
-			k := peekedKey(ops[i].Key, &results[i])
-			found = append(found, k)
-			readBytes += len(results[i].Entry.Value)
-			usable = usable && k != nil && readBytes <= b.readLimit()
-		}
+	b.readMissed(ctx, *b.l.store.OneReplica(), "", extent, func(name []byte, r *kv.Result) bool {
+		k := peekedKey(name, r)
+		found = append(found, k)
+		readBytes += len(r.Entry.Value)
+		usable = usable && k != nil && readBytes <= b.readLimit()
 		return usable
 	})
 	if !usable {

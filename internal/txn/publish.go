@@ -15,6 +15,9 @@ func (tx *Tx) Publish(p pubqueue.Publication) {
 	}
 }
 
+// MarkAttached says that the run publishes messages which its origin has sent along.
+func (tx *Tx) MarkAttached() { tx.attached = true }
+
 // pendingPublication is the messages of a run that is part of an attempt.
 type pendingPublication struct {
 	pubqueue.Publication
@@ -28,11 +31,18 @@ func (b *batch) includePublication(tx *Tx, r *session.Request) {
 }
 
 // publish queues the messages of a successful attempt. A request that has only keyspace events leaves them to its origin.
+// So does a sequence with attached messages that has written nothing. Its result is not logged, so a successor may run it
+// again, and would send them twice.
 func (b *batch) publish() {
 	publishes := map[*session.Request]bool{}
 	for _, p := range b.publications {
 		if !pubqueue.OnlyEvents(p.Messages) {
 			publishes[p.request] = true
+		}
+	}
+	for i := range b.outcomes {
+		if o := &b.outcomes[i]; o.attached && !o.wrote {
+			delete(publishes, o.request)
 		}
 	}
 	var due []pubqueue.Publication

@@ -106,10 +106,16 @@ func (b *batch) addOutcome(o outcome) {
 	b.outcomes = append(b.outcomes, o)
 }
 
-func (b *batch) addFailure(r *session.Request, ev *evaluation, err error) {
-	result := format.Result{ID: r.ID, Lease: ev.result.Lease}
+// failure returns the outcome of a request that fails.
+func failure(r *session.Request, err error) outcome {
+	result := format.Result{ID: r.ID}
 	result.Status, result.Data = format.EncodeError(err)
-	o := outcome{request: r, result: result, cause: err}
+	return outcome{request: r, result: result, cause: err}
+}
+
+func (b *batch) addFailure(r *session.Request, ev *evaluation, err error) {
+	o := failure(r, err)
+	o.result.Lease = ev.result.Lease
 	if errors.Is(err, errDamaged) {
 		o.damaged = ev.tx.damaged
 	}

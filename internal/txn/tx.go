@@ -92,6 +92,8 @@ type Tx struct {
 	damaged *kv.Entry
 	// publication is sent if the run commits.
 	publication pubqueue.Publication
+	// attached is set if some of those messages are from the request's origin.
+	attached bool
 	// err is set once the run cannot commit, and block once the program has blocked.
 	err   error
 	block *Block

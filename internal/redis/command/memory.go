@@ -82,3 +82,21 @@ func ReturnsData(op *kv.Op) bool {
 	}
 	return false
 }
+
+// UsesWholeValue reports whether a command replaces, deletes, returns or keeps its key's value as a whole. If that is large,
+// a transaction only adds copies. In contrast, it saves copies for the commands that change a part of a value.
+func (c *Command) UsesWholeValue() bool { return usesWholeValue(c.Name) }
+
+// UsesWholeValue is [Command.UsesWholeValue] for the operation of a write.
+func UsesWholeValue(op *kv.Op) bool {
+	return op.Verb != kv.Update || usesWholeValue(strings.TrimPrefix(op.Change.Func, "redis "))
+}
+
+func usesWholeValue(name string) bool {
+	switch name {
+	case "set", "setex", "psetex", "setnx", "mset", "getset", "restore", "del", "unlink", "getdel", "delifeq",
+		"get", "getex", "expire", "pexpire", "expireat", "pexpireat", "persist":
+		return true
+	}
+	return false
+}

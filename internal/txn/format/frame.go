@@ -42,6 +42,8 @@ type Request struct {
 	// Brief and MaxReply are those of its caller's work.Holder.
 	Brief    bool
 	MaxReply int
+	// CopyLimit is zero unless its caller has a cheaper way to use large values.
+	CopyLimit CopyLimit
 }
 
 // Timeout returns how long an origin waits for the frame's reply.
@@ -87,6 +89,7 @@ func (f *Frame) Encode(prefix []byte) []byte {
 		e.Uint(p.ID)
 		e.Int(p.Offset)
 	}
+	e.copyLimits(f.Requests)
 	return e
 }
 
@@ -97,6 +100,9 @@ func (f *Frame) encodedBytes() int {
 		size += 64
 		for _, arg := range f.Requests[i].Args {
 			size += len(arg) + 1 + min(len(arg)>>7, 4)
+		}
+		for _, k := range f.Requests[i].CopyLimit.Keys {
+			size += len(k.Name) + 5
 		}
 	}
 	return size
@@ -127,6 +133,7 @@ func DecodeFrame(body []byte) (*Frame, error) {
 	for range d.Count() {
 		f.Parts = append(f.Parts, WantedPart{ID: d.Uint(), Offset: max(0, d.Int())})
 	}
+	d.copyLimits(f.Requests)
 	return f, d.Err()
 }
 

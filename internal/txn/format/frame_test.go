@@ -3,6 +3,7 @@ package format
 import (
 	"bytes"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 )
@@ -37,11 +38,24 @@ func TestFrameIsDecodedAsItWasEncoded(t *testing.T) {
 		Session: 7, Member: "n1", Token: 3, Number: 4, Acks: []uint64{5}, Cancels: []uint64{},
 		Requests: []Request{{
 			ID: 6, Left: 100 * time.Millisecond, Program: "p", Args: [][]byte{{'a'}}, Brief: true, MaxReply: 9, Group: 1<<63 | 5,
+		}, {
+			ID: 7, Program: "q", Args: [][]byte{{'b'}}, CopyLimit: CopyLimit{Keys: []LimitedKey{{"a", 0}, {"b", 300}}, Bytes: 1 << 20},
 		}},
 		Capacity: 1 << 30, Parts: []WantedPart{{2, 1 << 20}},
 	}
 	encoded := want.Encode(nil)
 	if got, err := DecodeFrame(encoded[1:]); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v from %v", got, err, encoded)
+	}
+}
+
+// An executor of 0.14.0 ignores what follows the parts of a frame.
+func TestCopyLimitsOnlyExtendAFrame(t *testing.T) {
+	t.Parallel()
+	f := &Frame{Requests: []Request{{Program: "p"}}, Parts: []WantedPart{{2, 3}}}
+	plain := f.Encode(nil)
+	f.Requests[0].CopyLimit = CopyLimit{Keys: []LimitedKey{{"a", 1}}, Bytes: 2}
+	if limited := f.Encode(nil); len(limited) <= len(plain) || !slices.Equal(limited[:len(plain)], plain) {
+		t.Errorf("the frame is %v with a limit, and %v without", limited, plain)
 	}
 }

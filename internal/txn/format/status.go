@@ -33,6 +33,7 @@ const (
 	statusNeedsTime // a number of keys
 	statusTimes     // the times of the next result in a reply, in microseconds
 	StatusMoved     // a MovedError, and then a notice if the request has blocked before
+	statusLarge     // a LargeValuesError
 )
 
 // Transient reports whether a request has changed nothing, for a reason that may pass.
@@ -149,6 +150,9 @@ func EncodeError(err error) (Status, []byte) {
 	if keys, ok := errors.AsType[NeedsTimeError](err); ok {
 		return statusNeedsTime, binary.AppendUvarint(nil, uint64(keys))
 	}
+	if large, ok := errors.AsType[LargeValuesError](err); ok {
+		return statusLarge, large.encode()
+	}
 	if moved, ok := errors.AsType[MovedError](err); ok {
 		data := Encoder{byte(moved.To)}
 		data.Bool(moved.Spans)
@@ -171,6 +175,8 @@ func DecodeError(s Status, data []byte) error {
 		return kv.ErrNotFound
 	case statusNeedsTime:
 		return NeedsTimeError(Decode(data).Int())
+	case statusLarge:
+		return Decode(data).largeValues()
 	case statusFull:
 		if string(data) == ErrEvicting.Error() {
 			return ErrEvicting

@@ -88,6 +88,7 @@ func (o *Origin) Start(ctx context.Context, req *Request) (*Call, error) {
 			Group:      req.Group,
 			Watched:    req.Waiter != nil,
 			Extensible: req.Extensible,
+			CopyLimit:  req.CopyLimit,
 		},
 		client:   o.client,
 		detour:   req.Detour,

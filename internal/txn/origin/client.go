@@ -37,6 +37,8 @@ type Request struct {
 	Detour Detour
 	// ReadOnly lets it take the detour even if an executor may have received it.
 	ReadOnly bool
+	// CopyLimit may be zero.
+	CopyLimit format.CopyLimit
 }
 
 // Timeout returns how long the request may take, not counting the time for which it is blocked.
