@@ -35,6 +35,11 @@ func (s *Server) Deliver(message *kv.Op) int {
 	return s.subscribers.deliverIf(permitted, k, message.Key, message.Value)
 }
 
+// messageOf returns the message of a PUBLISH or SPUBLISH.
+func messageOf(r *row, args [][]byte) kv.Op {
+	return opkind.NewPublish(args[1], args[2], r.Name == "spublish")
+}
+
 // planPublish adds the message of a PUBLISH or SPUBLISH to the batch.
 func (c *conn) planPublish(r *row, args [][]byte) error {
 	if err := c.s.loading(); err != nil {
@@ -43,7 +48,7 @@ func (c *conn) planPublish(r *row, args [][]byte) error {
 	if err := c.session.CheckPublish(args[1]); err != nil {
 		return err
 	}
-	c.batch.ops = append(c.batch.ops, opkind.NewPublish(args[1], args[2], r.Name == "spublish"))
+	c.batch.ops = append(c.batch.ops, messageOf(r, args))
 	return nil
 }
 

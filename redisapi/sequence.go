@@ -1,101 +1,44 @@
 package redisapi
 
 import (
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/internal/service"
 )
 
-// Scripts, transactions and commands of different classes cannot share a batch, so each would wait for the one
-// before. When such a command arrives with others behind it, the connection reads ahead, and offers the
-// service a whole pipeline. The executor may then run many of its jobs in one commit.
+// This file offers the service the parts of a whole pipeline. The executor may then run many of them in one commit.
 
 const (
-	// maxPipelined limits the commands that are read ahead, and maxPipelinedBytes their arguments.
-	maxPipelined, maxPipelinedBytes = 2048, 256 << 10
 	// maxStalls is how often in a row a sequence may run nothing before the rest of its pipeline runs separately.
 	maxStalls = 3
+	// minProgress is the number of parts from which a sequence makes up for a stall after it.
+	minProgress = 4
 )
 
-// pipeline is requests that were read ahead. The first of them make up jobs: commands, scripts, and
-// transactions from MULTI to EXEC.
-type pipeline struct {
-	requests []request
-	jobs     [][]service.Call
-	lengths  []int // the number of requests of each job
-}
-
-func (c *conn) mayStartSequence(req *request) bool {
-	if c.in.Buffered() == 0 || c.tx.queuing() || req.err != nil {
-		return false
-	}
-	r := req.row
-	batch := c.batch.calls
-	if len(batch) > 0 && batch[len(batch)-1].row == r {
-		return false
-	}
-	alone := r.script != nil || r.Name == "multi" || r.data != nil && (len(batch) > 0 || r.data.Transactional(req.args))
-	if !alone || c.in.Unauthenticated || c.subs.listens() || c.s.awaitsData() {
-		return false
-	}
-	watches := c.session.Watched.Any() || c.exchange.watchFailed
-	return !watches && !c.tracking.active.mayTrack()
-}
-
-// readPipeline reads the buffered requests up to the first that cannot be part of a job. An error ends the connection.
-func (c *conn) readPipeline(req request) (p pipeline, err error) {
-	var calls []service.Call
-	start, size := 0, 0 // of the next job in p.requests; of all arguments
-	for {
-		p.requests = append(p.requests, req)
-		for _, arg := range req.args {
-			size += len(arg)
-		}
-		if req.err != nil || len(req.args) > maxOps || size > maxPipelinedBytes || len(p.requests) > maxPipelined {
-			return p, nil
-		}
-		r := req.row
-		queued := len(p.requests) > start+1
-		call := service.Call{Data: r.data, Script: r.script, DB: c.session.DB, Args: req.args}
-		switch {
-		case r.data != nil && !queued && c.session.Route(&service.Job{Data: r.data, Args: req.args, MayBlock: true}) == service.Blocking:
-			return p, nil
-		case r.Name == "exec" && c.router.requestsCrossSlots(p.requests[start:]):
-			return p, nil
-		case call.Atomic():
-			calls = append(calls, call)
-		case r.Name == "multi" && !queued, r.Name == "exec" && len(calls) > 0:
-		default:
-			return p, nil
-		}
-		if r.Name == "exec" || call.Atomic() && !queued {
-			p.jobs = append(p.jobs, calls)
-			p.lengths = append(p.lengths, len(p.requests)-start)
-			calls = calls[len(calls):]
-			start = len(p.requests)
-		}
-		args, err := c.in.Next()
-		if len(args) == 0 && !resp.Skipped(err) {
-			return p, err
-		}
-		req = c.parse(args, err)
-	}
-}
-
-// runPipeline runs a request and those buffered behind it.
+// runPipeline runs a request and those around it.
 func (c *conn) runPipeline(first request) {
 	p, err := c.readPipeline(first)
-	for stalls := 0; len(p.jobs) > 1 && stalls < maxStalls && !c.quit.Load(); {
-		if c.session.Route(&service.Job{Pipeline: p.jobs}) != service.Sequence {
-			break
+	afterStall := 1 // how many parts then run separately
+	for stalls := 0; len(p.parts) > 1 && stalls < maxStalls && !c.quit.Load(); {
+		parts := p.beforeLarge()
+		if len(parts) < 2 || c.session.Route(&service.Job{Pipeline: parts}) != service.Sequence {
+			c.handleAll(p.take(len(parts) + 1))
+			continue
 		}
 		c.barrier()
-		if c.runSequence(&p) {
-			stalls = 0
-		} else {
+		answered, stalled := c.runSequence(p, parts)
+		if stalled {
 			stalls++
-			c.handleAll(p.take())
+			c.handleAll(p.take(afterStall))
+			afterStall *= 2
+			continue
+		}
+		stalls = 0
+		if answered >= minProgress {
+			afterStall = 1
 		}
 	}
 	c.handleAll(p.requests)
@@ -104,11 +47,12 @@ func (c *conn) runPipeline(first request) {
 	}
 }
 
-// take removes the first job, and returns its requests.
-func (p *pipeline) take() []request {
-	requests := p.requests[:p.lengths[0]]
-	p.requests, p.jobs, p.lengths = p.requests[len(requests):], p.jobs[1:], p.lengths[1:]
-	return requests
+// beforeLarge returns the parts before the first one that is known to use a large value.
+func (p *pipeline) beforeLarge() []service.Part {
+	if first := slices.IndexFunc(p.parts, func(part service.Part) bool { return part.Large }); first >= 0 {
+		return p.parts[:first]
+	}
+	return p.parts
 }
 
 func (c *conn) handleAll(requests []request) {
@@ -117,47 +61,87 @@ func (c *conn) handleAll(requests []request) {
 	}
 }
 
-// runSequence runs and answers the first jobs of a pipeline, and reports whether there were any.
-func (c *conn) runSequence(p *pipeline) bool {
+// runSequence sends the first parts of a pipeline, and answers those that have run. It has stalled if it has neither
+// answered any, nor found large values.
+func (c *conn) runSequence(p *pipeline, parts []service.Part) (answered int, stalled bool) {
 	first := p.requests[0]
 	began := c.begin(first.row.Name)
 	c.announce(first.row, first.args)
-	var replies [][]resp.Value
+	var results []service.PartResult
 	err := c.session.Guard(func() (err error) {
-		replies, err = c.session.RunSequence(p.jobs)
+		results, err = c.session.RunSequence(parts)
 		return err
 	})
 	took := c.end(began)
+	defer c.rest()
+	if errors.Is(err, service.ErrLargeValues) {
+		return 0, false
+	}
 	if err != nil {
-		replies = make([][]resp.Value, len(p.jobs))
+		results = make([]service.PartResult, len(parts))
 	}
-	for _, encoded := range replies {
-		c.answerJob(p.take(), encoded, took, err)
+	for _, result := range results {
+		answer := partAnswer{c: c, PartResult: result, err: err, took: took}
+		answer.write(p.take(1))
 	}
-	c.rest()
-	return len(replies) > 0
+	return len(results), len(results) == 0
 }
 
-// answerJob writes the replies to a job's requests, or err in place of its result.
-func (c *conn) answerJob(requests []request, replies []resp.Value, took time.Duration, err error) {
-	last := len(requests) - 1
-	for i, req := range requests[:last] {
-		c.s.count(req.row, took, nil)
-		if i == 0 {
-			c.respond(resp.OK(), nil)
+// partAnswer is what remains to be written of a part's result, or the error in its place.
+type partAnswer struct {
+	service.PartResult
+	err  error
+	c    *conn
+	took time.Duration
+}
+
+// write answers the requests of the part.
+func (a *partAnswer) write(requests []request) {
+	if requests[0].row.Name == "multi" {
+		exec := slices.IndexFunc(requests, func(req request) bool { return req.row.Name == "exec" })
+		a.writeMulti(requests[:exec+1])
+		requests = requests[exec+1:]
+	}
+	for _, req := range requests {
+		if req.row.flags&deferrable != 0 {
+			a.c.dispatch(req.row, req.args)
+		} else if a.err != nil {
+			a.respond(req.row, resp.Value{}, a.err)
 		} else {
-			c.respond(resp.Status("QUEUED"), nil)
+			reply := a.next(req.row)
+			a.respond(req.row, reply, reply.EncodedErr())
+			a.c.s.stats.countGet(req.row, reply)
 		}
 	}
-	var reply resp.Value
-	switch {
-	case err != nil:
-	case last == 0:
-		reply = replies[0]
-		err = reply.EncodedErr()
-	default:
-		reply = resp.Array(replies...)
+}
+
+// writeMulti answers the requests from MULTI to EXEC.
+func (a *partAnswer) writeMulti(requests []request) {
+	last := len(requests) - 1
+	a.respond(requests[0].row, resp.OK(), nil)
+	var replies []resp.Value
+	for _, req := range requests[1:last] {
+		a.respond(req.row, resp.Status("QUEUED"), nil)
+		if a.err == nil {
+			replies = append(replies, a.next(req.row))
+		}
 	}
-	c.s.count(requests[last].row, took, err)
-	c.respond(reply, err)
+	a.respond(requests[last].row, resp.Array(replies...), a.err)
+}
+
+// next removes and returns the reply to the next command, which has a row.
+func (a *partAnswer) next(r *row) resp.Value {
+	if r.publishes() {
+		receivers := a.Receivers[0]
+		a.Receivers = a.Receivers[1:]
+		return resp.Int(receivers)
+	}
+	reply := a.Replies[0]
+	a.Replies = a.Replies[1:]
+	return reply
+}
+
+func (a *partAnswer) respond(r *row, reply resp.Value, err error) {
+	a.c.s.count(r, a.took, err)
+	a.c.respond(reply, err)
 }

@@ -15,9 +15,10 @@ func randomPipeline(dice *rand.Rand, length int) (lines []string) {
 		"RENAME $a $b", "MGET $a $b", "SET $a 2 NO", "MULTI;INCR $a;GET $b;HGETALL $a;EXEC", "MULTI;TYPE $a;EXEC", "MULTI;BLPOP $a 0;EXEC",
 		`EVAL "return {redis.call('exists', KEYS[1]), redis.call('incr', 'n' .. KEYS[2])}" 2 $a $b`,
 		`EVAL "return redis.error_reply('MINE no')" 0`, "EVALSHA 0000000000000000000000000000000000000000 0",
+		"PUBLISH c m", "SPUBLISH c m", "ECHO $a", "SELECT 3", "SELECT 16", "MULTI;PUBLISH c m;INCR $a;PUBLISH c n;GET $b;EXEC",
 	}
 	others := []string{"PING", "GET", "SELECT 1", "SELECT 0", "MULTI;EXEC", "MULTI;SET $a 3;DISCARD", "MULTI;GET;EXEC", "MULTI;SELECT 2;INCR $a;EXEC",
-		"EXEC", "WATCH $a;MULTI;INCR $b;EXEC", "RPUSH ready 1;BLPOP ready 0"}
+		"MULTI;PUBLISH c m;EXEC", "EXEC", "WATCH $a;MULTI;INCR $b;EXEC", "RPUSH ready 1;BLPOP ready 0"}
 	for len(lines) < length {
 		line := jobs[dice.IntN(len(jobs))]
 		if dice.IntN(25) == 0 {

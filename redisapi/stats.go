@@ -1,6 +1,7 @@
 package redisapi
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -18,6 +19,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/network/resp"
 	"github.com/thunderdb/thunderdb/internal/redis/command"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -46,6 +48,21 @@ func (s *stats) countLookups(replies []node.Reply) {
 		}
 	}
 }
+
+// countGet counts the encoded reply to a command in a sequence if that is a GET. Other replies do not show whether their
+// keys exist.
+func (s *stats) countGet(r *row, reply resp.Value) {
+	if r.Name != "get" || reply.EncodedErr() != nil {
+		return
+	}
+	if bytes.Equal(reply.Portable(), encodedNull) {
+		s.misses.Add(1)
+	} else {
+		s.hits.Add(1)
+	}
+}
+
+var encodedNull = resp.Null().Portable()
 
 func (s *stats) countError(code string) {
 	s.mu.Lock()

@@ -158,11 +158,7 @@ func (tx *transaction) keep(r *row, args [][]byte) error {
 	q := tx.queue
 	q.calls = append(q.calls, service.Call{Data: r.data, Script: r.script, DB: q.db, Args: kept})
 	q.rows = append(q.rows, r)
-	if r.Name == "select" && !tx.c.port.isCluster() {
-		if db, err := command.ParseDB(args[1]); err == nil {
-			q.db = db
-		}
-	}
+	q.db = tx.c.dbAfter(q.db, r, args)
 	return tx.c.hold(0)
 }
 

@@ -14,6 +14,7 @@ import (
 //  1. Reads are sent together, and validated like those of an MGET. From the first key that has changed or that needs
 //     an executor, the others follow the rules for writes.
 //  2. Writes that would need many turns run as one transaction. Taking effect at once satisfies every order.
+//     A write to a large value divides the transaction, and runs in turn; see copy_limit.go.
 //  3. Other writes run in turn. So do those on a nearly full store, and those whose transaction has failed without
 //     changing anything, whatever the cause. Each then depends only on its key; see outage.go.
 //  4. On a single node in memory, a turn needs no round trip. So all commands run in turn there, until one needs an executor.
@@ -21,11 +22,21 @@ import (
 // minJointTurns is the number of turns from which one transaction is quicker.
 const minJointTurns = 4
 
+// worthTransaction reports whether pipelined commands that would take so many turns should run as one transaction.
+func (s *Session) worthTransaction(turns int, writes bool) bool {
+	if turns < minJointTurns {
+		return false
+	}
+	return !writes || !s.Transactions.NearlyFull()
+}
+
 // OrderedResults performs the operations of pipelined commands in the session's Order, as its caller asks for them.
 type OrderedResults struct {
 	s *Session
 	// ops has the operations that Next has not returned yet.
 	ops []kv.Op
+	// large marks those that have large values. It is nil until there is one.
+	large []bool
 	// The first of them either have their replies, or are the inTurn operations that are left of turn.
 	replies []node.Reply
 	turn    Results
@@ -62,6 +73,9 @@ func (r *OrderedResults) Next() ([]kv.Op, []node.Reply) {
 	}
 	op := r.ops[:1]
 	r.ops = r.ops[1:]
+	if r.large != nil {
+		r.large = r.large[1:]
+	}
 	if r.inTurn > 0 {
 		return r.nextOfTurn()
 	}
@@ -106,7 +120,7 @@ func (r *OrderedResults) advanceBy(all schedule) {
 		r.replies = s.performTurns(r.ops, all)
 	default:
 		size := r.jointSize()
-		if r.transacts && size > 0 && slices.Max(all.turns[:size])+1 >= minJointTurns {
+		if r.transacts && size > 0 && s.worthTransaction(slices.Max(all.turns[:size])+1, r.ops[0].Verb.IsWrite()) {
 			r.transact(r.ops[:size])
 		} else {
 			r.startTurn(all.start())
@@ -150,26 +164,38 @@ func (r *OrderedResults) jointSize() int {
 	if r.ops[0].Verb == kv.Get {
 		return countFitting(r.ops[:r.s.partSize(r.ops)])
 	}
+	if first := slices.Index(r.large, true); first >= 0 {
+		return countFitting(r.ops[:first])
+	}
 	return countFitting(r.ops)
 }
 
 // transact applies rule 2.
 func (r *OrderedResults) transact(ops []kv.Op) {
-	writes := ops[0].Verb.IsWrite()
-	if writes && r.s.Transactions.NearlyFull() {
-		r.transacts = false
-		return
-	}
+	limit := limitOperations(ops, maxCopiedBytes)
 	err := r.s.Guard(func() (err error) {
-		r.replies, err = r.s.transactOperations(ops)
+		r.replies, err = r.s.transactOperations(ops, limit.CopyLimit)
 		return err
 	})
 	if err == nil {
 		return
 	}
+	if large := limit.exceededBy(err); large != nil {
+		r.markLarge(large)
+		return
+	}
 	r.transacts = false
-	if writes && command.MayHaveCommitted(err) {
+	if ops[0].Verb.IsWrite() && command.MayHaveCommitted(err) {
 		r.replies = failed(ops, err)
+	}
+}
+
+func (r *OrderedResults) markLarge(indexes []int) {
+	if r.large == nil {
+		r.large = make([]bool, len(r.ops))
+	}
+	for _, i := range indexes {
+		r.large[i] = true
 	}
 }
 

@@ -70,6 +70,44 @@ func TestRouteOfMulti(t *testing.T) {
 	}
 }
 
+// roomy is a cluster with free space.
+type roomy struct{ enabled }
+
+func (roomy) Room() (free, total int64) { return 1 << 40, 1 << 40 }
+
+func TestRouteOfPipelines(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		name, lines string
+		order       Order
+		want        Route
+	}{
+		{"three turns", "SET a 1;INCR b;SADD c 1", AcrossKeys, Separate},
+		{"four turns", "SET a 1;INCR b;SADD c 1;DEL d", AcrossKeys, Sequence},
+		{"four turns on two keys", "SET a 1;INCR b;INCR a;DEL b", AcrossKeys, Sequence},
+		{"writes between reads", "GET x;SET a 1;GET x;SET a 1;GET x;SET a 1;GET x;SET a 1", AcrossKeys, Sequence},
+		{"one key", "SET a 1;INCR a;GET a;EXPIRE a 1;INCR a;DEL a", AcrossKeys, Separate},
+		{"three keys with expiries", "INCR a;EXPIRE a 1;INCR b;EXPIRE b 1;INCR c;EXPIRE c 1", AcrossKeys, Separate},
+		{"one batch", "SET a 1;SET b 1;SET c 1;SET d 1;SET e 1", AcrossKeys, Separate},
+		{"two batches", "SET a 1;SET b 1;SET c 1;SET d 1;GET a", AcrossKeys, Sequence},
+		{"a long batch", strings.Repeat("SET a 1;SET b 1;", 50) + "GET a", AcrossKeys, Separate},
+		{"reads", strings.Repeat("GET a;HGET b f;TTL c;", 50) + "GET a", AcrossKeys, Separate},
+		{"no order across keys", "SET a 1;INCR b;SADD c 1;DEL d", WithinKey, Separate},
+		{"two transactions", "RENAME a b;RENAME b a", WithinKey, Sequence},
+	} {
+		s := open(t, withExecutor{newFakeNode()})
+		s.Transactions.Attach(roomy{})
+		s.Order = test.order
+		var job Job
+		for line := range strings.SplitSeq(test.lines, ";") {
+			job.Pipeline = append(job.Pipeline, Part{Calls: []Call{callOf(line)}})
+		}
+		if got := s.Route(&job); got != test.want {
+			t.Errorf("%s: got %v, want %v", test.name, got, test.want)
+		}
+	}
+}
+
 // The node has no executor, so a script that is routed there fails.
 func TestScriptIsRoutedAgainAfterEachAttempt(t *testing.T) {
 	t.Parallel()

@@ -3,6 +3,7 @@ package nodetest
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -34,18 +35,25 @@ func shortPipeline(prefix string) (commands [][]string, want []string) {
 	return commands, want
 }
 
-func TestShortPipelineBetweenZonesNeedsNoExecutor(t *testing.T) {
+func TestMixedPipelineIsOneRequestWithItsFirstCommand(t *testing.T) {
 	t.Parallel()
 	distantRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
 		_, others := c.someExecutor()
 		requests := func(s txn.Stats) int64 { return s.Requests }
-		before := c.total(requests)
+		commits := func(s txn.Stats) int64 { return s.Commits }
+		requestsBefore := c.total(requests)
+		commitsBefore := c.total(commits)
 		commands, want := shortPipeline("k")
 		if got := c.pipeline(others[0], commands...); !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
-		if ran := c.total(requests) - before; ran != 0 {
-			t.Errorf("executors ran %d requests", ran)
+		ran := c.total(requests) - requestsBefore
+		committed := c.total(commits) - commitsBefore
+		if ran != int64(len(commands)) || committed != 1 {
+			t.Errorf("executors ran %d of %d commands in %d commits", ran, len(commands), committed)
+		}
+		if info := c.do(others[0], "INFO", "stats"); !strings.Contains(info, "keyspace_hits:4\r\nkeyspace_misses:4\r\n") {
+			t.Errorf("after 4 GETs of existing keys and 4 of missing ones, INFO has %q", info)
 		}
 	})
 }

@@ -150,11 +150,11 @@ func mixedCommands(prefix string, jobs int) (commands [][]string, want []string)
 	return commands, want
 }
 
-func TestOnlyLongMixedPipelinesUseTheExecutor(t *testing.T) {
+func TestOnlyMixedPipelinesWithManyTurnsUseTheExecutor(t *testing.T) {
 	t.Parallel()
 	txnScenario(t, Options{}, func(t *testing.T, c *txnCluster) {
 		executor, others := c.someExecutor()
-		short, _ := mixedCommands("short", 5)
+		short, _ := mixedCommands("short", 1)
 		long, want := mixedCommands("long", 100)
 		requests := func() int64 { return c.process(executor).layer.Stats().Requests }
 		c.Pass(5 * time.Second)

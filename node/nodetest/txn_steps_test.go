@@ -121,6 +121,11 @@ type trappedSubstrate struct {
 func (s trappedSubstrate) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
 	results := s.p.c.opFault.Load().doAll(ctx, s.p, ops, s.doWithMidSteps)
 	s.p.c.journalAudit.observe(ops, results)
+	for i := range results {
+		if ops[i].Verb == kv.Get && ops[i].If != nil {
+			s.p.c.fetched.Add(int64(len(results[i].Entry.Value)))
+		}
+	}
 	return results
 }
 
