@@ -86,6 +86,7 @@ func TestRouteOfPipelines(t *testing.T) {
 		{"four turns", "SET a 1;INCR b;SADD c 1;DEL d", AcrossKeys, Sequence},
 		{"four turns on two keys", "SET a 1;INCR b;INCR a;DEL b", AcrossKeys, Sequence},
 		{"writes between reads", "GET x;SET a 1;GET x;SET a 1;GET x;SET a 1;GET x;SET a 1", AcrossKeys, Sequence},
+		{"more reads than writes", strings.Repeat("GET x;GET y;SET a 1;", 4) + "GET x", AcrossKeys, Sequence},
 		{"one key", "SET a 1;INCR a;GET a;EXPIRE a 1;INCR a;DEL a", AcrossKeys, Separate},
 		{"three keys with expiries", "INCR a;EXPIRE a 1;INCR b;EXPIRE b 1;INCR c;EXPIRE c 1", AcrossKeys, Separate},
 		{"one batch", "SET a 1;SET b 1;SET c 1;SET d 1;SET e 1", AcrossKeys, Separate},

@@ -32,7 +32,9 @@ func (s *Session) worthSequence(parts []Part) bool {
 	if !saves || cost.rounds < len(parts)/partsPerRound || s.Transactions.Enabled() != nil {
 		return false
 	}
-	return 2*cost.required >= len(parts) || s.Transactions.Spare(s.ctx, groupOf(parts))
+	// Only a pipeline that mostly reads, or that needs no order, leaves a busy executor alone.
+	mostlyTurns := manyTurns && cost.turns*partsPerRound >= len(parts)
+	return mostlyTurns || 2*cost.required >= len(parts) || s.Transactions.Spare(s.ctx, groupOf(parts))
 }
 
 // pipelineCost is an estimate for running the parts of a pipeline separately.
