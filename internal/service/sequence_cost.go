@@ -70,9 +70,8 @@ func (s *Session) separateCost(parts []Part) (cost pipelineCost) {
 		default:
 			cost.addPlain(first, s.needsAllKeys(first.Data, first.Args), order)
 		}
-		if p.Followed && !immediate {
-			cost.batch = plainBatch{}
-			cost.rounds += min(1, len(p.Messages))
+		if p.Followed {
+			cost.addFollowers(p, immediate)
 		}
 	}
 	return cost
@@ -96,6 +95,17 @@ func (cost *pipelineCost) addAlone(rounds int) {
 	cost.batch = plainBatch{}
 	cost.batches++
 	cost.rounds += rounds
+}
+
+// addFollowers adds the commands without keys after a part. If turns are immediate, a sequence gains nothing by spanning
+// them, so the count starts again.
+func (cost *pipelineCost) addFollowers(p *Part, immediate bool) {
+	cost.batch = plainBatch{}
+	if !immediate {
+		cost.rounds += min(1, len(p.Messages))
+	} else if cost.rounds < sequenceRounds {
+		cost.rounds = 0
+	}
 }
 
 func (cost *pipelineCost) addPlain(c *Call, atomic bool, order Order) {

@@ -78,6 +78,7 @@ func TestSingleNodeInMemoryNeedsNoTransactionForItsOrder(t *testing.T) {
 		c.expectEach("2", "n1", onEach(keys, "INCR"))
 		c.expectEach("2", "n1", onEach(keys, "GET"))
 		c.expectEach("1", "n1", onEach(keys, "DEL"))
+		c.pipeline("n1", repeated("SET a# 1;INCR b#;PUBLISH room x", len(keys))...)
 		if commits := c.commits("n1"); commits > 0 {
 			t.Errorf("commands on strings took %d commits", commits)
 		}
