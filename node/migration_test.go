@@ -10,7 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/store/keyhash"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/maintenance"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
 )
 
 // restartAtLevelZero restarts a node whose store then seems to be from release 0.2.0. Its migration waits for proceed.
@@ -45,9 +45,9 @@ func TestTombstonesAreKeptUntilTheMigrationEnds(t *testing.T) {
 		c.mustDo(c.node("n1"), &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: key}})
 		proceed := make(chan struct{})
 		n := c.restartAtLevelZero("n1", proceed)
-		c.advance(maintenance.DefaultGrace + time.Minute)
+		c.advance(retention.MaxGrace + time.Minute)
 		isPurged := func() bool {
-			c.noError(n.upkeep.DropTombstones(t.Context(), c.now().UnixMilli()))
+			c.noError(c.collectOn(n))
 			_, err := n.store.Get(t.Context(), key, nil)
 			return errors.Is(err, kv.ErrNotFound)
 		}

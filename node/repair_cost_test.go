@@ -12,7 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/store/derived"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/pebblekv"
-	"github.com/thunderdb/thunderdb/node/internal/maintenance"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
 )
 
 // crowdedKeys is the size of partition 0 in a crowdedCluster.
@@ -197,7 +197,7 @@ func TestReplicaWithoutAnIndexCatchesUp(t *testing.T) {
 
 func TestCollectionUnderWritesWalksNothing(t *testing.T) {
 	t.Parallel()
-	const age = maintenance.DefaultGrace + time.Hour
+	const age = retention.MaxGrace + time.Hour
 	c := newCrowdedCluster(t, 2*age)
 	c.plant(c.disks, c.keys[:100], age, kv.Entry{Deleted: true})
 	c.plant(c.disks, c.keys[100:200], age, kv.Entry{Value: []byte("expired"), Expires: c.began.Add(-age).UnixMilli()})
@@ -206,7 +206,7 @@ func TestCollectionUnderWritesWalksNothing(t *testing.T) {
 	defer c.keepWriting()()
 	c.await(func() bool {
 		for _, n := range c.nodes() {
-			if err := n.upkeep.DropTombstones(t.Context(), c.now().UnixMilli()); err != nil {
+			if err := c.collectOn(n); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/maintenance"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
 )
 
 // A mark declares that a key which its replica lacks has no older value. Here three of five replicas have a value that
@@ -38,11 +38,11 @@ func TestAllOfFiveMarkedReplicasHaveTheValueOfAMajority(t *testing.T) {
 		}
 		deleted := c.keyOf("n1", "deleted", 0)
 		live := c.besides(deleted, "live")
-		giveAll(c.nodes(), kv.Entry{Key: []byte(deleted), Deleted: true}, 2*maintenance.DefaultGrace)
+		giveAll(c.nodes(), kv.Entry{Key: []byte(deleted), Deleted: true}, 2*retention.MaxGrace)
 		giveAll(majority, kv.Entry{Key: live, Value: []byte("v")}, 0)
 		slow.Store(true)
 
-		if err := leader.upkeep.DropTombstones(t.Context(), c.now().UnixMilli()); err != nil {
+		if err := c.collectOn(leader); err != nil {
 			t.Fatal(err)
 		}
 

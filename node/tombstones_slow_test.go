@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
-	"github.com/thunderdb/thunderdb/node/internal/maintenance"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
 )
 
 // slowListings is a store whose listings take a while once slow is set.
@@ -40,7 +40,7 @@ func TestSlowComparisonCollectsAWholeBatch(t *testing.T) {
 		n2 := c.startOver("n2", slowListings{newLasting(t).Store, &slow})
 		c.awaitRing(2)
 		time.Sleep(time.Second) // The first round of repair ends.
-		old := kv.Version{Time: kv.Reading(c.now().Add(-2 * maintenance.DefaultGrace).UnixMilli()), Node: 7}
+		old := kv.Version{Time: kv.Reading(c.now().Add(-2 * retention.MaxGrace).UnixMilli()), Node: 7}
 		var deleted [][]byte
 		for i := range 100 {
 			tombstone := kv.Entry{Key: []byte(c.keyOf("n1", fmt.Sprint(i, "-"), 0)), Version: old, Deleted: true}
@@ -51,7 +51,7 @@ func TestSlowComparisonCollectsAWholeBatch(t *testing.T) {
 			deleted = append(deleted, tombstone.Key)
 		}
 		slow.Store(true)
-		if err := n1.upkeep.DropTombstones(t.Context(), c.now().UnixMilli()); err != nil {
+		if err := c.collectOn(n1); err != nil {
 			t.Fatal(err)
 		}
 		for _, key := range deleted {

@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/internal/maintenance"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -22,11 +23,11 @@ func (c *cluster) forget(key string) kv.Entry {
 	was := c.put(c.nodes()[0], key, "old").Entry
 	was.Key, was.Value = []byte(key), []byte("old")
 	c.mustDo(c.nodes()[0], &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: []byte(key)}})
-	c.advance(maintenance.DefaultGrace + time.Minute)
+	c.advance(retention.MaxGrace + time.Minute)
 	c.await(func() bool {
 		dropped := true
 		for _, n := range c.nodes() {
-			if err := n.upkeep.DropTombstones(c.t.Context(), c.now().UnixMilli()); err != nil {
+			if err := c.collectOn(n); err != nil {
 				c.t.Fatal(err)
 			}
 		}
@@ -135,7 +136,7 @@ func TestHorizonLasts(t *testing.T) {
 func (c *cluster) keeps() bool {
 	c.t.Helper()
 	for _, n := range c.nodes() {
-		if err := n.upkeep.DropTombstones(c.t.Context(), c.now().UnixMilli()); err != nil {
+		if err := c.collectOn(n); err != nil {
 			c.t.Fatal(err)
 		}
 	}
@@ -165,7 +166,7 @@ func (s *sated) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 func TestTombstonesThatAreNeededStay(t *testing.T) {
 	t.Parallel()
 	for name, lacks := range map[string]func(c *cluster){
-		"it is young": func(c *cluster) { c.advance(-2*maintenance.DefaultGrace - time.Minute) },
+		"it is young": func(c *cluster) { c.advance(-2*retention.MaxGrace - time.Minute) },
 		"one is away": func(c *cluster) { c.kill("n3") },
 		"one lost it": func(c *cluster) {
 			n := c.node("n3")
@@ -191,7 +192,7 @@ func TestTombstonesThatAreNeededStay(t *testing.T) {
 				t.Error("a tombstone was dropped at once")
 			}
 			lacks(c)
-			c.advance(3 * maintenance.DefaultGrace)
+			c.advance(3 * retention.MaxGrace)
 			if !c.keeps() {
 				t.Error("it was dropped")
 			}
@@ -213,9 +214,9 @@ func TestOthersDoNotWaitForWhoIsDown(t *testing.T) {
 		c.mustDo(c.node("n1"), &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: key}, Need: kv.All})
 	}
 	c.kill("n3")
-	c.advance(maintenance.DefaultGrace + time.Minute)
+	c.advance(retention.MaxGrace + time.Minute)
 	for _, n := range c.nodes() {
-		if err := n.upkeep.DropTombstones(t.Context(), c.now().UnixMilli()); err != nil {
+		if err := c.collectOn(n); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -249,8 +250,8 @@ func TestAllAreDropped(t *testing.T) {
 		c.mustDo(n, &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: key}})
 		c.mustDo(n, &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: key}})
 	}
-	c.advance(maintenance.DefaultGrace + time.Minute)
-	if err := n.upkeep.DropTombstones(t.Context(), c.now().UnixMilli()); err != nil {
+	c.advance(retention.MaxGrace + time.Minute)
+	if err := c.collectOn(n); err != nil {
 		t.Fatal(err)
 	}
 	if left := n.Stats().Entries; left != 0 {
@@ -305,20 +306,20 @@ func TestExpiredAreDroppedLater(t *testing.T) {
 	t.Parallel()
 	c := newReplicated(t, 1, 1)
 	n := c.node("n1")
-	expires := c.now().Add(2 * maintenance.DefaultGrace)
+	expires := c.now().Add(2 * retention.MaxGrace)
 	c.mustDo(n, &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte("k"), Value: []byte("v"), Expires: expires.UnixMilli()}})
-	c.advance(2*maintenance.DefaultGrace + time.Minute)
+	c.advance(2*retention.MaxGrace + time.Minute)
 	if swept, err := n.store.(kv.Expirer).Expire(t.Context(), n.hlc.Now(), 100); swept != 1 || err != nil {
 		t.Fatalf("%d entries were swept, %v", swept, err)
 	}
 	for _, want := range []error{nil, kv.ErrNotFound} {
-		if err := n.upkeep.DropTombstones(t.Context(), c.now().UnixMilli()); err != nil {
+		if err := c.collectOn(n); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := n.store.Get(t.Context(), []byte("k"), nil); !errors.Is(err, want) {
 			t.Errorf("it is %v: %v, want %v", c.now(), err, want)
 		}
-		c.advance(maintenance.DefaultGrace)
+		c.advance(retention.MaxGrace)
 	}
 }
 
@@ -413,4 +414,10 @@ func (c *cluster) awaitNoPromises() {
 		}
 		return true
 	})
+}
+
+// collectOn makes a node purge the tombstones that are older than retention.MaxGrace, if all their replicas are up.
+func (c *cluster) collectOn(n *Node) error {
+	_, err := n.upkeep.Collect(c.t.Context(), retention.Plan{Cutoff: c.now().Add(-retention.MaxGrace).UnixMilli()})
+	return err
 }

@@ -39,7 +39,9 @@ type Options struct {
 	Detect time.Duration
 	// RepairEvery is the anti-entropy interval. The default is that of [node.Config].
 	RepairEvery time.Duration
-	// Grace is how long tombstones are kept. The default is that of [node.Config].
+	// Grace is how long tombstones are normally kept, and the other periods of their collection change with it. The
+	// default is that of [node.Config]. Unless it exceeds skew.MinGrace, the GC threshold also rejects timely writes,
+	// and a listing may show a part of a transaction.
 	Grace time.Duration
 	// OutageGrace is how long tombstones are kept while a replica is down. The default is that of
 	// [node.Config].

@@ -200,6 +200,7 @@ func history(t *testing.T, which ...string) {
 		}
 		c.Pass(time.Second)
 		h = r.Stop()
+		c.countPurges("under load")
 		c.Converge()
 	})
 	if h.Len() < 100 {

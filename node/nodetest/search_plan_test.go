@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/ring"
@@ -62,6 +63,7 @@ func someOf(dice *rand.Rand, most int, names []string) []string {
 
 func drawPlan(seed uint64) searchPlan {
 	const ms = time.Millisecond
+	const shortest = skew.MinGrace + 150*ms // Listings rely on MinGrace.
 	dice := rand.New(rand.NewPCG(seed, 45))
 	p := searchPlan{
 		nodes:       oneOf(dice, 3, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 6, 7),
@@ -81,7 +83,7 @@ func drawPlan(seed uint64) searchPlan {
 		Partitions:  oneOf(dice, 8, 8, 16),
 		Timeout:     oneOf(dice, 2*time.Second, 5*time.Second),
 		RepairEvery: 5 * time.Second,
-		Grace:       oneOf(dice, 2*time.Second, 4*time.Second),
+		Grace:       oneOf(dice, shortest, shortest, shortest, shortest, 4*time.Second, 4*time.Second, 4*time.Second, 0),
 		OutageGrace: 4 * time.Second,
 		Patience:    rescanTime,
 		Transit:     &Transit{Delay: oneOf(dice, 50*time.Microsecond, ms, 8*ms), Jitter: oneOf(dice, ms/2, 4*ms)},
@@ -238,10 +240,10 @@ func (p *searchPlan) evictsAnyKey() bool { return strings.HasPrefix(p.options.Ev
 
 func (p *searchPlan) String() string {
 	o := &p.options
-	return fmt.Sprintf("%d nodes, %d replicas, %d partitions, %v, %d MiB of work memory, eviction %q, timeout %v, links %+v, "+
+	return fmt.Sprintf("%d nodes, %d replicas, %d partitions, %v, %d MiB of work memory, eviction %q, timeout %v, grace %v, links %+v, "+
 		"sync %v, metadata saves %v, non-blocking %t, one batch in %d runs in the background\nworkloads %q every %v for %v\nfaults %q every %v for up to %v, skew %v, final outage %v\n"+
 		"memory stores %t, up to %d lost stores, exceeds the guarantees %t, first fault %q, parallelism %+v, %d shares",
-		p.nodes, o.Replicas, o.Partitions, p.layout, p.workMemory>>20, o.Eviction[""], o.Timeout, *o.Transit,
+		p.nodes, o.Replicas, o.Partitions, p.layout, p.workMemory>>20, o.Eviction[""], o.Timeout, o.durations().Normal, *o.Transit,
 		o.syncTime, p.saveTime, o.nonBlocking, p.longEvery, p.workloads, p.pace, p.duration, p.faults, p.faultEvery, p.faultLength, p.skew, p.outage,
 		o.Forgetful, p.lostStores, p.exceedsGuarantees, p.firstFault, o.parallelism, o.shares)
 }

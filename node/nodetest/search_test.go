@@ -60,6 +60,7 @@ func TestSearch(t *testing.T) {
 		faults.run(s.plan.duration)
 
 		s.event("the load stops")
+		s.countPurges("under load")
 		for _, w := range workloads {
 			w.cancel()
 		}
@@ -79,6 +80,7 @@ func TestSearch(t *testing.T) {
 
 		s.event("the cluster is OK")
 		s.countDistance()
+		s.countPurges("before the cluster was OK again")
 		s.operator.addSpace(s.Live()) // a full store that has missed no write is no problem yet
 		s.awaitPromisesEnded(lastWrite)
 		s.awaitAgreement()
@@ -100,6 +102,13 @@ func TestSearch(t *testing.T) {
 		if w.check != nil {
 			w.check(t)
 		}
+	}
+}
+
+// countPurges adds to the summary of `make sim` whether a node that is running has purged tombstones.
+func (c *Cluster) countPurges(when string) {
+	if slices.ContainsFunc(c.Live(), func(name string) bool { return c.Node(name).Upkeep().Purged > 0 }) {
+		simnet.Count("purged tombstones " + when)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/store/ability"
 	"github.com/thunderdb/thunderdb/internal/store/derived"
+	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/internal/store/storekind"
 	"github.com/thunderdb/thunderdb/internal/testkit/simnet"
 	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
@@ -22,6 +23,7 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/internal/distance"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
@@ -31,18 +33,18 @@ import (
 // newProgram sets l.node, and returns the program that runs it.
 func (c *Cluster) newProgram(ctx context.Context, l *life) (program, error) {
 	cfg := node.Config{
-		Name:           l.name,
-		Boot:           l.boot,
-		Ring:           topology.Config{Partitions: c.opts.Partitions, ReplaceAfter: c.opts.ReplaceAfter, ForgetAfter: c.opts.forgetAfter},
-		IgnoreSpace:    c.machineOf(l.name).ignoreSpace,
-		TransferRate:   c.opts.TransferRate,
-		RepairEvery:    c.opts.RepairEvery,
-		TombstoneGrace: c.opts.Grace,
-		OutageGrace:    c.opts.OutageGrace,
-		Timeout:        c.opts.Timeout,
-		Wall:           c.Clock(l.name).Now,
-		Functions:      c.opts.Functions,
-		Dial:           l.host.Dial,
+		Name:         l.name,
+		Boot:         l.boot,
+		Ring:         topology.Config{Partitions: c.opts.Partitions, ReplaceAfter: c.opts.ReplaceAfter, ForgetAfter: c.opts.forgetAfter},
+		IgnoreSpace:  c.machineOf(l.name).ignoreSpace,
+		TransferRate: c.opts.TransferRate,
+		RepairEvery:  c.opts.RepairEvery,
+		Grace:        c.opts.durations(),
+		OutageGrace:  c.opts.OutageGrace,
+		Timeout:      c.opts.Timeout,
+		Wall:         c.Clock(l.name).Now,
+		Functions:    c.opts.Functions,
+		Dial:         l.host.Dial,
 	}
 	ctx = gcrule.Disable(ctx, c.opts.disabled)
 	ctx = distance.WithParallelism(ctx, c.opts.parallelism)
@@ -50,6 +52,26 @@ func (c *Cluster) newProgram(ctx context.Context, l *life) (program, error) {
 		return c.opts.assemble(ctx, l, cfg)
 	}
 	return c.newBareNode(ctx, l, cfg)
+}
+
+// durations returns the periods of tombstone collection that go with o.Grace.
+func (o *Options) durations() retention.Durations {
+	if o.Grace == 0 {
+		return retention.Defaults()
+	}
+	least := skew.MinGrace
+	if o.Grace <= least {
+		least = o.Grace / 2
+	}
+	third := (o.Grace - least) / 3
+	return retention.Durations{
+		Min:          least,
+		Short:        least + third,
+		ExportMargin: least + 2*third,
+		Normal:       o.Grace,
+		Max:          8 * o.Grace,
+		RestoreHold:  o.Grace,
+	}
 }
 
 // facts returns the metadata that a node gossips when it starts.

@@ -39,7 +39,6 @@ type Lister struct {
 	Retention *retention.Policy
 	Memory    *budget.Budget // for the members' pages
 	Now       func() int64   // in Unix milliseconds
-	MaxGrace  time.Duration  // the longest time that tombstones are kept
 	// Send runs a call on a member's replica, which may be this node's own.
 	Send func(ctx context.Context, m *ring.Member, call *peer.Call) error
 

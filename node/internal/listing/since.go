@@ -39,7 +39,7 @@ func (ls *Lister) checkAge(req *ListRequest) error {
 	}
 	now := ls.Now()
 	// A sixteenth of the grace period allows for clock skew, and for purges during the listing.
-	recent := req.Since >= now-ls.MaxGrace.Milliseconds()*15/16
+	recent := req.Since >= now-ls.Retention.Durations().Max.Milliseconds()*15/16
 	if req.Since <= now && (recent || ls.Retention.Extended(req.Previous)) {
 		return nil
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/replica"
-	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -79,7 +78,7 @@ func (ls *Lister) checkDeletions(ctx context.Context, req *ListRequest, page *Pa
 	if cluster.Recovered > max(req.Since, req.Previous) {
 		return fmt.Errorf("%w: a store has lost data since then; take a full export", ErrSince)
 	}
-	if cluster.Threshold > max(req.Since, req.Previous-retention.ExportMargin.Milliseconds()) {
+	if cluster.Threshold > max(req.Since, req.Previous-ls.Retention.Durations().ExportMargin.Milliseconds()) {
 		return fmt.Errorf("%w: tombstones from that period have been purged; take a full export", ErrSince)
 	}
 	return err

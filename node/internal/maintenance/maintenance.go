@@ -33,8 +33,6 @@ const (
 	// The expiry sweep runs every sweepEvery, and examines up to sweepBudget entries.
 	sweepEvery  = time.Second
 	sweepBudget = 20_000
-	// graceParts is how many collections run within a fixed grace period.
-	graceParts = 8
 )
 
 // Coordinator performs the replicated operations that maintenance needs.
@@ -60,13 +58,11 @@ type Spreader interface {
 
 // Config holds the settings of a [Maintenance]. The durations and rates are documented in node.Config.
 type Config struct {
-	Storage        uint64 // the ID of the node's store
-	TransferRate   int64
-	RepairEvery    time.Duration
-	TombstoneGrace time.Duration
-	OutageGrace    time.Duration
-	Partitions     int
-	OldHints       string // directory in which earlier releases kept hints; may be empty
+	Storage      uint64 // the ID of the node's store
+	TransferRate int64
+	RepairEvery  time.Duration
+	Partitions   int
+	OldHints     string // directory in which earlier releases kept hints; may be empty
 }
 
 // Parts holds the components of the node that maintenance depends on.
@@ -80,8 +76,8 @@ type Parts struct {
 	Clock       *clock.Clock
 	Peers       *peer.Directory
 	Logger      hclog.Logger
-	Retention   *retention.Policy // nil: tombstones are kept for Config.TombstoneGrace
-	Activity    *atomic.Int64     // counts requests, to which rebalancing yields; may be nil
+	Retention   *retention.Policy
+	Activity    *atomic.Int64 // counts requests, to which rebalancing yields; may be nil
 }
 
 // Maintenance runs the background tasks of one node. Its methods are safe for concurrent use.

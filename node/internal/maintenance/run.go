@@ -1,7 +1,6 @@
 package maintenance
 
 import (
-	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -34,14 +33,11 @@ func (m *Maintenance) Run(ctx context.Context) error {
 	}
 	// An open promise blocks the repair of its key.
 	start(promisesTask, task.Schedule{Every: hintsEvery, NoBackoff: true}, m.settlePromises)
-	switch policy := m.Retention; {
-	case !m.Replica.DropsTombstones():
-	case policy == nil:
-		start(collectionTask, task.Schedule{Every: m.cfg.TombstoneGrace / graceParts}, m.collectAfterFixedGrace)
-	default:
+	if m.Replica.DropsTombstones() {
+		policy := m.Retention
 		// The policy paces the passes. A full store depends on them, and on the measurements.
-		start(collectionTask, task.Schedule{Every: retention.Interval, NoBackoff: true}, func(ctx context.Context) error {
-			return policy.Step(ctx, m.collect)
+		start(collectionTask, task.Schedule{Every: policy.StepEvery(), NoBackoff: true}, func(ctx context.Context) error {
+			return policy.Step(ctx, m.Collect)
 		})
 		start(exportTimeTask, task.Schedule{Every: m.measureEvery(), NoBackoff: true}, func(ctx context.Context) error {
 			policy.Measure()
@@ -58,16 +54,6 @@ func (m *Maintenance) Run(ctx context.Context) error {
 	// Until the flag is saved, a crash would lose hints unnoticed.
 	start(hintsFlagTask, task.Schedule{Every: saveHintsEvery, NoBackoff: true}, m.saveHints)
 	return m.replayHints(ctx) // See HintStall for its failures.
-}
-
-func (m *Maintenance) collectAfterFixedGrace(ctx context.Context) error {
-	now := m.Clock.Passed()
-	grace := m.cfg.TombstoneGrace
-	report, err := m.collect(ctx, retention.Plan{
-		Cutoff:        now - grace.Milliseconds(),
-		PartialCutoff: now - max(grace, m.cfg.OutageGrace).Milliseconds(),
-	})
-	return cmp.Or(err, report.PurgeErr)
 }
 
 // measureEvery returns how often the space of tombstones is measured.

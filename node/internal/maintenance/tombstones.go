@@ -35,8 +35,6 @@ import (
 //     replica holds (unanimous.go).
 
 const (
-	// DefaultGrace is the default of Config.TombstoneGrace.
-	DefaultGrace = 4 * time.Hour
 	// MaxDropped is the average number of tombstones per partition that fills a batch.
 	MaxDropped = 128
 
@@ -54,13 +52,6 @@ const (
 	// completed by then are collected.
 	maxStep = 45 * time.Second
 )
-
-// DropTombstones purges the tombstones of this node's partitions that are older than the grace
-// period at now, in Unix milliseconds, if all replicas are up. It returns only errors of the local store.
-func (m *Maintenance) DropTombstones(ctx context.Context, now int64) error {
-	_, err := m.collect(ctx, retention.Plan{Cutoff: now - m.cfg.TombstoneGrace.Milliseconds()})
-	return err
-}
 
 // collection is one pass over the partitions that this node leads.
 type collection struct {
@@ -80,7 +71,8 @@ type collection struct {
 // replicaSets holds some of the other replicas of each partition, by their places in its plan.
 type replicaSets map[int]quorum.Mask
 
-func (m *Maintenance) collect(ctx context.Context, plan retention.Plan) (retention.Report, error) {
+// Collect purges what a plan selects from the partitions that this node leads. It returns only errors of the local store.
+func (m *Maintenance) Collect(ctx context.Context, plan retention.Plan) (retention.Report, error) {
 	c := collection{Maintenance: m, s: m.Ring.State(), plan: plan, batch: map[int][]kv.Ref{}}
 	if c.s == nil || m.Coordinator.TakesPart() != nil {
 		return c.report, nil

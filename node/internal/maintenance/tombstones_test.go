@@ -71,7 +71,7 @@ func TestCollectionPurgesAndMarksOnlyWhenItIsSafe(t *testing.T) {
 			test.prepare(c.nodes)
 			plan := test.plan
 			plan.Cutoff = 20
-			_, err := c.nodes[0].collect(t.Context(), plan)
+			_, err := c.nodes[0].Collect(t.Context(), plan)
 			must(t, err)
 			c.checkHolders(testKey, test.holders)
 			var marked []int
@@ -96,7 +96,7 @@ func TestHoldThatBeginsDuringAPassStopsItsPurge(t *testing.T) {
 		leader := c.nodes[0]
 		policy, err := retention.New(t.Context(), retention.Config{
 			Self:    &member.Self{ID: leader.member.Storage, Keeper: leader.Ring, Peers: leader.Peers},
-			Replica: leader.Replica, MaxGrace: time.Hour, Now: leader.Clock.Now, Passed: leader.Clock.Now,
+			Replica: leader.Replica, Grace: retention.Defaults(), Now: leader.Clock.Now, Passed: leader.Clock.Now,
 			Loading: func() int64 { return 0 },
 		})
 		must(t, err)
@@ -105,7 +105,7 @@ func TestHoldThatBeginsDuringAPassStopsItsPurge(t *testing.T) {
 			return nil
 		})
 		time.Sleep(10 * time.Second) // A pass is then due on the fake clock.
-		must(t, policy.Step(t.Context(), leader.collect))
+		must(t, policy.Step(t.Context(), leader.Collect))
 		c.checkHolders(testKey, []int{0, 1, 2})
 	})
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
-	"github.com/thunderdb/thunderdb/internal/store/skew"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -46,11 +45,8 @@ type thresholds struct {
 
 // newThresholds loads the saved GC thresholds, if there are any.
 func newThresholds(ctx context.Context, cfg *Config) (*thresholds, error) {
-	meta, partitions, grace := cfg.Meta, cfg.Partitions, cfg.TombstoneGrace
-	if cfg.EarlyCollection {
-		grace = skew.MinGrace
-	}
-	h := &thresholds{meta: meta, clock: cfg.HLC, grace: grace.Milliseconds(), times: make([]atomic.Uint64, partitions)}
+	meta, partitions := cfg.Meta, cfg.Partitions
+	h := &thresholds{meta: meta, clock: cfg.HLC, grace: cfg.MinGrace.Milliseconds(), times: make([]atomic.Uint64, partitions)}
 	var saved []uint64
 	if known, err := kv.LoadJSON(ctx, meta, thresholdsName, "the GC thresholds", &saved); err != nil || !known {
 		return h, err

@@ -107,11 +107,10 @@ type Config struct {
 	Ring  *topology.Keeper
 	HLC   *kv.Clock
 	Clock *clock.Clock
-	// Partitions and TombstoneGrace are as in the node's Config.
-	Partitions     int
-	TombstoneGrace time.Duration
-	// EarlyCollection permits GC thresholds within TombstoneGrace.
-	EarlyCollection bool
+	// Partitions is as in the node's Config.
+	Partitions int
+	// MinGrace is the lowest age of a GC threshold that the replica accepts.
+	MinGrace time.Duration
 }
 
 // New returns a replica backed by cfg.Store. It loads the promises, GC thresholds and other state that the

@@ -52,9 +52,11 @@ func newNode(t *testing.T) *testNode {
 	t.Helper()
 	n := &testNode{passed: now, meta: map[string][]byte{}}
 	keeper := topology.New(topology.Config{Storage: 1, Partitions: 1}, n, pool{}, nil, kv.NewClock(nil), hclog.NewNullLogger())
+	grace := Defaults()
+	grace.Max = maxGrace
 	var err error
 	n.Policy, err = New(t.Context(), Config{
-		MaxGrace: maxGrace, OutageGrace: outageGrace, Self: &member.Self{Keeper: keeper}, Replica: n, Meta: n,
+		Grace: grace, OutageGrace: outageGrace, Self: &member.Self{Keeper: keeper}, Replica: n, Meta: n,
 		Now: func() int64 { return now }, Passed: func() int64 { return n.passed }, Loading: func() int64 { return n.loading },
 	})
 	must(t, err)

@@ -18,8 +18,6 @@ const (
 
 	// maxPin keeps an abandoned WATCH from holding tombstones for long.
 	maxPin = 5 * time.Minute
-	// restoreHold is how long after its last record a restore counts as running.
-	restoreHold = 30 * time.Second
 )
 
 // State is what members tell each other. Times are in Unix milliseconds; zero means none.
@@ -112,12 +110,12 @@ func (h *holds) addPin(since int64, n int) {
 // heldFrom returns the time from which the holds need tombstones. One that the GC threshold has
 // already passed is of no use, and is ignored.
 func (p *Policy) heldFrom(cluster State) int64 {
-	now, longest := p.cfg.Passed(), p.cfg.MaxGrace.Milliseconds()
-	if now-p.holds.restore.Load() < restoreHold.Milliseconds() {
+	now, longest := p.cfg.Passed(), p.cfg.Grace.Max.Milliseconds()
+	if now-p.holds.restore.Load() < p.cfg.Grace.RestoreHold.Milliseconds() {
 		return 0
 	}
 	from := earliest(cluster.Pin, now)
-	if max(cluster.Export-ExportMargin.Milliseconds(), p.cfg.Loading()) >= max(cluster.Threshold, now-longest) {
+	if max(cluster.Export-p.cfg.Grace.ExportMargin.Milliseconds(), p.cfg.Loading()) >= max(cluster.Threshold, now-longest) {
 		from = now - longest
 	}
 	return earliest(from, p.extendedFrom(cluster.Threshold))

@@ -18,15 +18,15 @@ func TestHeldFrom(t *testing.T) {
 		want             int64
 	}{
 		"no hold":              {want: now},
-		"a running restore":    {restore: ago(restoreHold) + 1, want: 0},
-		"a finished restore":   {restore: ago(restoreHold), want: now},
+		"a running restore":    {restore: ago(Defaults().RestoreHold) + 1, want: 0},
+		"a finished restore":   {restore: ago(Defaults().RestoreHold), want: now},
 		"a pin":                {cluster: State{Pin: ago(minute)}, want: ago(minute)},
 		"an export":            {cluster: State{Export: ago(minute)}, want: ago(maxGrace)},
 		"an export with a pin": {cluster: State{Export: ago(minute), Pin: ago(minute)}, want: ago(maxGrace)},
 		"an old export":        {cluster: State{Export: ago(maxGrace)}, want: now},
 
-		"a threshold at the export's margin": {cluster: State{Export: ago(minute), Threshold: ago(minute + ExportMargin)}, want: ago(maxGrace)},
-		"a threshold within that margin":     {cluster: State{Export: ago(minute), Threshold: ago(minute+ExportMargin) + 1}, want: now},
+		"a threshold at the export's margin": {cluster: State{Export: ago(minute), Threshold: ago(minute + Defaults().ExportMargin)}, want: ago(maxGrace)},
+		"a threshold within that margin":     {cluster: State{Export: ago(minute), Threshold: ago(minute+Defaults().ExportMargin) + 1}, want: now},
 
 		"a load":                    {loading: ago(minute), want: ago(maxGrace)},
 		"a threshold past the load": {loading: ago(minute), cluster: State{Threshold: ago(minute) + 1}, want: now},

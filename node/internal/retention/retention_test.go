@@ -26,10 +26,10 @@ func TestPlanRespectsTheClocksAndHoldsOfAllMembers(t *testing.T) {
 		cutoff, partial time.Duration // before now
 		recovering      bool
 	}{
-		"no hold": {cutoff: normalGrace, partial: outageGrace},
+		"no hold": {cutoff: Defaults().Normal, partial: outageGrace},
 		"this clock is ahead of the majority": {
 			prepare: func(own, _ *testNode) { own.passed = ago(time.Minute) },
-			cutoff:  time.Minute + normalGrace, partial: time.Minute + outageGrace,
+			cutoff:  time.Minute + Defaults().Normal, partial: time.Minute + outageGrace,
 		},
 		"another member knows of an export": {
 			prepare: func(_, other *testNode) { other.noteExport(now) },
@@ -49,7 +49,7 @@ func TestPlanRespectsTheClocksAndHoldsOfAllMembers(t *testing.T) {
 		},
 		"another member is recovering": {
 			prepare: func(_, other *testNode) { other.recovered = now },
-			cutoff:  normalGrace, partial: outageGrace, recovering: true,
+			cutoff:  Defaults().Normal, partial: outageGrace, recovering: true,
 		},
 	} {
 		runCluster(t, name, 3, func(t *testing.T, nodes []*testNode) {
