@@ -54,6 +54,9 @@ func (c *Cluster) newProgram(ctx context.Context, l *life) (program, error) {
 	return c.newBareNode(ctx, l, cfg)
 }
 
+// heldGraces is how many times Options.Grace tombstones are kept at most.
+const heldGraces = 8
+
 // durations returns the periods of tombstone collection that go with o.Grace.
 func (o *Options) durations() retention.Durations {
 	if o.Grace == 0 {
@@ -69,7 +72,7 @@ func (o *Options) durations() retention.Durations {
 		Short:        least + third,
 		ExportMargin: least + 2*third,
 		Normal:       o.Grace,
-		Max:          8 * o.Grace,
+		Max:          heldGraces * o.Grace,
 		RestoreHold:  o.Grace,
 	}
 }

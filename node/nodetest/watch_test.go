@@ -284,7 +284,7 @@ func TestNewWatchReportsTheExpiryOfOlderKeys(t *testing.T) {
 
 func TestWatchResumesOrResyncs(t *testing.T) {
 	t.Parallel()
-	txnScenario(t, Options{Grace: 20 * time.Second}, func(t *testing.T, c *txnCluster) {
+	txnScenario(t, Options{Grace: 20 * time.Second / heldGraces}, func(t *testing.T, c *txnCluster) {
 		old := watch.Cursor(time.Now().UnixMilli())
 		c.Put("n1", "w/kept", "1", "")
 		c.putExpiring("n1", "w/ttl", 21*time.Second)
