@@ -99,12 +99,6 @@ func sizeOf(op *kv.Op) int {
 	return size
 }
 
-// cloneOp returns a copy that shares no memory with op.
-func cloneOp(op *kv.Op) kv.Op {
-	buf := make(byteArena, 0, sizeOf(op))
-	return buf.cloneOp(op)
-}
-
 // byteArena holds the copies of many byte slices in one allocation.
 type byteArena []byte
 

@@ -125,39 +125,29 @@ func firstExpired(results []kv.Result) error {
 }
 
 // runOnPath runs the operations for which a path was chosen. It returns how many of them it has run, which
-// is all of them unless their values exceed a Paxos batch. dst is as in One.
+// is all of them unless their values exceed batchValueBytes. dst is as in One.
 func (c *Coordinator) runOnPath(ctx context.Context, a *admittedCall, p path, ops []kv.Op, results []kv.Result, dst []byte) int {
 	switch p {
 	case pathRefuse:
 		kv.FailAll(results, replica.Stale(c.Self.Name, a.s))
 	case pathUnsupported:
-		results[0] = kv.Result{Err: c.unsupported(&ops[0])}
+		for i := range ops {
+			results[i] = kv.Result{Err: c.unsupported(&ops[i])}
+		}
 	case pathRead:
 		results[0] = c.get(ctx, a.s, &ops[0], dst)
 	case pathReadMany:
 		c.getAll(ctx, a.s, ops, results, a.maxValueBytes)
 	case pathAlone:
-		results[0] = c.writeAlone(ctx, a.s, &ops[0])
+		return c.writeAlone(ctx, a.s, ops, results)
 	case pathQuorum:
 		c.writeAll(ctx, a, ops, results)
 	case pathPaxos:
 		return c.propose(ctx, a, ops, results)
 	case pathCreate:
 		c.createAll(ctx, a, ops, results)
-	case pathSeparate:
-		c.runSeparately(ctx, a, ops, results)
 	}
 	return len(ops)
-}
-
-// runSeparately runs operations on distinct keys concurrently.
-func (c *Coordinator) runSeparately(ctx context.Context, a *admittedCall, ops []kv.Op, results []kv.Result) {
-	inParallel(len(ops), func(i int) func() {
-		return func() {
-			p := choosePath(c.factsOf(a.s, &ops[i], outsideRun))
-			c.runOnPath(ctx, a, p, ops[i:i+1], results[i:i+1], nil)
-		}
-	})
 }
 
 // unsupported returns the error of an operation on pathUnsupported.

@@ -23,7 +23,7 @@
 // # The other paths
 //
 //   - A write to the only replica needs no round, and calls [replica.Replica.Apply] (write_alone.go, or
-//     replicate.go for a batch).
+//     replicate.go for a run of plain writes).
 //   - A conditional write or an update runs in package caspaxos. conditional.go sends its prepare and
 //     accept rounds, and promises.go evaluates the answers to a prepare round. mixed.go adds the plain
 //     writes of the same run to the first accept round. prevote.go holds back a prepare round that has no quorum.

@@ -14,13 +14,13 @@ type path uint8
 const (
 	// pathRefuse fails operations with peer.ErrStale, because this node is not a replica of their keys.
 	pathRefuse path = iota
-	// pathUnsupported fails an operation that needs a newer release, or a function that this node lacks.
+	// pathUnsupported fails operations that need a newer release, or a function that this node lacks.
 	pathUnsupported
 	// pathRead reads one key (get.go).
 	pathRead
 	// pathReadMany reads several keys with one call to each replica (getall.go).
 	pathReadMany
-	// pathAlone runs one write of any kind on the key's only replica (write_alone.go).
+	// pathAlone runs one write of any kind, or a run of dependent writes, on their keys' only replica (write_alone.go).
 	pathAlone
 	// pathQuorum runs writes that need a single round (write.go).
 	pathQuorum
@@ -29,8 +29,6 @@ const (
 	pathPaxos
 	// pathCreate runs the writes of a bulk load that skips existing keys (create.go).
 	pathCreate
-	// pathSeparate runs operations that cannot share any work concurrently, each on its own path.
-	pathSeparate
 )
 
 // arrival is how an operation has reached the coordinator.
@@ -57,8 +55,6 @@ type pathFacts struct {
 
 // choosePath returns the path of an operation.
 func choosePath(f pathFacts) path {
-	isUnsupported := f.kind == opkind.Other || f.lacksFunction
-	isLocalUpdate := f.kind == opkind.Dependent && f.isOnlyReplica
 	switch {
 	case !f.isReplica:
 		return pathRefuse
@@ -66,9 +62,7 @@ func choosePath(f pathFacts) path {
 		return pathReadMany
 	case f.kind == opkind.Read:
 		return pathRead
-	case f.arrival == inRun && (isUnsupported || isLocalUpdate):
-		return pathSeparate
-	case isUnsupported:
+	case f.kind == opkind.Other, f.lacksFunction:
 		return pathUnsupported
 	case f.kind == opkind.Barrier:
 		return pathPaxos

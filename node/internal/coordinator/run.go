@@ -17,8 +17,6 @@ const (
 	maxLockedKeys = caspaxos.MaxBatch
 	// maxBlindWrites limits a run of blind writes, and so the trace of an entry that stands for all of them.
 	maxBlindWrites = 1 << 14
-	// maxSeparate limits a run on pathSeparate, whose operations each hold a value in memory.
-	maxSeparate = 16
 )
 
 // run describes adjacent operations of a call that share a path, and so wait for the store or the replicas
@@ -38,10 +36,8 @@ func runOf(f pathFacts, op *kv.Op) run {
 	switch {
 	case r.path == pathQuorum && f.kind == opkind.Blind, r.path == pathCreate && opkind.IsUnread(op):
 		r.limit = maxBlindWrites
-	case r.path == pathQuorum, r.path == pathPaxos, r.path == pathCreate:
+	case r.path == pathQuorum, r.path == pathPaxos, r.path == pathCreate, r.path == pathAlone:
 		r.limit = maxLockedKeys
-	case r.path == pathSeparate:
-		r.limit = maxSeparate
 	default:
 		r.limit = math.MaxInt
 	}
@@ -85,7 +81,7 @@ func (c *Coordinator) nextRun(s *topology.State, ops []kv.Op) (p path, length in
 		joined, ok := r.join(runOf(c.factsOf(s, op, inRun), op))
 		if ok && links != nil {
 			previous := links.linkNext()
-			ok = previous == none || r.path != pathSeparate && mayShareEntry(&ops[previous], op, spaceIsLow)
+			ok = previous == none || (r.path != pathAlone && mayShareEntry(&ops[previous], op, spaceIsLow))
 		}
 		if !ok {
 			break

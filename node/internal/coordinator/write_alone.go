@@ -2,7 +2,9 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
@@ -13,14 +15,18 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// This file runs a write on its key's only replica. The key's lock makes that atomic, so it needs neither a
-// round nor Paxos.
+// This file runs writes on their keys' only replica. The keys' locks make each atomic, so they need neither a
+// round nor Paxos. The writes of a run share one read and one write of the store, and so one fsync.
 
-// scratch is the pooled temporary memory of such a write.
+// scratch is the pooled temporary memory of such writes. In the pool, its slices are empty and zero up to their capacity.
 type scratch struct {
-	value   []byte // It receives the value that the write replaces.
-	ops     [1]kv.Op
-	results [1]kv.Result
+	value []byte // It receives the value that a single write replaces.
+	reads []kv.Op
+	held  []kv.Result // For each write, this is the result of reading its key.
+
+	applies []kv.Op
+	applied []kv.Result
+	indexes []int // For each of applies, this is the index of its write.
 }
 
 // maxScratch is the capacity in bytes of the largest value buffer that is kept for reuse.
@@ -29,104 +35,189 @@ const maxScratch = 64 << 10
 var scratches = sync.Pool{New: func() any { return &scratch{value: make([]byte, 0, 4<<10)} }}
 
 func (sc *scratch) free() {
-	sc.ops[0] = kv.Op{}
-	sc.results[0] = kv.Result{}
+	sc.reads = emptied(sc.reads)
+	sc.held = emptied(sc.held)
+	sc.applies = emptied(sc.applies)
+	sc.applied = emptied(sc.applied)
+	sc.indexes = sc.indexes[:0]
 	if cap(sc.value) > maxScratch {
 		sc.value = nil
 	}
 	scratches.Put(sc)
 }
 
-// writeAlone runs one write of any kind on a key of which this node is the only replica.
-func (c *Coordinator) writeAlone(ctx context.Context, s *topology.State, op *kv.Op) (result kv.Result) {
-	err := c.admitValues(ctx, []kv.Op{*op}, func(expected int) error {
-		result = c.writeUnlessStalled(ctx, s, op, expected)
-		return result.Err
-	})
-	result.Err = err
-	return result
+func emptied[T any](s []T) []T {
+	clear(s)
+	return s[:0]
 }
 
-// writeUnlessStalled calls writeToStore, and stops waiting for it if the store stalls.
-func (c *Coordinator) writeUnlessStalled(ctx context.Context, s *topology.State, op *kv.Op, expected int) kv.Result {
+// writeAlone runs writes of any kind on distinct keys of which this node is the only replica. It returns how many
+// of the first it has run, which is at least 1, and all of them unless their values exceed batchValueBytes.
+func (c *Coordinator) writeAlone(ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result) (count int) {
+	err := c.admitValues(ctx, ops, func(expected int) (err error) {
+		count, err = c.writeUnlessStalled(ctx, s, ops, results, expected)
+		return err
+	})
+	if err != nil {
+		kv.FailAll(results, err)
+		return len(ops)
+	}
+	return count
+}
+
+// writeUnlessStalled calls lockAndWrite, and stops waiting for it if the store stalls.
+func (c *Coordinator) writeUnlessStalled(ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result, expected int) (int, error) {
 	if !c.Stall.MayStall {
-		return c.writeToStore(ctx, s, op, expected)
+		return c.lockAndWrite(ctx, s, ops, results, expected)
 	}
 	if err := c.Stall.Stalled(); err != nil {
-		return kv.Result{Err: peer.NotSent(fmt.Errorf("%s: %w", c.Self.Name, err))}
+		return 0, peer.NotSent(fmt.Errorf("%s: %w", c.Self.Name, err))
 	}
-	clone := cloneOp(op) // The write may outlive this call.
-	result := new(kv.Result)
-	err := c.Stall.Await(ctx, nil, func() { *result = c.writeToStore(ctx, s, &clone, expected) })
-	if err != nil {
-		return kv.Result{Err: fmt.Errorf("%s: %w", c.Self.Name, err)}
+	clones := make([]kv.Op, len(ops)) // The writes may outlive this call.
+	buf := make(byteArena, 0, BytesOf(ops))
+	for i := range ops {
+		clones[i] = buf.cloneOp(&ops[i])
 	}
-	return *result
+	own := make([]kv.Result, len(ops))
+	var outcome struct {
+		count int
+		err   error
+	}
+	write := func() { outcome.count, outcome.err = c.lockAndWrite(ctx, s, clones, own, expected) }
+	if err := c.Stall.Await(ctx, nil, write); err != nil {
+		return 0, fmt.Errorf("%s: %w", c.Self.Name, err)
+	}
+	copy(results, own[:outcome.count])
+	return outcome.count, outcome.err
 }
 
-// writeToStore locks the key, reads it, evaluates the write and applies it. expected is as in admitValues.
-func (c *Coordinator) writeToStore(ctx context.Context, s *topology.State, op *kv.Op, expected int) kv.Result {
+// lockAndWrite calls writeLocked with the keys' locks.
+func (c *Coordinator) lockAndWrite(ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result, expected int) (int, error) {
+	if len(ops) == 1 {
+		held, err := c.locks.lockOne(ctx, ops[0].Key, !c.Stall.MayStall)
+		if err != nil {
+			return 0, err
+		}
+		defer held.unlock()
+		return c.writeLocked(ctx, s, ops, results, expected)
+	}
+	unlock, err := c.locks.lockAll(ctx, ops)
+	if err != nil {
+		return 0, err
+	}
+	defer unlock()
+	return c.writeLocked(ctx, s, ops, results, expected)
+}
+
+// writeLocked reads, evaluates and applies as many writes as fit into a batch, and returns their number. After an
+// error, none has run. expected is as in admitValues.
+func (c *Coordinator) writeLocked(ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result, expected int) (int, error) {
 	sc := scratches.Get().(*scratch)
 	defer sc.free()
-	held, err := c.locks.lockOne(ctx, op.Key, !c.Stall.MayStall)
-	if err != nil {
-		return kv.Result{Err: err}
+	held := c.readLocked(ctx, ops, sc)
+	ops = ops[:len(held)]
+	largeBytes := 0
+	for i := range held {
+		c.LargeValues.Record(ops[i].Key, len(held[i].Entry.Value))
+		largeBytes += budget.GateWeight(len(held[i].Entry.Value))
 	}
-	defer held.unlock()
-
-	usesScratch := op.Verb != kv.Update // A function's answer may refer to the old value.
-	var buf []byte
-	if usesScratch {
-		buf = sc.value
-	}
-	old, readErr := c.Store.Get(ctx, op.Key, buf)
-	c.LargeValues.Record(op.Key, len(old.Value))
-	if err := c.checkEstimate(expected, budget.GateWeight(len(old.Value))); err != nil {
-		return kv.Result{Err: err}
-	}
-	if opkind.Of(op).Conditional() {
-		c.Eviction.Touch(op.Key)
-	}
-	if usesScratch && cap(old.Value) > cap(sc.value) {
-		sc.value = old.Value[:0] // The store has allocated a larger buffer.
+	if err := c.checkEstimate(expected, largeBytes); err != nil {
+		return 0, err
 	}
 	if err := ctx.Err(); err != nil {
-		return kv.Result{Err: err} // The client has given up, and may already have sent a later write.
+		return 0, err // The client has given up, and may already have sent a later write.
+	}
+	first, err := c.readingsAbove(ctx, ops, held)
+	if err != nil {
+		return 0, err
 	}
 
-	reading, err := c.readingAbove(ctx, op.Key, &old, &readErr)
-	if err != nil {
-		return kv.Result{Err: err}
+	count := 0
+	now := c.Clock.Now()
+	for produced := 0; count < len(ops) && produced < batchValueBytes; count++ {
+		op := &ops[count]
+		if opkind.Of(op).Conditional() {
+			c.Eviction.Touch(op.Key)
+		}
+		e, result, changed := c.evaluator.decide(op, &held[count].Entry, held[count].Err, first+uint64(count), now)
+		result.Receipt = receiptAlone(s)
+		results[count] = result
+		produced += len(e.Value) + len(result.Entry.Value)
+		if changed {
+			c.LargeValues.Record(op.Key, len(e.Value))
+			sc.applies = append(sc.applies, kv.Op{Verb: kv.Apply, Entry: e})
+			sc.indexes = append(sc.indexes, count)
+		}
 	}
-	e, result, changed := c.evaluator.decide(op, &old, readErr, reading, c.Clock.Now())
-	result.Receipt = receiptAlone(s)
-	if changed {
-		c.LargeValues.Record(op.Key, len(e.Value))
-		sc.ops[0] = kv.Op{Verb: kv.Apply, Entry: e}
-		c.Replica.Apply(ctx, s.Version(), sc.ops[:], sc.results[:])
-		result = completeAlone(result, &sc.results[0], e.Version, true)
+	c.applyLocked(ctx, s, sc, results)
+	for i := range count {
+		c.reportUpdate(&ops[i], &results[i])
 	}
-	c.reportUpdate(op, &result)
-	return result
+	return count, nil
 }
 
-// readingAbove applies flushes to the result of a store's Get, and returns a clock reading above its
-// version, unless that is too far ahead for the clock to follow.
-func (c *Coordinator) readingAbove(ctx context.Context, key []byte, old *kv.Entry, readErr *error) (uint64, error) {
+// readLocked reads the keys of the first writes, until their values reach batchValueBytes.
+func (c *Coordinator) readLocked(ctx context.Context, ops []kv.Op, sc *scratch) []kv.Result {
+	sc.held = slices.Grow(sc.held, len(ops))[:len(ops)]
+	if len(ops) == 1 {
+		sc.held[0].Entry, sc.held[0].Err = c.readOneLocked(ctx, &ops[0], sc)
+		return sc.held
+	}
+	for i := range ops {
+		sc.reads = append(sc.reads, opkind.NewRead(ops[i].Key, true))
+	}
+	c.Replica.Read(ctx, sc.reads, sc.held, batchValueBytes)
+	if unread := slices.IndexFunc(sc.held, func(r kv.Result) bool { return errors.Is(r.Err, peer.ErrLater) }); unread > 0 {
+		return sc.held[:unread]
+	}
+	return sc.held
+}
+
+// readOneLocked reads the key of a single write, without allocating if it can.
+func (c *Coordinator) readOneLocked(ctx context.Context, op *kv.Op, sc *scratch) (kv.Entry, error) {
+	if op.Verb == kv.Update { // A function's answer may refer to the old value.
+		return c.Store.Get(ctx, op.Key, nil)
+	}
+	old, err := c.Store.Get(ctx, op.Key, sc.value)
+	if cap(old.Value) > cap(sc.value) {
+		sc.value = old.Value[:0] // The store has allocated a larger buffer.
+	}
+	return old, err
+}
+
+// readingsAbove reserves consecutive clock readings for writes, and returns the first. That is above the versions of
+// their keys, except for those that are too far ahead for the clock to follow. It then applies flushes to held, so
+// that no write carries a value across one.
+func (c *Coordinator) readingsAbove(ctx context.Context, ops []kv.Op, held []kv.Result) (uint64, error) {
 	for {
-		reading, err := c.Clock.Stamp(ctx, 1)
+		first, err := c.Clock.Stamp(ctx, len(ops))
 		if err != nil {
 			return 0, err
 		}
 		c.Replica.AwaitFlush()
-		c.Replica.MaskFlushed(key, old, readErr)
-		if old.Version.Time < reading {
-			return reading, nil
+		canRise := false
+		for i := range held {
+			c.Replica.MaskFlushed(ops[i].Key, &held[i].Entry, &held[i].Err)
+			if at := held[i].Entry.Version.Time; at >= first {
+				c.HLC.Observe(at)
+				canRise = canRise || c.HLC.Last() >= at
+			}
 		}
-		c.HLC.Observe(old.Version.Time)
-		if c.HLC.Last() < old.Version.Time {
-			return reading, nil
+		if !canRise {
+			return first, nil
 		}
+	}
+}
+
+// applyLocked stores the entries in sc, and completes the results of their writes.
+func (c *Coordinator) applyLocked(ctx context.Context, s *topology.State, sc *scratch, results []kv.Result) {
+	if len(sc.applies) == 0 {
+		return
+	}
+	sc.applied = slices.Grow(sc.applied, len(sc.applies))[:len(sc.applies)]
+	c.Replica.Apply(ctx, s.Version(), sc.applies, sc.applied)
+	for i, index := range sc.indexes {
+		results[index] = completeAlone(results[index], &sc.applied[i], sc.applies[i].Version, true)
 	}
 }
 
