@@ -328,6 +328,24 @@ func TestRecoveryExcusesOnlyAFullStoreThatHasJoined(t *testing.T) {
 	}
 }
 
+// The status of another node can be a moment older than the start of the join.
+func TestRecoveryExcusesAFullStoreThatHasJustBegunToJoin(t *testing.T) {
+	t.Parallel()
+	Bubble(t, func(t *testing.T) {
+		o := newOperator(t, 3, Options{Partitions: 16})
+		o.write("before", 64)
+		o.c.FailStore("n4", kv.ErrFull)
+		o.start("n4")
+		for o.c.Node("n4").NextRing() == nil {
+			o.c.Pass(100 * time.Microsecond)
+		}
+		must(t, o.awaitRecovery())
+		if len(o.unwell()) == 0 {
+			t.Error("n4 has not blocked its rebalance")
+		}
+	})
+}
+
 // mustServe fails the test unless all keys become available, and n1 says so.
 func (o *operator) mustServe() {
 	o.t.Helper()

@@ -20,6 +20,7 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/witness"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // operator knows which machines can be started again, and otherwise only what the first two lines
@@ -220,19 +221,27 @@ func advisesSpaceFor(problem health.Problem, nodes []string) bool {
 	return problem.Warning == "" && slices.ContainsFunc(nodes, func(name string) bool { return problem.Advice.Has(remedy.AddSpace, name) })
 }
 
-// fullNonMembers returns the running nodes that have a full store and are not in the newest ring. That includes a
-// removed node that is restarting to join again.
+// fullNonMembers returns the running nodes that have a full store and have not joined. That includes a removed node that
+// is restarting to join again, and one that has begun to join but has not refused any data yet.
 func (o *operator) fullNonMembers() []string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(o.running)) {
-		n := o.c.Node(name)
-		r := cmp.Or(n.NextRing(), n.Ring())
-		isMember := r != nil && r.Index(name) >= 0
-		if !isMember && errors.Is(o.c.failing(name), kv.ErrFull) {
+		if errors.Is(o.c.failing(name), kv.ErrFull) && !o.couldBeFoundFull(name) {
 			names = append(names, name)
 		}
 	}
 	return names
+}
+
+// couldBeFoundFull reports whether a node is a member, or is joining and knows that it lacks space.
+func (o *operator) couldBeFoundFull(name string) bool {
+	n := o.c.Node(name)
+	has := func(r *ring.Ring) bool { return r != nil && r.Index(name) >= 0 }
+	if !has(cmp.Or(n.NextRing(), n.Ring())) {
+		return false
+	}
+	lacksSpace := func(p health.Problem) bool { return advisesSpaceFor(p, []string{name}) }
+	return has(n.Ring()) || slices.ContainsFunc(o.status(name).Problems, lacksSpace)
 }
 
 // repair asks a random node for its status and follows the advice, until all nodes report OK.
