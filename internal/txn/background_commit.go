@@ -105,7 +105,7 @@ func (g *background) commit(run *Tx, answer Answer) error {
 		}
 		summary.frozen = g.frozenEarly
 	}
-	storage.GroupByPartition(g.w.l.store, g.w.keys, func(k *cache.Key) []byte { return k.Entry.Key })
+	storage.GroupByPartition(g.w.l.store, g.w.keys, (*cache.Key).StoredKey)
 	plan := planCommit(summary, g.e.l.cfg.StageBytes)
 	var m *merge
 	var err error

@@ -159,6 +159,7 @@ func (p *preparation) claim() error {
 	if err != nil {
 		return err
 	}
+	storage.GroupByPartition(g.w.l.store, pending, (*cache.Key).StoredKey)
 	for len(pending) > 0 {
 		// The steps are large, because each also waits for a batch of diverted writes.
 		part := nextPart(pending, storage.RoundTripOps)

@@ -146,6 +146,8 @@ type store struct {
 	saveDelay atomic.Int64
 	// applyTime is how many nanoseconds each write takes before it is stored.
 	applyTime atomic.Int64
+	// batches counts the writes, each of which would be an fsync.
+	batches atomic.Int64
 	// applied is Options.applied.
 	applied func(name string, key []byte)
 	// beforeCall, unless it is nil, runs once, before the next read or write.
@@ -249,6 +251,7 @@ func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 
 // applyBatch stores entries as a whole.
 func (s *store) applyBatch(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
+	s.batches.Add(1)
 	time.Sleep(time.Duration(s.applyTime.Load()))
 	if !ability.IsWithoutSync(ctx) {
 		s.awaitSync()

@@ -42,6 +42,9 @@ func (s *Slot) Current() *kv.Entry {
 // Name returns the stored key.
 func (s *Slot) Name() string { return string(s.Entry.Key) }
 
+// StoredKey is like Name, but returns the slot's own bytes.
+func (s *Slot) StoredKey() []byte { return s.Entry.Key }
+
 // Size returns about how much memory the committed state takes.
 func (s *Slot) Size() int { return SlotBytes + len(s.Entry.Value) }
 

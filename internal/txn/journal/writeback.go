@@ -84,6 +84,7 @@ func (w *Writer) plan(withPages bool, release func(*cache.Key) bool) *WriteBack 
 	}
 	c.KeyBytes = 0
 	c.KeptBytes = 0
+	var due []*cache.Key
 	for name, k := range c.Keys {
 		if !k.Claimed() && !w.cfg.Pinned(name) {
 			c.DropKey(k)
@@ -93,11 +94,15 @@ func (w *Writer) plan(withPages bool, release func(*cache.Key) bool) *WriteBack 
 			k.Release()
 		}
 		if k.Leaving() || k.Dirty {
-			wb.addKey(k)
+			due = append(due, k)
 		}
 		k.Uses = 0
 		k.Pinned = false
 		c.KeptBytes += k.Size()
+	}
+	storage.GroupByPartition(w.cfg.Store, due, (*cache.Key).StoredKey)
+	for _, k := range due {
+		wb.addKey(k)
 	}
 	if withPages && c.DirtyBytes > 0 {
 		w.addPages(wb, func(*cache.Page) bool { return true })

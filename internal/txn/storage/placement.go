@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -45,22 +44,18 @@ func RoundTripLen(ops []kv.Op) int {
 // doByStripe performs operations in the order of their keys' locks. Otherwise nearly all chunks would have a lock in
 // common, and would wait for each other's rounds.
 func (s *Store) doByStripe(ctx context.Context, ops []kv.Op) []kv.Result {
-	type place struct {
-		stripe uint16
-		index  int
-	}
-	order := make([]place, len(ops))
+	order := make([]uint64, len(ops)) // Each element has a stripe in its high half, and an index in its low half.
 	for i := range ops {
-		order[i] = place{keyhash.Stripe(ops[i].Key), i}
+		order[i] = uint64(keyhash.Stripe(ops[i].Key))<<32 | uint64(i)
 	}
-	slices.SortFunc(order, func(a, b place) int { return cmp.Or(cmp.Compare(a.stripe, b.stripe), a.index-b.index) })
+	slices.Sort(order)
 	sorted := make([]kv.Op, len(ops))
-	for i, p := range order {
-		sorted[i] = ops[p.index]
+	for i, place := range order {
+		sorted[i] = ops[uint32(place)]
 	}
 	results := make([]kv.Result, len(ops))
 	for i, r := range s.doChunks(ctx, sorted, smallConcurrency) {
-		results[order[i].index] = r
+		results[uint32(order[i])] = r
 	}
 	return results
 }

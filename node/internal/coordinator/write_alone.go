@@ -112,6 +112,9 @@ func (c *Coordinator) lockAndWrite(ctx context.Context, s *topology.State, ops [
 // writeLocked reads, evaluates and applies as many writes as fit into a batch, and returns their number. After an
 // error, none has run. expected is as in admitValues.
 func (c *Coordinator) writeLocked(ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result, expected int) (int, error) {
+	if count := c.runDiversions(ops, results); count > 0 {
+		return count, nil
+	}
 	sc := scratches.Get().(*scratch)
 	defer sc.free()
 	held := c.readLocked(ctx, ops, sc)

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node/internal/replica"
@@ -179,5 +180,25 @@ func TestRunOnTheOnlyReplicaCarriesNothingAcrossAFlush(t *testing.T) {
 			}))
 			n.mustDoAll(appends, "+")
 		})
+	}
+}
+
+// A transaction on many keys renews their diversions for as long as it runs.
+func TestDiversionsOnTheOnlyReplicaReadNothing(t *testing.T) {
+	t.Parallel()
+	n, store, appends := startAlone(t, 2, "old")
+	store.afterGet.Store(new(func(key []byte) {
+		if bytes.HasPrefix(key, []byte("k")) {
+			t.Errorf("%q was read", key)
+		}
+	}))
+	for _, reply := range n.DoAll(t.Context(), claim.Diversions([]string{"k0", "k1"}, claim.MaxDiversion)) {
+		if !errors.Is(reply.Err, kv.ErrPrecondition) {
+			t.Errorf("got %v, want a diversion in effect", reply.Err)
+		}
+	}
+	store.afterGet.Store(nil)
+	if err := n.Do(t.Context(), &appends[1], nil).Err; !errors.Is(err, claim.ErrClaimed) {
+		t.Errorf("a diverted write: got %v, want %v", err, claim.ErrClaimed)
 	}
 }
