@@ -38,6 +38,8 @@ type cluster struct {
 	t        *testing.T
 	replicas int
 	memory   int64 // It is the size of each node's Config.Memory, or 0 for no limit.
+	// configure, unless it is nil, changes each node's configuration.
+	configure func(*node.Config)
 
 	mu       sync.Mutex // It guards the fields below, and the nodes' meta and up.
 	nodes    map[string]*testNode
@@ -99,6 +101,9 @@ func (c *cluster) start(name string, store kv.Store) *testNode {
 	}
 	if c.memory > 0 {
 		cfg.Memory = budget.New(c.memory)
+	}
+	if c.configure != nil {
+		c.configure(&cfg)
 	}
 	c.change(func() {
 		c.boots++

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/store/claim"
 	"github.com/thunderdb/thunderdb/internal/store/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/admission"
@@ -54,6 +55,9 @@ func emptied[T any](s []T) []T {
 // writeAlone runs writes of any kind on distinct keys of which this node is the only replica. It returns how many
 // of the first it has run, which is at least 1, and all of them unless their values exceed batchValueBytes.
 func (c *Coordinator) writeAlone(ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result) (count int) {
+	if claim.IsDiversion(&ops[0]) {
+		return c.divertAlone(ctx, ops, results)
+	}
 	err := c.admitValues(ctx, ops, func(expected int) (err error) {
 		count, err = c.writeUnlessStalled(ctx, s, ops, results, expected)
 		return err
@@ -63,6 +67,17 @@ func (c *Coordinator) writeAlone(ctx context.Context, s *topology.State, ops []k
 		return len(ops)
 	}
 	return count
+}
+
+// divertAlone runs the diversions at the start of ops, which need no store, and returns their number.
+func (c *Coordinator) divertAlone(ctx context.Context, ops []kv.Op, results []kv.Result) int {
+	unlock, err := c.locks.lockAll(ctx, ops)
+	if err != nil {
+		kv.FailAll(results, notSent(err))
+		return len(ops)
+	}
+	defer unlock()
+	return c.runDiversions(ops, results)
 }
 
 // writeUnlessStalled calls lockAndWrite, and stops waiting for it if the store stalls.
@@ -112,17 +127,16 @@ func (c *Coordinator) lockAndWrite(ctx context.Context, s *topology.State, ops [
 // writeLocked reads, evaluates and applies as many writes as fit into a batch, and returns their number. After an
 // error, none has run. expected is as in admitValues.
 func (c *Coordinator) writeLocked(ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result, expected int) (int, error) {
-	if count := c.runDiversions(ops, results); count > 0 {
-		return count, nil
-	}
 	sc := scratches.Get().(*scratch)
 	defer sc.free()
 	held := c.readLocked(ctx, ops, sc)
 	ops = ops[:len(held)]
 	largeBytes := 0
 	for i := range held {
-		c.LargeValues.Record(ops[i].Key, len(held[i].Entry.Value))
-		largeBytes += budget.GateWeight(len(held[i].Entry.Value))
+		if len(sc.reads) == 0 || opkind.WantsValue(&sc.reads[i]) {
+			c.LargeValues.Record(ops[i].Key, len(held[i].Entry.Value))
+			largeBytes += budget.GateWeight(len(held[i].Entry.Value))
+		}
 	}
 	if err := c.checkEstimate(expected, largeBytes); err != nil {
 		return 0, err
@@ -167,13 +181,24 @@ func (c *Coordinator) readLocked(ctx context.Context, ops []kv.Op, sc *scratch) 
 		return sc.held
 	}
 	for i := range ops {
-		sc.reads = append(sc.reads, opkind.NewRead(ops[i].Key, true))
+		sc.reads = append(sc.reads, opkind.NewRead(ops[i].Key, c.needsOldValue(&ops[i])))
 	}
 	c.Replica.Read(ctx, sc.reads, sc.held, batchValueBytes)
 	if unread := slices.IndexFunc(sc.held, func(r kv.Result) bool { return errors.Is(r.Err, peer.ErrLater) }); unread > 0 {
 		return sc.held[:unread]
 	}
 	return sc.held
+}
+
+// needsOldValue reports whether a write depends on the value that it replaces. A disk store caches many more versions
+// than values. Only the size of the old value lets an update store one that exceeds the limit.
+func (c *Coordinator) needsOldValue(op *kv.Op) bool {
+	if op.Verb != kv.Update {
+		return false
+	}
+	limit := c.evaluator.maxValue()
+	mayExceedLimit := limit > 0 && sizeOf(op) > limit
+	return op.Change.Func != claim.KeyFunction || mayExceedLimit
 }
 
 // readOneLocked reads the key of a single write, without allocating if it can.

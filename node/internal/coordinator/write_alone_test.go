@@ -11,8 +11,10 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/store/claim"
+	"github.com/thunderdb/thunderdb/internal/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/internal/replica"
 )
 
@@ -200,5 +202,28 @@ func TestDiversionsOnTheOnlyReplicaReadNothing(t *testing.T) {
 	store.afterGet.Store(nil)
 	if err := n.Do(t.Context(), &appends[1], nil).Err; !errors.Is(err, claim.ErrClaimed) {
 		t.Errorf("a diverted write: got %v, want %v", err, claim.ErrClaimed)
+	}
+}
+
+func TestOnlyReplicaReleasesValuesThatWereWrittenUnderAHigherLimit(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.configure = func(cfg *node.Config) {
+		cfg.Functions = storage.Functions()
+		cfg.MaxValue = 1000
+	}
+	n := c.grow(1).node("n1")
+	for _, size := range []int{10, 2000} {
+		value := strings.Repeat("v", size)
+		var releases []kv.Op
+		for i := range 2 {
+			held := claim.Claim{ID: claim.ID{Epoch: 1, Number: 1}, Entry: put(fmt.Append(nil, "k", size+i), value).Entry}
+			n.mustDo(kv.Op{Verb: kv.Put, Entry: held.Stored()})
+			releases = append(releases, storage.ReleaseOp(&held))
+		}
+		n.mustDoAll(releases, value)
+		if e := n.mustDo(get(releases[0].Key)).Entry; claim.Is(&e) {
+			t.Errorf("a value of %d bytes is still claimed", size)
+		}
 	}
 }
