@@ -14,11 +14,15 @@ import (
 
 // slowAcceptor is the only replica of one key. A promise takes effect at once, but saving it takes saveTime.
 type slowAcceptor struct {
+	caspaxos.Offerer // It is nil, because MayOffer refuses.
+
 	saveTime time.Duration
 
 	mu       sync.Mutex // It guards promised.
 	promised kv.Version
 }
+
+func (*slowAcceptor) MayOffer([]kv.Op) bool { return false }
 
 func (a *slowAcceptor) Read(_ context.Context, ops []kv.Op) []kv.Result {
 	return make([]kv.Result, len(ops))

@@ -28,7 +28,7 @@ func TestKeepsBase(t *testing.T) {
 		"an older entry":              {five, kv.Entry{Version: offerVersion(4)}, 0, true},
 		"a newer entry":               {five, kv.Entry{Version: offerVersion(6)}, 0, false},
 		"a later flush":               {five, kv.Entry{Version: kv.Version{Time: 6}, Deleted: true}, 0, false},
-		"an eviction floor":           {five, kv.Entry{Version: evict.Floor(4)}, 0, false},
+		"an eviction floor":           {five, kv.Entry{Version: evict.Floor(4, 0)}, 0, false},
 		"missing below the base":      {five, kv.Entry{}, 5, true},
 		"missing above the base":      {five, kv.Entry{}, 6, false},
 		"missing under a known mark":  {nothing, kv.Entry{}, 6, true},

@@ -85,7 +85,7 @@ func TestPromiseOutlivesItsProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	later := promisedIn(t, store)
-	later.withdraw(key, at(5))
+	later.Withdraw(key, at(5))
 	if !later.refuse(key, at(4)) {
 		t.Error("a later process takes what was promised not to be taken")
 	}
