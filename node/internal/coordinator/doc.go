@@ -14,7 +14,7 @@
 //  3. A quorum write locks its key (lock.go), and gets a version above the key's current one (write.go).
 //     evaluate.go computes the new entry and the client's result, and replicate.go plans the replicas. Several
 //     writes of one key become one entry (keys.go finds them).
-//  4. A round sends the entry to all replicas (round.go), in one of three orders (order.go). It calls
+//  4. A round sends the entry to all replicas (round.go), in one of four orders (order.go). It calls
 //     [replica.Replica.Serve] for this node. For the others, package peer calls it on their node.
 //  5. Package replica applies the entry to its store.
 //  6. A tally counts the answers. It decides the outcome, and which replicas have missed the entry and get
@@ -27,6 +27,8 @@
 //   - A conditional write or an update runs in package caspaxos. conditional.go sends its prepare and
 //     accept rounds, and promises.go evaluates the answers to a prepare round. mixed.go adds the plain
 //     writes of the same run to the first accept round. prevote.go holds back a prepare round that has no quorum.
+//     offer.go decides when an offer replaces the prepare round, and offer_round.go sends it. direct_claims.go
+//     lets an executor's node do that for keys that it does not own.
 //   - A read (get.go) asks a quorum (quorum_read.go), checks that no cache has evicted the key (evict_read.go), and
 //     repairs the newest entry if too few replicas hold it (read_repair.go). getall.go reads many keys at once.
 //     direct.go does that for keys of which this node need not be a replica.
